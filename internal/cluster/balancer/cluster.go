@@ -18,10 +18,10 @@ type Settings struct {
 	Auto        bool
 	DeadAfter   time.Duration
 	DiskPercent int64
-	Throttle    int64 // bytes per second, with the override of the running operations
+	Throttle    int64 // bytes per second; a running operation may override the config
 }
 
-// SettingsOf resolves the settings under img. static is server.properties.
+// SettingsOf resolves the settings from the dynamic configs in img and from static, which is server.properties.
 func SettingsOf(img *metadata.Image, static map[string]string) Settings {
 	l := config.Layers{DynamicDefault: img.Configs(metadata.BrokerResource, ""), Static: static}
 	return Settings{
@@ -32,16 +32,16 @@ func SettingsOf(img *metadata.Image, static map[string]string) Settings {
 	}
 }
 
-// A Cluster is all that the balancer knows at one moment.
+// A Cluster is a snapshot of everything that the balancer plans with.
 type Cluster struct {
 	Settings
 	Operations metadata.Operations
-	Brokers    []*Broker // by id
+	Brokers    []*Broker // sorted by id
 	Partitions []Partition
 	Quorum     Quorum
 }
 
-// A Broker is registered, or is named as a replica.
+// A Broker is a broker that is registered, or that some partition lists as a replica.
 type Broker struct {
 	ID         int32
 	Rack       string
@@ -50,7 +50,7 @@ type Broker struct {
 	Cordoned   bool  // none of its directories takes new replicas
 	Dead       bool  // it has been down for so long that its replicas are replaced
 	Unwritable bool  // one of its disks takes no writes; its replicas stay in the ISR until a write waits for them
-	Load       *Load // nil if it has not said
+	Load       *Load // nil if the broker has not reported its load
 }
 
 // A Partition is one partition's metadata and size.
@@ -58,9 +58,9 @@ type Partition struct {
 	*metadata.Partition
 	Topic  *metadata.Topic
 	Number int32
-	Bytes  int64 // of its largest replica
+	Bytes  int64 // the size of its largest replica
 	MinISR int
-	Own    bool // its reassignment is the balancer's
+	Own    bool // the balancer started its reassignment
 	// Offline are the brokers that have lost the directory of their replica. It is set only during a reassignment.
 	Offline []int32
 }
@@ -68,16 +68,18 @@ type Partition struct {
 // Name returns TOPIC-PARTITION.
 func (p *Partition) Name() string { return fmt.Sprintf("%s-%d", p.Topic.Name, p.Number) }
 
-// required is how many of that many replicas must be in sync for writes with acks=all.
-func (p *Partition) required(replicas int) int { return min(p.MinISR, replicas) }
+// requiredISR returns how many replicas must be in sync for writes with acks=all, if the partition has that many replicas.
+func (p *Partition) requiredISR(replicas int) int { return min(p.MinISR, replicas) }
 
-// Observe puts the metadata and the brokers' loads together. The caller adds the Quorum.
+// Observe builds a Cluster from the metadata and the brokers' load reports. The caller sets Cluster.Quorum.
 func Observe(img *metadata.Image, s Settings, loads map[int32]*Load, minISR func(topic string) int) *Cluster {
 	c := &Cluster{Settings: s, Operations: img.Operations(), Partitions: make([]Partition, 0, img.PartitionCount())}
 	known := map[int32]bool{}
 	for b := range img.Brokers() {
 		known[b.ID] = true
-		c.Brokers = append(c.Brokers, &Broker{ID: b.ID, Rack: *cmp.Or(b.Rack, new("")), Registered: true, Up: b.Active(), Cordoned: b.Cordoned(), Load: loads[b.ID]})
+		c.Brokers = append(c.Brokers, &Broker{
+			ID: b.ID, Rack: *cmp.Or(b.Rack, new("")), Registered: true, Up: b.Active(), Cordoned: b.Cordoned(), Load: loads[b.ID],
+		})
 	}
 	own, first := map[*metadata.Partition]bool{}, map[string]int{}
 	for _, m := range img.BalancerMoves() {
@@ -87,19 +89,29 @@ func Observe(img *metadata.Image, s Settings, loads map[int32]*Load, minISR func
 		first[t.Name] = len(c.Partitions)
 		required := minISR(t.Name)
 		for n, p := range t.Partitions {
-			c.Partitions = append(c.Partitions, Partition{Partition: p, Topic: t, Number: int32(n), MinISR: required, Own: p.Reassigning() && own[p]})
+			c.Partitions = append(c.Partitions, Partition{
+				Partition: p, Topic: t, Number: int32(n), MinISR: required, Own: p.Reassigning() && own[p],
+			})
 			for _, id := range p.Replicas {
 				if p.Reassigning() && img.Broker(id) != nil && !img.Broker(id).HasOnline(p.Directory(id)) {
 					last := &c.Partitions[len(c.Partitions)-1]
 					last.Offline = append(last.Offline, id)
 				}
 				if !known[id] {
-					known[id], c.Brokers = true, append(c.Brokers, &Broker{ID: id})
+					known[id] = true
+					c.Brokers = append(c.Brokers, &Broker{ID: id})
 				}
 			}
 		}
 	}
 	slices.SortFunc(c.Brokers, func(a, b *Broker) int { return cmp.Compare(a.ID, b.ID) })
+	c.addLoads(img, loads, first)
+	return c
+}
+
+// addLoads takes the partitions' sizes and the disks' state from the load reports. first has the index of each topic's partition 0 in
+// c.Partitions.
+func (c *Cluster) addLoads(img *metadata.Image, loads map[int32]*Load, first map[string]int) {
 	for id, load := range loads {
 		for _, d := range load.Directories {
 			if b := c.Broker(id); b != nil && d.Unwritable {
@@ -116,7 +128,6 @@ func Observe(img *metadata.Image, s Settings, loads map[int32]*Load, minISR func
 			}
 		}
 	}
-	return c
 }
 
 // Broker returns the broker with that id, or nil.
@@ -130,24 +141,24 @@ func (c *Cluster) Broker(id int32) *Broker {
 // Leaving reports whether a broker is to lose all its replicas.
 func (c *Cluster) Leaving(id int32) bool {
 	b := c.Broker(id)
-	return b != nil && b.Dead || slices.Contains(c.Operations.Decommission, id)
+	return (b != nil && b.Dead) || slices.Contains(c.Operations.Decommission, id)
 }
 
-// missing is how many bytes a broker has yet to copy of a partition that is being added to it.
-func (c *Cluster) missing(p *Partition, id int32) int64 {
+// bytesToCopy returns how many bytes of a partition a new replica on that broker still has to copy.
+func (c *Cluster) bytesToCopy(p *Partition, id int32) int64 {
 	if slices.Contains(p.ISR, id) {
 		return 0
 	}
-	return max(p.Bytes-c.Broker(id).Load.size(p), 0)
+	return max(p.Bytes-c.Broker(id).Load.replicaSize(p), 0)
 }
 
-// diskFault says why a broker's disk keeps its replica of a partition that is being reassigned out of the ISR, or is empty.
+// diskFault returns the disk problem that keeps a broker's replica out of the ISR during a reassignment, or "" if there is none.
 func (c *Cluster) diskFault(p *Partition, id int32) string {
 	switch {
 	case slices.Contains(p.ISR, id):
 	case slices.Contains(p.Offline, id):
 		return "is offline or cannot be written"
-	case c.Broker(id).Load.lacks(p, c.missing(p, id)):
+	case c.Broker(id).Load.lacksSpace(p, c.bytesToCopy(p, id)):
 		return "is too full"
 	}
 	return ""
@@ -172,28 +183,31 @@ type Voter struct {
 // voterSilenceMax is how long a voter may be silent or behind, and still count as up.
 const voterSilenceMax = 3 * time.Second
 
-// QuorumOf reads an answer to DescribeQuorum. A voter whose broker is fenced counts as down, since that is noticed sooner.
+// QuorumOf builds a Quorum from a DescribeQuorum response. A voter whose broker is fenced counts as down, because the controller fences
+// a broker sooner than the quorum notices its silence.
 func QuorumOf(img *metadata.Image, r *kmsg.DescribeQuorumResponseTopicPartition, dynamic bool) Quorum {
 	q := Quorum{Leader: r.LeaderID, Dynamic: dynamic}
-	var now int64 // by the leader's clock
+	var now int64 // the latest fetch stands in for the leader's current time
 	for _, v := range r.CurrentVoters {
 		now = max(now, v.LastFetchTimestamp)
 	}
 	for _, v := range r.CurrentVoters {
 		recent := func(at int64) bool { return now-at <= voterSilenceMax.Milliseconds() }
 		b := img.Broker(v.ReplicaID)
-		up := recent(v.LastFetchTimestamp) && (v.LogEndOffset >= r.HighWatermark || recent(v.LastCaughtUpTimestamp)) && (b == nil || !b.Fenced)
-		up = up && !Replaced(r, v)
+		caughtUp := v.LogEndOffset >= r.HighWatermark || recent(v.LastCaughtUpTimestamp)
+		fenced := b != nil && b.Fenced
+		up := recent(v.LastFetchTimestamp) && caughtUp && !fenced && !Replaced(r, v)
 		q.Voters = append(q.Voters, Voter{ID: v.ReplicaID, Up: up || v.ReplicaID == r.LeaderID, Directory: v.ReplicaDirectoryID})
 	}
 	slices.SortFunc(q.Voters, func(a, b Voter) int { return cmp.Compare(a.ID, b.ID) })
 	return q
 }
 
-// Replaced reports whether a voter's node now runs with another metadata directory, and so as an observer.
+// Replaced reports whether a voter's node now runs with another metadata directory, which makes the node an observer.
 func Replaced(r *kmsg.DescribeQuorumResponseTopicPartition, voter kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
 	return slices.ContainsFunc(r.Observers, func(o kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
-		return o.ReplicaID == voter.ReplicaID && o.ReplicaDirectoryID != voter.ReplicaDirectoryID && o.LastFetchTimestamp > voter.LastFetchTimestamp
+		sameNodeOtherDisk := o.ReplicaID == voter.ReplicaID && o.ReplicaDirectoryID != voter.ReplicaDirectoryID
+		return sameNodeOtherDisk && o.LastFetchTimestamp > voter.LastFetchTimestamp
 	})
 }
 
@@ -202,14 +216,16 @@ func (q Quorum) Votes(id int32) bool {
 	return slices.ContainsFunc(q.Voters, func(v Voter) bool { return v.ID == id })
 }
 
-// Spare is how many more voters may fail after some have been removed and others stopped. It is negative without a majority.
+// Spare returns how many more voters may fail after the given voters are removed or stopped. The result is negative without a majority.
 func (q Quorum) Spare(removed, stopped []int32) int {
 	voters, up := 0, 0
 	for _, v := range q.Voters {
-		if !slices.Contains(removed, v.ID) {
-			if voters++; v.Up && !v.Stalled && !slices.Contains(stopped, v.ID) {
-				up++
-			}
+		if slices.Contains(removed, v.ID) {
+			continue
+		}
+		voters++
+		if v.Up && !v.Stalled && !slices.Contains(stopped, v.ID) {
+			up++
 		}
 	}
 	return up - (voters/2 + 1)

@@ -8,24 +8,25 @@ import (
 
 const diskFix = "quire cluster status names the directory and its repair"
 
-// complete takes a partition off the brokers that leave, and gives it the replication factor that was asked for. keeps I3
-func (p *planner) complete(e *entry) {
+// planRequiredMove moves a partition off the brokers that are leaving, and gives it the requested replication factor. keeps I3
+func (p *planner) planRequiredMove(e *entry) {
 	factor := cmp.Or(p.Operations.Factor(e.Topic.Name), len(e.nodes))
 	leaves := slices.ContainsFunc(e.nodes, func(n *node) bool { return n.leaving })
 	if e.Reassigning() {
 		p.noteStalled(e)
 	}
-	// A running move is replaced only if it leads to a broker that leaves, since it might never end.
+	// A running move is replaced only if its target has a broker that is leaving, because such a move might never finish.
 	if !leaves && (factor == len(e.nodes) || e.Reassigning()) {
 		return
 	}
 	if e.Leader < 0 {
-		note(&p.Obstacles, e.Partition, fmt.Sprintf("no broker that runs has all the records; the replicas are on %v", slices.Sorted(slices.Values(e.Replicas))),
+		addObstacle(&p.Obstacles, e.Partition,
+			fmt.Sprintf("no broker that runs has all the records; the replicas are on %v", slices.Sorted(slices.Values(e.Replicas))),
 			"start one of those brokers. If their disks are lost, delete the topic or run quire cluster elect")
 		return
 	}
 	if factor < len(e.nodes) && factor < e.MinISR {
-		note(&p.Obstacles, e.Partition, fmt.Sprintf("a replication factor of %d is below min.insync.replicas=%d", factor, e.MinISR),
+		addObstacle(&p.Obstacles, e.Partition, fmt.Sprintf("a replication factor of %d is below min.insync.replicas=%d", factor, e.MinISR),
 			fmt.Sprintf("first run quire topic config %s min.insync.replicas=%d", e.Topic.Name, factor))
 		return
 	}
@@ -35,21 +36,30 @@ func (p *planner) complete(e *entry) {
 		nodes = slices.DeleteFunc(nodes, func(n *node) bool { return n == least })
 	}
 	for len(nodes) < factor {
-		n := p.choose(e, nodes, factor)
+		n := p.chooseBroker(e, nodes, factor)
 		if n == nil {
 			return
 		}
 		nodes = append(nodes, n)
 	}
-	if racksOf(nodes) < min(racksOf(e.nodes), factor) && !slices.ContainsFunc(e.nodes, func(n *node) bool { return !n.Registered }) {
-		note(&p.Risks, e.Partition, "too few racks remain, so replicas that are in different racks now would share one", "add a broker to the rack that loses one")
-	}
-	if e.blocksWrites() && slices.ContainsFunc(nodes, func(n *node) bool { return !slices.Contains(e.Replicas, n.ID) }) {
-		note(&p.Risks, e.Partition, fmt.Sprintf("the replication factor is below min.insync.replicas=%d, so acks=all would be refused until the new replicas are in sync", e.MinISR),
-			fmt.Sprintf("first run quire topic config %s min.insync.replicas=%d, and raise it afterwards", e.Topic.Name, len(e.Replicas)))
-	}
+	p.noteRisks(e, nodes, factor)
 	p.assign(e, nodes)
 	e.fixed = true
+}
+
+// noteRisks records what an operator has to accept before a partition moves to those nodes.
+func (p *planner) noteRisks(e *entry, nodes []*node, factor int) {
+	racksKnown := !slices.ContainsFunc(e.nodes, func(n *node) bool { return !n.Registered })
+	if racksKnown && racksOf(nodes) < min(racksOf(e.nodes), factor) {
+		addObstacle(&p.Risks, e.Partition, "too few racks remain, so replicas that are in different racks now would share one",
+			"add a broker to the rack that loses one")
+	}
+	if e.blocksWrites() && slices.ContainsFunc(nodes, func(n *node) bool { return !slices.Contains(e.Replicas, n.ID) }) {
+		const cause = "the replication factor is below min.insync.replicas=%d, " +
+			"so acks=all would be refused until the new replicas are in sync"
+		addObstacle(&p.Risks, e.Partition, fmt.Sprintf(cause, e.MinISR),
+			fmt.Sprintf("first run quire topic config %s min.insync.replicas=%d, and raise it afterwards", e.Topic.Name, len(e.Replicas)))
+	}
 }
 
 // blocksWrites reports whether adding replicas would stop writes with acks=all. As in Kafka, min.insync.replicas is capped by
@@ -58,7 +68,8 @@ func (p *Partition) blocksWrites() bool {
 	return len(p.ISR) == len(p.Replicas) && len(p.ISR) < p.MinISR
 }
 
-// leastNeeded picks the replica to drop: one that is out of sync, may be gone, shares its rack, and is on a busy broker.
+// leastNeeded picks the replica to drop. In this order, it prefers one that is out of sync, is down or in maintenance, shares its rack,
+// is on a busy broker, or is not the leader.
 func (p *planner) leastNeeded(e *entry, nodes []*node) *node {
 	return slices.MaxFunc(nodes, func(a, b *node) int {
 		return cmp.Or(
@@ -80,41 +91,51 @@ func compareBool(a, b bool) int {
 	return -1
 }
 
-// choose picks the broker for one more replica, from the racks that have the fewest. It does not settle for another rack when
-// those brokers are down or full, but notes an obstacle and returns nil. keeps I2
-func (p *planner) choose(e *entry, nodes []*node, factor int) *node {
+// The rank of a broker for a new replica is ranksPerRackReplica for each replica in its rack, plus a penalty. Lower is better.
+const (
+	penaltyNotReady     = 1
+	penaltyNoRoom       = 2
+	ranksPerRackReplica = 3
+)
+
+// chooseBroker picks the broker for one more replica, from the racks that have the fewest replicas of the partition. If those brokers
+// are down or full, it does not use another rack: it records an obstacle and returns nil. keeps I2
+func (p *planner) chooseBroker(e *entry, nodes []*node, factor int) *node {
 	var best *node
 	var bestCost float64
-	var bestRank int // lower is better: by rack, and then by whether it can take the replica
+	var bestRank int
 	candidates := 0
 	for _, n := range p.nodes {
-		if !n.candidate() {
+		if !n.takesReplicas() {
 			continue
 		}
-		if candidates++; slices.Contains(nodes, n) {
+		candidates++
+		if slices.Contains(nodes, n) {
 			continue
 		}
-		rank := 3 * inRack(nodes, n.rack)
+		rank := ranksPerRackReplica * inRack(nodes, n.rack)
 		switch {
-		case !n.fits(e, 0):
-			rank += 2
+		case !n.hasRoomFor(e, 0):
+			rank += penaltyNoRoom
 		case !p.ready(n):
-			rank++
+			rank += penaltyNotReady
 		}
-		if cost := p.cost(n, e); best == nil || rank < bestRank || rank == bestRank && cost < bestCost {
+		if cost := p.cost(n, e); best == nil || rank < bestRank || (rank == bestRank && cost < bestCost) {
 			best, bestRank, bestCost = n, rank, cost
 		}
 	}
 	switch {
 	case best == nil:
-		note(&p.Obstacles, e.Partition, fmt.Sprintf("too few brokers for a replication factor of %d: %d can take replicas", factor, candidates),
+		addObstacle(&p.Obstacles, e.Partition,
+			fmt.Sprintf("too few brokers for a replication factor of %d: %d can take replicas", factor, candidates),
 			"add a broker, or choose a lower factor with quire topic set-replication")
-	case best.Load.failed(e.Partition):
-		note(&p.Obstacles, e.Partition, fmt.Sprintf("broker %d has an earlier copy in a log directory that is offline", best.ID), diskFix)
-	case bestRank%3 == 2:
-		note(&p.Obstacles, e.Partition, fmt.Sprintf("the disk of broker %d would be more than %d%% full", best.ID, p.DiskPercent),
+	case best.Load.logOffline(e.Partition):
+		addObstacle(&p.Obstacles, e.Partition, fmt.Sprintf("broker %d has an earlier copy in a log directory that is offline", best.ID),
+			diskFix)
+	case bestRank%ranksPerRackReplica == penaltyNoRoom:
+		addObstacle(&p.Obstacles, e.Partition, fmt.Sprintf("the disk of broker %d would be more than %d%% full", best.ID, p.DiskPercent),
 			"add a broker or a disk, lower retention, or raise balancer.disk.percent")
-	case bestRank%3 == 1:
+	case bestRank%ranksPerRackReplica == penaltyNotReady:
 		p.noteAbsent(e.Partition, best.Broker)
 	default:
 		return best
@@ -122,16 +143,18 @@ func (p *planner) choose(e *entry, nodes []*node, factor int) *node {
 	return nil
 }
 
+// noteAbsent records the obstacle that a broker is in maintenance or down. part may be nil.
 func (p *planner) noteAbsent(part *Partition, b *Broker) {
 	if slices.Contains(p.Operations.Maintenance, b.ID) {
-		note(&p.Obstacles, part, fmt.Sprintf("broker %d is in maintenance", b.ID), fmt.Sprintf("run quire cluster maintenance %d --end", b.ID))
+		addObstacle(&p.Obstacles, part, fmt.Sprintf("broker %d is in maintenance", b.ID),
+			fmt.Sprintf("run quire cluster maintenance %d --end", b.ID))
 	} else {
-		note(&p.Obstacles, part, fmt.Sprintf("broker %d is down or does not answer", b.ID),
+		addObstacle(&p.Obstacles, part, fmt.Sprintf("broker %d is down or does not answer", b.ID),
 			fmt.Sprintf("bring it back, or run quire cluster decommission %d", b.ID))
 	}
 }
 
-// noteStalled says why a running move that the operations wait for makes no progress.
+// noteStalled records why a running move makes no progress, if an operation waits for that move.
 func (p *planner) noteStalled(e *entry) {
 	if !e.Own && !slices.ContainsFunc(e.Removing, p.Leaving) {
 		return
@@ -143,7 +166,7 @@ func (p *planner) noteStalled(e *entry) {
 		case !n.Up:
 			p.noteAbsent(e.Partition, n.Broker)
 		case fault != "":
-			note(&p.Obstacles, e.Partition, fmt.Sprintf("the log directory of a replica on broker %d %s", n.ID, fault), diskFix)
+			addObstacle(&p.Obstacles, e.Partition, fmt.Sprintf("the log directory of a replica on broker %d %s", n.ID, fault), diskFix)
 		}
 	}
 }

@@ -1,6 +1,6 @@
 // Package balancer decides which replicas move where: to empty a broker, to change a replication factor, or to even out a cluster.
-// It also says how many failures a cluster survives, and whether a node can stop. Its functions are pure. The active controller
-// carries out their plans, and the admin routes show them.
+// It also computes how many failures a cluster survives, and whether a node can stop. Its functions are pure and start no goroutines.
+// The active controller carries out their plans, and the admin routes show them.
 //
 //	I1  a plan depends only on its Cluster, so planning again after any part of it continues the same work
 //	I2  a replica moves only to a broker that is up, stays in the cluster and has room for it

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// evenLeaders changes the order of the replicas of those partitions, so that each broker is first in about as many as the others.
+// evenLeaders reorders the replicas of those partitions, so that each broker is the preferred leader of about as many partitions as the
+// others.
 func (p *planner) evenLeaders(entries []*entry) {
 	var open []*node
 	for _, n := range p.nodes {
@@ -23,40 +24,42 @@ func (p *planner) evenLeaders(entries []*entry) {
 		for _, e := range entries {
 			first, best := e.nodes[0], e.nodes[0]
 			for _, n := range e.nodes {
-				if mayLead(n) && n.leads < best.leads {
+				if mayLead(n) && n.leaderCount < best.leaderCount {
 					best = n
 				}
 			}
-			if first.leads-best.leads > within {
-				p.prefer(e, best)
+			if first.leaderCount-best.leaderCount > within {
+				p.preferLeader(e, best)
 				changed = true
 			}
 		}
 	}
-	// Two brokers that share no partition can still even out through others. Such cases are few.
+	// Two brokers that share no partition can still pass leadership through a third broker. That is rare, so the rounds are limited.
 	for range 4 * len(open) {
-		slices.SortStableFunc(open, func(a, b *node) int { return b.leads - a.leads })
-		if open[0].leads-open[len(open)-1].leads <= within || !p.passLeadership(entries, open, within, mayLead) {
+		slices.SortStableFunc(open, func(a, b *node) int { return b.leaderCount - a.leaderCount })
+		if open[0].leaderCount-open[len(open)-1].leaderCount <= within || !p.passLeadership(entries, open, within, mayLead) {
 			return
 		}
 	}
 }
 
-func (p *planner) prefer(e *entry, n *node) {
+// preferLeader makes n the preferred leader of a partition.
+func (p *planner) preferLeader(e *entry, n *node) {
 	nodes := slices.Clone(e.nodes)
 	i := slices.Index(nodes, n)
 	nodes[0], nodes[i] = nodes[i], nodes[0]
 	p.assign(e, nodes)
 }
 
-// passLeadership finds the shortest chain of partitions from a broker that leads many to one that leads few, and passes one
-// leadership along it. open is sorted with the busiest first.
+// passLeadership moves one leadership from a broker that leads many partitions to one that leads few, along the shortest chain of
+// brokers that share partitions. open is sorted by leader count, the highest first.
 func (p *planner) passLeadership(entries []*entry, open []*node, within int, mayLead func(*node) bool) bool {
 	led := map[*node][]*entry{}
 	for _, e := range entries {
 		led[e.nodes[0]] = append(led[e.nodes[0]], e)
 	}
-	// A broker that a busier one has reached in vain is of no use to the others.
+	// reachedBy is shared by all searches. If the search from a busier broker found no chain through a broker, a later search finds
+	// none either.
 	reachedBy := map[*node]*entry{}
 	for _, start := range open {
 		if _, seen := reachedBy[start]; seen {
@@ -69,12 +72,14 @@ func (p *planner) passLeadership(entries []*entry, open []*node, within int, may
 					if _, seen := reachedBy[n]; seen || !mayLead(n) {
 						continue
 					}
-					if reachedBy[n], queue = e, append(queue, n); start.leads-n.leads <= within {
+					reachedBy[n] = e
+					queue = append(queue, n)
+					if start.leaderCount-n.leaderCount <= within {
 						continue
 					}
 					for n != start {
 						former := reachedBy[n].nodes[0]
-						p.prefer(reachedBy[n], n)
+						p.preferLeader(reachedBy[n], n)
 						n = former
 					}
 					return true
@@ -85,8 +90,8 @@ func (p *planner) passLeadership(entries []*entry, open []*node, within int, may
 	return false
 }
 
-// spreadSuccessors orders the followers of the partitions that move anyway. The second replica takes over from a failed
-// leader, so each leader's partitions should have different ones.
+// spreadSuccessors orders the followers of the partitions that move anyway. The second replica takes over from a failed leader, so the
+// partitions of one leader should have different second replicas.
 func (p *planner) spreadSuccessors() {
 	successors, moves := map[[2]*node]int{}, map[*entry]bool{}
 	for _, e := range p.changed {
@@ -101,7 +106,8 @@ func (p *planner) spreadSuccessors() {
 		if len(e.nodes) > 1 && moves[e] {
 			leader := e.nodes[0]
 			slices.SortStableFunc(e.nodes[1:], func(a, b *node) int {
-				return cmp.Or(compareBool(a.rack == leader.rack, b.rack == leader.rack), successors[[2]*node{leader, a}]-successors[[2]*node{leader, b}])
+				otherRackFirst := compareBool(a.rack == leader.rack, b.rack == leader.rack)
+				return cmp.Or(otherRackFirst, successors[[2]*node{leader, a}]-successors[[2]*node{leader, b}])
 			})
 			successors[[2]*node(e.nodes)]++
 		}

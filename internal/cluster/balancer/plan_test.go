@@ -193,8 +193,8 @@ func TestLeadersAreEvenedOutThroughOtherBrokers(t *testing.T) {
 	p := newPlanner(m.Cluster)
 	p.evenLeaders(p.entries)
 	for _, n := range p.nodes {
-		if n.leads != 1 {
-			t.Errorf("broker %d leads %d partitions", n.ID, n.leads)
+		if n.leaderCount != 1 {
+			t.Errorf("broker %d leads %d partitions", n.ID, n.leaderCount)
 		}
 	}
 }

@@ -18,7 +18,8 @@ const (
 
 func toleranceOf(mean float64, least int64) int64 { return max(int64(mean*tolerance), least) }
 
-// mayRebalance notes the brokers that a rebalance has to wait for. Evening out the others would be undone when they return.
+// mayRebalance reports whether all brokers that stay are ready, and records an obstacle for each one that is not. A rebalance without
+// such a broker would have to be undone when it returns.
 func (p *planner) mayRebalance() bool {
 	all := true
 	for _, n := range p.nodes {
@@ -35,7 +36,8 @@ func (p *planner) mayRebalance() bool {
 func (p *planner) rebalance() {
 	var open []*node
 	for _, n := range p.nodes {
-		if n.topics = map[*metadata.Topic]int{}; n.candidate() {
+		n.topics = map[*metadata.Topic]int{}
+		if n.takesReplicas() {
 			open = append(open, n)
 		}
 	}
@@ -46,7 +48,8 @@ func (p *planner) rebalance() {
 		}
 		e.fixed = e.fixed || e.blocksWrites()
 		for _, n := range e.nodes {
-			if n.topics[e.Topic]++; !e.fixed {
+			n.topics[e.Topic]++
+			if !e.fixed {
 				n.movable = append(n.movable, e)
 			}
 		}
@@ -54,11 +57,11 @@ func (p *planner) rebalance() {
 	p.spreadRacks(open)
 	receivers := slices.DeleteFunc(slices.Clone(open), func(n *node) bool { return n.Load.room(p.DiskPercent) < 0 })
 	for _, n := range p.nodes {
-		p.relieve(n, receivers)
+		p.relieveFullDisk(n, receivers)
 	}
 	for moved := true; moved; {
-		p.level(receivers, func(n *node) int64 { return int64(n.count) }, toleranceOf(p.meanCount, 1), p.shiftReplica)
-		moved = p.level(receivers, func(n *node) int64 { return n.bytes }, toleranceOf(p.meanBytes, bytesNegligible), p.shiftBytes)
+		p.equalize(receivers, func(n *node) int64 { return int64(n.replicaCount) }, toleranceOf(p.meanCount, 1), p.shiftReplica)
+		moved = p.equalize(receivers, func(n *node) int64 { return n.bytes }, toleranceOf(p.meanBytes, bytesNegligible), p.shiftBytes)
 	}
 	p.evenLeaders(settled)
 	for _, e := range settled {
@@ -71,8 +74,8 @@ func (p *planner) rebalance() {
 	}
 }
 
-// track keeps movable and topics up to date when the node gains or loses a partition.
-func (n *node) track(e *entry, sign int) {
+// trackReplica keeps movable and topics up to date when the node gains or loses a partition.
+func (n *node) trackReplica(e *entry, sign int) {
 	n.topics[e.Topic] += sign
 	i := sort.Search(len(n.movable), func(i int) bool { return n.movable[i].rank >= e.rank })
 	if sign > 0 {
@@ -94,10 +97,10 @@ func (e *entry) keepsRacks(from *node, rack int) bool {
 }
 
 func (e *entry) canMove(from, to *node) bool {
-	return !slices.Contains(e.nodes, to) && e.keepsRacks(from, to.rack) && to.fits(e, to.margin)
+	return !slices.Contains(e.nodes, to) && e.keepsRacks(from, to.rack) && to.hasRoomFor(e, to.margin)
 }
 
-// cheapest returns the least loaded of the nodes that are suitable, or nil.
+// cheapest returns the suitable node with the lowest cost for the partition, or nil.
 func (p *planner) cheapest(e *entry, nodes []*node, suitable func(*node) bool) (best *node) {
 	for _, n := range nodes {
 		if suitable(n) && (best == nil || p.cost(n, e) < p.cost(best, e)) {
@@ -107,7 +110,7 @@ func (p *planner) cheapest(e *entry, nodes []*node, suitable func(*node) bool) (
 	return best
 }
 
-// spreadRacks moves replicas from a rack that has several of a partition to one that has at least two fewer.
+// spreadRacks moves a partition's replicas from a rack that has several of them to a rack that has at least two fewer.
 func (p *planner) spreadRacks(open []*node) {
 	for _, e := range slices.Backward(p.entries) {
 		for p.racks > 1 && !e.fixed && racksOf(e.nodes) < len(e.nodes) {
@@ -124,16 +127,16 @@ func (p *planner) spreadRacks(open []*node) {
 	}
 }
 
-// relieve moves replicas away from a broker until it is within balancer.disk.percent.
-func (p *planner) relieve(from *node, open []*node) {
+// relieveFullDisk moves replicas away from a broker until it is within balancer.disk.percent.
+func (p *planner) relieveFullDisk(from *node, open []*node) {
 	excess := from.Load.excess(p.DiskPercent)
 	if excess <= 0 {
 		return
 	}
-	// Its space does not change when a replica leaves, so this is the most that it may hold.
+	// The broker's total space does not change when a replica leaves, so limit is the most that it may hold.
 	limit := from.Load.Bytes() - excess
 	for from.bytes > limit {
-		e := from.nearest(from.bytes-limit, 1, math.MaxInt64, nil, func(e *entry) bool {
+		e := from.replicaNearSize(from.bytes-limit, 1, math.MaxInt64, nil, func(e *entry) bool {
 			return slices.ContainsFunc(open, func(n *node) bool { return e.canMove(from, n) })
 		})
 		if e == nil {
@@ -144,9 +147,9 @@ func (p *planner) relieve(from *node, open []*node) {
 	}
 }
 
-// level shifts load from the heaviest nodes to the lightest, until no two that can exchange any differ by more than within.
-// It reports whether anything moved.
-func (p *planner) level(open []*node, load func(*node) int64, within int64, shift func(from, to *node) bool) (moved bool) {
+// equalize shifts load from the most loaded nodes to the least loaded ones. It ends when all nodes that can exchange replicas differ by
+// at most within. It reports whether anything moved.
+func (p *planner) equalize(open []*node, load func(*node) int64, within int64, shift func(from, to *node) bool) (moved bool) {
 	type route struct {
 		from *node
 		rack int
@@ -189,22 +192,24 @@ next:
 	}
 }
 
-// shiftReplica moves one replica, of the size that would close the gap in bytes together with the gap in replicas.
+// shiftReplica moves one replica. It picks a size at which the difference in bytes shrinks along with the difference in replicas.
 func (p *planner) shiftReplica(from, to *node) bool {
-	size := max(from.bytes-to.bytes, 0) / int64(from.count-to.count)
-	e := from.nearest(size, 0, math.MaxInt64, to, func(e *entry) bool { return e.canMove(from, to) })
+	size := max(from.bytes-to.bytes, 0) / int64(from.replicaCount-to.replicaCount)
+	e := from.replicaNearSize(size, 0, math.MaxInt64, to, func(e *entry) bool { return e.canMove(from, to) })
 	if e != nil {
 		p.move(e, from, to)
 	}
 	return e != nil
 }
 
-// shiftBytes moves one replica. If that would make the numbers of replicas less even, the smallest one moves back.
+// shiftBytes moves one replica to reduce the difference in bytes. If that would make the replica counts less even, the receiver's
+// smallest replica moves the other way.
 func (p *planner) shiftBytes(from, to *node) bool {
 	var back *entry
 	var returned int64
-	if from.count <= to.count {
-		if back = to.nearest(0, 0, math.MaxInt64, from, func(e *entry) bool { return e.canMove(to, from) }); back == nil {
+	if from.replicaCount <= to.replicaCount {
+		back = to.replicaNearSize(0, 0, math.MaxInt64, from, func(e *entry) bool { return e.canMove(to, from) })
+		if back == nil {
 			return false
 		}
 		returned = back.Bytes
@@ -214,13 +219,15 @@ func (p *planner) shiftBytes(from, to *node) bool {
 	if from.bytes > mean && to.bytes < mean {
 		size = min(from.bytes-mean, mean-to.bytes)
 	}
-	// A move must gain a fair part of the gap or of an average replica, and a swap more than it sends back.
+	// A move is worth its traffic only if it gains a sixteenth of the gap or a quarter of an average replica. A swap must also gain at
+	// least the bytes that it sends back.
 	least := max(min(gap/16, int64(p.meanBytes/p.meanCount)/4), returned, 1)
-	e := from.nearest(returned+size, returned+least, returned+gap-gap/8, to, func(e *entry) bool { return e.canMove(from, to) })
+	e := from.replicaNearSize(returned+size, returned+least, returned+gap-gap/8, to, func(e *entry) bool { return e.canMove(from, to) })
 	if e == nil {
 		return false
 	}
-	if p.move(e, from, to); back != nil {
+	p.move(e, from, to)
+	if back != nil {
 		p.move(back, to, from)
 	}
 	return true
@@ -229,21 +236,24 @@ func (p *planner) shiftBytes(from, to *node) bool {
 // choicesMax is how many replicas of about the right size are compared by topic.
 const choicesMax = 16
 
-// nearest returns the suitable replica whose size is between least and most and closest to size, or nil. Among those of
-// about that size it prefers a topic of which to, if not nil, has few.
-func (n *node) nearest(size, least, most int64, to *node, suitable func(*entry) bool) (best *entry) {
+// replicaNearSize returns the suitable replica whose size is closest to size and between least and most, or nil. If to is not nil, it
+// prefers among replicas of about that size a topic of which to has few replicas.
+func (n *node) replicaNearSize(size, least, most int64, to *node, suitable func(*entry) bool) (best *entry) {
 	size = min(max(size, least), most)
 	above := sort.Search(len(n.movable), func(i int) bool { return n.movable[i].Bytes >= size })
 	below, choices, reach := above-1, 0, int64(math.MaxInt64)
 	surplus := func(e *entry) int { return n.topics[e.Topic] - to.topics[e.Topic] }
 	for choices < choicesMax {
-		hasBelow, hasAbove := below >= 0 && n.movable[below].Bytes >= least, above < len(n.movable) && n.movable[above].Bytes <= most
+		hasBelow := below >= 0 && n.movable[below].Bytes >= least
+		hasAbove := above < len(n.movable) && n.movable[above].Bytes <= most
 		var e *entry
 		switch {
 		case hasBelow && (!hasAbove || size-n.movable[below].Bytes <= n.movable[above].Bytes-size):
-			e, below = n.movable[below], below-1
+			e = n.movable[below]
+			below--
 		case hasAbove:
-			e, above = n.movable[above], above+1
+			e = n.movable[above]
+			above++
 		default:
 			return best
 		}
@@ -255,9 +265,12 @@ func (n *node) nearest(size, least, most int64, to *node, suitable func(*entry) 
 		case to == nil:
 			return e
 		case best == nil:
-			best, reach, choices = e, distance+max(size/8, bytesNegligible/16), 1
+			best = e
+			reach = distance + max(size/8, bytesNegligible/16)
+			choices = 1
 		default:
-			if choices++; surplus(e) > surplus(best) {
+			choices++
+			if surplus(e) > surplus(best) {
 				best = e
 			}
 		}

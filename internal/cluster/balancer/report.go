@@ -12,10 +12,10 @@ type Report struct {
 	Quorum     Quorum              `json:"quorum"`
 	Operations metadata.Operations `json:"operations"`
 	Automatic  bool                `json:"automatic"`
-	// Replicating are the replication factors that were asked for and are not reached.
+	// Replicating has the requested replication factors that are not reached yet, by topic.
 	Replicating map[string]int `json:"replicating"`
 	Survives    Tolerance      `json:"survives"`
-	// Running are the first of the RunningCount reassignments, whoever started them.
+	// Running lists the first running reassignments, whoever started them. RunningCount counts all of them.
 	Running      []MoveReport `json:"running"`
 	RunningCount int          `json:"running_count"`
 	Plan         PlanReport   `json:"plan"`
@@ -26,15 +26,15 @@ type BrokerReport struct {
 	ID   int32  `json:"id"`
 	Rack string `json:"rack"`
 	Up   bool   `json:"up"`
-	// OutOfSync counts its replicas outside the ISR, or all if it is not up.
+	// OutOfSync counts the broker's replicas outside the ISR, or all its replicas if it is not up.
 	OutOfSync int `json:"out_of_sync"`
-	// Free is the free disk space in bytes, or -1 if the broker did not say.
+	// Free is the free disk space in bytes, or -1 if the broker has not reported it.
 	Free  int64 `json:"free"`
 	Now   Share `json:"now"`
-	After Share `json:"after"` // the plan
+	After Share `json:"after"` // once the plan is complete
 }
 
-// A Share is what a broker holds.
+// A Share counts the replicas, leaders and bytes on a broker.
 type Share struct {
 	Replicas int   `json:"replicas"`
 	Leaders  int   `json:"leaders"`
@@ -46,19 +46,19 @@ type MoveReport struct {
 	Partition string  `json:"partition"`
 	From      []int32 `json:"from"`
 	To        []int32 `json:"to"`
-	Bytes     int64   `json:"bytes"` // that remain to be copied
+	Bytes     int64   `json:"bytes"` // the bytes that remain to be copied
 }
 
 // A PlanReport sums up the remaining work, which includes the balancer's running moves.
 type PlanReport struct {
-	Partitions     int   `json:"partitions"` // that change their brokers
+	Partitions     int   `json:"partitions"` // partitions that change their brokers
 	Leaders        int   `json:"leaders"`    // partitions that change only their leader
 	DirectoryMoves int   `json:"directory_moves"`
 	Bytes          int64 `json:"bytes"`
 	Throttle       int64 `json:"throttle"`
 	// Seconds is how long the busiest broker needs at that throttle.
 	Seconds   int64        `json:"seconds"`
-	Moves     []MoveReport `json:"moves"` // the first that have not started
+	Moves     []MoveReport `json:"moves"` // the first moves that have not started
 	Survives  Tolerance    `json:"survives"`
 	Obstacles []Obstacle   `json:"obstacles"`
 	Risks     []Obstacle   `json:"risks"`
@@ -68,13 +68,13 @@ type PlanReport struct {
 	Paused bool `json:"paused"`
 }
 
-// Work is a number of moves, and what they copy.
+// Work is a number of moves and the bytes that they copy.
 type Work struct {
 	Moves int   `json:"moves"`
 	Bytes int64 `json:"bytes"`
 }
 
-// Remainder is all that is left to move.
+// Remainder returns the planned work plus the waiting work.
 func (p PlanReport) Remainder() Work {
 	return Work{p.Partitions + p.DirectoryMoves + p.Waiting.Moves, p.Bytes + p.Waiting.Bytes}
 }
@@ -125,21 +125,27 @@ func (c *Cluster) anyMoveProceeds() bool {
 
 func (c *Cluster) report(plan Plan) Report {
 	obstacles, risks := c.VoterChange()
-	r := Report{Quorum: c.Quorum, Operations: c.Operations, Automatic: c.Auto, Replicating: c.Replicating(), Survives: c.Tolerance(), Brokers: c.brokerReports(plan)}
+	r := Report{
+		Quorum: c.Quorum, Operations: c.Operations, Automatic: c.Auto, Replicating: c.Replicating(), Survives: c.Tolerance(),
+		Brokers: c.brokerReports(plan),
+	}
 	r.Plan = PlanReport{
 		Throttle: c.Throttle, Survives: c.ToleranceAfter(plan), DirectoryMoves: len(plan.Directories),
 		Obstacles: append(obstacles, plan.Obstacles...), Risks: append(risks, plan.Risks...),
 	}
 	sends, receives := map[int32]int64{}, map[int32]int64{}
-	describe := func(list *[]MoveReport, p *Partition, to, added []int32, counts bool) {
+	describe := func(list *[]MoveReport, p *Partition, to, added []int32, partOfPlan bool) {
 		m := MoveReport{Partition: p.Name(), From: without(p.Replicas, p.Adding), To: to}
 		for _, id := range added {
-			if m.Bytes += c.missing(p, id); counts {
-				receives[id] += c.missing(p, id)
+			m.Bytes += c.bytesToCopy(p, id)
+			if partOfPlan {
+				receives[id] += c.bytesToCopy(p, id)
 			}
 		}
-		if counts {
-			r.Plan.Partitions, r.Plan.Bytes, sends[p.Leader] = r.Plan.Partitions+1, r.Plan.Bytes+m.Bytes, sends[p.Leader]+m.Bytes
+		if partOfPlan {
+			r.Plan.Partitions++
+			r.Plan.Bytes += m.Bytes
+			sends[p.Leader] += m.Bytes
 		}
 		if len(*list) < listedMax {
 			*list = append(*list, m)
@@ -159,7 +165,8 @@ func (c *Cluster) report(plan Plan) Report {
 		}
 	}
 	for _, m := range plan.Directories {
-		r.Plan.Bytes, receives[m.Broker] = r.Plan.Bytes+m.Bytes, receives[m.Broker]+m.Bytes
+		r.Plan.Bytes += m.Bytes
+		receives[m.Broker] += m.Bytes
 	}
 	for _, b := range c.Brokers {
 		r.Plan.Seconds = max(r.Plan.Seconds, max(sends[b.ID], receives[b.ID])/c.Throttle)
@@ -179,7 +186,7 @@ func (c *Cluster) brokerReports(plan Plan) []BrokerReport {
 		for _, id := range p.Replicas {
 			b, bytes := byID[id], p.Bytes
 			if slices.Contains(p.Adding, id) {
-				bytes -= c.missing(p, id)
+				bytes -= c.bytesToCopy(p, id)
 			} else if !slices.Contains(p.ISR, id) || !b.Up {
 				b.OutOfSync++
 			}
@@ -197,7 +204,9 @@ func (c *Cluster) brokerReports(plan Plan) []BrokerReport {
 }
 
 func (s *Share) add(bytes int64, leads bool) {
-	if s.Replicas, s.Bytes = s.Replicas+1, s.Bytes+bytes; leads {
+	s.Replicas++
+	s.Bytes += bytes
+	if leads {
 		s.Leaders++
 	}
 }

@@ -5,23 +5,24 @@ import (
 	"slices"
 )
 
-// A Tolerance says how many more nodes may fail at once, whichever they are. A negative number means that the thing is lost already.
+// A Tolerance says how many more nodes may fail at once, whichever they are. A negative number means that the quorum, the records or
+// the writes are unavailable already.
 type Tolerance struct {
-	// Quorum is how many the controller quorum survives.
+	// Quorum is the number of failures that the controller quorum survives.
 	Quorum int `json:"quorum"`
-	// Records is how many leave every partition a replica with all its records. Writes is how many leave acks=all working.
-	// Both are nil without partitions.
+	// Records is the number of failures after which every partition still has a replica with all its records. Writes is the number
+	// after which acks=all still works. Both are nil if there are no partitions.
 	Records *Limit `json:"records"`
 	Writes  *Limit `json:"writes"`
 }
 
-// A Limit is a number of failures, and the first partition that survives no more.
+// A Limit is a number of tolerated failures, and the first partition that tolerates only that many.
 type Limit struct {
 	Failures  int    `json:"failures"`
 	Partition string `json:"partition"`
 }
 
-// Failures is how many failures leave everything working.
+// Failures returns the number of failures after which the quorum and all writes still work.
 func (t Tolerance) Failures() int {
 	if t.Writes == nil {
 		return t.Quorum
@@ -29,7 +30,7 @@ func (t Tolerance) Failures() int {
 	return min(t.Quorum, t.Writes.Failures)
 }
 
-// Tolerance is that of the cluster now.
+// Tolerance returns the failures that the cluster survives now.
 func (c *Cluster) Tolerance() Tolerance {
 	return c.tolerance(nil, nil, func(p *Partition) (isr []int32, replicas int) {
 		if p.Leader < 0 {
@@ -39,7 +40,8 @@ func (c *Cluster) Tolerance() Tolerance {
 	})
 }
 
-// ToleranceAfter is that of the cluster once the plan and the running moves are complete, and the nodes in maintenance have stopped.
+// ToleranceAfter returns the failures that the cluster survives once the plan and the running moves are complete, and the nodes in
+// maintenance have stopped.
 func (c *Cluster) ToleranceAfter(plan Plan) Tolerance {
 	targets := plan.targets()
 	return c.tolerance(c.Operations.Decommission, c.Operations.Maintenance, func(p *Partition) (isr []int32, replicas int) {
@@ -68,7 +70,7 @@ func (plan Plan) targets() func(*Partition) []int32 {
 	}
 }
 
-// tolerance is that of the cluster after some voters have been removed and others stopped.
+// tolerance returns the failures that the cluster survives after the given voters are removed or stopped.
 // A broker that is not up stays in the ISR until a controller removes it, and counts as missing.
 func (c *Cluster) tolerance(removed, stopped []int32, state func(*Partition) (isr []int32, replicas int)) Tolerance {
 	t := Tolerance{Quorum: c.Quorum.Spare(removed, stopped)}
@@ -108,95 +110,102 @@ func (c *Cluster) tolerance(removed, stopped []int32, state func(*Partition) (is
 			withQuorum = t.Quorum
 		}
 		lower(&t.Records, inSync-1, p)
-		lower(&t.Writes, min(writers-p.required(replicas), withQuorum), p)
+		lower(&t.Writes, min(writers-p.requiredISR(replicas), withQuorum), p)
 	}
 	return t
 }
 
 const repairDisk = "repair that disk first; quire doctor names it"
 
-// CanStop says what keeps a node from stopping now. Obstacles pass by themselves or with a repair; risks stay until the
-// cluster has more replicas or voters. Nodes that asked for maintenance before it count as stopped, so two never wait for each other.
+// CanStop returns the reasons why a node cannot stop now. Obstacles end by themselves or after a repair. Risks remain until the cluster
+// has more replicas or voters. Nodes that entered maintenance before this one count as stopped, so two nodes never wait for each other.
 func (c *Cluster) CanStop(id int32) (obstacles, risks []Obstacle) {
 	earlier := c.Operations.Maintenance
 	if i := slices.Index(earlier, id); i >= 0 {
 		earlier = earlier[:i]
 	}
-	stopped, fix := append(slices.Clone(earlier), id), "bring the other nodes back, and let them catch up"
+	stopped := append(slices.Clone(earlier), id)
+	fix := "bring the other nodes back, and let them catch up"
 	if len(earlier) > 0 {
 		fix = fmt.Sprintf("finish with node %d first, and run quire cluster maintenance %[1]d --end", earlier[0])
 	}
 	switch q := c.Quorum; {
 	case !q.Votes(id) || q.Spare(nil, stopped) >= 0:
 	case len(q.Voters) < 3:
-		note(&risks, nil, fmt.Sprintf("the controller quorum has no majority without node %d", id), "add voters with quire cluster add-voter until there are three")
+		addObstacle(&risks, nil, fmt.Sprintf("the controller quorum has no majority without node %d", id),
+			"add voters with quire cluster add-voter until there are three")
 	case slices.ContainsFunc(q.Voters, func(v Voter) bool { return v.Stalled && v.ID != id }):
-		note(&obstacles, nil, "the metadata disk of another voter is stalled", repairDisk)
+		addObstacle(&obstacles, nil, "the metadata disk of another voter is stalled", repairDisk)
 	default:
-		note(&obstacles, nil, "too few other voters are up and not in maintenance", fix)
+		addObstacle(&obstacles, nil, "too few other voters are up and not in maintenance", fix)
 	}
 	absent := slices.Clone(stopped)
 	var unwritable []int32
 	for _, b := range c.Brokers {
-		if !b.Up { // it stays in the ISR until its failure is noticed
+		if !b.Up { // a failed broker stays in the ISR until the controller fences it
 			absent = append(absent, b.ID)
 		}
 		if b.Unwritable {
 			unwritable = append(unwritable, b.ID)
 		}
 	}
-	bears := func(p *Partition, replicas, isr []int32) bool {
-		// An earlier node may stop as soon as this one has caught up.
-		reliedOn := slices.Contains(isr, id) || slices.Contains(replicas, id) && len(without(isr, earlier)) < len(isr)
-		required, staying := p.required(len(replicas)), without(isr, absent)
-		// Where writes fail already, a node may stop. Otherwise a cluster whose disks are all full could not get larger ones.
+	toleratesStop := func(p *Partition, replicas, isr []int32) bool {
+		// A node that entered maintenance earlier may stop as soon as this node has caught up, so the partition relies on this one.
+		reliedOn := slices.Contains(isr, id) || (slices.Contains(replicas, id) && len(without(isr, earlier)) < len(isr))
+		required, staying := p.requiredISR(len(replicas)), without(isr, absent)
+		// If a partition's writes fail already, the node may stop. Otherwise nobody could replace the disks of a cluster whose disks
+		// are all full.
 		endsWrites := len(without(isr, unwritable)) >= required && len(without(staying, unwritable)) < required
 		switch {
 		case !reliedOn || (len(staying) >= required && !endsWrites):
 			return true
 		case len(staying) >= required:
-			note(&obstacles, p, "the disk of another replica takes no writes", repairDisk)
+			addObstacle(&obstacles, p, "the disk of another replica takes no writes", repairDisk)
 		case len(replicas) == 1:
-			note(&risks, p, fmt.Sprintf("broker %d has the only replica", id), "add replicas with quire topic set-replication")
+			addObstacle(&risks, p, fmt.Sprintf("broker %d has the only replica", id), "add replicas with quire topic set-replication")
 		case len(replicas) == required:
-			note(&risks, p, "all replicas are needed for min.insync.replicas, so acks=all would be refused", "add a replica with quire topic set-replication")
+			addObstacle(&risks, p, "all replicas are needed for min.insync.replicas, so acks=all would be refused",
+				"add a replica with quire topic set-replication")
 		default:
-			note(&obstacles, p, "too few other replicas are in sync", fix)
+			addObstacle(&obstacles, p, "too few other replicas are in sync", fix)
 		}
 		return false
 	}
 	for i := range c.Partitions {
 		// A running move may complete before the node stops.
-		if p := &c.Partitions[i]; bears(p, p.Replicas, p.ISR) && p.Reassigning() {
-			bears(p, p.Target(), without(slices.Concat(p.ISR, without(p.Adding, p.ISR)), p.Removing))
+		if p := &c.Partitions[i]; toleratesStop(p, p.Replicas, p.ISR) && p.Reassigning() {
+			toleratesStop(p, p.Target(), without(slices.Concat(p.ISR, without(p.Adding, p.ISR)), p.Removing))
 		}
 	}
 	return obstacles, risks
 }
 
-// VoterChange says what keeps the decommissioned brokers from giving up their votes, and what that would risk.
+// VoterChange returns the obstacles and the risks of removing the decommissioned brokers from the voters.
 func (c *Cluster) VoterChange() (obstacles, risks []Obstacle) {
 	q, leaving := c.Quorum, c.Operations.Decommission
 	staying := slices.DeleteFunc(slices.Clone(q.Voters), func(v Voter) bool { return slices.Contains(leaving, v.ID) })
 	down := slices.IndexFunc(staying, func(v Voter) bool { return !v.Up })
 	const addFirst = "first make another node a voter with quire cluster add-voter"
 	switch spare := q.Spare(leaving, nil); {
-	case len(staying) == len(q.Voters) || spare > 0 && q.Dynamic:
+	case len(staying) == len(q.Voters) || (spare > 0 && q.Dynamic):
 	case len(staying) == 0:
-		note(&obstacles, nil, "no voter would remain in the controller quorum", addFirst)
+		addObstacle(&obstacles, nil, "no voter would remain in the controller quorum", addFirst)
 	case !q.Dynamic:
-		note(&obstacles, nil, "the broker is a voter, and the voters of a static quorum cannot change",
-			"run kafka-features upgrade --feature kraft.version=1, and replace controller.quorum.voters by controller.quorum.bootstrap.servers")
+		addObstacle(&obstacles, nil, "the broker is a voter, and the voters of a static quorum cannot change",
+			"run kafka-features upgrade --feature kraft.version=1, "+
+				"and replace controller.quorum.voters by controller.quorum.bootstrap.servers")
 	case down >= 0:
-		note(&obstacles, nil, fmt.Sprintf("voter %d is down, so the remaining quorum would survive no failure", staying[down].ID),
+		addObstacle(&obstacles, nil, fmt.Sprintf("voter %d is down, so the remaining quorum would survive no failure", staying[down].ID),
 			"bring it back, or replace it with quire cluster add-voter and remove-voter")
 	default:
-		note(&risks, nil, fmt.Sprintf("the controller quorum would have %d of its %d voters left, and survive no failure", len(staying), len(q.Voters)), addFirst)
+		addObstacle(&risks, nil, fmt.Sprintf("the controller quorum would have %d of its %d voters left, and survive no failure",
+			len(staying), len(q.Voters)), addFirst)
 	}
 	return obstacles, risks
 }
 
-// NextVoterToRemove picks an empty broker that is being decommissioned, if the quorum can do without it now. Those that are down go first.
+// NextVoterToRemove picks a voter whose broker is being decommissioned and is empty, if the quorum can do without it now. Voters that
+// are down go first, and the leader goes last.
 func (c *Cluster) NextVoterToRemove() (next Voter, ok bool) {
 	q, leaving := c.Quorum, c.Operations.Decommission
 	if obstacles, _ := c.VoterChange(); len(obstacles) > 0 {
@@ -204,19 +213,20 @@ func (c *Cluster) NextVoterToRemove() (next Voter, ok bool) {
 	}
 	for _, v := range q.Voters {
 		safe := !v.Up || q.Spare([]int32{v.ID}, c.Operations.Maintenance) >= max(min(q.Spare(leaving, nil), 1), 0)
-		if slices.Contains(leaving, v.ID) && safe && c.Empty(v.ID) && (!ok || next.Up && (!v.Up || next.ID == q.Leader)) {
+		goesFirst := !ok || (next.Up && (!v.Up || next.ID == q.Leader))
+		if slices.Contains(leaving, v.ID) && safe && c.Empty(v.ID) && goesFirst {
 			next, ok = v, true
 		}
 	}
 	return next, ok
 }
 
-// HasSuccessor reports whether a voter besides those is up.
+// HasSuccessor reports whether a voter that is not in others is up.
 func (q Quorum) HasSuccessor(others []int32) bool {
 	return slices.ContainsFunc(q.Voters, func(v Voter) bool { return v.Up && !slices.Contains(others, v.ID) })
 }
 
-// Leads counts the partitions, and the quorum, that a node in maintenance has yet to hand over.
+// Leads counts the leaderships that a node in maintenance still has to hand over, including that of the quorum.
 func (c *Cluster) Leads(id int32) (count int) {
 	maintenance := append(slices.Clone(c.Operations.Maintenance), id)
 	if c.Quorum.Leader == id && c.Quorum.HasSuccessor(maintenance) {

@@ -20,9 +20,11 @@ import (
 )
 
 const (
-	// loadEvery is the interval of a broker's load reports while operations run. Each replica adds loadPerReplica.
-	loadEvery, loadPerReplica = 250 * time.Millisecond, 500 * time.Microsecond
-	// loadEveryIdle is the interval while the automatic balancer only watches.
+	// loadEvery is the interval of a broker's load reports while operations run.
+	loadEvery = 250 * time.Millisecond
+	// loadPerReplica lengthens that interval for each replica, because a larger report costs more.
+	loadPerReplica = 500 * time.Microsecond
+	// loadEveryIdle is the interval of the reports while the automatic balancer is on and no operation runs.
 	loadEveryIdle = 3 * time.Second
 )
 
@@ -33,9 +35,9 @@ type Options struct {
 	Settings func(*metadata.Image) balancer.Settings
 	Logs     *logdir.Manager
 	Mover    *logmove.Mover
-	// OpenDeferred opens the logs that the start has left closed, whose sizes are not known until then.
+	// OpenDeferred opens the logs that were left closed at startup. Their sizes are unknown until they are open.
 	OpenDeferred func()
-	// Report sends the body of a private.LoadKey request to the active controller, and returns that of the response.
+	// Report sends the body of a private.LoadKey request to the active controller, and returns the body of the response.
 	Report func(ctx context.Context, body []byte) ([]byte, error)
 	Log    *slog.Logger
 }
@@ -43,13 +45,13 @@ type Options struct {
 // An Agent acts for the balancer on one broker.
 type Agent struct {
 	o       Options
-	refused sync.Map // the paths of the directories of I3
+	refused sync.Map // the paths of the log directories to which a move has failed (I3)
 }
 
 // New returns an Agent that does not run yet.
 func New(o Options) *Agent { return &Agent{o: o} }
 
-// Load describes the broker's directories.
+// Load returns the sizes and the free space of the broker's log directories.
 func (a *Agent) Load() *balancer.Load {
 	a.o.OpenDeferred()
 	img := a.o.Image.Load()
@@ -91,8 +93,8 @@ func (a *Agent) describe(img *metadata.Image, info logdir.DirInfo) balancer.Dire
 	return d
 }
 
-// Run reports the load while the balancer needs it, and moves replicas between directories as the controller answers. It returns
-// when ctx ends.
+// Run reports the load while the balancer needs it, and starts the moves between log directories that the controller returns. Run
+// returns when ctx ends.
 func (a *Agent) Run(ctx context.Context) {
 	needed := func(img *metadata.Image) bool { return img.Balancing() || a.o.Settings(img).Auto } // keeps I1
 	var started []balancer.DirectoryMove
@@ -126,7 +128,7 @@ func (a *Agent) Run(ctx context.Context) {
 		timing.SleepOrWake(ctx, loadEvery+time.Duration(len(a.o.Logs.Logs()))*loadPerReplica, nil)
 		if !img.Balancing() {
 			idle, cancel := context.WithTimeout(ctx, loadEveryIdle)
-			_, _ = a.o.Image.Await(idle, (*metadata.Image).Balancing) // the next report is due either way
+			_, _ = a.o.Image.Await(idle, (*metadata.Image).Balancing) // a timeout is no error: the next report is due in both cases
 			cancel()
 		}
 	}
@@ -149,7 +151,7 @@ func (a *Agent) logOf(m balancer.DirectoryMove) *storage.Log {
 	return a.o.Logs.Log(storage.TopicPartition{Topic: m.Topic, Partition: m.Partition})
 }
 
-// endMoves cancels those of the moves that have not arrived, and returns their directories.
+// endMoves cancels the moves that have not finished, and returns their target directories.
 func (a *Agent) endMoves(moves []balancer.DirectoryMove) (unreached []string) {
 	for _, m := range moves {
 		if log := a.logOf(m); log != nil && path.Dir(log.Dir()) != path.Clean(m.To) {
@@ -160,7 +162,7 @@ func (a *Agent) endMoves(moves []balancer.DirectoryMove) (unreached []string) {
 	return unreached
 }
 
-// MoveRate returns the limit of moves between directories. A rebalance adds its own to the configured one.
+// MoveRate returns the byte rate limit of moves between log directories. During a rebalance, the balancer's throttle applies too.
 func (a *Agent) MoveRate(configured int64) int64 {
 	if img := a.o.Image.Load(); img.Operations().Rebalance {
 		return min(configured, a.o.Settings(img).Throttle)
@@ -168,7 +170,7 @@ func (a *Agent) MoveRate(configured int64) int64 {
 	return configured
 }
 
-// AwaitDecommission returns nil once the cluster has decommissioned this broker, and not only an earlier one with its id.
+// AwaitDecommission returns nil once the cluster has decommissioned this broker. An earlier broker with the same id does not count.
 func (a *Agent) AwaitDecommission(ctx context.Context) error {
 	_, err := a.o.Image.Await(ctx, func(img *metadata.Image) bool {
 		if img.Broker(a.o.NodeID) != nil {

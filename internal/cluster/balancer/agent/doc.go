@@ -5,5 +5,5 @@
 //	I2  the moves between directories that a rebalance started end with it
 //	I3  a directory to which a move has failed is reported as closed until the rebalance ends
 //
-// Plans are not made here: package balancer makes them, on the controller.
+// The package starts no goroutine: the node calls Agent.Run on one of its own. Package balancer makes the plans, on the controller.
 package agent
