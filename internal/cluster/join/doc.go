@@ -4,5 +4,5 @@
 //	I2  a node never takes an id that a running node has, nor one with replicas or a vote unless their directories are given up
 //	I3  a chosen id is registered before any directory is formatted with it
 //
-// Settings, listeners and the formatting itself are not known here.
+// The package keeps no goroutine running. Settings, listeners and the formatting itself are not known here.
 package join

@@ -34,17 +34,17 @@ type Options struct {
 	// LostDirs are the ids of the directories that the operator has given up.
 	LostDirs []string
 
-	// Addresses are those of controllers. Dialer reaches them on the listener with the name ControllerListener.
+	// Addresses are the controllers' addresses. Dialer connects to them on the listener with the name ControllerListener.
 	Addresses          []string
 	Dialer             *peer.Dialer
 	ControllerListener string
 	IsController       bool
 
-	// Endpoints are the node's broker listeners. Registration describes it as a broker.
+	// Endpoints are the node's broker listeners. Registration returns the node's BrokerRegistration request.
 	Endpoints    []metadata.Endpoint
 	Registration func(id int32, clusterID string, dirs [][16]byte) kmsg.BrokerRegistrationRequest
 
-	// Timeout bounds Find, and Identity. A controller that has fetched within RunningWithin counts as running.
+	// Timeout bounds Find and Identity, each separately. A controller that has fetched within RunningWithin counts as running.
 	Timeout, RunningWithin time.Duration
 	Log                    *slog.Logger
 }
@@ -76,10 +76,10 @@ func Find(ctx context.Context, o Options) (*Newcomer, error) {
 
 func (j *Newcomer) choosesID() bool { return j.o.NodeID < 0 }
 
-// A notYet is a failure that may pass.
-type notYet struct{ error }
+// A retriableError is a failure that may end by itself, so retry repeats the step.
+type retriableError struct{ error }
 
-// retry repeats a step while it fails with a notYet, for at most initial.broker.registration.timeout.ms.
+// retry repeats a step while it fails with a retriableError, for at most initial.broker.registration.timeout.ms.
 func (j *Newcomer) retry(ctx context.Context, step func(context.Context) error) error {
 	timeout := j.o.Timeout
 	limited, cancel := context.WithTimeout(ctx, timeout)
@@ -88,7 +88,7 @@ func (j *Newcomer) retry(ctx context.Context, step func(context.Context) error) 
 	var cause error
 	for warnAt := time.Now(); ; {
 		err := step(limited)
-		if _, passing := err.(notYet); !passing {
+		if _, retriable := err.(retriableError); !retriable {
 			return err
 		}
 		if limited.Err() == nil || cause == nil {
@@ -122,7 +122,7 @@ func (j *Newcomer) discover(ctx context.Context) error {
 		return fmt.Errorf("cannot join: check this node's certificate, trust store and login for the listener %s: %w",
 			j.o.ControllerListener, err)
 	case err != nil:
-		return notYet{err}
+		return retriableError{err}
 	case j.cluster != nil && c.ID != j.cluster.ID:
 		return fmt.Errorf("cannot join: the controllers' cluster id changed from %s to %s", j.cluster.ID, c.ID)
 	}
@@ -130,9 +130,9 @@ func (j *Newcomer) discover(ctx context.Context) error {
 	return nil
 }
 
-// badCredentials reports whether either side of a connection refused the other.
+// badCredentials reports whether either side of a connection rejected the other side's certificate or login.
 func badCredentials(err error) bool {
-	if each, ok := err.(interface{ Unwrap() []error }); ok { // one per address
+	if each, ok := err.(interface{ Unwrap() []error }); ok { // Discover joins one error per address
 		return slices.ContainsFunc(each.Unwrap(), badCredentials)
 	}
 	_, untrusted := errors.AsType[x509.UnknownAuthorityError](err)
@@ -168,7 +168,7 @@ func (j *Newcomer) usageOf(id int32) (t idUsage) {
 			t.dirs = append(t.dirs, dir.String())
 		}
 	}
-	var now int64 // by the leader's clock
+	var now int64 // the latest fetch stands in for the leader's current time
 	for _, v := range q.CurrentVoters {
 		now = max(now, v.LastFetchTimestamp)
 		if v.ReplicaID != id {
@@ -187,8 +187,8 @@ func (j *Newcomer) usageOf(id int32) (t idUsage) {
 	return t
 }
 
-// holds names what the id's directories held, "" if nothing.
-func (t idUsage) holds() string {
+// describe describes the replicas and the vote that belong to the node id. It returns "" if there are none.
+func (t idUsage) describe() string {
 	var parts []string
 	if t.replicas > 0 {
 		parts = append(parts, fmt.Sprintf("replicas of %d partitions", t.replicas))
@@ -205,16 +205,16 @@ func (j *Newcomer) checkID() error {
 	givenUp := len(t.dirs) > 0 && !slices.ContainsFunc(t.dirs, func(dir string) bool { return !slices.Contains(lost, dir) })
 	format := fmt.Sprintf("run `quire kafka-storage format --cluster-id %s --config FILE`", j.cluster.ID)
 	advice := fmt.Sprintf("node %d of cluster %s has %s. If this is a new node, give it another node.id. "+
-		"If it is node %[1]d, mount the right volume or correct log.dirs. If its disks are lost, ", j.id, j.cluster.ID, t.holds())
+		"If it is node %[1]d, mount the right volume or correct log.dirs. If its disks are lost, ", j.id, j.cluster.ID, t.describe())
 	switch {
-	case t.running && givenUp: // until the controller notices that it has stopped
-		return notYet{fmt.Errorf("node %d is still running", j.id)}
+	case t.running && givenUp: // the old process counts as running until the controller fences it
+		return retriableError{fmt.Errorf("node %d is still running", j.id)}
 	case t.running:
 		return j.refuse("node.id=%d belongs to a running node of cluster %s: give this node another node.id. "+
 			"If that node has just stopped, try again", j.id, j.cluster.ID)
 	case t.votes && j.cluster.Voters.KRaftVersion == 0:
 		return j.refuse("%sset controller.quorum.voters as on the other voters, and %s", advice, format)
-	case t.holds() == "" || givenUp:
+	case t.describe() == "" || givenUp:
 		return nil
 	case len(t.dirs) == 0:
 		return j.refuse("%s%s", advice, format)
@@ -223,7 +223,8 @@ func (j *Newcomer) checkID() error {
 		advice, strings.Join(t.dirs, ","))
 }
 
-// chooseID takes the id after the highest that the cluster knows, unless a broker was registered at this node's address.
+// chooseID takes the id after the highest one that the cluster knows. If a broker was registered at this node's address, it takes that
+// broker's id instead.
 func (j *Newcomer) chooseID() error {
 	img, own := j.cluster.Image, j.o.Endpoints
 	highest := int32(0)
@@ -235,7 +236,7 @@ func (j *Newcomer) chooseID() error {
 		t := j.usageOf(b.ID)
 		j.id = b.ID
 		if t.running {
-			return notYet{fmt.Errorf("broker %d runs at this node's address: stop it, or change advertised.listeners", b.ID)}
+			return retriableError{fmt.Errorf("broker %d runs at this node's address: stop it, or change advertised.listeners", b.ID)}
 		}
 		if err := j.checkID(); err != nil {
 			return fmt.Errorf("this node has the address of broker %d: %w", b.ID, err)
@@ -278,8 +279,9 @@ func (j *Newcomer) Identity(ctx context.Context, dirs [][16]byte) (logdir.Meta, 
 	return logdir.Meta{ClusterID: j.cluster.ID, NodeID: j.id}, nil
 }
 
+// claim chooses a node id, and reserves it by registering as a broker.
 func (j *Newcomer) claim(ctx context.Context, dirs [][16]byte) error {
-	// The choice is made again, because a rival's claim protects its id only while its session lasts.
+	// The id is chosen again, because another node's registration reserves an id only while that node's session lasts.
 	if err := j.discover(ctx); err != nil {
 		return err
 	}
@@ -288,25 +290,26 @@ func (j *Newcomer) claim(ctx context.Context, dirs [][16]byte) error {
 	}
 	conn, err := j.o.Dialer.Connect(ctx, j.cluster.LeaderAddress)
 	if err != nil {
-		return notYet{err}
+		return retriableError{err}
 	}
 	defer conn.Close()
 	req := j.o.Registration(j.id, j.cluster.ID, dirs)
 	var resp *kmsg.BrokerRegistrationResponse
 	if resp, err = req.RequestWith(ctx, conn); err != nil {
-		return notYet{err}
+		return retriableError{err}
 	}
 	if err = kerr.ErrorForCode(resp.ErrorCode); err == nil {
 		return nil
 	}
 	err = fmt.Errorf("registering as broker %d: %w", j.id, err)
 	if kerr.IsRetriable(err) || errors.Is(err, kerr.DuplicateBrokerRegistration) {
-		return notYet{err}
+		return retriableError{err}
 	}
 	return err
 }
 
-// NoteJoined records in the formatted metadata directory that it belongs to a cluster of other voters.
+// NoteJoined records in the formatted metadata directory that the node has joined an existing cluster, so that it never starts one of
+// its own.
 func (j *Newcomer) NoteJoined(fsys vfs.FS, metadataDir string) error {
 	return quorum.NoteJoined(fsys, path.Join(metadataDir, storage.MetadataPartition.String()), j.cluster)
 }

@@ -36,7 +36,7 @@ type Options struct {
 	Log    *slog.Logger
 }
 
-// A Broker is safe for concurrent use.
+// A Broker holds one broker's registration and session. It is safe for concurrent use.
 type Broker struct {
 	o      Options
 	epoch  atomic.Int64
@@ -47,7 +47,7 @@ type Broker struct {
 	mu          lock.Mutex // guards the fields below
 	directories [][16]byte
 	cordoned    [][16]byte // nil until the broker has read its dynamic configs
-	registered  int        // how many of directories the controller knows
+	registered  int        // how many of the directories the controller knows; -1 forces a new registration
 
 	stopHeartbeats, stopPings context.CancelFunc
 	heartbeats, pings         sync.WaitGroup
@@ -75,9 +75,9 @@ func (b *Broker) awaitRegistration(ctx context.Context) error {
 		err := b.register(ctx)
 		switch {
 		case errors.Is(err, context.DeadlineExceeded), errors.Is(err, kerr.RequestTimedOut):
-		case errors.Is(err, kerr.DuplicateBrokerRegistration), // it ends with the other process's session
-			errors.Is(err, errUnexpected) && !b.o.Quorum.Load().Active: // a fault of this process's controller ends the start
-			if refused = err; time.Now().After(warnAt) {
+		case b.refusalMayEnd(err):
+			refused = err
+			if time.Now().After(warnAt) {
 				b.o.Log.Warn("cannot register yet; retrying", "error", err)
 				warnAt = time.Now().Add(10 * time.Second)
 			}
@@ -90,16 +90,28 @@ func (b *Broker) awaitRegistration(ctx context.Context) error {
 	}
 }
 
+// refusalMayEnd reports whether a refused registration is worth repeating. A duplicate registration ends with the session of the other
+// process. An unexpected error is retried too, unless it comes from the controller in this process: that fails the startup.
+func (b *Broker) refusalMayEnd(err error) bool {
+	if errors.Is(err, kerr.DuplicateBrokerRegistration) {
+		return true
+	}
+	return errors.Is(err, errUnexpected) && !b.o.Quorum.Load().Active
+}
+
 // errUnexpected marks an error code that registrationAdvice does not have.
 var errUnexpected = errors.New("unexpected error from the controller")
 
+// registrationAdvice tells the operator what to do about each error code of BrokerRegistration.
 var registrationAdvice = map[int16]string{
-	kerr.DuplicateBrokerRegistration.Code: "the session of this broker's previous process may not have expired yet; if this outlasts broker.session.timeout.ms, another running broker has this node.id",
-	kerr.ClusterAuthorizationFailed.Code:  "this broker's principal needs ClusterAction on the cluster",
-	kerr.InconsistentClusterID.Code:       "the controllers have another cluster id than meta.properties; check their addresses",
-	kerr.UnsupportedVersion.Code:          "the cluster uses a feature level that this version does not support; upgrade this node",
-	kerr.PolicyViolation.Code:             "this node was decommissioned; to use it again, empty its log directories, or run quire cluster decommission --cancel with its id",
-	kerr.InvalidRegistration.Code:         "another broker has the id of one of its log directories; format a copied directory again",
+	kerr.DuplicateBrokerRegistration.Code: "the session of this broker's previous process may not have expired yet; " +
+		"if this outlasts broker.session.timeout.ms, another running broker has this node.id",
+	kerr.ClusterAuthorizationFailed.Code: "this broker's principal needs ClusterAction on the cluster",
+	kerr.InconsistentClusterID.Code:      "the controllers have another cluster id than meta.properties; check their addresses",
+	kerr.UnsupportedVersion.Code:         "the cluster uses a feature level that this version does not support; upgrade this node",
+	kerr.PolicyViolation.Code: "this node was decommissioned; to use it again, empty its log directories, " +
+		"or run quire cluster decommission --cancel with its id",
+	kerr.InvalidRegistration.Code: "another broker has the id of one of its log directories; format a copied directory again",
 }
 
 // requestTimeout bounds one registration or heartbeat, with its retries.
@@ -114,8 +126,9 @@ func (b *Broker) register(ctx context.Context) error {
 	b.mu.Unlock()
 	resp, err := req.RequestWith(ctx, b.o.Controller)
 	if err == nil {
-		if err = kerr.ErrorForCode(resp.ErrorCode); registrationAdvice[resp.ErrorCode] != "" {
-			err = fmt.Errorf("%s: %w", registrationAdvice[resp.ErrorCode], err)
+		err = kerr.ErrorForCode(resp.ErrorCode)
+		if advice := registrationAdvice[resp.ErrorCode]; advice != "" {
+			err = fmt.Errorf("%s: %w", advice, err)
 		} else if err != nil {
 			err = fmt.Errorf("%w: %w", errUnexpected, err)
 		}
@@ -133,7 +146,7 @@ func (b *Broker) register(ctx context.Context) error {
 // Epoch is the broker epoch.
 func (b *Broker) Epoch() int64 { return b.epoch.Load() }
 
-// Isolated reports whether the controllers may have fenced the broker without its knowing.
+// Isolated reports whether the controllers may have fenced the broker without the broker knowing it.
 func (b *Broker) Isolated() bool { return b.pinger.Isolated() }
 
 // AddDirectories registers log directories that were offline at the start.
@@ -143,7 +156,7 @@ func (b *Broker) AddDirectories(ids [][16]byte) {
 	for _, id := range ids {
 		if !slices.Contains(b.directories, id) {
 			b.directories = append(b.directories, id)
-			b.hurry()
+			b.heartbeatNow()
 		}
 	}
 }
@@ -155,17 +168,17 @@ func (b *Broker) Cordon(ids [][16]byte) {
 	b.cordoned = append([][16]byte{}, ids...)
 }
 
-func (b *Broker) hurry() {
+func (b *Broker) heartbeatNow() {
 	select {
 	case b.due <- struct{}{}:
 	default:
 	}
 }
 
-// Unfence returns when the published image shows the broker as unfenced. keeps I1
+// Unfence asks the controller to unfence the broker, and returns when the published image shows that. keeps I1
 func (b *Broker) Unfence(ctx context.Context) error {
 	b.ready.Store(true)
-	b.hurry()
+	b.heartbeatNow()
 	_, err := b.o.Published.Await(ctx, func(img *metadata.Image) bool {
 		self := img.Broker(b.o.Registration.BrokerID)
 		return self.Active() && self.Epoch == b.Epoch()
@@ -173,7 +186,8 @@ func (b *Broker) Unfence(ctx context.Context) error {
 	return err
 }
 
-// followQuorum pings the current voters, and reports a full metadata disk at once.
+// followQuorum keeps the pinger's list of voters up to date. It also triggers a heartbeat when the leader changes or the metadata disk
+// becomes full.
 func (b *Broker) followQuorum(ctx context.Context) {
 	defer b.pinger.Close()
 	var last quorum.Status
@@ -199,7 +213,7 @@ func (b *Broker) followQuorum(ctx context.Context) {
 			}
 			b.pinger.SetVoters(known, len(known))
 		}
-		b.hurry()
+		b.heartbeatNow()
 		last = s
 	}
 }
@@ -215,17 +229,19 @@ func (b *Broker) runHeartbeats(ctx context.Context) {
 		case ctx.Err() != nil || s.Err != nil:
 			return
 		case errors.Is(err, kerr.StaleBrokerEpoch) || errors.Is(err, kerr.DuplicateBrokerRegistration): // keeps I3
-			b.o.Failed(fmt.Errorf("broker %d lost its registration: it was unregistered, or another process has registered with its node.id: %w", b.o.Registration.BrokerID, err))
+			b.o.Failed(fmt.Errorf("broker %d lost its registration: it was unregistered, "+
+				"or another process has registered with its node.id: %w", b.o.Registration.BrokerID, err))
 			return
 		case err != nil:
 			if !failing {
 				b.o.Log.Warn("heartbeats to the active controller fail", "error", err)
 			}
 			next = time.After(backoff.Next())
-		case !s.Active: // the controller in this process needs no proof of life
+		case !s.Active: // if the active controller is in this process, it needs no periodic heartbeats
 			next = time.After(b.o.Interval)
 		}
-		if failing = err != nil; !failing {
+		failing = err != nil
+		if !failing {
 			backoff.Reset()
 		}
 		select {
@@ -237,6 +253,8 @@ func (b *Broker) runHeartbeats(ctx context.Context) {
 	}
 }
 
+// keepSession sends one heartbeat. It registers first if the log directories have changed, or if the controller has dropped the
+// registration.
 func (b *Broker) keepSession(ctx context.Context) error {
 	b.mu.Lock()
 	outdated := b.registered != len(b.directories)
@@ -249,7 +267,7 @@ func (b *Broker) keepSession(ctx context.Context) error {
 	_, err := b.heartbeat(ctx, false)
 	if errors.Is(err, kerr.BrokerIDNotRegistered) {
 		if _, decommissioned := b.o.Published.Load().FormerBroker(b.o.Registration.BrokerID); decommissioned {
-			return nil // the node stops
+			return nil // a decommissioned node stops by itself
 		}
 		b.o.Log.Warn("this broker was unregistered while it runs, and registers again")
 		b.mu.Lock()

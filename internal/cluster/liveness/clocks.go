@@ -9,7 +9,8 @@ import (
 const (
 	// clockTolerance is how far this node's clock may be ahead of all others, and still be used.
 	clockTolerance = time.Second
-	// readingAgeMax is how much older than the newest reading another may be. A node that is gone can no longer correct its own.
+	// readingAgeMax is how much older than the newest reading a reading may be. Older ones are dropped, because a node that is gone
+	// cannot correct its reading.
 	readingAgeMax = 10 * time.Second
 )
 
@@ -26,7 +27,7 @@ type reading struct {
 	received time.Time // only its monotonic part is used, so a step of this node's clock changes no reading
 }
 
-// observe records a node's clock. wallMs is 0 if its release does not send one.
+// observe records the time that a node has sent. wallMs is 0 if the node runs a release that sends no time.
 func (c *Clocks) observe(node string, wallMs int64) {
 	if c == nil || wallMs == 0 {
 		return
@@ -51,8 +52,8 @@ func (c *Clocks) dropOutdated(newest time.Time) {
 	}
 }
 
-// Now returns a time that two nodes have reached: this node's, unless that is ahead of all others. So one wrong clock expires nothing
-// early. Without any reading, as on a single node, it is this node's time. keeps I7
+// Now returns a time that at least two nodes have reached. That is this node's time, unless its clock is ahead of all others. So one
+// wrong clock expires nothing early. Without any reading, as on a single node, Now returns this node's time. keeps I7
 func (c *Clocks) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()

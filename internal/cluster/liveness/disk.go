@@ -7,14 +7,14 @@ type DiskState int8
 
 const (
 	DiskHealthy DiskState = iota
-	DiskSlow              // the node takes over no leadership from a stalled one
-	DiskStalled           // the node gives its leaderships to healthy ones
+	DiskSlow              // the node does not take over leadership from a node with a stalled disk
+	DiskStalled           // the node's leaderships move to nodes with healthy disks
 )
 
-// A DiskSpeed returns the speed of a node's slowest disk, and never waits for it. Nil means a quick one.
+// A DiskSpeed returns the speed of a node's slowest disk without waiting for that disk. A nil DiskSpeed stands for a healthy disk.
 type DiskSpeed func() vfs.Speed
 
-// State says what follows for the node's leaderships.
+// State converts the speed to the DiskState that pings carry.
 func (speed DiskSpeed) State() DiskState {
 	if speed == nil {
 		return DiskHealthy

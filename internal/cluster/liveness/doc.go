@@ -11,6 +11,9 @@
 //	I7  Clocks.Now is at most a second ahead of the clock of another node, once one has sent its time
 //
 // Data safety never depends on these timers: a leader that was wrongly replaced cannot commit.
+//
+// A Pinger runs one goroutine for each voter. A Monitor has no loop of its own: the controller calls Tick. Each probe of a suspected
+// broker runs on a short-lived goroutine.
 package liveness
 
 import (
@@ -24,7 +27,7 @@ const Tick = 50 * time.Millisecond
 // A Timeout is broker.ping.timeout.ms, from which the other timers follow. Zero selects the default.
 type Timeout time.Duration
 
-// silence is how long a broker with an open connection may be silent.
+// silence is how long a broker with an open connection may go without a ping before it is suspected.
 func (t Timeout) silence() time.Duration { return cmp.Or(time.Duration(t), 1500*time.Millisecond) }
 
 func (t Timeout) pingInterval() time.Duration { return t.silence() / 15 }
@@ -33,8 +36,8 @@ func (t Timeout) pingInterval() time.Duration { return t.silence() / 15 }
 // the connections of a process that dies; a live broker reconnects with its next ping.
 func (t Timeout) reconnectGrace() time.Duration { return t.silence() / 5 }
 
-// lease is how long an answered ping proves that the broker is not suspected. keeps I4
+// lease is how long after an answered ping the broker can be sure that the voter does not suspect it. keeps I4
 func (t Timeout) lease() time.Duration { return t.silence() * 4 / 5 }
 
-// probeWait is how long a witness waits for a broker's answer, beside the round trips of a new connection.
+// probeWait is how long a witness waits for a broker's answer, not counting the round trips of a new connection.
 func (t Timeout) probeWait() time.Duration { return 2 * t.pingInterval() }

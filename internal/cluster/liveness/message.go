@@ -11,7 +11,7 @@ import (
 // suspectsMax bounds the brokers that one pong asks about.
 const suspectsMax = 32
 
-// A ping is the body of a private.PingKey request. The first release sends and reads only the first line, and those before
+// A ping is the body of a private.PingKey request. The first release uses only the first line below, and releases before
 // 0.5.0 lack the last:
 //
 //	broker id int32 | incarnation id uuid |
@@ -20,18 +20,18 @@ const suspectsMax = 32
 type ping struct {
 	broker      int32
 	incarnation kmeta.UUID
-	witness     bool // it has the second line
+	witness     bool // the ping has the second line, so its sender can probe other brokers
 	reports     []report
 	disk        DiskState
 	clockMs     int64 // 0 if it was not sent
 }
 
-// A pong is the body of the response. The first release sends and reads only the first field, and those before 0.5.0 lack the last:
+// A pong is the body of the response. The first release uses only the first field, and releases before 0.5.0 lack the last:
 //
 //	fenced bool | count int8 | count times: broker id int32 | wall clock int64
 type pong struct {
 	fenced   bool
-	suspects []int32 // to be probed
+	suspects []int32 // the brokers that the receiver should probe
 	clockMs  int64   // 0 if it was not sent
 }
 
@@ -46,7 +46,8 @@ func (p ping) encode() []byte {
 func decodePing(body []byte) (ping, error) {
 	r := kbin.Reader{Src: body}
 	p := ping{broker: r.Int32(), incarnation: r.Uuid()}
-	if p.witness = len(r.Src) > 0; p.witness {
+	p.witness = len(r.Src) > 0
+	if p.witness {
 		for range r.Int8() {
 			p.reports = append(p.reports, report{r.Int32(), outcome(r.Int8())})
 		}

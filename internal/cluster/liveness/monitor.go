@@ -12,24 +12,25 @@ import (
 	"github.com/quire-log/quire/internal/private"
 )
 
-// A Verdict is what a controller sees of a broker's pings.
+// A Verdict is what a controller concludes from a broker's pings.
 type Verdict int
 
 const (
-	Unknown Verdict = iota // it has never pinged this controller
+	Unknown Verdict = iota // the broker has never pinged this controller
 	Alive
 	Silent       // its host or the network may be down
 	Disconnected // its process may have ended
 )
 
 const (
-	// falseAlarmsMax doublings take the default timeout beyond Kafka's default session timeout.
+	// falseAlarmsMax bounds how often false suspicions double a broker's timeout. Three doublings of the default exceed Kafka's default
+	// session timeout.
 	falseAlarmsMax = 3
 	// forgiveAfter is how long a broker must stay unsuspected to get the normal limits back.
 	forgiveAfter = time.Minute
 	// witnessesMax bounds the brokers that are asked to probe the suspects.
 	witnessesMax = 5
-	// thisNode is the controller itself among the witnesses.
+	// thisNode is the witness id under which the controller stores the results of its own probes.
 	thisNode = -1
 )
 
@@ -40,34 +41,35 @@ type MonitorOptions struct {
 	Local   kmeta.UUID
 	Timeout Timeout
 	Probe   Probe
-	Disk    DiskSpeed // of this process
+	Disk    DiskSpeed // the disks of this process
 	Clocks  *Clocks   // may be nil
 }
 
-// A Monitor is the controller's side. It is safe for concurrent use.
+// A Monitor tracks the pings that brokers send to this controller. It is safe for concurrent use.
 type Monitor struct {
 	o       MonitorOptions
-	witness *witness // belongs to the caller of Tick
+	witness *witness // used only by the goroutine that calls Tick
 
 	mu      lock.Mutex
 	brokers map[int32]*contact // registered brokers only
-	// These are as of the last tick.
+	// Tick computes witnesses and mostMissing.
 	witnesses   []int32
 	mostMissing bool
 }
 
+// A contact is what the monitor knows about one broker process.
 type contact struct {
 	incarnation kmeta.UUID
-	conn        context.Context // of its last ping; nil before the first
+	conn        context.Context // ends with the connection of the last ping; nil before the first ping
 	witness     bool            // it probes other brokers when it is asked to
 	disk        DiskState
-	silent      time.Duration
-	closed      time.Duration     // the part of silent since conn ended
-	reports     map[int32]outcome // the latest of each witness, since it was last heard
-	fenced      bool              // on suspicion, since it was last heard
-	ended       bool              // and a witness confirmed that its process is gone
+	silent      time.Duration     // time since the last ping or heartbeat
+	closed      time.Duration     // time since conn closed
+	reports     map[int32]outcome // the latest probe result of each witness since the broker was last heard
+	fenced      bool              // the broker was fenced on suspicion since it was last heard
+	ended       bool              // when it was fenced, a witness confirmed that its process is gone
 	falseAlarms int
-	trusted     time.Duration // since the last false alarm
+	trusted     time.Duration // time since the last false alarm
 }
 
 // NewMonitor returns a monitor that has heard no broker.
@@ -98,7 +100,7 @@ func (m *Monitor) Ping(conn context.Context, body []byte) ([]byte, error) {
 	}
 	c.conn, c.witness, c.disk = conn, p.witness, p.disk
 	m.heard(c)
-	m.note(b.ID, p.reports)
+	m.storeReports(b.ID, p.reports)
 	answer := pong{fenced: b.Fenced, clockMs: time.Now().UnixMilli()}
 	if slices.Contains(m.witnesses, b.ID) {
 		answer.suspects = m.suspects(img)
@@ -113,19 +115,25 @@ func (m *Monitor) contact(b *metadata.Broker) *contact {
 	return nil
 }
 
+// heard clears the suspicion of a broker that has sent a ping or a heartbeat.
 func (m *Monitor) heard(c *contact) {
-	if c.fenced && c.silent < 2*m.o.Timeout.silence()<<c.falseAlarms { // a longer silence was a real outage. keeps I3
-		c.falseAlarms, c.trusted = min(c.falseAlarms+1, falseAlarmsMax), 0
+	// After a longer silence the outage was real. keeps I3
+	falseAlarm := c.fenced && c.silent < 2*m.o.Timeout.silence()<<c.falseAlarms
+	if falseAlarm {
+		c.falseAlarms = min(c.falseAlarms+1, falseAlarmsMax)
+		c.trusted = 0
 	}
-	c.silent, c.closed, c.reports, c.fenced, c.ended = 0, 0, nil, false, false
+	c.silent, c.closed = 0, 0
+	c.reports = nil
+	c.fenced, c.ended = false, false
 }
 
-// missing is true well before a verdict, so that the witnesses have reported by then.
+// missing reports whether the witnesses should probe a broker. It is true well before a verdict, so that their reports arrive in time.
 func (m *Monitor) missing(c *contact) bool {
-	return c.silent >= m.o.Timeout.silence()/2 || c.conn != nil && c.conn.Err() != nil
+	return c.silent >= m.o.Timeout.silence()/2 || c.connClosed()
 }
 
-// suspects are the unfenced brokers that are missing.
+// suspects returns the unfenced brokers that are missing.
 func (m *Monitor) suspects(img *metadata.Image) (ids []int32) {
 	for b := range img.Brokers() {
 		if c := m.contact(b); c != nil && !b.Fenced && m.missing(c) && len(ids) < suspectsMax && !m.Local(b) {
@@ -135,7 +143,8 @@ func (m *Monitor) suspects(img *metadata.Image) (ids []int32) {
 	return ids
 }
 
-func (m *Monitor) note(witness int32, reports []report) {
+// storeReports stores a witness's probe results for the brokers that are still missing.
+func (m *Monitor) storeReports(witness int32, reports []report) {
 	for _, r := range reports {
 		if c := m.brokers[r.broker]; c != nil && m.missing(c) {
 			if c.reports == nil {
@@ -146,7 +155,7 @@ func (m *Monitor) note(witness int32, reports []report) {
 	}
 }
 
-// Heard notes a heartbeat, which shows life as a ping does.
+// Heard records a heartbeat. Like a ping, it shows that the broker is alive.
 func (m *Monitor) Heard(b *metadata.Broker) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -155,12 +164,12 @@ func (m *Monitor) Heard(b *metadata.Broker) {
 	}
 }
 
-// Fenced notes that the controller has acted on a suspicion.
+// Fenced records that the controller has fenced a suspected broker.
 func (m *Monitor) Fenced(b *metadata.Broker) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if c := m.contact(b); c != nil {
-		c.fenced, c.ended = true, m.confirmedEnd(c)
+		c.fenced, c.ended = true, m.processGone(c)
 	}
 }
 
@@ -170,7 +179,7 @@ func (m *Monitor) Tick(ctx context.Context) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for b := range img.Brokers() {
-		if m.contact(b) == nil && b.Has(private.PingFeature) { // it may have died before this controller started
+		if m.contact(b) == nil && b.Has(private.PingFeature) { // the broker may have died before this controller started
 			m.brokers[b.ID] = &contact{incarnation: b.IncarnationID}
 		}
 	}
@@ -178,26 +187,29 @@ func (m *Monitor) Tick(ctx context.Context) {
 		if img.Broker(id) == nil {
 			delete(m.brokers, id)
 		}
-		if c.silent += Tick; c.conn != nil && c.conn.Err() != nil {
+		c.silent += Tick
+		if c.connClosed() {
 			c.closed += Tick
 		}
-		if c.trusted += Tick; c.trusted > forgiveAfter {
+		c.trusted += Tick
+		if c.trusted > forgiveAfter {
 			c.falseAlarms = 0
 		}
 	}
-	m.survey(img)
-	m.note(thisNode, m.witness.take())
-	m.witness.ask(ctx, m.suspects(img), m.o.Timeout.probeWait())
+	m.chooseWitnesses(img)
+	m.storeReports(thisNode, m.witness.takeReports())
+	m.witness.startProbes(ctx, m.suspects(img), m.o.Timeout.probeWait())
 }
 
-// survey chooses the witnesses, and counts the missing brokers. One that was just fenced on a mere suspicion still
-// counts, or else an outage that reaches the brokers one after another would never be that of most.
-func (m *Monitor) survey(img *metadata.Image) {
+// chooseWitnesses chooses the witnesses, and counts the missing brokers. A broker that was just fenced on suspicion still counts.
+// Otherwise an outage that reaches the brokers one after another would never seem to affect most of them.
+func (m *Monitor) chooseWitnesses(img *metadata.Image) {
 	total, missing := 0, 0
 	m.witnesses = m.witnesses[:0]
 	for b := range img.Brokers() {
 		c := m.contact(b)
-		if b.Fenced && (c == nil || !c.fenced || c.ended || c.silent > m.o.Timeout.silence()<<falseAlarmsMax) {
+		recentlySuspected := c != nil && c.fenced && !c.ended && c.silent <= m.o.Timeout.silence()<<falseAlarmsMax
+		if b.Fenced && !recentlySuspected {
 			continue
 		}
 		total++
@@ -218,7 +230,7 @@ func (m *Monitor) Wait() { m.witness.running.Wait() }
 // Local reports whether the broker runs in this process.
 func (m *Monitor) Local(b *metadata.Broker) bool { return b.IncarnationID == m.o.Local }
 
-// Disk is what a broker last said of its disks.
+// Disk returns the disk state that a broker last reported.
 func (m *Monitor) Disk(b *metadata.Broker) DiskState {
 	if m.Local(b) {
 		return m.o.Disk.State()
@@ -231,7 +243,7 @@ func (m *Monitor) Disk(b *metadata.Broker) DiskState {
 	return DiskHealthy
 }
 
-// Verdict judges the process that holds a registration by its pings alone.
+// Verdict judges a registered broker by its pings alone, without the reports of witnesses.
 func (m *Monitor) Verdict(b *metadata.Broker) Verdict {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -259,20 +271,20 @@ func (m *Monitor) Dead(b *metadata.Broker) (cause string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch verdict := m.verdict(b); {
-	case verdict == Disconnected && m.confirmed(m.contact(b)):
+	case verdict == Disconnected && m.failureConfirmed(m.contact(b)):
 		return "its connection closed, and it did not reconnect"
-	case verdict == Silent && m.confirmed(m.contact(b)):
+	case verdict == Silent && m.failureConfirmed(m.contact(b)):
 		return "it stopped pinging the controller"
 	}
 	return ""
 }
 
-// confirmed reports whether the fault is the broker's, and not on the controller's side.
-func (m *Monitor) confirmed(c *contact) bool {
+// failureConfirmed reports whether the probes show that the broker has failed, and not the controller's own network.
+func (m *Monitor) failureConfirmed(c *contact) bool {
 	switch {
 	case c.reports[thisNode] == reached || m.reported(c, reached): // keeps I5
 		return false
-	case m.confirmedEnd(c):
+	case m.processGone(c):
 		return true
 	case m.mostMissing: // keeps I6
 		return false
@@ -282,9 +294,12 @@ func (m *Monitor) confirmed(c *contact) bool {
 	return m.reported(c, refused) || m.reported(c, unanswered)
 }
 
-func (m *Monitor) confirmedEnd(c *contact) bool { return c.closed > 0 && m.reported(c, refused) }
+// processGone reports whether the broker's connection has closed, and its address refuses a witness.
+func (m *Monitor) processGone(c *contact) bool { return c.closed > 0 && m.reported(c, refused) }
 
-// reported tells whether one of the present witnesses last reported o.
+// reported reports whether o is the latest probe result of a current witness.
 func (m *Monitor) reported(c *contact, o outcome) bool {
 	return slices.ContainsFunc(m.witnesses, func(id int32) bool { return c.reports[id] == o })
 }
+
+func (c *contact) connClosed() bool { return c.conn != nil && c.conn.Err() != nil }

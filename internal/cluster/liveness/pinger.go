@@ -19,15 +19,16 @@ import (
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// never is when a Kafka controller fences a broker for missing pings. Its pauses and restarts must not stop writes.
+// never is the value of voter.safeAt for a Kafka controller, which does not fence a broker for missing pings. So its pauses and
+// restarts do not stop writes.
 const never = math.MaxInt64 / 2
 
-// connectRoundTrips is what a new connection needs with TLS and a SCRAM login.
+// connectRoundTrips is the number of round trips that a new connection needs with TLS and a SCRAM login.
 const connectRoundTrips = 7
 
 // PingerOptions configure a Pinger.
 type PingerOptions struct {
-	Dialer      *peer.Dialer // towards controllers
+	Dialer      *peer.Dialer // connects to the controller listener
 	BrokerID    int32
 	Incarnation kmeta.UUID
 	Timeout     Timeout
@@ -36,7 +37,7 @@ type PingerOptions struct {
 	Clocks      *Clocks // may be nil
 }
 
-// A Pinger is the broker's side. It is safe for concurrent use.
+// A Pinger sends a broker's pings to every voter. It is safe for concurrent use.
 type Pinger struct {
 	o        PingerOptions
 	start    time.Time
@@ -45,13 +46,13 @@ type Pinger struct {
 
 	mu     lock.Mutex
 	voters map[string]*voter
-	needed int // how many of voters make a majority, with this node if it votes
+	needed int // how many voters must answer, so that the others are no majority
 }
 
 type voter struct {
 	stop context.CancelFunc
-	// harmless is the last time, since Pinger.start, at which it was not about to fence this broker.
-	harmless time.Duration
+	// safeAt is the last time, since Pinger.start, at which this voter was known not to be about to fence the broker.
+	safeAt time.Duration
 }
 
 // NewPinger returns a pinger without voters.
@@ -74,24 +75,25 @@ func (p *Pinger) SetVoters(others []string, total int) {
 	for _, address := range others {
 		if p.voters[address] == nil {
 			ctx, stop := context.WithCancel(context.Background())
-			v := &voter{stop: stop, harmless: time.Since(p.start)}
+			v := &voter{stop: stop, safeAt: time.Since(p.start)}
 			p.voters[address] = v
-			p.running.Go(func() { p.run(ctx, address, v) })
+			p.running.Go(func() { p.pingVoter(ctx, address, v) })
 		}
 	}
-	// The rest must be too few for a majority.
+	// The voters that do not answer must be too few for a majority.
 	p.needed = len(p.voters) - total/2
-	p.renew()
+	p.renewLease()
 }
 
-func (p *Pinger) renew() {
+// renewLease computes until when no majority of the voters can have fenced this broker. mu is held.
+func (p *Pinger) renewLease() {
 	if p.needed <= 0 {
 		p.leaseEnd.Store(math.MaxInt64)
 		return
 	}
 	var times []time.Duration
 	for _, v := range p.voters {
-		times = append(times, v.harmless)
+		times = append(times, v.safeAt)
 	}
 	slices.Sort(times)
 	p.leaseEnd.Store(int64(times[len(times)-p.needed] + p.o.Timeout.lease()))
@@ -106,23 +108,24 @@ func (p *Pinger) Close() {
 	p.running.Wait()
 }
 
-func (p *Pinger) run(ctx context.Context, address string, v *voter) {
+// pingVoter pings one voter until ctx ends.
+func (p *Pinger) pingVoter(ctx context.Context, address string, v *voter) {
 	var conn *peer.Conn
 	w := newWitness(p.o.Probe)
 	defer w.running.Wait()
 	for ctx.Err() == nil {
 		sent, connected := time.Since(p.start), conn != nil
-		var harmless bool
-		conn, harmless = p.ping(ctx, address, conn, w)
+		var safe bool
+		conn, safe = p.ping(ctx, address, conn, w)
 		p.mu.Lock()
-		switch wasKafka := v.harmless == never; {
-		case conn == nil && wasKafka: // it counts as Kafka until Quire answers there
+		switch wasKafka := v.safeAt == never; {
+		case conn == nil && wasKafka: // the address counts as a Kafka controller until Quire answers there
 		case conn != nil && conn.Serves(kmsg.Vote):
-			v.harmless = never
-		case harmless || wasKafka:
-			v.harmless = sent
+			v.safeAt = never
+		case safe || wasKafka:
+			v.safeAt = sent
 		}
-		p.renew()
+		p.renewLease()
 		p.mu.Unlock()
 		if broke := connected && conn == nil; !broke {
 			timing.SleepOrWake(ctx, timing.UntilTick(p.o.BrokerID, p.o.Timeout.pingInterval()), w.finished)
@@ -133,9 +136,10 @@ func (p *Pinger) run(ctx context.Context, address string, v *voter) {
 	}
 }
 
-// ping returns the connection to use next, nil after a failure.
-func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn, w *witness) (_ *peer.Conn, harmless bool) {
-	reports := w.take()
+// ping sends one ping. It returns the connection to use next, or nil after a failure, and whether the voter is known not to fence this
+// broker.
+func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn, w *witness) (_ *peer.Conn, safe bool) {
+	reports := w.takeReports()
 	if conn == nil {
 		var err error
 		if conn, err = p.o.Dialer.Connect(ctx, address); err != nil {
@@ -164,8 +168,9 @@ func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn, w *w
 		return nil, false
 	}
 	p.o.Clocks.observe(address, answer.clockMs)
-	if !slices.ContainsFunc(reports, func(r report) bool { return r.outcome != reached }) { // else a refusal would be probed again without a pause
-		w.ask(ctx, answer.suspects, min(p.o.Timeout.probeWait()+connectRoundTrips*time.Since(sent), 2*p.o.Timeout.silence()))
+	// After a failed probe, the next one waits for the next ping. Otherwise a refused connection would be retried without a pause.
+	if !slices.ContainsFunc(reports, func(r report) bool { return r.outcome != reached }) {
+		w.startProbes(ctx, answer.suspects, min(p.o.Timeout.probeWait()+connectRoundTrips*time.Since(sent), 2*p.o.Timeout.silence()))
 	}
 	return conn, !answer.fenced
 }

@@ -5,8 +5,8 @@ import (
 	"github.com/quire-log/quire/internal/private"
 )
 
-// Quiet reports whether a broker's last pings are missing. It is true of all brokers of a common crash by the time that the first of
-// them is declared dead, and is far too little for a verdict. keeps I2
+// Quiet reports whether a broker's latest pings are missing. When several brokers crash together, all of them are quiet by the time the
+// first is declared dead. Being quiet is too weak a sign to fence a broker. keeps I2
 func (m *Monitor) Quiet(b *metadata.Broker) bool {
 	if m.Local(b) || !b.Has(private.PingFeature) {
 		return false

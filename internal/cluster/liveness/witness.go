@@ -15,7 +15,7 @@ import (
 // A Probe sends a request to a broker's inter-broker listener.
 type Probe func(ctx context.Context, broker int32) error
 
-// An outcome is what a probe found.
+// An outcome is the result of a probe.
 type outcome int8
 
 const (
@@ -29,14 +29,14 @@ type report struct {
 	outcome outcome
 }
 
-// A witness probes brokers for one voter. Its methods belong to one goroutine.
+// A witness probes suspected brokers on behalf of one voter. Only one goroutine calls startProbes and takeReports.
 type witness struct {
 	probe    Probe
-	finished chan struct{} // ready when a broker was not reached
+	finished chan struct{} // receives a value when a probe has failed
 	running  sync.WaitGroup
 
 	mu      lock.Mutex
-	busy    []int32 // being probed, or in reports
+	busy    []int32 // the brokers that are being probed, or whose report has not been taken
 	reports []report
 }
 
@@ -44,19 +44,19 @@ func newWitness(probe Probe) *witness {
 	return &witness{probe: probe, finished: make(chan struct{}, 1)}
 }
 
-// ask starts a probe of each broker that has none.
-func (w *witness) ask(ctx context.Context, brokers []int32, wait time.Duration) {
+// startProbes starts a probe of each broker that is not being probed already.
+func (w *witness) startProbes(ctx context.Context, brokers []int32, wait time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, id := range brokers {
 		if !slices.Contains(w.busy, id) && len(w.busy) < suspectsMax {
 			w.busy = append(w.busy, id)
-			w.running.Go(func() { w.run(ctx, id, wait) })
+			w.running.Go(func() { w.probeBroker(ctx, id, wait) })
 		}
 	}
 }
 
-func (w *witness) run(ctx context.Context, broker int32, wait time.Duration) {
+func (w *witness) probeBroker(ctx context.Context, broker int32, wait time.Duration) {
 	ctx, cancel := context.WithCancel(ctx) // the dialer would log a deadline as a failed login
 	defer cancel()
 	defer time.AfterFunc(wait, cancel).Stop()
@@ -69,7 +69,8 @@ func (w *witness) run(ctx context.Context, broker int32, wait time.Duration) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.reports = append(w.reports, r); r.outcome != reached {
+	w.reports = append(w.reports, r)
+	if r.outcome != reached {
 		select {
 		case w.finished <- struct{}{}:
 		default:
@@ -77,8 +78,8 @@ func (w *witness) run(ctx context.Context, broker int32, wait time.Duration) {
 	}
 }
 
-// take returns the reports since its last call.
-func (w *witness) take() []report {
+// takeReports returns the probe results that have arrived since the last call.
+func (w *witness) takeReports() []report {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	reports := w.reports

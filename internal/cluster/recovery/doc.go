@@ -4,5 +4,5 @@
 //	I2  the new quorum starts from the best copy of the metadata log: that with the highest epoch, and then the highest offset
 //	I3  no plan is completed while a former voter answers as the leader
 //
-// Settings and listeners are not known here. Package metalog writes the new log.
+// The package keeps no goroutine running. Settings and listeners are not known here. Package metalog writes the new log.
 package recovery

@@ -28,7 +28,7 @@ type Plan struct {
 	Copies []Copy
 	// Former are the addresses of the other voters, by node id.
 	Former map[int32]string
-	// Strays are this node's partition directories that the best copy does not give it.
+	// Strays are this node's partition directories for which the best copy assigns no replica to this node.
 	Strays []string
 	// Unfit says why this node cannot become the voter, and is nil if it can.
 	Unfit error
@@ -55,7 +55,7 @@ type Node struct {
 	Controllers []string
 	Dialer      *peer.Dialer
 	Dirs        []string // log.dirs
-	// IsStray reports whether an image leaves the node's directory of a partition without a replica.
+	// IsStray reports whether an image assigns this node no replica of the partition with that topic id.
 	IsStray func(*metadata.Image, storage.TopicPartition, kmeta.UUID) bool
 }
 
@@ -120,7 +120,7 @@ func compareLogs(a, b metalog.Contents) int {
 	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.End, b.End))
 }
 
-// Complete finds the former voters, the node's strays, and whether the node can become the voter.
+// Complete finds the former voters and the node's stray partitions, and checks whether the node can become the voter.
 func (p *Plan) Complete(ctx context.Context, n Node) error {
 	p.endpoints = n.Endpoints
 	p.Former = formerVoters(p.Copies[0], n.StaticVoters)
@@ -159,7 +159,7 @@ func formerVoters(best Copy, static map[int32]string) map[int32]string {
 	return former
 }
 
-// checkNoLeader keeps I3.
+// checkNoLeader fails if a controller at one of the addresses knows an active controller. keeps I3
 func (p *Plan) checkNoLeader(ctx context.Context, dialer *peer.Dialer, addresses []string) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*dialer.Timeout())
 	defer cancel()
