@@ -9,11 +9,12 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
-// damagedFolder, in the directory of the log, keeps the last log that was found damaged. Kafka refuses a foreign directory beside it.
+// damagedFolder holds the last metadata log that was found damaged. It is inside the log's directory, because Kafka refuses an unknown
+// directory next to that one.
 const damagedFolder = "damaged"
 
-// SetAsideDamaged leaves dir without a log, and returns where its files are kept. They go in one step, because a part of them
-// would pass for a voter's whole state.
+// SetAsideDamaged moves all files of the log in dir to damagedFolder, and returns that folder's path. One rename moves them all,
+// because a partial set of files would look like a voter's complete state.
 func SetAsideDamaged(fsys vfs.FS, dir string) (kept string, _ error) {
 	kept, moving := path.Join(dir, damagedFolder), dir+"."+damagedFolder
 	if _, err := fsys.Stat(dir); errors.Is(err, fs.ErrNotExist) {

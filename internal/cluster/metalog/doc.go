@@ -1,6 +1,6 @@
-// Package metalog is a node's copy of __cluster_metadata-0: its batches, its snapshots, the voters that
-// they name, and the image that the committed part gives. Package quorum decides what is appended and
-// what is committed.
+// Package metalog stores a node's copy of __cluster_metadata-0: its batches and snapshots, the voters that they list, and the
+// metadata image of the committed records. Package quorum decides what is appended and what is committed. A Log runs two
+// goroutines: one replays committed batches, and one writes snapshots.
 //
 //	I1  from the base snapshot on, offsets have no gaps and leader epochs never fall
 //	I2  an image holds committed records only

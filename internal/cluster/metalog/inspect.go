@@ -17,19 +17,19 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// Contents is what the files of a metadata log say, including records that may not be committed.
+// Contents is the result of replaying a metadata log, including records that may not be committed.
 type Contents struct {
 	Image  *metadata.Image
 	Voters *Voters
-	// End is the offset after the last record. Epoch and Written are that record's.
+	// End is the offset after the last record. Epoch and Written are the leader epoch and the timestamp of that record.
 	End     Offset
 	Epoch   Epoch
 	Written time.Time
 }
 
-// Inspect replays the metadata log in dir without opening it, so it changes nothing. It stops at the first damaged batch,
-// which storage.MetadataCheck judges. With featuresOnly it decodes only feature levels. That is fast, and works on the log
-// of a newer Kafka.
+// Inspect replays the metadata log in dir without opening it as a log, so it changes nothing. It stops at the first damaged batch;
+// storage.MetadataCheck reports such damage. With featuresOnly it decodes only feature levels. That is fast, and works on the log of a
+// newer Kafka.
 func Inspect(fsys vfs.FS, dir string, featuresOnly bool) (Contents, error) {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -73,10 +73,11 @@ func noSnapshot(dir string, start Offset) error {
 	return fmt.Errorf("%s: the log begins at offset %d, and no snapshot holds what was before", dir, start)
 }
 
+// An inspector replays snapshots and batches in memory, for Inspect and Scan.
 type inspector struct {
 	fs       vfs.FS
 	dir      string
-	prefix   []byte // of the records to decode
+	prefix   []byte // only records that start with these bytes are decoded
 	replayer *metadata.Replayer
 	voters   *Voters
 	end      Offset
@@ -90,16 +91,20 @@ func (in *inspector) contents() Contents {
 
 func (in *inspector) readSnapshot(id SnapshotID) error {
 	var all []kmeta.Record
-	voters, closed, written := &Voters{}, false, int64(0)
+	var hasFooter bool
+	var written int64
+	voters := &Voters{}
 	damage, err := storage.WalkBatches(in.fs, path.Join(in.dir, id.Name()), func(b record.Batch) error {
 		recs, err := readRecords(b, in.prefix)
 		written = b.MaxTimestamp()
-		if all, closed = append(all, recs...), b.IsControl() && b.BaseOffset() > 0; err == nil {
+		all = append(all, recs...)
+		hasFooter = b.IsControl() && b.BaseOffset() > 0
+		if err == nil {
 			voters, err = voters.After(b)
 		}
 		return err
 	})
-	if err = cmp.Or(err, damage); err != nil || !closed {
+	if err = cmp.Or(err, damage); err != nil || !hasFooter {
 		return cmp.Or(err, errors.New("the snapshot has no footer"))
 	}
 	replayer := metadata.NewReplayer(metadata.Empty())
@@ -108,12 +113,13 @@ func (in *inspector) readSnapshot(id SnapshotID) error {
 			return err
 		}
 	}
-	in.replayer, in.voters, in.end, in.epoch, in.written = replayer, voters, id.End, id.Epoch, written
+	in.replayer, in.voters = replayer, voters
+	in.end, in.epoch, in.written = id.End, id.Epoch, written
 	return nil
 }
 
 func (in *inspector) replay(b record.Batch) error {
-	if b.BaseOffset() != in.end { // in the snapshot, or after damage
+	if b.BaseOffset() != in.end { // the snapshot covers the batch, or the batch follows damage
 		return nil
 	}
 	in.end, in.epoch, in.written = b.LastOffset()+1, b.LeaderEpoch(), b.MaxTimestamp()

@@ -51,21 +51,21 @@ type Options struct {
 	Replayed func(*metadata.Delta, time.Time)
 }
 
-// A Log may be read from any goroutine. One goroutine at a time writes.
+// A Log is an open metadata log. Any goroutine may read it, and one goroutine at a time writes.
 type Log struct {
 	o Options
 
-	// mu guards the fields below, and keeps reads apart from truncations.
+	// mu guards the fields below, and prevents a truncation during a read.
 	mu     lock.RWMutex
-	base   SnapshotID // the log can be read from its end on; zero: from offset 0
+	base   SnapshotID // the log is readable from the end of this snapshot; zero: from offset 0
 	newest SnapshotID
 	end    Offset
-	epochs []epochStart // from base on
-	voters []*Voters    // that of base, then one for each control batch that changed them
+	epochs []epochStart // the start offset of each leader epoch after base
+	voters []*Voters    // the voters at base, then one entry for each control batch that changed them
 
 	commit    *watch.Value[Offset]
 	state     *watch.Value[State]
-	replayer  *metadata.Replayer // belongs to the goroutine that replays
+	replayer  *metadata.Replayer // used only by runReplay
 	installed atomic.Pointer[metadata.Image]
 
 	deltaMu lock.Mutex // guards the two fields below, and stores to state
@@ -74,7 +74,7 @@ type Log struct {
 
 	snapshotMu    lock.Mutex // held while snapshot files are written or removed; taken before mu
 	snapshotDue   chan struct{}
-	sinceSnapshot atomic.Int64 // bytes replayed
+	sinceSnapshot atomic.Int64 // bytes replayed since the last snapshot
 
 	stop       context.CancelFunc
 	background sync.WaitGroup
@@ -98,14 +98,14 @@ func Open(o Options) (*Log, error) {
 			return nil, err
 		}
 		for _, b := range batches {
-			voters, err := l.check(b)
+			voters, err := l.checkNext(b)
 			if err != nil {
 				return nil, err
 			}
-			l.note(b, voters)
+			l.noteAppended(b, voters)
 		}
 	}
-	// What a killed process left in the page cache must be durable before this node vouches for it.
+	// A killed process may have left batches in the page cache only. They must be durable before this node acknowledges them.
 	if err := o.Log.Flush(); err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func (l *Log) Close() {
 // Dir is the directory of the log.
 func (l *Log) Dir() string { return l.o.Log.Dir() }
 
-// Base is the snapshot from whose end on the log can be read.
+// Base returns the snapshot at whose end the readable part of the log begins.
 func (l *Log) Base() SnapshotID {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -166,7 +166,7 @@ func (l *Log) EndOfEpoch(epoch Epoch) (Epoch, Offset) {
 	return l.epochBefore(end), end
 }
 
-// Read returns whole batches, from the one that holds from up to limit at most. It returns at least one.
+// Read returns at least one whole batch. The first batch contains the offset from, and the last one ends at or before limit.
 func (l *Log) Read(from, limit Offset) ([]record.Batch, error) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -202,7 +202,6 @@ func (l *Log) read(from, limit Offset) ([]record.Batch, error) {
 
 // Split cuts data into checked, consecutive batches. A partial batch at the end is dropped.
 func Split(data []byte) (batches []record.Batch, err error) {
-	const recordBytesMin = 7
 	for len(data) > 0 {
 		b, err := record.FirstBatch(data)
 		switch {
@@ -212,41 +211,56 @@ func Split(data []byte) (batches []record.Batch, err error) {
 			return nil, err
 		case !b.ChecksumValid():
 			return nil, fmt.Errorf("the batch at offset %d has a wrong checksum", b.BaseOffset())
-		case b.BaseOffset() < 0 || b.LastOffset() < b.BaseOffset() || b.LeaderEpoch() < 0 || int(b.LastOffsetDelta()) > len(b)/recordBytesMin:
+		case !plausibleHeader(b):
 			return nil, fmt.Errorf("the batch at offset %d has an invalid header", b.BaseOffset())
 		}
-		if n := len(batches); n > 0 && (b.BaseOffset() != batches[n-1].LastOffset()+1 || b.LeaderEpoch() < batches[n-1].LeaderEpoch()) {
+		if n := len(batches); n > 0 && !follows(b, batches[n-1]) {
 			return nil, fmt.Errorf("the batch at offset %d does not follow the one before it", b.BaseOffset())
 		}
-		batches, data = append(batches, b), data[len(b):]
+		batches = append(batches, b)
+		data = data[len(b):]
 	}
 	return batches, nil
+}
+
+// plausibleHeader reports whether a batch has valid offsets and a valid epoch, and enough bytes for the records that it claims.
+func plausibleHeader(b record.Batch) bool {
+	const recordBytesMin = 7
+	validOffsets := b.BaseOffset() >= 0 && b.LastOffset() >= b.BaseOffset()
+	return validOffsets && b.LeaderEpoch() >= 0 && int(b.LastOffsetDelta()) <= len(b)/recordBytesMin
+}
+
+// follows reports whether b begins where previous ends, in the same or a later leader epoch.
+func follows(b, previous record.Batch) bool {
+	return b.BaseOffset() == previous.LastOffset()+1 && b.LeaderEpoch() >= previous.LeaderEpoch()
 }
 
 // Append writes a batch that begins at End. It is durable after Flush.
 func (l *Log) Append(b record.Batch) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	voters, err := l.check(b)
+	voters, err := l.checkNext(b)
 	if err != nil {
 		return err
 	}
 	if _, err := l.o.Log.AppendAsFollower(b); err != nil {
 		return err
 	}
-	l.note(b, voters)
+	l.noteAppended(b, voters)
 	return nil
 }
 
-// check returns the voters after b, if b may come next. keeps I1
-func (l *Log) check(b record.Batch) (*Voters, error) {
+// checkNext fails unless b continues the log. It returns the voters that are in effect after b. keeps I1
+func (l *Log) checkNext(b record.Batch) (*Voters, error) {
 	if last := l.epochBefore(l.end); b.BaseOffset() != l.end || b.LeaderEpoch() < last {
-		return nil, fmt.Errorf("%s: a batch at offset %d of epoch %d follows offset %d of epoch %d", l.Dir(), b.BaseOffset(), b.LeaderEpoch(), l.end-1, last)
+		return nil, fmt.Errorf("%s: a batch at offset %d of epoch %d follows offset %d of epoch %d",
+			l.Dir(), b.BaseOffset(), b.LeaderEpoch(), l.end-1, last)
 	}
 	return l.votersAt(l.end).After(b)
 }
 
-func (l *Log) note(b record.Batch, voters *Voters) {
+// noteAppended updates the end offset, the epochs and the voters for a batch that is now in the log.
+func (l *Log) noteAppended(b record.Batch, voters *Voters) {
 	if b.LeaderEpoch() != l.epochBefore(l.end) {
 		l.epochs = append(l.epochs, epochStart{b.LeaderEpoch(), l.end})
 	}

@@ -13,24 +13,26 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// The former quorum may have used leader epochs and producer ids that a copy does not know. A recovery skips at least this many.
+// The former quorum may have used leader epochs and producer ids that are missing from the recovered copy of its log. A recovery skips
+// at least this many of each.
 const (
 	epochsSkipped      = 1000
 	producerIDsSkipped = 10_000_000
 )
 
-// byClock returns the least offset, epoch and producer id of a recovery. So a second recovery is ahead of all that the first has
-// given out, although its copy knows nothing of that. The epochs last until 2097, and the ids stay below those of restored
-// batches, which begin at 2^48.
-func byClock(now time.Time) (_ Offset, _ Epoch, producerID int64) {
+// minimumsAt derives the lowest offset, epoch and producer id of a recovery from the time. So a second recovery starts beyond all that
+// the first has used, even if its copy of the log predates the first. The epochs last until 2097, and the producer ids stay below those
+// of restored batches, which begin at 2^48.
+func minimumsAt(now time.Time) (_ Offset, _ Epoch, producerID int64) {
 	ms := min(now.UnixMilli(), 4e12)
 	return Offset(now.UnixMilli()), Epoch(ms / 2000), ms * 32
 }
 
-// Recover makes dir the log of a new quorum of one voter, with all that a copy holds. former are the addresses of the voters that
-// it replaces. The new snapshot alone decides, so a crash leaves the old log or the new one, and Recover can run again. keeps I6
+// Recover writes into dir the log of a new quorum with one voter, with all the metadata in from. former has the addresses of the
+// replaced voters. Writing the new snapshot is the commit point, so a crash leaves the old log or the new one, and Recover can run
+// again. keeps I6
 func Recover(fsys vfs.FS, dir string, from Contents, voter kmeta.QuorumVoter, former map[int32]string, now time.Time) error {
-	offset, epoch, producerID := byClock(now)
+	offset, epoch, producerID := minimumsAt(now)
 	id := SnapshotID{End: max(from.End+1<<30, offset), Epoch: max(from.Epoch+epochsSkipped, epoch)}
 	marker, err := metadata.RecoveryConfig(metadata.Recovery{Start: id.End, FromEpoch: from.Epoch, FromEnd: from.End, Voters: former})
 	if err != nil {
@@ -41,17 +43,45 @@ func Recover(fsys vfs.FS, dir string, from Contents, voter kmeta.QuorumVoter, fo
 	for _, change := range lossChanges {
 		replaced[change.Key] = true
 	}
-	var records []kmeta.Record
-	elr := from.Image.Feature(metadata.ELRVersion) > 0
-	for _, r := range from.Image.Records() {
+	records := recoveredRecords(from.Image, epoch, replaced)
+	nextProducerID := max(from.Image.NextProducerID()+producerIDsSkipped, producerID)
+	snapshot := metadata.Snapshot{
+		Epoch: id.Epoch, LastContainedTimestamp: now.UnixMilli(),
+		KRaftVersion: &kmeta.KRaftVersion{KRaftVersion: 1}, Voters: &kmeta.KRaftVoters{Voters: []kmeta.QuorumVoter{voter}},
+		Records: append(records,
+			&kmeta.ProducerIDsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: nextProducerID},
+			marker.Record()),
+	}
+	if len(voter.Endpoints) == 0 { // a single node without a controller listener stays a static quorum
+		snapshot.KRaftVersion, snapshot.Voters = nil, nil
+	}
+	for _, change := range lossChanges {
+		if change.Value != "" {
+			snapshot.Records = append(snapshot.Records, change.Record())
+		}
+	}
+	data, err := snapshot.AppendTo(nil, now.UnixMilli())
+	if err != nil {
+		return err
+	}
+	return replaceLog(fsys, dir, id, data)
+}
+
+// recoveredRecords returns the records of img as the new quorum starts with them. Each partition gets a leader epoch of at least epoch.
+// The producer ids and the broker configs in replaced are left out, because Recover writes new ones.
+func recoveredRecords(img *metadata.Image, epoch Epoch, replaced map[string]bool) (records []kmeta.Record) {
+	elr := img.Feature(metadata.ELRVersion) > 0
+	for _, r := range img.Records() {
 		switch r := r.(type) {
 		case *kmeta.PartitionRecord:
-			r.LeaderEpoch, r.PartitionEpoch = max(r.LeaderEpoch+epochsSkipped, int32(epoch)), r.PartitionEpoch+epochsSkipped
-			// Without a controller no ISR has shrunk, so all its members are complete. As eligible replicas, the survivors
-			// stay so when they restart before the lost brokers are fenced.
+			r.LeaderEpoch = max(r.LeaderEpoch+epochsSkipped, int32(epoch))
+			r.PartitionEpoch += epochsSkipped
+			// No ISR has shrunk without a controller, so its members have all committed records. They move to the ELR, where the
+			// surviving brokers stay eligible even if they restart before the lost brokers are fenced.
 			if elr && r.Leader >= 0 {
 				r.EligibleLeaderReplicas = slices.Sorted(slices.Values(slices.Concat(r.ISR, r.EligibleLeaderReplicas)))
-				r.Leader, r.ISR, r.LastKnownELR = -1, []int32{}, []int32{r.Leader}
+				r.LastKnownELR = []int32{r.Leader}
+				r.Leader, r.ISR = -1, []int32{}
 			}
 		case *kmeta.RegisterBrokerRecord:
 			r.Fenced = r.Fenced || elr
@@ -64,44 +94,31 @@ func Recover(fsys vfs.FS, dir string, from Contents, voter kmeta.QuorumVoter, fo
 		}
 		records = append(records, r)
 	}
-	snapshot := metadata.Snapshot{
-		Epoch: id.Epoch, LastContainedTimestamp: now.UnixMilli(),
-		KRaftVersion: &kmeta.KRaftVersion{KRaftVersion: 1}, Voters: &kmeta.KRaftVoters{Voters: []kmeta.QuorumVoter{voter}},
-		Records: append(records,
-			&kmeta.ProducerIDsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: max(from.Image.NextProducerID()+producerIDsSkipped, producerID)},
-			marker.Record()),
-	}
-	if len(voter.Endpoints) == 0 { // a single node without a controller listener stays a static quorum
-		snapshot.KRaftVersion, snapshot.Voters = nil, nil
-	}
-	for _, change := range lossChanges {
-		if change.Value != "" {
-			snapshot.Records = append(snapshot.Records, change.Record())
-		}
-	}
-	data, err := snapshot.AppendTo(nil, now.UnixMilli())
-	if err == nil {
-		_, err = ParseSnapshot(id, data)
-	}
-	if err == nil {
-		err = fsys.MkdirAll(dir, 0o755)
-	}
-	if err == nil {
-		err = vfs.WriteFile(fsys, path.Join(dir, id.Name()), data)
-	}
-	if err == nil {
-		err = fsys.SyncDir(path.Dir(dir))
-	}
-	if err == nil {
-		err = setAside(fsys, dir, id)
-	}
-	if err == nil { // a sole voter takes a snapshot without any segment for a lost log
-		err = vfs.WriteFile(fsys, path.Join(dir, logfile.Name(id.End, logfile.LogSuffix)), nil)
-	}
-	return err
+	return records
 }
 
-// recoveryLoss says that nobody knows what the former quorum committed after the copy ended.
+// replaceLog checks and writes a snapshot, and then replaces the former log in dir by an empty one that starts at the snapshot's end.
+func replaceLog(fsys vfs.FS, dir string, id SnapshotID, snapshot []byte) error {
+	if _, err := ParseSnapshot(id, snapshot); err != nil {
+		return err
+	}
+	if err := fsys.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	if err := vfs.WriteFile(fsys, path.Join(dir, id.Name()), snapshot); err != nil {
+		return err
+	}
+	if err := fsys.SyncDir(path.Dir(dir)); err != nil {
+		return err
+	}
+	if err := setAside(fsys, dir, id); err != nil {
+		return err
+	}
+	// Without a segment beside the snapshot, a sole voter would conclude that its log was lost.
+	return vfs.WriteFile(fsys, path.Join(dir, logfile.Name(id.End, logfile.LogSuffix)), nil)
+}
+
+// recoveryLoss returns the possible loss of a recovery: the former quorum may have committed records after the end of the copy.
 func recoveryLoss(from Contents, id SnapshotID, voter int32, now time.Time) metadata.Loss {
 	return metadata.Loss{
 		From: from.End, To: metadata.UnknownOffset, Epoch: id.Epoch, Cause: metadata.LossRecovery, TimeMs: now.UnixMilli(),
@@ -110,7 +127,7 @@ func recoveryLoss(from Contents, id SnapshotID, voter int32, now time.Time) meta
 	}
 }
 
-// setAside moves the files of the former log into a folder, where they are kept and no damage in them stops the start.
+// setAside moves the files of the former log into a subfolder. They are kept there, and damage in them cannot stop the startup.
 func setAside(fsys vfs.FS, dir string, kept SnapshotID) error {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {

@@ -23,7 +23,7 @@ type State struct {
 	Err           error // not nil: the log has failed, and no later State follows
 }
 
-// State is replaced as committed batches are replayed.
+// State returns the replayed state, which is updated after each committed batch.
 func (l *Log) State() *watch.Value[State] { return l.state }
 
 // Image is the newest committed image.
@@ -62,7 +62,7 @@ func (l *Log) TakeDelta() *metadata.Delta {
 	return pending.Delta(before, after)
 }
 
-// descriptorPause is the wait before a read is repeated that found no file descriptor.
+// descriptorPause is the wait before a read is retried that failed for lack of file descriptors.
 const descriptorPause = 100 * time.Millisecond
 
 func (l *Log) runReplay(ctx context.Context) {
@@ -80,12 +80,12 @@ func (l *Log) runReplay(ctx context.Context) {
 	}
 }
 
-// replay takes one step from an offset towards commit: an installed snapshot, or one read. keeps I2
+// replay advances the image from an offset towards commit. One call applies an installed snapshot, or the batches of one read. keeps I2
 func (l *Log) replay(from, commit Offset) error {
 	if img := l.installed.Swap(nil); img != nil {
 		before := l.replayer.Image()
 		l.replayer = metadata.NewReplayer(img)
-		l.show(img.Offset()+1, func(p *metadata.Pending) {
+		l.publishState(img.Offset()+1, func(p *metadata.Pending) {
 			p.AddAll(before)
 			p.AddAll(img)
 		})
@@ -111,7 +111,7 @@ func (l *Log) replay(from, commit Offset) error {
 			l.o.Replayed(delta, time.UnixMilli(b.MaxTimestamp()))
 		}
 		l.sinceSnapshot.Add(int64(len(b)))
-		l.show(b.LastOffset()+1, func(p *metadata.Pending) { p.Add(delta) })
+		l.publishState(b.LastOffset()+1, func(p *metadata.Pending) { p.Add(delta) })
 	}
 	if l.sinceSnapshot.Load() > l.o.SnapshotBytes {
 		select {
@@ -122,19 +122,20 @@ func (l *Log) replay(from, commit Offset) error {
 	return nil
 }
 
-func (l *Log) show(end Offset, note func(*metadata.Pending)) {
+// publishState publishes the replayer's image as the State at end. addChanges adds what has changed to the next TakeDelta.
+func (l *Log) publishState(end Offset, addChanges func(*metadata.Pending)) {
 	l.deltaMu.Lock()
 	defer l.deltaMu.Unlock()
 	if l.state.Load().Err != nil {
 		return
 	}
 	if l.taken != nil {
-		note(&l.pending)
+		addChanges(&l.pending)
 	}
 	l.state.Store(State{Image: l.replayer.Image(), End: end, InTransaction: l.replayer.InTransaction()})
 }
 
-// readRecords decodes the metadata records of a batch whose bytes start with prefix. They do not alias it.
+// readRecords decodes those metadata records of a batch whose values start with prefix. The records share no memory with the batch.
 func readRecords(b record.Batch, prefix []byte) (recs []kmeta.Record, err error) {
 	if b.IsControl() {
 		return nil, nil

@@ -5,7 +5,7 @@ import "github.com/quire-log/quire/internal/metadata"
 // A Scan replays a metadata log that arrives from another node, and stores none of it.
 type Scan struct{ in inspector }
 
-// NewScan starts at offset 0.
+// NewScan returns a Scan that starts at offset 0.
 func NewScan() *Scan {
 	return &Scan{in: inspector{dir: "the fetched metadata log", replayer: metadata.NewReplayer(metadata.Empty()), voters: &Voters{}}}
 }
@@ -13,9 +13,10 @@ func NewScan() *Scan {
 // Position is the next offset, and the epoch of the record before it.
 func (s *Scan) Position() (Offset, Epoch) { return s.in.end, s.in.epoch }
 
-// Install continues from a snapshot.
+// Install replaces the replayed state by a snapshot.
 func (s *Scan) Install(from *Snapshot) {
-	s.in.replayer, s.in.voters, s.in.end, s.in.epoch = metadata.NewReplayer(from.image), from.voters, from.ID.End, from.ID.Epoch
+	s.in.replayer, s.in.voters = metadata.NewReplayer(from.image), from.voters
+	s.in.end, s.in.epoch = from.ID.End, from.ID.Epoch
 }
 
 // Add replays those batches of a Fetch response that continue the log.
@@ -32,5 +33,5 @@ func (s *Scan) Add(data []byte) error {
 	return nil
 }
 
-// Contents is what has been replayed.
+// Contents returns the result of the replay so far.
 func (s *Scan) Contents() Contents { return s.in.contents() }

@@ -17,7 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// A SnapshotID names the state of the metadata below End. Epoch is that of the last record in it.
+// A SnapshotID identifies a snapshot of the records below End. Epoch is the leader epoch of the last of those records.
 type SnapshotID struct {
 	End   Offset
 	Epoch Epoch
@@ -60,7 +60,7 @@ func ParseSnapshot(id SnapshotID, data []byte) (*Snapshot, error) {
 		return nil, err
 	}
 	s := &Snapshot{ID: id, data: data, image: metadata.Empty(), voters: &Voters{Since: id.End}}
-	if id.End > 0 { // the one that formatting writes only names the voters
+	if id.End > 0 { // the snapshot at offset 0, which formatting writes, has only the voters
 		if s.image, _, err = metadata.NewReplayer(s.image).Replay(file.Records, id.End-1, id.Epoch); err != nil {
 			return nil, err
 		}
@@ -114,7 +114,7 @@ func (l *Log) loadSnapshot() (*metadata.Image, error) {
 			continue
 		}
 		l.rebase(s)
-		return s.image, l.discardUnless(id)
+		return s.image, l.discardIfDiverged(id)
 	}
 	if start > 0 {
 		return nil, noSnapshot(l.Dir(), start)
@@ -123,8 +123,8 @@ func (l *Log) loadSnapshot() (*metadata.Image, error) {
 	return metadata.Empty(), nil
 }
 
-// discardUnless empties the log unless it leads up to the snapshot. keeps I4
-func (l *Log) discardUnless(id SnapshotID) error {
+// discardIfDiverged empties the log if it ends before the snapshot, or has another leader epoch at the snapshot's end. keeps I4
+func (l *Log) discardIfDiverged(id SnapshotID) error {
 	log := l.o.Log
 	if id.End == log.StartOffset() {
 		return nil
@@ -135,12 +135,17 @@ func (l *Log) discardUnless(id SnapshotID) error {
 			return err
 		}
 	}
-	l.o.Logger.Info("the metadata log does not reach its newest snapshot, and restarts there", "end", log.EndOffset(), "snapshot", id.Name())
+	l.o.Logger.Info("the metadata log does not reach its newest snapshot, and restarts there",
+		"end", log.EndOffset(), "snapshot", id.Name())
 	return log.TruncateFullyAndStartAt(id.End)
 }
 
+// rebase resets the log's state to that at the end of the snapshot.
 func (l *Log) rebase(s *Snapshot) {
-	l.base, l.newest, l.end, l.epochs, l.voters = s.ID, s.ID, s.ID.End, nil, []*Voters{s.voters}
+	l.base, l.newest = s.ID, s.ID
+	l.end = s.ID.End
+	l.epochs = nil
+	l.voters = []*Voters{s.voters}
 }
 
 // Install replaces the whole log by the leader's snapshot, which must end beyond Committed.
@@ -163,7 +168,7 @@ func (l *Log) Install(s *Snapshot) error {
 	return nil
 }
 
-// NewestSnapshot is zero if there is none.
+// NewestSnapshot returns the id of the newest snapshot, or zero if there is none.
 func (l *Log) NewestSnapshot() SnapshotID {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -186,7 +191,7 @@ func (l *Log) ReadSnapshot(id SnapshotID, pos, n int64) (data []byte, size int64
 }
 
 func (l *Log) runSnapshots(ctx context.Context) {
-	tick := time.Tick(l.o.SnapshotInterval) // nil for 0
+	tick := time.Tick(l.o.SnapshotInterval) // never fires if the interval is 0
 	for {
 		select {
 		case <-ctx.Done():
@@ -227,17 +232,17 @@ func (l *Log) WriteSnapshot() error {
 	l.mu.Lock()
 	l.newest = id
 	l.mu.Unlock()
-	return l.retain()
+	return l.applyRetention()
 }
 
-// retain deletes the oldest snapshot, and the log before the next one, while log and snapshots exceed
+// applyRetention deletes the oldest snapshot, and the log before the next one, while log and snapshots exceed
 // the retention limits. The newest snapshot always stays.
-func (l *Log) retain() error {
+func (l *Log) applyRetention() error {
 	ids, err := l.listSnapshots()
 	if err != nil {
 		return err
 	}
-	newest := l.NewestSnapshot() // a file beyond it could not be read at the start
+	newest := l.NewestSnapshot() // a snapshot file beyond this one was unreadable at startup
 	ids = slices.DeleteFunc(ids, func(s SnapshotID) bool { return s.End == 0 || s.End > newest.End })
 	for ; len(ids) > 1; ids = ids[1:] {
 		total, oldest := l.o.Log.Size(), time.Time{}
@@ -246,7 +251,8 @@ func (l *Log) retain() error {
 			if err != nil {
 				return err
 			}
-			total, oldest = total+info.Size(), info.ModTime()
+			total += info.Size()
+			oldest = info.ModTime()
 		}
 		tooBig := l.o.RetentionBytes >= 0 && total > l.o.RetentionBytes
 		tooOld := l.o.Retention >= 0 && time.Since(oldest) > l.o.Retention
@@ -263,6 +269,7 @@ func (l *Log) retain() error {
 	return nil
 }
 
+// startAt makes a snapshot the base, and deletes the log before its end.
 func (l *Log) startAt(id SnapshotID) error {
 	l.mu.Lock()
 	if id.End > l.base.End {

@@ -9,15 +9,15 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// Voters is what control records say of the quorum. It is immutable.
+// Voters is the voter set and the kraft.version that the control records give. It is immutable.
 type Voters struct {
 	KRaftVersion int16
 	Members      []kmeta.QuorumVoter // empty while the voters are in the configuration (kraft.version 0)
-	// Since is the end of the batch or snapshot that said so. It is 0 for what formatting wrote.
+	// Since is the end offset of the batch or snapshot that set these voters. It is 0 for the voters that formatting wrote.
 	Since Offset
 }
 
-// Voters returns the latest in the log, committed or not.
+// Voters returns the latest voters in the log, whether they are committed or not.
 func (l *Log) Voters() *Voters {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
