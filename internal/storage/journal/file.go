@@ -147,7 +147,8 @@ func (j *Journal) seal() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.current != nil {
-		j.sealed, j.current = append(j.sealed, j.current), nil
+		j.sealed = append(j.sealed, j.current)
+		j.current = nil
 	}
 }
 

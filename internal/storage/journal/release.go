@@ -32,7 +32,12 @@ func (j *Journal) releasable() *file {
 
 // outdated reports whether a spare file must be removed instead of reused. mu is held. keeps J8
 func (j *Journal) outdated(spare *file) bool {
-	return spare != j.reusing && (spare.oldest <= j.expired || spare.due <= j.schedule.now)
+	if spare == j.reusing {
+		return false
+	}
+	hasExpiredRecords := spare.oldest <= j.expired
+	unusedTooLong := spare.due <= j.schedule.now
+	return hasExpiredRecords || unusedTooLong
 }
 
 func (j *Journal) releaseOnSchedule() {
@@ -101,7 +106,8 @@ func (j *Journal) releaseOldest(f *file) error {
 	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
 		return err
 	}
-	reuse := f.filled && f.Truncate(int64(f.end)) == nil // the rest is of an earlier use; a file that keeps it is removed
+	// The bytes after f.end are from an earlier use. If they cannot be cut off, the file is removed instead of reused.
+	reuse := f.filled && f.Truncate(int64(f.end)) == nil
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.advanceCycle()
@@ -109,7 +115,8 @@ func (j *Journal) releaseOldest(f *file) error {
 	if reuse {
 		f.due, f.size, f.oldest = j.schedule.now+1, f.end, f.first
 	}
-	j.sealed, j.spares = j.sealed[1:], append(j.spares, f)
+	j.sealed = j.sealed[1:]
+	j.spares = append(j.spares, f)
 	j.pausedUntil = time.Time{}
 	return nil
 }

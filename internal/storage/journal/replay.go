@@ -16,8 +16,8 @@ import (
 // replayBytes is about how much Replay passes on at once.
 const replayBytes = 1 << 20
 
-// found is what a scan has read of one log.
-type found struct {
+// A scannedLog holds the entries that a scan has read for one log.
+type scannedLog struct {
 	entries []location // in the order of their appends
 	// damages is how many damages preceded the last entry.
 	damages int
@@ -31,7 +31,7 @@ type location struct {
 	pos, size int32 // of the batches
 }
 
-func (d *found) add(f *file, pos int64, e entry, damages int) {
+func (d *scannedLog) add(f *file, pos int64, e entry, damages int) {
 	d.entries = append(d.entries, location{f, e.token, e.from, e.end, int32(pos), int32(len(e.batches))})
 	d.damages = damages
 }
@@ -69,7 +69,8 @@ func (j *Journal) load() error {
 			j.spares = append(j.spares, f)
 			continue
 		}
-		j.sealed, j.sequence = append(j.sealed, f), id.sequence
+		j.sealed = append(j.sealed, f)
+		j.sequence = id.sequence
 		if err := scan.scan(f); err != nil {
 			return err
 		}
@@ -85,25 +86,27 @@ func (j *Journal) load() error {
 	if len(j.sealed) == 0 {
 		return nil
 	}
-	return vfs.SyncData(j.sealed[len(j.sealed)-1].File) // if its last group vanished later, the next would look like damage
+	// The last group may be in the page cache only. If it vanished after the next group was written, the gap would look like damage.
+	return vfs.SyncData(j.sealed[len(j.sealed)-1].File)
 }
 
 // streamOfLastRun returns the stream that holds a log's entries until the log is open.
 func (j *Journal) streamOfLastRun(tp TopicPartition) *Stream {
 	if j.streams[tp] == nil {
-		j.streams[tp] = &Stream{j: j, partition: tp, state: streamStuck, found: &found{}}
+		j.streams[tp] = &Stream{j: j, partition: tp, state: streamStuck, found: &scannedLog{}}
 	}
 	return j.streams[tp]
 }
 
-// Damage describes the first damage that Open found, or is nil. A torn last group is none.
+// Damage describes the first damage that Open found, or is nil. A torn last group does not count as damage.
 func (j *Journal) Damage() error { return j.damage }
 
 // Concerns reports whether the journal may have entries of a log, which must then call Replay when it opens.
 func (j *Journal) Concerns(tp TopicPartition) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.streams[tp] != nil || (j.damages > 0 && !j.recovered)
+	damageMayHideEntries := j.damages > 0 && !j.recovered
+	return j.streams[tp] != nil || damageMayHideEntries
 }
 
 // A Target is the log that Replay appends to.
@@ -122,7 +125,7 @@ func (j *Journal) Replay(tp TopicPartition, token Token, to Target) (loss, err e
 	defer j.releasing.RUnlock()
 	r := replay{token: token, to: to, end: to.End()}
 	j.mu.Lock()
-	s := cmp.Or(j.streams[tp], &Stream{found: &found{}})
+	s := cmp.Or(j.streams[tp], &Stream{found: &scannedLog{}})
 	d, parked, files := s.found, s.parked, slices.Clone(j.sealed)
 	j.mu.Unlock()
 	for _, id := range parked {
@@ -173,7 +176,7 @@ var errDamaged = errors.New("the journal was damaged while the log was not open"
 
 // scanAndApply applies the entries that consecutive files have of a log.
 func (r *replay) scanAndApply(tp TopicPartition, files ...*file) error {
-	var d found
+	var d scannedLog
 	var scan scanner
 	scan.each = func(f *file, pos int64, e entry) {
 		if e.partition == tp {
@@ -188,39 +191,45 @@ func (r *replay) scanAndApply(tp TopicPartition, files ...*file) error {
 	return r.apply(&d, scan.damages, scan.damage)
 }
 
-// apply applies entries from files in which a scan has found this many damages. damage is the first.
-func (r *replay) apply(d *found, damages int, damage error) error {
+// apply appends the entries that continue the log, and sets r.loss if records may be missing. The scan that read the entries found that
+// many damages, and damage is the first.
+func (r *replay) apply(d *scannedLog, damages int, damage error) error {
 	if r.token == 0 {
 		r.noteUnclaimed(d)
 		return nil
 	}
 	var batches []byte
-	connected := false
+	continuesLog := false
 	for _, e := range d.entries {
 		if e.token == damageToken {
 			r.loss = errDamaged
 		}
-		connected = e.token == r.token && e.from <= r.end
-		if !connected || e.end <= r.end {
+		continuesLog = e.token == r.token && e.from <= r.end
+		alreadyInLog := e.end <= r.end
+		if !continuesLog || alreadyInLog {
 			continue
 		}
 		n := len(batches)
 		batches = slices.Grow(batches, int(e.size))[:n+int(e.size)]
 		if err := logfile.ReadFull(e.file, batches[n:], int64(e.pos)); unreadable(err) {
-			batches, r.loss = batches[:n], err
+			batches = batches[:n]
+			r.loss = err
 			continue
 		} else if err != nil {
 			return err
 		}
-		if r.end = e.end; len(batches) >= replayBytes {
+		r.end = e.end
+		if len(batches) >= replayBytes {
 			if err := r.to.Append(batches); err != nil {
 				return err
 			}
 			batches = batches[:0]
 		}
 	}
-	// An entry that continues the log after the last damage shows that the damage took nothing from it.
-	if unharmed := connected && d.damages == damages; damages > 0 && !unharmed {
+	// If the last entry lies after all damage and still continues the log, the damage destroyed none of this log's records.
+	lastEntryAfterDamage := d.damages == damages
+	provenComplete := continuesLog && lastEntryAfterDamage
+	if damages > 0 && !provenComplete {
 		r.loss = damage
 	}
 	if len(batches) == 0 {
@@ -229,9 +238,9 @@ func (r *replay) apply(d *found, damages int, damage error) error {
 	return r.to.Append(batches)
 }
 
-// noteUnclaimed is apply for a log without a mark. A log that withdraws its entries keeps a mark with another token, so someone else
-// has removed it, and may have changed the log too.
-func (r *replay) noteUnclaimed(d *found) {
+// noteUnclaimed reports a loss if the journal has records beyond the end of a log that has no mark. A log that withdraws its entries
+// keeps a mark with another token. So another program has removed this mark, and may have changed the log too.
+func (r *replay) noteUnclaimed(d *scannedLog) {
 	if len(d.entries) == 0 {
 		return
 	}
@@ -245,15 +254,17 @@ func (r *replay) noteUnclaimed(d *found) {
 // forgets the other entries that Open has read, and removes the files of the last run. After an error that is retried in the background.
 func (j *Journal) Recovered(unopened []TopicPartition) error {
 	j.mu.Lock()
-	waits := map[TopicPartition]bool{}
+	mayOpenLater := map[TopicPartition]bool{}
 	for _, tp := range unopened {
-		waits[tp] = true
-		if j.damages > 0 && len(j.sealed) > 0 { // it must learn of the damage, even if that took all its entries
+		mayOpenLater[tp] = true
+		// The log must learn of the damage when it opens, even if the damage destroyed all its entries.
+		if j.damages > 0 && len(j.sealed) > 0 {
 			j.sealed[0].waiting[j.streamOfLastRun(tp)] = 0
 		}
 	}
 	for tp, s := range j.streams {
-		if s.last == 0 && s.state == streamStuck && !waits[tp] {
+		onlyOfLastRun := s.last == 0 && s.state == streamStuck
+		if onlyOfLastRun && !mayOpenLater[tp] {
 			j.forget(s)
 		}
 	}

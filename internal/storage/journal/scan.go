@@ -36,7 +36,8 @@ func (s *scanner) scan(f *file) error {
 			return err
 		}
 		h, step := groupHeader(head), int64(sectorBytes)
-		if h.salt() == f.id.salt && h.size() <= min(size-pos, groupBytesMax) {
+		mayBeGroup := h.salt() == f.id.salt && h.size() <= min(size-pos, groupBytesMax)
+		if mayBeGroup {
 			s.group = slices.Grow(s.group[:0], int(h.size()))[:h.size()]
 			if err := s.read(disk, r, pos); err != nil {
 				return err
@@ -47,7 +48,8 @@ func (s *scanner) scan(f *file) error {
 				expected = pos + step
 			}
 		}
-		if pos += step; step > int64(r.Buffered()) {
+		pos += step
+		if step > int64(r.Buffered()) {
 			r.Reset(io.NewSectionReader(disk, pos, size-pos))
 		} else if _, err := r.Discard(int(step)); err != nil {
 			return err
@@ -93,7 +95,8 @@ func (s *scanner) take(f *file, pos, expected int64) {
 }
 
 func (s *scanner) damaged(format string, args ...any) {
-	if s.damages++; s.damage == nil {
+	s.damages++
+	if s.damage == nil {
 		s.damage = fmt.Errorf(format, args...)
 	}
 }

@@ -53,7 +53,8 @@ func (r *sectorReader) readPage(page []byte, pos int64) error {
 		if !unreadable(err) {
 			return err
 		}
-		if r.badPages++; r.err == nil {
+		r.badPages++
+		if r.err == nil {
 			r.err = err
 		}
 	}

@@ -42,10 +42,10 @@ type Stream struct {
 	// These are guarded by Journal.mu.
 	state  streamState
 	added  Offset
-	group  *group // the last one with an entry of the stream, until it is finished
-	member int    // its index in group.members
-	last   serial // of that group, also afterwards
-	found  *found // what Open has read of it, until an entry is parked
+	group  *group      // the last one with an entry of the stream, until it is finished
+	member int         // its index in group.members
+	last   serial      // of that group, also afterwards
+	found  *scannedLog // what Open has read of it, until an entry is parked
 	parked []fileID
 
 	phase, due cycles // see schedule
@@ -94,7 +94,8 @@ func (s *Stream) Add(from, end Offset, batches []byte) (large bool) {
 	if s.group != nil && s.group == j.pending {
 		roundBytes += s.group.members[s.member].bytes
 	}
-	if large = roundBytes > LargeRoundBytes; large || s.state != streamOpen || !j.admits(e) {
+	large = roundBytes > LargeRoundBytes
+	if large || s.state != streamOpen || !j.admits(e) {
 		s.gap.Store(int64(end))
 		return large
 	}
