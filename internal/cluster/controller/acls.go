@@ -24,7 +24,7 @@ func bindingOf(a *metadata.ACL) binding {
 	return binding{[4]int8{a.ResourceType, a.PatternType, a.Operation, a.PermissionType}, a.ResourceName, a.Principal, a.Host}
 }
 
-// writeACLs is write for a controller that has an authorizer.
+// writeACLs calls write, but refuses the request if no authorizer is configured.
 func (c *Controller) writeACLs(ctx context.Context, decide func(draft) ([]kmeta.Record, error)) error {
 	if c.refusal == nil && c.static("authorizer.class.name").Text == "" {
 		return refuse(kerr.SecurityDisabled, "No Authorizer is configured.")
@@ -42,12 +42,19 @@ func (c *Controller) CreateACLs(ctx context.Context, r *kmsg.CreateACLsRequest) 
 		}
 		for i, in := range r.Creations {
 			a := &metadata.ACL{
-				ID: kmeta.RandomUUID(), ResourceType: int8(in.ResourceType), ResourceName: strings.Clone(in.ResourceName), PatternType: int8(in.ResourcePatternType),
-				Principal: strings.Clone(in.Principal), Host: strings.Clone(in.Host), Operation: int8(in.Operation), PermissionType: int8(in.PermissionType),
+				ID:             kmeta.RandomUUID(),
+				ResourceType:   int8(in.ResourceType),
+				ResourceName:   strings.Clone(in.ResourceName),
+				PatternType:    int8(in.ResourcePatternType),
+				Principal:      strings.Clone(in.Principal),
+				Host:           strings.Clone(in.Host),
+				Operation:      int8(in.Operation),
+				PermissionType: int8(in.PermissionType),
 			}
 			problems[i] = checkACL(d.img, a)
 			if b := bindingOf(a); problems[i] == nil && !exists[b] {
-				exists[b], recs = true, append(recs, a)
+				exists[b] = true
+				recs = append(recs, a)
 			}
 			if len(recs) > batchRecordsMax {
 				return nil, refuse(kerr.PolicyViolation, "Unable to perform excessively large batch operation.")
@@ -58,7 +65,7 @@ func (c *Controller) CreateACLs(ctx context.Context, r *kmsg.CreateACLsRequest) 
 	resp := r.ResponseKind().(*kmsg.CreateACLsResponse)
 	for _, problem := range problems {
 		var result kmsg.CreateACLsResponseResult
-		result.ErrorCode, result.ErrorMessage = answer(cmp.Or(problem, err))
+		result.ErrorCode, result.ErrorMessage = codeAndMessage(cmp.Or(problem, err))
 		resp.Results = append(resp.Results, result)
 	}
 	return resp
@@ -67,7 +74,8 @@ func (c *Controller) CreateACLs(ctx context.Context, r *kmsg.CreateACLsRequest) 
 func checkACL(img *metadata.Image, a *metadata.ACL) error {
 	problem := acl.Problem(a)
 	if problem == "" && acl.IsNetwork(a.Host) && img.MetadataVersion() < metadata.CIDRLevel {
-		return refuse(kerr.UnsupportedVersion, "CIDR-based ACL host patterns require metadata version "+metadata.MetadataVersionName(metadata.CIDRLevel)+" or higher.")
+		version := metadata.MetadataVersionName(metadata.CIDRLevel)
+		return refuse(kerr.UnsupportedVersion, "CIDR-based ACL host patterns require metadata version "+version+" or higher.")
 	}
 	if problem = cmp.Or(problem, acl.HostProblem(a.Host)); problem != "" {
 		return refuse(kerr.InvalidRequest, problem)
@@ -95,23 +103,36 @@ func (c *Controller) DeleteACLs(ctx context.Context, r *kmsg.DeleteACLsRequest) 
 					continue
 				}
 				if !removed[a.ID] {
-					removed[a.ID], recs = true, append(recs, &kmeta.RemoveAccessControlEntryRecord{ID: a.ID})
+					removed[a.ID] = true
+					recs = append(recs, &kmeta.RemoveAccessControlEntryRecord{ID: a.ID})
 				}
-				if matches++; len(recs) > batchRecordsMax || matches > aclMatchesMax {
-					return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("Cannot remove more than %d acls in a single delete operation.", batchRecordsMax))
+				matches++
+				if len(recs) > batchRecordsMax || matches > aclMatchesMax {
+					return nil, refuse(kerr.InvalidRequest,
+						fmt.Sprintf("Cannot remove more than %d acls in a single delete operation.", batchRecordsMax))
 				}
-				result.MatchingACLs = append(result.MatchingACLs, kmsg.DeleteACLsResponseResultMatchingACL{
-					ResourceType: acl.ResourceType(a.ResourceType), ResourceName: a.ResourceName, ResourcePatternType: kmsg.ACLResourcePatternType(a.PatternType),
-					Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.PermissionType),
-				})
+				result.MatchingACLs = append(result.MatchingACLs, matchingACL(a))
 			}
 		}
 		return recs, nil
 	})
-	if code, message := answer(err); err != nil {
+	if err != nil {
+		code, message := codeAndMessage(err)
 		for i := range resp.Results {
 			resp.Results[i] = kmsg.DeleteACLsResponseResult{ErrorCode: code, ErrorMessage: message}
 		}
 	}
 	return resp
+}
+
+func matchingACL(a *metadata.ACL) kmsg.DeleteACLsResponseResultMatchingACL {
+	return kmsg.DeleteACLsResponseResultMatchingACL{
+		ResourceType:        acl.ResourceType(a.ResourceType),
+		ResourceName:        a.ResourceName,
+		ResourcePatternType: kmsg.ACLResourcePatternType(a.PatternType),
+		Principal:           a.Principal,
+		Host:                a.Host,
+		Operation:           acl.Operation(a.Operation),
+		PermissionType:      kmsg.ACLPermissionType(a.PermissionType),
+	}
 }

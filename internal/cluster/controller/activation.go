@@ -7,8 +7,8 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// activate prepares a new epoch as the active controller: it aborts a metadata transaction that the last
-// one left open, writes the first records of a new log, and gives every broker a fresh session.
+// activate makes this node the active controller of an epoch. It aborts a metadata transaction that the previous controller left open,
+// writes the first records of a new log, and gives every broker a new session.
 func (c *Controller) activate(epoch metadata.Epoch) error {
 	err := c.quorum.Write(c.ctx, epoch, func(s metalog.State) (batches []record.Batch, err error) {
 		d := draft{s.Image, s.End}
@@ -45,10 +45,10 @@ func (c *Controller) active() bool {
 	return s.Active && int32(s.Epoch) == c.epoch.Load()
 }
 
-// levelTransactions is the level of metadata.version, 3.6-IV1, from which on the log may have metadata transactions.
+// levelTransactions is 3.6-IV1, the first metadata.version with metadata transactions.
 const levelTransactions = 13
 
-// bootstrapRecords are the first records of a new log, in one transaction where the level knows such.
+// bootstrapRecords returns the first records of a new log. They form one metadata transaction if the metadata.version allows it.
 func (c *Controller) bootstrapRecords() []kmeta.Record {
 	recs := c.options.Bootstrap
 	if recs == nil {
@@ -73,9 +73,12 @@ func (c *Controller) bootstrapRecords() []kmeta.Record {
 	}
 	all = append(all, recs...)
 	if elr {
-		// Eligible leaders are counted against one value that all nodes agree on, so it must not live in files.
+		// The ELR depends on min.insync.replicas, so all nodes must use the same value. It is stored in the metadata, because
+		// server.properties can differ between nodes.
 		value := c.static("min.insync.replicas").Text
-		all = append(all, &kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, ResourceName: "", Name: "min.insync.replicas", Value: &value})
+		all = append(all, &kmeta.ConfigRecord{
+			ResourceType: metadata.BrokerResource, ResourceName: "", Name: "min.insync.replicas", Value: &value,
+		})
 	}
 	if level >= levelTransactions {
 		all = append(all, &kmeta.EndTransactionRecord{})

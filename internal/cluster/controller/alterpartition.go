@@ -15,18 +15,18 @@ import (
 func (c *Controller) AlterPartition(ctx context.Context, r *kmsg.AlterPartitionRequest) *kmsg.AlterPartitionResponse {
 	resp := r.ResponseKind().(*kmsg.AlterPartitionResponse)
 	err := c.write(ctx, func(d draft) (recs []kmeta.Record, err error) {
-		if _, err := registered(d.img, r.BrokerID, r.BrokerEpoch); err != nil {
+		if _, err := registeredBroker(d.img, r.BrokerID, r.BrokerEpoch); err != nil {
 			return nil, err
 		}
 		e, seen := c.election(d.img), map[*metadata.Partition]bool{}
 		for _, t := range r.Topics {
 			rt := kmsg.AlterPartitionResponseTopic{TopidID: t.TopicID}
 			for i := range t.Partitions {
-				ask := &t.Partitions[i]
-				rp := kmsg.AlterPartitionResponseTopicPartition{Partition: ask.Partition}
-				ch, refused := e.changeByID(t.TopicID, ask.Partition, seen)
+				proposal := &t.Partitions[i]
+				rp := kmsg.AlterPartitionResponseTopicPartition{Partition: proposal.Partition}
+				ch, refused := e.changeByID(t.TopicID, proposal.Partition, seen)
 				if refused == nil {
-					refused = ch.propose(r, ask)
+					refused = ch.propose(r, proposal)
 				}
 				if refused != nil {
 					rp.ErrorCode = refused.Code
@@ -39,13 +39,15 @@ func (c *Controller) AlterPartition(ctx context.Context, r *kmsg.AlterPartitionR
 		}
 		return recs, nil
 	})
-	if resp.ErrorCode, _ = answer(err); err != nil {
+	resp.ErrorCode = errorCode(err)
+	if err != nil {
 		resp.Topics = nil
 	}
 	return resp
 }
 
-// changeByID finds a partition that a request names for the first time.
+// changeByID begins a change of the partition with that topic id and number. It fails if the partition is unknown, or if the request
+// has listed it before.
 func (e *election) changeByID(topic kmeta.UUID, n int32, seen map[*metadata.Partition]bool) (*partitionChange, *kerr.Error) {
 	t := e.img.TopicByID(topic)
 	switch {
@@ -60,45 +62,50 @@ func (e *election) changeByID(topic kmeta.UUID, n int32, seen map[*metadata.Part
 	return e.change(t, n), nil
 }
 
-// propose makes a leader's proposal the target, or says why not. keeps I6
-func (ch *partitionChange) propose(r *kmsg.AlterPartitionRequest, ask *kmsg.AlterPartitionRequestTopicPartition) *kerr.Error {
-	isr := ask.NewISR
+// propose validates the ISR that a leader proposes, and makes it the target ISR. keeps I6
+func (ch *partitionChange) propose(r *kmsg.AlterPartitionRequest, proposal *kmsg.AlterPartitionRequestTopicPartition) *kerr.Error {
+	isr := proposal.NewISR
 	if r.Version >= 3 {
 		isr = nil
-		for _, m := range ask.NewEpochISR {
+		for _, m := range proposal.NewEpochISR {
 			isr = append(isr, m.BrokerID)
 		}
 	}
 	switch p := ch.before; {
-	case ask.LeaderEpoch > int32(p.LeaderEpoch) || ask.PartitionEpoch > p.PartitionEpoch:
+	case proposal.LeaderEpoch > int32(p.LeaderEpoch) || proposal.PartitionEpoch > p.PartitionEpoch:
 		return kerr.NotController
-	case ask.LeaderEpoch < int32(p.LeaderEpoch):
+	case proposal.LeaderEpoch < int32(p.LeaderEpoch):
 		return kerr.FencedLeaderEpoch
 	case r.BrokerID != p.Leader:
 		return kerr.InvalidRequest
-	case ask.PartitionEpoch < p.PartitionEpoch:
+	case proposal.PartitionEpoch < p.PartitionEpoch:
 		return kerr.InvalidUpdateVersion
-	case len(including(p.Replicas, isr)) != len(isr) || !slices.Contains(isr, p.Leader):
+	case !validISR(p, isr):
 		return kerr.InvalidRequest
-	case ask.LeaderRecoveryState != recovered && (len(isr) > 1 || ask.LeaderRecoveryState != p.LeaderRecoveryState):
+	case proposal.LeaderRecoveryState != recovered && (len(isr) > 1 || proposal.LeaderRecoveryState != p.LeaderRecoveryState):
 		return kerr.InvalidRequest
 	case slices.ContainsFunc(excluding(isr, p.ISR), func(id int32) bool { return !ch.online(id) }):
 		return kerr.IneligibleReplica
 	}
-	for _, m := range ask.NewEpochISR {
+	for _, m := range proposal.NewEpochISR {
 		if b := ch.e.img.Broker(m.BrokerID); m.BrokerEpoch != -1 && (b == nil || b.Epoch != m.BrokerEpoch) {
 			return kerr.IneligibleReplica
 		}
 	}
-	ch.isr, ch.recoveryState = isr, ask.LeaderRecoveryState
+	ch.isr, ch.recoveryState = isr, proposal.LeaderRecoveryState
 	return nil
 }
 
-// accept returns the record of a proposal, and fills in the answer.
+// validISR reports whether isr consists of distinct replicas of the partition, and includes its leader.
+func validISR(p *metadata.Partition, isr []int32) bool {
+	return len(including(p.Replicas, isr)) == len(isr) && slices.Contains(isr, p.Leader)
+}
+
+// accept returns the record for a valid proposal, and fills in the partition's part of the response.
 func (ch *partitionChange) accept(out *kmsg.AlterPartitionResponseTopicPartition) *kmeta.PartitionChangeRecord {
 	p, rec := ch.before, ch.record()
 	if rec == nil {
-		// A leader proposes the present ISR to raise the partition epoch, which voids its earlier proposals.
+		// A leader proposes the unchanged ISR to raise the partition epoch, which invalidates its earlier proposals.
 		rec = ch.emptyRecord()
 		rec.ISR = p.ISR
 		p.StateLastISR(rec, p.LastISR())

@@ -10,16 +10,18 @@ import (
 	"github.com/quire-log/quire/internal/cluster/quorum"
 )
 
-// An API is a request that the active controller answers, with the versions of Kafka 4.4.
+// An API is a request type that the active controller handles. Its versions are those of Kafka 4.4.
 type API struct {
 	Key      kmsg.Key
 	Min, Max int16
-	// Admin means that clients send it, and brokers forward it. The others come from nodes.
+	// Admin means that clients send the request and brokers forward it. Other requests come from the nodes themselves.
 	Admin  bool
 	handle func(*Controller, context.Context, kmsg.Request) kmsg.Response
 }
 
-func api[Req kmsg.Request, Resp kmsg.Response](minVersion, maxVersion int16, admin bool, handle func(*Controller, context.Context, Req) Resp) API {
+func api[Req kmsg.Request, Resp kmsg.Response](
+	minVersion, maxVersion int16, admin bool, handle func(*Controller, context.Context, Req) Resp,
+) API {
 	var zero Req
 	return API{kmsg.Key(zero.Key()), minVersion, maxVersion, admin, func(c *Controller, ctx context.Context, r kmsg.Request) kmsg.Response {
 		return handle(c, ctx, r.(Req))
@@ -61,10 +63,10 @@ func apiOf(req kmsg.Request) API {
 	return APIs[slices.IndexFunc(APIs, func(a API) bool { return a.Key.Int16() == req.Key() })]
 }
 
-// deposedKey is the context key of the flag that Handle returns.
+// deposedKey is the context key of a *bool, which Handle returns as its result deposed.
 type deposedKey struct{}
 
-// noteDeposed tells Handle if err means that another controller must answer. It returns err.
+// noteDeposed makes Handle return deposed if err means that this is not the active controller. It returns err.
 func noteDeposed(ctx context.Context, err error) error {
 	if deposed, ok := ctx.Value(deposedKey{}).(*bool); ok && errors.Is(err, quorum.ErrNotLeader) {
 		*deposed = true
@@ -72,8 +74,8 @@ func noteDeposed(ctx context.Context, err error) error {
 	return err
 }
 
-// Handle answers a request of one of APIs. If this is not the active controller, the response has
-// the error code that says so, and deposed is true. Operations on single resources are authorized for the session in ctx.
+// Handle answers a request that APIs lists. If this is not the active controller, deposed is true and the response has the matching
+// error code. Operations on single resources are authorized for the session in ctx.
 func (c *Controller) Handle(ctx context.Context, req kmsg.Request) (resp kmsg.Response, deposed bool) {
 	a := apiOf(req)
 	resp = a.handle(c, context.WithValue(ctx, deposedKey{}, &deposed), req)

@@ -23,43 +23,53 @@ import (
 )
 
 const (
-	// balanceBusy and balanceIdle are the pauses between steps while operations run, and while the balancer only watches.
-	balanceBusy, balanceIdle = 100 * time.Millisecond, time.Second
-	// loadPatience is how long planning waits for a broker's first load.
-	loadPatience = 5 * time.Second
-	// targetPatience is how long a move waits for a broker that is down, before it is reverted.
-	targetPatience = time.Minute
-	// diskPatience is how long it waits for a disk that is offline or too full.
-	diskPatience = 5 * time.Second
-	// autoSettle is how long all brokers must be up before an automatic rebalance, and autoRest the least time between two.
-	autoSettle, autoRest = 10 * time.Second, time.Minute
+	// balanceBusy is the shortest pause between the balancer's steps. It applies while operations run.
+	balanceBusy = 100 * time.Millisecond
+	// balanceIdle is the pause between steps while no operation runs.
+	balanceIdle = time.Second
+	// loadWait is how long planning waits for a broker's first load report.
+	loadWait = 5 * time.Second
+	// targetWait is how long a move waits for a target broker that is down, before the move is reverted.
+	targetWait = time.Minute
+	// diskWait is how long a move waits for a target disk that is offline or too full, before the move is reverted.
+	diskWait = 5 * time.Second
+	// autoUptime is how long the brokers must have been up before an automatic rebalance starts.
+	autoUptime = 10 * time.Second
+	// autoInterval is the minimum time between a rebalance and the next automatic one.
+	autoInterval = time.Minute
 )
 
-// balancing is what the active controller remembers between steps. All work is in the metadata, so losing this only causes delay.
+// balancing is what the active controller remembers between steps of the balancer. All pending work is in the metadata, so losing this
+// state only causes a delay.
 type balancing struct {
 	epoch      int32
 	brokers    map[int32]presence
-	wrote      metadata.Offset // an offset that includes its last change
-	rebalanced time.Time       // when it last saw a rebalance
-	resigned   time.Time
-	stuck      map[*metadata.Partition]time.Time // since when moves wait for a disk
+	wrote      metadata.Offset                   // an offset that includes the balancer's last records
+	rebalanced time.Time                         // when a rebalance was last seen running
+	resigned   time.Time                         // when this node last gave up leadership for its maintenance
+	stuck      map[*metadata.Partition]time.Time // since when each move has waited for a disk
 
 	mu    lock.Mutex // guards the fields below
 	loads map[int32]*balancer.Load
-	// directoriesDue means that only moves within brokers remain of a rebalance.
+	// directoriesDue means that the rebalance has only moves between log directories left.
 	directoriesDue bool
 }
 
+// A presence says whether a broker is up, and since when it has been in that state.
 type presence struct {
 	up       bool
 	since    time.Time
-	replaced bool // it was dead for long
+	replaced bool // the broker was down for balancer.dead.broker.ms, and has not been up for as long since
 }
 
-func (b *balancing) forget(epoch int32, at metadata.Offset) {
+func (b *balancing) reset(epoch int32, at metadata.Offset) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.epoch, b.wrote, b.brokers, b.loads, b.directoriesDue = epoch, at, map[int32]presence{}, map[int32]*balancer.Load{}, false
+	b.epoch = epoch
+	b.wrote = at
+	b.brokers = map[int32]presence{}
+	b.loads = map[int32]*balancer.Load{}
+	b.directoriesDue = false
 }
 
 func (c *Controller) hasWork(img *metadata.Image) bool {
@@ -71,7 +81,7 @@ func (c *Controller) hasWork(img *metadata.Image) bool {
 func (c *Controller) runBalancer() {
 	for failing := false; c.ctx.Err() == nil; {
 		if !c.hasWork(c.Image()) || !c.active() {
-			c.balancing.forget(-1, 0)
+			c.balancing.reset(-1, 0)
 		}
 		if _, err := c.quorum.Log().State().Await(c.ctx, func(s metalog.State) bool { return c.hasWork(s.Image) }); err != nil {
 			return
@@ -83,21 +93,22 @@ func (c *Controller) runBalancer() {
 			if err != nil && !failing && c.active() && c.ctx.Err() == nil {
 				c.logger.Warn("a step of the balancer failed and is retried", "error", err)
 			}
-			if failing = err != nil; c.Image().Balancing() {
+			failing = err != nil
+			if c.Image().Balancing() {
 				pause = 2 * balanceBusy
 			}
 		}
-		// Planning a large cluster takes at most a quarter of a core.
+		// Sleeping three times as long as the step took limits the balancer to a quarter of a core.
 		timing.Sleep(c.ctx, max(balanceBusy, 3*time.Since(began)))
 		timing.SleepOrWake(c.ctx, pause-balanceBusy, changed)
 	}
 }
 
-// Balance takes one step in the operations. The controller calls it by itself, unless it is Unreplicated.
+// Balance plans the pending operations, and writes their next step. The controller calls Balance itself, unless it is Unreplicated.
 func (c *Controller) Balance(ctx context.Context) error {
 	img := c.Image()
 	if epoch := c.epoch.Load(); c.balancing.brokers == nil || c.balancing.epoch != epoch {
-		c.balancing.forget(epoch, img.Offset())
+		c.balancing.reset(epoch, img.Offset())
 	}
 	cluster, complete := c.observe(img)
 	s := &balanceStep{cluster: cluster}
@@ -107,18 +118,7 @@ func (c *Controller) Balance(ctx context.Context) error {
 		s.startsRebalance = c.rebalanceDue(img, cluster)
 		s.rebalanced = c.rebalanceDone(img, s)
 	}
-	stuck := map[*metadata.Partition]time.Time{}
-	s.abandoned = cluster.Abandoned(func(id int32) bool {
-		p := c.balancing.brokers[id]
-		return !p.up && time.Since(p.since) > targetPatience
-	}, func(p *balancer.Partition) bool {
-		if !cluster.Stuck(p) {
-			return false
-		}
-		stuck[p.Partition] = cmp.Or(c.balancing.stuck[p.Partition], time.Now())
-		return time.Since(stuck[p.Partition]) > diskPatience
-	})
-	c.balancing.stuck = stuck
+	s.abandoned = c.abandonedMoves(cluster)
 	var wrote bool
 	err := c.write(ctx, func(d draft) (recs []kmeta.Record, _ error) {
 		if reflect.DeepEqual(d.img.Operations(), img.Operations()) { // keeps I7
@@ -139,16 +139,39 @@ func (c *Controller) Balance(ctx context.Context) error {
 	return c.balanceQuorum(ctx, cluster)
 }
 
-// observe returns the cluster, and whether the brokers have had time to report their loads.
+// abandonedMoves returns the moves to revert. It also updates since when each move has waited for a disk.
+func (c *Controller) abandonedMoves(cluster *balancer.Cluster) []*balancer.Partition {
+	downTooLong := func(id int32) bool {
+		p := c.balancing.brokers[id]
+		return !p.up && time.Since(p.since) > targetWait
+	}
+	stuckSince := map[*metadata.Partition]time.Time{}
+	stuckTooLong := func(p *balancer.Partition) bool {
+		if !cluster.Stuck(p) {
+			return false
+		}
+		stuckSince[p.Partition] = cmp.Or(c.balancing.stuck[p.Partition], time.Now())
+		return time.Since(stuckSince[p.Partition]) > diskWait
+	}
+	abandoned := cluster.Abandoned(downTooLong, stuckTooLong)
+	c.balancing.stuck = stuckSince
+	return abandoned
+}
+
+// observe returns the balancer's view of the cluster, and whether all brokers have reported their loads or have had time to.
 func (c *Controller) observe(img *metadata.Image) (cluster *balancer.Cluster, complete bool) {
-	b, loads, dead, down := &c.balancing, map[int32]*balancer.Load{}, map[int32]bool{}, 0
+	b := &c.balancing
+	loads := map[int32]*balancer.Load{}
+	dead := map[int32]bool{}
+	down := 0
 	settings, maintenance := balancer.SettingsOf(img, c.options.Static), img.Operations().Maintenance
 	brokers := map[int32]presence{}
 	b.mu.Lock()
 	for broker := range img.Brokers() {
 		p, known := b.brokers[broker.ID]
-		// A broker's time as dead begins when its maintenance ends.
-		if up := broker.Active(); !known || p.up != up || !up && slices.Contains(maintenance, broker.ID) {
+		up := broker.Active()
+		downForMaintenance := !up && slices.Contains(maintenance, broker.ID) // does not count towards balancer.dead.broker.ms
+		if !known || p.up != up || downForMaintenance {
 			p.up, p.since = up, time.Now()
 		}
 		if !p.up {
@@ -158,23 +181,26 @@ func (c *Controller) observe(img *metadata.Image) (cluster *balancer.Cluster, co
 		} else if load := b.loads[broker.ID]; load != nil {
 			loads[broker.ID] = load
 		}
-		p.replaced = dead[broker.ID] || p.replaced && time.Since(p.since) < settings.DeadAfter
+		p.replaced = dead[broker.ID] || (p.replaced && time.Since(p.since) < settings.DeadAfter)
 		brokers[broker.ID] = p
 	}
 	b.mu.Unlock()
-	b.brokers, complete = brokers, true
+	b.brokers = brokers
+	complete = true
 	cluster = balancer.Observe(img, settings, loads, func(topic string) int { return int(c.topicValue(img, topic, minISR).Int64()) })
 	for _, broker := range cluster.Brokers {
-		// When half of the brokers are down, the others should not take all their data.
+		// No broker is replaced while at least half of them are down, because the others would have to take all the data.
 		broker.Dead = dead[broker.ID] && 2*down < len(brokers)
 		if !broker.Up {
 			continue
 		}
 		registration := img.Broker(broker.ID)
-		reports := registration.Has(private.BalancerFeature) || (c.quorum != nil && c.options.Liveness.Local(registration))
-		silent := broker.Load == nil && reports
-		complete = complete && !(silent && time.Since(brokers[broker.ID].since) < loadPatience)
-		broker.Up = !silent && c.options.Liveness.Disk(registration) != liveness.DiskStalled
+		sendsLoads := registration.Has(private.BalancerFeature) || (c.quorum != nil && c.options.Liveness.Local(registration))
+		loadMissing := broker.Load == nil && sendsLoads
+		if loadMissing && time.Since(brokers[broker.ID].since) < loadWait {
+			complete = false
+		}
+		broker.Up = !loadMissing && c.options.Liveness.Disk(registration) != liveness.DiskStalled
 	}
 	if c.quorum != nil {
 		resp := c.quorum.Describe(&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
@@ -191,31 +217,34 @@ func (c *Controller) rebalanceDue(img *metadata.Image, cluster *balancer.Cluster
 	if cluster.Operations.Rebalance {
 		b.rebalanced = time.Now()
 	}
-	if !cluster.Auto || img.Balancing() || time.Since(b.rebalanced) < autoRest || !cluster.Lopsided() {
+	if !cluster.Auto || img.Balancing() || time.Since(b.rebalanced) < autoInterval || !cluster.Lopsided() {
 		return false
 	}
 	for _, p := range b.brokers {
-		// A broker that was dead must stay up for as long again, so that one which comes and goes is not filled each time.
-		if p.up && (p.replaced || time.Since(p.since) < autoSettle) {
+		// A broker that was replaced must stay up for balancer.dead.broker.ms first, so that a flapping broker is not refilled each time.
+		if p.up && (p.replaced || time.Since(p.since) < autoUptime) {
 			return false
 		}
 	}
 	trial := *cluster
 	trial.Operations.Rebalance = true
 	plan := trial.Plan()
-	return len(plan.Obstacles) == 0 && (len(plan.Directories) > 0 || slices.ContainsFunc(plan.Moves, func(m balancer.Move) bool { return !m.LeaderOnly() }))
+	movesReplicas := slices.ContainsFunc(plan.Moves, func(m balancer.Move) bool { return !m.LeaderOnly() })
+	return len(plan.Obstacles) == 0 && (len(plan.Directories) > 0 || movesReplicas)
 }
 
-// rebalanceDone reports whether a rebalance has nothing left to do. It lets the brokers even out their directories last.
+// rebalanceDone reports whether a rebalance has nothing left to do. Once all replicas are on their brokers, it sets directoriesDue, so
+// that the brokers balance their log directories last.
 func (c *Controller) rebalanceDone(img *metadata.Image, s *balanceStep) bool {
 	placed := s.cluster.Operations.Rebalance && len(s.plan.Moves) == 0 && len(s.plan.Obstacles) == 0 && len(img.BalancerMoves()) == 0
 	b := &c.balancing
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.directoriesDue = placed
-	return placed && len(s.plan.Directories) == 0 && !slices.ContainsFunc(s.cluster.Brokers, func(broker *balancer.Broker) bool {
+	mayStillMove := func(broker *balancer.Broker) bool {
 		return broker.Load != nil && (broker.Load.Moving || broker.Load.Offset < int64(b.wrote))
-	})
+	}
+	return placed && len(s.plan.Directories) == 0 && !slices.ContainsFunc(s.cluster.Brokers, mayStillMove)
 }
 
 // ReportLoad handles the body of a private.LoadKey request, a balancer.Load. The response lists the moves between directories
@@ -239,14 +268,16 @@ func (c *Controller) ReportLoad(body []byte) ([]byte, error) {
 	if due {
 		moves = load.PlanDirectories(balancer.SettingsOf(img, c.options.Static).DiskPercent)
 	}
-	const batch = 16
-	return json.Marshal(moves[:min(len(moves), batch)])
+	const movesMax = 16
+	return json.Marshal(moves[:min(len(moves), movesMax)])
 }
 
-// balanceQuorum takes the vote from one decommissioned broker that is empty, and the leadership from a node in maintenance.
+// balanceQuorum hands over the quorum's leadership if this node is in maintenance. Otherwise it removes one decommissioned, empty
+// broker from the voters.
 func (c *Controller) balanceQuorum(ctx context.Context, cluster *balancer.Cluster) error {
 	q, o := cluster.Quorum, c.Image().Operations()
-	if slices.Contains(o.Maintenance, c.options.NodeID) && q.HasSuccessor(o.Maintenance) && time.Since(c.balancing.resigned) > time.Second {
+	shouldResign := slices.Contains(o.Maintenance, c.options.NodeID) && q.HasSuccessor(o.Maintenance)
+	if shouldResign && time.Since(c.balancing.resigned) > time.Second {
 		c.quorum.Resign(ctx)
 		c.balancing.resigned = time.Now()
 		return nil

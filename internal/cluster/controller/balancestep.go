@@ -15,7 +15,8 @@ import (
 // formerBrokersMax bounds the decommissioned brokers that the cluster remembers.
 const formerBrokersMax = 50
 
-// A balanceStep is what the balancer decided on one image. Its records are made on a later one, and leave out what no longer fits.
+// A balanceStep is what the balancer has planned on one image. Its records are built on a later image, and skip the partitions that
+// have changed in between.
 type balanceStep struct {
 	cluster                     *balancer.Cluster
 	plan                        balancer.Plan
@@ -43,8 +44,8 @@ func (s *balanceStep) records(c *Controller, img *metadata.Image) []kmeta.Record
 	return s.recs
 }
 
-// current returns a change of a partition that is still as the plan saw it, or nil. keeps I7
-func (s *balanceStep) current(p *balancer.Partition) *partitionChange {
+// changeIfCurrent begins a change of a partition. It returns nil if the partition has changed since the plan was made. keeps I7
+func (s *balanceStep) changeIfCurrent(p *balancer.Partition) *partitionChange {
 	t := s.e.img.TopicByID(p.Topic.ID)
 	if t == nil || t.Partitions[p.Number] != p.Partition || s.changed[p.Partition] {
 		return nil
@@ -52,29 +53,32 @@ func (s *balanceStep) current(p *balancer.Partition) *partitionChange {
 	return s.e.change(t, p.Number)
 }
 
+// add appends the record of a change, if there is one. The balancer allows no unclean election.
 func (s *balanceStep) add(ch *partitionChange) {
 	ch.policy = logelection.Careful
 	if rec := ch.record(); rec != nil {
-		s.recs, s.changed[ch.before] = append(s.recs, rec), true
+		s.recs = append(s.recs, rec)
+		s.changed[ch.before] = true
 	}
 }
 
-// moveReplicas reverts, starts and finishes moves, and returns those that go on.
+// moveReplicas reverts, starts and finishes moves, and returns the moves that are running afterwards.
 func (s *balanceStep) moveReplicas() (moves []metadata.BalancerMove) {
 	for _, p := range s.abandoned {
-		if ch := s.current(p); ch != nil && ch.revertsSafely() {
+		if ch := s.changeIfCurrent(p); ch != nil && ch.revertsSafely() {
 			s.add(ch)
 			s.events = append(s.events, "reverted the move of "+p.Name())
 		}
 	}
 	for _, m := range s.batch {
-		ch := s.current(m.Partition)
+		ch := s.changeIfCurrent(m.Partition)
 		if ch == nil || slices.ContainsFunc(m.Added(), func(id int32) bool { return s.e.active[id] == nil }) {
 			continue
 		}
 		ch.reassign(m.To)
 		ch.preferred, ch.balanced = m.LeaderOnly(), true
-		if s.add(ch); !m.LeaderOnly() || m.Reassigning() {
+		s.add(ch)
+		if !m.LeaderOnly() || m.Reassigning() {
 			moves = append(moves, metadata.BalancerMove{Topic: ch.topic, Partition: ch.number, Target: m.To})
 		}
 	}
@@ -83,17 +87,22 @@ func (s *balanceStep) moveReplicas() (moves []metadata.BalancerMove) {
 	}
 	var running []metadata.BalancerMove
 	for _, m := range s.e.img.BalancerMoves() {
-		if ch := s.e.change(m.Topic, m.Partition); !s.changed[ch.before] {
-			if ch.preferred = !ch.before.Reassigning(); !ch.preferred {
-				running = append(running, m)
-			}
-			s.add(ch) // a lower min.insync.replicas may let it complete
+		ch := s.e.change(m.Topic, m.Partition)
+		if s.changed[ch.before] {
+			continue
 		}
+		if ch.before.Reassigning() {
+			running = append(running, m)
+		} else {
+			ch.preferred = true // the move has finished, so its first replica takes over
+		}
+		s.add(ch) // a running move may be able to complete now, if min.insync.replicas was lowered
 	}
 	return append(running, moves...)
 }
 
-// revertsSafely makes the target that of a cancelled reassignment, unless writes or records depend on a new replica. keeps I8
+// revertsSafely cancels the reassignment in the target state. It reports false if acks=all or committed records depend on a new
+// replica, and the change must then be dropped. keeps I8
 func (ch *partitionChange) revertsSafely() bool {
 	needed := ch.needs(ch.adding)
 	ch.revert()
@@ -127,6 +136,15 @@ func (s *balanceStep) finishOperations(c *Controller) {
 		s.setState(metadata.ReplicationConfig(open))
 		s.events = append(s.events, "finished changing a replication factor")
 	}
+	s.finishDecommissions(c)
+	if !img.Balancing() {
+		s.setState(metadata.StateConfig{Key: metadata.ThrottleKey})
+	}
+}
+
+// finishDecommissions unregisters the decommissioned brokers that have no replica and no vote left, and deletes their configs.
+func (s *balanceStep) finishDecommissions(c *Controller) {
+	img, o := s.e.img, s.cluster.Operations
 	var voters []int32
 	if c.quorum != nil {
 		voters = c.quorum.Status().Load().Voters.IDs()
@@ -134,7 +152,11 @@ func (s *balanceStep) finishOperations(c *Controller) {
 	var gone []int32
 	former := img.FormerBrokers()
 	for _, id := range o.Decommission {
-		if slices.Contains(voters, id) || slices.Contains(gone, id) || !s.cluster.Empty(id) || hasReplicas(img, id) { // keeps I8
+		if slices.Contains(gone, id) {
+			continue
+		}
+		stillNeeded := slices.Contains(voters, id) || !s.cluster.Empty(id) || hasReplicas(img, id) // keeps I8
+		if stillNeeded {
 			continue
 		}
 		entry := metadata.FormerBroker{ID: id}
@@ -149,16 +171,15 @@ func (s *balanceStep) finishOperations(c *Controller) {
 			former = append(former, entry)
 		}
 		name := strconv.Itoa(int(id))
-		s.recs = append(s.recs, difference(&configChange{resource: metadata.BrokerResource, name: name}, img.Configs(metadata.BrokerResource, name), nil)...)
-		gone, s.events = append(gone, id), append(s.events, "decommissioned broker "+name)
+		configs := img.Configs(metadata.BrokerResource, name)
+		s.recs = append(s.recs, configRecords(&configChange{resource: metadata.BrokerResource, name: name}, configs, nil)...)
+		s.events = append(s.events, "decommissioned broker "+name)
+		gone = append(gone, id)
 	}
 	if len(gone) > 0 {
 		s.setState(metadata.DecommissionConfig(excluding(o.Decommission, gone)...))
 		s.setState(metadata.MaintenanceConfig(excluding(o.Maintenance, gone)...))
 		s.setState(metadata.DecommissionedConfig(former[max(len(former)-formerBrokersMax, 0):]...))
-	}
-	if !img.Balancing() {
-		s.setState(metadata.StateConfig{Key: metadata.ThrottleKey})
 	}
 }
 
@@ -171,7 +192,7 @@ func hasReplicas(img *metadata.Image, id int32) bool {
 	return false
 }
 
-// setState records a state config, if that changes it.
+// setState appends the record of a state config, unless the config has that value already.
 func (s *balanceStep) setState(c metadata.StateConfig) {
 	before, had := s.e.img.Config(metadata.BrokerResource, "", c.Key)
 	deletes := had && c.Value == ""

@@ -37,13 +37,13 @@ func NewClient(q *quorum.Quorum, local *Controller, d *peer.Dialer) *Client {
 // Close closes the client's connections.
 func (c *Client) Close() { c.pool.Close() }
 
-// Request sends one of the APIs that come from nodes. It tries until ctx ends.
+// Request sends a request that is not an admin request, such as a heartbeat. It retries until ctx ends.
 func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	return c.send(ctx, req, req)
 }
 
-// Forward sends a client's admin request, at its version, in an Envelope. The node's own request, with the zero Session, goes
-// without one. If no controller answers before ctx ends, the response has REQUEST_TIMED_OUT and the cause.
+// Forward sends a client's admin request, at its version, in an Envelope. A request of the node itself has the zero Session, and is
+// sent without an Envelope. If no controller answers before ctx ends, the response has REQUEST_TIMED_OUT and the cause.
 func (c *Client) Forward(ctx context.Context, req kmsg.Request, from acl.Session) kmsg.Response {
 	remote := req
 	if from != (acl.Session{}) {
@@ -53,7 +53,7 @@ func (c *Client) Forward(ctx context.Context, req kmsg.Request, from acl.Session
 	if envelope, ok := resp.(*kmsg.EnvelopeResponse); ok {
 		if err = kerr.ErrorForCode(envelope.ErrorCode); err == nil {
 			resp, err = peer.DecodeResponse(req, 0, envelope.ResponseData)
-		} else { // the fault is this broker's, so the client does not get the code
+		} else { // this broker is at fault, so the error code is not passed on to the client
 			err = fmt.Errorf("the controller refused the request that this broker forwarded: %v", err)
 		}
 	}
@@ -66,7 +66,8 @@ func (c *Client) Forward(ctx context.Context, req kmsg.Request, from acl.Session
 // RequestNode sends req once to a controller, which need not be the active one.
 func (c *Client) RequestNode(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error) {
 	address := c.quorum.Status().Load().Voters.Address(id)
-	if registered := c.quorum.Log().Image().Controller(id); address == "" && registered != nil && len(registered.Endpoints) > 0 {
+	registered := c.quorum.Log().Image().Controller(id)
+	if address == "" && registered != nil && len(registered.Endpoints) > 0 {
 		address = peer.Address(registered.Endpoints[0].Host, registered.Endpoints[0].Port)
 	}
 	if address == "" {
@@ -75,7 +76,7 @@ func (c *Client) RequestNode(ctx context.Context, id int32, req kmsg.Request) (k
 	return c.pool.Request(ctx, address, req)
 }
 
-// ReportLoad tries once to give the body of a private.LoadKey request to the active controller, and returns the response's.
+// ReportLoad sends the body of a private.LoadKey request to the active controller once, and returns the body of the response.
 func (c *Client) ReportLoad(ctx context.Context, body []byte) ([]byte, error) {
 	s := c.quorum.Status().Load()
 	switch {
@@ -87,13 +88,13 @@ func (c *Client) ReportLoad(ctx context.Context, body []byte) ([]byte, error) {
 	return c.sendPrivate(ctx, s, private.LoadKey, body)
 }
 
-// ReportLogs tries once to give a broker's report to the active controller.
+// ReportLogs sends a broker's description of its logs to the active controller once.
 func (c *Client) ReportLogs(ctx context.Context, report *logelection.Report) error {
 	_, err := c.askElections(ctx, logelection.Request{Report: report})
 	return err
 }
 
-// Elections tries once to ask the active controller for the elections that are open.
+// Elections asks the active controller once for the elections that are still undecided.
 func (c *Client) Elections(ctx context.Context, query logelection.Query) (*logelection.Response, error) {
 	return c.askElections(ctx, logelection.Request{Query: &query})
 }
@@ -131,7 +132,8 @@ func (c *Client) sendPrivate(ctx context.Context, s quorum.Status, key int16, bo
 	return resp.(*private.Message).Body, nil
 }
 
-// send gives req to the controller in this process, or sends remote to another node.
+// send passes req to the active controller if it is in this process. Otherwise it sends remote, which may be an Envelope around req. It
+// retries until ctx ends.
 func (c *Client) send(ctx context.Context, req, remote kmsg.Request) (kmsg.Response, error) {
 	backoff := timing.Backoff{Max: 200 * time.Millisecond}
 	var last error
@@ -155,22 +157,24 @@ func (c *Client) send(ctx context.Context, req, remote kmsg.Request) (kmsg.Respo
 			last = err
 		}
 		if !backoff.Wait(ctx, changed) {
-			return nil, fmt.Errorf("no answer from the active controller: %v: %w", cmp.Or(c.quorum.Problem(), last, quorum.ErrNotLeader), ctx.Err())
+			cause := cmp.Or(c.quorum.Problem(), last, quorum.ErrNotLeader)
+			return nil, fmt.Errorf("no answer from the active controller: %v: %w", cause, ctx.Err())
 		}
 	}
 }
 
-// attemptTimeout bounds one try, in case its connection has died without a sign.
+// attemptTimeout bounds one attempt, in case the connection is dead but was never closed.
 const attemptTimeout = 10 * time.Second
 
-// sendTo gives up when a later epoch has a leader, since the old one may be silent.
+// sendTo sends req to the leader in s. It gives up when a later epoch has a leader, because the old leader may never answer.
 func (c *Client) sendTo(ctx context.Context, s quorum.Status, req kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	defer cancel()
 	watcher.Go(func() {
-		if _, err := c.quorum.Status().Await(ctx, func(now quorum.Status) bool { return now.Epoch > s.Epoch && now.Leader >= 0 }); err == nil {
+		hasNewLeader := func(now quorum.Status) bool { return now.Epoch > s.Epoch && now.Leader >= 0 }
+		if _, err := c.quorum.Status().Await(ctx, hasNewLeader); err == nil {
 			cancel()
 		}
 	})

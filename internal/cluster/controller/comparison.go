@@ -17,22 +17,24 @@ import (
 	"github.com/quire-log/quire/internal/metadata/logelection"
 )
 
-// waitSteps is how often an election stores the part of its time limit that it has used, so that a new controller can go on from there.
+// waitSteps is how many times during its time limit an election stores the time that it has waited, so that a new controller can
+// continue the wait.
 const waitSteps = 20
 
-// ballots are the brokers' descriptions of their logs, by partition without a leader. They are not stored, because brokers repeat them.
+// ballots holds the brokers' descriptions of their logs, for each partition without a leader. They are kept in memory only, because
+// brokers repeat them.
 type ballots struct {
 	mu   lock.Mutex
 	open map[kmeta.TopicIDPartition]*ballot
 }
 
-// A ballot has the answers of one leader epoch.
+// A ballot collects the brokers' answers for one partition in one leader epoch.
 type ballot struct {
 	leaderEpoch metadata.Epoch
 	answers     map[int32]ballotAnswer // by broker
-	// runningSince has the brokers that ran at the last answer, and since when each has been seen to.
+	// runningSince has the brokers that were running when the last answer arrived, and when each was first seen running.
 	runningSince map[int32]time.Time
-	// waited is how much of the time limit was used up to countedAt, which is zero while the limit does not run.
+	// waited is how much of the time limit had passed at countedAt. countedAt is zero while the time limit is suspended.
 	waited    time.Duration
 	countedAt time.Time
 }
@@ -59,18 +61,19 @@ func (all *ballots) forgetDecided(img *metadata.Image) {
 		return t == nil || int(id.Partition) >= len(t.Partitions) || t.Partitions[id.Partition].LeaderEpoch > b.leaderEpoch
 	})
 	if len(all.open) == 0 {
-		all.open = nil // a map keeps its size
+		all.open = nil // frees the memory, because an emptied map does not shrink
 	}
 }
 
-// forgetBroker drops the answers of a process that has been replaced. The image has its broker epoch until that is recorded.
+// forgetBroker drops the answers of a broker whose process has restarted. They would still count otherwise, because the image has the
+// old broker epoch until the new registration is committed.
 func (all *ballots) forgetBroker(id int32) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, b := range all.open {
 		delete(b.answers, id)
 		delete(b.runningSince, id)
-		b.countedAt = time.Time{} // nobody may have been there to lead since then
+		b.countedAt = time.Time{} // the time since the last answer does not count, as there may have been no candidate
 	}
 }
 
@@ -96,19 +99,20 @@ func (c *Controller) HandleElection(ctx context.Context, body []byte) ([]byte, e
 	case req.Query != nil:
 		resp = c.openElections(req.Query)
 	}
-	resp.ErrorCode, _ = answer(err)
+	resp.ErrorCode = errorCode(err)
 	return json.Marshal(resp)
 }
 
-// compareLogs notes a broker's answers, and elects where they decide. Brokers repeat them, which also ends a wait in time.
+// compareLogs stores a broker's answers, and elects a leader for each partition that they decide. Brokers repeat their answers, so this
+// is also where an expired time limit is noticed.
 func (c *Controller) compareLogs(ctx context.Context, report *logelection.Report) error {
 	elected := 0
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
-		if _, err := registered(d.img, report.Broker, report.BrokerEpoch); err != nil {
+		if _, err := registeredBroker(d.img, report.Broker, report.BrokerEpoch); err != nil {
 			return nil, err
 		}
 		e, seen := c.election(d.img), map[*metadata.Partition]bool{}
-		e.heard(report.Broker)
+		e.markHeard(report.Broker)
 		recs, err := e.recordDeletions(report, seen)
 		if err != nil {
 			return nil, err
@@ -119,7 +123,8 @@ func (c *Controller) compareLogs(ctx context.Context, report *logelection.Report
 				continue
 			}
 			recs = append(recs, ch.noteLateAnswer(report.Broker, a)...)
-			if ch.before.Leader < 0 && ch.before.LeaderEpoch == a.LeaderEpoch {
+			electionOpen := ch.before.Leader < 0 && ch.before.LeaderEpoch == a.LeaderEpoch
+			if electionOpen {
 				ch.noteAnswer(report.Broker, ballotAnswer{a, report.BrokerEpoch})
 			} else if ch.last.Equal(ch.before.LastISR()) {
 				continue
@@ -143,6 +148,7 @@ func (ch *partitionChange) id() kmeta.TopicIDPartition {
 	return kmeta.TopicIDPartition{TopicID: ch.topic.ID, Partition: ch.number}
 }
 
+// noteAnswer adds a broker's answer to the partition's ballot, and updates the time that the election has waited.
 func (ch *partitionChange) noteAnswer(broker int32, a ballotAnswer) {
 	all := &ch.e.c.ballots
 	all.mu.Lock()
@@ -165,7 +171,7 @@ func (ch *partitionChange) noteAnswer(broker int32, a ballotAnswer) {
 	}
 }
 
-// countWait adds the time since the last answer to the wait, if the time limit ran then and runs now.
+// countWait adds the time since the last answer to b.waited, if the time limit applied then and still applies.
 func (b *ballot) countWait(limited bool) {
 	if limited && !b.countedAt.IsZero() {
 		b.waited += time.Since(b.countedAt)
@@ -178,15 +184,15 @@ func (b *ballot) countWait(limited bool) {
 
 func (b *ballot) noteRunning(replicas []logelection.Replica) {
 	for _, r := range replicas {
-		if _, known := b.runningSince[r.Broker]; !r.Runs() {
+		if !r.Runs() {
 			delete(b.runningSince, r.Broker)
-		} else if !known {
+		} else if _, known := b.runningSince[r.Broker]; !known {
 			b.runningSince[r.Broker] = time.Now()
 		}
 	}
 }
 
-// answersOverdue reports whether each running broker has had logelection.AnswerWait since it was first seen in this election.
+// answersOverdue reports whether each running broker has had logelection.AnswerWait to answer, since it was first seen in this election.
 func (b *ballot) answersOverdue(replicas []logelection.Replica) bool {
 	return !slices.ContainsFunc(replicas, func(r logelection.Replica) bool {
 		since, known := b.runningSince[r.Broker]
@@ -194,7 +200,7 @@ func (b *ballot) answersOverdue(replicas []logelection.Replica) bool {
 	})
 }
 
-// comparison returns the election by logs of the target state.
+// comparison returns the input for electing the replica with the best log, given the target state and the answers so far.
 func (ch *partitionChange) comparison() *logelection.Election {
 	all := &ch.e.c.ballots
 	all.mu.Lock()
@@ -202,13 +208,13 @@ func (ch *partitionChange) comparison() *logelection.Election {
 	return ch.describe(cmp.Or(all.current(ch.id(), ch.before), &ballot{}))
 }
 
-// describe joins a ballot and the target state. ballots.mu is held.
+// describe combines a ballot and the target state into a logelection.Election. ballots.mu is held.
 func (ch *partitionChange) describe(b *ballot) *logelection.Election {
 	v := &logelection.Election{
 		Topic: ch.topic.Name, Partition: ch.number, LastLeader: ch.lastLeader(), LeaderEpoch: ch.before.LeaderEpoch,
 		UncleanEpoch: ch.last.Unclean.Epoch, UncleanEnd: ch.last.Unclean.End, WaitLeftMs: -1,
 	}
-	// Without an ELR, the last ISR has followed the ISR even below min.insync.replicas.
+	// Without an ELR, the last ISR shrinks with the ISR even below min.insync.replicas, so a small one may omit complete replicas.
 	v.MembersUnknown = !ch.e.elr && len(ch.last.Members) < min(ch.minISR, len(ch.replicas))
 	complete := ch.complete(ch.eligible())
 	for _, id := range slices.Concat(excluding(ch.replicas, ch.e.avoided), including(ch.replicas, ch.e.avoided)) {
@@ -223,7 +229,8 @@ func (ch *partitionChange) describe(b *ballot) *logelection.Election {
 		r.State = ch.e.brokerState(id, r.Answered)
 		v.Replicas = append(v.Replicas, r)
 	}
-	// A change of min.insync.replicas clears LastKnownELR, and the ELR too. Any member that is away may have been in that.
+	// A change of min.insync.replicas clears LastKnownELR and the ELR. A member that has not answered may have been in the ELR, so the
+	// last ISR's leader is used only if all members have answered.
 	if v.LastLeader < 0 && !slices.ContainsFunc(v.Replicas, func(r logelection.Replica) bool { return r.InLastISR && !r.Answered }) {
 		v.LastLeader = ch.last.LastLeader()
 	}
@@ -234,8 +241,8 @@ func (ch *partitionChange) describe(b *ballot) *logelection.Election {
 	return v
 }
 
-// useAnsweredDirectory assigns a replica to the directory that its answer names, unless the present one is online.
-// A replica that lost records does not ask for that itself, because an older controller would elect it without a comparison.
+// useAnsweredDirectory assigns a replica to the log directory in its answer, unless its current directory is online. A replica that
+// lost records does not request that assignment itself, because an older controller would then elect it without comparing logs.
 func (ch *partitionChange) useAnsweredDirectory(r logelection.Replica) {
 	if ch.online(r.Broker) {
 		return
@@ -246,7 +253,7 @@ func (ch *partitionChange) useAnsweredDirectory(r logelection.Replica) {
 	ch.moved[r.Broker] = r.Directory
 }
 
-// brokerState judges a broker by the metadata and by its pings. answered says whether it has answered in this election.
+// brokerState classifies a broker by its registration and its pings. answered says whether the broker has answered in this election.
 func (e *election) brokerState(id int32, answered bool) logelection.BrokerState {
 	b := e.img.Broker(id)
 	if b == nil {

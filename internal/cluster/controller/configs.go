@@ -3,13 +3,9 @@ package controller
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,19 +16,17 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
-// In Kafka the broker that is asked checks a change by its own settings, then hands it to the controller, which checks it by the
-// cluster's. Here both happen in one decision, in that order, so that whoever fails first has Kafka's code and words.
-// Logger levels are not metadata. The broker that is asked changes them, and the controller refuses such a change.
-
-// configValueMax bounds a stored value, in UTF-16 units: Kafka's own bound, so that either can read the other's log.
-const configValueMax = 32767
+// In Kafka, the broker that receives a config change validates it against its own settings, and the controller then validates it
+// against the cluster's. Here one decision makes both checks in that order, so that the first failure has Kafka's error code and
+// message.
+// Logger levels are not metadata. The receiving broker changes them, and the controller refuses such a change.
 
 // A configChange is one resource of AlterConfigs or IncrementalAlterConfigs.
 type configChange struct {
 	resource int8
 	name     string
 	ops      []configOp
-	// whole: what ops do not name is deleted (AlterConfigs).
+	// whole means that ops replace all values, so that other keys are deleted, as in AlterConfigs.
 	whole bool
 	err   error
 }
@@ -44,7 +38,7 @@ type configOp struct {
 	value *string
 }
 
-// AlterConfigs replaces all values of each resource. Resources are decided each by itself; what is good is written as one batch.
+// AlterConfigs replaces all values of each resource. Each resource is validated separately, and the valid changes are written as one batch.
 func (c *Controller) AlterConfigs(ctx context.Context, r *kmsg.AlterConfigsRequest) *kmsg.AlterConfigsResponse {
 	changes := make([]configChange, len(r.Resources))
 	for i := range r.Resources {
@@ -54,19 +48,21 @@ func (c *Controller) AlterConfigs(ctx context.Context, r *kmsg.AlterConfigsReque
 			changes[i].ops = append(changes[i].ops, configOp{kv.Name, kmsg.IncrementalAlterConfigOpSet, kv.Value})
 		}
 	}
-	c.alter(ctx, changes, r.ValidateOnly)
+	c.alterConfigs(ctx, changes, r.ValidateOnly)
 	resp := r.ResponseKind().(*kmsg.AlterConfigsResponse)
 	for _, ch := range changes {
 		out := kmsg.NewAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(ch.resource), ch.name
-		out.ErrorCode, out.ErrorMessage = answer(ch.err)
+		out.ErrorCode, out.ErrorMessage = codeAndMessage(ch.err)
 		resp.Resources = append(resp.Resources, out)
 	}
 	return resp
 }
 
 // IncrementalAlterConfigs changes single values of each resource.
-func (c *Controller) IncrementalAlterConfigs(ctx context.Context, r *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
+func (c *Controller) IncrementalAlterConfigs(
+	ctx context.Context, r *kmsg.IncrementalAlterConfigsRequest,
+) *kmsg.IncrementalAlterConfigsResponse {
 	changes := make([]configChange, len(r.Resources))
 	for i := range r.Resources {
 		in := &r.Resources[i]
@@ -75,30 +71,23 @@ func (c *Controller) IncrementalAlterConfigs(ctx context.Context, r *kmsg.Increm
 			changes[i].ops = append(changes[i].ops, configOp{kv.Name, kv.Op, kv.Value})
 		}
 	}
-	c.alter(ctx, changes, r.ValidateOnly)
+	c.alterConfigs(ctx, changes, r.ValidateOnly)
 	resp := r.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 	for _, ch := range changes {
 		out := kmsg.NewIncrementalAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(ch.resource), ch.name
-		out.ErrorCode, out.ErrorMessage = answer(ch.err)
+		out.ErrorCode, out.ErrorMessage = codeAndMessage(ch.err)
 		resp.Resources = append(resp.Resources, out)
 	}
 	return resp
 }
 
-// alter decides changes and, unless validateOnly, writes what is good of them. Each change's err says what became of it.
-func (c *Controller) alter(ctx context.Context, changes []configChange, validateOnly bool) {
+// alterConfigs authorizes and validates the changes, and writes the valid ones unless validateOnly is set. It leaves the result of each
+// change in its err field.
+func (c *Controller) alterConfigs(ctx context.Context, changes []configChange, validateOnly bool) {
 	session := acl.FromContext(ctx)
-	for i, ch := range changes {
-		if ch.changesErasure() {
-			changes[i].err = checkMayErase(session, ch.name)
-		} else if ch.reportsLosses() && session.Allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
-			continue
-		} else if denied := session.CheckConfigs(acl.AlterConfigs, ch.resource, ch.name); denied != nil {
-			changes[i].err = denied
-		} else {
-			changes[i].err = checkStateChange(session, &ch)
-		}
+	for i := range changes {
+		changes[i].err = changes[i].authorize(session)
 	}
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
 		recs := c.decideChanges(d.img, changes)
@@ -114,7 +103,21 @@ func (c *Controller) alter(ctx context.Context, changes []configChange, validate
 	}
 }
 
-// decideChanges returns the records of those changes that may be, and leaves in the others' err why not.
+// authorize returns nil if the session may make the change.
+func (ch *configChange) authorize(session acl.Session) error {
+	if ch.changesErasure() {
+		return checkMayErase(session, ch.name)
+	}
+	if ch.reportsLosses() && session.Allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+		return nil
+	}
+	if denied := session.CheckConfigs(acl.AlterConfigs, ch.resource, ch.name); denied != nil {
+		return denied
+	}
+	return checkStateChange(session, ch)
+}
+
+// decideChanges returns the records of the valid changes, and sets the err field of the others.
 func (c *Controller) decideChanges(img *metadata.Image, changes []configChange) []kmeta.Record {
 	checkForm(changes)
 	var recs []kmeta.Record
@@ -133,50 +136,7 @@ func (c *Controller) decideChanges(img *metadata.Image, changes []configChange) 
 	return slices.Concat(c.endMaintenance(img, recs), recs, clearELR(img, recs))
 }
 
-// checkForm refuses what no state of the cluster could make good.
-func checkForm(changes []configChange) {
-	type resource struct {
-		kind int8
-		name string
-	}
-	named := make(map[resource]int, len(changes))
-	for i := range changes {
-		named[resource{changes[i].resource, changes[i].name}]++
-	}
-	for i := range changes {
-		ch := &changes[i]
-		if named[resource{ch.resource, ch.name}] > 1 {
-			ch.err = refuse(kerr.InvalidRequest, "Each resource must appear at most once.")
-			continue
-		}
-		ch.err = cmp.Or(checkOps(ch.ops), ch.err) // a denial stands
-	}
-}
-
-func checkOps(ops []configOp) error {
-	seen := make(map[string]bool, len(ops))
-	var null []string
-	for _, op := range ops {
-		if seen[op.key] {
-			return refuse(kerr.InvalidRequest, "Error due to duplicate config keys")
-		}
-		seen[op.key] = true
-		if op.value == nil && op.op != kmsg.IncrementalAlterConfigOpDelete {
-			null = append(null, op.key)
-		}
-	}
-	if len(null) > 0 {
-		return refuse(kerr.InvalidRequest, "Null value not supported for : "+strings.Join(null, ", "))
-	}
-	for _, op := range ops {
-		if op.op < kmsg.IncrementalAlterConfigOpSet || op.op > kmsg.IncrementalAlterConfigOpSubtract {
-			return refuse(kerr.InvalidRequest, fmt.Sprintf("Unknown operation type %d for config key: %s", int8(op.op), op.key))
-		}
-	}
-	return nil
-}
-
-// decideChange checks one resource's change by img, and returns the records of what it changes.
+// decideChange validates the change of one resource against img, and returns the records for the values that differ.
 func (c *Controller) decideChange(img *metadata.Image, ch *configChange) ([]kmeta.Record, error) {
 	if ch.changesErasure() {
 		return c.decideErasure(img, ch)
@@ -186,7 +146,7 @@ func (c *Controller) decideChange(img *metadata.Image, ch *configChange) ([]kmet
 		return nil, err
 	}
 	before := img.Configs(ch.resource, ch.name)
-	after, err := apply(table, before, ch)
+	after, err := applyConfigChange(table, before, ch)
 	if err != nil {
 		return nil, err
 	}
@@ -201,11 +161,11 @@ func (c *Controller) decideChange(img *metadata.Image, ch *configChange) ([]kmet
 			now.DynamicBroker = before
 		}
 		if err := config.CheckDynamic(after, ch.name != "", now); err != nil {
-			// INVALID_REQUEST, though it is the value that is invalid: Kafka's broker says so, since long ago.
+			// Kafka's broker answers an invalid value with INVALID_REQUEST here, and not with INVALID_CONFIG.
 			return nil, refuse(kerr.InvalidRequest, err.Error())
 		}
 	}
-	recs := difference(ch, before, after)
+	recs := configRecords(ch, before, after)
 	if err := checkRecords(img, ch, recs); err != nil {
 		return nil, err
 	}
@@ -218,35 +178,11 @@ func (c *Controller) decideChange(img *metadata.Image, ch *configChange) ([]kmet
 	return recs, nil
 }
 
-// checkResource checks whom the change is for, and returns the table of its options.
-func (c *Controller) checkResource(img *metadata.Image, ch *configChange) ([]config.Option, error) {
-	switch ch.resource {
-	case metadata.TopicResource:
-		return config.Topic(), nil
-	case metadata.BrokerResource:
-		if ch.name == "" {
-			return config.Broker(), nil
-		}
-		id, err := strconv.ParseInt(ch.name, 10, 32)
-		if err != nil {
-			return nil, refuse(kerr.InvalidRequest, "Node id must be an integer, but it is: "+ch.name)
-		}
-		if int32(id) != c.options.NodeID && img.Broker(int32(id)) == nil && img.Controller(int32(id)) == nil {
-			return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("Unexpected broker id, expected %d, but received %s", c.options.NodeID, ch.name))
-		}
-		ch.name = strconv.Itoa(int(id)) // "01" would be stored beside "1", and never found
-		return config.Broker(), nil
-	case metadata.ClientMetricsResource:
-		return config.ClientMetrics(), nil
-	case metadata.GroupResource:
-		return config.Group(), nil
-	}
-	return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("Unknown resource type %d", ch.resource))
-}
-
-// BrokerConfigsAfter returns a broker resource's values after ops, which replace all of them if whole. ok is false if the
-// operations are malformed.
-func BrokerConfigsAfter(before map[string]string, ops []kmsg.IncrementalAlterConfigsRequestResourceConfig, whole bool) (after map[string]string, ok bool) {
+// BrokerConfigsAfter returns a broker resource's values after ops. If whole is set, ops replace all values. ok is false if ops are
+// malformed.
+func BrokerConfigsAfter(
+	before map[string]string, ops []kmsg.IncrementalAlterConfigsRequestResourceConfig, whole bool,
+) (after map[string]string, ok bool) {
 	ch := configChange{resource: metadata.BrokerResource, whole: whole}
 	for _, op := range ops {
 		ch.ops = append(ch.ops, configOp{op.Name, op.Op, op.Value})
@@ -254,12 +190,12 @@ func BrokerConfigsAfter(before map[string]string, ops []kmsg.IncrementalAlterCon
 	if checkOps(ch.ops) != nil {
 		return nil, false
 	}
-	after, err := apply(config.Broker(), before, &ch)
+	after, err := applyConfigChange(config.Broker(), before, &ch)
 	return after, err == nil
 }
 
-// apply returns the values that a resource has after the change.
-func apply(table []config.Option, before map[string]string, ch *configChange) (map[string]string, error) {
+// applyConfigChange returns the values that a resource has after the change.
+func applyConfigChange(table []config.Option, before map[string]string, ch *configChange) (map[string]string, error) {
 	after := map[string]string{}
 	if !ch.whole {
 		maps.Copy(after, before)
@@ -299,7 +235,7 @@ func refuseListOp(resource int8, op configOp, known bool) error {
 	return refuse(kerr.InvalidConfig, "Can't "+name+" to key "+op.key+" because its type is not LIST.")
 }
 
-// changeList adds the items that are missing, or takes the items away. An empty list has no first comma.
+// changeList appends items to the comma-separated list old, or removes them from it. It appends no item twice, and drops empty items.
 func changeList(old, items string, add bool) string {
 	list := slices.DeleteFunc(strings.Split(old, ","), func(s string) bool { return s == "" })
 	for item := range strings.SplitSeq(items, ",") {
@@ -314,11 +250,14 @@ func changeList(old, items string, add bool) string {
 	return strings.Join(list, ",")
 }
 
-// difference returns what must be recorded, by key. Strings are copied: those of a request are views of its frame.
-func difference(ch *configChange, before, after map[string]string) []kmeta.Record {
+// configRecords returns the records that turn before into after, sorted by key. It copies the strings, because those of a request point
+// into the request's buffer.
+func configRecords(ch *configChange, before, after map[string]string) []kmeta.Record {
 	var recs []kmeta.Record
 	add := func(key string, value *string) {
-		recs = append(recs, &kmeta.ConfigRecord{ResourceType: ch.resource, ResourceName: strings.Clone(ch.name), Name: strings.Clone(key), Value: value})
+		recs = append(recs, &kmeta.ConfigRecord{
+			ResourceType: ch.resource, ResourceName: strings.Clone(ch.name), Name: strings.Clone(key), Value: value,
+		})
 	}
 	keys := map[string]bool{}
 	for key := range before {
@@ -346,101 +285,23 @@ const (
 	cordonedDirs = "cordoned.log.dirs"
 )
 
-// checkRecords refuses values that are too long, and changes that would pull the ground from under eligible leader replicas.
-func checkRecords(img *metadata.Image, ch *configChange, recs []kmeta.Record) error {
-	elr := img.Features()[metadata.ELRVersion] > 0
-	for _, r := range recs {
-		r := r.(*kmeta.ConfigRecord)
-		switch {
-		case elr && r.Name == minISR && ch.resource == metadata.BrokerResource && ch.name != "":
-			return refuse(kerr.InvalidConfig, "Broker-level min.insync.replicas cannot be altered while ELR is enabled.")
-		case elr && r.Name == minISR && ch.resource == metadata.BrokerResource && r.Value == nil:
-			return refuse(kerr.InvalidConfig, "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.")
-		case r.Name == cordonedDirs && ch.resource == metadata.BrokerResource && img.MetadataVersion() < levelCordonedDirectories:
-			return refuse(kerr.InvalidConfig, "The cordoned.log.dirs configuration value cannot be set because it requires metadata.version >= 4.3-IV0")
-		case r.Value != nil:
-			if err := checkLength(*r.Value); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func checkLength(value string) error {
-	if units(value) > configValueMax {
-		return refuse(kerr.InvalidConfig, fmt.Sprintf("The configuration value cannot be added because it exceeds the maximum value size of %d bytes.", configValueMax))
-	}
-	return nil
-}
-
-// units counts as Java's String.length does.
-func units(s string) int {
-	if len(s) <= configValueMax {
-		return len(s) // more bytes than units, and few enough
-	}
-	n := 0
-	for _, r := range s {
-		n += utf16.RuneLen(r)
-	}
-	return n
-}
-
-// checkValues checks what a resource comes to.
-func (c *Controller) checkValues(img *metadata.Image, ch *configChange, after map[string]string) error {
-	switch ch.resource {
-	case metadata.TopicResource:
-		if ch.name == "" {
-			return refuse(kerr.InvalidRequest, "Default topic resources are not allowed.")
-		}
-		if err := CheckTopicName(ch.name); err != nil {
-			return err
-		}
-		return c.checkTopicConfigs(img, ch.name, img.Configs(ch.resource, ch.name), after)
-	case metadata.ClientMetricsResource:
-		if ch.name == "" {
-			return refuse(kerr.InvalidRequest, "Default client metrics resources are not allowed.")
-		}
-		err := config.ValidateClientMetrics(after)
-		var invalid *config.InvalidError
-		if errors.As(err, &invalid) && invalid.Key != "match" {
-			return refuse(kerr.InvalidRequest, invalid.Message)
-		}
-		return err
-	case metadata.GroupResource:
-		if ch.name == "" {
-			return refuse(kerr.InvalidRequest, "Default group resources are not allowed.")
-		}
-		return config.ValidateGroup(after, c.Layers(img, c.options.NodeID))
-	}
-	return nil
-}
-
-// checkTopicConfigs checks a topic's overrides. before is nil for a new topic.
-func (c *Controller) checkTopicConfigs(img *metadata.Image, topic string, before, after map[string]string) error {
-	if err := config.ValidateTopicOn(after, c.Layers(img, c.options.NodeID)); err != nil {
-		return err
-	}
-	return cmp.Or(checkTieringChange(topic, before, after), c.checkInternalConfigs(img, topic, before, after), c.checkRetentionChange(img, topic, before, after))
-}
-
-// clearELR returns the records that forget who was eligible to lead, where recs change how many replicas must be in sync:
-// eligibility was measured by the old number. A change of the cluster's default concerns all topics.
+// clearELR returns the records that clear the ELR where recs change min.insync.replicas, because the ELR was computed with the old
+// value. A change of the cluster default affects all topics.
 func clearELR(img *metadata.Image, recs []kmeta.Record) []kmeta.Record {
 	if img.Features()[metadata.ELRVersion] == 0 {
 		return nil
 	}
-	var clear []kmeta.Record
+	var cleared []kmeta.Record
 	for _, r := range recs {
 		r, ok := r.(*kmeta.ConfigRecord)
 		if !ok || r.Name != minISR {
 			continue
 		}
 		if r.ResourceType == metadata.TopicResource {
-			clear = append(clear, &kmeta.ClearELRRecord{TopicName: r.ResourceName})
+			cleared = append(cleared, &kmeta.ClearELRRecord{TopicName: r.ResourceName})
 		} else {
-			clear = append(clear, &kmeta.ClearELRRecord{})
+			cleared = append(cleared, &kmeta.ClearELRRecord{})
 		}
 	}
-	return clear
+	return cleared
 }

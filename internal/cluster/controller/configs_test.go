@@ -63,7 +63,7 @@ func (s *configStage) decide(changes ...configChange) string {
 	var lines []string
 	for _, ch := range changes {
 		if ch.err != nil {
-			code, message := answer(ch.err)
+			code, message := codeAndMessage(ch.err)
 			lines = append(lines, fmt.Sprintf("%d %s", code, *message))
 		}
 	}
@@ -191,11 +191,11 @@ func TestChangesOfGroupsAndClientMetrics(t *testing.T) {
 }
 
 func TestAnswerOfAnInvalidValue(t *testing.T) {
-	code, message := answer(fmt.Errorf("wrapped: %w", &config.InvalidError{Message: "no"}))
+	code, message := codeAndMessage(fmt.Errorf("wrapped: %w", &config.InvalidError{Message: "no"}))
 	if code != 40 || *message != "no" {
 		t.Errorf("%d %s", code, *message)
 	}
-	if code, _ := answer(errors.New("disk")); code != -1 {
+	if code, _ := codeAndMessage(errors.New("disk")); code != -1 {
 		t.Errorf("code %d", code)
 	}
 }

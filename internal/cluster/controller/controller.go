@@ -24,7 +24,7 @@ type Options struct {
 	Quorum    *quorum.Quorum
 	Quotas    *quota.Manager
 	Liveness  *liveness.Monitor
-	// Bootstrap are the records of bootstrap.checkpoint, which begin an empty log; nil: those of a new 4.3 cluster.
+	// Bootstrap are the records of bootstrap.checkpoint, with which an empty log begins. Nil selects those of a new Kafka 4.3 cluster.
 	Bootstrap []kmeta.Record
 	Static    map[string]string // server.properties
 	Logger    *slog.Logger
@@ -32,18 +32,18 @@ type Options struct {
 	Certificate func() *x509.Certificate
 }
 
-// A Controller acts while its node leads the quorum. It is safe for concurrent use.
+// A Controller changes the cluster's metadata while its node leads the quorum. It is safe for concurrent use.
 type Controller struct {
 	options Options
 	logger  *slog.Logger
 	quorum  *quorum.Quorum
-	direct  DirectLog // takes the place of the quorum; see Unreplicated
+	direct  DirectLog // replaces the quorum in tests; see Unreplicated
 	// refusal, if not nil, is the result of every operation. See Refuse.
 	refusal error
 
-	epoch atomic.Int32 // in which it was last activated
-	// fencedAt is an offset that includes the fencing of every suspected broker. A broker is unfenced only when it has
-	// published it, so that it no longer acts on the leaderships that it lost.
+	epoch atomic.Int32 // the leader epoch in which this controller last became active
+	// fencedAt is a metadata offset that includes the fencing of every suspected broker. A broker is unfenced only after it has applied
+	// that offset, so that it no longer acts as the leader of partitions that it lost.
 	fencedAt   atomic.Int64
 	operations chan *operation
 	sessions   sessions
@@ -89,7 +89,7 @@ func (c *Controller) Image() *metadata.Image {
 	return c.quorum.Log().Image()
 }
 
-// Layers are the values that apply to a broker under img.
+// Layers returns the dynamic and static configs that apply to a broker in img.
 func (c *Controller) Layers(img *metadata.Image, brokerID int32) config.Layers {
 	return config.Layers{
 		DynamicBroker:  img.Configs(metadata.BrokerResource, fmt.Sprint(brokerID)),

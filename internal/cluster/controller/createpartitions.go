@@ -13,13 +13,13 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
-// CreatePartitions gives topics more partitions: Count is how many there shall be in all.
+// CreatePartitions adds partitions to topics. The request's Count is the new total.
 func (c *Controller) CreatePartitions(ctx context.Context, r *kmsg.CreatePartitionsRequest) *kmsg.CreatePartitionsResponse {
 	resp := r.ResponseKind().(*kmsg.CreatePartitionsResponse)
 	add := func(name string, err error) {
 		t := kmsg.NewCreatePartitionsResponseTopic()
 		t.Topic = name
-		t.ErrorCode, t.ErrorMessage = answer(err)
+		t.ErrorCode, t.ErrorMessage = codeAndMessage(err)
 		resp.Topics = append(resp.Topics, t)
 	}
 	m := c.mutator(ctx, r.Version >= 3)
@@ -56,8 +56,10 @@ func (c *Controller) CreatePartitions(ctx context.Context, r *kmsg.CreatePartiti
 	return resp
 }
 
-// createPartitions decides one topic of a request; room is how many partitions may still come.
-func (c *Controller) createPartitions(img *metadata.Image, m *mutator, t *kmsg.CreatePartitionsRequestTopic, room int) ([]kmeta.Record, error) {
+// createPartitions returns the records for one topic of a request. room is how many more partitions the request may create.
+func (c *Controller) createPartitions(
+	img *metadata.Image, m *mutator, t *kmsg.CreatePartitionsRequestTopic, room int,
+) ([]kmeta.Record, error) {
 	if !m.Allowed(acl.Alter, acl.Topic, t.Topic) {
 		return nil, refuse(kerr.TopicAuthorizationFailed, "")
 	}
@@ -65,19 +67,21 @@ func (c *Controller) createPartitions(img *metadata.Image, m *mutator, t *kmsg.C
 	if topic == nil {
 		return nil, refuse(kerr.UnknownTopicOrPartition, "This server does not host this topic-partition.")
 	}
-	now := len(topic.Partitions)
+	existing := len(topic.Partitions)
 	switch {
 	case t.Topic == metadata.RemoteLogMetadataTopic:
-		return nil, refuse(kerr.InvalidPartitions, "The partition count of "+metadata.RemoteLogMetadataTopic+" cannot change: remote segments would no longer be found.")
-	case int(t.Count) == now:
-		return nil, refuse(kerr.InvalidPartitions, fmt.Sprintf("Topic already has %d partition(s).", now))
-	case int(t.Count) < now:
-		return nil, refuse(kerr.InvalidPartitions, fmt.Sprintf("The topic %s currently has %d partition(s); %d would not be an increase.", t.Topic, now, t.Count))
+		return nil, refuse(kerr.InvalidPartitions,
+			"The partition count of "+metadata.RemoteLogMetadataTopic+" cannot change: remote segments would no longer be found.")
+	case int(t.Count) == existing:
+		return nil, refuse(kerr.InvalidPartitions, fmt.Sprintf("Topic already has %d partition(s).", existing))
+	case int(t.Count) < existing:
+		return nil, refuse(kerr.InvalidPartitions,
+			fmt.Sprintf("The topic %s currently has %d partition(s); %d would not be an increase.", t.Topic, existing, t.Count))
 	}
 	if err := c.checkInternal(img, kerr.InvalidPartitions, t.Topic, "Adding partitions to"); err != nil {
 		return nil, err
 	}
-	more := int(t.Count) - now
+	more := int(t.Count) - existing
 	if more > room {
 		return nil, refuse(kerr.PolicyViolation, partitionsMaxMessage)
 	}
@@ -90,10 +94,11 @@ func (c *Controller) createPartitions(img *metadata.Image, m *mutator, t *kmsg.C
 		}
 	} else {
 		if len(t.Assignment) != more {
-			return nil, refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf("Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", more, len(t.Assignment)))
+			return nil, refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf("Attempted to add %d additional partition(s), "+
+				"but only %d assignment(s) were specified.", more, len(t.Assignment)))
 		}
 		for i, a := range t.Assignment {
-			if err := checkAssignment(img, int32(now+i), a.Replicas, factor); err != nil {
+			if err := checkAssignment(img, int32(existing+i), a.Replicas, factor); err != nil {
 				return nil, err
 			}
 			assignments = append(assignments, slices.Clone(a.Replicas))
@@ -104,7 +109,7 @@ func (c *Controller) createPartitions(img *metadata.Image, m *mutator, t *kmsg.C
 	}
 	var recs []kmeta.Record
 	for i, replicas := range assignments {
-		recs = append(recs, newPartition(img, topic.ID, int32(now+i), replicas))
+		recs = append(recs, newPartition(img, topic.ID, int32(existing+i), replicas))
 	}
 	return recs, nil
 }

@@ -15,13 +15,13 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
-// partitionsMax bounds the partitions that one request may make: they are one batch of the metadata log.
+// partitionsMax bounds the partitions that one request may create, because their records form one batch of the metadata log.
 const partitionsMax = 10000
 
 const partitionsMaxMessage = "Excessively large number of partitions per request."
 
-// CreateTopics makes topics, each or none of one: Kafka's checks in Kafka's order, so that the first complaint is the same.
-// When it answers, the partitions take produce.
+// CreateTopics creates topics. Each topic is created with all its partitions or not at all. The checks run in Kafka's order, so that
+// the first error is the same. The partitions accept writes when CreateTopics returns.
 func (c *Controller) CreateTopics(ctx context.Context, r *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
 	resp := r.ResponseKind().(*kmsg.CreateTopicsResponse)
 	m := c.mutator(ctx, r.Version >= 6)
@@ -36,7 +36,7 @@ func (c *Controller) CreateTopics(ctx context.Context, r *kmsg.CreateTopicsReque
 	})
 	if err != nil {
 		resp.Topics = resp.Topics[:0]
-		code, message := answer(err)
+		code, message := codeAndMessage(err)
 		for _, t := range r.Topics {
 			resp.Topics = append(resp.Topics, refusedTopic(t.Topic, code, message))
 		}
@@ -50,8 +50,10 @@ func refusedTopic(name string, code int16, message *string) kmsg.CreateTopicsRes
 	return t
 }
 
-// createTopics decides a request on an image.
-func (c *Controller) createTopics(img *metadata.Image, m *mutator, r *kmsg.CreateTopicsRequest) (recs []kmeta.Record, answers []kmsg.CreateTopicsResponseTopic) {
+// createTopics returns the records for a request, and the result for each of its topics.
+func (c *Controller) createTopics(
+	img *metadata.Image, m *mutator, r *kmsg.CreateTopicsRequest,
+) (recs []kmeta.Record, answers []kmsg.CreateTopicsResponseTopic) {
 	defaultPartitions := int32(c.static("num.partitions").Int64())
 	seen := map[string]int{}
 	total := int64(0)
@@ -78,46 +80,50 @@ func (c *Controller) createTopics(img *metadata.Image, m *mutator, r *kmsg.Creat
 		t := &r.Topics[i]
 		if n := seen[t.Topic]; n != 1 {
 			if n > 1 {
-				seen[t.Topic] = -1 // answered once
-				code, message := answer(refuse(kerr.InvalidRequest, "Duplicate topic name."))
+				seen[t.Topic] = -1 // a duplicate name gets only one result
+				code, message := codeAndMessage(refuse(kerr.InvalidRequest, "Duplicate topic name."))
 				answers = append(answers, refusedTopic(t.Topic, code, message))
 			}
 			continue
 		}
 		more, a, err := c.createTopic(img, m, t, collisions)
 		if err != nil {
-			code, message := answer(err)
+			code, message := codeAndMessage(err)
 			answers = append(answers, refusedTopic(t.Topic, code, message))
 			continue
 		}
 		if key := collisionKey(t.Topic); key != "" {
 			collisions[key] = t.Topic
 		}
-		recs, answers = append(recs, more...), append(answers, a)
+		recs = append(recs, more...)
+		answers = append(answers, a)
 	}
 	return recs, answers
 }
 
-// collisions maps the collision keys that matter to a request to a topic that has them. The image is walked only when some name asked for has one.
+// collisions maps the collision key of each existing topic to the topic's name. To save a pass over all topics, the map is empty if no
+// requested name has a collision key.
 func (c *Controller) collisions(img *metadata.Image, r *kmsg.CreateTopicsRequest) map[string]string {
-	wanted := map[string]string{}
-	asked := false
+	byKey := map[string]string{}
+	mayCollide := false
 	for _, t := range r.Topics {
-		asked = asked || collisionKey(t.Topic) != ""
+		mayCollide = mayCollide || collisionKey(t.Topic) != ""
 	}
-	if !asked {
-		return wanted
+	if !mayCollide {
+		return byKey
 	}
 	for t := range img.Topics() {
 		if key := collisionKey(t.Name); key != "" {
-			wanted[key] = t.Name
+			byKey[key] = t.Name
 		}
 	}
-	return wanted
+	return byKey
 }
 
-// createTopic decides one topic: its records and its answer, or why not.
-func (c *Controller) createTopic(img *metadata.Image, m *mutator, t *kmsg.CreateTopicsRequestTopic, collisions map[string]string) ([]kmeta.Record, kmsg.CreateTopicsResponseTopic, error) {
+// createTopic validates one topic, and returns its records and its result.
+func (c *Controller) createTopic(
+	img *metadata.Image, m *mutator, t *kmsg.CreateTopicsRequestTopic, collisions map[string]string,
+) ([]kmeta.Record, kmsg.CreateTopicsResponseTopic, error) {
 	var none kmsg.CreateTopicsResponseTopic
 	if t.Topic == metadataTopic || !m.may(acl.Create, t.Topic) {
 		return nil, none, refuse(kerr.TopicAuthorizationFailed, "Authorization failed.")
@@ -132,7 +138,7 @@ func (c *Controller) createTopic(img *metadata.Image, m *mutator, t *kmsg.Create
 		return nil, none, refuse(kerr.InvalidTopicException, fmt.Sprintf("Topic '%s' collides with existing topic: %s", t.Topic, other))
 	}
 	t = new(*t)
-	origin, err := c.takeOrigin(img, m, t)
+	origin, err := c.takeRestoreOrigin(img, m, t)
 	if err != nil {
 		return nil, none, err
 	}
@@ -141,7 +147,7 @@ func (c *Controller) createTopic(img *metadata.Image, m *mutator, t *kmsg.Create
 	if err != nil {
 		return nil, none, err
 	}
-	assignments, err := c.assign(img, t)
+	assignments, err := c.assignReplicas(img, t)
 	if err == nil {
 		err = m.charge(len(assignments))
 	}
@@ -149,7 +155,7 @@ func (c *Controller) createTopic(img *metadata.Image, m *mutator, t *kmsg.Create
 		return nil, none, err
 	}
 
-	// What goes into the image outlives the request, whose strings are views of its frame.
+	// The strings are copied, because they point into the request's buffer and the image outlives it.
 	name := strings.Clone(t.Topic)
 	id := kmeta.RandomUUID()
 	for img.TopicByID(id) != nil {
@@ -158,7 +164,9 @@ func (c *Controller) createTopic(img *metadata.Image, m *mutator, t *kmsg.Create
 	recs := append(closeTopic(id, origin), &kmeta.TopicRecord{Name: name, TopicID: id})
 	for _, kv := range t.Configs {
 		value := strings.Clone(*kv.Value)
-		recs = append(recs, &kmeta.ConfigRecord{ResourceType: metadata.TopicResource, ResourceName: name, Name: strings.Clone(kv.Name), Value: &value})
+		recs = append(recs, &kmeta.ConfigRecord{
+			ResourceType: metadata.TopicResource, ResourceName: name, Name: strings.Clone(kv.Name), Value: &value,
+		})
 	}
 	if _, ok := overrides["min.insync.replicas"]; ok && img.Features()[metadata.ELRVersion] > 0 {
 		recs = append(recs, &kmeta.ClearELRRecord{TopicName: name})
@@ -167,11 +175,18 @@ func (c *Controller) createTopic(img *metadata.Image, m *mutator, t *kmsg.Create
 		recs = append(recs, newPartition(img, id, int32(n), replicas))
 	}
 
+	return recs, c.createdTopic(img, m, t.Topic, id, assignments, overrides), nil
+}
+
+// createdTopic returns the result for a new topic. It has the topic's size and configs only if the client may describe its configs.
+func (c *Controller) createdTopic(
+	img *metadata.Image, m *mutator, name string, id kmeta.UUID, assignments [][]int32, overrides map[string]string,
+) kmsg.CreateTopicsResponseTopic {
 	a := kmsg.NewCreateTopicsResponseTopic()
-	a.Topic, a.TopicID = t.Topic, id
-	if !m.Has(acl.DescribeConfigs, acl.Topic, t.Topic) {
+	a.Topic, a.TopicID = name, id
+	if !m.Has(acl.DescribeConfigs, acl.Topic, name) {
 		a.ConfigErrorCode, a.Configs = kerr.TopicAuthorizationFailed.Code, []kmsg.CreateTopicsResponseTopicConfig{}
-		return recs, a, nil
+		return a
 	}
 	a.NumPartitions, a.ReplicationFactor = int32(len(assignments)), int16(len(assignments[0]))
 	layers := c.Layers(img, c.options.NodeID)
@@ -188,10 +203,10 @@ func (c *Controller) createTopic(img *metadata.Image, m *mutator, t *kmsg.Create
 		}
 		a.Configs = append(a.Configs, ac)
 	}
-	return recs, a, nil
+	return a
 }
 
-// checkOverrides checks the settings that a new topic asks for.
+// checkOverrides validates the configs of a new topic, and returns them as a map.
 func (c *Controller) checkOverrides(img *metadata.Image, t *kmsg.CreateTopicsRequestTopic) (map[string]string, error) {
 	overrides := make(map[string]string, len(t.Configs))
 	for _, kv := range t.Configs {
@@ -206,10 +221,10 @@ func (c *Controller) checkOverrides(img *metadata.Image, t *kmsg.CreateTopicsReq
 	return overrides, c.checkTopicConfigs(img, t.Topic, nil, overrides)
 }
 
-// assign decides on which brokers each partition of a new topic lies.
-func (c *Controller) assign(img *metadata.Image, t *kmsg.CreateTopicsRequestTopic) ([][]int32, error) {
+// assignReplicas returns the replicas of each partition of a new topic.
+func (c *Controller) assignReplicas(img *metadata.Image, t *kmsg.CreateTopicsRequestTopic) ([][]int32, error) {
 	if len(t.ReplicaAssignment) > 0 {
-		return c.assignAsTold(img, t)
+		return c.assignManually(img, t)
 	}
 	factor, partitions := int(t.ReplicationFactor), t.NumPartitions
 	switch {
@@ -227,7 +242,8 @@ func (c *Controller) assign(img *metadata.Image, t *kmsg.CreateTopicsRequestTopi
 	return place(img, int(partitions), factor)
 }
 
-func (c *Controller) assignAsTold(img *metadata.Image, t *kmsg.CreateTopicsRequestTopic) ([][]int32, error) {
+// assignManually validates and returns the replica assignment that the request specifies.
+func (c *Controller) assignManually(img *metadata.Image, t *kmsg.CreateTopicsRequestTopic) ([][]int32, error) {
 	switch {
 	case t.ReplicationFactor != -1:
 		return nil, refuse(kerr.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
@@ -238,7 +254,8 @@ func (c *Controller) assignAsTold(img *metadata.Image, t *kmsg.CreateTopicsReque
 	factor := 0
 	for _, a := range t.ReplicaAssignment {
 		if _, twice := byPartition[a.Partition]; twice {
-			return nil, refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf("Found multiple manual partition assignments for partition %d", a.Partition))
+			return nil, refuse(kerr.InvalidReplicaAssignment,
+				fmt.Sprintf("Found multiple manual partition assignments for partition %d", a.Partition))
 		}
 		if err := checkAssignment(img, a.Partition, a.Replicas, factor); err != nil {
 			return nil, err

@@ -11,26 +11,26 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
-// DeleteTopics deletes topics by name or, from version 6 on, id. Their partitions are gone from this node when it answers.
+// DeleteTopics deletes topics by name or, from version 6 on, by id. Their partitions are gone from this node when it returns.
 func (c *Controller) DeleteTopics(ctx context.Context, r *kmsg.DeleteTopicsRequest) *kmsg.DeleteTopicsResponse {
 	resp := r.ResponseKind().(*kmsg.DeleteTopicsResponse)
-	asked := r.Topics
+	requested := r.Topics
 	if r.Version < 6 {
-		asked = nil
+		requested = nil
 		for _, name := range r.TopicNames {
 			t := kmsg.NewDeleteTopicsRequestTopic()
 			t.Topic = &name
-			asked = append(asked, t)
+			requested = append(requested, t)
 		}
 	}
 	refuseAll := func(err error) {
 		resp.Topics = resp.Topics[:0]
-		for _, t := range asked {
-			resp.Topics = append(resp.Topics, deleted(t.Topic, t.TopicID, err))
+		for _, t := range requested {
+			resp.Topics = append(resp.Topics, deletionResult(t.Topic, t.TopicID, err))
 		}
 	}
 	if !c.static("delete.topic.enable").Bool() {
-		if r.Version < 3 { // it had no code for this
+		if r.Version < 3 { // these versions lack TOPIC_DELETION_DISABLED
 			refuseAll(refuse(kerr.InvalidRequest, "Topic deletion is disabled."))
 		} else {
 			refuseAll(refuse(kerr.TopicDeletionDisabled, "Topic deletion is disabled."))
@@ -40,7 +40,7 @@ func (c *Controller) DeleteTopics(ctx context.Context, r *kmsg.DeleteTopicsReque
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
 		var recs []kmeta.Record
 		m := c.mutator(ctx, r.Version >= 5)
-		recs, resp.Topics = c.deleteTopics(d.img, m, asked)
+		recs, resp.Topics = c.deleteTopics(d.img, m, requested)
 		resp.ThrottleMillis = m.throttleMs
 		return recs, nil
 	})
@@ -50,91 +50,122 @@ func (c *Controller) DeleteTopics(ctx context.Context, r *kmsg.DeleteTopicsReque
 	return resp
 }
 
-func deleted(name *string, id kmeta.UUID, err error) kmsg.DeleteTopicsResponseTopic {
+func deletionResult(name *string, id kmeta.UUID, err error) kmsg.DeleteTopicsResponseTopic {
 	t := kmsg.NewDeleteTopicsResponseTopic()
 	if name != nil {
 		own := *name
 		t.Topic = &own
 	}
 	t.TopicID = id
-	t.ErrorCode, t.ErrorMessage = answer(err)
+	t.ErrorCode, t.ErrorMessage = codeAndMessage(err)
 	return t
 }
 
-// deleteTopics decides a request on an image: who asks for the same topic twice gets neither.
-func (c *Controller) deleteTopics(img *metadata.Image, m *mutator, asked []kmsg.DeleteTopicsRequestTopic) (recs []kmeta.Record, answers []kmsg.DeleteTopicsResponseTopic) {
-	names, ids := map[string]int{}, map[kmeta.UUID]int{}
-	for _, t := range asked {
+// deleteTopics returns the records for a request, and the result for each of its topics. A name or id that is listed twice gets an error.
+func (c *Controller) deleteTopics(
+	img *metadata.Image, m *mutator, requested []kmsg.DeleteTopicsRequestTopic,
+) (recs []kmeta.Record, answers []kmsg.DeleteTopicsResponseTopic) {
+	d := topicDeletion{c: c, img: img, m: m, names: map[string]int{}, ids: map[kmeta.UUID]int{}}
+	for _, t := range requested {
 		switch {
 		case t.Topic == nil && t.TopicID != (kmeta.UUID{}):
-			ids[t.TopicID]++
+			d.ids[t.TopicID]++
 		case t.Topic != nil && t.TopicID == (kmeta.UUID{}):
-			names[*t.Topic]++
+			d.names[*t.Topic]++
 		}
 	}
-	for _, t := range asked {
+	for _, t := range requested {
 		byName, byID := t.Topic != nil, t.TopicID != (kmeta.UUID{})
 		switch {
 		case byName && byID:
-			answers = append(answers, deleted(t.Topic, t.TopicID, refuse(kerr.InvalidRequest, "You may not specify both topic name and topic id.")))
-		case !byName && !byID:
-			answers = append(answers, deleted(nil, t.TopicID, refuse(kerr.InvalidRequest, "Neither topic name nor id were specified.")))
+			d.fail(t.Topic, t.TopicID, refuse(kerr.InvalidRequest, "You may not specify both topic name and topic id."))
 		case byName:
-			n := names[*t.Topic]
-			names[*t.Topic] = 0
-			if n == 0 {
-				continue // answered already
-			}
-			topic := img.Topic(*t.Topic)
-			var err error
-			switch {
-			case n > 1:
-				err = refuse(kerr.InvalidRequest, "Duplicate topic name.")
-			case !m.Has(acl.Delete, acl.Cluster, acl.ClusterName) && !m.Allowed(acl.Describe, acl.Topic, *t.Topic),
-				topic != nil && !m.may(acl.Delete, topic.Name):
-				err = kerr.TopicAuthorizationFailed
-			case topic == nil:
-				err = refuse(kerr.UnknownTopicOrPartition, "This server does not host this topic-partition.")
-			case ids[topic.ID] > 0:
-				err = refuse(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
-			default:
-				err = c.chargeDeletion(img, m, topic)
-			}
-			if err != nil {
-				answers = append(answers, deleted(t.Topic, kmeta.UUID{}, err))
-				continue
-			}
-			recs = append(recs, removeTopic(img, topic)...)
-			answers = append(answers, deleted(&topic.Name, topic.ID, nil))
+			d.deleteByName(*t.Topic)
+		case byID:
+			d.deleteByID(t.TopicID)
 		default:
-			n := ids[t.TopicID]
-			if n == 0 {
-				continue
-			}
-			topic := img.TopicByID(t.TopicID)
-			var err error
-			switch {
-			case n > 1:
-				ids[t.TopicID] = 0
-				err = refuse(kerr.InvalidRequest, "Duplicate topic id.")
-			case topic == nil:
-				err = refuse(kerr.UnknownTopicID, "This server does not host this topic ID.")
-			case !m.may(acl.Delete, topic.Name):
-				err = kerr.TopicAuthorizationFailed
-			default:
-				err = c.chargeDeletion(img, m, topic)
-			}
-			if err != nil {
-				var name *string
-				if n == 1 && topic != nil && m.Has(acl.Describe, acl.Topic, topic.Name) {
-					name = &topic.Name
-				}
-				answers = append(answers, deleted(name, t.TopicID, err))
-				continue
-			}
-			recs = append(recs, removeTopic(img, topic)...)
-			answers = append(answers, deleted(&topic.Name, topic.ID, nil))
+			d.fail(nil, t.TopicID, refuse(kerr.InvalidRequest, "Neither topic name nor id were specified."))
 		}
 	}
-	return recs, answers
+	return d.recs, d.results
+}
+
+// A topicDeletion collects the records and the results of one DeleteTopics request.
+type topicDeletion struct {
+	c   *Controller
+	img *metadata.Image
+	m   *mutator
+	// names and ids count how often the request lists each topic. A duplicate's count becomes 0 once it has a result.
+	names map[string]int
+	ids   map[kmeta.UUID]int
+
+	recs    []kmeta.Record
+	results []kmsg.DeleteTopicsResponseTopic
+}
+
+func (d *topicDeletion) fail(name *string, id kmeta.UUID, err error) {
+	d.results = append(d.results, deletionResult(name, id, err))
+}
+
+func (d *topicDeletion) remove(topic *metadata.Topic) {
+	d.recs = append(d.recs, removeTopic(d.img, topic)...)
+	d.results = append(d.results, deletionResult(&topic.Name, topic.ID, nil))
+}
+
+func (d *topicDeletion) deleteByName(name string) {
+	listed := d.names[name]
+	if listed == 0 {
+		return
+	}
+	d.names[name] = 0
+	topic := d.img.Topic(name)
+	var err error
+	switch {
+	case listed > 1:
+		err = refuse(kerr.InvalidRequest, "Duplicate topic name.")
+	case !d.m.Has(acl.Delete, acl.Cluster, acl.ClusterName) && !d.m.Allowed(acl.Describe, acl.Topic, name):
+		err = kerr.TopicAuthorizationFailed // the client must not learn whether the topic exists
+	case topic == nil:
+		err = refuse(kerr.UnknownTopicOrPartition, "This server does not host this topic-partition.")
+	case !d.m.may(acl.Delete, topic.Name):
+		err = kerr.TopicAuthorizationFailed
+	case d.ids[topic.ID] > 0:
+		err = refuse(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
+	default:
+		err = d.c.chargeDeletion(d.img, d.m, topic)
+	}
+	if err != nil {
+		d.fail(&name, kmeta.UUID{}, err)
+		return
+	}
+	d.remove(topic)
+}
+
+func (d *topicDeletion) deleteByID(id kmeta.UUID) {
+	listed := d.ids[id]
+	if listed == 0 {
+		return
+	}
+	topic := d.img.TopicByID(id)
+	var err error
+	switch {
+	case listed > 1:
+		d.ids[id] = 0
+		err = refuse(kerr.InvalidRequest, "Duplicate topic id.")
+	case topic == nil:
+		err = refuse(kerr.UnknownTopicID, "This server does not host this topic ID.")
+	case !d.m.may(acl.Delete, topic.Name):
+		err = kerr.TopicAuthorizationFailed
+	default:
+		err = d.c.chargeDeletion(d.img, d.m, topic)
+	}
+	if err == nil {
+		d.remove(topic)
+		return
+	}
+	var name *string // only a client that may describe the topic learns its name
+	if listed == 1 && topic != nil && d.m.Has(acl.Describe, acl.Topic, topic.Name) {
+		name = &topic.Name
+	}
+	d.fail(name, id, err)
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/quire-log/quire/internal/private"
 )
 
-// AssignReplicasToDirs records where a broker keeps replicas. A replica in a directory that is not
-// online leaves ISR and ELR, and cannot lead.
+// AssignReplicasToDirs records the log directory of each of a broker's replicas. A replica in a directory that is not online leaves the
+// ISR and the ELR, and cannot lead.
 func (c *Controller) AssignReplicasToDirs(ctx context.Context, r *kmsg.AssignReplicasToDirsRequest) *kmsg.AssignReplicasToDirsResponse {
 	resp := r.ResponseKind().(*kmsg.AssignReplicasToDirsResponse)
 	err := c.write(ctx, func(d draft) (recs []kmeta.Record, err error) {
-		b, err := registered(d.img, r.BrokerID, r.BrokerEpoch)
+		b, err := registeredBroker(d.img, r.BrokerID, r.BrokerEpoch)
 		if err != nil {
 			return nil, err
 		}
@@ -33,7 +33,7 @@ func (c *Controller) AssignReplicasToDirs(ctx context.Context, r *kmsg.AssignRep
 						rp.ErrorCode = refused.Code
 					} else if !slices.Contains(ch.replicas, b.ID) {
 						rp.ErrorCode = kerr.NotLeaderForPartition.Code
-					} else if ch.before.NewlyAssigned(b.ID) && ofAnotherEpoch(&p.UnknownTags, ch.before) {
+					} else if ch.before.NewlyAssigned(b.ID) && reportedInOtherEpoch(&p.UnknownTags, ch.before) {
 						rp.ErrorCode = kerr.FencedLeaderEpoch.Code
 					} else if rec := ch.moveTo(b, dir.ID); rec != nil {
 						recs = append(recs, rec)
@@ -46,15 +46,16 @@ func (c *Controller) AssignReplicasToDirs(ctx context.Context, r *kmsg.AssignRep
 		}
 		return recs, nil
 	})
-	if resp.ErrorCode, _ = answer(err); err != nil {
+	resp.ErrorCode = errorCode(err)
+	if err != nil {
 		resp.Directories = nil
 	}
 	return resp
 }
 
-// ofAnotherEpoch reports whether a broker made its report in another leader epoch. Removing a replica raises the epoch, so the
-// report may be of an earlier assignment. It would hide from the broker that its log is stale.
-func ofAnotherEpoch(tags *kmsg.Tags, p *metadata.Partition) (other bool) {
+// reportedInOtherEpoch reports whether a broker reported a replica's directory in another leader epoch. Removing a replica raises the
+// epoch, so the report may belong to an earlier assignment. Accepting it would hide from the broker that its log is stale.
+func reportedInOtherEpoch(tags *kmsg.Tags, p *metadata.Partition) (other bool) {
 	tags.Each(func(tag uint32, value []byte) {
 		if tag == private.ReportEpochTag && len(value) == 4 {
 			other = metadata.Epoch(binary.BigEndian.Uint32(value)) != p.LeaderEpoch
@@ -63,6 +64,7 @@ func ofAnotherEpoch(tags *kmsg.Tags, p *metadata.Partition) (other bool) {
 	return other
 }
 
+// moveTo returns the record that assigns a broker's replica to a log directory, or nil if nothing changes.
 func (ch *partitionChange) moveTo(b *metadata.Broker, directory kmeta.UUID) *kmeta.PartitionChangeRecord {
 	leadsAlone := ch.before.Leader == b.ID && len(ch.isr) == 1
 	if directory == kmeta.LostDirectory && leadsAlone && !ch.e.img.RecordsLosses(ch.replicas) {
@@ -71,7 +73,8 @@ func (ch *partitionChange) moveTo(b *metadata.Broker, directory kmeta.UUID) *kme
 		rec.Leader = b.ID
 		return rec
 	}
-	if ch.moved = map[int32]kmeta.UUID{b.ID: directory}; !b.HasOnline(directory) {
+	ch.moved = map[int32]kmeta.UUID{b.ID: directory}
+	if !b.HasOnline(directory) {
 		ch.remove(b.ID, true)
 	}
 	return ch.record()
@@ -84,5 +87,7 @@ func (c *Controller) failDirectories(img *metadata.Image, b *metadata.Broker, of
 	recs := e.changes(func(p *metadata.Partition) bool {
 		return slices.Contains(p.Replicas, b.ID) && slices.Contains(offline, p.Directory(b.ID))
 	}, func(ch *partitionChange) { ch.remove(b.ID, true) })
-	return append(recs, &kmeta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: excluding(b.Directories, offline)})
+	return append(recs, &kmeta.BrokerRegistrationChangeRecord{
+		BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: excluding(b.Directories, offline),
+	})
 }

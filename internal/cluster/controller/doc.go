@@ -1,15 +1,19 @@
-// Package controller is what the active controller decides: topics, configs, broker registrations and
-// sessions, leaders, ISRs and reassignments. It checks a request against the image, turns it into
-// records, and commits them through package quorum. Client reaches the active controller from any node.
+// Package controller makes the decisions of the active controller: on topics, configs, broker registrations and sessions, leaders,
+// ISRs and reassignments. It checks a request against the metadata image, turns it into records, and commits them through package
+// quorum. Client reaches the active controller from any node.
 //
-//	I1  every topic, config and producer id block is a metadata record before it is anything else
+// One goroutine, the writer, runs all decisions in order. Other goroutines fence dead brokers, hold the periodic preferred and unclean
+// elections, run the balancer, and remove expired delegation tokens. They submit their decisions to the writer, as requests do.
+//
+//	I1  every topic, config and producer id block takes effect only through a committed metadata record
 //	I2  one operation is one batch, or one metadata transaction, so it is committed whole or not at all
 //	I3  a request is answered only after its records, and all that it read, are committed
 //	I4  a decision reads one image and the brokers' reports, and no disk or network
 //	I5  records are written at the version that Kafka 4.3.1 would choose at the finalized metadata.version
 //	I6  ISR and ELR hold only replicas with every committed record; only I9 and an unclean election look beyond them
 //	I7  the balancer's work is in the metadata, and a step changes only partitions and operations that are still as it planned them
-//	I8  the balancer elects only cleanly, drops no replica that min.insync.replicas needs, and unregisters only an empty broker without a vote
+//	I8  the balancer elects only cleanly, drops no replica that min.insync.replicas needs, and unregisters only an empty broker
+//	    that is no voter
 //	I9  where no replica is known to be complete, the best log leads; an answer counts only in its broker epoch and leader epoch
 //	I10 no request writes the balancer's moves, or adds a former broker, a recovery or a closed topic to the state configs
 //	I11 a replica leaves the last ISR as soon as the high watermark can move without it, or an election may have dropped records

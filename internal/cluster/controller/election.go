@@ -16,10 +16,10 @@ type election struct {
 	elr    bool                       // eligible.leader.replicas.version is 1
 	// avoided are the brokers that become leaders only if no other can.
 	avoided []int32
-	moves   map[*metadata.Partition]bool // see balances
-	quiet   map[int32]bool               // see isQuiet
+	moves   map[*metadata.Partition]bool // caches the result of startedByBalancer
+	quiet   map[int32]bool               // caches the result of isQuiet
 
-	// The settings of the topic that was decided last. Partitions come topic by topic.
+	// These fields cache the configs of the last topic, because partitions are processed topic by topic.
 	topic   *metadata.Topic
 	minISR  int
 	unclean bool
@@ -37,11 +37,11 @@ func (c *Controller) election(img *metadata.Image) *election {
 	return e
 }
 
-// changes returns the records for the partitions that concerned picks, after edit has set their targets. edit may be nil.
-func (e *election) changes(concerned func(*metadata.Partition) bool, edit func(*partitionChange)) (recs []kmeta.Record) {
+// changes returns the change records for the partitions that selected accepts. If edit is not nil, it first sets the target state of each.
+func (e *election) changes(selected func(*metadata.Partition) bool, edit func(*partitionChange)) (recs []kmeta.Record) {
 	for t := range e.img.Topics() {
 		for n, p := range t.Partitions {
-			if !concerned(p) {
+			if !selected(p) {
 				continue
 			}
 			ch := e.change(t, int32(n))
@@ -56,25 +56,25 @@ func (e *election) changes(concerned func(*metadata.Partition) bool, edit func(*
 	return recs
 }
 
-// leave takes a broker out of every ISR. If it may have lost records, it leaves every ELR too.
-func (e *election) leave(brokerID int32, lostRecords bool) []kmeta.Record {
+// removeBroker removes a broker from every ISR. If the broker may have lost records, it is removed from every ELR too.
+func (e *election) removeBroker(brokerID int32, lostRecords bool) []kmeta.Record {
 	delete(e.active, brokerID)
 	return e.changes(func(p *metadata.Partition) bool {
-		return p.Leader == brokerID || slices.Contains(p.ISR, brokerID) || lostRecords && slices.Contains(p.ELR, brokerID)
+		return p.Leader == brokerID || slices.Contains(p.ISR, brokerID) || (lostRecords && slices.Contains(p.ELR, brokerID))
 	}, func(ch *partitionChange) {
 		ch.departure = true
 		ch.remove(brokerID, lostRecords)
 	})
 }
 
-// join lets a broker lead those of its partitions that have no leader.
-func (e *election) join(b *metadata.Broker) []kmeta.Record {
+// activateBroker marks a broker as active, and holds elections for those of its partitions that have no leader.
+func (e *election) activateBroker(b *metadata.Broker) []kmeta.Record {
 	e.active[b.ID] = b
-	e.heard(b.ID)
+	e.markHeard(b.ID)
 	return e.changes(func(p *metadata.Partition) bool { return p.Leader < 0 && slices.Contains(p.Replicas, b.ID) }, nil)
 }
 
-// isQuiet reports whether the last pings of an active broker are missing. The answer is the same for all partitions.
+// isQuiet reports whether the latest pings of an active broker are missing. The result is cached, so that all partitions see the same one.
 func (e *election) isQuiet(id int32) bool {
 	quiet, known := e.quiet[id]
 	if !known {
@@ -84,11 +84,11 @@ func (e *election) isQuiet(id int32) bool {
 	return quiet
 }
 
-// heard notes that the decision is on a request of that broker, which is therefore not quiet.
-func (e *election) heard(id int32) { e.quiet[id] = false }
+// markHeard marks a broker as not quiet, because the request that is being decided came from it.
+func (e *election) markHeard(id int32) { e.quiet[id] = false }
 
-// balances reports whether the balancer started a partition's reassignment.
-func (e *election) balances(p *metadata.Partition) bool {
+// startedByBalancer reports whether the balancer started a partition's reassignment.
+func (e *election) startedByBalancer(p *metadata.Partition) bool {
 	if e.moves == nil {
 		e.moves = map[*metadata.Partition]bool{}
 		for _, m := range e.img.BalancerMoves() {
@@ -98,8 +98,8 @@ func (e *election) balances(p *metadata.Partition) bool {
 	return e.moves[p]
 }
 
-// rules looks up what the topic's settings say.
-func (e *election) rules(t *metadata.Topic) {
+// loadTopicConfigs loads a topic's min.insync.replicas and unclean.leader.election.enable into e.
+func (e *election) loadTopicConfigs(t *metadata.Topic) {
 	if e.topic != t {
 		e.topic = t
 		e.minISR = int(e.c.topicValue(e.img, t.Name, "min.insync.replicas").Int64())
@@ -107,7 +107,7 @@ func (e *election) rules(t *metadata.Topic) {
 	}
 }
 
-// topicValue resolves an option of a topic as the controller sees it: no broker's own values count.
+// topicValue resolves a topic config from the topic's overrides and the cluster defaults. Per-broker configs do not count.
 func (c *Controller) topicValue(img *metadata.Image, topic, key string) config.Value {
 	option, ok := config.Lookup(config.Topic(), key)
 	if !ok {
@@ -116,12 +116,12 @@ func (c *Controller) topicValue(img *metadata.Image, topic, key string) config.V
 	return config.TopicValue(option, img.Configs(metadata.TopicResource, topic), c.clusterLayers(img))
 }
 
-// clusterLayers are the values that hold for every broker.
+// clusterLayers returns the configs that apply to every broker.
 func (c *Controller) clusterLayers(img *metadata.Image) config.Layers {
 	return config.Layers{DynamicDefault: img.Configs(metadata.BrokerResource, ""), Static: c.options.Static}
 }
 
-// restoreISRs fills each empty ISR with the replicas that could be elected. Once ELR is off, only the ISR names them.
+// restoreISRs fills each empty ISR with the replicas that could be elected. Once the ELR feature is off, only the ISR can record them.
 func restoreISRs(img *metadata.Image) (recs []kmeta.Record) {
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {

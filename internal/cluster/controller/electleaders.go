@@ -17,14 +17,14 @@ import (
 	"github.com/quire-log/quire/internal/private"
 )
 
-// Kinds of an election that a client asks for.
+// The election types of an ElectLeaders request.
 const (
 	electPreferred = 0
 	electUnclean   = 1
 )
 
-// ElectLeaders has partitions led by the first of their replicas, or by the best live log. Of all partitions (null topics) those that need no
-// election are not named in the answer.
+// ElectLeaders elects the preferred replica of each partition or, in an unclean election, the running replica with the best log. A
+// request with null topics covers all partitions, and its response omits those that need no election.
 func (c *Controller) ElectLeaders(ctx context.Context, r *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
 	resp := r.ResponseKind().(*kmsg.ElectLeadersResponse)
 	kind := r.ElectionType
@@ -41,61 +41,76 @@ func (c *Controller) ElectLeaders(ctx context.Context, r *kmsg.ElectLeadersReque
 		c.awaitAnswers(ctx)
 	}
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
-		e := c.election(d.img)
 		var recs []kmeta.Record
 		if r.Topics == nil {
-			for t := range d.img.Topics() {
-				out := kmsg.NewElectLeadersResponseTopic()
-				out.Topic = t.Name
-				for n := range t.Partitions {
-					rec, err := e.asked(t, int32(n), policy)
-					if err != nil && err.code == kerr.ElectionNotNeeded.Code {
-						continue
-					}
-					recs = appendElection(recs, &out, int32(n), rec, err)
-				}
-				if len(out.Partitions) > 0 {
-					resp.Topics = append(resp.Topics, out)
-				}
-			}
-			return recs, nil
-		}
-		done := map[string]map[int32]bool{}
-		for _, in := range r.Topics {
-			out := kmsg.NewElectLeadersResponseTopic()
-			out.Topic = in.Topic
-			if done[in.Topic] == nil {
-				done[in.Topic] = map[int32]bool{}
-			}
-			for _, n := range in.Partitions {
-				if done[in.Topic][n] {
-					continue // it has its answer
-				}
-				done[in.Topic][n] = true
-				t := d.img.Topic(in.Topic)
-				if t == nil {
-					recs = appendElection(recs, &out, n, nil, refuse(kerr.UnknownTopicOrPartition, "No such topic as "+in.Topic))
-					continue
-				}
-				rec, err := e.asked(t, n, policy)
-				recs = appendElection(recs, &out, n, rec, err)
-			}
-			resp.Topics = append(resp.Topics, out)
+			recs, resp.Topics = c.election(d.img).electAll(policy)
+		} else {
+			recs, resp.Topics = c.election(d.img).electListed(r.Topics, policy)
 		}
 		return recs, nil
 	})
 	if err != nil {
-		code, message := answer(err)
+		code, message := codeAndMessage(err)
 		resp.ErrorCode, resp.Topics = code, nil
 		for _, in := range r.Topics { // version 0 has no top-level error code
 			out := kmsg.ElectLeadersResponseTopic{Topic: in.Topic}
 			for _, n := range in.Partitions {
-				out.Partitions = append(out.Partitions, kmsg.ElectLeadersResponseTopicPartition{Partition: n, ErrorCode: code, ErrorMessage: message})
+				out.Partitions = append(out.Partitions, kmsg.ElectLeadersResponseTopicPartition{
+					Partition: n, ErrorCode: code, ErrorMessage: message,
+				})
 			}
 			resp.Topics = append(resp.Topics, out)
 		}
 	}
 	return resp
+}
+
+// electAll holds an election for every partition that needs one.
+func (e *election) electAll(policy logelection.Policy) (recs []kmeta.Record, results []kmsg.ElectLeadersResponseTopic) {
+	for t := range e.img.Topics() {
+		out := kmsg.NewElectLeadersResponseTopic()
+		out.Topic = t.Name
+		for n := range t.Partitions {
+			rec, err := e.electOnRequest(t, int32(n), policy)
+			if err != nil && err.code == kerr.ElectionNotNeeded.Code {
+				continue
+			}
+			recs = appendElection(recs, &out, int32(n), rec, err)
+		}
+		if len(out.Partitions) > 0 {
+			results = append(results, out)
+		}
+	}
+	return recs, results
+}
+
+// electListed holds an election for each partition of a request. A partition that is listed twice gets one result.
+func (e *election) electListed(
+	topics []kmsg.ElectLeadersRequestTopic, policy logelection.Policy,
+) (recs []kmeta.Record, results []kmsg.ElectLeadersResponseTopic) {
+	done := map[string]map[int32]bool{}
+	for _, in := range topics {
+		out := kmsg.NewElectLeadersResponseTopic()
+		out.Topic = in.Topic
+		if done[in.Topic] == nil {
+			done[in.Topic] = map[int32]bool{}
+		}
+		for _, n := range in.Partitions {
+			if done[in.Topic][n] {
+				continue
+			}
+			done[in.Topic][n] = true
+			t := e.img.Topic(in.Topic)
+			if t == nil {
+				recs = appendElection(recs, &out, n, nil, refuse(kerr.UnknownTopicOrPartition, "No such topic as "+in.Topic))
+				continue
+			}
+			rec, err := e.electOnRequest(t, n, policy)
+			recs = appendElection(recs, &out, n, rec, err)
+		}
+		results = append(results, out)
+	}
+	return recs, results
 }
 
 func uncleanPolicy(r *kmsg.ElectLeadersRequest) logelection.Policy {
@@ -108,7 +123,7 @@ func uncleanPolicy(r *kmsg.ElectLeadersRequest) logelection.Policy {
 	return policy
 }
 
-// awaitAnswers gives the running brokers time to describe their logs, as a new controller has no answers yet.
+// awaitAnswers gives the running brokers time to describe their logs, because a new controller has no descriptions yet.
 func (c *Controller) awaitAnswers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, logelection.AnswerWait)
 	defer cancel()
@@ -120,11 +135,13 @@ func (c *Controller) awaitAnswers(ctx context.Context) {
 	}
 }
 
-func appendElection(recs []kmeta.Record, out *kmsg.ElectLeadersResponseTopic, n int32, rec *kmeta.PartitionChangeRecord, err *refusal) []kmeta.Record {
+func appendElection(
+	recs []kmeta.Record, out *kmsg.ElectLeadersResponseTopic, n int32, rec *kmeta.PartitionChangeRecord, err *refusal,
+) []kmeta.Record {
 	p := kmsg.NewElectLeadersResponseTopicPartition()
 	p.Partition = n
 	if err != nil {
-		p.ErrorCode, p.ErrorMessage = answer(err)
+		p.ErrorCode, p.ErrorMessage = codeAndMessage(err)
 	} else {
 		recs = append(recs, rec)
 	}
@@ -132,8 +149,8 @@ func appendElection(recs []kmeta.Record, out *kmsg.ElectLeadersResponseTopic, n 
 	return recs
 }
 
-// asked decides an election that a client asked for. With the policy Careful, it is that of the preferred replica.
-func (e *election) asked(t *metadata.Topic, n int32, policy logelection.Policy) (*kmeta.PartitionChangeRecord, *refusal) {
+// electOnRequest returns the record of an election that a client has requested. The policy Careful stands for a preferred election.
+func (e *election) electOnRequest(t *metadata.Topic, n int32, policy logelection.Policy) (*kmeta.PartitionChangeRecord, *refusal) {
 	if n < 0 || int(n) >= len(t.Partitions) {
 		return nil, refuse(kerr.UnknownTopicOrPartition, fmt.Sprintf("No such partition as %s-%d", t.Name, n))
 	}
@@ -143,7 +160,7 @@ func (e *election) asked(t *metadata.Topic, n int32, policy logelection.Policy) 
 		return nil, refuse(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	}
 	ch := e.change(t, n)
-	ch.preferred, ch.policy, ch.asked = preferred, policy, true
+	ch.preferred, ch.policy, ch.requested = preferred, policy, true
 	switch rec := ch.record(); {
 	case preferred && (rec == nil || rec.Leader != p.Replicas[0]):
 		return nil, refuse(kerr.PreferredLeaderNotAvailable, "The preferred leader was not available.")

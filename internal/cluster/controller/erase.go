@@ -15,12 +15,12 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
-// These bound the stored requests, which every node holds in memory. Requests count for their topic's name, also after the
-// topic was deleted, because a restore still needs them.
+// These limits bound the stored erase requests, which every node holds in memory. A request counts for its topic's name even after the
+// topic was deleted, because a restore still needs it.
 const (
 	// erasureTopicBytesMax is enough for 390,000 keys.
 	erasureTopicBytesMax = 8 << 20
-	// Beyond erasureSharedBytes in all, a topic may have only erasureReservedBytes. So a few topics cannot block the others.
+	// Once all requests exceed erasureSharedBytes, a topic may use only erasureReservedBytes. So a few topics cannot block the others.
 	erasureSharedBytes   = 32 << 20
 	erasureReservedBytes = 64 << 10
 	erasureBytesMax      = 64 << 20
@@ -28,9 +28,16 @@ const (
 
 // changesErasure reports whether a change adds or removes an erase request instead of changing a topic's configs.
 func (ch *configChange) changesErasure() bool {
-	return ch.resource == metadata.TopicResource && !ch.whole && len(ch.ops) > 0 && !slices.ContainsFunc(ch.ops, func(op configOp) bool {
-		return op.value == nil || !strings.HasPrefix(op.key, metadata.EraseConfigPrefix) && !strings.HasPrefix(op.key, metadata.ForgetErasePrefix)
-	})
+	if ch.resource != metadata.TopicResource || ch.whole || len(ch.ops) == 0 {
+		return false
+	}
+	for _, op := range ch.ops {
+		isEraseKey := strings.HasPrefix(op.key, metadata.EraseConfigPrefix) || strings.HasPrefix(op.key, metadata.ForgetErasePrefix)
+		if op.value == nil || !isEraseKey {
+			return false
+		}
+	}
+	return true
 }
 
 func checkMayErase(session acl.Session, topic string) error {
@@ -40,17 +47,11 @@ func checkMayErase(session acl.Session, topic string) error {
 	return nil
 }
 
-// decideErasure returns the records that store or remove one request. Repeating the change does nothing.
+// decideErasure returns the records that store or remove one erase request. Repeating the change does nothing.
 func (c *Controller) decideErasure(img *metadata.Image, ch *configChange) ([]kmeta.Record, error) {
 	before := img.Configs(metadata.BrokerResource, "")
-	after := maps.Clone(before)
 	if id, forget := strings.CutPrefix(ch.ops[0].key, metadata.ForgetErasePrefix); forget && len(ch.ops) == 1 {
-		own := func(key, _ string) bool { return strings.HasPrefix(key, metadata.ErasePrefix+id+".") }
-		maps.DeleteFunc(after, func(key, value string) bool { return !own(key, value) })
-		if stored, _ := erasedkeys.Parse(metadata.ErasePrefix, after); len(after) > 0 && (len(stored) != 1 || stored[0].Topic != ch.name) {
-			return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("%.40q is not an erase request of topic %s.", id, ch.name))
-		}
-		return difference(&configChange{resource: metadata.BrokerResource}, after, nil), nil
+		return forgetErasure(before, ch.name, id)
 	}
 	sent := map[string]string{}
 	for _, op := range ch.ops {
@@ -78,10 +79,23 @@ func (c *Controller) decideErasure(img *metadata.Image, ch *configChange) ([]kme
 	if err := checkErasureSize(r.Topic, all+size, ofTopic+size); err != nil {
 		return nil, err
 	}
-	return difference(&configChange{resource: metadata.BrokerResource}, nil, added), c.checkErasable(img, r)
+	return configRecords(&configChange{resource: metadata.BrokerResource}, nil, added), c.checkErasable(img, r)
 }
 
-// checkErasureSize takes the bytes that all requests, and those of the topic, would have with a new one.
+// forgetErasure returns the records that remove a topic's erase request from the cluster's configs.
+func forgetErasure(configs map[string]string, topic, id string) ([]kmeta.Record, error) {
+	ofRequest := maps.Clone(configs)
+	maps.DeleteFunc(ofRequest, func(key, _ string) bool { return !strings.HasPrefix(key, metadata.ErasePrefix+id+".") })
+	stored, err := erasedkeys.Parse(metadata.ErasePrefix, ofRequest)
+	belongsToTopic := err == nil && len(stored) == 1 && stored[0].Topic == topic
+	if len(ofRequest) > 0 && !belongsToTopic {
+		return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("%.40q is not an erase request of topic %s.", id, topic))
+	}
+	return configRecords(&configChange{resource: metadata.BrokerResource}, ofRequest, nil), nil
+}
+
+// checkErasureSize refuses a new erase request that exceeds a limit. all and ofTopic are the stored bytes of the cluster and of the
+// topic, including the new request.
 func checkErasureSize(topic string, all, ofTopic int) error {
 	const advice = " Remove those that no backup needs with quire erase forget; quire erase status lists them, also for deleted topics."
 	switch {
@@ -93,24 +107,29 @@ func checkErasureSize(topic string, all, ofTopic int) error {
 	return nil
 }
 
+// checkErasable refuses an erase request that some broker could not carry out, or that no longer matches its topic.
 func (c *Controller) checkErasable(img *metadata.Image, r *erasedkeys.Request) error {
 	t := img.Topic(r.Topic)
 	if _, internal := internalTopics[r.Topic]; internal {
 		return refuse(kerr.InvalidTopicException, "Keys cannot be erased from an internal topic.")
-	} else if t == nil || t.ID != r.TopicID {
+	}
+	if t == nil || t.ID != r.TopicID {
 		return refuse(kerr.UnknownTopicID, "The topic '"+r.Topic+"' was deleted meanwhile.")
-	} else if _, closed := img.Restoring(t); closed {
+	}
+	if _, closed := img.Restoring(t); closed {
 		return refuse(kerr.PolicyViolation, "The topic '"+r.Topic+"' is being restored. Erase from it once it is open.")
 	}
 	for b := range img.Brokers() {
 		if b.ID != c.options.NodeID && !b.Has(private.EraseFeature) {
-			return refuse(kerr.InvalidRequest, fmt.Sprintf("Broker %d runs Apache Kafka or an older Quire, which cannot erase. Upgrade or unregister it.", b.ID))
+			return refuse(kerr.InvalidRequest,
+				fmt.Sprintf("Broker %d runs Apache Kafka or an older Quire, which cannot erase. Upgrade or unregister it.", b.ID))
 		}
 	}
-	// An end from an earlier leader epoch would spare the records that were written since.
-	if !slices.EqualFunc(t.Partitions, r.Ends, func(p *metadata.Partition, end erasedkeys.Position) bool {
+	// With an end offset from an earlier leader epoch, the records that were written since would not be erased.
+	sameEpoch := func(p *metadata.Partition, end erasedkeys.Position) bool {
 		return int32(p.LeaderEpoch) == int32(end.Epoch)
-	}) {
+	}
+	if !slices.EqualFunc(t.Partitions, r.Ends, sameEpoch) {
 		return refuse(kerr.FencedLeaderEpoch, "The partitions or their leaders have changed meanwhile.")
 	}
 	return nil

@@ -12,18 +12,18 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// A refusal is a request that is not allowed: a Kafka error code and what Kafka's controller says with it.
+// A refusal is an error with the error code and the message that Kafka's controller returns in the same case.
 type refusal struct {
 	code    int16
-	message string // "": null on the wire
+	message string // an empty message is sent as null
 }
 
 func (r *refusal) Error() string { return r.message }
 
 func refuse(e *kerr.Error, message string) *refusal { return &refusal{e.Code, message} }
 
-// answer turns the result of an operation into code and message.
-func answer(err error) (code int16, message *string) {
+// codeAndMessage converts the result of an operation to a Kafka error code and message.
+func codeAndMessage(err error) (code int16, message *string) {
 	var r *refusal
 	var known *kerr.Error
 	var voters *quorum.Refusal
@@ -55,4 +55,10 @@ func answer(err error) (code int16, message *string) {
 		text := err.Error()
 		return kerr.UnknownServerError.Code, &text
 	}
+}
+
+// errorCode is codeAndMessage for a response that has no error message.
+func errorCode(err error) int16 {
+	code, _ := codeAndMessage(err)
+	return code
 }

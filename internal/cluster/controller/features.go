@@ -15,19 +15,19 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// How a feature's level may move.
+// The upgrade types of an UpdateFeatures request.
 const (
 	featureUpgrade         = 1
 	featureSafeDowngrade   = 2
 	featureUnsafeDowngrade = 3
 )
 
-// UpdateFeatures changes levels of features, all or none of them.
+// UpdateFeatures changes feature levels. If one update is invalid, none is applied.
 func (c *Controller) UpdateFeatures(ctx context.Context, r *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
 	resp := r.ResponseKind().(*kmsg.UpdateFeaturesResponse)
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
 		recs, err := c.decideFeatures(d.img, r)
-		if err != nil || r.Version >= 1 && r.ValidateOnly {
+		if err != nil || (r.Version >= 1 && r.ValidateOnly) {
 			return nil, err
 		}
 		return recs, nil
@@ -35,7 +35,8 @@ func (c *Controller) UpdateFeatures(ctx context.Context, r *kmsg.UpdateFeaturesR
 	if err == nil {
 		err = c.upgradeKRaft(ctx, r)
 	}
-	if resp.ErrorCode, resp.ErrorMessage = answer(err); err != nil {
+	resp.ErrorCode, resp.ErrorMessage = codeAndMessage(err)
+	if err != nil {
 		return resp
 	}
 	for _, u := range r.FeatureUpdates {
@@ -49,9 +50,9 @@ func (c *Controller) UpdateFeatures(ctx context.Context, r *kmsg.UpdateFeaturesR
 func (c *Controller) decideFeatures(img *metadata.Image, r *kmsg.UpdateFeaturesRequest) ([]kmeta.Record, error) {
 	levels := img.Features()
 	levels[metadata.KRaftVersion] = c.quorum.Status().Load().Voters.KRaftVersion
-	wished := img.Features() // as they will be, for what depends on another feature of the same request
+	target := img.Features() // the levels after the request, since one feature may depend on another in it
 	for _, u := range r.FeatureUpdates {
-		wished[u.Feature] = u.MaxVersionLevel
+		target[u.Feature] = u.MaxVersionLevel
 	}
 	var recs []kmeta.Record
 	seen := map[string]bool{}
@@ -60,14 +61,16 @@ func (c *Controller) decideFeatures(img *metadata.Image, r *kmsg.UpdateFeaturesR
 			return nil, refuse(kerr.InvalidRequest, "Feature "+u.Feature+" is named more than once.")
 		}
 		seen[u.Feature] = true
-		move := u.UpgradeType
+		upgradeType := u.UpgradeType
 		if r.Version == 0 {
-			if move = featureUpgrade; u.AllowDowngrade {
-				move = featureSafeDowngrade
+			upgradeType = featureUpgrade
+			if u.AllowDowngrade {
+				upgradeType = featureSafeDowngrade
 			}
 		}
-		if why := c.featureObstacle(img, u.Feature, levels[u.Feature], u.MaxVersionLevel, move, wished); why != "" {
-			return nil, refuse(kerr.InvalidUpdateVersion, "The update failed for all features since the following feature had an error: "+why)
+		if why := c.featureObstacle(img, u.Feature, levels[u.Feature], u.MaxVersionLevel, upgradeType, target); why != "" {
+			return nil, refuse(kerr.InvalidUpdateVersion,
+				"The update failed for all features since the following feature had an error: "+why)
 		}
 		if u.MaxVersionLevel != levels[u.Feature] && u.Feature != metadata.KRaftVersion {
 			recs = append(recs, c.featureRecords(img, u.Feature, u.MaxVersionLevel)...)
@@ -76,12 +79,12 @@ func (c *Controller) decideFeatures(img *metadata.Image, r *kmsg.UpdateFeaturesR
 	return recs, nil
 }
 
-// featureObstacle is why a feature cannot move from one level to another, "" if it can.
-func (c *Controller) featureObstacle(img *metadata.Image, name string, from, to int16, move int8, wished map[string]int16) string {
+// featureObstacle returns why a feature cannot change from one level to another, or "" if it can.
+func (c *Controller) featureObstacle(img *metadata.Image, name string, from, to int16, upgradeType int8, target map[string]int16) string {
 	invalid := func(why string) string {
 		return fmt.Sprintf("Invalid update version %d for feature %s. %s", to, name, why)
 	}
-	if move < featureUpgrade || move > featureUnsafeDowngrade {
+	if upgradeType < featureUpgrade || upgradeType > featureUnsafeDowngrade {
 		return invalid("The controller does not support the given upgrade type.")
 	}
 	if to < 0 {
@@ -97,9 +100,9 @@ func (c *Controller) featureObstacle(img *metadata.Image, name string, from, to 
 		return invalid(fmt.Sprintf("Local controller %d only supports versions %d-%d", c.options.NodeID, f.Min, f.Max))
 	case c.unsupportedBy(img, name, to) != "":
 		return invalid(c.unsupportedBy(img, name, to))
-	case to < from && move == featureUpgrade:
+	case to < from && upgradeType == featureUpgrade:
 		return invalid("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
-	case to > from && move != featureUpgrade:
+	case to > from && upgradeType != featureUpgrade:
 		return invalid("Can't downgrade to a newer version.")
 	case to == from:
 		return ""
@@ -111,19 +114,21 @@ func (c *Controller) featureObstacle(img *metadata.Image, name string, from, to 
 		}
 		return ""
 	case name == metadata.MetadataVersion:
-		return metadataObstacle(from, to, move)
+		return metadataObstacle(from, to, upgradeType)
 	}
-	if step, _ := f.Step(to); step.Requires > wished[metadata.MetadataVersion] {
-		return invalid(fmt.Sprintf("%s could not be set to %d because it depends on %s level %d", name, to, metadata.MetadataVersion, step.Requires))
+	if step, _ := f.Step(to); step.Requires > target[metadata.MetadataVersion] {
+		return invalid(fmt.Sprintf("%s could not be set to %d because it depends on %s level %d",
+			name, to, metadata.MetadataVersion, step.Requires))
 	}
 	return ""
 }
 
 // upgradeKRaft writes kraft.version 1 if the request asks for it. That level is a control record, not a metadata record.
 func (c *Controller) upgradeKRaft(ctx context.Context, r *kmsg.UpdateFeaturesRequest) error {
-	if r.ValidateOnly || !slices.ContainsFunc(r.FeatureUpdates, func(u kmsg.UpdateFeaturesRequestFeatureUpdate) bool {
+	raisesKRaft := func(u kmsg.UpdateFeaturesRequestFeatureUpdate) bool {
 		return u.Feature == metadata.KRaftVersion && u.MaxVersionLevel > 0
-	}) {
+	}
+	if r.ValidateOnly || !slices.ContainsFunc(r.FeatureUpdates, raisesKRaft) {
 		return nil
 	}
 	return noteDeposed(ctx, c.quorum.Write(ctx, metadata.Epoch(c.epoch.Load()), func(metalog.State) ([]record.Batch, error) {
@@ -134,7 +139,8 @@ func (c *Controller) upgradeKRaft(ctx context.Context, r *kmsg.UpdateFeaturesReq
 	}))
 }
 
-// unsupportedBy names a node that does not support a feature level, or a voter that has not said what it supports. It is "" if there is none.
+// unsupportedBy returns a message about a node that does not support a feature level, or about a voter that has not registered its
+// features. It returns "" if all nodes support the level.
 func (c *Controller) unsupportedBy(img *metadata.Image, name string, level int16) string {
 	for b := range img.Brokers() {
 		if why := unsupported(b.Features, name, level); why != "" {
@@ -146,9 +152,11 @@ func (c *Controller) unsupportedBy(img *metadata.Image, name string, level int16
 	}
 	voters := c.quorum.Status().Load().Voters.IDs()
 	for other := range img.Controllers() {
-		// This controller's own registration may still be that of the release it ran before. That of a decommissioned
-		// node cannot be removed below 4.4-IV2, and would keep the cluster from ever reaching that level.
-		if _, former := img.FormerBroker(other.ID); other.ID == c.options.NodeID || former && !slices.Contains(voters, other.ID) && img.Broker(other.ID) == nil {
+		// Two registrations are skipped. This controller's own may still be from its previous release. That of a decommissioned node
+		// cannot be removed before 4.4-IV2, and would keep the cluster from ever reaching that level.
+		_, former := img.FormerBroker(other.ID)
+		decommissioned := former && !slices.Contains(voters, other.ID) && img.Broker(other.ID) == nil
+		if other.ID == c.options.NodeID || decommissioned {
 			continue
 		}
 		if why := unsupported(other.Features, name, level); why != "" {
@@ -163,6 +171,7 @@ func (c *Controller) unsupportedBy(img *metadata.Image, name string, level int16
 	return ""
 }
 
+// unsupported returns why a node with those feature ranges does not support a level, or "" if it does.
 func unsupported(ranges []metadata.FeatureRange, name string, level int16) string {
 	var r metadata.FeatureRange
 	if i := slices.IndexFunc(ranges, func(r metadata.FeatureRange) bool { return r.Name == name }); i >= 0 {
@@ -177,36 +186,37 @@ func unsupported(ranges []metadata.FeatureRange, name string, level int16) strin
 	return fmt.Sprintf("only supports versions %d-%d", r.Min, r.Max)
 }
 
-func metadataObstacle(from, to int16, move int8) string {
+// metadataObstacle returns why metadata.version cannot be downgraded, or "" if the change is allowed.
+func metadataObstacle(from, to int16, upgradeType int8) string {
 	if to > from {
 		return ""
 	}
-	complain := func(why string) string {
+	unsupportedDowngrade := func(why string) string {
 		return fmt.Sprintf("Unsupported metadata.version downgrade from %d to %d. %s", from, to, why)
 	}
 	for _, level := range metadata.ChangedMetadata {
 		if level <= to || level > from {
 			continue
 		}
-		if move == featureUnsafeDowngrade {
-			return complain("Unsafe metadata downgrade is not supported in this version.")
+		if upgradeType == featureUnsafeDowngrade {
+			return unsupportedDowngrade("Unsafe metadata downgrade is not supported in this version.")
 		}
-		return complain("Refusing to perform the requested downgrade because it might delete metadata information.")
+		return unsupportedDowngrade("Refusing to perform the requested downgrade because it might delete metadata information.")
 	}
 	return ""
 }
 
-// featureRecords are the records of a feature's new level, and of what must be so with it.
+// featureRecords returns the record of a feature's new level, and the records that the new level requires.
 func (c *Controller) featureRecords(img *metadata.Image, name string, level int16) []kmeta.Record {
 	recs := []kmeta.Record{&kmeta.FeatureLevelRecord{Name: strings.Clone(name), FeatureLevel: level}}
 	if name != metadata.ELRVersion {
 		return recs
 	}
 	if level == 0 {
-		// Nobody keeps account of eligible leaders any more, and what is not kept up must not be believed.
+		// The ELR is no longer maintained, so it would become wrong. It is cleared.
 		return append(append(recs, restoreISRs(img)...), &kmeta.ClearELRRecord{})
 	}
-	// Eligible leaders are counted against one value that all nodes agree on: it lives at the cluster, and nowhere below it.
+	// The ELR needs one min.insync.replicas for all brokers. So the cluster gets a default, and per-broker values are deleted.
 	const key = "min.insync.replicas"
 	if _, ok := img.Config(metadata.BrokerResource, "", key); !ok {
 		value := c.static(key).Text

@@ -17,23 +17,27 @@ type heartbeatStep struct {
 	records func(*metadata.Image, *metadata.Broker) []kmeta.Record
 }
 
-// Heartbeat keeps a broker's session, and fences, unfences or shuts it down as it asks. A heartbeat that
-// changes nothing does not wait for the writer.
+// Heartbeat renews a broker's session, and fences, unfences or shuts down the broker as it requests. A heartbeat that changes nothing
+// does not wait for the writer.
 func (c *Controller) Heartbeat(ctx context.Context, r *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
 	resp := r.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
 	b, err := c.heartbeat(ctx, r)
-	if resp.ErrorCode, _ = answer(err); err == nil {
-		resp.IsCaughtUp, resp.IsFenced, resp.ShouldShutdown = r.CurrentMetadataOffset >= b.Epoch, b.Fenced, r.WantShutdown && b.Fenced
+	resp.ErrorCode = errorCode(err)
+	if err == nil {
+		resp.IsCaughtUp = r.CurrentMetadataOffset >= b.Epoch
+		resp.IsFenced = b.Fenced
+		resp.ShouldShutdown = r.WantShutdown && b.Fenced
 	}
 	return resp
 }
 
 func (c *Controller) heartbeat(ctx context.Context, r *kmsg.BrokerHeartbeatRequest) (*metadata.Broker, error) {
-	// A broker epoch is an offset. One beyond this image is from a later controller, so this one is deposed.
+	// A broker epoch is a metadata offset. If it lies beyond this image, a later controller has assigned it, and this one is no longer
+	// active.
 	if !c.active() || r.BrokerEpoch > int64(c.Image().Offset()) {
 		return nil, noteDeposed(ctx, quorum.ErrNotLeader)
 	}
-	b, err := registered(c.Image(), r.BrokerID, r.BrokerEpoch)
+	b, err := registeredBroker(c.Image(), r.BrokerID, r.BrokerEpoch)
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +48,7 @@ func (c *Controller) heartbeat(ctx context.Context, r *kmsg.BrokerHeartbeatReque
 			continue
 		}
 		err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
-			b, err := registered(d.img, r.BrokerID, r.BrokerEpoch)
+			b, err := registeredBroker(d.img, r.BrokerID, r.BrokerEpoch)
 			if err != nil || !step.due(b) {
 				return nil, err
 			}
@@ -53,11 +57,11 @@ func (c *Controller) heartbeat(ctx context.Context, r *kmsg.BrokerHeartbeatReque
 		if err != nil {
 			return nil, err
 		}
-		if b, err = registered(c.Image(), r.BrokerID, r.BrokerEpoch); err != nil {
+		if b, err = registeredBroker(c.Image(), r.BrokerID, r.BrokerEpoch); err != nil {
 			return nil, err
 		}
 		if b.InControlledShutdown && !b.Fenced {
-			c.awaitBrokers(ctx) // the new leaders serve before the old one goes
+			c.awaitBrokers(ctx) // the new leaders must be serving before this broker stops
 		}
 	}
 	if r.WantShutdown {
@@ -66,12 +70,15 @@ func (c *Controller) heartbeat(ctx context.Context, r *kmsg.BrokerHeartbeatReque
 	return b, nil
 }
 
+// heartbeatSteps lists the changes that a heartbeat can cause, in order: cordon directories, fail offline directories, begin a
+// controlled shutdown, fence, and unfence.
 func (c *Controller) heartbeatSteps(r *kmsg.BrokerHeartbeatRequest) []heartbeatStep {
 	cordoned, offline := uuids(r.CordonedLogDirs), uuids(r.OfflineLogDirs)
 	return []heartbeatStep{{
 		due: func(b *metadata.Broker) bool {
-			return c.Image().MetadataVersion() >= levelCordonedDirectories &&
-				(b.CordonedDirectories == nil || r.CordonedLogDirs != nil && !slices.Equal(cordoned, b.CordonedDirectories))
+			neverReported := b.CordonedDirectories == nil
+			changed := r.CordonedLogDirs != nil && !slices.Equal(cordoned, b.CordonedDirectories)
+			return c.Image().MetadataVersion() >= levelCordonedDirectories && (neverReported || changed)
 		},
 		records: func(_ *metadata.Image, b *metadata.Broker) []kmeta.Record {
 			return []kmeta.Record{&kmeta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, CordonedLogDirs: cordoned}}
@@ -85,22 +92,25 @@ func (c *Controller) heartbeatSteps(r *kmsg.BrokerHeartbeatRequest) []heartbeatS
 		due: func(b *metadata.Broker) bool { return r.WantShutdown && b.Active() },
 		records: func(img *metadata.Image, b *metadata.Broker) []kmeta.Record {
 			mark := &kmeta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, InControlledShutdown: 1}
-			return append([]kmeta.Record{mark}, c.election(img).leave(b.ID, false)...)
+			return append([]kmeta.Record{mark}, c.election(img).removeBroker(b.ID, false)...)
 		},
 	}, {
 		due:     func(b *metadata.Broker) bool { return (r.WantShutdown || r.WantFence) && !b.Fenced },
 		records: c.fence,
 	}, {
 		due: func(b *metadata.Broker) bool {
-			return b.Fenced && !b.InControlledShutdown && !r.WantShutdown && !r.WantFence && r.CurrentMetadataOffset >= max(b.Epoch, c.fencedAt.Load())
+			wantsUnfence := !b.InControlledShutdown && !r.WantShutdown && !r.WantFence
+			caughtUp := r.CurrentMetadataOffset >= max(b.Epoch, c.fencedAt.Load())
+			return b.Fenced && wantsUnfence && caughtUp
 		},
 		records: func(img *metadata.Image, b *metadata.Broker) []kmeta.Record {
 			mark := &kmeta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: -1}
-			return append([]kmeta.Record{mark}, c.election(img).join(b)...)
+			return append([]kmeta.Record{mark}, c.election(img).activateBroker(b)...)
 		},
 	}}
 }
 
 func (c *Controller) fence(img *metadata.Image, b *metadata.Broker) []kmeta.Record {
-	return append(c.election(img).leave(b.ID, false), &kmeta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: 1})
+	mark := &kmeta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: 1}
+	return append(c.election(img).removeBroker(b.ID, false), mark)
 }

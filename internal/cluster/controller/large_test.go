@@ -110,7 +110,7 @@ func TestCutBounds(t *testing.T) {
 	for _, q := range []struct{ n, size int }{{10_001, 1}, {300, 32000}} {
 		size := q.size
 		recs := s.decideChanges(s.Image(), changesOf(subscriptions(q.n, size)))
-		batches, err := cut(s.Image(), recs)
+		batches, err := splitIntoBatches(s.Image(), recs)
 		if err != nil {
 			t.Fatal(err)
 		}

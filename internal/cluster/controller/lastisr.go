@@ -13,19 +13,21 @@ import (
 	"github.com/quire-log/quire/internal/metadata/logelection"
 )
 
-// This file keeps a partition's metadata.LastISR. See docs/decisions/0054.
+// This file maintains metadata.LastISR: the replicas that were last known to have all committed records. See docs/decisions/0054.
 
-// lastISRUnder returns the last ISR once leader, which may be -1, leads the target state. keeps I11
-func (ch *partitionChange) lastISRUnder(leader int32) metadata.LastISR {
+// nextLastISR returns the last ISR for the target state with that leader, which may be -1. keeps I11
+func (ch *partitionChange) nextLastISR(leader int32) metadata.LastISR {
 	l := ch.last
 	if leader < 0 {
 		return l.WithMembers(ch.replicas, l.LastLeader(), l.Members)
 	}
 	l.WaitedMs = 0
-	if !containsAll(excluding(ch.replicas, ch.isr), l.Unheard) { // one of them no longer has the log that it had
+	// An unheard member that has rejoined the ISR or left the partition no longer has the log that could rule out the loss.
+	if !containsAll(excluding(ch.replicas, ch.isr), l.Unheard) {
 		l.Unheard = nil
 	}
-	// Without an ELR, a leader may have a lower min.insync.replicas than the controller.
+	// The high watermark is known to stop only with an ELR. Without one, the leader may use a lower min.insync.replicas than the
+	// controller.
 	commitsStop := ch.e.elr && len(ch.isr) < min(ch.minISR, len(ch.replicas))
 	if commitsStop {
 		return l.WithMembers(ch.replicas, leader, ch.isr, l.Members)
@@ -33,11 +35,11 @@ func (ch *partitionChange) lastISRUnder(leader int32) metadata.LastISR {
 	return l.WithMembers(ch.replicas, leader, ch.isr)
 }
 
-// mayAllHaveCrashed reports whether no leader should be named although complete replicas are not fenced, because all of them are
-// quiet. After a common crash the controller removes the brokers one by one. A leader of the smaller ISR could commit without those
-// that it removed first, so they would leave the last ISR, and the partition would then depend on the very last one.
+// mayAllHaveCrashed reports whether all complete replicas are quiet although they are not fenced. The partition then gets no leader.
+// When brokers crash together, the controller removes them one by one. A leader of the smaller ISR could commit without the brokers
+// that were removed first, so they would leave the last ISR, and the partition would depend on the last broker alone.
 //
-// If one of the replicas runs after all, it learns that there is no leader, describes its log, and is elected.
+// If one of the replicas is running after all, it sees that there is no leader, describes its log, and is elected.
 func (ch *partitionChange) mayAllHaveCrashed(online []int32) bool {
 	needsNewISR := ch.departure || ch.before.Leader < 0
 	if !needsNewISR || len(online) == 0 || !ch.e.img.ComparesLogs(ch.replicas) {
@@ -46,34 +48,37 @@ func (ch *partitionChange) mayAllHaveCrashed(online []int32) bool {
 	return !slices.ContainsFunc(online, func(id int32) bool { return !ch.e.isQuiet(id) })
 }
 
-// beginHistory notes that the target's leader may lack committed records.
-func (ch *partitionChange) beginHistory(u metadata.UncleanElection) {
+// noteUncleanElection records an unclean election: the new leader may lack committed records, so the last ISR starts again with it.
+func (ch *partitionChange) noteUncleanElection(u metadata.UncleanElection) {
 	if len(ch.replicas) > 1 {
 		u.Epoch = ch.before.LeaderEpoch + 1
-		ch.last.Unclean, ch.last.Members, ch.last.Unheard = u, nil, nil
+		ch.last.Unclean = u
+		ch.last.Members, ch.last.Unheard = nil, nil
 	}
 }
 
-// noteWinner notes what the election of a broker by its log means for the records.
+// noteWinner records the log start offset and the possible loss of records when a replica is elected for having the best log.
 func (ch *partitionChange) noteWinner(v *logelection.Election, winner logelection.Replica) {
-	// A start that the winner has already must not displace a higher one, which a crash may have kept it from applying.
+	// If the winner has this log start offset already, it must not replace a higher stored one, which the winner may have missed in a
+	// crash.
 	if start := v.LogStart(); start > min(winner.Log.Start, ch.last.Deleted.Start) {
 		ch.noteDeleted(start)
 	}
-	if u := &ch.last.Unclean; winner.Log.LastEpoch() < u.Epoch && u.Epoch > 0 { // records that were given up count again if they return
+	// Records that an earlier unclean election gave up count again if a log from before that election wins.
+	if u := &ch.last.Unclean; winner.Log.LastEpoch() < u.Epoch && u.Epoch > 0 {
 		u.End = max(u.End, winner.Log.End)
 	}
 	loss := v.Loss(winner.Broker)
 	if loss.Kind != logelection.NoLoss {
-		ch.beginHistory(metadata.UncleanElection{End: winner.Log.End, LostFrom: loss.From, LostTo: loss.To})
+		ch.noteUncleanElection(metadata.UncleanElection{End: winner.Log.End, LostFrom: loss.From, LostTo: loss.To})
 	}
 	if loss.Kind == logelection.PossibleLoss {
 		ch.last.Unheard = v.Unheard()
 	}
 }
 
-// noteLateAnswer takes the answer of a member that the last unclean election went without. Once all of them have ruled out its
-// possible loss, it returns the records that withdraw that. keeps I13
+// noteLateAnswer handles the answer of a last ISR member that was absent from the last unclean election. Once all absent members have
+// shown that no records were lost, it returns the records that withdraw the possible loss. keeps I13
 func (ch *partitionChange) noteLateAnswer(broker int32, a logelection.Answer) (recs []kmeta.Record) {
 	l := &ch.last
 	if a.Log == nil || a.LeaderEpoch < l.Unclean.Epoch || !slices.Contains(l.Unheard, broker) {
@@ -83,7 +88,8 @@ func (ch *partitionChange) noteLateAnswer(broker int32, a logelection.Answer) (r
 		l.Unheard = nil
 		return nil
 	}
-	if l.Unheard = excluding(l.Unheard, []int32{broker}); len(l.Unheard) > 0 {
+	l.Unheard = excluding(l.Unheard, []int32{broker})
+	if len(l.Unheard) > 0 {
 		return nil
 	}
 	for _, change := range ch.e.img.WithdrawLossConfigs(electionLoss(ch.topic, ch.number, l.Unclean)) {
@@ -95,8 +101,8 @@ func (ch *partitionChange) noteLateAnswer(broker int32, a logelection.Answer) (r
 // noteDeleted remembers that the partition's records below start are deleted. keeps I12
 func (ch *partitionChange) noteDeleted(start metadata.Offset) {
 	known := ch.last.Deleted
-	ofFormerHistory := known.Epoch < ch.last.Unclean.Epoch
-	if start > known.Start || (ofFormerHistory && start > 0) {
+	predatesUncleanElection := known.Epoch < ch.last.Unclean.Epoch
+	if start > known.Start || (predatesUncleanElection && start > 0) {
 		ch.last.Deleted = metadata.Deletion{Start: start, Epoch: ch.before.LeaderEpoch}
 	}
 }
@@ -128,7 +134,11 @@ func electionLosses(img *metadata.Image, recs []kmeta.Record) (losses []metadata
 		}
 		l, stated := metadata.StatedLastISR(r.UnknownTags)
 		t := img.TopicByID(r.TopicID)
-		if !stated || t == nil || l.Unclean.LostFrom < 0 || l.Unclean.Epoch <= t.Partitions[r.PartitionID].LeaderEpoch {
+		if !stated || t == nil {
+			continue
+		}
+		isNewLoss := l.Unclean.LostFrom >= 0 && l.Unclean.Epoch > t.Partitions[r.PartitionID].LeaderEpoch
+		if !isNewLoss {
 			continue
 		}
 		loss := electionLoss(t, r.PartitionID, l.Unclean)

@@ -15,10 +15,11 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
-// A loss of records is a state config. The controller stores those that it causes in the batch that causes them. A broker stores
-// its own by IncrementalAlterConfigs, which the controllers of Kafka and of older releases accept too. See docs/decisions/0059.
+// A loss of records is stored as a cluster-wide config. The controller stores a loss that it causes in the same batch as the cause. A
+// broker stores its own losses with IncrementalAlterConfigs, which the controllers of Kafka and of older releases accept too. See
+// docs/decisions/0059.
 
-// lossRecords returns the records that store those of the losses that img lacks. It fills in their time.
+// lossRecords returns the records for the losses that img does not have yet, with the current time.
 func lossRecords(img *metadata.Image, losses []metadata.Loss) (recs []kmeta.Record) {
 	losses = slices.Clone(losses)
 	for i := range losses {
@@ -30,7 +31,7 @@ func lossRecords(img *metadata.Image, losses []metadata.Loss) (recs []kmeta.Reco
 	return recs
 }
 
-// ReportLosses returns nil once the losses are committed. It tries until ctx ends.
+// ReportLosses stores losses in the metadata, and returns nil once they are committed. It retries until ctx ends.
 func (c *Client) ReportLosses(ctx context.Context, losses []metadata.Loss) error {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker}
 	for _, change := range c.quorum.Log().Image().LossConfigs(losses) {
@@ -70,7 +71,8 @@ func (ch *configChange) reportsLosses() bool {
 	return true
 }
 
-// checkLosses keeps the stored losses well-formed and bounded. A broker whose image was too old for the bound tries again.
+// checkLosses refuses a config change that stores a malformed loss or too many losses. A broker that exceeds the limit because its
+// image was outdated tries again.
 func checkLosses(before, after map[string]string) error {
 	count, adds := 0, false
 	for key, value := range after {

@@ -10,7 +10,8 @@ import (
 	"github.com/quire-log/quire/internal/security/quota"
 )
 
-// A mutator is a client that creates or deletes partitions, under its ACLs and its controller_mutation_rate (KIP-599).
+// A mutator is the client of a request that creates or deletes partitions. It applies the client's ACLs and its
+// controller_mutation_rate quota (KIP-599).
 type mutator struct {
 	acl.Session
 	quotas     *quota.Manager
@@ -31,6 +32,7 @@ func (m *mutator) may(op acl.Operation, topic string) bool {
 	return m.Has(op, acl.Cluster, acl.ClusterName) || m.Allowed(op, acl.Topic, topic)
 }
 
+// charge counts partitions against the client's controller_mutation_rate. It fails if the quota is exceeded and m is strict.
 func (m *mutator) charge(partitions int) error {
 	wait := m.quotas.Mutate(quota.Client{User: m.Principal.Name, ID: m.ClientID}, partitions, m.strict, time.Now())
 	m.throttleMs = max(m.throttleMs, int32(wait.Milliseconds()))

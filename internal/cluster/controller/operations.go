@@ -11,9 +11,9 @@ import (
 	"github.com/quire-log/quire/internal/metadata/logelection"
 )
 
-// This file has the rules for the brokers that the balancer's operations concern.
+// This file has the rules for brokers that are in maintenance or being decommissioned.
 
-// endMaintenance returns leadership to the brokers whose maintenance recs end.
+// endMaintenance returns the preferred elections for the brokers that recs take out of maintenance.
 func (c *Controller) endMaintenance(img *metadata.Image, recs []kmeta.Record) []kmeta.Record {
 	for _, r := range recs {
 		r := r.(*kmeta.ConfigRecord)
@@ -33,10 +33,11 @@ func (c *Controller) endMaintenance(img *metadata.Image, recs []kmeta.Record) []
 	return nil
 }
 
-// checkNewVoter refuses a node that is decommissioned, which may be trying to join by itself.
+// checkNewVoter refuses to make a decommissioned node a voter. Such a node may be asking to join the voters by itself.
 func checkNewVoter(img *metadata.Image, id int32) error {
 	if _, former := img.FormerBroker(id); former || slices.Contains(img.Operations().Decommission, id) {
-		return refuse(kerr.InvalidRequest, fmt.Sprintf("Node %d is decommissioned. To use it again, run quire cluster decommission %[1]d --cancel.", id))
+		return refuse(kerr.InvalidRequest,
+			fmt.Sprintf("Node %d is decommissioned. To use it again, run quire cluster decommission %[1]d --cancel.", id))
 	}
 	return nil
 }

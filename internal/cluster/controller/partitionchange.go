@@ -8,14 +8,15 @@ import (
 	"github.com/quire-log/quire/internal/metadata/logelection"
 )
 
-// Values of a partition's leader recovery state (KIP-704). Without an ELR, the last member of the ISR stays in it even if it loses
-// records. In a partition without a leader, recovering says so.
+// The values of a partition's leader recovery state (KIP-704). Without an ELR, the last member stays in the ISR even if it loses
+// records. In a partition without a leader, recovering marks that case.
 const (
 	recovered  = 0
 	recovering = 1
 )
 
-// A partitionChange is the target state of one partition. Callers replace its lists, and never change them in place.
+// A partitionChange is the target state of one partition. Its slices are shared with the image, so callers replace them and never
+// change them in place.
 type partitionChange struct {
 	e      *election
 	topic  *metadata.Topic
@@ -33,12 +34,12 @@ type partitionChange struct {
 	balanced                        bool                 // the balancer starts its reassignment
 	handOver                        bool                 // the leader stays only if no other replica can lead
 	policy                          logelection.Policy   // who may lead if no complete replica can
-	asked                           bool                 // an operator asks for the election, and has waited for the brokers' answers
+	requested                       bool                 // an operator asks for the election, and has waited for the brokers' answers
 }
 
-// change returns a target that equals the partition's state.
+// change begins a change of a partition. The target state starts as the current state.
 func (e *election) change(t *metadata.Topic, n int32) *partitionChange {
-	e.rules(t)
+	e.loadTopicConfigs(t)
 	p := t.Partitions[n]
 	ch := &partitionChange{
 		e: e, topic: t, number: n, before: p, minISR: e.minISR,
@@ -68,6 +69,7 @@ func (e *election) incomplete(p *metadata.Partition) (ids []int32) {
 	return ids
 }
 
+// remove takes a broker out of the target ISR. If the broker may have lost records, it is also marked as incomplete.
 func (ch *partitionChange) remove(brokerID int32, lostRecords bool) {
 	ch.isr = excluding(ch.isr, []int32{brokerID})
 	if lostRecords {
@@ -81,12 +83,12 @@ func (ch *partitionChange) emptyRecord() *kmeta.PartitionChangeRecord {
 	return r
 }
 
-// levelQuietShrink is the metadata.version, 3.6-IV0, from which a smaller ISR keeps the leader epoch.
-const levelQuietShrink = 12
+// levelShrinkKeepsEpoch is 3.6-IV0, the first metadata.version at which shrinking the ISR does not raise the leader epoch.
+const levelShrinkKeepsEpoch = 12
 
-// record elects a leader for the target state and returns the difference, nil if there is none. keeps I6
+// record elects a leader for the target state, and returns the record of all changes, or nil if nothing changes. keeps I6
 func (ch *partitionChange) record() *kmeta.PartitionChangeRecord {
-	p, level := ch.before, ch.e.img.MetadataVersion()
+	p := ch.before
 	ch.completeReassignment()
 	elr, lastKnown := ch.eligible(), including(p.LastKnownELR, ch.replicas)
 	leader, clean := ch.elect(elr)
@@ -98,9 +100,10 @@ func (ch *partitionChange) record() *kmeta.PartitionChangeRecord {
 			lastKnown = []int32{p.Leader}
 		}
 	case !clean:
-		ch.isr, elr, ch.recoveryState = []int32{leader}, nil, recovering
+		ch.isr, elr = []int32{leader}, nil
+		ch.recoveryState = recovering
 	case !slices.Contains(ch.isr, leader):
-		// The others stay eligible only while the high watermark stands still.
+		// The leader comes from the ELR. The other members stay eligible only if the new ISR is too small to move the high watermark.
 		ch.isr = []int32{leader}
 		elr = ch.eligible()
 	}
@@ -113,10 +116,18 @@ func (ch *partitionChange) record() *kmeta.PartitionChangeRecord {
 		}
 	}
 
-	r, changed := ch.emptyRecord(), false
+	return ch.changedFields(leader, elr, lastKnown)
+}
+
+// changedFields returns a record with the fields in which the target state differs from the partition, or nil if there are none.
+func (ch *partitionChange) changedFields(leader int32, elr, lastKnown []int32) *kmeta.PartitionChangeRecord {
+	p, level := ch.before, ch.e.img.MetadataVersion()
+	r := ch.emptyRecord()
+	changed := false
 	set := func(field *[]int32, target, before []int32) {
 		if !slices.Equal(target, before) {
-			*field, changed = append([]int32{}, target...), true
+			*field = append([]int32{}, target...)
+			changed = true
 		}
 	}
 	set(&r.ISR, ch.isr, p.ISR)
@@ -125,20 +136,25 @@ func (ch *partitionChange) record() *kmeta.PartitionChangeRecord {
 	set(&r.RemovingReplicas, ch.removing, p.Removing)
 	set(&r.EligibleLeaderReplicas, elr, slices.Sorted(slices.Values(p.ELR)))
 	set(&r.LastKnownELR, lastKnown, p.LastKnownELR)
-	if leader != p.Leader || !containsAll(ch.replicas, p.Replicas) || level < levelQuietShrink && !containsAll(ch.isr, p.ISR) {
-		r.Leader, changed = leader, true // naming a leader raises the leader epoch
+	replicaRemoved := !containsAll(ch.replicas, p.Replicas)
+	shrinkRaisesEpoch := level < levelShrinkKeepsEpoch && !containsAll(ch.isr, p.ISR)
+	if leader != p.Leader || replicaRemoved || shrinkRaisesEpoch {
+		r.Leader = leader // a record that has a leader raises the leader epoch
+		changed = true
 	}
 	if ch.recoveryState != p.LeaderRecoveryState {
-		r.LeaderRecoveryState, changed = ch.recoveryState, true
+		r.LeaderRecoveryState = ch.recoveryState
+		changed = true
 	}
 	var directories []kmeta.UUID
 	for _, id := range ch.replicas {
 		directories = append(directories, ch.directory(id))
 	}
 	if level >= metadata.DirectoriesLevel && !slices.Equal(directories, p.Directories) {
-		r.Directories, changed = directories, true
+		r.Directories = directories
+		changed = true
 	}
-	last := ch.lastISRUnder(leader)
+	last := ch.nextLastISR(leader)
 	if !changed && last.Equal(p.LastISR()) {
 		return nil
 	}
@@ -153,31 +169,35 @@ func (ch *partitionChange) directory(brokerID int32) kmeta.UUID {
 	if slices.Contains(ch.before.Replicas, brokerID) {
 		return ch.before.Directory(brokerID)
 	}
-	// Even a broker with one directory has to report it. That tells it that a log which it already has is of an earlier assignment.
+	// A new replica is unassigned even on a broker with one log directory. The broker then knows that any log which it already has
+	// belongs to an earlier assignment.
 	return kmeta.UnassignedDirectory
 }
 
-// completeReassignment drops the old replicas once the new ones are in sync. A lower replication
-// factor waits until all that stay are in sync.
+// completeReassignment drops the old replicas once the new ones are in sync. If the replication factor shrinks, it waits until all
+// remaining replicas are in sync.
 func (ch *partitionChange) completeReassignment() {
 	if len(ch.adding)+len(ch.removing) == 0 {
 		return
 	}
 	isr, replicas := excluding(ch.isr, ch.removing), excluding(ch.replicas, ch.removing)
-	if ch.needs(ch.removing) && (ch.balanced || ch.e.balances(ch.before)) { // keeps I8
+	if ch.needs(ch.removing) && (ch.balanced || ch.e.startedByBalancer(ch.before)) { // keeps I8
 		return
 	}
-	if ch.canLeadCleanly(isr) && containsAll(isr, ch.adding) && (len(ch.adding) >= len(ch.removing) || containsAll(isr, replicas)) {
-		ch.isr, ch.replicas, ch.adding, ch.removing = isr, replicas, nil, nil
+	factorShrinks := len(ch.adding) < len(ch.removing)
+	inSync := containsAll(isr, ch.adding) && (!factorShrinks || containsAll(isr, replicas))
+	if inSync && ch.canLeadCleanly(isr) {
+		ch.isr, ch.replicas = isr, replicas
+		ch.adding, ch.removing = nil, nil
 	}
 }
 
-// canLeadCleanly reports whether one of those members of the ISR is online and complete. Otherwise any replica may have the best log.
+// canLeadCleanly reports whether a member of isr is online and has all committed records. If none is, any replica may have the best log.
 func (ch *partitionChange) canLeadCleanly(isr []int32) bool {
 	return slices.ContainsFunc(excluding(isr, ch.incomplete), ch.online)
 }
 
-// needs reports whether dropping those replicas would leave fewer than min.insync.replicas in sync, or with all records.
+// needs reports whether dropping those replicas would leave fewer than min.insync.replicas in the ISR, or in the ISR and the ELR together.
 func (ch *partitionChange) needs(ids []int32) bool {
 	required := min(ch.minISR, len(excluding(ch.replicas, ids)))
 	for _, members := range [][]int32{ch.isr, slices.Concat(ch.isr, ch.eligible())} {
@@ -198,6 +218,7 @@ func (ch *partitionChange) eligible() []int32 {
 	return elr
 }
 
+// online reports whether a broker is active, and has a replica of the target state in an online log directory.
 func (ch *partitionChange) online(brokerID int32) bool {
 	b := ch.e.active[brokerID]
 	return b != nil && slices.Contains(ch.replicas, brokerID) && b.HasOnline(ch.directory(brokerID))
@@ -226,7 +247,8 @@ func (ch *partitionChange) lastLeader() int32 {
 	return -1
 }
 
-// elect keeps the leader if it can. Otherwise it takes the first complete replica, or else one that may lack records.
+// elect returns the leader for the target state, or -1. It keeps the current leader if it can. Otherwise it takes the first replica
+// with all committed records. If there is none, clean is false and the leader may lack records.
 func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
 	complete := ch.complete(elr)
 	candidates := append([]int32{ch.before.Leader}, ch.replicas...)
@@ -242,7 +264,7 @@ func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
 	online := slices.DeleteFunc(including(candidates, complete), func(id int32) bool { return !ch.online(id) })
 	switch last := ch.lastLeader(); {
 	case ch.mayAllHaveCrashed(online):
-		if ch.policy == logelection.Unclean { // being quiet is too little to give up a complete replica
+		if ch.policy == logelection.Unclean { // a few missed pings do not justify giving up a complete replica
 			ch.policy = logelection.Careful
 		}
 		return ch.electBestLog(), false
@@ -250,8 +272,8 @@ func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
 		return online[0], true
 	case ch.e.img.ComparesLogs(ch.replicas):
 		return ch.electBestLog(), false
-	case len(complete) == 0 && ch.online(last): // as in Kafka, which knows of no loss
-		ch.beginHistory(metadata.UncleanElectionIn(0))
+	case len(complete) == 0 && ch.online(last): // Kafka elects the last leader here, and reports no loss
+		ch.noteUncleanElection(metadata.UncleanElectionIn(0))
 		return last, false
 	}
 	return ch.electFirstOnline(), false
@@ -260,11 +282,12 @@ func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
 // electBestLog returns the winner of the comparison of logs, or -1. keeps I9
 func (ch *partitionChange) electBestLog() int32 {
 	v := ch.comparison()
-	v.AnswersOverdue = v.AnswersOverdue || ch.asked
+	v.AnswersOverdue = v.AnswersOverdue || ch.requested
 	leader := v.Winner(ch.policy)
-	// An unclean election needs no answers where it has no choice, and goes without those that do not come.
+	// An unclean election does not wait for answers if only one replica runs, or once the answers are overdue.
 	if leader < 0 && ch.policy != logelection.Careful && (v.Running() == 1 || v.AnswersOverdue) {
-		if leader = v.Best(); !ch.online(leader) {
+		leader = v.Best()
+		if !ch.online(leader) {
 			return ch.electFirstOnline()
 		}
 	}
@@ -281,10 +304,6 @@ func (ch *partitionChange) electFirstOnline() int32 {
 	if i < 0 || ch.policy == logelection.Careful {
 		return -1
 	}
-	ch.beginHistory(metadata.UncleanElection{End: metadata.UnknownOffset, LostFrom: 0, LostTo: metadata.UnknownOffset})
+	ch.noteUncleanElection(metadata.UncleanElection{End: metadata.UnknownOffset, LostFrom: 0, LostTo: metadata.UnknownOffset})
 	return ch.replicas[i]
-}
-
-func containsAll(ids, wanted []int32) bool {
-	return !slices.ContainsFunc(wanted, func(id int32) bool { return !slices.Contains(ids, id) })
 }

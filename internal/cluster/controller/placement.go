@@ -19,10 +19,12 @@ func checkAssignment(img *metadata.Image, partition int32, replicas []int32, fac
 		return err
 	}
 	if factor > 0 && len(replicas) != factor {
-		return refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s).", len(replicas), factor))
+		return refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes a partition with %d "+
+			"replica(s), but this is not consistent with previous partitions, which have %d replica(s).", len(replicas), factor))
 	}
 	if !slices.ContainsFunc(replicas, func(id int32) bool { return img.Broker(id).Active() }) {
-		return refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf("All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.", partition))
+		return refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf("All brokers specified in the manual partition assignment for "+
+			"partition %d are fenced or in controlled shutdown.", partition))
 	}
 	return nil
 }
@@ -34,10 +36,12 @@ func checkReplicas(img *metadata.Image, replicas []int32) error {
 	sorted := slices.Sorted(slices.Values(replicas))
 	for i, id := range sorted {
 		if img.Broker(id) == nil {
-			return refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes broker %d, but no such broker is registered.", id))
+			return refuse(kerr.InvalidReplicaAssignment,
+				fmt.Sprintf("The manual partition assignment includes broker %d, but no such broker is registered.", id))
 		}
 		if i > 0 && sorted[i-1] == id {
-			return refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes the broker %d more than once.", id))
+			return refuse(kerr.InvalidReplicaAssignment,
+				fmt.Sprintf("The manual partition assignment includes the broker %d more than once.", id))
 		}
 	}
 	return nil
@@ -45,10 +49,10 @@ func checkReplicas(img *metadata.Image, replicas []int32) error {
 
 // A candidate is a broker that can take new replicas.
 type candidate struct {
-	id       int32
-	rack     int // an index
-	inactive int // 2 if it is fenced or stopping, 1 if it is in maintenance
-	follows  int // replicas given to it as a follower
+	id            int32
+	rack          int // racks are numbered from 0
+	inactive      int // 2 if it is fenced or stopping, 1 if it is in maintenance
+	followerCount int // how many follower replicas the placer has given it
 }
 
 // A placer chooses the replicas of one topic. As in Kafka, fenced brokers count, so that topics can be created during a restart.
@@ -62,7 +66,7 @@ type placer struct {
 func newPlacer(img *metadata.Image) *placer {
 	p := &placer{successors: map[[2]int32]int{}}
 	racks, o := map[string]int{}, img.Operations()
-	var resting []*candidate
+	var inMaintenance []*candidate
 	for b := range img.Brokers() {
 		if b.Cordoned() || slices.Contains(o.Decommission, b.ID) {
 			continue
@@ -76,31 +80,35 @@ func newPlacer(img *metadata.Image) *placer {
 		switch {
 		case !b.Active():
 		case slices.Contains(o.Maintenance, b.ID):
-			c.inactive, resting = 1, append(resting, c)
+			c.inactive = 1
+			inMaintenance = append(inMaintenance, c)
 		default:
-			c.inactive, p.active = 0, append(p.active, c)
+			c.inactive = 0
+			p.active = append(p.active, c)
 		}
 	}
 	if len(p.active) == 0 {
-		p.active = resting
+		p.active = inMaintenance
 	}
 	p.racks = len(racks)
 	return p
 }
 
-// place chooses the replicas of new partitions. Active brokers lead in turn.
+// place chooses the replicas of new partitions. Leadership goes round-robin over the active brokers.
 func place(img *metadata.Image, partitions, factor int) ([][]int32, error) {
 	p := newPlacer(img)
 	switch prefix := fmt.Sprintf("Unable to replicate the partition %d time(s): ", factor); {
 	case len(p.active) == 0:
-		return nil, refuse(kerr.InvalidReplicationFactor, prefix+"All brokers are currently fenced, or have all their log directories cordoned.")
+		return nil, refuse(kerr.InvalidReplicationFactor,
+			prefix+"All brokers are currently fenced, or have all their log directories cordoned.")
 	case factor > len(p.all):
-		return nil, refuse(kerr.InvalidReplicationFactor, prefix+fmt.Sprintf("The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.", factor, len(p.all)))
+		return nil, refuse(kerr.InvalidReplicationFactor, prefix+fmt.Sprintf("The target replication factor of %d cannot be reached "+
+			"because only %d broker(s) are registered or some brokers have all their log directories cordoned.", factor, len(p.all)))
 	}
 	first := rand.IntN(len(p.active))
 	assignments := make([][]int32, partitions)
 	for n := range assignments {
-		if n%len(p.active) == 0 { // ties fall differently in each round, and in each topic
+		if n%len(p.active) == 0 { // shuffling breaks ties differently in each round and in each topic
 			rand.Shuffle(len(p.all), func(i, j int) { p.all[i], p.all[j] = p.all[j], p.all[i] })
 		}
 		assignments[n] = p.replicas(p.active[(first+n)%len(p.active)], factor)
@@ -108,17 +116,17 @@ func place(img *metadata.Image, partitions, factor int) ([][]int32, error) {
 	return assignments, nil
 }
 
-// replicas gives a leader its followers. Each goes to the rack with the fewest replicas of the partition; among those, to an
-// active broker; among those, to the least used one. Then the follower that has succeeded this leader least often goes first.
+// replicas chooses the followers for a leader. It prefers the rack with the fewest replicas of the partition, then an active broker,
+// then the broker with the fewest followers. The second replica is the follower that has been second to this leader least often.
 func (p *placer) replicas(leader *candidate, factor int) []int32 {
 	chosen, inRack := []*candidate{leader}, make([]int, p.racks)
 	inRack[leader.rack]++
-	succeeds := func(c *candidate) int { return p.successors[[2]int32{leader.id, c.id}] }
+	timesSecond := func(c *candidate) int { return p.successors[[2]int32{leader.id, c.id}] }
 	better := func(a, b *candidate) bool {
-		if order := cmp.Or(inRack[a.rack]-inRack[b.rack], a.inactive-b.inactive, a.follows-b.follows); order != 0 {
+		if order := cmp.Or(inRack[a.rack]-inRack[b.rack], a.inactive-b.inactive, a.followerCount-b.followerCount); order != 0 {
 			return order < 0
 		}
-		return len(chosen) == 1 && succeeds(a) < succeeds(b)
+		return len(chosen) == 1 && timesSecond(a) < timesSecond(b)
 	}
 	for len(chosen) < factor {
 		var best *candidate
@@ -127,7 +135,7 @@ func (p *placer) replicas(leader *candidate, factor int) []int32 {
 				best = c
 			}
 		}
-		best.follows++
+		best.followerCount++
 		inRack[best.rack]++
 		chosen = append(chosen, best)
 	}
@@ -139,7 +147,7 @@ func (p *placer) replicas(leader *candidate, factor int) []int32 {
 			return 0
 		}
 		slices.SortStableFunc(followers, func(a, b *candidate) int {
-			return cmp.Or(sameRack(a)-sameRack(b), a.inactive-b.inactive, succeeds(a)-succeeds(b))
+			return cmp.Or(sameRack(a)-sameRack(b), a.inactive-b.inactive, timesSecond(a)-timesSecond(b))
 		})
 		p.successors[[2]int32{leader.id, followers[0].id}]++
 	}

@@ -15,13 +15,15 @@ func (c *Controller) AllocateProducerIDs(ctx context.Context, r *kmsg.AllocatePr
 	resp := r.ResponseKind().(*kmsg.AllocateProducerIDsResponse)
 	var first int64
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
-		if _, err := registered(d.img, r.BrokerID, r.BrokerEpoch); err != nil {
+		if _, err := registeredBroker(d.img, r.BrokerID, r.BrokerEpoch); err != nil {
 			return nil, err
 		}
 		first = max(d.img.NextProducerID(), 0)
-		return []kmeta.Record{&kmeta.ProducerIDsRecord{BrokerID: r.BrokerID, BrokerEpoch: r.BrokerEpoch, NextProducerID: first + producerIDBlock}}, nil
+		block := &kmeta.ProducerIDsRecord{BrokerID: r.BrokerID, BrokerEpoch: r.BrokerEpoch, NextProducerID: first + producerIDBlock}
+		return []kmeta.Record{block}, nil
 	})
-	if resp.ErrorCode, _ = answer(err); err == nil {
+	resp.ErrorCode = errorCode(err)
+	if err == nil {
 		resp.ProducerIDStart, resp.ProducerIDLen = first, producerIDBlock
 	}
 	return resp

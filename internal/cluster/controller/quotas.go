@@ -15,16 +15,16 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// Types of an entity that quotas are for.
+// The entity types of client quotas.
 const (
 	quotaUser     = "user"
 	quotaClientID = "client-id"
 	quotaIP       = "ip"
 )
 
-// A quotaKey is what can be limited; whole values have a greatest one, fractional ones none.
+// A quotaKey describes the values that a quota accepts. Only integer quotas have a maximum.
 type quotaKey struct {
-	integral string // "": any number; else Kafka's name of the type
+	integral string // Kafka's name of the integer type, or "" if fractions are allowed
 	max      float64
 }
 
@@ -38,7 +38,7 @@ var (
 	ipQuotas = map[string]quotaKey{"connection_creation_rate": {"INT", math.MaxInt32}}
 )
 
-// AlterClientQuotas sets and removes quotas of entities, each decided by itself; what is good is written as one batch.
+// AlterClientQuotas sets and removes client quotas. Each entity is validated separately, and the valid changes are written as one batch.
 func (c *Controller) AlterClientQuotas(ctx context.Context, r *kmsg.AlterClientQuotasRequest) *kmsg.AlterClientQuotasResponse {
 	errs := make([]error, len(r.Entries))
 	for i := range r.Entries {
@@ -58,7 +58,7 @@ func (c *Controller) AlterClientQuotas(ctx context.Context, r *kmsg.AlterClientQ
 			errs[i] = err
 		}
 		out := kmsg.NewAlterClientQuotasResponseEntry()
-		out.ErrorCode, out.ErrorMessage = answer(errs[i])
+		out.ErrorCode, out.ErrorMessage = codeAndMessage(errs[i])
 		for _, e := range in.Entity {
 			part := kmsg.NewAlterClientQuotasResponseEntryEntity()
 			part.Type, part.Name = e.Type, e.Name
@@ -83,7 +83,8 @@ func lastOfEachType(entity []kmsg.AlterClientQuotasRequestEntryEntity) (kept []k
 	return kept
 }
 
-// checkIP refuses an address that is none and does not resolve to one. It may ask the network, so no decision does it.
+// checkIP refuses an ip entity whose name is neither an IP address nor a resolvable host. It may query DNS, so it runs before the
+// decision (I4).
 func checkIP(ctx context.Context, entity []kmsg.AlterClientQuotasRequestEntryEntity) error {
 	for _, e := range entity {
 		if e.Type != quotaIP || e.Name == nil || *e.Name == "" || net.ParseIP(*e.Name) != nil {
@@ -96,7 +97,7 @@ func checkIP(ctx context.Context, entity []kmsg.AlterClientQuotasRequestEntryEnt
 	return nil
 }
 
-// decideQuotas returns the records of those entries that may be, and leaves in the others' errs why not.
+// decideQuotas returns the records of the valid entries, and stores the errors of the others in errs.
 func decideQuotas(img *metadata.Image, entries []kmsg.AlterClientQuotasRequestEntry, errs []error) []kmeta.Record {
 	var recs []kmeta.Record
 	for i := range entries {
@@ -114,7 +115,7 @@ func decideQuotas(img *metadata.Image, entries []kmsg.AlterClientQuotasRequestEn
 	return recs
 }
 
-// checkQuotaEntity returns what can be limited for an entity.
+// checkQuotaEntity validates an entity, and returns the quota keys that it can have.
 func checkQuotaEntity(entity []kmsg.AlterClientQuotasRequestEntryEntity) (map[string]quotaKey, error) {
 	if len(entity) == 0 {
 		return nil, refuse(kerr.InvalidRequest, "Invalid empty client quota entity")
@@ -138,21 +139,21 @@ func checkQuotaEntity(entity []kmsg.AlterClientQuotasRequestEntryEntity) (map[st
 	return ipQuotas, nil
 }
 
-// quotaRecords are the records that make an entity's quotas what the entry says, where they are not so already.
+// quotaRecords returns the records for the quotas that an entry changes.
 func quotaRecords(img *metadata.Image, entry *kmsg.AlterClientQuotasRequestEntry, keys map[string]quotaKey) ([]kmeta.Record, error) {
 	entity := make([]metadata.QuotaEntity, len(entry.Entity))
 	parts := make([]kmeta.EntityData, len(entry.Entity))
 	for i, e := range entry.Entity {
 		entity[i] = metadata.QuotaEntity{Type: e.Type, Name: e.Name}
-		parts[i].EntityType = strings.Clone(e.Type) // what came is a view of the request
+		parts[i].EntityType = strings.Clone(e.Type) // the string points into the request's buffer
 		if e.Name != nil {
 			name := strings.Clone(*e.Name)
 			parts[i].EntityName = &name
 		}
 	}
-	var now map[string]float64
+	var current map[string]float64
 	if q := img.Quota(entity); q != nil {
-		now = q.Values
+		current = q.Values
 	}
 	var recs []kmeta.Record
 	for _, op := range entry.Ops {
@@ -160,7 +161,7 @@ func quotaRecords(img *metadata.Image, entry *kmsg.AlterClientQuotasRequestEntry
 		if !known {
 			return nil, refuse(kerr.InvalidRequest, "Invalid configuration key "+op.Key)
 		}
-		old, set := now[op.Key]
+		old, set := current[op.Key]
 		if op.Remove {
 			if set {
 				recs = append(recs, &kmeta.ClientQuotaRecord{Entity: parts, Key: strings.Clone(op.Key), Remove: true})
@@ -179,12 +180,13 @@ func quotaRecords(img *metadata.Image, entry *kmsg.AlterClientQuotasRequestEntry
 
 func (k quotaKey) check(name string, value float64) error {
 	switch {
-	case !(value > 0): // nor a value that is no number
+	case !(value > 0): // this form also rejects NaN
 		return refuse(kerr.InvalidRequest, "Quota "+name+" must be greater than 0")
 	case k.integral == "":
 		return nil
 	case value > k.max:
-		return refuse(kerr.InvalidRequest, fmt.Sprintf("Proposed value for %s is too large for %s.", name, map[string]string{"INT": "an INT", "LONG": "a LONG"}[k.integral]))
+		typeName := map[string]string{"INT": "an INT", "LONG": "a LONG"}[k.integral]
+		return refuse(kerr.InvalidRequest, fmt.Sprintf("Proposed value for %s is too large for %s.", name, typeName))
 	case math.Abs(value-math.Round(value)) > 1e-6:
 		return refuse(kerr.InvalidRequest, name+" cannot be a fractional value.")
 	}

@@ -12,8 +12,11 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// AlterPartitionReassignments starts reassignments, or cancels them (null replicas). One completes when its new replicas are in the ISR.
-func (c *Controller) AlterPartitionReassignments(ctx context.Context, r *kmsg.AlterPartitionAssignmentsRequest) *kmsg.AlterPartitionAssignmentsResponse {
+// AlterPartitionReassignments starts reassignments, or cancels those whose replicas are null. A reassignment completes when its new
+// replicas are in the ISR.
+func (c *Controller) AlterPartitionReassignments(
+	ctx context.Context, r *kmsg.AlterPartitionAssignmentsRequest,
+) *kmsg.AlterPartitionAssignmentsResponse {
 	resp := r.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	mayChangeFactor := r.Version == 0 || r.AllowReplicationFactorChange
 	resp.AllowReplicationFactorChange = mayChangeFactor
@@ -25,11 +28,12 @@ func (c *Controller) AlterPartitionReassignments(ctx context.Context, r *kmsg.Al
 			in := &r.Topics[i]
 			out := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 			out.Topic = in.Topic
-			for _, ask := range in.Partitions {
+			for _, requested := range in.Partitions {
 				p := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-				p.Partition = ask.Partition
-				rec, err := e.reassign(in.Topic, ask.Partition, ask.Replicas, mayChangeFactor, seen)
-				if p.ErrorCode, p.ErrorMessage = answer(err); rec != nil {
+				p.Partition = requested.Partition
+				rec, err := e.reassign(in.Topic, requested.Partition, requested.Replicas, mayChangeFactor, seen)
+				p.ErrorCode, p.ErrorMessage = codeAndMessage(err)
+				if rec != nil {
 					recs = append(recs, rec)
 				}
 				out.Partitions = append(out.Partitions, p)
@@ -39,12 +43,14 @@ func (c *Controller) AlterPartitionReassignments(ctx context.Context, r *kmsg.Al
 		return recs, nil
 	})
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = answer(err)
+		resp.ErrorCode, resp.ErrorMessage = codeAndMessage(err)
 		resp.Topics = nil
 		for _, in := range r.Topics {
 			out := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: in.Topic}
 			for _, p := range in.Partitions {
-				out.Partitions = append(out.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{Partition: p.Partition, ErrorCode: resp.ErrorCode, ErrorMessage: resp.ErrorMessage})
+				out.Partitions = append(out.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{
+					Partition: p.Partition, ErrorCode: resp.ErrorCode, ErrorMessage: resp.ErrorMessage,
+				})
 			}
 			resp.Topics = append(resp.Topics, out)
 		}
@@ -52,8 +58,10 @@ func (c *Controller) AlterPartitionReassignments(ctx context.Context, r *kmsg.Al
 	return resp
 }
 
-// reassign decides one partition; no record: it is as asked already.
-func (e *election) reassign(topic string, n int32, target []int32, mayChangeFactor bool, seen map[*metadata.Partition]bool) (*kmeta.PartitionChangeRecord, error) {
+// reassign returns the record that starts or cancels the reassignment of one partition. The record is nil if nothing changes.
+func (e *election) reassign(
+	topic string, n int32, target []int32, mayChangeFactor bool, seen map[*metadata.Partition]bool,
+) (*kmeta.PartitionChangeRecord, error) {
 	t := e.img.Topic(topic)
 	if t == nil {
 		return nil, refuse(kerr.UnknownTopicOrPartition, "Unable to find a topic named "+topic+".")
@@ -75,11 +83,12 @@ func (e *election) reassign(topic string, n int32, target []int32, mayChangeFact
 		noneComplete := len(excluding(ch.isr, ch.incomplete)) == 0
 		if (noneComplete && !e.unclean) || len(ch.replicas) == 0 {
 			return nil, refuse(kerr.InvalidReplicaAssignment,
-				fmt.Sprintf("Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", topic, n))
+				fmt.Sprintf("Unable to revert partition assignment for %s:%d because it would require an unclean leader election.",
+					topic, n))
 		}
 		if len(ch.isr) == 0 {
 			ch.isr = ch.replicas[:1]
-			if e.img.ComparesLogs(ch.replicas) { // the unclean election takes the best log, and not this one
+			if e.img.ComparesLogs(ch.replicas) { // so that the unclean election picks the best log, and not simply the first replica
 				ch.incomplete = ch.isr
 			}
 		}
@@ -89,7 +98,8 @@ func (e *election) reassign(topic string, n int32, target []int32, mayChangeFact
 		return nil, err
 	}
 	if factor := len(p.Replicas) - len(p.Removing); !mayChangeFactor && len(target) != factor {
-		return nil, refuse(kerr.InvalidReplicationFactor, fmt.Sprintf("The replication factor is changed from %d to %d", factor, len(target)))
+		return nil, refuse(kerr.InvalidReplicationFactor,
+			fmt.Sprintf("The replication factor is changed from %d to %d", factor, len(target)))
 	}
 	ch.reassign(target)
 	return ch.record(), nil
@@ -98,10 +108,13 @@ func (e *election) reassign(topic string, n int32, target []int32, mayChangeFact
 // revert drops the replicas that are being added.
 func (ch *partitionChange) revert() {
 	original := excluding(ch.before.Replicas, ch.before.Adding)
-	ch.replicas, ch.isr, ch.adding, ch.removing = original, including(ch.before.ISR, original), nil, nil
+	ch.replicas = original
+	ch.isr = including(ch.before.ISR, original)
+	ch.adding, ch.removing = nil, nil
 }
 
-// reassign starts a reassignment. As in Kafka, the replicas of an unfinished one count as current ones, so a later cancellation keeps them.
+// reassign starts a reassignment. As in Kafka, the replicas of an unfinished reassignment count as current ones, so a later
+// cancellation keeps them.
 func (ch *partitionChange) reassign(target []int32) {
 	p := ch.before
 	ch.adding, ch.removing = excluding(target, p.Replicas), excluding(p.Replicas, target)
@@ -111,13 +124,4 @@ func (ch *partitionChange) reassign(target []int32) {
 	slices.Sort(ch.adding)
 	slices.Sort(ch.removing)
 	ch.replicas = slices.Concat(target, ch.removing)
-}
-
-// excluding returns the ids that are not in others, including those that are; neither is nil.
-func excluding[T comparable](ids, others []T) []T {
-	return slices.DeleteFunc(append([]T{}, ids...), func(id T) bool { return slices.Contains(others, id) })
-}
-
-func including(ids, others []int32) []int32 {
-	return slices.DeleteFunc(append([]int32{}, ids...), func(id int32) bool { return !slices.Contains(others, id) })
 }

@@ -16,7 +16,7 @@ import (
 const (
 	// RegistrationLevel is the first metadata.version, 3.7-IV0, at which controllers register.
 	RegistrationLevel = 15
-	// levelCordonedDirectories, 4.3-IV0, is the first at which a broker names directories that take no new replicas.
+	// levelCordonedDirectories is 4.3-IV0, the first metadata.version at which a broker reports its cordoned log directories.
 	levelCordonedDirectories = 30
 )
 
@@ -25,10 +25,14 @@ func (c *Controller) RegisterBroker(ctx context.Context, r *kmsg.BrokerRegistrat
 	resp := r.ResponseKind().(*kmsg.BrokerRegistrationResponse)
 	reg := &kmeta.RegisterBrokerRecord{BrokerID: r.BrokerID, IncarnationID: r.IncarnationID, Rack: r.Rack, Fenced: true}
 	for _, l := range r.Listeners {
-		reg.EndPoints = append(reg.EndPoints, kmeta.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port, SecurityProtocol: l.SecurityProtocol})
+		reg.EndPoints = append(reg.EndPoints, kmeta.Endpoint{
+			Name: l.Name, Host: l.Host, Port: l.Port, SecurityProtocol: l.SecurityProtocol,
+		})
 	}
 	for _, f := range r.Features {
-		reg.Features = append(reg.Features, kmeta.Feature{Name: f.Name, MinSupportedVersion: f.MinSupportedVersion, MaxSupportedVersion: f.MaxSupportedVersion})
+		reg.Features = append(reg.Features, kmeta.Feature{
+			Name: f.Name, MinSupportedVersion: f.MinSupportedVersion, MaxSupportedVersion: f.MaxSupportedVersion,
+		})
 	}
 	// The former process is fenced first, as if its session had expired.
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
@@ -41,33 +45,45 @@ func (c *Controller) RegisterBroker(ctx context.Context, r *kmsg.BrokerRegistrat
 		return nil, nil
 	})
 	if err == nil {
-		err = c.write(ctx, func(d draft) (recs []kmeta.Record, err error) {
-			if err := c.checkRegistration(d.img, r); err != nil {
-				return nil, err
-			}
-			if reg.BrokerEpoch = int64(d.next); d.img.MetadataVersion() >= metadata.DirectoriesLevel {
-				reg.LogDirs = uuids(r.LogDirs)
-			}
-			c.sessions.touch(r.BrokerID, -1)
-			old := d.img.Broker(r.BrokerID)
-			if old == nil || old.IncarnationID != r.IncarnationID { // keeps I6
-				c.ballots.forgetBroker(r.BrokerID)
-				clean := old != nil && r.Version >= 3 && r.PreviousBrokerEpoch == old.Epoch
-				return append(c.election(d.img).leave(r.BrokerID, !clean), reg), nil
-			}
-			reg.BrokerEpoch, reg.Fenced, reg.InControlledShutdown, reg.CordonedLogDirs = old.Epoch, old.Fenced, old.InControlledShutdown, old.CordonedDirectories
-			if recs = append(recs, reg); old.Active() {
-				amended := *old
-				amended.Directories = reg.LogDirs
-				recs = append(recs, c.election(d.img).join(&amended)...)
-			}
-			return recs, nil
-		})
+		err = c.write(ctx, func(d draft) ([]kmeta.Record, error) { return c.decideRegistration(d, r, reg) })
 	}
-	if resp.ErrorCode, _ = answer(err); err == nil {
+	resp.ErrorCode = errorCode(err)
+	if err == nil {
 		resp.BrokerEpoch = reg.BrokerEpoch
 	}
 	return resp
+}
+
+// decideRegistration completes reg, and returns it together with the partition changes that the registration causes.
+func (c *Controller) decideRegistration(
+	d draft, r *kmsg.BrokerRegistrationRequest, reg *kmeta.RegisterBrokerRecord,
+) ([]kmeta.Record, error) {
+	if err := c.checkRegistration(d.img, r); err != nil {
+		return nil, err
+	}
+	if d.img.MetadataVersion() >= metadata.DirectoriesLevel {
+		reg.LogDirs = uuids(r.LogDirs)
+	}
+	c.sessions.touch(r.BrokerID, -1)
+	old := d.img.Broker(r.BrokerID)
+	if newProcess := old == nil || old.IncarnationID != r.IncarnationID; newProcess { // keeps I6
+		reg.BrokerEpoch = int64(d.next)
+		c.ballots.forgetBroker(r.BrokerID)
+		clean := old != nil && r.Version >= 3 && r.PreviousBrokerEpoch == old.Epoch
+		return append(c.election(d.img).removeBroker(r.BrokerID, !clean), reg), nil
+	}
+	// The same process registers again, for example with more log directories. It keeps its epoch and its state.
+	reg.BrokerEpoch = old.Epoch
+	reg.Fenced = old.Fenced
+	reg.InControlledShutdown = old.InControlledShutdown
+	reg.CordonedLogDirs = old.CordonedDirectories
+	recs := []kmeta.Record{reg}
+	if old.Active() {
+		amended := *old
+		amended.Directories = reg.LogDirs
+		recs = append(recs, c.election(d.img).activateBroker(&amended)...)
+	}
+	return recs, nil
 }
 
 func (c *Controller) checkRegistration(img *metadata.Image, r *kmsg.BrokerRegistrationRequest) error {
@@ -75,26 +91,28 @@ func (c *Controller) checkRegistration(img *metadata.Image, r *kmsg.BrokerRegist
 		return refuse(kerr.InconsistentClusterID, "")
 	}
 	dirs := uuids(r.LogDirs)
-	shares := func(b *metadata.Broker) bool { return len(excluding(dirs, b.Directories)) < len(dirs) }
-	// Also when the id is in use again: the former broker would replace its successor, and lead its partitions with empty logs.
+	sharesDirectory := func(b *metadata.Broker) bool { return len(excluding(dirs, b.Directories)) < len(dirs) }
+	// A decommissioned broker is refused even if its id is in use again. It would replace its successor, and lead the successor's
+	// partitions with empty logs.
 	if slices.ContainsFunc(img.FormerBrokers(), func(b metadata.FormerBroker) bool { return b.ID == r.BrokerID && b.Had(dirs) }) {
 		return refuse(kerr.PolicyViolation, "")
 	}
 	if old := img.Broker(r.BrokerID); old != nil && old.IncarnationID != r.IncarnationID && c.sessions.valid(old, c.sessionTimeout()) {
-		// Kafka waits for the session to expire. But a process that holds the lock on the old one's
-		// directory, or that is this very node, proves that the old one has ended.
+		// Kafka waits for the old session to expire. Here the old process is known to have ended if the new one holds the lock on one
+		// of its log directories, or is the controller's own process.
 		verdict := c.options.Liveness.Verdict(old)
-		restarted := shares(old) || c.options.Liveness.Local(&metadata.Broker{IncarnationID: r.IncarnationID})
-		if verdict == liveness.Alive || verdict != liveness.Disconnected && !restarted {
+		restarted := sharesDirectory(old) || c.options.Liveness.Local(&metadata.Broker{IncarnationID: r.IncarnationID})
+		oldEnded := verdict == liveness.Disconnected || (restarted && verdict != liveness.Alive)
+		if !oldEnded {
 			return refuse(kerr.DuplicateBrokerRegistration, "")
 		}
 	}
-	if r.BrokerID < 0 || r.IsMigratingZkBroker || slices.ContainsFunc(dirs, kmeta.UUID.IsReserved) ||
-		len(dirs) == 0 && img.MetadataVersion() >= metadata.DirectoriesLevel {
+	lacksDirectories := len(dirs) == 0 && img.MetadataVersion() >= metadata.DirectoriesLevel
+	if r.BrokerID < 0 || r.IsMigratingZkBroker || slices.ContainsFunc(dirs, kmeta.UUID.IsReserved) || lacksDirectories {
 		return refuse(kerr.InvalidRegistration, "")
 	}
 	for b := range img.Brokers() {
-		if b.ID != r.BrokerID && shares(b) {
+		if b.ID != r.BrokerID && sharesDirectory(b) {
 			return refuse(kerr.InvalidRegistration, "")
 		}
 	}
@@ -123,12 +141,16 @@ func (c *Controller) RegisterController(ctx context.Context, r *kmsg.ControllerR
 	resp := r.ResponseKind().(*kmsg.ControllerRegistrationResponse)
 	reg := &kmeta.RegisterControllerRecord{ControllerID: r.ControllerID, IncarnationID: r.IncarnationID}
 	for _, l := range r.Listeners {
-		reg.EndPoints = append(reg.EndPoints, kmeta.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port, SecurityProtocol: l.SecurityProtocol})
+		reg.EndPoints = append(reg.EndPoints, kmeta.Endpoint{
+			Name: l.Name, Host: l.Host, Port: l.Port, SecurityProtocol: l.SecurityProtocol,
+		})
 	}
 	for _, f := range r.Features {
-		reg.Features = append(reg.Features, kmeta.Feature{Name: f.Name, MinSupportedVersion: f.MinSupportedVersion, MaxSupportedVersion: f.MaxSupportedVersion})
+		reg.Features = append(reg.Features, kmeta.Feature{
+			Name: f.Name, MinSupportedVersion: f.MinSupportedVersion, MaxSupportedVersion: f.MaxSupportedVersion,
+		})
 	}
-	resp.ErrorCode, resp.ErrorMessage = answer(c.write(ctx, func(d draft) ([]kmeta.Record, error) {
+	resp.ErrorCode, resp.ErrorMessage = codeAndMessage(c.write(ctx, func(d draft) ([]kmeta.Record, error) {
 		if d.img.MetadataVersion() < RegistrationLevel {
 			return nil, refuse(kerr.UnsupportedVersion, "The current MetadataVersion is too old to support controller registrations.")
 		}
@@ -137,10 +159,10 @@ func (c *Controller) RegisterController(ctx context.Context, r *kmsg.ControllerR
 	return resp
 }
 
-// UnregisterController forgets a controller that will not come back. One that runs registers again.
+// UnregisterController removes the registration of a controller that will not come back. A controller that still runs registers again.
 func (c *Controller) UnregisterController(ctx context.Context, r *kmsg.UnregisterControllerRequest) *kmsg.UnregisterControllerResponse {
 	resp := r.ResponseKind().(*kmsg.UnregisterControllerResponse)
-	resp.ErrorCode, resp.ErrorMessage = answer(c.write(ctx, func(d draft) ([]kmeta.Record, error) {
+	resp.ErrorCode, resp.ErrorMessage = codeAndMessage(c.write(ctx, func(d draft) ([]kmeta.Record, error) {
 		switch {
 		case r.ControllerID == c.options.NodeID:
 			return nil, refuse(kerr.InvalidRequest, "Controller cannot unregister itself while it is active.")
@@ -154,24 +176,25 @@ func (c *Controller) UnregisterController(ctx context.Context, r *kmsg.Unregiste
 	return resp
 }
 
-// UnregisterBroker forgets a broker that will not come back.
+// UnregisterBroker removes the registration of a broker that will not come back.
 func (c *Controller) UnregisterBroker(ctx context.Context, r *kmsg.UnregisterBrokerRequest) *kmsg.UnregisterBrokerResponse {
 	resp := r.ResponseKind().(*kmsg.UnregisterBrokerResponse)
-	resp.ErrorCode, resp.ErrorMessage = answer(c.write(ctx, func(d draft) ([]kmeta.Record, error) {
+	resp.ErrorCode, resp.ErrorMessage = codeAndMessage(c.write(ctx, func(d draft) ([]kmeta.Record, error) {
 		b := d.img.Broker(r.BrokerID)
 		switch {
 		case b == nil:
 			return nil, refuse(kerr.BrokerIDNotRegistered, fmt.Sprintf("Broker ID %d is not currently registered", r.BrokerID))
 		case c.options.Liveness.Local(b) && !c.hasRemoteBrokers(d.img):
-			return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("Broker ID %d is the node that serves this request: it cannot be unregistered while it runs.", b.ID))
+			return nil, refuse(kerr.InvalidRequest,
+				fmt.Sprintf("Broker ID %d is the node that serves this request: it cannot be unregistered while it runs.", b.ID))
 		}
-		return append(c.election(d.img).leave(b.ID, true), &kmeta.UnregisterBrokerRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch}), nil
+		return append(c.election(d.img).removeBroker(b.ID, true), &kmeta.UnregisterBrokerRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch}), nil
 	}))
 	return resp
 }
 
-// registered returns the broker that sent a request, unless its epoch is outdated.
-func registered(img *metadata.Image, id int32, epoch int64) (*metadata.Broker, error) {
+// registeredBroker returns the registration of the broker that sent a request. It fails if there is none, or if the broker epoch is stale.
+func registeredBroker(img *metadata.Image, id int32, epoch int64) (*metadata.Broker, error) {
 	switch b := img.Broker(id); {
 	case b == nil:
 		return nil, refuse(kerr.BrokerIDNotRegistered, "")

@@ -15,10 +15,12 @@ import (
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
-// A restore creates its topics closed, and opens them by deleting their metadata.RestoreKey. No topic is ever closed later.
+// A restore creates its topics closed to clients, and opens each by deleting its metadata.RestoreKey. A topic can be closed only at its
+// creation.
 
-// takeOrigin removes metadata.RestoreConfig from a topic's configs and returns its value, or "".
-func (c *Controller) takeOrigin(img *metadata.Image, m *mutator, t *kmsg.CreateTopicsRequestTopic) (string, error) {
+// takeRestoreOrigin removes metadata.RestoreConfig from a new topic's configs, and returns its value. It returns "" if the topic is not
+// being restored.
+func (c *Controller) takeRestoreOrigin(img *metadata.Image, m *mutator, t *kmsg.CreateTopicsRequestTopic) (string, error) {
 	at := slices.IndexFunc(t.Configs, func(kv kmsg.CreateTopicsRequestTopicConfig) bool {
 		return kv.Name == metadata.RestoreConfig && kv.Value != nil && *kv.Value != ""
 	})
@@ -35,13 +37,15 @@ func (c *Controller) takeOrigin(img *metadata.Image, m *mutator, t *kmsg.CreateT
 	}
 	for b := range img.Brokers() {
 		if b.ID != c.options.NodeID && !b.Has(private.RestoreFeature) {
-			return "", refuse(kerr.InvalidRequest, fmt.Sprintf("Broker %d runs Apache Kafka or an older Quire, which cannot restore. Upgrade or unregister it.", b.ID))
+			return "", refuse(kerr.InvalidRequest,
+				fmt.Sprintf("Broker %d runs Apache Kafka or an older Quire, which cannot restore. Upgrade or unregister it.", b.ID))
 		}
 	}
 	return origin, checkLength(origin)
 }
 
-// closeTopic returns the record, if any, that goes before those of a new topic, so that no image has the topic open.
+// closeTopic returns the record that closes a topic for its restore, or nil if origin is empty. The record must precede the topic's own
+// records, so that no image shows the topic as open.
 func closeTopic(id kmeta.UUID, origin string) []kmeta.Record {
 	if origin == "" {
 		return nil
@@ -49,7 +53,7 @@ func closeTopic(id kmeta.UUID, origin string) []kmeta.Record {
 	return []kmeta.Record{&kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, Name: metadata.RestoreKey(id), Value: &origin}}
 }
 
-// removeTopic returns the records that delete a topic, and the key that kept it closed.
+// removeTopic returns the records that delete a topic and, if it is being restored, its metadata.RestoreKey.
 func removeTopic(img *metadata.Image, t *metadata.Topic) []kmeta.Record {
 	recs := []kmeta.Record{&kmeta.RemoveTopicRecord{TopicID: t.ID}}
 	if _, closed := img.Restoring(t); closed {
@@ -58,7 +62,8 @@ func removeTopic(img *metadata.Image, t *metadata.Topic) []kmeta.Record {
 	return recs
 }
 
-// restoredKeys returns a copy of the stored key and the server key of an upsertion that has them instead of a password, or nil.
+// restoredKeys returns a copy of the SCRAM stored key and server key that a restore sends in place of a salted password. It returns nil
+// for an ordinary upsertion.
 func restoredKeys(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (keys []byte) {
 	u.UnknownTags.Each(func(tag uint32, value []byte) {
 		stored, _ := auth.ScramByNumber(u.Mechanism).Keys(nil)

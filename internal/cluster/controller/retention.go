@@ -9,13 +9,14 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// checkRetentionChange refuses to turn on retention.exact, its broker default or a hold where it would be ignored. topic is ""
-// for a broker's configs. Turning them off is always allowed.
+// checkRetentionChange refuses to turn on retention.exact, log.retention.exact or retention.hold.groups where the setting would be
+// ignored. topic is "" for a broker's configs. Turning the settings off is always allowed.
 func (c *Controller) checkRetentionChange(img *metadata.Image, topic string, before, after map[string]string) error {
 	var key string
 	switch groups := after["retention.hold.groups"]; {
 	case topic == "":
-		if key = "log.retention.exact"; !metadata.IsTrue(after[key]) || metadata.IsTrue(before[key]) {
+		key = "log.retention.exact"
+		if turnsOn := metadata.IsTrue(after[key]) && !metadata.IsTrue(before[key]); !turnsOn {
 			return nil
 		}
 	case metadata.IsTrue(after["retention.exact"]) && !metadata.IsTrue(before["retention.exact"]):
@@ -28,9 +29,10 @@ func (c *Controller) checkRetentionChange(img *metadata.Image, topic string, bef
 	if t, internal := internalTopics[topic]; internal {
 		return refuse(kerr.InvalidConfig, fmt.Sprintf("%s cannot be set on %s, which holds %s.", key, topic, t.holds))
 	}
-	for b := range img.Brokers() { // not only the replicas, since those can move
+	for b := range img.Brokers() { // all brokers count, because replicas can move to any of them
 		if b.ID != c.options.NodeID && b.IgnoresRetention() {
-			return refuse(kerr.InvalidConfig, fmt.Sprintf("Broker %d runs Apache Kafka or an older Quire, which ignores %s. Upgrade or unregister it.", b.ID, key))
+			return refuse(kerr.InvalidConfig,
+				fmt.Sprintf("Broker %d runs Apache Kafka or an older Quire, which ignores %s. Upgrade or unregister it.", b.ID, key))
 		}
 	}
 	return nil

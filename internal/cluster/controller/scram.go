@@ -14,13 +14,13 @@ import (
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
-// levelScram is 3.5-IV2, from which on metadata holds credentials.
+// levelScram is 3.5-IV2, the first metadata.version with SCRAM credentials.
 const levelScram int16 = 11
 
-// scramBytesMax bounds a salt and a salted password: both come with each login, and the longest that make sense are of 64 bytes.
+// scramBytesMax bounds a salt and a salted password, because each login uses them. Real ones have at most 64 bytes.
 const scramBytesMax = 1024
 
-// A scramChange is one user's of an AlterUserScramCredentials.
+// A scramChange is the deletion or the upsertion for one user in an AlterUserScramCredentials request.
 type scramChange struct {
 	user      string
 	mechanism int8
@@ -29,13 +29,15 @@ type scramChange struct {
 	err       error
 }
 
-// AlterScramCredentials sets and removes credentials. Users are decided each by itself; what is good is written as one batch.
-func (c *Controller) AlterScramCredentials(ctx context.Context, r *kmsg.AlterUserSCRAMCredentialsRequest) *kmsg.AlterUserSCRAMCredentialsResponse {
+// AlterScramCredentials sets and removes credentials. Each user is validated separately, and the valid changes are written as one batch.
+func (c *Controller) AlterScramCredentials(
+	ctx context.Context, r *kmsg.AlterUserSCRAMCredentialsRequest,
+) *kmsg.AlterUserSCRAMCredentialsResponse {
 	var changes []*scramChange
 	byUser := map[string]*scramChange{}
 	add := func(ch scramChange) {
 		if first := byUser[ch.user]; first != nil {
-			// Of a user named twice neither is done, whatever the mechanisms, and there is one answer.
+			// A user that is listed twice gets one error and no change, even if the mechanisms differ.
 			first.err = refuse(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request")
 			return
 		}
@@ -73,13 +75,13 @@ func (c *Controller) AlterScramCredentials(ctx context.Context, r *kmsg.AlterUse
 		ch.err = cmp.Or(err, ch.err)
 		out := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
 		out.User = ch.user
-		out.ErrorCode, out.ErrorMessage = answer(ch.err)
+		out.ErrorCode, out.ErrorMessage = codeAndMessage(ch.err)
 		resp.Results = append(resp.Results, out)
 	}
 	return resp
 }
 
-// checkScram refuses what no state of the cluster could make good.
+// checkScram refuses a change that is invalid whatever the cluster's state is.
 func checkScram(ch *scramChange) error {
 	switch {
 	case ch.user == "":
@@ -92,7 +94,7 @@ func checkScram(ch *scramChange) error {
 		return refuse(kerr.UnacceptableCredential, "Too few iterations")
 	case ch.upsert.Iterations > auth.IterationsMax:
 		return refuse(kerr.UnacceptableCredential, "Too many iterations")
-	case len(ch.upsert.Salt) == 0 || len(ch.upsert.SaltedPassword) == 0 && restoredKeys(ch.upsert) == nil:
+	case len(ch.upsert.Salt) == 0 || (len(ch.upsert.SaltedPassword) == 0 && restoredKeys(ch.upsert) == nil):
 		return refuse(kerr.UnacceptableCredential, "Salt and salted password must not be empty")
 	case len(ch.upsert.Salt) > scramBytesMax || len(ch.upsert.SaltedPassword) > scramBytesMax:
 		return refuse(kerr.UnacceptableCredential, "Salt or salted password too long")
@@ -115,15 +117,15 @@ func decideScram(img *metadata.Image, ch *scramChange) (kmeta.Record, error) {
 		stored, server = keys[:len(stored):len(stored)], keys[len(stored):]
 	}
 	return &kmeta.UserScramCredentialRecord{
-		Name: ch.user, Mechanism: ch.mechanism, Salt: slices.Clone(ch.upsert.Salt), // a view of the request
+		Name: ch.user, Mechanism: ch.mechanism, Salt: slices.Clone(ch.upsert.Salt), // it points into the request's buffer
 		StoredKey: stored, ServerKey: server, Iterations: ch.upsert.Iterations,
 	}, nil
 }
 
-// DescribeScramCredentials tells which mechanisms users have credentials for; a request that names none asks about all.
+// DescribeScramCredentials lists the mechanisms for which users have credentials. A request without users describes all users.
 func DescribeScramCredentials(img *metadata.Image, r *kmsg.DescribeUserSCRAMCredentialsRequest) *kmsg.DescribeUserSCRAMCredentialsResponse {
 	resp := r.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
-	// Credentials go by user, then mechanism.
+	// The image yields the credentials sorted by user, and then by mechanism.
 	known := map[string]int{}
 	var all []kmsg.DescribeUserSCRAMCredentialsResponseResult
 	for c := range img.ScramCredentials() {
@@ -143,9 +145,10 @@ func DescribeScramCredentials(img *metadata.Image, r *kmsg.DescribeUserSCRAMCred
 		resp.Results = all
 		return resp
 	}
-	asked := map[string]int{}
+	timesListed := map[string]int{}
 	for _, u := range r.Users {
-		if asked[u.Name]++; asked[u.Name] > 1 {
+		timesListed[u.Name]++
+		if timesListed[u.Name] > 1 {
 			continue
 		}
 		out := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
@@ -156,10 +159,12 @@ func DescribeScramCredentials(img *metadata.Image, r *kmsg.DescribeUserSCRAMCred
 		out := &resp.Results[i]
 		at, ok := known[out.User]
 		switch {
-		case asked[out.User] > 1:
-			out.ErrorCode, out.ErrorMessage = answer(refuse(kerr.DuplicateResource, "Cannot describe SCRAM credentials for the same user twice in a single request: "+out.User))
+		case timesListed[out.User] > 1:
+			const message = "Cannot describe SCRAM credentials for the same user twice in a single request: "
+			out.ErrorCode, out.ErrorMessage = codeAndMessage(refuse(kerr.DuplicateResource, message+out.User))
 		case !ok:
-			out.ErrorCode, out.ErrorMessage = answer(refuse(kerr.ResourceNotFound, "Attempt to describe a user credential that does not exist: "+out.User))
+			const message = "Attempt to describe a user credential that does not exist: "
+			out.ErrorCode, out.ErrorMessage = codeAndMessage(refuse(kerr.ResourceNotFound, message+out.User))
 		default:
 			out.CredentialInfos = all[at].CredentialInfos
 		}

@@ -13,12 +13,12 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// sessions are the heartbeats that the active controller has seen in its epoch.
+// sessions tracks the last heartbeat of each broker, since this controller became active.
 type sessions struct {
 	changed *watch.Value[struct{}]
 
 	mu      lock.Mutex
-	now     time.Duration // counted in ticks, so that a pause of the controller expires nobody
+	now     time.Duration // advanced by ticks, so that a pause of the controller expires no session
 	brokers map[int32]session
 }
 
@@ -54,7 +54,7 @@ func (s *sessions) end(id int32) {
 	delete(s.brokers, id)
 }
 
-// valid reports whether a broker has a session. One that is unfenced gets it with the controller's activation.
+// valid reports whether a broker has an unexpired session. An unfenced broker gets a new session when the controller becomes active.
 func (s *sessions) valid(b *metadata.Broker, timeout time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,14 +101,14 @@ func (c *Controller) hasRemoteBrokers(img *metadata.Image) bool {
 	return false
 }
 
-// pause waits for d, and then for as long as the node is alone. It reports whether the controller is still open.
+// pause waits for d, and then until a broker of another process is registered. It reports whether the controller is still open.
 func (c *Controller) pause(d time.Duration) bool {
 	timing.Sleep(c.ctx, d)
 	_, err := c.quorum.Log().State().Await(c.ctx, func(s metalog.State) bool { return c.hasRemoteBrokers(s.Image) })
 	return err == nil && c.ctx.Err() == nil
 }
 
-// runSessions fences brokers that are dead, each on the image that the last fencing left.
+// runSessions fences dead brokers, one at a time, so that each fencing is decided on the result of the previous one.
 func (c *Controller) runSessions() {
 	defer c.options.Liveness.Wait()
 	timeout := c.sessionTimeout()
@@ -121,31 +121,38 @@ func (c *Controller) runSessions() {
 		}
 		c.options.Liveness.Tick(c.ctx)
 		c.sessions.tick()
-		for c.active() {
-			dead, why := c.findDead(c.Image(), timeout)
+		c.fenceDeadBrokers(timeout, reach)
+	}
+}
+
+// fenceDeadBrokers fences brokers until none is dead, a write fails, or another voter takes over.
+func (c *Controller) fenceDeadBrokers(timeout time.Duration, reach *reachability) {
+	for c.active() {
+		dead, why := c.findDead(c.Image(), timeout)
+		if dead == nil {
+			return
+		}
+		sessionExpired := !c.sessions.valid(dead, timeout)
+		if sessionExpired && reach.yieldsBeforeFencing() {
+			return
+		}
+		err := c.write(c.ctx, func(d draft) ([]kmeta.Record, error) {
+			dead, why = c.findDead(d.img, timeout)
 			if dead == nil {
-				break
+				return nil, nil
 			}
-			if !c.sessions.valid(dead, timeout) && reach.yieldsBeforeFencing() {
-				break
-			}
-			err := c.write(c.ctx, func(d draft) ([]kmeta.Record, error) {
-				if dead, why = c.findDead(d.img, timeout); dead == nil {
-					return nil, nil
-				}
-				c.options.Liveness.Fenced(dead)
-				c.fencedAt.Store(int64(d.next))
-				return c.fence(d.img, dead), nil
-			})
-			if err != nil {
-				c.fencedAt.Store(int64(c.Image().Offset())) // the next offset may never be written
-				c.logger.Warn("cannot fence a broker", "error", err)
-				timing.Sleep(c.ctx, 10*liveness.Tick)
-				break
-			}
-			if dead != nil {
-				c.logger.Warn("fenced a broker", "broker", dead.ID, "cause", why)
-			}
+			c.options.Liveness.Fenced(dead)
+			c.fencedAt.Store(int64(d.next))
+			return c.fence(d.img, dead), nil
+		})
+		if err != nil {
+			c.fencedAt.Store(int64(c.Image().Offset())) // the offset that the decision stored may never be written
+			c.logger.Warn("cannot fence a broker", "error", err)
+			timing.Sleep(c.ctx, 10*liveness.Tick)
+			return
+		}
+		if dead != nil {
+			c.logger.Warn("fenced a broker", "broker", dead.ID, "cause", why)
 		}
 	}
 }

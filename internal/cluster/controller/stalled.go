@@ -8,15 +8,15 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// relieveStalled moves leadership from brokers with a stalled disk to in-sync replicas with a healthy one. It does not
-// fence them, so that a partition without such a replica stays available, and nothing moves when all disks are slow.
+// relieveStalled moves leadership from brokers with a stalled disk to in-sync replicas with a healthy disk. It does not fence those
+// brokers. So a partition without such a replica stays available, and nothing moves when all disks are slow.
 func (c *Controller) relieveStalled() {
-	if !c.active() || len(c.leaveStalled(c.Image())) == 0 {
+	if !c.active() || len(c.stalledLeaderChanges(c.Image())) == 0 {
 		return
 	}
 	var recs []kmeta.Record
 	err := c.write(c.ctx, func(d draft) ([]kmeta.Record, error) {
-		recs = c.leaveStalled(d.img)
+		recs = c.stalledLeaderChanges(d.img)
 		return recs, nil
 	})
 	if err != nil {
@@ -26,7 +26,8 @@ func (c *Controller) relieveStalled() {
 	}
 }
 
-func (c *Controller) leaveStalled(img *metadata.Image) []kmeta.Record {
+// stalledLeaderChanges returns the records that move leadership away from the brokers with a stalled disk.
+func (c *Controller) stalledLeaderChanges(img *metadata.Image) []kmeta.Record {
 	var stalled []int32
 	e := c.election(img)
 	for b := range img.Brokers() {
@@ -34,7 +35,9 @@ func (c *Controller) leaveStalled(img *metadata.Image) []kmeta.Record {
 		if disk == liveness.DiskStalled {
 			stalled = append(stalled, b.ID)
 		}
-		if verdict := c.options.Liveness.Verdict(b); disk != liveness.DiskHealthy || verdict == liveness.Silent || verdict == liveness.Disconnected {
+		verdict := c.options.Liveness.Verdict(b)
+		missing := verdict == liveness.Silent || verdict == liveness.Disconnected
+		if disk != liveness.DiskHealthy || missing {
 			delete(e.active, b.ID)
 		}
 	}
@@ -47,7 +50,8 @@ func (c *Controller) leaveStalled(img *metadata.Image) []kmeta.Record {
 		leader, inSync = p.Leader, len(p.ISR)
 		return slices.Contains(stalled, p.Leader) && slices.ContainsFunc(p.ISR, func(id int32) bool { return e.active[id] != nil })
 	}, func(ch *partitionChange) {
-		if inSync > e.minISR { // else writes would wait for it until replica.lag.time.max.ms
+		// The stalled broker also leaves the ISR if it can be spared. Otherwise writes would wait replica.lag.time.max.ms for it.
+		if inSync > e.minISR {
 			ch.remove(leader, false)
 		}
 	})

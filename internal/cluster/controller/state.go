@@ -14,7 +14,8 @@ import (
 // Commands start and cancel their work by changing the state configs that metadata/state.go lists. This file has the rules for those
 // requests. The controller's own writes do not pass through them.
 
-// checkStateChange asks for the right that the operations' own requests need, which AlterConfigs does not include.
+// checkStateChange requires Alter on the cluster for a change of a state config. A reassignment needs that permission too, and
+// AlterConfigs does not imply it.
 func checkStateChange(session acl.Session, ch *configChange) error {
 	if ch.resource != metadata.BrokerResource || ch.whole {
 		return nil
@@ -58,7 +59,7 @@ func checkOwnedState(before, after map[string]string) error {
 	return nil
 }
 
-// keepState carries the state through a request that replaces all configs, and drops lists that have become empty.
+// keepState preserves the state configs when a request replaces all configs, and deletes state configs whose value has become empty.
 func keepState(ch *configChange, before, after map[string]string) {
 	for key, value := range before {
 		if ch.whole && metadata.IsState(key) {

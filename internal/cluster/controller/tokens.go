@@ -50,7 +50,7 @@ func (c *Controller) writeToken(ctx context.Context, decide func(img *metadata.I
 	})
 }
 
-// tokenPeriod is a setting, or the requested period if that is positive and shorter.
+// tokenPeriod returns the requested period if it is positive and within the setting key, and otherwise the setting.
 func (c *Controller) tokenPeriod(key string, requestedMs int64) int64 {
 	if limit := c.static(key).Int64(); requestedMs <= 0 || requestedMs > limit {
 		return limit
@@ -77,12 +77,14 @@ func (c *Controller) createToken(ctx context.Context, r *kmsg.CreateDelegationTo
 	t, err := newToken(session, owner, r.Renewers)
 	if err == nil {
 		err = c.writeToken(ctx, func(img *metadata.Image, nowMs int64) (kmeta.Record, error) {
-			t.IssueTimestamp, t.MaxTimestamp = nowMs, addMillis(nowMs, c.tokenPeriod("delegation.token.max.lifetime.ms", r.MaxLifetimeMillis))
+			t.IssueTimestamp = nowMs
+			t.MaxTimestamp = addMillis(nowMs, c.tokenPeriod("delegation.token.max.lifetime.ms", r.MaxLifetimeMillis))
 			t.ExpirationTimestamp = min(t.MaxTimestamp, addMillis(nowMs, c.static("delegation.token.expiry.time.ms").Int64()))
 			return t, checkTokenCount(img, t.Requester)
 		})
 	}
-	if resp.ErrorCode, _ = answer(cmp.Or(c.refusal, err)); err == nil {
+	resp.ErrorCode = errorCode(cmp.Or(c.refusal, err))
+	if err == nil {
 		resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = t.IssueTimestamp, t.ExpirationTimestamp, t.MaxTimestamp
 		resp.TokenID, resp.HMAC = t.TokenID, auth.TokenHMAC(c.tokenSecret(), t.TokenID)
 	}
@@ -90,7 +92,9 @@ func (c *Controller) createToken(ctx context.Context, r *kmsg.CreateDelegationTo
 }
 
 // newToken checks the principals of a token, and returns it without its timestamps.
-func newToken(session acl.Session, owner auth.Principal, renewers []kmsg.CreateDelegationTokenRequestRenewer) (*metadata.DelegationToken, error) {
+func newToken(
+	session acl.Session, owner auth.Principal, renewers []kmsg.CreateDelegationTokenRequestRenewer,
+) (*metadata.DelegationToken, error) {
 	switch {
 	case !session.Principal.MayManageTokens():
 		return nil, kerr.DelegationTokenRequestNotAllowed
@@ -104,7 +108,8 @@ func newToken(session acl.Session, owner auth.Principal, renewers []kmsg.CreateD
 			return nil, kerr.InvalidPrincipalType
 		}
 		name := auth.User(renewer.PrincipalName).String()
-		t.Renewers, size = append(t.Renewers, name), size+len(name)
+		t.Renewers = append(t.Renewers, name)
+		size += len(name)
 	}
 	if size > tokenBytesMax {
 		return nil, kerr.InvalidRequest
@@ -127,7 +132,8 @@ func checkTokenCount(img *metadata.Image, requester string) error {
 
 func (c *Controller) renewToken(ctx context.Context, r *kmsg.RenewDelegationTokenRequest) *kmsg.RenewDelegationTokenResponse {
 	resp := r.ResponseKind().(*kmsg.RenewDelegationTokenResponse)
-	resp.ExpiryTimestamp, resp.ErrorCode = c.setTokenExpiry(ctx, r.HMAC, c.tokenPeriod("delegation.token.expiry.time.ms", r.RenewTimeMillis), true)
+	periodMs := c.tokenPeriod("delegation.token.expiry.time.ms", r.RenewTimeMillis)
+	resp.ExpiryTimestamp, resp.ErrorCode = c.setTokenExpiry(ctx, r.HMAC, periodMs, true)
 	return resp
 }
 
@@ -137,12 +143,12 @@ func (c *Controller) expireToken(ctx context.Context, r *kmsg.ExpireDelegationTo
 	return resp
 }
 
-// setTokenExpiry makes a token expire after a period, or removes it if that is negative.
+// setTokenExpiry makes a token expire after periodMs, or removes the token if periodMs is negative.
 func (c *Controller) setTokenExpiry(ctx context.Context, secret []byte, periodMs int64, renewal bool) (expiryMs int64, code int16) {
 	requester := acl.FromContext(ctx).Principal
 	var id string
 	var searched *metadata.Image
-	if c.refusal == nil && requester.MayManageTokens() { // the search takes too long for the metadata writer
+	if c.refusal == nil && requester.MayManageTokens() { // searching all tokens on the writer goroutine would delay other writes
 		searched = c.Image()
 		id = c.findToken(secret, searched, metadata.Empty())
 	}
@@ -169,13 +175,15 @@ func (c *Controller) setTokenExpiry(ctx context.Context, secret []byte, periodMs
 		next.ExpirationTimestamp = expiryMs
 		return &next, nil
 	})
-	if code, _ = answer(cmp.Or(c.refusal, err)); err != nil {
+	code = errorCode(cmp.Or(c.refusal, err))
+	if err != nil {
 		return -1, code
 	}
 	return expiryMs, 0
 }
 
-// findToken returns the id of the token with an HMAC, among those that img has and searched lacks.
+// findToken returns the id of the token whose HMAC is secret, or "". It skips the tokens in searched, an earlier image that was
+// searched already.
 func (c *Controller) findToken(secret []byte, img, searched *metadata.Image) string {
 	for t := range img.DelegationTokens() {
 		if searched.DelegationToken(t.TokenID) == nil && hmac.Equal(secret, auth.TokenHMAC(c.tokenSecret(), t.TokenID)) {
@@ -185,7 +193,7 @@ func (c *Controller) findToken(secret []byte, img, searched *metadata.Image) str
 	return ""
 }
 
-// runTokenExpiry removes expired tokens from the metadata. Logins refuse them before that.
+// runTokenExpiry removes expired tokens from the metadata. Logins refuse an expired token even before it is removed.
 func (c *Controller) runTokenExpiry() {
 	interval := c.static("delegation.token.expiry.check.interval.ms").Duration(time.Millisecond)
 	for timing.Sleep(c.ctx, interval) {

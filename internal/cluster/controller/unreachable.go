@@ -9,21 +9,22 @@ import (
 )
 
 const (
-	// certificateMargin keeps leadership from a voter whose certificate is about to expire too, as those of one cluster often do.
+	// certificateMargin is how long a voter's certificate must still be valid for it to take over. The certificates of one cluster
+	// often expire together.
 	certificateMargin = time.Minute
-	// yieldedSessions is for how many session timeouts a controller that has yielded takes over from no other.
-	// If the brokers' heartbeats reach no voter, leadership thus passes to each once, and the last one fences them.
+	// yieldedSessions is the number of session timeouts for which a controller that has given up leadership does not take it back. So
+	// if heartbeats reach no voter, each voter leads once, and the last one fences the brokers.
 	yieldedSessions = 10
 )
 
-// reachability moves leadership from a controller that brokers cannot reach to one that they can. It belongs to runSessions. keeps I14
+// reachability moves leadership from a controller that brokers cannot reach to one that they can. Only runSessions uses it. keeps I14
 type reachability struct {
 	c                   *Controller
-	timeout             time.Duration // of a session
+	timeout             time.Duration // broker.session.timeout.ms
 	yieldedAt, failedAt time.Time
 }
 
-// review tells the quorum whether this voter could serve the brokers, and yields if its certificate has expired.
+// review tells the quorum whether this voter could serve the brokers, and gives up leadership if its certificate has expired.
 func (r *reachability) review() {
 	c := r.c
 	yieldedLately := time.Since(r.yieldedAt) < yieldedSessions*r.timeout
@@ -33,7 +34,8 @@ func (r *reachability) review() {
 	}
 }
 
-// yieldsBeforeFencing is asked when a broker's session has expired. It reports whether another voter has taken over.
+// yieldsBeforeFencing is called when a broker's session has expired. If most brokers' heartbeats are overdue, it gives up leadership.
+// It reports whether another voter has taken over.
 func (r *reachability) yieldsBeforeFencing() bool {
 	c := r.c
 	overdue := func(b *metadata.Broker) bool {
@@ -66,7 +68,8 @@ func (r *reachability) certificateExpiresWithin(d time.Duration) bool {
 	return certificate != nil && time.Until(certificate.NotAfter) < d
 }
 
-// yield reports whether another voter has taken over. A transfer blocks writes, so one that failed is not repeated at once.
+// yield tries to hand over leadership, and reports whether another voter has taken over. A transfer blocks writes, so a failed one is
+// not repeated within a session timeout.
 func (r *reachability) yield(cause string) bool {
 	if time.Since(r.failedAt) < r.timeout {
 		return false

@@ -10,23 +10,24 @@ import (
 	"github.com/quire-log/quire/internal/cluster/quorum"
 )
 
-// onQuorum runs a request that the leader of the quorum answers itself. Such requests name a node
-// that does not lead by NOT_LEADER_OR_FOLLOWER.
+// onQuorum runs a request that the quorum's leader handles without the controller's writer. In these APIs, a node that does not lead
+// answers NOT_LEADER_OR_FOLLOWER instead of NOT_CONTROLLER.
 func (c *Controller) onQuorum(ctx context.Context, do func() error) (code int16, message *string) {
 	if c.refusal != nil {
-		return answer(c.refusal)
+		return codeAndMessage(c.refusal)
 	}
 	err := noteDeposed(ctx, do())
 	if errors.Is(err, quorum.ErrNotLeader) {
 		return kerr.NotLeaderForPartition.Code, nil
 	}
-	return answer(err)
+	return codeAndMessage(err)
 }
 
 func (c *Controller) describeQuorum(ctx context.Context, r *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumResponse {
 	resp := r.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	code, message := c.onQuorum(ctx, func() error {
-		if resp = c.quorum.Describe(r); !c.active() {
+		resp = c.quorum.Describe(r)
+		if !c.active() {
 			return quorum.ErrNotLeader
 		}
 		return nil

@@ -18,26 +18,26 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// A draft is what a decision reads.
+// A draft is the metadata that a decision reads, including the results of earlier decisions that are not committed yet.
 type draft struct {
-	// img includes every earlier operation, committed or not. Nobody may learn of it before write returns.
+	// img must not be shown to any client before write returns, because its records may never be committed.
 	img *metadata.Image
 	// next is the offset that the first record will have.
 	next metadata.Offset
 }
 
-// An operation waits for the writer.
+// An operation is a decision that waits for the writer goroutine.
 type operation struct {
 	decide func(draft) ([]kmeta.Record, error)
-	done   chan error // of capacity 1
+	done   chan error // buffered, so that the writer never blocks on it
 }
 
-// groupMax bounds the operations that share a commit, and so how long the first of them waits.
+// groupMax bounds the operations that share a commit, and with that the time that the first of them waits.
 const groupMax = 512
 
-// write runs decide after every earlier operation, and returns when its records, and all that it saw,
-// are committed and in Image. decide runs on the writer's goroutine, must not wait, and must not call write.
-// If ctx ends before the operation's turn, nothing is written.
+// write runs decide after every earlier operation. It returns when the new records, and all records that decide saw, are committed and
+// in Image. decide runs on the writer goroutine, so it must not block or call write. If ctx ends before the operation's turn, nothing
+// is written.
 func (c *Controller) write(ctx context.Context, decide func(draft) ([]kmeta.Record, error)) (err error) {
 	if c.refusal != nil {
 		return c.refusal
@@ -58,17 +58,19 @@ func (c *Controller) write(ctx context.Context, decide func(draft) ([]kmeta.Reco
 	return noteDeposed(ctx, err)
 }
 
-// withLosses adds to a decision the losses that its elections cause. keeps I13
+// withLosses wraps a decision, so that the losses of its unclean elections are stored with its records. keeps I13
 func withLosses(decide func(draft) ([]kmeta.Record, error)) func(draft) ([]kmeta.Record, error) {
 	return func(d draft) ([]kmeta.Record, error) {
 		recs, err := decide(d)
 		if losses := electionLosses(d.img, recs); len(losses) > 0 {
-			recs = slices.Concat(lossRecords(d.img, losses), recs) // first, in case a crash cuts a change of many batches
+			// The losses go first, in case a crash interrupts a change of several batches.
+			recs = slices.Concat(lossRecords(d.img, losses), recs)
 		}
 		return recs, err
 	}
 }
 
+// runWriter activates the controller when its node is elected, and commits the waiting operations in groups.
 func (c *Controller) runWriter() {
 	var group []*operation
 	for {
@@ -125,7 +127,7 @@ func (c *Controller) commit(group []*operation) {
 	}
 }
 
-// decideSafely keeps a fault of one decision from ending the node.
+// decideSafely turns a panic in a decision into an error, so that one faulty decision does not stop the node.
 func decideSafely(decide func(draft) ([]kmeta.Record, error), d draft) (recs []kmeta.Record, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -142,7 +144,7 @@ const (
 
 // add replays recs on the draft and returns their batches. After an error the draft is unchanged. keeps I2
 func (d *draft) add(recs []kmeta.Record, epoch metadata.Epoch) (batches []record.Batch, err error) {
-	parts, err := cut(d.img, recs)
+	parts, err := splitIntoBatches(d.img, recs)
 	if err != nil {
 		return nil, err
 	}
@@ -165,13 +167,14 @@ func (d *draft) add(recs []kmeta.Record, epoch metadata.Epoch) (batches []record
 	return batches, nil
 }
 
-// recordOverhead bounds what a record has beside its value: four varints and three bytes.
+// recordOverhead bounds the bytes of a record other than its value: four varints and three bytes.
 const recordOverhead = 32
 
-// cut puts recs into batches that are small enough; more than one stand between the records of a metadata transaction, which levels
-// before 3.6-IV1 lack: there a crash may leave the first batches alone. What clients ask for is not bounded by what a batch may hold, so
-// a record that no batch could hold is refused here, before any is written: a failed append would end all writing.
-func cut(img *metadata.Image, recs []kmeta.Record) ([][]kmeta.Record, error) {
+// splitIntoBatches splits recs into batches within the size limits. Several batches are wrapped in a metadata transaction. Before
+// 3.6-IV1 there are no transactions, so a crash may leave only the first batches.
+// A client can request a record that fits into no batch. Such a record is refused here, before anything is written, because a failed
+// append would stop all writes.
+func splitIntoBatches(img *metadata.Image, recs []kmeta.Record) ([][]kmeta.Record, error) {
 	var batches [][]kmeta.Record
 	var value []byte
 	first, size := 0, record.HeaderSize
@@ -179,7 +182,8 @@ func cut(img *metadata.Image, recs []kmeta.Record) ([][]kmeta.Record, error) {
 		value = kmeta.AppendValue(value[:0], r, kmeta.VersionAt(r, img.MetadataVersion()))
 		n := len(value) + recordOverhead
 		if record.HeaderSize+n > batchBytesMax {
-			return nil, refuse(kerr.RecordListTooLarge, fmt.Sprintf("The metadata record of the change has %d bytes, more than a batch may have (%d).", len(value), batchBytesMax))
+			return nil, refuse(kerr.RecordListTooLarge,
+				fmt.Sprintf("The metadata record of the change has %d bytes, more than a batch may have (%d).", len(value), batchBytesMax))
 		}
 		if size+n > batchBytesMax || i-first == batchRecordsMax {
 			batches = append(batches, recs[first:i])
@@ -196,7 +200,7 @@ func cut(img *metadata.Image, recs []kmeta.Record) ([][]kmeta.Record, error) {
 	return batches, nil
 }
 
-// encodeBatch writes records at the versions of a level of metadata.version. keeps I5
+// encodeBatch encodes recs as one batch, at the record versions of that metadata.version. keeps I5
 func encodeBatch(recs []kmeta.Record, level int16) (record.Batch, error) {
 	now := time.Now().UnixMilli()
 	b := record.NewBuilder()

@@ -11,7 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// publishAddress corrects this voter's endpoints in the voters record.
+// publishAddress updates this voter's endpoints in the voters record whenever they are outdated.
 func (q *Quorum) publishAddress() {
 	backoff := timing.Backoff{Max: time.Minute}
 	for {
@@ -22,7 +22,8 @@ func (q *Quorum) publishAddress() {
 		if err := q.updateOwnVoter(s); err == nil {
 			backoff.Reset()
 		} else if q.ctx.Err() == nil {
-			q.o.Logger.Warn("cannot publish this voter's address yet", "address", q.ownAddress(), "listed", s.Voters.Address(q.o.NodeID), "error", err)
+			q.o.Logger.Warn("cannot publish this voter's address yet",
+				"address", q.ownAddress(), "listed", s.Voters.Address(q.o.NodeID), "error", err)
 		}
 		timing.Sleep(q.ctx, time.Second+backoff.Next())
 	}
@@ -31,7 +32,9 @@ func (q *Quorum) publishAddress() {
 // addressOutdated reports whether the voters record should get this node's address now. The machine's own name does not
 // replace a host that was given to kafka-storage format or add-controller, since the other voters may know only that one.
 func (q *Quorum) addressOutdated(s Status) bool {
-	if s.Voters.KRaftVersion == 0 || !q.votesIn(s.Voters) || s.Leader < 0 || s.Leader == q.o.NodeID && !s.Active {
+	isDynamicVoter := s.Voters.KRaftVersion != 0 && q.votesIn(s.Voters)
+	leaderReady := s.Leader >= 0 && (s.Leader != q.o.NodeID || s.Active)
+	if !isDynamicVoter || !leaderReady {
 		return false
 	}
 	listed, own := s.Voters.Address(q.o.NodeID), q.ownAddress()
@@ -45,9 +48,14 @@ func (q *Quorum) updateOwnVoter(s Status) error {
 	ctx, cancel := context.WithTimeout(q.ctx, 2*q.liveWithin())
 	defer cancel()
 	if s.Active {
-		return q.replaceVoter(ctx, kmeta.QuorumVoter{VoterID: q.o.NodeID, VoterDirectoryID: q.o.DirectoryID, Endpoints: q.o.Endpoints, KRaftVersionFeature: supportedKRaftVersions})
+		return q.replaceVoter(ctx, kmeta.QuorumVoter{
+			VoterID: q.o.NodeID, VoterDirectoryID: q.o.DirectoryID, Endpoints: q.o.Endpoints,
+			KRaftVersionFeature: supportedKRaftVersions,
+		})
 	}
-	req := &kmsg.UpdateRaftVoterRequest{ClusterID: &q.o.ClusterID, CurrentLeaderEpoch: int32(s.Epoch), VoterID: q.o.NodeID, VoterDirectoryID: q.o.DirectoryID}
+	req := &kmsg.UpdateRaftVoterRequest{
+		ClusterID: &q.o.ClusterID, CurrentLeaderEpoch: int32(s.Epoch), VoterID: q.o.NodeID, VoterDirectoryID: q.o.DirectoryID,
+	}
 	req.KRaftVersionFeature.MaxSupportedVersion = supportedKRaftVersions.MaxSupportedVersion
 	for _, e := range q.o.Endpoints {
 		req.Listeners = append(req.Listeners, kmsg.UpdateRaftVoterRequestListener{Name: e.Name, Host: e.Host, Port: e.Port})

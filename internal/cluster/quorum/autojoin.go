@@ -10,10 +10,12 @@ import (
 	"github.com/quire-log/quire/internal/base/timing"
 )
 
-// AutoJoin asks the leader to make this controller a voter whenever it is none, until ctx ends.
+// AutoJoin asks the leader to add this controller to the voters whenever it is not one of them. It returns when ctx ends.
 func (q *Quorum) AutoJoin(ctx context.Context) {
 	for timing.Sleep(ctx, time.Second) {
-		s, err := q.status.Await(ctx, func(s Status) bool { return s.LeaderAddress != "" && s.Voters.KRaftVersion > 0 && !q.votesIn(s.Voters) })
+		s, err := q.status.Await(ctx, func(s Status) bool {
+			return s.LeaderAddress != "" && s.Voters.KRaftVersion > 0 && !q.votesIn(s.Voters)
+		})
 		if err != nil {
 			return
 		}
@@ -23,10 +25,12 @@ func (q *Quorum) AutoJoin(ctx context.Context) {
 	}
 }
 
-// join takes one step: it removes the voter that this node was on a former disk, or adds this node.
+// join sends one request to the leader. If a voter has this node's id and a former directory id, it removes that voter. Otherwise it
+// adds this node.
 func (q *Quorum) join(ctx context.Context, s Status) error {
 	if former, ok := s.Voters.find(q.o.NodeID); ok {
-		resp, err := q.pool.Request(ctx, s.LeaderAddress, &kmsg.RemoveRaftVoterRequest{ClusterID: &q.o.ClusterID, VoterID: q.o.NodeID, VoterDirectoryID: former.VoterDirectoryID})
+		req := &kmsg.RemoveRaftVoterRequest{ClusterID: &q.o.ClusterID, VoterID: q.o.NodeID, VoterDirectoryID: former.VoterDirectoryID}
+		resp, err := q.pool.Request(ctx, s.LeaderAddress, req)
 		if err != nil {
 			return err
 		}

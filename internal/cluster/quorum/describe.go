@@ -18,7 +18,7 @@ const (
 	observersMax   = 10_000
 )
 
-// An observerTable is the progress of the nodes that fetch from this one.
+// An observerTable tracks the progress of the nodes that fetch from this one.
 type observerTable struct {
 	mu       lock.Mutex
 	progress map[replicaKey]progress
@@ -29,12 +29,14 @@ type progress struct {
 	fetchedAt, caughtUpAt time.Time
 }
 
-func (t *observerTable) note(key replicaKey, end, leaderEnd Offset) {
+// recordFetch records a fetch from offset end, at a time when the leader's high watermark was leaderEnd.
+func (t *observerTable) recordFetch(key replicaKey, end, leaderEnd Offset) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p, known := t.progress[key]
 	if !known {
-		if t.expire(); key.id < 0 || len(t.progress) >= observersMax {
+		t.expire()
+		if key.id < 0 || len(t.progress) >= observersMax {
 			return
 		}
 	}
@@ -68,10 +70,11 @@ func (p progress) describe(key replicaKey) replicaState {
 	}
 }
 
-// Describe answers DescribeQuorum. Only the leader knows the answer. It never waits for the disk.
+// Describe answers DescribeQuorum, which succeeds only on the leader. It never waits for the disk.
 func (q *Quorum) Describe(req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
-	known := len(req.Topics) == 1 && req.Topics[0].Topic == metadataTopic && len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0
+	onePartition := len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1
+	known := onePartition && req.Topics[0].Topic == metadataTopic && req.Topics[0].Partitions[0].Partition == 0
 	for _, t := range req.Topics {
 		rt := kmsg.DescribeQuorumResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
@@ -93,18 +96,18 @@ func (q *Quorum) Describe(req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumR
 func (q *Quorum) describe(resp *kmsg.DescribeQuorumResponse, r *kmsg.DescribeQuorumResponseTopicPartition) *kerr.Error {
 	now, report := q.reportTime(), q.report.Load()
 	s := report.status
-	if s.Leader != q.o.NodeID || q.status.Load().Leader != q.o.NodeID { // see disown
+	if s.Leader != q.o.NodeID || q.status.Load().Leader != q.o.NodeID { // withdrawLeadership changes only the status
 		return kerr.NotLeaderForPartition
 	}
 	r.LeaderID, r.LeaderEpoch, r.HighWatermark = s.Leader, int32(s.Epoch), int64(s.HighWatermark)
 	for _, v := range s.Voters.Members {
 		key, p := replicaKey{v.VoterID, v.VoterDirectoryID}, progress{end: -1}
-		if follower, ok := report.followers[key.id]; key.id == q.o.NodeID {
+		if key.id == q.o.NodeID {
 			p = progress{end: s.End, fetchedAt: now, caughtUpAt: now}
-		} else if ok {
+		} else if follower, ok := report.followers[key.id]; ok {
 			p = follower
 		}
-		if q.soleIn(s.Voters) { // shown like Kafka's standalone node, though a static voter has no directory id
+		if q.soleIn(s.Voters) { // a static voter has no directory id, but Kafka's standalone node shows one
 			key = q.self()
 		}
 		r.CurrentVoters = append(r.CurrentVoters, p.describe(key))

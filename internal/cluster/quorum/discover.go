@@ -16,7 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// A Cluster is what a node without an identity can learn from the active controller.
+// A Cluster is what an unformatted node learns about a cluster from its active controller.
 type Cluster struct {
 	ID            string
 	LeaderAddress string
@@ -24,7 +24,7 @@ type Cluster struct {
 	metalog.Contents
 }
 
-// A WrongTargetError is a failure of Discover that waiting does not cure.
+// A WrongTargetError is a failure of Discover that a retry cannot fix.
 type WrongTargetError struct{ error }
 
 func (e WrongTargetError) Unwrap() error { return e.error }
@@ -33,13 +33,13 @@ func wrongTarget(format string, args ...any) error {
 	return WrongTargetError{fmt.Errorf(format, args...)}
 }
 
-// Discover makes one attempt to read the cluster of the controllers at addresses. It leaves no trace there.
-// controller says that the caller has that role.
+// Discover makes one attempt to read the metadata of the cluster whose controllers are at addresses. It changes nothing in that
+// cluster. controller says whether the caller has the controller role.
 func Discover(ctx context.Context, d *peer.Dialer, addresses []string, controller bool) (*Cluster, error) {
 	answers, problems := make([]*Cluster, len(addresses)), make([]error, len(addresses))
 	var asking sync.WaitGroup
 	for i, address := range addresses {
-		asking.Go(func() { answers[i], problems[i] = introduce(ctx, d, address, controller) })
+		asking.Go(func() { answers[i], problems[i] = askClusterID(ctx, d, address, controller) })
 	}
 	asking.Wait()
 	var c *Cluster
@@ -50,7 +50,8 @@ func Discover(ctx context.Context, d *peer.Dialer, addresses []string, controlle
 			return nil, problems[i]
 		case a == nil:
 		case c != nil && a.ID != c.ID:
-			return nil, wrongTarget("%s belongs to cluster %s, and %s to cluster %s: name the controllers of one cluster", first, c.ID, addresses[i], a.ID)
+			return nil, wrongTarget("%s belongs to cluster %s, and %s to cluster %s: name the controllers of one cluster",
+				first, c.ID, addresses[i], a.ID)
 		case c == nil || c.LeaderAddress == "" || a.LeaderAddress == addresses[i]:
 			c, first = a, addresses[i]
 		}
@@ -64,14 +65,14 @@ func Discover(ctx context.Context, d *peer.Dialer, addresses []string, controlle
 	return c, c.read(ctx, d)
 }
 
-// FindLeader returns the address of the active controller if one of the controllers at addresses knows one, or else "".
-// It fails if one answers but will not say.
+// FindLeader returns the address of the active controller, or "" if no controller at addresses knows one. It fails if an address
+// refuses the question or is not a controller listener.
 func FindLeader(ctx context.Context, d *peer.Dialer, addresses []string, clusterID string) (string, error) {
 	leaders, refusals := make([]string, len(addresses)), make([]error, len(addresses))
 	var asking sync.WaitGroup
 	for i, address := range addresses {
 		asking.Go(func() {
-			c, err := introduce(ctx, d, address, false)
+			c, err := askClusterID(ctx, d, address, false)
 			if _, refused := errors.AsType[WrongTargetError](err); refused {
 				refusals[i] = err
 			} else if err == nil && c.ID == clusterID {
@@ -83,8 +84,8 @@ func FindLeader(ctx context.Context, d *peer.Dialer, addresses []string, cluster
 	return cmp.Or(leaders...), cmp.Or(refusals...)
 }
 
-// introduce asks one address for its cluster id and its leader.
-func introduce(ctx context.Context, d *peer.Dialer, address string, controller bool) (*Cluster, error) {
+// askClusterID asks the controller at an address for its cluster id and its leader.
+func askClusterID(ctx context.Context, d *peer.Dialer, address string, controller bool) (*Cluster, error) {
 	conn, err := d.Connect(ctx, address)
 	if err != nil {
 		return nil, err
@@ -93,7 +94,8 @@ func introduce(ctx context.Context, d *peer.Dialer, address string, controller b
 	ctx, cancel := context.WithTimeout(ctx, 2*d.Timeout())
 	defer cancel()
 	if conn.Serves(kmsg.Metadata) {
-		return nil, wrongTarget("%s is a broker's listener for clients, not a controller listener: %s", address, adviseControllers(ctx, conn))
+		return nil, wrongTarget("%s is a broker's listener for clients, not a controller listener: %s",
+			address, adviseControllers(ctx, conn))
 	}
 	if controller && conn.Serves(kmsg.Vote) {
 		return nil, wrongTarget("%w; to join as a broker only, set process.roles=broker", kafkaVoter(address))
@@ -105,7 +107,8 @@ func introduce(ctx context.Context, d *peer.Dialer, address string, controller b
 	}
 	switch err := kerr.ErrorForCode(resp.ErrorCode); {
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
-		return nil, wrongTarget("%s does not tell this node the cluster id: its principal needs Alter and ClusterAction on the cluster, or a place in super.users (%s)", address, kerr.ClusterAuthorizationFailed.Message)
+		return nil, wrongTarget("%s does not tell this node the cluster id: its principal needs Alter and ClusterAction on the cluster, "+
+			"or a place in super.users (%s)", address, kerr.ClusterAuthorizationFailed.Message)
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", address, err)
 	case resp.ClusterID == "":
@@ -123,7 +126,8 @@ func introduce(ctx context.Context, d *peer.Dialer, address string, controller b
 	return c, nil
 }
 
-// adviseControllers asks a broker for the addresses that should have been given.
+// adviseControllers returns advice for a user who gave a broker's address instead of a controller's. It asks that broker for the
+// controllers' addresses.
 func adviseControllers(ctx context.Context, broker *peer.Conn) string {
 	_, voters, err := askQuorum(ctx, broker)
 	if err != nil {
@@ -136,25 +140,32 @@ func adviseControllers(ctx context.Context, broker *peer.Conn) string {
 		}
 	}
 	if len(addresses) == 0 {
-		return "that node has none, so restart it with one, as in --override listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093, and give that address"
+		return "that node has none, so restart it with one, as in --override listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093, " +
+			"and give that address"
 	}
 	return "the controllers are at " + strings.Join(addresses, ",")
 }
 
-func askQuorum(ctx context.Context, conn *peer.Conn) (p kmsg.DescribeQuorumResponseTopicPartition, voters []kmsg.DescribeQuorumResponseNode, err error) {
-	req := &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: metadataTopic, Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}}
+func askQuorum(
+	ctx context.Context, conn *peer.Conn,
+) (p kmsg.DescribeQuorumResponseTopicPartition, voters []kmsg.DescribeQuorumResponseNode, err error) {
+	req := &kmsg.DescribeQuorumRequest{
+		Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: metadataTopic, Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}},
+	}
 	resp, err := req.RequestWith(ctx, conn)
 	if err != nil {
 		return p, nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return p, nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the DescribeQuorum response does not have exactly one partition"))
+		return p, nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode),
+			errors.New("the DescribeQuorum response does not have exactly one partition"))
 	}
 	p = resp.Topics[0].Partitions[0]
 	return p, resp.Nodes, kerr.ErrorForCode(p.ErrorCode)
 }
 
-// read replays the leader's metadata log up to its high watermark. It fetches without a replica id, so it is no observer.
+// read replays the leader's metadata log up to its high watermark. It fetches without a replica id, so the leader does not list it as
+// an observer.
 func (c *Cluster) read(ctx context.Context, d *peer.Dialer) error {
 	conn, err := d.Connect(ctx, c.LeaderAddress)
 	if err != nil {
@@ -164,15 +175,18 @@ func (c *Cluster) read(ctx context.Context, d *peer.Dialer) error {
 	c.Quorum, _, err = askQuorum(ctx, conn)
 	scan := metalog.NewScan()
 	for end := Offset(0); err == nil && int64(end) < c.Quorum.HighWatermark; {
-		before := end
 		err = c.fetch(ctx, conn, scan)
-		if end, _ = scan.Position(); err == nil && end <= before {
-			err = fmt.Errorf("it sends nothing after offset %d", before)
+		next, _ := scan.Position()
+		if err == nil && next <= end {
+			err = fmt.Errorf("it sends nothing after offset %d", end)
 		}
+		end = next
 	}
-	switch c.Contents = scan.Contents(); {
+	c.Contents = scan.Contents()
+	switch {
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
-		return wrongTarget("%s does not give this node the metadata log: its principal needs ClusterAction on the cluster (%s)", c.LeaderAddress, kerr.ClusterAuthorizationFailed.Message)
+		return wrongTarget("%s does not give this node the metadata log: its principal needs ClusterAction on the cluster (%s)",
+			c.LeaderAddress, kerr.ClusterAuthorizationFailed.Message)
 	case err != nil:
 		return fmt.Errorf("the active controller at %s: %w", c.LeaderAddress, err)
 	case c.Image.MetadataVersion() <= 0:
@@ -184,10 +198,14 @@ func (c *Cluster) read(ctx context.Context, d *peer.Dialer) error {
 func (c *Cluster) fetch(ctx context.Context, conn *peer.Conn, scan *metalog.Scan) error {
 	end, epoch := scan.Position()
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.FetchOffset, p.LastFetchedEpoch, p.CurrentLeaderEpoch, p.PartitionMaxBytes = int64(end), int32(epoch), c.Quorum.LeaderEpoch, metalog.ReadBytes
+	p.FetchOffset, p.LastFetchedEpoch = int64(end), int32(epoch)
+	p.CurrentLeaderEpoch = c.Quorum.LeaderEpoch
+	p.PartitionMaxBytes = metalog.ReadBytes
 	req := kmsg.NewPtrFetchRequest()
-	req.ClusterID, req.ReplicaID, req.ReplicaState.ID, req.MaxBytes = &c.ID, -1, -1, metalog.ReadBytes
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: metadataTopic, TopicID: metadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	req.ClusterID = &c.ID
+	req.ReplicaID, req.ReplicaState.ID = -1, -1
+	req.MaxBytes = metalog.ReadBytes
+	req.Topics = metadataFetchTopics(p)
 	resp, err := req.RequestWith(ctx, conn)
 	if err != nil {
 		return err
@@ -200,12 +218,13 @@ func (c *Cluster) fetch(ctx context.Context, conn *peer.Conn, scan *metalog.Scan
 		return err
 	}
 	if r.SnapshotID.EndOffset <= 0 {
-		return scan.Add(slices.Clone(r.RecordBatches)) // the image may keep views of it
+		return scan.Add(slices.Clone(r.RecordBatches)) // the image may point into these bytes
 	}
 	id := metalog.SnapshotID{End: Offset(r.SnapshotID.EndOffset), Epoch: Epoch(r.SnapshotID.Epoch)}
 	from := kmsg.NewFetchSnapshotRequest()
 	from.ClusterID, from.ReplicaID = &c.ID, -1
-	s, err := downloadSnapshot(id, from, Epoch(c.Quorum.LeaderEpoch), [16]byte{}, func(req kmsg.Request) (kmsg.Response, error) { return conn.Request(ctx, req) })
+	send := func(req kmsg.Request) (kmsg.Response, error) { return conn.Request(ctx, req) }
+	s, err := downloadSnapshot(id, from, Epoch(c.Quorum.LeaderEpoch), [16]byte{}, send)
 	if err == nil {
 		scan.Install(s)
 	}

@@ -11,8 +11,12 @@
 //	I6  a voter that may have lost its log helps no candidate that may lack a committed record
 //	I7  no message from a peer can stop this node, except by I9 and I11
 //	I8  a node that waits for its disk stops answering as the leader once another voter may have taken over
-//	I9  after a recovery, no former voter affects the new quorum, and no node drops newer metadata unasked;
+//	I9  after a recovery, no former voter affects the new quorum, and no node drops newer metadata by itself;
 //	    a node yields to the new quorum only while its own has no leader
 //	I10 the configuration never makes a node a voter of a log that another set of voters wrote
 //	I11 a node that has been the only voter since its start follows no leader: it stops, because its disk is an old copy
+//
+// A Quorum runs goroutines that process incoming messages (runInbox), drive raft's clock (runTicks), fetch from the leader
+// (runObserver), update this voter's address (publishAddress), and send and handle recovery notices (runNotices, handleNotices).
+// Each connection to another voter has a goroutine that sends and one that watches it. All use raft through drive, under one lock.
 package quorum

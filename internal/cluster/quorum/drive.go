@@ -18,7 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// restartRaft builds a follower from what is durable, as a restart of the process would. mu is held.
+// restartRaft replaces the raft node by a new follower with the durable state, as a restart of the process would. mu is held.
 func (q *Quorum) restartRaft() (err error) {
 	if q.voters.source != q.log.Voters() {
 		q.voters = q.currentVoters()
@@ -34,7 +34,7 @@ func (q *Quorum) restartRaft() (err error) {
 	return err
 }
 
-// drive gives raft one input, and then does all that raft asks for. Every use of raft goes through it.
+// drive gives raft one input, and then stores, sends and commits what raft asks for. Every use of raft goes through drive.
 func (q *Quorum) drive(input func() error) (err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -69,14 +69,15 @@ func (q *Quorum) drive(input func() error) (err error) {
 	return err
 }
 
-// A contradiction is a failed assertion of raft about a peer's message. It ends the input, and drive starts raft again.
+// A contradiction is an assertion in raft that failed on a peer's message. drive drops that message and restarts raft.
 type contradiction struct{ assertion any }
 
 func (c contradiction) Error() string {
 	return fmt.Sprintf("a message contradicts this node's metadata log: %v", c.assertion)
 }
 
-// stepPeer gives raft a message from another node. Only here can a failed assertion be that node's fault. keeps I7
+// stepPeer gives raft a message from another node. A failed assertion in raft may be that node's fault here, so it becomes a
+// contradiction instead of stopping this node. keeps I7
 func (q *Quorum) stepPeer(m *pb.Message) error {
 	defer func() {
 		switch p := recover().(type) {
@@ -93,7 +94,8 @@ func (q *Quorum) stepPeer(m *pb.Message) error {
 	return q.raft.Step(m)
 }
 
-// diskFailed drops what raft has not stored. A full disk is tried again; any other error is final.
+// diskFailed handles an error of the metadata log. After a temporary error, such as a full disk, it truncates the unflushed batches and
+// restarts raft, so that the write is retried. Any other error fails the log for good.
 func (q *Quorum) diskFailed(err error) error {
 	if _, final := errors.AsType[*storage.FailedError](err); !final && storage.IsTemporary(err) {
 		undo := q.log.Truncate(max(q.stable, q.log.Committed()))
@@ -111,7 +113,7 @@ func (q *Quorum) diskFailed(err error) error {
 	return q.err
 }
 
-// handleReady stores, then sends, then commits. keeps I3
+// handleReady processes one raft.Ready: it stores the new state, then sends the messages, and then commits. keeps I3
 func (q *Quorum) handleReady() error {
 	rd := q.raft.Ready()
 	if rd.MustSync || !raft.IsEmptySnap(rd.Snapshot) {
@@ -127,7 +129,7 @@ func (q *Quorum) handleReady() error {
 	}
 	q.raft.Advance(rd)
 	for _, m := range rd.Messages {
-		if m.GetType() == pb.MsgSnap { // the follower fetches the file itself; probes find out when it is done
+		if m.GetType() == pb.MsgSnap { // the follower downloads the snapshot itself, and raft's probes notice when it is done
 			q.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFinish)
 		}
 	}
@@ -164,6 +166,8 @@ func (q *Quorum) persist(rd raft.Ready) error {
 	return nil
 }
 
+// store writes raft's new entries to the log and flushes it. An empty first entry, with which raft begins a term, becomes a
+// LeaderChange batch.
 func (q *Quorum) store(entries []*pb.Entry) (err error) {
 	from := Offset(entries[0].GetIndex() - 1)
 	if len(entries[0].Data) == 0 { // keeps I2
@@ -179,7 +183,7 @@ func (q *Quorum) store(entries []*pb.Entry) (err error) {
 			return err
 		}
 	}
-	if q.log.End() <= from { // else propose has appended them
+	if q.log.End() <= from { // on the leader, propose has appended the batches already
 		for _, b := range q.batchesOf(entries) {
 			if err := q.log.Append(b); err != nil {
 				return err
@@ -197,7 +201,9 @@ func (q *Quorum) leaderChangeRecord() *kmeta.LeaderChange {
 	change := &kmeta.LeaderChange{LeaderID: q.o.NodeID}
 	for _, id := range q.voters.IDs() {
 		change.Voters = append(change.Voters, kmeta.Voter{VoterID: id})
-		if p := q.peers[id]; id == q.o.NodeID || p != nil && p.granted == q.election.LeaderEpoch {
+		p := q.peers[id]
+		granted := p != nil && p.granted == q.election.LeaderEpoch
+		if id == q.o.NodeID || granted {
 			change.GrantingVoters = append(change.GrantingVoters, kmeta.Voter{VoterID: id})
 		}
 	}

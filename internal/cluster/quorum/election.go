@@ -20,9 +20,12 @@ func (q *Quorum) runTicks() {
 			return
 		}
 		interval := q.o.Timers.tick()
-		if s.Leader < 0 { // epochs without a leader suggest disks that are too slow for the timeout
-			interval = q.o.Timers.election() / electionTicks << min(max(s.Epoch-q.log.EpochBefore(s.End)-1, 0), 3)
-			interval = max(interval, min(lastWrite, slowDiskMax)*2/electionTicks) // the voters store their votes as slowly
+		if s.Leader < 0 {
+			// Epochs without a leader suggest that the disks are too slow for the timeout, so each one doubles it, up to three times.
+			failedEpochs := max(s.Epoch-q.log.EpochBefore(s.End)-1, 0)
+			interval = q.o.Timers.election() / electionTicks << min(failedEpochs, 3)
+			// The other voters probably need as long to store their votes as this node's last write took.
+			interval = max(interval, min(lastWrite, slowDiskMax)*2/electionTicks)
 		}
 		if !timing.Sleep(q.ctx, timing.UntilTick(q.o.NodeID, interval)) {
 			return
@@ -39,7 +42,7 @@ func (q *Quorum) runTicks() {
 	}
 }
 
-// driveAndLog is drive for an input that no caller waits for. Disk errors are logged where they occur.
+// driveAndLog calls drive for an input whose result no caller needs, and logs a failure. Disk errors are logged where they occur.
 func (q *Quorum) driveAndLog(input func() error) {
 	if err := q.drive(input); err != nil {
 		if s := q.status.Load(); s.Err == nil && !s.Stalled {
@@ -59,7 +62,8 @@ func (q *Quorum) planCampaign(absent int32) {
 	q.campaign = time.AfterFunc(stagger/3+time.Duration(rank)*stagger, func() {
 		q.driveAndLog(func() error {
 			planned := q.campaign != nil
-			if q.campaign = nil; !planned || q.raft.BasicStatus().RaftState == raft.StateCandidate {
+			q.campaign = nil
+			if !planned || q.raft.BasicStatus().RaftState == raft.StateCandidate {
 				return nil
 			}
 			return q.raft.Campaign()
@@ -67,17 +71,18 @@ func (q *Quorum) planCampaign(absent int32) {
 	})
 }
 
-// outranks reports whether the sender of a pre-vote request should be elected rather than this node: by its log, then by the
-// lower id. Two voters whose requests cross would grant both, and then each vote for itself. So the outranked one ignores the
-// grants that it gets. That lasts for one attempt, because the other may be unable to win. mu is held.
+// outranks reports whether the sender of a pre-vote request is a better candidate than this node: it has the newer log, or an equal log
+// and a lower id. Two voters whose requests cross would grant each other's, and then each would vote for itself. So the worse candidate
+// ignores the grants that it gets. It does so for one attempt only, because the other may be unable to win. mu is held.
 func (q *Quorum) outranks(m *message) bool {
 	own, theirs := q.position(), logPosition{Epoch(m.raft.GetLogTerm()), Offset(m.raft.GetIndex())}
-	return Epoch(m.raft.GetTerm()) > q.election.LeaderEpoch && q.voters.has(m.from) && (own.before(theirs) || own == theirs && m.from.id < q.o.NodeID)
+	betterCandidate := own.before(theirs) || (own == theirs && m.from.id < q.o.NodeID)
+	return Epoch(m.raft.GetTerm()) > q.election.LeaderEpoch && q.voters.has(m.from) && betterCandidate
 }
 
-// strandsSender reports whether m is the pre-vote request of a removed voter that has reached a later epoch than this leader's.
+// senderIsStranded reports whether m is the pre-vote request of a removed voter that has reached a later epoch than this leader's.
 // That node follows no leader of an earlier epoch, and raft ignores it, so it would never get metadata again. mu is held.
-func (q *Quorum) strandsSender(m *message) bool {
+func (q *Quorum) senderIsStranded(m *message) bool {
 	// A pre-vote is for the epoch after the sender's.
 	laterEpoch := m.raft.GetType() == pb.MsgPreVote && Epoch(m.raft.GetTerm())-1 > q.election.LeaderEpoch
 	removed := !q.voters.has(m.from) && m.position.before(q.position())
@@ -97,14 +102,18 @@ func (q *Quorum) transferLeadership(except int32) bool {
 	return q.transferTo(func(id int32) bool { return id != except })
 }
 
-// transferTo is transferLeadership among the eligible voters.
+// transferTo is like transferLeadership, but considers only the voters that eligible accepts.
 func (q *Quorum) transferTo(eligible func(id int32) bool) bool {
 	if !q.leads() {
 		return false
 	}
 	var best, match uint64
 	q.raft.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if p := q.peers[nodeID(id)]; p != nil && eligible(nodeID(id)) && time.Since(p.heardAt) < q.o.Timers.fetch() && pr.Match > match {
+		p := q.peers[nodeID(id)]
+		if p == nil || !eligible(nodeID(id)) {
+			return
+		}
+		if live := time.Since(p.heardAt) < q.o.Timers.fetch(); live && pr.Match > match {
 			best, match = id, pr.Match
 		}
 	})

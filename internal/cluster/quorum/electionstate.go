@@ -13,7 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// An electionState is the file quorum-state: one line of JSON, in the form that kraft.version demands.
+// An electionState is the content of the file quorum-state. The file is one line of JSON, whose format depends on kraft.version.
 type electionState struct {
 	LeaderID        int32
 	LeaderEpoch     Epoch
@@ -56,7 +56,10 @@ func decodeElectionState(data []byte) (electionState, error) {
 	if raw.LeaderID == nil || raw.LeaderEpoch == nil || *raw.LeaderEpoch < 0 {
 		return electionState{}, errors.New("leaderId or leaderEpoch is missing or negative")
 	}
-	q := electionState{LeaderID: *raw.LeaderID, LeaderEpoch: *raw.LeaderEpoch, VotedID: raw.VotedID, VotedDirectory: raw.Voted, DynamicVoters: raw.Version == 1}
+	q := electionState{
+		LeaderID: *raw.LeaderID, LeaderEpoch: *raw.LeaderEpoch, VotedID: raw.VotedID, VotedDirectory: raw.Voted,
+		DynamicVoters: raw.Version == 1,
+	}
 	for _, v := range raw.CurrentVoters {
 		q.CurrentVoterIDs = append(q.CurrentVoterIDs, v.VoterID)
 	}
@@ -65,7 +68,8 @@ func decodeElectionState(data []byte) (electionState, error) {
 
 const quorumStateFile = "quorum-state"
 
-// vote is whom the node supports in the epoch. Kafka drops votedId once it knows the leader.
+// vote returns the candidate that this node supports in the epoch, or -1. The leader counts, because Kafka drops votedId once it knows
+// the leader.
 func (q electionState) vote() int32 {
 	if q.VotedID >= 0 {
 		return q.VotedID
@@ -89,12 +93,13 @@ func readElection(fsys vfs.FS, dir string) (state electionState, found bool, err
 		return state, false, err
 	}
 	if state, err = decodeElectionState(data); err != nil {
-		return state, false, fmt.Errorf("%s is damaged: %w; move the file away, and the epoch is taken from the metadata log and the other voters", name, err)
+		return state, false, fmt.Errorf("%s is damaged: %w; move the file away, "+
+			"and the epoch is taken from the metadata log and the other voters", name, err)
 	}
 	return state, true, nil
 }
 
-// loadElection reads quorum-state, and settles the static voters by it. It reports whether the file exists.
+// loadElection reads quorum-state, and checks the static voters against it. It reports whether the file exists.
 func (q *Quorum) loadElection() (bool, error) {
 	state, found, err := readElection(q.o.FS, q.log.Dir())
 	if err != nil {
@@ -107,19 +112,21 @@ func (q *Quorum) loadElection() (bool, error) {
 	if !q.o.Controller || len(q.log.Voters().Members) > 0 {
 		return found, nil
 	}
-	return found, q.settleStaticVoters(state)
+	return found, q.resolveStaticVoters(state)
 }
 
 // saveElection writes quorum-state if the epoch, the vote or this node's leadership changed. keeps I3
 func (q *Quorum) saveElection() error {
 	status := q.raft.BasicStatus()
 	next := electionState{LeaderEpoch: Epoch(status.GetTerm()), LeaderID: nodeID(status.Lead), VotedID: nodeID(status.GetVote())}
-	leads := status.RaftState == raft.StateLeader || q.sole() && next.VotedID == q.o.NodeID
+	leads := status.RaftState == raft.StateLeader || (q.sole() && next.VotedID == q.o.NodeID)
 	if leads {
 		next.LeaderID = q.o.NodeID
 	}
 	stored := q.election
-	if next.LeaderEpoch == stored.LeaderEpoch && (next.VotedID < 0 || next.VotedID == stored.vote()) && (!leads || stored.LeaderID == q.o.NodeID) {
+	voteStored := next.VotedID < 0 || next.VotedID == stored.vote()
+	leadershipStored := !leads || stored.LeaderID == q.o.NodeID
+	if next.LeaderEpoch == stored.LeaderEpoch && voteStored && leadershipStored {
 		return nil
 	}
 	if next.LeaderID == next.VotedID {
@@ -133,8 +140,9 @@ func (q *Quorum) writeElection(next electionState) error {
 	voted, _ := q.voters.find(next.VotedID)
 	next.VotedDirectory = voted.VoterDirectoryID.String()
 	err := vfs.WriteFile(q.o.FS, path.Join(q.log.Dir(), quorumStateFile), next.encode())
-	if q.electionDue = storage.IsTemporary(err) && q.sole(); q.electionDue {
-		// Nobody else votes, and the LeaderChange batch records the epoch too.
+	q.electionDue = storage.IsTemporary(err) && q.sole()
+	if q.electionDue {
+		// A sole voter can postpone the write: no other node votes, and the LeaderChange batch records the epoch too.
 		q.o.Logger.Warn("no free space for quorum-state: the next metadata change writes it", "error", err)
 	} else if err != nil {
 		return err

@@ -20,18 +20,34 @@ const metadataTopic = "__cluster_metadata"
 
 var metadataTopicID = kmeta.UUID{15: 1}
 
-func (q *Quorum) foreign(clusterID *string) bool {
+// metadataFetchTopics returns the topics of a Fetch request for the metadata log.
+func metadataFetchTopics(p kmsg.FetchRequestTopicPartition) []kmsg.FetchRequestTopic {
+	return []kmsg.FetchRequestTopic{{Topic: metadataTopic, TopicID: metadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+}
+
+// fetchesOnlyMetadata reports whether a Fetch request is for the metadata log and nothing else.
+func fetchesOnlyMetadata(req *kmsg.FetchRequest) bool {
+	if len(req.Topics) != 1 {
+		return false
+	}
+	t := &req.Topics[0]
+	isMetadataTopic := t.TopicID == metadataTopicID || t.Topic == metadataTopic
+	return isMetadataTopic && len(t.Partitions) == 1 && t.Partitions[0].Partition == 0
+}
+
+func (q *Quorum) isOtherCluster(clusterID *string) bool {
 	return clusterID != nil && *clusterID != q.o.ClusterID
 }
 
-// leaderCode is why this node cannot answer for the leader of epoch, or 0.
+// leaderCode returns 0 if this node is the leader of epoch, and otherwise the error code for a fetch in that epoch.
 func (q *Quorum) leaderCode(s Status, epoch int32) int16 {
 	switch {
 	case Epoch(epoch) < s.Epoch:
 		return kerr.FencedLeaderEpoch.Code
 	case Epoch(epoch) > s.Epoch:
 		return kerr.UnknownLeaderEpoch.Code
-	case s.Leader != q.o.NodeID: // not s.Active: its first commit may need a voter that first needs its snapshot
+	case s.Leader != q.o.NodeID:
+		// s.Active is not required: the leader's first commit may depend on a voter that has to fetch a snapshot first.
 		return kerr.NotLeaderForPartition.Code
 	}
 	return 0
@@ -40,12 +56,11 @@ func (q *Quorum) leaderCode(s Status, epoch int32) int16 {
 // Fetch serves the metadata log to an observer. It sends committed records only.
 func (q *Quorum) Fetch(ctx context.Context, req *kmsg.FetchRequest) *kmsg.FetchResponse {
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
-	if q.foreign(req.ClusterID) {
+	if q.isOtherCluster(req.ClusterID) {
 		resp.ErrorCode = kerr.InconsistentClusterID.Code
 		return resp
 	}
-	if len(req.Topics) != 1 || req.Topics[0].TopicID != metadataTopicID && req.Topics[0].Topic != metadataTopic ||
-		len(req.Topics[0].Partitions) != 1 || req.Topics[0].Partitions[0].Partition != 0 {
+	if !fetchesOnlyMetadata(req) {
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
 	}
@@ -58,11 +73,13 @@ func (q *Quorum) Fetch(ctx context.Context, req *kmsg.FetchRequest) *kmsg.FetchR
 			resp.Brokers = []kmsg.FetchResponseBroker{{NodeID: s.Leader, Host: host, Port: int32(n)}}
 		}
 	}
-	resp.Topics = []kmsg.FetchResponseTopic{{Topic: metadataTopic, TopicID: metadataTopicID, Partitions: []kmsg.FetchResponseTopicPartition{r}}}
+	resp.Topics = []kmsg.FetchResponseTopic{
+		{Topic: metadataTopic, TopicID: metadataTopicID, Partitions: []kmsg.FetchResponseTopicPartition{r}},
+	}
 	return resp
 }
 
-// fetchPartition fills r, and returns the status that it holds for.
+// fetchPartition fills in the response r, and returns the status on which the response is based.
 func (q *Quorum) fetchPartition(ctx context.Context, req *kmsg.FetchRequest, r *kmsg.FetchResponseTopicPartition) Status {
 	p := &req.Topics[0].Partitions[0]
 	from, last := Offset(p.FetchOffset), Epoch(p.LastFetchedEpoch)
@@ -76,7 +93,9 @@ func (q *Quorum) fetchPartition(ctx context.Context, req *kmsg.FetchRequest, r *
 	}
 	base := q.log.Base()
 	r.LogStartOffset = int64(base.End)
-	if from < base.End || last < base.Epoch || from > 0 && from == base.End && last != base.Epoch {
+	beforeBase := from < base.End || last < base.Epoch
+	divergesAtBase := from > 0 && from == base.End && last != base.Epoch
+	if beforeBase || divergesAtBase {
 		newest := q.log.NewestSnapshot()
 		r.SnapshotID.EndOffset, r.SnapshotID.Epoch = int64(newest.End), int32(newest.Epoch)
 		return s
@@ -89,21 +108,23 @@ func (q *Quorum) fetchPartition(ctx context.Context, req *kmsg.FetchRequest, r *
 	if req.Version < 15 {
 		id = req.ReplicaID
 	}
-	q.observers.note(replicaKey{id, p.ReplicaDirectoryID}, from, s.HighWatermark)
+	q.observers.recordFetch(replicaKey{id, p.ReplicaDirectoryID}, from, s.HighWatermark)
 	known := s.HighWatermark
 	if p.HighWatermark != math.MaxInt64 {
 		known = Offset(p.HighWatermark)
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.MaxWaitMillis)*time.Millisecond)
 	defer cancel()
-	// When the wait ends, the answer is empty.
+	// A timeout is no error: the response then has no records.
 	s, _ = q.status.Await(ctx, func(s Status) bool {
-		return q.leaderCode(s, p.CurrentLeaderEpoch) != 0 || s.Active && s.HighWatermark > min(from, known)
+		hasNews := s.Active && s.HighWatermark > min(from, known)
+		return q.leaderCode(s, p.CurrentLeaderEpoch) != 0 || hasNews
 	})
 	if r.ErrorCode = q.leaderCode(s, p.CurrentLeaderEpoch); r.ErrorCode != 0 || !s.Active {
 		return s
 	}
-	if r.HighWatermark = int64(s.HighWatermark); from >= s.HighWatermark {
+	r.HighWatermark = int64(s.HighWatermark)
+	if from >= s.HighWatermark {
 		return s
 	}
 	batches, err := q.log.Read(from, s.HighWatermark)
@@ -120,7 +141,7 @@ func (q *Quorum) fetchPartition(ctx context.Context, req *kmsg.FetchRequest, r *
 // FetchSnapshot serves a part of a snapshot file.
 func (q *Quorum) FetchSnapshot(_ context.Context, req *kmsg.FetchSnapshotRequest) *kmsg.FetchSnapshotResponse {
 	resp := req.ResponseKind().(*kmsg.FetchSnapshotResponse)
-	if q.foreign(req.ClusterID) {
+	if q.isOtherCluster(req.ClusterID) {
 		resp.ErrorCode = kerr.InconsistentClusterID.Code
 		return resp
 	}
@@ -130,7 +151,8 @@ func (q *Quorum) FetchSnapshot(_ context.Context, req *kmsg.FetchSnapshotRequest
 	}
 	p, s := &req.Topics[0].Partitions[0], q.status.Load()
 	r := kmsg.NewFetchSnapshotResponseTopicPartition()
-	r.Partition, r.Position, r.SnapshotID.EndOffset, r.SnapshotID.Epoch = p.Partition, p.Position, p.SnapshotID.EndOffset, p.SnapshotID.Epoch
+	r.Partition, r.Position = p.Partition, p.Position
+	r.SnapshotID.EndOffset, r.SnapshotID.Epoch = p.SnapshotID.EndOffset, p.SnapshotID.Epoch
 	r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = s.Leader, int32(s.Epoch)
 	if req.Topics[0].Topic != metadataTopic || p.Partition != 0 {
 		r.ErrorCode = kerr.UnknownTopicOrPartition.Code

@@ -179,7 +179,7 @@ func (c *cluster) deliver(r route, p packet) {
 	}
 	c.printf("    %d>%d %v\n", r.from, r.to, p)
 	// The inbox would run it on another goroutine, where a failed invariant could not be caught.
-	m, err := receiver.q.admit(p.body)
+	m, err := receiver.q.decodeForSelf(p.body)
 	expectNoError(err)
 	if m != nil {
 		receiver.q.noteAnswer(m)

@@ -19,7 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// A Refusal is a change of the voters that is not allowed, with Kafka's code for it.
+// A Refusal is the error for a change of the voters that is not allowed, with Kafka's error code.
 type Refusal struct {
 	Code    int16
 	Message string
@@ -38,20 +38,22 @@ func votersBatch(members []kmeta.QuorumVoter, before ...kmeta.ControlRecord) ([]
 	return []record.Batch{b}, err
 }
 
-// writeVoters decides on voters that are committed, so that changes follow each other. keeps I4
+// writeVoters calls decide with the voters once they are committed, and writes its batches. So only one change of the voters is in
+// progress at a time. keeps I4
 func (q *Quorum) writeVoters(ctx context.Context, decide func(*VoterSet) ([]record.Batch, error)) error {
 	return q.Write(ctx, q.status.Load().Epoch, func(metalog.State) ([]record.Batch, error) {
 		v := q.status.Load().Voters
-		if v.KRaftVersion == 0 { // checkChange saw an upgrade that has been truncated since
+		if v.KRaftVersion == 0 { // the upgrade to kraft.version 1 was truncated after checkChange saw it
 			return nil, refuse(kerr.UnsupportedVersion, "Cluster doesn't support changing voters because the kraft.version feature is 0")
 		}
 		return decide(v)
 	})
 }
 
+// checkChange makes the checks that all changes of the voters share. verb and request are words for Kafka's error messages.
 func (q *Quorum) checkChange(clusterID *string, key replicaKey, verb, request string) error {
 	switch s := q.status.Load(); {
-	case q.foreign(clusterID):
+	case q.isOtherCluster(clusterID):
 		return refuse(kerr.InconsistentClusterID, "The given id %q doesn't match the cluster id %q", *clusterID, q.o.ClusterID)
 	case !s.Active:
 		return ErrNotLeader
@@ -65,19 +67,20 @@ func (q *Quorum) checkChange(clusterID *string, key replicaKey, verb, request st
 
 func (q *Quorum) checkListener(v kmeta.QuorumVoter) error {
 	if !slices.ContainsFunc(v.Endpoints, func(e kmeta.VoterEndpoint) bool { return strings.EqualFold(e.Name, q.o.Listener) }) {
-		return refuse(kerr.InvalidRequest, "Voter %d has no endpoint for the controller listener %s: add one to its listeners", v.VoterID, q.o.Listener)
+		return refuse(kerr.InvalidRequest, "Voter %d has no endpoint for the controller listener %s: add one to its listeners",
+			v.VoterID, q.o.Listener)
 	}
 	return nil
 }
 
-// AddVoter makes a voter of a controller that observes and has caught up.
+// AddVoter adds a controller to the voters. The controller must be an observer that has caught up.
 func (q *Quorum) AddVoter(ctx context.Context, req *kmsg.AddRaftVoterRequest) error {
 	key := replicaKey{req.VoterID, req.VoterDirectoryID}
 	voter := kmeta.QuorumVoter{VoterID: key.id, VoterDirectoryID: key.directory, KRaftVersionFeature: supportedKRaftVersions}
 	for _, l := range req.Listeners {
 		voter.Endpoints = append(voter.Endpoints, kmeta.VoterEndpoint{Name: l.Name, Host: l.Host, Port: l.Port})
 	}
-	isNew := func(v *VoterSet) error {
+	checkNotVoter := func(v *VoterSet) error {
 		if _, ok := v.find(key.id); ok {
 			return refuse(kerr.DuplicateVoter, "The voter id for %s is already part of the set of voters %s.", key, v)
 		}
@@ -86,21 +89,21 @@ func (q *Quorum) AddVoter(ctx context.Context, req *kmsg.AddRaftVoterRequest) er
 	if err := q.checkChange(req.ClusterID, key, "adding", "Add"); err != nil {
 		return err
 	}
-	if err := isNew(q.status.Load().Voters); err != nil {
+	if err := checkNotVoter(q.status.Load().Voters); err != nil {
 		return err
 	}
 	if err := q.checkReady(ctx, voter); err != nil {
 		return err
 	}
 	return q.writeVoters(ctx, func(v *VoterSet) ([]record.Batch, error) {
-		if err := isNew(v); err != nil {
+		if err := checkNotVoter(v); err != nil {
 			return nil, err
 		}
 		return votersBatch(append(slices.Clone(v.Members), voter))
 	})
 }
 
-// checkReady refuses a voter that could not acknowledge its own addition. The quorum might need that for a majority.
+// checkReady refuses a new voter that is unreachable or behind, because the quorum may need its acknowledgement to commit its addition.
 func (q *Quorum) checkReady(ctx context.Context, voter kmeta.QuorumVoter) error {
 	if err := q.checkListener(voter); err != nil {
 		return err
@@ -134,7 +137,9 @@ func (q *Quorum) probe(ctx context.Context, address string, key replicaKey) erro
 	}
 	defer stream.Close()
 	q.mu.Lock()
-	greeting := message{kind: kindGreeting, clusterID: q.o.ClusterID, from: q.self(), to: key, address: q.ownAddress(), position: q.position()}
+	greeting := message{
+		kind: kindGreeting, clusterID: q.o.ClusterID, from: q.self(), to: key, address: q.ownAddress(), position: q.position(),
+	}
 	q.mu.Unlock()
 	body, err := greeting.encode()
 	for began := time.Now(); err == nil && ctx.Err() == nil; {
@@ -157,7 +162,7 @@ func (q *Quorum) lastHeard(id int32) (replicaKey, time.Time) {
 	return replicaKey{id, p.directory}, p.heardAt
 }
 
-// RemoveVoter makes an observer of a voter. A leader that is asked to remove itself hands over and returns ErrNotLeader.
+// RemoveVoter turns a voter into an observer. A leader that is asked to remove itself hands over leadership and returns ErrNotLeader.
 func (q *Quorum) RemoveVoter(ctx context.Context, req *kmsg.RemoveRaftVoterRequest) error {
 	key := replicaKey{req.VoterID, req.VoterDirectoryID}
 	if err := q.checkChange(req.ClusterID, key, "removing", "Remove"); err != nil {
@@ -177,7 +182,8 @@ func (q *Quorum) RemoveVoter(ctx context.Context, req *kmsg.RemoveRaftVoterReque
 		case len(rest) == 0:
 			return nil, refuse(kerr.InvalidRequest, "The only voter of a quorum cannot be removed.")
 		case live <= len(rest)/2:
-			return nil, refuse(kerr.InvalidRequest, "Without voter %d, only %d of %d voters would be running. Start or remove the stopped voters first.", key.id, live, len(rest))
+			return nil, refuse(kerr.InvalidRequest, "Without voter %d, only %d of %d voters would be running. "+
+				"Start or remove the stopped voters first.", key.id, live, len(rest))
 		case key == q.self():
 			q.Resign(ctx)
 			return nil, ErrNotLeader
@@ -219,7 +225,7 @@ func (q *Quorum) replaceVoter(ctx context.Context, voter kmeta.QuorumVoter) erro
 	})
 }
 
-// UpgradeBatch returns the control batch that moves a static quorum to kraft.version 1. It is for use within Write.
+// UpgradeBatch returns the control batch that moves a static quorum to kraft.version 1. Call it only from the decide function of Write.
 func (q *Quorum) UpgradeBatch() ([]record.Batch, error) {
 	members := slices.Clone(q.status.Load().Voters.Members)
 	for i := range members {

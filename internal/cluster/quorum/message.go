@@ -14,16 +14,16 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// A message goes from one voter to another as the body of a private.RaftKey request, in Kafka's types:
+// A message goes from one voter to another as the body of a private.RaftKey request. It is encoded with Kafka's wire types:
 //
 //	kind int8 | cluster id string | from int32, uuid | to int32, uuid | sender's address string |
 //	sender's last epoch int32, log end int64 | raft message without entries, bytes | record batches
 //
-// In place of batches, the answer to a heartbeat has one byte of flags, unless none is set. The first release ignores it,
-// and the others before 0.5.0 take any such byte for flagSlowDisk.
-// In place of batches, a request for a vote or a pre-vote has the ids of the sender's voters, int32 each.
-// After the log end, kindSuperseded has the epoch and the end of the copy that was recovered.
-// Older releases neither send nor read these two.
+// In place of batches, a heartbeat response has one byte of flags, unless no flag is set. The first release ignores that byte, and
+// the other releases before 0.5.0 read any value as flagSlowDisk.
+//
+// In place of batches, a vote or pre-vote request has the ids of the sender's voters, int32 each. After the log end, kindSuperseded
+// has the epoch and the end offset of the recovered copy. Older releases neither send nor read these two additions.
 type message struct {
 	kind      messageKind
 	clusterID string
@@ -33,8 +33,8 @@ type message struct {
 	raft      *pb.Message // for kindRaft
 	batches   []record.Batch
 	slowDisk  bool
-	voters    []int32     // of a candidate; nil if it does not say
-	copied    logPosition // for kindSuperseded; zero if the sender does not say
+	voters    []int32     // the voters that a candidate knows; nil if it does not send them
+	copied    logPosition // for kindSuperseded, the end of the recovered copy; zero if it is not sent
 
 	unreachable bool // brokers may be unable to reach the sender
 }
@@ -59,14 +59,17 @@ type messageKind int8
 const (
 	kindRaft         messageKind = iota
 	kindGreeting                 // asks for the receiver's log position
-	kindPosition                 // answers that
-	kindLostLog                  // the sender has less than it acknowledged to the receiver
+	kindPosition                 // the response to kindGreeting
+	kindLostLog                  // the sender has lost records that it acknowledged to the receiver
 	kindNeedSnapshot             // the receiver is behind the start of the sender's log
 	kindSuperseded               // the quorum was recovered, and the new one starts at the position's end
 )
 
-func (m *message) isAnswer() bool {
-	return m.kind == kindPosition || m.kind == kindLostLog || m.kind == kindRaft && raft.IsResponseMsg(m.raft.GetType())
+func (m *message) isResponse() bool {
+	if m.kind == kindRaft {
+		return raft.IsResponseMsg(m.raft.GetType())
+	}
+	return m.kind == kindPosition || m.kind == kindLostLog
 }
 
 // raftBytesMax bounds a raft message without its entries.
@@ -87,7 +90,8 @@ func (m *message) encode() ([]byte, error) {
 	}
 	r := m.raft
 	head, err := proto.Marshal(&pb.Message{
-		Type: r.Type, Term: r.Term, LogTerm: r.LogTerm, Index: r.Index, Commit: r.Commit, Reject: r.Reject, RejectHint: r.RejectHint, Context: r.Context,
+		Type: r.Type, Term: r.Term, LogTerm: r.LogTerm, Index: r.Index, Commit: r.Commit,
+		Reject: r.Reject, RejectHint: r.RejectHint, Context: r.Context,
 	})
 	b = kbin.AppendBytes(b, head)
 	for _, batch := range m.batches {
@@ -102,7 +106,7 @@ func (m *message) encode() ([]byte, error) {
 	return b, err
 }
 
-// decodeMessage refuses all that is wrong whatever the receiver's state. The result aliases data. keeps I7
+// decodeMessage decodes a message, and makes all checks that do not depend on the receiver's state. The result points into data. keeps I7
 func decodeMessage(data []byte) (*message, error) {
 	r := kbin.Reader{Src: data}
 	m := &message{
@@ -127,8 +131,10 @@ func decodeMessage(data []byte) (*message, error) {
 		return nil, err
 	}
 	m.raft.From, m.raft.To, m.raft.Entries = new(raftID(m.from.id)), new(raftID(m.to.id)), nil
-	if term := m.raft.GetTerm(); term == 0 || term >= math.MaxInt32 || m.raft.GetLogTerm() > term ||
-		max(m.raft.GetIndex(), m.raft.GetCommit(), m.raft.GetRejectHint()) > math.MaxInt64/2 {
+	term := m.raft.GetTerm()
+	validEpochs := term > 0 && term < math.MaxInt32 && m.raft.GetLogTerm() <= term
+	validOffsets := max(m.raft.GetIndex(), m.raft.GetCommit(), m.raft.GetRejectHint()) <= math.MaxInt64/2
+	if !validEpochs || !validOffsets {
 		return nil, errors.New("epoch or offset out of range")
 	}
 	switch m.raft.GetType() {
@@ -157,9 +163,11 @@ func addEntries(m *pb.Message, data []byte) error {
 		return err
 	}
 	from, first, previous := Offset(m.GetIndex()), batches[0], Epoch(m.GetLogTerm())
-	// A probe may begin inside a batch. The entry before it is then of the same batch.
-	if first.BaseOffset() > from || first.LastOffset() < from || first.LeaderEpoch() < previous ||
-		first.BaseOffset() < from && first.LeaderEpoch() != previous || uint64(batches[len(batches)-1].LeaderEpoch()) > m.GetTerm() {
+	containsFrom := first.BaseOffset() <= from && from <= first.LastOffset()
+	epochsInOrder := previous <= first.LeaderEpoch() && uint64(batches[len(batches)-1].LeaderEpoch()) <= m.GetTerm()
+	// A probe may begin inside a batch. The entry before it then belongs to the same batch, and so has the same epoch.
+	epochChangesInBatch := first.BaseOffset() < from && first.LeaderEpoch() != previous
+	if !containsFrom || !epochsInOrder || epochChangesInBatch {
 		return fmt.Errorf("the batches do not continue offset %d of epoch %d", from, previous)
 	}
 	for _, b := range batches {

@@ -23,7 +23,7 @@ import (
 // This file is the new quorum's side of a recovery (I9). The former voters may come back with their disks, and could elect
 // each other. The new quorum ignores their messages, and tells them of the recovery.
 
-// noticeEvery is how often the leader tells the addresses of the former voters.
+// noticeEvery is how often the leader sends a recovery notice to the former voters.
 const noticeEvery = time.Second
 
 // fromFormerQuorum reports whether a message is from a voter whose log is from before the last recovery. keeps I9
@@ -31,8 +31,8 @@ func (q *Quorum) fromFormerQuorum(m *message) bool {
 	return !q.status.Load().Voters.has(m.from) && q.log.Image().Recovery().Precedes(m.position.end)
 }
 
-// runNotices tells the former voters, while this node leads. It tells them no more once their quorum has had a leader,
-// also after a restart: that quorum was not lost, and voters of older releases obey every notice.
+// runNotices sends recovery notices to the former voters while this node leads. It stops for good, even across a restart, once the
+// former quorum has been seen with a leader. That quorum was not lost then, and voters of older releases would stop on any notice.
 func (q *Quorum) runNotices() {
 	recovered := func(s metalog.State) bool { return s.Image.Recovery().Start > 0 }
 	reports := rate.Sometimes{Interval: 30 * time.Second}
@@ -63,7 +63,8 @@ func (q *Quorum) runNotices() {
 	}
 }
 
-// notLostFile is the path of an empty file that means that the quorum which r replaced was seen with a leader. Kafka ignores it.
+// notLostFile returns the path of an empty marker file. The file exists if the quorum that r replaced was seen with a leader. Kafka
+// ignores the file.
 func (q *Quorum) notLostFile(r metadata.Recovery) string {
 	return path.Join(q.log.Dir(), fmt.Sprint("quire-not-lost-", r.Start))
 }
@@ -74,13 +75,15 @@ func (q *Quorum) markNotLost(r metadata.Recovery) {
 	}
 }
 
-// markedNotLost also holds if that is unknown, since a notice can stop a voter.
+// markedNotLost reports whether notLostFile exists. It also returns true if that cannot be determined, because a wrong notice can stop
+// a voter.
 func (q *Quorum) markedNotLost(r metadata.Recovery) bool {
 	_, err := q.o.FS.Stat(q.notLostFile(r))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// formerAddresses returns whom to tell of r: the voters that it replaced, and one that has sent a message since the last call.
+// formerAddresses returns the recipients of a notice about r: the voters that r replaced, and one former voter that has sent a message
+// since the last call.
 func (q *Quorum) formerAddresses(r metadata.Recovery) map[int32]string {
 	s := q.status.Load()
 	former := map[int32]string{}
@@ -97,7 +100,7 @@ func (q *Quorum) formerAddresses(r metadata.Recovery) map[int32]string {
 	return former
 }
 
-// notify sends one notice in the background. Most fail, since the node is gone.
+// notify sends one recovery notice in the background. Most attempts fail, because the former voter is gone.
 func (q *Quorum) notify(id int32, address string, r metadata.Recovery) {
 	notice := message{
 		kind: kindSuperseded, clusterID: q.o.ClusterID, from: q.self(), to: replicaKey{id: id}, address: q.ownAddress(),
@@ -114,7 +117,7 @@ func (q *Quorum) notify(id int32, address string, r metadata.Recovery) {
 		if err == nil {
 			defer stream.Close()
 			err = stream.Send(ctx, &private.Message{APIKey: private.RaftKey, Body: body})
-			timing.Sleep(ctx, pollInterval) // a message has no response that says when it has arrived
+			timing.Sleep(ctx, pollInterval) // there is no response, so the message gets time to arrive before the stream closes
 		}
 		if err != nil {
 			q.o.Logger.Debug("cannot reach a former voter", "address", address, "error", err)

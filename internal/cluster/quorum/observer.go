@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// fetchWait is the long poll of an observer.
+	// fetchWait is how long the leader may hold an observer's Fetch request when there are no new records.
 	fetchWait = 400 * time.Millisecond
 	// snapshotBytesMax bounds a snapshot that is downloaded.
 	snapshotBytesMax = 2 << 30
 )
 
-// A leaderHint is where a node is said to lead.
+// A leaderHint is the id, epoch and address of the node that is believed to lead.
 type leaderHint struct {
 	id      int32
 	epoch   Epoch
@@ -38,11 +38,11 @@ type leaderHint struct {
 // removed, or have moved to another address.
 type observer struct {
 	q        *Quorum
-	leader   leaderHint     // whom to ask next; without an address, the next seed
+	leader   leaderHint     // the node to fetch from next; without an address, the next seed is tried
 	conn     *peer.Conn     // nil after a failure
 	dials    map[string]int // failed attempts in a row, by address
-	failures int            // in a row
-	// resume is where to fetch from after the end of the log turned out to diverge; -1: from the end.
+	failures int            // failed fetches in a row
+	// resume is the offset to fetch from after the leader has reported a divergence. -1 means the end of the log.
 	resume  Offset
 	foreign map[string]bool // seeds that belong to another cluster
 }
@@ -74,7 +74,8 @@ func (q *Quorum) runObserver() {
 			o.leader = leaderHint{id: -1, address: seeds[o.failures%len(seeds)]}
 		}
 		asked := o.leader.address
-		if err = o.fetch(); err == nil {
+		err = o.fetch()
+		if err == nil {
 			o.failures = 0
 			backoff.Reset()
 			continue
@@ -89,17 +90,20 @@ func (q *Quorum) unheard() bool {
 	return q.votesIn(q.voters) && time.Since(q.pushedAt) > 2*q.o.Timers.fetch()
 }
 
-// seeds are the addresses of other controllers. mu is held.
+// seeds returns the addresses at which to look for the leader: the bootstrap servers and the other voters. mu is held.
 func (q *Quorum) seeds() []string {
 	seeds := slices.Clone(q.o.Bootstrap)
 	for _, id := range q.voters.IDs() {
-		if address := q.voters.Address(id); (id != q.o.NodeID || !q.o.Controller) && address != "" && !slices.Contains(seeds, address) {
+		address := q.voters.Address(id)
+		isSelf := id == q.o.NodeID && q.o.Controller
+		if !isSelf && address != "" && !slices.Contains(seeds, address) {
 			seeds = append(seeds, address)
 		}
 	}
 	return seeds
 }
 
+// failed handles a failed fetch from address. A node with an empty log leaves the quorum if most seeds belong to another cluster.
 func (o *observer) failed(address string, seeds int, err error) {
 	q := o.q
 	if !errors.Is(err, errRedirected) {
@@ -108,12 +112,14 @@ func (o *observer) failed(address string, seeds int, err error) {
 	}
 	if errors.Is(err, kerr.InconsistentClusterID) {
 		err = foreignCluster(address, q.o.ClusterID)
-		if o.foreign[address] = true; len(o.foreign) > seeds/2 && q.log.End() == 0 {
+		o.foreign[address] = true
+		if len(o.foreign) > seeds/2 && q.log.End() == 0 {
 			q.leave(err)
 		}
 	}
 	q.driveAndLog(func() error {
-		if q.problem = err; q.votesIn(q.voters) {
+		q.problem = err
+		if q.votesIn(q.voters) {
 			return nil
 		}
 		return q.raft.ForgetLeader()
@@ -129,7 +135,8 @@ func (o *observer) disconnect() {
 	}
 }
 
-// connect gives up early on a silent host, to try the next. Every fourth attempt waits longer, in case the network is only slow.
+// connect connects to the presumed leader. It gives up early on a silent host, so that the next host is tried. Every fourth attempt
+// waits longer, in case the network is only slow.
 func (o *observer) connect() (err error) {
 	address, timeout := o.leader.address, o.q.o.Dialer.Timeout()
 	limit := timeout * 7 / 10
@@ -147,7 +154,7 @@ func (o *observer) connect() (err error) {
 	return nil
 }
 
-// request asks the presumed leader. It may take any time while the response makes progress.
+// request sends a request to the presumed leader. There is no deadline as long as bytes of the response keep arriving.
 func (o *observer) request(req kmsg.Request) (kmsg.Response, error) {
 	if o.conn == nil || o.conn.Address() != o.leader.address {
 		o.disconnect()
@@ -155,7 +162,8 @@ func (o *observer) request(req kmsg.Request) (kmsg.Response, error) {
 			return nil, err
 		}
 	}
-	// Kafka has taken over the quorum since this node's start. It would count the fetches as a voter's, although this node can never vote.
+	// Kafka controllers have taken over the quorum since this node started. They would count its fetches as a voter's, although it can
+	// never vote for them.
 	if o.q.o.Controller && o.leader.id >= 0 && o.conn.Serves(kmsg.Vote) {
 		err := kafkaVoter(o.leader.address)
 		o.q.leave(err)
@@ -168,6 +176,7 @@ func (o *observer) request(req kmsg.Request) (kmsg.Response, error) {
 	return resp, err
 }
 
+// fetch sends one Fetch request to the presumed leader, and gives the records or the snapshot in the response to raft.
 func (o *observer) fetch() error {
 	q := o.q
 	p := kmsg.NewFetchRequestTopicPartition()
@@ -181,13 +190,17 @@ func (o *observer) fetch() error {
 	o.leader.epoch = max(o.leader.epoch, q.election.LeaderEpoch)
 	p.FetchOffset, p.LastFetchedEpoch, p.HighWatermark = int64(from), int32(q.log.EpochBefore(from)), int64(committed)
 	q.mu.Unlock()
-	p.CurrentLeaderEpoch, p.ReplicaDirectoryID, p.PartitionMaxBytes = int32(o.leader.epoch), q.o.DirectoryID, metalog.ReadBytes
+	p.CurrentLeaderEpoch = int32(o.leader.epoch)
+	p.ReplicaDirectoryID = q.o.DirectoryID
+	p.PartitionMaxBytes = metalog.ReadBytes
 	req := kmsg.NewPtrFetchRequest()
-	req.ClusterID, req.ReplicaID, req.ReplicaState.ID, req.MaxBytes = &q.o.ClusterID, q.o.NodeID, q.o.NodeID, metalog.ReadBytes
+	req.ClusterID = &q.o.ClusterID
+	req.ReplicaID, req.ReplicaState.ID = q.o.NodeID, q.o.NodeID
+	req.MaxBytes = metalog.ReadBytes
 	if q.status.Load().Leader >= 0 {
 		req.MaxWaitMillis = int32(fetchWait.Milliseconds())
 	}
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: metadataTopic, TopicID: metadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	req.Topics = metadataFetchTopics(p)
 
 	answer, err := o.request(req)
 	if err != nil {
@@ -200,12 +213,16 @@ func (o *observer) fetch() error {
 	case r.SnapshotID.EndOffset > 0:
 		return o.fetchSnapshot(metalog.SnapshotID{End: Offset(r.SnapshotID.EndOffset), Epoch: Epoch(r.SnapshotID.Epoch)})
 	case r.DivergingEpoch.EndOffset >= 0 && from == committed:
-		return fmt.Errorf("the leader's log contradicts committed offset %d of %s: the controllers were formatted again or restored from a backup", from-1, q.log.Dir())
+		return fmt.Errorf("the leader's log contradicts committed offset %d of %s: "+
+			"the controllers were formatted again or restored from a backup", from-1, q.log.Dir())
 	case r.DivergingEpoch.EndOffset >= 0:
 		o.resume = committed // raft truncates when it meets the first batch that differs
 		return nil
 	}
-	m := &pb.Message{Type: pb.MsgApp.Enum(), Term: new(uint64(o.leader.epoch)), Index: new(uint64(from)), LogTerm: new(uint64(p.LastFetchedEpoch)), Commit: new(uint64(max(r.HighWatermark, 0)))}
+	m := &pb.Message{
+		Type: pb.MsgApp.Enum(), Term: new(uint64(o.leader.epoch)), Index: new(uint64(from)),
+		LogTerm: new(uint64(p.LastFetchedEpoch)), Commit: new(uint64(max(r.HighWatermark, 0))),
+	}
 	if err := addEntries(m, r.RecordBatches); err != nil {
 		return err
 	}
@@ -215,7 +232,8 @@ func (o *observer) fetch() error {
 	return o.step(m, nil)
 }
 
-// partitionOf returns the leader's answer, or notes where the leader is.
+// partitionOf returns the partition of a leader's Fetch response. If the response names another leader or epoch, it updates o.leader
+// and returns errRedirected.
 func (o *observer) partitionOf(resp *kmsg.FetchResponse) (*kmsg.FetchResponseTopicPartition, error) {
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, err
@@ -224,31 +242,33 @@ func (o *observer) partitionOf(resp *kmsg.FetchResponse) (*kmsg.FetchResponseTop
 		return nil, errors.New("the Fetch response does not have exactly one partition")
 	}
 	r := &resp.Topics[0].Partitions[0]
-	said := leaderHint{id: r.CurrentLeader.LeaderID, epoch: Epoch(r.CurrentLeader.LeaderEpoch)}
+	reported := leaderHint{id: r.CurrentLeader.LeaderID, epoch: Epoch(r.CurrentLeader.LeaderEpoch)}
 	switch {
 	case r.ErrorCode == kerr.UnknownTopicID.Code:
 		return nil, fmt.Errorf("%s is not a controller listener", o.leader.address)
-	case said.id < 0 || said.epoch < max(o.leader.epoch, 1):
+	case reported.id < 0 || reported.epoch < max(o.leader.epoch, 1):
 		return nil, fmt.Errorf("%s knows no leader of epoch %d or later", o.leader.address, o.leader.epoch)
-	case said.id == o.q.o.NodeID:
-		return nil, fmt.Errorf("%s says that a node with this node's id, %d, leads the quorum: give each node its own node.id", o.leader.address, said.id)
-	case r.ErrorCode == 0 && said.epoch == o.leader.epoch:
-		o.leader.id = said.id
+	case reported.id == o.q.o.NodeID:
+		return nil, fmt.Errorf("%s says that a node with this node's id, %d, leads the quorum: give each node its own node.id",
+			o.leader.address, reported.id)
+	case r.ErrorCode == 0 && reported.epoch == o.leader.epoch:
+		o.leader.id = reported.id
 		return r, nil
 	}
-	said.address = o.q.status.Load().Voters.Address(said.id)
+	reported.address = o.q.status.Load().Voters.Address(reported.id)
 	for _, b := range resp.Brokers {
-		if b.NodeID == said.id && (!routable(said.address) || o.q.status.Load().Voters.KRaftVersion > 0) {
-			said.address = peer.Address(b.Host, uint16(b.Port))
+		if b.NodeID == reported.id && (!routable(reported.address) || o.q.status.Load().Voters.KRaftVersion > 0) {
+			reported.address = peer.Address(b.Host, uint16(b.Port))
 		}
 	}
-	if said == o.leader || said.address == "" {
+	if reported == o.leader || reported.address == "" {
 		return nil, fmt.Errorf("%s answers Fetch with error code %d", o.leader.address, r.ErrorCode)
 	}
-	o.leader = said
+	o.leader = reported
 	return nil, errRedirected
 }
 
+// step gives raft the message that stands for a Fetch response. s is the downloaded snapshot if m is a MsgSnap.
 func (o *observer) step(m *pb.Message, s *metalog.Snapshot) error {
 	q := o.q
 	m.From, m.To = new(raftID(o.leader.id)), new(raftID(q.o.NodeID))
@@ -256,7 +276,9 @@ func (o *observer) step(m *pb.Message, s *metalog.Snapshot) error {
 		if err := q.checkBoundaries(m); err != nil {
 			return err
 		}
-		q.fetched, q.snapshot, q.fetchedFrom, q.problem = true, s, o.leader, nil
+		q.fetched, q.snapshot = true, s
+		q.fetchedFrom = o.leader
+		q.problem = nil
 		if m.GetCommit() > 0 && !q.votesIn(q.voters) {
 			q.noteLeaderEnd(o.leader.epoch, Offset(m.GetCommit()))
 		}
@@ -282,7 +304,10 @@ func (o *observer) fetchSnapshot(id metalog.SnapshotID) error {
 }
 
 // downloadSnapshot reads a snapshot from the leader of epoch. req names the cluster and the replica that asks.
-func downloadSnapshot(id metalog.SnapshotID, req kmsg.FetchSnapshotRequest, epoch Epoch, directory [16]byte, send func(kmsg.Request) (kmsg.Response, error)) (*metalog.Snapshot, error) {
+func downloadSnapshot(
+	id metalog.SnapshotID, req kmsg.FetchSnapshotRequest, epoch Epoch, directory [16]byte,
+	send func(kmsg.Request) (kmsg.Response, error),
+) (*metalog.Snapshot, error) {
 	var data bytes.Buffer
 	for size := int64(1); int64(data.Len()) < size; {
 		p := kmsg.NewFetchSnapshotRequestTopicPartition()
@@ -299,8 +324,10 @@ func downloadSnapshot(id metalog.SnapshotID, req kmsg.FetchSnapshotRequest, epoc
 			return nil, fmt.Errorf("FetchSnapshot of %s: error code %d", id.Name(), resp.ErrorCode)
 		}
 		r := &resp.Topics[0].Partitions[0]
-		if size = r.Size; r.ErrorCode != 0 || r.Position != p.Position || len(r.Bytes) == 0 || size > snapshotBytesMax {
-			return nil, fmt.Errorf("FetchSnapshot of %s: error code %d, %d of %d bytes at position %d", id.Name(), r.ErrorCode, len(r.Bytes), size, r.Position)
+		size = r.Size
+		if r.ErrorCode != 0 || r.Position != p.Position || len(r.Bytes) == 0 || size > snapshotBytesMax {
+			return nil, fmt.Errorf("FetchSnapshot of %s: error code %d, %d of %d bytes at position %d",
+				id.Name(), r.ErrorCode, len(r.Bytes), size, r.Position)
 		}
 		data.Write(r.Bytes)
 	}

@@ -22,7 +22,7 @@ type otherLeader struct {
 	address  string
 	epoch    Epoch
 	logStart Offset
-	snapshot metalog.SnapshotID // its newest, if logStart is not 0
+	snapshot metalog.SnapshotID // its newest snapshot, if logStart is not 0
 }
 
 // precedes reports whether the leader belongs to a quorum that a recovery replaced.
@@ -31,7 +31,7 @@ func (l otherLeader) precedes(r metadata.Recovery) bool { return l.logStart < r.
 func anyLeader(otherLeader) bool { return true }
 
 // findLeader asks all addresses at once, and returns the first leader that match accepts.
-// It returns nil if none of the nodes that answered in time is one.
+// It returns nil if no such leader answers in time.
 func (q *Quorum) findLeader(ctx context.Context, addresses []string, match func(otherLeader) bool) *otherLeader {
 	ctx, cancel := context.WithTimeout(ctx, q.o.Dialer.Timeout())
 	defer cancel()
@@ -62,7 +62,7 @@ func (q *Quorum) askIfLeader(ctx context.Context, address string) *otherLeader {
 	for range 2 {
 		req := kmsg.NewPtrFetchRequest()
 		req.ClusterID, req.ReplicaID, req.ReplicaState.ID = &q.o.ClusterID, -1, -1
-		req.Topics = []kmsg.FetchRequestTopic{{Topic: metadataTopic, TopicID: metadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+		req.Topics = metadataFetchTopics(p)
 		resp, err := req.RequestWith(ctx, conn)
 		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 			return nil
@@ -70,7 +70,9 @@ func (q *Quorum) askIfLeader(ctx context.Context, address string) *otherLeader {
 		r := &resp.Topics[0].Partitions[0]
 		if r.ErrorCode == 0 {
 			snapshot := metalog.SnapshotID{End: Offset(r.SnapshotID.EndOffset), Epoch: Epoch(r.SnapshotID.Epoch)}
-			return &otherLeader{address: address, epoch: Epoch(p.CurrentLeaderEpoch), logStart: Offset(r.LogStartOffset), snapshot: snapshot}
+			return &otherLeader{
+				address: address, epoch: Epoch(p.CurrentLeaderEpoch), logStart: Offset(r.LogStartOffset), snapshot: snapshot,
+			}
 		}
 		p.CurrentLeaderEpoch = r.CurrentLeader.LeaderEpoch
 	}
@@ -91,9 +93,9 @@ func (q *Quorum) snapshotOf(ctx context.Context, l *otherLeader) (*metalog.Snaps
 	return downloadSnapshot(l.snapshot, req, l.epoch, q.o.DirectoryID, send)
 }
 
-// checkOtherLeaders keeps a voter that starts from forming a second quorum beside one that runs. keeps I9, I10
+// checkOtherLeaders runs at startup, and fails if this voter would form a second quorum next to one that is running. keeps I9, I10
 func (q *Quorum) checkOtherLeaders(ctx context.Context) error {
-	end, own := q.log.End(), q.log.Image().Recovery()
+	end, recovery := q.log.End(), q.log.Image().Recovery()
 	switch {
 	case !q.votesIn(q.voters):
 		return nil
@@ -102,24 +104,25 @@ func (q *Quorum) checkOtherLeaders(ctx context.Context) error {
 	case end == 0:
 		return nil
 	}
-	addresses, patience := q.seeds(), q.o.Timers.fetch()
-	justRecovered := end == own.Start
+	addresses, timeout := q.seeds(), q.o.Timers.fetch()
+	justRecovered := end == recovery.Start
 	if justRecovered {
-		addresses = slices.AppendSeq(addresses, maps.Values(own.Voters))
-		patience = q.o.Dialer.Timeout()
+		addresses = slices.AppendSeq(addresses, maps.Values(recovery.Voters))
+		timeout = q.o.Dialer.Timeout()
 	}
-	asking, cancel := context.WithTimeout(ctx, patience)
+	asking, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	leader := q.findLeader(asking, addresses, anyLeader)
 	switch {
 	case leader == nil:
 		return nil
-	case leader.precedes(own) && justRecovered:
-		return fmt.Errorf("this node was made the only voter by `quire cluster recover`, but the quorum that it replaces still has a leader at %s, "+
-			"so it does not start. If the recovery was a rehearsal, run this copy only where it cannot reach that cluster. "+
+	case leader.precedes(recovery) && justRecovered:
+		return fmt.Errorf("this node was made the only voter by `quire cluster recover`, "+
+			"but the quorum that it replaces still has a leader at %s, so it does not start. "+
+			"If the recovery was a rehearsal, run this copy only where it cannot reach that cluster. "+
 			"Otherwise stop the former voters first", leader.address)
-	case leader.precedes(own):
-		return nil // runNotices reports it
+	case leader.precedes(recovery):
+		return nil // runNotices logs that the former quorum still runs
 	}
 	if leader.logStart > end {
 		if err := q.checkReplacedBy(ctx, leader); err != nil {
@@ -127,7 +130,7 @@ func (q *Quorum) checkOtherLeaders(ctx context.Context) error {
 		}
 	}
 	if q.sole() {
-		return q.secondCluster(leader.address)
+		return q.secondClusterError(leader.address)
 	}
 	return nil
 }
@@ -135,7 +138,7 @@ func (q *Quorum) checkOtherLeaders(ctx context.Context) error {
 // ErrSecondCluster means that this node is the only voter of its log, while another node leads a quorum with its cluster id.
 var ErrSecondCluster = errors.New("this node would start a second cluster")
 
-func (q *Quorum) secondCluster(leader string) error {
+func (q *Quorum) secondClusterError(leader string) error {
 	return fmt.Errorf("%w: %s names it as the only voter, but cluster %s has an active controller at %s. Its disk may be an old copy. %s",
 		ErrSecondCluster, q.log.Dir(), q.o.ClusterID, leader, keepMetadata)
 }
@@ -158,8 +161,9 @@ func (q *Quorum) refuseSecondCluster(ctx context.Context) error {
 			}
 			for _, t := range resp.(*kmsg.FetchResponse).Topics {
 				if len(t.Partitions) > 0 && t.Partitions[0].CurrentLeader.LeaderEpoch > 0 {
-					return fmt.Errorf("this node was formatted as the only voter, but cluster %s already runs at %s: empty its directories, "+
-						"and format them with --no-initial-controllers instead of --standalone", q.o.ClusterID, address)
+					return fmt.Errorf("this node was formatted as the only voter, but cluster %s already runs at %s: "+
+						"empty its directories, and format them with --no-initial-controllers instead of --standalone",
+						q.o.ClusterID, address)
 				}
 			}
 			return nil

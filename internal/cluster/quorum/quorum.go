@@ -31,7 +31,7 @@ var ErrNotLeader = errors.New("this node is not the active controller")
 // Options of a node's part in the quorum.
 type Options struct {
 	NodeID      int32
-	DirectoryID kmeta.UUID // of the metadata directory
+	DirectoryID kmeta.UUID // the id of the metadata log directory
 	ClusterID   string
 	FS          vfs.FS
 	Log         *metalog.Log
@@ -46,11 +46,12 @@ type Options struct {
 	Disk func() (slow, stalled bool)
 	// HostGuessed means that the configuration names no host for Listener, so that Endpoints have the machine's name.
 	HostGuessed bool
-	// StaticVoters are the voters while the log names none.
+	// StaticVoters are the voters from the configuration. They apply while the log has no voters record.
 	StaticVoters []kmeta.QuorumVoter
 	// Bootstrap are the addresses of controller.quorum.bootstrap.servers that are other nodes.
 	Bootstrap []string
-	// HasPartitions means that the node has been part of a cluster, so that it never founds one with other voters.
+	// HasPartitions means that the node stores partitions. It has then been part of a cluster, and never starts a new one with other
+	// voters.
 	HasPartitions bool
 }
 
@@ -67,7 +68,7 @@ type Status struct {
 	Stalled bool
 	// Unheard means that this voter fetches the log, because the leader does not reach it.
 	Unheard bool
-	// Err is why this node has left the quorum for good.
+	// Err is the reason why this node has left the quorum until its restart, or nil.
 	Err error
 }
 
@@ -77,11 +78,11 @@ type Quorum struct {
 	log    *metalog.Log
 	status *watch.Value[Status]
 	pool   *peer.Pool
-	writes chan struct{} // held from a decision to its commit
+	writes chan struct{} // a semaphore, held from a decision to its commit
 	inbox  chan func()   // inputs from other voters, in the order of their arrival
-	// formerVoters has a message whose sender is to be told of a recovery.
+	// formerVoters queues a message from a former voter, which runNotices then notifies of the recovery.
 	formerVoters chan *message
-	// notices has a message that says that this node's quorum was replaced.
+	// notices queues a recovery notice, which says that this node's quorum was replaced.
 	notices chan *message
 
 	// startedSole means that this node was the only voter at its start, and has committed its log by itself.
@@ -106,16 +107,16 @@ type Quorum struct {
 	stable       Offset // the log end that raft knows to be stored
 	voters       *VoterSet
 	election     electionState     // as in quorum-state
-	electionDue  bool              // the disk was too full to write election
+	electionDue  bool              // quorum-state still has to be written, because the disk was full
 	leaderChange record.Batch      // the first batch of this node's last epoch as leader
-	fetched      bool              // the current input of raft is a Fetch response
-	snapshot     *metalog.Snapshot // of that response, if any
+	fetched      bool              // raft's current input comes from a Fetch response
+	snapshot     *metalog.Snapshot // the snapshot that came with that response, if any
 	peers        map[int32]*peerState
-	rejoin       *rejoinState // nil: the log is complete (I6)
+	rejoin       *rejoinState // nil unless the log may lack acknowledged records (I6)
 	campaign     *time.Timer  // nil: no early election is planned
 	deferring    bool         // this node has given up its current pre-vote for another voter's
 	pushedAt     time.Time    // when the leader last sent a raft message
-	// leaderlessSince is when this node last knew a leader, or else its start.
+	// leaderlessSince is when this node last knew a leader, or when it started if it has known none.
 	leaderlessSince time.Time
 	needSnapshot    bool
 	fetchedFrom     leaderHint
@@ -124,11 +125,12 @@ type Quorum struct {
 	err             error
 }
 
-// Open reads quorum-state and finds the voters. A sole voter's log is replayed when it returns.
+// Open reads quorum-state and determines the voters. On a sole voter, the whole log has been replayed when Open returns.
 func Open(ctx context.Context, o Options) (*Quorum, error) {
 	q := &Quorum{o: o, log: o.Log, pool: peer.NewPool(o.Dialer), writes: make(chan struct{}, 1), peers: map[int32]*peerState{}}
 	q.mu.held = make(chan struct{}, 1)
-	q.inbox, q.refusals.Interval = make(chan func(), inboxLength), 10*time.Second
+	q.inbox = make(chan func(), inboxLength)
+	q.refusals.Interval = 10 * time.Second
 	q.observers.progress = map[replicaKey]progress{}
 	q.formerVoters, q.notices = make(chan *message, 1), make(chan *message, 1)
 	q.leaderlessSince = time.Now()
@@ -150,9 +152,10 @@ func Open(ctx context.Context, o Options) (*Quorum, error) {
 		if _, err := q.awaitReplay(ctx, q.log.End()); err != nil {
 			return nil, err
 		}
-	} else if len(q.seeds()) == 0 || o.Controller && len(o.Endpoints) == 0 {
-		return nil, fmt.Errorf("the metadata log has the voters %s, and this node is %s: to be one of several nodes it needs a controller listener and "+
-			"controller.quorum.bootstrap.servers; a single node needs its former node.id and directory.id in meta.properties", q.voters, q.self())
+	} else if !q.canJoinOthers() {
+		return nil, fmt.Errorf("the metadata log has the voters %s, and this node is %s: "+
+			"to be one of several nodes it needs a controller listener and controller.quorum.bootstrap.servers; "+
+			"a single node needs its former node.id and directory.id in meta.properties", q.voters, q.self())
 	} else if err := q.loadRejoin(stored); err != nil {
 		return nil, err
 	}
@@ -162,7 +165,13 @@ func Open(ctx context.Context, o Options) (*Quorum, error) {
 	return q, q.restartRaft()
 }
 
-// Start takes part in elections and follows the leader. A sole voter leads when it returns.
+// canJoinOthers reports whether this node knows another controller's address and, if it is a controller, has a listener of its own.
+func (q *Quorum) canJoinOthers() bool {
+	lacksListener := q.o.Controller && len(q.o.Endpoints) == 0
+	return len(q.seeds()) > 0 && !lacksListener
+}
+
+// Start starts the goroutines that take part in elections and follow the leader. A sole voter is the leader when Start returns.
 func (q *Quorum) Start() error {
 	err := q.drive(func() error {
 		q.pushedAt = time.Now()
@@ -178,12 +187,12 @@ func (q *Quorum) Start() error {
 		q.background.Go(q.runObserver)
 		q.background.Go(q.publishAddress)
 		q.background.Go(q.runNotices)
-		q.background.Go(q.hearNotices)
+		q.background.Go(q.handleNotices)
 	}
 	return err
 }
 
-// Status is replaced whenever it changes.
+// Status returns the node's current Status, which callers can watch for changes.
 func (q *Quorum) Status() *watch.Value[Status] { return q.status }
 
 // Log is this node's copy of the metadata log.
@@ -197,6 +206,7 @@ func (q *Quorum) Close() {
 	q.pool.Close()
 }
 
+// leave ends this node's part in the quorum until its restart. The first cause becomes Status.Err.
 func (q *Quorum) leave(cause error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

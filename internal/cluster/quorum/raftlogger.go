@@ -6,7 +6,8 @@ import (
 	"log/slog"
 )
 
-// raftLogger passes raft's log on. Raft warns of ordinary events, such as a leader that steps down, so all but errors are debug lines.
+// raftLogger forwards raft's log output. Raft warns of ordinary events, such as a leader that steps down, so everything below an error
+// is logged at debug level.
 type raftLogger struct{ log *slog.Logger }
 
 func (l raftLogger) debug(format string, args ...any) {

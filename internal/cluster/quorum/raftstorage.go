@@ -10,24 +10,29 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// raftStorage shows the metadata log to raft. Quorum.mu is held in all its methods.
+// raftStorage implements raft.Storage on the metadata log. Quorum.mu is held in all its methods.
 type raftStorage struct{ q *Quorum }
 
-// A readError carries a disk error through the panic by which raft reports it.
+// A readError is the panic value for a failed read inside raft, which cannot return such an error. drive recovers it.
 type readError struct{ error }
 
 func (s raftStorage) InitialState() (*pb.HardState, *pb.ConfState, error) {
 	q := s.q
 	conf := pb.EnsureConfState(nil)
 	for _, id := range q.voters.IDs() {
-		if id != q.o.NodeID || q.votesIn(q.voters) { // else the voter is this node's former disk
+		if id != q.o.NodeID || q.votesIn(q.voters) { // skips a voter with this node's id and a former directory id
 			conf.Voters = append(conf.Voters, raftID(id))
 		}
 	}
-	return &pb.HardState{Term: new(uint64(q.election.LeaderEpoch)), Vote: new(raftID(q.election.vote())), Commit: new(uint64(q.log.Committed()))}, conf, nil
+	state := &pb.HardState{
+		Term:   new(uint64(q.election.LeaderEpoch)),
+		Vote:   new(raftID(q.election.vote())),
+		Commit: new(uint64(q.log.Committed())),
+	}
+	return state, conf, nil
 }
 
-// Entries limits the size itself, at the end of a batch. keeps I1
+// Entries ignores raft's size limit, and applies its own at the end of a batch. keeps I1
 func (s raftStorage) Entries(lo, hi, _ uint64) ([]*pb.Entry, error) {
 	batches, err := s.q.log.Read(Offset(lo-1), Offset(hi-1))
 	if errors.Is(err, metalog.ErrCompacted) {
@@ -40,7 +45,7 @@ func (s raftStorage) Entries(lo, hi, _ uint64) ([]*pb.Entry, error) {
 }
 
 func (s raftStorage) Term(i uint64) (uint64, error) {
-	epoch := s.q.log.EpochBefore(Offset(i)) // before the check: retention may move the base meanwhile
+	epoch := s.q.log.EpochBefore(Offset(i)) // read before the check below, because retention may move the base in between
 	if Offset(i) < s.q.log.Base().End {
 		return 0, raft.ErrCompacted
 	}
@@ -57,8 +62,8 @@ func (s raftStorage) Snapshot() (*pb.Snapshot, error) {
 	return s.q.raftSnapshot(s.q.log.NewestSnapshot()), nil
 }
 
-// raftSnapshot describes a snapshot. Raft ignores one that does not list the receiver. The real
-// voters take effect with the restart of raft that follows the install.
+// raftSnapshot describes a snapshot to raft. Its voters are placeholders, because raft ignores a snapshot that does not list the
+// receiver. The real voters take effect when raft restarts after the snapshot is installed.
 func (q *Quorum) raftSnapshot(id metalog.SnapshotID) *pb.Snapshot {
 	conf := pb.EnsureConfState(nil)
 	conf.Voters, conf.Learners = []uint64{raftID(q.o.NodeID) + 1}, []uint64{raftID(q.o.NodeID)}

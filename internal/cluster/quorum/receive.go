@@ -14,11 +14,10 @@ import (
 // inboxLength bounds the messages that wait while this node writes to its disk. Raft repeats what is dropped.
 const inboxLength = 256
 
-// Receive handles the body of a private.RaftKey request. conn ends when the connection that carried it
-// closes. An error says why the message was refused. It does not wait for the disk, or else the sender
-// would take a slow fsync for a dead connection.
+// Receive handles the body of a private.RaftKey request, and returns an error if it refuses the message. conn ends when the message's
+// connection closes. Receive does not wait for the disk, because the sender would mistake a slow fsync for a dead connection.
 func (q *Quorum) Receive(conn context.Context, body []byte) error {
-	m, err := q.admit(body)
+	m, err := q.decodeForSelf(body)
 	if m == nil {
 		return err
 	}
@@ -34,7 +33,7 @@ func (q *Quorum) Receive(conn context.Context, body []byte) error {
 	return nil
 }
 
-// offer drops a value if the queue is full. Every message is repeated by its sender.
+// offer queues a value, or drops it if the queue is full. That is safe, because senders repeat every message.
 func offer[T any](queue chan<- T, value T) {
 	select {
 	case queue <- value:
@@ -59,21 +58,23 @@ func (q *Quorum) logRefusal(m *message, err error) {
 	}
 }
 
-// admit returns the message in body, or nil if it is not for this node.
-func (q *Quorum) admit(body []byte) (*message, error) {
+// decodeForSelf returns the message in body, or nil if it is not for this node.
+func (q *Quorum) decodeForSelf(body []byte) (*message, error) {
 	m, err := decodeMessage(bytes.Clone(body))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("malformed raft message: %w", err)
 	case m.clusterID != q.o.ClusterID:
-		return nil, fmt.Errorf("node %d has cluster id %q, but this node has %q: format all nodes with the same cluster id", m.from.id, m.clusterID, q.o.ClusterID)
+		return nil, fmt.Errorf("node %d has cluster id %q, but this node has %q: format all nodes with the same cluster id",
+			m.from.id, m.clusterID, q.o.ClusterID)
 	case m.kind == kindSuperseded: // the new voter may have this node's id
 	case m.from.id == q.o.NodeID:
 		return nil, fmt.Errorf("the node at %q has node.id %d too: give each node its own", m.address, q.o.NodeID)
 	case m.to.id != q.o.NodeID:
-		return nil, fmt.Errorf("node %d takes this node, %d, for voter %d: check the addresses of the voters", m.from.id, q.o.NodeID, m.to.id)
+		return nil, fmt.Errorf("node %d takes this node, %d, for voter %d: check the addresses of the voters",
+			m.from.id, q.o.NodeID, m.to.id)
 	case m.to.directory != kmeta.UUID{} && m.to.directory != q.o.DirectoryID:
-		return nil, nil // it is for this node's former disk, which Problem reports. keeps I5
+		return nil, nil // the message is for this node's former directory id, which Problem reports. keeps I5
 	}
 	return m, nil
 }
@@ -81,29 +82,34 @@ func (q *Quorum) admit(body []byte) (*message, error) {
 func (q *Quorum) deliver(conn context.Context, m *message) error {
 	err := q.drive(func() error { return q.receive(conn, m) })
 	if s := q.status.Load(); s.Stalled || s.Err != nil {
-		return nil // the fault is this node's, and is logged
+		return nil // this node's own disk has failed, which is logged elsewhere
 	}
 	return err
 }
 
 func (q *Quorum) receive(conn context.Context, m *message) error {
-	// A request counts from any node, because this node's voters may be out of date. An answer counts
-	// from voters only, and from a node that is about to become one.
-	if _, listed := q.voters.find(m.from.id); m.isAnswer() && !q.voters.has(m.from) && (listed || m.kind != kindPosition) {
+	// A request is accepted from any node, because this node's voters may be out of date. A response is accepted only from a voter, or
+	// from a node that is about to become one and answers a greeting.
+	_, listed := q.voters.find(m.from.id)
+	fromFutureVoter := !listed && m.kind == kindPosition
+	if m.isResponse() && !q.voters.has(m.from) && !fromFutureVoter {
 		return nil
 	}
 	p := q.peer(m.from.id)
-	p.directory, p.address, p.position, p.heardAt = m.from.directory, m.address, m.position, time.Now()
+	p.directory, p.address = m.from.directory, m.address
+	p.position = m.position
+	p.heardAt = time.Now()
 	if p.conn != conn {
 		p.forgetConn()
-		p.conn, p.unwatch = conn, context.AfterFunc(conn, func() {
+		p.conn = conn
+		p.unwatch = context.AfterFunc(conn, func() {
 			select {
-			case q.inbox <- func() { q.disconnected(m.from.id) }: // after the connection's last message
+			case q.inbox <- func() { q.disconnected(m.from.id) }: // queued, so that it runs after the connection's last message
 			case <-q.ctx.Done():
 			}
 		})
 		if m.kind != kindRaft {
-			q.planCampaign(-1) // the newcomer may complete a majority
+			q.planCampaign(-1) // the newly connected voter may complete a majority
 		}
 	}
 	switch m.kind {
@@ -113,7 +119,8 @@ func (q *Quorum) receive(conn context.Context, m *message) error {
 		q.needSnapshot = true
 	case kindLostLog:
 		// Raft never lowers what a follower has acknowledged within an epoch, so the epoch has to end.
-		if q.leads() && Offset(q.raft.Status().Progress[raftID(m.from.id)].Match) > m.position.end && !q.transferLeadership(m.from.id) {
+		countsLostRecords := q.leads() && Offset(q.raft.Status().Progress[raftID(m.from.id)].Match) > m.position.end
+		if countsLostRecords && !q.transferLeadership(m.from.id) {
 			return q.restartRaft()
 		}
 	case kindRaft:
@@ -122,12 +129,13 @@ func (q *Quorum) receive(conn context.Context, m *message) error {
 	return nil
 }
 
+// step applies this package's own rules to a raft message, and then gives the message to raft.
 func (q *Quorum) step(p *peerState, m *message) error {
 	r := m.raft
 	epoch := Epoch(r.GetTerm())
 	switch r.GetType() {
 	case pb.MsgVote, pb.MsgPreVote:
-		if q.strandsSender(m) {
+		if q.senderIsStranded(m) {
 			return q.enterEpoch(epoch - 1)
 		}
 		if !q.maySupport(logPosition{Epoch(r.GetLogTerm()), Offset(r.GetIndex())}, m.voters) {
@@ -145,9 +153,9 @@ func (q *Quorum) step(p *peerState, m *message) error {
 			p.granted = epoch
 		}
 	case pb.MsgHeartbeatResp:
-		p.fitAt = p.heardAt
+		p.healthyAt = p.heardAt
 		if m.slowDisk || m.unreachable {
-			p.fitAt = time.Time{}
+			p.healthyAt = time.Time{}
 		}
 	case pb.MsgAppResp:
 		if epoch != q.election.LeaderEpoch || !q.leads() || r.GetReject() {
@@ -163,33 +171,47 @@ func (q *Quorum) step(p *peerState, m *message) error {
 		if epoch < q.election.LeaderEpoch {
 			break
 		}
-		if q.startedSole && q.sole() { // following would mix what it has committed alone with the leader's log. keeps I11
-			q.err = q.secondCluster(m.address)
-			return q.err
-		}
-		q.pushedAt = time.Now()
-		if r.GetType() == pb.MsgHeartbeat && Offset(r.GetCommit()) > q.stable {
-			if q.rejoin == nil {
-				q.o.Logger.Warn("the metadata log has lost records that it acknowledged; it is copied from the leader", "end", q.stable, "acknowledged", r.GetCommit())
-				if err := q.beginRejoin(); err != nil {
-					return q.diskFailed(err)
-				}
-			}
-			r.Commit = nil
-			q.send(m.from.id, &message{kind: kindLostLog})
-		}
-		if err := q.checkBoundaries(r); err != nil {
+		if err := q.checkLeaderMessage(m); err != nil {
 			return err
-		}
-		q.noteLeaderEnd(epoch, m.position.end)
-		if err := q.finishRejoin(); err != nil {
-			return q.diskFailed(err)
 		}
 	}
 	if m.position.end >= q.stable {
 		p.caughtUpAt = p.heardAt
 	}
 	return q.stepPeer(r)
+}
+
+// checkLeaderMessage examines an append or a heartbeat of the current leader before raft sees it. It notices if this node has lost
+// acknowledged records, and when it has caught up again.
+func (q *Quorum) checkLeaderMessage(m *message) error {
+	r := m.raft
+	if q.startedSole && q.sole() {
+		// Following would mix the records that this node has committed alone with the leader's log. keeps I11
+		q.err = q.secondClusterError(m.address)
+		return q.err
+	}
+	q.pushedAt = time.Now()
+	// A heartbeat's commit offset is never beyond what its receiver has acknowledged.
+	lostRecords := r.GetType() == pb.MsgHeartbeat && Offset(r.GetCommit()) > q.stable
+	if lostRecords {
+		if q.rejoin == nil {
+			q.o.Logger.Warn("the metadata log has lost records that it acknowledged; it is copied from the leader",
+				"end", q.stable, "acknowledged", r.GetCommit())
+			if err := q.beginRejoin(); err != nil {
+				return q.diskFailed(err)
+			}
+		}
+		r.Commit = nil
+		q.send(m.from.id, &message{kind: kindLostLog})
+	}
+	if err := q.checkBoundaries(r); err != nil {
+		return err
+	}
+	q.noteLeaderEnd(Epoch(r.GetTerm()), m.position.end)
+	if err := q.finishRejoin(); err != nil {
+		return q.diskFailed(err)
+	}
+	return nil
 }
 
 // disconnected starts an election at once when the leader's connection closes, as it does when its process dies.

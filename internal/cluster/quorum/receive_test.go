@@ -82,7 +82,7 @@ func encoded(t testing.TB, m *message) []byte {
 
 // receiveNow is Receive without the queue.
 func (q *Quorum) receiveNow(body []byte) error {
-	m, err := q.admit(body)
+	m, err := q.decodeForSelf(body)
 	if m == nil {
 		return err
 	}

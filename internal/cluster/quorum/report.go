@@ -1,19 +1,18 @@
 package quorum
 
 import (
-	"fmt"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// A report is what Describe and Problem need of the state under Quorum.mu. They do not take that lock, which is held over writes to
-// the disk. A report is immutable.
+// A report is an immutable copy of the state that Describe and Problem need. They do not take Quorum.mu, because that lock is held
+// during writes to the disk.
 type report struct {
 	status    Status
 	problem   error
-	followers map[int32]progress // of the other voters, while this node leads
+	followers map[int32]progress // the other voters' progress, while this node leads
 }
 
 // publishReport stores the report that goes with a status. mu is held.
@@ -30,22 +29,11 @@ func (q *Quorum) publishReport(s Status) {
 	q.report.Store(r)
 }
 
-// reportTime is the time for which the report holds. While a write holds the lock, the voters' messages wait, and are not in it.
+// reportTime returns the time up to which the report is current. While a write holds the lock, the voters' messages wait and are
+// missing from the report.
 func (q *Quorum) reportTime() time.Time {
 	if since := q.mu.since.Load(); since != nil {
 		return *since
 	}
 	return time.Now()
-}
-
-// Problem says what is wrong with this node's part in the quorum and what to do, or is nil. It never waits for the disk.
-func (q *Quorum) Problem() error {
-	s, r := q.status.Load(), q.report.Load() // in this order, the report is not older than the status
-	switch {
-	case q.mu.hung():
-		return fmt.Errorf("a write to %s has not finished within %v: check the disk", q.log.Dir(), slowDiskMax)
-	case s.Leader < 0 && r.status.Leader == q.o.NodeID && time.Since(q.reportTime()) >= q.o.Timers.tick(): // see disown
-		return fmt.Errorf("this node has given up the leadership of the quorum, and waits for a write to %s", q.log.Dir())
-	}
-	return r.problem
 }

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// peersMax bounds the nodes that are remembered. Beyond it, those that are no voters are dropped.
+	// peersMax bounds Quorum.peers. When it is reached, peers that are not voters are dropped.
 	peersMax = 64
 	// queueLength bounds the messages that wait for one peer. Raft repeats what is dropped.
 	queueLength = 64
@@ -26,19 +26,20 @@ const (
 // A peerState is what is known of another controller. It is guarded by Quorum.mu.
 type peerState struct {
 	directory           kmeta.UUID
-	address             string // as it says itself
+	address             string // from the peer's own messages
 	position            logPosition
 	heardAt, caughtUpAt time.Time
-	granted             Epoch // in which it last voted for this node
-	// fitAt is when it last answered a heartbeat, or zero if it then reported a slow disk or that brokers do not reach it.
-	fitAt time.Time
+	granted             Epoch // the epoch in which the peer last voted for this node
+	// healthyAt is when the peer last answered a heartbeat. It is zero if that answer reported a slow disk, or that brokers do not
+	// reach the peer.
+	healthyAt time.Time
 
-	conn    context.Context // of its latest message
+	conn    context.Context // ends with the connection of the peer's latest message
 	unwatch func() bool
 
 	link        *link
-	moved       bool   // the link uses address, because the one in the voter set failed
-	heartbeat   []byte // the latest heartbeat, or answer to one, that was sent to it
+	moved       bool   // the link uses the peer's own address, because the one in the voter set failed
+	heartbeat   []byte // the latest heartbeat or heartbeat response that was sent to the peer
 	heartbeatAt time.Time
 }
 
@@ -70,7 +71,7 @@ func (q *Quorum) peer(id int32) *peerState {
 	return q.peers[id]
 }
 
-// address is where a controller listens, "" if that is unknown.
+// address returns the address of a controller, or "" if it is unknown.
 func (q *Quorum) address(id int32) string {
 	if id == q.fetchedFrom.id && q.fetchedFrom.epoch == q.election.LeaderEpoch && q.fetchedFrom.address != "" {
 		return q.fetchedFrom.address
@@ -82,7 +83,8 @@ func (q *Quorum) address(id int32) string {
 	} else if p != nil {
 		own = p.address
 	}
-	if own != "" && (!routable(listed) || p != nil && p.moved) {
+	listedFailed := p != nil && p.moved
+	if own != "" && (!routable(listed) || listedFailed) {
 		return own
 	}
 	return listed
@@ -117,7 +119,7 @@ func (q *Quorum) sendRaft(r *pb.Message) {
 		return
 	case pb.MsgAppResp, pb.MsgHeartbeatResp:
 		if q.fetched {
-			return // it answers a Fetch response, which the leader did not send as a raft message
+			return // raft is answering a Fetch response, and the leader expects no raft message for that
 		}
 	}
 	q.send(to, &message{raft: r, batches: q.batchesOf(r.Entries)})
@@ -136,8 +138,8 @@ func (q *Quorum) send(to int32, m *message) {
 	voter, _ := q.voters.find(to)
 	m.clusterID, m.from, m.to = q.o.ClusterID, q.self(), replicaKey{to, voter.VoterDirectoryID}
 	m.address, m.position = q.ownAddress(), q.position()
-	if m.isAnswer() {
-		m.to.directory = p.directory // of who asked, who may have replaced the voter that this node knows
+	if m.isResponse() {
+		m.to.directory = p.directory // the requester may have another directory id than the voter that this node knows
 	}
 	m.slowDisk, _ = q.disk()
 	m.unreachable = q.unreachable.Load()

@@ -13,7 +13,7 @@ import (
 // slowDiskMax is how long a leader waits for its disk if a voter with a healthy disk can take over.
 const slowDiskMax = 5 * time.Second
 
-// A diskLock is a mutex whose holder may wait for the disk.
+// A diskLock is a mutex that records since when it is held, because its holder may wait for the disk.
 type diskLock struct {
 	held  chan struct{}
 	since atomic.Pointer[time.Time] // nil while nobody holds it
@@ -74,13 +74,13 @@ func (q *Quorum) yieldIfStalled() {
 	}
 }
 
-// withKeepAlive runs work, which may wait for the disk. Meanwhile raft does not run and the status is not published, so this
-// stands in for both. It repeats the latest heartbeats, so that a slow disk causes no election; raft allows the network to repeat
-// any message. And it withdraws this node's claim to lead once another voter has taken over, or should. mu is held. keeps I8
+// withKeepAlive runs work, which may wait for the disk. Raft does not run during that time, and the status is not published. So a timer
+// repeats the latest heartbeats, and a slow disk causes no election; raft tolerates duplicate messages. The timer also withdraws this
+// node's leadership once another voter has taken over, or should. mu is held. keeps I8
 func (q *Quorum) withKeepAlive(work func() error) error {
 	leads := q.leads()
 	if !leads {
-		q.disown()
+		q.withdrawLeadership()
 	}
 	if q.sole() {
 		return work()
@@ -93,33 +93,36 @@ func (q *Quorum) withKeepAlive(work func() error) error {
 	}
 	ctx, cancel := context.WithCancel(q.ctx)
 	ended := make(chan struct{})
-	timer := time.AfterFunc(q.o.Timers.tick(), func() { // most work is over before it fires
+	timer := time.AfterFunc(q.o.Timers.tick(), func() { // work usually returns before the timer fires
 		defer close(ended)
-		if q.repeat(ctx, heartbeats, leads) && q.disown() {
+		if q.repeatHeartbeats(ctx, heartbeats, leads) && q.withdrawLeadership() {
 			q.o.Logger.Warn("giving up the leadership of the quorum, because the metadata disk is stalled", "dir", q.log.Dir())
 		}
 	})
 	defer func() {
-		if cancel(); !timer.Stop() {
+		cancel()
+		if !timer.Stop() {
 			<-ended
 		}
 	}()
 	return work()
 }
 
-// repeat sends heartbeats at each tick until ctx ends, or until it gives up. A leader gives up early if its disk is stalled
-// and another voter's is not, or if no voter has answered for so long that the others may have elected a leader.
-func (q *Quorum) repeat(ctx context.Context, heartbeats map[*link][]byte, leads bool) (gaveUp bool) {
+// repeatHeartbeats sends the heartbeats at each tick until ctx ends or writeTimeout passes. A leader gives up earlier if its disk is
+// stalled and another voter's is not, or if no voter has answered for so long that the others may have elected a leader.
+func (q *Quorum) repeatHeartbeats(ctx context.Context, heartbeats map[*link][]byte, leads bool) (gaveUp bool) {
 	began, answers, silentTicks := time.Now(), q.answers.Load(), 0
 	for ctx.Err() == nil {
-		if silentTicks++; q.answers.Load() != answers {
+		silentTicks++
+		if q.answers.Load() != answers {
 			answers, silentTicks = q.answers.Load(), 0
 		}
 		_, stalled := q.disk()
 		_, replaceable := q.healthySuccessor()
 		waited := time.Since(began)
 		shouldYield := replaceable && (stalled || waited > slowDiskMax)
-		if waited > writeTimeout || leads && (shouldYield || silentTicks > 2*electionTicks) {
+		mayBeReplaced := silentTicks > 2*electionTicks
+		if waited > writeTimeout || (leads && (shouldYield || mayBeReplaced)) {
 			return true
 		}
 		for l, body := range heartbeats {
@@ -130,9 +133,9 @@ func (q *Quorum) repeat(ctx context.Context, heartbeats map[*link][]byte, leads 
 	return false
 }
 
-// disown stops answering as the leader while the disk holds mu, and reports whether this node did. Brokers would otherwise
-// stay with this node, and lose their sessions at the next leader.
-func (q *Quorum) disown() bool {
+// withdrawLeadership removes this node as the leader from the status, while a disk write holds mu. It reports whether this node was the
+// leader. Without it, brokers would keep sending heartbeats here, and lose their sessions at the next leader.
+func (q *Quorum) withdrawLeadership() bool {
 	s := q.status.Load()
 	if s.Leader != q.o.NodeID {
 		return false

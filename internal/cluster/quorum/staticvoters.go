@@ -12,16 +12,17 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// A log of kraft.version 0 has no voters record, so its voters come from the configuration, and a controller that is
-// configured with no other node is the only one. This file compares that with what the disk says of the past (I10).
+// A log of kraft.version 0 has no voters record, so its voters come from the configuration. A controller whose configuration lists no
+// other node is the only voter. This file checks the configured voters against those that quorum-state and the log have recorded (I10).
 
-// errNotAVoter is the error for a node that has only followed a quorum, and is now configured to be one.
+// errNotAVoter is the error for a node that has only been an observer, and whose configuration now makes it a voter.
 var errNotAVoter = errors.New("this node belongs to a cluster in which it is no voter, but its configuration makes it one, " +
 	"so it would start a second cluster with the same id. Start it with --join HOST:PORT or controller.quorum.bootstrap.servers " +
 	"as before, and use `quire cluster add-voter` to make it a voter. If the voters are lost for good, see `quire cluster recover`")
 
-// settleStaticVoters decides the voters of a controller whose log names none. state is the file quorum-state. keeps I10
-func (q *Quorum) settleStaticVoters(state electionState) error {
+// resolveStaticVoters determines and checks the voters of a controller whose log has no voters record. state is the content of
+// quorum-state. keeps I10
+func (q *Quorum) resolveStaticVoters(state electionState) error {
 	stored := slices.Sorted(slices.Values(state.CurrentVoterIDs))
 	ranAlone := slices.Equal(stored, []int32{q.o.NodeID})
 	if len(q.o.StaticVoters) == 0 && (len(q.o.Bootstrap) == 0 || ranAlone) {
@@ -32,7 +33,7 @@ func (q *Quorum) settleStaticVoters(state electionState) error {
 		return q.compareVoters(path.Join(q.log.Dir(), quorumStateFile), stored, configured)
 	}
 	if len(configured) == 0 {
-		return nil // it observes
+		return nil // this node is an observer
 	}
 	// An observer that found its cluster by bootstrap servers stores a leader, but no voters. So does a voter
 	// from its append of the upgrade to kraft.version 1 on, even if a later leader truncates that batch.
@@ -43,7 +44,7 @@ func (q *Quorum) settleStaticVoters(state electionState) error {
 	return q.compareWithLog(configured)
 }
 
-// compareWithLog stands in for a quorum-state that is missing, or names no voters.
+// compareWithLog checks the configured voters against the log. It is used if quorum-state is missing or lists no voters.
 func (q *Quorum) compareWithLog(configured []int32) error {
 	logged, err := q.lastElectedVoters()
 	switch {
@@ -54,7 +55,7 @@ func (q *Quorum) compareWithLog(configured []int32) error {
 	case len(logged) > 0:
 		return q.compareVoters(q.log.Dir(), logged, configured)
 	}
-	// The log has no election since its snapshot, in which every voter that has run is registered.
+	// The log has no election after its snapshot. Every voter that has ever run is registered in that snapshot.
 	img := q.log.Image()
 	for range img.Controllers() {
 		if img.Controller(q.o.NodeID) == nil && len(configured) == 1 {
@@ -71,8 +72,10 @@ func (q *Quorum) compareVoters(source string, stored, configured []int32) error 
 	case len(stored) == 1 && len(configured) == 1:
 		return WrongNodeID(q.o.NodeID, stored[0])
 	}
-	return fmt.Errorf("%s: the voters of this quorum are %v, but the configuration gives %v. Editing controller.quorum.voters can lose metadata: "+
-		"set it back, run `kafka-features upgrade --feature kraft.version=1`, and change voters with `kafka-metadata-quorum add-controller` or `remove-controller`",
+	return fmt.Errorf("%s: the voters of this quorum are %v, but the configuration gives %v. "+
+		"Editing controller.quorum.voters can lose metadata: "+
+		"set it back, run `kafka-features upgrade --feature kraft.version=1`, "+
+		"and change voters with `kafka-metadata-quorum add-controller` or `remove-controller`",
 		source, stored, configured)
 }
 
@@ -113,8 +116,8 @@ func (q *Quorum) lastElectedVoters() ([]int32, error) {
 	return ids, nil
 }
 
-// NoteJoined writes an observer's quorum-state into the new metadata log dir, so that the node never takes that empty log
-// for the start of a cluster of its own.
+// NoteJoined writes an observer's quorum-state into the new metadata log directory, so that the node never starts a cluster of its own
+// on that empty log.
 func NoteJoined(fsys vfs.FS, dir string, c *Cluster) error {
 	if err := fsys.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -128,5 +131,6 @@ func NoteJoined(fsys vfs.FS, dir string, c *Cluster) error {
 
 // WrongNodeID is the error for a single node whose metadata log was written under another id.
 func WrongNodeID(id, stored int32) error {
-	return fmt.Errorf("this node's id is %d, but the metadata log is of broker %d: set node.id, in the configuration and in meta.properties, to what it was", id, stored)
+	return fmt.Errorf("this node's id is %d, but the metadata log is of broker %d: set node.id, "+
+		"in the configuration and in meta.properties, to what it was", id, stored)
 }

@@ -31,16 +31,16 @@ const supersededFile = "quire-superseded"
 // ErrSuperseded means that this node's metadata log belongs to a quorum that was replaced.
 var ErrSuperseded = errors.New("the controller quorum was rebuilt by `quire cluster recover`")
 
-// keepMetadata ends every message about a metadata log that may have changes which no other node has.
+// keepMetadata is the advice at the end of every error about a metadata log that may have changes which no other node has.
 const keepMetadata = "Keep this node's metadata log, which may be the newest, and see \"A node stops\" in docs/how-to/recover.md"
 
-// hasMoreThanCopy reports whether this log may have changes that the recovery lacks. That holds if the copy's end is unknown.
+// hasMoreThanCopy reports whether this log may have changes that the recovered copy lacks. It is true if the end of that copy is unknown.
 func (q *Quorum) hasMoreThanCopy(r metadata.Recovery) bool {
 	end := q.log.End()
 	return logPosition{r.FromEpoch, r.FromEnd}.before(logPosition{q.log.EpochBefore(end), end})
 }
 
-// describeLoss compares this log with the copy that a recovery was made from.
+// describeLoss returns advice for the operator, which depends on whether this log is newer than the recovered copy.
 func (q *Quorum) describeLoss(r metadata.Recovery) string {
 	if !q.hasMoreThanCopy(r) {
 		return fmt.Sprintf("The recovery had all of this node's metadata. To join the new quorum, move %s out of the log directory, "+
@@ -54,12 +54,12 @@ func (q *Quorum) describeLoss(r metadata.Recovery) string {
 		r.FromEnd, r.FromEpoch, end, q.log.EpochBefore(end), keepMetadata)
 }
 
-func (q *Quorum) superseded(r metadata.Recovery) error {
+func (q *Quorum) supersededError(r metadata.Recovery) error {
 	return fmt.Errorf("%w, and this node was a voter of the former one. If that was a rehearsal or a mistake, stop the recovered node, "+
 		"delete the file %s, and start this node again. %s", ErrSuperseded, path.Join(q.log.Dir(), supersededFile), q.describeLoss(r))
 }
 
-// checkSuperseded fails if this voter has yielded before.
+// checkSuperseded fails if this voter has stopped for a recovered quorum before.
 func (q *Quorum) checkSuperseded() error {
 	data, err := vfs.ReadFile(q.o.FS, path.Join(q.log.Dir(), supersededFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -72,16 +72,16 @@ func (q *Quorum) checkSuperseded() error {
 	if json.Unmarshal(data, &r) != nil {
 		r = metadata.Recovery{} // older releases wrote an empty file
 	}
-	return q.superseded(r)
+	return q.supersededError(r)
 }
 
-// markSuperseded records that this voter yields, and returns the error with which it stops.
+// markSuperseded writes supersededFile, and returns the error with which this voter stops.
 func (q *Quorum) markSuperseded(r metadata.Recovery) error {
 	data, err := json.Marshal(r)
 	if err == nil {
 		err = vfs.WriteFile(q.o.FS, path.Join(q.log.Dir(), supersededFile), data)
 	}
-	return errors.Join(q.superseded(r), err)
+	return errors.Join(q.supersededError(r), err)
 }
 
 // formerLeader asks addresses for a leader of a quorum that r replaced.
@@ -89,7 +89,8 @@ func (q *Quorum) formerLeader(ctx context.Context, addresses []string, r metadat
 	return q.findLeader(ctx, addresses, func(l otherLeader) bool { return l.precedes(r) })
 }
 
-// ownQuorumLost reports whether this running node may yield to r. keeps I9
+// ownQuorumLost reports whether this node's quorum has had no leader for Timers.lostAfter, so that the node may yield to the recovered
+// quorum. keeps I9
 func (q *Quorum) ownQuorumLost(r metadata.Recovery) bool {
 	leaderless := func() (bool, []string) {
 		q.mu.Lock()
@@ -100,11 +101,12 @@ func (q *Quorum) ownQuorumLost(r metadata.Recovery) bool {
 	if !lost || q.formerLeader(q.ctx, seeds, r) != nil {
 		return false
 	}
-	lost, _ = leaderless() // asking took time
+	lost, _ = leaderless() // a leader may have appeared while the seeds were asked
 	return lost && q.ctx.Err() == nil
 }
 
-// checkReplacedBy fails the start of a voter if leader is of a quorum that replaced this node's, and that one has no leader.
+// checkReplacedBy fails a voter's startup if leader belongs to a recovered quorum that replaced this node's quorum, and the replaced
+// quorum has no leader.
 func (q *Quorum) checkReplacedBy(ctx context.Context, leader *otherLeader) error {
 	s, err := q.snapshotOf(ctx, leader)
 	if err != nil {
@@ -118,8 +120,8 @@ func (q *Quorum) checkReplacedBy(ctx context.Context, leader *otherLeader) error
 	return q.markSuperseded(r)
 }
 
-// hearNotices handles the notices of a recovered quorum.
-func (q *Quorum) hearNotices() {
+// handleNotices handles the notices of a recovered quorum.
+func (q *Quorum) handleNotices() {
 	warnings := rate.Sometimes{Interval: time.Minute}
 	for {
 		var m *message
@@ -130,7 +132,7 @@ func (q *Quorum) hearNotices() {
 		}
 		r := metadata.Recovery{Start: m.position.end, FromEpoch: m.copied.epoch, FromEnd: m.copied.end}
 		s := q.status.Load()
-		// A sender with this node's id and directory id runs on a copy of this disk, which is evidently not lost.
+		// A sender with this node's id and directory id runs on a copy of this node's disk, so the disk was not lost.
 		isCopy := m.from == q.self()
 		switch {
 		case !q.votesIn(s.Voters) || !r.Precedes(q.log.End()):
@@ -146,15 +148,16 @@ func (q *Quorum) hearNotices() {
 	}
 }
 
-// checkRecovered returns nil if this node may install a snapshot of the leader at address. A running broker would take the topics
-// that a recovery lacks as deleted, so it stops instead. keeps I9
+// checkRecovered returns nil if this node may install a snapshot of the leader at address. If the snapshot is of a recovery that lacks
+// some of this node's metadata, the node stops, because a running broker would treat the missing topics as deleted. keeps I9
 func (q *Quorum) checkRecovered(address string, s *metalog.Snapshot) (err error) {
 	r := s.Image().Recovery()
 	switch {
 	case !r.Precedes(q.log.End()):
 		return nil
 	case !q.ownQuorumLost(r):
-		return fmt.Errorf("%s leads a recovered quorum, which this node follows only when its own has had no leader for %v", address, q.o.Timers.lostAfter())
+		return fmt.Errorf("%s leads a recovered quorum, which this node follows only when its own has had no leader for %v",
+			address, q.o.Timers.lostAfter())
 	case q.votesIn(q.status.Load().Voters):
 		err = q.markSuperseded(r)
 	case q.hasMoreThanCopy(r):

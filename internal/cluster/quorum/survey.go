@@ -13,8 +13,9 @@ import (
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// ErrKafkaVoter means that a controller has met one of Apache Kafka.
-var ErrKafkaVoter = errors.New("it is an Apache Kafka controller, which cannot share a quorum with Quire: stop all controllers, then start them all as the same program")
+// ErrKafkaVoter means that this controller has connected to an Apache Kafka controller.
+var ErrKafkaVoter = errors.New("it is an Apache Kafka controller, which cannot share a quorum with Quire: " +
+	"stop all controllers, then start them all as the same program")
 
 func kafkaVoter(address string) error {
 	return fmt.Errorf("the controller at %s: %w", address, ErrKafkaVoter)
@@ -22,11 +23,12 @@ func kafkaVoter(address string) error {
 
 func foreignCluster(address, clusterID string) error {
 	return fmt.Errorf("the controller at %s belongs to another cluster than %s, the cluster id in this node's meta.properties: "+
-		"correct the addresses of the controllers, or format an empty directory with their cluster id (INCONSISTENT_CLUSTER_ID)", address, clusterID)
+		"correct the addresses of the controllers, or format an empty directory with their cluster id (INCONSISTENT_CLUSTER_ID)",
+		address, clusterID)
 }
 
 // Survey asks the controllers at addresses whether a node of clusterID can join them. It fails if most belong to another
-// cluster, or if the node is a controller and one of them runs Kafka. Controllers that do not answer are no obstacle.
+// cluster, or if the node is a controller and one of them runs Kafka. Controllers that do not answer are ignored.
 func Survey(ctx context.Context, d *peer.Dialer, addresses []string, clusterID string, controller bool) error {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout())
 	defer cancel()
@@ -40,7 +42,8 @@ func Survey(ctx context.Context, d *peer.Dialer, addresses []string, clusterID s
 			}
 			defer conn.Close()
 			if conn.Serves(kmsg.Metadata) { // a broker ignores the cluster id of a Fetch
-				if resp, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, conn); err == nil && resp.ErrorCode == 0 && resp.ClusterID != clusterID {
+				resp, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, conn)
+				if err == nil && resp.ErrorCode == 0 && resp.ClusterID != clusterID {
 					problems[i] = foreignCluster(address, clusterID)
 				}
 				return

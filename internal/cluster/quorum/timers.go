@@ -9,11 +9,11 @@ const (
 	defaultElectionTimeout = 700 * time.Millisecond
 	heartbeatTicks         = 1
 	electionTicks          = 7
-	// pollInterval paces retries, and waits for what no event announces.
+	// pollInterval is the pause between retries, and between checks of a condition that no event signals.
 	pollInterval = 100 * time.Millisecond
 )
 
-// Timers are the quorum's timeouts. Zero selects the default. Dialer.Silence times single requests.
+// Timers are the quorum's timeouts. Zero selects the default. Dialer.Silence is the timeout of single requests.
 type Timers struct {
 	// Fetch is controller.quorum.fetch.timeout.ms. A follower starts an election after one to two times that without a leader.
 	Fetch time.Duration

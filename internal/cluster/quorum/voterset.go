@@ -37,17 +37,19 @@ func (v *VoterSet) IDs() (ids []int32) {
 	return ids
 }
 
-// Address is where a voter listens, "" if that is unknown.
+// Address returns the address of a voter, or "" if it is unknown.
 func (v *VoterSet) Address(id int32) string {
 	m, _ := v.find(id)
 	return endpointAddress(m.Endpoints, v.listener)
 }
 
+// endpointAddress returns the address of the endpoint for a listener, or of the first endpoint if there is none for it.
 func endpointAddress(endpoints []kmeta.VoterEndpoint, listener string) string {
 	if len(endpoints) == 0 {
 		return ""
 	}
-	e := endpoints[max(0, slices.IndexFunc(endpoints, func(e kmeta.VoterEndpoint) bool { return strings.EqualFold(e.Name, listener) }))]
+	i := slices.IndexFunc(endpoints, func(e kmeta.VoterEndpoint) bool { return strings.EqualFold(e.Name, listener) })
+	e := endpoints[max(i, 0)]
 	return peer.Address(e.Host, e.Port)
 }
 
@@ -74,7 +76,7 @@ func (v *VoterSet) String() string {
 	return "[" + strings.Join(keys, ", ") + "]"
 }
 
-// A replicaKey names a copy of the metadata log.
+// A replicaKey identifies a replica of the metadata log by its node id and its directory id.
 type replicaKey struct {
 	id        int32
 	directory kmeta.UUID
@@ -90,12 +92,12 @@ func (q *Quorum) votesIn(v *VoterSet) bool { return q.o.Controller && v.has(q.se
 
 func (q *Quorum) soleIn(v *VoterSet) bool { return len(v.Members) == 1 && q.votesIn(v) }
 
-// sole is Sole with mu held.
+// sole reports whether this node is the only voter. Unlike Sole, it requires that mu is held.
 func (q *Quorum) sole() bool { return q.soleIn(q.voters) }
 
 // Sole reports whether this node is the only voter.
 func (q *Quorum) Sole() bool { return q.soleIn(q.status.Load().Voters) }
 
-// Raft reserves id 0, which is a legal node id.
+// raftID and nodeID convert between node ids and raft's ids, which are one higher. Raft reserves id 0, but 0 is a valid node id.
 func raftID(id int32) uint64 { return uint64(int64(id) + 1) }
 func nodeID(id uint64) int32 { return int32(int64(id) - 1) }

@@ -17,9 +17,9 @@ import (
 // writeTimeout bounds a write whose followers answer heartbeats but store nothing.
 const writeTimeout = 30 * time.Second
 
-// Write calls decide with the state of the whole log, all of which is committed, and appends the
-// batches that it returns. It returns when they are committed and replayed. Writes run one at a time.
-// The error is ErrNotLeader unless this node is the active leader of epoch throughout.
+// Write waits until the whole log is committed, calls decide with its state, and appends the batches that decide returns. It returns
+// when they are committed and replayed. Writes run one at a time. The error is ErrNotLeader unless this node is the active leader of
+// epoch throughout.
 func (q *Quorum) Write(ctx context.Context, epoch Epoch, decide func(metalog.State) ([]record.Batch, error)) error {
 	err := q.write(ctx, epoch, decide)
 	if s := q.status.Load(); err != nil && (s.Err != nil || s.Stalled) && !q.soleIn(s.Voters) {
@@ -37,7 +37,7 @@ func (q *Quorum) write(ctx context.Context, epoch Epoch, decide func(metalog.Sta
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	state, err := q.settle(ctx, epoch)
+	state, err := q.awaitCommitted(ctx, epoch)
 	if v := q.log.Voters(); err == nil && v.Since == 0 && v.KRaftVersion > 0 {
 		// The voters that formatting wrote are in no log yet, so observers would never learn them.
 		var first []record.Batch
@@ -59,11 +59,11 @@ func (q *Quorum) commit(ctx context.Context, epoch Epoch, batches []record.Batch
 	if err := q.drive(func() error { return q.propose(epoch, batches) }); err != nil {
 		return metalog.State{}, err
 	}
-	return q.settle(ctx, epoch)
+	return q.awaitCommitted(ctx, epoch)
 }
 
-// settle waits until the whole log is committed and replayed.
-func (q *Quorum) settle(ctx context.Context, epoch Epoch) (metalog.State, error) {
+// awaitCommitted waits until the whole log is committed and replayed.
+func (q *Quorum) awaitCommitted(ctx context.Context, epoch Epoch) (metalog.State, error) {
 	s, err := q.status.Await(ctx, func(s Status) bool { return !s.Active || s.Epoch != epoch || s.HighWatermark == s.End })
 	switch {
 	case err != nil:
@@ -81,7 +81,8 @@ func (q *Quorum) awaitReplay(ctx context.Context, end Offset) (metalog.State, er
 	return state, errors.Join(err, state.Err)
 }
 
-// propose appends before it tells raft, so that a full disk refuses the write without ending the epoch.
+// propose appends batches to the log and then gives them to raft. In this order, a full disk fails only the write, and does not end the
+// leader epoch.
 func (q *Quorum) propose(epoch Epoch, batches []record.Batch) error {
 	if !q.leads() || q.election.LeaderEpoch != epoch || q.raft.BasicStatus().LeadTransferee != raft.None {
 		return ErrNotLeader
@@ -105,7 +106,7 @@ func (q *Quorum) propose(epoch Epoch, batches []record.Batch) error {
 			return q.diskFailed(err)
 		}
 	}
-	for _, b := range batches { // one message each, so that none exceeds the size of a request
+	for _, b := range batches { // one raft message per batch, so that no message exceeds the request size limit
 		m := &pb.Message{Type: pb.MsgProp.Enum(), From: new(raftID(q.o.NodeID)), Entries: entriesOf([]record.Batch{b}, 0)}
 		if err := q.raft.Step(m); err != nil {
 			return q.diskFailed(err)
