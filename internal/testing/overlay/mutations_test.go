@@ -44,7 +44,7 @@ var historyMutations = []mutation{
 	{"a deposed leader acknowledges nothing more", "replica/leader.go", "hw = s.committed", ""},
 	{"a leader notices an epoch that it lacks", "api/fetchread.go", "int32(epoch) < ask.lastEpoch ||", ""},
 	{"a truncation rewinds the producer state", "storage/truncate.go", "ps.LoadSnapshot(l.StartOffset(), end, l.expiryCutoff())", "0, error(nil)"},
-	{"only a complete replica is elected", "cluster/controller/partitionchange.go", "i < 0 || ch.policy == bestlog.Careful", "i < 0"},
+	{"only a complete replica is elected", "cluster/controller/partitionchange.go", "i < 0 || ch.policy == logelection.Careful", "i < 0"},
 	{"an answer holds in its leader epoch", "cluster/controller/comparison.go", "p.Leader < 0 && b.leaderEpoch == p.LeaderEpoch", "p.Leader < 0"},
 	{"an answer holds in its broker epoch", "cluster/controller/registration.go", "c.ballots.forgetBroker(r.BrokerID)", ""},
 	{"the last ISR member can be incomplete", "cluster/controller/partitionchange.go", "ch.incomplete = e.incomplete(p)", ""},
