@@ -192,7 +192,7 @@ func (c *Cleaner) work(ctx context.Context, i int) {
 		if round == nil {
 			round = &cleanRound{pace: c.Pace, workers: workerCount}
 		}
-		round.loadFactor, round.ioLimited = cfg.LoadFactor, cfg.limited()
+		round.loadFactor = cfg.LoadFactor
 		round.memory = min(cfg.DedupeBytes/int64(cfg.Threads), mapBytesMax)
 		if i == internalThread {
 			round.memory = min(round.memory, internalMapBytes)

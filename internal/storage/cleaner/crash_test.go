@@ -268,7 +268,7 @@ func TestCleanLongEntries(t *testing.T) {
 		cfg.SegmentBytes, cfg.MaxMessageBytes = 4<<20, 4<<20
 		k := newKeyedLogOf(t, seed, cfg)
 		var r *cleanRound
-		k.set = func(c *cleanRound) { r = c; c.forceForward = true }
+		k.set = func(c *cleanRound) { r = c }
 		for _, k.value = range []int{40_000, 60, 700_000, 40_000} {
 			k.write(20)
 			if err := errors.Join(k.l.Roll(), k.l.Flush(), k.clean(100)); err != nil {

@@ -160,7 +160,7 @@ func (h *history) clean(keys int64) {
 			w.txn.lastSeen = h.now
 		}
 	}
-	round := cleanRound{memory: (keys + 2) * mapSlotSize, loadFactor: 0.9, forceBackward: h.random.IntN(2) == 0}
+	round := cleanRound{memory: (keys + 2) * mapSlotSize, loadFactor: 0.9}
 	if h.random.IntN(4) == 0 {
 		round.outputLimit = 150
 	}

@@ -50,45 +50,43 @@ func TestCleanOddBatches(t *testing.T) {
 		{2, []string{"x14", "b10", "b11"}, "4:x1 0:b1 1:b1 4:b3 6:d3", "4:x1 0:b1 1:b1 4:b3 6:d3 7:c4"}, // x claims b's offset: all of that batch stays
 		{2, []string{"d14", "y11", "b10"}, "4:d1 1:y1 0:b1 4:b3 6:d3", "4:d1 1:y1 0:b1 4:b3 6:d3 7:c4"}, // d is written again: not so the b at the offset that it claimed
 	} {
-		for _, way := range []int{0, 1} {
-			cfg := storagetest.Config()
-			cfg.Compact, cfg.Delete = true, false
-			l := storagetest.Open(t, storagetest.NewMem(t), cfg)
-			put := func(b []byte) {
-				t.Helper()
-				binary.BigEndian.PutUint64(b, uint64(l.EndOffset()))
-				if _, err := l.AppendAsFollower(b); err != nil {
-					t.Fatal(err)
-				}
+		cfg := storagetest.Config()
+		cfg.Compact, cfg.Delete = true, false
+		l := storagetest.Open(t, storagetest.NewMem(t), cfg)
+		put := func(b []byte) {
+			t.Helper()
+			binary.BigEndian.PutUint64(b, uint64(l.EndOffset()))
+			if _, err := l.AppendAsFollower(b); err != nil {
+				t.Fatal(err)
 			}
-			put(oddBatch(t, c.last, c.records...))
-			put(oddBatch(t, 0, "b20"))
-			put(oddBatch(t, 1, "b30", "d21"))
-			put(oddBatch(t, 0, "d30"))
-			first := Offset(0)
-			for n, want := range []string{c.want, c.again} {
-				if n > 0 {
-					put(oddBatch(t, 0, "c40"))
-				}
-				if err := l.Roll(); err != nil {
-					t.Fatal(err)
-				}
-				if err := l.Flush(); err != nil {
-					t.Fatal(err)
-				}
-				round := cleanRound{memory: 1 << 20, loadFactor: 0.9, forceForward: way == 0, forceBackward: way == 1}
-				end, _, err := round.run(t.Context(), l, first, l.EndOffset(), 1000)
-				if err != nil {
-					t.Fatalf("%v: %v", c.records, err)
-				}
-				first = end
-				got := ""
-				storagetest.EachRecord(t, l, func(r *record.Record) { got += fmt.Sprintf(" %d:%s%s", r.Offset, r.Key, r.Value) })
-				if got != " "+want {
-					t.Errorf("%v, way %d, cleaning %d:%s, want %s", c.records, way, n, got, want)
-				}
-			}
-			l.Abandon()
 		}
+		put(oddBatch(t, c.last, c.records...))
+		put(oddBatch(t, 0, "b20"))
+		put(oddBatch(t, 1, "b30", "d21"))
+		put(oddBatch(t, 0, "d30"))
+		first := Offset(0)
+		for n, want := range []string{c.want, c.again} {
+			if n > 0 {
+				put(oddBatch(t, 0, "c40"))
+			}
+			if err := l.Roll(); err != nil {
+				t.Fatal(err)
+			}
+			if err := l.Flush(); err != nil {
+				t.Fatal(err)
+			}
+			round := cleanRound{memory: 1 << 20, loadFactor: 0.9}
+			end, _, err := round.run(t.Context(), l, first, l.EndOffset(), 1000)
+			if err != nil {
+				t.Fatalf("%v: %v", c.records, err)
+			}
+			first = end
+			got := ""
+			storagetest.EachRecord(t, l, func(r *record.Record) { got += fmt.Sprintf(" %d:%s%s", r.Offset, r.Key, r.Value) })
+			if got != " "+want {
+				t.Errorf("%v, cleaning %d:%s, want %s", c.records, n, got, want)
+			}
+		}
+		l.Abandon()
 	}
 }

@@ -63,7 +63,6 @@ type hashedKey struct {
 	lo, hi uint64 // the key's hash
 	offset Offset
 	kind   keyKind
-	dead   bool // set by the backward pass if the record is superseded or has no key
 }
 
 type keyKind uint8
@@ -132,17 +131,6 @@ func (m *offsetMap) put(k *hashedKey) (before Offset, ok bool) {
 	}
 	s.next = k.offset + 1
 	return before, true
-}
-
-// putIfAbsent stores a key's offset and reports true, unless the key is already present. The map must not be full.
-func (m *offsetMap) putIfAbsent(k *hashedKey) bool {
-	s := m.find(k.lo, k.hi)
-	if s.next != 0 {
-		return false
-	}
-	m.size++
-	*s = mapSlot{k.lo, k.hi, k.offset + 1}
-	return true
 }
 
 // get returns the last offset of a key, -1 if it is not in the map.

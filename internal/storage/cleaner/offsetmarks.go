@@ -1,9 +1,6 @@
 package cleaner
 
-import (
-	"math/bits"
-	"slices"
-)
+import "math/bits"
 
 // offsetMarks hold two bits for each offset of the dirty section. The first pass sets them:
 //
@@ -16,7 +13,6 @@ type offsetMarks struct {
 	first      Offset
 	n          Offset // offsets from first on that can be marked
 	dead, tomb []uint64
-	skip       []uint64 // see setSkip; empty until one is set
 }
 
 // marksMax bounds the marked offsets. Each bitmap then takes 2 MiB.
@@ -25,7 +21,6 @@ const marksMax = 16 << 20
 // reset clears the marks, and sizes them for the offsets [first, limit), up to marksMax.
 func (m *offsetMarks) reset(first, limit Offset) {
 	m.first, m.n = first, min(limit-first, marksMax)
-	m.skip = m.skip[:0]
 	words := int(m.n+63) / 64
 	for _, b := range [...]*[]uint64{&m.dead, &m.tomb} {
 		if cap(*b) < words {
@@ -49,20 +44,6 @@ func (m *offsetMarks) set(b []uint64, o Offset) {
 	if i := uint64(o - m.first); i < uint64(m.n) {
 		b[i/64] |= 1 << (i % 64)
 	}
-}
-
-// setSkip marks a batch whose records the first pass ignores. The mark is at its base offset, or at first if that is
-// greater. The bitmap is allocated on first use.
-func (m *offsetMarks) setSkip(base Offset) {
-	if words := len(m.dead); len(m.skip) < words {
-		m.skip = slices.Grow(m.skip, words)[:words]
-		clear(m.skip)
-	}
-	m.set(m.skip, max(base, m.first))
-}
-
-func (m *offsetMarks) isSkipped(base Offset) bool {
-	return len(m.skip) > 0 && m.has(m.skip, max(base, m.first))
 }
 
 // isDead and isTomb require a covered offset.

@@ -213,17 +213,12 @@ func (p *copyPass) data(w *worker, u *chunk, e *chunkEntry, decompressMax int) (
 		return nil
 	}
 	if marked {
-		if rebuilt := w.spooled.find(p.spool, b.BaseOffset(), int(e.kept)); rebuilt != nil {
-			u.out = append(u.out, rebuilt...)
-			e.action = copyRebuilt
-			return nil
-		}
 		defer w.scanner.Close()
 		if err := w.scanner.Reset(b, decompressMax); err != nil {
 			return err
 		}
 	}
-	w.scanner.Level = p.sampled.level(b)
+	w.scanner.Level = p.level(b)
 	switch u.out, err = w.scanner.Rewrite(u.out, ch.setsHorizon, p.horizon(), keep); {
 	case err == nil:
 		e.action = copyRebuilt

@@ -34,9 +34,7 @@ const (
 	// would take CPU from produce and fetch requests.
 	workerCount = 2
 	// chunksInFlight is one chunk per worker, plus some that wait for their commit.
-	chunksInFlight = workerCount + 3 + spareChunks
-	// spareChunks of them stay unused when there is a spool.
-	spareChunks = 3
+	chunksInFlight = workerCount + 6
 	// chunkBytes is the size of one read. A second read of at most that size completes the last entry.
 	chunkBytes = 256 << 10
 	// chunkRecords bounds the records of a chunk, as its batch headers count them. They take 512 KiB of key hashes.
@@ -127,18 +125,16 @@ type worker struct {
 	headers    []record.Header // the headers of records
 	keys       [prefetchKeys]hashedKey
 	keeps      []uint64 // a bit for each record of a batch
-	spooled    spoolReader
-	prefetched Offset // receives the result of prefetch
+	prefetched Offset   // receives the result of prefetch
 }
 
 func newWorker() *worker { return &worker{builder: record.NewBuilder()} }
 
 // passBuffers are the buffers of a cleaner thread, which each pass reuses.
 type passBuffers struct {
-	chunks          []*chunk
-	workers         []*worker
-	backwardWorkers []*backwardWorker // allocated on first use
-	largeEntries    bool              // the entries read last were large; see chunkReader.readHeaders
+	chunks       []*chunk
+	workers      []*worker
+	largeEntries bool // the entries read last were large; see chunkReader.readHeaders
 }
 
 // allocate prepares buffers for a number of workers. 0 means the calling goroutine alone, which makes tests repeatable.
@@ -147,21 +143,13 @@ func (p *passBuffers) allocate(workers int) {
 	if len(p.workers) == workers {
 		return
 	}
-	p.chunks, p.workers, p.backwardWorkers = nil, nil, nil
+	p.chunks, p.workers = nil, nil
 	for range chunksInFlight - workerCount + workers {
 		p.chunks = append(p.chunks, &chunk{})
 	}
 	for range workers {
 		p.workers = append(p.workers, newWorker())
 	}
-}
-
-// backward returns worker i of a backward pass.
-func (p *passBuffers) backward(i int) *backwardWorker {
-	for len(p.backwardWorkers) <= i {
-		p.backwardWorkers = append(p.backwardWorkers, &backwardWorker{worker: p.workers[len(p.backwardWorkers)]})
-	}
-	return p.backwardWorkers[i]
 }
 
 // passSteps are the callbacks of a pass.
@@ -201,9 +189,6 @@ func (c *cleanRound) pass(segs []*storage.Segment, steps passSteps) error {
 	ctx, cancel := context.WithCancel(c.ctx) // a pass that ends early must not wait for the I/O limit
 	defer cancel()
 	chunks := c.buffers.chunks
-	if c.spool != nil { // the output comes from the spool, so more chunks gain little, and the codecs need the memory
-		chunks = chunks[spareChunks:]
-	}
 	n := len(chunks)
 	r := &chunkReader{c: c, segs: segs, steps: steps, pacer: pacer{ctx: ctx}}
 	d := &pipeline{c: c, steps: steps, free: make(chan *chunk, n), quit: make(chan struct{}), cancel: cancel,

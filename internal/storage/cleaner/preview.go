@@ -47,7 +47,7 @@ func newPreviewRound(ctx context.Context, l *storage.Log, now int64) *cleanRound
 	read := 0
 	return &cleanRound{
 		ctx: ctx, l: l, cfg: new(l.Config()), now: now, segs: l.LogSegments(),
-		memory: previewMapBytes, forceForward: true,
+		memory:     previewMapBytes,
 		compaction: &storage.Compaction{ReplicatedOffset: l.ReplicatedOffset()},
 		pace: func(ctx context.Context, n int) error {
 			if read += n; read > previewReadBytes {

@@ -24,14 +24,11 @@ type cleanRound struct {
 	// pace counts bytes read or written against the I/O limit. An error ends the round.
 	pace func(ctx context.Context, n int) error
 
-	// ioLimited rules out the backward pass, which does more I/O. The next four fields are for tests, and forceForward
-	// also for previews.
-	ioLimited, forceForward, forceBackward bool
-	spoolLimit                             int64
-	outputLimit                            int64 // splits the output of a group into segments of this size
-	sampled                                sample
-	spool                                  *spool // batches that the first pass filtered for the second
+	// outputLimit, for tests, splits the output of a group into segments of this size.
+	outputLimit int64
 
+	// zstdLevel is the level for rebuilt zstd batches; 0 is Kafka's default.
+	zstdLevel  int
 	buffers    passBuffers
 	ctx        context.Context
 	l          Log
@@ -72,13 +69,7 @@ func (c *cleanRound) run(ctx context.Context, l Log, first, limit Offset, now in
 	if c.out == nil {
 		c.out = make([]byte, 0, writeBufferBytes)
 	}
-	defer func() {
-		for _, w := range c.buffers.workers {
-			w.spooled.forget()
-		}
-		c.spool.close()
-		c.segs, c.l, c.compaction, c.spool = nil, nil, nil, nil
-	}()
+	defer func() { c.segs, c.l, c.compaction = nil, nil, nil }()
 	if err := c.fillMap(first, limit); err != nil {
 		return 0, c.stats, err
 	}
@@ -126,28 +117,6 @@ func (c *cleanRound) nextBase(s *storage.Segment) Offset {
 	return c.l.EndOffset()
 }
 
-// fillMap maps each key in [first, limit) to its last offset. It stops when the map is full.
-func (c *cleanRound) fillMap(first, limit Offset) error {
-	c.buffers.allocate(c.workers)
-	reset := func() {
-		c.m.reset(c.memory, c.loadFactor, int64(limit-first))
-		c.marks.reset(first, limit)
-		c.m.latest = first - 1
-	}
-	reset()
-	c.sampled = c.takeSample(c.segmentsIn(first, limit))
-	switch err := c.fillMapBackward(first, limit); {
-	case err == nil:
-		return nil
-	case !errors.Is(err, errUseForwardPass):
-		return err
-	}
-	c.spool.close()
-	c.spool = nil
-	reset()
-	return c.fillMapForward(first, limit)
-}
-
 // classifyDirty returns the classify step of the first pass.
 func (c *cleanRound) classifyDirty(first, limit Offset) func(e record.Entry, v *verdict) (bool, error) {
 	txns := newTxnTracker()
@@ -171,8 +140,14 @@ func (c *cleanRound) classifyDirty(first, limit Offset) func(e record.Entry, v *
 	}
 }
 
-func (c *cleanRound) fillMapForward(first, limit Offset) error {
-	return c.pass(c.segmentsIn(first, limit), passSteps{
+// fillMap maps each key in [first, limit) to its last offset. It stops when the map is full.
+func (c *cleanRound) fillMap(first, limit Offset) error {
+	c.m.reset(c.memory, c.loadFactor, int64(limit-first))
+	c.marks.reset(first, limit)
+	c.m.latest = first - 1
+	dirty := c.segmentsIn(first, limit)
+	c.zstdLevel = c.chooseZstdLevel(dirty)
+	return c.pass(dirty, passSteps{
 		begin:    func(*storage.Segment) {},
 		classify: c.classifyDirty(first, limit),
 		work: func(w *worker, u *chunk, e *chunkEntry, decompressMax int) {

@@ -6,15 +6,6 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A sample describes the first batches of evenly spaced dirty segments. It does not depend on timing, so the same log
-// is always cleaned in the same way.
-type sample struct {
-	compressed bool // most sampled batches are compressed
-	// zstdLevel is the level for rebuilt zstd batches; 0 is Kafka's default. It is zstdFast, which saves a quarter of
-	// the time, if that makes the samples hardly larger.
-	zstdLevel int
-}
-
 const (
 	sampleBatches = 8
 	// sampleBytes of each decompressed batch are compressed at both levels.
@@ -26,53 +17,48 @@ const (
 	zstdFastTolerance = 2
 )
 
-// takeSample reads up to sampleBatches batches of segs.
-func (c *cleanRound) takeSample(segs []*storage.Segment) (s sample) {
-	var zstd [][]byte // decompressed
-	step := max(1, (len(segs)+sampleBatches-1)/sampleBatches)
-	looked, compressed := 0, 0
-	for i := 0; i < len(segs); i += step {
-		e := firstEntry(segs[i])
-		if e == nil {
-			continue
-		}
-		looked++
-		if e.Codec() == record.None {
-			continue
-		}
-		compressed++
-		if e.Codec() != record.Zstd || e.Magic() != 2 {
-			continue
-		}
-		if plain, err := record.Decompress(nil, e.Batch().Payload(), record.Zstd, sampleBatchMax); err == nil {
-			zstd = append(zstd, plain[:min(len(plain), sampleBytes)])
-		}
-	}
-	s.compressed = compressed*2 > looked
+// chooseZstdLevel returns the level for rebuilt zstd batches; 0 is Kafka's default. It is zstdFast, which saves a quarter of the time, if
+// that makes the first batches of evenly spaced segments hardly larger. So the same log is always cleaned in the same way.
+func (c *cleanRound) chooseZstdLevel(segs []*storage.Segment) int {
 	if c.cfg.Recompress && c.cfg.Codec == record.Zstd && !record.IsDefaultZstd(c.cfg.CompressionLevel) {
-		s.zstdLevel = c.cfg.CompressionLevel // the topic's compression.zstd.level
-		return s
+		return c.cfg.CompressionLevel // the topic's compression.zstd.level
 	}
+	samples := zstdSamples(segs)
 	fast, usual := 0, 0
-	for _, plain := range zstd {
+	for _, plain := range samples {
 		for level, sum := range map[int]*int{zstdFast: &fast, record.DefaultLevel: &usual} {
 			b, err := record.Compress(nil, plain, record.Zstd, level)
 			if err != nil {
-				return s
+				return 0
 			}
 			*sum += len(b)
 		}
 	}
-	if len(zstd) > 0 && fast*100 <= usual*(100+zstdFastTolerance) {
-		s.zstdLevel = zstdFast
+	if len(samples) > 0 && fast*100 <= usual*(100+zstdFastTolerance) {
+		return zstdFast
 	}
-	return s
+	return 0
+}
+
+// zstdSamples returns the decompressed beginnings of up to sampleBatches zstd batches.
+func zstdSamples(segs []*storage.Segment) (samples [][]byte) {
+	step := max(1, (len(segs)+sampleBatches-1)/sampleBatches)
+	for i := 0; i < len(segs); i += step {
+		e := firstEntry(segs[i])
+		if e == nil || e.Codec() != record.Zstd || e.Magic() != 2 {
+			continue
+		}
+		if plain, err := record.Decompress(nil, e.Batch().Payload(), record.Zstd, sampleBatchMax); err == nil {
+			samples = append(samples, plain[:min(len(plain), sampleBytes)])
+		}
+	}
+	return samples
 }
 
 // level returns the compression level at which b is rebuilt.
-func (s *sample) level(b record.Batch) int {
+func (c *cleanRound) level(b record.Batch) int {
 	if b.Codec() == record.Zstd {
-		return s.zstdLevel
+		return c.zstdLevel
 	}
 	return 0
 }
