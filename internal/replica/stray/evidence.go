@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
@@ -28,7 +27,7 @@ func (s *Sweeper) whyKept(ctx context.Context, img *metadata.Image, l logdir.Lef
 		return err
 	}
 	partition := l.Partition.Partition
-	t := img.TopicByID(kmeta.UUID(l.TopicID))
+	t := img.TopicByID(l.TopicID)
 	if l.IDDamaged { // then only its batches can show whose it is
 		t = img.Topic(l.Partition.Topic)
 	}

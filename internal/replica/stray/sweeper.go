@@ -101,7 +101,7 @@ func (s *Sweeper) Sweep(ctx context.Context) {
 // in use, or that logdir is about to remove.
 func (s *Sweeper) sweep(ctx context.Context, l logdir.Leftover) error {
 	img := s.o.Image()
-	topic := kmeta.UUID(l.TopicID)
+	topic := l.TopicID
 	switch {
 	case l.InUse:
 		return nil
@@ -133,7 +133,7 @@ func (s *Sweeper) leaving(img *metadata.Image) bool {
 
 // exact reports whether the directory's topic has retention.exact.
 func (s *Sweeper) exact(img *metadata.Image, l logdir.Leftover) bool {
-	t := img.TopicByID(kmeta.UUID(l.TopicID))
+	t := img.TopicByID(l.TopicID)
 	if t == nil {
 		return false
 	}
@@ -155,7 +155,7 @@ func (s *Sweeper) unexpiredContent(ctx context.Context, img *metadata.Image, l l
 	if !s.exact(img, l) {
 		return d, nil
 	}
-	oldestKept := time.Now().UnixMilli() - s.o.ConfigFor(img, img.TopicByID(kmeta.UUID(l.TopicID)).Name).RetentionMs
+	oldestKept := time.Now().UnixMilli() - s.o.ConfigFor(img, img.TopicByID(l.TopicID).Name).RetentionMs
 	var unexpired []segment
 	for _, segment := range d.segments {
 		if segment.newest >= oldestKept {
@@ -242,7 +242,7 @@ func (s *Sweeper) OfTopic(name string, id kmeta.UUID) (left []logdir.Leftover, _
 	all, err := s.o.Logs.Leftovers()
 	img := s.o.Image()
 	for _, l := range all {
-		own := kmeta.UUID(l.TopicID)
+		own := l.TopicID
 		ofOtherTopic := own != id && img.TopicByID(own) != nil
 		if !l.MayBeOf(name) || ofOtherTopic {
 			continue
