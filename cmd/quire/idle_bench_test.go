@@ -61,10 +61,7 @@ func (m *idleMember) answer(b *testing.B, req kmsg.Request) kmsg.Response {
 func BenchmarkIdleMembers(b *testing.B) {
 	const groups, size = 1000, 10
 	dir := b.TempDir()
-	program := filepath.Join(dir, "quire")
-	if out, err := exec.Command("go", "build", "-o", program, ".").CombinedOutput(); err != nil {
-		b.Fatalf("building: %v\n%s", err, out)
-	}
+	program := builtProgram(b)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)

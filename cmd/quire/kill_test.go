@@ -35,10 +35,7 @@ func TestKill(t *testing.T) {
 		t.Skip("kills a broker fifty times")
 	}
 	dir := t.TempDir()
-	program := filepath.Join(dir, "quire")
-	if out, err := exec.Command("go", "build", "-o", program, ".").CombinedOutput(); err != nil {
-		t.Fatalf("building: %v\n%s", err, out)
-	}
+	program := builtProgram(t)
 	addr := fixedAddr(t)
 
 	seed := uint64(time.Now().UnixNano())

@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -29,10 +28,7 @@ const stepTimeout = 3 * time.Minute
 // CONTRIBUTING.md describes the blocks and comments that it reads.
 func TestManual(t *testing.T) {
 	t.Parallel()
-	program := filepath.Join(t.TempDir(), "quire")
-	if out, err := exec.Command("go", "build", "-o", program, ".").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	program := builtProgram(t)
 	pages := sourceFiles(t, ".md")
 	for name, page := range pages {
 		isGuide := slices.Contains([]string{"docs/tutorials", "docs/how-to"}, path.Dir(name)) || name == "README.md"

@@ -188,10 +188,7 @@ func (c *operatedCluster) checkLedger(committed map[string]bool) {
 
 func TestFromOneNodeToFiveAndBackToThree(t *testing.T) {
 	c := &operatedCluster{T: t, dir: t.TempDir(), nodes: map[int32]*exec.Cmd{}}
-	c.program = filepath.Join(c.dir, "quire")
-	if out, err := exec.Command("go", "build", "-o", c.program, ".").CombinedOutput(); err != nil {
-		t.Fatalf("building: %v\n%s", err, out)
-	}
+	c.program = builtProgram(t)
 	var addresses []string
 	for len(addresses) < 10 {
 		if address := fixedAddr(t); !slices.Contains(addresses, address) {

@@ -2,94 +2,57 @@
 
 package lock
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/quire-log/quire/internal/base/invariants"
+)
 
 // Mutex behaves like sync.Mutex.
-type Mutex struct{ rw RWMutex }
+type Mutex struct {
+	simulated condLock
+	release   sync.Mutex
+}
 
-func (m *Mutex) Lock()         { m.rw.Lock() }
-func (m *Mutex) TryLock() bool { return m.rw.TryLock() }
-func (m *Mutex) Unlock()       { m.rw.Unlock() }
+func (m *Mutex) Lock()         { m.inUse().Lock() }
+func (m *Mutex) TryLock() bool { return m.inUse().TryLock() }
+func (m *Mutex) Unlock()       { m.inUse().Unlock() }
 
-// RWMutex behaves like sync.RWMutex. A waiting writer keeps new readers out, so the same misuse deadlocks both.
-// Waiters are served in order, because one that holds the lock in a loop would otherwise starve the others.
+func (m *Mutex) inUse() mutex {
+	if invariants.Enabled {
+		return &m.simulated
+	}
+	return &m.release
+}
+
+// RWMutex behaves like sync.RWMutex.
 type RWMutex struct {
-	mu      sync.Mutex
-	changed sync.Cond
-	writer  bool
-	readers int
-	// writersWaiting lets TryRLock fail only because of a writer.
-	writersWaiting int
-	// arrived numbers the callers of Lock and RLock, and admitted counts those that have got the lock.
-	arrived, admitted uint64
+	simulated condLock
+	release   sync.RWMutex
 }
 
-// await waits for the caller's turn. m.mu is held.
-func (m *RWMutex) await(exclusive bool) {
-	if m.changed.L == nil {
-		m.changed.L = &m.mu
+func (m *RWMutex) Lock()          { m.inUse().Lock() }
+func (m *RWMutex) TryLock() bool  { return m.inUse().TryLock() }
+func (m *RWMutex) Unlock()        { m.inUse().Unlock() }
+func (m *RWMutex) RLock()         { m.inUse().RLock() }
+func (m *RWMutex) TryRLock() bool { return m.inUse().TryRLock() }
+func (m *RWMutex) RUnlock()       { m.inUse().RUnlock() }
+
+func (m *RWMutex) inUse() rwMutex {
+	if invariants.Enabled {
+		return &m.simulated
 	}
-	turn := m.arrived
-	m.arrived++
-	for turn != m.admitted || m.writer || exclusive && m.readers > 0 {
-		m.changed.Wait()
-	}
-	m.admitted++
+	return &m.release
 }
 
-func (m *RWMutex) Lock() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.writersWaiting++
-	m.await(true)
-	m.writersWaiting--
-	m.writer = true
+type mutex interface {
+	sync.Locker
+	TryLock() bool
 }
 
-func (m *RWMutex) TryLock() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.writer || m.readers > 0 || m.arrived != m.admitted {
-		return false
-	}
-	m.writer = true
-	return true
-}
-
-func (m *RWMutex) Unlock() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if !m.writer {
-		panic("lock: Unlock of an unlocked mutex")
-	}
-	m.writer = false
-	m.changed.Broadcast()
-}
-
-func (m *RWMutex) RLock() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.await(false)
-	m.readers++
-	m.changed.Broadcast() // the next in turn may be a reader too
-}
-
-func (m *RWMutex) TryRLock() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.writer || m.writersWaiting > 0 {
-		return false
-	}
-	m.readers++
-	return true
-}
-
-func (m *RWMutex) RUnlock() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.readers == 0 {
-		panic("lock: RUnlock of an unlocked mutex")
-	}
-	m.readers--
-	m.changed.Broadcast()
+type rwMutex interface {
+	mutex
+	RLock()
+	TryRLock() bool
+	RUnlock()
 }

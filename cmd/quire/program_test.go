@@ -1,0 +1,40 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+)
+
+// programDir holds the binary that the tests of this package run.
+var programDir string
+
+func TestMain(m *testing.M) {
+	var err error
+	if programDir, err = os.MkdirTemp("", "quire-program"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	status := m.Run()
+	if err := os.RemoveAll(programDir); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		status = 1
+	}
+	os.Exit(status)
+}
+
+var buildProgram = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("go", "build", "-o", filepath.Join(programDir, "quire"), ".").CombinedOutput()
+})
+
+// builtProgram returns the path of the binary, which the first call builds.
+func builtProgram(t testing.TB) string {
+	t.Helper()
+	if out, err := buildProgram(); err != nil {
+		t.Fatalf("building: %v\n%s", err, out)
+	}
+	return filepath.Join(programDir, "quire")
+}
