@@ -27,10 +27,10 @@ test: check ## the Go tests
 	GORACE=atexit_sleep_ms=50 $(if $(RACE),$(go_test_race),$(GO) test) -tags invariants -vet=off -timeout 30m ./...
 	cd clients && GORACE=atexit_sleep_ms=50 $(if $(RACE),$(go_test_race),$(GO) test) -tags invariants -vet=off -timeout 30m ./...
 
-# The locks of the tag "invariants" order readers for the detector, which hides a write under a read lock.
+# The simulated locks order readers for the detector, which hides a write under a read lock. The packages are those of `make test RACE=-race`.
 .PHONY: test-race
 test-race: ## the race detector on the locks of a release
-	GORACE=atexit_sleep_ms=50 $(go_test_race) -race -vet=off -timeout 30m $(concurrent)
+	QUIRE_INVARIANTS=off GORACE=atexit_sleep_ms=50 $(go_test_race) -race -tags invariants -vet=off -count=1 -timeout 30m $(concurrent)
 
 test-long: ## the randomized tests with their full seed counts
 	GO=$(GO) .ci/test-long
@@ -48,12 +48,20 @@ vulncheck: ## look for known vulnerabilities in the code that the binary calls; 
 docs: ## regenerate the reference pages
 	$(GO) test ./internal/api ./internal/config ./internal/security/routeacl ./cmd/quire -run ReferencePage -update
 
-check: ## formatting, vet, staticcheck, the rules for new lines, layers
+golangci_version = v2.15.0
+golangci = bin/tools/golangci-lint-$(golangci_version)
+$(golangci):
+	GOBIN=$(CURDIR)/bin/tools $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(golangci_version)
+	mv bin/tools/golangci-lint $@
+
+check: $(golangci) ## formatting, vet, staticcheck, the rules for new lines, layers
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "gofmt -w would change these"; exit 1; }
 	GOGC=300 $(as_tested) $(GO) vet ./...
 	cd clients && GOGC=300 $(as_tested) $(GO) vet ./...
 	tool=$$($(GO) tool -n staticcheck) && for module in . clients; do (cd $$module && GOGC=300 $(as_tested) "$$tool" ./...) || exit; done
-	tool=$$($(GO) tool -n errcheck) && GOGC=300 $(as_tested) $(GO) run ./internal/testing/lint -errcheck "$$tool" $(LINT_FLAGS)
+	@if git cat-file -e 09efb888 2>/dev/null; then \
+		for module in . clients; do (set -x; cd $$module && $(as_tested) $(CURDIR)/$(golangci) run) || exit; done; \
+	else echo "golangci-lint is skipped: this checkout lacks the history that tells which lines are new"; fi
 	$(GO) vet $(untagged) && $(GO) tool staticcheck $(untagged)
 	$(as_tested) $(GO) test -vet=off ./internal/testing/layers
 

@@ -7,6 +7,7 @@ godebug x509negativeserial=1
 
 require (
 	github.com/IBM/sarama v1.61.1
+	github.com/quasilyte/go-ruleguard/dsl v0.3.23
 	github.com/segmentio/kafka-go v0.4.51
 	github.com/twmb/franz-go v1.22.3
 	github.com/twmb/franz-go/pkg/kmsg v1.15.1

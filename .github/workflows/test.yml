@@ -33,6 +33,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+          fetch-depth: 0 # the linter compares with the last release
       - uses: ./.github/actions/make
         with:
           targets: ${{ matrix.targets }}

@@ -152,7 +152,7 @@ func (r Rewrite) IndexTransactions(s *Segment, out *CleanedSegment) error {
 		if _, err := earlier.scanTransactions(&checker); err != nil && !errors.Is(err, ErrSegmentGone) {
 			return err
 		}
-		_, _ = checker.EndSegment(nil) // only the transactions that it leaves open matter
+		checker.SkipSegment() // only the transactions that it leaves open matter
 	}
 	if err := out.Flush(); err != nil {
 		return err

@@ -75,6 +75,9 @@ func (c *TxnIndexChecker) Entries() (entries []index.AbortedTxn) {
 	return entries
 }
 
+// SkipSegment ends a segment without checking its .txnindex.
+func (c *TxnIndexChecker) SkipSegment() { c.aborts = nil }
+
 // EndSegment checks the entries of the segment's .txnindex; a missing file has none. It returns the first disagreement
 // and the number of the entry where it is.
 func (c *TxnIndexChecker) EndSegment(entries []index.AbortedTxn) (n int, err error) {
