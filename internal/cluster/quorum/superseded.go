@@ -101,8 +101,8 @@ func (q *Quorum) ownQuorumLost(r metadata.Recovery) bool {
 	if !lost || q.formerLeader(q.ctx, seeds, r) != nil {
 		return false
 	}
-	lost, _ = leaderless() // a leader may have appeared while the seeds were asked
-	return lost && q.ctx.Err() == nil
+	stillLost, _ := leaderless() // a leader may have appeared while the seeds were asked
+	return stillLost && q.ctx.Err() == nil
 }
 
 // checkReplacedBy fails a voter's startup if leader belongs to a recovered quorum that replaced this node's quorum, and the replaced

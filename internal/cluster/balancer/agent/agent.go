@@ -128,8 +128,11 @@ func (a *Agent) Run(ctx context.Context) {
 		timing.SleepOrWake(ctx, loadEvery+time.Duration(len(a.o.Logs.Logs()))*loadPerReplica, nil)
 		if !img.Balancing() {
 			idle, cancel := context.WithTimeout(ctx, loadEveryIdle)
-			_, _ = a.o.Image.Await(idle, (*metadata.Image).Balancing) // a timeout is no error: the next report is due in both cases
+			_, err := a.o.Image.Await(idle, (*metadata.Image).Balancing)
 			cancel()
+			if err != nil && ctx.Err() != nil { // a mere timeout means that the next report is due
+				return
+			}
 		}
 	}
 }
