@@ -15,6 +15,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cli/erase"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -71,7 +72,7 @@ func TestClientsReadThroughAnErasedLog(t *testing.T) {
 func eraseKeyX(t *testing.T, addr, topic string) {
 	var out strings.Builder
 	args := []string{"--bootstrap-server", addr, "--topic", topic, "--key", "x", "--yes"}
-	if erase.Run(command.Env{Stdout: &out, Stderr: &out}, args) != 0 {
+	if clitest.Func(erase.Command)(command.Env{Stdout: &out, Stderr: &out}, args) != 0 {
 		t.Fatal(out.String())
 	}
 }

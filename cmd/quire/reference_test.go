@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"flag"
 	"fmt"
 	"go/ast"
@@ -16,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/spf13/cobra"
 
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/command"
@@ -42,31 +42,25 @@ func TestReferencePages(t *testing.T) {
 }
 
 func commandsPage(t *testing.T) string {
-	help := func(name string) string {
-		var out bytes.Buffer
-		if code := cli.Main(strings.Fields("quire "+name+" --help"), nil, &out, &out); code != 0 {
-			t.Fatalf("quire %s --help: exit code %d", name, code)
-		}
-		return strings.TrimSpace(out.String())
-	}
 	var table, sections strings.Builder
-	var section func(name string, c command.Command)
-	section = func(name string, c command.Command) {
-		var text string
-		if d, ok := c.Declaration(); ok {
-			text = strings.TrimSpace(d.Help())
-		} else { // a list of subcommands
-			text = help(name)
+	var section func(c *cobra.Command)
+	section = func(c *cobra.Command) {
+		var help strings.Builder
+		c.SetOut(&help)
+		if err := c.Help(); err != nil {
+			t.Fatal(err)
 		}
-		fmt.Fprintf(&sections, "\n## quire %s\n\n```\n%s\n```\n", name, text)
-		for _, sub := range c.Subcommands {
-			section(name+" "+sub.Name, sub)
+		fmt.Fprintf(&sections, "\n## %s\n\n```\n%s\n```\n", c.CommandPath(), strings.TrimSpace(help.String()))
+		for _, sub := range c.Commands() {
+			if !sub.Hidden {
+				section(sub)
+			}
 		}
 	}
-	for _, c := range cli.Commands() {
-		fmt.Fprintf(&table, "| `%s` | %s |\n", c.Name, c.Summary)
-		if c.Name != "help" && !strings.HasPrefix(c.Name, kafkatools.Prefix) {
-			section(c.Name, c)
+	for _, c := range cli.Root(command.Env{}).Commands() {
+		fmt.Fprintf(&table, "| `%s` | %s |\n", c.Name(), c.Short)
+		if !strings.HasPrefix(c.Name(), kafkatools.Prefix) {
+			section(c)
 		}
 	}
 	return "# Commands\n\n" + generated + "Run a command as `quire COMMAND`. After `quire link`, the `kafka-*` commands also run by their own names, with or without `.sh`.\n" +

@@ -17,59 +17,48 @@ import (
 	"github.com/quire-log/quire/internal/kafkatools"
 )
 
-// lookup finds a command by its name, which may end in .sh as Kafka's scripts do.
-func lookup(name string) (command.Command, bool) {
-	return command.Find(Commands(), strings.TrimSuffix(name, ".sh"))
-}
-
 // Main runs the command that argv names: by the program's name, for a link such as kafka-topics.sh, or by the first argument.
 func Main(argv []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	terminal := command.IsTerminal(stdin) && command.IsTerminal(stdout)
 	env := command.Env{Stdin: stdin, Stdout: stdout, Stderr: stderr, Interrupted: interrupted, Terminal: terminal}
-	if name := filepath.Base(argv[0]); strings.HasPrefix(name, kafkatools.Prefix) {
-		if c, ok := lookup(name); ok {
-			return runTool(c, env, argv[1:])
-		}
-		fmt.Fprintf(stderr, "%s is not one of quire's tools; quire help lists them\n", name)
-		return 1
+	signal.Ignore(syscall.SIGPIPE) // a write to a closed pipe is an error instead, as in Java
+	name := filepath.Base(argv[0])
+	if !strings.HasPrefix(name, kafkatools.Prefix) {
+		return Run(env, argv[1:])
 	}
-	if len(argv) < 2 {
-		return help(env, nil)
-	}
-	name := argv[1]
-	switch name {
-	case "-h", "-help", "--help":
-		name = "help"
-	case "--version":
-		name = "version"
-	}
-	c, ok := lookup(name)
+	tool, ok := findTool(name)
 	if !ok {
-		fmt.Fprintf(stderr, "quire: no command %q\n", name)
-		if strings.HasPrefix(name, "-") {
-			fmt.Fprintln(stderr, "Flags go after the command, as in quire topic list --profile prod.")
-		} else if near := nearest(name); near != "" {
-			fmt.Fprintf(stderr, "Did you mean %s?\n", near)
-		}
-		fmt.Fprintln(stderr, "quire help lists the commands.")
-		return 2
+		fmt.Fprintf(stderr, "%s is not one of quire's tools; quire help lists them\n", name)
+		return command.ExitFailure
 	}
-	return runTool(c, env, argv[2:])
+	return tool.Run(env, argv[1:])
 }
 
-// runTool makes a write to a closed pipe an error instead of a signal, as Java does. Kafka's tools and the commands that run a node
-// ignore a failed write. Any other command fails if its output is incomplete.
-func runTool(c command.Command, env command.Env, args []string) int {
-	signal.Ignore(syscall.SIGPIPE)
-	runsNode := slices.Contains([]string{"serve", "dev", "container", "kubernetes"}, c.Name)
-	if strings.HasPrefix(c.Name, kafkatools.Prefix) || runsNode {
-		return c.Execute(env, "quire", args)
+// flagCommands are the flags that stand for a command.
+var flagCommands = map[string]string{"-h": "help", "-help": "help", "--help": "help", "--version": "version"}
+
+// Run runs the command line that follows "quire". Kafka's tools and the commands that run a node ignore a failed write.
+// Any other command fails if its output is incomplete.
+func Run(env command.Env, args []string) int {
+	if len(args) == 0 {
+		args = []string{"help"}
+	}
+	name := cmp.Or(flagCommands[args[0]], args[0])
+	if strings.HasPrefix(name, "-") {
+		fmt.Fprintf(env.Stderr, "quire: no command %q\n", name)
+		fmt.Fprint(env.Stderr, "Flags go after the command, as in quire topic list --profile prod.\n", seeHelp)
+		return command.ExitUsage
+	}
+	args = append([]string{name}, args[1:]...)
+	runsNode := slices.Contains([]string{"serve", "dev", "container", "kubernetes"}, name)
+	if strings.HasPrefix(name, kafkatools.Prefix) || runsNode {
+		return command.Execute(Root(env), env, args)
 	}
 	out := &errorRecorder{Writer: env.Stdout}
 	env.Stdout = out
-	code := c.Execute(env, "quire", args)
+	code := command.Execute(Root(env), env, args)
 	if err := out.failure(); code == command.ExitOK && err != nil && !errors.Is(err, syscall.EPIPE) {
-		fmt.Fprintf(env.Stderr, "quire %s: the output is not complete: %v\n", c.Name, err)
+		fmt.Fprintf(env.Stderr, "quire %s: the output is not complete: %v\n", name, err)
 		return command.ExitFailure
 	}
 	return code

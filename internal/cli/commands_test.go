@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/cli/dev"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/kafkatools"
@@ -20,12 +22,14 @@ import (
 func TestVersion(t *testing.T) {
 	var out bytes.Buffer
 	env := command.Env{Stdout: &out, Stderr: &out}
-	if code := quireVersion(env, nil); code != 0 || !strings.HasPrefix(out.String(), "quire ") || !strings.HasSuffix(out.String(), ", Kafka 4.4.0\n") {
+	code := Run(env, []string{"version"})
+	if code != 0 || !strings.HasPrefix(out.String(), "quire ") || !strings.HasSuffix(out.String(), ", Kafka 4.4.0\n") {
 		t.Errorf("code %d, printed %q", code, out.String())
 	}
 	out.Reset()
 	var v map[string]any
-	if code := quireVersion(env, []string{"--json"}); code != 0 || json.Unmarshal(out.Bytes(), &v) != nil || v["kafka"] != "4.4.0" || v["version"] == "" {
+	code = Run(env, []string{"version", "--json"})
+	if code != 0 || json.Unmarshal(out.Bytes(), &v) != nil || v["kafka"] != "4.4.0" || v["version"] == "" {
 		t.Errorf("code %d, printed %q", code, out.String())
 	}
 }
@@ -68,13 +72,13 @@ func TestHelpOfCommands(t *testing.T) {
 		code       int
 	}{
 		{"help", "\nRun a node:\n  dev  ", command.ExitOK},
-		{"help help", "\nRun a node:\n  dev  ", command.ExitOK},
+		{"help help", "quire help [command]", command.ExitOK},
 		{"help nothing", "\nRun a node:\n  dev  ", command.ExitOK},
-		{"help serve", "Usage: quire serve", command.ExitOK},
-		{"help group lag", "Usage: quire group lag", command.ExitOK},
+		{"help serve", "Usage:\n  quire serve", command.ExitOK},
+		{"help group lag", "Usage:\n  quire group lag", command.ExitOK},
 		{"help kafka-topics.sh", "--bootstrap-server", 1},
-		{"help link", "Usage: quire link DIR", command.ExitOK},
-		{"link --help", "Usage: quire link DIR", command.ExitOK},
+		{"help link", "Usage:\n  quire link DIR", command.ExitOK},
+		{"link --help", "Usage:\n  quire link DIR", command.ExitOK},
 		{"status", "Did you mean quire cluster status?", command.ExitUsage},
 		{"topic consume orders", "did you mean quire consume?", command.ExitUsage},
 		{"group seek", "did you mean quire group reset?", command.ExitUsage},
@@ -93,7 +97,7 @@ func TestCompletions(t *testing.T) {
 		{"veri", "verify"},
 		{"config ", "check show"},
 		{"completion z", "zsh"},
-		{"verify --h", ""},
+		{"verify --h", "--help"},
 		{"config check --eff", "--effective"},
 		{"kafka-groups --con", "--consumer"},
 		{"group ", "list describe reset delete lag events"},
@@ -127,21 +131,21 @@ func TestCompletions(t *testing.T) {
 		{"kafka-metadata-quorum --bootstrap-server localhost:9092 desc", "describe"},
 		{"kafka-metadata-quorum --bootstrap-server localhost:9092 describe --repl", "--replication"},
 		{"kafka-transactions list --dur", "--duration-filter"},
-		{"frob --", ""},
-		{"completion --", ""},
+		{"frob ", ""},
+		{"completion --", "--help"},
 	} {
-		words, _ := completions(strings.Split(c.line, " "))
-		if got := strings.Join(words, " "); got != c.want {
-			t.Errorf("%q: %q, want %q", c.line, got, c.want)
+		words, _, err := completions(strings.Split(c.line, " "))
+		if got := strings.Join(words, " "); err != nil || got != c.want {
+			t.Errorf("%q: %q, want %q (%v)", c.line, got, c.want, err)
 		}
 	}
-	for _, c := range Commands() {
-		if strings.HasPrefix(c.Name, kafkatools.Prefix) && len(toolOptions(c, "")) == 0 {
+	for _, c := range kafkatools.Tools(nil) {
+		if len(toolOptions(c, "")) == 0 {
 			t.Errorf("%s: no options found", c.Name)
 		}
 	}
 	var out bytes.Buffer
-	if code := quireCompletion(command.Env{Stdout: &out, Stderr: &out}, []string{"tcsh"}); code != command.ExitUsage {
+	if code := Run(command.Env{Stdout: &out, Stderr: &out}, []string{"completion", "tcsh"}); code != command.ExitUsage {
 		t.Errorf("an unknown shell: code %d", code)
 	}
 }
@@ -152,38 +156,39 @@ func TestCompletionOffersFilesOnlyWhereTheyFit(t *testing.T) {
 		"classic dump ": true, "kafka-dump-log --files ": true,
 		"consume t --format x": false, "consume t --count ": false, "topic create ": false, "serve a ": false, "topic ": false,
 	} {
-		if _, files := completions(strings.Split(line, " ")); files != want {
-			t.Errorf("%q: files are offered: %v", line, files)
+		if _, files, err := completions(strings.Split(line, " ")); err != nil || files != want {
+			t.Errorf("%q: files are offered: %v (%v)", line, files, err)
 		}
 	}
 }
 
-func TestEveryCommandDeclaresItsFlags(t *testing.T) {
-	var check func(path string, c command.Command)
-	check = func(path string, c command.Command) {
-		for _, sub := range c.Subcommands {
-			check(path+" "+sub.Name, sub)
+func TestEveryCommandIsDeclared(t *testing.T) {
+	var check func(c *cobra.Command)
+	check = func(c *cobra.Command) {
+		for _, sub := range c.Commands() {
+			check(sub)
 		}
-		if c.Subcommands != nil || c.Name == "help" || strings.HasPrefix(c.Name, kafkatools.Prefix) {
+		if !c.HasParent() || c.Hidden || c.DisableFlagParsing {
 			return
 		}
-		d, ok := c.Declaration()
-		if !ok {
-			t.Errorf("%s has no declaration", path)
-			return
+		path := c.CommandPath()
+		if c.Short == "" || c.Args == nil {
+			t.Errorf("%s lacks Short or Args", path)
 		}
-		if code, help, _ := clitest.Run(c.Run, "", "--help"); code != command.ExitOK || help != d.Help() {
+		words := strings.Fields(path)[1:]
+		code, help, _ := clitest.Run(Run, "", append(words, "--help")...)
+		if code != command.ExitOK || !strings.Contains(help, "Usage:\n  "+path) {
 			t.Errorf("%s --help: code %d, printed\n%s", path, code, help)
 		}
-		code, _, complaint := clitest.Run(c.Run, "", "--frob")
+		code, _, complaint := clitest.Run(Run, "", append(words, "--frob")...)
 		if code != command.ExitUsage || strings.Count(complaint, "\n") != 2 || !strings.HasSuffix(complaint, "See "+path+" --help.\n") {
 			t.Errorf("%s --frob: code %d, printed\n%s", path, code, complaint)
 		}
 	}
-	for _, c := range Commands() {
-		check("quire "+c.Name, c)
-	}
+	check(Root(command.Env{}))
 }
+
+var quireDev = clitest.Func(dev.Command)
 
 // A dev node serves until it is asked to end, and leaves nothing behind.
 func TestDev(t *testing.T) {
@@ -193,7 +198,7 @@ func TestDev(t *testing.T) {
 	signals := make(chan os.Signal, 1)
 	ended := make(chan int, 1)
 	env := command.Env{Stdout: &started{&stdout, func() { signals <- syscall.SIGINT }}, Stderr: &stderr, Interrupted: func() <-chan os.Signal { return signals }}
-	go func() { ended <- dev.Run(env, []string{"--port", "0"}) }()
+	go func() { ended <- quireDev(env, []string{"--port", "0"}) }()
 	if code := <-ended; code != 0 {
 		t.Fatalf("code %d\n%s%s", code, stdout.String(), stderr.String())
 	}
@@ -209,14 +214,14 @@ func TestDev(t *testing.T) {
 		signals := make(chan os.Signal, 2)
 		env.Stdout = &started{&stdout, func() { signals <- syscall.SIGINT; signals <- syscall.SIGINT }}
 		env.Interrupted = func() <-chan os.Signal { return signals }
-		_ = dev.Run(env, []string{"--port", "0"})
+		quireDev(env, []string{"--port", "0"})
 		if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 			t.Fatalf("at a second signal it left %v (%v)", left, err)
 		}
 	}
 	for _, args := range [][]string{{"--brokers", "0"}, {"--brokers", "10"}, {"--brokers", "3", "--port", "65534"}, {"file"}, {"--port", "high"}} {
 		var out bytes.Buffer
-		code := dev.Run(command.Env{Stdout: &out, Stderr: &out}, args)
+		code := quireDev(command.Env{Stdout: &out, Stderr: &out}, args)
 		if code != command.ExitUsage || !strings.Contains(out.String(), "\nSee quire dev --help.\n") {
 			t.Errorf("%v: code %d\n%s", args, code, out.String())
 		}
@@ -238,7 +243,7 @@ func TestDevCluster(t *testing.T) {
 		signals <- syscall.SIGINT
 	}
 	env := command.Env{Stdout: &started{&out, examples}, Stderr: &out, Interrupted: func() <-chan os.Signal { return signals }}
-	code := dev.Run(env, []string{"--brokers", "3", "--port", "0"})
+	code := quireDev(env, []string{"--brokers", "3", "--port", "0"})
 	if code != 0 || strings.Count(out.String(), ": in sync") != 9 || !strings.Contains(out.String(), "\nhello\n") {
 		t.Errorf("code %d\n%s", code, out.String())
 	}

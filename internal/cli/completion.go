@@ -1,125 +1,120 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
-	"slices"
+	"io"
 	"strings"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/cli/groups"
 	"github.com/quire-log/quire/internal/command"
-	"github.com/quire-log/quire/internal/kafkatools"
 )
 
-const completionAbout = `Example:
-  source <(quire completion bash)
-
-Usage: quire completion bash|zsh|fish
-
-Prints a shell completion script for quire and the kafka-* links. It completes commands, flags, their values, config
-keys, and the names of topics, groups, users and profiles. To install it:
+const completionAbout = `Prints a shell completion script for quire and the kafka-* links. It completes commands, flags, their
+values, config keys, and the names of topics, groups, users and profiles. To install it:
   bash  echo 'source <(quire completion bash)' >> ~/.bashrc
   zsh   quire completion zsh > "${fpath[1]}/_quire"
-  fish  quire completion fish > ~/.config/fish/conf.d/quire.fish
-`
+  fish  quire completion fish > ~/.config/fish/conf.d/quire.fish`
 
-// completionScripts ask the program for the words, so they stay valid after an upgrade. For a kafka-* link they run the quire
-// in PATH. NAMES is replaced by the names of Kafka's tools.
-var completionScripts = map[string]string{
-	"bash": `# bash completion of quire
-_quire() {
-	local quire=$1 line=() i word glue= typed=${COMP_WORDS[COMP_CWORD]//\\/}
-	# bash splits words at ":", "=" and "@", as in HOST:PORT. Join them again.
-	for ((i = 1; i <= COMP_CWORD; i++)); do
-		word=${COMP_WORDS[i]//\\/}
-		if ((i > 1)) && [[ $word == [:=@] || $glue ]]; then line[${#line[@]} - 1]+=$word; else line+=("$word"); fi
-		if [[ $word == [:=@] ]]; then glue=1; else glue=; fi
-	done
-	[[ $typed == [:=] ]] && typed=
-	local kept=${line[${#line[@]} - 1]%"$typed"}
-	case ${1##*/} in kafka-*) quire=quire line=("${1##*/}" "${line[@]}");; esac
-	COMPREPLY=()
-	local found
-	found=$("$quire" completion words --files -- "${line[@]}" 2>/dev/null) || compopt +o bashdefault +o default 2>/dev/null
-	[[ $found ]] || return 0
-	while IFS= read -r word; do
-		printf -v word %q "${word#"$kept"}"
-		COMPREPLY+=("$word")
-	done <<<"$found"
-}
-complete -o bashdefault -o default -F _quire quire NAMES
-`,
-	"zsh": `#compdef quire NAMES
-_quire() {
-	local quire=${(Q)words[1]}
-	local -a found line
-	line=("${(@Q)words[2,CURRENT]}")
-	case ${quire:t} in kafka-*) line=("${quire:t}" "${line[@]}") quire=quire;; esac
-	found=(${(f)"$("$quire" completion words --files -- "${line[@]}" 2>/dev/null)"})
-	local files=$(( $? == 0 ))
-	if (( $#found )); then compadd -a found; elif (( files )); then _files; fi
-}
-if [ "$funcstack[1]" = _quire ]; then _quire "$@"; else compdef _quire quire NAMES; fi
-`,
-	"fish": `# fish completion of quire
-function __quire_complete
-	set -l quire (commandline -opc)[1]
-	set -l line (commandline -opc)[2..-1] (commandline -ct)
-	set -l name (string replace -r '.*/' '' -- $quire)
-	if string match -q 'kafka-*' -- $name
-		set line $name $line
-		set quire quire
-	end
-	set -l found (command $quire completion words --files -- $line 2>/dev/null)
-	set -l code $status
-	if set -q found[1]
-		printf '%s\n' $found
-	else if test $code -eq 0
-		__fish_complete_path (commandline -ct)
-	end
-end
-for name in quire NAMES
-	complete -c $name -f -a '(__quire_complete)'
-end
-`,
-}
-
-// completionScript returns the script for a shell, or "" for an unknown shell.
-func completionScript(shell string) string {
-	var names []string
-	for _, c := range Commands() {
-		if strings.HasPrefix(c.Name, kafkatools.Prefix) {
-			names = append(names, c.Name, c.Name+".sh")
-		}
+// completion is `quire completion`.
+func completion(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "completion",
+		Short:   "print a completion script for bash, zsh or fish",
+		Long:    completionAbout,
+		Example: "  source <(quire completion bash)",
 	}
-	return strings.ReplaceAll(completionScripts[shell], "NAMES", strings.Join(names, " "))
+	for _, shell := range []string{"bash", "fish", "zsh"} {
+		c.AddCommand(&cobra.Command{
+			Use:   shell,
+			Short: "print the script for " + shell,
+			Args:  command.NoArgs,
+			Run:   func(*cobra.Command, []string) { fmt.Fprint(env.Stdout, completionScript(shell)) },
+		})
+	}
+	return command.Group(c, nil, completionWords(env))
 }
 
-// exitNoFiles tells a completion script not to offer file names. Scripts of earlier releases lack --files, and never get it.
+// exitNoFiles tells a completion script not to offer file names. Scripts before 0.4.0 lack --files, and never get it.
 const exitNoFiles = 3
 
-// quireCompletion is `quire completion`.
-func quireCompletion(env command.Env, args []string) int {
-	if i := slices.Index(args, "--"); i > 0 && args[0] == "words" { // the completion scripts call this
-		words, files := completions(args[i+1:])
+// completionWords is what the scripts call, those of earlier releases too.
+func completionWords(env command.Env) *cobra.Command {
+	c := &cobra.Command{Use: "words [--files] -- WORD...", Hidden: true, Args: cobra.ArbitraryArgs}
+	askedForFiles := c.Flags().Bool("files", false, "exit with 3 unless a file name can complete the last word")
+	c.RunE = func(_ *cobra.Command, line []string) error {
+		words, files, err := completions(line)
+		if err != nil {
+			return err
+		}
 		for _, word := range words {
 			fmt.Fprintln(env.Stdout, word)
 		}
-		if args[1] == "--files" && !files {
-			return exitNoFiles
+		if *askedForFiles && !files {
+			return command.Exit(exitNoFiles)
 		}
-		return command.ExitOK
+		return nil
 	}
-	c := command.NewParser(env, "quire completion", completionAbout)
-	words, ok, code := c.Parse(args)
-	if !ok {
-		return code
+	return c
+}
+
+// completions asks cobra for the words that can complete the last word of a command line, and whether a file name can.
+func completions(line []string) (words []string, files bool, err error) {
+	if len(line) == 0 {
+		return nil, false, nil
 	}
-	var script string
-	if len(words) == 1 {
-		script = completionScript(words[0])
+	var answer strings.Builder
+	env := command.Env{Stdout: &answer, Stderr: io.Discard}
+	root := Root(env)
+	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
+	c, _, err := root.Find(line[:len(line)-1])
+	if err != nil {
+		return nil, false, err
 	}
-	if script == "" {
-		return c.UsageError("expected bash, zsh or fish")
+	if err := registerFlagValues(c); err != nil {
+		return nil, false, err
 	}
-	fmt.Fprint(env.Stdout, script)
-	return command.ExitOK
+	command.Execute(root, env, append([]string{cobra.ShellCompNoDescRequestCmd}, line...))
+
+	// cobra prints a line for each word, and then its directive. After --flag= it prints only the values.
+	var flagPrefix string
+	if flag, _, joined := strings.Cut(line[len(line)-1], "="); joined && strings.HasPrefix(flag, "-") {
+		flagPrefix = flag + "="
+	}
+	lines := strings.Split(strings.TrimSuffix(answer.String(), "\n"), "\n")
+	for _, word := range lines[:len(lines)-1] {
+		words = append(words, flagPrefix+word)
+	}
+	return words, lines[len(lines)-1] == fmt.Sprintf(":%d", cobra.ShellCompDirectiveDefault), nil
+}
+
+// placeholderValues completes a flag by its placeholder: the word in backquotes in its description.
+var placeholderValues = map[string]cobra.CompletionFunc{
+	"FILE":      command.CompleteFiles,
+	"DIRECTORY": command.CompleteFiles,
+	"TOPIC":     connect.CompleteTopics,
+	"GROUP":     groups.Complete,
+	"USER":      connect.CompleteUsers,
+	"PROFILE":   connect.CompleteProfiles,
+}
+
+// registerFlagValues tells cobra how to complete the values of a command's flags.
+func registerFlagValues(c *cobra.Command) (err error) {
+	register := func(f *pflag.Flag) {
+		placeholder, _ := pflag.UnquoteUsage(f)
+		complete := placeholderValues[placeholder]
+		if words := command.Offered(f); words != nil {
+			complete = command.CompleteWords(func() []string { return words })
+		}
+		if complete != nil {
+			err = errors.Join(err, c.RegisterFlagCompletionFunc(f.Name, complete))
+		}
+	}
+	c.LocalFlags().VisitAll(register)
+	c.InheritedFlags().VisitAll(register)
+	return err
 }

@@ -130,7 +130,8 @@ func TestEverydayTopics(t *testing.T) {
 	u.run("topic list --internal", 0, "__consumer_offsets...orders")
 	for _, answer := range []string{"n\n", "y\n"} {
 		var out strings.Builder
-		code := topics.Delete(command.Env{Stdin: strings.NewReader(answer), Stdout: &out, Stderr: &out, Terminal: true}, []string{"orders", "--bootstrap-server", address})
+		env := command.Env{Stdin: strings.NewReader(answer), Stdout: &out, Stderr: &out, Terminal: true}
+		code := clitest.Func(topics.Delete, "topic")(env, []string{"orders", "--bootstrap-server", address})
 		if deleted := strings.Contains(out.String(), "Deleted topic orders."); deleted != (answer == "y\n") || deleted != (code == 0) {
 			t.Errorf("the answer %q: code %d\n%s", answer, code, out.String())
 		}
@@ -261,7 +262,8 @@ func TestEverydayGroups(t *testing.T) {
 	var out clitest.LockedBuffer
 	signals, ended := make(chan os.Signal, 1), make(chan int)
 	go func() {
-		ended <- records.Consume(command.Env{Stdout: &out, Stderr: &out, Interrupted: func() <-chan os.Signal { return signals }},
+		env := command.Env{Stdout: &out, Stderr: &out, Interrupted: func() <-chan os.Signal { return signals }}
+		ended <- clitest.Func(records.Consume)(env,
 			[]string{"orders", "-g", "billing", "--bootstrap-server", address})
 	}()
 	u.pipe("d\n", "produce orders", 0, "")

@@ -19,8 +19,7 @@ func (u user) atTerminal(answer, line string, code int, want string) {
 	u.Helper()
 	var out strings.Builder
 	env := command.Env{Stdin: strings.NewReader(answer), Stdout: &out, Stderr: &out, Terminal: true}
-	quire := command.Command{Name: "quire", Subcommands: cli.Commands()}
-	if got := quire.Execute(env, "", strings.Fields(line+" "+u.flags)); got != code || !strings.Contains(out.String(), want) {
+	if got := cli.Run(env, strings.Fields(line+" "+u.flags)); got != code || !strings.Contains(out.String(), want) {
 		u.Errorf("%s: code %d, want %d and %q in:\n%s", line, got, code, want, &out)
 	}
 }

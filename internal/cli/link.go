@@ -4,32 +4,32 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
+
+	"github.com/spf13/cobra"
 
 	"github.com/quire-log/quire/internal/command"
-	"github.com/quire-log/quire/internal/kafkatools"
 )
 
-const linkAbout = `Example:
-  quire link ~/quire-bin && export PATH=~/quire-bin:$PATH
-
-Usage: quire link DIR
-
-Creates symbolic links to this program in DIR: quire, and each of Kafka's scripts with and without .sh.
-`
+const linkAbout = `Creates symbolic links to this program in DIR: quire, and each of Kafka's scripts with and without .sh.`
 
 // link is `quire link`. It replaces existing links, and fails at a file that is not a link.
-func link(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire link", linkAbout)
-	words, ok, code := c.ParseWords(args, 1, 1, "one directory")
-	if !ok {
-		return code
+func link() *cobra.Command {
+	c := &cobra.Command{
+		Use:               "link DIR",
+		Short:             "create links named quire, kafka-topics.sh, ... in a directory",
+		Long:              linkAbout,
+		Example:           "  quire link ~/quire-bin && export PATH=~/quire-bin:$PATH",
+		Args:              command.Args(1, 1, "one directory"),
+		ValidArgsFunction: command.ByPosition(command.CompleteFiles),
 	}
-	self, err := os.Executable()
-	if err == nil {
-		err = linkTools(words[0], self)
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		self, err := os.Executable()
+		if err == nil {
+			err = linkTools(words[0], self)
+		}
+		return err
 	}
-	return c.Exit(err)
+	return c
 }
 
 func linkTools(dir, target string) error {
@@ -49,14 +49,9 @@ func linkTools(dir, target string) error {
 			return err
 		}
 	}
-	for _, c := range Commands() {
-		if !strings.HasPrefix(c.Name, kafkatools.Prefix) {
-			continue
-		}
-		for _, name := range []string{c.Name, c.Name + ".sh"} {
-			if err := linkTool(filepath.Join(dir, name), target); err != nil {
-				return err
-			}
+	for _, name := range toolLinks() {
+		if err := linkTool(filepath.Join(dir, name), target); err != nil {
+			return err
 		}
 	}
 	return nil

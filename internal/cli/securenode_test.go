@@ -255,7 +255,7 @@ func TestSecuredByInit(t *testing.T) {
 		args []string
 		code int
 	}{{[]string{"--user", "a;User:b"}, 2}, {[]string{"--host", "a:1"}, 2}, {[]string{"--port", "9643"}, 2}, {nil, 0}, {nil, 1}} {
-		if code, _, stderr := clitest.Run(setup.Init, "", append(c.args, "--secure", dir)...); code != c.code {
+		if code, _, stderr := clitest.Run(clitest.Func(setup.Init), "", append(c.args, "--secure", dir)...); code != c.code {
 			t.Fatalf("%v: code %d: %s", c.args, code, stderr)
 		}
 	}

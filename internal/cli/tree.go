@@ -1,6 +1,10 @@
 package cli
 
 import (
+	"cmp"
+
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/cli/acls"
 	"github.com/quire-log/quire/internal/cli/backup"
 	"github.com/quire-log/quire/internal/cli/cluster"
@@ -23,169 +27,75 @@ import (
 	"github.com/quire-log/quire/internal/cli/users"
 	"github.com/quire-log/quire/internal/cli/verify"
 	"github.com/quire-log/quire/internal/command"
-	"github.com/quire-log/quire/internal/kafkatools"
 )
 
-// A section is a part of the command tree that has its own title in the help.
-type section struct {
-	title    string
-	commands []command.Command
+const about = `Quire is a Kafka broker and Kafka's command-line tools in one program.
+
+Quire's own commands find the cluster by --bootstrap-server, then QUIRE_BOOTSTRAP_SERVER, then the profile in use, and otherwise
+at localhost:9092.`
+
+// Root declares every command. The help, the completion and the reference page come from this tree.
+func Root(env command.Env) *cobra.Command {
+	root := command.Group(&cobra.Command{Use: "quire", Long: about}, nil)
+	root.RunE = noSuchCommand
+	section := func(title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		for _, c := range commands {
+			c.GroupID = title
+		}
+		root.AddCommand(commands...)
+	}
+	section("Run a node", dev.Command(env), serve.Command(env), setup.Init(env), serve.ContainerCommand(env), kubernetes.Command(env))
+	section("Work with topics and records",
+		topicCommand(env), records.Produce(env), records.Consume(env), groups.Command(env), erase.Command(env))
+	section("Connect and control access", profiles.Command(env), users.Command(env), acls.Command(env), quotas.Command(env))
+	section("Operate and diagnose",
+		clusterCommand(env), backup.Command(env), doctor.Command(env), explain.Command(env), serve.ConfigCommand(env),
+		repair.Command(env), verify.Command(env), migrate.Command(env))
+	section("Other commands", kafka07.Command(env), link(), completion(env), quireVersion(env))
+	root.SetHelpCommandGroupID("Other commands")
+	section("Kafka's tools, with the flags of its scripts", toolCommands(env)...)
+	return root
 }
 
-// tree declares every command. Main, help, link, completion and the reference page read it.
-func tree() []section {
-	return []section{
-		{"Run a node", []command.Command{
-			{Name: "dev", Summary: "run a temporary node or cluster, and inject faults", Run: dev.Run, Subcommands: dev.Subcommands()},
-			{Name: "serve", Summary: "run a node", Run: serve.Run, Args: command.One(command.File)},
-			{
-				Name: "init", Summary: "write the files of a cluster, or of a secured node",
-				Run: setup.Init, Args: command.One(command.Directory),
-			},
-			{
-				Name: "container", Summary: "run a node in the container image, or convert a compose file",
-				Run: serve.Container, Words: []string{"configure", "convert", "health", "kafka-ready", "run"},
-				Args: command.One(command.File),
-			},
-			{Name: "kubernetes", Summary: "start, stop and scale the pods of the Helm chart", Subcommands: kubernetes.Subcommands()},
-		}},
-		{"Work with topics and records", []command.Command{
-			{
-				Name: "topic", Summary: "list, create, describe, configure, trim and delete topics", Subcommands: topicCommands(),
-				Elsewhere: map[string]string{
-					"consume": "quire consume", "produce": "quire produce", "alter-config": "quire topic config",
-					"alter": "quire topic config", "describe-storage": "quire topic describe", "ls": "quire topic list",
-					"trim-prefix": "quire topic trim", "delete-records": "quire topic trim", "truncate": "quire topic trim",
-					"purge": "quire topic trim", "rm": "quire topic delete",
-				},
-			},
-			{Name: "produce", Summary: "write lines of standard input to a topic", Run: records.Produce, Args: oneTopic},
-			{Name: "consume", Summary: "print the records of a topic", Run: records.Consume, Args: oneTopic},
-			{
-				Name: "group", Summary: "list, describe and delete groups; show lag and events; reset offsets",
-				Subcommands: groups.Subcommands(),
-				Elsewhere: map[string]string{
-					"seek": "quire group reset", "reset-offsets": "quire group reset", "ls": "quire group list",
-					"offset-delete": "quire kafka-consumer-groups --delete-offsets",
-				},
-			},
-			{
-				Name: "erase", Summary: "remove the records of some keys from every copy of a topic",
-				Run: erase.Run, Words: []string{"forget", "status", "strays"},
-			},
-		}},
-		{"Connect and control access", []command.Command{
-			{
-				Name: "profile", Summary: "save a cluster's address and credentials, and switch between clusters",
-				Subcommands: profiles.Subcommands(),
-				Elsewhere: map[string]string{
-					"create": "quire profile save", "print": "quire profile show", "current": "quire profile show",
-				},
-			},
-			{
-				Name: "user", Summary: "list, create and delete SCRAM users; change passwords", Subcommands: users.Subcommands(),
-				Elsewhere: map[string]string{"update": "quire user password", "add": "quire user create"},
-			},
-			{
-				Name: "acl", Summary: "list, add and remove ACLs", Subcommands: acls.Subcommands(),
-				Elsewhere: map[string]string{"create": "quire acl add", "delete": "quire acl remove", "user": "quire user"},
-			},
-			{
-				Name: "quota", Summary: "list, set and delete quotas", Subcommands: quotas.Subcommands(),
-				Elsewhere: map[string]string{"describe": "quire quota list", "alter": "quire quota set", "add": "quire quota set"},
-			},
-		}},
-		{"Operate and diagnose", []command.Command{
-			{
-				Name: "cluster", Summary: "show the status; rebalance; decommission a broker; maintenance; change voters",
-				Subcommands: clusterCommands(),
-				Elsewhere: map[string]string{
-					"health": "quire cluster status", "info": "quire cluster status", "metadata": "quire cluster status",
-					"logdirs": "quire kafka-log-dirs", "txn": "quire kafka-transactions", "quotas": "quire quota",
-				},
-			},
-			{
-				Name: "backup", Summary: "back up to S3 or a directory, and restore with the same offsets",
-				Subcommands: backup.Subcommands(),
-			},
-			{
-				Name: "doctor", Summary: "diagnose limits, disks, clock, ports, addresses and message sizes",
-				Run: doctor.Run, Args: command.One(command.File),
-			},
-			{
-				Name: "explain", Summary: "explain retention, compaction, leaders and topic configs; list storage events",
-				Run: explain.Run, Words: []string{"retention", "compaction", "leader", "config", "events", "acl"},
-				Args: []command.Value{{Kind: command.Topic}, {Words: topics.ConfigKeys()}},
-			},
-			{
-				Name: "config", Summary: "check a server.properties, or show every setting with its source",
-				Run: serve.Config, Words: []string{"check", "show"}, Args: command.One(command.File),
-			},
-			{
-				Name: "repair", Summary: "rewrite a damaged meta.properties or partition.metadata, or cut a damaged metadata log",
-				Run: repair.Run, Args: command.Several(command.Directory),
-			},
-			{Name: "verify", Summary: "check a log directory for corruption", Run: verify.Run, Args: command.Several(command.Directory)},
-			{
-				Name: "migrate", Summary: "check whether a Kafka node can switch to Quire",
-				Run: migrate.Run, Words: []string{"check"}, Args: command.One(command.File),
-			},
-		}},
-		{"Other commands", []command.Command{
-			{
-				Name: "classic", Summary: "read, write, check and import logs of Kafka 0.7",
-				Run: kafka07.Run, Subcommands: kafka07.Subcommands(),
-			},
-			{
-				Name: "link", Summary: "create links named quire, kafka-topics.sh, ... in a directory",
-				Run: link, Args: command.One(command.Directory),
-			},
-			{
-				Name: "completion", Summary: "print a completion script for bash, zsh or fish",
-				Run: quireCompletion, Words: []string{"bash", "fish", "zsh"},
-			},
-			{Name: "version", Summary: "print the Quire version and the Kafka version it matches", Run: quireVersion},
-			{Name: "help", Summary: "list the commands", Run: help},
-		}},
-		{"Kafka's tools, with the flags of its scripts", kafkatools.Tools(serve.Node)},
+func topicCommand(env command.Env) *cobra.Command {
+	c := &cobra.Command{Use: "topic", Short: "list, create, describe, configure, trim and delete topics"}
+	elsewhere := map[string]string{
+		"consume": "quire consume", "produce": "quire produce", "alter-config": "quire topic config",
+		"alter": "quire topic config", "describe-storage": "quire topic describe", "ls": "quire topic list",
+		"trim-prefix": "quire topic trim", "delete-records": "quire topic trim", "truncate": "quire topic trim",
+		"purge": "quire topic trim", "rm": "quire topic delete",
 	}
+	return command.Group(c, elsewhere,
+		topics.List(env), topics.Create(env), topics.Describe(env), topics.Config(env), topics.Delete(env), records.Trim(env),
+		topics.AddPartitions(env), repartition.Command(env), cluster.SetReplication(env))
 }
 
-var oneTopic = command.One(command.Topic)
-
-func topicCommands() []command.Command {
-	return []command.Command{
-		{Name: "list", Summary: "list topics", Run: topics.List},
-		{Name: "create", Summary: "create topics", Run: topics.Create},
-		{Name: "describe", Summary: "show a topic's partitions, offsets, sizes and configs", Run: topics.Describe, Args: oneTopic},
-		{
-			Name: "config", Summary: "show or change a topic's configs",
-			Run: topics.Config, Args: []command.Value{{Kind: command.Topic}, {Words: topics.ConfigKeys(), Repeated: true}},
-		},
-		{Name: "delete", Summary: "delete topics", Run: topics.Delete, Args: command.Several(command.Topic)},
-		{Name: "trim", Summary: "delete the records before an offset or a time", Run: records.Trim, Args: oneTopic},
-		{Name: "add-partitions", Summary: "raise the number of partitions", Run: topics.AddPartitions, Args: oneTopic},
-		{
-			Name: "repartition", Summary: "copy a topic to one with another number of partitions, in key order",
-			Run: repartition.Run, Args: command.One(command.Topic, command.Topic),
-		},
-		{Name: "set-replication", Summary: "change the replication factor", Run: cluster.SetReplication, Args: oneTopic},
+func clusterCommand(env command.Env) *cobra.Command {
+	c := &cobra.Command{Use: "cluster", Short: "show the status; rebalance; decommission a broker; maintenance; change voters"}
+	elsewhere := map[string]string{
+		"health": "quire cluster status", "info": "quire cluster status", "metadata": "quire cluster status",
+		"logdirs": "quire kafka-log-dirs", "txn": "quire kafka-transactions", "quotas": "quire quota",
 	}
+	return command.Group(c, elsewhere, append(cluster.Subcommands(env), topics.ClusterConfig(env))...)
 }
 
-func clusterCommands() []command.Command {
-	config := command.Command{
-		Name: "config", Summary: "show or change the configs of the whole cluster",
-		Run: topics.ClusterConfig, Args: []command.Value{{Words: topics.ClusterConfigKeys(), Repeated: true}},
-	}
-	return append(cluster.Subcommands(), config)
+// triedCommands maps words that people try as commands to the commands that do that work.
+var triedCommands = map[string]string{
+	"status": "quire cluster status", "health": "quire cluster status", "rebalance": "quire cluster rebalance", "lag": "quire group lag",
+	"topics": "quire topic or kafka-topics", "groups": "quire group or kafka-groups", "acls": "quire acl or kafka-acls",
+	"start": "quire serve", "login": "quire profile save", "security": "quire acl or quire user",
 }
 
-// Commands returns the top level of the command tree, in the order of the help.
-func Commands() []command.Command {
-	var all []command.Command
-	for _, s := range tree() {
-		all = append(all, s.commands...)
+const seeHelp = "quire help lists the commands.\n"
+
+// noSuchCommand refuses an unknown command. Unlike a smaller group, the root does not list its commands: they fill a screen.
+func noSuchCommand(root *cobra.Command, _ []string) error {
+	name := root.Flags().Arg(0)
+	root.PrintErrf("quire: no command %q\n", name)
+	if meant := cmp.Or(triedCommands[name], command.Suggestion(root, name)); meant != "" {
+		root.PrintErrf("Did you mean %s?\n", meant)
 	}
-	return all
+	root.PrintErr(seeHelp)
+	return command.Exit(command.ExitUsage)
 }

@@ -39,7 +39,7 @@ func TestAdminUsageErrors(t *testing.T) {
 		{"kafka-broker-api-versions", "--frob", "frob is not a recognized option\njoptsimple.UnrecognizedOptionException: frob is not a recognized option\n\n"},
 		{"kafka-cluster", "--version", "usage: kafka-cluster [-h]\n       {cluster-id,unregister,unregister-controller,list-endpoints,api-versions}\n       ...\nkafka-cluster: error: unrecognized arguments: '--version'\n"},
 	} {
-		tool, ok := lookup(c.tool)
+		tool, ok := findTool(c.tool)
 		if !ok {
 			t.Fatalf("no %s", c.tool)
 		}
@@ -54,7 +54,7 @@ func TestAdminUsageErrors(t *testing.T) {
 func TestToolVersions(t *testing.T) {
 	for _, name := range []string{"kafka-topics", "kafka-get-offsets", "kafka-console-producer", "kafka-console-consumer", "kafka-configs",
 		"kafka-consumer-groups", "kafka-groups", "kafka-delete-records", "kafka-log-dirs", "kafka-broker-api-versions"} {
-		c, ok := lookup(name)
+		c, ok := findTool(name)
 		if !ok {
 			t.Fatalf("%s is not in the table of tools", name)
 		}
@@ -102,7 +102,7 @@ func TestUsageErrors(t *testing.T) {
 		{"kafka-console-consumer", boot + "--topic x --from-beginning --command-property auto.offset.reset=latest", "Can't simultaneously specify --from-beginning and 'auto.offset.reset=latest', please remove one option\n"},
 		{"kafka-console-consumer", boot + "--topic x --command-property security.protocol=TLS", "["},
 	} {
-		tool, ok := lookup(c.tool)
+		tool, ok := findTool(c.tool)
 		if !ok {
 			t.Fatalf("no %s", c.tool)
 		}
@@ -117,8 +117,8 @@ func TestUsageErrors(t *testing.T) {
 }
 
 func TestLookup(t *testing.T) {
-	for _, name := range []string{"kafka-topics", "kafka-topics.sh", "version", "serve"} {
-		if _, ok := lookup(name); !ok {
+	for _, name := range []string{"kafka-topics", "kafka-topics.sh"} {
+		if _, ok := findTool(name); !ok {
 			t.Errorf("no command %s", name)
 		}
 	}

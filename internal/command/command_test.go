@@ -3,6 +3,8 @@ package command
 import (
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 )
 
 func TestWriteTable(t *testing.T) {
@@ -28,20 +30,34 @@ func TestConfirm(t *testing.T) {
 	}
 }
 
-func TestDispatch(t *testing.T) {
-	subs := []Command{{Name: "list", Summary: "list them", Run: func(_ Env, args []string) int { return 10 + len(args) }}}
+// executeOnTree runs a command line on a small tree. list exits with 10 plus the number of its arguments.
+func executeOnTree(line string) (code int, printed string) {
+	list := &cobra.Command{Use: "list", Short: "list them"}
+	list.RunE = func(_ *cobra.Command, args []string) error { return Exit(10 + len(args)) }
+	list.Flags().String("from", "", "where")
+	root := &cobra.Command{Use: "quire"}
+	root.AddCommand(Group(&cobra.Command{Use: "x"}, map[string]string{"ls": "quire y"}, list))
+	var out strings.Builder
+	code = Execute(root, Env{Stdout: &out, Stderr: &out}, strings.Fields(line))
+	return code, out.String()
+}
+
+func TestGroup(t *testing.T) {
 	for _, c := range []struct {
-		args, want string
+		line, want string
 		code       int
 	}{
-		{"list a b", "", 12}, {"help list", "", 11}, {"--help", "\n  list  list them\n", ExitOK},
-		{"", "quire x: expected a command", ExitUsage}, {"lsit", "did you mean list?", ExitUsage}, {"--json list", "before the flags", ExitUsage},
+		{"x list a b", "", 12},
+		{"x help list", "--from string", ExitOK},
+		{"x --help", "  list them\n", ExitOK},
+		{"x", "quire x: expected a command", ExitUsage},
+		{"x lsit --from a", "did you mean list?", ExitUsage},
+		{"x ls", "did you mean quire y?", ExitUsage},
+		{"x --json list", "before the flags", ExitUsage},
+		{"x --from a list", "before the flags", ExitUsage},
 	} {
-		var out strings.Builder
-		x := Command{Name: "x", Subcommands: subs}
-		code := x.Execute(Env{Stdout: &out, Stderr: &out}, "quire", strings.Fields(c.args))
-		if code != c.code || !strings.Contains(out.String(), c.want) {
-			t.Errorf("%q: code %d\n%s", c.args, code, out.String())
+		if code, printed := executeOnTree(c.line); code != c.code || !strings.Contains(printed, c.want) {
+			t.Errorf("%q: code %d\n%s", c.line, code, printed)
 		}
 	}
 }
@@ -63,12 +79,8 @@ func TestProgressLine(t *testing.T) {
 }
 
 func TestUsageErrorPointsToTheHelp(t *testing.T) {
-	var out strings.Builder
-	c := NewParser(Env{Stderr: &out}, "quire x", "Example:\n  quire x a\n\nUsage: quire x A\n       quire x --all\n\nDoes it.\n")
-	c.Flags.String("from", "", "where")
-	c.Parse([]string{"--from-beginning"})
-	want := "quire x: unknown flag: --from-beginning; did you mean --from start?\nSee quire x --help.\n"
-	if out.String() != want {
-		t.Errorf("got\n%s", out.String())
+	want := "quire x list: unknown flag: --from-beginning; did you mean --from start?\nSee quire x list --help.\n"
+	if _, printed := executeOnTree("x list --from-beginning"); printed != want {
+		t.Errorf("got\n%s", printed)
 	}
 }

@@ -2,18 +2,12 @@ package command
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"os"
 	"syscall"
 )
 
-// An ExitError ends a tool at once and prints nothing more.
-type ExitError struct{ Code int }
-
-func (e *ExitError) Error() string { return fmt.Sprintf("exit %d", e.Code) }
-
-// A Func is a command: it uses only the streams of its Env, and returns its exit code.
+// A Func is a command that parses its own command line, as Kafka's tools do. It returns its exit code.
 type Func func(env Env, args []string) int
 
 // Env holds the streams and signals of a command.
@@ -24,8 +18,6 @@ type Env struct {
 	Interrupted func() <-chan os.Signal
 	// Terminal is true if standard input and output are a terminal, so that the command may ask questions.
 	Terminal bool
-
-	declared *Declaration // if set, Parser.Parse stores the command's declaration here and ends the command
 }
 
 // Signals returns the channel of Interrupted, or nil, which never delivers.

@@ -10,13 +10,15 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/textfile"
 )
 
 // PasswordStdinFlag defines --password-stdin, for ReadPassword.
-func (c *Parser) PasswordStdinFlag() *bool {
-	return c.Flags.Bool("password-stdin", false, "read the password from standard input instead of asking")
+func PasswordStdinFlag(c *cobra.Command) *bool {
+	return c.Flags().Bool("password-stdin", false, "read the password from standard input instead of asking")
 }
 
 // ReadPassword asks for a password without showing it, once for each prompt. With fromStdin it reads standard input, unless

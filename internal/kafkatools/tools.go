@@ -22,15 +22,22 @@ import (
 // Prefix begins the name of every tool.
 const Prefix = "kafka-"
 
+// A Tool is one of Kafka's scripts. It parses its own command line, as the Java tool does.
+type Tool struct {
+	Name, Summary string
+	Run           command.Func
+	Subcommands   []string // those that Run tells apart, for completion
+}
+
 // Tools lists the tools by name. kafka-server-start runs its node by serve.
-func Tools(serve server.Serve) []command.Command {
-	return []command.Command{
+func Tools(serve server.Serve) []Tool {
+	return []Tool{
 		{Name: "kafka-acls", Summary: "list, add and remove ACLs", Run: acls.Run},
 		{Name: "kafka-broker-api-versions", Summary: "list the API versions of each broker", Run: cluster.BrokerAPIVersions},
 		{Name: "kafka-client-metrics", Summary: "manage client metrics subscriptions", Run: configs.ClientMetrics},
 		{
 			Name: "kafka-cluster", Summary: "show the cluster id, endpoints and API versions; unregister a node",
-			Run: cluster.Run, Words: wordsOf(cluster.Parser()),
+			Run: cluster.Run, Subcommands: subcommandsOf(cluster.Parser()),
 		},
 		{Name: "kafka-configs", Summary: "describe and alter configs, quotas and SCRAM credentials", Run: configs.Run},
 		{Name: "kafka-console-consumer", Summary: "print the records of a topic", Run: console.Consumer},
@@ -53,7 +60,7 @@ func Tools(serve server.Serve) []command.Command {
 		{Name: "kafka-e2e-latency", Summary: "measure end-to-end latency", Run: perf.E2ELatency},
 		{
 			Name: "kafka-features", Summary: "show and change the feature levels of a cluster",
-			Run: cluster.Features, Words: wordsOf(cluster.FeaturesParser()),
+			Run: cluster.Features, Subcommands: subcommandsOf(cluster.FeaturesParser()),
 		},
 		{Name: "kafka-get-offsets", Summary: "list partition offsets: earliest, latest or by timestamp", Run: topics.GetOffsets},
 		{Name: "kafka-groups", Summary: "list groups of every type", Run: groups.List},
@@ -61,7 +68,7 @@ func Tools(serve server.Serve) []command.Command {
 		{Name: "kafka-log-dirs", Summary: "describe log directories", Run: cluster.LogDirs},
 		{
 			Name: "kafka-metadata-quorum", Summary: "describe the controller quorum; add and remove controllers",
-			Run: cluster.MetadataQuorum, Words: wordsOf(cluster.MetadataQuorumParser()),
+			Run: cluster.MetadataQuorum, Subcommands: subcommandsOf(cluster.MetadataQuorumParser()),
 		},
 		{Name: "kafka-metadata-shell", Summary: "browse a metadata snapshot", Run: metadatashell.Run},
 		{Name: "kafka-producer-perf-test", Summary: "measure producer throughput and latency", Run: perf.Producer},
@@ -74,7 +81,10 @@ func Tools(serve server.Serve) []command.Command {
 		{Name: "kafka-server-stop", Summary: "stop the nodes of this machine cleanly", Run: server.Stop},
 		{Name: "kafka-share-consumer-perf-test", Summary: "measure share consumer throughput", Run: perf.ShareConsumer},
 		{Name: "kafka-share-groups", Summary: "list, describe and delete share groups; reset offsets", Run: groups.ShareGroups},
-		{Name: "kafka-storage", Summary: "format and inspect log directories", Run: storage.Run, Words: wordsOf(storage.Parser())},
+		{
+			Name: "kafka-storage", Summary: "format and inspect log directories",
+			Run: storage.Run, Subcommands: subcommandsOf(storage.Parser()),
+		},
 		{
 			Name: "kafka-streams-application-reset", Summary: "reset a Kafka Streams application",
 			Run: groups.StreamsApplicationReset,
@@ -86,7 +96,7 @@ func Tools(serve server.Serve) []command.Command {
 		{Name: "kafka-topics", Summary: "create, list, describe, change and delete topics", Run: topics.Run},
 		{
 			Name: "kafka-transactions", Summary: "list and describe transactions; abort hanging ones",
-			Run: transactions.Run, Words: wordsOf(transactions.Parser()),
+			Run: transactions.Run, Subcommands: subcommandsOf(transactions.Parser()),
 		},
 		{Name: "kafka-verifiable-consumer", Summary: "consume in a group and print events as JSON", Run: verifiable.Consumer},
 		{Name: "kafka-verifiable-producer", Summary: "produce numbers and print each result as JSON", Run: verifiable.Producer},
@@ -97,8 +107,8 @@ func Tools(serve server.Serve) []command.Command {
 	}
 }
 
-// wordsOf returns the names of a parser's commands.
-func wordsOf(p *argparse.Parser) []string {
+// subcommandsOf returns the names of a parser's commands.
+func subcommandsOf(p *argparse.Parser) []string {
 	var words []string
 	for _, c := range p.Commands {
 		words = append(words, c.Name)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,153 +19,160 @@ import (
 	"github.com/quire-log/quire/internal/command"
 )
 
-// Subcommands are those of `quire acl`.
-func Subcommands() []command.Command {
-	return []command.Command{
-		{Name: "list", Summary: "list ACLs", Run: aclList, Args: command.One(command.User)},
-		{Name: "add", Summary: "allow or deny operations to a user", Run: aclAdd, Args: command.One(command.User)},
-		{Name: "remove", Summary: "remove ACLs of a user", Run: aclRemove, Args: command.One(command.User)},
-	}
+// Command is `quire acl`.
+func Command(env command.Env) *cobra.Command {
+	c := &cobra.Command{Use: "acl", Short: "list, add and remove ACLs"}
+	elsewhere := map[string]string{"create": "quire acl add", "delete": "quire acl remove", "user": "quire user"}
+	return command.Group(c, elsewhere, aclList(env), aclAdd(env), aclRemove(env))
 }
 
-const aclListAbout = `Example:
-  quire acl list
-  quire acl list shop --topic orders
+const aclListAbout = `Lists ACLs: all, or those that apply to a user or to resources, including prefixes and wildcards.`
 
-Usage: quire acl list [USER]
+const aclListExample = `  quire acl list
+  quire acl list shop --topic orders`
 
-Lists ACLs: all, or those that apply to a user or to resources, including prefixes and wildcards.
-`
+const aclAddAbout = `Adds ACLs. USER is a name, a principal such as User:CN=shop, or '*' for everyone.
+A resource named '*' is every one of its type.
+A denial wins over a permission. quire explain acl names the rule that decides.`
 
-const aclAddAbout = `Example:
-  quire acl add shop --producer --topic orders
+const aclAddExample = `  quire acl add shop --producer --topic orders
   quire acl add billing --consumer --topic orders --group billing
-  quire acl add intern --deny --operation Read,Write --topic payments. --prefix
+  quire acl add intern --deny --operation Read,Write --topic payments. --prefix`
 
-Usage: quire acl add USER (--producer | --consumer | --operation OPERATION) RESOURCE...
+const aclRemoveAbout = `Shows the ACLs that match, asks, and removes them.
+With resources but no operations, all of the user's ACLs on them match.`
 
-Adds ACLs. USER is a name, a principal such as User:CN=shop, or '*' for everyone. A resource named '*' is every one of its type.
-A denial wins over a permission. quire explain acl names the rule that decides.
-`
+const aclRemoveExample = `  quire acl remove shop --producer --topic orders
+  quire acl remove shop --all`
 
-const aclRemoveAbout = `Example:
-  quire acl remove shop --producer --topic orders
-  quire acl remove shop --all
-
-Usage: quire acl remove USER (--all | the flags of quire acl add)
-
-Shows the ACLs that match, asks, and removes them. With resources but no operations, all of the user's ACLs on them match.
-`
-
-func aclList(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire acl list", aclListAbout)
-	conn, resources, asJSON := connect.FlagsWithTimeout(c), resourceFlags(c), c.JSONFlag()
-	words, ok, code := c.ParseWords(args, 0, 1, "a user")
-	if !ok {
-		return code
+func aclList(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "list [USER]",
+		Short:             "list ACLs",
+		Long:              aclListAbout,
+		Example:           aclListExample,
+		Args:              command.Args(0, 1, "a user"),
+		ValidArgsFunction: command.ByPosition(connect.CompleteUsers),
 	}
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
-		all, err := describeACLs(ctx, a, resources(kmsg.ACLResourcePatternTypeMatch))
-		if err != nil {
-			return err
-		}
-		if len(words) > 0 {
-			all = slices.DeleteFunc(all, func(r client.ACL) bool {
-				return r.Principal != manage.PrincipalOf(words[0]) && r.Principal != "User:*"
-			})
-		}
-		return writeACLs(env.Stdout, all, *asJSON)
-	})
-}
-
-func aclAdd(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire acl add", aclAddAbout)
-	conn, f, asJSON := connect.FlagsWithTimeout(c), newRuleFlags(c), c.JSONFlag()
-	words, ok, code := c.ParseWords(args, 1, 1, "a user")
-	if !ok {
-		return code
-	}
-	rules, err := f.rules(manage.PrincipalOf(words[0]))
-	if err == nil && *f.consumer && !slices.ContainsFunc(rules, func(r client.ACL) bool { return r.Type == kmsg.ACLResourceTypeGroup }) {
-		fmt.Fprintln(env.Stderr, "Without --group, this user can consume only outside a group.")
-	}
-	for _, r := range rules {
-		if manage.MatchesNothing(r.Type, r.Name, *f.prefix) {
-			err = fmt.Errorf("no topic can match %q: give the start of the names with --prefix, or repeat --topic", r.Name)
-		}
-	}
-	if err != nil {
-		return c.UsageError("%v", err)
-	}
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
-		if err := a.CreateACLs(ctx, rules); err != nil {
-			return refusal(err, "Alter")
-		}
-		if name, isUser := strings.CutPrefix(manage.PrincipalOf(words[0]), "User:"); isUser {
-			connect.NoteUnknownUser(ctx, env, a, name)
-		}
-		return writeACLs(env.Stdout, rules, *asJSON)
-	})
-}
-
-func aclRemove(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire acl remove", aclRemoveAbout)
-	conn, f, yes := connect.FlagsWithTimeout(c), newRuleFlags(c), c.YesFlag()
-	everything := c.Flags.Bool("all", false, "remove every ACL of the user, denials too")
-	words, ok, code := c.ParseWords(args, 1, 1, "a user")
-	if !ok {
-		return code
-	}
-	principal, named := manage.PrincipalOf(words[0]), f.named()
-	if hasResources := named != nil; *everything == hasResources {
-		return c.UsageError("expected either --all or resources")
-	}
-	var exact []client.ACL
-	if *f.producer || *f.consumer || len(*f.operations) > 0 {
-		var err error
-		if exact, err = f.rules(principal); err != nil {
-			return c.UsageError("%v", err)
-		}
-	}
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
-		found, err := describeACLs(ctx, a, named)
-		if err != nil {
-			return err
-		}
-		found = slices.DeleteFunc(found, func(r client.ACL) bool {
-			otherRule := exact != nil && !slices.Contains(exact, r)
-			otherPermission := *f.deny && r.Permission != kmsg.ACLPermissionTypeDeny
-			otherHost := c.Flags.Changed("host") && r.Host != *f.host
-			return r.Principal != principal || otherRule || otherPermission || otherHost
+	conn, resources, asJSON := connect.FlagsWithTimeout(c), resourceFlags(c), command.JSONFlag(c)
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			all, err := describeACLs(ctx, a, resources(kmsg.ACLResourcePatternTypeMatch))
+			if err != nil {
+				return err
+			}
+			if len(words) > 0 {
+				all = slices.DeleteFunc(all, func(r client.ACL) bool {
+					return r.Principal != manage.PrincipalOf(words[0]) && r.Principal != "User:*"
+				})
+			}
+			return writeACLs(env.Stdout, all, *asJSON)
 		})
-		if len(found) == 0 {
-			return fmt.Errorf("no ACL of %s matches; see quire acl list", principal)
+	}
+	return c
+}
+
+func aclAdd(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "add USER (--producer | --consumer | --operation OPERATION) RESOURCE...",
+		Short:             "allow or deny operations to a user",
+		Long:              aclAddAbout,
+		Example:           aclAddExample,
+		Args:              command.Args(1, 1, "a user"),
+		ValidArgsFunction: command.ByPosition(connect.CompleteUsers),
+	}
+	conn, f, asJSON := connect.FlagsWithTimeout(c), newRuleFlags(c), command.JSONFlag(c)
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		rules, err := f.rules(manage.PrincipalOf(words[0]))
+		onGroup := func(r client.ACL) bool { return r.Type == kmsg.ACLResourceTypeGroup }
+		if err == nil && *f.consumer && !slices.ContainsFunc(rules, onGroup) {
+			fmt.Fprintln(env.Stderr, "Without --group, this user can consume only outside a group.")
 		}
-		count := command.Count(int64(len(found)), "ACL")
-		if err := writeACLs(env.Stdout, found, false); err != nil {
-			return err
-		}
-		if err := command.Confirm(ctx, env, fmt.Sprintf("Remove %s from %s?", count, a.Address()), *yes); err != nil {
-			return err
-		}
-		for i, r := range found {
-			if err := a.DeleteACLs(ctx, r.ACLPattern, []client.ACLEntry{r.ACLEntry}); err != nil {
-				return fmt.Errorf("%d of %s were removed: %w", i, count, refusal(err, "Alter"))
+		for _, r := range rules {
+			if manage.MatchesNothing(r.Type, r.Name, *f.prefix) {
+				err = fmt.Errorf("no topic can match %q: give the start of the names with --prefix, or repeat --topic", r.Name)
 			}
 		}
-		fmt.Fprintf(env.Stdout, "Removed %s.\n", count)
-		return nil
-	})
+		if err != nil {
+			return command.Usagef("%v", err)
+		}
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			if err := a.CreateACLs(ctx, rules); err != nil {
+				return refusal(err, "Alter")
+			}
+			if name, isUser := strings.CutPrefix(manage.PrincipalOf(words[0]), "User:"); isUser {
+				connect.NoteUnknownUser(ctx, env, a, name)
+			}
+			return writeACLs(env.Stdout, rules, *asJSON)
+		})
+	}
+	return c
+}
+
+func aclRemove(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "remove USER (--all | the flags of quire acl add)",
+		Short:             "remove ACLs of a user",
+		Long:              aclRemoveAbout,
+		Example:           aclRemoveExample,
+		Args:              command.Args(1, 1, "a user"),
+		ValidArgsFunction: command.ByPosition(connect.CompleteUsers),
+	}
+	conn, f, yes := connect.FlagsWithTimeout(c), newRuleFlags(c), command.YesFlag(c)
+	everything := c.Flags().Bool("all", false, "remove every ACL of the user, denials too")
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		principal, named := manage.PrincipalOf(words[0]), f.named()
+		if hasResources := named != nil; *everything == hasResources {
+			return command.Usagef("expected either --all or resources")
+		}
+		var exact []client.ACL
+		if *f.producer || *f.consumer || len(*f.operations) > 0 {
+			var err error
+			if exact, err = f.rules(principal); err != nil {
+				return command.Usagef("%v", err)
+			}
+		}
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			found, err := describeACLs(ctx, a, named)
+			if err != nil {
+				return err
+			}
+			found = slices.DeleteFunc(found, func(r client.ACL) bool {
+				otherRule := exact != nil && !slices.Contains(exact, r)
+				otherPermission := *f.deny && r.Permission != kmsg.ACLPermissionTypeDeny
+				otherHost := c.Flags().Changed("host") && r.Host != *f.host
+				return r.Principal != principal || otherRule || otherPermission || otherHost
+			})
+			if len(found) == 0 {
+				return fmt.Errorf("no ACL of %s matches; see quire acl list", principal)
+			}
+			count := command.Count(int64(len(found)), "ACL")
+			if err := writeACLs(env.Stdout, found, false); err != nil {
+				return err
+			}
+			if err := command.Confirm(ctx, env, fmt.Sprintf("Remove %s from %s?", count, a.Address()), *yes); err != nil {
+				return err
+			}
+			for i, r := range found {
+				if err := a.DeleteACLs(ctx, r.ACLPattern, []client.ACLEntry{r.ACLEntry}); err != nil {
+					return fmt.Errorf("%d of %s were removed: %w", i, count, refusal(err, "Alter"))
+				}
+			}
+			fmt.Fprintf(env.Stdout, "Removed %s.\n", count)
+			return nil
+		})
+	}
+	return c
 }
 
 // resourceFlags defines the flags that name resources. The function returns these, or nil.
-func resourceFlags(c *command.Parser) func(kmsg.ACLResourcePatternType) []client.ACLPattern {
+func resourceFlags(c *cobra.Command) func(kmsg.ACLResourcePatternType) []client.ACLPattern {
 	names := map[kmsg.ACLResourceType]*[]string{
-		kmsg.ACLResourceTypeTopic:           c.Flags.StringArray("topic", nil, "a `TOPIC`; may be repeated"),
-		kmsg.ACLResourceTypeGroup:           c.Flags.StringArray("group", nil, "a `GROUP`; may be repeated"),
-		kmsg.ACLResourceTypeTransactionalId: c.Flags.StringArray("transactional-id", nil, "a transactional `ID`; may be repeated"),
+		kmsg.ACLResourceTypeTopic:           c.Flags().StringArray("topic", nil, "a `TOPIC`; may be repeated"),
+		kmsg.ACLResourceTypeGroup:           c.Flags().StringArray("group", nil, "a `GROUP`; may be repeated"),
+		kmsg.ACLResourceTypeTransactionalId: c.Flags().StringArray("transactional-id", nil, "a transactional `ID`; may be repeated"),
 	}
-	cluster := c.Flags.Bool("cluster", false, "the cluster")
+	cluster := c.Flags().Bool("cluster", false, "the cluster")
 	return func(pattern kmsg.ACLResourcePatternType) (found []client.ACLPattern) {
 		for typ, of := range names {
 			for _, name := range *of {
@@ -187,17 +195,17 @@ type ruleFlags struct {
 	host                             *string
 }
 
-func newRuleFlags(c *command.Parser) *ruleFlags {
+func newRuleFlags(c *cobra.Command) *ruleFlags {
 	f := &ruleFlags{
 		resources:  resourceFlags(c),
-		producer:   c.Flags.Bool("producer", false, "Write, Describe and Create on topics; Write and Describe on transactional ids"),
-		consumer:   c.Flags.Bool("consumer", false, "Read and Describe on topics; Read on groups"),
-		deny:       c.Flags.Bool("deny", false, "deny the operations instead of allowing them"),
-		prefix:     c.Flags.Bool("prefix", false, "the resources are all whose names begin like this"),
-		operations: c.Flags.StringSlice("operation", nil, "`OPERATION`s with commas, such as Read,Describe or All"),
-		host:       c.Flags.String("host", "*", "only for clients at this `IP` address, or in a network like 10.0.0.0/8"),
+		producer:   c.Flags().Bool("producer", false, "Write, Describe and Create on topics; Write and Describe on transactional ids"),
+		consumer:   c.Flags().Bool("consumer", false, "Read and Describe on topics; Read on groups"),
+		deny:       c.Flags().Bool("deny", false, "deny the operations instead of allowing them"),
+		prefix:     c.Flags().Bool("prefix", false, "the resources are all whose names begin like this"),
+		operations: c.Flags().StringSlice("operation", nil, "`OPERATION`s with commas, such as Read,Describe or All"),
+		host:       c.Flags().String("host", "*", "only for clients at this `IP` address, or in a network like 10.0.0.0/8"),
 	}
-	command.Offer(c.Flags, "operation", manage.OperationNames[kmsg.ACLOperationAll:]...)
+	command.Offer(c.Flags(), "operation", manage.OperationNames[kmsg.ACLOperationAll:]...)
 	return f
 }
 

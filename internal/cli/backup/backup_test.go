@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -78,5 +79,5 @@ func TestCommands(t *testing.T) {
 }
 
 func runBackup(env command.Env, args []string) int {
-	return command.Command{Name: "backup", Subcommands: Subcommands()}.Execute(env, "quire", args)
+	return clitest.Func(Command)(env, args)
 }

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
@@ -18,99 +20,106 @@ import (
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
-const restoreAbout = `Examples:
-  quire backup restore s3://backups/production
-  quire backup restore s3://backups/production --topic orders=orders-monday --until 2026-03-02T09:00:00Z --no-groups
-
-Usage: quire backup restore URL [--backup ID] [--topic OLD[=NEW]]... [--until TIME] [--keep-closed] [--dry-run] [--yes]
-
-Creates the topics of a backup with the same offsets, and sets the positions and configs of its groups. Without --topic it
-also adds the cluster-wide broker configs, ACLs, quotas and SCRAM users that the cluster lacks. It shows its plan, and asks.
+const restoreAbout = `Creates the topics of a backup with the same offsets, and sets the positions and configs of its groups.
+Without --topic it also adds the cluster-wide broker configs, ACLs, quotas and SCRAM users that the cluster lacks.
+It shows its plan, and asks.
 The topics are closed to clients until all is complete; after a failure, run the command again.`
 
+const restoreExample = `  quire backup restore s3://backups/production
+  quire backup restore s3://backups/production --topic orders=orders-monday --until 2026-03-02T09:00:00Z --no-groups`
+
 // Restore is `quire backup restore`.
-func Restore(env command.Env, args []string) int {
-	c := newStoreCommand(env, "restore", restoreAbout)
-	var o backup.RestoreOptions
-	connection, yes := connect.FlagsWithStepTimeout(c.Parser), c.YesFlag()
-	id := c.backupFlag("the `ID` of the backup, instead of the newest")
-	topics := c.Flags.StringSlice("topic", nil, "restore only this topic, or with `OLD=NEW` under another name; repeat it or use commas")
-	until := c.Flags.String("until", "", "end each partition before its first batch with a timestamp after this `TIME`")
-	configs := c.Flags.StringArray("config", nil, "replace a config of the topics, as `KEY=VALUE`")
-	dryRun := c.Flags.Bool("dry-run", false, "show the plan, and change nothing")
-	c.Flags.IntVar(&o.Replicas, "replication-factor", 0, "replicas of each partition, instead of as many as in the backup")
-	c.Flags.BoolVar(&o.KeepClosed, "keep-closed", false, "copy the records and leave the topics closed, to continue from a newer backup")
-	c.Flags.BoolVar(&o.NoGroups, "no-groups", false, "leave the offsets and configs of groups as they are")
-	c.Flags.BoolVar(&o.NoBrokerConfigs, "no-broker-configs", false, "leave the configs of brokers and client metrics as they are")
-	c.Flags.BoolVar(&o.NoSecurity, "no-security", false, "leave the ACLs, quotas and SCRAM users as they are")
-	c.throttleFlag()
-	if ok, code := c.parse(args); !ok {
-		return code
-	}
-	defer c.store.Close()
-	o.Transfer, o.Backup, o.Configs = c.transfer, *id, map[string]string{}
-	if c.Flags.Changed("replication-factor") && (o.Replicas < 1 || o.Replicas > math.MaxInt16) {
-		return c.UsageError("--replication-factor must be from 1 to %d", math.MaxInt16)
-	}
-	if c.Flags.Changed("topic") {
-		if o.Topics = map[string]string{}; len(*topics) == 0 {
-			return c.UsageError("--topic is empty")
-		}
-	}
-	for _, text := range *topics {
-		from, to, renamed := strings.Cut(text, "=")
-		_, twice := o.Topics[from]
-		lacksName := from == "" || (renamed && to == "")
-		if twice || lacksName {
-			return c.UsageError("--topic %q: expected OLD or OLD=NEW, and each topic once", text)
-		}
-		o.Topics[from] = to
-	}
-	for _, text := range *configs {
-		key, value, ok := strings.Cut(text, "=")
-		if !ok || key == "" {
-			return c.UsageError("--config %q: expected KEY=VALUE", text)
-		}
-		o.Configs[key] = value
-	}
-	if *until != "" {
-		var err error
-		if o.Until, err = units.ParseTime(*until); err != nil {
-			return c.UsageError("--until: %v", err)
-		} else if o.Until.UnixMilli() <= 0 {
-			return c.UsageError("--until must be after 1970")
-		}
-	}
-	return c.runOn(connection, func(ctx context.Context, cluster *backup.Cluster, a *client.Admin) error {
-		p, err := backup.NewPlan(ctx, cluster, c.store, o)
-		if err != nil {
-			return c.suggestOlder(ctx, err, o.Backup, slices.Collect(maps.Keys(o.Topics)))
-		}
-		c.showPlan(p)
-		c.warn(planWarnings(p, o.Until))
-		if *dryRun {
-			return nil
-		}
-		if err := command.Confirm(ctx, env, fmt.Sprintf("Restore into the cluster at %s?", a.Address()), *yes); err != nil {
-			return err
-		}
-		err = c.interruptible(ctx, "The topics stay closed to clients. Run the command again to continue, or delete them.", p.Run)
-		if _, interrupted := errors.AsType[*command.ExitError](err); interrupted {
-			return err
-		} else if objectstore.Damaged(err) {
-			return fmt.Errorf("%w\nThe backup is damaged, and the topics stay closed to clients. quire backup verify names the damage. "+
-				"Restore an intact --backup, or the other topics with --topic, and delete the topics that are left", err)
-		} else if err != nil {
-			return fmt.Errorf("%w\nThe restore is not complete. Run the command again to continue it", err)
-		}
-		c.warn(p.Refused)
-		if o.KeepClosed {
-			c.say("Copied %s. They stay closed until a restore without --keep-closed.", count(len(p.Topics), "topic"))
-		} else {
-			c.say("Restored %s and %s.", count(len(p.Topics), "topic"), count(len(p.Groups), "group"))
-		}
-		return nil
+func Restore(env command.Env) *cobra.Command {
+	c := newStoreCommand(env, &cobra.Command{
+		Use:     "restore URL [--backup ID] [--topic OLD[=NEW]]... [--until TIME] [--keep-closed] [--dry-run] [--yes]",
+		Short:   "bring topics back with the same offsets and group positions",
+		Long:    restoreAbout,
+		Example: restoreExample,
 	})
+	var o backup.RestoreOptions
+	connection, yes := connect.FlagsWithStepTimeout(c.Command), command.YesFlag(c.Command)
+	id := c.backupFlag("the `ID` of the backup, instead of the newest")
+	topics := c.Flags().StringSlice("topic", nil, "restore only this topic, or with `OLD=NEW` under another name; repeat it or use commas")
+	until := c.Flags().String("until", "", "end each partition before its first batch with a timestamp after this `TIME`")
+	configs := c.Flags().StringArray("config", nil, "replace a config of the topics, as `KEY=VALUE`")
+	dryRun := c.Flags().Bool("dry-run", false, "show the plan, and change nothing")
+	c.Flags().IntVar(&o.Replicas, "replication-factor", 0, "replicas of each partition, instead of as many as in the backup")
+	c.Flags().BoolVar(&o.KeepClosed, "keep-closed", false, "copy the records and leave the topics closed, to continue from a newer backup")
+	c.Flags().BoolVar(&o.NoGroups, "no-groups", false, "leave the offsets and configs of groups as they are")
+	c.Flags().BoolVar(&o.NoBrokerConfigs, "no-broker-configs", false, "leave the configs of brokers and client metrics as they are")
+	c.Flags().BoolVar(&o.NoSecurity, "no-security", false, "leave the ACLs, quotas and SCRAM users as they are")
+	c.throttleFlag()
+	c.RunE = func(_ *cobra.Command, args []string) error {
+		if err := c.open(args[0]); err != nil {
+			return err
+		}
+		defer c.store.Close()
+		o.Transfer, o.Backup, o.Configs = c.transfer, *id, map[string]string{}
+		if c.Flags().Changed("replication-factor") && (o.Replicas < 1 || o.Replicas > math.MaxInt16) {
+			return command.Usagef("--replication-factor must be from 1 to %d", math.MaxInt16)
+		}
+		if c.Flags().Changed("topic") {
+			if o.Topics = map[string]string{}; len(*topics) == 0 {
+				return command.Usagef("--topic is empty")
+			}
+		}
+		for _, text := range *topics {
+			from, to, renamed := strings.Cut(text, "=")
+			_, twice := o.Topics[from]
+			lacksName := from == "" || (renamed && to == "")
+			if twice || lacksName {
+				return command.Usagef("--topic %q: expected OLD or OLD=NEW, and each topic once", text)
+			}
+			o.Topics[from] = to
+		}
+		for _, text := range *configs {
+			key, value, ok := strings.Cut(text, "=")
+			if !ok || key == "" {
+				return command.Usagef("--config %q: expected KEY=VALUE", text)
+			}
+			o.Configs[key] = value
+		}
+		if *until != "" {
+			var err error
+			if o.Until, err = units.ParseTime(*until); err != nil {
+				return command.Usagef("--until: %v", err)
+			} else if o.Until.UnixMilli() <= 0 {
+				return command.Usagef("--until must be after 1970")
+			}
+		}
+		return c.runOn(connection, func(ctx context.Context, cluster *backup.Cluster, a *client.Admin) error {
+			p, err := backup.NewPlan(ctx, cluster, c.store, o)
+			if err != nil {
+				return c.suggestOlder(ctx, err, o.Backup, slices.Collect(maps.Keys(o.Topics)))
+			}
+			c.showPlan(p)
+			c.warn(planWarnings(p, o.Until))
+			if *dryRun {
+				return nil
+			}
+			if err := command.Confirm(ctx, env, fmt.Sprintf("Restore into the cluster at %s?", a.Address()), *yes); err != nil {
+				return err
+			}
+			err = c.interruptible(ctx, "The topics stay closed to clients. Run the command again to continue, or delete them.", p.Run)
+			if _, interrupted := errors.AsType[*command.ExitError](err); interrupted {
+				return err
+			} else if objectstore.Damaged(err) {
+				return fmt.Errorf("%w\nThe backup is damaged, and the topics stay closed to clients. "+
+					"quire backup verify names the damage. "+
+					"Restore an intact --backup, or the other topics with --topic, and delete the topics that are left", err)
+			} else if err != nil {
+				return fmt.Errorf("%w\nThe restore is not complete. Run the command again to continue it", err)
+			}
+			c.warn(p.Refused)
+			if o.KeepClosed {
+				c.say("Copied %s. They stay closed until a restore without --keep-closed.", count(len(p.Topics), "topic"))
+			} else {
+				c.say("Restored %s and %s.", count(len(p.Topics), "topic"), count(len(p.Groups), "group"))
+			}
+			return nil
+		})
+	}
+	return c.Command
 }
 
 func (c *storeCommand) showPlan(p *backup.Plan) {
@@ -119,7 +128,7 @@ func (c *storeCommand) showPlan(p *backup.Plan) {
 	for _, t := range p.Topics {
 		rows = append(rows, []string{t.Name, t.From.Name, strconv.Itoa(len(t.From.Partitions)), strconv.Itoa(t.Replicas), units.FormatSize(t.From.Bytes()), string(t.Action)})
 	}
-	command.WriteTable(c.Env.Stdout, []string{"TOPIC", "FROM", "PARTITIONS", "REPLICAS", "SIZE", "ACTION"}, rows)
+	command.WriteTable(c.env.Stdout, []string{"TOPIC", "FROM", "PARTITIONS", "REPLICAS", "SIZE", "ACTION"}, rows)
 	for _, r := range p.Resources {
 		var configs []string
 		for _, key := range slices.Sorted(maps.Keys(r.Configs)) {

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
@@ -16,38 +18,41 @@ import (
 
 // The commands of this file work on the store. Only verify --against-cluster needs a cluster.
 
-const listAbout = `Example:
-  quire backup list s3://backups/production
-
-Usage: quire backup list URL [--backup ID] [--json]
-
-Lists the backups, oldest first. A good one is finished and has all its objects; only verify reads them.`
+const listAbout = `Lists the backups, oldest first. A good one is finished and has all its objects; only verify reads them.`
 
 // List is `quire backup list`.
-func List(env command.Env, args []string) int {
-	c := newStoreCommand(env, "list", listAbout)
-	id, asJSON := c.backupFlag("list the topics of the backup with this `ID`"), c.JSONFlag()
-	if ok, code := c.parse(args); !ok {
-		return code
-	}
-	defer c.store.Close()
-	return c.run(func(ctx context.Context) error {
-		if *id != "" {
-			return c.listTopics(ctx, *id, *asJSON)
-		}
-		all, err := c.store.Backups(ctx)
-		switch {
-		case err != nil:
-			return err
-		case *asJSON:
-			return command.WriteJSON(env.Stdout, all)
-		case len(all) == 0:
-			c.say("The store has no backups.")
-		default:
-			c.showBackups(all)
-		}
-		return nil
+func List(env command.Env) *cobra.Command {
+	c := newStoreCommand(env, &cobra.Command{
+		Use:     "list URL [--backup ID] [--json]",
+		Short:   "list the backups in a store, or the topics of one",
+		Long:    listAbout,
+		Example: "  quire backup list s3://backups/production",
 	})
+	id, asJSON := c.backupFlag("list the topics of the backup with this `ID`"), command.JSONFlag(c.Command)
+	c.RunE = func(_ *cobra.Command, args []string) error {
+		if err := c.open(args[0]); err != nil {
+			return err
+		}
+		defer c.store.Close()
+		return c.run(func(ctx context.Context) error {
+			if *id != "" {
+				return c.listTopics(ctx, *id, *asJSON)
+			}
+			all, err := c.store.Backups(ctx)
+			switch {
+			case err != nil:
+				return err
+			case *asJSON:
+				return command.WriteJSON(env.Stdout, all)
+			case len(all) == 0:
+				c.say("The store has no backups.")
+			default:
+				c.showBackups(all)
+			}
+			return nil
+		})
+	}
+	return c.Command
 }
 
 func (c *storeCommand) showBackups(all []backup.Summary) {
@@ -66,7 +71,7 @@ func (c *storeCommand) showBackups(all []backup.Summary) {
 			problems = append(problems, b.ID+": "+b.Loss.String())
 		}
 	}
-	command.WriteTable(c.Env.Stdout, []string{"BACKUP", "STATE", "TIME", "POINT", "TOPICS", "GROUPS", "SIZE"}, rows)
+	command.WriteTable(c.env.Stdout, []string{"BACKUP", "STATE", "TIME", "POINT", "TOPICS", "GROUPS", "SIZE"}, rows)
 	c.warn(problems)
 }
 
@@ -88,51 +93,56 @@ func (c *storeCommand) listTopics(ctx context.Context, id string, asJSON bool) e
 	}
 	c.warn(m.Warnings)
 	if asJSON {
-		return command.WriteJSON(c.Env.Stdout, topics)
+		return command.WriteJSON(c.env.Stdout, topics)
 	}
-	command.WriteTable(c.Env.Stdout, []string{"TOPIC", "PARTITIONS", "REPLICAS", "SIZE"}, rows)
+	command.WriteTable(c.env.Stdout, []string{"TOPIC", "PARTITIONS", "REPLICAS", "SIZE"}, rows)
 	return nil
 }
 
-const verifyAbout = `Examples:
-  quire backup verify s3://backups/production
-  quire backup verify s3://backups/production --against-cluster
-
-Usage: quire backup verify URL [--backup ID] [--against-cluster] [--throttle SIZE]
-
-Reads all of the newest backup, and checks every checksum and the order of the offsets. It exits with 1 on any damage.
+const verifyAbout = `Reads all of the newest backup, and checks every checksum and the order of the offsets. It exits with 1 on any damage.
 With --against-cluster it also compares each record with the live logs, and names what it could not compare. It then also
 exits with 1 if a record differs, or a partition cannot be read.`
 
+const verifyExample = `  quire backup verify s3://backups/production
+  quire backup verify s3://backups/production --against-cluster`
+
 // Verify is `quire backup verify`.
-func Verify(env command.Env, args []string) int {
-	c := newStoreCommand(env, "verify", verifyAbout)
-	connection := connect.FlagsWithStepTimeout(c.Parser)
+func Verify(env command.Env) *cobra.Command {
+	c := newStoreCommand(env, &cobra.Command{
+		Use:     "verify URL [--backup ID] [--against-cluster] [--throttle SIZE]",
+		Short:   "read a backup and check all of it",
+		Long:    verifyAbout,
+		Example: verifyExample,
+	})
+	connection := connect.FlagsWithStepTimeout(c.Command)
 	id := c.backupFlag("the `ID` of the backup, instead of the newest")
-	against := c.Flags.Bool("against-cluster", false, "also compare the records with those of the cluster")
+	against := c.Flags().Bool("against-cluster", false, "also compare the records with those of the cluster")
 	c.throttleFlag()
-	if ok, code := c.parse(args); !ok {
-		return code
-	}
-	defer c.store.Close()
-	if !*against {
-		for _, name := range []string{"bootstrap-server", "command-config", "profile", "timeout"} {
-			if c.Flags.Changed(name) {
-				return c.UsageError("--%s needs --against-cluster", name)
-			}
-		}
-		return c.run(func(ctx context.Context) error {
-			_, err := c.verify(ctx, *id)
+	c.RunE = func(_ *cobra.Command, args []string) error {
+		if err := c.open(args[0]); err != nil {
 			return err
+		}
+		defer c.store.Close()
+		if !*against {
+			for _, name := range []string{"bootstrap-server", "command-config", "profile", "timeout"} {
+				if c.Flags().Changed(name) {
+					return command.Usagef("--%s needs --against-cluster", name)
+				}
+			}
+			return c.run(func(ctx context.Context) error {
+				_, err := c.verify(ctx, *id)
+				return err
+			})
+		}
+		return c.runOn(connection, func(ctx context.Context, cluster *backup.Cluster, _ *client.Admin) error {
+			m, err := c.verify(ctx, *id)
+			if err != nil {
+				return err
+			}
+			return c.compare(ctx, cluster, m)
 		})
 	}
-	return c.runOn(connection, func(ctx context.Context, cluster *backup.Cluster, _ *client.Admin) error {
-		m, err := c.verify(ctx, *id)
-		if err != nil {
-			return err
-		}
-		return c.compare(ctx, cluster, m)
-	})
+	return c.Command
 }
 
 // verify returns a backup if it is intact.
@@ -164,71 +174,74 @@ func (c *storeCommand) verify(ctx context.Context, id string) (*backup.Manifest,
 	return m, nil
 }
 
-const pruneAbout = `Example:
-  quire backup prune s3://backups/production --keep-last 7 --keep-within 30d --yes
-
-Usage: quire backup prune URL [--keep-last N] [--keep-within DURATION] [--dry-run] [--yes]
-
-Removes the backups that neither flag keeps, and unfinished ones that have written nothing for a day. It always keeps the
-newest good backup, and the last one before the cluster lost data. It is safe while a backup runs.`
+const pruneAbout = `Removes the backups that neither flag keeps, and unfinished ones that have written nothing for a day.
+It always keeps the newest good backup, and the last one before the cluster lost data. It is safe while a backup runs.`
 
 // Prune is `quire backup prune`.
-func Prune(env command.Env, args []string) int {
-	c := newStoreCommand(env, "prune", pruneAbout)
-	last := c.Flags.Int("keep-last", 0, "keep the newest `N` good backups")
-	within := c.Flags.String("keep-within", "", "keep the backups that are not older than this `DURATION`, such as 30d")
-	dryRun, yes := c.Flags.Bool("dry-run", false, "show the plan, and change nothing"), c.YesFlag()
-	if ok, code := c.parse(args); !ok {
-		return code
-	}
-	defer c.store.Close()
-	var age time.Duration
-	var err error
-	if c.Flags.Changed("keep-last") && *last < 1 {
-		return c.UsageError("--keep-last must be at least 1")
-	} else if *within != "" {
-		if age, err = units.ParseDuration(*within); err != nil {
-			return c.UsageError("--keep-within: %v", err)
-		}
-	} else if *last == 0 {
-		return c.UsageError("expected --keep-last or --keep-within")
-	}
-	return c.run(func(ctx context.Context) error {
-		all, err := c.store.Backups(ctx)
-		if err != nil {
+func Prune(env command.Env) *cobra.Command {
+	c := newStoreCommand(env, &cobra.Command{
+		Use:     "prune URL [--keep-last N] [--keep-within DURATION] [--dry-run] [--yes]",
+		Short:   "remove old backups, and the data that only they need",
+		Long:    pruneAbout,
+		Example: "  quire backup prune s3://backups/production --keep-last 7 --keep-within 30d --yes",
+	})
+	last := c.Flags().Int("keep-last", 0, "keep the newest `N` good backups")
+	within := c.Flags().String("keep-within", "", "keep the backups that are not older than this `DURATION`, such as 30d")
+	dryRun, yes := c.Flags().Bool("dry-run", false, "show the plan, and change nothing"), command.YesFlag(c.Command)
+	c.RunE = func(_ *cobra.Command, args []string) error {
+		if err := c.open(args[0]); err != nil {
 			return err
 		}
-		expired := backup.Expired(all, *last, age, time.Now())
-		if len(expired) > 0 {
-			lost, err := c.lostTopics(ctx, all, expired)
+		defer c.store.Close()
+		var age time.Duration
+		var err error
+		if c.Flags().Changed("keep-last") && *last < 1 {
+			return command.Usagef("--keep-last must be at least 1")
+		} else if *within != "" {
+			if age, err = units.ParseDuration(*within); err != nil {
+				return command.Usagef("--keep-within: %v", err)
+			}
+		} else if *last == 0 {
+			return command.Usagef("expected --keep-last or --keep-within")
+		}
+		return c.run(func(ctx context.Context) error {
+			all, err := c.store.Backups(ctx)
 			if err != nil {
 				return err
 			}
-			c.showBackups(expired)
-			if len(lost) > 0 {
-				c.warn([]string{"No good backup that is kept has these topics: " + backup.Some(lost) + "."})
+			expired := backup.Expired(all, *last, age, time.Now())
+			if len(expired) > 0 {
+				lost, err := c.lostTopics(ctx, all, expired)
+				if err != nil {
+					return err
+				}
+				c.showBackups(expired)
+				if len(lost) > 0 {
+					c.warn([]string{"No good backup that is kept has these topics: " + backup.Some(lost) + "."})
+				}
 			}
-		}
-		if loss := newestLoss(all); loss != nil {
-			c.warn([]string{fmt.Sprintf("Backup %s is kept: in the newest backup, %s. "+
-				"If that is intended, run quire backup create --accept-loss.", loss.Backup, loss)})
-		}
-		if *dryRun {
-			c.say("Would remove %s, and keep %d.", count(len(expired), "backup"), len(all)-len(expired))
-			return nil
-		}
-		if len(expired) > 0 {
-			question := fmt.Sprintf("Remove %s, and keep %d?", count(len(expired), "backup"), len(all)-len(expired))
-			if err := command.Confirm(ctx, env, question, *yes); err != nil {
-				return err
+			if loss := newestLoss(all); loss != nil {
+				c.warn([]string{fmt.Sprintf("Backup %s is kept: in the newest backup, %s. "+
+					"If that is intended, run quire backup create --accept-loss.", loss.Backup, loss)})
 			}
-		}
-		freed, err := c.store.Prune(ctx, expired)
-		if err == nil {
-			c.say("Removed %s, and freed %s.", count(len(expired), "backup"), units.FormatSize(freed))
-		}
-		return err
-	})
+			if *dryRun {
+				c.say("Would remove %s, and keep %d.", count(len(expired), "backup"), len(all)-len(expired))
+				return nil
+			}
+			if len(expired) > 0 {
+				question := fmt.Sprintf("Remove %s, and keep %d?", count(len(expired), "backup"), len(all)-len(expired))
+				if err := command.Confirm(ctx, env, question, *yes); err != nil {
+					return err
+				}
+			}
+			freed, err := c.store.Prune(ctx, expired)
+			if err == nil {
+				c.say("Removed %s, and freed %s.", count(len(expired), "backup"), units.FormatSize(freed))
+			}
+			return err
+		})
+	}
+	return c.Command
 }
 
 // newestLoss returns the loss of the newest good backup, or nil.

@@ -8,82 +8,69 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
 
 // Subcommands are those of `quire cluster` that this package has.
-func Subcommands() []command.Command {
-	return []command.Command{
-		{Name: "status", Summary: "show brokers, quorum, load, moves, findings, and how many failures the cluster survives", Run: Status},
-		{Name: "rebalance", Summary: "even out replicas, leaders and disk use", Run: Rebalance},
-		{Name: "decommission", Summary: "empty a broker and remove it from the cluster", Run: Decommission},
-		{Name: "maintenance", Summary: "prepare a node to stop, or bring it back", Run: Maintenance},
-		{Name: "add-voter", Summary: "make controllers voters of the quorum", Run: AddVoter},
-		{Name: "remove-voter", Summary: "take a node's vote away", Run: RemoveVoter},
-		{
-			Name: "elect", Summary: "end the wait of partitions without a leader, after showing what that drops",
-			Run: Elect, Args: command.Several(command.Topic),
-		},
-		{Name: "losses", Summary: "list the records that were lost, and acknowledge that", Run: Losses},
-		{Name: "recover", Summary: "rebuild a quorum that has lost most of its voters", Run: Recover, Args: command.One(command.File)},
+func Subcommands(env command.Env) []*cobra.Command {
+	return []*cobra.Command{
+		Status(env), Rebalance(env), Decommission(env), Maintenance(env), AddVoter(env), RemoveVoter(env),
+		Elect(env), Losses(env), Recover(env),
 	}
 }
 
 // A clusterCommand is what the commands that change a cluster share.
 type clusterCommand struct {
-	*command.Parser
+	*cobra.Command
+	env         command.Env
 	connection  *connect.Connection
 	dryRun, yes *bool
 	admin       *client.Admin
 }
 
 // newClusterCommand returns a command whose --timeout bounds all of it.
-func newClusterCommand(env command.Env, name, about string) *clusterCommand {
-	p := command.NewParser(env, name, about)
-	return withPlanFlags(p, connect.FlagsWithTimeout(p))
+func newClusterCommand(env command.Env, cmd *cobra.Command) *clusterCommand {
+	return withPlanFlags(env, cmd, connect.FlagsWithTimeout(cmd))
 }
 
 // newWaitingCommand returns a command that defines --timeout itself, and passes it to runSteps.
-func newWaitingCommand(env command.Env, name, about string) *clusterCommand {
-	p := command.NewParser(env, name, about)
-	return withPlanFlags(p, connect.Flags(p.Flags))
+func newWaitingCommand(env command.Env, cmd *cobra.Command) *clusterCommand {
+	return withPlanFlags(env, cmd, connect.Flags(cmd.Flags()))
 }
 
-func withPlanFlags(p *command.Parser, connection *connect.Connection) *clusterCommand {
-	dryRun := p.Flags.Bool("dry-run", false, "show the plan, and change nothing")
-	return &clusterCommand{Parser: p, connection: connection, dryRun: dryRun, yes: p.YesFlag()}
+func withPlanFlags(env command.Env, cmd *cobra.Command, connection *connect.Connection) *clusterCommand {
+	dryRun := cmd.Flags().Bool("dry-run", false, "show the plan, and change nothing")
+	return &clusterCommand{Command: cmd, env: env, connection: connection, dryRun: dryRun, yes: command.YesFlag(cmd)}
 }
 
-// ids parses the command line.
-func (c *clusterCommand) ids(args []string) (ids []int32, ok bool, code int) {
-	words, ok, code := c.Parse(args)
-	if !ok {
-		return nil, false, code
-	}
+// parseNodeIDs reads one or more ids, which blanks or commas separate.
+func parseNodeIDs(words []string) (ids []int32, err error) {
 	for _, word := range command.SplitList(strings.Join(words, ",")) {
 		id, err := strconv.ParseUint(word, 10, 31)
 		if err != nil {
-			return nil, false, c.UsageError("%q is not a node id", word)
+			return nil, command.Usagef("%q is not a node id", word)
 		}
 		if !slices.Contains(ids, int32(id)) {
 			ids = append(ids, int32(id))
 		}
 	}
 	if len(ids) == 0 {
-		return nil, false, c.UsageError("expected a node id")
+		return nil, command.Usagef("expected a node id")
 	}
-	return ids, true, command.ExitOK
+	return ids, nil
 }
 
 // run leaves signals their default action: each change is one record, so the command may end at any time.
-func (c *clusterCommand) run(work func(context.Context) error) int {
-	return c.connection.Run(c.Parser, c.withAdmin(work))
+func (c *clusterCommand) run(work func(context.Context) error) error {
+	return c.connection.Run(c.withAdmin(work))
 }
 
 // runSteps is run for work that waits for the cluster's progress, up to timeout. The work renews the deadline after each step.
-func (c *clusterCommand) runSteps(timeout time.Duration, work func(context.Context) error) int {
+func (c *clusterCommand) runSteps(timeout time.Duration, work func(context.Context) error) error {
 	c.connection.WaitFor(min(timeout, contactPatience))
 	return c.run(work)
 }
@@ -97,5 +84,5 @@ func (c *clusterCommand) withAdmin(work func(context.Context) error) func(contex
 }
 
 func (c *clusterCommand) say(format string, args ...any) {
-	fmt.Fprintln(c.Env.Stdout, command.PrintableExcept(fmt.Sprintf(format, args...), "\n"))
+	fmt.Fprintln(c.env.Stdout, command.PrintableExcept(fmt.Sprintf(format, args...), "\n"))
 }

@@ -44,7 +44,7 @@ func (c *balancerCommand) showPlan(op manage.Operation, r *admin.ClusterReport) 
 			change(units.FormatSize(b.Now.Bytes), units.FormatSize(b.After.Bytes)),
 		})
 	}
-	command.WriteTable(c.Env.Stdout, []string{"BROKER", "RACK", "REPLICAS", "LEADERS", "SIZE"}, rows)
+	command.WriteTable(c.env.Stdout, []string{"BROKER", "RACK", "REPLICAS", "LEADERS", "SIZE"}, rows)
 	if *c.dryRun && len(p.Moves) > 0 {
 		c.say("")
 		c.showMoves(p.Moves, p.Partitions)
@@ -65,7 +65,7 @@ func (c *clusterCommand) showMoves(moves []balancer.MoveReport, total int) {
 	for _, m := range moves[:min(len(moves), movesShown)] {
 		rows = append(rows, []string{m.Partition, command.JoinIDs(m.From, ","), command.JoinIDs(m.To, ","), units.FormatSize(m.Bytes)})
 	}
-	command.WriteTable(c.Env.Stdout, []string{"PARTITION", "FROM", "TO", "TO COPY"}, rows)
+	command.WriteTable(c.env.Stdout, []string{"PARTITION", "FROM", "TO", "TO COPY"}, rows)
 	if total > len(rows) {
 		c.say("and %d more", total-len(rows))
 	}

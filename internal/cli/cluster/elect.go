@@ -7,57 +7,61 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/metadata/logelection"
 	"github.com/quire-log/quire/internal/private"
 )
 
-const electAbout = `Example:
-  quire cluster elect orders-0 --dry-run
-  quire cluster elect orders payments
-  quire cluster elect --all
-
-Usage: quire cluster elect (TOPIC | TOPIC-PARTITION)... [--dry-run] [--yes]
-       quire cluster elect --all [--dry-run] [--yes]
-
-Ends the wait of partitions that have no leader, and elects the live replica with the best log. It first shows each replica's log,
-and says whether the election means no loss, a possible loss or a certain loss of acknowledged records. A loss cannot be undone.
+const electAbout = `Ends the wait of partitions that have no leader, and elects the live replica with the best log.
+It first shows each replica's log, and says whether the election means no loss, a possible loss or a certain loss of acknowledged records.
+A loss cannot be undone.
 If a name is both a topic and a partition, write orders:1 for partition 1 of orders, or --topic orders-1 for the topic.
 With ACLs, the plan needs Describe on the cluster and on the named topics, and the election needs Alter on the cluster.
-Exit code: 0 the partitions have leaders, or --dry-run found that they can get them; 1 they do not; 2 usage error.
-`
+Exit code: 0 the partitions have leaders, or --dry-run found that they can get them; 1 they do not; 2 usage error.`
+
+const electExample = `  quire cluster elect orders-0 --dry-run
+  quire cluster elect orders payments
+  quire cluster elect --all`
 
 // Elect is `quire cluster elect`.
-func Elect(env command.Env, args []string) int {
-	c := newClusterCommand(env, "quire cluster elect", electAbout)
-	all := c.Flags.Bool("all", false, "elect in all partitions that have no leader")
-	topics := c.Flags.StringArray("topic", nil, "elect in this `TOPIC`, even if a partition has the same name; can be repeated")
-	names, ok, code := c.Parse(args)
-	if !ok {
-		return code
-	}
-	if *all == (len(names)+len(*topics) > 0) {
-		return c.UsageError("expected topics or partitions, or else --all")
-	}
-	return c.run(func(ctx context.Context) error {
-		if *all {
-			return c.elect(ctx, nil)
-		}
-		resp, err := c.admin.Metadata(ctx, "listTopics", nil)
-		if err != nil {
-			return err
-		}
-		chosen, err := choosePartitions(resp.Topics, names, *topics)
-		if err != nil {
-			return err
-		}
-		return c.elect(ctx, chosen)
+func Elect(env command.Env) *cobra.Command {
+	c := newClusterCommand(env, &cobra.Command{
+		Use:               "elect ((TOPIC | TOPIC-PARTITION)... | --all) [--dry-run] [--yes]",
+		Short:             "end the wait of partitions without a leader, after showing what that drops",
+		Long:              electAbout,
+		Example:           electExample,
+		Args:              cobra.ArbitraryArgs,
+		ValidArgsFunction: connect.CompleteTopics,
 	})
+	all := c.Flags().Bool("all", false, "elect in all partitions that have no leader")
+	topics := c.Flags().StringArray("topic", nil, "elect in this `TOPIC`, even if a partition has the same name; can be repeated")
+	c.RunE = func(_ *cobra.Command, names []string) error {
+		if *all == (len(names)+len(*topics) > 0) {
+			return command.Usagef("expected topics or partitions, or else --all")
+		}
+		return c.run(func(ctx context.Context) error {
+			if *all {
+				return c.elect(ctx, nil)
+			}
+			resp, err := c.admin.Metadata(ctx, "listTopics", nil)
+			if err != nil {
+				return err
+			}
+			chosen, err := choosePartitions(resp.Topics, names, *topics)
+			if err != nil {
+				return err
+			}
+			return c.elect(ctx, chosen)
+		})
+	}
+	return c.Command
 }
 
 func (c *clusterCommand) elect(ctx context.Context, chosen partitionSet) error {
@@ -78,7 +82,7 @@ func (c *clusterCommand) elect(ctx context.Context, chosen partitionSet) error {
 		c.say("Dry run: nothing was changed.")
 		return plan.left
 	}
-	if err := command.Confirm(ctx, c.Env, plan.question(), *c.yes); err != nil {
+	if err := command.Confirm(ctx, c.env, plan.question(), *c.yes); err != nil {
 		return err
 	}
 	now, err := c.planElections(ctx, chosen)

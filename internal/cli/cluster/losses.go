@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/admin/manage"
@@ -15,49 +17,50 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-const lossesAbout = `Examples:
-  quire cluster losses
-  quire cluster losses --acknowledge
-
-Usage: quire cluster losses [ID]... [--acknowledge] [--all] [--json]
-
-Lists the acknowledged records that the cluster has lost, or may have lost, with their partitions, offsets and causes.
+const lossesAbout = `Lists the acknowledged records that the cluster has lost, or may have lost, with their partitions, offsets and causes.
 A loss stays a finding, also across restarts, until --acknowledge says that you have seen it. That changes no records.
 It applies to the losses that it lists: those with the given ids, or all.
-Exit code: 0 done, 1 failed, 2 usage error.
-`
+Exit code: 0 done, 1 failed, 2 usage error.`
+
+const lossesExample = `  quire cluster losses
+  quire cluster losses --acknowledge`
 
 // Losses is `quire cluster losses`.
-func Losses(env command.Env, args []string) int {
-	p := command.NewParser(env, "quire cluster losses", lossesAbout)
-	c := &clusterCommand{Parser: p, connection: connect.FlagsWithTimeout(p)}
-	acknowledge := p.Flags.Bool("acknowledge", false, "end the findings and alerts of the listed losses")
-	all := p.Flags.Bool("all", false, "also list the losses that were acknowledged")
-	asJSON := p.Flags.Bool("json", false, "print JSON")
-	ids, ok, code := p.Parse(args)
-	if !ok {
-		return code
+func Losses(env command.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "losses [ID]... [--acknowledge] [--all] [--json]",
+		Short:   "list the records that were lost, and acknowledge that",
+		Long:    lossesAbout,
+		Example: lossesExample,
+		Args:    cobra.ArbitraryArgs,
 	}
-	return c.run(func(ctx context.Context) error {
-		var report admin.LossReport
-		if err := c.get(ctx, "/losses", nil, &report); err != nil {
-			return err
-		}
-		var err error
-		if report.Losses, err = selectLosses(report.Losses, ids, *all); err != nil {
-			return err
-		}
-		if *acknowledge {
-			if err := c.acknowledgeLosses(ctx, report.Losses); err != nil {
+	c := &clusterCommand{Command: cmd, env: env, connection: connect.FlagsWithTimeout(cmd)}
+	acknowledge := cmd.Flags().Bool("acknowledge", false, "end the findings and alerts of the listed losses")
+	all := cmd.Flags().Bool("all", false, "also list the losses that were acknowledged")
+	asJSON := cmd.Flags().Bool("json", false, "print JSON")
+	cmd.RunE = func(_ *cobra.Command, ids []string) error {
+		return c.run(func(ctx context.Context) error {
+			var report admin.LossReport
+			if err := c.get(ctx, "/losses", nil, &report); err != nil {
 				return err
 			}
-		}
-		if *asJSON {
-			return json.NewEncoder(env.Stdout).Encode(report)
-		}
-		c.showLosses(report.Losses)
-		return nil
-	})
+			var err error
+			if report.Losses, err = selectLosses(report.Losses, ids, *all); err != nil {
+				return err
+			}
+			if *acknowledge {
+				if err := c.acknowledgeLosses(ctx, report.Losses); err != nil {
+					return err
+				}
+			}
+			if *asJSON {
+				return json.NewEncoder(env.Stdout).Encode(report)
+			}
+			c.showLosses(report.Losses)
+			return nil
+		})
+	}
+	return cmd
 }
 
 // selectLosses returns the losses with the ids. Without ids it returns those that are not acknowledged, or all.
@@ -113,7 +116,7 @@ func (c *clusterCommand) showLosses(losses []metadata.StoredLoss) {
 		found := time.UnixMilli(l.TimeMs).UTC().Format(time.RFC3339)
 		rows = append(rows, []string{l.ID, found, partition, offsets, loss, state, fmt.Sprintf("%s: %s", l.Cause, l.Detail)})
 	}
-	command.WriteTable(c.Env.Stdout, []string{"ID", "FOUND", "PARTITION", "OFFSETS", "LOSS", "STATE", "CAUSE"}, rows)
+	command.WriteTable(c.env.Stdout, []string{"ID", "FOUND", "PARTITION", "OFFSETS", "LOSS", "STATE", "CAUSE"}, rows)
 	if waiting {
 		c.say("\nOnce you have dealt with them, run quire cluster losses --acknowledge.")
 	}

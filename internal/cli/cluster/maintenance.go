@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/units"
@@ -13,42 +15,46 @@ import (
 	"github.com/quire-log/quire/internal/command"
 )
 
-const maintenanceAbout = `Example:
-  quire cluster maintenance 2 --yes     # then stop, change and start node 2
-  quire cluster maintenance 2 --end
-
-Usage: quire cluster maintenance ID [--dry-run] [--yes] [--force] [--detach] [--timeout DURATION]
-       quire cluster maintenance ID --end [--force]
-
-Waits until a node can stop without making a partition or the controller quorum unavailable. It then moves leadership away
-from the node, and keeps it away. Nodes that are in maintenance already count as stopped.
+const maintenanceAbout = `Waits until a node can stop without making a partition or the controller quorum unavailable.
+It then moves leadership away from the node, and keeps it away. Nodes that are in maintenance already count as stopped.
 --dry-run only says whether it can stop now.
 --end waits until the node runs and is in sync, and gives its leadership back. With --force it does not wait.
-Exit code: 0 the node can stop, or is back; 1 it cannot stop, or is not back; 2 usage error.
-`
+Exit code: 0 the node can stop, or is back; 1 it cannot stop, or is not back; 2 usage error.`
+
+const maintenanceExample = `  quire cluster maintenance 2 --yes     # then stop, change and start node 2
+  quire cluster maintenance 2 --end`
 
 // Maintenance is `quire cluster maintenance`.
-func Maintenance(env command.Env, args []string) int {
-	c := newBalancerCommand(env, "quire cluster maintenance", maintenanceAbout)
-	end := c.Flags.Bool("end", false, "end the maintenance")
-	ids, ok, code := c.ids(args)
-	if !ok {
-		return code
-	}
-	if len(ids) > 1 {
-		return c.UsageError("expected one node id")
-	}
-	id, query := ids[0], manage.Maintenance(ids[0]).Query
-	return c.runSteps(*c.timeout, func(ctx context.Context) error {
-		r, err := c.report(ctx, query, startPatience)
-		switch {
-		case err != nil:
-			return err
-		case *end:
-			return c.endMaintenance(ctx, id, r)
-		}
-		return c.beginMaintenance(ctx, id, query, r)
+func Maintenance(env command.Env) *cobra.Command {
+	c := newBalancerCommand(env, &cobra.Command{
+		Use:     "maintenance ID [--end] [--dry-run] [--yes] [--force] [--detach] [--timeout DURATION]",
+		Short:   "prepare a node to stop, or bring it back",
+		Long:    maintenanceAbout,
+		Example: maintenanceExample,
+		Args:    cobra.ArbitraryArgs,
 	})
+	end := c.Flags().Bool("end", false, "end the maintenance")
+	c.RunE = func(_ *cobra.Command, args []string) error {
+		ids, err := parseNodeIDs(args)
+		if err != nil {
+			return err
+		}
+		if len(ids) > 1 {
+			return command.Usagef("expected one node id")
+		}
+		id, query := ids[0], manage.Maintenance(ids[0]).Query
+		return c.runSteps(*c.timeout, func(ctx context.Context) error {
+			r, err := c.report(ctx, query, startPatience)
+			switch {
+			case err != nil:
+				return err
+			case *end:
+				return c.endMaintenance(ctx, id, r)
+			}
+			return c.beginMaintenance(ctx, id, query, r)
+		})
+	}
+	return c.Command
 }
 
 func (c *balancerCommand) beginMaintenance(ctx context.Context, id int32, query url.Values, r *admin.ClusterReport) (err error) {

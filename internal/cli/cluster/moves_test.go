@@ -21,8 +21,9 @@ func (c *growingCluster) produce(topic string, partition, bytes int) {
 	c.Helper()
 	line := string(slices.Repeat([]byte("x"), 50_000)) + "\n"
 	input := string(slices.Repeat([]byte(line), bytes/50_000))
-	if code, _, stderr := clitest.Run(records.Produce, input, topic, "--partition", fmt.Sprint(partition), "--bootstrap-server",
-		c.nodes[2].Addr()); code != 0 {
+	produce := clitest.Func(records.Produce)
+	args := []string{topic, "--partition", fmt.Sprint(partition), "--bootstrap-server", c.nodes[2].Addr()}
+	if code, _, stderr := clitest.Run(produce, input, args...); code != 0 {
 		c.Fatal(stderr)
 	}
 }
@@ -98,7 +99,7 @@ func TestMaintenanceTakesTurns(t *testing.T) {
 
 func TestDecommissionAttachesAndIsCancelled(t *testing.T) {
 	c := growFromOne(t, 3, map[string]string{"replica.fetch.max.bytes": "60000"})
-	c.expect(kafkatopics.Run, "--create --topic orders --replica-assignment 3", 0, "Created")
+	c.expectOf(kafkatopics.Run, "--create --topic orders --replica-assignment 3", 0, "Created")
 	c.produce("orders", 0, 3<<20)
 	c.expect(Decommission, "3 --yes --detach --throttle 1KiB", 0, "Move 1 partition", "goes on in the cluster")
 	must.Eventually(t, "the move runs", func() bool { return c.nodes[2].Image().Topic("orders").Partitions[0].Reassigning() })
@@ -110,7 +111,7 @@ func TestDecommissionAttachesAndIsCancelled(t *testing.T) {
 		t.Fatalf("after the cancellation: %+v", *p)
 	}
 
-	c.expect(configs.Run, "--alter --broker 3 --add-config leader.replication.throttled.rate=1000", 0, "Completed")
+	c.expectOf(configs.Run, "--alter --broker 3 --add-config leader.replication.throttled.rate=1000", 0, "Completed")
 	c.expect(Decommission, "3 --yes --detach --throttle 1KiB", 0, "goes on")
 	c.expect(Decommission, "3 --throttle 1GiB", 0, "is under way", "Decommissioned broker 3.")
 	<-c.nodes[3].Done()
@@ -125,7 +126,7 @@ func TestDecommissionAttachesAndIsCancelled(t *testing.T) {
 func TestRebalanceFillsLogDirectories(t *testing.T) {
 	c := growFromOne(t, 1, nil)
 	must.Succeed(t, c.try(2, "log.dirs", "a,b"))
-	c.expect(kafkatopics.Run, "--create --topic orders --replica-assignment 2:1,1:2,2:1,1:2", 0, "Created")
+	c.expectOf(kafkatopics.Run, "--create --topic orders --replica-assignment 2:1,1:2,2:1,1:2", 0, "Created")
 	dirs := c.nodes[2].Replicas()
 	first := func(n int32) bool { return dirs.Partition("orders", n).Log().Dir()[0] == 'a' }
 	var large []int32
@@ -158,11 +159,12 @@ func TestClusterConfig(t *testing.T) {
 
 func TestOperationsNeedAlterOnTheCluster(t *testing.T) {
 	c := growFromOne(t, 2, map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true"})
-	c.expect(acls.Run, "--add --allow-principal User:ANONYMOUS --operation ClusterAction --operation Describe --operation AlterConfigs --cluster", 0, "Adding ACLs")
+	c.expectOf(acls.Run, "--add --allow-principal User:ANONYMOUS --operation ClusterAction "+
+		"--operation Describe --operation AlterConfigs --cluster", 0, "Adding ACLs")
 	c.expect(Status, "", 0, "BROKER")
 	c.expect(Decommission, "2 --yes", 1, "needs the rights Alter and AlterConfigs")
-	c.expect(configs.Run, "--alter --broker-defaults --add-config balancer.state.decommission=2", 1, "needs Alter on the cluster")
-	c.expect(configs.Run, "--alter --broker-defaults --add-config balancer.disk.percent=90", 0, "Completed")
+	c.expectOf(configs.Run, "--alter --broker-defaults --add-config balancer.state.decommission=2", 1, "needs Alter on the cluster")
+	c.expectOf(configs.Run, "--alter --broker-defaults --add-config balancer.disk.percent=90", 0, "Completed")
 	if state := c.state(); len(state) > 0 {
 		t.Fatalf("the state is %v", state)
 	}

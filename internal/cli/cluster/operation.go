@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/deadline"
@@ -31,31 +33,33 @@ type balancerCommand struct {
 	cancel        *bool
 }
 
-func newBalancerCommand(env command.Env, name, about string) *balancerCommand {
-	c := &balancerCommand{clusterCommand: newWaitingCommand(env, name, about)}
-	c.force = c.Flags.Bool("force", false, "accept the risks that the plan names")
-	c.detach = c.Flags.Bool("detach", false, "start the work, and do not wait for it")
-	c.timeout = c.Duration("timeout", 30*time.Minute, "stop waiting when the work has made no progress for this long")
+func newBalancerCommand(env command.Env, cmd *cobra.Command) *balancerCommand {
+	c := &balancerCommand{clusterCommand: newWaitingCommand(env, cmd)}
+	c.force = c.Flags().Bool("force", false, "accept the risks that the plan names")
+	c.detach = c.Flags().Bool("detach", false, "start the work, and do not wait for it")
+	c.timeout = command.DurationFlag(c.Flags(), "timeout", 30*time.Minute, "stop waiting when the work has made no progress for this long")
 	return c
 }
 
-func newMoveCommand(env command.Env, name, about string) *balancerCommand {
-	c := newBalancerCommand(env, name, about+`
+func newMoveCommand(env command.Env, cmd *cobra.Command) *balancerCommand {
+	cmd.Long += `
+
 The active controller does the work, so it goes on if this command ends. Run the command again to follow it.
-Exit code: 0 done, 1 refused, cancelled or still blocked, 2 usage error.
-`)
-	c.throttle = c.Flags.String("throttle", "", "`SIZE` per second that each broker may send and receive (default: balancer.throttle.bytes.per.second)")
-	c.cancel = c.Flags.Bool("cancel", false, "end the work, and revert the moves that have not completed")
+Exit code: 0 done, 1 refused, cancelled or still blocked, 2 usage error.`
+	c := newBalancerCommand(env, cmd)
+	c.throttle = c.Flags().String("throttle", "",
+		"`SIZE` per second that each broker may send and receive (default: balancer.throttle.bytes.per.second)")
+	c.cancel = c.Flags().Bool("cancel", false, "end the work, and revert the moves that have not completed")
 	return c
 }
 
 // perform runs an operation, or cancels it.
-func (c *balancerCommand) perform(op manage.Operation) int {
+func (c *balancerCommand) perform(op manage.Operation) error {
 	var throttle []manage.StateChange
-	if c.Flags.Changed("throttle") {
+	if c.Flags().Changed("throttle") {
 		var err error
 		if throttle, err = op.Throttle(*c.throttle); err != nil {
-			return c.UsageError("--throttle: %v", err)
+			return command.Usagef("--throttle: %v", err)
 		}
 	}
 	return c.runSteps(*c.timeout, func(ctx context.Context) error { return c.execute(ctx, op, throttle) })
@@ -139,7 +143,7 @@ func (c *balancerCommand) agree(ctx context.Context, r *admin.ClusterReport, ris
 		c.say("Dry run: nothing was changed.")
 		return nil
 	}
-	return command.Confirm(ctx, c.Env, question, *c.yes)
+	return command.Confirm(ctx, c.env, question, *c.yes)
 }
 
 func (c *balancerCommand) acceptRisks(risks []balancer.Obstacle) error {
@@ -154,7 +158,7 @@ func (c *balancerCommand) acceptRisks(risks []balancer.Obstacle) error {
 }
 
 func (c *balancerCommand) follow(ctx context.Context, op manage.Operation) error {
-	if c.Env.Terminal {
+	if c.env.Terminal {
 		c.say("Ctrl-C does not stop the work. Run the command again to follow it, or with --cancel to stop it.")
 	}
 	left := "The request stays in the cluster; --cancel withdraws it"
@@ -219,7 +223,7 @@ func (c *balancerCommand) cancelOperation(ctx context.Context, op manage.Operati
 
 // await shows progress until check says that the work is done, and returns that report. left says what remains if it gives up.
 func (c *balancerCommand) await(ctx context.Context, query url.Values, left string, check checkFunc) (r *admin.ClusterReport, err error) {
-	bar := command.NewProgress(c.Env.Stderr)
+	bar := command.NewProgress(c.env.Stderr)
 	defer bar.Clear()
 	var shown string
 	logged, progress := time.Now(), newProgressWatch()
@@ -254,7 +258,7 @@ func (c *balancerCommand) await(ctx context.Context, query url.Values, left stri
 			return fmt.Errorf("no progress for %s (%s). %s", waited, remains, left)
 		}
 		bar.Total = max(bar.Total, r.Plan.Remainder().Bytes)
-		if bar.Done = bar.Total - r.Plan.Remainder().Bytes; command.IsTerminal(c.Env.Stderr) {
+		if bar.Done = bar.Total - r.Plan.Remainder().Bytes; command.IsTerminal(c.env.Stderr) {
 			bar.Add(0, remains)
 		} else if time.Since(logged) > logEvery {
 			c.say("%s", sentence(remains)+".")

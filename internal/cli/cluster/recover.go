@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/cluster/recovery"
@@ -16,51 +18,49 @@ import (
 	"github.com/quire-log/quire/internal/node"
 )
 
-const recoverAbout = `Examples:
-  quire cluster recover server.properties --dry-run
-  quire cluster recover server.properties --from /mnt/node2/data
+const recoverAbout = `Rebuilds a controller quorum that has lost a majority of its voters for good. The node of FILE, which must be
+stopped, becomes the only voter. It takes the newest of its own metadata log and those in the --from directories.
+Every node has a copy, so first compare all surviving nodes with --dry-run, which also works while they run.
+The command shows what may be lost, and asks.
+Exit code: 0 done, 1 refused or failed, 2 usage error.`
 
-Usage: quire cluster recover FILE [--from DIRECTORY]... [--dry-run] [--yes]
-
-Rebuilds a controller quorum that has lost a majority of its voters for good. The node of FILE, which must be stopped, becomes
-the only voter. It takes the newest of its own metadata log and those in the --from directories. Every node has a copy, so first
-compare all surviving nodes with --dry-run, which also works while they run. The command shows what may be lost, and asks.
-Exit code: 0 done, 1 refused or failed, 2 usage error.
-`
+const recoverExample = `  quire cluster recover server.properties --dry-run
+  quire cluster recover server.properties --from /mnt/node2/data`
 
 // Recover is `quire cluster recover`.
-func Recover(env command.Env, args []string) int {
-	ctx := context.Background()
-	p := command.NewParser(env, "quire cluster recover", recoverAbout)
-	c := &clusterCommand{Parser: p, dryRun: p.Flags.Bool("dry-run", false, "show the plan, and change nothing"), yes: p.Flags.BoolP("yes", "y", false, "do not ask")}
-	others := p.Flags.StringArray("from", nil, "a `DIRECTORY` with another node's meta.properties and __cluster_metadata-0; may be repeated")
-	overrides := p.Flags.StringArray("override", nil, serverconfig.OverrideHelp)
-	words, ok, code := p.Parse(args)
-	if !ok {
-		return code
+func Recover(env command.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:               "recover FILE [--from DIRECTORY]... [--dry-run] [--yes]",
+		Short:             "rebuild a quorum that has lost most of its voters",
+		Long:              recoverAbout,
+		Example:           recoverExample,
+		Args:              command.ArgsOr(command.NotEmpty(1), "expected the node's properties file"),
+		ValidArgsFunction: command.ByPosition(command.CompleteFiles),
 	}
-	if len(words) != 1 || words[0] == "" {
-		return p.UsageError("expected the node's properties file")
+	c := withPlanFlags(env, cmd, nil)
+	others := cmd.Flags().StringArray("from", nil,
+		"a `DIRECTORY` with another node's meta.properties and __cluster_metadata-0; may be repeated")
+	overrides := cmd.Flags().StringArray("override", nil, serverconfig.OverrideHelp)
+	cmd.RunE = func(_ *cobra.Command, words []string) error {
+		ctx := context.Background()
+		file, err := serverconfig.Read(words[0])
+		if err != nil {
+			return err
+		}
+		if err := file.Override(*overrides); err != nil {
+			return command.Usagef("%v", err)
+		}
+		valid := file.Validate()
+		if err := errors.Join(valid.Errors...); err != nil {
+			return err
+		}
+		plan, err := node.PlanRecovery(ctx, node.Options{FS: vfs.OS(), Properties: valid.Resolved}, *others)
+		if err != nil {
+			return err
+		}
+		return c.recover(ctx, plan)
 	}
-	file, err := serverconfig.Read(words[0])
-	if err != nil {
-		return p.Fail(err)
-	}
-	if err := file.Override(*overrides); err != nil {
-		return p.UsageError("%v", err)
-	}
-	valid := file.Validate()
-	if err := errors.Join(valid.Errors...); err != nil {
-		return p.Fail(err)
-	}
-	plan, err := node.PlanRecovery(ctx, node.Options{FS: vfs.OS(), Properties: valid.Resolved}, *others)
-	if err == nil {
-		err = c.recover(ctx, plan)
-	}
-	if err != nil {
-		return p.Fail(err)
-	}
-	return command.ExitOK
+	return cmd
 }
 
 func (c *clusterCommand) recover(ctx context.Context, r *recovery.Plan) error {
@@ -75,7 +75,7 @@ func (c *clusterCommand) recover(ctx context.Context, r *recovery.Plan) error {
 	case r.Unfit != nil:
 		return r.Unfit
 	}
-	if err := command.Confirm(ctx, c.Env, fmt.Sprintf("Make node %d the only voter?", r.NodeID), *c.yes); err != nil {
+	if err := command.Confirm(ctx, c.env, fmt.Sprintf("Make node %d the only voter?", r.NodeID), *c.yes); err != nil {
 		return err
 	}
 	if err := r.Apply(); err != nil {
@@ -103,7 +103,7 @@ func (c *clusterCommand) showRecovery(r *recovery.Plan) {
 			rows = append(rows, []string{m.Dir, fmt.Sprint(m.Epoch), fmt.Sprint(m.End), m.Written.UTC().Format(time.RFC3339)})
 		}
 	}
-	command.WriteTable(c.Env.Stdout, []string{"DIRECTORY", "EPOCH", "OFFSET", "LAST CHANGE"}, rows)
+	command.WriteTable(c.env.Stdout, []string{"DIRECTORY", "EPOCH", "OFFSET", "LAST CHANGE"}, rows)
 	best := r.Copies[0]
 	c.say("\nPlan: make node %d the only voter, with the copy in %s: %s, %s.", r.NodeID, best.Dir,
 		command.Count(int64(best.Image.TopicCount()), "topic"), command.Count(int64(len(slices.Collect(best.Image.Brokers()))), "broker"))

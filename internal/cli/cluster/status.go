@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/health"
 	"github.com/quire-log/quire/internal/admin/manage"
@@ -21,70 +23,68 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-const statusAbout = `Example:
-  quire cluster status --bootstrap-server localhost:9092
-  quire cluster status --wait --brokers 3
-
-Usage: quire cluster status [--json] [--wait [--brokers N]] [--timeout DURATION]
-
-Shows the brokers and their load, the controller quorum, running operations, partitions without a leader, findings, how
+const statusAbout = `Shows the brokers and their load, the controller quorum, running operations, partitions without a leader, findings, how
 many failures the cluster can survive now, and what a power cut of all nodes would lose. --wait first waits until every node
 is up, every replica is in sync, and none moves between log directories.
-Exit code: 0, or 1 if the cluster or its active controller does not answer or --wait times out, 2 usage error.
-`
+Exit code: 0, or 1 if the cluster or its active controller does not answer or --wait times out, 2 usage error.`
+
+const statusExample = `  quire cluster status --bootstrap-server localhost:9092
+  quire cluster status --wait --brokers 3`
 
 // waitTimeout is the default of --timeout with --wait.
 const waitTimeout = 5 * time.Minute
 
 // Status is `quire cluster status`.
-func Status(env command.Env, args []string) int {
-	p := command.NewParser(env, "quire cluster status", statusAbout)
-	c := &clusterCommand{Parser: p, connection: connect.Flags(p.Flags)}
-	asJSON := p.Flags.Bool("json", false, "print JSON")
-	wait := p.Flags.Bool("wait", false, "wait until the cluster answers, with every node up and every replica in sync")
-	brokers := p.Flags.Int("brokers", 0, "with --wait: wait for `N` brokers that are up and in sync, whether or not others are down")
-	timeout := p.Duration("timeout", 0, "end the command after this `DURATION` (default 30s, or 5m with --wait)")
-	words, ok, code := p.Parse(args)
-	if !ok {
-		return code
+func Status(env command.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "status [--json] [--wait [--brokers N]] [--timeout DURATION]",
+		Short:   "show brokers, quorum, load, moves, findings, and how many failures the cluster survives",
+		Long:    statusAbout,
+		Example: statusExample,
+		Args:    command.NoArgs,
 	}
-	if len(words) > 0 {
-		return p.UsageError("unexpected argument %q", words[0])
+	c := &clusterCommand{Command: cmd, env: env, connection: connect.Flags(cmd.Flags())}
+	asJSON := cmd.Flags().Bool("json", false, "print JSON")
+	wait := cmd.Flags().Bool("wait", false, "wait until the cluster answers, with every node up and every replica in sync")
+	brokers := cmd.Flags().Int("brokers", 0, "with --wait: wait for `N` brokers that are up and in sync, whether or not others are down")
+	timeout := command.DurationFlag(cmd.Flags(), "timeout", 0, "end the command after this `DURATION` (default 30s, or 5m with --wait)")
+	cmd.RunE = func(_ *cobra.Command, _ []string) error {
+		switch {
+		case !*wait && cmd.Flags().Changed("brokers"):
+			return command.Usagef("--brokers needs --wait")
+		case *brokers < 0:
+			return command.Usagef("--brokers is negative")
+		case cmd.Flags().Changed("timeout"):
+			c.connection.WaitFor(*timeout)
+		case *wait:
+			*timeout = waitTimeout
+			c.connection.WaitFor(*timeout)
+		}
+		ctx, stop := c.connection.Start(context.Background())
+		defer stop()
+		if *wait {
+			if err := c.awaitSettled(ctx, *brokers, *timeout); err != nil {
+				return err
+			}
+		}
+		show := c.withAdmin(func(ctx context.Context) error {
+			st, err := c.currentStatus(ctx)
+			if err != nil {
+				return err
+			}
+			if !*asJSON {
+				c.showStatus(st)
+			} else if err := command.WriteJSON(env.Stdout, st); err != nil {
+				return err
+			}
+			if st.Outdated != "" { // the status has named the sick nodes, so they are not asked again
+				return command.Exit(command.Report(cmd, errors.New(st.Outdated)))
+			}
+			return nil
+		})
+		return c.connection.Use(ctx, show)
 	}
-	switch {
-	case !*wait && p.Flags.Changed("brokers"):
-		return p.UsageError("--brokers needs --wait")
-	case *brokers < 0:
-		return p.UsageError("--brokers is negative")
-	case p.Flags.Changed("timeout"):
-		c.connection.WaitFor(*timeout)
-	case *wait:
-		*timeout = waitTimeout
-		c.connection.WaitFor(*timeout)
-	}
-	ctx, stop := c.connection.Start(context.Background())
-	defer stop()
-	if *wait {
-		if err := c.awaitSettled(ctx, *brokers, *timeout); err != nil {
-			return p.Fail(err)
-		}
-	}
-	show := c.withAdmin(func(ctx context.Context) error {
-		st, err := c.currentStatus(ctx)
-		if err != nil {
-			return err
-		}
-		if !*asJSON {
-			c.showStatus(st)
-		} else if err := command.WriteJSON(env.Stdout, st); err != nil {
-			return err
-		}
-		if st.Outdated != "" { // the status has named the sick nodes, so they are not asked again
-			return &command.ExitError{Code: p.Fail(errors.New(st.Outdated))}
-		}
-		return nil
-	})
-	return p.Exit(c.connection.Use(ctx, show))
+	return cmd
 }
 
 // currentStatus asks a second broker if the first has an outdated status, because that one may itself be the sick node.
@@ -148,7 +148,7 @@ func (c *clusterCommand) showTolerance(st *admin.Status) {
 			[]string{"  Writes with acks=all:", survives(t.Writes.Failures), "least: " + t.Writes.Partition},
 			[]string{"  Acknowledged records:", survives(t.Records.Failures), "least: " + t.Records.Partition})
 	}
-	command.WriteTable(c.Env.Stdout, nil, rows)
+	command.WriteTable(c.env.Stdout, nil, rows)
 }
 
 func (c *clusterCommand) showStatus(st *admin.Status) {
@@ -170,7 +170,7 @@ func (c *clusterCommand) showStatus(st *admin.Status) {
 		})
 	}
 	c.say("")
-	command.WriteTable(c.Env.Stdout, []string{"BROKER", "RACK", "STATE", "REPLICAS", "BEHIND", "LEADERS", "SIZE", "FREE"}, rows)
+	command.WriteTable(c.env.Stdout, []string{"BROKER", "RACK", "STATE", "REPLICAS", "BEHIND", "LEADERS", "SIZE", "FREE"}, rows)
 	c.showOperations(st.ClusterReport)
 	c.showElections(st.Elections)
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
@@ -46,7 +48,7 @@ func (u Unattended) Rebalance(ctx context.Context) error {
 
 func (u Unattended) command() *clusterCommand {
 	env := command.Env{Stdout: u.Stdout, Stderr: io.Discard}
-	return &clusterCommand{Parser: command.NewParser(env, "", ""), connection: u.Connection, dryRun: new(false), yes: new(true)}
+	return &clusterCommand{Command: &cobra.Command{}, env: env, connection: u.Connection, dryRun: new(false), yes: new(true)}
 }
 
 func (u Unattended) execute(ctx context.Context, op manage.Operation, cancel bool) error {

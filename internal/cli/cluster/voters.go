@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin"
@@ -22,25 +23,14 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-const addVoterAbout = `Example:
-  quire cluster add-voter 2 3
-
-Usage: quire cluster add-voter ID... [--dry-run] [--yes] [--timeout DURATION]
-
-Makes running controllers voters of the quorum. It waits for each node to join and catch up, shows its plan, and asks.
+const addVoterAbout = `Makes running controllers voters of the quorum.
+It waits for each node to join and catch up, shows its plan, and asks.
 A static quorum is first made dynamic. A voter with a new disk takes the place of its old one.
-Exit code: 0 once the change is committed, 1 refused or failed, 2 usage error.
-`
+Exit code: 0 once the change is committed, 1 refused or failed, 2 usage error.`
 
-const removeVoterAbout = `Example:
-  quire cluster remove-voter 3
-
-Usage: quire cluster remove-voter ID [--dry-run] [--yes] [--force]
-
-Takes a node's vote away, whether it runs or not. It shows its plan, and asks. The node keeps its partitions.
+const removeVoterAbout = `Takes a node's vote away, whether it runs or not. It shows its plan, and asks. The node keeps its partitions.
 A node with controller.quorum.auto.join.enable=true becomes a voter again, so stop it first.
-Exit code: 0 once the change is committed, 1 refused or failed, 2 usage error.
-`
+Exit code: 0 once the change is committed, 1 refused or failed, 2 usage error.`
 
 // joinTimeout is how long a new voter may take to join and catch up, unless --timeout is given.
 const joinTimeout = 30 * time.Second
@@ -55,7 +45,7 @@ func (c *clusterCommand) carryOut(ctx context.Context, steps []string, safety st
 		c.say("Dry run: nothing was changed.")
 		return nil
 	}
-	if err := command.Confirm(ctx, c.Env, "Change the voters?", *c.yes); err != nil {
+	if err := command.Confirm(ctx, c.env, "Change the voters?", *c.yes); err != nil {
 		return err
 	}
 	if err := do(); err != nil {
@@ -97,17 +87,26 @@ func noControllerRole(id int32) error {
 }
 
 // RemoveVoter is `quire cluster remove-voter`.
-func RemoveVoter(env command.Env, args []string) int {
-	c := newClusterCommand(env, "quire cluster remove-voter", removeVoterAbout)
-	force := c.Flags.Bool("force", false, "go on although the quorum will survive no failure, to shrink to one node")
-	ids, ok, code := c.ids(args)
-	if !ok {
-		return code
+func RemoveVoter(env command.Env) *cobra.Command {
+	c := newClusterCommand(env, &cobra.Command{
+		Use:     "remove-voter ID [--dry-run] [--yes] [--force]",
+		Short:   "take a node's vote away",
+		Long:    removeVoterAbout,
+		Example: "  quire cluster remove-voter 3",
+		Args:    cobra.ArbitraryArgs,
+	})
+	force := c.Flags().Bool("force", false, "go on although the quorum will survive no failure, to shrink to one node")
+	c.RunE = func(_ *cobra.Command, args []string) error {
+		ids, err := parseNodeIDs(args)
+		if err != nil {
+			return err
+		}
+		if len(ids) > 1 {
+			return command.Usagef("expected one node id: remove voters one at a time")
+		}
+		return c.run(func(ctx context.Context) error { return c.remove(ctx, ids[0], *force) })
 	}
-	if len(ids) > 1 {
-		return c.UsageError("expected one node id: remove voters one at a time")
-	}
-	return c.run(func(ctx context.Context) error { return c.remove(ctx, ids[0], *force) })
+	return c.Command
 }
 
 func (c *clusterCommand) remove(ctx context.Context, id int32, force bool) error {
@@ -148,17 +147,26 @@ func (c *clusterCommand) remove(ctx context.Context, id int32, force bool) error
 }
 
 // AddVoter is `quire cluster add-voter`.
-func AddVoter(env command.Env, args []string) int {
-	c := newWaitingCommand(env, "quire cluster add-voter", addVoterAbout)
-	timeout := c.Flags.Duration("timeout", joinTimeout, "how long to wait for the nodes to join and catch up")
-	ids, ok, code := c.ids(args)
-	if !ok {
-		return code
+func AddVoter(env command.Env) *cobra.Command {
+	c := newWaitingCommand(env, &cobra.Command{
+		Use:     "add-voter ID... [--dry-run] [--yes] [--timeout DURATION]",
+		Short:   "make controllers voters of the quorum",
+		Long:    addVoterAbout,
+		Example: "  quire cluster add-voter 2 3",
+		Args:    cobra.ArbitraryArgs,
+	})
+	timeout := c.Flags().Duration("timeout", joinTimeout, "how long to wait for the nodes to join and catch up")
+	c.RunE = func(_ *cobra.Command, args []string) error {
+		ids, err := parseNodeIDs(args)
+		if err != nil {
+			return err
+		}
+		if *timeout < 0 {
+			return command.Usagef("--timeout is negative")
+		}
+		return c.runSteps(*timeout, func(ctx context.Context) error { return c.add(ctx, ids, *timeout) })
 	}
-	if *timeout < 0 {
-		return c.UsageError("--timeout is negative")
-	}
-	return c.runSteps(*timeout, func(ctx context.Context) error { return c.add(ctx, ids, *timeout) })
+	return c.Command
 }
 
 // A candidate is a controller that is ready to vote.
@@ -229,7 +237,7 @@ func (c *clusterCommand) awaitCandidates(
 			}
 			if err != nil && !told[id] {
 				told[id] = true
-				fmt.Fprintf(c.Env.Stderr, "Waiting up to %s for controller %d to join and catch up.\n", units.FormatDuration(timeout), id)
+				fmt.Fprintf(c.env.Stderr, "Waiting up to %s for controller %d to join and catch up.\n", units.FormatDuration(timeout), id)
 			}
 			if obstacle = errors.Join(obstacle, err); v != nil {
 				ready = append(ready, *v)

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/kafkatools/acls"
@@ -82,7 +84,12 @@ func growFromOne(t *testing.T, nodes int, settings map[string]string) *growingCl
 }
 
 // expect runs a command against node 2.
-func (c *growingCluster) expect(run command.Func, line string, code int, want ...string) {
+func (c *growingCluster) expect(declare func(command.Env) *cobra.Command, line string, code int, want ...string) {
+	c.Helper()
+	c.expectOf(clitest.Func(declare, "cluster"), line, code, want...)
+}
+
+func (c *growingCluster) expectOf(run command.Func, line string, code int, want ...string) {
 	c.Helper()
 	got, stdout, stderr := clitest.Run(run, "", append(strings.Fields(line), "--bootstrap-server", c.nodes[2].Addr())...)
 	for _, w := range want {
@@ -149,7 +156,8 @@ func TestVoterChangeSurvivesFailover(t *testing.T) {
 	leader := c.nodes[int(c.nodes[1].Quorum().Leader)]
 	out := &killOnPlan{kill: sync.OnceFunc(leader.Abort)}
 	var complaints strings.Builder
-	code := AddVoter(command.Env{Stdout: out, Stderr: &complaints}, []string{"4", "5", "--yes", "--bootstrap-server", c.nodes[4].Addr()})
+	args := []string{"4", "5", "--yes", "--bootstrap-server", c.nodes[4].Addr()}
+	code := clitest.Func(AddVoter, "cluster")(command.Env{Stdout: out, Stderr: &complaints}, args)
 	if code != 0 || !strings.Contains(out.String(), "4, 5. The quorum survives 1 voter failure.") {
 		t.Fatalf("code %d:\n%s%s", code, out, &complaints)
 	}
@@ -157,7 +165,8 @@ func TestVoterChangeSurvivesFailover(t *testing.T) {
 
 func TestVoterCommandsObeyACLs(t *testing.T) {
 	c := growFromOne(t, 2, map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true"})
-	c.expect(acls.Run, "--add --allow-principal User:ANONYMOUS --operation ClusterAction --operation Describe --cluster", 0, "Adding ACLs")
+	c.expectOf(acls.Run, "--add --allow-principal User:ANONYMOUS --operation ClusterAction --operation Describe --cluster", 0,
+		"Adding ACLs")
 	c.expect(AddVoter, "2 --dry-run", 0, "Add voter 2")
 	c.expect(AddVoter, "2 --yes", 1, "needs Alter")
 }
@@ -180,7 +189,7 @@ func TestStatusWaits(t *testing.T) {
 	joined := make(chan error)
 	addr := c.nodes[2].Addr()
 	go func() { joined <- c.try(3) }()
-	code, stdout, stderr := clitest.Run(Status, "", "--wait", "--brokers", "3", "--bootstrap-server", addr)
+	code, stdout, stderr := clitest.Run(clitest.Func(Status, "cluster"), "", "--wait", "--brokers", "3", "--bootstrap-server", addr)
 	must.Succeed(t, <-joined)
 	if code != 0 || strings.Count(stdout, " up ") != 3 {
 		t.Errorf("code %d:\n%s%s", code, stdout, stderr)

@@ -30,7 +30,7 @@ func (c *clusterCommand) awaitSettled(ctx context.Context, brokers int, timeout 
 		}
 		if time.Since(told) > tellEvery {
 			told = time.Now()
-			fmt.Fprintln(c.Env.Stderr, "Waiting:", command.PrintableExcept(err.Error(), "\n"))
+			fmt.Fprintln(c.env.Stderr, "Waiting:", command.PrintableExcept(err.Error(), "\n"))
 		}
 		return client.Transient(err)
 	})

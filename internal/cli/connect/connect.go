@@ -125,8 +125,8 @@ func (c *Connection) Use(ctx context.Context, work func(context.Context, *client
 }
 
 // Report is Run for a command that only reads, and shows what it can during an outage. See client.Admin.BeginReport.
-func (c *Connection) Report(p *command.Parser, work func(context.Context, *client.Admin) error) int {
-	return c.Run(p, func(ctx context.Context, a *client.Admin) error {
+func (c *Connection) Report(work func(context.Context, *client.Admin) error) error {
+	return c.Run(func(ctx context.Context, a *client.Admin) error {
 		if err := a.BeginReport(ctx); err != nil {
 			return err
 		}
@@ -134,7 +134,7 @@ func (c *Connection) Report(p *command.Parser, work func(context.Context, *clien
 	})
 }
 
-// Run is With for a command: it reports the error, and returns the exit code.
-func (c *Connection) Run(p *command.Parser, work func(context.Context, *client.Admin) error) int {
-	return p.Exit(c.With(context.Background(), work))
+// Run is With for the whole work of a command.
+func (c *Connection) Run(work func(context.Context, *client.Admin) error) error {
+	return c.With(context.Background(), work)
 }

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
@@ -23,17 +25,17 @@ const (
 )
 
 // FlagsWithTimeout is Flags with a --timeout that bounds the whole command.
-func FlagsWithTimeout(p *command.Parser) *Connection {
-	c := Flags(p.Flags)
-	c.timeout = p.Duration("timeout", DefaultTimeout, "end the command after this `DURATION`")
+func FlagsWithTimeout(cmd *cobra.Command) *Connection {
+	c := Flags(cmd.Flags())
+	c.timeout = command.DurationFlag(cmd.Flags(), "timeout", DefaultTimeout, "end the command after this `DURATION`")
 	return c
 }
 
 // FlagsWithStepTimeout is Flags with the --timeout of a command that runs for as long as it makes progress.
 // Once it is connected, the command renews its deadline, or suspends it and bounds each step by itself.
-func FlagsWithStepTimeout(p *command.Parser) *Connection {
-	c := Flags(p.Flags)
-	c.timeout = p.Duration("timeout", DefaultTimeout, "give up when a step has made no progress for this `DURATION`")
+func FlagsWithStepTimeout(cmd *cobra.Command) *Connection {
+	c := Flags(cmd.Flags())
+	c.timeout = command.DurationFlag(cmd.Flags(), "timeout", DefaultTimeout, "give up when a step has made no progress for this `DURATION`")
 	return c
 }
 

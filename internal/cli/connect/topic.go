@@ -11,6 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/config"
 )
 
 // Topic describes a topic, with its partitions in order. It never creates one. The error for a typo suggests a name.
@@ -34,4 +35,12 @@ func Topic(ctx context.Context, a *client.Admin, name string) (*kmsg.MetadataRes
 	t.Topic = &name
 	slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
 	return t, nil
+}
+
+// TopicConfigKeys lists the configs of topics, for completion.
+func TopicConfigKeys() (keys []string) {
+	for _, o := range config.Topic() {
+		keys = append(keys, o.Key)
+	}
+	return keys
 }

@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"os"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 )
@@ -22,19 +24,18 @@ const (
 
 // A faultCommand is a subcommand of `quire dev fault`.
 type faultCommand struct {
-	*command.Parser
+	*cobra.Command
+	env            command.Env
 	control, token *string
 }
 
-// newFaultCommand takes the help's example and usage without the words "quire dev fault NAME".
-func newFaultCommand(env command.Env, name, example, usage, text string) *faultCommand {
-	name = "quire dev fault " + name
-	about := fmt.Sprintf("Example:\n  %s%s\n\nUsage: %[1]s%[3]s\n\n%s\n", name, example, usage, text)
-	p := command.NewParser(env, name, about)
+// newFaultCommand defines the flags that name the running cluster.
+func newFaultCommand(env command.Env, c *cobra.Command) *faultCommand {
 	return &faultCommand{
-		Parser:  p,
-		control: p.Flags.String("control", "", "the control `URL` that quire dev printed (default: "+controlVariable+")"),
-		token:   p.Flags.String("token", "", "the `TOKEN` that quire dev printed (default: "+tokenVariable+")"),
+		Command: c,
+		env:     env,
+		control: c.Flags().String("control", "", "the control `URL` that quire dev printed (default: "+controlVariable+")"),
+		token:   c.Flags().String("token", "", "the `TOKEN` that quire dev printed (default: "+tokenVariable+")"),
 	}
 }
 
@@ -72,10 +73,10 @@ func (c *faultCommand) call(method, path string, body, result any) (err error) {
 	return errors.New(refused.Error)
 }
 
-// report prints a line if the command has succeeded, and returns the exit code.
-func (c *faultCommand) report(err error, format string, args ...any) int {
+// report prints a line if the command has succeeded.
+func (c *faultCommand) report(err error, format string, args ...any) error {
 	if err == nil {
-		_, err = fmt.Fprintln(c.Env.Stdout, command.Printable(fmt.Sprintf(format, args...)))
+		_, err = fmt.Fprintln(c.env.Stdout, command.Printable(fmt.Sprintf(format, args...)))
 	}
-	return c.Exit(err)
+	return err
 }

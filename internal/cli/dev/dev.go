@@ -10,67 +10,76 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 )
 
-const about = `Example:
-  quire dev
-  quire dev --demo --brokers 3
-  quire dev --json --in-memory --topic orders:3 --topic prices:1:cleanup.policy=compact
-
-Usage: quire dev [--port N] [--brokers N] [--topic SPEC]... [--override KEY=VALUE]... [--in-memory] [--json] [--demo]
-
-Runs a node or a cluster whose data is deleted when it ends. Prints its address, example commands and the URL of its
+const about = `Runs a node or a cluster whose data is deleted when it ends. Prints its address, example commands and the URL of its
 web console. quire dev fault delays or fails its requests, and stops its nodes.
 --json is for a test that starts this command. It prints the addresses as one line once the nodes serve, takes free
-ports, and ends when the process that started it ends.
-`
+ports, and ends when the process that started it ends.`
+
+const example = `  quire dev
+  quire dev --demo --brokers 3
+  quire dev --json --in-memory --topic orders:3 --topic prices:1:cleanup.policy=compact`
 
 // brokersMax bounds --brokers. Each broker is also a voter.
 const brokersMax = 9
 
-// Run is `quire dev`.
-func Run(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire dev", about)
-	r := &run{Parser: c, log: slog.New(slog.DiscardHandler)}
-	port := c.Flags.Uint16("port", 0,
+// Command is `quire dev`.
+func Command(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "dev [--port N] [--brokers N] [--topic SPEC]... [--override KEY=VALUE]... [--in-memory] [--json] [--demo]",
+		Short:   "run a temporary node or cluster, and inject faults",
+		Long:    about,
+		Example: example,
+		Args:    noFile,
+	}
+	r := &run{env: env, log: slog.New(slog.DiscardHandler)}
+	port := c.Flags().Uint16("port", 0,
 		"port `N` on 127.0.0.1; further brokers take the next ports; 0 picks free ones (default 9092 if it is free)")
-	c.Flags.IntVar(&r.brokers, "brokers", 1, "number of brokers, all in this process")
-	topics := c.Flags.StringArray("topic", nil, "create a topic; `SPEC` is NAME[:PARTITIONS[:KEY=VALUE]...]; may be repeated")
-	overrides := c.Flags.StringArray("override", nil, "set a broker setting as `KEY=VALUE`; may be repeated")
-	c.Flags.BoolVar(&r.inMemory, "in-memory", false, "keep the data in memory instead of a temporary directory; on Windows it always is")
-	c.Flags.BoolVar(&r.forProgram, "json", false, "print the addresses as one line of JSON, and end with the parent process")
-	c.Flags.BoolVar(&r.demo, "demo", false, "run sample producers and consumers, to explore in the web console")
-	verbose := c.Flags.BoolP("verbose", "v", false, "print the node's log to standard error")
-	words, ok, code := c.Parse(args)
-	switch {
-	case !ok:
-		return code
-	case len(words) > 0:
-		return c.UsageError("unexpected argument %q; use quire serve to run with a properties file", words[0])
-	case r.brokers < 1 || r.brokers > brokersMax:
-		return c.UsageError("--brokers %d: expected 1 to %d", r.brokers, brokersMax)
-	case int(*port)+r.brokers-1 > math.MaxUint16:
-		return c.UsageError("--port %d is too high for %d brokers", *port, r.brokers)
+	c.Flags().IntVar(&r.brokers, "brokers", 1, "number of brokers, all in this process")
+	topics := c.Flags().StringArray("topic", nil, "create a topic; `SPEC` is NAME[:PARTITIONS[:KEY=VALUE]...]; may be repeated")
+	overrides := c.Flags().StringArray("override", nil, "set a broker setting as `KEY=VALUE`; may be repeated")
+	c.Flags().BoolVar(&r.inMemory, "in-memory", false, "keep the data in memory instead of a temporary directory; on Windows it always is")
+	c.Flags().BoolVar(&r.forProgram, "json", false, "print the addresses as one line of JSON, and end with the parent process")
+	c.Flags().BoolVar(&r.demo, "demo", false, "run sample producers and consumers, to explore in the web console")
+	verbose := c.Flags().BoolP("verbose", "v", false, "print the node's log to standard error")
+	c.RunE = func(_ *cobra.Command, _ []string) error {
+		switch {
+		case r.brokers < 1 || r.brokers > brokersMax:
+			return command.Usagef("--brokers %d: expected 1 to %d", r.brokers, brokersMax)
+		case int(*port)+r.brokers-1 > math.MaxUint16:
+			return command.Usagef("--port %d is too high for %d brokers", *port, r.brokers)
+		}
+		var err error
+		if r.topics, err = parseTopics(*topics); err != nil {
+			return command.Usagef("%v", err)
+		}
+		if r.overrides, err = parseOverrides(*overrides); err != nil {
+			return command.Usagef("%v", err)
+		}
+		if !c.Flags().Changed("port") && !r.forProgram {
+			*port = preferredPort(defaultPort, r.brokers)
+		}
+		r.port, r.inMemory = int(*port), r.inMemory || runtime.GOOS == "windows"
+		if *verbose {
+			r.log = slog.New(slog.NewTextHandler(env.Stderr, nil))
+		}
+		return r.serve()
 	}
-	var err error
-	if r.topics, err = parseTopics(*topics); err != nil {
-		return c.UsageError("%v", err)
+	c.AddCommand(faultCommands(env))
+	return c
+}
+
+func noFile(_ *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return command.Usagef("unexpected argument %q; use quire serve to run with a properties file", args[0])
 	}
-	if r.overrides, err = parseOverrides(*overrides); err != nil {
-		return c.UsageError("%v", err)
-	}
-	if !c.Flags.Changed("port") && !r.forProgram {
-		*port = preferredPort(defaultPort, r.brokers)
-	}
-	r.port, r.inMemory = int(*port), r.inMemory || runtime.GOOS == "windows"
-	if *verbose {
-		r.log = slog.New(slog.NewTextHandler(env.Stderr, nil))
-	}
-	return c.Exit(r.serve())
+	return nil
 }
 
 // parseTopics leaves it to the controller to check names and configs.

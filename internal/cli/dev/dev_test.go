@@ -67,7 +67,7 @@ func (r running) fault(line string, code int, want string) {
 	r.Helper()
 	var out strings.Builder
 	args := append(strings.Fields(line), "--control", r.Control, "--token", r.Token)
-	got := Subcommands()[0].Execute(command.Env{Stdout: &out, Stderr: &out}, "quire dev", args)
+	got := clitest.Func(faultCommands, "dev")(command.Env{Stdout: &out, Stderr: &out}, args)
 	if got != code || !strings.Contains(out.String(), want) {
 		r.Fatalf("%s: exit code %d, want %d and %q in: %s", line, got, code, want, out.String())
 	}

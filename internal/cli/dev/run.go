@@ -29,7 +29,7 @@ const (
 
 // A run is one execution of `quire dev`.
 type run struct {
-	*command.Parser
+	env                        command.Env
 	brokers, port              int
 	topics                     []kmsg.CreateTopicsRequestTopic
 	overrides                  map[string]string
@@ -58,7 +58,7 @@ func (r *run) properties(int) map[string]string {
 
 // serve returns when the nodes have stopped.
 func (r *run) serve() (err error) {
-	signals, parentRuns := r.Env.Signals(), func() bool { return true }
+	signals, parentRuns := r.env.Signals(), func() bool { return true }
 	if r.forProgram {
 		parentRuns = watchParent()
 	}
@@ -195,7 +195,7 @@ func addressesOf(cluster *localcluster.Cluster, c *control) addresses {
 
 func (r *run) announce(a addresses) error {
 	if r.forProgram {
-		return json.NewEncoder(r.Env.Stdout).Encode(a)
+		return json.NewEncoder(r.env.Stdout).Encode(a)
 	}
 	var text strings.Builder
 	first, lastExample := a.Brokers[0], "quire cluster status"
@@ -226,6 +226,6 @@ To inject faults (see the help of dev fault), first:
 		text.WriteString("Sample producers and consumers are running. Some topics are misconfigured on purpose.\n")
 	}
 	fmt.Fprintf(&text, "The web console is at %s\n", cmp.Or(a.Console, "no address: console.listener is empty"))
-	_, err := fmt.Fprint(r.Env.Stdout, text.String())
+	_, err := fmt.Fprint(r.env.Stdout, text.String())
 	return err
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/client"
@@ -22,20 +24,16 @@ import (
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
-const doctorAbout = `Example:
-  quire doctor server.properties
-  quire doctor --bootstrap-server localhost:9092 --client-config producer.properties
-
-Usage: quire doctor [FILE] [--bootstrap-server HOST:PORT]
-
-Checks system limits, the clock, log directories, free space, fsync latency, ports, advertised addresses, replication factors
-and message size limits. FILE is the server.properties of a running or stopped node. --bootstrap-server checks a running
+const doctorAbout = `Checks system limits, the clock, log directories, free space, fsync latency, ports, advertised addresses,
+replication factors and message size limits. FILE is the server.properties of a running or stopped node. --bootstrap-server checks a running
 Quire or Kafka cluster and its partitions; of Quire also the quorum, fenced brokers and the findings of the web console.
 With neither, it checks the cluster of QUIRE_BOOTSTRAP_SERVER, of the profile in use, or at localhost:9092. If no broker
 answers there, it checks the default configuration. In the container image it checks the container's node.
 What doctor may not or cannot ask is reported as unknown.
-Exit code: 0 no problem was found, 1 a problem was found, 2 usage error.
-`
+Exit code: 0 no problem was found, 1 a problem was found, 2 usage error.`
+
+const doctorExample = `  quire doctor server.properties
+  quire doctor --bootstrap-server localhost:9092 --client-config producer.properties`
 
 // A doctor prints what it finds, one line each, problems with what to do about them.
 type doctor struct {
@@ -56,71 +54,76 @@ type doctor struct {
 	replicasReported   bool // of internal topics
 }
 
-// Run is `quire doctor`.
-func Run(env command.Env, args []string) int {
-	ctx := context.Background()
-	c := command.NewParser(env, "quire doctor", doctorAbout)
-	conn, asJSON := connect.Flags(c.Flags), c.JSONFlag()
-	clientConfigs := c.Flags.StringArray("client-config", nil, "producer or consumer properties `FILE` to compare with the broker's limits; may be repeated")
-	timeout := c.Flags.Duration("timeout", 5*time.Second, "timeout of each connection and request")
-	words, ok, code := c.Parse(args)
-	switch {
-	case !ok:
-		return code
-	case len(words) > 1:
-		return c.UsageError("expected one properties file, got %d", len(words))
-	case *timeout <= 0:
-		return c.UsageError("--timeout must be positive")
+// Command is `quire doctor`.
+func Command(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "doctor [FILE] [--bootstrap-server HOST:PORT]",
+		Short:             "diagnose limits, disks, clock, ports, addresses and message sizes",
+		Long:              doctorAbout,
+		Example:           doctorExample,
+		Args:              command.AtMostOneFile,
+		ValidArgsFunction: command.ByPosition(command.CompleteFiles),
 	}
-	var clients []clientSizes
-	for _, name := range *clientConfigs {
-		props, err := client.ReadProperties(name)
-		if err == nil {
-			props, err = props.Resolved()
+	conn, asJSON := connect.Flags(c.Flags()), command.JSONFlag(c)
+	clientConfigs := c.Flags().StringArray("client-config", nil,
+		"producer or consumer properties `FILE` to compare with the broker's limits; may be repeated")
+	timeout := c.Flags().Duration("timeout", 5*time.Second, "timeout of each connection and request")
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		ctx := context.Background()
+		if *timeout <= 0 {
+			return command.Usagef("--timeout must be positive")
 		}
-		if err != nil {
-			return c.Fail(err)
+		var clients []clientSizes
+		for _, name := range *clientConfigs {
+			props, err := client.ReadProperties(name)
+			if err == nil {
+				props, err = props.Resolved()
+			}
+			if err != nil {
+				return err
+			}
+			sizes, err := clientSizesOf(props, name)
+			if err != nil {
+				return err
+			}
+			clients = append(clients, sizes)
 		}
-		sizes, err := clientSizesOf(props, name)
-		if err != nil {
-			return c.Fail(err)
+		// A FILE is about one node, which need not belong to the cluster of the variable or the profile.
+		byFlag := c.Flags().Changed("bootstrap-server") || c.Flags().Changed("profile")
+		login, named := client.Properties{}, false
+		if byFlag || len(words) == 0 {
+			var err error
+			if login, named, err = conn.Named(); err != nil {
+				return err
+			}
 		}
-		clients = append(clients, sizes)
+		d := &doctor{env: env, timeout: *timeout, dial: new(net.Dialer).DialContext, asJSON: *asJSON}
+		d.machine()
+		if !named || len(words) == 1 {
+			file, ofContainer, err := nodeFile("/", c.Flags().Arg(0))
+			if err != nil {
+				return err
+			}
+			d.inContainer = ofContainer
+			if len(words) == 0 && !ofContainer {
+				named = d.defaultNode(ctx, login["bootstrap.servers"], file, clients)
+			} else if address := d.node(ctx, file, clients); ofContainer && address != "" {
+				login["bootstrap.servers"], named = address, true
+			}
+		}
+		if named {
+			d.cluster(ctx, login, clients)
+		}
+		if *asJSON {
+			report := map[string]any{"problems": d.problems, "warnings": d.warnings, "unknown": d.skipped, "checks": d.checks}
+			if err := command.WriteJSON(env.Stdout, report); err != nil {
+				return err
+			}
+			d.env.Stdout = io.Discard
+		}
+		return command.Exit(d.end())
 	}
-	// A FILE is about one node, which need not belong to the cluster of the variable or the profile.
-	byFlag := c.Flags.Changed("bootstrap-server") || c.Flags.Changed("profile")
-	login, named := client.Properties{}, false
-	if byFlag || len(words) == 0 {
-		var err error
-		if login, named, err = conn.Named(); err != nil {
-			return c.Fail(err)
-		}
-	}
-	d := &doctor{env: env, timeout: *timeout, dial: new(net.Dialer).DialContext, asJSON: *asJSON}
-	d.machine()
-	if !named || len(words) == 1 {
-		file, ofContainer, err := nodeFile("/", c.Flags.Arg(0))
-		if err != nil {
-			return c.Fail(err)
-		}
-		d.inContainer = ofContainer
-		if len(words) == 0 && !ofContainer {
-			named = d.defaultNode(ctx, login["bootstrap.servers"], file, clients)
-		} else if address := d.node(ctx, file, clients); ofContainer && address != "" {
-			login["bootstrap.servers"], named = address, true
-		}
-	}
-	if named {
-		d.cluster(ctx, login, clients)
-	}
-	if *asJSON {
-		report := map[string]any{"problems": d.problems, "warnings": d.warnings, "unknown": d.skipped, "checks": d.checks}
-		if err := command.WriteJSON(env.Stdout, report); err != nil {
-			return c.Fail(err)
-		}
-		d.env.Stdout = io.Discard
-	}
-	return d.end()
+	return c
 }
 
 // defaultNode reports whether a broker answers at the address that commands use by default. If none does, it checks whether

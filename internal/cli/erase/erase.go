@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,37 +22,31 @@ import (
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
 )
 
-const about = `Examples:
-  quire erase --topic orders --key customer-17
-  quire erase --topic orders --keys-file keys.txt --yes
-  quire erase status
-
-Usage: quire erase --topic TOPIC (--key KEY... | --keys-file FILE) [--tombstone] [--dry-run] [--yes]
-       quire erase status [--topic TOPIC]
-       quire erase forget REQUEST...
-       quire erase strays [--broker ID]... [--topic TOPIC] [--dry-run] [--yes]
-
-Removes every record that has one of the keys, up to the present end of the topic, from all replicas and the remote store.
+const about = `Removes every record that has one of the keys, up to the present end of the topic, from all replicas and the remote store.
 All other records keep their offsets. It shows the count and asks. It then scans every copy again, and exits with 0 only if
 none has such a record. It needs Delete on the topic.`
 
+const example = `  quire erase --topic orders --key customer-17
+  quire erase --topic orders --keys-file keys.txt --yes
+  quire erase status`
+
 // An invocation is what the commands share.
 type invocation struct {
-	*command.Parser
+	*cobra.Command
+	env        command.Env
 	connection *connect.Connection
 	timeout    *time.Duration
 }
 
-func newInvocation(env command.Env, name, about string) *invocation {
-	p := command.NewParser(env, name, about)
-	timeout := p.Duration("timeout", time.Hour, "end the command after this `DURATION`; the brokers go on")
-	return &invocation{p, connect.Flags(p.Flags), timeout}
+func newInvocation(env command.Env, c *cobra.Command) *invocation {
+	timeout := command.DurationFlag(c.Flags(), "timeout", time.Hour, "end the command after this `DURATION`; the brokers go on")
+	return &invocation{c, env, connect.Flags(c.Flags()), timeout}
 }
 
-func (v *invocation) run(work func(context.Context, *cluster) error) int {
+func (v *invocation) run(work func(context.Context, *cluster) error) error {
 	v.connection.WaitFor(*v.timeout)
-	return v.connection.Run(v.Parser, func(ctx context.Context, a *client.Admin) error {
-		c, err := openCluster(ctx, v.Env, a)
+	return v.connection.Run(func(ctx context.Context, a *client.Admin) error {
+		c, err := openCluster(ctx, v.env, a)
 		if err != nil {
 			return err
 		}
@@ -77,64 +72,65 @@ type eraseCommand struct {
 	out                    io.Writer // for all but the report
 }
 
-// Run is `quire erase`.
-func Run(env command.Env, args []string) int {
-	if len(args) > 0 && args[0] == "status" {
-		return status(env, args[1:])
-	} else if len(args) > 0 && args[0] == "forget" {
-		return forget(env, args[1:])
-	} else if len(args) > 0 && args[0] == "strays" {
-		return strays(env, args[1:])
+// Command is `quire erase`.
+func Command(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "erase --topic TOPIC (--key KEY... | --keys-file FILE) [--tombstone] [--dry-run] [--yes]",
+		Short:   "remove the records of some keys from every copy of a topic",
+		Long:    about,
+		Example: example,
+		// An unexpected word is not printed, since it may be a key.
+		Args: command.ArgsOr(cobra.NoArgs, "unexpected word: give the topic with --topic and each key with --key"),
 	}
-	e := &eraseCommand{invocation: newInvocation(env, "quire erase", about), keyList: keyList{seen: map[string]bool{}}, out: env.Stdout}
-	topics := e.Flags.StringArray("topic", nil, "the `TOPIC` to erase from")
-	keys := e.Flags.StringArray("key", nil, "erase this `KEY`; repeat it for more")
-	file := e.Flags.String("keys-file", "", "erase the keys in this `FILE`, one on each line; - is standard input")
-	e.Flags.StringVar(&e.format, "key-format", "text", "the `FORMAT` of the keys: text, hex or base64")
-	command.Offer(e.Flags, "key-format", "text", "hex", "base64")
-	e.Flags.BoolVar(&e.tombstone, "tombstone", false, "on a compacted topic, then write a tombstone for each key that was found; it holds the key")
-	e.Flags.BoolVar(&e.dryRun, "dry-run", false, "only count the records")
-	yes, asJSON := e.YesFlag(), e.JSONFlag()
-	words, ok, code := e.Parse(args)
-	switch {
-	case !ok:
-		return code
-	case len(words) > 0: // the word is not printed, since it may be a key
-		return e.UsageError("unexpected word: give the topic with --topic and each key with --key")
-	case len(*topics) == 0 || (*topics)[0] == "":
-		return e.UsageError("expected --topic")
-	case len(*topics) > 1:
-		return e.UsageError("expected one --topic: run the command once for each topic")
-	case len(*keys) == 0 && *file == "":
-		return e.UsageError("expected --key or --keys-file")
-	case keyFormats[e.format] == nil:
-		return e.UsageError("--key-format: expected text, hex or base64")
-	case *asJSON && e.dryRun:
-		return e.UsageError("--dry-run has no report for --json to print")
-	}
-	e.topic = (*topics)[0]
-	for i, text := range *keys {
-		if err := e.add(text, fmt.Sprint("--key number ", i+1)); err != nil {
-			return e.UsageError("%v", err)
+	c.AddCommand(status(env), forget(env), strays(env))
+	e := &eraseCommand{invocation: newInvocation(env, c), keyList: keyList{seen: map[string]bool{}}, out: env.Stdout}
+	topics := e.Flags().StringArray("topic", nil, "the `TOPIC` to erase from")
+	keys := e.Flags().StringArray("key", nil, "erase this `KEY`; repeat it for more")
+	file := e.Flags().String("keys-file", "", "erase the keys in this `FILE`, one on each line; - is standard input")
+	e.Flags().StringVar(&e.format, "key-format", "text", "the `FORMAT` of the keys: text, hex or base64")
+	command.Offer(e.Flags(), "key-format", "text", "hex", "base64")
+	e.Flags().BoolVar(&e.tombstone, "tombstone", false,
+		"on a compacted topic, then write a tombstone for each key that was found; it holds the key")
+	e.Flags().BoolVar(&e.dryRun, "dry-run", false, "only count the records")
+	yes, asJSON := command.YesFlag(e.Command), command.JSONFlag(e.Command)
+	e.RunE = func(_ *cobra.Command, _ []string) error {
+		switch {
+		case len(*topics) == 0 || (*topics)[0] == "":
+			return command.Usagef("expected --topic")
+		case len(*topics) > 1:
+			return command.Usagef("expected one --topic: run the command once for each topic")
+		case len(*keys) == 0 && *file == "":
+			return command.Usagef("expected --key or --keys-file")
+		case keyFormats[e.format] == nil:
+			return command.Usagef("--key-format: expected text, hex or base64")
+		case *asJSON && e.dryRun:
+			return command.Usagef("--dry-run has no report for --json to print")
 		}
-	}
-	if *file != "" {
-		if err := e.addFile(*file, env.Stdin); err != nil {
-			return e.Fail(err)
+		e.topic = (*topics)[0]
+		for i, text := range *keys {
+			if err := e.add(text, fmt.Sprint("--key number ", i+1)); err != nil {
+				return command.Usagef("%v", err)
+			}
 		}
-	}
-	e.yes = *yes
-	if *asJSON {
-		e.out = env.Stderr
-	}
-	return e.run(func(ctx context.Context, c *cluster) error {
-		e.cluster = c
-		r, err := e.erase(ctx)
-		if r == nil {
-			return err
+		if *file != "" {
+			if err := e.addFile(*file, env.Stdin); err != nil {
+				return err
+			}
 		}
-		return cmp.Or(printReports(env, []*eraseclient.Report{r}, *asJSON), err, finished(r))
-	})
+		e.yes = *yes
+		if *asJSON {
+			e.out = env.Stderr
+		}
+		return e.run(func(ctx context.Context, c *cluster) error {
+			e.cluster = c
+			r, err := e.erase(ctx)
+			if r == nil {
+				return err
+			}
+			return cmp.Or(printReports(env, []*eraseclient.Report{r}, *asJSON), err, finished(r))
+		})
+	}
+	return e.Command
 }
 
 // erase returns a report if the request was made.
@@ -160,7 +156,7 @@ func (e *eraseCommand) erase(ctx context.Context) (*eraseclient.Report, error) {
 		return nil, err
 	}
 	question := fmt.Sprintf("Erase %s from topic %s on %s? This cannot be undone.", command.Count(int64(len(e.keys)), "key"), e.topic, e.admin.Address())
-	if err := command.Confirm(ctx, e.Env, question, e.yes); err != nil {
+	if err := command.Confirm(ctx, e.env, question, e.yes); err != nil {
 		return nil, err
 	}
 	if compacted && !e.tombstone && len(tombstones) > 0 {
@@ -168,7 +164,7 @@ func (e *eraseCommand) erase(ctx context.Context) (*eraseclient.Report, error) {
 		if e.yes {
 			fmt.Fprintln(e.out, offer+" --tombstone would have written one.")
 		} else {
-			e.tombstone = command.Confirm(ctx, e.Env, offer+" Write tombstones?", false) == nil
+			e.tombstone = command.Confirm(ctx, e.env, offer+" Write tombstones?", false) == nil
 		}
 	}
 	if e.tombstone {
@@ -225,7 +221,8 @@ func (e *eraseCommand) count(ctx context.Context, r *erasedkeys.Request) (tombst
 		e.found += c.Records
 		if c.Error != "" {
 			whole = false
-			fmt.Fprintf(e.Env.Stderr, "Warning: the leader could not read all of partition %d: %s\n", c.Partition, command.Printable(c.Error))
+			fmt.Fprintf(e.env.Stderr, "Warning: the leader could not read all of partition %d: %s\n",
+				c.Partition, command.Printable(c.Error))
 		}
 		for ; len(c.Keys) >= erasedkeys.DigestSize; c.Keys = c.Keys[erasedkeys.DigestSize:] {
 			if i, known := byDigest[erasedkeys.Digest(c.Keys)]; known {

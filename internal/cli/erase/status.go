@@ -9,42 +9,47 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/erase"
 	"github.com/quire-log/quire/internal/erase/eraseclient"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-const statusAbout = `Examples:
-  quire erase status
-  quire erase status --topic orders --json
-
-Usage: quire erase status [--topic TOPIC] [--json]
-
-Lists the erase requests, waits for those that are under way, and scans every copy of their topics again.
+const statusAbout = `Lists the erase requests, waits for those that are under way, and scans every copy of their topics again.
 It exits with 0 only if no copy has an erased record.`
 
-func status(env command.Env, args []string) int {
-	v := newInvocation(env, "quire erase status", statusAbout)
-	topic, asJSON := v.Flags.String("topic", "", "check only this `TOPIC`"), v.JSONFlag()
-	if _, ok, code := v.ParseWords(args, 0, 0, ""); !ok {
-		return code
-	}
-	return v.run(func(ctx context.Context, c *cluster) error {
-		requests, err := c.List(ctx)
-		if err != nil {
-			return err
-		}
-		requests = slices.DeleteFunc(requests, func(r erase.Summary) bool { return v.Flags.Changed("topic") && r.Topic != *topic })
-		if len(requests) == 0 && v.Flags.Changed("topic") {
-			return fmt.Errorf("topic %q has no erase request, or you lack Delete on it", *topic)
-		}
-		if !*asJSON {
-			printRequests(env, requests)
-		}
-		reports, err := c.reportAll(ctx, requests, v.connection.WaitEnd(ctx))
-		return cmp.Or(printReports(env, reports, *asJSON), err, finished(reports...))
+const statusExample = `  quire erase status
+  quire erase status --topic orders --json`
+
+func status(env command.Env) *cobra.Command {
+	v := newInvocation(env, &cobra.Command{
+		Use:     "status [--topic TOPIC] [--json]",
+		Short:   "scan every copy again for the records of each erase request",
+		Long:    statusAbout,
+		Example: statusExample,
+		Args:    command.NoArgs,
 	})
+	topic, asJSON := v.Flags().String("topic", "", "check only this `TOPIC`"), command.JSONFlag(v.Command)
+	v.RunE = func(_ *cobra.Command, _ []string) error {
+		return v.run(func(ctx context.Context, c *cluster) error {
+			requests, err := c.List(ctx)
+			if err != nil {
+				return err
+			}
+			requests = slices.DeleteFunc(requests, func(r erase.Summary) bool { return v.Flags().Changed("topic") && r.Topic != *topic })
+			if len(requests) == 0 && v.Flags().Changed("topic") {
+				return fmt.Errorf("topic %q has no erase request, or you lack Delete on it", *topic)
+			}
+			if !*asJSON {
+				printRequests(env, requests)
+			}
+			reports, err := c.reportAll(ctx, requests, v.connection.WaitEnd(ctx))
+			return cmp.Or(printReports(env, reports, *asJSON), err, finished(reports...))
+		})
+	}
+	return v.Command
 }
 
 func printRequests(env command.Env, requests []erase.Summary) {
@@ -103,49 +108,50 @@ func finished(reports ...*eraseclient.Report) error {
 	return nil
 }
 
-const forgetAbout = `Examples:
-  quire erase forget 4mxq7zkd2abc
-
-Usage: quire erase forget REQUEST... [--yes]
-
-Removes finished requests, with the digests of their keys. After that, a restore from an older backup brings their records back.
+const forgetAbout = `Removes finished requests, with the digests of their keys.
+After that, a restore from an older backup brings their records back.
 quire erase status lists the requests.`
 
-func forget(env command.Env, args []string) int {
-	v := newInvocation(env, "quire erase forget", forgetAbout)
-	yes := v.YesFlag()
-	ids, ok, code := v.ParseWords(args, 1, -1, "the id of a request")
-	if !ok {
-		return code
-	}
-	return v.run(func(ctx context.Context, c *cluster) error {
-		requests, err := c.List(ctx)
-		if err != nil {
-			return err
-		}
-		for _, id := range ids {
-			if !slices.ContainsFunc(requests, func(r erase.Summary) bool { return r.ID == id }) {
-				return fmt.Errorf("there is no erase request %q, or you lack Delete on its topic; see quire erase status", id)
-			}
-		}
-		requests = slices.DeleteFunc(requests, func(r erase.Summary) bool { return !slices.Contains(ids, r.ID) })
-		reports, err := c.reportAll(ctx, requests, v.connection.WaitEnd(ctx))
-		if err != nil {
-			return err
-		} else if finished(reports...) != nil {
-			return cmp.Or(printReports(env, reports, false), errors.New("a request can be removed only when no copy is left"))
-		}
-		what := command.Count(int64(len(requests)), "erase request")
-		question := "Remove " + what + "? A restore from an older backup would then bring the records back."
-		if err := command.Confirm(ctx, env, question, *yes); err != nil {
-			return err
-		}
-		for _, r := range requests {
-			if err := c.Change(ctx, r.Topic, map[string]string{metadata.ForgetErasePrefix + r.ID: "true"}, false); err != nil {
+func forget(env command.Env) *cobra.Command {
+	v := newInvocation(env, &cobra.Command{
+		Use:     "forget REQUEST... [--yes]",
+		Short:   "remove finished erase requests",
+		Long:    forgetAbout,
+		Example: "  quire erase forget 4mxq7zkd2abc",
+		Args:    command.Args(1, -1, "the id of a request"),
+	})
+	yes := command.YesFlag(v.Command)
+	v.RunE = func(_ *cobra.Command, ids []string) error {
+		return v.run(func(ctx context.Context, c *cluster) error {
+			requests, err := c.List(ctx)
+			if err != nil {
 				return err
 			}
-		}
-		fmt.Fprintf(env.Stdout, "Removed %s.\n", what)
-		return nil
-	})
+			for _, id := range ids {
+				if !slices.ContainsFunc(requests, func(r erase.Summary) bool { return r.ID == id }) {
+					return fmt.Errorf("there is no erase request %q, or you lack Delete on its topic; see quire erase status", id)
+				}
+			}
+			requests = slices.DeleteFunc(requests, func(r erase.Summary) bool { return !slices.Contains(ids, r.ID) })
+			reports, err := c.reportAll(ctx, requests, v.connection.WaitEnd(ctx))
+			if err != nil {
+				return err
+			} else if finished(reports...) != nil {
+				return cmp.Or(printReports(env, reports, false), errors.New("a request can be removed only when no copy is left"))
+			}
+			what := command.Count(int64(len(requests)), "erase request")
+			question := "Remove " + what + "? A restore from an older backup would then bring the records back."
+			if err := command.Confirm(ctx, env, question, *yes); err != nil {
+				return err
+			}
+			for _, r := range requests {
+				if err := c.Change(ctx, r.Topic, map[string]string{metadata.ForgetErasePrefix + r.ID: "true"}, false); err != nil {
+					return err
+				}
+			}
+			fmt.Fprintf(env.Stdout, "Removed %s.\n", what)
+			return nil
+		})
+	}
+	return v.Command
 }

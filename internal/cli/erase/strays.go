@@ -8,52 +8,58 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/erase/eraseclient"
 	"github.com/quire-log/quire/internal/replica/stray"
 )
 
-const straysAbout = `Examples:
-  quire erase strays --dry-run
-  quire erase strays --broker 3 --topic orders
+const straysAbout = `Lists the directories that hold records and are no replica, asks, and removes those that the brokers keep
+because they may be the only copy. It sees the topics on which you have Delete.
+It exits with 1 if a broker or a log directory was not searched.`
 
-Usage: quire erase strays [--broker ID]... [--topic TOPIC] [--dry-run] [--yes] [--json]
+const straysExample = `  quire erase strays --dry-run
+  quire erase strays --broker 3 --topic orders`
 
-Lists the directories that hold records and are no replica, asks, and removes those that the brokers keep because they may
-be the only copy. It sees the topics on which you have Delete. It exits with 1 if a broker or a log directory was not searched.`
-
-func strays(env command.Env, args []string) int {
-	v := newInvocation(env, "quire erase strays", straysAbout)
-	brokers := v.Flags.Int32Slice("broker", nil, "only on the broker with this `ID`; repeat it for more")
-	topic := v.Flags.String("topic", "", "only those of topics with the name `TOPIC`")
-	dryRun := v.Flags.Bool("dry-run", false, "only list the directories")
-	yes, asJSON := v.YesFlag(), v.JSONFlag()
-	if _, ok, code := v.ParseWords(args, 0, 0, ""); !ok {
-		return code
-	}
-	if *asJSON && !*dryRun {
-		return v.UsageError("--json prints the list, and needs --dry-run")
-	}
-	return v.run(func(ctx context.Context, c *cluster) error {
-		all, err := c.Strays(ctx, *brokers, time.Until(v.connection.WaitEnd(ctx)))
-		if err != nil {
-			return err
-		}
-		if v.Flags.Changed("topic") {
-			for i := range all {
-				all[i].Directories = slices.DeleteFunc(all[i].Directories, func(d stray.Directory) bool { return d.Topic != *topic })
-			}
-		}
-		if *asJSON {
-			return errors.Join(command.WriteJSON(env.Stdout, all), unsearched(all))
-		}
-		printStrays(env.Stdout, all)
-		if !*dryRun {
-			err = c.removeStrays(ctx, env, all, *yes, time.Until(v.connection.WaitEnd(ctx)))
-		}
-		return errors.Join(err, unsearched(all))
+func strays(env command.Env) *cobra.Command {
+	v := newInvocation(env, &cobra.Command{
+		Use:     "strays [--broker ID]... [--topic TOPIC] [--dry-run] [--yes] [--json]",
+		Short:   "list and delete the stray partition directories of brokers",
+		Long:    straysAbout,
+		Example: straysExample,
+		Args:    command.NoArgs,
 	})
+	brokers := v.Flags().Int32Slice("broker", nil, "only on the broker with this `ID`; repeat it for more")
+	topic := v.Flags().String("topic", "", "only those of topics with the name `TOPIC`")
+	dryRun := v.Flags().Bool("dry-run", false, "only list the directories")
+	yes, asJSON := command.YesFlag(v.Command), command.JSONFlag(v.Command)
+	v.RunE = func(_ *cobra.Command, _ []string) error {
+		if *asJSON && !*dryRun {
+			return command.Usagef("--json prints the list, and needs --dry-run")
+		}
+		return v.run(func(ctx context.Context, c *cluster) error {
+			all, err := c.Strays(ctx, *brokers, time.Until(v.connection.WaitEnd(ctx)))
+			if err != nil {
+				return err
+			}
+			if v.Flags().Changed("topic") {
+				for i := range all {
+					all[i].Directories = slices.DeleteFunc(all[i].Directories, func(d stray.Directory) bool { return d.Topic != *topic })
+				}
+			}
+			if *asJSON {
+				return errors.Join(command.WriteJSON(env.Stdout, all), unsearched(all))
+			}
+			printStrays(env.Stdout, all)
+			if !*dryRun {
+				err = c.removeStrays(ctx, env, all, *yes, time.Until(v.connection.WaitEnd(ctx)))
+			}
+			return errors.Join(err, unsearched(all))
+		})
+	}
+	return v.Command
 }
 
 func unsearched(all []eraseclient.BrokerStrays) error {

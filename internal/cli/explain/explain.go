@@ -9,151 +9,19 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/storage/inspect"
 )
-
-const explainUsage = `Example:
-  quire explain retention orders-1
-  quire explain config orders retention.ms
-  quire explain leader orders-1
-  quire explain acl User:alice Read Topic:orders
-
-Usage: quire explain retention TOPIC[-PARTITION] [--wait]
-       quire explain compaction TOPIC[-PARTITION]
-       quire explain leader TOPIC[-PARTITION]
-       quire explain config TOPIC KEY
-       quire explain events [TOPIC[-PARTITION]]
-       quire explain acl PRINCIPAL OPERATION RESOURCE [--host IP]
-
-Explains why data is retained or deleted: the rule, its value, the value's source, and what happens next.
-"leader" explains who leads a partition, since when and why, and why each replica left the ISR.
-"acl" names the ACL or setting that allows or denies an operation. RESOURCE is TYPE:NAME, or Cluster.
-If a name is both a topic and a partition, it means the topic: write orders:1 for partition 1 of orders.
-Any node answers for the whole cluster.
-`
-
-// Run is `quire explain`: 0 for a complete answer, 1 for an incomplete one or none, 2 for a wrong command line.
-func Run(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire explain", explainUsage)
-	flags := c.Flags
-	conn := connect.Flags(flags)
-	target := conn.AdminTarget()
-	asJSON := flags.Bool("json", false, "print the JSON response")
-	host := flags.String("host", "127.0.0.1", "the client's `IP` address, for acl")
-	wait := flags.Bool("wait", false, "for retention: first wait until the leaders have deleted what is due or held")
-	timeout := c.Duration("timeout", 0, "end the command after this `DURATION` (default 30s, or 10m with --wait)")
-	words, ok, code := c.Parse(args)
-	if !ok {
-		return code
-	}
-	err := target.Check()
-	query := url.Values{}
-	var path string
-	show := showReports
-	switch {
-	case err != nil:
-	case *wait && (len(words) == 0 || words[0] != "retention"):
-		err = errors.New("--wait is only for retention")
-	case len(words) == 2 && (words[0] == "retention" || words[0] == "compaction"):
-		path = "/explain/" + words[0]
-	case len(words) == 2 && words[0] == "leader":
-		path, show = "/explain/leader", showLeaders
-	case len(words) == 3 && words[0] == "config":
-		path, show = "/explain/config", showSetting
-		query.Set("topic", words[1])
-		query.Set("key", words[2])
-	case (len(words) == 1 || len(words) == 2) && words[0] == "events":
-		path, show = "/events", showEvents
-	case len(words) == 4 && words[0] == "acl":
-		path, show = "/explain/acl", showACL
-		query = url.Values{"principal": {words[1]}, "operation": {words[2]}, "resource": {words[3]}, "host": {*host}}
-	default:
-		err = explainMisuse(words)
-	}
-	if err != nil {
-		return c.UsageError("%v", err)
-	}
-	switch {
-	case flags.Changed("timeout"):
-		conn.WaitFor(*timeout)
-	case *wait:
-		*timeout = waitTimeout
-		conn.WaitFor(*timeout)
-	}
-	began := time.Now()
-	ctx, stop := conn.Start(context.Background())
-	defer stop()
-	ask := func() ([]byte, int, error) {
-		body, status, err := target.Get(ctx, path, query)
-		if err == nil && query.Has("topic") && path == "/events" && strings.TrimSpace(string(body)) == "[]" {
-			// /events also serves deleted topics, so another route has to say whether this one exists.
-			if refusal, status, err := target.Get(ctx, "/explain/retention", query); err != nil || status == http.StatusNotFound {
-				return refusal, status, err
-			}
-		}
-		return body, status, err
-	}
-	var body []byte
-	status := 0
-	if words[0] != "config" && len(words) == 2 {
-		// A topic's name may end like a partition's: the name as it stands is tried first.
-		query.Set("topic", words[1])
-		body, status, err = ask()
-		topic, partition, found := cutPartition(words[1])
-		switch {
-		case err != nil || !found:
-		case status == http.StatusNotFound:
-			query.Set("topic", topic)
-			query.Set("partition", partition)
-			body, status, err = ask()
-		case status == http.StatusOK:
-			_, exists, failed := target.Get(ctx, "/explain/leader", url.Values{"topic": {topic}, "partition": {partition}})
-			if err = failed; exists == http.StatusOK {
-				fmt.Fprintf(env.Stderr, "quire explain: %q is both a partition and a topic. This is the topic; "+
-					"write %s:%s for the partition.\n", words[1], topic, partition)
-			}
-		}
-	} else {
-		body, status, err = ask()
-	}
-	var late error
-	if err == nil && status == http.StatusOK && *wait {
-		body, status, late, err = awaitRetention(ctx, ask, conn.WaitEnd(ctx))
-		if late != nil {
-			late = fmt.Errorf("after %s, %w", units.FormatDuration(*timeout), late)
-		}
-	}
-	if err == nil && status != http.StatusOK {
-		err = errors.New(strings.TrimSpace(string(body)) + likeKey(string(body), query.Get("key")))
-	}
-	if err == nil && *asJSON {
-		_, err = env.Stdout.Write(body)
-	} else if err == nil {
-		err = show(env.Stdout, body)
-	}
-	if err == nil {
-		err = cmp.Or(late, client.Incomplete(body))
-	}
-	if err = target.Diagnose(ctx, began, err); err != nil {
-		fmt.Fprintln(env.Stderr, "quire explain:", command.PrintableExcept(err.Error(), "\n"))
-		return 1
-	}
-	if path == "/events" && !*asJSON && strings.TrimSpace(string(body)) == "[]" {
-		fmt.Fprintln(env.Stderr, "no events recorded")
-	}
-	return 0
-}
 
 // likeKey completes a refusal that names a key of a topic's that nobody knows.
 func likeKey(refusal, key string) string {
@@ -167,23 +35,86 @@ func likeKey(refusal, key string) string {
 	return "; did you mean " + near + "?"
 }
 
-// explainMisuse says what is missing from the words of a command line, or wrong with them.
-func explainMisuse(words []string) error {
-	if len(words) > 0 {
-		switch kinds := []string{"retention", "compaction", "leader", "config", "events", "acl"}; {
-		case words[0] == "acl":
-			return errors.New("expected acl PRINCIPAL OPERATION RESOURCE, such as: acl User:alice Read Topic:orders")
-		case !slices.Contains(kinds, words[0]):
-			if near := command.Nearest(kinds, words[0]); near != "" {
-				return fmt.Errorf("unknown subject %q; did you mean %s?", words[0], near)
+// A showFunc prints the body of a response.
+type showFunc func(out io.Writer, body []byte) error
+
+// explain asks an admin route, and shows its answer. name, if given, is that of a topic or of a partition.
+func (e *explainer) explain(c *cobra.Command, path string, query url.Values, show showFunc, name ...string) error {
+	err := e.target.Check()
+	if err != nil {
+		return command.Usagef("%v", err)
+	}
+	if *e.wait && c.Name() != "retention" {
+		return command.Usagef("--wait is only for retention")
+	}
+	switch {
+	case c.Flags().Changed("timeout"):
+		e.conn.WaitFor(*e.timeout)
+	case *e.wait:
+		*e.timeout = waitTimeout
+		e.conn.WaitFor(*e.timeout)
+	}
+	began := time.Now()
+	ctx, stop := e.conn.Start(context.Background())
+	defer stop()
+	ask := func() ([]byte, int, error) {
+		body, status, err := e.target.Get(ctx, path, query)
+		if err == nil && query.Has("topic") && path == "/events" && strings.TrimSpace(string(body)) == "[]" {
+			// /events also serves deleted topics, so another route has to say whether this one exists.
+			if refusal, status, err := e.target.Get(ctx, "/explain/retention", query); err != nil || status == http.StatusNotFound {
+				return refusal, status, err
 			}
-		case words[0] == "config" && len(words) == 2:
-			return fmt.Errorf("expected a config key of %s, such as retention.ms", words[1])
-		case len(words) == 1:
-			return fmt.Errorf("%s needs a topic name", words[0])
+		}
+		return body, status, err
+	}
+	var body []byte
+	status := 0
+	if len(name) == 1 {
+		// A topic's name may end like a partition's: the name as it stands is tried first.
+		query.Set("topic", name[0])
+		body, status, err = ask()
+		topic, partition, found := cutPartition(name[0])
+		switch {
+		case err != nil || !found:
+		case status == http.StatusNotFound:
+			query.Set("topic", topic)
+			query.Set("partition", partition)
+			body, status, err = ask()
+		case status == http.StatusOK:
+			_, exists, failed := e.target.Get(ctx, "/explain/leader", url.Values{"topic": {topic}, "partition": {partition}})
+			if err = failed; exists == http.StatusOK {
+				fmt.Fprintf(e.env.Stderr, "quire explain: %q is both a partition and a topic. This is the topic; "+
+					"write %s:%s for the partition.\n", name[0], topic, partition)
+			}
+		}
+	} else {
+		body, status, err = ask()
+	}
+	var late error
+	if err == nil && status == http.StatusOK && *e.wait {
+		body, status, late, err = awaitRetention(ctx, ask, e.conn.WaitEnd(ctx))
+		if late != nil {
+			late = fmt.Errorf("after %s, %w", units.FormatDuration(*e.timeout), late)
 		}
 	}
-	return errors.New("expected retention TOPIC, compaction TOPIC, leader TOPIC, config TOPIC KEY or events")
+	if err == nil && status != http.StatusOK {
+		err = errors.New(strings.TrimSpace(string(body)) + likeKey(string(body), query.Get("key")))
+	}
+	if err == nil && *e.asJSON {
+		_, err = e.env.Stdout.Write(body)
+	} else if err == nil {
+		err = show(e.env.Stdout, body)
+	}
+	if err == nil {
+		err = cmp.Or(late, client.Incomplete(body))
+	}
+	if err = e.target.Diagnose(ctx, began, err); err != nil {
+		return err
+	}
+	if path == "/events" && !*e.asJSON && strings.TrimSpace(string(body)) == "[]" {
+		fmt.Fprintln(e.env.Stderr, "no events recorded")
+	}
+	return nil
 }
 
 // cutPartition cuts a partition's name into topic and number. No topic has a colon, so TOPIC:PARTITION has only one meaning.

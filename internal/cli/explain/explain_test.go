@@ -64,15 +64,15 @@ func TestExplain(t *testing.T) {
 		{"--json retention far", 1, nil},
 		{"events quiet", 0, []string{"no events recorded"}},
 		{"--json events quiet", 0, []string{"[]"}},
-		{"", 2, []string{"quire explain: expected retention TOPIC, compaction TOPIC, leader TOPIC, config TOPIC KEY or events"}},
-		{"retention a b", 2, []string{"quire explain: expected retention TOPIC, compaction TOPIC, leader TOPIC, config TOPIC KEY or events"}},
+		{"", 2, []string{"quire explain: expected a command"}},
+		{"retention a b", 2, []string{"quire explain: unexpected argument \"b\""}},
 		{"retention", 2, []string{"quire explain: retention needs a topic name"}},
 		{"config", 2, []string{"quire explain: config needs a topic name"}},
 		{"config t", 2, []string{"quire explain: expected a config key of t, such as retention.ms"}},
-		{"retntion a", 2, []string{"quire explain: unknown subject \"retntion\"; did you mean retention?"}},
+		{"retntion a", 2, []string{"quire explain: no command \"retntion\"; did you mean retention?"}},
 		{"--jsno events", 2, []string{"quire explain: unknown flag: --jsno; did you mean --json?"}},
 		{"--nonsense", 2, []string{"quire explain: unknown flag: --nonsense"}},
-		{"--help", 0, []string{"       quire explain config TOPIC KEY"}},
+		{"--help", 0, []string{"  quire explain config orders retention.ms"}},
 	} {
 		var out, complaint bytes.Buffer
 		code := Run(command.Env{Stdout: &out, Stderr: &complaint}, append(strings.Fields(c.args), "--admin-url", admin))

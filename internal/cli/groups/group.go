@@ -5,24 +5,26 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/spf13/cobra"
+
+	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
 
-// Subcommands are those of `quire group`.
-func Subcommands() []command.Command {
-	return []command.Command{
-		{Name: "list", Summary: "list groups of every type", Run: groupList},
-		{Name: "describe", Summary: "show a group's members, offsets and lag", Run: groupDescribe, Args: command.One(command.Group)},
-		{Name: "reset", Summary: "reset a group's offsets while its consumers run", Run: groupReset, Args: command.One(command.Group)},
-		{Name: "delete", Summary: "delete groups and their offsets", Run: groupDelete, Args: command.Several(command.Group)},
-		{Name: "lag", Summary: "show consumer lag in records and seconds", Run: groupLag, Args: command.One(command.Group)},
-		{
-			Name: "events", Summary: "list joins, leaves and rebalances with their causes",
-			Run: groupEvents, Args: command.One(command.Group),
-		},
+// Command is `quire group`.
+func Command(env command.Env) *cobra.Command {
+	c := &cobra.Command{Use: "group", Short: "list, describe and delete groups; show lag and events; reset offsets"}
+	elsewhere := map[string]string{
+		"seek": "quire group reset", "reset-offsets": "quire group reset", "ls": "quire group list",
+		"offset-delete": "quire kafka-consumer-groups --delete-offsets",
 	}
+	return command.Group(c, elsewhere,
+		groupList(env), groupDescribe(env), groupReset(env), groupDelete(env), groupLag(env), groupEvents(env))
 }
+
+// Complete completes the names of groups.
+var Complete = connect.CompleteFrom(Names)
 
 // Names lists the groups that the user may describe, in order.
 func Names(ctx context.Context, a *client.Admin) ([]string, error) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,16 +18,10 @@ import (
 	"github.com/quire-log/quire/internal/command"
 )
 
-const groupListAbout = `Example:
-  quire group list
-
-Usage: quire group list
-
-Lists the classic, consumer, share and streams groups that you may describe, with their members and their lag as in
+const groupListAbout = `Lists the classic, consumer, share and streams groups that you may describe, with their members and their lag as in
 quire group describe. "-" is a value that is not known, such as the lag of a group that has never committed. ">=" marks a lag
 that leaves out some partitions. "beyond-end" marks a committed offset beyond the end of a log.
-If a coordinator or a leader is missing, it shows the rest, names what is missing, and exits with 1.
-`
+If a coordinator or a leader is missing, it shows the rest, names what is missing, and exits with 1.`
 
 // A listedGroup is a group as ListGroups returns it.
 type listedGroup struct {
@@ -43,32 +38,38 @@ type groupRow struct {
 	totalLag
 }
 
-func groupList(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire group list", groupListAbout)
-	conn, asJSON := connect.FlagsWithTimeout(c), c.JSONFlag()
-	if _, ok, code := c.ParseWords(args, 0, 0, ""); !ok {
-		return code
+func groupList(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "list",
+		Short:   "list groups of every type",
+		Long:    groupListAbout,
+		Example: "  quire group list",
+		Args:    command.NoArgs,
 	}
-	return conn.Report(c, func(ctx context.Context, a *client.Admin) error {
-		groups, missing, err := a.ReachableGroups(ctx)
-		if err != nil {
-			return err
-		}
-		rows, skipped, err := groupRows(ctx, a, sortedGroups(groups))
-		if skipped != nil {
-			fmt.Fprintln(env.Stderr, "Warning: some members or lags are not known:", command.Printable(skipped.Error()))
-		}
-		missing = errors.Join(missing, err)
-		if *asJSON {
-			return errors.Join(command.WriteJSON(env.Stdout, rows), missing)
-		}
-		var table [][]string
-		for _, g := range rows {
-			table = append(table, []string{g.Name, g.Type, g.State, command.Cell(g.MemberCount), g.cell()})
-		}
-		command.WriteTable(env.Stdout, []string{"GROUP", "TYPE", "STATE", "MEMBERS", "LAG"}, table)
-		return missing
-	})
+	conn, asJSON := connect.FlagsWithTimeout(c), command.JSONFlag(c)
+	c.RunE = func(_ *cobra.Command, _ []string) error {
+		return conn.Report(func(ctx context.Context, a *client.Admin) error {
+			groups, missing, err := a.ReachableGroups(ctx)
+			if err != nil {
+				return err
+			}
+			rows, skipped, err := groupRows(ctx, a, sortedGroups(groups))
+			if skipped != nil {
+				fmt.Fprintln(env.Stderr, "Warning: some members or lags are not known:", command.Printable(skipped.Error()))
+			}
+			missing = errors.Join(missing, err)
+			if *asJSON {
+				return errors.Join(command.WriteJSON(env.Stdout, rows), missing)
+			}
+			var table [][]string
+			for _, g := range rows {
+				table = append(table, []string{g.Name, g.Type, g.State, command.Cell(g.MemberCount), g.cell()})
+			}
+			command.WriteTable(env.Stdout, []string{"GROUP", "TYPE", "STATE", "MEMBERS", "LAG"}, table)
+			return missing
+		})
+	}
+	return c
 }
 
 // groupRows returns a row for every group. skipped is about the first group that is gone, is denied or has no consumers' protocol.

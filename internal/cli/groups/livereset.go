@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,13 +18,8 @@ import (
 	"github.com/quire-log/quire/internal/command"
 )
 
-const groupResetAbout = `Example:
-  quire group reset billing --topic orders --to-datetime 2026-01-31T12:00:00Z
-  quire group reset billing --all-topics --by-duration 1h --yes
-
-Usage: quire group reset GROUP (--topic TOPIC[:0,1,...]... | --all-topics) TARGET [--dry-run] [--yes]
-
-Resets a group's offsets while its consumers run. It prints the plan and asks; without a terminal or --yes it only prints the plan.
+const groupResetAbout = `Resets a group's offsets while its consumers run.
+It prints the plan and asks; without a terminal or --yes it only prints the plan.
 Then it removes the members and commits the new offsets. The members rejoin and continue from those offsets;
 their stale commits are rejected. As with any reset, consumers may reread or skip records.
 
@@ -33,8 +29,10 @@ after three attempts.
 
 It works with Quire and Kafka, and with the classic and consumer protocols. It cannot fence consumers that assign
 partitions manually.
-Exit code: 0 success, 1 failure, 2 usage error.
-`
+Exit code: 0 success, 1 failure, 2 usage error.`
+
+const groupResetExample = `  quire group reset billing --topic orders --to-datetime 2026-01-31T12:00:00Z
+  quire group reset billing --all-topics --by-duration 1h --yes`
 
 // newGroup is the state of a group that does not exist yet.
 const newGroup = "new"
@@ -46,10 +44,17 @@ const missingColumn = "-"
 const resetMembersMax = 20
 
 // groupReset is `quire group reset`.
-func groupReset(env command.Env, args []string) int {
-	own := command.NewParser(env, "quire group reset", groupResetAbout)
-	f := own.Flags
-	conn := connect.FlagsWithTimeout(own)
+func groupReset(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "reset GROUP (--topic TOPIC[:0,1,...]... | --all-topics) TARGET [--dry-run] [--yes]",
+		Short:             "reset a group's offsets while its consumers run",
+		Long:              groupResetAbout,
+		Example:           groupResetExample,
+		Args:              command.Args(0, 1, "a group"),
+		ValidArgsFunction: command.ByPosition(Complete),
+	}
+	f := c.Flags()
+	conn := connect.FlagsWithTimeout(c)
 	group := f.String("group", "", "the `GROUP`, instead of the argument; this way it need not exist yet")
 	topics := f.StringArray("topic", nil, "topic to reset: `TOPIC`, or TOPIC:0,1,... for some partitions; may be repeated")
 	f.Bool("all-topics", false, "all partitions that the group has committed")
@@ -61,55 +66,54 @@ func groupReset(env command.Env, args []string) int {
 	f.String("to-datetime", "", "reset to a `TIME`, such as 2026-01-31 or 2026-01-31T12:00:00Z; UTC without a zone")
 	f.String("by-duration", "", "reset to this `DURATION` ago, such as 1h30m or 7d")
 	f.String("from-file", "", "reset to the offsets in a CSV `FILE`: TOPIC,PARTITION,OFFSET")
-	yes, dryRun, asJSON := own.YesFlag(), own.DryRunFlag(), own.JSONFlag()
+	yes, dryRun, asJSON := command.YesFlag(c), command.DryRunFlag(c), command.JSONFlag(c)
 	execute := f.Bool("execute", false, "the same as --yes")
-	words, ok, code := own.ParseWords(args, 0, 1, "a group")
-	if !ok {
-		return code
-	}
-	mustExist := len(words) == 1
-	if mustExist && *group != "" {
-		return own.UsageError("give the group either as an argument or with --group")
-	} else if mustExist {
-		*group = words[0]
-	}
-	var target resetTarget
-	var given []string
-	for _, name := range targetFlags {
-		if !f.Changed(name) {
-			continue
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		mustExist := len(words) == 1
+		if mustExist && *group != "" {
+			return command.Usagef("give the group either as an argument or with --group")
+		} else if mustExist {
+			*group = words[0]
 		}
-		given = append(given, "--"+name)
-		var err error
-		if target, err = parseResetTarget(f, name); err != nil {
-			return own.UsageError("--%s: %v", name, err)
+		var target resetTarget
+		var given []string
+		for _, name := range targetFlags {
+			if !f.Changed(name) {
+				continue
+			}
+			given = append(given, "--"+name)
+			var err error
+			if target, err = parseResetTarget(f, name); err != nil {
+				return command.Usagef("--%s: %v", name, err)
+			}
 		}
-	}
-	scoped := f.Changed("topic") || f.Changed("all-topics")
-	switch {
-	case *group == "":
-		return own.UsageError("expected a group")
-	case len(given) == 0:
-		return own.UsageError("expected one of --%s", strings.Join(targetFlags, ", --"))
-	case len(given) > 1:
-		return own.UsageError("give only one of %s", strings.Join(given, ", "))
-	case f.Changed("topic") && f.Changed("all-topics"):
-		return own.UsageError("give either --topic or --all-topics")
-	case !scoped && !f.Changed("from-file"):
-		return own.UsageError("expected --topic or --all-topics")
-	case f.Changed("dry-run") && *execute:
-		return own.UsageError("give either --execute or --dry-run")
-	}
-	return conn.Run(own, func(ctx context.Context, a *client.Admin) error {
-		timeout, _ := conn.Timeout()
-		r := &liveReset{Admin: a, env: env, id: *group, topics: *topics, allTopics: f.Changed("all-topics"), target: target}
-		r.mustExist = mustExist || r.allTopics
-		r.yes, r.dryRun, r.asJSON = *yes || *execute, *dryRun, *asJSON
-		if r.out = env.Stdout; r.asJSON {
-			r.out = env.Stderr
+		scoped := f.Changed("topic") || f.Changed("all-topics")
+		switch {
+		case *group == "":
+			return command.Usagef("expected a group")
+		case len(given) == 0:
+			return command.Usagef("expected one of --%s", strings.Join(targetFlags, ", --"))
+		case len(given) > 1:
+			return command.Usagef("give only one of %s", strings.Join(given, ", "))
+		case f.Changed("topic") && f.Changed("all-topics"):
+			return command.Usagef("give either --topic or --all-topics")
+		case !scoped && !f.Changed("from-file"):
+			return command.Usagef("expected --topic or --all-topics")
+		case f.Changed("dry-run") && *execute:
+			return command.Usagef("give either --execute or --dry-run")
 		}
-		return client.Needs(r.run(ctx, timeout), "Read on group "+*group+" and on its topics")
-	})
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			timeout, _ := conn.Timeout()
+			r := &liveReset{Admin: a, env: env, id: *group, topics: *topics, allTopics: f.Changed("all-topics"), target: target}
+			r.mustExist = mustExist || r.allTopics
+			r.yes, r.dryRun, r.asJSON = *yes || *execute, *dryRun, *asJSON
+			if r.out = env.Stdout; r.asJSON {
+				r.out = env.Stderr
+			}
+			return client.Needs(r.run(ctx, timeout), "Read on group "+*group+" and on its topics")
+		})
+	}
+	return c
 }
 
 // A liveReset is one run of `quire group reset`.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/cli/connect"
@@ -16,17 +17,12 @@ import (
 	"github.com/quire-log/quire/internal/command"
 )
 
-const groupDescribeAbout = `Example:
-  quire group describe billing
-
-Usage: quire group describe GROUP
-
-Shows the state, offsets and members of a consumer, share or streams group. LAG is the number of records left to read, as in
-quire group lag. With Kafka, or if the cluster cannot count them, it is the end offset minus the committed offset.
+const groupDescribeAbout = `Shows the state, offsets and members of a consumer, share or streams group.
+LAG is the number of records left to read, as in quire group lag.
+With Kafka, or if the cluster cannot count them, it is the end offset minus the committed offset.
 If a partition's leader is missing, it shows the rest, names the partition, and exits with 1.
 For a share group, COMMITTED is the start offset.
-A partition without a committed offset has no lag; its records are counted separately.
-`
+A partition without a committed offset has no lag; its records are counted separately.`
 
 // A groupSummary is what `quire group describe` shows. What is not known is nil.
 type groupSummary struct {
@@ -67,26 +63,32 @@ func (m memberSummary) instanceID() string {
 	return *m.Instance
 }
 
-func groupDescribe(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire group describe", groupDescribeAbout)
-	conn := connect.FlagsWithTimeout(c)
-	asJSON := c.JSONFlag()
-	words, ok, code := c.ParseWords(args, 1, 1, "a group")
-	if !ok {
-		return code
+func groupDescribe(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "describe GROUP",
+		Short:             "show a group's members, offsets and lag",
+		Long:              groupDescribeAbout,
+		Example:           "  quire group describe billing",
+		Args:              command.Args(1, 1, "a group"),
+		ValidArgsFunction: command.ByPosition(Complete),
 	}
-	return conn.Report(c, func(ctx context.Context, a *client.Admin) error {
-		s, err := loadNamedGroup(ctx, a, words[0])
-		if err != nil {
-			return client.Needs(err, "Describe on group "+words[0]+" and on its topics")
-		}
-		missing := measureLag(ctx, a, s)
-		if *asJSON {
-			return errors.Join(command.WriteJSON(env.Stdout, s), missing)
-		}
-		s.write(env.Stdout)
-		return missing
-	})
+	conn := connect.FlagsWithTimeout(c)
+	asJSON := command.JSONFlag(c)
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		return conn.Report(func(ctx context.Context, a *client.Admin) error {
+			s, err := loadNamedGroup(ctx, a, words[0])
+			if err != nil {
+				return client.Needs(err, "Describe on group "+words[0]+" and on its topics")
+			}
+			missing := measureLag(ctx, a, s)
+			if *asJSON {
+				return errors.Join(command.WriteJSON(env.Stdout, s), missing)
+			}
+			s.write(env.Stdout)
+			return missing
+		})
+	}
+	return c
 }
 
 // findGroup looks up a group of any type. The error for a typo suggests a name.

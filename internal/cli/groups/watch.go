@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -13,96 +14,86 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
 
-const groupLagAbout = `Example:
-  quire group lag
-  quire group lag billing
-
-Usage: quire group lag [GROUP]
-
-Shows consumer lag: the number of readable records after the committed offset, and how long the oldest of them has waited.
+const groupLagAbout = `Shows consumer lag: the number of readable records after the committed offset, and how long the oldest of
+them has waited.
 For a share group, COMMITTED is the start offset, and records that are acknowledged after it do not count.
 "~" marks a difference of offsets, shown where counting the records would take too long.
 "beyond-end" marks a committed offset beyond the end of the log.
 Any node answers for the whole cluster.
-Exit code: 0 success, 1 failure, 2 usage error.
-`
+Exit code: 0 success, 1 failure, 2 usage error.`
 
-const groupEventsAbout = `Example:
-  quire group events billing
-
-Usage: quire group events [GROUP]
-
-Lists recent group events, oldest first: joins, leaves, timeouts, rebalances with their causes, out-of-range fetches,
-and records that reached a share group's delivery limit.
+const groupEventsAbout = `Lists recent group events, oldest first: joins, leaves, timeouts, rebalances with their causes,
+out-of-range fetches, and records that reached a share group's delivery limit.
 Any node answers for the whole cluster.
-Exit code: 0 success, 1 failure, 2 usage error.
-`
+Exit code: 0 success, 1 failure, 2 usage error.`
 
 // A showFunc prints the body of a response, and returns how many rows it had.
-type showFunc func(c *command.Parser, body []byte) (rows int, err error)
+type showFunc func(out io.Writer, body []byte) (rows int, err error)
 
-// askGroups runs a command that shows the answer of an admin route for one group, or for all.
-func askGroups(env command.Env, args []string, name, about, path string, show showFunc) int {
-	own := command.NewParser(env, name, about)
-	conn := connect.FlagsWithTimeout(own)
+// askGroups completes the declaration of a command that shows the answer of an admin route for one group, or for all.
+func askGroups(env command.Env, c *cobra.Command, path string, show showFunc) *cobra.Command {
+	c.Args = command.ArgsOr(cobra.MaximumNArgs(1), "expected at most one group")
+	c.ValidArgsFunction = command.ByPosition(Complete)
+	conn := connect.FlagsWithTimeout(c)
 	target := conn.AdminTarget()
-	asJSON := own.Flags.Bool("json", false, "print the JSON response")
-	group := own.Flags.String("group", "", "the `GROUP` to show; same as the GROUP argument")
-	words, ok, code := own.Parse(args)
-	if !ok {
-		return code
-	}
-	if err := target.Check(); err != nil {
-		return own.UsageError("%v", err)
-	}
-	query := url.Values{}
-	if *group != "" {
-		words = append(words, *group)
-	}
-	switch len(words) {
-	case 0:
-	case 1:
-		query.Set("group", words[0])
-	default:
-		return own.UsageError("expected at most one group")
-	}
-	began := time.Now()
-	ctx, stop := conn.Start(context.Background())
-	defer stop()
-	body, status, err := target.Get(ctx, path, query)
-	switch {
-	case err != nil:
-	case status != http.StatusOK:
-		err = errors.New(strings.TrimSpace(string(body)))
-	case *asJSON:
-		if _, err = env.Stdout.Write(body); err == nil {
-			err = client.Incomplete(body)
+	asJSON := c.Flags().Bool("json", false, "print the JSON response")
+	group := c.Flags().String("group", "", "the `GROUP` to show; same as the GROUP argument")
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		if err := target.Check(); err != nil {
+			return command.Usagef("%v", err)
 		}
-		if err == nil && query.Has("group") && len(groupsIn(body)) == 0 {
-			err = requireGroup(ctx, target, words[0])
+		query := url.Values{}
+		if *group != "" {
+			words = append(words, *group)
 		}
-	case query.Has("group") && len(groupsIn(body)) == 0 && client.Incomplete(body) == nil:
-		if err = requireGroup(ctx, target, words[0]); err == nil {
-			fmt.Fprintf(env.Stderr, "no data for group %s yet\n", command.Printable(words[0]))
+		switch len(words) {
+		case 0:
+		case 1:
+			query.Set("group", words[0])
+		default:
+			return command.Usagef("expected at most one group")
 		}
-	default:
-		var rows int
-		if rows, err = show(own, body); err == nil {
-			err = client.Incomplete(body)
+		began := time.Now()
+		ctx, stop := conn.Start(context.Background())
+		defer stop()
+		body, status, err := target.Get(ctx, path, query)
+		switch {
+		case err != nil:
+		case status != http.StatusOK:
+			err = errors.New(strings.TrimSpace(string(body)))
+		case *asJSON:
+			if _, err = env.Stdout.Write(body); err == nil {
+				err = client.Incomplete(body)
+			}
+			if err == nil && query.Has("group") && len(groupsIn(body)) == 0 {
+				err = requireGroup(ctx, target, words[0])
+			}
+		case query.Has("group") && len(groupsIn(body)) == 0 && client.Incomplete(body) == nil:
+			if err = requireGroup(ctx, target, words[0]); err == nil {
+				fmt.Fprintf(env.Stderr, "no data for group %s yet\n", command.Printable(words[0]))
+			}
+		default:
+			var rows int
+			if rows, err = show(env.Stdout, body); err == nil {
+				err = client.Incomplete(body)
+			}
+			if err == nil && rows == 0 {
+				fmt.Fprintln(env.Stderr, "no data for any group yet")
+			}
 		}
-		if err == nil && rows == 0 {
-			fmt.Fprintln(env.Stderr, "no data for any group yet")
+		if err != nil {
+			return target.Diagnose(ctx, began, err)
 		}
+		return nil
 	}
-	if err != nil {
-		return own.Fail(target.Diagnose(ctx, began, err))
-	}
-	return command.ExitOK
+	return c
 }
 
 // groupsIn lists the groups of the rows in a response of /groups/lag or /groups/events.
@@ -135,83 +126,99 @@ func requireGroup(ctx context.Context, target *connect.AdminTarget, id string) e
 }
 
 // groupLag is `quire group lag`.
-func groupLag(env command.Env, args []string) int {
-	return askGroups(env, args, "quire group lag", groupLagAbout, "/groups/lag", func(c *command.Parser, body []byte) (int, error) {
-		var answer struct {
-			Partitions []struct {
-				Group, Topic                                string
-				Partition                                   int32
-				Committed, LogStartOffset, LastStableOffset int64
-				LogEndOffset                                *int64
-				Records                                     int64
-				Exact                                       bool
-				Seconds                                     float64
-				WaitSeconds                                 *float64 // nil from an earlier release
-			}
+func groupLag(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "lag [GROUP]",
+		Short:   "show consumer lag in records and seconds",
+		Long:    groupLagAbout,
+		Example: "  quire group lag\n  quire group lag billing",
+	}
+	return askGroups(env, c, "/groups/lag", showLag)
+}
+
+func showLag(out io.Writer, body []byte) (int, error) {
+	var answer struct {
+		Partitions []struct {
+			Group, Topic                                string
+			Partition                                   int32
+			Committed, LogStartOffset, LastStableOffset int64
+			LogEndOffset                                *int64
+			Records                                     int64
+			Exact                                       bool
+			Seconds                                     float64
+			WaitSeconds                                 *float64 // nil from an earlier release
 		}
-		if err := json.Unmarshal(body, &answer); err != nil {
-			return 0, err
+	}
+	if err := json.Unmarshal(body, &answer); err != nil {
+		return 0, err
+	}
+	table := [][]string{{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "LOG-START", "LAST-STABLE", "LAG", "BEHIND"}}
+	for _, p := range answer.Partitions {
+		lag := strconv.FormatInt(p.Records, 10)
+		if !p.Exact {
+			lag = "~" + lag
 		}
-		table := [][]string{{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "LOG-START", "LAST-STABLE", "LAG", "BEHIND"}}
-		for _, p := range answer.Partitions {
-			lag := strconv.FormatInt(p.Records, 10)
-			if !p.Exact {
-				lag = "~" + lag
-			}
-			if p.LogEndOffset != nil && p.Committed > *p.LogEndOffset {
-				lag = beyondEndCell
-			}
-			behind := time.Duration(*cmp.Or(p.WaitSeconds, &p.Seconds) * float64(time.Second)).Round(time.Millisecond)
-			table = append(table, []string{p.Group, p.Topic, strconv.Itoa(int(p.Partition)), strconv.FormatInt(p.Committed, 10),
-				strconv.FormatInt(p.LogStartOffset, 10), strconv.FormatInt(p.LastStableOffset, 10), lag, behind.String()})
+		if p.LogEndOffset != nil && p.Committed > *p.LogEndOffset {
+			lag = beyondEndCell
 		}
-		command.WriteTable(c.Env.Stdout, table[0], table[1:])
-		return len(answer.Partitions), nil
-	})
+		behind := time.Duration(*cmp.Or(p.WaitSeconds, &p.Seconds) * float64(time.Second)).Round(time.Millisecond)
+		table = append(table, []string{p.Group, p.Topic, strconv.Itoa(int(p.Partition)), strconv.FormatInt(p.Committed, 10),
+			strconv.FormatInt(p.LogStartOffset, 10), strconv.FormatInt(p.LastStableOffset, 10), lag, behind.String()})
+	}
+	command.WriteTable(out, table[0], table[1:])
+	return len(answer.Partitions), nil
 }
 
 // groupEvents is `quire group events`.
-func groupEvents(env command.Env, args []string) int {
-	return askGroups(env, args, "quire group events", groupEventsAbout, "/groups/events", func(c *command.Parser, body []byte) (int, error) {
-		var answer []struct {
-			Time                                         time.Time
-			Group, Kind, Member, Instance, Cause, Client string
-			Generation                                   int32
-			Count                                        int
-			Topic                                        string
-			Partition                                    int32
-			Position, Skipped                            int64
-		}
-		if err := json.Unmarshal(body, &answer); err != nil {
-			return 0, err
-		}
-		for _, e := range answer {
-			line := []string{e.Time.UTC().Format("2006-01-02T15:04:05.000Z")}
-			for _, word := range []string{e.Group, e.Kind, e.Member, e.Instance} {
-				if word != "" {
-					line = append(line, word)
-				}
+func groupEvents(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "events [GROUP]",
+		Short:   "list joins, leaves and rebalances with their causes",
+		Long:    groupEventsAbout,
+		Example: "  quire group events billing",
+	}
+	return askGroups(env, c, "/groups/events", showEvents)
+}
+
+func showEvents(out io.Writer, body []byte) (int, error) {
+	var answer []struct {
+		Time                                         time.Time
+		Group, Kind, Member, Instance, Cause, Client string
+		Generation                                   int32
+		Count                                        int
+		Topic                                        string
+		Partition                                    int32
+		Position, Skipped                            int64
+	}
+	if err := json.Unmarshal(body, &answer); err != nil {
+		return 0, err
+	}
+	for _, e := range answer {
+		line := []string{e.Time.UTC().Format("2006-01-02T15:04:05.000Z")}
+		for _, word := range []string{e.Group, e.Kind, e.Member, e.Instance} {
+			if word != "" {
+				line = append(line, word)
 			}
-			partition := client.TopicPartition{Topic: e.Topic, Partition: e.Partition}
-			if e.Kind == "delivery limit" {
-				line = append(line, fmt.Sprintf("%s at %s offset %d", command.Count(int64(e.Count), "record"), partition, e.Position))
-			} else if e.Topic != "" {
-				skipped := command.Count(e.Skipped, "offset")
-				line = append(line, fmt.Sprintf("client %s at %s offset %d, %s skipped", e.Client, partition, e.Position, skipped))
-				if e.Count > 1 {
-					line = append(line, fmt.Sprintf("(%d times)", e.Count))
-				}
-			} else {
-				line = append(line, fmt.Sprintf("generation %d", e.Generation))
-				if e.Count > 0 {
-					line = append(line, command.Count(int64(e.Count), "offset"))
-				}
-			}
-			if e.Cause != "" {
-				line = append(line, "- "+e.Cause)
-			}
-			fmt.Fprintln(c.Env.Stdout, command.Printable(strings.Join(line, "  ")))
 		}
-		return len(answer), nil
-	})
+		partition := client.TopicPartition{Topic: e.Topic, Partition: e.Partition}
+		if e.Kind == "delivery limit" {
+			line = append(line, fmt.Sprintf("%s at %s offset %d", command.Count(int64(e.Count), "record"), partition, e.Position))
+		} else if e.Topic != "" {
+			skipped := command.Count(e.Skipped, "offset")
+			line = append(line, fmt.Sprintf("client %s at %s offset %d, %s skipped", e.Client, partition, e.Position, skipped))
+			if e.Count > 1 {
+				line = append(line, fmt.Sprintf("(%d times)", e.Count))
+			}
+		} else {
+			line = append(line, fmt.Sprintf("generation %d", e.Generation))
+			if e.Count > 0 {
+				line = append(line, command.Count(int64(e.Count), "offset"))
+			}
+		}
+		if e.Cause != "" {
+			line = append(line, "- "+e.Cause)
+		}
+		fmt.Fprintln(out, command.Printable(strings.Join(line, "  ")))
+	}
+	return len(answer), nil
 }

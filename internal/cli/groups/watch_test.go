@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/testing/clitest"
 )
@@ -24,7 +26,7 @@ func TestGroupWatch(t *testing.T) {
 	})
 	const of = `: no such group "gone"; did you mean done?`
 	for _, c := range []struct {
-		run        command.Func
+		declare    func(command.Env) *cobra.Command
 		args, want string
 		code       int
 	}{
@@ -41,7 +43,8 @@ func TestGroupWatch(t *testing.T) {
 		{groupEvents, "--gruop gone", "quire group events: unknown flag: --gruop; did you mean --group?", command.ExitUsage},
 	} {
 		var out bytes.Buffer
-		code := c.run(command.Env{Stdout: &out, Stderr: &out}, append(strings.Fields(c.args), "--admin-url", admin))
+		run := clitest.Func(c.declare, "group")
+		code := run(command.Env{Stdout: &out, Stderr: &out}, append(strings.Fields(c.args), "--admin-url", admin))
 		if code != c.code || !strings.Contains("\n"+out.String(), "\n"+c.want+"\n") {
 			t.Errorf("%s: code %d, printed\n%s", c.args, code, out.String())
 		}

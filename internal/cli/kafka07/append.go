@@ -7,6 +7,9 @@ import (
 	"io"
 	"path/filepath"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/record"
@@ -14,7 +17,7 @@ import (
 )
 
 // logFlags are the options that say how a log is written.
-func (f classicFlags) logFlags() func() kafka07.Config {
+func logFlags(f *pflag.FlagSet) func() kafka07.Config {
 	c := kafka07.DefaultConfig()
 	f.Int64Var(&c.SegmentBytes, "segment-bytes", c.SegmentBytes, "roll a segment at this size in `BYTES`")
 	f.IntVar(&c.MessageBytesMax, "max-message-bytes", c.MessageBytesMax, "the largest payload, in `BYTES`")
@@ -31,44 +34,50 @@ const (
 
 var classicCodecs = map[string]record.Codec{"none": record.None, "gzip": record.Gzip, "snappy": record.Snappy}
 
-func classicAppend(env command.Env, args []string) int {
-	f := newClassicFlags(env, "append", "DIR [OPTION]...", "Appends each line of standard input to the log of a partition, whose directory is created if it is missing.")
-	codecName := f.String("codec", "none", "compression codec: none, gzip or snappy")
-	command.Offer(f.FlagSet, "codec", "none", "gzip", "snappy")
-	magic := f.Int("magic", 0, "format version of uncompressed entries: 0 or 1")
-	config := f.logFlags()
-	dir, code, ok := f.dir(args)
-	if !ok {
-		return code
+func classicAppend(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "append DIR",
+		Short:             "append the lines of standard input",
+		Long:              "Appends each line of standard input to the log of a partition, whose directory is created if it is missing.",
+		Args:              oneDirectory,
+		ValidArgsFunction: command.ByPosition(command.CompleteFiles),
 	}
-	codec, ok := classicCodecs[*codecName]
-	if !ok {
-		return f.wrong(fmt.Errorf("--codec %q: one of none, gzip, snappy", *codecName))
+	codecName := c.Flags().String("codec", "none", "compression codec: none, gzip or snappy")
+	command.Offer(c.Flags(), "codec", "none", "gzip", "snappy")
+	magic := c.Flags().Int("magic", 0, "format version of uncompressed entries: 0 or 1")
+	config := logFlags(c.Flags())
+	c.RunE = func(_ *cobra.Command, args []string) error {
+		dir := args[0]
+		codec, ok := classicCodecs[*codecName]
+		if !ok {
+			return command.Usagef("--codec %q: one of none, gzip, snappy", *codecName)
+		}
+		if *magic != 0 && *magic != 1 {
+			return command.Usagef("--magic %d: 0 or 1", *magic)
+		}
+		full, err := filepath.Abs(dir)
+		if err != nil {
+			return err
+		}
+		tp, ok := kafka07.ParseDirName(filepath.Base(full))
+		if !ok {
+			return command.Usagef("%s: a partition's directory is named TOPIC_NUMBER, such as my_topic_0", dir)
+		}
+		l, err := kafka07.Open(kafka07.Options{FS: vfs.OS(), Dir: dir, Partition: tp, Config: config(), Cut: func(cut kafka07.Cut) {
+			fmt.Fprintf(env.Stderr, "%s: %v\n", c.CommandPath(), cut)
+		}})
+		if err != nil {
+			return err
+		}
+		a := lineAppender{log: l, codec: codec, magic: byte(*magic), first: l.EndOffset(), max: config().MessageBytesMax}
+		err = errors.Join(a.run(env.Stdin), l.Close())
+		fmt.Fprintf(env.Stdout, "%s: %d messages, offsets %d to %d\n", tp, a.appended, a.first, l.EndOffset())
+		if err != nil {
+			return err
+		}
+		return nil
 	}
-	if *magic != 0 && *magic != 1 {
-		return f.wrong(fmt.Errorf("--magic %d: 0 or 1", *magic))
-	}
-	full, err := filepath.Abs(dir)
-	if err != nil {
-		return f.failed(err)
-	}
-	tp, ok := kafka07.ParseDirName(filepath.Base(full))
-	if !ok {
-		return f.wrong(fmt.Errorf("%s: a partition's directory is named TOPIC_NUMBER, such as my_topic_0", dir))
-	}
-	l, err := kafka07.Open(kafka07.Options{FS: vfs.OS(), Dir: dir, Partition: tp, Config: config(), Cut: func(c kafka07.Cut) {
-		fmt.Fprintf(env.Stderr, "%s: %v\n", f.name, c)
-	}})
-	if err != nil {
-		return f.failed(err)
-	}
-	a := lineAppender{log: l, codec: codec, magic: byte(*magic), first: l.EndOffset(), max: config().MessageBytesMax}
-	err = errors.Join(a.run(env.Stdin), l.Close())
-	fmt.Fprintf(env.Stdout, "%s: %d messages, offsets %d to %d\n", tp, a.appended, a.first, l.EndOffset())
-	if err != nil {
-		return f.failed(err)
-	}
-	return 0
+	return c
 }
 
 // A lineAppender appends lines.

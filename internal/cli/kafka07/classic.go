@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/spf13/pflag"
+	"github.com/spf13/cobra"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/command"
@@ -18,83 +18,20 @@ import (
 	"github.com/quire-log/quire/internal/storage/kafka07"
 )
 
-const classicUsage = `Usage: quire classic COMMAND ...
+const about = `Logs of Kafka 0.7, and of the design page of 0.8, in which an offset is a byte position.
+DIR is a partition's directory, such as my_topic_0, or one that holds such directories; dump and verify take a file, too.`
 
-Logs of Kafka 0.7, and of the design page of 0.8, in which an offset is a byte position.
+// Command is `quire classic`. Exit codes: 0, 1 when something is wrong with the log or could not be done, 2 for a wrong command line.
+func Command(env command.Env) *cobra.Command {
+	c := &cobra.Command{Use: "classic", Short: "read, write, check and import logs of Kafka 0.7", Long: about}
+	return command.Group(c, nil, classicDump(env), classicVerify(env), classicImport(env), classicAppend(env), classicServe(env))
+}
 
-  dump DIR     print the entries
-  verify DIR   check every entry and report the first bad byte (exit code 1)
-  import DIR   produce every message to a Kafka topic
-  append DIR   append the lines of standard input
-  serve DIR    answer the requests of Kafka 0.7 on a TCP port
-
-DIR is a partition's directory, such as my_topic_0, or one that holds such directories; dump and verify take a file, too.
-quire classic COMMAND --help shows a command's options.
-`
-
-// Run is `quire classic`. Exit codes: 0, 1 when something is wrong with the log or could not be done, 2 for a wrong command line.
-func Run(env command.Env, args []string) int {
-	if len(args) == 0 {
-		fmt.Fprint(env.Stderr, classicUsage)
-		return 2
+func oneDirectory(_ *cobra.Command, args []string) error {
+	if len(args) != 1 {
+		return command.Usagef("expected one directory, got %d", len(args))
 	}
-	sub, found := command.Find(Subcommands(), args[0])
-	switch {
-	case found:
-		return sub.Run(env, args[1:])
-	case args[0] == "help" || args[0] == "-h" || args[0] == "--help":
-		fmt.Fprint(env.Stdout, classicUsage)
-		return 0
-	}
-	fmt.Fprintf(env.Stderr, "quire classic: no command %q\n%s", args[0], classicUsage)
-	return 2
-}
-
-// Subcommands are those of `quire classic`. Run has a help of its own for them.
-func Subcommands() []command.Command {
-	return []command.Command{
-		{Name: "dump", Run: classicDump, Args: command.One(command.Directory)},
-		{Name: "verify", Run: classicVerify, Args: command.One(command.Directory)},
-		{Name: "import", Run: classicImport, Args: command.One(command.Directory)},
-		{Name: "append", Run: classicAppend, Args: command.One(command.Directory)},
-		{Name: "serve", Run: classicServe, Args: command.One(command.Directory)},
-	}
-}
-
-// classicFlags are the options of one of the commands.
-type classicFlags struct {
-	*pflag.FlagSet
-	parser *command.Parser
-	name   string
-	env    command.Env
-}
-
-func newClassicFlags(env command.Env, name, arguments, about string) classicFlags {
-	name = "quire classic " + name
-	p := command.NewParser(env, name, fmt.Sprintf("Usage: %s %s\n\n%s\n", name, arguments, about))
-	return classicFlags{p.Flags, p, name, env}
-}
-
-// dir parses the command line, whose one argument it returns; ok is false when the command ends with code.
-func (f classicFlags) dir(args []string) (dir string, code int, ok bool) {
-	words, ok, code := f.parser.Parse(args)
-	if !ok {
-		return "", code, false
-	}
-	if len(words) != 1 {
-		return "", f.wrong(fmt.Errorf("expected one directory, got %d", len(words))), false
-	}
-	return words[0], 0, true
-}
-
-func (f classicFlags) wrong(err error) int {
-	fmt.Fprintf(f.env.Stderr, "%s: %v\n", f.name, err)
-	return 2
-}
-
-func (f classicFlags) failed(err error) int {
-	fmt.Fprintf(f.env.Stderr, "%s: %v\n", f.name, err)
-	return 1
+	return nil
 }
 
 // A classicLog is a partition to be read: its directory, or one file of it.
@@ -142,36 +79,44 @@ const classicInflateMax = 256 << 20
 // payloadForms are how dump shows a payload.
 var payloadForms = []string{"auto", "text", "hex", "none"}
 
-func classicDump(env command.Env, args []string) int {
-	f := newClassicFlags(env, "dump", "DIR [--payload FORM] [--deep]", "Prints every entry: offset, size, magic, codec, crc, whether it is valid, payload.")
-	form := f.String("payload", "auto", "`FORM` of payloads: text, hex, auto (text if all of it can be read) or none")
-	command.Offer(f.FlagSet, "payload", "text", "hex", "auto", "none")
-	deep := f.Bool("deep", true, "show the messages inside compressed payloads")
-	dir, code, ok := f.dir(args)
-	if !ok {
-		return code
+func classicDump(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "dump DIR [--payload FORM] [--deep]",
+		Short:             "print the entries",
+		Long:              "Prints every entry: offset, size, magic, codec, crc, whether it is valid, payload.",
+		Args:              oneDirectory,
+		ValidArgsFunction: command.ByPosition(command.CompleteFiles),
 	}
-	show, ok := map[string]func([]byte) string{"auto": autoPayload, "text": textPayload, "hex": hexPayload, "none": func([]byte) string { return "" }}[*form]
-	if !ok {
-		return f.wrong(fmt.Errorf("--payload %q: one of %s", *form, strings.Join(payloadForms, ", ")))
-	}
-	logs, err := classicLogs(dir)
-	if err != nil {
-		return f.failed(err)
-	}
-	out := bufio.NewWriterSize(env.Stdout, 64<<10)
-	for _, l := range logs {
-		if err = dumpClassic(out, l, show, *deep); err != nil {
-			break
+	form := c.Flags().String("payload", "auto", "`FORM` of payloads: text, hex, auto (text if all of it can be read) or none")
+	command.Offer(c.Flags(), "payload", "text", "hex", "auto", "none")
+	deep := c.Flags().Bool("deep", true, "show the messages inside compressed payloads")
+	c.RunE = func(_ *cobra.Command, args []string) error {
+		dir := args[0]
+		show, ok := map[string]func([]byte) string{
+			"auto": autoPayload, "text": textPayload, "hex": hexPayload, "none": func([]byte) string { return "" },
+		}[*form]
+		if !ok {
+			return command.Usagef("--payload %q: one of %s", *form, strings.Join(payloadForms, ", "))
 		}
+		logs, err := classicLogs(dir)
+		if err != nil {
+			return err
+		}
+		out := bufio.NewWriterSize(env.Stdout, 64<<10)
+		for _, l := range logs {
+			if err = dumpClassic(out, l, show, *deep); err != nil {
+				break
+			}
+		}
+		if e := out.Flush(); err == nil && e != nil {
+			return command.Exit(command.ExitFailure) // the output is closed
+		}
+		if err != nil {
+			return err
+		}
+		return nil
 	}
-	if e := out.Flush(); err == nil && e != nil {
-		return 1 // the output is closed
-	}
-	if err != nil {
-		return f.failed(err)
-	}
-	return 0
+	return c
 }
 
 func textPayload(p []byte) string { return " payload: " + string(p) }
@@ -240,27 +185,34 @@ func dumpClassic(out *bufio.Writer, l classicLog, show func([]byte) string, deep
 	return s.Err()
 }
 
-func classicVerify(env command.Env, args []string) int {
-	f := newClassicFlags(env, "verify", "DIR", "Checks every entry, including the messages inside compressed ones. For each damaged partition it reports the\n"+
-		"first bad byte: the start of the first invalid entry, or the wrong byte itself if that is known.")
-	dir, code, ok := f.dir(args)
-	if !ok {
-		return code
+func classicVerify(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "verify DIR",
+		Short: "check every entry and report the first bad byte (exit code 1)",
+		Long: "Checks every entry, including the messages inside compressed ones. For each damaged partition it reports the\n" +
+			"first bad byte: the start of the first invalid entry, or the wrong byte itself if that is known.",
+		Args:              oneDirectory,
+		ValidArgsFunction: command.ByPosition(command.CompleteFiles),
 	}
-	logs, err := classicLogs(dir)
-	if err != nil {
-		return f.failed(err)
-	}
-	for _, l := range logs {
-		good, err := verifyClassic(env.Stdout, l)
+	c.RunE = func(_ *cobra.Command, args []string) error {
+		dir := args[0]
+		logs, err := classicLogs(dir)
 		if err != nil {
-			return f.failed(err)
+			return err
 		}
-		if !good {
-			code = 1
+		code := command.ExitOK
+		for _, l := range logs {
+			good, err := verifyClassic(env.Stdout, l)
+			if err != nil {
+				return err
+			}
+			if !good {
+				code = command.ExitFailure
+			}
 		}
+		return command.Exit(code)
 	}
-	return code
+	return c
 }
 
 // verifyClassic prints the first fault of a log, or that it has none.

@@ -350,7 +350,7 @@ func TestClassicWrongUse(t *testing.T) {
 		code int
 		want string
 	}{
-		{nil, 2, "Usage: quire classic"},
+		{nil, 2, "Usage:\n  quire classic"},
 		{[]string{"frobnicate"}, 2, `no command "frobnicate"`},
 		{[]string{"dump"}, 2, "expected one directory, got 0"},
 		{[]string{"dump", empty}, 1, "found no segment file"},
@@ -368,7 +368,7 @@ func TestClassicWrongUse(t *testing.T) {
 			t.Errorf("%q: exit code %d, %s; want %d, %s", c.args, code, stderr, c.code, c.want)
 		}
 	}
-	if code, stdout, _ := clitest.Run(Run, "", "--help"); code != 0 || !strings.Contains(stdout, "verify DIR") {
+	if code, stdout, _ := clitest.Run(Run, "", "--help"); code != 0 || !strings.Contains(stdout, "\n  verify  ") {
 		t.Errorf("help: %d, %s", code, stdout)
 	}
 	if code, _, stderr := clitest.Run(Run, strings.Repeat("x", 100)+"\n", "append", empty+"/t_0", "--max-message-bytes", "99"); code != 1 || !strings.Contains(stderr, "line 1: it has more than 99 bytes") {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -47,78 +48,86 @@ const (
 	resumePatience = 10 * time.Second // how long to wait for an expected record
 )
 
-func classicImport(env command.Env, args []string) int {
-	f := newClassicFlags(env, "import", "DIR --topic T [OPTION]...", "Produces every message of a log to a Kafka topic, in order, each with its old offset in a header. Partition n becomes\n"+
-		"partition n. An interrupted import resumes without duplicates: each batch is a transaction, and a new run fences the\nprevious one. Consume with isolation.level=read_committed. The import stops at an invalid entry.")
-	topic := f.String("topic", "", "`TOPIC` to produce into; it is created if it is missing")
-	conn := connect.FlagsWithStepTimeout(f.parser)
-	partition := f.Int32("partition", -1, "target partition `N`, when importing one log (default: the number in the directory name)")
-	f.Lookup("partition").DefValue = "0" // the help text states the default
-	skip := f.Bool("skip-invalid", false, "skip invalid entries and report them on standard error")
-	dir, code, ok := f.dir(args)
-	if !ok {
-		return code
+func classicImport(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "import DIR --topic T",
+		Short: "produce every message to a Kafka topic",
+		Long: "Produces every message of a log to a Kafka topic, in order, each with its old offset in a header. Partition n becomes\n" +
+			"partition n. An interrupted import resumes without duplicates: each batch is a transaction, and a new run fences the\n" +
+			"previous one. Consume with isolation.level=read_committed. The import stops at an invalid entry.",
+		Args:              oneDirectory,
+		ValidArgsFunction: command.ByPosition(command.CompleteFiles),
 	}
-	if *topic == "" {
-		return f.wrong(errors.New("--topic is needed"))
-	}
-	props, err := conn.Properties()
-	if err != nil {
-		return f.failed(err)
-	}
-	complaints := &sharedWriter{w: env.Stderr}
-	defer complaints.close()
-	i := importer{env: env, complaints: complaints, name: f.name, topic: *topic, skip: *skip, config: props}
-	logs, err := classicLogs(dir)
-	if err != nil {
-		return f.failed(err)
-	}
-	if *partition >= 0 && len(logs) > 1 {
-		return f.wrong(fmt.Errorf("--partition is for one log, and %s holds %d", dir, len(logs)))
-	}
-	jobs, err := importJobs(logs, *partition)
-	if err != nil {
-		return f.failed(err)
-	}
-	// The first signal stops the run after the current batch. The second stops it at once, and that batch may or may not be committed.
-	alive, stop := conn.Start(context.Background())
-	defer stop()
-	ctx, cancel := context.WithCancel(alive)
-	defer cancel()
-	var abort context.CancelFunc
-	i.sending, abort = context.WithCancel(alive)
-	defer abort()
-	signals, watched := env.Signals(), make(chan struct{})
-	go func() {
-		defer close(watched)
-		select {
-		case <-signals:
-			cancel()
-		case <-ctx.Done():
+	topic := c.Flags().String("topic", "", "`TOPIC` to produce into; it is created if it is missing")
+	conn := connect.FlagsWithStepTimeout(c)
+	partition := c.Flags().Int32("partition", -1,
+		"target partition `N`, when importing one log (default: the number in the directory name)")
+	c.Flags().Lookup("partition").DefValue = "0" // the help text states the default
+	skip := c.Flags().Bool("skip-invalid", false, "skip invalid entries and report them on standard error")
+	c.RunE = func(_ *cobra.Command, args []string) error {
+		dir := args[0]
+		if *topic == "" {
+			return command.Usagef("--topic is needed")
 		}
-		select {
-		case <-signals:
-			abort()
-		case <-i.sending.Done():
+		props, err := conn.Properties()
+		if err != nil {
+			return err
 		}
-	}()
-	err = conn.Use(ctx, func(ctx context.Context, a *client.Admin) error { return i.run(ctx, a, jobs) })
-	interrupted := ctx.Err() != nil && alive.Err() == nil
-	cancel()
-	abort()
-	<-watched
-	complaints.close()
-	switch {
-	case interrupted:
-		fmt.Fprintf(env.Stderr, "%s: interrupted; run it again to resume\n", f.name)
-		return 1
-	case err != nil:
-		return f.failed(err)
-	case i.skipped > 0:
-		fmt.Fprintf(env.Stderr, "%s: %d invalid entries or ranges were skipped\n", f.name, i.skipped)
-		return 1
+		complaints := &sharedWriter{w: env.Stderr}
+		defer complaints.close()
+		i := importer{env: env, complaints: complaints, name: c.CommandPath(), topic: *topic, skip: *skip, config: props}
+		logs, err := classicLogs(dir)
+		if err != nil {
+			return err
+		}
+		if *partition >= 0 && len(logs) > 1 {
+			return command.Usagef("--partition is for one log, and %s holds %d", dir, len(logs))
+		}
+		jobs, err := importJobs(logs, *partition)
+		if err != nil {
+			return err
+		}
+		// The first signal stops the run after the current batch. The second stops it at once, and that batch may or may not be committed.
+		alive, stop := conn.Start(context.Background())
+		defer stop()
+		ctx, cancel := context.WithCancel(alive)
+		defer cancel()
+		var abort context.CancelFunc
+		i.sending, abort = context.WithCancel(alive)
+		defer abort()
+		signals, watched := env.Signals(), make(chan struct{})
+		go func() {
+			defer close(watched)
+			select {
+			case <-signals:
+				cancel()
+			case <-ctx.Done():
+			}
+			select {
+			case <-signals:
+				abort()
+			case <-i.sending.Done():
+			}
+		}()
+		err = conn.Use(ctx, func(ctx context.Context, a *client.Admin) error { return i.run(ctx, a, jobs) })
+		interrupted := ctx.Err() != nil && alive.Err() == nil
+		cancel()
+		abort()
+		<-watched
+		complaints.close()
+		switch {
+		case interrupted:
+			fmt.Fprintf(env.Stderr, "%s: interrupted; run it again to resume\n", c.CommandPath())
+			return command.Exit(command.ExitFailure)
+		case err != nil:
+			return err
+		case i.skipped > 0:
+			fmt.Fprintf(env.Stderr, "%s: %d invalid entries or ranges were skipped\n", c.CommandPath(), i.skipped)
+			return command.Exit(command.ExitFailure)
+		}
+		return nil
 	}
-	return 0
+	return c
 }
 
 // An importJob is a log and the partition that it goes to.

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/cli/cluster"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
@@ -39,34 +41,9 @@ type pod struct {
 	getenv func(string) string
 }
 
-// Subcommands are those of `quire kubernetes`.
-func Subcommands() []command.Command {
-	sub := func(name, summary string, timeout time.Duration, work func(*pod, context.Context) error) command.Command {
-		return command.Command{Name: name, Summary: summary, Run: func(env command.Env, args []string) int {
-			c := command.NewParser(env, "quire kubernetes "+name, fmt.Sprintf(
-				"Example:\n  quire kubernetes %s\n\nUsage: quire kubernetes %[1]s\n\nThe Helm chart runs this to %s.\n", name, summary))
-			root := c.Flags.String("root", "/", "`DIRECTORY` that holds the pod's volumes")
-			limit := &timeout
-			if timeout > 0 {
-				limit = c.Duration("timeout", timeout, "how long to wait for the cluster")
-			}
-			if _, ok, code := c.ParseWords(args, 0, 0, "no arguments"); !ok {
-				return code
-			}
-			ctx := context.Background()
-			if timeout > 0 {
-				var cancel func()
-				ctx, cancel = context.WithTimeout(ctx, *limit)
-				defer cancel()
-			}
-			p := &pod{env: env, log: slog.New(slog.NewTextHandler(env.Stderr, nil)), root: *root, getenv: os.Getenv}
-			err := work(p, ctx)
-			if err != nil && ctx.Err() != nil {
-				err = connect.Diagnose(ctx, p.brokerClient(), err)
-			}
-			return c.Exit(err)
-		}}
-	}
+// Command is `quire kubernetes`.
+func Command(env command.Env) *cobra.Command {
+	c := &cobra.Command{Use: "kubernetes", Short: "start, stop and scale the pods of the Helm chart"}
 	loaded := func(work func(*pod, context.Context) error) func(*pod, context.Context) error {
 		return func(p *pod, ctx context.Context) error {
 			if err := p.load(); err != nil {
@@ -75,13 +52,38 @@ func Subcommands() []command.Command {
 			return work(p, ctx)
 		}
 	}
-	return []command.Command{
-		sub("start", "run a pod's node, which joins its cluster if its volume is empty", 0, loaded((*pod).start)),
-		sub("pre-stop", "wait until a pod's node can stop safely", 4*time.Minute, loaded((*pod).preStop)),
-		sub("before-upgrade", "check new values, and decommission the pods that they remove", 4*time.Minute, (*pod).beforeUpgrade),
-		sub("after-upgrade", "set the users' passwords, and give new brokers partitions", 4*time.Minute, loaded((*pod).afterUpgrade)),
-		sub("prepare", "write the properties of a pod's node and of its commands", 0, loaded((*pod).prepare)),
+	return command.Group(c, nil,
+		step(env, "start", "run a pod's node, which joins its cluster if its volume is empty", 0, loaded((*pod).start)),
+		step(env, "pre-stop", "wait until a pod's node can stop safely", 4*time.Minute, loaded((*pod).preStop)),
+		step(env, "before-upgrade", "check new values, and decommission the pods that they remove", 4*time.Minute, (*pod).beforeUpgrade),
+		step(env, "after-upgrade", "set the users' passwords, and give new brokers partitions", 4*time.Minute, loaded((*pod).afterUpgrade)),
+		step(env, "prepare", "write the properties of a pod's node and of its commands", 0, loaded((*pod).prepare)),
+	)
+}
+
+// step declares a subcommand. timeout is the default of its --timeout, or 0 for a command without one.
+func step(env command.Env, name, summary string, timeout time.Duration, work func(*pod, context.Context) error) *cobra.Command {
+	c := &cobra.Command{Use: name, Short: summary, Long: "The Helm chart runs this to " + summary + ".", Args: command.NoArgs}
+	root := c.Flags().String("root", "/", "`DIRECTORY` that holds the pod's volumes")
+	limit := &timeout
+	if timeout > 0 {
+		limit = command.DurationFlag(c.Flags(), "timeout", timeout, "how long to wait for the cluster")
 	}
+	c.RunE = func(*cobra.Command, []string) error {
+		ctx := context.Background()
+		if timeout > 0 {
+			var cancel func()
+			ctx, cancel = context.WithTimeout(ctx, *limit)
+			defer cancel()
+		}
+		p := &pod{env: env, log: slog.New(slog.NewTextHandler(env.Stderr, nil)), root: *root, getenv: os.Getenv}
+		err := work(p, ctx)
+		if err != nil && ctx.Err() != nil {
+			err = connect.Diagnose(ctx, p.brokerClient(), err)
+		}
+		return err
+	}
+	return c
 }
 
 func (p *pod) path(parts ...string) string { return filepath.Join(p.root, filepath.Join(parts...)) }

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/command"
@@ -22,47 +24,45 @@ import (
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
-const about = `Example:
-  quire migrate check /etc/kafka/server.properties
-
-Usage: quire migrate check FILE [--override key=value]...
-
-Tells whether the Kafka node of this server.properties can switch to Quire, what blocks it, and what will differ.
+const about = `Tells whether the Kafka node of this server.properties can switch to Quire, what blocks it, and what will differ.
 It reads the node's metadata log and asks its controllers for their cluster id. It writes nothing, and Kafka may be running.
 Run it as Kafka's user, in Kafka's working directory, with Kafka's KAFKA_OPTS. quire verify checks the partitions' files.
 A journal that a stopped Quire has left in a log directory blocks the switch, in either direction.
-Exit code: 0 the node can switch, 1 it cannot, 2 usage error.
-`
+Exit code: 0 the node can switch, 1 it cannot, 2 usage error.`
 
-// Run is `quire migrate`.
-func Run(env command.Env, args []string) int {
-	ctx := context.Background()
-	c := command.NewParser(env, "quire migrate", about)
-	overrides := c.Flags.StringArray("override", nil, serverconfig.OverrideHelp)
-	words, ok, code := c.Parse(args)
-	if !ok {
-		return code
+// Command is `quire migrate`.
+func Command(env command.Env) *cobra.Command {
+	c := &cobra.Command{Use: "migrate", Short: "check whether a Kafka node can switch to Quire"}
+	c.SetErrPrefix("quire migrate:")
+	overrides := c.PersistentFlags().StringArray("override", nil, serverconfig.OverrideHelp)
+	check := &cobra.Command{
+		Use:               "check FILE [--override key=value]...",
+		Short:             "say what blocks the switch of a node, and what will differ",
+		Long:              about,
+		Example:           "  quire migrate check /etc/kafka/server.properties",
+		Args:              command.ArgsOr(command.NotEmpty(1), "expected check and one file"),
+		ValidArgsFunction: command.ByPosition(command.CompleteFiles),
 	}
-	if len(words) != 2 || words[0] != "check" || words[1] == "" {
-		return c.UsageError("expected check and one file")
+	check.RunE = func(_ *cobra.Command, words []string) error {
+		file, err := serverconfig.Read(words[0])
+		if err != nil {
+			return err
+		}
+		if err := file.Override(*overrides); err != nil {
+			return command.Usagef("%v", err)
+		}
+		var r report
+		r.check(context.Background(), file)
+		if len(*overrides) > 0 {
+			r.next += " (with the same --override flags)"
+		}
+		r.print(env.Stdout)
+		if len(r.blockers) > 0 {
+			return command.Exit(command.ExitFailure)
+		}
+		return nil
 	}
-	file, err := serverconfig.Read(words[1])
-	if err != nil {
-		return c.Fail(err)
-	}
-	if err := file.Override(*overrides); err != nil {
-		return c.UsageError("%v", err)
-	}
-	var r report
-	r.check(ctx, file)
-	if len(*overrides) > 0 {
-		r.next += " (with the same --override flags)"
-	}
-	r.print(env.Stdout)
-	if len(r.blockers) > 0 {
-		return command.ExitFailure
-	}
-	return command.ExitOK
+	return command.Group(c, nil, check)
 }
 
 type report struct {

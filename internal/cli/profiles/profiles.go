@@ -12,83 +12,60 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
-// Subcommands are those of `quire profile`.
-func Subcommands() []command.Command {
-	return []command.Command{
-		{Name: "save", Summary: "save a cluster's address and credentials under a name", Run: save},
-		{Name: "use", Summary: "choose the profile that commands use", Run: use, Args: command.One(command.Profile)},
-		{Name: "list", Summary: "list the profiles", Run: list},
-		{Name: "show", Summary: "show a profile without its secrets", Run: show, Args: command.One(command.Profile)},
-		{Name: "delete", Summary: "delete a profile", Run: remove, Args: command.One(command.Profile)},
-	}
+// Command is `quire profile`.
+func Command(env command.Env) *cobra.Command {
+	c := &cobra.Command{Use: "profile", Short: "save a cluster's address and credentials, and switch between clusters"}
+	elsewhere := map[string]string{"create": "quire profile save", "print": "quire profile show", "current": "quire profile show"}
+	return command.Group(c, elsewhere, save(env), use(env), list(env), show(env), remove(env))
 }
 
-const useAbout = `Example:
-  quire profile use prod
+const useAbout = `Makes Quire's own commands use a profile. QUIRE_PROFILE chooses another for one shell, and --profile for one command.`
 
-Usage: quire profile use (PROFILE | --none)
+const listAbout = `Lists the profiles. A star marks the one in use.`
 
-Makes Quire's own commands use a profile. QUIRE_PROFILE chooses another for one shell, and --profile for one command.
-`
+const showAbout = `Shows the file and the properties of a profile, or of the one in use. Values that may be secrets are hidden.`
 
-const listAbout = `Example:
-  quire profile list
+const deleteAbout = `Deletes a profile with its credentials, after asking.`
 
-Usage: quire profile list
-
-Lists the profiles. A star marks the one in use.
-`
-
-const showAbout = `Example:
-  quire profile show prod
-
-Usage: quire profile show [PROFILE]
-
-Shows the file and the properties of a profile, or of the one in use. Values that may be secrets are hidden.
-`
-
-const deleteAbout = `Example:
-  quire profile delete prod
-
-Usage: quire profile delete PROFILE
-
-Deletes a profile with its credentials, after asking.
-`
-
-// withProfiles does the work of a command, reports its error, and returns the exit code.
-func withProfiles(c *command.Parser, work func(connect.Profiles) error) int {
+// withProfiles does the work of a command on the user's profiles.
+func withProfiles(work func(connect.Profiles) error) error {
 	profiles, err := connect.UserProfiles()
-	if err == nil {
-		err = work(profiles)
-	}
 	if err != nil {
-		return c.Fail(err)
+		return err
 	}
-	return command.ExitOK
+	return work(profiles)
 }
 
-func use(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire profile use", useAbout)
-	none := c.Flags.Bool("none", false, "use no profile")
-	words, ok, code := c.ParseWords(args, 0, 1, "a profile")
-	if !ok {
-		return code
+func use(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "use (PROFILE | --none)",
+		Short:             "choose the profile that commands use",
+		Long:              useAbout,
+		Example:           "  quire profile use prod",
+		Args:              command.Args(0, 1, "a profile"),
+		ValidArgsFunction: command.ByPosition(connect.CompleteProfiles),
 	}
-	if *none == (len(words) == 1) {
-		return c.UsageError("expected either a profile or --none")
-	}
-	return withProfiles(c, func(p connect.Profiles) error {
-		if *none {
-			return useNone(env, p)
+	none := c.Flags().Bool("none", false, "use no profile")
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		if *none == (len(words) == 1) {
+			return command.Usagef("expected either a profile or --none")
 		}
-		return makeCurrent(env, p, words[0])
-	})
+		return withProfiles(func(p connect.Profiles) error {
+			if *none {
+				return useNone(env, p)
+			}
+			return makeCurrent(env, p, words[0])
+		})
+	}
+	return c
 }
 
 func useNone(env command.Env, p connect.Profiles) error {
@@ -122,109 +99,130 @@ func inUse(p connect.Profiles) (string, error) {
 	return cmp.Or(os.Getenv(connect.ProfileVariable), current), err
 }
 
-func list(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire profile list", listAbout)
-	asJSON := c.JSONFlag()
-	if _, ok, code := c.ParseWords(args, 0, 0, ""); !ok {
-		return code
+func list(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "list",
+		Short:   "list the profiles",
+		Long:    listAbout,
+		Example: "  quire profile list",
+		Args:    command.NoArgs,
 	}
-	return withProfiles(c, func(p connect.Profiles) error {
-		names, err := p.Names()
-		if err != nil {
-			return err
-		}
-		current, err := inUse(p)
-		failures, objects := []error{err}, []map[string]any{}
-		var rows [][]string
-		for _, name := range names {
-			props, err := p.Load(name)
-			failures = append(failures, err)
-			login, _ := auth.ParseJAAS(props["sasl.jaas.config"]) // without one there is no user
-			servers, protocol, user := props["bootstrap.servers"], cmp.Or(props["security.protocol"], "PLAINTEXT"), login.Options["username"]
-			objects = append(objects, map[string]any{"name": name, "current": name == current, "bootstrapServers": servers, "protocol": protocol, "user": user})
-			if name == current {
-				name += " *"
+	asJSON := command.JSONFlag(c)
+	c.RunE = func(_ *cobra.Command, _ []string) error {
+		return withProfiles(func(p connect.Profiles) error {
+			names, err := p.Names()
+			if err != nil {
+				return err
 			}
-			rows = append(rows, []string{name, servers, protocol, cmp.Or(user, "-")})
-		}
-		if *asJSON {
-			failures = append(failures, command.WriteJSON(env.Stdout, objects))
-		} else {
-			command.WriteTable(env.Stdout, []string{"PROFILE", "ADDRESS", "PROTOCOL", "USER"}, rows)
-		}
-		return errors.Join(failures...)
-	})
+			current, err := inUse(p)
+			failures, objects := []error{err}, []map[string]any{}
+			var rows [][]string
+			for _, name := range names {
+				props, err := p.Load(name)
+				failures = append(failures, err)
+				login, _ := auth.ParseJAAS(props["sasl.jaas.config"]) // without one there is no user
+				servers, user := props["bootstrap.servers"], login.Options["username"]
+				protocol := cmp.Or(props["security.protocol"], "PLAINTEXT")
+				objects = append(objects, map[string]any{
+					"name": name, "current": name == current, "bootstrapServers": servers, "protocol": protocol, "user": user,
+				})
+				if name == current {
+					name += " *"
+				}
+				rows = append(rows, []string{name, servers, protocol, cmp.Or(user, "-")})
+			}
+			if *asJSON {
+				failures = append(failures, command.WriteJSON(env.Stdout, objects))
+			} else {
+				command.WriteTable(env.Stdout, []string{"PROFILE", "ADDRESS", "PROTOCOL", "USER"}, rows)
+			}
+			return errors.Join(failures...)
+		})
+	}
+	return c
 }
 
 // public matches the keys whose values are shown.
 var public = regexp.MustCompile(`^(bootstrap\.servers|client\.id|acks|retries|config\.providers|admin\.username|sasl\.kerberos\.service\.name)$` +
 	`|\.(protocol|protocols|mechanism|location|file|type|class|algorithm|ms|bytes|size|memory|idempotence)$`)
 
-func show(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire profile show", showAbout)
-	asJSON := c.JSONFlag()
-	words, ok, code := c.ParseWords(args, 0, 1, "a profile")
-	if !ok {
-		return code
+func show(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "show [PROFILE]",
+		Short:             "show a profile without its secrets",
+		Long:              showAbout,
+		Example:           "  quire profile show prod",
+		Args:              command.Args(0, 1, "a profile"),
+		ValidArgsFunction: command.ByPosition(connect.CompleteProfiles),
 	}
-	return withProfiles(c, func(p connect.Profiles) error {
-		name, err := inUse(p)
-		if len(words) == 1 {
-			name = words[0]
-		} else if err != nil || name == "" {
-			return cmp.Or(err, errors.New("no profile is in use; name one of quire profile list"))
-		}
-		props, err := p.Load(name)
-		if err != nil {
-			return err
-		}
-		var rows [][]string
-		for _, key := range slices.Sorted(maps.Keys(props)) {
-			if !public.MatchString(key) {
-				props[key] = "(hidden)"
+	asJSON := command.JSONFlag(c)
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		return withProfiles(func(p connect.Profiles) error {
+			name, err := inUse(p)
+			if len(words) == 1 {
+				name = words[0]
+			} else if err != nil || name == "" {
+				return cmp.Or(err, errors.New("no profile is in use; name one of quire profile list"))
 			}
-			rows = append(rows, []string{key, props[key]})
-		}
-		path, _ := p.Path(name) // Load has checked the name
-		if *asJSON {
-			return command.WriteJSON(env.Stdout, map[string]any{"name": name, "file": path, "properties": props})
-		}
-		fmt.Fprintf(env.Stdout, "Profile %s is in %s.\n\n", name, command.Printable(path))
-		command.WriteTable(env.Stdout, []string{"KEY", "VALUE"}, rows)
-		return nil
-	})
+			props, err := p.Load(name)
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, key := range slices.Sorted(maps.Keys(props)) {
+				if !public.MatchString(key) {
+					props[key] = "(hidden)"
+				}
+				rows = append(rows, []string{key, props[key]})
+			}
+			path, _ := p.Path(name) // Load has checked the name
+			if *asJSON {
+				return command.WriteJSON(env.Stdout, map[string]any{"name": name, "file": path, "properties": props})
+			}
+			fmt.Fprintf(env.Stdout, "Profile %s is in %s.\n\n", name, command.Printable(path))
+			command.WriteTable(env.Stdout, []string{"KEY", "VALUE"}, rows)
+			return nil
+		})
+	}
+	return c
 }
 
-func remove(env command.Env, args []string) int {
-	ctx := context.Background()
-	c := command.NewParser(env, "quire profile delete", deleteAbout)
-	yes := c.YesFlag()
-	words, ok, code := c.ParseWords(args, 1, 1, "a profile")
-	if !ok {
-		return code
+func remove(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "delete PROFILE",
+		Short:             "delete a profile",
+		Long:              deleteAbout,
+		Example:           "  quire profile delete prod",
+		Args:              command.Args(1, 1, "a profile"),
+		ValidArgsFunction: command.ByPosition(connect.CompleteProfiles),
 	}
-	name := words[0]
-	return withProfiles(c, func(p connect.Profiles) error {
-		path, err := p.Path(name)
-		if err != nil {
-			return err
-		}
-		if _, err := os.Lstat(path); err != nil { // an unreadable profile can still be deleted
-			_, why := p.Load(name)
-			return cmp.Or(why, err)
-		}
-		if err := command.Confirm(ctx, env, "Delete profile "+name+" with its credentials?", *yes); err != nil {
-			return err
-		}
-		if err := os.Remove(path); err != nil {
-			return err
-		}
-		fmt.Fprintf(env.Stdout, "Deleted profile %s.\n", name)
-		if current, err := p.Current(); err != nil || current != name {
-			return err
-		}
-		return useNone(env, p)
-	})
+	yes := command.YesFlag(c)
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		ctx := context.Background()
+		name := words[0]
+		return withProfiles(func(p connect.Profiles) error {
+			path, err := p.Path(name)
+			if err != nil {
+				return err
+			}
+			if _, err := os.Lstat(path); err != nil { // an unreadable profile can still be deleted
+				_, why := p.Load(name)
+				return cmp.Or(why, err)
+			}
+			if err := command.Confirm(ctx, env, "Delete profile "+name+" with its credentials?", *yes); err != nil {
+				return err
+			}
+			if err := os.Remove(path); err != nil {
+				return err
+			}
+			fmt.Fprintf(env.Stdout, "Deleted profile %s.\n", name)
+			if current, err := p.Current(); err != nil || current != name {
+				return err
+			}
+			return useNone(env, p)
+		})
+	}
+	return c
 }
 
 // writePrivate replaces a file with one of mode 0600.

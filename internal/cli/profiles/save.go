@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -19,16 +21,12 @@ import (
 	"github.com/quire-log/quire/internal/serde"
 )
 
-const saveAbout = `Example:
-  quire profile save local --command-config secure/client.properties --use
-  quire profile save prod --bootstrap-server kafka.example.com:9092 --tls --user shop
-
-Usage: quire profile save NAME [--bootstrap-server HOST:PORT] [--command-config FILE]
-
-Saves a connection as a client properties file that only you can read. Relative paths in it are made absolute.
+const saveAbout = `Saves a connection as a client properties file that only you can read. Relative paths in it are made absolute.
 Profiles are in QUIRE_PROFILE_DIR, by default ~/.config/quire/profiles on Linux.
-A profile's credentials are used only with the addresses that it was saved with.
-`
+A profile's credentials are used only with the addresses that it was saved with.`
+
+const saveExample = `  quire profile save local --command-config secure/client.properties --use
+  quire profile save prod --bootstrap-server kafka.example.com:9092 --tls --user shop`
 
 // loginModules are the mechanisms with a password.
 var loginModules = map[string]string{
@@ -37,86 +35,93 @@ var loginModules = map[string]string{
 	"PLAIN":         "org.apache.kafka.common.security.plain.PlainLoginModule",
 }
 
-func save(env command.Env, args []string) int {
-	ctx := context.Background()
-	c := command.NewParser(env, "quire profile save", saveAbout)
-	servers := c.Flags.String("bootstrap-server", "", "`HOST:PORT` of one or more brokers, with commas")
-	file := c.Flags.String("command-config", "", "copy the client properties of `FILE`")
-	useTLS := c.Flags.Bool("tls", false, "connect with TLS, and trust the system's certificate authorities")
-	ca := c.Flags.String("ca", "", "connect with TLS, and trust the certificates in this PEM `FILE`")
-	user := c.Flags.String("user", "", "log in as `NAME`, and ask for the password")
-	mechanism := c.Flags.String("mechanism", "", "the `MECHANISM` of --user: SCRAM-SHA-512 (the default), SCRAM-SHA-256 or PLAIN")
-	command.Offer(c.Flags, "mechanism", "SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN")
-	registry := c.Flags.String("schema-registry", "", "the `URL` of a schema registry, for quire consume and quire produce")
-	fromStdin, yes := c.PasswordStdinFlag(), c.YesFlag()
-	current := c.Flags.Bool("use", false, "also make it the profile in use")
-	words, ok, code := c.ParseWords(args, 1, 1, "a name")
-	switch *mechanism = strings.ToUpper(*mechanism); {
-	case !ok:
-		return code
-	case *servers == "" && *file == "":
-		return c.UsageError("expected --bootstrap-server or --command-config")
-	case *user == "" && (*fromStdin || *mechanism != ""):
-		return c.UsageError("--password-stdin and --mechanism need --user")
-	case *mechanism != "" && loginModules[*mechanism] == "":
-		return c.UsageError("no mechanism %q; others than these need --command-config", *mechanism)
+func save(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "save NAME [--bootstrap-server HOST:PORT] [--command-config FILE]",
+		Short:   "save a cluster's address and credentials under a name",
+		Long:    saveAbout,
+		Example: saveExample,
+		Args:    command.Args(1, 1, "a name"),
 	}
-	name := words[0]
-	return withProfiles(c, func(p connect.Profiles) error {
-		path, err := p.Path(name)
-		if err != nil {
-			return err
+	servers := c.Flags().String("bootstrap-server", "", "`HOST:PORT` of one or more brokers, with commas")
+	file := c.Flags().String("command-config", "", "copy the client properties of `FILE`")
+	useTLS := c.Flags().Bool("tls", false, "connect with TLS, and trust the system's certificate authorities")
+	ca := c.Flags().String("ca", "", "connect with TLS, and trust the certificates in this PEM `FILE`")
+	user := c.Flags().String("user", "", "log in as `NAME`, and ask for the password")
+	mechanism := c.Flags().String("mechanism", "", "the `MECHANISM` of --user: SCRAM-SHA-512 (the default), SCRAM-SHA-256 or PLAIN")
+	command.Offer(c.Flags(), "mechanism", "SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN")
+	registry := c.Flags().String("schema-registry", "", "the `URL` of a schema registry, for quire consume and quire produce")
+	fromStdin, yes := command.PasswordStdinFlag(c), command.YesFlag(c)
+	current := c.Flags().Bool("use", false, "also make it the profile in use")
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		ctx := context.Background()
+		*mechanism = strings.ToUpper(*mechanism)
+		switch {
+		case *servers == "" && *file == "":
+			return command.Usagef("expected --bootstrap-server or --command-config")
+		case *user == "" && (*fromStdin || *mechanism != ""):
+			return command.Usagef("--password-stdin and --mechanism need --user")
+		case *mechanism != "" && loginModules[*mechanism] == "":
+			return command.Usagef("no mechanism %q; others than these need --command-config", *mechanism)
 		}
-		props := client.Properties{}
-		if *file != "" {
-			if props, err = client.ReadProperties(*file); err != nil {
-				return err
-			}
-		}
-		if props["bootstrap.servers"] = cmp.Or(*servers, props["bootstrap.servers"]); props["bootstrap.servers"] == "" {
-			return fmt.Errorf("%s has no bootstrap.servers: add --bootstrap-server", *file)
-		}
-		if *ca != "" {
-			props["ssl.truststore.type"], props["ssl.truststore.location"] = "PEM", *ca
-			delete(props, "ssl.truststore.password")
-			delete(props, "ssl.truststore.certificates")
-		}
-		if *registry != "" {
-			if err := setRegistry(props, *registry); err != nil {
-				return err
-			}
-		}
-		if _, err := os.Stat(path); err == nil {
-			if err := command.Confirm(ctx, env, "Replace profile "+name+"?", *yes); err != nil {
-				return err
-			}
-		}
-		if *user != "" {
-			password, err := command.ReadPassword(ctx, env, *fromStdin, "Password of "+*user+": ")
+		name := words[0]
+		return withProfiles(func(p connect.Profiles) error {
+			path, err := p.Path(name)
 			if err != nil {
 				return err
 			}
-			setLogin(props, *mechanism, *user, password)
-		}
-		if *user != "" || *useTLS || *ca != "" {
-			setProtocol(props, *useTLS || *ca != "", *user != "")
-		}
-		if err := errors.Join(makeAbsolute(props), connect.Check(props)); err != nil {
-			return err
-		}
-		var text strings.Builder
-		for _, key := range slices.Sorted(maps.Keys(props)) {
-			text.WriteString(config.FormatProperty(key, props[key]))
-		}
-		if err := writePrivate(path, text.String()); err != nil {
-			return err
-		}
-		if *current {
-			return makeCurrent(env, p, name)
-		}
-		fmt.Fprintf(env.Stdout, "Saved profile %s. Choose it with --profile %[1]s, or with quire profile use %[1]s.\n", name)
-		return nil
-	})
+			props := client.Properties{}
+			if *file != "" {
+				if props, err = client.ReadProperties(*file); err != nil {
+					return err
+				}
+			}
+			if props["bootstrap.servers"] = cmp.Or(*servers, props["bootstrap.servers"]); props["bootstrap.servers"] == "" {
+				return fmt.Errorf("%s has no bootstrap.servers: add --bootstrap-server", *file)
+			}
+			if *ca != "" {
+				props["ssl.truststore.type"], props["ssl.truststore.location"] = "PEM", *ca
+				delete(props, "ssl.truststore.password")
+				delete(props, "ssl.truststore.certificates")
+			}
+			if *registry != "" {
+				if err := setRegistry(props, *registry); err != nil {
+					return err
+				}
+			}
+			if _, err := os.Stat(path); err == nil {
+				if err := command.Confirm(ctx, env, "Replace profile "+name+"?", *yes); err != nil {
+					return err
+				}
+			}
+			if *user != "" {
+				password, err := command.ReadPassword(ctx, env, *fromStdin, "Password of "+*user+": ")
+				if err != nil {
+					return err
+				}
+				setLogin(props, *mechanism, *user, password)
+			}
+			if *user != "" || *useTLS || *ca != "" {
+				setProtocol(props, *useTLS || *ca != "", *user != "")
+			}
+			if err := errors.Join(makeAbsolute(props), connect.Check(props)); err != nil {
+				return err
+			}
+			var text strings.Builder
+			for _, key := range slices.Sorted(maps.Keys(props)) {
+				text.WriteString(config.FormatProperty(key, props[key]))
+			}
+			if err := writePrivate(path, text.String()); err != nil {
+				return err
+			}
+			if *current {
+				return makeCurrent(env, p, name)
+			}
+			fmt.Fprintf(env.Stdout, "Saved profile %s. Choose it with --profile %[1]s, or with quire profile use %[1]s.\n", name)
+			return nil
+		})
+	}
+	return c
 }
 
 // setRegistry names the schema registry. It refuses to replace another one, whose login would then go to this one.

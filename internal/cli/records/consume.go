@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -26,16 +27,8 @@ import (
 	"github.com/quire-log/quire/internal/command"
 )
 
-const consumeAbout = `Example:
-  quire consume orders
-  quire consume orders --from 1h --show time,key,value
-  quire consume orders --key user-42 --header source=shop
-  quire consume orders --from -10 --follow --json
-  quire consume orders --schema-registry http://localhost:8081 --where 'total > 20'
-
-Usage: quire consume TOPIC
-
-Prints the values of a topic's committed records, up to its present end. A terminal is shown control characters as escapes.
+const consumeAbout = `Prints the values of a topic's committed records, up to its present end.
+A terminal is shown control characters as escapes.
 POSITION is start, end, an offset, -N for the last N offsets of each partition, a time such as 2026-01-31T12:00:00Z, or an
 age such as 1h. With --group it continues at the group's offsets, commits what it printed, and follows; --from then applies
 only to partitions without a committed offset.
@@ -44,8 +37,13 @@ On a terminal, or with a schema registry, it prints Avro, Protobuf, MessagePack,
 it prints the bytes as they are, unless --format is given.
 
 A record must pass all filters that are given. A key or a value that is not text is also tested in its decoded form.
-When it follows, the command waits for records without a limit, unless --timeout is given.
-`
+When it follows, the command waits for records without a limit, unless --timeout is given.`
+
+const consumeExample = `  quire consume orders
+  quire consume orders --from 1h --show time,key,value
+  quire consume orders --key user-42 --header source=shop
+  quire consume orders --from -10 --follow --json
+  quire consume orders --schema-registry http://localhost:8081 --where 'total > 20'`
 
 // recordFields are the words of --show.
 var recordFields = []string{"topic", "partition", "offset", "time", "headers", "key", "value"}
@@ -69,72 +67,79 @@ type reading struct {
 }
 
 // Consume is `quire consume`.
-func Consume(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire consume", consumeAbout)
-	conn, r := connect.FlagsWithStepTimeout(c), &reading{escape: command.IsTerminal(env.Stdout)}
-	from := c.Flags.String("from", "start", "begin at `POSITION`; end implies --follow")
-	until := c.Flags.String("until", "", "stop before `POSITION`")
-	c.Flags.BoolVarP(&r.follow, "follow", "f", false, "wait for new records")
-	c.Flags.Int64VarP(&r.most, "count", "n", 0, "stop after `N` records")
-	c.Flags.StringVarP(&r.group, "group", "g", "", "read as a member of `GROUP`")
-	c.Flags.Int32SliceVarP(&r.partitions, "partition", "p", nil, "read only partition `N`; may be repeated")
-	c.Flags.Lookup("partition").DefValue = "" // the help then shows no default
-	c.Flags.StringSliceVar(&r.fields, "show", []string{"value"}, "print these `FIELDS` with tabs between: "+strings.Join(recordFields, ","))
-	c.Flags.BoolVar(&r.asJSON, "json", false, "print one JSON object for each record")
-	c.Flags.BoolVar(&r.uncommitted, "uncommitted", false, "include the records of open and aborted transactions")
-	command.Offer(c.Flags, "from", "start", "end")
-	command.Offer(c.Flags, "show", recordFields...)
-	r.decoder.define(c.Flags)
-	words, ok, code := c.ParseWords(args, 1, 1, "a topic")
-	if !ok {
-		return code
+func Consume(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "consume TOPIC",
+		Short:             "print the records of a topic",
+		Long:              consumeAbout,
+		Example:           consumeExample,
+		Args:              command.Args(1, 1, "a topic"),
+		ValidArgsFunction: command.ByPosition(connect.CompleteTopics),
 	}
-	r.topic = words[0]
-	var err error
-	if r.from, err = parsePosition(*from); err != nil {
-		return c.UsageError("--from: %v", err)
-	}
-	if err := r.decoder.check(c.Flags); err != nil {
-		return c.UsageError("%v", err)
-	}
-	r.until = position{kind: fromEnd}
-	if c.Flags.Changed("until") {
-		if r.until, err = parsePosition(*until); err != nil {
-			return c.UsageError("--until: %v", err)
+	conn, r := connect.FlagsWithStepTimeout(c), &reading{}
+	from := c.Flags().String("from", "start", "begin at `POSITION`; end implies --follow")
+	until := c.Flags().String("until", "", "stop before `POSITION`")
+	c.Flags().BoolVarP(&r.follow, "follow", "f", false, "wait for new records")
+	c.Flags().Int64VarP(&r.most, "count", "n", 0, "stop after `N` records")
+	c.Flags().StringVarP(&r.group, "group", "g", "", "read as a member of `GROUP`")
+	c.Flags().Int32SliceVarP(&r.partitions, "partition", "p", nil, "read only partition `N`; may be repeated")
+	c.Flags().Lookup("partition").DefValue = "" // the help then shows no default
+	c.Flags().StringSliceVar(&r.fields, "show", []string{"value"},
+		"print these `FIELDS` with tabs between: "+strings.Join(recordFields, ","))
+	c.Flags().BoolVar(&r.asJSON, "json", false, "print one JSON object for each record")
+	c.Flags().BoolVar(&r.uncommitted, "uncommitted", false, "include the records of open and aborted transactions")
+	command.Offer(c.Flags(), "from", "start", "end")
+	command.Offer(c.Flags(), "show", recordFields...)
+	r.decoder.define(c.Flags())
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		r.topic, r.escape = words[0], command.IsTerminal(env.Stdout)
+		var err error
+		if r.from, err = parsePosition(*from); err != nil {
+			return command.Usagef("--from: %v", err)
 		}
-	}
-	r.follow = r.follow || r.group != "" || r.from == position{kind: fromEnd}
-	for _, field := range r.fields {
-		if !slices.Contains(recordFields, field) {
-			return c.UsageError("--show has no field %q%s", field, command.DidYouMean(recordFields, field))
+		if err := r.decoder.check(c.Flags()); err != nil {
+			return command.Usagef("%v", err)
 		}
+		r.until = position{kind: fromEnd}
+		if c.Flags().Changed("until") {
+			if r.until, err = parsePosition(*until); err != nil {
+				return command.Usagef("--until: %v", err)
+			}
+		}
+		r.follow = r.follow || r.group != "" || r.from == position{kind: fromEnd}
+		for _, field := range r.fields {
+			if !slices.Contains(recordFields, field) {
+				return command.Usagef("--show has no field %q%s", field, command.DidYouMean(recordFields, field))
+			}
+		}
+		fromOffset := r.from.kind != atTime && r.from.n != 0
+		switch {
+		case c.Flags().Changed("count") && r.most < 1:
+			return command.Usagef("--count must be at least 1")
+		case c.Flags().Changed("group") && r.group == "":
+			return command.Usagef("--group is empty")
+		case slices.ContainsFunc(r.partitions, isNegative):
+			return command.Usagef("--partition is negative")
+		case r.asJSON && c.Flags().Changed("show"):
+			return command.Usagef("give either --json or --show")
+		case r.follow && c.Flags().Changed("until"):
+			return command.Usagef("--until does not go with --follow, --group or --from end")
+		case r.group != "" && (r.partitions != nil || fromOffset):
+			return command.Usagef("a group chooses its partitions and offsets; quire group reset moves it")
+		case r.most == 0:
+			r.most = -1
+		}
+		r.notes = io.Discard
+		if env.Terminal || command.IsTerminal(env.Stderr) {
+			r.notes = env.Stderr
+		}
+		var timeoutGiven bool
+		if r.timeout, timeoutGiven = conn.Timeout(); r.follow && !timeoutGiven {
+			r.timeout = math.MaxInt64
+		}
+		return conn.Run(func(ctx context.Context, a *client.Admin) error { return r.run(ctx, env, a) })
 	}
-	fromOffset := r.from.kind != atTime && r.from.n != 0
-	switch {
-	case c.Flags.Changed("count") && r.most < 1:
-		return c.UsageError("--count must be at least 1")
-	case c.Flags.Changed("group") && r.group == "":
-		return c.UsageError("--group is empty")
-	case slices.ContainsFunc(r.partitions, isNegative):
-		return c.UsageError("--partition is negative")
-	case r.asJSON && c.Flags.Changed("show"):
-		return c.UsageError("give either --json or --show")
-	case r.follow && c.Flags.Changed("until"):
-		return c.UsageError("--until does not go with --follow, --group or --from end")
-	case r.group != "" && (r.partitions != nil || fromOffset):
-		return c.UsageError("a group chooses its partitions and offsets; quire group reset moves it")
-	case r.most == 0:
-		r.most = -1
-	}
-	r.notes = io.Discard
-	if env.Terminal || command.IsTerminal(env.Stderr) {
-		r.notes = env.Stderr
-	}
-	var timeoutGiven bool
-	if r.timeout, timeoutGiven = conn.Timeout(); r.follow && !timeoutGiven {
-		r.timeout = math.MaxInt64
-	}
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error { return r.run(ctx, env, a) })
+	return c
 }
 
 func (r *reading) run(ctx context.Context, env command.Env, a *client.Admin) error {

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,17 +31,13 @@ import (
 	"github.com/quire-log/quire/internal/command"
 )
 
-const produceAbout = `Example:
-  echo hello | quire produce greetings
+const produceAbout = `Writes each line of standard input that is not empty as a record, and waits until all in-sync replicas have it.
+The topic must exist. Keys go to the same partitions as with Kafka's producer. It stops at the first failure.`
+
+const produceExample = `  echo hello | quire produce greetings
   quire produce orders --key-separator : <orders.txt
   quire produce orders --subject orders-value --schema-registry http://localhost:8081 <orders.jsonl
-  quire consume orders --json | quire produce orders-copy --json
-
-Usage: quire produce TOPIC
-
-Writes each line of standard input that is not empty as a record, and waits until all in-sync replicas have it.
-The topic must exist. Keys go to the same partitions as with Kafka's producer. It stops at the first failure.
-`
+  quire consume orders --json | quire produce orders-copy --json`
 
 // recordBytesMax bounds a record, whatever its topic allows.
 const recordBytesMax = 256 << 20
@@ -68,70 +65,76 @@ type feed struct {
 }
 
 // Produce is `quire produce`.
-func Produce(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire produce", produceAbout)
+func Produce(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "produce TOPIC",
+		Short:             "write lines of standard input to a topic",
+		Long:              produceAbout,
+		Example:           produceExample,
+		Args:              command.Args(1, 1, "a topic"),
+		ValidArgsFunction: command.ByPosition(connect.CompleteTopics),
+	}
 	conn, f := connect.FlagsWithStepTimeout(c), &feed{stderr: env.Stderr}
-	key := c.Flags.StringP("key", "k", "", "give every record this `KEY`")
-	c.Flags.StringVarP(&f.separator, "key-separator", "K", "", "the key is what precedes `TEXT` in each line; \\t is a tab")
-	headers := c.Flags.StringArrayP("header", "H", nil, "add the header `KEY=VALUE`; may be repeated")
-	c.Flags.Int32VarP(&f.partition, "partition", "p", 0, "write to partition `N`")
-	c.Flags.BoolVar(&f.asJSON, "json", false, "read the lines of quire consume --json: keys, values, headers and timestamps")
-	c.Flags.BoolVar(&f.whole, "whole", false, "write all input as one record, byte for byte")
-	c.Flags.BoolVar(&f.tombstone, "tombstone", false, "write a null value for --key, or else for the key in each line")
-	codec := c.Flags.StringP("compression", "z", "", "compress with `CODEC`: gzip, snappy, lz4 or zstd")
-	command.Offer(c.Flags, "compression", codecs...)
-	f.encoder.define(c.Flags)
-	words, ok, code := c.ParseWords(args, 1, 1, "a topic")
-	if !ok {
-		return code
-	}
-	f.topic, f.separator = words[0], strings.ReplaceAll(f.separator, `\t`, "\t")
-	for _, exclusive := range [][]string{
-		{"key", "key-separator", "json"}, {"key-separator", "json", "whole", "tombstone"}, {"json", "subject"}, {"json", "key-subject"},
-	} {
-		if given := slices.DeleteFunc(exclusive, func(name string) bool { return !c.Flags.Changed(name) }); len(given) > 1 {
-			return c.UsageError("give either --%s or --%s", given[0], given[1])
+	key := c.Flags().StringP("key", "k", "", "give every record this `KEY`")
+	c.Flags().StringVarP(&f.separator, "key-separator", "K", "", "the key is what precedes `TEXT` in each line; \\t is a tab")
+	headers := c.Flags().StringArrayP("header", "H", nil, "add the header `KEY=VALUE`; may be repeated")
+	c.Flags().Int32VarP(&f.partition, "partition", "p", 0, "write to partition `N`")
+	c.Flags().BoolVar(&f.asJSON, "json", false, "read the lines of quire consume --json: keys, values, headers and timestamps")
+	c.Flags().BoolVar(&f.whole, "whole", false, "write all input as one record, byte for byte")
+	c.Flags().BoolVar(&f.tombstone, "tombstone", false, "write a null value for --key, or else for the key in each line")
+	codec := c.Flags().StringP("compression", "z", "", "compress with `CODEC`: gzip, snappy, lz4 or zstd")
+	command.Offer(c.Flags(), "compression", codecs...)
+	f.encoder.define(c.Flags())
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		f.topic, f.separator = words[0], strings.ReplaceAll(f.separator, `\t`, "\t")
+		for _, exclusive := range [][]string{
+			{"key", "key-separator", "json"}, {"key-separator", "json", "whole", "tombstone"}, {"json", "subject"}, {"json", "key-subject"},
+		} {
+			if given := slices.DeleteFunc(exclusive, func(name string) bool { return !c.Flags().Changed(name) }); len(given) > 1 {
+				return command.Usagef("give either --%s or --%s", given[0], given[1])
+			}
 		}
-	}
-	switch {
-	case f.partition < 0:
-		return c.UsageError("--partition is negative")
-	case c.Flags.Changed("key-separator") && f.separator == "":
-		return c.UsageError("--key-separator is empty")
-	case *codec != "" && !slices.Contains(codecs, *codec):
-		return c.UsageError("no compression %q", *codec)
-	case c.Flags.Changed("subject") && f.encoder.valueSubject == "", c.Flags.Changed("key-subject") && f.encoder.keySubject == "":
-		return c.UsageError("the subject is empty")
-	case f.encoder.message != "" && f.encoder.valueSubject == "":
-		return c.UsageError("--message needs --subject")
-	case !c.Flags.Changed("partition"):
-		f.partition = -1
-	}
-	if c.Flags.Changed("key") {
-		f.key = []byte(*key)
-	}
-	for _, header := range *headers {
-		name, value, ok := strings.Cut(header, "=")
-		if !ok {
-			return c.UsageError("expected --header KEY=VALUE, got %q", header)
+		switch {
+		case f.partition < 0:
+			return command.Usagef("--partition is negative")
+		case c.Flags().Changed("key-separator") && f.separator == "":
+			return command.Usagef("--key-separator is empty")
+		case *codec != "" && !slices.Contains(codecs, *codec):
+			return command.Usagef("no compression %q", *codec)
+		case c.Flags().Changed("subject") && f.encoder.valueSubject == "", c.Flags().Changed("key-subject") && f.encoder.keySubject == "":
+			return command.Usagef("the subject is empty")
+		case f.encoder.message != "" && f.encoder.valueSubject == "":
+			return command.Usagef("--message needs --subject")
+		case !c.Flags().Changed("partition"):
+			f.partition = -1
 		}
-		f.headers = append(f.headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
+		if c.Flags().Changed("key") {
+			f.key = []byte(*key)
+		}
+		for _, header := range *headers {
+			name, value, ok := strings.Cut(header, "=")
+			if !ok {
+				return command.Usagef("expected --header KEY=VALUE, got %q", header)
+			}
+			f.headers = append(f.headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
+		}
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			if err := f.encoder.open(ctx, a.Properties); err != nil {
+				return err
+			}
+			p, err := f.open(ctx, a, *codec)
+			if err != nil {
+				return err
+			}
+			defer p.Client.Close()
+			if timeout, given := conn.Timeout(); given {
+				p.Config.DeliveryTimeout, p.Config.MaxBlock = timeout, min(timeout, p.Config.MaxBlock)
+			}
+			deadline.Suspend(ctx) // await bounds the wait for each acknowledgement
+			return f.run(ctx, env, p)
+		})
 	}
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
-		if err := f.encoder.open(ctx, a.Properties); err != nil {
-			return err
-		}
-		p, err := f.open(ctx, a, *codec)
-		if err != nil {
-			return err
-		}
-		defer p.Client.Close()
-		if timeout, given := conn.Timeout(); given {
-			p.Config.DeliveryTimeout, p.Config.MaxBlock = timeout, min(timeout, p.Config.MaxBlock)
-		}
-		deadline.Suspend(ctx) // await bounds the wait for each acknowledgement
-		return f.run(ctx, env, p)
-	})
+	return c
 }
 
 // open makes a producer whose records and batches may be as large as the topic allows.

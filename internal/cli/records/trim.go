@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,17 +17,13 @@ import (
 	"github.com/quire-log/quire/internal/command"
 )
 
-const trimAbout = `Example:
-  quire topic trim orders --before 2026-01-31
-  quire topic trim orders --before 7d --dry-run
-  quire topic trim orders --before 1500 --partition 0
-
-Usage: quire topic trim TOPIC --before POSITION [--dry-run] [--yes]
-
-Shows what it would delete in each partition, asks, and deletes the records before POSITION. That cannot be undone.
+const trimAbout = `Shows what it would delete in each partition, asks, and deletes the records before POSITION. That cannot be undone.
 POSITION is an offset, a time such as 2026-01-31T12:00:00Z, an age such as 7d, -N to keep the last N offsets of each partition,
-or end to delete all records. With a time, each partition then starts at its first record that is not older.
-`
+or end to delete all records. With a time, each partition then starts at its first record that is not older.`
+
+const trimExample = `  quire topic trim orders --before 2026-01-31
+  quire topic trim orders --before 7d --dry-run
+  quire topic trim orders --before 1500 --partition 0`
 
 // A partitionTrim is a row of the plan of `quire topic trim`.
 type partitionTrim struct {
@@ -46,55 +43,61 @@ type trimPlan struct {
 }
 
 // Trim is `quire topic trim`.
-func Trim(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire topic trim", trimAbout)
-	conn, yes, dryRun, asJSON := connect.FlagsWithTimeout(c), c.YesFlag(), c.DryRunFlag(), c.JSONFlag()
-	text := c.Flags.String("before", "", "delete the records before `POSITION`")
-	partitions := c.Flags.Int32SliceP("partition", "p", nil, "trim only partition `N`; may be repeated")
-	c.Flags.Lookup("partition").DefValue = "" // the help then shows no default
-	words, ok, code := c.ParseWords(args, 1, 1, "a topic")
-	if !ok {
-		return code
+func Trim(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "trim TOPIC --before POSITION [--dry-run] [--yes]",
+		Short:             "delete the records before an offset or a time",
+		Long:              trimAbout,
+		Example:           trimExample,
+		Args:              command.Args(1, 1, "a topic"),
+		ValidArgsFunction: command.ByPosition(connect.CompleteTopics),
 	}
-	before, err := parsePosition(*text)
-	switch {
-	case !c.Flags.Changed("before"):
-		return c.UsageError("expected --before with an offset or a time")
-	case err != nil:
-		return c.UsageError("--before: %v", err)
-	case slices.ContainsFunc(*partitions, isNegative):
-		return c.UsageError("--partition is negative")
-	}
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
-		plan, err := planTrim(ctx, a, words[0], *partitions, before)
-		if err != nil {
-			return err
+	conn, yes, dryRun, asJSON := connect.FlagsWithTimeout(c), command.YesFlag(c), command.DryRunFlag(c), command.JSONFlag(c)
+	text := c.Flags().String("before", "", "delete the records before `POSITION`")
+	partitions := c.Flags().Int32SliceP("partition", "p", nil, "trim only partition `N`; may be repeated")
+	c.Flags().Lookup("partition").DefValue = "" // the help then shows no default
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		before, err := parsePosition(*text)
+		switch {
+		case !c.Flags().Changed("before"):
+			return command.Usagef("expected --before with an offset or a time")
+		case err != nil:
+			return command.Usagef("--before: %v", err)
+		case slices.ContainsFunc(*partitions, isNegative):
+			return command.Usagef("--partition is negative")
 		}
-		out := env.Stdout
-		if *asJSON {
-			out = env.Stderr
-		}
-		plan.write(out)
-		switch deleted, _ := plan.totals(); {
-		case deleted == 0:
-			fmt.Fprintln(out, "\nNo record is before that position. Nothing was changed.")
-		case *dryRun:
-			fmt.Fprintf(out, "\nThis would delete %s. Nothing was changed.\n", plan.amount())
-		default:
-			question := fmt.Sprintf("Delete %s of %s from %s?", plan.amount(), plan.Topic, a.Address())
-			if err := command.Confirm(ctx, env, question, *yes); err != nil {
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			plan, err := planTrim(ctx, a, words[0], *partitions, before)
+			if err != nil {
 				return err
 			}
-			if err := plan.apply(ctx, a); err != nil {
-				return err
+			out := env.Stdout
+			if *asJSON {
+				out = env.Stderr
 			}
-			fmt.Fprintf(out, "\nDeleted %s of %s.\n", plan.amount(), plan.Topic)
-		}
-		if *asJSON {
-			return command.WriteJSON(env.Stdout, plan)
-		}
-		return nil
-	})
+			plan.write(out)
+			switch deleted, _ := plan.totals(); {
+			case deleted == 0:
+				fmt.Fprintln(out, "\nNo record is before that position. Nothing was changed.")
+			case *dryRun:
+				fmt.Fprintf(out, "\nThis would delete %s. Nothing was changed.\n", plan.amount())
+			default:
+				question := fmt.Sprintf("Delete %s of %s from %s?", plan.amount(), plan.Topic, a.Address())
+				if err := command.Confirm(ctx, env, question, *yes); err != nil {
+					return err
+				}
+				if err := plan.apply(ctx, a); err != nil {
+					return err
+				}
+				fmt.Fprintf(out, "\nDeleted %s of %s.\n", plan.amount(), plan.Topic)
+			}
+			if *asJSON {
+				return command.WriteJSON(env.Stdout, plan)
+			}
+			return nil
+		})
+	}
+	return c
 }
 
 func planTrim(ctx context.Context, a *client.Admin, topic string, only []int32, before position) (*trimPlan, error) {

@@ -7,21 +7,17 @@ import (
 	"io"
 	"path/filepath"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
-const about = `Example:
-  quire repair data
-
-Usage: quire repair DIR... [--cluster-id ID] [--node-id N] [--dry-run] [--yes]
-
-Repairs the log directories of a stopped node that cannot repair itself. One of them must hold the metadata log.
+const about = `Repairs the log directories of a stopped node that cannot repair itself. One of them must hold the metadata log.
 It writes a missing or damaged meta.properties or partition.metadata again, from the metadata log and the other directories.
 On a single node, it cuts a damaged metadata log before the damage. The command shows what it would change, and asks.
-Exit code: 0 done, 1 refused or failed, 2 usage error.
-`
+Exit code: 0 done, 1 refused or failed, 2 usage error.`
 
 // A step is one change.
 type step struct {
@@ -42,26 +38,29 @@ func (p *plan) add(apply func() error, format string, args ...any) {
 	p.steps = append(p.steps, step{fmt.Sprintf(format, args...), apply})
 }
 
-// Run is `quire repair`.
-func Run(env command.Env, args []string) int {
-	ctx := context.Background()
-	c := command.NewParser(env, "quire repair", about)
-	clusterID := c.Flags.String("cluster-id", "", "the cluster's `ID`, if no directory has it any longer")
-	nodeID := c.Flags.Int32("node-id", -1, "the node's id `N`, if no directory has it any longer")
-	dryRun := c.Flags.Bool("dry-run", false, "show the changes, and make none")
-	yes := c.Flags.BoolP("yes", "y", false, "do not ask")
-	dirs, ok, code := c.Parse(args)
-	if !ok {
-		return code
+// Command is `quire repair`.
+func Command(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "repair DIR... [--cluster-id ID] [--node-id N] [--dry-run] [--yes]",
+		Short:             "rewrite a damaged meta.properties or partition.metadata, or cut a damaged metadata log",
+		Long:              about,
+		Example:           "  quire repair data",
+		Args:              command.ArgsOr(cobra.MinimumNArgs(1), "expected a directory"),
+		ValidArgsFunction: command.CompleteFiles,
 	}
-	if len(dirs) == 0 {
-		return c.UsageError("expected a directory")
+	clusterID := c.Flags().String("cluster-id", "", "the cluster's `ID`, if no directory has it any longer")
+	nodeID := c.Flags().Int32("node-id", -1, "the node's id `N`, if no directory has it any longer")
+	dryRun := c.Flags().Bool("dry-run", false, "show the changes, and make none")
+	yes := c.Flags().BoolP("yes", "y", false, "do not ask")
+	c.RunE = func(_ *cobra.Command, dirs []string) error {
+		ctx := context.Background()
+		p := &plan{fs: vfs.OS(), out: env.Stdout, given: logdir.Meta{ClusterID: *clusterID, NodeID: *nodeID}}
+		for _, dir := range dirs {
+			p.dirs = append(p.dirs, filepath.ToSlash(filepath.Clean(dir)))
+		}
+		return p.run(ctx, env, *dryRun, *yes)
 	}
-	p := &plan{fs: vfs.OS(), out: env.Stdout, given: logdir.Meta{ClusterID: *clusterID, NodeID: *nodeID}}
-	for _, dir := range dirs {
-		p.dirs = append(p.dirs, filepath.ToSlash(filepath.Clean(dir)))
-	}
-	return c.Exit(p.run(ctx, env, *dryRun, *yes))
+	return c
 }
 
 func (p *plan) run(ctx context.Context, env command.Env, dryRun, yes bool) (err error) {

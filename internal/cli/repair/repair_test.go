@@ -29,9 +29,9 @@ type machine struct {
 func newStoppedMachine(t *testing.T) *machine {
 	m := &machine{T: t, dir: t.TempDir()}
 	must.Succeed(t, m.start())
-	m.ask(topics.Create, "", "orders")
-	m.ask(records.Produce, "a\nb\nc\n", "orders")
-	m.ask(topics.Create, "", "later")
+	m.ask(clitest.Func(topics.Create, "topic"), "", "orders")
+	m.ask(clitest.Func(records.Produce), "a\nb\nc\n", "orders")
+	m.ask(clitest.Func(topics.Create, "topic"), "", "later")
 	m.stop()
 	return m
 }
@@ -103,7 +103,8 @@ func TestMetaPropertiesComeBackFromTheirCopy(t *testing.T) {
 		"flipped": func(b []byte) []byte { b[len(b)-3] ^= 1; return b },
 	} {
 		m.damage("meta.properties", change)
-		if code, out, _ := clitest.Run(verify.Run, "", m.dir); code != command.ExitFailure || !strings.Contains(out, "meta.properties: ") {
+		code, out, _ := clitest.Run(clitest.Func(verify.Command), "", m.dir)
+		if code != command.ExitFailure || !strings.Contains(out, "meta.properties: ") {
 			t.Errorf("%s: quire verify exits with %d:\n%s", name, code, out)
 		}
 		must.Succeed(t, m.start())
@@ -129,7 +130,7 @@ func TestMetaPropertiesWithoutACopy(t *testing.T) {
 	}
 	must.Succeed(t, m.start())
 	defer m.stop()
-	m.expectText(m.ask(records.Consume, "", "orders"), "a\nb\nc\n")
+	m.expectText(m.ask(clitest.Func(records.Consume), "", "orders"), "a\nb\nc\n")
 	m.expectText(m.repair(1, "--yes"), "stop the node first")
 }
 
@@ -137,20 +138,20 @@ func TestPartitionMetadataOfTheOnlyReplica(t *testing.T) {
 	m := newStoppedMachine(t)
 	m.damage("orders-0/partition.metadata", halved)
 	must.Succeed(t, m.start())
-	m.expectText(m.ask(cluster.Status, ""), "`quire repair "+m.dir+"`")
+	m.expectText(m.ask(clitest.Func(cluster.Status, "cluster"), ""), "`quire repair "+m.dir+"`")
 	m.stop()
 	m.repair(0, "--yes")
 	m.expectText(m.repair(0), "Nothing to repair")
 	must.Succeed(t, m.start())
 	defer m.stop()
-	m.expectText(m.ask(records.Consume, "", "orders"), "a\nb\nc\n")
-	m.expectText(m.ask(cluster.Status, ""), "Nothing needs attention")
+	m.expectText(m.ask(clitest.Func(records.Consume), "", "orders"), "a\nb\nc\n")
+	m.expectText(m.ask(clitest.Func(cluster.Status, "cluster"), ""), "Nothing needs attention")
 }
 
 func TestCutMetadataLogIsALossUntilItIsAcknowledged(t *testing.T) {
 	m := newStoppedMachine(t)
 	must.Succeed(t, m.start())
-	m.ask(records.Produce, "d\n", "orders") // in a leader epoch that the cut forgets
+	m.ask(clitest.Func(records.Produce), "d\n", "orders") // in a leader epoch that the cut forgets
 	m.stop()
 	m.damage("__cluster_metadata-0/00000000000000000000.log", func(b []byte) []byte {
 		b[strings.Index(string(b), "later")] ^= 1
@@ -159,21 +160,21 @@ func TestCutMetadataLogIsALossUntilItIsAcknowledged(t *testing.T) {
 	m.expectRefusal("")
 	m.expectText(m.repair(0, "--yes"), "Cut ", "is lost")
 	must.Succeed(t, m.start())
-	m.ask(records.Produce, "e\n", "orders")
-	m.expectText(m.ask(records.Consume, "", "orders"), "a\nb\nc\nd\ne\n")
+	m.ask(clitest.Func(records.Produce), "e\n", "orders")
+	m.expectText(m.ask(clitest.Func(records.Consume), "", "orders"), "a\nb\nc\nd\ne\n")
 	m.stop()
 
 	must.Succeed(t, m.start())
-	m.expectText(m.ask(cluster.Status, ""), "the cluster may have lost records (quorum-recovery")
-	m.expectText(m.ask(cluster.Losses, ""), "possible", "new", "quorum-recovery")
-	m.expectText(m.ask(cluster.Losses, "", "--acknowledge"), "acknowledged")
+	m.expectText(m.ask(clitest.Func(cluster.Status, "cluster"), ""), "the cluster may have lost records (quorum-recovery")
+	m.expectText(m.ask(clitest.Func(cluster.Losses, "cluster"), ""), "possible", "new", "quorum-recovery")
+	m.expectText(m.ask(clitest.Func(cluster.Losses, "cluster"), "", "--acknowledge"), "acknowledged")
 	m.stop()
 
 	must.Succeed(t, m.start())
 	defer m.stop()
-	m.expectText(m.ask(cluster.Losses, ""), "No loss")
-	m.expectText(m.ask(cluster.Losses, "", "--all", "--json"), `"acknowledged":true`)
-	if status := m.ask(cluster.Status, ""); strings.Contains(status, "may have lost") {
+	m.expectText(m.ask(clitest.Func(cluster.Losses, "cluster"), ""), "No loss")
+	m.expectText(m.ask(clitest.Func(cluster.Losses, "cluster"), "", "--all", "--json"), `"acknowledged":true`)
+	if status := m.ask(clitest.Func(cluster.Status, "cluster"), ""); strings.Contains(status, "may have lost") {
 		t.Errorf("an acknowledged loss is a finding: %s", status)
 	}
 }

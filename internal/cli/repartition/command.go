@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/base/deadline"
@@ -19,65 +20,69 @@ import (
 	"github.com/quire-log/quire/internal/record/partitioner"
 )
 
-const about = `Examples:
-  quire topic repartition orders orders-v2 --partitions 12 --follow
-  quire topic repartition orders orders-v2 --finish
-
-Usage: quire topic repartition SOURCE TARGET --partitions N [--follow | --finish] [--dry-run] [--yes]
-
-Creates TARGET with N partitions, and copies the committed records of SOURCE so that each key keeps its order. A later run
+const about = `Creates TARGET with N partitions, and copies the committed records of SOURCE so that each key keeps its order. A later run
 continues, and stops an earlier one. When the producers and consumers of SOURCE have stopped, --finish copies the rest, sets
 the offsets of its groups in TARGET, and gives TARGET its configs. After that, a run exits with 1 if more records have
-arrived. SOURCE is never changed. The cluster may run Apache Kafka.
-`
+arrived. SOURCE is never changed. The cluster may run Apache Kafka.`
 
-// Run is `quire topic repartition`.
-func Run(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire topic repartition", about)
+const example = `  quire topic repartition orders orders-v2 --partitions 12 --follow
+  quire topic repartition orders orders-v2 --finish`
+
+// Command is `quire topic repartition`.
+func Command(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "repartition SOURCE TARGET --partitions N [--follow | --finish] [--dry-run] [--yes]",
+		Short:             "copy a topic to one with another number of partitions, in key order",
+		Long:              about,
+		Example:           example,
+		Args:              command.Args(2, 2, "a source and a target topic"),
+		ValidArgsFunction: command.ByPosition(connect.CompleteTopics, connect.CompleteTopics),
+	}
 	o := options{Configs: map[string]string{}}
-	connection, yes := connect.FlagsWithStepTimeout(c), c.YesFlag()
-	c.Flags.IntVarP(&o.Partitions, "partitions", "p", 0, "the target has `N` partitions; only the first run needs it")
-	c.Flags.StringVar(&o.Partitioner, "partitioner", "", "the producers' `HASH`: "+partitionerNames()+" (default: detected)")
-	c.Flags.BoolVar(&o.MergeByTime, "merge-by-time", false, "accept keys that are in several partitions, and order their records by timestamp")
-	c.Flags.BoolVarP(&o.Follow, "follow", "f", false, "keep copying until interrupted, or until another run takes over")
-	c.Flags.BoolVar(&o.Finish, "finish", false, "copy the rest, move the groups and set the configs, after asking")
-	c.Flags.BoolVar(&o.CopyLate, "copy-late", false, "append the records that arrived after --finish")
-	c.Flags.BoolVar(&o.DryRun, "dry-run", false, "show the partitioner, the progress and the groups, and change nothing")
-	c.Flags.StringArrayVar(&o.SkipGroups, "skip-group", nil, "with --finish, give this `GROUP` no offsets; may be repeated")
-	configs := c.Flags.StringArray("config", nil, "with --finish, replace a config of the source, as `KEY=VALUE`; may be repeated")
-	quiet := c.Duration("quiet", 5*time.Second, "with --finish, the source and its groups must stand still for this `DURATION`")
-	command.Offer(c.Flags, "partitioner", command.SplitList(partitionerNames())...)
-	words, ok, code := c.ParseWords(args, 2, 2, "a source and a target topic")
-	if !ok {
-		return code
+	connection, yes := connect.FlagsWithStepTimeout(c), command.YesFlag(c)
+	c.Flags().IntVarP(&o.Partitions, "partitions", "p", 0, "the target has `N` partitions; only the first run needs it")
+	c.Flags().StringVar(&o.Partitioner, "partitioner", "", "the producers' `HASH`: "+partitionerNames()+" (default: detected)")
+	c.Flags().BoolVar(&o.MergeByTime, "merge-by-time", false,
+		"accept keys that are in several partitions, and order their records by timestamp")
+	c.Flags().BoolVarP(&o.Follow, "follow", "f", false, "keep copying until interrupted, or until another run takes over")
+	c.Flags().BoolVar(&o.Finish, "finish", false, "copy the rest, move the groups and set the configs, after asking")
+	c.Flags().BoolVar(&o.CopyLate, "copy-late", false, "append the records that arrived after --finish")
+	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "show the partitioner, the progress and the groups, and change nothing")
+	c.Flags().StringArrayVar(&o.SkipGroups, "skip-group", nil, "with --finish, give this `GROUP` no offsets; may be repeated")
+	configs := c.Flags().StringArray("config", nil, "with --finish, replace a config of the source, as `KEY=VALUE`; may be repeated")
+	quiet := command.DurationFlag(c.Flags(), "quiet", 5*time.Second,
+		"with --finish, the source and its groups must stand still for this `DURATION`")
+	command.Offer(c.Flags(), "partitioner", command.SplitList(partitionerNames())...)
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		o.Source, o.Target, o.Quiet = words[0], words[1], *quiet
+		for _, pair := range *configs {
+			key, value, ok := strings.Cut(pair, "=")
+			o.Configs[key] = value
+			if !ok || key == "" {
+				return command.Usagef("--config %q: expected KEY=VALUE", pair)
+			}
+		}
+		if err := o.check(c.Flags().Changed); err != nil {
+			return command.Usagef("%v", err)
+		}
+		return connection.Run(func(ctx context.Context, a *client.Admin) error {
+			if _, err := connect.Topic(ctx, a, o.Source); err != nil { // suggests a name
+				return err
+			}
+			opts, _, err := a.Properties.ConnectionOptions(client.Unobserved, "quire-repartition")
+			if err != nil {
+				return err
+			}
+			deadline.Suspend(ctx) // the job bounds each step
+			j, err := newJob(ctx, o, append(opts, kgo.Dialer(a.Dial)), a.APITimeout)
+			if err != nil {
+				return err
+			}
+			defer j.close()
+			return runJob(ctx, env, j, *yes)
+		})
 	}
-	o.Source, o.Target, o.Quiet = words[0], words[1], *quiet
-	for _, pair := range *configs {
-		key, value, ok := strings.Cut(pair, "=")
-		o.Configs[key] = value
-		if !ok || key == "" {
-			return c.UsageError("--config %q: expected KEY=VALUE", pair)
-		}
-	}
-	if err := o.check(c.Flags.Changed); err != nil {
-		return c.UsageError("%v", err)
-	}
-	return connection.Run(c, func(ctx context.Context, a *client.Admin) error {
-		if _, err := connect.Topic(ctx, a, o.Source); err != nil { // suggests a name
-			return err
-		}
-		opts, _, err := a.Properties.ConnectionOptions(client.Unobserved, "quire-repartition")
-		if err != nil {
-			return err
-		}
-		deadline.Suspend(ctx) // the job bounds each step
-		j, err := newJob(ctx, o, append(opts, kgo.Dialer(a.Dial)), a.APITimeout)
-		if err != nil {
-			return err
-		}
-		defer j.close()
-		return runJob(ctx, env, j, *yes)
-	})
+	return c
 }
 
 func partitionerNames() string {

@@ -9,58 +9,72 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/node"
 )
 
-const configAbout = `Example:
-  quire config check server.properties
+const checkAbout = `Validates the file as quire serve does, and warns of unknown keys. quire doctor also checks ports and directories.
+Exit code: 0 valid, 1 invalid, 2 usage error.`
 
-Usage: quire config check FILE
-       quire config show [--effective] FILE
+// ConfigCommand is `quire config`.
+func ConfigCommand(env command.Env) *cobra.Command {
+	c := &cobra.Command{Use: "config", Short: "check a server.properties, or show every setting with its source"}
+	c.SetErrPrefix("quire config:")
+	effective := c.PersistentFlags().Bool("effective", false, "show: include settings that the file does not set")
+	check := &cobra.Command{
+		Use:               "check FILE",
+		Short:             "validate a server.properties",
+		Long:              checkAbout,
+		Example:           "  quire config check server.properties",
+		Args:              command.ArgsOr(command.NotEmpty(1), "check takes one file"),
+		ValidArgsFunction: command.ByPosition(command.CompleteFiles),
+		RunE: func(_ *cobra.Command, args []string) error {
+			if *effective {
+				return command.Usagef("--effective applies only to show")
+			}
+			return checkFile(env, args[0])
+		},
+	}
+	show := &cobra.Command{
+		Use:               "show [--effective] FILE",
+		Short:             "print the settings of a server.properties",
+		Long:              "Prints the file's settings as a node reads them. --effective adds all other settings, each with its source.",
+		Example:           "  quire config show --effective server.properties",
+		Args:              command.ArgsOr(command.NotEmpty(1), "show takes one file"),
+		ValidArgsFunction: command.ByPosition(command.CompleteFiles),
+		RunE:              func(_ *cobra.Command, args []string) error { return showFile(env, args[0], *effective) },
+	}
+	return command.Group(c, nil, check, show)
+}
 
-check validates the file as quire serve does, and warns of unknown keys. quire doctor also checks ports and directories.
-show prints the file's settings as a node reads them. --effective adds all other settings, each with its source.
-Exit code: 0 valid, 1 invalid, 2 usage error.
-`
-
-// Config is `quire config`.
-func Config(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire config", configAbout)
-	effective := c.Flags.Bool("effective", false, "include settings that the file does not set")
-	words, ok, code := c.Parse(args)
-	if !ok {
-		return code
-	}
-	if len(words) == 0 || (words[0] != "check" && words[0] != "show") {
-		return c.UsageError("expected check or show")
-	}
-	if len(words) != 2 || words[1] == "" {
-		return c.UsageError("%s takes one file", words[0])
-	}
-	if words[0] == "check" && *effective {
-		return c.UsageError("--effective applies only to show")
-	}
-	file, err := serverconfig.Read(words[1])
+func checkFile(env command.Env, path string) error {
+	file, err := serverconfig.Read(path)
 	if err != nil {
-		return c.Fail(err)
+		return err
 	}
-	if words[0] == "show" {
-		resolved, err := config.ResolveProviders(file.Values)
-		if err != nil {
-			return c.Fail(err)
-		}
-		printProblems(env.Stderr, file)
-		file.Values = resolved
-		printSettings(env, file, *effective)
-		return command.ExitOK
+	if !printCheck(env, file) {
+		return command.Exit(command.ExitFailure)
 	}
-	if printCheck(env, file) {
-		return command.ExitOK
+	return nil
+}
+
+func showFile(env command.Env, path string, effective bool) error {
+	file, err := serverconfig.Read(path)
+	if err != nil {
+		return err
 	}
-	return command.ExitFailure
+	resolved, err := config.ResolveProviders(file.Values)
+	if err != nil {
+		return err
+	}
+	printProblems(env.Stderr, file)
+	file.Values = resolved
+	printSettings(env, file, effective)
+	return nil
 }
 
 // printProblems prints the errors and warnings of a file, and counts the errors.

@@ -73,7 +73,7 @@ func TestConfigMisuse(t *testing.T) {
 	name := clitest.File(t, "server.properties", "")
 	for _, args := range [][]string{nil, {"frob", name}, {"check"}, {"check", name, name}, {"check", "--effective", name}, {"show", "--frob"}} {
 		code, stdout, stderr := clitest.Run(Config, "", args...)
-		if code != command.ExitUsage || stdout != "" || !strings.Contains(stderr, "--help.") {
+		if code != command.ExitUsage || stdout != "" || !strings.Contains(stderr, " --help") {
 			t.Errorf("%v: code %d, printed %q %q", args, code, stdout, stderr)
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/client"
@@ -27,70 +26,8 @@ import (
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
-const containerAbout = `Example:
-  quire container convert docker-compose.yml > compose.quire.yml
-
-Usage: quire container convert [--image NAME] FILE
-       quire container run [--config FILE [--keep-cluster-id]]
-       quire container configure [FILE]
-       quire container health
-       quire container kafka-ready -b HOST:PORT [-c FILE] BROKERS SECONDS
-
-convert prints a compose file with Quire in place of its Kafka brokers, and without ZooKeeper. FILE may be - for standard input.
-It exits with 1 if a broker of that file would refuse its settings.
-The others are what the image's scripts call. run starts a node from the variables of apache/kafka, cp-kafka or bitnami/kafka.
-configure writes its settings to FILE instead, or only checks the variables. health exits with 0 if that node is ready,
-or runs in Docker Swarm. kafka-ready waits until a cluster has that many brokers.
-`
-
 // readyLines are the lines of Kafka's log that Testcontainers and start scripts wait for. The last is that of ZooKeeper mode.
 const readyLines = "Transitioning from RECOVERY to RUNNING.\nKafka Server started (kafka.server.KafkaRaftServer)\n[KafkaServer id=%d] started (kafka.server.KafkaServer)\n"
-
-// Container is `quire container`.
-func Container(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire container", containerAbout)
-	image := c.Flags.String("image", "quire:local", "convert: the `NAME` of Quire's image")
-	file := c.Flags.StringP("config", "c", "", "run: take the settings from this `FILE` of configure; kafka-ready: client properties")
-	keepID := c.Flags.Bool("keep-cluster-id", false, "run: CLUSTER_ID is only for a volume that is not formatted")
-	servers := c.Flags.StringP("bootstrap-servers", "b", "", "kafka-ready: `HOST:PORT` of one or more brokers")
-	words, ok, code := c.Parse(args)
-	if !ok {
-		return code
-	}
-	is := func(name string, least, most int) bool {
-		return len(words) > least && len(words) <= most+1 && words[0] == name
-	}
-	var err error
-	switch {
-	case is("run", 0, 0):
-		if err = exportCleanNames(); err == nil {
-			return runContainer(env, "/", os.Environ(), *file, *keepID)
-		}
-	case is("configure", 0, 0):
-		_, err = container.Load("/", os.Environ())
-	case is("configure", 1, 1):
-		err = container.Configure("/", os.Environ(), words[1])
-	case is("health", 0, 0) && inSwarm("/"):
-		fmt.Fprintln(env.Stdout, "The node was not asked: in Docker Swarm, other nodes cannot find a task until its health check passes.")
-	case is("health", 0, 0):
-		err = containerHealth("/", os.Environ())
-	case is("convert", 1, 1):
-		err = convertCompose(env, words[1], *image)
-	case is("kafka-ready", 2, 2):
-		brokers, brokersErr := strconv.ParseUint(words[1], 10, 16)
-		timeout, timeoutErr := time.ParseDuration(strings.TrimSuffix(words[2], "s") + "s")
-		if brokersErr != nil || timeoutErr != nil {
-			return c.UsageError("kafka-ready takes a number of brokers and a number of seconds")
-		}
-		err = awaitBrokers(*servers, *file, int(brokers), timeout)
-	default:
-		return c.UsageError("expected convert FILE, run, configure [FILE], health or kafka-ready BROKERS SECONDS")
-	}
-	if err != nil {
-		return c.Fail(err)
-	}
-	return command.ExitOK
-}
 
 // exportCleanNames lets the node find a variable that it reads itself, such as KAFKA_OPTS, despite a byte order mark.
 func exportCleanNames() error {

@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/command"
@@ -25,33 +27,50 @@ import (
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
-const serveUsage = `Example:
-  quire serve
-  quire serve server.properties --override listeners=PLAINTEXT://127.0.0.1:19092
-  quire serve --join kafka1.example.com:9093
-
-Usage: quire serve [server.properties] [--join HOST:PORT,...] [--override key=value]...
-
-Runs a node. SIGTERM or Ctrl-C shuts it down cleanly; a second signal stops it immediately.
+const serveAbout = `Runs a node. SIGTERM or Ctrl-C shuts it down cleanly; a second signal stops it immediately.
 The file is Kafka's server.properties. Without one, the node stores data in ./data, listens on 127.0.0.1:9092, and fsyncs each
 record before it acknowledges it. To turn that off, add --override log.flush.interval.messages=9223372036854775807.
 With --join, a node with empty log directories becomes a part of the cluster of those controllers. Unless settings say otherwise,
 it takes a free node.id, and listens on ports 9092 and 9093 of every interface (of 127.0.0.1, if the controllers are there).
-As a systemd service of Type=notify, it reports its start, and exits with 78 if its flags or settings are invalid.
-`
+As a systemd service of Type=notify, it reports its start, and exits with 78 if its flags or settings are invalid.`
+
+const serveExample = `  quire serve
+  quire serve server.properties --override listeners=PLAINTEXT://127.0.0.1:19092
+  quire serve --join kafka1.example.com:9093`
 
 // stopTimeout bounds the wait for requests in progress when the node stops. The work that makes the shutdown clean has no bound.
 const stopTimeout = 30 * time.Second
 
-// Run is `quire serve`. It returns 0 after a clean stop, 1 when the node cannot start or could not stop cleanly, 2 for a wrong
-// command line, and 128 + n when a second signal n cut the stop short. Under systemd, see configExit.
-func Run(env command.Env, args []string) int {
-	env, log := nodeOutput(env)
-	file, code := serveProperties(env, args)
-	if file == nil {
-		return configExit(code)
+// Command is `quire serve`. It exits with 0 after a clean stop, 1 when the node cannot start or could not stop cleanly, 2 for a
+// wrong command line, and 128 + n when a second signal n cut the stop short. Under systemd, see configExit.
+func Command(env command.Env) *cobra.Command {
+	refuse := func(c *cobra.Command, err error) error { return command.Exit(configExit(command.Report(c, err))) }
+	c := &cobra.Command{
+		Use:               "serve [server.properties] [--join HOST:PORT,...] [--override key=value]...",
+		Short:             "run a node",
+		Long:              serveAbout,
+		Example:           serveExample,
+		Args:              func(c *cobra.Command, args []string) error { return refuse(c, command.AtMostOneFile(c, args)) },
+		ValidArgsFunction: command.ByPosition(command.CompleteFiles),
 	}
-	return serveFile(env, log, file, configExit(command.ExitFailure))
+	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return refuse(c, command.FlagError(c, err)) })
+	overrides := c.Flags().StringArray("override", nil, serverconfig.OverrideHelp)
+	join := c.Flags().StringSlice("join", nil, "`HOST:PORT` of one or more controller listeners of the cluster to join")
+	c.RunE = func(_ *cobra.Command, args []string) error {
+		if len(args) == 1 && args[0] == "" {
+			return refuse(c, errors.New("the file name is empty"))
+		}
+		if !c.Flags().Changed("join") {
+			join = nil
+		}
+		env, log := nodeOutput(env)
+		file, code := readProperties(env, c.Flags().Arg(0), *overrides, join)
+		if file == nil {
+			return command.Exit(configExit(code))
+		}
+		return command.Exit(serveFile(env, log, file, configExit(command.ExitFailure)))
+	}
+	return c
 }
 
 // Node runs a node with a properties file and overrides of the form key=value. Its output and exit code are those of Run,
@@ -267,29 +286,6 @@ func stop(closeNode func(context.Context) error, signals <-chan os.Signal, log *
 		log.Warn("stopping at once: the next start recovers what was not flushed", "signal", sig.String())
 		return command.SignalCode(sig)
 	}
-}
-
-// serveProperties reads the command line: the file's properties and the overrides. nil: the command ends with the code.
-func serveProperties(env command.Env, args []string) (*serverconfig.File, int) {
-	c := command.NewParser(env, "quire serve", serveUsage)
-	flags := c.Flags
-	overrides := flags.StringArray("override", nil, serverconfig.OverrideHelp)
-	join := flags.StringSlice("join", nil, "`HOST:PORT` of one or more controller listeners of the cluster to join")
-	if _, ok, code := c.Parse(args); !ok {
-		return nil, code
-	}
-	if flags.NArg() > 1 {
-		fmt.Fprintf(env.Stderr, "quire serve: expected one properties file, got %d\n", flags.NArg())
-		return nil, 2
-	}
-	if flags.NArg() == 1 && flags.Arg(0) == "" {
-		fmt.Fprintln(env.Stderr, "quire serve: the file name is empty")
-		return nil, 1
-	}
-	if !flags.Changed("join") {
-		join = nil
-	}
-	return readProperties(env, flags.Arg(0), *overrides, join)
 }
 
 // readProperties reads a file and applies the overrides. join is the value of --join, or nil without that flag.

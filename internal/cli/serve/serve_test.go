@@ -64,7 +64,7 @@ func TestServeCommandLine(t *testing.T) {
 		code int
 		want string
 	}{
-		{[]string{"--help"}, 0, "Usage: quire serve"},
+		{[]string{"--help"}, 0, "Usage:\n  quire serve"},
 		{[]string{"--nonsense"}, 2, "unknown flag: --nonsense\n"},
 		{[]string{"--overide", "a=b"}, 2, "unknown flag: --overide; did you mean --override?\n"},
 		{[]string{"--override", "listeners=PLAINTEXT://" + taken.Addr().String(), "--override", "admin.listener="}, 1, "The address is in use"},
@@ -86,21 +86,22 @@ func TestServeCommandLine(t *testing.T) {
 func TestServeFsyncsUnlessAFileOrAnOverrideDecides(t *testing.T) {
 	const key, never = "log.flush.interval.messages", "9223372036854775807"
 	for _, c := range []struct {
-		args []string
-		want string
+		path      string
+		overrides []string
+		want      string
 	}{
-		{nil, "1"},
-		{[]string{"--override", "num.partitions=3"}, "1"},
-		{[]string{"--override", key + "=" + never}, never},
-		{[]string{clitest.File(t, "server.properties", "")}, ""},
+		{"", nil, "1"},
+		{"", []string{"num.partitions=3"}, "1"},
+		{"", []string{key + "=" + never}, never},
+		{clitest.File(t, "server.properties", ""), nil, ""},
 	} {
 		var stderr strings.Builder
-		file, _ := serveProperties(command.Env{Stderr: &stderr}, c.args)
+		file, _ := readProperties(command.Env{Stderr: &stderr}, c.path, c.overrides, nil)
 		if file == nil {
-			t.Fatalf("serve %v: %s", c.args, &stderr)
+			t.Fatalf("serve %s %v: %s", c.path, c.overrides, &stderr)
 		}
 		if got := file.Values[key]; got != c.want {
-			t.Errorf("serve %v has %s=%s, want %q", c.args, key, got, c.want)
+			t.Errorf("serve %s %v has %s=%s, want %q", c.path, c.overrides, key, got, c.want)
 		}
 	}
 }

@@ -16,7 +16,7 @@ func TestInitCluster(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), `é \ 日本`)
 	expect := func(line string, code int, want string) {
 		t.Helper()
-		got, stdout, stderr := clitest.Run(Init, "", append(strings.Fields(line), "--secure", dir)...)
+		got, stdout, stderr := clitest.Run(clitest.Func(Init), "", append(strings.Fields(line), "--secure", dir)...)
 		if got != code || !strings.Contains(stdout+stderr, want) {
 			t.Fatalf("%s: code %d, want %d and %q:\n%s%s", line, got, code, want, stdout, stderr)
 		}
@@ -75,7 +75,7 @@ func TestInitClusterWithoutSecurity(t *testing.T) {
 		{"--add-node c --secure", 1, "is not secured"},
 		{"--add-node c", 0, "Wrote node 4"},
 	} {
-		code, stdout, stderr := clitest.Run(Init, "", append(strings.Fields(step.line), dir)...)
+		code, stdout, stderr := clitest.Run(clitest.Func(Init), "", append(strings.Fields(step.line), dir)...)
 		if code != step.code || !strings.Contains(stdout+stderr, step.want) {
 			t.Fatalf("%s: code %d, want %d and %q:\n%s%s", step.line, code, step.code, step.want, stdout, stderr)
 		}
@@ -92,7 +92,7 @@ func TestInitClusterWithoutSecurity(t *testing.T) {
 func TestInitTurnsOnFsyncAndANewNodeFollowsItsCluster(t *testing.T) {
 	initialize := func(line, dir string) {
 		t.Helper()
-		if code, _, stderr := clitest.Run(Init, "", append(strings.Fields(line), dir)...); code != 0 {
+		if code, _, stderr := clitest.Run(clitest.Func(Init), "", append(strings.Fields(line), dir)...); code != 0 {
 			t.Fatalf("%s: %s", line, stderr)
 		}
 	}
@@ -125,7 +125,7 @@ func TestInitTurnsOnFsyncAndANewNodeFollowsItsCluster(t *testing.T) {
 func TestNewNodeGetsTheSettingsThatAllOthersHave(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "cluster")
 	initialize := func(line string) {
-		if code, _, stderr := clitest.Run(Init, "", append(strings.Fields(line), dir)...); code != 0 {
+		if code, _, stderr := clitest.Run(clitest.Func(Init), "", append(strings.Fields(line), dir)...); code != 0 {
 			t.Fatalf("%s: %s", line, stderr)
 		}
 	}

@@ -14,88 +14,91 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 )
 
-const about = `Example:
-  quire init ./cluster --nodes 3
-  quire init --secure ./secure
-  quire init --secure /srv/quire --host kafka.example.com
-  quire init --secure /srv/quire --hosts kafka1,kafka2,kafka3
-  quire init --secure /srv/quire --add-node kafka4
-
-Usage: quire init DIR [--secure] [--host NAME | --nodes N | --hosts NAME,... | --add-node NAME] [--port N] [--user NAME]
-
-Writes the files of a cluster or a node into a new or empty directory, ready for quire serve.
+const about = `Writes the files of a cluster or a node into a new or empty directory, ready for quire serve.
 --secure turns on TLS, SCRAM logins and ACLs. It adds a certificate authority, a server certificate, a super user, and
 properties for Java and librdkafka clients. A single node needs files only with --secure.
 --nodes and --hosts write a cluster, with a directory for each node. A node takes three ports from --port on, and further
-nodes on its host take the following ones. --add-node writes one more node into the directory of such a cluster.
-`
+nodes on its host take the following ones. --add-node writes one more node into the directory of such a cluster.`
+
+const example = `  quire init ./cluster --nodes 3
+  quire init --secure ./secure
+  quire init --secure /srv/quire --host kafka.example.com
+  quire init --secure /srv/quire --hosts kafka1,kafka2,kafka3
+  quire init --secure /srv/quire --add-node kafka4`
 
 const defaultAdminPort, defaultConsolePort = 9644, 8085
 
 // Init is `quire init`.
-func Init(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire init", about)
+func Init(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "init DIR [--secure] [--host NAME | --nodes N | --hosts NAME,... | --add-node NAME] [--port N] [--user NAME]",
+		Short:             "write the files of a cluster, or of a secured node",
+		Long:              about,
+		Example:           example,
+		Args:              command.ArgsOr(command.NotEmpty(1), "expected one directory"),
+		ValidArgsFunction: command.ByPosition(command.CompleteFiles),
+	}
 	var p plan
-	c.Flags.BoolVar(&p.secure, "secure", false, "use TLS, logins and ACLs")
-	c.Flags.StringSliceVar(&p.hosts, "host", []string{"localhost"}, "`NAME` or address by which clients reach the node; repeat it to add names to the certificate")
-	nodes := c.Flags.Int("nodes", 0, "write a cluster of `N` nodes on localhost")
-	hosts := c.Flags.StringSlice("hosts", nil, "write a cluster with one node for each of these `NAMES`")
-	added := c.Flags.String("add-node", "", "add a node on the host `NAME` to the cluster in DIR")
-	c.Flags.IntVar(&p.port, "port", 9092, "port for clients; the controller takes the next one")
-	c.Flags.IntVar(&p.adminPort, "admin-port", defaultAdminPort, "port of admin.listener on 127.0.0.1")
-	c.Flags.IntVar(&p.consolePort, "console-port", defaultConsolePort, "port of a cluster node's console.listener on 127.0.0.1")
-	c.Flags.StringVar(&p.user, "user", "admin", "`NAME` of the super user")
-	words, ok, code := c.Parse(args)
-	given := c.Flags.Changed
-	modes := slices.DeleteFunc([]string{"host", "nodes", "hosts", "add-node"}, func(flag string) bool { return !given(flag) })
-	cluster := given("nodes") || given("hosts")
-	switch size := *nodes + len(*hosts); {
-	case !ok:
-		return code
-	case !p.secure && !cluster && !given("add-node"):
-		return c.UsageError("expected --nodes, --hosts or --secure; a single node without security needs no files: run quire serve")
-	case !p.secure && given("user"):
-		return c.UsageError("--user needs --secure")
-	case len(words) != 1 || words[0] == "":
-		return c.UsageError("expected one directory")
-	case len(modes) > 1:
-		return c.UsageError("--%s and --%s exclude each other", modes[0], modes[1])
-	case cluster && (size < nodesMin || size > nodesMax):
-		return c.UsageError("--%s: expected %d to %d nodes, since fewer survive no failure; for a single node use --host, and for more --add-node", modes[0], nodesMin, nodesMax)
-	case given("add-node") && given("user"):
-		return c.UsageError("--user does not apply to --add-node: the cluster has its super user")
-	case given("console-port") && !cluster && !given("add-node"):
-		return c.UsageError("--console-port applies only to the nodes of a cluster")
-	case given("nodes"):
-		p.hosts = slices.Repeat(p.hosts, *nodes)
-	case given("hosts"):
-		p.hosts = *hosts
-	case given("add-node"):
-		p.hosts = []string{*added}
-	}
-	var err error
-	if p.dir, err = filepath.Abs(words[0]); err != nil {
-		return c.Fail(err)
-	}
-	if err := p.check(cmp.Or(append(modes, "host")...)); err != nil {
-		return c.UsageError("%v", err)
-	}
-	switch {
-	case cluster:
-		return p.initCluster(c)
-	case given("add-node"):
-		return p.initMember(c)
-	}
-	if err := p.writeNode(); err != nil {
-		return c.Fail(err)
-	}
-	fmt.Fprintf(env.Stdout, `Wrote a secured node to %s. Start it, and connect as %s:
+	c.Flags().BoolVar(&p.secure, "secure", false, "use TLS, logins and ACLs")
+	c.Flags().StringSliceVar(&p.hosts, "host", []string{"localhost"},
+		"`NAME` or address by which clients reach the node; repeat it to add names to the certificate")
+	nodes := c.Flags().Int("nodes", 0, "write a cluster of `N` nodes on localhost")
+	hosts := c.Flags().StringSlice("hosts", nil, "write a cluster with one node for each of these `NAMES`")
+	added := c.Flags().String("add-node", "", "add a node on the host `NAME` to the cluster in DIR")
+	c.Flags().IntVar(&p.port, "port", 9092, "port for clients; the controller takes the next one")
+	c.Flags().IntVar(&p.adminPort, "admin-port", defaultAdminPort, "port of admin.listener on 127.0.0.1")
+	c.Flags().IntVar(&p.consolePort, "console-port", defaultConsolePort, "port of a cluster node's console.listener on 127.0.0.1")
+	c.Flags().StringVar(&p.user, "user", "admin", "`NAME` of the super user")
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		given := c.Flags().Changed
+		modes := slices.DeleteFunc([]string{"host", "nodes", "hosts", "add-node"}, func(flag string) bool { return !given(flag) })
+		cluster := given("nodes") || given("hosts")
+		switch size := *nodes + len(*hosts); {
+		case !p.secure && !cluster && !given("add-node"):
+			return command.Usagef("expected --nodes, --hosts or --secure; a single node without security needs no files: run quire serve")
+		case !p.secure && given("user"):
+			return command.Usagef("--user needs --secure")
+		case len(modes) > 1:
+			return command.Usagef("--%s and --%s exclude each other", modes[0], modes[1])
+		case cluster && (size < nodesMin || size > nodesMax):
+			return command.Usagef("--%s: expected %d to %d nodes, since fewer survive no failure; "+
+				"for a single node use --host, and for more --add-node", modes[0], nodesMin, nodesMax)
+		case given("add-node") && given("user"):
+			return command.Usagef("--user does not apply to --add-node: the cluster has its super user")
+		case given("console-port") && !cluster && !given("add-node"):
+			return command.Usagef("--console-port applies only to the nodes of a cluster")
+		case given("nodes"):
+			p.hosts = slices.Repeat(p.hosts, *nodes)
+		case given("hosts"):
+			p.hosts = *hosts
+		case given("add-node"):
+			p.hosts = []string{*added}
+		}
+		var err error
+		if p.dir, err = filepath.Abs(words[0]); err != nil {
+			return err
+		}
+		if err := p.check(cmp.Or(append(modes, "host")...)); err != nil {
+			return command.Usagef("%v", err)
+		}
+		switch {
+		case cluster:
+			return p.initCluster(c)
+		case given("add-node"):
+			return p.initMember(c)
+		}
+		if err := p.writeNode(); err != nil {
+			return err
+		}
+		fmt.Fprintf(env.Stdout, `Wrote a secured node to %s. Start it, and connect as %s:
 
   quire serve %s
   quire profile save secure --command-config %s --use
@@ -104,31 +107,33 @@ func Init(env command.Env, args []string) int {
 The password is in client.properties. It also opens https://localhost:%d.
 Give clients ca.pem. Move ca-key.pem to a safe place: you need it to renew server.pem within %d days.
 `, p.dir, p.user, textfile.ShellQuote(p.path("server.properties")),
-		textfile.ShellQuote(p.path("client.properties")), p.adminPort, serverDays)
-	return 0
+			textfile.ShellQuote(p.path("client.properties")), p.adminPort, serverDays)
+		return nil
+	}
+	return c
 }
 
-func (p plan) initCluster(c *command.Parser) int {
+func (p plan) initCluster(c *cobra.Command) error {
 	all, err := p.members()
 	if err != nil {
-		return c.UsageError("%v", err)
+		return command.Usagef("%v", err)
 	}
 	if err := p.writeCluster(all); err != nil {
-		return c.Fail(err)
+		return err
 	}
 	kind := "cluster"
 	if p.secure {
 		kind = "secured cluster"
 	}
-	fmt.Fprintf(c.Env.Stdout, "Wrote a %s of %d nodes to %s. Start them in any order:\n\n", kind, len(all), p.dir)
+	fmt.Fprintf(c.OutOrStdout(), "Wrote a %s of %d nodes to %s. Start them in any order:\n\n", kind, len(all), p.dir)
 	for _, m := range all {
-		fmt.Fprintln(c.Env.Stdout, p.startLine(m))
+		fmt.Fprintln(c.OutOrStdout(), p.startLine(m))
 	}
 	if !p.secure {
 		p.sayHowToConnect(c, all)
-		return command.ExitOK
+		return nil
 	}
-	fmt.Fprintf(c.Env.Stdout, `
+	fmt.Fprintf(c.OutOrStdout(), `
 Connect as %s:
 
   quire profile save secure --command-config %s --use
@@ -137,12 +142,12 @@ Connect as %s:
 The password is in client.properties. It also opens the web console, at https://localhost:%d on the first node.
 Give clients ca.pem. Keep ca-key.pem off the nodes: you need it to add a node, and to renew each server.pem within %d days.
 `, p.user, textfile.ShellQuote(p.path("client.properties")), all[0].consolePort, serverDays)
-	return command.ExitOK
+	return nil
 }
 
 // sayHowToConnect ends the output for a cluster without security.
-func (p plan) sayHowToConnect(c *command.Parser, all []member) {
-	fmt.Fprintf(c.Env.Stdout, `
+func (p plan) sayHowToConnect(c *cobra.Command, all []member) {
+	fmt.Fprintf(c.OutOrStdout(), `
 Then check it:
 
   quire cluster status --wait --brokers %d --command-config %s
@@ -150,21 +155,21 @@ Then check it:
 Clients connect to %s. On the first node, the web console is at http://localhost:%d, and metrics are at http://localhost:%d/metrics.
 `, len(all), textfile.ShellQuote(p.path("client.properties")), clientAddresses(all), all[0].consolePort, all[0].adminPort)
 	if !config.IsLoopback(all[0].host) {
-		fmt.Fprintln(c.Env.Stderr, "Warning: without --secure, anyone who reaches these hosts can read and change everything.")
+		fmt.Fprintln(c.ErrOrStderr(), "Warning: without --secure, anyone who reaches these hosts can read and change everything.")
 	}
 }
 
-func (p plan) initMember(c *command.Parser) int {
-	m, err := p.addNode(c.Flags.Changed)
+func (p plan) initMember(c *cobra.Command) error {
+	m, err := p.addNode(c.Flags().Changed)
 	if err != nil {
-		return c.Fail(err)
+		return err
 	}
-	fmt.Fprintf(c.Env.Stdout, `Wrote node %d. It joins the cluster when it starts. The second command makes it a voter:
+	fmt.Fprintf(c.OutOrStdout(), `Wrote node %d. It joins the cluster when it starts. The second command makes it a voter:
 
 %s
   quire cluster add-voter %[1]d --command-config %[3]s
 `, m.id, p.startLine(m), textfile.ShellQuote(p.path("client.properties")))
-	return command.ExitOK
+	return nil
 }
 
 func (p plan) startLine(m member) string {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/cli/connect"
@@ -11,52 +12,54 @@ import (
 	"github.com/quire-log/quire/internal/command"
 )
 
-const addPartitionsAbout = `Example:
-  quire topic add-partitions orders --total 12
+const addPartitionsAbout = `Adds partitions until the topic has N, after asking. Records stay where they are, so a key's new
+records may go to another partition than its old ones. Partitions cannot be removed. quire topic repartition keeps the order of keys.`
 
-Usage: quire topic add-partitions TOPIC --total N
-
-Adds partitions until the topic has N, after asking. Records stay where they are, so a key's new records may go to another
-partition than its old ones. Partitions cannot be removed. quire topic repartition keeps the order of keys.
-`
+const addPartitionsMisuse = "expected a topic, and --total with the number of partitions that it is to have"
 
 // AddPartitions is `quire topic add-partitions`.
-func AddPartitions(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire topic add-partitions", addPartitionsAbout)
+func AddPartitions(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "add-partitions TOPIC --total N",
+		Short:             "raise the number of partitions",
+		Long:              addPartitionsAbout,
+		Example:           "  quire topic add-partitions orders --total 12",
+		Args:              command.ArgsOr(cobra.ExactArgs(1), addPartitionsMisuse),
+		ValidArgsFunction: command.ByPosition(connect.CompleteTopics),
+	}
 	conn := connect.FlagsWithTimeout(c)
-	total, yes := c.Flags.Int32("total", 0, "the topic has `N` partitions afterwards"), c.YesFlag()
-	words, ok, code := c.Parse(args)
-	if !ok {
-		return code
-	}
-	if len(words) != 1 || *total < 1 {
-		return c.UsageError("expected a topic, and --total with the number of partitions that it is to have")
-	}
-	name, wanted := words[0], command.Count(int64(*total), "partition")
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
-		t, err := connect.Topic(ctx, a, name)
-		if err != nil {
-			return err
+	total, yes := c.Flags().Int32("total", 0, "the topic has `N` partitions afterwards"), command.YesFlag(c)
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		if *total < 1 {
+			return command.Usagef(addPartitionsMisuse)
 		}
-		now := len(t.Partitions)
-		switch {
-		case t.IsInternal:
-			return fmt.Errorf("%s is an internal topic; with more partitions, its coordinators would not find their state", name)
-		case now > int(*total):
-			return fmt.Errorf("%s has %d partitions, and none can be removed: --total is the number afterwards", name, now)
-		case now == int(*total):
-			fmt.Fprintf(env.Stdout, "Topic %s has %s already.\n", name, wanted)
+		name, wanted := words[0], command.Count(int64(*total), "partition")
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			t, err := connect.Topic(ctx, a, name)
+			if err != nil {
+				return err
+			}
+			now := len(t.Partitions)
+			switch {
+			case t.IsInternal:
+				return fmt.Errorf("%s is an internal topic; with more partitions, its coordinators would not find their state", name)
+			case now > int(*total):
+				return fmt.Errorf("%s has %d partitions, and none can be removed: --total is the number afterwards", name, now)
+			case now == int(*total):
+				fmt.Fprintf(env.Stdout, "Topic %s has %s already.\n", name, wanted)
+				return nil
+			}
+			question := fmt.Sprintf("Going from %d to %s cannot be undone, and changes the partition of keys in %s on %s. Continue?",
+				now, wanted, name, a.Address())
+			if err := command.Confirm(ctx, env, question, *yes); err != nil {
+				return err
+			}
+			if err := a.CreatePartitions(ctx, []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: *total}}); err != nil {
+				return client.Needs(err, "Alter on topic "+name)
+			}
+			fmt.Fprintf(env.Stdout, "Topic %s now has %s.\n", name, wanted)
 			return nil
-		}
-		question := fmt.Sprintf("Going from %d to %s cannot be undone, and changes the partition of keys in %s on %s. Continue?",
-			now, wanted, name, a.Address())
-		if err := command.Confirm(ctx, env, question, *yes); err != nil {
-			return err
-		}
-		if err := a.CreatePartitions(ctx, []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: *total}}); err != nil {
-			return client.Needs(err, "Alter on topic "+name)
-		}
-		fmt.Fprintf(env.Stdout, "Topic %s now has %s.\n", name, wanted)
-		return nil
-	})
+		})
+	}
+	return c
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/cli/connect"
@@ -16,68 +17,72 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-const clusterConfigAbout = `Example:
-  quire cluster config
+const clusterConfigAbout = `Shows or changes the dynamic broker configs that hold for the whole cluster.
+They take precedence over each node's file.
+Values take units, as in quire topic config. It asks before a change of retention or of the cleanup policy.`
+
+const clusterConfigExample = `  quire cluster config
   quire cluster config min.insync.replicas=2 balancer.auto.enable=true
-  quire cluster config --reset balancer.auto.enable
-
-Usage: quire cluster config [KEY=VALUE...] [--reset KEY]...
-
-Shows or changes the dynamic broker configs that hold for the whole cluster. They take precedence over each node's file.
-Values take units, as in quire topic config. It asks before a change of retention or of the cleanup policy.
-`
+  quire cluster config --reset balancer.auto.enable`
 
 // ClusterConfig is `quire cluster config`.
-func ClusterConfig(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire cluster config", clusterConfigAbout)
+func ClusterConfig(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "config [KEY=VALUE...] [--reset KEY]...",
+		Short:             "show or change the configs of the whole cluster",
+		Long:              clusterConfigAbout,
+		Example:           clusterConfigExample,
+		Args:              cobra.ArbitraryArgs,
+		ValidArgsFunction: command.CompleteWords(ClusterConfigKeys),
+	}
 	conn := connect.FlagsWithTimeout(c)
-	resets := c.Flags.StringSlice("reset", nil, "remove the cluster's value of `KEY`, so that each node's file applies")
-	command.Offer(c.Flags, "reset", ClusterConfigKeys()...)
-	asJSON, yes := c.JSONFlag(), c.YesFlag()
-	words, ok, code := c.Parse(args)
-	if !ok {
-		return code
+	resets := c.Flags().StringSlice("reset", nil, "remove the cluster's value of `KEY`, so that each node's file applies")
+	command.Offer(c.Flags(), "reset", ClusterConfigKeys()...)
+	asJSON, yes := command.JSONFlag(c), command.YesFlag(c)
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		values, err := parsePairs(words, clusterOption)
+		if err != nil {
+			return command.Usagef("%v", err)
+		}
+		var request client.ConfigChanges
+		keys := slices.Sorted(maps.Keys(values))
+		for _, key := range keys {
+			request.Add(kmsg.ConfigResourceTypeBroker, "", key, new(values[key]))
+		}
+		for _, key := range *resets {
+			if _, err := clusterOption(key); err != nil {
+				return command.Usagef("%v", err)
+			}
+			if slices.Contains(keys, key) {
+				return command.Usagef("%s is named twice", key)
+			}
+			request.Add(kmsg.ConfigResourceTypeBroker, "", key, nil)
+			keys = append(keys, key)
+		}
+		risks := slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
+			canDelete := strings.Contains(key, "retention.") || key == "log.cleanup.policy"
+			return !canDelete
+		})
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			if len(keys) == 0 {
+				return showClusterConfig(ctx, env, a, *asJSON)
+			}
+			question := fmt.Sprintf("Changing %s can delete records of every topic on %s. Continue?",
+				strings.Join(risks, " and "), a.Address())
+			if err := command.Confirm(ctx, env, question, *yes || len(risks) == 0); err != nil {
+				return err
+			}
+			if err := a.AlterConfigs(ctx, request); err != nil {
+				return client.Needs(err, "AlterConfigs on the cluster")
+			}
+			if *asJSON {
+				return showClusterConfig(ctx, env, a, true)
+			}
+			fmt.Fprintf(env.Stdout, "Changed %s for the cluster.\n", strings.Join(keys, ", "))
+			return nil
+		})
 	}
-	values, err := parsePairs(words, clusterOption)
-	if err != nil {
-		return c.UsageError("%v", err)
-	}
-	var request client.ConfigChanges
-	keys := slices.Sorted(maps.Keys(values))
-	for _, key := range keys {
-		request.Add(kmsg.ConfigResourceTypeBroker, "", key, new(values[key]))
-	}
-	for _, key := range *resets {
-		if _, err := clusterOption(key); err != nil {
-			return c.UsageError("%v", err)
-		}
-		if slices.Contains(keys, key) {
-			return c.UsageError("%s is named twice", key)
-		}
-		request.Add(kmsg.ConfigResourceTypeBroker, "", key, nil)
-		keys = append(keys, key)
-	}
-	risks := slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
-		canDelete := strings.Contains(key, "retention.") || key == "log.cleanup.policy"
-		return !canDelete
-	})
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
-		if len(keys) == 0 {
-			return showClusterConfig(ctx, env, a, *asJSON)
-		}
-		question := fmt.Sprintf("Changing %s can delete records of every topic on %s. Continue?", strings.Join(risks, " and "), a.Address())
-		if err := command.Confirm(ctx, env, question, *yes || len(risks) == 0); err != nil {
-			return err
-		}
-		if err := a.AlterConfigs(ctx, request); err != nil {
-			return client.Needs(err, "AlterConfigs on the cluster")
-		}
-		if *asJSON {
-			return showClusterConfig(ctx, env, a, true)
-		}
-		fmt.Fprintf(env.Stdout, "Changed %s for the cluster.\n", strings.Join(keys, ", "))
-		return nil
-	})
+	return c
 }
 
 func showClusterConfig(ctx context.Context, env command.Env, a *client.Admin, asJSON bool) error {

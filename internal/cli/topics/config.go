@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
@@ -19,92 +20,96 @@ import (
 	"github.com/quire-log/quire/internal/config"
 )
 
-const configAbout = `Example:
-  quire topic config orders
+const configAbout = `Shows the configs of a topic with their sources, or changes them. A key that ends in .ms takes a duration, and
+one that ends in .bytes takes a size. retention.ms and retention.bytes also take "unlimited".
+It asks before a change that can delete records.`
+
+const configExample = `  quire topic config orders
   quire topic config orders retention.ms=7d retention.bytes=10GiB
-  quire topic config orders --reset retention.ms
-
-Usage: quire topic config TOPIC [KEY... | KEY=VALUE...] [--reset KEY]...
-
-Shows the configs of a topic with their sources, or changes them. A key that ends in .ms takes a duration, and one that ends
-in .bytes takes a size. retention.ms and retention.bytes also take "unlimited". It asks before a change that can delete records.
-`
+  quire topic config orders --reset retention.ms`
 
 // Config is `quire topic config`.
-func Config(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire topic config", configAbout)
+func Config(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "config TOPIC [KEY... | KEY=VALUE...] [--reset KEY]...",
+		Short:             "show or change a topic's configs",
+		Long:              configAbout,
+		Example:           configExample,
+		Args:              command.Args(1, -1, "a topic"),
+		ValidArgsFunction: completeTopicAndKeys,
+	}
 	conn := connect.FlagsWithTimeout(c)
-	resets := c.Flags.StringSlice("reset", nil, "remove the topic's own value of `KEY`, so that the cluster's applies")
-	command.Offer(c.Flags, "reset", ConfigKeys()...)
-	asJSON, yes := c.JSONFlag(), c.YesFlag()
-	words, ok, code := c.ParseWords(args, 1, -1, "a topic")
-	if !ok {
-		return code
-	}
-	topic, keys := words[0], words[1:]
-	changes := map[string]*string{} // nil resets
-	if len(*resets) > 0 || slices.ContainsFunc(keys, func(w string) bool { return strings.Contains(w, "=") }) {
-		values, err := parseConfigs(keys)
-		if err != nil {
-			return c.UsageError("%v", err)
-		}
-		for key, value := range values {
-			changes[key] = &value
-		}
-		for _, key := range *resets {
-			if changes[key] != nil {
-				return c.UsageError("%s is both set and reset", key)
+	resets := c.Flags().StringSlice("reset", nil, "remove the topic's own value of `KEY`, so that the cluster's applies")
+	command.Offer(c.Flags(), "reset", connect.TopicConfigKeys()...)
+	asJSON, yes := command.JSONFlag(c), command.YesFlag(c)
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		topic, keys := words[0], words[1:]
+		changes := map[string]*string{} // nil resets
+		if len(*resets) > 0 || slices.ContainsFunc(keys, func(w string) bool { return strings.Contains(w, "=") }) {
+			values, err := parseConfigs(keys)
+			if err != nil {
+				return command.Usagef("%v", err)
 			}
-			changes[key] = nil
+			for key, value := range values {
+				changes[key] = &value
+			}
+			for _, key := range *resets {
+				if changes[key] != nil {
+					return command.Usagef("%s is both set and reset", key)
+				}
+				changes[key] = nil
+			}
+			keys = slices.Sorted(maps.Keys(changes))
 		}
-		keys = slices.Sorted(maps.Keys(changes))
-	}
-	for i, key := range keys {
-		if _, err := topicOption(key); err != nil && i > 0 && len(changes) == 0 {
-			return c.UsageError("%v\nTo set a value, write %s=%s", err, keys[i-1], key)
-		} else if err != nil {
-			return c.UsageError("%v", err)
+		for i, key := range keys {
+			if _, err := topicOption(key); err != nil && i > 0 && len(changes) == 0 {
+				return command.Usagef("%v\nTo set a value, write %s=%s", err, keys[i-1], key)
+			} else if err != nil {
+				return command.Usagef("%v", err)
+			}
 		}
-	}
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
-		if _, err := connect.Topic(ctx, a, topic); err != nil {
-			return err
-		}
-		settings, err := settingsOf(ctx, a, topic)
-		if len(changes) > 0 && (err == nil || client.IsDenied(err)) {
-			if err = change(ctx, env, a, topic, settings, changes, *yes); err != nil {
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			if _, err := connect.Topic(ctx, a, topic); err != nil {
 				return err
 			}
-			// Another broker may not show the change yet, and the user may not be allowed to look.
-			if settings, err = settingsOf(ctx, a, topic); client.IsDenied(err) {
-				err = nil
+			settings, err := settingsOf(ctx, a, topic)
+			if len(changes) > 0 && (err == nil || client.IsDenied(err)) {
+				if err = change(ctx, env, a, topic, settings, changes, *yes); err != nil {
+					return err
+				}
+				// Another broker may not show the change yet, and the user may not be allowed to look.
+				if settings, err = settingsOf(ctx, a, topic); client.IsDenied(err) {
+					err = nil
+				}
+				for key, value := range changes {
+					if value != nil {
+						settings = slices.DeleteFunc(settings, func(s setting) bool { return s.Key == key })
+						settings = append(settings, setting{key, *value, ownSource})
+					}
+				}
+				slices.SortFunc(settings, func(a, b setting) int { return cmp.Compare(a.Key, b.Key) })
 			}
-			for key, value := range changes {
-				if value != nil {
-					settings = append(slices.DeleteFunc(settings, func(s setting) bool { return s.Key == key }), setting{key, *value, ownSource})
+			if err != nil {
+				return err
+			}
+			// Brokers describe Quire's own configs only where they are set. A user who may not describe configs has only the changes here.
+			described := len(settings) > len(changes)
+			for _, key := range keys {
+				o, _ := topicOption(key) // checked above
+				listed := slices.ContainsFunc(settings, func(s setting) bool { return s.Key == key })
+				if o.Own && described && !listed {
+					settings = append(settings, setting{key, o.Default, "default"})
 				}
 			}
-			slices.SortFunc(settings, func(a, b setting) int { return cmp.Compare(a.Key, b.Key) })
-		}
-		if err != nil {
-			return err
-		}
-		// Brokers describe Quire's own configs only where they are set. A user who may not describe configs has only the changes here.
-		described := len(settings) > len(changes)
-		for _, key := range keys {
-			o, _ := topicOption(key) // checked above
-			listed := slices.ContainsFunc(settings, func(s setting) bool { return s.Key == key })
-			if o.Own && described && !listed {
-				settings = append(settings, setting{key, o.Default, "default"})
+			settings = slices.DeleteFunc(settings, func(s setting) bool { return len(keys) > 0 && !slices.Contains(keys, s.Key) })
+			if *asJSON {
+				return command.WriteJSON(env.Stdout, settings)
 			}
-		}
-		settings = slices.DeleteFunc(settings, func(s setting) bool { return len(keys) > 0 && !slices.Contains(keys, s.Key) })
-		if *asJSON {
-			return command.WriteJSON(env.Stdout, settings)
-		}
-		writeSettings(env.Stdout, settings)
-		return nil
-	})
+			writeSettings(env.Stdout, settings)
+			return nil
+		})
+	}
+	return c
 }
 
 // A setting is a config of a topic.
@@ -171,12 +176,11 @@ func change(
 	return client.Needs(a.AlterConfigs(ctx, request), "AlterConfigs on topic "+topic)
 }
 
-// ConfigKeys lists the configs of a topic.
-func ConfigKeys() (keys []string) {
-	for _, o := range config.Topic() {
-		keys = append(keys, o.Key)
+func completeTopicAndKeys(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+	if len(args) == 0 {
+		return connect.CompleteTopics(c, args, typed)
 	}
-	return keys
+	return command.CompleteWords(connect.TopicConfigKeys)(c, args, typed)
 }
 
 func topicOption(key string) (*config.Option, error) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/cli/connect"
@@ -14,75 +15,76 @@ import (
 	"github.com/quire-log/quire/internal/config"
 )
 
-const createAbout = `Example:
-  quire topic create orders --partitions 6 --retention 30d
-  quire topic create customers --compact --config segment.bytes=100MiB
+const createAbout = `Creates topics. What the flags leave out is the cluster's default. Configs take units, as in quire topic config.`
 
-Usage: quire topic create NAME...
-
-Creates topics. What the flags leave out is the cluster's default. Configs take units, as in quire topic config.
-`
+const createExample = `  quire topic create orders --partitions 6 --retention 30d
+  quire topic create customers --compact --config segment.bytes=100MiB`
 
 // Create is `quire topic create`.
-func Create(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire topic create", createAbout)
+func Create(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "create NAME...",
+		Short:   "create topics",
+		Long:    createAbout,
+		Example: createExample,
+		Args:    command.Args(1, -1, "a topic name"),
+	}
 	conn := connect.FlagsWithTimeout(c)
-	partitions := c.Flags.Int32P("partitions", "p", 0, "create `N` partitions")
-	replicas := c.Flags.Int16P("replication-factor", "r", 0, "keep `N` replicas of each partition")
-	pairs := c.Flags.StringArrayP("config", "c", nil, "set a topic config, as `KEY=VALUE`; may be repeated")
-	command.Offer(c.Flags, "config", ConfigKeys()...)
-	retention := c.Flags.String("retention", "", "keep records for this `DURATION`, such as 7d, or unlimited")
-	compact := c.Flags.Bool("compact", false, "keep the latest record of each key; with --retention, only for that long")
-	ifMissing := c.Flags.Bool("if-not-exists", false, "succeed if the topic exists, and leave it as it is")
-	names, ok, code := c.ParseWords(args, 1, -1, "a topic name")
-	if !ok {
-		return code
-	}
-	w := client.NewTopic{Partitions: -1, Replication: -1}
-	if c.Flags.Changed("partitions") {
-		w.Partitions = int64(*partitions)
-	}
-	if c.Flags.Changed("replication-factor") {
-		w.Replication = int64(*replicas)
-	}
-	tooFewPartitions := c.Flags.Changed("partitions") && w.Partitions < 1
-	tooFewReplicas := c.Flags.Changed("replication-factor") && w.Replication < 1
-	if tooFewPartitions || tooFewReplicas {
-		return c.UsageError("--partitions and --replication-factor must be at least 1")
-	}
-	if c.Flags.Changed("retention") {
-		if isNumber(*retention) && *retention != "-1" {
-			return c.UsageError("--retention needs a unit, such as %sd or %[1]sh", *retention)
+	partitions := c.Flags().Int32P("partitions", "p", 0, "create `N` partitions")
+	replicas := c.Flags().Int16P("replication-factor", "r", 0, "keep `N` replicas of each partition")
+	pairs := c.Flags().StringArrayP("config", "c", nil, "set a topic config, as `KEY=VALUE`; may be repeated")
+	command.Offer(c.Flags(), "config", connect.TopicConfigKeys()...)
+	retention := c.Flags().String("retention", "", "keep records for this `DURATION`, such as 7d, or unlimited")
+	compact := c.Flags().Bool("compact", false, "keep the latest record of each key; with --retention, only for that long")
+	ifMissing := c.Flags().Bool("if-not-exists", false, "succeed if the topic exists, and leave it as it is")
+	c.RunE = func(_ *cobra.Command, names []string) error {
+		w := client.NewTopic{Partitions: -1, Replication: -1}
+		if c.Flags().Changed("partitions") {
+			w.Partitions = int64(*partitions)
 		}
-		*pairs = append(*pairs, "retention.ms="+*retention)
-	}
-	if *compact && c.Flags.Changed("retention") {
-		*pairs = append(*pairs, "cleanup.policy=compact,delete")
-	} else if *compact {
-		*pairs = append(*pairs, "cleanup.policy=compact")
-	}
-	var err error
-	if w.Configs, err = parseConfigs(*pairs); err == nil {
-		err = config.ValidateTopic(w.Configs)
-	}
-	if err != nil {
-		return c.UsageError("%v", err)
-	}
-	if meant := flagsMeant(names); meant != "" {
-		return c.UsageError("write %s; to create a topic whose name is a number, name it alone", meant)
-	}
-	for _, name := range names {
-		if strings.Contains(name, "=") {
-			return c.UsageError("%q is not a topic name; a config needs --config before it", name)
+		if c.Flags().Changed("replication-factor") {
+			w.Replication = int64(*replicas)
 		}
-	}
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
-		var failures []error
-		for _, w.Name = range names {
-			failures = append(failures, createOne(ctx, env, a, &w, *ifMissing))
+		tooFewPartitions := c.Flags().Changed("partitions") && w.Partitions < 1
+		tooFewReplicas := c.Flags().Changed("replication-factor") && w.Replication < 1
+		if tooFewPartitions || tooFewReplicas {
+			return command.Usagef("--partitions and --replication-factor must be at least 1")
 		}
-		return errors.Join(failures...)
-	})
+		if c.Flags().Changed("retention") {
+			if isNumber(*retention) && *retention != "-1" {
+				return command.Usagef("--retention needs a unit, such as %sd or %[1]sh", *retention)
+			}
+			*pairs = append(*pairs, "retention.ms="+*retention)
+		}
+		if *compact && c.Flags().Changed("retention") {
+			*pairs = append(*pairs, "cleanup.policy=compact,delete")
+		} else if *compact {
+			*pairs = append(*pairs, "cleanup.policy=compact")
+		}
+		var err error
+		if w.Configs, err = parseConfigs(*pairs); err == nil {
+			err = config.ValidateTopic(w.Configs)
+		}
+		if err != nil {
+			return command.Usagef("%v", err)
+		}
+		if meant := flagsMeant(names); meant != "" {
+			return command.Usagef("write %s; to create a topic whose name is a number, name it alone", meant)
+		}
+		for _, name := range names {
+			if strings.Contains(name, "=") {
+				return command.Usagef("%q is not a topic name; a config needs --config before it", name)
+			}
+		}
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			var failures []error
+			for _, w.Name = range names {
+				failures = append(failures, createOne(ctx, env, a, &w, *ifMissing))
+			}
+			return errors.Join(failures...)
+		})
+	}
+	return c
 }
 
 // flagsMeant returns the flags that numbers after a topic's name probably stand for, as in "orders 6 3", or "".

@@ -7,66 +7,72 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
 
-const deleteAbout = `Example:
-  quire topic delete orders
-
-Usage: quire topic delete TOPIC...
-
-Deletes topics and their records, after asking. Names are never patterns. If one is unknown or internal, nothing is deleted.
-`
+const deleteAbout = `Deletes topics and their records, after asking. Names are never patterns.
+If one is unknown or internal, nothing is deleted.`
 
 // Delete is `quire topic delete`.
-func Delete(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire topic delete", deleteAbout)
-	conn := connect.FlagsWithTimeout(c)
-	yes := c.YesFlag()
-	names, ok, code := c.ParseWords(args, 1, -1, "a topic")
-	if !ok {
-		return code
+func Delete(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "delete TOPIC...",
+		Short:             "delete topics",
+		Long:              deleteAbout,
+		Example:           "  quire topic delete orders",
+		Args:              command.Args(1, -1, "a topic"),
+		ValidArgsFunction: connect.CompleteTopics,
 	}
-	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
-		var victims []string
-		for _, name := range names {
-			t, err := connect.Topic(ctx, a, name)
+	conn := connect.FlagsWithTimeout(c)
+	yes := command.YesFlag(c)
+	c.RunE = func(_ *cobra.Command, names []string) error {
+		names = slices.Compact(slices.Sorted(slices.Values(names)))
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			var victims []string
+			for _, name := range names {
+				t, err := connect.Topic(ctx, a, name)
+				if err != nil {
+					return err
+				}
+				if t.IsInternal {
+					return fmt.Errorf("%s is an internal topic, which holds the state of groups or transactions; "+
+						"it cannot be deleted here", name)
+				}
+				// The count only informs the question. Compaction and transaction markers make it an upper bound.
+				if !*yes {
+					if starts, ends, err := a.Offsets(ctx, t); err == nil && len(ends) == len(t.Partitions) {
+						var records int64
+						for p, end := range ends {
+							records += end - starts[p]
+						}
+						name += " (up to " + command.Count(records, "record") + ")"
+					}
+				}
+				victims = append(victims, name)
+			}
+			question := fmt.Sprintf("Delete %s from %s?", strings.Join(victims, ", "), a.Address())
+			if err := command.Confirm(ctx, env, question, *yes); err != nil {
+				return err
+			}
+			failed, err := a.DeleteTopics(ctx, names)
 			if err != nil {
 				return err
 			}
-			if t.IsInternal {
-				return fmt.Errorf("%s is an internal topic, which holds the state of groups or transactions; it cannot be deleted here", name)
-			}
-			// The count only informs the question. Compaction and transaction markers make it an upper bound.
-			if !*yes {
-				if starts, ends, err := a.Offsets(ctx, t); err == nil && len(ends) == len(t.Partitions) {
-					var records int64
-					for p, end := range ends {
-						records += end - starts[p]
-					}
-					name += " (up to " + command.Count(records, "record") + ")"
+			var failures []error
+			for _, name := range names {
+				if i := slices.IndexFunc(failed, func(f client.TopicError) bool { return f.Topic == name }); i >= 0 {
+					cause := client.Needs(failed[i].Err, "Delete on topic "+name)
+					failures = append(failures, fmt.Errorf("%s was not deleted: %w", name, cause))
+				} else {
+					fmt.Fprintf(env.Stdout, "Deleted topic %s.\n", name)
 				}
 			}
-			victims = append(victims, name)
-		}
-		if err := command.Confirm(ctx, env, fmt.Sprintf("Delete %s from %s?", strings.Join(victims, ", "), a.Address()), *yes); err != nil {
-			return err
-		}
-		failed, err := a.DeleteTopics(ctx, names)
-		if err != nil {
-			return err
-		}
-		var failures []error
-		for _, name := range names {
-			if i := slices.IndexFunc(failed, func(f client.TopicError) bool { return f.Topic == name }); i >= 0 {
-				failures = append(failures, fmt.Errorf("%s was not deleted: %w", name, client.Needs(failed[i].Err, "Delete on topic "+name)))
-			} else {
-				fmt.Fprintf(env.Stdout, "Deleted topic %s.\n", name)
-			}
-		}
-		return errors.Join(failures...)
-	})
+			return errors.Join(failures...)
+		})
+	}
+	return c
 }

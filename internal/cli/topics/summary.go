@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,14 +20,8 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-const describeAbout = `Example:
-  quire topic describe orders
-
-Usage: quire topic describe TOPIC
-
-Shows each partition's leader, replicas, offsets and size on the leader's disk, and the configs that the topic sets.
-Sizes need Describe on the cluster, and configs need DescribeConfigs on the topic; without these they are left out.
-`
+const describeAbout = `Shows each partition's leader, replicas, offsets and size on the leader's disk, and the configs that the topic sets.
+Sizes need Describe on the cluster, and configs need DescribeConfigs on the topic; without these they are left out.`
 
 // A summary is what `quire topic describe` shows. What is not known is nil.
 type summary struct {
@@ -51,32 +46,38 @@ type partitionSummary struct {
 }
 
 // Describe is `quire topic describe`.
-func Describe(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire topic describe", describeAbout)
-	conn := connect.FlagsWithTimeout(c)
-	asJSON := c.JSONFlag()
-	words, ok, code := c.ParseWords(args, 1, 1, "a topic")
-	if !ok {
-		return code
+func Describe(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "describe TOPIC",
+		Short:             "show a topic's partitions, offsets, sizes and configs",
+		Long:              describeAbout,
+		Example:           "  quire topic describe orders",
+		Args:              command.Args(1, 1, "a topic"),
+		ValidArgsFunction: command.ByPosition(connect.CompleteTopics),
 	}
-	return conn.Report(c, func(ctx context.Context, a *client.Admin) error {
-		s, err := summarize(ctx, a, words[0])
-		if err != nil {
-			return err
-		}
-		if !*asJSON {
-			s.write(env.Stdout)
-		} else if err := command.WriteJSON(env.Stdout, s); err != nil {
-			return err
-		}
-		if s.leaderIsSilent() {
-			return s.outage()
-		}
-		if err := s.outage(); err != nil {
-			fmt.Fprintf(env.Stderr, "Note: %v.\n", err)
-		}
-		return nil
-	})
+	conn := connect.FlagsWithTimeout(c)
+	asJSON := command.JSONFlag(c)
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		return conn.Report(func(ctx context.Context, a *client.Admin) error {
+			s, err := summarize(ctx, a, words[0])
+			if err != nil {
+				return err
+			}
+			if !*asJSON {
+				s.write(env.Stdout)
+			} else if err := command.WriteJSON(env.Stdout, s); err != nil {
+				return err
+			}
+			if s.leaderIsSilent() {
+				return s.outage()
+			}
+			if err := s.outage(); err != nil {
+				fmt.Fprintf(env.Stderr, "Note: %v.\n", err)
+			}
+			return nil
+		})
+	}
+	return c
 }
 
 func summarize(ctx context.Context, a *client.Admin, name string) (*summary, error) {

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/cli/connect"
@@ -20,46 +22,47 @@ import (
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
-const userDeleteAbout = `Example:
-  quire user delete shop
+const userDeleteAbout = `Deletes a user's credentials, after asking. Open connections stay until they log in again.
+The user's ACLs and quotas stay too.
+It warns before it deletes the user that it logs in as, or the last one who may create users.`
 
-Usage: quire user delete USER
-
-Deletes a user's credentials, after asking. Open connections stay until they log in again. The user's ACLs and quotas stay too.
-It warns before it deletes the user that it logs in as, or the last one who may create users.
-`
-
-func userDelete(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire user delete", userDeleteAbout)
-	conn, yes, dryRun := connect.FlagsWithTimeout(c), c.YesFlag(), c.DryRunFlag()
-	words, ok, code := c.ParseWords(args, 1, 1, "a user")
-	if !ok {
-		return code
+func userDelete(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "delete USER",
+		Short:             "delete a user",
+		Long:              userDeleteAbout,
+		Example:           "  quire user delete shop",
+		Args:              command.Args(1, 1, "a user"),
+		ValidArgsFunction: command.ByPosition(connect.CompleteUsers),
 	}
-	name := words[0]
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
-		users, err := usersWith(ctx, a, name)
-		if err != nil {
-			return err
-		}
-		for _, warning := range deletionWarnings(name, scramLogin(a.Properties), slices.Sorted(maps.Keys(users)), adminCheck(ctx, a)) {
-			fmt.Fprintln(env.Stderr, "Warning:", command.Printable(warning))
-		}
-		effect := fmt.Sprintf("Clients and brokers will no longer log in as %s with %s.",
-			name, strings.Join(slices.Sorted(maps.Keys(users[name])), " or "))
-		if *dryRun {
-			fmt.Fprintf(env.Stdout, "%s\nNothing was changed.\n", command.Printable(effect))
+	conn, yes, dryRun := connect.FlagsWithTimeout(c), command.YesFlag(c), command.DryRunFlag(c)
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		name := words[0]
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			users, err := usersWith(ctx, a, name)
+			if err != nil {
+				return err
+			}
+			for _, warning := range deletionWarnings(name, scramLogin(a.Properties), slices.Sorted(maps.Keys(users)), adminCheck(ctx, a)) {
+				fmt.Fprintln(env.Stderr, "Warning:", command.Printable(warning))
+			}
+			effect := fmt.Sprintf("Clients and brokers will no longer log in as %s with %s.",
+				name, strings.Join(slices.Sorted(maps.Keys(users[name])), " or "))
+			if *dryRun {
+				fmt.Fprintf(env.Stdout, "%s\nNothing was changed.\n", command.Printable(effect))
+				return nil
+			}
+			if err := command.Confirm(ctx, env, fmt.Sprintf("%s Delete the user from %s?", effect, a.Address()), *yes); err != nil {
+				return err
+			}
+			if err := users[name].Delete(name, sender(ctx, a)); err != nil {
+				return err
+			}
+			fmt.Fprintf(env.Stdout, "Deleted user %s. Its ACLs stay until quire acl remove --all removes them.\n", command.Printable(name))
 			return nil
-		}
-		if err := command.Confirm(ctx, env, fmt.Sprintf("%s Delete the user from %s?", effect, a.Address()), *yes); err != nil {
-			return err
-		}
-		if err := users[name].Delete(name, sender(ctx, a)); err != nil {
-			return err
-		}
-		fmt.Fprintf(env.Stdout, "Deleted user %s. Its ACLs stay until quire acl remove --all removes them.\n", command.Printable(name))
-		return nil
-	})
+		})
+	}
+	return c
 }
 
 // deletionWarnings says how deleting a user can lock the operator out. self is the SCRAM user of this command.

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
@@ -18,141 +19,142 @@ import (
 	"github.com/quire-log/quire/internal/command"
 )
 
-// Subcommands are those of `quire user`.
-func Subcommands() []command.Command {
-	return []command.Command{
-		{Name: "list", Summary: "list the SCRAM users", Run: userList},
-		{Name: "create", Summary: "create a user with a password", Run: userCreate},
-		{Name: "password", Summary: "change a user's password", Run: userPassword, Args: command.One(command.User)},
-		{Name: "delete", Summary: "delete a user", Run: userDelete, Args: command.One(command.User)},
-	}
+// Command is `quire user`.
+func Command(env command.Env) *cobra.Command {
+	c := &cobra.Command{Use: "user", Short: "list, create and delete SCRAM users; change passwords"}
+	elsewhere := map[string]string{"update": "quire user password", "add": "quire user create"}
+	return command.Group(c, elsewhere, userList(env), userCreate(env), userPassword(env), userDelete(env))
 }
 
-const userListAbout = `Example:
-  quire user list
+const userListAbout = `Lists the users that have SCRAM credentials.
+Logins by PLAIN, OAuth, Kerberos or certificate are configured on the brokers.`
 
-Usage: quire user list
+const userCreateAbout = `Asks for a password, and creates credentials for SCRAM-SHA-256 and SCRAM-SHA-512, so that either works
+once a listener enables it.
+Give the user its rights with quire acl add.`
 
-Lists the users that have SCRAM credentials. Logins by PLAIN, OAuth, Kerberos or certificate are configured on the brokers.
-`
+const userCreateExample = `  quire user create shop
+  quire user create shop --password-stdin <shop.password`
 
-const userCreateAbout = `Example:
-  quire user create shop
-  quire user create shop --password-stdin <shop.password
+const userPasswordAbout = `Asks for a password, and sets it for each mechanism that the user has.
+Open connections stay until they log in again.
+Brokers that log in as this user need the new password in their sasl.jaas.config.`
 
-Usage: quire user create NAME
-
-Asks for a password, and creates credentials for SCRAM-SHA-256 and SCRAM-SHA-512, so that either works once a listener enables it.
-Give the user its rights with quire acl add.
-`
-
-const userPasswordAbout = `Example:
-  quire user password shop
-
-Usage: quire user password USER
-
-Asks for a password, and sets it for each mechanism that the user has. Open connections stay until they log in again.
-Brokers that log in as this user need the new password in their sasl.jaas.config.
-`
-
-func userList(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire user list", userListAbout)
-	conn, asJSON := connect.FlagsWithTimeout(c), c.JSONFlag()
-	if _, ok, code := c.ParseWords(args, 0, 0, ""); !ok {
-		return code
+func userList(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "list",
+		Short:   "list the SCRAM users",
+		Long:    userListAbout,
+		Example: "  quire user list",
+		Args:    command.NoArgs,
 	}
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
-		users, err := connect.Users(ctx, a)
+	conn, asJSON := connect.FlagsWithTimeout(c), command.JSONFlag(c)
+	c.RunE = func(_ *cobra.Command, _ []string) error {
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			users, err := connect.Users(ctx, a)
+			if err != nil {
+				return err
+			}
+			objects := []map[string]any{}
+			var rows [][]string
+			for _, name := range slices.Sorted(maps.Keys(users)) {
+				mechanisms := slices.Sorted(maps.Keys(users[name]))
+				objects = append(objects, map[string]any{"name": name, "mechanisms": mechanisms})
+				rows = append(rows, []string{name, strings.Join(mechanisms, ",")})
+			}
+			if *asJSON {
+				return command.WriteJSON(env.Stdout, objects)
+			}
+			command.WriteTable(env.Stdout, []string{"USER", "MECHANISMS"}, rows)
+			return nil
+		})
+	}
+	return c
+}
+
+func userCreate(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "create NAME",
+		Short:   "create a user with a password",
+		Long:    userCreateAbout,
+		Example: userCreateExample,
+		Args:    command.Args(1, 1, "a user name"),
+	}
+	conn, setPassword := connect.FlagsWithTimeout(c), passwordFlags(env, c)
+	only := c.Flags().String("mechanism", "", "create only the credential for `MECHANISM`")
+	command.Offer(c.Flags(), "mechanism", "SCRAM-SHA-256", "SCRAM-SHA-512")
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		name := words[0]
+		wanted, err := manage.NewUser(name, *only)
 		if err != nil {
-			return err
+			return command.Usagef("%v", err)
 		}
-		objects := []map[string]any{}
-		var rows [][]string
-		for _, name := range slices.Sorted(maps.Keys(users)) {
-			mechanisms := slices.Sorted(maps.Keys(users[name]))
-			objects = append(objects, map[string]any{"name": name, "mechanisms": mechanisms})
-			rows = append(rows, []string{name, strings.Join(mechanisms, ",")})
-		}
-		if *asJSON {
-			return command.WriteJSON(env.Stdout, objects)
-		}
-		command.WriteTable(env.Stdout, []string{"USER", "MECHANISMS"}, rows)
-		return nil
-	})
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			users, err := connect.Users(ctx, a)
+			if err != nil {
+				return err
+			}
+			if users[name] != nil {
+				return fmt.Errorf("user %s exists already; quire user password changes its password", name)
+			}
+			if err := setPassword(ctx, a, name, wanted); err != nil {
+				return err
+			}
+			usable := slices.Sorted(maps.Keys(wanted))
+			if enabled, known := enabledMechanisms(ctx, a); known {
+				usable = slices.DeleteFunc(usable, func(m string) bool { return !slices.Contains(enabled, m) })
+			}
+			if len(usable) == 0 {
+				fmt.Fprintf(env.Stderr, "Created user %s. It can log in once a listener has %s in sasl.enabled.mechanisms.\n",
+					command.Printable(name), strings.Join(slices.Sorted(maps.Keys(wanted)), " or "))
+			} else {
+				fmt.Fprintf(env.Stderr, "Created user %s, which logs in with %s.\n", command.Printable(name), strings.Join(usable, " or "))
+			}
+			return nil
+		})
+	}
+	return c
 }
 
-func userCreate(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire user create", userCreateAbout)
-	conn, setPassword := connect.FlagsWithTimeout(c), passwordFlags(c)
-	only := c.Flags.String("mechanism", "", "create only the credential for `MECHANISM`")
-	command.Offer(c.Flags, "mechanism", "SCRAM-SHA-256", "SCRAM-SHA-512")
-	words, ok, code := c.ParseWords(args, 1, 1, "a user name")
-	if !ok {
-		return code
+func userPassword(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "password USER",
+		Short:             "change a user's password",
+		Long:              userPasswordAbout,
+		Example:           "  quire user password shop",
+		Args:              command.Args(1, 1, "a user"),
+		ValidArgsFunction: command.ByPosition(connect.CompleteUsers),
 	}
-	name := words[0]
-	wanted, err := manage.NewUser(name, *only)
-	if err != nil {
-		return c.UsageError("%v", err)
-	}
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
-		users, err := connect.Users(ctx, a)
-		if err != nil {
+	conn, setPassword := connect.FlagsWithTimeout(c), passwordFlags(env, c)
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			users, err := usersWith(ctx, a, words[0])
+			if err == nil {
+				err = setPassword(ctx, a, words[0], users[words[0]])
+			}
+			if err == nil {
+				fmt.Fprintf(env.Stderr, "Changed the password of %s.\n", command.Printable(words[0]))
+			}
 			return err
-		}
-		if users[name] != nil {
-			return fmt.Errorf("user %s exists already; quire user password changes its password", name)
-		}
-		if err := setPassword(ctx, a, name, wanted); err != nil {
-			return err
-		}
-		usable := slices.Sorted(maps.Keys(wanted))
-		if enabled, known := enabledMechanisms(ctx, a); known {
-			usable = slices.DeleteFunc(usable, func(m string) bool { return !slices.Contains(enabled, m) })
-		}
-		if len(usable) == 0 {
-			fmt.Fprintf(env.Stderr, "Created user %s. It can log in once a listener has %s in sasl.enabled.mechanisms.\n",
-				command.Printable(name), strings.Join(slices.Sorted(maps.Keys(wanted)), " or "))
-		} else {
-			fmt.Fprintf(env.Stderr, "Created user %s, which logs in with %s.\n", command.Printable(name), strings.Join(usable, " or "))
-		}
-		return nil
-	})
-}
-
-func userPassword(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire user password", userPasswordAbout)
-	conn, setPassword := connect.FlagsWithTimeout(c), passwordFlags(c)
-	words, ok, code := c.ParseWords(args, 1, 1, "a user")
-	if !ok {
-		return code
+		})
 	}
-	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
-		users, err := usersWith(ctx, a, words[0])
-		if err == nil {
-			err = setPassword(ctx, a, words[0], users[words[0]])
-		}
-		if err == nil {
-			fmt.Fprintf(env.Stderr, "Changed the password of %s.\n", command.Printable(words[0]))
-		}
-		return err
-	})
+	return c
 }
 
 // passwordFlags defines where a password comes from. The function gets it, and sets a user's credentials.
 // A generated password is all that goes to standard output.
-func passwordFlags(c *command.Parser) func(context.Context, *client.Admin, string, manage.Credentials) error {
-	fromStdin := c.PasswordStdinFlag()
-	generate := c.Flags.Bool("generate", false, "make a random password and print it")
+func passwordFlags(env command.Env, c *cobra.Command) func(context.Context, *client.Admin, string, manage.Credentials) error {
+	fromStdin := command.PasswordStdinFlag(c)
+	generate := c.Flags().Bool("generate", false, "make a random password and print it")
 	return func(ctx context.Context, a *client.Admin, user string, of manage.Credentials) (err error) {
 		password := rand.Text()
 		switch {
 		case *generate && *fromStdin:
 			return errors.New("give either --generate or --password-stdin")
 		case *generate: // print it first, so that a failed write sets no unknown password
-			_, err = fmt.Fprintln(c.Env.Stdout, password)
+			_, err = fmt.Fprintln(env.Stdout, password)
 		default:
-			password, err = command.ReadPassword(ctx, c.Env, *fromStdin, "New password of "+user+": ", "Again: ")
+			password, err = command.ReadPassword(ctx, env, *fromStdin, "New password of "+user+": ", "Again: ")
 		}
 		if err != nil {
 			return err
@@ -165,12 +167,6 @@ func sender(ctx context.Context, a *client.Admin) manage.SendCredentials {
 	return func(req *kmsg.AlterUserSCRAMCredentialsRequest) error {
 		return client.Needs(a.AlterCredentials(ctx, req), "Alter on the cluster")
 	}
-}
-
-// Names lists the SCRAM users in order.
-func Names(ctx context.Context, a *client.Admin) ([]string, error) {
-	users, err := connect.Users(ctx, a)
-	return slices.Sorted(maps.Keys(users)), err
 }
 
 // usersWith returns all users, and fails if name is not among them.

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
@@ -24,55 +26,54 @@ import (
 	"github.com/quire-log/quire/internal/storage/producer"
 )
 
-const verifyAbout = `Example:
-  quire verify data
-
-Usage: quire verify DIR...
-
-Checks every batch, index and checkpoint in log directories, or in one partition's directory, without changing them.
+const verifyAbout = `Checks every batch, index and checkpoint in log directories, or in one partition's directory, without changing them.
 Reports the first bad byte of each damaged file. Stop the node first.
 It also checks a journal that is waiting, with records that the segments may lack. An intact one is no damage.
-Exit code: 0 intact, 1 damaged, 2 the directory could not be read.
-`
+Exit code: 0 intact, 1 damaged, 2 the directory could not be read.`
 
-// Run is `quire verify`.
-func Run(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire verify", verifyAbout)
-	dirs, ok, code := c.Parse(args)
-	switch {
-	case !ok:
-		return code
-	case len(dirs) == 0:
-		return c.UsageError("expected a directory")
+// Command is `quire verify`.
+func Command(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "verify DIR...",
+		Short:             "check a log directory for corruption",
+		Long:              verifyAbout,
+		Example:           "  quire verify data",
+		Args:              command.ArgsOr(cobra.MinimumNArgs(1), "expected a directory"),
+		ValidArgsFunction: command.CompleteFiles,
 	}
-	v := &verifier{out: env.Stdout, bar: command.NewProgress(env.Stderr)}
-	for _, dir := range dirs {
-		if err := v.plan(dir); err != nil {
-			fmt.Fprintf(env.Stderr, "quire verify: %v\n", err)
-			v.close()
-			return command.ExitUsage
+	c.RunE = func(_ *cobra.Command, dirs []string) error {
+		v := &verifier{out: env.Stdout, bar: command.NewProgress(env.Stderr)}
+		for _, dir := range dirs {
+			if err := v.plan(dir); err != nil {
+				fmt.Fprintf(env.Stderr, "quire verify: %v\n", err)
+				v.close()
+				return command.Exit(command.ExitUsage)
+			}
 		}
-	}
-	defer v.close()
-	for _, job := range v.jobs {
-		job()
-	}
-	v.bar.Clear()
-	fmt.Fprintf(env.Stdout, "%s, %s, %s, %s in %s: ", command.Count(v.partitions, "partition"), command.Count(v.segments, "segment"), command.Count(v.batches, "batch"),
-		command.Count(v.records, "record"), units.FormatSize(v.bar.Done))
-	if v.damaged > 0 {
-		fmt.Fprintf(env.Stdout, "%s damaged\n", command.Count(v.damaged, "file"))
+		defer v.close()
+		for _, job := range v.jobs {
+			job()
+		}
+		v.bar.Clear()
+		fmt.Fprintf(env.Stdout, "%s, %s, %s, %s in %s: ",
+			command.Count(v.partitions, "partition"), command.Count(v.segments, "segment"), command.Count(v.batches, "batch"),
+			command.Count(v.records, "record"), units.FormatSize(v.bar.Done))
+		if v.damaged > 0 {
+			fmt.Fprintf(env.Stdout, "%s damaged\n", command.Count(v.damaged, "file"))
+			if v.journalWaiting {
+				fmt.Fprintln(env.Stdout,
+					"A start replays the journal, and repairs what a crash has cut short. Verify again after a clean stop.")
+			}
+			return command.Exit(command.ExitFailure)
+		}
 		if v.journalWaiting {
-			fmt.Fprintln(env.Stdout, "A start replays the journal, and repairs what a crash has cut short. Verify again after a clean stop.")
+			fmt.Fprintln(env.Stdout, "no damage, but a journal is waiting")
+		} else {
+			fmt.Fprintln(env.Stdout, "all good")
 		}
-		return command.ExitFailure
+		return nil
 	}
-	if v.journalWaiting {
-		fmt.Fprintln(env.Stdout, "no damage, but a journal is waiting")
-	} else {
-		fmt.Fprintln(env.Stdout, "all good")
-	}
-	return command.ExitOK
+	return c
 }
 
 // A verifier reads data directories. It plans first, so that it knows how much there is to read.

@@ -111,7 +111,7 @@ func TestVerifyRefuses(t *testing.T) {
 			t.Errorf("%v: code %d, printed %q %q", args, code, stdout, stderr)
 		}
 	}
-	if code, stdout, _ := clitest.Run(Run, "", "--help"); code != 0 || !strings.HasPrefix(stdout, "Example:\n") {
+	if code, stdout, _ := clitest.Run(Run, "", "--help"); code != 0 || !strings.Contains(stdout, "Examples:\n") {
 		t.Errorf("help: code %d\n%s", code, stdout)
 	}
 	// A node's lock keeps it out.

@@ -8,9 +8,12 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/spf13/cobra"
 
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/record"
@@ -35,6 +38,22 @@ func FakeAdminHTTP(t *testing.T, answers map[string]string) string {
 	}))
 	t.Cleanup(s.Close)
 	return s.URL
+}
+
+// Func makes one of Quire's own commands callable with a command line. parents are the names between "quire" and its own.
+func Func(declare func(command.Env) *cobra.Command, parents ...string) command.Func {
+	return func(env command.Env, args []string) int {
+		root := &cobra.Command{Use: "quire"}
+		parent := root
+		for _, name := range parents {
+			child := &cobra.Command{Use: name}
+			parent.AddCommand(child)
+			parent = child
+		}
+		c := declare(env)
+		parent.AddCommand(c)
+		return command.Execute(root, env, slices.Concat(parents, []string{c.Name()}, args))
+	}
 }
 
 // Run runs a tool with nothing around it.

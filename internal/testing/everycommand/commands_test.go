@@ -2,6 +2,7 @@ package everycommand
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/cli"
@@ -39,21 +42,13 @@ const (
 	podSpec = `{"Name": "q", "Domain": "test", "Brokers": 3, "Controllers": 3}`
 )
 
-// leaves returns the commands of a tree that do work, by their whole names. A Kafka tool counts as one.
-func leaves(prefix string, commands []command.Command) (all map[string]command.Command) {
-	all = map[string]command.Command{}
-	for _, c := range commands {
-		name := prefix + c.Name
-		for sub, c := range leaves(name+" ", c.Subcommands) {
-			all[sub] = c
-		}
-		switch {
-		case strings.HasPrefix(name, kafkatools.Prefix), len(c.Words)+len(c.Subcommands) == 0:
-			all[name] = c
-		default:
-			for _, word := range c.Words {
-				all[name+" "+word] = c
-			}
+// leaves returns the commands of a tree that have no subcommands, by their names without "quire". A Kafka tool counts as one.
+func leaves(parent *cobra.Command) map[string]*cobra.Command {
+	all := map[string]*cobra.Command{}
+	for _, c := range parent.Commands() {
+		maps.Copy(all, leaves(c))
+		if !c.HasSubCommands() {
+			all[strings.TrimPrefix(c.CommandPath(), "quire ")] = c
 		}
 	}
 	return all
@@ -64,15 +59,14 @@ func TestEveryCommandHasARow(t *testing.T) {
 	for _, names := range withoutCluster {
 		exempt = append(exempt, names...)
 	}
-	for name, c := range leaves("", cli.Commands()) {
+	for name, c := range leaves(cli.Root(command.Env{})) {
 		if slices.ContainsFunc(rows, func(r row) bool { return r.command == name }) {
 			continue
 		}
 		if !slices.ContainsFunc(exempt, func(e string) bool { return strings.HasPrefix(name+" ", e+" ") }) {
 			t.Errorf("quire %s needs a row, or a reason why it is no client of a cluster", name)
 		}
-		d, declared := c.Declaration(strings.Fields(name)[1:]...)
-		if declared && d.Flags.Lookup("profile") != nil {
+		if c.Flag("profile") != nil {
 			t.Errorf("quire %s connects to a cluster, and needs a row", name)
 		}
 	}
@@ -231,7 +225,7 @@ func execute(line string, signal bool) outcome {
 	env.Interrupted = func() <-chan os.Signal { return signals }
 	began, ended := time.Now(), make(chan int, 1)
 	go func() {
-		ended <- command.Command{Name: "quire", Subcommands: cli.Commands()}.Execute(env, "", strings.Fields(line))
+		ended <- cli.Run(env, strings.Fields(line))
 	}()
 	code := -1
 	select {

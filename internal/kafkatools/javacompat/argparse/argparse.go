@@ -286,7 +286,7 @@ func (p *Parser) takeCommand(s *argState) error {
 			names[i] = c.Name
 		}
 		return &Error{parser: p, Message: fmt.Sprintf("invalid choice: '%s' (choose from '%s')", word, strings.Join(names, "', '")),
-			alike: command.Similar(word, names, names)}
+			alike: similar(word, names, names)}
 	case 1:
 	default:
 		names := make([]string, len(found))
@@ -421,7 +421,7 @@ func (p *Parser) unrecognized(word string) error {
 	}
 	e := &Error{parser: p, Message: fmt.Sprintf("unrecognized arguments: '%s'", word)}
 	if body := strings.TrimLeft(word, "-"); len(body) > 1 {
-		e.alike = command.Similar(body, bodies, flags)
+		e.alike = similar(body, bodies, flags)
 	}
 	return e
 }

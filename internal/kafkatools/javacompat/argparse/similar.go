@@ -1,13 +1,13 @@
-package command
+package argparse
 
 import (
 	"slices"
 	"strings"
 )
 
-// Similar returns the candidates that are closest to a word, if any is close enough. bodies[i] is the text to compare for
+// similar returns the candidates that are closest to a word, if any is close enough. bodies[i] is the text to compare for
 // candidates[i]. A text that begins with the word has distance 0.
-func Similar(word string, bodies, candidates []string) []string {
+func similar(word string, bodies, candidates []string) []string {
 	best, found := distanceLimit, []string(nil)
 	for i, body := range bodies {
 		d := 0

@@ -1,0 +1,6 @@
+package dev
+
+import "github.com/quire-log/quire/internal/testing/clitest"
+
+// Run runs `quire dev` with a command line.
+var Run = clitest.Func(Command)

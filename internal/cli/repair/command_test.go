@@ -1,0 +1,6 @@
+package repair
+
+import "github.com/quire-log/quire/internal/testing/clitest"
+
+// Run runs `quire repair` with a command line.
+var Run = clitest.Func(Command)

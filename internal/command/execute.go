@@ -1,0 +1,100 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// cobra's options are global, so they are set once, before any command runs.
+func init() {
+	cobra.EnableCommandSorting = false // the help lists commands in the order of their declaration
+	cobra.MousetrapHelpText = ""       // on Windows, Explorer may start the program too
+}
+
+// Execute runs a command line on a tree of commands, reports its error, and returns the exit code. A tree holds the values of
+// its flags, so it serves one command line.
+func Execute(root *cobra.Command, env Env, args []string) int {
+	root.SetOut(env.Stdout)
+	root.SetErr(env.Stderr)
+	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SetFlagErrorFunc(FlagError)
+	root.CompletionOptions.DisableDefaultCmd = true
+
+	args = respell(root, args)
+	if parent := flagsBeforeSubcommand(root, args); parent != nil {
+		return Report(parent, Usagef(flagsFirst))
+	}
+	root.SetArgs(append([]string{}, args...)) // with nil, cobra would read os.Args
+	return Report(root.ExecuteC())
+}
+
+// respell rewrites two released forms that cobra does not know. "help" after any group, as in quire topic help list, stands for
+// --help. "--" may precede a subcommand, as in quire config -- check FILE.
+func respell(root *cobra.Command, args []string) []string {
+	c, rest, err := root.Find(args)
+	if err != nil || c.Annotations[groupAnnotation] == "" {
+		return args
+	}
+	path := args[:len(args)-len(rest)]
+	isSubcommand := func(i int) bool {
+		if i >= len(rest) {
+			return false
+		}
+		found, _, err := c.Find(rest[i : i+1])
+		return err == nil && found != c
+	}
+	if len(rest) > 0 && rest[0] == "help" && (len(rest) == 1 || isSubcommand(1)) {
+		return slices.Concat(path, rest[1:], []string{"--help"})
+	}
+	if i := slices.Index(rest, "--"); i >= 0 && isSubcommand(i+1) {
+		return slices.Concat(path, rest[:i], []string{rest[i+1], "--"}, rest[i+2:])
+	}
+	return args
+}
+
+const flagsFirst = "expected a command before the flags"
+
+// flagsBeforeSubcommand returns the command whose subcommand follows a flag, or nil. Only a command with persistent flags allows
+// that. cobra would guess whether the flag takes a value, and so run quire topic --yes list delete as a deletion of "list".
+func flagsBeforeSubcommand(root *cobra.Command, args []string) (parent *cobra.Command) {
+	c, _, err := root.Find(args)
+	if err != nil {
+		return nil // cobra reports it
+	}
+	for position := strings.Count(c.CommandPath(), " ") - 1; c.HasParent(); c, position = c.Parent(), position-1 {
+		inPlace := args[position] == c.Name() || c.HasAlias(args[position])
+		if !inPlace && !c.Parent().HasPersistentFlags() {
+			parent = c.Parent()
+		}
+	}
+	return parent
+}
+
+// groupAnnotation marks the commands that Group has made.
+const groupAnnotation = "group"
+
+// Group makes c a command that only holds subcommands, and whose use without one is a usage error. Its persistent flags must be
+// defined already. elsewhere maps a word that is no subcommand to the command that does that work, such as "quire consume".
+func Group(c *cobra.Command, elsewhere map[string]string, subcommands ...*cobra.Command) *cobra.Command {
+	c.AddCommand(subcommands...)
+	c.Annotations = map[string]string{groupAnnotation: "true"}
+	c.Args = cobra.ArbitraryArgs
+	c.SuggestionsMinimumDistance = 2
+	c.Flags().SetInterspersed(c.HasPersistentFlags()) // the flags after a mistyped subcommand are not the mistake
+	c.RunE = func(c *cobra.Command, args []string) error {
+		complaint := "expected a command"
+		if len(args) > 0 {
+			complaint = fmt.Sprintf("no command %q", args[0])
+			if meant := cmp.Or(elsewhere[args[0]], Suggestion(c, args[0])); meant != "" {
+				return Usagef("%s; did you mean %s?", complaint, meant)
+			}
+		}
+		c.PrintErrf("%s: %s\n\n%s", c.CommandPath(), complaint, c.UsageString())
+		return Exit(ExitUsage)
+	}
+	return c
+}
