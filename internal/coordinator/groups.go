@@ -102,6 +102,14 @@ func (g *Groups) LeaveGroup(r *kmsg.LeaveGroupRequest) (*kmsg.LeaveGroupResponse
 	}).wait()
 }
 
+// ForceRebalance makes the members of a classic or consumer group revoke their partitions, and returns the error code for it.
+// No request leads here: it is for tests of applications.
+func (g *Groups) ForceRebalance(name string) (int16, *kerr.Error) {
+	return submit(g, name, func(m *groupMachine, now time.Time, reply func(int16)) effect {
+		return m.effect(m.ForceRebalance(now, name, reply))
+	}).wait()
+}
+
 // ConsumerGroupHeartbeat joins, reconciles or leaves a consumer group.
 func (g *Groups) ConsumerGroupHeartbeat(
 	c group.Client, r *kmsg.ConsumerGroupHeartbeatRequest,

@@ -78,6 +78,25 @@ func (s *Shard) DeleteGroup(_ time.Time, name string, reply func(code int16)) Ef
 	}}
 }
 
+// ForceRebalance makes the members of a classic or consumer group revoke all their partitions, and then assigns these again.
+// Members see what they would see if another member joined, was given the partitions, and left.
+func (s *Shard) ForceRebalance(now time.Time, name string, reply func(code int16)) Effect {
+	g, ok := s.server(name).(interface {
+		Size() int
+		ForceRebalance(time.Time) Effect
+	})
+	if !ok || g.Size() == 0 {
+		return Effect{Then: func(error) { reply(kerr.GroupIDNotFound.Code) }}
+	}
+	e := g.ForceRebalance(now)
+	return Effect{Records: e.Records, Then: func(err error) {
+		if e.Then != nil {
+			e.Then(err)
+		}
+		reply(core.CodeOf(err))
+	}}
+}
+
 // ConsumerGroupDescribe describes a consumer group.
 func (s *Shard) ConsumerGroupDescribe(_ time.Time, name string) kmsg.ConsumerGroupDescribeResponseGroup {
 	return s.consumers.Describe(name)

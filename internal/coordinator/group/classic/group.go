@@ -84,6 +84,8 @@ type Group struct {
 	initial     bool
 	initialLeft time.Duration
 	newcomer    bool
+
+	revokeAll bool // ForceRebalance was called, and members may still own partitions from before
 }
 
 // A member is a member of a classic group. It owns its byte slices: they are not views of a request.

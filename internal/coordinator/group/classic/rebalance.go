@@ -165,6 +165,9 @@ func (c *Group) Sync(now time.Time, req *kmsg.SyncGroupRequest, send func(*kmsg.
 			assignments[m.id] = slices.Clone(a.MemberAssignment)
 		}
 	}
+	if c.revokeAll {
+		c.revokeAll = c.withhold(assignments)
+	}
 	generation := c.generation
 	return core.Effect{Records: []core.Record{c.record(assignments)}, Then: func(err error) {
 		if c.state != stateCompleting || c.generation != generation {

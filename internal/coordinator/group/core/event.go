@@ -21,6 +21,9 @@ const (
 	EventBeyondEnd EventKind = "offset beyond log end"
 )
 
+// CauseForced is the cause of a rebalance that a test has asked for.
+const CauseForced = "a test forced it"
+
 // An Event tells an operator what happened to a group and why.
 type Event struct {
 	Group      string
