@@ -9,6 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/node"
+	"github.com/quire-log/quire/internal/node/localcluster"
 )
 
 // Options configure a node. The zero value gives a single node that stores its data in ./data and listens on
@@ -25,7 +26,7 @@ type Options struct {
 	// ClusterID, if set, is the id to format empty log directories with. Directories of another cluster stop the start.
 	ClusterID string
 	// TestHooks is set by the options of package quiretest. Its content is not part of the API.
-	TestHooks node.TestHooks
+	TestHooks localcluster.Hooks
 }
 
 // A Node is a running node.
@@ -42,7 +43,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 		Log:        o.Log,
 		Console:    o.Console,
 		ClusterID:  o.ClusterID,
-		Hooks:      o.TestHooks,
+		Hooks:      o.TestHooks.TestHooks,
 	}
 	if o.InMemory {
 		nodeOptions.FS = vfs.NewMem()

@@ -24,6 +24,7 @@ const majorityWait = 5 * time.Second
 type Cluster struct {
 	t            testing.TB
 	nodes        *localcluster.Cluster
+	hooks        localcluster.Hooks
 	starting     []atomic.Int32 // the number of Restart calls in progress, indexed by node id - 1
 	majorityWait time.Duration  // how long Restart waits for a majority to be starting
 }
@@ -54,7 +55,7 @@ func StartCluster(t testing.TB, n int, opts ...Option) *Cluster {
 			t.Errorf("closing the cluster: %v", err)
 		}
 	})
-	c := &Cluster{t: t, nodes: nodes, starting: make([]atomic.Int32, n), majorityWait: majorityWait}
+	c := &Cluster{t: t, nodes: nodes, hooks: o.TestHooks, starting: make([]atomic.Int32, n), majorityWait: majorityWait}
 	if inBubble() { // waiting on the fake clock costs almost no real time
 		c.majorityWait = startTimeout
 	}
@@ -71,11 +72,49 @@ func (c *Cluster) requireNodes(ids ...int) {
 }
 
 // Addrs returns the bootstrap addresses of all nodes.
-func (c *Cluster) Addrs() (addrs []string) {
+func (c *Cluster) Addrs() (addrs []string) { return c.nodes.Addrs() }
+
+// ConsoleURL returns the URL of the first running node's web console, which With("console.listener", "127.0.0.1:0") turns on.
+func (c *Cluster) ConsoleURL() string {
 	for _, id := range c.nodes.IDs() {
-		addrs = append(addrs, c.nodes.Addr(id))
+		if n := c.nodes.Node(id); n != nil {
+			return n.ConsoleURL()
+		}
 	}
-	return addrs
+	return ""
+}
+
+// Share returns the cluster for one of several tests that use it in turn, such as subtests. Its methods fail that test,
+// and [Cluster.Reset] runs when that test ends, except that the nodes which are stopped now stay stopped.
+func (c *Cluster) Share(t testing.TB) *Cluster {
+	shared := *c
+	shared.t = t
+	keep := localcluster.Mark{Stopped: c.nodes.Stopped()}
+	t.Cleanup(func() { shared.reset(keep) })
+	return &shared
+}
+
+// Reset removes the faults of [WithFaults], logs those that were never hit, and restarts the nodes that are stopped.
+// It returns when all replicas are in sync. Topics and groups stay.
+func (c *Cluster) Reset() {
+	c.t.Helper()
+	c.reset(localcluster.Mark{})
+}
+
+func (c *Cluster) reset(keep localcluster.Mark) {
+	c.t.Helper()
+	reportUnhit(c.t, c.hooks.Faults)
+	c.do(startTimeout, func(ctx context.Context) error { return c.nodes.Reset(ctx, keep) })
+}
+
+// do fails the test if an action fails. It does not use the test's context, which has ended when a cleanup runs.
+func (c *Cluster) do(timeout time.Duration, action func(context.Context) error) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	if err := action(ctx); err != nil {
+		c.t.Fatal(err)
+	}
 }
 
 // Addr returns the address of one node.

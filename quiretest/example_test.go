@@ -1,11 +1,14 @@
 package quiretest_test
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -77,6 +80,64 @@ func TestExampleFailover(t *testing.T) {
 			}
 			cluster.Restart(i + 1)
 			time.Sleep(10 * time.Second) // it rejoins the ISR
+		}
+	})
+}
+
+// A client logs in over TLS, and may write only what an ACL allows.
+func TestExampleLogin(t *testing.T) {
+	cluster := quiretest.StartCluster(t, 1, quiretest.WithTopic("orders", 1), quiretest.WithTopic("salaries", 1),
+		quiretest.WithTLS(), quiretest.WithUser("shop", "secret"),
+		quiretest.WithACLs(quiretest.ACL{User: "shop", Operations: []string{"producer"}, Topic: "orders"}))
+	client, err := kgo.NewClient(cluster.ClientOptions("shop")...)
+	check(t, err)
+	defer client.Close()
+
+	check(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	err = client.ProduceSync(t.Context(), &kgo.Record{Topic: "salaries"}).FirstErr()
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		t.Fatalf("writing to salaries: %v", err)
+	}
+}
+
+// A consumer that commits when it revokes its partitions reads no record twice.
+func TestExampleRebalance(t *testing.T) {
+	cluster := quiretest.StartCluster(t, 1, quiretest.WithTopic("orders", 1))
+	client, err := kgo.NewClient(cluster.ClientOptions("", kgo.DefaultProduceTopic("orders"),
+		kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.HeartbeatInterval(100*time.Millisecond), kgo.DisableAutoCommit(),
+		kgo.OnPartitionsRevoked(func(ctx context.Context, client *kgo.Client, _ map[string][]int32) {
+			if err := client.CommitUncommittedOffsets(ctx); err != nil && t.Context().Err() == nil {
+				t.Error(err)
+			}
+		}))...)
+	check(t, err)
+	t.Cleanup(client.Close)
+
+	for _, order := range []string{"tea", "milk"} {
+		check(t, client.ProduceSync(t.Context(), kgo.StringRecord(order)).FirstErr())
+		if records := client.PollFetches(t.Context()).Records(); len(records) != 1 || string(records[0].Value) != order {
+			t.Fatalf("read %v, want only %s", records, order)
+		}
+		cluster.Rebalance("billing")
+		cluster.WaitForGroup("billing", 1)
+	}
+}
+
+// Two tests share a broker. The second finds it running, although the first has killed it.
+func TestExampleSharedCluster(t *testing.T) {
+	shared := quiretest.StartCluster(t, 1, quiretest.WithTopic("orders", 1))
+	t.Run("an outage", func(t *testing.T) {
+		cluster := shared.Share(t)
+		cluster.Kill(cluster.Leader("orders", 0))
+	})
+	t.Run("an order", func(t *testing.T) {
+		cluster := shared.Share(t)
+		client, err := kgo.NewClient(cluster.ClientOptions("")...)
+		check(t, err)
+		defer client.Close()
+		check(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+		if records := cluster.Records("orders", 1); len(records) != 1 {
+			t.Fatalf("orders has %d records", len(records))
 		}
 	})
 }

@@ -2,6 +2,7 @@
 //
 // [Start] and [StartCluster] run the production broker with its files in memory. [WithTopic] creates topics,
 // [OnNetwork] lets it run on the fake clock of [testing/synctest], and [WithFaults] delays or fails requests.
+// A [Cluster], which may have one node, also takes users, TLS and ACLs, moves leaders, rebalances groups and reads topics.
 // The file example_test.go has a runnable example of each.
 package quiretest
 
@@ -19,6 +20,7 @@ import (
 
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/node/faults"
+	"github.com/quire-log/quire/internal/node/localcluster"
 )
 
 // An Option changes how Start sets up the node.
@@ -32,25 +34,39 @@ func OnDisk(dir string) Option {
 	}
 }
 
-// With sets one property of server.properties.
+// With sets one property of server.properties. A time or a size may have a unit, as in 7d or 1GiB.
 func With(key, value string) Option {
-	return func(o *quire.Options) { o.Properties[key] = value }
+	return func(o *quire.Options) { o.Properties[key] = localcluster.WithoutUnit(key, value) }
 }
 
 // WithTopic creates a topic at the start, unless it exists. Each config has the form "key=value".
 func WithTopic(name string, partitions int32, configs ...string) Option {
+	topic := topicOf(name, partitions, configs)
+	return func(o *quire.Options) {
+		if !slices.ContainsFunc(o.TestHooks.Topics, func(t kmsg.CreateTopicsRequestTopic) bool { return t.Topic == name }) {
+			o.TestHooks.Topics = append(o.TestHooks.Topics, topic)
+		}
+	}
+}
+
+func topicOf(name string, partitions int32, configs []string) kmsg.CreateTopicsRequestTopic {
 	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: -1}
 	for _, c := range configs {
 		key, value, found := strings.Cut(c, "=")
 		config := kmsg.CreateTopicsRequestTopicConfig{Name: key}
-		if found { // a config without a value is reported by options
-			config.Value = &value
+		if found { // a config without a value is reported by requireValues
+			config.Value = new(localcluster.WithoutUnit(key, value))
 		}
 		topic.Configs = append(topic.Configs, config)
 	}
-	return func(o *quire.Options) {
-		if !slices.ContainsFunc(o.TestHooks.Topics, func(t kmsg.CreateTopicsRequestTopic) bool { return t.Topic == name }) {
-			o.TestHooks.Topics = append(o.TestHooks.Topics, topic)
+	return topic
+}
+
+func requireValues(t testing.TB, topic kmsg.CreateTopicsRequestTopic) {
+	t.Helper()
+	for _, c := range topic.Configs {
+		if c.Value == nil {
+			t.Fatalf(`topic %q: the config %q has no value; use "key=value"`, topic.Topic, c.Name)
 		}
 	}
 }
@@ -75,12 +91,13 @@ func options(t testing.TB, properties map[string]string, opts []Option) quire.Op
 			"pass quiretest.OnNetwork(quiretest.NewNetwork()), and give clients that network's dialer")
 	}
 	for _, topic := range o.TestHooks.Topics {
-		for _, c := range topic.Configs {
-			if c.Value == nil {
-				t.Fatalf(`WithTopic(%q): the config %q has no value; use "key=value"`, topic.Topic, c.Name)
-			}
-		}
+		requireValues(t, topic)
 	}
+	for _, set := range o.TestHooks.Faults {
+		set.LogTo(o.Log)
+		t.Cleanup(func() { set.LogTo(nil) })
+	}
+	t.Cleanup(func() { reportUnhit(t, o.TestHooks.Faults) })
 	return o
 }
 
@@ -95,6 +112,9 @@ func Start(t testing.TB, opts ...Option) *quire.Node {
 		"admin.listener": "",
 		"log.dirs":       "data",
 	}, opts)
+	if !o.TestHooks.Access.IsZero() {
+		t.Fatal("users, TLS, ACLs and a container host need StartCluster(t, 1, ...), whose result has the client's options")
+	}
 	n, err := quire.Start(t.Context(), o)
 	if err != nil {
 		t.Fatalf("starting a node: %v", err)

@@ -27,12 +27,8 @@ func (c LocalClient) Request(ctx context.Context, m kmsg.Request) (kmsg.Response
 	m.SetVersion(min(api.Max, m.MaxVersion()))
 	req := NewRequest(m.Key(), m.GetVersion(), &c.Session.ClientID, m.AppendTo(nil))
 	req.OnBehalfOf(c.Session.Principal, c.Session.Host)
-	body, err := api.Handle(ctx, req).Await(ctx).encode()
-	if err != nil {
-		return nil, err
-	}
 	resp := m.ResponseKind()
-	if err := resp.ReadFrom(body); err != nil {
+	if err := api.Handle(ctx, req).Await(ctx).Decode(resp); err != nil {
 		return nil, err
 	}
 	if throttled, ok := resp.(kmsg.ThrottleResponse); ok {
@@ -44,6 +40,15 @@ func (c LocalClient) Request(ctx context.Context, m kmsg.Request) (kmsg.Response
 		}
 	}
 	return resp, nil
+}
+
+// Decode reads a response that is not pending into m, which has the request's version. It releases the response.
+func (r Response) Decode(m kmsg.Response) error {
+	body, err := r.encode()
+	if err != nil {
+		return err
+	}
+	return m.ReadFrom(body)
 }
 
 // encode copies the body of a response, and releases it.

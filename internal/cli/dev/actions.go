@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/node/localcluster"
@@ -19,10 +22,13 @@ type (
 	nodeChoice struct {
 		Nodes []int `json:"nodes"`
 	}
-	leaderMove struct {
+	partitionChoice struct {
 		Topic     string `json:"topic"`
 		Partition int32  `json:"partition"`
-		Node      int    `json:"node"` // 0: the next one that runs
+	}
+	leaderMove struct {
+		partitionChoice
+		Node int `json:"node"` // 0: the next one that runs
 	}
 	coordinatorMove struct {
 		Group           *string `json:"group"`
@@ -32,14 +38,26 @@ type (
 	groupChoice struct {
 		Group string `json:"group"`
 	}
+	memberChoice struct {
+		Group    string `json:"group"`
+		ClientID string `json:"clientId"` // empty: any member
+	}
+	resetRequest struct {
+		localcluster.Mark
+		Data bool `json:"data"` // also delete the topics and groups
+	}
 )
 
-// moved is the response to a move, and rebalanced that to a rebalance.
+// Their responses.
 type (
 	moved struct {
 		Node int `json:"node"`
 	}
-	rebalanced struct {
+	warnings struct {
+		Warnings []string `json:"warnings"`
+	}
+	// A rebalance removes no member, but its response has always had this field.
+	groupChange struct {
 		RemovedMember string `json:"removedMember"`
 	}
 )
@@ -106,8 +124,19 @@ func (c *control) restart(ctx context.Context, choice nodeChoice) (any, error) {
 }
 
 func (c *control) moveLeader(ctx context.Context, m leaderMove) (any, error) {
+	m.partitionChoice = c.resolve(m.partitionChoice)
 	node, err := c.cluster.MoveLeader(ctx, m.Topic, m.Partition, m.Node)
-	return moved{node}, err
+	return leaderMove{m.partitionChoice, node}, err
+}
+
+// resolve reads orders-1 as partition 1 of orders, unless a topic has that name.
+func (c *control) resolve(p partitionChoice) partitionChoice {
+	dash := strings.LastIndexByte(p.Topic, '-')
+	number, err := strconv.ParseInt(p.Topic[dash+1:], 10, 32)
+	if dash < 0 || err != nil || p.Partition != 0 || c.cluster.HasTopic(p.Topic) || !c.cluster.HasTopic(p.Topic[:dash]) {
+		return p
+	}
+	return partitionChoice{p.Topic[:dash], int32(number)}
 }
 
 func (c *control) moveCoordinator(ctx context.Context, m coordinatorMove) (any, error) {
@@ -123,6 +152,32 @@ func (c *control) moveCoordinator(ctx context.Context, m coordinatorMove) (any, 
 }
 
 func (c *control) rebalance(ctx context.Context, choice groupChoice) (any, error) {
-	member, err := c.cluster.Rebalance(ctx, choice.Group)
-	return rebalanced{member}, err
+	return groupChange{}, c.cluster.Rebalance(ctx, choice.Group)
+}
+
+func (c *control) expireMember(ctx context.Context, choice memberChoice) (any, error) {
+	member, err := c.cluster.ExpireMember(ctx, choice.Group, choice.ClientID)
+	return groupChange{member}, err
+}
+
+func (c *control) mark(*http.Request) (any, error) {
+	return localcluster.Mark{LastFault: c.faults.set.LastID(), Stopped: c.cluster.Stopped()}, nil
+}
+
+func (c *control) reset(ctx context.Context, r resetRequest) (any, error) {
+	c.faults.removeAfter(r.LastFault)
+	err := c.cluster.Reset(ctx, r.Mark)
+	if err == nil && r.Data {
+		err = c.cluster.DeleteData(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c.unhit(r.LastFault), nil
+}
+
+func (c *control) takeWarnings(*http.Request) (any, error) { return c.unhit(0), nil }
+
+func (c *control) unhit(afterID int) warnings {
+	return warnings{append([]string{}, c.faults.set.Unhit(afterID)...)}
 }

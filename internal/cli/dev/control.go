@@ -20,8 +20,9 @@ import (
 )
 
 const (
-	// actionTimeout bounds what a route waits for, such as the start of a node.
+	// actionTimeout bounds what a route waits for, such as the start of a node. The routes that only wait take up to waitMax.
 	actionTimeout  = 30 * time.Second
+	waitMax        = time.Hour
 	bodyBytesMax   = 64 << 10
 	connectionsMax = 64
 )
@@ -91,6 +92,14 @@ func (c *control) routes() http.Handler {
 		"POST /move-leader":      c.inTurn(withBody(c.moveLeader)),
 		"POST /move-coordinator": c.inTurn(withBody(c.moveCoordinator)),
 		"POST /rebalance":        c.inTurn(withBody(c.rebalance)),
+		"POST /expire-member":    c.inTurn(withBody(c.expireMember)),
+		"POST /create-topic":     c.inTurn(withBody(c.createTopic)),
+		"POST /leader":           withBody(c.leader),
+		"POST /records":          withBody(c.records),
+		"POST /wait-for-group":   withBody(c.waitForGroup),
+		"GET /mark":              c.mark,
+		"POST /reset":            c.inTurn(withBody(c.reset)),
+		"POST /warnings":         c.takeWarnings,
 		"POST /shutdown":         c.requestShutdown,
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { respond(w, r, handle) })
@@ -115,12 +124,10 @@ type refusal struct {
 }
 
 func respond(w http.ResponseWriter, r *http.Request, handle handler) {
-	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
-	defer cancel()
-	switch value, err := handle(r.WithContext(ctx)); {
+	switch value, err := handle(r); {
 	case err == nil:
 		writeJSON(w, http.StatusOK, value)
-	case ctx.Err() != nil:
+	case r.Context().Err() != nil || errors.As(err, new(lateError)):
 		writeJSON(w, http.StatusServiceUnavailable, refusal{err.Error()})
 	default:
 		writeJSON(w, http.StatusBadRequest, refusal{err.Error()})
@@ -135,16 +142,46 @@ func writeJSON(w http.ResponseWriter, status int, value any) {
 	}
 }
 
-// withBody decodes the request's JSON. keeps I4
+// A lateError is that of a route whose time ran out.
+type lateError struct{ error }
+
+// A wait is the part of a body that replaces actionTimeout.
+type wait struct {
+	TimeoutMs *int64 `json:"timeoutMs"`
+}
+
+func (w wait) timeout() (time.Duration, error) {
+	switch {
+	case w.TimeoutMs == nil:
+		return actionTimeout, nil
+	case *w.TimeoutMs < 0 || *w.TimeoutMs > waitMax.Milliseconds():
+		return 0, fmt.Errorf("the timeout is %d ms: expected 0 to an hour", *w.TimeoutMs)
+	}
+	return time.Duration(*w.TimeoutMs) * time.Millisecond, nil
+}
+
+// withBody decodes the request's JSON, and bounds the time of the handler. keeps I4
 func withBody[T any](handle func(context.Context, T) (any, error)) handler {
 	return func(r *http.Request) (any, error) {
 		var body T
-		decoder := json.NewDecoder(r.Body)
-		decoder.DisallowUnknownFields()
-		if err := decoder.Decode(&body); err != nil && !errors.Is(err, io.EOF) {
-			return nil, fmt.Errorf("the request's body: %w", err)
+		text, err := io.ReadAll(r.Body)
+		if err == nil {
+			err = decodeObject(text, &body)
 		}
-		return handle(r.Context(), body)
+		timeout := actionTimeout
+		if w, ok := any(body).(interface{ timeout() (time.Duration, error) }); ok && err == nil {
+			timeout, err = w.timeout()
+		}
+		if err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(r.Context(), timeout)
+		defer cancel()
+		value, err := handle(ctx, body)
+		if err != nil && ctx.Err() != nil {
+			return nil, lateError{err}
+		}
+		return value, err
 	}
 }
 

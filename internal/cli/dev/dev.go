@@ -15,6 +15,7 @@ import (
 
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/node/localcluster"
 )
 
 const about = `Runs a node or a cluster whose data is deleted when it ends. Prints its address, example commands and the URL of its
@@ -24,6 +25,7 @@ ports, and ends when the process that started it ends.`
 
 const example = `  quire dev
   quire dev --demo --brokers 3
+  quire dev --tls --user app=secret --acls '[{"user":"app","operations":["all"],"topic":"*","group":"*"}]'
   quire dev --json --in-memory --topic orders:3 --topic prices:1:cleanup.policy=compact`
 
 // brokersMax bounds --brokers. Each broker is also a voter.
@@ -47,6 +49,8 @@ func Command(env command.Env) *cobra.Command {
 	c.Flags().BoolVar(&r.inMemory, "in-memory", false, "keep the data in memory instead of a temporary directory; on Windows it always is")
 	c.Flags().BoolVar(&r.forProgram, "json", false, "print the addresses as one line of JSON, and end with the parent process")
 	c.Flags().BoolVar(&r.demo, "demo", false, "run sample producers and consumers, to explore in the web console")
+	var access accessFlags
+	access.define(c.Flags())
 	verbose := c.Flags().BoolP("verbose", "v", false, "print the node's log to standard error")
 	c.RunE = func(_ *cobra.Command, _ []string) error {
 		switch {
@@ -61,6 +65,12 @@ func Command(env command.Env) *cobra.Command {
 		}
 		if r.overrides, err = parseOverrides(*overrides); err != nil {
 			return command.Usagef("%v", err)
+		}
+		if r.access, err = access.parse(); err != nil {
+			return command.Usagef("%v", err)
+		}
+		if r.demo && (r.access.TLS || len(r.access.Users) > 0 || r.access.ACLs != nil) {
+			return command.Usagef("the clients of --demo do not log in, so it cannot be combined with --user, --tls or --acls")
 		}
 		if !c.Flags().Changed("port") && !r.forProgram {
 			*port = preferredPort(defaultPort, r.brokers)
@@ -90,7 +100,7 @@ func parseTopics(specs []string) (topics []kmsg.CreateTopicsRequestTopic, _ erro
 		if len(parts) > 1 {
 			n, err := strconv.ParseInt(parts[1], 10, 32)
 			if err != nil || n < 1 {
-				return nil, fmt.Errorf("--topic %s: %q is not a number of partitions", spec, parts[1])
+				return nil, fmt.Errorf("topic %s: %q is not a number of partitions", t.Topic, parts[1])
 			}
 			t.NumPartitions = int32(n)
 		}
@@ -100,13 +110,13 @@ func parseTopics(specs []string) (topics []kmsg.CreateTopicsRequestTopic, _ erro
 			case isPair:
 				t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 			case len(t.Configs) == 0:
-				return nil, fmt.Errorf("--topic %s: the config %q has no value; expected KEY=VALUE", spec, part)
+				return nil, fmt.Errorf("topic %s: the config %q has no value; expected KEY=VALUE", t.Topic, part)
 			default: // the last value has a colon
 				*t.Configs[len(t.Configs)-1].Value += ":" + part
 			}
 		}
 		if slices.ContainsFunc(topics, func(other kmsg.CreateTopicsRequestTopic) bool { return other.Topic == t.Topic }) {
-			return nil, fmt.Errorf("--topic %s is given twice", t.Topic)
+			return nil, fmt.Errorf("topic %s is given twice", t.Topic)
 		}
 		topics = append(topics, t)
 	}
@@ -128,11 +138,11 @@ func parseOverrides(pairs []string) (map[string]string, error) {
 		case !ok:
 			return nil, fmt.Errorf("--override %s: expected KEY=VALUE", pair)
 		case slices.Contains(ownSettings, key):
-			return nil, fmt.Errorf("--override %s: quire dev sets that itself; see --port, or use quire serve", key)
+			return nil, fmt.Errorf("setting %s: quire dev sets that itself; it has options for the port, users, TLS and containers", key)
 		case !config.Recognized(key):
-			return nil, errors.New("--override " + config.DescribeUnknown(key))
+			return nil, errors.New("setting " + config.DescribeUnknown(key))
 		}
-		settings[key] = value
+		settings[key] = localcluster.WithoutUnit(key, value)
 	}
 	return settings, nil
 }

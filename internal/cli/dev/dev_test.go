@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
@@ -114,15 +115,20 @@ func TestLostResponseDuplicatesOnlyWithoutIdempotence(t *testing.T) {
 func TestBadFaultsAreRefused(t *testing.T) {
 	r := start(t, "--topic t:1")
 	for line, want := range map[string]string{
-		"fail NOT_ENOUGH_REPLICA":     "did you mean NOT_ENOUGH_REPLICAS?",
-		"delay 1s --api Fetsh":        "did you mean Fetch?",
-		"disconnect --node 2":         "there is no node 2",
-		"kill 1 7":                    "there is no node 7",
-		"clear 9":                     `there is no fault "9"`,
-		"move-leader u":               `there is no topic "u"`,
-		"move-leader t --partition 1": "has no partition 1",
-		"move-leader t":               "start several brokers",
-		"rebalance g":                 `no consumer group "g" with members`,
+		"fail NOT_ENOUGH_REPLICA":                "did you mean NOT_ENOUGH_REPLICAS?",
+		"fail not_leader":                        "did you mean NOT_LEADER_OR_FOLLOWER?",
+		"fail NO_SUCH":                           "quire dev fault names",
+		"disconnect --group g":                   "Produce requests name no group",
+		"delay 1s --api Heartbeat --partition 0": "Heartbeat requests name no partition",
+		"move-leader t-1":                        "has no partition 1",
+		"delay 1s --api Fetsh":                   "did you mean Fetch?",
+		"disconnect --node 2":                    "there is no node 2",
+		"kill 1 7":                               "there is no node 7",
+		"clear 9":                                `there is no fault "9"`,
+		"move-leader u":                          `there is no topic "u"`,
+		"move-leader t --partition 1":            "has no partition 1",
+		"move-leader t":                          "start several brokers",
+		"rebalance g":                            `no consumer group "g" with members`,
 	} {
 		r.fault(line, command.ExitFailure, want)
 	}
@@ -167,7 +173,7 @@ func TestLeadersCoordinatorsAndNodesMove(t *testing.T) {
 	})
 }
 
-func TestRebalanceMakesAMemberJoinAgain(t *testing.T) {
+func TestAMemberGetsItsPartitionsAgain(t *testing.T) {
 	r := start(t, "--topic t:2 --override group.consumer.heartbeat.interval.ms=50 --override group.consumer.min.heartbeat.interval.ms=50")
 	for group, protocol := range map[string]kgo.Opt{"classic": kgo.Balancers(kgo.RangeBalancer()), "consumer": kgo.ServerSideBalancer()} {
 		var assigned atomic.Int32
@@ -176,23 +182,33 @@ func TestRebalanceMakesAMemberJoinAgain(t *testing.T) {
 				assigned.Add(int32(len(partitions["t"])))
 			}))
 		must.Eventually(t, "the member has its partitions", func() bool { return assigned.Load() == 2 })
-		r.fault("rebalance "+group, 0, "Removed member")
-		must.Eventually(t, "the member has them again", func() bool { return assigned.Load() == 4 })
+		r.fault("rebalance "+group, 0, "is rebalancing")
+		must.Eventually(t, "the member has them after a rebalance", func() bool { return assigned.Load() == 4 })
+		r.fault("expire-member "+group+" --client-id other", 1, `they have ["kgo"]`)
+		r.fault("expire-member "+group, 0, "Removed member")
+		must.Eventually(t, "the member has them after its expiry", func() bool { return assigned.Load() == 6 })
 	}
 }
 
 func TestBadStartsNameTheirCause(t *testing.T) {
 	taken := must.Get(net.Listen("tcp", "127.0.0.1:0"))
 	t.Cleanup(func() { must.Succeed(t, taken.Close()) })
+	const lockedOut = "--brokers 3 --override inter.broker.listener.name=PLAINTEXT --override authorizer.class.name=" +
+		config.StandardAuthorizer
 	for args, want := range map[string]string{
-		"--override num.partition=3":                            "did you mean num.partitions?",
-		"--override num.partitions=x":                           "num.partitions",
-		"--override log.dirs=/x":                                "sets that itself",
-		"--topic t:many":                                        "not a number of partitions",
-		"--topic t:1:compact":                                   "has no value",
-		"--topic t:1:retention.mss=1":                           "retention.mss",
-		"--topic a/b":                                           `"a/b"`,
-		"--topic t --topic t:2":                                 "given twice",
+		"--override num.partition=3":         "did you mean num.partitions?",
+		"--override num.partitions=x":        "num.partitions",
+		"--override log.dirs=/x":             "sets that itself",
+		"--user app":                         "needs a name and a password",
+		"--acls {}":                          "must be a list",
+		`--acls [{"user":"*","topics":"t"}]`: "did you mean topic?",
+		"--tls --demo":                       "cannot be combined",
+		lockedOut:                            "add User:ANONYMOUS",
+		"--topic t:many":                     "not a number of partitions",
+		"--topic t:1:compact":                "has no value",
+		"--topic t:1:retention.mss=1":        "retention.mss",
+		"--topic a/b":                        `"a/b"`,
+		"--topic t --topic t:2":              "given twice",
 		fmt.Sprint("--port ", taken.Addr().(*net.TCPAddr).Port): taken.Addr().String(),
 	} {
 		code, stdout, stderr := clitest.Run(Run, "", strings.Fields("--json --in-memory "+args)...)
@@ -208,7 +224,7 @@ func TestSignalEndsAStartThatHangs(t *testing.T) {
 	signals := make(chan os.Signal, 1)
 	signals <- os.Interrupt
 	env := command.Env{Stdout: &out, Stderr: &out, Interrupted: func() <-chan os.Signal { return signals }}
-	const refusesTheNodes = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	const refusesTheNodes = "listener.name.controller.max.connections=0"
 	if code := Run(env, strings.Fields("--json --in-memory --brokers 3 --override "+refusesTheNodes)); code != 0 || out.String() != "" {
 		t.Errorf("exit code %d: %s", code, out.String())
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/command"
 )
 
@@ -21,11 +20,11 @@ import (
 func faultCommands(env command.Env) *cobra.Command {
 	c := &cobra.Command{Use: "fault", Short: "inject faults into a running quire dev"}
 	return command.Group(c, nil,
-		delay(env), fail(env), disconnect(env), loseResponse(env), list(env), clearFaults(env),
+		delay(env), fail(env), disconnect(env), loseResponse(env), list(env), clearFaults(env), reset(env), listNames(env),
 		nodeCommand(env, "stop", "stop nodes as SIGTERM would: their leaderships move first", "Stopped"),
 		nodeCommand(env, "kill", "stop nodes as kill -9 would", "Killed"),
 		nodeCommand(env, "restart", "start nodes again with their addresses and data, after stopping those that run", "Restarted"),
-		moveLeader(env), moveCoordinator(env), rebalance(env),
+		moveLeader(env), moveCoordinator(env), rebalance(env), expireMember(env),
 	)
 }
 
@@ -34,6 +33,8 @@ func (c *faultCommand) selection(spec *faultSpec) {
 	c.Flags().StringVar(&spec.API, "api", "Produce", "select the requests of this `API`, such as Fetch or OffsetCommit")
 	command.Offer(c.Flags(), "api", slices.Sorted(maps.Keys(apisByName()))...)
 	c.Flags().StringVar(&spec.Topic, "topic", "", "select only requests that name this `TOPIC`")
+	c.Flags().Int("partition", 0, "select only requests that name the partition `N`")
+	c.Flags().StringVar(&spec.Group, "group", "", "select only requests that name this `GROUP`")
 	c.Flags().StringVar(&spec.ClientID, "client-id", "", "select only requests with this client `ID`")
 	c.Flags().IntVar(&spec.Node, "node", 0, "select only requests to node `N`")
 	c.Flags().IntVar(&spec.Times, "times", spec.Times, "end after `N` requests; 0 goes on until quire dev fault clear")
@@ -44,6 +45,9 @@ func (c *faultCommand) afterHandling(spec *faultSpec) {
 }
 
 func (c *faultCommand) inject(spec faultSpec) error {
+	if partition, err := c.Flags().GetInt("partition"); err == nil && c.Flags().Changed("partition") {
+		spec.Partition = &partition
+	}
 	var added faultState
 	err := c.call(http.MethodPost, "/faults", spec, &added)
 	return c.report(err, "Injected fault %d.", added.ID)
@@ -74,9 +78,10 @@ func delay(env command.Env) *cobra.Command {
 func fail(env command.Env) *cobra.Command {
 	var spec faultSpec
 	c := newFaultCommand(env, &cobra.Command{
-		Use:     "fail ERROR",
-		Short:   "answer requests with an error",
-		Long:    "Answers requests with one of Kafka's errors. If the response has no field for it, the connection is closed.",
+		Use:   "fail ERROR",
+		Short: "answer requests with an error",
+		Long: "Answers requests with one of Kafka's errors. With --topic, --partition or --group, the rest of a request succeeds.\n" +
+			"If the response has no field for an error, the connection is closed.",
 		Example: "  quire dev fault fail NOT_ENOUGH_REPLICAS --topic orders --times 2",
 		Args:    command.Args(1, 1, "the name of an error, such as NOT_ENOUGH_REPLICAS"),
 	})
@@ -144,28 +149,16 @@ func list(env command.Env) *cobra.Command {
 			if f.Times > 0 {
 				hits += fmt.Sprint(" of ", f.Times)
 			}
-			rows = append(rows, []string{strconv.Itoa(f.ID), f.API, cmp.Or(f.Topic, "-"), hits, f.effect()})
+			fault, err := f.parse()
+			if err != nil {
+				return err
+			}
+			rows = append(rows, []string{strconv.Itoa(f.ID), f.API, cmp.Or(f.Topic, "-"), hits, fault.Effect()})
 		}
 		command.WriteTable(env.Stdout, []string{"ID", "API", "TOPIC", "HITS", "EFFECT"}, rows)
 		return nil
 	}
 	return c.Command
-}
-
-func (s faultSpec) effect() string {
-	var steps []string
-	if s.AfterHandling {
-		steps = append(steps, "handle")
-	}
-	if s.DelayMs > 0 {
-		steps = append(steps, "delay "+units.FormatDuration(time.Duration(s.DelayMs)*time.Millisecond))
-	}
-	if s.Disconnect {
-		steps = append(steps, "disconnect")
-	} else if s.Error != "" {
-		steps = append(steps, s.Error)
-	}
-	return strings.Join(steps, ", then ")
 }
 
 func clearFaults(env command.Env) *cobra.Command {
@@ -183,6 +176,44 @@ func clearFaults(env command.Env) *cobra.Command {
 		return c.report(c.call(http.MethodDelete, "/faults/"+url.PathEscape(words[0]), nil, &done{}), "Removed fault %s.", words[0])
 	}
 	return c.Command
+}
+
+func reset(env command.Env) *cobra.Command {
+	c := newFaultCommand(env, &cobra.Command{
+		Use:   "reset [--data]",
+		Short: "remove all faults, and restart the nodes that are stopped",
+		Long: "Removes all faults, restarts the stopped nodes, and waits until all replicas are in sync.\n" +
+			"It names the faults that were never hit.",
+		Example: "  quire dev fault reset",
+		Args:    command.NoArgs,
+	})
+	var request resetRequest
+	c.Flags().BoolVar(&request.Data, "data", false, "also delete all topics and the groups without members, and create each --topic again")
+	c.RunE = func(*cobra.Command, []string) error {
+		var result warnings
+		err := c.call(http.MethodPost, "/reset", request, &result)
+		for _, warning := range result.Warnings {
+			err = c.report(err, "Warning: %s", warning)
+		}
+		return c.report(err, "All nodes run, without faults.")
+	}
+	return c.Command
+}
+
+func listNames(env command.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "names",
+		Short:   "list Kafka's names of errors and APIs",
+		Long:    "Lists the names that a fault takes for its error and its API. Case and underscores do not matter.",
+		Example: "  quire dev fault names",
+		Args:    command.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			errorNames, apiNames := slices.Sorted(maps.Keys(errorsByName())), slices.Sorted(maps.Keys(apisByName()))
+			_, err := fmt.Fprintf(env.Stdout, "Errors:\n  %s\n\nAPIs:\n  %s\n",
+				strings.Join(errorNames, "\n  "), strings.Join(apiNames, "\n  "))
+			return err
+		},
+	}
 }
 
 func nodeCommand(env command.Env, name, summary, did string) *cobra.Command {
@@ -219,7 +250,7 @@ func moveLeader(env command.Env) *cobra.Command {
 		Use:   "move-leader TOPIC [--partition N] [--to N]",
 		Short: "move the leader of a partition to another node",
 		Long: "Makes another node the leader of a partition, and waits until all nodes know that.\n" +
-			"It needs quire dev --brokers 2 or more.",
+			"It needs quire dev --brokers 2 or more. orders-1 stands for orders --partition 1.",
 		Example: "  quire dev fault move-leader orders --partition 1",
 		Args:    command.Args(1, 1, "a topic"),
 	})
@@ -227,9 +258,9 @@ func moveLeader(env command.Env) *cobra.Command {
 	c.Flags().IntVar(&move.Node, "to", 0, toHelp)
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		move.Topic = words[0]
-		var result moved
+		var result leaderMove
 		err := c.call(http.MethodPost, "/move-leader", move, &result)
-		return c.report(err, "Node %d leads %s-%d.", result.Node, move.Topic, move.Partition)
+		return c.report(err, "Node %d leads %s-%d.", result.Node, result.Topic, result.Partition)
 	}
 	return c.Command
 }
@@ -264,15 +295,31 @@ func moveCoordinator(env command.Env) *cobra.Command {
 
 func rebalance(env command.Env) *cobra.Command {
 	c := newFaultCommand(env, &cobra.Command{
-		Use:     "rebalance GROUP",
-		Short:   "make a consumer group rebalance",
-		Long:    "Removes one member from a consumer group, as the end of its session would. It loses its partitions, and joins again.",
+		Use:   "rebalance GROUP",
+		Short: "make a consumer group rebalance",
+		Long: "Makes the members of a consumer group revoke their partitions, as if another member joined and left.\n" +
+			"They can commit while they revoke, and then get partitions again.",
 		Example: "  quire dev fault rebalance billing",
 		Args:    command.Args(1, 1, "a group"),
 	})
 	c.RunE = func(_ *cobra.Command, words []string) error {
-		var result rebalanced
-		err := c.call(http.MethodPost, "/rebalance", groupChoice{words[0]}, &result)
+		return c.report(c.call(http.MethodPost, "/rebalance", groupChoice{words[0]}, &groupChange{}), "Group %s is rebalancing.", words[0])
+	}
+	return c.Command
+}
+
+func expireMember(env command.Env) *cobra.Command {
+	c := newFaultCommand(env, &cobra.Command{
+		Use:     "expire-member GROUP [--client-id ID]",
+		Short:   "remove a member from its group, as the end of its session would",
+		Long:    "Removes one member from a consumer or share group. It loses its partitions without a chance to commit, and joins again.",
+		Example: "  quire dev fault expire-member billing",
+		Args:    command.Args(1, 1, "a group"),
+	})
+	clientID := c.Flags().String("client-id", "", "remove a member with this client `ID` (default: any member)")
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		var result groupChange
+		err := c.call(http.MethodPost, "/expire-member", memberChoice{words[0], *clientID}, &result)
 		return c.report(err, "Removed member %s.", result.RemovedMember)
 	}
 	return c.Command

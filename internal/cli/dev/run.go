@@ -1,15 +1,12 @@
 package dev
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -32,6 +29,7 @@ type run struct {
 	env                        command.Env
 	brokers, port              int
 	topics                     []kmsg.CreateTopicsRequestTopic
+	access                     localcluster.Access
 	overrides                  map[string]string
 	inMemory, forProgram, demo bool
 	log                        *slog.Logger
@@ -56,6 +54,16 @@ func (r *run) properties(int) map[string]string {
 	return p
 }
 
+// withoutUnits turns config values such as 7d into numbers.
+func withoutUnits(topics []kmsg.CreateTopicsRequestTopic) []kmsg.CreateTopicsRequestTopic {
+	for _, t := range topics {
+		for _, c := range t.Configs {
+			*c.Value = localcluster.WithoutUnit(c.Name, *c.Value)
+		}
+	}
+	return topics
+}
+
 // serve returns when the nodes have stopped.
 func (r *run) serve() (err error) {
 	signals, parentRuns := r.env.Signals(), func() bool { return true }
@@ -66,8 +74,10 @@ func (r *run) serve() (err error) {
 	defer stopWatching()
 	var injected faults.Set
 	o := localcluster.Options{Nodes: r.brokers, Port: r.port, Log: r.log, Properties: r.properties}
-	o.Hooks.Topics = r.topics
-	o.Hooks.Interceptors = append(o.Hooks.Interceptors, faults.AwaitCoordinator, injected.Intercept)
+	o.Hooks.Topics, o.Hooks.Access = withoutUnits(r.topics), r.access
+	o.Hooks.Interceptors = append(o.Hooks.Interceptors, faults.AwaitCoordinator)
+	o.Hooks.InjectFrom(&injected)
+	injected.LogTo(r.log)
 	if !r.inMemory {
 		dir, dirErr := newDirectory(r.log)
 		if dirErr != nil {
@@ -163,69 +173,4 @@ func stopAll(stops []func() error, signals <-chan os.Signal) error {
 	case signal := <-signals:
 		return &command.ExitError{Code: command.SignalCode(signal)}
 	}
-}
-
-// addresses is the line that --json prints.
-type addresses struct {
-	BootstrapServers string   `json:"bootstrapServers"`
-	Brokers          []broker `json:"brokers"`
-	Console          string   `json:"console"`
-	Control          string   `json:"control"`
-	Token            string   `json:"token"`
-	PID              int      `json:"pid"`
-}
-
-type broker struct {
-	ID      int    `json:"id"`
-	Address string `json:"address"`
-	// Admin changes when the node restarts, and so does the console's address.
-	Admin string `json:"admin"`
-}
-
-func addressesOf(cluster *localcluster.Cluster, c *control) addresses {
-	a := addresses{Console: cluster.Node(1).ConsoleURL(), Control: c.url, Token: c.token, PID: os.Getpid()}
-	var servers []string
-	for _, id := range cluster.IDs() {
-		servers = append(servers, cluster.Addr(id))
-		a.Brokers = append(a.Brokers, broker{id, cluster.Addr(id), cluster.Node(id).AdminAddr()})
-	}
-	a.BootstrapServers = strings.Join(servers, ",")
-	return a
-}
-
-func (r *run) announce(a addresses) error {
-	if r.forProgram {
-		return json.NewEncoder(r.env.Stdout).Encode(a)
-	}
-	var text strings.Builder
-	first, lastExample := a.Brokers[0], "quire cluster status"
-	if len(a.Brokers) == 1 {
-		fmt.Fprintf(&text, "A node serves Kafka clients at %s. Ctrl-C stops it and deletes its data.\n", first.Address)
-		lastExample = "quire explain retention orders"
-	} else {
-		fmt.Fprintf(&text, "%d brokers serve Kafka clients. Ctrl-C stops them and deletes their data.\n\n", len(a.Brokers))
-		for _, b := range a.Brokers {
-			fmt.Fprintf(&text, "  broker %d: %s, metrics at http://%s/metrics\n", b.ID, b.Address, b.Admin)
-		}
-		text.WriteString("\n")
-	}
-	fmt.Fprintf(&text, `Try, in another terminal:
-
-  export QUIRE_BOOTSTRAP_SERVER=%s
-  quire topic create orders --partitions 3
-  echo hello | quire produce orders
-  quire consume orders
-  %s
-
-To inject faults (see the help of dev fault), first:
-
-  export %s=%s %s=%s
-
-`, first.Address, lastExample, controlVariable, a.Control, tokenVariable, a.Token)
-	if r.demo {
-		text.WriteString("Sample producers and consumers are running. Some topics are misconfigured on purpose.\n")
-	}
-	fmt.Fprintf(&text, "The web console is at %s\n", cmp.Or(a.Console, "no address: console.listener is empty"))
-	_, err := fmt.Fprint(r.env.Stdout, text.String())
-	return err
 }

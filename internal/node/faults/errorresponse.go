@@ -3,7 +3,6 @@ package faults
 import (
 	"cmp"
 	"reflect"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,16 +10,11 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// errorResponse answers a request with the error e for every topic, partition or other resource that it names. handled
-// is the real handler's response, if the handler ran. errorResponse releases it.
-func errorResponse(req kmsg.Request, handled wire.Response, e *kerr.Error) wire.Response {
+// errorResponse answers a request with the error e for every topic, partition or other resource that it names.
+func errorResponse(req kmsg.Request, e *kerr.Error) kmsg.Response {
 	resp := req.ResponseKind()
-	fillResponse(reflect.ValueOf(req).Elem(), reflect.ValueOf(resp).Elem(), e.Code)
+	fillResponse(structOf(req), structOf(resp), e.Code)
 	switch r := resp.(type) {
-	case *kmsg.ProduceResponse:
-		if req.(*kmsg.ProduceRequest).Acks == 0 { // with acks=0, Kafka reports a failure by closing the connection
-			r.Topics = nil
-		}
 	case *kmsg.FetchResponse: // the top-level error code is only for errors of the fetch session
 		if e == kerr.FetchSessionIDNotFound || e == kerr.InvalidFetchSessionEpoch ||
 			e == kerr.FetchSessionTopicIDError {
@@ -30,25 +24,43 @@ func errorResponse(req kmsg.Request, handled wire.Response, e *kerr.Error) wire.
 		}
 	case *kmsg.AlterReplicaLogDirsResponse:
 		for _, dir := range req.(*kmsg.AlterReplicaLogDirsRequest).Dirs {
-			fillResponse(reflect.ValueOf(&dir).Elem(), reflect.ValueOf(r).Elem(), e.Code)
-		}
-	case *kmsg.MetadataResponse:
-		if actual, ok := handled.Message().(*kmsg.MetadataResponse); ok && e != kerr.RebootstrapRequired {
-			*r = *actual
-			r.Topics = slices.Clone(r.Topics)
-			for i := range r.Topics {
-				r.Topics[i].ErrorCode, r.Topics[i].Partitions = e.Code, nil
-			}
-			return wire.ReplyThen(r, handled.Done)
+			fillResponse(structOf(&dir), structOf(r), e.Code)
 		}
 	}
-	handled.Done()
-	// Encoding and decoding drops the fields that this version lacks. If no error code is left, the connection is closed.
+	return resp
+}
+
+// clearOuterErrors leaves only the error codes of a response's innermost parts.
+func clearOuterErrors(v reflect.Value) {
+	for _, list := range lists(v) {
+		if code := v.FieldByName("ErrorCode"); code.IsValid() {
+			code.SetZero()
+		}
+		for _, element := range list.Seq2() {
+			clearOuterErrors(element)
+		}
+	}
+}
+
+// isUnacknowledged reports whether a request is a Produce with acks=0, which gets no response.
+func isUnacknowledged(req kmsg.Request) bool {
+	produce, ok := req.(*kmsg.ProduceRequest)
+	return ok && produce.Acks == 0
+}
+
+// replyOrClose sends a response that has errors. If the client would not see any, it closes the connection, as Kafka does for acks=0.
+func replyOrClose(req kmsg.Request, resp kmsg.Response) wire.Response {
+	// Encoding and decoding drops the fields that this version lacks.
 	answer, decoded := wire.Close(errInjected), req.ResponseKind()
-	if decoded.ReadFrom(resp.AppendTo(nil)) == nil {
+	if !isUnacknowledged(req) && decoded.ReadFrom(resp.AppendTo(nil)) == nil {
 		wire.Reply(decoded).ErrorCodes(func(int16) { answer = wire.Reply(resp) })
 	}
 	return answer
+}
+
+// failedFields are the values that Kafka gives fields beside an error, where kmsg has other defaults.
+var failedFields = map[string]any{
+	"BaseOffset": int64(-1), "HighWatermark": int64(-1), "Offset": int64(-1), "RecordBatches": []byte{}, "Records": []byte{},
 }
 
 // requestArrays maps the name of an array in a response to the names of the matching arrays in requests, where they
@@ -70,12 +82,19 @@ func fillResponse(req, resp reflect.Value, code int16) {
 	if f := resp.FieldByName("ErrorCode"); f.IsValid() {
 		f.SetInt(int64(code))
 	}
+	if f := resp.FieldByName("AcknowledgeErrorCode"); f.IsValid() && req.FieldByName("AcknowledgementBatches").Len() > 0 {
+		f.SetInt(int64(code))
+	}
+	named := false // a bare name or number goes into the first field of its type
 	for f, to := range resp.Fields() {
 		switch {
+		case reflect.TypeOf(failedFields[f.Name]) == f.Type:
+			to.Set(reflect.ValueOf(failedFields[f.Name]))
+		case f.Name == "CurrentLeader":
+			to.FieldByName("LeaderID").SetInt(-1)
+			to.FieldByName("LeaderEpoch").SetInt(-1)
 		case req.Kind() != reflect.Struct:
-			if f.Name != "ErrorMessage" && assign(to, req) {
-				return
-			}
+			named = named || (f.Name != "ErrorMessage" && assign(to, req))
 		case f.Type.Kind() == reflect.Slice && f.Type.Elem().Kind() == reflect.Struct:
 			for _, name := range append([]string{f.Name}, requestArrays[f.Name]...) {
 				from := req.FieldByName(name)

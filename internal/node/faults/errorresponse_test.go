@@ -6,8 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/quire-log/quire/internal/wire"
 )
 
 // fill gives every array of a request one element, and sets acks.
@@ -34,7 +32,7 @@ func TestEveryAPICanBeRefused(t *testing.T) {
 		}
 		fill(reflect.ValueOf(req).Elem())
 		req.SetVersion(req.MaxVersion())
-		if errorResponse(req, wire.NoResponse(), kerr.PolicyViolation).Message() == nil {
+		if replyOrClose(req, errorResponse(req, kerr.PolicyViolation)).Message() == nil {
 			t.Errorf("%s has no error response", kmsg.NameForKey(key))
 		}
 	}

@@ -1,7 +1,3 @@
-// Package localcluster runs several combined nodes in one process, on loopback ports, with a static quorum.
-//
-//	I1  a node's ports stay reserved while it is stopped, so that a restart cannot lose them to another process
-//	I2  Start and Restart return when every running node shows every running broker as unfenced
 package localcluster
 
 import (
@@ -9,11 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,10 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/base/timing"
-	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/node"
-	"github.com/quire-log/quire/internal/storage/logdir"
+	"github.com/quire-log/quire/internal/node/faults"
 )
 
 // Options of a cluster.
@@ -37,85 +27,61 @@ type Options struct {
 	// Properties returns further settings of a node. It may be nil.
 	Properties func(id int) map[string]string
 	Log        *slog.Logger
-	Hooks      node.TestHooks
+	Hooks      Hooks
+}
+
+// Hooks are what a test changes in a cluster, beside its settings.
+type Hooks struct {
+	node.TestHooks
+	Access Access
+	// Faults are the sets that Reset clears. InjectFrom adds one.
+	Faults []*faults.Set
+}
+
+// InjectFrom applies a set of faults to the requests of clients.
+func (h *Hooks) InjectFrom(set *faults.Set) {
+	h.Interceptors, h.Faults = append(h.Interceptors, set.Intercept), append(h.Faults, set)
 }
 
 // A Cluster has nodes with ids from 1 on. Calls for different nodes may run at the same time.
 type Cluster struct {
-	members []*member
-	ports   []*port
+	hooks    Hooks
+	log      *slog.Logger
+	security *security
+	members  []*member
+	ports    []*port
+	// disturbed is set when a node stops, and cleared when Reset has seen the cluster recover.
+	disturbed atomic.Bool
 }
 
 type member struct {
 	client, controller *port
+	internal           *port // for other brokers; nil if they use the client's port
+	container          *port // nil without Access.ContainerHost
 	options            node.Options
 	running            atomic.Pointer[node.Node]
 }
 
-// Start formats the directories that are new, and starts all nodes.
+// Start formats the directories that are new, starts all nodes, and creates the topics, users and ACLs.
 func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if o.Nodes < 1 {
 		return nil, fmt.Errorf("a cluster needs at least one node, not %d", o.Nodes)
 	}
-	c := &Cluster{}
+	c := &Cluster{hooks: o.Hooks, log: o.Log}
 	err := c.prepare(o)
 	if err == nil {
-		err = c.Restart(ctx, c.IDs()...)
+		err = c.start(ctx, c.IDs())
 	}
 	if err == nil {
 		err = c.Node(1).EnsureTopics(ctx)
+	}
+	if err == nil {
+		err = c.storeAccess(ctx)
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
-}
-
-func (c *Cluster) prepare(o Options) (err error) {
-	var voters []string
-	for i := range o.Nodes {
-		m, number := &member{}, 0
-		if o.Port > 0 {
-			number = o.Port + i
-		}
-		if m.client, err = c.bind(o.Hooks.Network, number); err != nil {
-			return err
-		}
-		if m.controller, err = c.bind(o.Hooks.Network, 0); err != nil {
-			return err
-		}
-		c.members, voters = append(c.members, m), append(voters, fmt.Sprintf("%d@%s", i+1, m.controller.Addr()))
-	}
-	clusterID := kmeta.RandomUUID().String()
-	factor, minISR := strconv.Itoa(min(o.Nodes, 3)), strconv.Itoa(min((o.Nodes+1)/2, 2))
-	for i, m := range c.members {
-		id := strconv.Itoa(i + 1)
-		m.options = node.Options{FS: vfs.OS(), Hooks: o.Hooks, Log: o.Log.With("node", i+1), Properties: map[string]string{
-			"admin.listener": "", "default.replication.factor": factor, "min.insync.replicas": minISR, "offsets.topic.replication.factor": factor,
-			"transaction.state.log.replication.factor": factor, "transaction.state.log.min.isr": minISR,
-		}}
-		if o.Dir == "" {
-			m.options.FS = vfs.NewMem()
-		}
-		if o.Properties != nil {
-			maps.Copy(m.options.Properties, o.Properties(i+1))
-		}
-		dir := filepath.Join(o.Dir, id)
-		maps.Copy(m.options.Properties, map[string]string{
-			"node.id": id, "log.dirs": dir, "controller.quorum.voters": strings.Join(voters, ","),
-			"listeners": fmt.Sprintf("PLAINTEXT://%s,CONTROLLER://%s", m.client.Addr(), m.controller.Addr()),
-		})
-		meta, formatted, err := logdir.Formatted(m.options.FS, dir)
-		if formatted {
-			clusterID = meta.ClusterID
-		} else if err == nil {
-			err = node.Format(m.options.FS, dir, clusterID, int32(i+1))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // IDs are the node ids.
@@ -127,7 +93,7 @@ func (c *Cluster) IDs() (ids []int) {
 }
 
 // Addr is a node's client address, whether it runs or not.
-func (c *Cluster) Addr(id int) string { return c.members[id-1].client.Addr().String() }
+func (c *Cluster) Addr(id int) string { return c.members[id-1].client.String() }
 
 // Node returns a node, or nil while it is stopped.
 func (c *Cluster) Node(id int) *node.Node { return c.members[id-1].running.Load() }
@@ -135,6 +101,8 @@ func (c *Cluster) Node(id int) *node.Node { return c.members[id-1].running.Load(
 // Stop stops a node cleanly, if it runs.
 func (c *Cluster) Stop(ctx context.Context, id int) error {
 	if n := c.members[id-1].running.Swap(nil); n != nil {
+		c.disturbed.Store(true)
+		defer c.log.Info("the test stopped a node", "node", id)
 		return n.Close(ctx)
 	}
 	return nil
@@ -143,12 +111,19 @@ func (c *Cluster) Stop(ctx context.Context, id int) error {
 // Kill stops a node as kill -9 would, if it runs.
 func (c *Cluster) Kill(id int) {
 	if n := c.members[id-1].running.Swap(nil); n != nil {
+		c.disturbed.Store(true)
 		n.Abort()
+		c.log.Info("the test killed a node", "node", id)
 	}
 }
 
 // Restart starts nodes together, after a clean stop of those that run. keeps I2
 func (c *Cluster) Restart(ctx context.Context, ids ...int) error {
+	c.log.Info("the test restarts nodes", "nodes", ids)
+	return c.start(ctx, ids)
+}
+
+func (c *Cluster) start(ctx context.Context, ids []int) error {
 	group, starting := errgroup.WithContext(ctx)
 	for _, id := range ids {
 		group.Go(func() error {
@@ -177,6 +152,12 @@ func (c *Cluster) Restart(ctx context.Context, ids ...int) error {
 // Running returns the ids of the nodes that have been started, and not stopped or killed since.
 func (c *Cluster) Running() []int {
 	return slices.DeleteFunc(c.IDs(), func(id int) bool { return c.Node(id) == nil })
+}
+
+// HasMajority reports whether the running nodes and some more can elect a controller.
+func (c *Cluster) HasMajority(more ...int) bool {
+	ids := slices.Compact(slices.Sorted(slices.Values(append(c.Running(), more...))))
+	return 2*len(ids) > len(c.members)
 }
 
 // Failure returns why a node has stopped by itself, or nil if none has.
@@ -215,8 +196,10 @@ func (c *Cluster) Close() error {
 	cancel()
 	errs := make([]error, len(c.members))
 	var stopping sync.WaitGroup
-	for i := range c.members {
-		stopping.Go(func() { errs[i] = c.Stop(now, i+1) })
+	for i, m := range c.members {
+		if n := m.running.Swap(nil); n != nil {
+			stopping.Go(func() { errs[i] = n.Close(now) })
+		}
 	}
 	stopping.Wait()
 	for _, p := range c.ports {

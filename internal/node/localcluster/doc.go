@@ -1,0 +1,8 @@
+// Package localcluster runs several combined nodes in one process, with a static quorum, and does to them what a test asks for.
+// `quire dev` and package quiretest are thin layers over it.
+//
+//	I1  a node's ports stay reserved while it is stopped, so that a restart cannot lose them to another process
+//	I2  Start and Restart return when every running node shows every running broker as unfenced
+//	I3  the cluster's own requests use no listener, so no login, ACL or injected fault stops them
+//	I4  every listener is on loopback, except the one that Access.ContainerHost asks for
+package localcluster
