@@ -1,4 +1,4 @@
-# Only test-clients, test-console, test-testkits, test-packaging, dist and lint need more than Go.
+# Only test-clients, test-console, test-testkits, test-packaging, dist, jar and lint need more than Go.
 GO ?= go
 # `make test RACE=-race` adds the race detector, which needs a C compiler.
 RACE ?=
@@ -123,6 +123,10 @@ compare-kafka: ## list the APIs, records, settings and feature levels that diffe
 
 dist: ## release archives, deb and rpm packages, test packages and checksums; takes TARGETS, VERSION and DIST
 	GO=$(GO) packaging/dist
+
+.PHONY: wheel npm jar
+wheel npm jar: ## the test package for Python, Node.js or Java alone; takes TARGETS, VERSION and DIST
+	GO=$(GO) $(GO) run ./testkits/pack -kinds $@ -version "$(VERSION)" -out "$(DIST)" $(TARGETS)
 
 test-packaging: ## the image, the compose file and the StatefulSet on a Docker engine, and the release files
 	packaging/test/run

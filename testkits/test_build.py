@@ -1,6 +1,5 @@
 """Checks the packages of every platform, with stand-ins for the binaries, and that the manual quotes the examples."""
 
-import json
 import re
 import subprocess
 import sys
@@ -10,17 +9,30 @@ from pathlib import Path
 
 import pytest
 
-import build
+KITS = Path(__file__).resolve().parent
+REPO = KITS.parent
+PLATFORMS = [
+    ("linux/amd64", "manylinux2014_x86_64", "linux-x64", "quire"),
+    ("linux/arm64", "musllinux_1_1_aarch64", "linux-arm64", "quire"),
+    ("darwin/amd64", "macosx_13_0_x86_64", "darwin-x64", "quire"),
+    ("darwin/arm64", "macosx_14_0_arm64", "darwin-arm64", "quire"),
+    ("windows/amd64", "win_amd64", "win32-x64", "quire.exe"),
+]
+
+
+def pack(*arguments: str, env: dict[str, str] | None = None) -> None:
+    """Runs the program that ./test has built."""
+    subprocess.run([REPO / "bin/testkits/pack", *arguments], cwd=REPO, env=env, check=True)
 
 
 @pytest.fixture(scope="module")
 def dist(tmp_path_factory: pytest.TempPathFactory) -> Path:
     out = tmp_path_factory.mktemp("dist")
-    stand_ins = {target: out / target.replace("/", "-") for target in build.PLATFORMS}
+    stand_ins = {target: out / target.replace("/", "-") for target, *_ in PLATFORMS}
     for target, path in stand_ins.items():
         path.write_text(target)
     pairs = [f"{target}={path}" for target, path in stand_ins.items()]
-    subprocess.run([sys.executable, build.__file__, "1.2.3-rc.1", str(out), *pairs], check=True)
+    pack("-version=1.2.3-rc.1", f"-out={out}", *pairs)
     return out
 
 
@@ -31,16 +43,12 @@ def npm_file(package: Path, name: str) -> str:
         return file.read().decode()
 
 
-@pytest.mark.parametrize(
-    ("target", "pip_platform", "npm_platform", "program"),
-    [
-        ("linux/amd64", "manylinux2014_x86_64", "linux-x64", "quire"),
-        ("linux/arm64", "musllinux_1_1_aarch64", "linux-arm64", "quire"),
-        ("darwin/amd64", "macosx_13_0_x86_64", "darwin-x64", "quire"),
-        ("darwin/arm64", "macosx_14_0_arm64", "darwin-arm64", "quire"),
-        ("windows/amd64", "win_amd64", "win32-x64", "quire.exe"),
-    ],
-)
+def test_python_and_node_need_no_other_tools(tmp_path: Path) -> None:
+    pack("-kinds=wheel,npm", f"-out={tmp_path}", "linux/amd64=LICENSE", env={"PATH": str(tmp_path)})
+    assert sorted(path.suffix for path in tmp_path.iterdir()) == [".tgz", ".whl"]
+
+
+@pytest.mark.parametrize(("target", "pip_platform", "npm_platform", "program"), PLATFORMS)
 def test_a_platform_gets_its_binary(dist: Path, tmp_path: Path, target: str, pip_platform: str, npm_platform: str, program: str) -> None:
     pip = [sys.executable, "-m", "pip", "install", "--no-index", "--no-compile", "--only-binary=:all:"]
     subprocess.run([*pip, f"--find-links={dist}", f"--target={tmp_path}", f"--platform={pip_platform}", "quiretest==1.2.3rc1"], check=True)
@@ -48,15 +56,10 @@ def test_a_platform_gets_its_binary(dist: Path, tmp_path: Path, target: str, pip
     assert (tmp_path / "quiretest/py.typed").exists()
     assert (tmp_path / "quiretest-1.2.3rc1.dist-info/licenses/THIRD_PARTY_NOTICES.txt").exists()
 
-    library = json.loads(npm_file(dist / "quiretest-1.2.3-rc.1.tgz", "package.json"))
-    scheme, _, file = library["optionalDependencies"][f"quiretest-{npm_platform}"].partition(":")
-    assert scheme == "file"
-    manifest = json.loads(npm_file(dist / file, "package.json"))
-    assert manifest["os"] + manifest["cpu"] == npm_platform.split("-")
-    assert npm_file(dist / file, program) == target
+    assert npm_file(dist / "quiretest-1.2.3-rc.1.tgz", f"bin/{npm_platform}/{program}") == target
 
     with zipfile.ZipFile(dist / "quiretest-1.2.3-rc.1.jar") as jar:
-        assert jar.read(f"{build.JAVA_PACKAGE}/{target}/quire").decode() == target
+        assert jar.read(f"io/github/quirelog/quiretest/{target}/quire").decode() == target
 
 
 @pytest.mark.parametrize(
@@ -68,8 +71,8 @@ def test_a_platform_gets_its_binary(dist: Path, tmp_path: Path, target: str, pip
     ],
 )
 def test_the_manual_quotes_the_example(language: str, example: str) -> None:
-    page = (build.REPO / "docs/how-to/test-with-quire.md").read_text()
+    page = (REPO / "docs/how-to/test-with-quire.md").read_text()
     first_block = re.findall(rf"```{language}\n(.*?)```", page, re.DOTALL)[0]
-    source = " ".join((build.KITS / example).read_text().split())
+    source = " ".join((KITS / example).read_text().split())
     for paragraph in first_block.split("\n\n"):
-        assert " ".join(paragraph.split()) in source
+        assert " ".join(paragraph.removesuffix("}\n").split()) in source  # the page may end a class early

@@ -3,7 +3,28 @@
 /** Starts a cluster, and resolves when it serves. It does not keep this process alive, and ends with it. */
 export function start(options?: Options): Promise<Quire>;
 
+/** A time or a size may have a unit, as in `'7d'` or `'1GiB'`. */
 export type Settings = Record<string, string | number | boolean>;
+
+export interface Topic {
+  /** The default is 1. */
+  partitions?: number;
+  configs?: Settings;
+}
+
+/** Allows or denies operations on each resource that it names. `'*'` stands for all users or names. */
+export interface Acl {
+  user: string;
+  /** Kafka's, such as read, write and all. producer and consumer stand for what such a client needs. */
+  operations: string | string[];
+  topic?: string;
+  group?: string;
+  transactionalId?: string;
+  cluster?: boolean;
+  /** The names match the start of a name. */
+  prefix?: boolean;
+  deny?: boolean;
+}
 
 export interface Options {
   /** The default is 1. */
@@ -11,9 +32,17 @@ export interface Options {
   /** The port of the first broker. The default is a free one. */
   port?: number;
   /** Topics to create, each with its number of partitions. */
-  topics?: Record<string, number | { partitions?: number; configs?: Settings }>;
+  topics?: Record<string, number | Topic>;
   /** Broker settings, such as `{ 'num.partitions': 3 }`. */
   settings?: Settings;
+  /** Names with passwords. Clients must then log in, with PLAIN or SCRAM. */
+  users?: Record<string, string>;
+  /** Clients must use TLS. */
+  tls?: boolean;
+  /** Clients may do only what these allow. */
+  acls?: Acl[];
+  /** The name by which containers reach this machine, such as host.docker.internal. They get a listener of their own. */
+  containerHost?: string;
   /** The default is true. With false, the data is in a temporary directory. */
   inMemory?: boolean;
   /** The default is 60,000. */
@@ -27,12 +56,39 @@ export interface Selection {
   /** Such as Fetch or OffsetCommit. */
   api?: string;
   topic?: string;
+  partition?: number;
+  group?: string;
   clientId?: string;
   node?: number;
   /** The fault ends after this many requests. With 0 it lasts until it is removed. */
   times?: number;
   /** The request takes effect first. */
   afterHandling?: boolean;
+}
+
+export interface ClientOptions {
+  /** Use the listener of `containerHost`. */
+  container?: boolean;
+}
+
+export interface KafkaJSConfig {
+  brokers: string[];
+  ssl?: { ca: string[] };
+  sasl?: { mechanism: 'plain'; username: string; password: string };
+}
+
+/** Buffer, in a project that has the types of Node.js. */
+type NodeBuffer = typeof globalThis extends { Buffer: { alloc(size: number): infer B } } ? B : Uint8Array;
+
+/** A record of a topic. */
+export interface StoredRecord<Bytes = NodeBuffer> {
+  partition: number;
+  offset: number;
+  /** In milliseconds. */
+  timestamp: number;
+  key: Bytes | null;
+  value: Bytes | null;
+  headers: { key: string; value: Bytes | null }[];
 }
 
 /** A running cluster. Node ids count from 1. */
@@ -46,6 +102,24 @@ export interface Quire extends AsyncDisposable {
   readonly pid: number;
   /** The last lines of the broker's log. */
   readonly log: string;
+  /** With `tls`, the PEM certificate that clients must trust. */
+  readonly caCertificate: string | undefined;
+  /** With `containerHost`, the brokers' addresses for containers. */
+  readonly containerBootstrapServers: string | undefined;
+
+  /** Returns librdkafka's settings for a user, by default the first: the addresses, TLS and the login. */
+  clientConfig(user?: string, options?: ClientOptions): Record<string, string>;
+  /** Returns the same for KafkaJS. */
+  kafkaJSConfig(user?: string, options?: ClientOptions): KafkaJSConfig;
+
+  /** Creates a topic that does not exist, by default with one partition. */
+  createTopic(name: string, topic?: number | (Topic & { replicationFactor?: number })): Promise<void>;
+  /** Resolves to the node that leads a partition, by default 0. After a kill, it waits for the next leader. */
+  leader(topic: string, partition?: number): Promise<number>;
+  /** Resolves to a topic's committed records, by partition and offset. Waits until there are at least `count`, by default for 30 s. */
+  records(topic: string, count?: number, timeoutMs?: number): Promise<StoredRecord[]>;
+  /** Waits until a group has this many members, by default 1, and its rebalance is over. */
+  waitForGroup(group: string, members?: number, timeoutMs?: number): Promise<void>;
 
   /** Holds requests back. */
   delay(milliseconds: number, selection?: Selection): Promise<Fault>;
@@ -57,6 +131,12 @@ export interface Quire extends AsyncDisposable {
   loseResponse(selection?: Selection): Promise<Fault>;
   /** Removes all faults. */
   clearFaults(): Promise<void>;
+  /**
+   * Removes all faults and restarts stopped nodes. Tests that share a broker call it in `afterEach`.
+   * It emits a process warning for each fault that was never hit, and resolves to their texts.
+   * With `data`, it also deletes all topics and the groups without members, and creates the topics of `start` again.
+   */
+  reset(options?: { data?: boolean }): Promise<string[]>;
 
   /** Stops nodes, by default all, as SIGTERM would. */
   stop(...nodes: number[]): Promise<void>;
@@ -68,20 +148,22 @@ export interface Quire extends AsyncDisposable {
   moveLeader(topic: string, partition?: number, node?: number): Promise<number>;
   /** Moves the coordinator of a group or a transactional id. Resolves to the new coordinator. */
   moveCoordinator(of: string | { transactionalId: string }, node?: number): Promise<number>;
-  /** Makes a consumer group rebalance. */
+  /** Makes a group's consumers revoke their partitions, as if another one joined and left. Resolves at once. */
   rebalance(group: string): Promise<void>;
+  /** Removes a member as the end of its session would, so that it loses its partitions without a commit. Resolves to its id. */
+  expireMember(group: string, clientId?: string): Promise<string>;
 
-  /** Ends the cluster and deletes its data. */
+  /** Ends the cluster and deletes its data. It warns of faults that were never hit, as `reset` does. */
   close(): Promise<void>;
 }
 
 /** An injected fault. `await using` removes it. */
 export interface Fault extends AsyncDisposable {
-  /** Counts the requests that the fault has hit. */
+  /** Counts the requests that the fault has hit, also after its removal. */
   hits(): Promise<number>;
-  /** Ends the fault. A request that is being delayed waits out its delay. */
+  /** Ends the fault, unless it has ended. A request that is being delayed waits out its delay. */
   remove(): Promise<void>;
 }
 
-/** The broker did not start, refused a call, or died. The message ends with its log. */
+/** The broker did not start, refused a call, or died. */
 export class QuireError extends Error {}

@@ -10,6 +10,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.Random;
@@ -41,7 +42,16 @@ class QuireTest {
             assertThat(slow.hits()).isZero();
             Fault cleared = quire.disconnect(requests().node(2));
             quire.clearFaults();
-            assertThatThrownBy(cleared::hits).hasMessageContaining("there is no fault");
+            cleared.remove();
+            assertThat(cleared.hits()).isZero();
+            quire.fail("NOT_COORDINATOR", requests().api("OffsetCommit").group("billing").partition(1));
+            assertThat(quire.reset()).hasSize(3).last().asString().endsWith("OffsetCommit requests, group billing, partition 1");
+            quire.createTopic("audit", 2, Map.of("retention.ms", Duration.ofDays(7)));
+            assertThat(quire.leader("audit", 1)).isBetween(1, 3);
+            assertThatThrownBy(() -> quire.records("audit", 1, Duration.ofMillis(10))).hasMessageContaining("has 0 records, not 1");
+            quire.resetWithData();
+            assertThatThrownBy(() -> quire.records("audit")).hasMessage("there is no topic \"audit\"");
+            assertThatThrownBy(() -> quire.expireMember("nobody")).hasMessageContaining("nobody");
             int next = quire.moveLeader("orders", 0) % 3 + 1;
             assertThat(quire.moveLeader("orders", 0, next)).isEqualTo(next);
             assertThat(quire.moveCoordinator("billing", 2)).isEqualTo(2);
@@ -59,7 +69,9 @@ class QuireTest {
     @Test
     void unknownNames(Quire quire) {
         assertThatThrownBy(Quire.options().setting("num.partitons", 2)::start).hasMessageFindingMatch("did not start.*num.partitons");
-        assertThatThrownBy(() -> quire.fail("<thé>", requests())).hasMessageContainingAll("unknown error \"<thé>\"", "msg=serving");
+        assertThatThrownBy(() -> quire.fail("<thé>", requests())).hasMessageMatching("unknown error \"<thé>\".*names");
+        assertThatThrownBy(() -> quire.clientProperties("app")).hasMessageContaining("no user app");
+        assertThatThrownBy(quire::containerClientProperties).hasMessageContaining("containerHost");
     }
 
     @Test
@@ -128,11 +140,12 @@ class QuireTest {
         String[] pieces = {"\"", "\\", "\\u0041", "\n", "$1", "é", "😀", ",\"id\":7", "{", "n"};
         for (int i = 0; i < 2000; i++) {
             String text = random.ints(random.nextInt(12), 0, pieces.length).mapToObj(n -> pieces[n]).collect(Collectors.joining());
-            String json = Json.object(Map.of("error", text, "id", i));
+            String json = Json.write(Map.of("error", text, "id", -i, "all", List.of(text, Map.of(), List.of())));
             String asGoWrites = json.replace("\\u0022", "\\\"").replace("\\u000a", "\\n").replace("\\u005c", "\\\\");
-            assertThat(Json.string(json, "error")).isEqualTo(text);
-            assertThat(Json.string(asGoWrites, "error")).isEqualTo(text);
-            assertThat(Json.number(asGoWrites, "id")).isEqualTo(i);
+            assertThat(Json.parse(json).string("error")).isEqualTo(text);
+            assertThat(Json.parse(asGoWrites).list("all", Object.class)).hasSize(3).startsWith(text);
+            assertThat(Json.parse(asGoWrites).number("id")).isEqualTo(-i);
+            assertThatThrownBy(() -> Json.parse(json.substring(0, random.nextInt(json.length())))).isInstanceOf(QuireException.class);
         }
     }
 }

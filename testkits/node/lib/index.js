@@ -3,45 +3,36 @@
 
 const http = require('node:http');
 const { json } = require('node:stream/consumers');
+const { commandLine, milliseconds, readTopic } = require('./options.js');
 const { Process, QuireError } = require('./process.js');
 
 /** @import * as api from '../index' */
-/** @typedef {(method: string, path: string, body?: object) => Promise<any>} Call */
+/** @typedef {(method: string, path: string, body?: Record<string, any>) => Promise<any>} Call */
 
 const CALL_TIMEOUT_MS = 45_000; // longer than the broker's own limit, whose error says more
+const WAIT_TIMEOUT_MS = 30_000;
 
 // Jest's sandbox hides this symbol of Node.js, and a compiled `await using` needs it.
 if (!Symbol.asyncDispose) Object.assign(Symbol, { asyncDispose: Symbol.for('nodejs.asyncDispose') });
 
-/** @param {api.Settings} settings */
-const pairs = (settings) => Object.entries(settings).map(([key, value]) => `${key}=${value}`);
+/** @param {string | null} text */
+const bytes = (text) => (text === null ? null : Buffer.from(text, 'base64'));
 
 /** @param {Error} error */
 function raise(error) {
   throw error;
 }
 
-/** @param {object} others */
-function refuseUnknown(others) {
-  const [name] = Object.keys(others);
-  if (name !== undefined) throw new QuireError(`unknown option ${JSON.stringify(name)}`);
+/** @param {{ warnings: string[] }} answer */
+function warn({ warnings }) {
+  for (const warning of warnings) process.emitWarning(warning, 'QuireWarning');
+  return warnings;
 }
 
 /** @type {typeof api.start} */
 async function start(options = {}) {
-  const { brokers = 1, port = 0, topics = {}, settings = {}, inMemory = true, startTimeoutMs = 60_000, onDeath = raise, ...rest } = options;
-  refuseUnknown(rest);
-  if (typeof topics !== 'object' || Symbol.iterator in topics) {
-    throw new QuireError('topics: expected names with partition counts, such as { orders: 3 }');
-  }
-  const args = ['dev', '--json', '--verbose', `--brokers=${brokers}`, `--port=${port}`];
-  if (inMemory) args.push('--in-memory');
-  for (const [name, topic] of Object.entries(topics)) {
-    const { partitions = 1, configs = {}, ...others } = typeof topic === 'object' ? topic : { partitions: topic };
-    refuseUnknown(others);
-    args.push([`--topic=${name}`, partitions, ...pairs(configs)].join(':'));
-  }
-  args.push(...pairs(settings).map((pair) => `--override=${pair}`));
+  const { inMemory = true, startTimeoutMs = 60_000, onDeath = raise, ...rest } = options;
+  const args = commandLine({ inMemory, ...rest });
   const child = new Process(args, inMemory);
   return new Quire(child, await child.serving(startTimeoutMs, onDeath));
 }
@@ -50,6 +41,7 @@ async function start(options = {}) {
 class Quire {
   #process;
   #addresses;
+  #hasFaults = false;
 
   /**
    * @param {Process} child
@@ -62,15 +54,56 @@ class Quire {
     this.brokers = addresses.bootstrapServers.split(',');
     this.console = addresses.console;
     this.pid = addresses.pid;
+    this.caCertificate = addresses.caCertificate;
+    this.containerBootstrapServers = addresses.containerBootstrapServers;
   }
 
   get log() {
     return this.#process.log;
   }
 
+  /** @type {api.Quire['clientConfig']} */
+  clientConfig(user, options) {
+    return this.#client(user, options).librdkafka;
+  }
+
+  /** @type {api.Quire['kafkaJSConfig']} */
+  kafkaJSConfig(user, options) {
+    return this.#client(user, options).kafkajs;
+  }
+
+  /** @type {api.Quire['createTopic']} */
+  async createTopic(name, topic = 1) {
+    const { replicationFactor, ...rest } = typeof topic === 'object' ? topic : { partitions: topic };
+    const { partitions, configs } = readTopic(rest);
+    await this.#call('POST', '/create-topic', { topic: name, partitions, replicationFactor, configs: Object.fromEntries(configs) });
+  }
+
+  /** @type {api.Quire['leader']} */
+  async leader(topic, partition) {
+    return (await this.#call('POST', '/leader', { topic, partition })).node;
+  }
+
+  /** @type {api.Quire['records']} */
+  async records(topic, count, timeoutMs = WAIT_TIMEOUT_MS) {
+    /** @type {{ records: api.StoredRecord<string>[] }} */
+    const { records } = await this.#call('POST', '/records', { topic, count, timeoutMs: milliseconds('the timeout', timeoutMs) });
+    return records.map((record) => ({
+      ...record,
+      key: bytes(record.key),
+      value: bytes(record.value),
+      headers: record.headers.map(({ key, value }) => ({ key, value: bytes(value) })),
+    }));
+  }
+
+  /** @type {api.Quire['waitForGroup']} */
+  async waitForGroup(group, members, timeoutMs = WAIT_TIMEOUT_MS) {
+    await this.#call('POST', '/wait-for-group', { group, members, timeoutMs: milliseconds('the timeout', timeoutMs) });
+  }
+
   /** @type {api.Quire['delay']} */
-  delay(milliseconds, selection) {
-    return this.#inject({ delayMs: Math.ceil(milliseconds) }, selection);
+  async delay(time, selection) {
+    return this.#inject({ delayMs: milliseconds('the delay', time) }, selection);
   }
 
   /** @type {api.Quire['fail']} */
@@ -90,6 +123,11 @@ class Quire {
 
   async clearFaults() {
     await this.#call('DELETE', '/faults');
+  }
+
+  /** @type {api.Quire['reset']} */
+  async reset(options) {
+    return warn(await this.#call('POST', '/reset', options));
   }
 
   /** @param {number[]} nodes */
@@ -122,12 +160,38 @@ class Quire {
     await this.#call('POST', '/rebalance', { group });
   }
 
-  close() {
-    return this.#process.close();
+  /** @type {api.Quire['expireMember']} */
+  async expireMember(group, clientId) {
+    return (await this.#call('POST', '/expire-member', { group, clientId })).removedMember;
+  }
+
+  async close() {
+    try {
+      const reports = this.#hasFaults && this.#process.running;
+      this.#hasFaults = false;
+      if (reports) warn(await this.#call('POST', '/warnings'));
+    } finally {
+      await this.#process.close();
+    }
   }
 
   [Symbol.asyncDispose]() {
     return this.close();
+  }
+
+  /**
+   * Returns a copy, which a client may change.
+   * @param {string} [user]
+   * @param {api.ClientOptions} [options]
+   * @returns {import('./process.js').Client}
+   */
+  #client(user, { container = false } = {}) {
+    if (container && !this.containerBootstrapServers) {
+      throw new QuireError('the broker has no listener for containers: start it with containerHost');
+    }
+    const client = this.#addresses.clients.find((each) => each.container === container && each.user === (user ?? each.user));
+    if (!client) throw new QuireError(`the broker has no user ${JSON.stringify(user)}: give it in users`);
+    return JSON.parse(JSON.stringify(client));
   }
 
   /**
@@ -136,6 +200,7 @@ class Quire {
    */
   async #inject(effect, selection) {
     const { id } = await this.#call('POST', '/faults', { ...selection, ...effect });
+    this.#hasFaults = true;
     return new Fault(this.#call, `/faults/${id}`);
   }
 
@@ -143,14 +208,15 @@ class Quire {
   #call = async (method, path, body) => {
     await this.#process.check();
     const { control, token } = this.#addresses;
+    const timeout = CALL_TIMEOUT_MS + Math.max(body?.timeoutMs ?? 0, 0);
     // An agent of its own uses no proxy, and keeps no connection open.
-    const options = { method, headers: { authorization: `Bearer ${token}` }, agent: new http.Agent(), timeout: CALL_TIMEOUT_MS };
+    const options = { method, headers: { authorization: `Bearer ${token}` }, agent: new http.Agent(), timeout };
     let status, answer;
     try {
       /** @type {http.IncomingMessage} */
       const response = await new Promise((resolve, reject) => {
         const request = http.request(control + path, options, resolve).on('error', reject);
-        request.on('timeout', () => request.destroy(new Error(`${CALL_TIMEOUT_MS} ms have passed`)));
+        request.on('timeout', () => request.destroy(new Error(`${timeout} ms have passed`)));
         request.end(body && JSON.stringify(body));
       });
       status = response.statusCode;
@@ -158,7 +224,7 @@ class Quire {
     } catch (error) {
       throw await this.#process.explain(`${method} ${path} got no answer: ${error}`);
     }
-    if (status !== 200) throw this.#process.error(answer.error);
+    if (status !== 200) throw new QuireError(answer.error);
     return answer;
   };
 }

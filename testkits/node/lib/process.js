@@ -2,12 +2,28 @@
 // Runs `quire dev`, and keeps the end of its log.
 
 const { spawn } = require('node:child_process');
+const { existsSync } = require('node:fs');
+const path = require('node:path');
 const { clearTimeout, setTimeout } = require('node:timers'); // a test may fake the global ones
 
 const LOG_CHARACTERS = 32_000;
+const ADDRESSES_CHARACTERS = 1 << 24;
 const STOP_TIMEOUT_MS = 15_000;
+const EXPLAINED_EXITS = ['exit code 1', 'exit code 2']; // quire dev has printed the cause
 
-/** @typedef {{ bootstrapServers: string, console: string, control: string, token: string, pid: number }} Addresses */
+/** @typedef {{ user: string, container: boolean, librdkafka: Record<string, string>, kafkajs: import('../index').KafkaJSConfig }} Client */
+
+/**
+ * @typedef {object} Addresses
+ * @property {string} bootstrapServers
+ * @property {string} console
+ * @property {string} control
+ * @property {string} token
+ * @property {number} pid
+ * @property {string} [caCertificate]
+ * @property {string} [containerBootstrapServers]
+ * @property {Client[]} clients
+ */
 
 class QuireError extends Error {
   name = 'QuireError';
@@ -16,15 +32,12 @@ class QuireError extends Error {
 /** @returns {string} */
 function findBinary() {
   if (process.env.QUIRE_BINARY) return process.env.QUIRE_BINARY;
-  const name = `quiretest-${process.platform}-${process.arch}`;
-  try {
-    return require.resolve(`${name}/${process.platform === 'win32' ? 'quire.exe' : 'quire'}`);
-  } catch (cause) {
-    throw new QuireError(
-      `this quiretest has no binary for ${process.platform} on ${process.arch}: install the file ${name}-VERSION.tgz, or set QUIRE_BINARY`,
-      { cause },
-    );
+  const { platform, arch } = process;
+  const binary = path.join(__dirname, '..', 'bin', `${platform}-${arch}`, platform === 'win32' ? 'quire.exe' : 'quire');
+  if (!existsSync(binary)) {
+    throw new QuireError(`this quiretest has no binary for ${platform} on ${arch}: build it with that in TARGETS, or set QUIRE_BINARY`);
   }
+  return binary;
 }
 
 /**
@@ -106,13 +119,15 @@ class Process {
     return new Promise((resolve, reject) => {
       let output = '';
       this.#child.stdout.setEncoding('utf8').on('data', (text) => {
-        if (output.length < LOG_CHARACTERS) output += text;
+        if (output.length < ADDRESSES_CHARACTERS) output += text;
         if (output.includes('\n')) resolve(output.slice(0, output.indexOf('\n')));
       });
       this.#child.on('error', (cause) => reject(cannotRun(this.#binary, cause)));
       this.#ended.then((status) => {
-        const cause = this.log.trim().split('\n').slice(-5).filter((line) => !line.startsWith('time='));
-        reject(this.error(`quire dev did not start (${status}): ${cause.join('\n')}`));
+        const lines = this.log.trim().split('\n').slice(-5);
+        const cause = lines.filter((line) => !/^(time=|See quire dev)/.test(line)).join('\n').replace(/^quire dev: /, '');
+        if (cause && EXPLAINED_EXITS.includes(status)) reject(new QuireError(`the broker did not start: ${cause}`));
+        else reject(this.error(`the broker did not start (${status}): ${cause}`));
       });
     });
   }
@@ -141,10 +156,14 @@ class Process {
     return this.error(`the broker died (${status})`);
   }
 
+  get running() {
+    return !this.#closed && this.#child.exitCode === null && this.#child.signalCode === null;
+  }
+
   /** Throws unless the broker runs. */
   async check() {
     if (this.#closed) throw new QuireError('the broker has been closed');
-    if (this.#child.exitCode !== null || this.#child.signalCode !== null) throw await this.explain('the broker died');
+    if (!this.running) throw await this.explain('the broker died');
   }
 
   /**

@@ -24,7 +24,17 @@ test('operations', async (t) => {
   assert.equal(await slow.hits(), 0);
   const cleared = await quire.disconnect({ node: 2 });
   await quire.clearFaults();
-  await assert.rejects(cleared.hits(), /there is no fault/);
+  await cleared.remove();
+  assert.equal(await cleared.hits(), 0);
+  const warned = once(process, 'warning');
+  assert.equal((await quire.reset()).length, 2);
+  assert.match((await warned)[0].message, /never hit: handle, then delay 500ms for Fetch requests, client shop/);
+  await quire.createTopic('audit', { partitions: 2, replicationFactor: 1, configs: { 'retention.ms': '7d' } });
+  assert.ok([1, 2, 3].includes(await quire.leader('audit', 1)));
+  await assert.rejects(quire.records('audit', 1, 10), /topic audit has 0 records, not 1/);
+  await quire.reset({ data: true });
+  await assert.rejects(quire.leader('audit'), /there is no topic/);
+  await assert.rejects(quire.expireMember('nobody'), /nobody/);
   const next = ((await quire.moveLeader('orders')) % 3) + 1;
   assert.equal(await quire.moveLeader('orders', 0, next), next);
   assert.equal(await quire.moveCoordinator('billing', 2), 2);
@@ -45,7 +55,12 @@ test('unknown names', async (t) => {
   await assert.rejects(start({ topics: ['orders'] }), QuireError);
   const quire = await start();
   t.after(() => quire.close());
-  await assert.rejects(quire.fail('NO_SUCH'), /unknown error "NO_SUCH".*msg=serving/s);
+  await assert.rejects(quire.fail('NO_SUCH'), /unknown error "NO_SUCH".*names$/);
+  await assert.rejects(quire.delay('2s'), /'2s': expected a number of milliseconds/);
+  await assert.rejects(start({ acls: [{ user: '*', operations: 'reed', topic: 'a' }] }), /did not start.*no operation "reed".*All$/);
+  assert.throws(() => quire.clientConfig('app'), /no user "app"/);
+  assert.throws(() => quire.kafkaJSConfig(undefined, { container: true }), /containerHost/);
+  assert.equal(quire.clientConfig()['bootstrap.servers'], quire.bootstrapServers);
   await assert.rejects(quire.disconnect({ topik: 'orders' }), /topik/);
 });
 

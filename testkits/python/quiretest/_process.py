@@ -16,7 +16,9 @@ from typing import IO, Any
 
 LOG_LINES = 200
 LINE_BYTES = 2000
+ADDRESSES_BYTES = 1 << 24
 STOP_TIMEOUT = 15.0
+EXPLAINED_EXITS = (1, 2)  # quire dev has printed the cause
 
 # The pytest plugin learns of brokers here, whichever fixture or `with` statement starts them.
 open_processes: list[Process] = []
@@ -89,7 +91,7 @@ class Process:
 
         def read(output: IO[bytes]) -> None:
             with output:
-                lines.append(output.readline(1 << 16))
+                lines.append(output.readline(ADDRESSES_BYTES))
 
         reader = threading.Thread(target=read, args=[self._child.stdout], name="quire addresses", daemon=True)
         reader.start()
@@ -97,8 +99,10 @@ class Process:
         if not lines:
             raise self.error(f"quire dev did not serve within {timeout:g} s")
         if not lines[0] and self._ended.wait(STOP_TIMEOUT):
-            cause = "".join(line for line in self.log.splitlines(keepends=True)[-5:] if not line.startswith("time="))
-            raise self.error(f"quire dev did not start ({self._exit_status()}): {cause.strip()}")
+            cause = "\n".join(line for line in self.log.splitlines()[-5:] if not line.startswith(("time=", "See quire dev")))
+            if cause and self._child.returncode in EXPLAINED_EXITS:
+                raise QuireError(f"the broker did not start: {cause.removeprefix('quire dev: ')}")
+            raise self.error(f"the broker did not start ({self._exit_status()}): {cause}")
         with contextlib.suppress(ValueError):
             if isinstance(addresses := json.loads(lines[0]), dict) and "control" in addresses:
                 return addresses
@@ -111,6 +115,10 @@ class Process:
     @property
     def log(self) -> str:
         return b"".join(self._lines.copy()).decode(errors="replace")
+
+    @property
+    def running(self) -> bool:
+        return not self._closed and not self._ended.is_set()
 
     def error(self, cause: str) -> QuireError:
         return QuireError(f"{cause}\n\nThe end of the broker's log:\n{self.log or '(empty)'}")

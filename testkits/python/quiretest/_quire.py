@@ -2,31 +2,44 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import http.client
 import json
 import math
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+import warnings
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any, TypedDict
 from urllib.parse import urlsplit
 
-from ._process import Process
+from ._options import Acl, Settings, Topic, acl_flags, texts, topic_flags, user_flags
+from ._process import Process, QuireError
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
 CALL_TIMEOUT = 45.0  # longer than the broker's own limit, whose error says more
+ROUTE_NAMES = {"client_id": "clientId", "after_handling": "afterHandling", "replication_factor": "replicationFactor"}
 
-Settings = Mapping[str, str | int | float | bool]
+open_clusters: list[Quire] = []  # for the pytest plugin
+
+
+class QuireWarning(UserWarning):
+    """A fault was never hit, so the test may not have shown what it was meant to."""
 
 
 @dataclass(frozen=True)
-class Topic:
-    """A topic with configs, such as `Topic(1, {"cleanup.policy": "compact"})`."""
+class Record:
+    """A record of a topic."""
 
-    partitions: int = 1
-    configs: Settings = field(default_factory=dict)
+    partition: int
+    offset: int
+    timestamp: int  # in milliseconds
+    key: bytes | None
+    value: bytes | None
+    headers: list[tuple[str, bytes | None]]
 
 
 class Selection(TypedDict, total=False):
@@ -34,6 +47,8 @@ class Selection(TypedDict, total=False):
 
     api: str
     topic: str
+    partition: int
+    group: str
     client_id: str
     node: int
     times: int  # 0: until the fault is removed
@@ -48,22 +63,37 @@ def start(
     settings: Settings | None = None,
     in_memory: bool = True,
     start_timeout: float = 60,
+    users: Mapping[str, str] | None = None,
+    tls: bool = False,
+    acls: Iterable[Acl] | None = None,
+    container_host: str | None = None,
 ) -> Quire:
-    """Starts a cluster, and returns when it serves. `topics` gives each topic's partitions; `settings` are broker settings."""
-    if topics is not None and not isinstance(topics, Mapping):
-        raise TypeError(f"topics is {topics!r}: expected names with partition counts, such as {{'orders': 3}}")
+    """Starts a cluster, and returns when it serves. `topics` gives each topic's partitions; `settings` are broker settings.
+
+    With `users`, which gives each user's password, clients must log in. With `acls`, they may do only what those allow.
+    `container_host` is the name by which containers reach this machine. `Quire.client_config` has a client's settings for all these.
+    """
     arguments = ["dev", "--json", "--verbose", f"--brokers={brokers}", f"--port={port}"]
+    arguments += [*topic_flags(topics), *user_flags(users), *acl_flags(acls)]
+    arguments += [f"--override={key}={value}" for key, value in texts(settings).items()]
     if in_memory:
         arguments.append("--in-memory")
-    for name, given in (topics or {}).items():
-        topic = given if isinstance(given, Topic) else Topic(given)
-        arguments.append(":".join([f"--topic={name}", str(topic.partitions), *_pairs(topic.configs)]))
-    arguments += [f"--override={pair}" for pair in _pairs(settings or {})]
+    if tls:
+        arguments.append("--tls")
+    if container_host:
+        arguments.append(f"--container-host={container_host}")
     return Quire(Process(arguments, start_timeout, in_memory))
 
 
-def _pairs(settings: Settings) -> list[str]:
-    return [f"{key}={str(value).lower() if isinstance(value, bool) else value}" for key, value in settings.items()]
+def _milliseconds(name: str, time: float | timedelta) -> int:
+    seconds = time.total_seconds() if isinstance(time, timedelta) else time
+    if not isinstance(seconds, int | float) or not math.isfinite(seconds):
+        raise TypeError(f"{name} is {time!r}: expected a number of seconds, or a timedelta")
+    return math.ceil(seconds * 1000)
+
+
+def _bytes(text: str | None) -> bytes | None:
+    return None if text is None else base64.b64decode(text)
 
 
 class Quire:
@@ -74,6 +104,10 @@ class Quire:
         self.bootstrap_servers: str = process.addresses["bootstrapServers"]
         self.console: str = process.addresses["console"]
         self.pid: int = process.addresses["pid"]
+        self.ca_certificate: str | None = process.addresses.get("caCertificate")  # as PEM, with tls=True
+        self.container_bootstrap_servers: str | None = process.addresses.get("containerBootstrapServers")
+        self._has_faults = False
+        open_clusters.append(self)
 
     def __enter__(self) -> Quire:
         return self
@@ -82,17 +116,53 @@ class Quire:
         self.close()
 
     def close(self) -> None:
-        """Ends the cluster and deletes its data. Raises if it died and nothing has reported that."""
-        self._process.close()
+        """Ends the cluster and deletes its data. Warns of faults that were never hit. Raises if it died and nothing has reported that."""
+        if self in open_clusters:
+            open_clusters.remove(self)
+        try:
+            if self._has_faults and self._process.running:
+                self._warn(self._call("POST", "/warnings"))
+        finally:
+            self._process.close()
+
+    def client_config(self, user: str | None = None, *, container: bool = False) -> dict[str, Any]:
+        """Returns librdkafka's settings for a user, by default the first: the addresses, TLS and the login."""
+        if container and not self.container_bootstrap_servers:
+            raise QuireError("the broker has no listener for containers: start it with container_host")
+        for client in self._process.addresses["clients"]:
+            if user in (None, client["user"]) and client["container"] == container:
+                return dict(client["librdkafka"])
+        raise QuireError(f"the broker has no user {user!r}: give it in users")
+
+    def create_topic(self, name: str, partitions: int = 1, configs: Settings | None = None, *, replication_factor: int = 0) -> None:
+        """Creates a topic that does not exist."""
+        self._call("POST", "/create-topic", topic=name, partitions=partitions, configs=texts(configs), replicationFactor=replication_factor)
+
+    def leader(self, topic: str, partition: int = 0) -> int:
+        """Returns the node that leads a partition. After a kill, it waits for the next leader."""
+        return int(self._call("POST", "/leader", topic=topic, partition=partition)["node"])
+
+    def records(self, topic: str, count: int = 0, *, timeout: float | timedelta = 30) -> list[Record]:
+        """Returns a topic's committed records, by partition and offset. Waits until there are at least `count`."""
+        answer = self._call("POST", "/records", topic=topic, count=count, timeoutMs=_milliseconds("timeout", timeout))
+        records = []
+        for r in answer["records"]:
+            headers = [(header["key"], _bytes(header["value"])) for header in r["headers"]]
+            records.append(Record(r["partition"], r["offset"], r["timestamp"], _bytes(r["key"]), _bytes(r["value"]), headers))
+        return records
+
+    def wait_for_group(self, group: str, members: int = 1, *, timeout: float | timedelta = 30) -> None:
+        """Waits until a group has this many members, and its rebalance is over."""
+        self._call("POST", "/wait-for-group", group=group, members=members, timeoutMs=_milliseconds("timeout", timeout))
 
     @property
     def log(self) -> str:
         """The last lines of the broker's log."""
         return self._process.log
 
-    def delay(self, seconds: float, **selection: Unpack[Selection]) -> Fault:
+    def delay(self, seconds: float | timedelta, **selection: Unpack[Selection]) -> Fault:
         """Holds requests back."""
-        return self._inject(selection, delayMs=math.ceil(seconds * 1000))
+        return self._inject(selection, delayMs=_milliseconds("the delay", seconds))
 
     def fail(self, error: str, **selection: Unpack[Selection]) -> Fault:
         """Answers requests with one of Kafka's errors, such as NOT_ENOUGH_REPLICAS."""
@@ -109,6 +179,13 @@ class Quire:
     def clear_faults(self) -> None:
         """Removes all faults."""
         self._call("DELETE", "/faults")
+
+    def reset(self, *, data: bool = False) -> None:
+        """Removes all faults, warns of those that were never hit, and restarts stopped nodes. The pytest plugin calls it after each test.
+
+        With `data`, it also deletes all topics and the groups without members, and creates the topics of `start` again.
+        """
+        self._reset_to({"data": data})
 
     def stop(self, *nodes: int) -> None:
         """Stops nodes, by default all, as SIGTERM would."""
@@ -131,19 +208,37 @@ class Quire:
         return int(self._call("POST", "/move-coordinator", group=group, transactionalId=transactional_id, node=node)["node"])
 
     def rebalance(self, group: str) -> None:
-        """Makes a consumer group rebalance."""
+        """Makes a group's consumers revoke their partitions, as if another one joined and left. Returns at once."""
         self._call("POST", "/rebalance", group=group)
 
-    def _inject(self, selection: Mapping[str, object], **effect: object) -> Fault:
-        names = {"client_id": "clientId", "after_handling": "afterHandling"}
-        fields = {names.get(name, name): value for name, value in selection.items()}
-        return Fault(self, self._call("POST", "/faults", **(fields | effect))["id"])
+    def expire_member(self, group: str, *, client_id: str | None = None) -> str:
+        """Removes a member as the end of its session would, so that it loses its partitions without a commit. Returns its id."""
+        return str(self._call("POST", "/expire-member", group=group, clientId=client_id)["removedMember"])
 
-    def _call(self, method: str, path: str, /, **body: object) -> Any:
+    def _mark(self) -> dict[str, Any]:
+        """Names the faults and the stopped nodes of this moment, which `_reset_to` keeps."""
+        return dict(self._call("GET", "/mark"))
+
+    def _reset_to(self, mark: Mapping[str, Any]) -> None:
+        self._warn(self._call("POST", "/reset", **mark))
+
+    @staticmethod
+    def _warn(answer: Mapping[str, list[str]]) -> None:
+        for text in answer["warnings"]:
+            warnings.warn(text, QuireWarning, stacklevel=4)
+
+    def _inject(self, selection: Mapping[str, object], **effect: object) -> Fault:
+        fields = {ROUTE_NAMES.get(name, name): value for name, value in selection.items()}
+        fault = Fault(self, self._call("POST", "/faults", **(fields | effect))["id"])
+        self._has_faults = True
+        return fault
+
+    def _call(self, method: str, path: str, /, **body: Any) -> Any:
         process = self._process
         process.check()
+        timeout = CALL_TIMEOUT + max(body.get("timeoutMs", 0), 0) / 1000
         # Unlike urllib, http.client uses no proxy.
-        connection = http.client.HTTPConnection(urlsplit(process.addresses["control"]).netloc, timeout=CALL_TIMEOUT)
+        connection = http.client.HTTPConnection(urlsplit(process.addresses["control"]).netloc, timeout=timeout)
         headers = {"Authorization": f"Bearer {process.addresses['token']}"}
         try:
             with contextlib.closing(connection):
@@ -153,7 +248,10 @@ class Quire:
         except (OSError, http.client.HTTPException) as error:
             raise process.death(wait=2) or process.error(f"{method} {path} got no answer: {error}") from error
         if response.status != 200:
-            raise process.error(answer["error"])
+            message = answer["error"]
+            for own, route in ROUTE_NAMES.items():
+                message = message.replace(route, own)
+            raise QuireError(message)
         return answer
 
 
@@ -172,12 +270,12 @@ class Fault:
         self.remove()
 
     def hits(self) -> int:
-        """Counts the requests that the fault has hit."""
+        """Counts the requests that the fault has hit, also after its removal."""
         if self._final_hits is not None:
             return self._final_hits
         return int(self._quire._call("GET", self._path)["hits"])
 
     def remove(self) -> None:
-        """Ends the fault. A request that is being delayed waits out its delay."""
+        """Ends the fault, unless it has ended. A request that is being delayed waits out its delay."""
         if self._final_hits is None:
             self._final_hits = self._quire._call("DELETE", self._path)["hits"]

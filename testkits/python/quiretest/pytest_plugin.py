@@ -1,4 +1,7 @@
-"""The `quire` fixture. For every broker, it also shows the log with a failed test, and interrupts a test whose broker dies."""
+"""The `quire` fixture.
+
+For every broker, the plugin also resets it after each test, shows its log with a failed test, and interrupts a test whose broker dies.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ from typing import Any
 import pytest
 
 from . import _process
-from ._quire import Quire, start
+from ._quire import Quire, open_clusters, start
 
 # Neither signal does harm if it arrives after the test.
 if sys.platform == "win32":
@@ -43,6 +46,16 @@ def quire(request: pytest.FixtureRequest) -> Iterator[Quire]:
         options = {**marker.kwargs, **options}
     with start(**options) as started:
         yield started
+
+
+@pytest.fixture(autouse=True)
+def _quire_reset() -> Iterator[None]:
+    """Undoes what a test did to the brokers that it shares. It runs after wider fixtures, so their faults and stopped nodes stay."""
+    marks = {cluster: cluster._mark() for cluster in open_clusters.copy() if cluster._process.running}
+    yield
+    for cluster in open_clusters.copy():
+        if cluster._process.running:
+            cluster._reset_to(marks.get(cluster, {}))
 
 
 class Watch:

@@ -2,13 +2,14 @@
 
 import os
 import socket
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from confluent_kafka import KafkaError, Producer
+from confluent_kafka import Consumer, KafkaError, Producer
 
 import quiretest
-from quiretest import Quire, QuireError
+from quiretest import Quire, QuireError, QuireWarning
 
 pytest_plugins = ["pytester"]
 
@@ -34,8 +35,14 @@ def test_operations(quire: Quire, monkeypatch: pytest.MonkeyPatch) -> None:
         assert quire.delay(0.5, api="Fetch", after_handling=True).hits() == 0
     cleared = quire.disconnect(node=2)
     quire.clear_faults()
-    with pytest.raises(QuireError, match="there is no fault"):
-        cleared.hits()
+    cleared.remove()
+    assert cleared.hits() == 0
+    with pytest.warns(QuireWarning) as unhit:
+        quire.reset()
+    assert [str(warning.message) for warning in unhit] == [
+        "a fault was never hit: handle, then delay 500ms for Fetch requests",
+        "a fault was never hit: disconnect for Produce requests, node 2",
+    ]
     leader = quire.move_leader("orders")
     assert quire.move_leader("orders", 0, node=leader % 3 + 1) == leader % 3 + 1
     assert quire.move_coordinator("billing", node=2) == 2
@@ -63,10 +70,74 @@ def test_close_leaves_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
 def test_unknown_names(quire: Quire) -> None:
     with pytest.raises(QuireError, match=r"did not start.*num\.partitons"):
         quiretest.start(settings={"num.partitons": 2})
-    with pytest.raises(QuireError, match=r'(?s)unknown error "NO_SUCH".*msg=serving'):
+    with pytest.raises(QuireError, match=r'^unknown error "NO_SUCH"[^\n]*$'):
         quire.fail("NO_SUCH")
     with pytest.raises(QuireError, match="topik"):
         quire.disconnect(topik="orders")
+    with pytest.raises(QuireError, match="did you mean client_id"):
+        quire.disconnect(clientd="shop")
+    with pytest.raises(QuireError, match="expected node ids"):
+        quire.kill([1])
+    with pytest.raises(TypeError, match="number of seconds"):
+        quire.delay("2s")
+    with pytest.raises(TypeError, match=r"quiretest\.Topic"):
+        quiretest.start(topics={"a": {"partitions": 3}})
+    with pytest.raises(TypeError, match=r"quiretest\.Acl"):
+        quiretest.start(acls=[{"user": "app"}])
+    with pytest.raises(QuireError, match="no user 'app'"):
+        quire.client_config("app")
+
+
+@pytest.mark.quire(container_host="127.0.0.1", settings={"log.retention.ms": timedelta(days=1)})
+def test_topics_and_records(quire: Quire) -> None:
+    quire.create_topic("orders", 2, {"retention.ms": "7d"})
+    config = quire.client_config(container=True)
+    assert config["bootstrap.servers"] == quire.container_bootstrap_servers != quire.bootstrap_servers
+    producer = Producer(config)
+    with quire.delay(timedelta(milliseconds=1), topic="orders", partition=1):
+        producer.produce("orders", b"", partition=1, headers=[("h", b"\xff"), ("none", None)])
+        [record] = quire.records("orders", 1)
+    assert record == quiretest.Record(1, 0, record.timestamp, None, b"", [("h", b"\xff"), ("none", None)])
+    quire.reset(data=True)
+    with pytest.raises(QuireError, match='there is no topic "orders"'):
+        quire.leader("orders")
+
+
+@pytest.mark.quire(topics={"orders": 1})
+def test_an_expired_member_loses_its_partitions(quire: Quire) -> None:
+    events: list[str] = []
+    consumer = Consumer(quire.client_config() | {"group.id": "billing", "heartbeat.interval.ms": 100})
+    consumer.subscribe(["orders"], on_assign=lambda *_: events.append("assigned"), on_lost=lambda *_: events.append("lost"))
+    quire.wait_for_group("billing")
+    assert quire.expire_member("billing", client_id="rdkafka").startswith("rdkafka-")
+    while "lost" not in events:
+        consumer.poll(0.05)
+    consumer.close()
+
+
+def test_the_plugin_undoes_a_test_but_not_a_wider_fixture(pytester: pytest.Pytester) -> None:
+    pytester.makepyfile("""
+        import pytest, quiretest
+
+        @pytest.fixture(scope="module")
+        def cluster():
+            with quiretest.start(brokers=3) as quire:
+                quire.stop(3)
+                quire.delay(1, topic="of-the-module")
+                yield quire
+
+        def test_breaks(cluster):
+            cluster.fail("NOT_ENOUGH_REPLICAS", topic="ordres")
+            cluster.kill(1)
+            assert False
+
+        def test_follows(cluster):
+            assert cluster._mark()["stopped"] == [3]
+            assert [fault["topic"] for fault in cluster._call("GET", "/faults")["faults"]] == ["of-the-module"]
+    """)
+    result = pytester.runpytest_subprocess(timeout=120)
+    result.assert_outcomes(failed=1, passed=1, warnings=2)
+    result.stdout.fnmatch_lines(["*injected a fault*ordres*", "*the test killed a node*", "*test_breaks", "*never hit*ordres"])
 
 
 def test_port_in_use() -> None:

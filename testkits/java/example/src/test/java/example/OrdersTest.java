@@ -23,7 +23,7 @@ import org.springframework.kafka.core.KafkaTemplate;
 import org.springframework.test.context.DynamicPropertyRegistry;
 import org.springframework.test.context.DynamicPropertySource;
 
-@SpringBootTest(properties = {"spring.kafka.consumer.auto-offset-reset=earliest", "logging.level.org.apache.kafka=error"})
+@SpringBootTest(properties = "spring.kafka.consumer.auto-offset-reset=earliest")
 class OrdersTest {
     @RegisterExtension
     static final QuireExtension QUIRE = QuireExtension.shared(Quire.options().topic("orders", 1));

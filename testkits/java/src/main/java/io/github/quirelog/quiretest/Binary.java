@@ -1,5 +1,6 @@
 package io.github.quirelog.quiretest;
 
+import java.io.File;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.channels.FileChannel;
@@ -125,7 +126,9 @@ final class Binary {
 
     private static Process spawn(String program, List<String> arguments) {
         List<String> command = new ArrayList<>(List.of(program));
-        command.addAll(arguments);
+        for (String argument : arguments) { // on Windows, Java passes a quote on as it is, and the program would drop it
+            command.add(File.separatorChar == '\\' ? argument.replaceAll("(\\\\*)\"", "$1$1\\\\\"") : argument);
+        }
         try {
             return new ProcessBuilder(command).start();
         } catch (IOException e) {

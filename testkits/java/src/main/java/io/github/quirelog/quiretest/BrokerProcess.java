@@ -17,10 +17,12 @@ import java.util.stream.Collectors;
 final class BrokerProcess {
     private static final int LOG_CHARACTERS = 32_000;
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(15);
+    /** With these exit codes, quire dev has printed the cause. */
+    private static final List<Integer> EXPLAINED_EXITS = List.of(1, 2);
 
     private final Process child;
     private final boolean inMemory;
-    private final String addresses;
+    private final Json addresses;
     private final StringBuilder log = new StringBuilder();
     /** Gets the exit code once all of the log has been read. */
     private final CompletableFuture<Integer> ended = new CompletableFuture<>();
@@ -32,7 +34,7 @@ final class BrokerProcess {
         this.inMemory = inMemory;
         inBackground("quire log", this::watch);
         try {
-            addresses = readAddresses(timeout);
+            addresses = Json.parse(readAddresses(timeout));
         } catch (QuireException e) {
             end();
             throw e;
@@ -80,9 +82,12 @@ final class BrokerProcess {
         String line = firstLine.join();
         if (line == null && await(ended, STOP_TIMEOUT)) {
             List<String> lines = log().lines().collect(Collectors.toList());
-            String cause = lines.stream().skip(Math.max(0, lines.size() - 5)).filter(text -> !text.startsWith("time="))
-                .collect(Collectors.joining("\n"));
-            throw error("quire dev did not start (exit code " + ended.join() + "): " + cause);
+            String cause = lines.stream().skip(Math.max(0, lines.size() - 5))
+                .filter(text -> !text.startsWith("time=") && !text.startsWith("See quire dev")).collect(Collectors.joining("\n"));
+            if (!cause.isEmpty() && EXPLAINED_EXITS.contains(ended.join())) {
+                throw new QuireException("the broker did not start: " + cause.replaceFirst("^quire dev: ", ""));
+            }
+            throw error("the broker did not start (exit code " + ended.join() + "): " + cause);
         }
         if (line == null || !line.contains("\"control\":")) {
             throw error("the binary printed \"" + line + "\" instead of the addresses of quire dev");
@@ -115,7 +120,7 @@ final class BrokerProcess {
     }
 
     /** Returns the line of JSON that the process printed. */
-    String addresses() {
+    Json addresses() {
         return addresses;
     }
 

@@ -4,24 +4,24 @@ import java.util.Map;
 
 /** An injected fault. Closing it removes it. */
 public final class Fault implements AutoCloseable {
-    private final Quire quire;
+    private final Control control;
     private final String path;
     private Integer finalHits;
 
-    Fault(Quire quire, int id) {
-        this.quire = quire;
+    Fault(Control control, long id) {
+        this.control = control;
         this.path = "/faults/" + id;
     }
 
-    /** Counts the requests that the fault has hit. */
+    /** Counts the requests that the fault has hit, also after its removal. */
     public synchronized int hits() {
-        return finalHits != null ? finalHits : Json.number(quire.call("GET", path, Map.of()), "hits");
+        return finalHits != null ? finalHits : (int) control.call("GET", path, Map.of()).number("hits");
     }
 
-    /** Ends the fault. A request that is being delayed waits out its delay. */
+    /** Ends the fault, unless it has ended. A request that is being delayed waits out its delay. */
     public synchronized void remove() {
         if (finalHits == null) {
-            finalHits = Json.number(quire.call("DELETE", path, Map.of()), "hits");
+            finalHits = (int) control.call("DELETE", path, Map.of()).number("hits");
         }
     }
 

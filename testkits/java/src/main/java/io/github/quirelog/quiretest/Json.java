@@ -1,28 +1,43 @@
 package io.github.quirelog.quiretest;
 
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
-/** As much JSON as the routes of quire dev need, because a library could conflict with that of the project under test. */
+/** A JSON object, with as much JSON as the routes of quire dev need. A library could conflict with that of the project under test. */
 final class Json {
-    private static final Pattern ESCAPE = Pattern.compile("\\\\(?:u(\\p{XDigit}{4})|(.))");
-    private static final Map<String, String> CONTROLS = Map.of("b", "\b", "f", "\f", "n", "\n", "r", "\r", "t", "\t");
+    private final Map<String, Object> fields;
 
-    private Json() {
+    private Json(Map<String, Object> fields) {
+        this.fields = fields;
     }
 
-    /** Writes an object whose values are strings, numbers, booleans or arrays of int. */
-    static String object(Map<String, ?> fields) {
-        return fields.entrySet().stream().map(field -> value(field.getKey()) + ":" + value(field.getValue()))
-            .collect(Collectors.joining(",", "{", "}"));
+    /** Reads an object as quire dev writes it: without white space, and with only whole numbers. */
+    static Json parse(String text) {
+        try {
+            return (Json) new Parser(text).value();
+        } catch (IndexOutOfBoundsException | ClassCastException | IllegalArgumentException e) {
+            throw new QuireException("the broker's answer is not the JSON of quire dev: " + text, e);
+        }
     }
 
-    private static String value(Object value) {
+    /** Writes strings, numbers, booleans, arrays of int, and maps and collections of these. */
+    static String write(Object value) {
         if (value instanceof int[]) {
             return Arrays.toString((int[]) value);
+        }
+        if (value instanceof Map) {
+            return ((Map<?, ?>) value).entrySet().stream().map(field -> write(field.getKey()) + ":" + write(field.getValue()))
+                .collect(Collectors.joining(",", "{", "}"));
+        }
+        if (value instanceof Collection) {
+            return ((Collection<?>) value).stream().map(Json::write).collect(Collectors.joining(",", "[", "]"));
         }
         if (!(value instanceof String)) {
             return String.valueOf(value);
@@ -34,23 +49,103 @@ final class Json {
         return text.append('"').toString();
     }
 
-    static int number(String json, String name) {
-        return Integer.parseInt(field(json, name, "(\\d+)"));
+    Map<String, Object> fields() {
+        return fields;
     }
 
-    static String string(String json, String name) {
-        return ESCAPE.matcher(field(json, name, "\"((?:[^\"\\\\]++|\\\\.)*+)\"")).replaceAll(escape -> Matcher.quoteReplacement(
-            escape.group(1) != null
-                ? String.valueOf((char) Integer.parseInt(escape.group(1), 16))
-                : CONTROLS.getOrDefault(escape.group(2), escape.group(2))));
+    /** Returns null for a field that is absent or null. */
+    String string(String name) {
+        return (String) fields.get(name);
     }
 
-    /** Finds a field in compact JSON. Text in a string cannot match, because its quotes follow a backslash. */
-    private static String field(String json, String name, String valuePattern) {
-        Matcher matcher = Pattern.compile("[{,]\"" + name + "\":" + valuePattern).matcher(json);
-        if (!matcher.find()) {
-            throw new QuireException("the broker's answer has no " + name + ": " + json);
+    long number(String name) {
+        return (Long) fields.get(name);
+    }
+
+    Json object(String name) {
+        return (Json) fields.get(name);
+    }
+
+    <T> List<T> list(String name, Class<T> type) {
+        return ((List<?>) fields.get(name)).stream().map(type::cast).collect(Collectors.toList());
+    }
+
+    private static final class Parser {
+        private static final Pattern WORD = Pattern.compile("null|true|false|-?\\d+");
+
+        private final String text;
+        private int at;
+
+        Parser(String text) {
+            this.text = text;
         }
-        return matcher.group(1);
+
+        Object value() {
+            if (accept('"')) {
+                return restOfString();
+            }
+            if (accept('[')) {
+                List<Object> elements = new ArrayList<>();
+                while (!accept(']')) {
+                    elements.add(value());
+                    accept(',');
+                }
+                return elements;
+            }
+            if (accept('{')) {
+                Map<String, Object> fields = new LinkedHashMap<>();
+                while (!accept('}')) {
+                    String name = (String) value();
+                    accept(':');
+                    fields.put(name, value());
+                    accept(',');
+                }
+                return new Json(fields);
+            }
+            return word();
+        }
+
+        private boolean accept(char expected) {
+            boolean found = text.charAt(at) == expected;
+            if (found) {
+                at++;
+            }
+            return found;
+        }
+
+        private Object word() {
+            Matcher matcher = WORD.matcher(text).region(at, text.length());
+            if (!matcher.lookingAt()) {
+                throw new IllegalArgumentException("no value at position " + at);
+            }
+            at = matcher.end();
+            switch (matcher.group()) {
+                case "null":
+                    return null;
+                case "true":
+                case "false":
+                    return Boolean.valueOf(matcher.group());
+                default:
+                    return Long.valueOf(matcher.group());
+            }
+        }
+
+        private String restOfString() {
+            StringBuilder result = new StringBuilder();
+            while (!accept('"')) {
+                result.append(accept('\\') ? escaped() : text.charAt(at++));
+            }
+            return result.toString();
+        }
+
+        private char escaped() {
+            char letter = text.charAt(at++);
+            if (letter == 'u') {
+                at += 4;
+                return (char) Integer.parseInt(text.substring(at - 4, at), 16);
+            }
+            int control = "bfnrt".indexOf(letter);
+            return control < 0 ? letter : "\b\f\n\r\t".charAt(control);
+        }
     }
 }

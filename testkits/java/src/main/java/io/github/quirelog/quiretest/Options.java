@@ -4,6 +4,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** What to start. Each method returns a changed copy. */
 public final class Options {
@@ -36,7 +38,7 @@ public final class Options {
         return topic(name, partitions, Map.of());
     }
 
-    /** Creates a topic with configs, such as {@code Map.of("cleanup.policy", "compact")}. */
+    /** Creates a topic with configs, such as {@code Map.of("retention.ms", "7d")}. */
     public Options topic(String name, int partitions, Map<String, ?> configs) {
         StringBuilder flag = new StringBuilder("--topic=" + name + ":" + partitions);
         configs.forEach((key, value) -> flag.append(':').append(key).append('=').append(value));
@@ -46,6 +48,29 @@ public final class Options {
     /** Sets a broker setting, such as {@code num.partitions}. */
     public Options setting(String key, Object value) {
         return with("--override=" + key + "=" + value);
+    }
+
+    /** Adds a user, who can log in with PLAIN or SCRAM. Every client must then log in. */
+    public Options user(String name, String password) {
+        if (name.contains("=")) {
+            throw new QuireException("the user name " + name + " has an equals sign");
+        }
+        return with("--user=" + name + "=" + password);
+    }
+
+    /** With true, clients must use TLS. */
+    public Options tls(boolean value) {
+        return with("--tls=" + value);
+    }
+
+    /** Turns the authorizer on, so that clients may do only what these ACLs allow, and those of other calls. */
+    public Options acls(Acl... acls) {
+        return with("--acls=" + Json.write(Stream.of(acls).map(Acl::fields).collect(Collectors.toList())));
+    }
+
+    /** Adds a listener for containers, which reach this machine by a name such as host.docker.internal. */
+    public Options containerHost(String host) {
+        return with("--container-host=" + host);
     }
 
     /** With false, keeps the data in a temporary directory. */

@@ -1,24 +1,22 @@
 package io.github.quirelog.quiretest;
 
-import java.io.IOException;
-import java.io.InputStream;
-import java.io.OutputStream;
-import java.net.HttpURLConnection;
-import java.net.Proxy;
-import java.net.URI;
-import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
+import java.util.stream.Collectors;
 
 /** A running cluster, from {@link Options#start} or {@link QuireExtension}. Node ids count from 1. It ends with this JVM at the latest. */
 public final class Quire implements AutoCloseable {
-    /** Longer than the broker's own limit, whose error says more. */
-    private static final int CALL_TIMEOUT_MILLIS = 45_000;
+    private static final Duration WAIT_TIMEOUT = Duration.ofSeconds(30);
 
     private final BrokerProcess process;
+    private final Control control;
+    private volatile boolean hasFaults;
 
     Quire(BrokerProcess process) {
         this.process = process;
+        this.control = new Control(process);
     }
 
     /** Returns the defaults: one broker on a free port, with its data in memory. */
@@ -28,22 +26,101 @@ public final class Quire implements AutoCloseable {
 
     /** Returns the brokers' addresses, joined by commas. */
     public String bootstrapServers() {
-        return Json.string(process.addresses(), "bootstrapServers");
+        return process.addresses().string("bootstrapServers");
     }
 
     /** Returns the URL of the web console. */
     public String console() {
-        return Json.string(process.addresses(), "console");
+        return process.addresses().string("console");
     }
 
     /** Returns the id of the process that runs all nodes. */
     public long pid() {
-        return Json.number(process.addresses(), "pid");
+        return process.addresses().number("pid");
     }
 
     /** Returns the last lines of the broker's log. */
     public String log() {
         return process.log();
+    }
+
+    /** Returns the brokers' addresses for containers, or null without {@link Options#containerHost}. */
+    public String containerBootstrapServers() {
+        return process.addresses().string("containerBootstrapServers");
+    }
+
+    /** Returns the PEM certificate that clients must trust, or null without {@link Options#tls}. */
+    public String caCertificate() {
+        return process.addresses().string("caCertificate");
+    }
+
+    /** Returns a new map with what a client needs: the addresses, TLS, and the login of the first user, if there is one. */
+    public Map<String, Object> clientProperties() {
+        return clientProperties(null, false);
+    }
+
+    /** Returns a new map with what a client needs to log in as a user. */
+    public Map<String, Object> clientProperties(String user) {
+        return clientProperties(user, false);
+    }
+
+    /** Returns {@link #clientProperties()} for a client in a container. */
+    public Map<String, Object> containerClientProperties() {
+        return clientProperties(null, true);
+    }
+
+    /** Returns {@link #clientProperties(String)} for a client in a container. */
+    public Map<String, Object> containerClientProperties(String user) {
+        return clientProperties(user, true);
+    }
+
+    /** Creates a topic that does not exist. */
+    public void createTopic(String name, int partitions) {
+        createTopic(name, partitions, Map.of());
+    }
+
+    /** Creates a topic with configs, such as {@code Map.of("retention.ms", "7d")}. */
+    public void createTopic(String name, int partitions, Map<String, ?> configs) {
+        createTopic(name, partitions, 0, configs);
+    }
+
+    /** Creates a topic with a replication factor, where 0 stands for the default. */
+    public void createTopic(String name, int partitions, int replicationFactor, Map<String, ?> configs) {
+        Map<String, String> texts = new HashMap<>();
+        configs.forEach((key, value) -> texts.put(key, String.valueOf(value)));
+        control.post("/create-topic",
+            Map.of("topic", name, "partitions", partitions, "replicationFactor", replicationFactor, "configs", texts));
+    }
+
+    /** Returns the node that leads a partition. After a kill, it waits for the next leader. */
+    public int leader(String topic, int partition) {
+        return node("/leader", Map.of("topic", topic, "partition", partition));
+    }
+
+    /** Returns a topic's committed records, by partition and offset. */
+    public List<StoredRecord> records(String topic) {
+        return records(topic, 0);
+    }
+
+    /** Waits up to 30 seconds until a topic has at least this many committed records, and returns all. */
+    public List<StoredRecord> records(String topic, int count) {
+        return records(topic, count, WAIT_TIMEOUT);
+    }
+
+    /** Waits until a topic has at least this many committed records, and returns all. */
+    public List<StoredRecord> records(String topic, int count, Duration timeout) {
+        return control.post("/records", Map.of("topic", topic, "count", count, "timeoutMs", timeout.toMillis()))
+            .list("records", Json.class).stream().map(StoredRecord::new).collect(Collectors.toList());
+    }
+
+    /** Waits up to 30 seconds until a group has this many members, and its rebalance is over. */
+    public void waitForGroup(String group, int members) {
+        waitForGroup(group, members, WAIT_TIMEOUT);
+    }
+
+    /** Waits until a group has this many members, and its rebalance is over. */
+    public void waitForGroup(String group, int members, Duration timeout) {
+        control.post("/wait-for-group", Map.of("group", group, "members", members, "timeoutMs", timeout.toMillis()));
     }
 
     /** Holds requests back. */
@@ -68,22 +145,35 @@ public final class Quire implements AutoCloseable {
 
     /** Removes all faults. */
     public void clearFaults() {
-        call("DELETE", "/faults", Map.of());
+        control.call("DELETE", "/faults", Map.of());
+    }
+
+    /**
+     * Removes all faults and restarts stopped nodes. {@link QuireExtension} does that after each test.
+     * Prints a warning for each fault that was never hit, and returns their texts.
+     */
+    public List<String> reset() {
+        return resetTo(Map.of());
+    }
+
+    /** Also deletes all topics and the groups without members, and creates the topics of {@link Options} again. */
+    public List<String> resetWithData() {
+        return resetTo(Map.of("data", true));
     }
 
     /** Stops nodes, by default all, as SIGTERM would. */
     public void stop(int... nodes) {
-        call("POST", "/stop", Map.of("nodes", nodes));
+        control.post("/stop", Map.of("nodes", nodes));
     }
 
     /** Stops nodes, by default all, as kill -9 would. */
     public void kill(int... nodes) {
-        call("POST", "/kill", Map.of("nodes", nodes));
+        control.post("/kill", Map.of("nodes", nodes));
     }
 
     /** Starts nodes, by default all, again with their addresses and data, and waits until they serve. */
     public void restart(int... nodes) {
-        call("POST", "/restart", Map.of("nodes", nodes));
+        control.post("/restart", Map.of("nodes", nodes));
     }
 
     /** Moves a partition's leader to the next node that runs, and returns that. */
@@ -93,7 +183,7 @@ public final class Quire implements AutoCloseable {
 
     /** Moves a partition's leader to a node, and returns that. */
     public int moveLeader(String topic, int partition, int node) {
-        return move("/move-leader", Map.of("topic", topic, "partition", partition, "node", node));
+        return node("/move-leader", Map.of("topic", topic, "partition", partition, "node", node));
     }
 
     /** Moves a group's coordinator to the next node that runs, and returns that. */
@@ -103,7 +193,7 @@ public final class Quire implements AutoCloseable {
 
     /** Moves a group's coordinator to a node, and returns that. */
     public int moveCoordinator(String group, int node) {
-        return move("/move-coordinator", Map.of("group", group, "node", node));
+        return node("/move-coordinator", Map.of("group", group, "node", node));
     }
 
     /** Moves the coordinator of a transactional id to the next node that runs, and returns that. */
@@ -113,69 +203,74 @@ public final class Quire implements AutoCloseable {
 
     /** Moves the coordinator of a transactional id to a node, and returns that. */
     public int moveTransactionCoordinator(String transactionalId, int node) {
-        return move("/move-coordinator", Map.of("transactionalId", transactionalId, "node", node));
+        return node("/move-coordinator", Map.of("transactionalId", transactionalId, "node", node));
     }
 
-    /** Makes a consumer group rebalance. */
+    /** Makes a group's consumers revoke their partitions, as if another one joined and left. Returns at once. */
     public void rebalance(String group) {
-        call("POST", "/rebalance", Map.of("group", group));
+        control.post("/rebalance", Map.of("group", group));
     }
 
-    /** Ends the cluster and deletes its data. Throws if it died and nothing has reported that. */
+    /** Removes a member as the end of its session would, so that it loses its partitions without a commit. Returns its id. */
+    public String expireMember(String group) {
+        return expireMember(group, "");
+    }
+
+    /** Expires a member with this client id. */
+    public String expireMember(String group, String clientId) {
+        return control.post("/expire-member", Map.of("group", group, "clientId", clientId)).string("removedMember");
+    }
+
+    /** Ends the cluster and deletes its data. Warns of faults that were never hit. Throws if it died and nothing has reported that. */
     @Override
     public void close() {
-        process.close();
+        try {
+            if (hasFaults && process.isRunning()) {
+                warn(control.post("/warnings", Map.of()));
+            }
+        } finally {
+            process.close();
+        }
     }
 
     BrokerProcess process() {
         return process;
     }
 
-    private Fault inject(Selection fault) {
-        return new Fault(this, Json.number(call("POST", "/faults", fault.fields()), "id"));
+    /** Names the faults and the stopped nodes of this moment, which {@link #resetTo} keeps. */
+    Map<String, ?> mark() {
+        return control.call("GET", "/mark", Map.of()).fields();
     }
 
-    private int move(String path, Map<String, ?> body) {
-        return Json.number(call("POST", path, body), "node");
+    List<String> resetTo(Map<String, ?> mark) {
+        return warn(control.post("/reset", mark));
     }
 
-    String call(String method, String path, Map<String, ?> body) {
-        process.checkOpen();
-        try {
-            URI uri = URI.create(Json.string(process.addresses(), "control") + path);
-            HttpURLConnection connection = (HttpURLConnection) uri.toURL().openConnection(Proxy.NO_PROXY);
-            try {
-                return exchange(connection, method, body);
-            } finally {
-                connection.disconnect();
-            }
-        } catch (IOException e) {
-            process.checkAlive(Duration.ofSeconds(2));
-            throw process.error(method + " " + path + " got no answer: " + e);
-        }
+    private static List<String> warn(Json answer) {
+        List<String> warnings = answer.list("warnings", String.class);
+        warnings.forEach(warning -> System.err.println("quiretest: warning: " + warning));
+        return warnings;
     }
 
-    private String exchange(HttpURLConnection connection, String method, Map<String, ?> body) throws IOException {
-        connection.setRequestMethod(method);
-        connection.setRequestProperty("Authorization", "Bearer " + Json.string(process.addresses(), "token"));
-        connection.setRequestProperty("Connection", "close");
-        connection.setConnectTimeout(CALL_TIMEOUT_MILLIS);
-        connection.setReadTimeout(CALL_TIMEOUT_MILLIS);
-        if (!body.isEmpty()) {
-            byte[] bytes = Json.object(body).getBytes(StandardCharsets.UTF_8);
-            connection.setDoOutput(true);
-            connection.setFixedLengthStreamingMode(bytes.length); // otherwise Java would repeat a request that failed
-            try (OutputStream out = connection.getOutputStream()) {
-                out.write(bytes);
+    private Map<String, Object> clientProperties(String user, boolean container) {
+        if (container && containerBootstrapServers() == null) {
+            throw new QuireException("the broker has no listener for containers: start it with containerHost");
+        }
+        for (Json client : process.addresses().list("clients", Json.class)) {
+            if ((user == null || user.equals(client.string("user"))) && client.fields().get("container").equals(container)) {
+                return new HashMap<>(client.object("java").fields());
             }
         }
-        boolean accepted = connection.getResponseCode() == HttpURLConnection.HTTP_OK;
-        try (InputStream in = accepted ? connection.getInputStream() : connection.getErrorStream()) {
-            String answer = in == null ? "" : new String(in.readAllBytes(), StandardCharsets.UTF_8);
-            if (!accepted) {
-                throw process.error(Json.string(answer, "error"));
-            }
-            return answer;
-        }
+        throw new QuireException("the broker has no user " + user + ": add it with Options.user");
+    }
+
+    private Fault inject(Selection selection) {
+        Fault fault = new Fault(control, control.post("/faults", selection.fields()).number("id"));
+        hasFaults = true;
+        return fault;
+    }
+
+    private int node(String path, Map<String, ?> body) {
+        return (int) control.post(path, body).number("node");
     }
 }

@@ -1,6 +1,6 @@
 package io.github.quirelog.quiretest;
 
-/** The broker did not start, refused a call, or died. The message ends with its log. */
+/** The broker did not start, refused a call, or died. */
 public final class QuireException extends RuntimeException {
     private static final long serialVersionUID = 1L;
 

@@ -3,6 +3,7 @@ package io.github.quirelog.quiretest;
 import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.HashSet;
+import java.util.Map;
 import java.util.Set;
 import org.junit.jupiter.api.extension.AfterAllCallback;
 import org.junit.jupiter.api.extension.AfterEachCallback;
@@ -16,7 +17,8 @@ import org.junit.jupiter.api.extension.ReflectiveInvocationContext;
 
 /**
  * Runs a cluster for JUnit tests, and passes it to parameters of the type {@link Quire}.
- * It removes the faults after each test, prints the log after a failed one, and interrupts a test whose broker dies.
+ * After each test it removes the faults and restarts the nodes of that test; what a {@code @BeforeAll} method did stays for the class.
+ * It prints the log after a failed test, and interrupts a test whose broker dies.
  */
 public final class QuireExtension
     implements BeforeAllCallback, BeforeEachCallback, AfterEachCallback, AfterAllCallback, InvocationInterceptor, ParameterResolver {
@@ -27,6 +29,9 @@ public final class QuireExtension
     private final Set<String> users = new HashSet<>();
     private final Set<Thread> testThreads = new HashSet<>();
     private Quire quire;
+    /** The ids of the tests among the users. Tests that overlap are undone together, when the last one ends. */
+    private final Set<String> tests = new HashSet<>();
+    private Map<String, ?> beforeTests = Map.of();
 
     /** For {@code @ExtendWith}: one broker with the default options. */
     public QuireExtension() {
@@ -68,8 +73,12 @@ public final class QuireExtension
     }
 
     @Override
-    public void beforeEach(ExtensionContext context) {
+    public synchronized void beforeEach(ExtensionContext context) {
         enter(context);
+        if (tests.isEmpty()) {
+            beforeTests = quire.mark();
+        }
+        tests.add(context.getUniqueId());
     }
 
     @Override
@@ -78,8 +87,10 @@ public final class QuireExtension
             if (quire != null && context.getExecutionException().isPresent()) {
                 System.err.println("Quire's log after " + context.getDisplayName() + ":\n" + quire.log());
             }
-            if (quire != null && quire.process().isRunning()) {
-                quire.clearFaults();
+            boolean last = tests.remove(context.getUniqueId()) && tests.isEmpty();
+            boolean closesNow = !shared && users.size() == 1;
+            if (last && !closesNow && quire.process().isRunning()) {
+                quire.resetTo(beforeTests);
             }
         } finally {
             leave(context);
@@ -87,8 +98,11 @@ public final class QuireExtension
     }
 
     @Override
-    public void afterAll(ExtensionContext context) {
+    public synchronized void afterAll(ExtensionContext context) {
         leave(context);
+        if (users.isEmpty() && quire != null && quire.process().isRunning()) { // the next class shares it
+            quire.reset();
+        }
     }
 
     private synchronized void enter(ExtensionContext context) {

@@ -26,6 +26,16 @@ public final class Selection {
         return with("topic", name);
     }
 
+    /** Selects only requests that name a partition. */
+    public Selection partition(int index) {
+        return with("partition", index);
+    }
+
+    /** Selects only requests that name a group. */
+    public Selection group(String name) {
+        return with("group", name);
+    }
+
     /** Selects only the requests of a client. */
     public Selection clientId(String id) {
         return with("clientId", id);
