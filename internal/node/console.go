@@ -32,7 +32,7 @@ func (h *httpServers) newConsoleAPI() *rest.API {
 		NeedsLogin:          func() bool { return webconsole.NeedsLogin(h.consoleListeners()) },
 		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(),
 		Admin:               h.admin, Logs: h.logs, Replicas: h.broker.replicas, Brokers: h.broker.peers, Schemas: h.schemaRegistry,
-		LogConfig: h.cfg.logConfigWith,
+		LogConfig: h.cfg.logConfigWith, ConsoleURL: h.advertisedConsoleURL,
 	})
 }
 
@@ -114,8 +114,18 @@ func (h *httpServers) listenConsole(byDefault bool) error {
 		o.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return secure.Config().Server(), nil }}
 	}
 	h.console = webconsole.Start(l, o)
+	h.consoleURL.Store(new(h.console.URLOn(h.net.listeners[0].endpoint().Host)))
+	h.run(h.consoleAPI.SampleTraffic)
 	h.log.Info("serving the web console", "url", h.console.URL())
 	return nil
+}
+
+// advertisedConsoleURL is where a browser on another machine finds the console, or "".
+func (h *httpServers) advertisedConsoleURL() string {
+	if url := h.consoleURL.Load(); url != nil {
+		return *url
+	}
+	return ""
 }
 
 func (w *network) consoleHosts() []string {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/base/panics"
@@ -23,7 +24,8 @@ type httpServers struct {
 	adminAddr string // empty without an admin listener
 
 	consoleAPI *rest.API
-	console    *webconsole.Server // nil without a console listener
+	console    *webconsole.Server     // nil without a console listener
+	consoleURL atomic.Pointer[string] // for the consoles of other nodes, which may ask before this one listens
 	schemas    serde.Switch
 }
 

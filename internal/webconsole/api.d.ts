@@ -14,7 +14,9 @@ declare namespace Api {
 
   interface Cluster extends Gaps, Replication { id: string; topics: number; internalTopics: number; partitions: number; brokers: Broker[]; quorum: Quorum | null }
   interface Broker { id: number; state: string; down?: boolean; rack: string | null; endpoints: string[]; usage: Usage | null }
-  interface Usage { at: number; bytesIn: number; bytesOut: number; connections: number; leaders: number; disks: Disk[] }
+  interface Traffic { at: number; bytesIn: number; bytesOut: number }
+  /** history has a sample for each ten seconds of the last five minutes, and console is a URL. A broker without a console has neither. */
+  interface Usage extends Traffic { connections: number; leaders: number; disks: Disk[]; history?: Traffic[]; console?: string }
   interface Disk { path: string; online: boolean; totalBytes: number; usableBytes: number; logBytes: number }
   interface Quorum { leader: number; epoch: number; highWatermark: number; replicas: { id: number; voter: boolean; logEndOffset: number; lastFetch: number }[] }
   interface Finding { kind: string; problem: boolean; text: string; fix?: string; topic?: string; partition?: number; group?: string; node?: number }

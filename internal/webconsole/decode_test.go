@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -169,6 +170,38 @@ func TestSearchSaysWhatItCouldNotTest(t *testing.T) {
 	c.want("GET /topics/t/records?from=oldest&where=a=1", 200, `"undecoded":"offset 1 of partition 0: it is not JSON"`)
 	c.want(`POST /topics/t/partitions/0/records {"value":"AAAAAAEC"}`, 200, "")
 	c.want("GET /topics/t/records?value=total", 200, `"undecoded":"offset 2 of partition 0: no schema registry`)
+}
+
+func TestSearchFindsWhatIsShown(t *testing.T) {
+	n, c := start(t, quiretest.WithTopic("t", 1))
+	must.Succeed(t, kafka(t, n.Addr()).ProduceSync(t.Context(),
+		&kgo.Record{Topic: "t", Key: []byte("customer-065"), Value: []byte("first")},
+		&kgo.Record{Topic: "t", Key: []byte{0, 0xff, 7}, Value: []byte("second")},
+		&kgo.Record{Topic: "t", Key: []byte("a\u202eb"), Headers: []kgo.RecordHeader{{Key: "trace", Value: []byte("xyz")}}},
+		&kgo.Record{Topic: "t", Key: []byte("ABCD"), Value: []byte("of customer-065")},
+	).FirstErr())
+	for query, want := range map[string][]int{
+		"text=customer-065":                 {0, 3},
+		"text=CUSTOMER-065":                 nil,
+		"text=CUSTOMER-065&ignoreCase=true": {0, 3},
+		"text=customer-065&value=first":     {0},
+		"text=second":                       {1},
+		"text=00+ff+07":                     {1},
+		"text=41+42":                        nil,
+		"text=a%5Cu202eb":                   {2},
+		"text=trace%3Dxyz":                  {2},
+		"text=1094861636&keyFormat=int":     {3},
+	} {
+		var found struct{ Records []struct{ Offset int } }
+		c.get("/topics/t/records?from=oldest&"+query, &found)
+		var got []int
+		for _, r := range found.Records {
+			got = append(got, r.Offset)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s finds the offsets %v, want %v", query, got, want)
+		}
+	}
 }
 
 // Each record has five bytes, and decodes to 32,000 objects. All of them would take minutes.

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 	"time"
@@ -43,12 +44,12 @@ type Options struct {
 
 // A Server is a running console.
 type Server struct {
-	options  Options
-	url      string
-	cookie   string // its name has the port, because the ports of a host share their cookies
-	sessions sessions
-	slots    *semaphore.Weighted
-	http     *http.Server
+	options    Options
+	host, port string // that it is bound to
+	cookie     string // its name has the port, because the ports of a host share their cookies
+	sessions   sessions
+	slots      *semaphore.Weighted
+	http       *http.Server
 
 	running     context.Context
 	stop        context.CancelFunc
@@ -59,14 +60,11 @@ type Server struct {
 // Start serves l until Close.
 func Start(l net.Listener, o Options) *Server {
 	host, port, _ := net.SplitHostPort(l.Addr().String()) // a TCP address
-	if net.ParseIP(host).IsUnspecified() {
-		host = "localhost"
+	l = netutil.LimitListener(l, connectionsMax)
+	if o.TLS != nil {
+		l = tls.NewListener(l, o.TLS)
 	}
-	scheme := "http://"
-	if l = netutil.LimitListener(l, connectionsMax); o.TLS != nil {
-		scheme, l = "https://", tls.NewListener(l, o.TLS)
-	}
-	s := &Server{options: o, url: scheme + net.JoinHostPort(host, port), cookie: "quire-session-" + port, slots: semaphore.NewWeighted(requestsMax)}
+	s := &Server{options: o, host: host, port: port, cookie: "quire-session-" + port, slots: semaphore.NewWeighted(requestsMax)}
 	s.running, s.stop = context.WithCancel(context.Background())
 	s.http = &http.Server{
 		Handler: s, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, MaxHeaderBytes: headerBytesMax, ConnState: s.count,
@@ -97,7 +95,19 @@ func (s *Server) URL() string {
 	if s == nil {
 		return ""
 	}
-	return s.url
+	return s.URLOn("localhost")
+}
+
+// URLOn returns the URL with the name of this machine, if the console is bound to all its addresses.
+func (s *Server) URLOn(machine string) string {
+	u := url.URL{Scheme: "http", Host: net.JoinHostPort(s.host, s.port)}
+	if net.ParseIP(s.host).IsUnspecified() {
+		u.Host = net.JoinHostPort(machine, s.port)
+	}
+	if s.options.TLS != nil {
+		u.Scheme = "https"
+	}
+	return u.String()
 }
 
 // Close cancels the requests and waits for them. s may be nil.

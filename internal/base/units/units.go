@@ -112,7 +112,7 @@ func FormatSize(n int64) string {
 		return fmt.Sprintf("%d B", n)
 	}
 	value, names := float64(n)/unit, []string{"KiB", "MiB", "GiB", "TiB"}
-	for len(names) > 1 && value >= unit {
+	for len(names) > 1 && value >= unit-0.05 { // or it would be rounded to 1024.0
 		value, names = value/unit, names[1:]
 	}
 	return fmt.Sprintf("%.1f %s", value, names[0])

@@ -66,7 +66,7 @@ func (h *History) brokerChanged(d *metadata.Delta, id int32, at time.Time) {
 	case is == nil:
 		add(BrokerRemoved, "it was unregistered")
 	case !is.Fenced && !ran:
-		add(BrokerUp, "it takes requests")
+		add(BrokerUp, "it registered, and caught up with the metadata")
 	case is.Fenced && ran && was.InControlledShutdown:
 		add(BrokerStopped, ControlledShutdown)
 	case is.Fenced && ran && restartedUncleanly(d, id):

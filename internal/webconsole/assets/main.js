@@ -4,7 +4,7 @@ import { access, may } from './lib/access.js';
 import { nodeDown, refresh, request, useApi } from './lib/api.js';
 import { field, useAction, withValues } from './lib/forms.js';
 import { navigate, useRoute } from './lib/router.js';
-import { button, empty, heading, html, loaded, notice } from './lib/widgets.js';
+import { button, empty, heading, html, link, loaded, notice } from './lib/widgets.js';
 import { Broker, Brokers } from './views/brokers.js';
 import { Group } from './views/group.js';
 import { Groups } from './views/groups.js';
@@ -73,6 +73,19 @@ const sidebar = (current, session) => html`<header class="sidebar">
   </div>
 </header>`;
 
+/** @param {string} url */
+const isLoopback = (url) => /^https?:\/\/(localhost|127\.[\d.]+|\[::1\])(:|$)/.test(url);
+
+/** A console on the loopback address of another machine cannot be reached. @param {string} url */
+const leadsElsewhere = (url) => /^https?:/.test(url) && url !== location.origin && (!isLoopback(url) || isLoopback(location.origin));
+
+/** Says that this node does not answer, and links to the consoles that it knew of. @param {number} node @param {Api.Broker[]} brokers */
+function downBanner(node, brokers) {
+  const others = brokers.flatMap(({ id, usage }) => id !== node && usage?.console && leadsElsewhere(usage.console) ? [{ id, url: usage.console }] : []);
+  const links = others.map(({ id, url }, i) => [i > 0 ? ' or ' : ' Try the console of ', link(url + location.pathname + location.search, `node ${id}`)]);
+  return html`<div class="banner">${notice([nodeDown, ' This page shows its last data and keeps trying.', links, others.length > 0 && '.'], 'bad')}</div>`;
+}
+
 function App() {
   const route = useRoute();
   const [refusals, setRefusals] = useState(0);
@@ -83,6 +96,9 @@ function App() {
   /** @type {import('./lib/api.js').Resource<Api.Permissions>} */
   const permissions = useApi(signedIn ? '/permissions' : null, { every: 5000, version: session.data?.user });
   Object.assign(access, { session: session.data, permissions: permissions.current ? permissions.data : undefined });
+  /** @type {import('./lib/api.js').Resource<Api.Cluster>} */
+  const cluster = useApi(permissions.current && may('Describe') ? '/cluster' : null, { every: 60_000 });
+  const down = session.data && session.error?.status === 0;
   const startsAtTopics = route.length === 0 && !may('Describe');
   useLayoutEffect(() => { if (startsAtTopics) navigate('/topics', true); });
   const view = viewOf(route);
@@ -94,8 +110,8 @@ function App() {
     scrollTo(0, 0);
   });
   return html`${sidebar(route[0] ?? '', session.data)}
-    <main id="main" tabindex="-1">
-      ${session.data && session.error?.status === 0 && html`<div class="banner">${notice(`${nodeDown} This page shows its last data and keeps trying.`, 'bad')}</div>`}
+    <main id="main" tabindex="-1" class=${down ? 'stale' : ''}>
+      ${down && session.data && downBanner(session.data.node, cluster.data?.brokers ?? [])}
       ${!session.data && session.error && heading('Console unavailable', [])}
       ${loaded(session, ({ login, user }) => login && !user ? h(SignIn, {}) : loaded({ data: permissions.current && !startsAtTopics ? view : undefined, current: true }, () => view))}
     </main>`;

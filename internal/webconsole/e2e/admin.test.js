@@ -260,5 +260,5 @@ test('users, ACLs and quotas are managed, and a consumer is offered only what it
   await follow('orders');
   await see('No records found');
   assert.deepEqual(await names('link', page.getByRole('navigation', { name: 'Views' })), ['Records', 'Partitions', 'Groups']);
-  assert.deepEqual(await names('button'), ['Search', 'Filters']);
+  assert.deepEqual(await names('button'), ['Search', 'Filters', 'Follow']);
 });

@@ -73,9 +73,14 @@ test('a topic is created, configured, grown, written to and deleted', async () =
 
 test('records are sought, filtered and tailed', async () => {
   await open('/topics/shop-orders');
-  await see('50 records');
+  await see(/^Newest 50 of [\d,]+$/);
   await audit('records');
-  await fill('Value contains', '"order":105000');
+  const key = await rows('Records').first().locator('.key').innerText();
+  await fill('Search keys, values and headers', key);
+  await press('Search');
+  await see(/searched/);
+  await see(key, rows('Records').first());
+  await fill('Search keys, values and headers', '"order":105000');
   await press('Search');
   await see(/^1 record · searched ([\d,]+) of \1 offsets/);
   await rows('Records').getByRole('link').first().click();
@@ -95,7 +100,9 @@ test('records are sought, filtered and tailed', async () => {
   await press('Search');
   await see('2,507', rows('Records').first());
 
-  await open('/topics/shop-orders?from=end');
+  await open('/topics/shop-orders');
+  await press('Follow');
+  await see('Live');
   await rows('Records').first().waitFor();
   await press('Stop');
   await see('Paused');
@@ -109,7 +116,7 @@ test('records are sought, filtered and tailed', async () => {
 
 test('the records come first, on a phone too, and the rest is behind buttons', async () => {
   await open('/topics/shop-orders');
-  await see('50 records');
+  await see(/^Newest 50 of [\d,]+$/);
   for (const [viewport, most] of [[phone, 560], [desktop, 360]]) {
     await page.setViewportSize(viewport);
     const { y } = await rows('Records').first().boundingBox();
@@ -126,15 +133,15 @@ test('the records come first, on a phone too, and the rest is behind buttons', a
 
 test('the filter that is shown applies', async () => {
   await open('/topics/shop-orders');
-  await fill('Value contains', '"ORDER":105000');
+  await fill('Search keys, values and headers', '"ORDER":105000');
   await press('Filters');
   await page.getByLabel('Ignore case').check();
   await see(/^1 record · searched ([\d,]+) of \1 offsets/);
   await press('Filters');
   await see('Any case');
   await follow('Records');
-  await see('50 records');
-  assert.equal(await page.getByLabel('Value contains').inputValue(), '');
+  await see(/^Newest 50 of [\d,]+$/);
+  assert.equal(await page.getByLabel('Search keys, values and headers').inputValue(), '');
 });
 
 test('invisible characters are escapes, and sending again warns on a compacted topic', async () => {
@@ -301,7 +308,12 @@ test('the cleaner leaves gaps', async () => {
 
 test('the overview shows the cluster and what needs attention', async () => {
   await open('/');
-  for (const text of ['3 of 3', /and \d internal/, 'Data outlives its retention', 'Records were refused as too large', 'A group is falling behind retention', /KiB\/s/]) await see(text);
+  for (const text of ['3 of 3', /and \d internal/, /KiB\/s/]) await see(text);
+  // A busy machine adds findings of its own, which can move these behind "more".
+  for (const title of ['Data outlives its retention', 'Records were refused as too large', 'A group is falling behind retention']) {
+    await page.getByRole('heading', { name: title, includeHidden: true }).first().evaluate((found) => found.closest('details')?.setAttribute('open', ''));
+    await see(title);
+  }
   await rows('Recent events').first().waitFor();
   await audit('overview');
   await follow('Data outlives its retention');
@@ -374,7 +386,9 @@ test('markup, binary and large values, and a deleted topic are shown as what the
 });
 
 test('a node that stops is reported, and its last data stays', async () => {
+  const asked = page.waitForResponse('**/api/v1/cluster');
   await open('/topics');
+  await asked;
   await see('shop-orders');
   await cluster.stop();
   await see('This node does not answer');

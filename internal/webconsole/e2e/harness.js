@@ -30,6 +30,8 @@ function holdResponsesDuringAudits() {
 async function findViolations(runOnly) {
   window.auditing = window.axe.run({ exclude: ['tbody tr:nth-child(n+6)', '.cells i'] }, { runOnly, resultTypes: ['violations'], preload: false });
   const found = (await window.auditing).violations.map((v) => `${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`);
+  const cut = [...document.querySelectorAll('.scroll')].filter((table) => innerWidth < 760 && table.scrollWidth > table.clientWidth);
+  found.push(...cut.map((table) => `the table ${table.ariaLabel} does not fit a phone`));
   return document.documentElement.scrollWidth > innerWidth ? [...found, 'the page scrolls sideways'] : found;
 }
 

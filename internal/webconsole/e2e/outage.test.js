@@ -7,7 +7,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { apiOf, audit, binary, page, rows, see, start } from './harness.js';
+import { apiOf, audit, binary, follow, page, rows, see, start } from './harness.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quire-outage-'));
 const nodes = new Map();
@@ -83,6 +83,7 @@ test('a dead broker is the headline', async () => {
   await open('/');
   await see('Brokers 3 and 4 are down.', headline('bad'));
   await see('down', rows('Controller quorum').nth(2));
+  await page.locator('.findings code', { hasText: /^quire cluster decommission 3$/ }).waitFor();
   await assertNoDialError();
   await audit('outage-broker');
 });
@@ -109,4 +110,25 @@ test('without a quorum, nothing is green or zero', async () => {
   assert.doesNotMatch(await rows('Topics').first().innerText(), /in sync|\b0 B/);
   await assertNoDialError();
   await audit('outage-topics');
+
+  await open('/topics/orders');
+  await page.getByRole('search').waitFor();
+  await see('Incomplete:');
+  await audit('outage-topic');
+  assert.equal(await page.getByText('Incomplete:').count(), 1);
+});
+
+test('the page of a dead node has one banner, which leads to the other consoles', async () => {
+  await Promise.all([2, 3].map(serve));
+  await open('/');
+  await see('3 of 4');
+  await page.reload();
+  await see('3 of 4');
+  await kill(1);
+  await see('Try the console of');
+  assert.equal(await page.getByText('does not answer. It may have stopped').count(), 1);
+  await page.locator('main.stale').waitFor();
+  await audit('outage-own-node');
+  await follow('node 2');
+  await see('Node 2', page.locator('.account'));
 });

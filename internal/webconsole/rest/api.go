@@ -57,6 +57,7 @@ type Node struct {
 	Logs                *logdir.Manager
 	Replicas            admin.Replicas
 	Brokers             coordinator.Brokers
+	ConsoleURL          func() string          // returns "" without a console
 	Schemas             func() *serde.Registry // returns nil without one
 	// LogConfig returns the settings that a topic's logs would have with these overrides.
 	LogConfig func(img *metadata.Image, topic string, overrides map[string]string) storage.Config
@@ -81,6 +82,7 @@ type API struct {
 	// previewing has one slot, because a cleaner preview builds an offset map.
 	previewing chan struct{}
 	diskWait   *admin.DiskWait
+	history    trafficHistory
 }
 
 // New returns an API. It builds nothing until the first request.
@@ -88,7 +90,7 @@ func New(n Node) *API {
 	return &API{node: n, mux: sync.OnceValue(newMux), previewing: make(chan struct{}, 1), diskWait: n.Admin.NewDiskWait(diskPatience)}
 }
 
-// An endpoint binds a route of package route, which has its permission, to the broker that serves it and to its handler.
+// An endpoint binds a route of package routeacl, which has its permission, to the broker that serves it and to its handler.
 type endpoint struct {
 	method, path string
 	owner        func(*call) (broker int32, err error)

@@ -4,7 +4,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -37,15 +36,16 @@ type broker struct {
 	Usage     *usage   `json:"usage"`
 }
 
-// A usage holds counters. The browser derives rates from them, so that a node samples nothing while nobody looks.
+// A usage holds counters, from which the browser derives rates.
 type usage struct {
-	Broker      int32  `json:"broker"`
-	At          int64  `json:"at"`
-	BytesIn     int64  `json:"bytesIn"`
-	BytesOut    int64  `json:"bytesOut"`
+	Broker int32 `json:"broker"`
+	trafficSample
 	Connections int    `json:"connections"`
 	Leaders     int    `json:"leaders"`
 	Disks       []disk `json:"disks"`
+	// History and Console are empty on a broker without a console.
+	History []trafficSample `json:"history,omitempty"`
+	Console string          `json:"console,omitempty"`
 }
 
 type disk struct {
@@ -103,16 +103,18 @@ func (c *call) brokers(usages []usage) (all []broker) {
 }
 
 func (c *call) usage() ([]usage, error) {
-	u := usage{Broker: c.node.ID, At: time.Now().UnixMilli(), Connections: c.node.Server().Connections()}
+	u := usage{
+		Broker: c.node.ID, trafficSample: c.traffic(c.img), Connections: c.node.Server().Connections(),
+		History: c.history.list(), Console: c.node.ConsoleURL(),
+	}
 	for t := range c.img.Topics() {
-		in, out := c.node.Admin.Observer.Traffic(t)
-		u.BytesIn, u.BytesOut = u.BytesIn+in, u.BytesOut+out
 		for range c.led(t) {
 			u.Leaders++
 		}
 	}
 	if !c.session.Has(acl.Alter, acl.Cluster, acl.ClusterName) { // what /metrics needs on a Kafka listener
 		u.BytesIn, u.BytesOut, u.Connections = -1, -1, -1
+		u.History = nil
 	}
 	for _, dir := range c.node.Logs.Dirs() {
 		d := disk{Path: dir.Path, Online: dir.Err == nil, TotalBytes: dir.Usage.Total, UsableBytes: dir.Usage.Usable}

@@ -35,6 +35,7 @@ type search struct {
 	cursor             cursor
 	limit              int
 	key, value, header needle
+	text               *textSearch // nil if it is not set
 	deadline           time.Time
 	decoding           *decoding
 	filter             *serde.Filter
@@ -115,7 +116,7 @@ func searchRecords(c *call) (any, error) {
 		return nil, badRequest("%v", err)
 	}
 	s.key, s.value = newNeedle(c.query.Get("key"), ignoreCase), newNeedle(c.query.Get("value"), ignoreCase)
-	s.header = newNeedle(c.query.Get("header"), ignoreCase)
+	s.header, s.text = newNeedle(c.query.Get("header"), ignoreCase), newTextSearch(c.query.Get("text"), ignoreCase)
 	if text := c.query.Get("survey"); text != "" && json.Unmarshal([]byte(text), &s.survey) != nil {
 		return nil, badRequest("survey: expected that of the last response")
 	}
@@ -265,8 +266,7 @@ func (s *search) window(r *run, from record.Offset) (found []recordView, read in
 
 // collect appends a record if it passes the filters.
 func (s *search) collect(found []recordView, in *run, e record.Entry, r *record.Record) []recordView {
-	hasHeader := func(h record.Header) bool { return s.header.in(append([]byte(h.Key+"="), h.Value...)) }
-	if !s.header.empty() && !slices.ContainsFunc(r.Headers, hasHeader) {
+	if !s.header.empty() && !s.header.inHeaders(r) {
 		return found
 	}
 	if s.committed && (isControl(e) || in.transaction(e) != "") {
@@ -282,6 +282,9 @@ func (s *search) collect(found []recordView, in *run, e record.Entry, r *record.
 	if !key.contains(r.Key, s.key) {
 		return passOver(key.failure())
 	} else if !value.contains(r.Value, s.value) {
+		return passOver(value.failure())
+	}
+	if s.text != nil && !s.text.in(r, &key, &value) {
 		return passOver(value.failure())
 	}
 	if s.filter != nil {

@@ -12,7 +12,7 @@ export const sum = (items, value) => items.reduce((total, item) => total + value
 /** As units.FormatSize writes it: 812 B, 1.5 KiB. @param {number | undefined} bytes */
 export function size(bytes) {
   if (bytes === undefined || bytes < 0) return unknown;
-  const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), 4);
+  const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1) * 1024 / 1023.95) / 10), 4); // never 1024.0
   return `${(bytes / 1024 ** power).toFixed(power ? 1 : 0)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
 }
 
@@ -45,7 +45,7 @@ export function localTime(ms) {
 export const time = (ms) => ms < 0 ? unknown : localTime(ms).replace('T', ' ') || String(ms);
 
 /** Capitalizes a message of the node, unless it starts with a name. @param {string} text */
-export const sentence = (text) => text.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).replace(/\.?$/, '.');
+export const sentence = (text) => text.replace(/^(?!quire )[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).replace(/\.?$/, '.');
 
 /** @param {number} part @param {number} whole */
 export const percent = (part, whole) => `${whole > 0 ? Math.min(Math.max(100 * part / whole, 0), 100) : 0}%`;

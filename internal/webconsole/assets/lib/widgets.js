@@ -23,6 +23,15 @@ export const muted = (text) => html`<span class="muted">${text}</span>`;
 /** @param {Content} text */
 export const code = (text) => html`<code>${text}</code>`;
 
+// A command is in backticks, or is quire with its subcommand, and then flags, numbers, and names that these follow.
+const commands = /`([^`]+)`|\b(quire (?:(?:backup|cluster|config|erase|explain|group|topic) )?[a-z][a-z-]*(?: (?:--[\w-]+|[\w.-]*\d\b|[\w.-]+(?= (?:\d|--))))*)/;
+
+/** Sets the commands of a message in code font. @param {string} text */
+export const withCommands = (text) => sentence(text).split(commands).map((part, i) => part && i % 3 ? code(part) : part);
+
+/** @param {Content} text @param {string} explanation is its tooltip */
+export const explained = (text, explanation) => html`<abbr title=${explanation}>${text}</abbr>`;
+
 /** @param {Content} text */
 export const empty = (text) => html`<p class="empty">${text}</p>`;
 
@@ -105,7 +114,7 @@ export function table(label, rows, columns, { none = 'None.', key, paged } = {})
   const all = sorted(rows, columns);
   return html`<div class="scroll" tabindex="0" role="group" aria-label=${label}><table aria-label=${label}>
     <thead><tr>${columns.map(columnHeader)}</tr></thead>
-    <tbody>${(paged ? pageOf(all) : all).map((row) => html`<tr key=${key?.(row)}>${columns.map(([, cell, style]) => html`<td class=${style}>${cell(row)}</td>`)}</tr>`)}</tbody>
+    <tbody>${(paged ? pageOf(all) : all).map((row) => html`<tr key=${key?.(row)}>${columns.map(([title, cell, style]) => html`<td class=${style} data-title=${title}>${cell(row)}</td>`)}</tr>`)}</tbody>
   </table></div>${paged && pager(rows.length)}`;
 }
 
@@ -122,15 +131,15 @@ export const pager = (total, start = pageStart()) => (total > pageSize || start 
   ${button('Next', () => setParams({ skip: start + pageSize }), '', start + pageSize >= total)}
 </footer>`;
 
-/** @param {string[] | undefined} missing */
-export const gaps = (missing) => missing && notice(`Incomplete: ${missing.slice(0, 3).join('; ')}.`, 'warn');
+/** @param {string[] | undefined} missing @param {string[]} [known] what the page has said already */
+export const gaps = (missing, known) => missing?.some((gap) => !known?.includes(gap)) && notice(`Incomplete: ${missing.slice(0, 3).join('; ')}.`, 'warn');
 
 /**
  * Shows a resource's error, what it lacks, and its data. The frame of the page reports a node that is down.
  * @template {object} T
- * @param {import('./api.js').Resource<T>} resource @param {(data: T) => Content} show
+ * @param {import('./api.js').Resource<T>} resource @param {(data: T) => Content} show @param {string[]} [knownGaps]
  */
-export const loaded = ({ data, error }, show) => html`
+export const loaded = ({ data, error }, show, knownGaps) => html`
   ${error && (error.status > 0 || !data) && notice(sentence(error.message), error.transient || error.status === 404 || error.status === 400 ? 'bad' : 'info')}
-  ${gaps(/** @type {Api.Gaps | undefined} */ (data)?.missing)}
+  ${gaps(/** @type {Api.Gaps | undefined} */ (data)?.missing, knownGaps)}
   ${data ? show(data) : !error && html`<p class="empty" aria-busy="true">Loading…</p>`}`;

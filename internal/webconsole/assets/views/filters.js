@@ -8,17 +8,20 @@ import { formatNames } from './record.js';
 
 /** @type {Record<string, string>} */
 const starts = { newest: 'Newest', oldest: 'Oldest', offset: 'An offset', time: 'A time', end: 'Live tail' };
-const texts = ['value', 'key', 'header', 'where'];
+const texts = ['text', 'value', 'key', 'header', 'where'];
 
 /** What each filter behind the button says while it is set. @type {Record<string, (value: string) => string>} */
 const summaries = {
   partition: (n) => `Partition ${n}`,
   from: (start) => ({ offset: `From offset ${count(Number(param('at')))}`, time: `From ${time(Number(param('at')))}`, oldest: 'Oldest first' })[start] ?? starts[start],
-  key: (text) => `Key: ${text}`, header: (text) => `Header: ${text}`, where: (text) => text,
+  key: (text) => `Key: ${text}`, value: (text) => `Value: ${text}`, header: (text) => `Header: ${text}`, where: (text) => text,
   ignoreCase: () => 'Any case', committed: () => 'Committed', keyFormat: (format) => `Keys: ${formatNames[format]}`, valueFormat: (format) => `Values: ${formatNames[format]}`,
 };
 
-export const searchParams = ['value', 'at', ...Object.keys(summaries)];
+export const searchParams = ['text', 'at', ...Object.keys(summaries)];
+
+/** Whether the records are chosen by their content. */
+export const isSearch = () => texts.some(param);
 
 /** @type {Record<string, string>} */
 const defaults = { from: 'newest', keyFormat: 'auto', valueFormat: 'auto', ignoreCase: 'false', committed: 'false' };
@@ -60,7 +63,7 @@ export function Filters({ partitions, search }) {
 
   return html`<form class="filters" role="search" ref=${form} onSubmit=${submit} onInvalidCapture=${() => setOpen(true)}>
     <div class="search">
-      <input name="value" aria-label="Value contains" placeholder="Value contains" autocomplete="off" spellcheck=${false} />
+      <input name="text" aria-label="Search keys, values and headers" placeholder="Key or value" autocomplete="off" spellcheck=${false} />
       <button class="primary">Search</button>
       <button type="button" class="disclosure" aria-expanded=${open} onClick=${() => setOpen(!open)}>Filters</button>
     </div>
@@ -70,6 +73,7 @@ export function Filters({ partitions, search }) {
       ${select('Start from', from, Object.entries(starts), seek)}
       ${(from === 'offset' || from === 'time') && positionField(from, param('at'))}
       ${field('Key contains', { name: 'key' })}
+      ${field('Value contains', { name: 'value' })}
       ${field('Header contains', { name: 'header', placeholder: 'name=value' })}
       ${field('Value fields', { name: 'where', placeholder: 'status = paid and total > 20' })}
     </div>

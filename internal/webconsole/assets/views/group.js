@@ -8,29 +8,36 @@ import { groupPath, navigate, partitionPath, topicPath } from '../lib/router.js'
 import { badge, bar, card, code, heading, html, link, loaded, muted, notice, pageOf, pager, stats, table, tabs } from '../lib/widgets.js';
 import { lagInTime, stateBadge, totalLag } from './groups.js';
 import { Reset } from './reset.js';
+import { countsOffsets } from './topics.js';
 
 /** @import { Resource } from '../lib/api.js' */
 
 const samplesMax = 300;
 
+/** The total lag of the last group that was open, so that its chart outlasts a look at another page. */
+const history = { id: '', points: /** @type {number[][]} */ ([]) };
+
+const atMost = () => [muted(countsOffsets('at most')), ' '];
+
 /** @param {Api.Group} group */
-function Lag({ offsets, members, lagRecords, type, uncommittedPartitions, uncommittedRecords }) {
-  const [points, setPoints] = useState(/** @type {number[][]} */ ([]));
+function Lag({ id, offsets, members, lagRecords, type, uncommittedPartitions, uncommittedRecords }) {
+  const [points, setPoints] = useState(history.id === id ? history.points : []);
   useEffect(() => setPoints((old) => [...old.slice(-samplesMax), [Date.now(), lagRecords]]), [offsets]);
+  Object.assign(history, { id, points });
+  const largest = offsets.reduce((most, l) => Math.max(most, l.records), 0);
   /** @param {Api.Lag} l */
   const owners = (l) => members.filter((m) => Object.hasOwn(m.assignment, l.topic) && m.assignment[l.topic]?.includes(l.partition)).map((m) => m.clientId || m.id).join(', ');
   const held = uncommittedRecords < 0 ? '' : `, which hold ${plural(uncommittedRecords, 'record')}`;
   return [
     uncommittedPartitions > 0 && notice(`The group has committed no offset for ${plural(uncommittedPartitions, 'assigned partition')}${held}.`),
-    offsets.some((l) => !l.exact) && notice('“At most” counts offsets. Some may be transaction markers, aborted or compacted away.', 'plain'),
     card('Lag by partition', table('Lag by partition', offsets, [
       ['Partition', (l) => link(partitionPath(l.topic, l.partition), `${l.topic}-${l.partition}`), 'name', (l) => `${l.topic}-${l.partition}`],
-      ['Lag in records', (l) => [!l.exact && muted('at most '), count(l.records), bar(l.records, l.logEndOffset - l.logStartOffset, 'warn')], 'num', (l) => l.records],
+      ['Lag in records', (l) => [!l.exact && atMost(), count(l.records), bar(l.records, largest, 'warn')], 'num', (l) => l.records],
       ['Lag in time', (l) => duration((l.waitSeconds ?? l.seconds) * 1000), 'num', (l) => l.waitSeconds ?? l.seconds],
       [type === 'share' ? 'Start offset' : 'Committed', (l) => [l.committed >= 0 && l.committed < l.logStartOffset && badge('deleted', 'bad'), l.beyondEnd && badge('beyond the end', 'bad'), count(l.committed)], 'num', (l) => l.committed],
       ['Last stable offset', (l) => count(l.lastStableOffset), 'num minor', (l) => l.lastStableOffset], ['Assigned to', (l) => owners(l) || muted('–'), '', owners],
     ], { none: 'The group has no committed offsets.', paged: true })),
-    card('Total lag', h(Chart, { label: 'Total lag in records over time', series: ['Records'], points, steps: countSteps, format: count }), muted('Since this page opened')),
+    card('Total lag', h(Chart, { label: 'Total lag in records over time', series: ['Records'], points, steps: countSteps, format: count }), muted('Since you opened this group')),
   ];
 }
 
@@ -64,7 +71,7 @@ export function Group({ id, tab }) {
   return html`${heading(id || '(empty id)', [['/groups', 'Groups']], resource.data?.allowed.includes('Delete') && deleteButton(id))}
     ${loaded(resource, (g) => [
     stats({
-      State: stateBadge(g), Type: g.type, Members: count(g.memberCount), 'Lag in records': totalLag(g),
+      State: stateBadge(g), Type: g.type, Members: count(g.memberCount), 'Lag in records': [g.lagComplete && g.offsets.some((l) => !l.exact) && atMost(), totalLag(g)],
       'Lag in time': lagInTime(g), Coordinator: `Broker ${g.coordinator}`,
       ...(g.deadLetterTopic && { 'Dead letters': link(topicPath(g.deadLetterTopic), g.deadLetterTopic) }),
     }),

@@ -6,7 +6,7 @@ import { request, useApi } from '../lib/api.js';
 import { count, plural, sentence, size } from '../lib/format.js';
 import { ask, checkTyped, DialogForm, field, opens, tick, typedField, useSettled, withValue } from '../lib/forms.js';
 import { navigate, withParams } from '../lib/router.js';
-import { bar, card, empty, html, link, loaded, muted, notice, table } from '../lib/widgets.js';
+import { bar, card, empty, html, link, loaded, muted, notice, table, withCommands } from '../lib/widgets.js';
 
 /** @import { Resource } from '../lib/api.js' */
 /** @typedef {{kind: string, broker?: number, topic?: string, factor?: number | string, throttle?: string, force?: string}} Subject */
@@ -17,7 +17,7 @@ export const mayOperate = () => may('Alter', 'AlterConfigs');
 const pathOf = ({ kind, broker, topic, factor, throttle, force }) => withParams(`/operations/${kind}`, { broker, topic, factor, throttle, force });
 
 /** @param {Api.Obstacle[]} list @param {string} tone */
-const obstacles = (list, tone) => list.map((o) => notice([sentence(o.cause), html` <b>Fix:</b> `, sentence(o.fix)], tone));
+const obstacles = (list, tone) => list.map((o) => notice([sentence(o.cause), html` <b>Fix:</b> `, withCommands(o.fix)], tone));
 
 /** @param {string} label @param {Api.Move[]} moves @param {number} total */
 const moveTable = (label, moves, total) => html`${table(label, moves, [

@@ -5,7 +5,7 @@ import { useApi } from '../lib/api.js';
 import { byteSteps, Chart } from '../lib/chart.js';
 import { count, plural, relative, sentence, size, sum, unknown } from '../lib/format.js';
 import { groupPath, partitionPath, topicPath } from '../lib/router.js';
-import { badge, bar, card, code, empty, heading, html, link, loaded, muted, stats, table } from '../lib/widgets.js';
+import { badge, bar, card, code, empty, heading, html, link, loaded, muted, stats, table, withCommands } from '../lib/widgets.js';
 
 /** @import { Resource } from '../lib/api.js' */
 
@@ -67,8 +67,8 @@ function finding([f, ...others]) {
   const path = f.group ? groupPath(f.group) : topicView;
   return html`<li>
     <h3>${path ? link(path, title) : title}${levelBadge(f)}</h3>
-    <p>${sentence(f.text)} ${others.length > 0 && `Also on ${plural(others.length, 'other broker')}.`}</p>
-    ${f.fix && html`<p class="muted"><b>Fix:</b> ${sentence(f.fix)}</p>`}
+    <p>${withCommands(f.text)} ${others.length > 0 && `Also on ${plural(others.length, 'other broker')}.`}</p>
+    ${f.fix && html`<p class="muted"><b>Fix:</b> ${withCommands(f.fix)}</p>`}
   </li>`;
 }
 
@@ -85,9 +85,12 @@ const levelTones = { ok: 'ok', unknown: 'plain', warning: 'warn', problem: 'bad'
 
 /** The last answer says nothing of a cluster whose node has stopped answering. @param {Resource<Api.Health>} resource */
 function headline({ data, error }) {
+  if (error?.status === 0) return false; // the frame of the page says that the node is down
   if (error) return html`<section class="headline plain" role="status"><h2>The state of the cluster is unknown.</h2><p>${sentence(error.message)}</p></section>`;
   if (!data) return false;
-  const tolerance = data.survives.quorum >= 0 && (data.survives.writes?.failures ?? 0) >= 0 && `The cluster ${data.tolerance}.`;
+  const { quorum, writes } = data.survives;
+  const spare = quorum === 0 ? 'If one voter fails, the cluster has no controller.' : `The cluster ${data.tolerance}.`;
+  const tolerance = quorum >= 0 && (writes?.failures ?? 0) >= 0 && spare;
   const details = [...data.outages.slice(1), tolerance, ...data.findings ? [] : data.unchecked.map(sentence)];
   return html`<section class="headline ${levelTones[data.level]}" role="status"><h2>${data.headline}</h2><p>${details.filter(Boolean).join(' ')}</p></section>`;
 }
@@ -142,16 +145,27 @@ function Events() {
 /** They are -1 without the permission. @param {Api.Broker[]} brokers */
 const hasCounters = (brokers) => brokers.some((b) => b.usage && b.usage.bytesIn >= 0);
 
+/** @param {Api.Traffic | undefined} before @param {Api.Traffic | undefined} after @param {'bytesIn' | 'bytesOut'} counter */
+const rateBetween = (before, after, counter) => before && after && after.at > before.at ? Math.max(0, after[counter] - before[counter]) * 1000 / (after.at - before.at) : 0;
+
+/** The rates of the minutes before the page opened, at the times of the longest history. @param {Api.Broker[]} brokers */
+function pastRates(brokers) {
+  const histories = brokers.map((b) => b.usage?.history ?? []);
+  if (histories.some((samples, i) => brokers[i].usage && samples.length === 0)) return []; // a sum without that broker would be too low
+  const [longest = []] = histories.toSorted((a, b) => b.length - a.length);
+  /** @param {number} back samples before the last @param {'bytesIn' | 'bytesOut'} counter */
+  const rate = (back, counter) => sum(histories, (samples) => rateBetween(samples.at(-back - 2), samples.at(-back - 1), counter));
+  const clockOffset = Date.now() - (brokers.find((b) => b.usage?.history === longest)?.usage?.at ?? Date.now());
+  return longest.map(({ at }, i) => [at + clockOffset, rate(longest.length - 1 - i, 'bytesIn'), rate(longest.length - 1 - i, 'bytesOut')]).slice(1);
+}
+
 /** Derives [time, bytes in per second, bytes out per second] from each broker's counters. @param {Api.Broker[]} brokers */
 function useRates(brokers) {
-  const last = useRef({ brokers, points: /** @type {number[][]} */ ([]) });
+  const last = useRef({ brokers, points: pastRates(brokers) });
   return useMemo(() => {
     const before = last.current;
     /** @param {'bytesIn' | 'bytesOut'} counter */
-    const rate = (counter) => sum(brokers, ({ id, usage }) => {
-      const old = before.brokers.find((b) => b.id === id)?.usage;
-      return usage && old && usage.at > old.at ? Math.max(0, usage[counter] - old[counter]) * 1000 / (usage.at - old.at) : 0;
-    });
+    const rate = (counter) => sum(brokers, ({ id, usage }) => rateBetween(before.brokers.find((b) => b.id === id)?.usage ?? undefined, usage ?? undefined, counter));
     if (brokers !== before.brokers && hasCounters(brokers)) last.current = { brokers, points: [...before.points.slice(-samplesMax), [Date.now(), rate('bytesIn'), rate('bytesOut')]] };
     return last.current.points;
   }, [brokers]);
@@ -213,7 +227,7 @@ function Dashboard({ cluster, health }) {
       ${health?.findings && findingCard(health.findings)}
       <div class="stack">
         ${quorumCard(health, quorum)}
-        ${hasCounters(cluster.brokers) && card('Throughput', h(Chart, { label: 'Bytes produced and fetched per second', series: ['Produced', 'Fetched'], points, steps: byteSteps, format: perSecond }), muted('Since this page opened'))}
+        ${hasCounters(cluster.brokers) && card('Throughput', h(Chart, { label: 'Bytes produced and fetched per second', series: ['Produced', 'Fetched'], points, steps: byteSteps, format: perSecond }), muted('The last minutes'))}
       </div>
     </div>
     ${brokerCard(cluster.brokers)}${may('Alter') && h(Events, {})}`;

@@ -90,6 +90,17 @@ const sendAgain = (topic, path, { key, value, headers, partition, transaction })
   submit: async () => setParams({ record: `${partition}:${/** @type {{offset: number}} */ (await request('POST', `${path}/records`, { key, value, headers })).offset}` }),
 });
 
+/** @param {Api.Batch} batch */
+const batchFacts = (batch) => stats({
+  'Batch offsets': `${count(batch.baseOffset)}–${count(batch.lastOffset)}`, 'Batch size': size(batch.bytes), Compression: batch.compression,
+  'Leader epoch': count(batch.leaderEpoch), 'Producer id': [count(batch.producerId), batch.transactional && badge('transactional', 'info')],
+}, 'facts');
+
+/** @param {string} path of the page that counts the key's records, and asks */
+const eraseSection = (path) => html`<div class="irreversible bad">
+  <p>Erasing removes every record with this key from the topic. It cannot be undone.</p><a class="button danger" href=${path}>Erase this key</a>
+</div>`;
+
 /** @param {{topic: Api.Topic, position: string}} props position is partition:offset */
 export function RecordDetail({ topic: about, position }) {
   const { name: topic, internal, allowed } = about;
@@ -99,17 +110,15 @@ export function RecordDetail({ topic: about, position }) {
   /** @type {import('../lib/api.js').Resource<Api.LogRecord>} */
   const resource = useApi(withParams(`${path}/records/${offset}`, { keyFormat: param('keyFormat'), valueFormat: param('valueFormat') }), { every: 0 });
   return h(Modal, { title: `${topic}-${partition} at offset ${offset}`, style: 'drawer', close: () => setParams({ record: '' }) }, loaded(resource, ({ batch, ...r }) => html`<div class="stack">
-    ${stats({
-    Timestamp: time(r.timestamp), 'Batch offsets': `${count(batch.baseOffset)}–${count(batch.lastOffset)}`, 'Batch size': size(batch.bytes),
-    Compression: batch.compression, 'Leader epoch': count(batch.leaderEpoch),
-    'Producer id': [count(batch.producerId), batch.transactional && badge(r.marker ? `${r.marker} marker` : 'transactional', 'info'), transactionBadge({ batch, ...r })],
-  }, 'facts')}
-    ${h(Payload, { title: 'Key', base64: r.key, decoded: r.decodedKey, file: `${topic}-${partition}-${offset}.key`, schema: schemaPath(topic, position, 'key') })}
+    <p class="muted">${time(r.timestamp)} ${r.marker && badge(`${r.marker} marker`, 'info')}${transactionBadge({ batch, ...r })}</p>
     ${h(Payload, { title: 'Value', base64: r.value, decoded: r.decodedValue, file: `${topic}-${partition}-${offset}.value`, schema: schemaPath(topic, position, 'value') })}
+    ${h(Payload, { title: 'Key', base64: r.key, decoded: r.decodedKey, file: `${topic}-${partition}-${offset}.key`, schema: schemaPath(topic, position, 'key') })}
     ${r.headers.length > 0 && table('Headers', r.headers, [['Header', (x) => code(x.key)], ['Value', (x) => preview(x.value), 'text']])}
     <div class="actions">
       ${!r.marker && writable && [sendAgain(about, path, r), html`<a class="button" href=${withParams(`${topicPath(topic)}/produce`, { copyOf: position })}>Edit and send</a>`]}
-      ${link(`${path}/find?at=${offset}`, 'Find this record on disk')}
-      ${!r.marker && erasable && r.key && link(withParams(`${topicPath(topic)}/delete`, { keyOf: position }), 'Erase this key')}</div>
+      <a class="button" href="${path}/find?at=${offset}">Find this record on disk</a>
+    </div>
+    ${batchFacts(batch)}
+    ${!r.marker && erasable && r.key && eraseSection(withParams(`${topicPath(topic)}/delete`, { keyOf: position }))}
   </div>`));
 }

@@ -1,11 +1,11 @@
 import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { asApiError, pause, request } from '../lib/api.js';
+import { asApiError, nodeDown, pause, request } from '../lib/api.js';
 import { count, plural, sentence, size, time } from '../lib/format.js';
-import { here, param, partitionPath, topicPath, withParams } from '../lib/router.js';
+import { here, param, partitionPath, setParams, topicPath, withParams } from '../lib/router.js';
 import { badge, bar, button, code, gaps, html, link, muted, notice, pageSize, table } from '../lib/widgets.js';
 import { useExport } from './export.js';
-import { Filters, searchParams } from './filters.js';
+import { Filters, isSearch, searchParams } from './filters.js';
 import { decodedPreview, RecordDetail, transactionBadge } from './record.js';
 
 const rowsMax = 500;
@@ -47,25 +47,39 @@ function useSearch(path, live) {
   return { ...found, running, setRunning, error };
 }
 
-/** @param {{topic: string, path: string, live: boolean}} props */
-function Results({ topic, path, live }) {
-  const { records, cursor, scanned, remaining, missing, undecoded, hint, running, setRunning, error } = useSearch(path, live);
+/** Says how far a search has come, or which part of the topic is shown. @param {Api.Search} found @param {boolean} live */
+function summary({ records, scanned, remaining }, live) {
+  const shown = `${records.length === rowsMax ? 'Last ' : ''}${plural(records.length, 'record')}`;
+  if (live) return remaining > 0 ? `${shown} · ${count(remaining)} behind` : shown;
+  if (isSearch()) return `${shown} · searched ${count(scanned)} of ${count(scanned + remaining)} offsets`;
+  if (remaining === 0 || records.length === rowsMax) return shown;
+  const part = { '': 'Newest', newest: 'Newest', oldest: 'Oldest' }[param('from')] ?? 'First';
+  return `${part} ${count(records.length)} of ${count(scanned + remaining)}`;
+}
+
+/** @param {{topic: string, path: string, live: boolean, knownGaps?: string[]}} props */
+function Results({ topic, path, live, knownGaps }) {
+  const found = useSearch(path, live);
+  const { records, cursor, scanned, remaining, missing, undecoded, hint, running, setRunning, error } = found;
   const exported = useExport(topic, path);
-  const unfinished = !running && (live || remaining > 0 || !cursor || Boolean(missing));
-  const progress = live ? remaining > 0 && ` · ${count(remaining)} behind` : ` · searched ${count(scanned)} of ${count(scanned + remaining)} offsets`;
+  const searching = !live && isSearch();
+  const interrupted = !cursor || Boolean(missing) || (searching && remaining > 0);
+  const pausable = live || (running ? searching || Boolean(error) : interrupted);
   return html`<div class="progress" aria-busy=${running && !cursor}>
-      ${live ? badge(running ? 'Live' : 'Paused', running ? 'ok' : '') : bar(scanned, scanned + remaining)}
-      <span role=${live ? undefined : 'status'}>${records.length === rowsMax && 'Last '}${plural(records.length, 'record')}${progress}</span>
+      ${live && badge(running ? 'Live' : 'Paused', running ? 'ok' : '')}${searching && bar(scanned, scanned + remaining)}
+      <span role=${live ? undefined : 'status'}>${summary(found, live)}</span>
       <div class="actions">
-        ${(running || unfinished) && button(running ? 'Stop' : 'Continue', () => setRunning(!running))}${!live && records.length > 0 && exported.control}
+        ${pausable && button(running ? 'Stop' : 'Continue', () => setRunning(!running))}
+        ${live ? button('Newest', () => setParams({ from: '' })) : button('Follow', () => setParams({ from: 'end', at: '' }))}
+        ${!live && records.length > 0 && exported.control}
       </div>
     </div>
-    ${exported.note}${error && notice(sentence(error), 'bad')}${gaps(missing)}
+    ${exported.note}${error && error !== nodeDown && notice(sentence(error), 'bad')}${gaps(missing, knownGaps)}
     ${hint && notice(hint, 'warn')}
     ${undecoded && notice(sentence(`The filter passes over records that are not decoded, such as ${undecoded}`), 'warn')}
     ${table('Records', records, [
     ['Offset', (r) => link(here({ record: `${r.partition}:${r.offset}` }), count(r.offset)), 'num'],
-    ['Partition', (r) => link(partitionPath(topic, r.partition), r.partition), 'num minor'], ['Timestamp', (r) => muted(time(r.timestamp)), 'minor'],
+    ['Partition', (r) => link(partitionPath(topic, r.partition), r.partition), 'num'], ['Timestamp', (r) => muted(time(r.timestamp)), 'minor'],
     ['Key', (r) => !r.marker && (r.decodedKey?.json ? code(r.decodedKey.json) : decodedPreview(r.key, r.keyBytes, r.decodedKey)), 'key'],
     ['Value', (r) => link(here({ record: `${r.partition}:${r.offset}` }), r.marker ? badge(`${r.marker} marker`, 'info') : [transactionBadge(r), decodedPreview(r.value, r.valueBytes, r.decodedValue)]), 'value'],
     ['Size', (r) => muted(size(r.keyBytes + r.valueBytes)), 'num minor'],
@@ -79,7 +93,7 @@ export function Records(topic) {
   const path = withParams(`${topicPath(topic.name)}/records`, Object.fromEntries(searchParams.map((p) => [p, param(p)])));
   return html`<section class="card records">
     ${h(Filters, { partitions: topic.partitions, search: () => setSearches(searches + 1) })}
-    ${h(Results, { key: `${searches}${path}`, topic: topic.name, path, live: param('from') === 'end' })}
+    ${h(Results, { key: `${searches}${path}`, topic: topic.name, path, live: param('from') === 'end', knownGaps: topic.missing })}
     ${param('record') && h(RecordDetail, { key: param('record'), topic, position: param('record') })}
   </section>`;
 }

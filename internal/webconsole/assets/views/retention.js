@@ -88,7 +88,7 @@ export function Retention({ topic, path }) {
     const age = (ms) => ms > 0 ? duration(Math.max(0, r.now - ms)) : 'no records';
     return html`
       ${stats({
-    'Oldest record now': age(r.oldestTimestamp), 'After the next check': age(r.oldestKeptTimestamp), 'Oldest a record gets': duration(r.age.most),
+    'Oldest record now': age(r.oldestTimestamp), 'After the next check': age(r.oldestKeptTimestamp), 'Maximum age': duration(r.age.most),
     'Next deletion': deletion(r.segments[0], r.now), 'Checked every': duration(r.checkIntervalMs),
   })}
       ${r.exact && notice(html`${code('retention.exact=true')} ${sentence(r.exact.says)}`)}

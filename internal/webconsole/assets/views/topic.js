@@ -12,7 +12,7 @@ import { Elections } from './elections.js';
 import { mayOperate, replicationButton } from './operations.js';
 import { Produce } from './produce.js';
 import { Records } from './records.js';
-import { health, retentionOf } from './topics.js';
+import { health, recordCount, retentionOf } from './topics.js';
 
 /** @import { Resource } from '../lib/api.js' */
 
@@ -56,7 +56,7 @@ function partitionCard({ name, partitionList, allowed, unknown: unconfirmed }) {
 }
 
 /** @param {Api.Topic} topic */
-function Consumers({ name, partitionList }) {
+function Consumers({ name, partitionList, missing }) {
   /** @type {Resource<Api.Commits>} */
   const commits = useApi(`${topicPath(name)}/groups`);
   /** @param {{partition: number, offset: number}} commit */
@@ -64,7 +64,7 @@ function Consumers({ name, partitionList }) {
   return card('Groups with committed offsets', loaded(commits, ({ groups }) => table('Groups', [...Map.groupBy(groups, (c) => c.group)], [
     ['Group', ([id]) => link(groupPath(id), id || '(empty id)'), 'name', ([id]) => id],
     ['Offsets behind', ([, all]) => count(sum(all, behind)), 'num', ([, all]) => sum(all, behind)], ['Partitions', ([, all]) => count(all.length), 'num', ([, all]) => all.length],
-  ], { none: 'No group has committed an offset on this topic.' })));
+  ], { none: 'No group has committed an offset on this topic.' }), missing));
 }
 
 /** Nothing that changes records or partitions is offered on an internal topic. @param {Api.Topic} topic @param {Api.Operation} operation */
@@ -81,7 +81,7 @@ export function Topic({ name, tab }) {
     ${loaded(resource, (topic) => [
     topic.wantedReplicationFactor && notice([`The replication factor is changing to ${topic.wantedReplicationFactor}. `, may('Describe') && link('/brokers', 'Follow or cancel it.')]),
     stats({
-      Partitions: count(topic.partitions), Replication: [topic.replicationFactor, health(topic)], Offsets: count(topic.offsets),
+      Partitions: count(topic.partitions), Replication: [topic.replicationFactor, health(topic)], Records: recordCount(topic),
       'On disk': size(topic.bytes), Cleanup: topic.cleanupPolicy?.replace(',', ', ') ?? unknown, Retention: retentionOf(topic),
     }, 'figures'),
     topic.partitionList.some((p) => p.leader < 0) && topic.allowed.includes('DescribeConfigs') && h(Elections, { topic: name }),

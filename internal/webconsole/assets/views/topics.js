@@ -3,7 +3,7 @@ import { request, useApi } from '../lib/api.js';
 import { count, duration, size, unknown } from '../lib/format.js';
 import { ask, checkbox, field, pairs, searchField } from '../lib/forms.js';
 import { navigate, param, setParams, topicPath, withParams } from '../lib/router.js';
-import { badge, heading, html, link, loaded, pager, pageSize, pageStart, table } from '../lib/widgets.js';
+import { badge, explained, heading, html, link, loaded, pager, pageSize, pageStart, table } from '../lib/widgets.js';
 
 /** @param {Api.TopicSummary} t */
 export function health(t) {
@@ -12,6 +12,12 @@ export function health(t) {
   if (t.underReplicated > 0) return badge(`${t.underReplicated} under-replicated`, 'warn');
   return t.unknown > 0 || t.offsets < 0 ? badge('unknown') : badge('in sync', 'ok');
 }
+
+/** A count of offsets, where records are meant. @param {import('../lib/widgets.js').Content} text */
+export const countsOffsets = (text) => explained(text, 'This counts offsets. Some may be transaction markers, aborted or compacted away.');
+
+/** @param {Api.TopicSummary} t */
+export const recordCount = (t) => t.offsets > 0 && t.cleanupPolicy?.includes('compact') ? countsOffsets(`at most ${count(t.offsets)}`) : count(t.offsets);
 
 /** @param {Api.TopicSummary} t */
 export const retentionOf = (t) => t.cleanupPolicy?.includes('delete') ? duration(t.retentionMs) : unknown;
@@ -44,9 +50,9 @@ export function Topics() {
         ${checkbox('Show internal topics', internal, (on) => setParams({ internal: on ? 'true' : '', skip: '' }))}
       </div>
       ${loaded(list, ({ topics, total }) => [table('Topics', topics, [
-    ['Name', (t) => link(topicPath(t.name), t.name), 'name', 'name'], ['Replicas', health, '', 'health'], ['Cleanup', (t) => t.cleanupPolicy ?? unknown, '', 'cleanupPolicy'],
+    ['Name', (t) => link(topicPath(t.name), t.name), 'name', 'name'], ['Health', health, '', 'health'], ['Cleanup', (t) => t.cleanupPolicy ?? unknown, 'minor', 'cleanupPolicy'],
     ['Retention', retentionOf, 'num', 'retentionMs'], ['Partitions', (t) => count(t.partitions), 'num', 'partitions'], ['Replication', (t) => t.replicationFactor, 'num', 'replicationFactor'],
-    ['Offsets', (t) => count(t.offsets), 'num', 'offsets'], ['On disk', (t) => size(t.bytes), 'num', 'bytes'],
+    ['Records', recordCount, 'num', 'offsets'], ['On disk', (t) => size(t.bytes), 'num', 'bytes'],
   ], { key: (t) => t.name, none: param('search') ? 'No topic matches.' : creates ? 'No topics yet. Create one, or run “quire dev --demo” for sample data.' : 'There is no topic that you may describe.' }), pager(total)])}
     </section>`;
 }
