@@ -29,7 +29,7 @@ func DescribeTolerance(t balancer.Tolerance) string {
 	case n > 0:
 		return "survives " + Failures(n)
 	case t.Quorum == 0:
-		return "survives no failure of a voter"
+		return "survives no failure, because it needs all its voters"
 	}
 	return "survives no failure, because of " + t.Writes.Partition
 }

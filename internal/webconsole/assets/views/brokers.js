@@ -56,7 +56,7 @@ export function Brokers() {
   return html`${heading('Brokers', [], mayOperate() && rebalanceButton())}
     ${loaded(cluster, () => [
     card('Load', table('Brokers', rows, [
-      ['Broker', (b) => [link(`/brokers/${b.id}`, `Broker ${b.id}`), b.rack && muted(` ${b.rack}`)], '', (b) => b.id],
+      ['Broker', (b) => [link(`/brokers/${b.id}`, `Broker ${b.id}`), b.rack && muted(` ${b.rack}`)], 'name', (b) => b.id],
       ['State', (b) => [state(b), b.usage?.disks.some((d) => !d.online) && badge('disk offline', 'bad')], '', (b) => b.state],
       figure('Replicas', (b) => b.share?.now.replicas, count), figure('Leaders', (b) => b.share?.now.leaders, count), figure('Logs', logBytes, size), figure('Disk free', free, size),
       ...may('Alter') ? [figure('Produced', (b) => b.produced, perSecond), figure('Fetched', (b) => b.fetched, perSecond), figure('Connections', (b) => b.usage?.connections, count)] : [],

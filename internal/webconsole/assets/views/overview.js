@@ -88,9 +88,7 @@ function headline({ data, error }) {
   if (error?.status === 0) return false; // the frame of the page says that the node is down
   if (error) return html`<section class="headline plain" role="status"><h2>The state of the cluster is unknown.</h2><p>${sentence(error.message)}</p></section>`;
   if (!data) return false;
-  const { quorum, writes } = data.survives;
-  const spare = quorum === 0 ? 'If one voter fails, the cluster has no controller.' : `The cluster ${data.tolerance}.`;
-  const tolerance = quorum >= 0 && (writes?.failures ?? 0) >= 0 && spare;
+  const tolerance = data.survives.quorum >= 0 && (data.survives.writes?.failures ?? 0) >= 0 && `The cluster ${data.tolerance}.`;
   const details = [...data.outages.slice(1), tolerance, ...data.findings ? [] : data.unchecked.map(sentence)];
   return html`<section class="headline ${levelTones[data.level]}" role="status"><h2>${data.headline}</h2><p>${details.filter(Boolean).join(' ')}</p></section>`;
 }
