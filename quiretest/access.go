@@ -8,7 +8,9 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/node/localcluster"
@@ -102,9 +104,19 @@ func (c *Cluster) ClientOptions(user string, more ...kgo.Opt) []kgo.Opt {
 	}
 	users := c.hooks.Access.Users
 	if i := slices.IndexFunc(users, func(u localcluster.User) bool { return user == "" || u.Name == user }); i >= 0 {
-		opts = append(opts, kgo.SASL(plain.Auth{User: users[i].Name, Pass: users[i].Password}.AsMechanism()))
+		opts = append(opts, kgo.SASL(login(c.nodes.Mechanism(), users[i])))
 	} else if user != "" {
 		c.t.Fatalf("the cluster has no user %q: add one with WithUser", user)
 	}
 	return append(opts, more...)
+}
+
+func login(mechanism string, u localcluster.User) sasl.Mechanism {
+	switch withScram := (scram.Auth{User: u.Name, Pass: u.Password}); mechanism {
+	case "SCRAM-SHA-256":
+		return withScram.AsSha256Mechanism()
+	case "SCRAM-SHA-512":
+		return withScram.AsSha512Mechanism()
+	}
+	return plain.Auth{User: u.Name, Pass: u.Password}.AsMechanism()
 }

@@ -163,6 +163,29 @@ func TestUsersTLSAndACLs(t *testing.T) {
 	}
 }
 
+func TestClientOptionsFollowTheEnabledMechanism(t *testing.T) {
+	withRig(t, 3, func(t *testing.T, r *rig) { check(t, r.client("app").Ping(t.Context())) },
+		quiretest.WithUser("app", "secret"), quiretest.WithACLs(), quiretest.With("sasl.enabled.mechanisms", "SCRAM-SHA-512"))
+}
+
+func TestRecordsIncludeThoseThatWereJustWritten(t *testing.T) {
+	withRig(t, 3, func(t *testing.T, r *rig) {
+		inTransaction, leaderOnly := r.client("", kgo.TransactionalID("x")), r.client("", kgo.RequiredAcks(kgo.LeaderAck()),
+			kgo.DisableIdempotentWrite())
+		for want := 1; want <= 10; want++ {
+			check(t, inTransaction.BeginTransaction())
+			check(t, inTransaction.ProduceSync(t.Context(), &kgo.Record{Topic: "a"}).FirstErr())
+			open := len(r.Records("a", 0))
+			check(t, inTransaction.EndTransaction(t.Context(), kgo.TryCommit))
+			committed := len(r.Records("a", 0))
+			check(t, leaderOnly.ProduceSync(t.Context(), &kgo.Record{Topic: "b"}).FirstErr())
+			if b := len(r.Records("b", 0)); open != want-1 || committed != want || b != want {
+				t.Fatalf("round %d: %d records before the commit, %d after it, and %d with acks=1", want, open, committed, b)
+			}
+		}
+	})
+}
+
 func TestAnAuthorizerAloneDoesNotLockTheNodesOut(t *testing.T) {
 	withRig(t, 3, func(t *testing.T, r *rig) {
 		if refused := r.sendToAll(kerr.TopicAuthorizationFailed); !slices.Equal(refused, everyPartition) {

@@ -71,10 +71,12 @@ export interface ClientOptions {
   container?: boolean;
 }
 
+type Login<Mechanism> = { mechanism: Mechanism; username: string; password: string };
+
 export interface KafkaJSConfig {
   brokers: string[];
   ssl?: { ca: string[] };
-  sasl?: { mechanism: 'plain'; username: string; password: string };
+  sasl?: Login<'plain'> | Login<'scram-sha-256'> | Login<'scram-sha-512'>;
 }
 
 /** Buffer, in a project that has the types of Node.js. */

@@ -125,7 +125,7 @@ func (r *release) addBinary(pair string) (err error) {
 		return fmt.Errorf("%s is not one of %s", target, strings.Join(slices.Sorted(maps.Keys(platforms)), ", "))
 	}
 	if !given {
-		// Unlike a release, this build keeps the compiler's default flags, and so uses what `make` has compiled.
+		// Without cgo the binary is static. The compiler's other flags are those of `make`, so that the two share compiled packages.
 		path = filepath.Join("bin", "testkits", target, "quire")
 		goos, goarch, _ := strings.Cut(target, "/")
 		build := command(cmp.Or(os.Getenv("GO"), "go"), "build", "-o", path,

@@ -33,7 +33,7 @@ func (s *Set) Intercept(n *node.Node, next wire.Handler) wire.Handler {
 		if len(candidates) == 0 && api != kmsg.ShareFetch {
 			return next(ctx, req)
 		}
-		x := &exchange{req: req, decoded: api.Request(), next: next, namer: namer{n.Image()}}
+		x := &exchange{set: s, req: req, decoded: api.Request(), next: next, namer: namer{n.Image()}}
 		// The body is cloned because a handler may release the request's buffer.
 		if wire.NewRequest(req.Key, req.Version, nil, bytes.Clone(req.Body)).Decode(x.decoded) != nil {
 			return next(ctx, req) // the handler reports the malformed request
@@ -53,7 +53,7 @@ func (s *Set) Intercept(n *node.Node, next wire.Handler) wire.Handler {
 			x.changed = x.session.complete(r)
 		}
 		x.parts = x.namer.parts(x.decoded)
-		x.plan, x.released = s.plan(applies, x.parts, slices.Contains(divisible, api))
+		x.plan, x.resets = s.plan(applies, x.parts, slices.Contains(divisible, api))
 		if len(x.plan.hit) == 0 && !x.changed {
 			return next(ctx, req)
 		}
@@ -79,31 +79,29 @@ func filter(all []*Injection, keep func(*Injection) bool) (kept []*Injection) {
 	return kept
 }
 
-// plan decides what happens to a request, and counts the hits. The channel is closed when the request's delays are to end early.
-func (s *Set) plan(applies func(*Injection) bool, parts []part, isDivisible bool) (plan, <-chan struct{}) {
+// plan decides what happens to a request, and counts the hits.
+func (s *Set) plan(applies func(*Injection) bool, parts []part, isDivisible bool) (_ plan, resets int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := decide(filter(s.active, applies), parts, isDivisible)
 	for _, i := range p.hit {
 		s.hit(i)
 	}
-	if s.released == nil && p.before+p.after > 0 {
-		s.released = make(chan struct{})
-	}
-	return p, s.released
+	return p, s.resets
 }
 
 // An exchange is a request that faults apply to, up to its response.
 type exchange struct {
-	req      *wire.Request
-	decoded  kmsg.Request
-	changed  bool // decoded differs from the body of req
-	next     wire.Handler
-	namer    namer
-	parts    []part
-	plan     plan
-	released <-chan struct{}
-	session  *shareSession // nil unless the request is a ShareFetch
+	req     *wire.Request
+	decoded kmsg.Request
+	changed bool // decoded differs from the body of req
+	next    wire.Handler
+	namer   namer
+	parts   []part
+	plan    plan
+	set     *Set
+	resets  int           // of the set, when the plan was made
+	session *shareSession // nil unless the request is a ShareFetch
 }
 
 func (x *exchange) run(ctx context.Context) wire.Response {
@@ -126,13 +124,7 @@ func (x *exchange) run(ctx context.Context) wire.Response {
 // sleep reports whether the connection is still there after the delay.
 func (x *exchange) sleep(ctx context.Context, delay time.Duration) bool {
 	if delay > 0 {
-		timer := time.NewTimer(delay)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-		case <-x.released:
-		case <-ctx.Done():
-		}
+		x.set.sleep(ctx, delay, x.resets)
 	}
 	return ctx.Err() == nil
 }

@@ -85,9 +85,12 @@ func resourceField(resourceType any) string {
 	return ""
 }
 
-// lists returns the lists of parts in a struct that are not empty, by field name.
+// lists returns the lists of parts in a struct that are not empty, by field name. A bare name or number has none.
 func lists(v reflect.Value) map[string]reflect.Value {
 	found := map[string]reflect.Value{}
+	if v.Kind() != reflect.Struct {
+		return found
+	}
 	for f, value := range v.Fields() {
 		if value.Kind() == reflect.Slice && value.Len() > 0 && slices.Contains(listFields, f.Name) {
 			found[f.Name] = value
@@ -122,6 +125,9 @@ func (n namer) prune(v reflect.Value, outer part, keep func(part) bool) (left bo
 
 // parts lists the parts of a request.
 func (n namer) parts(r kmsg.Request) (all []part) {
+	if find, ok := r.(*kmsg.FindCoordinatorRequest); ok && find.CoordinatorType != 0 { // its keys are no groups
+		return []part{wholeRequest}
+	}
 	n.prune(structOf(r), wholeRequest, func(p part) bool {
 		all = append(all, p)
 		return true

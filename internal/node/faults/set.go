@@ -1,10 +1,12 @@
 package faults
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // unreportedMax bounds the removed faults that wait for Unhit.
@@ -17,9 +19,11 @@ type Set struct {
 	mu         sync.Mutex // guards the fields below
 	log        *slog.Logger
 	lastID     int
-	active     []*Injection  // oldest first
-	unreported []*Injection  // those that have not been hit, and that Unhit has not returned
-	released   chan struct{} // Reset closes it to end the delays; nil until a request is delayed
+	active     []*Injection // oldest first
+	unreported []*Injection // those that have not been hit, and that Unhit has not returned
+	resets     int          // the calls of Reset
+	// sleepers end the delays in progress. No channel outlives its request, because a set may serve several synctest bubbles.
+	sleepers map[chan struct{}]bool
 }
 
 // An Injection is a fault that was added to a set.
@@ -136,8 +140,33 @@ func (s *Set) Reset(afterID int) {
 			s.remove(i)
 		}
 	}
-	if s.released != nil {
-		close(s.released)
-		s.released = nil
+	s.resets++
+	for wake := range s.sleepers {
+		close(wake)
 	}
+	clear(s.sleepers)
+}
+
+// sleep waits out a delay, unless the connection closes, or Reset has been called more often than resets.
+func (s *Set) sleep(conn context.Context, delay time.Duration, resets int) {
+	wake := make(chan struct{})
+	s.mu.Lock()
+	if s.resets != resets {
+		s.mu.Unlock()
+		return
+	}
+	if s.sleepers == nil {
+		s.sleepers = map[chan struct{}]bool{}
+	}
+	s.sleepers[wake] = true
+	s.mu.Unlock()
+
+	select {
+	case <-time.After(delay):
+	case <-wake:
+	case <-conn.Done():
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.sleepers, wake)
 }

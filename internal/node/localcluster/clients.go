@@ -15,6 +15,9 @@ type Client struct {
 // Authority returns the PEM certificate that clients must trust, or "" without TLS.
 func (c *Cluster) Authority() string { return c.security.authority }
 
+// Mechanism returns the SASL mechanism for clients: PLAIN, unless sasl.enabled.mechanisms begins with one of SCRAM's.
+func (c *Cluster) Mechanism() string { return c.security.mechanism }
+
 // Addrs returns the addresses of all nodes for clients on this machine.
 func (c *Cluster) Addrs() (addrs []string) {
 	for _, m := range c.members {
@@ -64,9 +67,10 @@ func (s *security) client(u User, addrs []string) Client {
 		c.KafkaJS["ssl"] = map[string]any{"ca": []string{s.authority}}
 	}
 	if u.Name != "" {
-		c.Librdkafka["sasl.mechanism"], c.Librdkafka["sasl.username"], c.Librdkafka["sasl.password"] = "PLAIN", u.Name, u.Password
-		c.Java["sasl.mechanism"], c.Java["sasl.jaas.config"] = "PLAIN", plainModule(loginOptions(u))
-		c.KafkaJS["sasl"] = map[string]string{"mechanism": "plain", "username": u.Name, "password": u.Password}
+		c.Librdkafka["sasl.mechanism"] = s.mechanism
+		c.Librdkafka["sasl.username"], c.Librdkafka["sasl.password"] = u.Name, u.Password
+		c.Java["sasl.mechanism"], c.Java["sasl.jaas.config"] = s.mechanism, loginModule(s.mechanism, loginOptions(u))
+		c.KafkaJS["sasl"] = map[string]string{"mechanism": strings.ToLower(s.mechanism), "username": u.Name, "password": u.Password}
 	}
 	return c
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/node"
 )
 
 const (
@@ -18,6 +20,10 @@ const (
 	recordsBytesMax = 128 << 20
 	recordOverhead  = 100
 	fetchBytesMax   = 1 << 20
+
+	// settleMax is how long Records waits for written records to become readable. Replication, or the marker of a transaction,
+	// may come just after the producer's call has returned. An open transaction costs the whole wait.
+	settleMax = time.Second
 
 	earliestOffset = -2
 	readCommitted  = 1
@@ -28,6 +34,7 @@ type reading struct {
 	topic   *metadata.Topic
 	records map[int32][]*kgo.Record
 	next    map[int32]int64 // the offset to fetch; absent before a partition's first fetch
+	written map[int32]int64 // the log end offset at the first attempt
 	count   int
 	bytes   int
 }
@@ -36,6 +43,10 @@ type reading struct {
 // has at least atLeast records.
 func (c *Cluster) Records(ctx context.Context, topic string, atLeast int) (all []*kgo.Record, _ error) {
 	var r reading
+	began, settle := time.Now(), settleMax
+	if deadline, ok := ctx.Deadline(); ok {
+		settle = min(settle, time.Until(deadline)/2)
+	}
 	err := poll(ctx, func() error {
 		n, err := c.newestNode()
 		if err != nil {
@@ -48,12 +59,13 @@ func (c *Cluster) Records(ctx context.Context, topic string, atLeast int) (all [
 			return err
 		}
 		if r.topic == nil || r.topic.ID != t.ID {
-			r = reading{records: map[int32][]*kgo.Record{}, next: map[int32]int64{}}
+			r = reading{records: map[int32][]*kgo.Record{}, next: map[int32]int64{}, written: map[int32]int64{}}
 		}
 		r.topic = t
 		for partition := range int32(len(t.Partitions)) {
 			leader, err := c.leaderNode(topic, partition)
 			if err == nil {
+				r.noteLogEnd(leader, partition)
 				err = r.readToEnd(ctx, ownClient(leader), partition)
 			}
 			if err != nil {
@@ -62,6 +74,9 @@ func (c *Cluster) Records(ctx context.Context, topic string, atLeast int) (all [
 		}
 		if r.count < atLeast {
 			return notYet("topic %s has %s, not %d", topic, units.Count(int64(r.count), "record"), atLeast)
+		}
+		if r.lags() && time.Since(began) < settle {
+			return notYet("topic %s has records that are not committed", topic)
 		}
 		return nil
 	})
@@ -72,6 +87,26 @@ func (c *Cluster) Records(ctx context.Context, topic string, atLeast int) (all [
 		all = append(all, r.records[partition]...)
 	}
 	return all, nil
+}
+
+func (r *reading) noteLogEnd(leader *node.Node, partition int32) {
+	p := leader.Replicas().Partition(r.topic.Name, partition)
+	if _, noted := r.written[partition]; noted || p == nil {
+		return
+	}
+	if log := p.Log(); log != nil {
+		r.written[partition] = int64(log.EndOffset())
+	}
+}
+
+// lags reports whether some records were written before the reading began, and could not be read.
+func (r *reading) lags() bool {
+	for partition, end := range r.written {
+		if r.next[partition] < end {
+			return true
+		}
+	}
+	return false
 }
 
 // readToEnd reads a partition up to the last stable offset of the first response.

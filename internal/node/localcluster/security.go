@@ -1,12 +1,14 @@
 package localcluster
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/certgen"
@@ -22,6 +24,7 @@ const (
 type security struct {
 	Access
 	protocol   string // of the clients' listeners; also the name of the one on loopback
+	mechanism  string // that the settings for clients name
 	properties map[string]string
 	authority  string // the PEM certificate that clients trust; empty without TLS
 	// separatesNodes gives the brokers a listener among themselves, so that they need nothing that clients need.
@@ -65,12 +68,7 @@ func newSecurity(a Access, nodes int, given map[string]string) (*security, error
 		}
 	}
 	if len(a.Users) > 0 {
-		s.protocol = "SASL_" + s.protocol
-		s.properties["sasl.enabled.mechanisms"] = "PLAIN," + auth.ScramSHA256.Name + "," + auth.ScramSHA512.Name
-		s.acceptPasswords(s.protocol, "", a.Users)
-		if a.ContainerHost != "" {
-			s.acceptPasswords("CONTAINER", "", a.Users)
-		}
+		s.requireLogins(given["sasl.enabled.mechanisms"])
 	}
 	s.connectNodes()
 	return s, nil
@@ -102,6 +100,24 @@ func (s *security) issueCertificate() error {
 	return nil
 }
 
+// requireLogins makes the clients' listeners ask for one of these mechanisms, by default PLAIN or SCRAM.
+func (s *security) requireLogins(mechanisms string) {
+	mechanisms = cmp.Or(mechanisms, "PLAIN,"+auth.ScramSHA256.Name+","+auth.ScramSHA512.Name)
+	s.protocol, s.mechanism = "SASL_"+s.protocol, "PLAIN"
+	s.properties["sasl.enabled.mechanisms"] = mechanisms
+	first, _, _ := strings.Cut(mechanisms, ",")
+	if hash := manage.ScramHash(strings.TrimSpace(first)); hash != nil {
+		s.mechanism = hash.Name
+	}
+	if !strings.Contains(mechanisms, "PLAIN") {
+		return
+	}
+	s.acceptPasswords(s.protocol, "", s.Users)
+	if s.ContainerHost != "" {
+		s.acceptPasswords("CONTAINER", "", s.Users)
+	}
+}
+
 // connectNodes sets up the listeners between the nodes.
 func (s *security) connectNodes() {
 	between := "PLAINTEXT"
@@ -124,11 +140,15 @@ func (s *security) acceptPasswords(listener, options string, users []User) {
 	for _, u := range users {
 		options += fmt.Sprintf(" %s=%s", jaasQuote("user_"+u.Name), jaasQuote(u.Password))
 	}
-	s.properties[config.ListenerPrefix(listener)+"plain.sasl.jaas.config"] = plainModule(options)
+	s.properties[config.ListenerPrefix(listener)+"plain.sasl.jaas.config"] = loginModule("PLAIN", options)
 }
 
-func plainModule(options string) string {
-	return "org.apache.kafka.common.security.plain.PlainLoginModule required" + options + ";"
+func loginModule(mechanism, options string) string {
+	class := "scram.ScramLoginModule"
+	if mechanism == "PLAIN" {
+		class = "plain.PlainLoginModule"
+	}
+	return "org.apache.kafka.common.security." + class + " required" + options + ";"
 }
 
 func loginOptions(u User) string {

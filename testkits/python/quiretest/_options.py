@@ -57,7 +57,7 @@ def topic_flags(topics: Mapping[str, int | Topic] | None) -> list[str]:
     require_mapping("topics", topics, "names with partition counts, such as {'orders': 3}")
     flags = []
     for name, given in (topics or {}).items():
-        if not isinstance(given, Topic | int | str):
+        if given is None or isinstance(given, Mapping | list | tuple):
             raise TypeError(f"topic {name} is {given!r}: expected a number of partitions, or quiretest.Topic(partitions, configs)")
         topic = given if isinstance(given, Topic) else Topic(given)
         configs = [f"{key}={value}" for key, value in texts(topic.configs).items()]
