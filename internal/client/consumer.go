@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"io"
 	"maps"
 	"slices"
 	"time"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/record"
 )
 
 // A Consumer is a franz-go consumer that follows a topic across deletion and recreation, as Java's consumer does.
@@ -37,7 +35,7 @@ func (config *ConsumerConfig) NewShareConsumer(group, topic string, more ...kgo.
 }
 
 func (config *ConsumerConfig) open(more []kgo.Opt) (*Consumer, error) {
-	ctx, abort := context.WithCancel(context.Background())
+	ctx, abort := context.WithCancel(withoutMetadata(context.Background())) // franz-go's own commits use this context too
 	cl, err := kgo.NewClient(append(slices.Concat(config.Options, more), kgo.KeepRetryableFetchErrors(), kgo.WithContext(ctx))...)
 	if err != nil {
 		abort()
@@ -97,15 +95,15 @@ func (c *Consumer) followRecreated(ctx context.Context, topic string, old [16]by
 // FetchFatal returns the first error of a poll that will not pass by itself, nil if there is none.
 func FetchFatal(group string, fetches kgo.Fetches) error {
 	for _, failed := range fetches.Errors() {
-		if e := ConsumerFatal(group, failed.Topic, failed.Err); e != nil {
+		if e := consumerFatal(group, failed.Topic, failed.Err); e != nil {
 			return e
 		}
 	}
 	return nil
 }
 
-// ConsumerFatal returns a broker's error that will not pass by itself, naming its group or topic. Otherwise it returns nil.
-func ConsumerFatal(group, topic string, err error) error {
+// consumerFatal returns a broker's error that will not pass by itself, naming its group or topic. Otherwise it returns nil.
+func consumerFatal(group, topic string, err error) error {
 	e, ok := errors.AsType[*kerr.Error](err)
 	if !ok || e.Retriable {
 		return nil
@@ -140,7 +138,7 @@ func (c *Consumer) CommitAndClose(limit time.Duration) error {
 	defer c.abort()
 	defer time.AfterFunc(limit, c.abort).Stop()
 	defer c.Client.Close()
-	err := c.CommitMarkedOffsets(WithoutMetadata(c.Context()))
+	err := c.CommitMarkedOffsets(c.Context())
 	if err != nil && c.Context().Err() != nil {
 		return NewError(kerr.RequestTimedOut, "the coordinator did not answer within %s", units.FormatDuration(limit))
 	}
@@ -189,23 +187,6 @@ func (c *Consumer) ShareFetchFatal(fetches kgo.Fetches, group string) error {
 		}
 	}
 	return nil
-}
-
-// SplitEntries cuts what a fetch brought at its entries, of which the last may be torn, and says where the next fetch begins.
-func SplitEntries(b []byte, from int64) (entries []record.Entry, next int64, err error) {
-	next = from
-	for len(b) > 0 {
-		e, err := record.FirstEntry(b)
-		if errors.Is(err, io.ErrUnexpectedEOF) {
-			break // the first partition of an answer brings a whole entry, whatever its size; those after it bring what has room
-		}
-		if err != nil {
-			return nil, from, err
-		}
-		entries, b = append(entries, e), b[len(e):]
-		next = max(next, int64(e.LastOffset())+1)
-	}
-	return entries, next, nil
 }
 
 // MaxPollRecords is max.poll.records of Java's consumer.

@@ -109,8 +109,8 @@ func (c Properties) ConsumerConfig(observer Observer, clientID string) (*Consume
 	return config, nil
 }
 
-// WithoutMetadata has a commit carry no text, as Java's do: franz-go writes the member's id.
-func WithoutMetadata(ctx context.Context) context.Context {
+// withoutMetadata has a commit carry no text, as Java's do: franz-go writes the member's id.
+func withoutMetadata(ctx context.Context) context.Context {
 	return kgo.PreCommitFnContext(ctx, func(req *kmsg.OffsetCommitRequest) error {
 		for i := range req.Topics {
 			for j := range req.Topics[i].Partitions {
@@ -127,7 +127,8 @@ func CommitOffsets(ctx context.Context, cl *kgo.Client, offsets map[string]map[i
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), CloseTimeout)
 	defer cancel()
 	var refused error
-	cl.CommitOffsetsSync(WithoutMetadata(ctx), offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+	ctx = withoutMetadata(ctx)
+	cl.CommitOffsetsSync(ctx, offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
 		refused = err
 		if resp == nil {
 			return

@@ -1,14 +1,17 @@
 package perf
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/client"
@@ -69,16 +72,10 @@ type consumerPerfRun struct {
 	interval time.Duration
 	detailed bool
 	format   func(time.Time) string
-	topic    string         // to read; "" with include
-	include  *regexp.Regexp // topics to read
-	create   bool           // brokers may create the topic
-	perPoll  int64          // max.poll.records: Java checks its count after each poll
-	crcs     bool           // verify checksums
-	// committed skips the records of open and aborted transactions.
-	committed bool
+	group    string // "": none is joined
 
 	start          time.Time
-	joined         time.Duration // from the start to the first partition
+	assigned       atomic.Int64 // nanoseconds from the start to the first partition; franz-go's goroutine sets it
 	records, bytes int64
 	// These are the values at the last progress line.
 	reported                     time.Time
@@ -107,45 +104,25 @@ func consumerPerf(ctx context.Context, env command.Env, set *jopt.OptionSet) err
 	if err != nil {
 		return err
 	}
-	if r.perPoll, err = props.AtLeast("max.poll.records", 32, 500, 1); err != nil {
+	perPoll, err := props.AtLeast("max.poll.records", 32, client.MaxPollRecords, 1)
+	if err != nil {
 		return err
 	}
-	if r.crcs, err = props.Bool("check.crcs", true); err != nil {
+	opts, err := r.consumerOptions(props, config)
+	if err != nil {
 		return err
-	}
-	r.create, r.committed = config.AutoCreate, props["isolation.level"] == "read_committed"
-	if r.topic, r.include, err = consumerPerfTopics(set); err != nil {
-		return err
-	}
-	// A group is joined only if the user names one. An invented group would be left behind on the broker.
-	opts := config.Options
-	var member *perfMember
-	if set.Has("group") {
-		group, _, err := set.Text("group")
-		if err != nil {
-			return err
-		}
-		member = newPerfMember(group, config)
-		opts = append(opts, member.options(r.topic, r.include)...)
 	}
 	r.start = time.Now()
 	r.reported = r.start
-	cl, err := kgo.NewClient(opts...)
+	consumer, err := config.NewConsumer(opts...)
 	if err != nil {
 		return javacompat.Throw(javacompat.KafkaException, "Failed to construct kafka consumer").CausedBy(err)
 	}
-	if e := client.CheckLogin(ctx, cl); e != nil {
-		cl.Close()
-		return e
+	err = client.CheckLogin(ctx, consumer.Client)
+	if err == nil {
+		err = r.read(ctx, consumer, wholePolls(r.want, perPoll))
 	}
-	if member == nil {
-		err = r.read(ctx, cl, nil)
-		cl.Close()
-	} else {
-		member.watch(ctx, cl)
-		err = r.read(ctx, cl, member)
-		member.close(ctx)
-	}
+	consumer.Close() // a member commits what it has marked
 	if err != nil {
 		return err
 	}
@@ -193,20 +170,55 @@ func consumerPerfProps(set *jopt.OptionSet) (client.Properties, error) {
 	return props, nil
 }
 
-// consumerPerfTopics are the topics to read: one, or all that match.
-func consumerPerfTopics(set *jopt.OptionSet) (topic string, include *regexp.Regexp, err error) {
+// consumerOptions say what to read: one topic or all that match, alone or in a group.
+func (r *consumerPerfRun) consumerOptions(props client.Properties, config *client.ConsumerConfig) ([]kgo.Opt, error) {
+	checksCRCs, err := props.Bool("check.crcs", true)
+	if err != nil {
+		return nil, err
+	}
+	opts, err := consumerPerfTopics(r.set)
+	if err != nil {
+		return nil, err
+	}
+	opts = append(opts, kgo.ConsumeStartOffset(config.Reset), kgo.ConsumeResetOffset(config.Reset))
+	if !checksCRCs {
+		opts = append(opts, kgo.DisableFetchCRCValidation())
+	}
+	// A group is joined only if the user names one. An invented group would be left behind on the broker.
+	if !r.set.Has("group") {
+		return opts, nil
+	}
+	if r.group, _, err = r.set.Text("group"); err != nil {
+		return nil, err
+	}
+	noteAssignment := kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
+		if len(partitions) > 0 {
+			r.assigned.CompareAndSwap(0, int64(time.Since(r.start)))
+		}
+	})
+	return append(append(opts, config.GroupOptions(r.group)...), noteAssignment), nil
+}
+
+// joined is the time from the start to the group's first assignment, or 0.
+func (r *consumerPerfRun) joined() time.Duration { return time.Duration(r.assigned.Load()) }
+
+func consumerPerfTopics(set *jopt.OptionSet) ([]kgo.Opt, error) {
 	topic, ok, err := set.Text("topic")
 	if err != nil || ok {
-		return topic, nil, err
+		return []kgo.Opt{kgo.ConsumeTopics(topic)}, err
 	}
 	pattern, _, err := set.Text("include")
 	if err != nil {
-		return "", nil, err
+		return nil, err
 	}
-	if include, err = javacompat.CompilePattern(pattern); err != nil {
-		return "", nil, javacompat.Throw("java.util.regex.PatternSyntaxException", err.Error())
+	include, err := javacompat.CompilePattern(pattern)
+	if err != nil {
+		return nil, javacompat.Throw("java.util.regex.PatternSyntaxException", err.Error())
 	}
-	return "", include, nil
+	return []kgo.Opt{
+		kgo.ConsumeRegex(), kgo.ConsumeTopics(include.String()),
+		kgo.ConsumeExcludeTopics("^__consumer_offsets$", "^__transaction_state$", "^__share_group_state$"),
+	}, nil
 }
 
 func (r *consumerPerfRun) readNumbers() error {
@@ -238,60 +250,54 @@ func (r *consumerPerfRun) readNumbers() error {
 	return err
 }
 
-// read reads until it has enough records or times out. It reads all partitions, or those that the group assigns.
-func (r *consumerPerfRun) read(ctx context.Context, cl *kgo.Client, member *perfMember) error {
-	reader := newPerfReader(cl, r.create, r.set.Has("from-latest"), r.committed)
-	reader.topic, reader.include = r.topic, r.include
-	var changes chan perfChange
-	var failed chan error
-	if member != nil {
-		reader.own(nil, nil) // nothing is assigned yet
-		changes, failed = member.changes, member.failed
+// wholePolls rounds a number of records up to a multiple of max.poll.records, because Java looks at its count after each poll.
+func wholePolls(want, perPoll int64) int64 {
+	if over := want % perPoll; over > 0 {
+		return want + min(perPoll-over, math.MaxInt64-want)
 	}
-	count := newPerfCount(r.want, r.perPoll, r.crcs)
+	return want
+}
+
+// read reads until it has enough records or times out. It counts no more than most.
+func (r *consumerPerfRun) read(ctx context.Context, consumer *client.Consumer, most int64) error {
 	last := r.start
-	take := func(fetched *perfFetched) error {
-		next, err := count.add(fetched)
-		last = time.Now()
-		r.records, r.bytes = count.records, count.bytes
-		if member != nil {
-			member.reached(ctx, fetched.TopicPartition, next)
-		}
-		return err
-	}
-	reading := reader.start(ctx)
-	defer func() { reading.stop() }()
 	for r.records < r.want && time.Since(last) <= r.timeout {
-		idle := time.NewTimer(min(r.timeout-time.Since(last), r.interval) + time.Millisecond)
-		var err error
-		select {
-		case fetched := <-reading.out:
-			err = take(&fetched)
-		case <-reading.ended:
-			err = reading.err
-		case err = <-failed:
-		case change := <-changes:
-			reading.stop()
-			if len(reading.out) > 0 {
-				fetched := <-reading.out
-				err = take(&fetched)
-			}
-			if r.joined == 0 && len(change.gained) > 0 {
-				r.joined = time.Since(r.start)
-			}
-			member.apply(ctx, change, reader)
-			reading = reader.start(ctx)
-		case <-idle.C:
-		}
-		idle.Stop()
-		if err != nil {
+		poll, cancel := context.WithTimeout(ctx, min(r.timeout-time.Since(last), r.interval)+time.Millisecond)
+		fetches := consumer.PollRecords(poll, int(min(most-r.records, math.MaxInt32)))
+		cancel()
+		if err := cmp.Or(client.FetchFatal(r.group, fetches), unreadableBatch(fetches)); err != nil {
 			return err
 		}
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+			if len(p.Records) == 0 {
+				return
+			}
+			for _, rec := range p.Records {
+				r.bytes += int64(len(rec.Key) + len(rec.Value))
+			}
+			r.records += int64(len(p.Records))
+			consumer.MarkCommitRecords(p.Records[len(p.Records)-1])
+			last = time.Now()
+		})
 		if now := time.Now(); r.detailed && now.Sub(r.reported) >= r.interval {
 			r.printProgress(now)
 		}
 	}
 	r.warn()
+	return nil
+}
+
+// unreadableBatch returns the error of Java's consumer if franz-go could not decode a partition's batch.
+func unreadableBatch(fetches kgo.Fetches) error {
+	for _, failed := range fetches.Errors() {
+		_, fromBroker := errors.AsType[*kerr.Error](failed.Err)
+		_, truncated := errors.AsType[*kgo.ErrDataLoss](failed.Err) // franz-go has moved back, and reads on
+		if failed.Topic == "" || fromBroker || truncated || client.MayPass(failed.Err) {
+			continue
+		}
+		return javacompat.Throw(javacompat.KafkaException, fmt.Sprintf("Received exception when fetching the next record from %s-%d. "+
+			"If needed, please seek past the record to continue consumption.", failed.Topic, failed.Partition)).CausedBy(failed.Err)
+	}
 	return nil
 }
 
@@ -313,10 +319,11 @@ func javaFixed(f float64) string {
 func (r *consumerPerfRun) printTotal(end time.Time) {
 	mb := float64(r.bytes) / mebibyte
 	elapsed := float64(end.Sub(r.start).Milliseconds()) / 1000
-	fetch := end.Sub(r.start).Milliseconds() - r.joined.Milliseconds()
+	fetch := end.Sub(r.start).Milliseconds() - r.joined().Milliseconds()
 	seconds := float64(fetch) / 1000
 	fmt.Fprintf(r.env.Stdout, "%s, %s, %s, %s, %d, %s, %d, %d, %s, %s\n", r.format(r.start), r.format(end), javaFixed(mb), javaFixed(mb/elapsed), r.records,
-		javaFixed(float64(r.records)/elapsed), r.joined.Milliseconds(), fetch, javaFixed(mb/seconds), javaFixed(float64(r.records)/seconds))
+		javaFixed(float64(r.records)/elapsed), r.joined().Milliseconds(), fetch, javaFixed(mb/seconds),
+		javaFixed(float64(r.records)/seconds))
 }
 
 // printProgress prints the rates since the last progress line.
@@ -326,7 +333,7 @@ func (r *consumerPerfRun) printProgress(now time.Time) {
 	count := float64(r.records - r.reportedRecords)
 	joined := int64(0)
 	if r.reportedRecords == 0 {
-		joined = r.joined.Milliseconds()
+		joined = r.joined().Milliseconds()
 	}
 	fetch := now.Sub(r.reported).Milliseconds() - joined
 	perFetch := func(n float64) float64 {

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -256,19 +255,19 @@ func readPayloads(env command.Env, file, delimiter string) ([][]byte, error) {
 	return payloads, nil
 }
 
-// payload makes the value of a record, in buf if there is room.
-func (o *perfOptions) payload(buf []byte, random *splittableRandom, i int64) []byte {
+// payload makes the value of a record.
+func (o *perfOptions) payload(random *splittableRandom, i int64) []byte {
 	switch {
 	case o.payloads != nil:
 		return o.payloads[random.below(int32(len(o.payloads)))]
 	case o.size > 0:
-		b := slices.Grow(buf[:0], o.size)[:o.size]
+		b := make([]byte, o.size)
 		for j := range b {
 			b[j] = byte('A' + random.below(26))
 		}
 		return b
 	}
-	return strconv.AppendInt(buf[:0], i, 10)
+	return strconv.AppendInt(nil, i, 10)
 }
 
 // key makes the key of a record. Its random number is drawn after the payload's.
@@ -333,7 +332,6 @@ func producerPerf(ctx context.Context, env command.Env, o *perfOptions) error {
 	run := &perfRun{env: env, o: o, producer: producer}
 	signals := env.Signals()
 	ctx, cancel := context.WithCancel(ctx)
-	run.largest = largest
 	done := make(chan error, 1)
 	go func() { done <- run.all(ctx) }()
 	select {

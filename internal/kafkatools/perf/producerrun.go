@@ -21,15 +21,13 @@ type perfRun struct {
 	env      command.Env
 	o        *perfOptions
 	producer *client.Producer
-	largest  int64       // bytes of a value
-	sender   *perfSender // nil: franz-go's producer sends
 
 	// answered is called at the first response. Until then franz-go does not know the broker's Produce version, assumes the largest
 	// overhead, and ends its batches a few records early.
 	answered func()
 	first    <-chan struct{}
 
-	// mu guards the fields below, which franz-go's callbacks and the sender share. Nothing is locked under it.
+	// mu guards the fields below, which franz-go's callbacks share. Nothing is locked under it.
 	mu            sync.Mutex
 	stats, steady *perfStats // steady is nil before the warm-up is over, and without one
 }
@@ -52,11 +50,6 @@ func (p *perfRun) all(ctx context.Context) error {
 	p.first, p.answered = answered, sync.OnceFunc(func() { close(answered) })
 	start := time.Now()
 	p.stats = newPerfStats(o.records, o.reporting, false, start)
-	if p.sender = newPerfSender(ctx, p, p.largest); p.sender != nil {
-		go p.sender.loop(ctx)
-		defer p.closeSender(ctx)
-	}
-	var buf []byte // reused, because the sender copies each value
 	random := &splittableRandom{uint64(o.seed)}
 	var began time.Time // of the open transaction
 	open := false
@@ -65,7 +58,7 @@ func (p *perfRun) all(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		value := o.payload(buf, random, i)
+		value := o.payload(random, i)
 		if o.transactional != "" && !open {
 			if err := cl.BeginTransaction(); err != nil {
 				return javacompat.AsException(err)
@@ -78,14 +71,6 @@ func (p *perfRun) all(ctx context.Context) error {
 			p.steady = newPerfStats(o.records-o.warmup, o.reporting, true, sent)
 			p.stats.silent = true
 			p.mu.Unlock()
-		}
-		if p.sender != nil {
-			if o.payloads == nil {
-				buf = value
-			}
-			p.sender.add(ctx, i, value, sent)
-			p.throttle(ctx, start, i)
-			continue
 		}
 		p.send(ctx, o.key(random, i), value, sent)
 		if handed < p.producer.Config.BatchSize {
@@ -106,7 +91,6 @@ func (p *perfRun) all(ctx context.Context) error {
 			return err
 		}
 	}
-	p.closeSender(ctx)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -123,14 +107,6 @@ func (p *perfRun) all(ctx context.Context) error {
 		p.printMetrics()
 	}
 	return nil
-}
-
-// closeSender waits for the responses to all records of the sender.
-func (p *perfRun) closeSender(ctx context.Context) {
-	if p.sender != nil {
-		p.sender.close(ctx)
-		p.sender = nil
-	}
 }
 
 // initTransactions asks for the transactional id's producer id, for max.block.ms at most.
@@ -210,13 +186,6 @@ func (p *perfRun) throttle(ctx context.Context, start time.Time, sent int64) {
 	}
 	if wait < time.Millisecond {
 		return
-	}
-	if p.sender != nil {
-		if lingers, ok := p.sender.lingers(time.Now()); ok && lingers < wait {
-			timing.Sleep(ctx, lingers)
-			p.sender.flush(ctx)
-			wait -= max(lingers, 0)
-		}
 	}
 	timing.Sleep(ctx, wait)
 }

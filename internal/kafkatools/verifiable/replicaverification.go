@@ -3,7 +3,9 @@ package verifiable
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"regexp"
 	"slices"
 	"sync"
@@ -300,7 +302,7 @@ func (c *replicaCheck) fetch(ctx context.Context) []replicaBytes {
 			defer mu.Unlock()
 			for _, t := range resp.(*kmsg.FetchResponse).Topics {
 				for _, got := range t.Partitions {
-					entries, _, err := client.SplitEntries(got.RecordBatches, 0)
+					entries, err := splitEntries(got.RecordBatches)
 					if kerr.ErrorForCode(got.ErrorCode) == nil && err == nil {
 						held = append(held, replicaBytes{broker, got.Partition, t.TopicID, t.Topic, got.HighWatermark, entries})
 					}
@@ -346,4 +348,20 @@ func (c *replicaCheck) compare(p *replicaPart, held []replicaBytes) bool {
 		}
 		p.offset = int64(first.LastOffset()) + 1
 	}
+}
+
+// splitEntries cuts a partition's part of a fetch response into its entries. It leaves out the last one if the response had no room
+// for all of it.
+func splitEntries(b []byte) (entries []record.Entry, _ error) {
+	for len(b) > 0 {
+		e, err := record.FirstEntry(b)
+		if errors.Is(err, io.ErrUnexpectedEOF) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		entries, b = append(entries, e), b[len(e):]
+	}
+	return entries, nil
 }
