@@ -269,8 +269,9 @@ func (i *importer) log(ctx context.Context, job importJob) error {
 	if found {
 		s.SkipTo(last.offset)
 	}
-	bar := newImportBar(i.env.Stderr, job.name, s.Bytes())
-	defer bar.end()
+	bar := command.NewProgress(i.env.Stderr)
+	bar.Total = s.Bytes()
+	defer bar.Clear()
 	b := importBatch{ctx: i.sending, producer: producer, topic: i.topic, partition: job.partition, source: job.name}
 	for s.Next() {
 		if ctx.Err() != nil {
@@ -278,7 +279,7 @@ func (i *importer) log(ctx context.Context, job importJob) error {
 		}
 		deadline.Renew(ctx)
 		item := s.Item()
-		bar.at(s.Done())
+		bar.Add(s.Done()-bar.Done, job.name)
 		if found && item.Offset < last.offset {
 			continue
 		}
@@ -307,7 +308,7 @@ func (i *importer) log(ctx context.Context, job importJob) error {
 	if err := errors.Join(s.Err(), b.send()); err != nil {
 		return err
 	}
-	bar.end()
+	bar.Clear()
 	note := ""
 	if found {
 		note = fmt.Sprintf(", after offset %d, where an earlier run ended", last.offset)

@@ -45,7 +45,7 @@ func TestImportBar(t *testing.T) {
 		t.Fatalf("%v\n%s", err, shown)
 	}
 	t.Logf("%q", shown)
-	for _, s := range []string{"my_topic_0 ", " / ", " KiB", "[", "%"} {
+	for _, s := range []string{"my_topic_0", "% of ", " KiB", "["} {
 		if !bytes.Contains(shown, []byte(s)) {
 			t.Errorf("the terminal does not show %q: %q", s, shown)
 		}
