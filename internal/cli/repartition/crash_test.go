@@ -114,7 +114,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 	}
 }
 
-// A commit returns before its marker is written, so the next run can find the target before it can read the progress topic's entry.
+// A commit returns before its marker is written, so the next run can find the target before it can read the entry that records it.
 func TestTargetIsAheadOfTheProgressTopic(t *testing.T) {
 	w, ctx := newWorld(t, startCluster(t, 1).Addrs(), 1, 3), t.Context()
 	w.produce(w.random(10)...)

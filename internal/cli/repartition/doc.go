@@ -1,7 +1,8 @@
-// Package repartition is `quire topic repartition`. It is an ordinary client, and keeps its state in the progress topic.
+// Package repartition is `quire topic repartition`. It is an ordinary client. It keeps the state of a copy in a topic of its own, the
+// progress topic, so that a later run can continue.
 //
 //	I1  records, the source's positions and the records' origins are committed in one transaction
-//	I2  a run acts on the progress topic only after it has fenced all earlier runs and read up to its own first entry
+//	I2  a run acts on the stored state only after it has fenced all earlier runs and read the progress topic up to its own first entry
 //	I3  a record with a key is copied only from the partition that the partitioner gives it, unless the user accepts a merge by time
 //	I4  until the finish, the target's configs let nothing delete or change a record, and a record of another producer ends the copy
 //	I5  every group gets an offset in the target, which is not after any record that the group has not read in the source

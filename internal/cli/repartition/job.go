@@ -31,8 +31,8 @@ const (
 // options are the command line.
 type options struct {
 	Source, Target string
-	Partitions     int    // 0: as in the progress topic
-	Partitioner    string // "": as in the progress topic, or detected
+	Partitions     int    // 0: the number that the first run was given
+	Partitioner    string // "": the one that an earlier run chose; the first run detects it
 	MergeByTime    bool
 
 	DryRun, Follow, Finish, CopyLate bool
@@ -140,7 +140,7 @@ func (j *job) do(ctx context.Context) error {
 	return j.conclude(ctx)
 }
 
-// inspect reads the topics and the progress topic, and changes nothing.
+// inspect reads the source, the target and the state that earlier runs have stored, and changes nothing.
 func (j *job) inspect(ctx context.Context) (err error) {
 	if err := j.loadSource(ctx); err != nil {
 		return err
@@ -182,7 +182,7 @@ func (j *job) loadSource(ctx context.Context) (err error) {
 	return err
 }
 
-// checkArguments compares the command line and the source with the progress topic.
+// checkArguments compares the command line and the source with the state that earlier runs have stored.
 func (j *job) checkArguments() error {
 	switch s := j.state; {
 	case j.CopyLate && !s.Finished:
@@ -205,7 +205,7 @@ func (j *job) checkArguments() error {
 	return nil
 }
 
-// loadTarget refuses a target that is not the progress topic's.
+// loadTarget looks up the target, and refuses a topic of that name that this copy has not created.
 func (j *job) loadTarget(ctx context.Context) (err error) {
 	_ = client.Retry{Until: time.Now().Add(min(metadataLag, j.patience))}.Do(ctx, func() error { // the cases below judge the last look
 		if j.target, err = j.topic(ctx, j.Target); err == nil && j.target == nil && j.state.TargetID != nil {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// progressPrefix and the target's name are the name of the progress topic, and the transactional id.
+	// progressPrefix followed by the target's name is both the name of the progress topic and the transactional id.
 	progressPrefix = "quire-repartition-"
 	progressFormat = 1
 

@@ -44,15 +44,15 @@ func (j *job) lookUp(ctx context.Context, name string) (*topic, error) {
 	if err != nil {
 		return nil, err
 	}
-	said := v.Topics[name]
-	if said == nil {
+	described := v.Topics[name]
+	if described == nil {
 		return nil, errors.New("the broker did not describe the topic")
 	}
-	if err := kerr.ErrorForCode(said.ErrorCode); err != nil || len(said.Partitions) == 0 {
+	if err := kerr.ErrorForCode(described.ErrorCode); err != nil || len(described.Partitions) == 0 {
 		return nil, cmp.Or[error](err, kerr.LeaderNotAvailable)
 	}
-	t := &topic{name: name, id: said.TopicID, replicas: math.MaxInt16, internal: said.IsInternal}
-	for _, p := range said.Partitions {
+	t := &topic{name: name, id: described.TopicID, replicas: math.MaxInt16, internal: described.IsInternal}
+	for _, p := range described.Partitions {
 		t.leaders, t.replicas = append(t.leaders, p.Leader), min(t.replicas, len(p.Replicas)) // a partition that moves has more
 	}
 	return t, nil
@@ -193,9 +193,9 @@ func (j *job) fetch(ctx context.Context, s span, bytes int) (p page, _ error) {
 	return p, err
 }
 
-func decode(s span, said *kmsg.FetchResponseTopicPartition) (p page, _ error) {
+func decode(s span, fetched *kmsg.FetchResponseTopicPartition) (p page, _ error) {
 	expected := s.from // the offset at which the next batch begins if none was removed
-	for rest := said.RecordBatches; ; {
+	for rest := fetched.RecordBatches; ; {
 		e, err := record.FirstEntry(rest)
 		if err != nil { // the end; franz-go reports damage
 			break
@@ -213,7 +213,7 @@ func decode(s span, said *kmsg.FetchResponseTopicPartition) (p page, _ error) {
 		o.IsolationLevel = kgo.ReadUncommitted()
 	}
 	d := &limitedDecompressor{memory: &p.memory}
-	got, next := kgo.ProcessFetchPartition(o, said, d, func(m kgo.FetchBatchMetrics) {
+	got, next := kgo.ProcessFetchPartition(o, fetched, d, func(m kgo.FetchBatchMetrics) {
 		p.memory += m.NumRecords * recordOverhead
 		if m.CompressionType != 0 {
 			p.memory += m.UncompressedBytes
@@ -226,7 +226,7 @@ func decode(s span, said *kmsg.FetchResponseTopicPartition) (p page, _ error) {
 	}
 	p.next = min(next, s.to)
 	p.records = slices.DeleteFunc(got.Records, func(r *kgo.Record) bool { return r.Attrs.IsControl() || r.Offset >= s.to })
-	p.memory += len(said.RecordBatches)
+	p.memory += len(fetched.RecordBatches)
 	return p, nil
 }
 
