@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/client"
@@ -21,7 +22,8 @@ type Profiles string
 
 const profileSuffix = ".properties"
 
-var profileName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+// profileName is compiled at its first use, because that takes a noticeable part of the start of every command.
+var profileName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`) })
 
 // UserProfiles returns the profiles of this user: those in QUIRE_PROFILE_DIR, or in the system's place for configuration.
 func UserProfiles() (Profiles, error) {
@@ -37,7 +39,7 @@ func UserProfiles() (Profiles, error) {
 
 // Path returns the file of a profile, which need not exist.
 func (p Profiles) Path(name string) (string, error) {
-	if !profileName.MatchString(name) {
+	if !profileName().MatchString(name) {
 		return "", fmt.Errorf("%q is not a profile name: use up to 64 letters, digits, '.', '_' and '-', and begin with a letter or digit", name)
 	}
 	return filepath.Join(string(p), name+profileSuffix), nil
@@ -63,7 +65,7 @@ func (p Profiles) Names() ([]string, error) {
 	}
 	var names []string
 	for _, e := range entries {
-		if name, ok := strings.CutSuffix(e.Name(), profileSuffix); ok && profileName.MatchString(name) {
+		if name, ok := strings.CutSuffix(e.Name(), profileSuffix); ok && profileName().MatchString(name) {
 			names = append(names, name)
 		}
 	}
