@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,8 +17,8 @@ import (
 // errorCodeMax lies above every error code of Kafka.
 const errorCodeMax = 1000
 
-// apisByName has Kafka's names.
-func apisByName() map[string]kmsg.Key {
+// apisByName has Kafka's names. It is built once, because the start of every command asks for it several times.
+var apisByName = sync.OnceValue(func() map[string]kmsg.Key {
 	all := map[string]kmsg.Key{}
 	for key := range kmsg.Key(kmsg.MaxKey + 1) {
 		if key.Request() != nil {
@@ -25,7 +26,7 @@ func apisByName() map[string]kmsg.Key {
 		}
 	}
 	return all
-}
+})
 
 // errorsByName has Kafka's names.
 func errorsByName() map[string]*kerr.Error {
