@@ -32,7 +32,7 @@ type Remote interface {
 
 // Options of an Eraser.
 type Options struct {
-	Image    *watch.Value[*metadata.Image] // which Replicas has applied
+	Image    *watch.Value[*metadata.Image] // the latest image that Replicas has applied
 	Requests func(*metadata.Image) *erasedkeys.Registry
 	Replicas *replica.Manager
 	Logs     *logdir.Manager
@@ -41,18 +41,20 @@ type Options struct {
 	Log      *slog.Logger
 }
 
-// An Eraser is safe for concurrent use.
+// An Eraser removes erased records from the logs of one broker, and scans for those that are left. It is safe for concurrent use.
 type Eraser struct {
-	o       Options
-	ctx     context.Context
-	running sync.WaitGroup
-	erased  *watch.Value[bool] // true after the first round
+	o              Options
+	ctx            context.Context
+	running        sync.WaitGroup // the goroutines of the scans
+	firstRoundDone *watch.Value[bool]
 
+	// mu guards the two maps below.
 	mu       lock.Mutex
 	failures map[*storage.Log]*failure
 	scans    map[string]*scan
 }
 
+// A failure is the last failed attempt to erase from a log, and the time of the next attempt.
 type failure struct {
 	err     error
 	due     time.Time
@@ -63,70 +65,83 @@ const retryPauseMax = time.Minute
 
 // New returns an Eraser whose work ends with ctx.
 func New(ctx context.Context, o Options) *Eraser {
-	return &Eraser{o: o, ctx: ctx, erased: watch.New(false), failures: map[*storage.Log]*failure{}, scans: map[string]*scan{}}
+	return &Eraser{o: o, ctx: ctx, firstRoundDone: watch.New(false), failures: map[*storage.Log]*failure{}, scans: map[string]*scan{}}
 }
 
-// Run erases from each log that has a pending erasure, one at a time. It returns when the Eraser's scans have ended too.
+// Run erases from each log that has a pending erasure, one log at a time. It returns once the context and all scans have ended.
 func (e *Eraser) Run() {
 	for e.ctx.Err() == nil {
 		img, changed := e.o.Image.Watch()
 		pause := time.Hour
 		if len(e.o.Requests(img).Requests) > 0 {
-			e.round()
+			e.erasePendingLogs()
 			pause = time.Second // a log can come online without a change of the metadata
 		}
-		e.erased.Store(true)
+		e.firstRoundDone.Store(true)
 		timing.SleepOrWake(e.ctx, pause, changed)
 	}
-	e.mu.Lock() // no scan starts from here on
+	e.mu.Lock() // waits for a startScan that is under way; later ones see that the context has ended
 	defer e.running.Wait()
 	e.mu.Unlock()
 }
 
-// AwaitFirstRound waits until each log that the broker had at its start is erased or has failed to be.
+// AwaitFirstRound waits until the Eraser has tried once to erase from each log that the broker had at its start.
 func (e *Eraser) AwaitFirstRound(ctx context.Context) error {
-	_, err := e.erased.Await(ctx, func(done bool) bool { return done })
+	_, err := e.firstRoundDone.Await(ctx, func(done bool) bool { return done })
 	return err
 }
 
-// round keeps I2
-func (e *Eraser) round() {
+// erasePendingLogs makes one attempt for each log that has a pending erasure, unless the log is backing off after a failure. keeps I2
+func (e *Eraser) erasePendingLogs() {
 	pending := map[*storage.Log]bool{}
 	for _, p := range e.o.Replicas.Partitions() {
 		log := p.Log()
-		if log == nil || log.Err() != nil || !log.FilterPending() || e.ctx.Err() != nil {
+		needsErasure := log != nil && log.Err() == nil && log.FilterPending()
+		if !needsErasure || e.ctx.Err() != nil {
 			continue
 		}
 		pending[log] = true
-		last := e.failure(log)
+		last := e.lastFailure(log)
 		if time.Now().Before(last.due) {
 			continue
 		}
 		err := cleaner.ApplyFilter(e.ctx, log, e.pace(e.ctx, nil))
-		if pending[log] = err != nil; err == nil || errors.Is(err, storage.ErrCleaningAborted) || e.ctx.Err() != nil || p.Gone() {
+		if err == nil {
+			delete(pending, log)
 			continue
 		}
-		if last.err == nil {
-			e.o.Log.Error("cannot erase keys from a replica; reads leave their records out, and the erasure is retried", "partition", log.Partition().String(), "error", err)
+		interrupted := errors.Is(err, storage.ErrCleaningAborted) || e.ctx.Err() != nil || p.Gone()
+		if !interrupted {
+			e.recordFailure(log, last, err)
 		}
-		last.backoff.Max = retryPauseMax
-		last.err, last.due = err, time.Now().Add(last.backoff.Next())
-		e.mu.Lock()
-		e.failures[log] = &last
-		e.mu.Unlock()
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	maps.DeleteFunc(e.failures, func(log *storage.Log, _ *failure) bool { return !pending[log] })
 }
 
-func (e *Eraser) failure(log *storage.Log) failure {
+// recordFailure schedules the next attempt to erase from a log. It logs only the first of consecutive failures.
+func (e *Eraser) recordFailure(log *storage.Log, last failure, err error) {
+	if last.err == nil {
+		e.o.Log.Error("cannot erase keys from a replica; reads leave their records out, and the erasure is retried",
+			"partition", log.Partition().String(), "error", err)
+	}
+	last.err = err
+	last.backoff.Max = retryPauseMax
+	last.due = time.Now().Add(last.backoff.Next())
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.failures[log] = &last
+}
+
+// lastFailure returns the zero value for a log whose erasure has not failed.
+func (e *Eraser) lastFailure(log *storage.Log) failure {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return *cmp.Or(e.failures[log], &failure{})
 }
 
-// pace returns an erasedkeys.Filter.Pace that shares the cleaner's I/O limit. read may be nil.
+// pace returns an erasedkeys.Filter.Pace that shares the log cleaner's I/O limit. It adds the bytes to read, which may be nil.
 func (e *Eraser) pace(ctx context.Context, read *atomic.Int64) func(int) error {
 	const step = 256 << 10
 	unpaced := 0
@@ -134,25 +149,27 @@ func (e *Eraser) pace(ctx context.Context, read *atomic.Int64) func(int) error {
 		if read != nil {
 			read.Add(int64(bytes))
 		}
-		if unpaced += bytes; unpaced < step {
+		unpaced += bytes
+		if unpaced < step {
 			return nil
 		}
-		bytes, unpaced = unpaced, 0
-		return cmp.Or(ctx.Err(), e.o.Logs.PaceLikeCleaner(ctx, bytes))
+		due := unpaced
+		unpaced = 0
+		return cmp.Or(ctx.Err(), e.o.Logs.PaceLikeCleaner(ctx, due))
 	}
 }
 
 // A Replica is the state of one of this broker's replicas.
 type Replica struct {
 	Partition int32 `json:"partition"`
-	// End is set by the leader. All records that it has taken lie before it.
+	// End is the leader epoch and the log end offset. Only the leader sets it.
 	End *erasedkeys.Position `json:"end,omitempty"`
 	// Pending means that the replica, or for a leader the remote store, may still have erased records.
 	Pending bool   `json:"pending,omitempty"`
-	Error   string `json:"error,omitempty"` // why it is offline, or the last attempt failed
+	Error   string `json:"error,omitempty"` // why the replica is offline, or why the last attempt to erase failed
 }
 
-// replicas returns this broker's replicas of a topic, in order.
+// replicas returns this broker's replicas of a topic, ordered by partition.
 func (e *Eraser) replicas(topicID kmeta.UUID) (all []*replica.Partition) {
 	if t := e.o.Image.Load().TopicByID(topicID); t != nil {
 		for n := range t.Partitions {
@@ -167,27 +184,41 @@ func (e *Eraser) replicas(topicID kmeta.UUID) (all []*replica.Partition) {
 // State describes this broker's replicas of a topic.
 func (e *Eraser) State(ctx context.Context, topicID kmeta.UUID) (all []Replica) {
 	for _, p := range e.replicas(topicID) {
-		r, log := Replica{Partition: p.TopicPartition().Partition}, p.Log()
-		err := p.CheckReplica(-1)
-		if r.Pending = err != nil || log == nil; !r.Pending {
-			if r.Pending = log.FilterPending(); r.Pending {
-				err = e.failure(log).err
-			}
-			_, epoch := p.Leader()
-			if end := log.EndOffset(); p.CheckLeader(epoch) == nil {
-				r.End = &erasedkeys.Position{Epoch: epoch, Offset: end}
-			}
-			if set := erasedkeys.Of(log); !r.Pending && r.End != nil && set != nil && e.o.Remote != nil {
-				r.Pending, err = e.o.Remote.ErasurePending(ctx, p, set)
-			}
-		}
-		r.Error = text(err)
-		all = append(all, r)
+		all = append(all, e.replicaState(ctx, p))
 	}
 	return all
 }
 
-func text(err error) string {
+func (e *Eraser) replicaState(ctx context.Context, p *replica.Partition) Replica {
+	r := Replica{Partition: p.TopicPartition().Partition}
+	log := p.Log()
+	err := p.CheckReplica(-1)
+	if err != nil || log == nil {
+		r.Pending = true
+		r.Error = errorText(err)
+		return r
+	}
+	r.Pending = log.FilterPending()
+	if r.Pending {
+		err = e.lastFailure(log).err
+	}
+	// The end offset belongs to the epoch only if the replica still leads in that epoch after the offset was read.
+	_, epoch := p.Leader()
+	end := log.EndOffset()
+	isLeader := p.CheckLeader(epoch) == nil
+	if isLeader {
+		r.End = &erasedkeys.Position{Epoch: epoch, Offset: end}
+	}
+	set := erasedkeys.Of(log)
+	remoteMayHaveRecords := isLeader && set != nil && e.o.Remote != nil
+	if !r.Pending && remoteMayHaveRecords {
+		r.Pending, err = e.o.Remote.ErasurePending(ctx, p, set)
+	}
+	r.Error = errorText(err)
+	return r
+}
+
+func errorText(err error) string {
 	if err == nil {
 		return ""
 	}

@@ -16,25 +16,25 @@ import (
 // The operations of a Query.
 const (
 	OpList   = "list"   // lists the requests
-	OpState  = "state"  // Eraser.State, and the topic's requests that it includes
+	OpState  = "state"  // Eraser.State, and the topic's requests that this broker has applied
 	OpCount  = "count"  // Eraser.Count
 	OpVerify = "verify" // Eraser.Verify
-	OpStrays = "strays" // removes Query.Remove, and lists the directories that are no replica
+	OpStrays = "strays" // removes the directories in Query.Remove, and lists the partition directories that are not replicas
 )
 
-// A Query is the body of a request of private.EraseKey, as JSON.
+// A Query is the JSON body of a private.EraseKey request.
 type Query struct {
 	Op      string   `json:"op"`
 	TopicID [16]byte `json:"topic_id"`
-	Scan    string   `json:"scan,omitempty"` // a name that the client has chosen
+	Scan    string   `json:"scan,omitempty"` // the name of the scan, chosen by the client
 	Salt    string   `json:"salt,omitempty"`
 	Digests []byte   `json:"digests,omitempty"`
-	Remove  []string `json:"remove,omitempty"` // paths
+	Remove  []string `json:"remove,omitempty"` // the paths of stray directories
 }
 
-// An Answer is the body of its response.
+// An Answer is the JSON body of the response to a Query.
 type Answer struct {
-	Code     int16             `json:"code,omitempty"` // one of Kafka's
+	Code     int16             `json:"code,omitempty"` // a Kafka error code
 	Message  string            `json:"message,omitempty"`
 	Requests []Summary         `json:"requests,omitempty"`
 	Replicas []Replica         `json:"replicas,omitempty"`
@@ -57,20 +57,26 @@ func (e *Eraser) Answer(ctx context.Context, q Query, allowed func(topic string)
 	if q.Op == OpStrays {
 		return e.answerStrays(q.Remove, allowed), nil
 	}
-	img, topic := e.o.Image.Load(), ""
+	img := e.o.Image.Load()
+	topic := ""
 	if t := img.TopicByID(q.TopicID); t != nil {
 		topic = t.Name
 	}
 	for _, r := range e.o.Requests(img).Requests {
-		if r.TopicID == q.TopicID {
-			topic = r.Topic
+		ofTopic := r.TopicID == q.TopicID
+		if ofTopic {
+			topic = r.Topic // the request keeps the name of a deleted topic
 		}
-		if q.Op == OpState && r.TopicID == q.TopicID || q.Op == OpList && allowed(r.Topic) {
-			a.Requests = append(a.Requests, Summary{r.ID, r.Topic, r.TopicID, img.TopicByID(r.TopicID) == nil, r.Time, r.Keys()})
+		listed := (q.Op == OpState && ofTopic) || (q.Op == OpList && allowed(r.Topic))
+		if listed {
+			deleted := img.TopicByID(r.TopicID) == nil
+			summary := Summary{ID: r.ID, Topic: r.Topic, TopicID: r.TopicID, TopicDeleted: deleted, Time: r.Time, Keys: r.Keys()}
+			a.Requests = append(a.Requests, summary)
 		}
 	}
 	const nameMax = 64
-	switch request := (&erasedkeys.Request{TopicID: q.TopicID, Salt: q.Salt, Digests: q.Digests}); {
+	request := &erasedkeys.Request{TopicID: q.TopicID, Salt: q.Salt, Digests: q.Digests}
+	switch {
 	case q.Op == OpList:
 	case topic == "":
 		err = fmt.Errorf("no topic has the id %s: %w", kmeta.UUID(q.TopicID), kerr.UnknownTopicID)
@@ -95,5 +101,5 @@ func (e *Eraser) answerStrays(remove []string, allowed func(topic string) bool) 
 	}
 	all, err := e.o.Strays.List()
 	all = slices.DeleteFunc(all, func(d stray.Directory) bool { return !allowed(d.Topic) })
-	return Answer{Strays: all, Message: text(errors.Join(failed, err))}
+	return Answer{Strays: all, Message: errorText(errors.Join(failed, err))}
 }

@@ -26,19 +26,22 @@ type Client interface {
 	Topic(ctx context.Context, name string) (*kmsg.MetadataResponseTopic, error)
 	TopicNames(context.Context) ([]string, error)
 	AlterConfigs(context.Context, *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error)
-	// Ask sends the body of a request of private.EraseKey to a broker, and returns that of the response.
+	// Ask sends the body of a private.EraseKey request to a broker, and returns the body of the response.
 	Ask(ctx context.Context, broker kmsg.DescribeClusterResponseBroker, body []byte) ([]byte, error)
 }
 
 // Options of a Cluster.
 type Options struct {
 	Client
-	// Patience is how long Submit tries again while leaders change.
+	// Patience is how long Submit retries while partition leaders change.
 	Patience time.Duration
-	// Progress gets a line about the work under way, and "" when that has ended. Lost gets each broker that cannot be checked, once.
-	Progress, Lost func(text string)
-	// Pause, unless zero, is when Count and Report return an *Unfinished. Resume is the one that the last call returned.
-	Pause  time.Time
+	// Progress receives a line about the work under way, and "" when that work has ended.
+	Progress func(text string)
+	// Lost receives one message for each broker that cannot be checked.
+	Lost func(text string)
+	// Pause is the time after which Count and Report stop waiting, and return an *Unfinished. Zero means never.
+	Pause time.Time
+	// Resume is the *Unfinished that the previous call returned, if any.
 	Resume *Unfinished
 }
 
@@ -47,33 +50,32 @@ type Unfinished struct {
 	Progress string                 `json:"progress"`
 	Scan     string                 `json:"scan"`
 	Answers  map[int32]erase.Answer `json:"answers"`
-	Retry    bool                   `json:"retry"` // it is not the first scan
+	Retry    bool                   `json:"retry"` // the paused scan is already the second attempt
 }
 
 func (u *Unfinished) Error() string { return "paused: " + u.Progress }
 
-// A Cluster is what one command or request knows of the brokers: which of them are lost, and where a paused scan goes on.
+// A Cluster is what one command or console request knows of the brokers: which of them are lost, and where a paused scan resumes.
+// A broker is lost if it is fenced or has failed to answer.
 type Cluster struct {
 	Options
-	id string
-	// brokers are all that are registered, by id.
-	brokers []*broker
-	named   map[int32]bool // by SayLost
-	retry   bool
+	id           string
+	brokers      []*broker      // all registered brokers, ordered by id
+	reportedLost map[int32]bool // the brokers that SayLost has reported
+	isRetry      bool           // the current scan is the second attempt
 }
 
-// A broker that is lost is not asked again, until the next refresh.
 type broker struct {
 	id          int32
 	description kmsg.DescribeClusterResponseBroker
-	lost        error
+	lost        error // if set, the broker is not asked again until the next refresh
 }
 
 const (
-	// answerWait is a little more than a broker holds a question about a running scan.
+	// answerWait is a little longer than a broker delays its answer to a query about a running scan.
 	answerWait = 1500 * time.Millisecond
 	pollPause  = 200 * time.Millisecond
-	// failureGrace is how long a replica may fail, or a broker lack the request, before it is no longer waited for.
+	// failureGrace is how long the client waits for a replica whose erasure fails, or for a broker that lacks the request.
 	failureGrace = 10 * time.Second
 )
 
@@ -82,9 +84,9 @@ var errDown = errors.New("it is down")
 // ErrScanTimeout means that a scan has passed its deadline.
 var ErrScanTimeout = errors.New("the scan did not end in time")
 
-// Connect finds the brokers.
+// Connect lists the cluster's brokers.
 func Connect(ctx context.Context, o Options) (*Cluster, error) {
-	c := &Cluster{Options: o, named: map[int32]bool{}, retry: o.Resume != nil && o.Resume.Retry}
+	c := &Cluster{Options: o, reportedLost: map[int32]bool{}, isRetry: o.Resume != nil && o.Resume.Retry}
 	return c, c.refresh(ctx)
 }
 
@@ -93,30 +95,43 @@ func (c *Cluster) refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.id, c.brokers = resp.ClusterID, nil
+	c.id = resp.ClusterID
+	c.brokers = nil
 	for _, b := range resp.Brokers {
 		added := &broker{id: b.NodeID, description: b}
-		if c.brokers = append(c.brokers, added); b.IsFenced {
+		if b.IsFenced {
 			added.lost = errDown
 		}
+		c.brokers = append(c.brokers, added)
 	}
 	slices.SortFunc(c.brokers, func(a, b *broker) int { return cmp.Compare(a.id, b.id) })
 	return nil
 }
 
-// SayLost names the brokers that are down, each once.
+// broker returns the registered broker with the given id, or nil.
+func (c *Cluster) broker(id int32) *broker {
+	for _, b := range c.brokers {
+		if b.id == id {
+			return b
+		}
+	}
+	return nil
+}
+
+// SayLost reports each lost broker to Options.Lost, once.
 func (c *Cluster) SayLost() {
 	for _, b := range c.brokers {
-		if b.lost != nil && !c.named[b.id] {
-			c.named[b.id] = true
-			c.Lost(fmt.Sprintf("Broker %d cannot be checked: %v. It erases its replicas when it is back, before it serves them.", b.id, b.lost))
+		if b.lost != nil && !c.reportedLost[b.id] {
+			c.reportedLost[b.id] = true
+			c.Lost(fmt.Sprintf("Broker %d cannot be checked: %v. It erases its replicas when it is back, before it serves them.",
+				b.id, b.lost))
 		}
 	}
 }
 
-func (c *Cluster) pauses() bool { return !c.Pause.IsZero() && time.Now().After(c.Pause) }
+func (c *Cluster) mustPause() bool { return !c.Pause.IsZero() && time.Now().After(c.Pause) }
 
-// A Refusal is a broker's error code with its own words.
+// A Refusal is a Kafka error code together with a message that explains it.
 type Refusal struct {
 	text string
 	code error
@@ -131,14 +146,15 @@ func (c *Cluster) ask(ctx context.Context, b *broker, q erase.Query) (a erase.An
 		return a, err
 	}
 	var answer []byte
-	for range 2 { // the first connection may be from before a restart
+	for range 2 { // the first attempt may use a connection from before the broker restarted
 		if answer, err = c.Ask(ctx, b.description, body); err == nil {
 			break
 		}
 	}
 	if err != nil && ctx.Err() != nil {
 		return a, errDown
-	} else if err != nil {
+	}
+	if err != nil {
 		return a, fmt.Errorf("it does not answer, or runs Apache Kafka or an older Quire (%v)", err)
 	}
 	if err := json.Unmarshal(answer, &a); err != nil {
@@ -153,9 +169,11 @@ func (c *Cluster) ask(ctx context.Context, b *broker, q erase.Query) (a erase.An
 // scan runs a scan on all brokers, and returns the results of those that finished it.
 func (c *Cluster) scan(ctx context.Context, q erase.Query, deadline time.Time) (map[int32]erase.Answer, error) {
 	results := map[int32]erase.Answer{}
-	if q.Scan = rand.Text(); c.Resume != nil && c.Resume.Scan != "" {
+	q.Scan = rand.Text()
+	if c.Resume != nil && c.Resume.Scan != "" {
 		maps.Copy(results, c.Resume.Answers)
-		q.Scan, c.Resume = c.Resume.Scan, nil
+		q.Scan = c.Resume.Scan
+		c.Resume = nil
 	}
 	defer c.Progress("")
 	for {
@@ -164,26 +182,30 @@ func (c *Cluster) scan(ctx context.Context, q erase.Query, deadline time.Time) (
 			return nil, err
 		}
 		maps.Copy(results, answers)
-		done, read := true, int64(0)
+		done := true
+		var bytesRead int64
 		for _, b := range c.brokers {
-			if read += results[b.id].Bytes; b.lost == nil && !results[b.id].Done {
+			bytesRead += results[b.id].Bytes
+			if b.lost == nil && !results[b.id].Done {
 				done = false
 			}
 		}
-		switch progress := "Scanned " + units.FormatSize(read); {
+		progress := "Scanned " + units.FormatSize(bytesRead)
+		switch {
 		case done:
 			return results, nil
 		case time.Now().After(deadline):
 			return nil, ErrScanTimeout
-		case c.pauses():
-			return nil, &Unfinished{progress, q.Scan, results, c.retry}
+		case c.mustPause():
+			return nil, &Unfinished{Progress: progress, Scan: q.Scan, Answers: results, Retry: c.isRetry}
 		default:
 			c.Progress(progress)
 		}
 	}
 }
 
-// askAll asks the brokers that are not lost, and loses those that fail. A Refusal is returned if retrying cannot help.
+// askAll sends a query to each broker that is not lost, except those whose answer in skip is already Done.
+// It marks a broker that does not answer as lost. If a broker returns an error code, askAll fails with that Refusal.
 func (c *Cluster) askAll(ctx context.Context, q erase.Query, skip map[int32]erase.Answer) (map[int32]erase.Answer, error) {
 	var asked []int32
 	for _, b := range c.brokers {
@@ -213,8 +235,8 @@ func (c *Cluster) askAll(ctx context.Context, q erase.Query, skip map[int32]eras
 	return byID, nil
 }
 
-// askUnlessFenced asks all the brokers at once. It cancels the questions to those that get fenced, since a paused or cut-off broker
-// never answers.
+// askUnlessFenced asks all the brokers at once. It cancels the request to a broker that gets fenced meanwhile,
+// since a paused or unreachable broker never answers.
 func askUnlessFenced[T any](
 	ctx context.Context, c *Cluster, brokers []int32, ask func(context.Context, int32) (T, error),
 ) []scatter.Answer[int32, T] {
@@ -222,7 +244,8 @@ func askUnlessFenced[T any](
 	for _, id := range brokers {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		contexts[id], cancels[id] = ctx, cancel
+		contexts[id] = ctx
+		cancels[id] = cancel
 	}
 	pending := scatter.Ask(brokers, len(brokers), func(id int32) (T, error) { return ask(contexts[id], id) })
 	done := make(chan []scatter.Answer[int32, T])
@@ -233,7 +256,7 @@ func askUnlessFenced[T any](
 			return answers
 		case <-time.After(answerWait):
 		}
-		if resp, err := c.Describe(ctx); err == nil { // otherwise the requests time out
+		if resp, err := c.Describe(ctx); err == nil { // without the list of brokers, the requests end by their timeout
 			for _, b := range resp.Brokers {
 				if cancel := cancels[b.NodeID]; b.IsFenced && cancel != nil {
 					cancel()
@@ -262,7 +285,10 @@ func (c *Cluster) Change(ctx context.Context, topic string, configs map[string]s
 	for name, value := range configs {
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
 	}
-	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}, ValidateOnly: validateOnly}
+	req := &kmsg.IncrementalAlterConfigsRequest{
+		Resources:    []kmsg.IncrementalAlterConfigsRequestResource{resource},
+		ValidateOnly: validateOnly,
+	}
 	resp, err := c.AlterConfigs(ctx, req)
 	if err != nil {
 		return err

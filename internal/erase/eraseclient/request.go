@@ -19,7 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// NewRequest returns a request for keys of a topic, once the controller has said that it would accept it. keeps I1
+// NewRequest builds a request to erase keys from a topic, and has the controller validate it without storing it. keeps I1
 func (c *Cluster) NewRequest(ctx context.Context, topic string, keys [][]byte) (*erasedkeys.Request, error) {
 	t, err := c.Topic(ctx, topic)
 	if err != nil {
@@ -33,7 +33,7 @@ func (c *Cluster) NewRequest(ctx context.Context, topic string, keys [][]byte) (
 	return r, c.Submit(ctx, r, true)
 }
 
-// Submit sets the request's ends, and sends it to the controller. keeps I3
+// Submit sets the request's end positions to the current ends of the partitions, and sends the request to the controller. keeps I3
 func (c *Cluster) Submit(ctx context.Context, r *erasedkeys.Request, validateOnly bool) error {
 	return client.Retry{Every: pollPause, Until: time.Now().Add(c.Patience)}.Do(ctx, func() error {
 		err := cmp.Or(c.refresh(ctx), c.findEnds(ctx, r, validateOnly))
@@ -45,7 +45,8 @@ func (c *Cluster) Submit(ctx context.Context, r *erasedkeys.Request, validateOnl
 			}
 			err = c.Change(ctx, r.Topic, configs, validateOnly)
 			_, refused := errors.AsType[Refusal](err)
-			if !validateOnly && err != nil && (!refused || errors.Is(err, kerr.RequestTimedOut)) {
+			outcomeUnknown := err != nil && (!refused || errors.Is(err, kerr.RequestTimedOut))
+			if outcomeUnknown && !validateOnly {
 				return fmt.Errorf("%w; request %s may have been stored: check with quire erase status", err, r.ID)
 			}
 		}
@@ -56,7 +57,8 @@ func (c *Cluster) Submit(ctx context.Context, r *erasedkeys.Request, validateOnl
 	})
 }
 
-// findEnds asks the leaders where their logs end. A partition without a leader has no record in its current epoch.
+// findEnds sets r.Ends by asking the leaders for their log end offsets. A partition without a leader has no record in its current
+// leader epoch, so that epoch alone is its end. With epochsOnly, no leader is asked.
 func (c *Cluster) findEnds(ctx context.Context, r *erasedkeys.Request, epochsOnly bool) error {
 	t, err := c.Topic(ctx, r.Topic)
 	if err != nil {
@@ -76,26 +78,31 @@ func (c *Cluster) findEnds(ctx context.Context, r *erasedkeys.Request, epochsOnl
 	known := map[int32]bool{}
 	for _, a := range answers {
 		for _, s := range a.Replicas {
-			if s.End != nil && int(s.Partition) < len(r.Ends) && s.End.Epoch == r.Ends[s.Partition].Epoch {
-				r.Ends[s.Partition], known[s.Partition] = *s.End, true
+			inCurrentEpoch := s.End != nil && int(s.Partition) < len(r.Ends) && s.End.Epoch == r.Ends[s.Partition].Epoch
+			if inCurrentEpoch {
+				r.Ends[s.Partition] = *s.End
+				known[s.Partition] = true
 			}
 		}
 	}
 	for _, p := range t.Partitions {
-		if !known[p.Partition] && (p.Leader >= 0 || p.LeaderEpoch < 0) {
-			return Refusal{fmt.Sprintf("the leader of %s-%d does not tell where its log ends; nothing was erased", r.Topic, p.Partition), kerr.FencedLeaderEpoch}
+		epochIsEnough := p.Leader < 0 && p.LeaderEpoch >= 0
+		if !known[p.Partition] && !epochIsEnough {
+			text := fmt.Sprintf("the leader of %s-%d does not tell where its log ends; nothing was erased", r.Topic, p.Partition)
+			return Refusal{text, kerr.FencedLeaderEpoch}
 		}
 	}
 	return nil
 }
 
-// Count returns what the leaders have found, and the number of partitions. It asks again after an election.
+// Count has the leaders count the records with r's keys. It returns their results by partition, and the number of partitions.
+// If a partition has a leader and was not counted, as after an election, Count scans again.
 func (c *Cluster) Count(
 	ctx context.Context, r *erasedkeys.Request, deadline time.Time,
 ) (counted map[int32]erase.Copy, partitions int, _ error) {
 	counted = map[int32]erase.Copy{}
-	resumedRetry := c.retry
-	defer func() { c.retry = false }()
+	resumedRetry := c.isRetry
+	defer func() { c.isRetry = false }()
 	var giveUp time.Time
 	err := client.Retry{Every: pollPause}.Do(ctx, func() error {
 		answers, err := c.scan(ctx, erase.Query{Op: erase.OpCount, TopicID: r.TopicID, Salt: r.Salt, Digests: r.Digests}, deadline)
@@ -103,9 +110,9 @@ func (c *Cluster) Count(
 			return err
 		}
 		for _, a := range answers {
-			for _, c := range a.Copies {
-				if known, ok := counted[c.Partition]; !ok || known.Error != "" {
-					counted[c.Partition] = c
+			for _, found := range a.Copies {
+				if known, ok := counted[found.Partition]; !ok || known.Error != "" {
+					counted[found.Partition] = found
 				}
 			}
 		}
@@ -117,12 +124,13 @@ func (c *Cluster) Count(
 		if giveUp.IsZero() {
 			giveUp = time.Now().Add(min(failureGrace, time.Until(deadline)))
 		}
-		partitions, c.retry = len(t.Partitions), true
-		leaderIsMissing := slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+		partitions = len(t.Partitions)
+		c.isRetry = true
+		uncounted := slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
 			_, ok := counted[p.Partition]
 			return !ok && p.Leader >= 0
 		})
-		if resumedRetry || time.Now().After(giveUp) || !leaderIsMissing {
+		if resumedRetry || time.Now().After(giveUp) || !uncounted {
 			return nil
 		}
 		return cmp.Or(c.refresh(ctx), client.Transientf("a leader has not counted its partition"))

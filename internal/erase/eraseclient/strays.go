@@ -14,7 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/replica/stray"
 )
 
-// BrokerStrays are a broker's directories that hold records and are no replica.
+// BrokerStrays are the directories of one broker that hold records but are not replicas.
 type BrokerStrays struct {
 	Broker      int32             `json:"broker"`
 	Directories []stray.Directory `json:"directories"`
@@ -22,29 +22,29 @@ type BrokerStrays struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// Strays lists those of the given brokers, or of all if there is none. It waits for the answers up to timeout.
+// Strays lists the stray directories of the given brokers, or of all brokers if ids is empty. It waits up to timeout for the answers.
 func (c *Cluster) Strays(ctx context.Context, ids []int32, timeout time.Duration) ([]BrokerStrays, error) {
 	for _, id := range ids {
 		if c.broker(id) == nil {
 			return nil, fmt.Errorf("the cluster has no broker %d", id)
 		}
 	}
-	nothing := map[int32][]string{}
+	removeNothing := map[int32][]string{}
 	for _, b := range c.brokers {
 		if len(ids) == 0 || slices.Contains(ids, b.id) {
-			nothing[b.id] = nil
+			removeNothing[b.id] = nil
 		}
 	}
-	return c.RemoveStrays(ctx, nothing, timeout), nil
+	return c.RemoveStrays(ctx, removeNothing, timeout), nil
 }
 
-// RemoveStrays removes directories that Strays has listed, by broker, and returns what those brokers have afterwards.
+// RemoveStrays removes directories that Strays has listed. paths has them by broker. It returns the strays that those brokers have left.
 func (c *Cluster) RemoveStrays(ctx context.Context, paths map[int32][]string, timeout time.Duration) []BrokerStrays {
 	timeout = max(timeout, answerWait)
 	ask := func(ctx context.Context, id int32) (BrokerStrays, error) {
 		ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it did not answer within %v", timeout))
 		defer cancel()
-		return c.askStrays(ctx, c.broker(id), paths[id]), nil // the result has the broker's error
+		return c.askStrays(ctx, c.broker(id), paths[id]), nil // a failure is in BrokerStrays.Problem
 	}
 	all := []BrokerStrays{}
 	for _, got := range askUnlessFenced(ctx, c, slices.Sorted(maps.Keys(paths)), ask) {
@@ -61,23 +61,15 @@ func (c *Cluster) askStrays(ctx context.Context, b *broker, remove []string) Bro
 	}
 	a, err := c.ask(ctx, b, erase.Query{Op: erase.OpStrays, Remove: remove})
 	switch {
-	case errors.Is(err, kerr.UnknownTopicID): // its answer to an operation that it does not know
+	case errors.Is(err, kerr.UnknownTopicID): // an older broker looks for the topic before it checks the operation
 		result.Problem = "it runs an older Quire"
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 		result.Problem = context.Cause(ctx).Error()
 	case err != nil:
 		result.Problem = err.Error()
 	default:
-		result.Directories, result.Problem = append(result.Directories, a.Strays...), a.Message
+		result.Directories = append(result.Directories, a.Strays...)
+		result.Problem = a.Message
 	}
 	return result
-}
-
-func (c *Cluster) broker(id int32) *broker {
-	for _, b := range c.brokers {
-		if b.id == id {
-			return b
-		}
-	}
-	return nil
 }

@@ -6,6 +6,8 @@
 //	I3  a batch keeps its offsets, leader epoch, producer and sequence numbers, even if no record is left in it
 //	I4  every other record keeps its offset, timestamp, key, value and headers; control batches are never changed
 //	I5  a batch that cannot be decoded is left as it is, and a scan reports it
+//
+// The package runs no goroutines.
 package erasedkeys
 
 import "github.com/quire-log/quire/internal/record"

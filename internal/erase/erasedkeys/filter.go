@@ -18,9 +18,9 @@ const decompressMax = 256 << 20
 type Filter struct {
 	// Found, if not nil, is called by Count and CountFile for each erased record.
 	Found func(Digest, Offset)
-	// Pace, if not nil, is called with the bytes of each batch of a file. Its error ends the scan.
+	// Pace, if not nil, is called with the size of each batch that is read from a file. If it returns an error, the reading ends.
 	Pace func(bytes int) error
-	// Fault is about the first batch whose records could not be decoded or rewritten. keeps I5
+	// Fault is the error of the first batch whose records could not be decoded or rewritten. keeps I5
 	Fault error
 	// Next is the offset after the last batch that CountFile has read.
 	Next Offset
@@ -36,9 +36,10 @@ func (s *Set) Filter(partition int32) *Filter { return &Filter{set: s, partition
 
 func positionOf(e record.Entry) Position { return Position{e.LeaderEpoch(), e.BaseOffset()} }
 
-// past reports whether neither this batch nor a later one is covered.
-func (f *Filter) past(e record.Entry) bool { return !f.set.Covers(f.partition, positionOf(e)) }
+// pastEnd reports whether a batch lies beyond the end positions of all requests. Then so do all later batches.
+func (f *Filter) pastEnd(e record.Entry) bool { return !f.set.Covers(f.partition, positionOf(e)) }
 
+// erases reports whether a request erases a key from the batch at a position, and if so returns the key's digest.
 func (f *Filter) erases(x *index, at Position, key []byte) (d Digest, _ bool) {
 	if key == nil {
 		return d, false
@@ -54,45 +55,49 @@ func (f *Filter) erases(x *index, at Position, key []byte) (d Digest, _ bool) {
 	return d, false
 }
 
-func (f *Filter) note(e record.Entry, err error) {
+func (f *Filter) recordFault(e record.Entry, err error) {
 	if err != nil && f.Fault == nil {
 		f.Fault = fmt.Errorf("the batch that ends at offset %d cannot be read or rewritten: %w", e.LastOffset(), err)
 	}
 }
 
-// Count returns how many records of a batch are erased. The caller has checked its CRC.
+// Count returns how many records of a batch are erased. The caller must have checked the batch's CRC.
 func (f *Filter) Count(e record.Entry) (n int) {
-	if f.past(e) || e.Magic() == 2 && e.Batch().IsControl() {
+	if f.pastEnd(e) || (e.Magic() == 2 && e.Batch().IsControl()) {
 		return 0
 	}
 	x, at := f.set.index(), positionOf(e)
-	look := func(key []byte, offset Offset) {
-		if d, erased := f.erases(x, at, key); erased {
-			if n++; f.Found != nil {
-				f.Found(d, offset)
-			}
+	countRecord := func(key []byte, offset Offset) {
+		d, erased := f.erases(x, at, key)
+		if !erased {
+			return
+		}
+		n++
+		if f.Found != nil {
+			f.Found(d, offset)
 		}
 	}
 	if e.Magic() < 2 {
 		err := f.reader.ResetEntry(e, decompressMax)
 		for err == nil && f.reader.Next() {
-			look(f.reader.Record().Key, f.reader.Record().Offset)
+			countRecord(f.reader.Record().Key, f.reader.Record().Offset)
 		}
-		f.note(e, cmp.Or(err, f.reader.Err()))
+		f.recordFault(e, cmp.Or(err, f.reader.Err()))
 		return n
 	}
 	defer f.scanner.Close()
 	err := f.scanner.Reset(e.Batch(), decompressMax)
 	for err == nil && f.scanner.Next() {
-		look(f.scanner.Key(), f.scanner.Offset())
+		countRecord(f.scanner.Key(), f.scanner.Offset())
 	}
-	f.note(e, f.scanner.Err())
+	f.recordFault(e, f.scanner.Err())
 	return n
 }
 
-// without returns a batch without its erased records, or nil if it stays as it is. keeps I3, I4
-func (f *Filter) without(e record.Entry) (rebuilt []byte, removed int) {
-	if removed = f.Count(e); removed == 0 {
+// removeErased returns a copy of a batch without its erased records, or nil if the batch stays as it is. keeps I3, I4
+func (f *Filter) removeErased(e record.Entry) (rebuilt []byte, removed int) {
+	removed = f.Count(e)
+	if removed == 0 {
 		return nil, 0
 	}
 	x, at := f.set.index(), positionOf(e)
@@ -111,12 +116,14 @@ func (f *Filter) without(e record.Entry) (rebuilt []byte, removed int) {
 		if err = f.scanner.Reset(e.Batch(), decompressMax); err == nil {
 			rebuilt, err = f.scanner.Rewrite(nil, false, 0, func(s *record.Scanner) bool { return keeps(s.Key()) })
 		}
-		// Under retention.exact a header may hold the time of the append instead of that of its records.
+		// With retention.exact, the old header may hold the time of the append instead of the records' largest timestamp.
+		// The new header must not get a later timestamp than the old one, or none.
 		if b := record.Batch(rebuilt); err == nil && (b.MaxTimestamp() > e.MaxTimestamp() || b.MaxTimestamp() < 0) {
 			b.SetMaxTimestamp(e.MaxTimestamp(), e.IsLogAppendTime())
 		}
 	}
-	if f.note(e, err); err != nil {
+	if err != nil {
+		f.recordFault(e, err)
 		return nil, 0
 	}
 	return rebuilt, removed
@@ -128,14 +135,17 @@ func (f *Filter) rebuildLegacy(e record.Entry, keeps func(key []byte) bool) ([]b
 		return nil, err
 	}
 	b := record.NewBuilder()
-	b.BaseOffset, b.LeaderEpoch, b.Codec = e.LastOffset(), -1, e.Codec()
+	b.BaseOffset = e.LastOffset()
+	b.LeaderEpoch = -1
+	b.Codec = e.Codec()
 	if e.IsLogAppendTime() {
 		b.Attributes = record.AttrLogAppendTime
 	}
 	var kept []record.Record
 	for f.reader.Next() {
 		r := f.reader.Record()
-		if b.BaseOffset = min(b.BaseOffset, r.Offset); keeps(r.Key) {
+		b.BaseOffset = min(b.BaseOffset, r.Offset)
+		if keeps(r.Key) {
 			kept = append(kept, *r)
 		}
 	}
@@ -143,7 +153,8 @@ func (f *Filter) rebuildLegacy(e record.Entry, keeps func(key []byte) bool) ([]b
 	slices.SortStableFunc(kept, func(a, b record.Record) int { return cmp.Compare(a.Offset, b.Offset) })
 	empty := len(kept) == 0
 	if empty {
-		kept = []record.Record{{Offset: b.BaseOffset, Timestamp: e.MaxTimestamp()}} // it only gives the header its fields
+		// The builder needs one record to fill in the header. AppendEmpty removes that record below.
+		kept = []record.Record{{Offset: b.BaseOffset, Timestamp: e.MaxTimestamp()}}
 	}
 	for _, r := range kept {
 		b.AddAt(int32(r.Offset-b.BaseOffset), r)
@@ -156,18 +167,20 @@ func (f *Filter) rebuildLegacy(e record.Entry, keeps func(key []byte) bool) ([]b
 }
 
 // Batches returns batches without their erased records, and whether there were any. It does not change its argument.
-// Corrupt batches and a partial last one stay, so that their reader finds what it would have found.
+// Corrupt batches and a partial last batch are left in place, so that the reader still notices them.
 func (f *Filter) Batches(batches []byte) (_ []byte, changed bool) {
 	var out []byte
 	pos, copied := 0, 0
 	for {
 		e, err := record.FirstEntry(batches[pos:])
-		if err != nil || f.past(e) {
+		if err != nil || f.pastEnd(e) {
 			break
 		}
 		if e.Check() == nil {
-			if rebuilt, _ := f.without(e); rebuilt != nil {
-				out, copied = append(append(out, batches[copied:pos]...), rebuilt...), pos+len(e)
+			if rebuilt, _ := f.removeErased(e); rebuilt != nil {
+				out = append(out, batches[copied:pos]...)
+				out = append(out, rebuilt...)
+				copied = pos + len(e)
 			}
 		}
 		pos += len(e)
@@ -180,7 +193,7 @@ func (f *Filter) Batches(batches []byte) (_ []byte, changed bool) {
 
 var errStop = errors.New("the walk was stopped")
 
-// walk calls each with the valid batches of a file, until it returns false or an error.
+// walk calls each for every batch of a file, until each returns false or an error. A corrupt batch ends the walk with a CorruptError.
 func (f *Filter) walk(file io.ReaderAt, size int64, each func(record.Entry) (more bool, _ error)) error {
 	var failed error
 	pos, fault, err := batchfile.Walk(file, size, func(_ int64, e record.Entry) error {
@@ -208,17 +221,19 @@ func (f *Filter) walk(file io.ReaderAt, size int64, each func(record.Entry) (mor
 // CountFile returns how many records of a segment are erased.
 func (f *Filter) CountFile(file io.ReaderAt, size int64) (n int64, _ error) {
 	err := f.walk(file, size, func(e record.Entry) (bool, error) {
-		n, f.Next = n+int64(f.Count(e)), e.LastOffset()+1
-		return !f.past(e), nil
+		n += int64(f.Count(e))
+		f.Next = e.LastOffset() + 1
+		return !f.pastEnd(e), nil
 	})
 	return n, err
 }
 
-// CopyFile passes each batch of a segment to write, without its erased records. It returns their number.
+// CopyFile passes each batch of a segment to write, without its erased records. It returns the number of records that it removed.
 func (f *Filter) CopyFile(file io.ReaderAt, size int64, write func(batch []byte) error) (n int64, _ error) {
 	err := f.walk(file, size, func(e record.Entry) (bool, error) {
-		if rebuilt, removed := f.without(e); rebuilt != nil {
-			e, n = rebuilt, n+int64(removed)
+		if rebuilt, removed := f.removeErased(e); rebuilt != nil {
+			e = rebuilt
+			n += int64(removed)
 		}
 		return true, write(e)
 	})

@@ -2,7 +2,7 @@ package erasedkeys
 
 import "github.com/quire-log/quire/internal/storage"
 
-// This file is the whole interface to the log: a Set is the storage.BatchFilter of its config.
+// A Set implements storage.BatchFilter. That is all that a log knows about erasing.
 
 // BatchFilter returns s for storage.Config.Filter. It is nil for the empty set.
 func (s *Set) BatchFilter() storage.BatchFilter {
@@ -18,17 +18,17 @@ func Of(l *storage.Log) *Set {
 	return set
 }
 
-// Reaches is Covers.
+// Reaches implements storage.BatchFilter by Covers.
 func (s *Set) Reaches(partition int32, epoch Epoch, offset Offset) bool {
 	return s.Covers(partition, Position{epoch, offset})
 }
 
-// Apply is Filter.Batches.
+// Apply implements storage.BatchFilter by Filter.Batches.
 func (s *Set) Apply(partition int32, batches []byte) (_ []byte, changed bool) {
 	return s.Filter(partition).Batches(batches)
 }
 
-// Files returns a Filter with that Pace.
+// Files implements storage.BatchFilter. It returns a Filter whose Pace is pace.
 func (s *Set) Files(partition int32, pace func(bytes int) error) storage.FileFilter {
 	f := s.Filter(partition)
 	f.Pace = pace

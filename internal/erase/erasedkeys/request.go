@@ -15,14 +15,14 @@ import (
 const (
 	// KeysMax bounds the keys of one request.
 	KeysMax = 50_000
-	// DigestSize is the bytes of a Digest.
+	// DigestSize is the size of a Digest in bytes.
 	DigestSize = 16
-	// partBytes is below Kafka's limit for the value of a config.
+	// partBytes is the most JSON that one config holds. It is below Kafka's limit for the value of a config.
 	partBytes = 30_000
 	version   = 1
 )
 
-// A Digest stands for a key.
+// A Digest is the salted hash of a key. Requests hold digests so that they do not reveal the erased keys.
 type Digest [DigestSize]byte
 
 // DigestOf returns the start of the SHA-256 of the salt and the key. keeps I1
@@ -39,7 +39,10 @@ type Position struct {
 }
 
 func (p Position) before(end Position) bool {
-	return p.Epoch < end.Epoch || p.Epoch == end.Epoch && p.Offset < end.Offset
+	if p.Epoch != end.Epoch {
+		return p.Epoch < end.Epoch
+	}
+	return p.Offset < end.Offset
 }
 
 // A Request asks to erase keys from one topic. It is immutable.
@@ -51,10 +54,10 @@ type Request struct {
 	Time    int64      `json:"time"` // ms
 	Salt    string     `json:"salt"`
 	Ends    []Position `json:"ends"`    // by partition; nil covers every batch
-	Digests []byte     `json:"digests"` // one after the other
+	Digests []byte     `json:"digests"` // concatenated
 }
 
-// Keys is the number of its keys.
+// Keys returns the number of keys in the request.
 func (r *Request) Keys() int { return len(r.Digests) / DigestSize }
 
 // Unbounded returns a copy that covers every batch.
@@ -63,12 +66,16 @@ func (r Request) Unbounded() *Request {
 	return &r
 }
 
-// covers reports whether a batch that begins at a position is covered. Message formats 0 and 1 have the epoch -1. keeps I2
+// covers reports whether the request applies to a batch that begins at a position.
+// Messages of formats 0 and 1 have the leader epoch -1. keeps I2
 func (r *Request) covers(partition int32, at Position) bool {
-	return r.Ends == nil || int(partition) < len(r.Ends) && at.before(r.Ends[partition])
+	if r.Ends == nil {
+		return true
+	}
+	return int(partition) < len(r.Ends) && at.before(r.Ends[partition])
 }
 
-// Configs returns the request as the configs PREFIXID.0, PREFIXID.1 and so on. Their values, joined, are its JSON.
+// Configs encodes the request as configs named <prefix><ID>.0, <prefix><ID>.1 and so on. Their joined values are the request's JSON.
 func (r Request) Configs(prefix string) (map[string]string, error) {
 	r.Version = version
 	text, err := json.Marshal(r)
@@ -79,8 +86,8 @@ func (r Request) Configs(prefix string) (map[string]string, error) {
 	return configs, err
 }
 
-// StoredBytes returns the size of all requests among configs, and of those for a topic name. It does not decode them:
-// Configs puts the topic near the start of the first part.
+// StoredBytes returns the size of all requests among configs, and the size of those for one topic name. It need not decode the
+// requests, because Configs puts the topic near the start of the first part.
 func StoredBytes(prefix string, configs map[string]string, topic string) (all, ofTopic int) {
 	start := fmt.Sprintf(`{"version":%d,"topic":%q,`, version, topic)
 	for key, value := range configs {
@@ -99,7 +106,7 @@ func StoredBytes(prefix string, configs map[string]string, topic string) (all, o
 
 var validID = regexp.MustCompile(`^[0-9a-z-]{1,40}$`)
 
-// Parse returns the requests among configs, oldest first. The error names those that it left out.
+// Parse returns the requests among configs, oldest first. It skips invalid requests, and names them in the error.
 func Parse(prefix string, configs map[string]string) (requests []*Request, _ error) {
 	ids := map[string]bool{}
 	for key := range configs {

@@ -53,7 +53,7 @@ func newIndex(requests []*Request) *index {
 	return x
 }
 
-// Fingerprint names the set. It is "" for the empty one.
+// Fingerprint returns a hash of the ids of the set's requests, or "" for the empty set.
 func (s *Set) Fingerprint() string {
 	if s == nil {
 		return ""
@@ -85,9 +85,13 @@ func (s *Set) Covers(partition int32, at Position) bool {
 	return false
 }
 
-// MayCover is Covers for a segment whose first batch has the given epoch or an earlier one.
+// MayCover reports whether a request may cover a batch of a segment. It is for a segment whose first leader epoch is not known
+// exactly: the first batch has first.Offset, and first.Epoch or an earlier epoch.
 func (s *Set) MayCover(partition int32, first Position) bool {
-	return s.Covers(partition, first) || s != nil && slices.ContainsFunc(s.requests, func(r *Request) bool {
+	if s == nil {
+		return false
+	}
+	return s.Covers(partition, first) || slices.ContainsFunc(s.requests, func(r *Request) bool {
 		return int(partition) < len(r.Ends) && first.Offset < r.Ends[partition].Offset
 	})
 }
@@ -96,11 +100,11 @@ func (s *Set) MayCover(partition int32, first Position) bool {
 type Registry struct {
 	Requests []*Request // oldest first
 	sets     map[[16]byte]*Set
-	configs  map[string]string // that LoadRegistry has parsed
+	configs  map[string]string // the configs from which LoadRegistry parsed Requests
 }
 
-// LoadRegistry parses the requests in the cluster's default broker configs. If they have not changed, it returns last, which may be
-// nil, so that the logs keep their filters. With an error it still returns the requests that it could read.
+// LoadRegistry parses the requests in the cluster's default broker configs. last is the previous result, or nil. If the requests have
+// not changed, LoadRegistry returns last, so that the logs keep their filters. With an error, it still returns the valid requests.
 func LoadRegistry(defaults map[string]string, last *Registry) (*Registry, error) {
 	configs := maps.Clone(defaults)
 	maps.DeleteFunc(configs, func(key, _ string) bool { return !strings.HasPrefix(key, metadata.ErasePrefix) })
@@ -129,9 +133,9 @@ func NewRegistry(requests []*Request) *Registry {
 // Of returns the requests of a topic.
 func (g *Registry) Of(topicID [16]byte) *Set { return g.sets[topicID] }
 
-// ForRestore returns what applies to the batches of a backup, as they are in it. Requests for the topic that was copied
-// apply up to their positions. Those for another topic of one of the names apply in full if the backup is older: that
-// topic may have been restored from the same backup.
+// ForRestore returns the requests to apply to the batches of a backup, with the offsets and leader epochs that they have in the backup.
+// Requests for the source topic apply up to their end positions. A request for another topic with one of the names applies to all
+// batches if the backup is older than the request, because that topic may have been restored from the same backup.
 func (g *Registry) ForRestore(source [16]byte, backupTime int64, names ...string) *Set {
 	var apply []*Request
 	for _, r := range g.Requests {
