@@ -25,25 +25,26 @@ const (
 	itemsPerRequest = 1000
 )
 
-// A Cluster is the source of a backup or the target of a restore. Each request is sent once, and whole steps are repeated:
-// a consistent point must know which broker answered, and whether an answer was lost.
+// A Cluster is the source of a backup or the target of a restore. It never retries a single request, because a consistent point
+// depends on which broker answered, and on whether an answer was lost. Callers retry whole steps instead.
 type Cluster struct {
 	*client.Direct
-	Patience time.Duration // how long a step may fail without progress; 0 is a minute
+	Patience time.Duration // how long a step may fail without progress; 0 means defaultPatience
 }
 
-// NewCluster returns the cluster that a pool reaches at some addresses.
+// NewCluster returns a Cluster that connects through pool, starting with the bootstrap addresses in seeds.
 func NewCluster(pool client.Pool, seeds []string) *Cluster {
 	return &Cluster{Direct: &client.Direct{Pool: pool, Seeds: seeds}}
 }
 
-// refusal is failure for an error code of a response. message may be nil.
-func refusal(code int16, message *string, what string, args ...any) error {
-	return failure(client.BrokerError(code, cmp.Or(message, new(""))), what, args...)
+// responseError is requestError for the error code and message of a response. It returns nil for code 0. message may be nil.
+func responseError(code int16, message *string, what string, args ...any) error {
+	return requestError(client.BrokerError(code, cmp.Or(message, new(""))), what, args...)
 }
 
-// failure adds what was asked to a broker's refusal, and marks it as transient if it may pass. It returns any other error as it is.
-func failure(err error, what string, args ...any) error {
+// requestError prefixes a Kafka error with a description of the request, and marks it as transient if a retry may succeed.
+// It returns nil and any other error unchanged.
+func requestError(err error, what string, args ...any) error {
 	code, refused := errors.AsType[*kerr.Error](err)
 	if !refused || client.IsTransient(err) {
 		return err
@@ -55,8 +56,8 @@ func failure(err error, what string, args ...any) error {
 	return err
 }
 
-// retry calls try until it succeeds, fails for good, or has failed for the cluster's patience while progress, which may be nil,
-// returned the same.
+// retry calls try until it succeeds, returns an error that is not transient, or has failed for c.Patience without progress.
+// progress, which may be nil, returns a number that changes whenever the work advances.
 func (c *Cluster) retry(ctx context.Context, progress func() int64, try func() error) error {
 	err := client.Retry{Patience: cmp.Or(c.Patience, defaultPatience), Progress: progress}.Do(ctx, try)
 	if err != nil && ctx.Err() != nil {
@@ -65,14 +66,14 @@ func (c *Cluster) retry(ctx context.Context, progress func() int64, try func() e
 	return err
 }
 
-// obeyThrottle waits as long as a broker's quota asks for.
+// obeyThrottle waits for the throttle time of a response.
 func obeyThrottle(ctx context.Context, d time.Duration) error {
 	timing.Sleep(ctx, d)
 	return context.Cause(ctx)
 }
 
-// private sends one of Quire's own requests.
-func (c *Cluster) private(
+// askPrivate sends a private.BackupKey request to a broker.
+func (c *Cluster) askPrivate(
 	ctx context.Context, address string, r private.BackupRequest, batches ...[]byte,
 ) (*private.BackupResponse, error) {
 	req, err := r.Encode(batches...)
@@ -87,7 +88,7 @@ func (c *Cluster) private(
 	if err := json.Unmarshal(got.Body, resp); err != nil {
 		return nil, fmt.Errorf("the response of %s: %w", address, err)
 	}
-	return resp, refusal(resp.Code, &resp.Message, "broker %s", address)
+	return resp, responseError(resp.Code, &resp.Message, "broker %s", address)
 }
 
 // view returns the metadata of all topics.
@@ -95,11 +96,11 @@ func (c *Cluster) view(ctx context.Context) (*client.View, error) {
 	return c.viewBy(ctx, c.AnyBroker())
 }
 
-// viewBy is view from a certain broker. It remembers the brokers' addresses.
+// viewBy returns the metadata of all topics as one broker knows it, and remembers the brokers' addresses for later requests.
 func (c *Cluster) viewBy(ctx context.Context, broker client.Requests) (*client.View, error) {
 	v, err := broker.View(ctx)
 	if err != nil {
-		return nil, failure(err, "reading the metadata")
+		return nil, requestError(err, "reading the metadata")
 	}
 	if len(v.Brokers) == 0 {
 		return nil, client.Transientf("the cluster has no live broker")
@@ -108,21 +109,22 @@ func (c *Cluster) viewBy(ctx context.Context, broker client.Requests) (*client.V
 	return v, nil
 }
 
-// foreignBroker returns the address of a broker that does not know Quire's requests for backups, or "". Such a broker closes the
-// connection. So does one that fails, but not twice while it answers other requests.
-func (c *Cluster) foreignBroker(ctx context.Context, v *client.View) (string, error) {
+// findUnsupportedBroker returns the address of a broker that does not support private.BackupKey, or "" if all brokers do.
+// Such a broker closes the connection. So does a broker that crashes, but not twice in a row while it answers ApiVersions.
+func (c *Cluster) findUnsupportedBroker(ctx context.Context, v *client.View) (string, error) {
 	for _, address := range v.Addresses() {
-		for refusals := 0; ; {
-			_, err := c.private(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
+		for disconnects := 1; ; disconnects++ {
+			_, err := c.askPrivate(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
 			if err == nil {
 				break
-			} else if !client.IsTransient(err) {
+			}
+			if !client.IsTransient(err) {
 				return "", err
 			}
 			if _, err := c.At(address).APIs(ctx, "apiVersions"); err != nil {
-				return "", failure(err, "listing the APIs")
+				return "", requestError(err, "listing the APIs")
 			}
-			if refusals++; refusals == 2 {
+			if disconnects == 2 {
 				return address, nil
 			}
 		}
@@ -130,9 +132,9 @@ func (c *Cluster) foreignBroker(ctx context.Context, v *client.View) (string, er
 	return "", nil
 }
 
-// describe returns all topics that a broker of Quire knows, whatever the ACLs let the client see.
+// describe returns all topics that a Quire broker knows, including those that the ACLs hide from the client.
 func (c *Cluster) describe(ctx context.Context, address string) (map[string]private.BackupTopic, error) {
-	resp, err := c.private(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
+	resp, err := c.askPrivate(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
 	if err != nil {
 		return nil, err
 	}
@@ -143,20 +145,21 @@ func (c *Cluster) describe(ctx context.Context, address string) (map[string]priv
 	return topics, nil
 }
 
-// setState sets the cluster's default broker configs, or where a value is nil deletes them, all at once.
+// setState changes the cluster's default broker configs in one atomic request. A nil value deletes its config.
 func (c *Cluster) setState(ctx context.Context, values map[string]*string) error {
 	var changes client.ConfigChanges
 	for key, value := range values {
 		changes.Add(kmsg.ConfigResourceTypeBroker, "", key, value)
 	}
-	return failure(c.AnyBroker().AlterConfigs(ctx, changes), "changing the cluster's configs, which needs Alter and AlterConfigs on it")
+	err := c.AnyBroker().AlterConfigs(ctx, changes)
+	return requestError(err, "changing the cluster's configs, which needs Alter and AlterConfigs on it")
 }
 
 // fetch reads from one leader into buffer.
 func (c *Cluster) fetch(
 	ctx context.Context, address string, buffer *[]byte, bytesMax int32, positions ...client.FetchPosition,
 ) (*kmsg.FetchResponse, error) {
-	const topicNamesMax = 12 // the last version that names topics
+	const topicNamesMax = 12 // the last version of Fetch that identifies topics by name
 	req := client.NewFetch(bytesMax, fetchWait, positions...)
 	version := req.MaxVersion()
 	if slices.ContainsFunc(positions, func(p client.FetchPosition) bool { return p.TopicID == [16]byte{} }) {
@@ -167,5 +170,5 @@ func (c *Cluster) fetch(
 	if err != nil {
 		return nil, err
 	}
-	return resp, refusal(resp.ErrorCode, nil, "fetching from %s", address)
+	return resp, responseError(resp.ErrorCode, nil, "fetching from %s", address)
 }

@@ -107,14 +107,14 @@ func TestCompareDoesNotDoubtWhatCompactionReplaced(t *testing.T) {
 func TestOnlyACommittedLaterRecordReplacesOne(t *testing.T) {
 	plain, transactional, marker := &recordReader{producer: -1}, &recordReader{producer: 7}, &recordReader{producer: 7, control: true}
 	r, p := &record.Record{Key: []byte("k")}, newReplacements()
-	p.inLog(plain, r)
-	p.onlyInBackup(plain, r)
-	p.inLog(plain, &record.Record{Key: []byte("other")})
-	p.inLog(transactional, r)
+	p.addLogRecord(plain, r)
+	p.addBackupOnly(plain, r)
+	p.addLogRecord(plain, &record.Record{Key: []byte("other")})
+	p.addLogRecord(transactional, r)
 	same(t, "while the transaction is open", p.count, int64(0))
-	p.inLog(marker, &record.Record{Key: []byte{0, 0, 0, 0}})
+	p.addLogRecord(marker, &record.Record{Key: []byte{0, 0, 0, 0}})
 	same(t, "after its abort", p.count, int64(0))
-	p.inLog(plain, r)
+	p.addLogRecord(plain, r)
 	same(t, "after a later record", p.count, int64(1))
 	same(t, "whether the log must be read on", p.undecided(), false)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// The dynamic configs of everything but topics: the default of all brokers, groups, and client metrics subscriptions.
+// This file backs up and restores the dynamic configs of everything but topics: brokers, groups and client metrics subscriptions.
 
 const (
 	brokerResource  = int8(metadata.BrokerResource)
@@ -24,7 +24,7 @@ const (
 	metricsResource = int8(metadata.ClientMetricsResource)
 )
 
-// dynamicSource is the source that DescribeConfigs gives for a resource's own configs.
+// dynamicSource returns the source that DescribeConfigs reports for a config that is set on the resource itself.
 func dynamicSource(kind int8, name string) kmsg.ConfigSource {
 	switch {
 	case kind == groupResource:
@@ -49,8 +49,8 @@ func (r Resource) String() string {
 	return "broker " + r.Name
 }
 
-// describeResources returns the resources that have dynamic configs, without Quire's own state. It names the secrets and the
-// configs of single brokers in Omitted.
+// describeResources returns those of the resources that have dynamic configs. It leaves out the configs that hold Quire's own state.
+// Of secrets and of the configs of a single broker it returns only the names, in Omitted.
 func (c *Cluster) describeResources(ctx context.Context, address string, resources []Resource) (all []Resource, _ error) {
 	for resources := range slices.Chunk(resources, 100) {
 		req := &kmsg.DescribeConfigsRequest{}
@@ -65,13 +65,14 @@ func (c *Cluster) describeResources(ctx context.Context, address string, resourc
 		if len(resp.Resources) != len(resources) {
 			return nil, client.Transientf("%s gave the configs of %d of %d resources", address, len(resp.Resources), len(resources))
 		}
-		for _, said := range resp.Resources {
-			r := Resource{Type: int8(said.ResourceType), Name: said.ResourceName, Configs: map[string]string{}}
-			if err := refusal(said.ErrorCode, said.ErrorMessage, "reading the configs of %s, which needs DescribeConfigs", r); err != nil {
+		for _, result := range resp.Resources {
+			r := Resource{Type: int8(result.ResourceType), Name: result.ResourceName, Configs: map[string]string{}}
+			err := responseError(result.ErrorCode, result.ErrorMessage, "reading the configs of %s, which needs DescribeConfigs", r)
+			if err != nil {
 				return nil, err
 			}
 			oneBroker := r.Type == brokerResource && r.Name != ""
-			for _, v := range said.Configs {
+			for _, v := range result.Configs {
 				switch {
 				case v.Source != dynamicSource(r.Type, r.Name) || metadata.IsState(v.Name):
 				case oneBroker || v.IsSensitive || v.Value == nil:
@@ -88,11 +89,11 @@ func (c *Cluster) describeResources(ctx context.Context, address string, resourc
 	return all, nil
 }
 
-// listResources returns the resources of one type that have configs. Before Kafka 4.1 they cannot be listed.
+// listResources returns the resources of one type that have configs. It returns none for Kafka before 4.1, which cannot list them.
 func (c *Cluster) listResources(ctx context.Context, address string, kind int8) (all []Resource, _ error) {
 	apis, err := c.At(address).APIs(ctx, "apiVersions")
 	if err != nil || apis[kmsg.ListConfigResources] < 1 { // version 0 lists only client metrics
-		return nil, failure(err, "listing the APIs")
+		return nil, requestError(err, "listing the APIs")
 	}
 	req := &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{kind}}
 	resp, err := client.Ask[*kmsg.ListConfigResourcesResponse](ctx, c.Direct, address, req)
@@ -102,10 +103,10 @@ func (c *Cluster) listResources(ctx context.Context, address string, kind int8) 
 	for _, r := range resp.ConfigResources {
 		all = append(all, Resource{Type: kind, Name: r.Name})
 	}
-	return all, refusal(resp.ErrorCode, nil, "listing them, which needs DescribeConfigs on the cluster")
+	return all, responseError(resp.ErrorCode, nil, "listing them, which needs DescribeConfigs on the cluster")
 }
 
-// readResources sets the manifest's resources. What the client may not read is left out with a warning.
+// readResources sets the manifest's Resources. It leaves out, with a warning, what the client is not allowed to read.
 func (c *creation) readResources(ctx context.Context, v *client.View) error {
 	c.Resources = nil
 	first := v.Addresses()[0]
@@ -128,22 +129,24 @@ func (c *creation) readResources(ctx context.Context, v *client.View) error {
 	subscriptions, err := c.cluster.listResources(ctx, first, metricsResource)
 	errs := []error{add("client metrics", first, subscriptions, err), add("brokers", first, []Resource{{Type: brokerResource}}, nil)}
 	for _, id := range slices.Sorted(maps.Keys(v.Brokers)) {
-		errs = append(errs, add("single brokers", v.Brokers[id], []Resource{{Type: brokerResource, Name: strconv.Itoa(int(id))}}, nil))
+		broker := Resource{Type: brokerResource, Name: strconv.Itoa(int(id))}
+		errs = append(errs, add("single brokers", v.Brokers[id], []Resource{broker}, nil))
 	}
 	return errors.Join(errs...)
 }
 
-// whyNotRestored returns the reason to leave out a config of all brokers, or "".
+// whyNotRestored returns the reason not to restore a cluster-wide broker config, or "" if there is none.
+// otherTopics says whether the target has topics besides the restored ones.
 func whyNotRestored(key string, otherTopics bool) string {
 	option, known := config.Lookup(config.Broker(), key)
-	ofOneCluster := []string{"remote.log.storage.adopt", "unsafe.internal.topic.changes.enable", "config.providers"}
+	clusterSpecific := []string{"remote.log.storage.adopt", "unsafe.internal.topic.changes.enable", "config.providers"}
 	topicDefault := slices.ContainsFunc(config.Topic(), func(o config.Option) bool { return slices.Contains(o.Broker, key) })
 	switch {
 	case !known || option.Mode != config.ClusterWide || metadata.IsState(key):
 		return "Quire cannot set it for all brokers"
 	case option.Inert():
 		return "it has no effect in Quire"
-	case slices.Contains(ofOneCluster, key) || strings.HasSuffix(key, ".throttled.rate"):
+	case slices.Contains(clusterSpecific, key) || strings.HasSuffix(key, ".throttled.rate"):
 		return "it belongs to the source's installation or to one operation"
 	case otherTopics && (topicDefault || key == "retention.disk.percent"):
 		return "it would change the topics that the cluster already has"
@@ -151,19 +154,22 @@ func whyNotRestored(key string, otherTopics bool) string {
 	return ""
 }
 
-// planResources chooses the configs of the backup that the target lacks. What it has stays as it is.
+// planResources chooses the configs of the backup that the target lacks. A config that the target has set keeps its value.
 func (p *Plan) planResources(ctx context.Context, v *client.View) error {
 	p.Resources = nil
-	all, ours, groups := p.options.Topics == nil, map[string]bool{}, map[string]bool{}
+	all := p.options.Topics == nil
+	restored, groups := map[string]bool{}, map[string]bool{}
 	for _, t := range p.Topics {
-		ours[t.Name] = true
+		restored[t.Name] = true
 	}
 	for _, g := range p.Groups {
 		groups[g.Name] = true
 	}
 	otherTopics := false
 	for name := range v.Topics {
-		otherTopics = otherTopics || (!ours[name] && !isInternal(name))
+		if !restored[name] && !isInternal(name) {
+			otherTopics = true
+		}
 	}
 	for _, r := range p.Backup.Resources {
 		wanted := all && !p.options.NoBrokerConfigs
@@ -174,7 +180,8 @@ func (p *Plan) planResources(ctx context.Context, v *client.View) error {
 			continue
 		}
 		if len(r.Omitted) > 0 {
-			p.warn("Set these configs of %s yourself, since a backup has no secrets and nothing of single brokers: %s.", r, Some(r.Omitted))
+			p.warn("Set these configs of %s yourself, since a backup has no secrets and nothing of single brokers: %s.",
+				r, Some(r.Omitted))
 		}
 		if len(r.Configs) == 0 {
 			continue
@@ -187,32 +194,39 @@ func (p *Plan) planResources(ctx context.Context, v *client.View) error {
 			p.warn("The configs of %s are not restored: %v.", r, err)
 			continue
 		}
-		lacking := maps.Clone(r.Configs)
-		for _, key := range slices.Sorted(maps.Keys(r.Configs)) {
-			reason := ""
-			if r.Type == brokerResource {
-				reason = whyNotRestored(key, otherTopics)
-			}
-			for _, h := range have {
-				if value, set := h.Configs[key]; set && value == r.Configs[key] {
-					delete(lacking, key)
-				} else if set {
-					reason = "the cluster has the value " + value
-				}
-			}
-			if _, lacks := lacking[key]; lacks && reason != "" {
-				p.warn("The config %s=%s of %s is not restored: %s.", key, r.Configs[key], r, reason)
-				delete(lacking, key)
-			}
-		}
-		if len(lacking) > 0 {
-			p.Resources = append(p.Resources, Resource{Type: r.Type, Name: r.Name, Configs: lacking})
+		if configs := p.configsToRestore(r, have, otherTopics); len(configs) > 0 {
+			p.Resources = append(p.Resources, Resource{Type: r.Type, Name: r.Name, Configs: configs})
 		}
 	}
 	return nil
 }
 
-// restoreResources sets the planned configs. The target may have other bounds for them, and that must not keep the records closed.
+// configsToRestore returns the configs of r that the target lacks and can take, and warns of those that it cannot take.
+// have is the target's description of the same resource.
+func (p *Plan) configsToRestore(r Resource, have []Resource, otherTopics bool) map[string]string {
+	lacking := maps.Clone(r.Configs)
+	for _, key := range slices.Sorted(maps.Keys(r.Configs)) {
+		reason := ""
+		if r.Type == brokerResource {
+			reason = whyNotRestored(key, otherTopics)
+		}
+		for _, h := range have {
+			if value, set := h.Configs[key]; set && value == r.Configs[key] {
+				delete(lacking, key)
+			} else if set {
+				reason = "the cluster has the value " + value
+			}
+		}
+		if _, lacks := lacking[key]; lacks && reason != "" {
+			p.warn("The config %s=%s of %s is not restored: %s.", key, r.Configs[key], r, reason)
+			delete(lacking, key)
+		}
+	}
+	return lacking
+}
+
+// restoreResources sets the planned configs. A config that the target rejects, for example because it has other limits, is only
+// listed in Refused. It must not keep the restored topics closed.
 func (p *Plan) restoreResources(ctx context.Context) error {
 	p.Refused = nil
 	for _, r := range p.Resources {
@@ -241,5 +255,5 @@ func (c *Cluster) setConfigs(ctx context.Context, r Resource, keys ...string) er
 	for _, key := range keys {
 		changes.Add(kmsg.ConfigResourceType(r.Type), r.Name, key, new(r.Configs[key]))
 	}
-	return failure(c.AnyBroker().AlterConfigs(ctx, changes), "setting the configs of %s", r)
+	return requestError(c.AnyBroker().AlterConfigs(ctx, changes), "setting the configs of %s", r)
 }

@@ -17,20 +17,22 @@ import (
 )
 
 const (
-	// fetchWait matters only while remote storage has not answered.
+	// fetchWait is the maximum wait of a fetch. The records exist, so a fetch waits only for remote storage.
 	fetchWait = 500 * time.Millisecond
-	// emptyFetchesMax in a row end a leader's part in the round.
+	// emptyFetchesMax is the number of consecutive empty fetches after which a round gives up on a leader.
 	emptyFetchesMax = 20
 )
 
-// packBuffers spare the clearing of fresh memory for each pack, which would cost a seventh of a backup's CPU time.
+// packBuffers reuses the buffers of packs. Zeroing new memory for each pack would cost a seventh of a backup's CPU time.
 var packBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// copyAll copies every partition up to its cut. A transient failure stops only its partition or its leader, and is returned last.
-func (c *creation) copyAll(ctx context.Context, leaders []leader) (disturbed error) {
+// copyAll copies every partition up to its cut. A transient error stops only the affected partition or leader.
+// copyAll returns the first such error after it has copied the others.
+func (c *creation) copyAll(ctx context.Context, leaders []leader) (transientErr error) {
 	var offsets, offsetsDone int64
-	pending, empty := make([][]*source, len(leaders)), make([]int, len(leaders))
-	complete := func(s *source) bool { return s.End >= s.cut && !s.compare }
+	pending := make([][]*source, len(leaders))
+	emptyFetches := make([]int, len(leaders))
+	complete := func(s *source) bool { return s.End >= s.cut && !s.recheckLast }
 	for i, l := range leaders {
 		pending[i] = slices.DeleteFunc(slices.Clone(l.sources), complete)
 		for _, s := range pending[i] {
@@ -43,68 +45,88 @@ func (c *creation) copyAll(ctx context.Context, leaders []leader) (disturbed err
 			if len(pending[i]) == 0 {
 				continue
 			}
-			f := &fetch{creation: c, failed: map[*source]bool{}}
-			err := f.run(ctx, l.address, pending[i][:min(len(pending[i]), itemsPerRequest)])
-			if empty[i]++; f.progressed {
-				empty[i] = 0
-			} else if err == nil && empty[i] >= emptyFetchesMax {
+			f := &packFetch{creation: c, failed: map[*source]bool{}}
+			err := f.fetchAndStore(ctx, l.address, pending[i][:min(len(pending[i]), itemsPerRequest)])
+			emptyFetches[i]++
+			if f.progressed {
+				emptyFetches[i] = 0
+			} else if err == nil && emptyFetches[i] >= emptyFetchesMax {
 				err = client.Transientf("%s sends nothing for %s at offset %d", l.address, pending[i][0], pending[i][0].End)
 			}
 			if err != nil && !client.IsTransient(err) {
 				return err
 			}
-			disturbed = cmp.Or(disturbed, err, f.disturbed)
-			if pending[i] = slices.DeleteFunc(pending[i], func(s *source) bool { return f.failed[s] || complete(s) }); err != nil {
+			transientErr = cmp.Or(transientErr, err, f.transientErr)
+			pending[i] = slices.DeleteFunc(pending[i], func(s *source) bool { return f.failed[s] || complete(s) })
+			if err != nil {
 				pending[i] = nil
 			}
-			takeTurns(pending[i])
-			if offsetsDone += f.offsets; offsetsDone > 0 { // the protocol tells offsets, not bytes
+			rotateSources(pending[i])
+			offsetsDone += f.offsets
+			if offsetsDone > 0 { // the brokers report no sizes, so the total is estimated from the offsets that are left
 				c.report(c.copied, before+int64(float64(c.copied-before)*float64(offsets)/float64(offsetsDone)))
 			}
-			if unsaved := c.packs - c.saved.packs; unsaved >= cmp.Or(c.packsPerProgress, packsPerProgress) || unsaved > 0 && time.Since(c.saved.at) > progressEach {
-				if err := c.awaitPuts(ctx); err != nil {
-					return err
-				}
-				if err := c.saveProgress(ctx); err != nil {
-					return err
-				}
+			if err := c.saveProgressIfDue(ctx); err != nil {
+				return err
 			}
 		}
 	}
-	return disturbed
+	return transientErr
 }
 
-// takeTurns moves the first source behind the next few, so that successive packs have different partitions and a restore can write
-// them at once. A compacted partition keeps its turn, since the cleaner must not overtake its copy.
-func takeTurns(sources []*source) {
-	if few := sources[:min(len(sources), writesAtOnce)]; len(few) > 1 && !few[0].topic.compacted {
+// saveProgressIfDue saves the run's progress if enough packs were written, or enough time has passed, since it was last saved.
+func (c *creation) saveProgressIfDue(ctx context.Context) error {
+	unsaved := c.packs - c.saved.packs
+	enoughPacks := unsaved >= cmp.Or(c.packsPerProgress, packsPerProgress)
+	overdue := unsaved > 0 && time.Since(c.saved.at) > progressEach
+	if !enoughPacks && !overdue {
+		return nil
+	}
+	if err := c.awaitPuts(ctx); err != nil {
+		return err
+	}
+	return c.saveProgress(ctx)
+}
+
+// rotateSources moves the first source behind the next few. Successive packs then hold different partitions, and a restore can write
+// them concurrently. A compacted partition stays first, because the log cleaner must not overtake its copy.
+func rotateSources(sources []*source) {
+	few := sources[:min(len(sources), writesAtOnce)]
+	if len(few) > 1 && !few[0].topic.compacted {
 		first := few[0]
-		few[copy(few, few[1:])] = first
+		copy(few, few[1:])
+		few[len(few)-1] = first
 	}
 }
 
-// A fetch is one request, whose batches become one pack.
-type fetch struct {
+// A packFetch is one Fetch request, whose batches become one pack.
+type packFetch struct {
 	*creation
-	buffer     *[]byte  // of the response
-	parts      [][]byte // in buffer, in its order
-	crc        uint32   // of the last part
-	size       int32
-	offsets    int64 // by which the partitions advanced
-	progressed bool
-	failed     map[*source]bool // these take no further part in the round
-	disturbed  error            // why the round is not the last
+	buffer       *[]byte  // holds the response
+	parts        [][]byte // the extents' batches: slices of buffer, in ascending order
+	crc          uint32   // of the last part
+	size         int32    // of all parts
+	offsets      int64    // the number of offsets by which the partitions advanced
+	progressed   bool
+	failed       map[*source]bool // the partitions that this round does not fetch again
+	transientErr error            // the first reason why another round is needed
 }
 
-func (f *fetch) disturb(s *source, stop bool, err error) {
-	f.disturbed, f.progressed = cmp.Or(f.disturbed, err), true
-	if stop {
-		f.failed[s] = true
-	}
+// requireAnotherRound records a transient error, which keeps this round from being the last.
+func (f *packFetch) requireAnotherRound(err error) {
+	f.transientErr = cmp.Or(f.transientErr, err)
+	f.progressed = true
 }
 
-func (f *fetch) run(ctx context.Context, address string, sources []*source) error {
-	bytesMax := f.step(int32(cmp.Or(f.packBytes, defaultPackBytes)))
+// skipSource is requireAnotherRound, and also stops the copying of s in this round.
+func (f *packFetch) skipSource(s *source, err error) {
+	f.requireAnotherRound(err)
+	f.failed[s] = true
+}
+
+// fetchAndStore fetches the next batches of the sources from their leader, and starts to store them as a pack.
+func (f *packFetch) fetchAndStore(ctx context.Context, address string, sources []*source) error {
+	bytesMax := f.fetchBytes(int32(cmp.Or(f.packBytes, defaultPackBytes)))
 	type key struct {
 		name      string
 		id        [16]byte
@@ -114,11 +136,13 @@ func (f *fetch) run(ctx context.Context, address string, sources []*source) erro
 	var positions []client.FetchPosition
 	for _, s := range sources {
 		offset := s.End
-		if s.compare {
+		if s.recheckLast {
 			offset--
 		}
 		positions = append(positions, s.position(offset))
-		asked[key{name: s.topic.Name, partition: s.number}], asked[key{id: s.topic.id, partition: s.number}] = s, s
+		// The response identifies a topic by name or by id, depending on its version.
+		asked[key{name: s.topic.Name, partition: s.number}] = s
+		asked[key{id: s.topic.id, partition: s.number}] = s
 	}
 	f.buffer = packBuffers.Get().(*[]byte)
 	resp, err := f.cluster.fetch(ctx, address, f.buffer, bytesMax, positions...)
@@ -129,41 +153,47 @@ func (f *fetch) run(ctx context.Context, address string, sources []*source) erro
 		for _, p := range t.Partitions {
 			k := key{t.Topic, t.TopicID, p.Partition}
 			s := asked[k]
-			if delete(asked, k); s == nil || f.size > bytesMax/8*7 { // a scrap of another partition would undo takeTurns
+			delete(asked, k)
+			// A small extent of a further partition would make the next pack wait for this one in a restore; see rotateSources.
+			nearlyFull := f.size > bytesMax/8*7
+			if s == nil || nearlyFull {
 				continue
 			}
 			if p.ErrorCode != 0 {
-				err = refusal(p.ErrorCode, nil, "reading %s at offset %d", s, s.End)
+				err = responseError(p.ErrorCode, nil, "reading %s at offset %d", s, s.End)
 			} else {
-				err = f.take(s, p.RecordBatches)
+				err = f.addExtent(s, p.RecordBatches)
 			}
 			if client.IsTransient(err) {
-				f.disturb(s, true, err)
+				f.skipSource(s, err)
 			} else if err != nil {
-				f.puts.Go(func() error { return err }) // extents name a pack that is not written, so no progress may be saved
+				// Extents already name this pack, which will not be written. A failed put keeps the progress from being saved.
+				f.puts.Go(func() error { return err })
 				return err
 			}
 		}
 	}
-	if err := f.write(ctx); err != nil {
+	if err := f.putPack(ctx); err != nil {
 		return err
 	}
-	if resp.ThrottleMillis > 0 { // the quota's own pause is not a lack of progress
+	if resp.ThrottleMillis > 0 { // a throttled response may be empty, and must not count against emptyFetchesMax
 		f.progressed = true
 		return obeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
 	}
 	return nil
 }
 
-// take adds a partition's batches below its cut to the pack.
-func (f *fetch) take(s *source, batches []byte) error {
+// addExtent adds the fetched batches of a partition that lie below its cut to the pack.
+func (f *packFetch) addExtent(s *source, batches []byte) error {
 	var last record.Entry
-	extent, gap := Extent{Pack: int32(len(f.Packs)), Pos: f.size, End: s.End, MinTime: -1, MaxTime: -1}, false
-	for rest := batches; extent.End < s.cut || s.compare; {
+	extent := Extent{Pack: int32(len(f.Packs)), Pos: f.size, End: s.End, MinTime: -1, MaxTime: -1}
+	gap := false
+	for rest := batches; extent.End < s.cut || s.recheckLast; {
 		e, err := record.FirstEntry(rest)
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			break
-		} else if err == nil {
+		}
+		if err == nil {
 			err = e.Check()
 		}
 		if err != nil {
@@ -171,64 +201,95 @@ func (f *fetch) take(s *source, batches []byte) error {
 		}
 		rest = rest[len(e):]
 		base, end := int64(e.BaseOffset()), int64(e.LastOffset())+1
-		if s.compare && end == s.End && e.CRC() == s.LastCRC {
-			s.compare, f.progressed, batches = false, true, rest
+		lastBatchUnchanged := s.recheckLast && end == s.End && e.CRC() == s.LastCRC
+		if lastBatchUnchanged {
+			s.recheckLast = false
+			f.progressed = true
+			batches = rest
 			continue
 		}
-		if s.compare || base < extent.End && (last != nil || len(s.Extents) > 0) || end <= extent.End {
+		copiedAny := last != nil || len(s.Extents) > 0
+		overlapsCopy := (copiedAny && base < extent.End) || end <= extent.End
+		if s.recheckLast || overlapsCopy {
 			s.reset(s.Start)
 			return client.Transientf("%s is no longer the log that was copied", s)
 		}
-		if e.Magic() == 2 {
-			gap = gap || base > extent.End || int64(e.Batch().Count()) != end-base
-		} else { // the header of a compressed message does not tell which offsets it holds
-			gap = gap || base > extent.End && (e.Codec() == record.None || s.topic.compacted)
-		}
+		gap = gap || showsGap(e, extent.End, s.topic.compacted)
 		if base >= s.cut {
-			f.disturb(s, true, client.Transientf("%s was compacted while it was copied", s))
+			f.skipSource(s, client.Transientf("%s was compacted while it was copied", s))
 			break
 		}
-		last, extent.End, extent.Size, extent.MaxTime = e, end, extent.Size+int32(len(e)), max(extent.MaxTime, e.MaxTimestamp())
-		if at := e.MaxTimestamp(); at >= 0 && (extent.MinTime < 0 || at < extent.MinTime) {
-			extent.MinTime = at
-		}
+		last = e
+		extent.add(e)
 	}
 	if gap {
-		f.disturb(s, false, client.Transientf("%s was compacted while it was copied", s)) // keeps I6
-		s.Confirmed = false                                                               // keeps I7
+		f.requireAnotherRound(client.Transientf("%s was compacted while it was copied", s)) // keeps I6
+		s.Confirmed = false                                                                 // keeps I7
 	}
 	if last == nil {
 		return nil
 	}
 	batches = batches[:extent.Size]
 	extent.CRC = objectstore.Checksum(0, batches)
+
+	f.parts = append(f.parts, batches)
 	f.crc = extent.CRC
-	f.parts, f.size, f.offsets, f.progressed = append(f.parts, batches), f.size+extent.Size, f.offsets+extent.End-s.End, true
-	s.Extents, s.End, s.LastEpoch, s.LastCRC = append(s.Extents, extent), extent.End, int32(last.LeaderEpoch()), last.CRC()
-	s.compare = s.topic.id == [16]byte{} && s.End < s.cut // a topic without an id can be recreated between two fetches
+	f.size += extent.Size
+	f.offsets += extent.End - s.End
+	f.progressed = true
+
+	s.Extents = append(s.Extents, extent)
+	s.End = extent.End
+	s.LastEpoch, s.LastCRC = int32(last.LeaderEpoch()), last.CRC()
+	s.recheckLast = !s.topic.hasID() && s.End < s.cut // a topic without an id can be recreated unnoticed between two fetches
 	return nil
 }
 
-// write starts to put the pack. It waits while too many are under way.
-func (f *fetch) write(ctx context.Context) error {
+// showsGap reports whether offsets are missing inside a batch, or between the expected offset and the batch.
+func showsGap(e record.Entry, expected int64, compacted bool) bool {
+	base, end := int64(e.BaseOffset()), int64(e.LastOffset())+1
+	if e.Magic() == 2 {
+		return base > expected || int64(e.Batch().Count()) != end-base
+	}
+	// The header of a compressed message of format 0 or 1 has only its last offset, so a gap is assumed only in a compacted topic.
+	return base > expected && (e.Codec() == record.None || compacted)
+}
+
+// add extends the extent by the batch that follows it. It does not update the checksum.
+func (x *Extent) add(e record.Entry) {
+	x.End = int64(e.LastOffset()) + 1
+	x.Size += int32(len(e))
+	at := e.MaxTimestamp()
+	x.MaxTime = max(x.MaxTime, at)
+	if at >= 0 && (x.MinTime < 0 || at < x.MinTime) {
+		x.MinTime = at
+	}
+}
+
+// putPack starts to write the pack to the store in the background. It waits while putsAtOnce writes are under way.
+func (f *packFetch) putPack(ctx context.Context) error {
 	if f.size == 0 {
 		packBuffers.Put(f.buffer)
 		return nil
 	}
-	name, store, putCtx := fmt.Sprintf("%s/%d", f.ID, f.packs), f.store, f.putsEnded
+	name := fmt.Sprintf("%s/%d", f.ID, f.packs)
+	store := f.store
+	putCtx := f.putsCtx
 	f.Packs = append(f.Packs, Pack{name, int64(f.size)})
-	f.packs, f.copied, f.Written = f.packs+1, f.copied+int64(f.size), f.Written+int64(f.size)
+	f.packs++
+	f.copied += int64(f.size)
+	f.Written += int64(f.size)
 	f.puts.Go(func() error {
 		content, crc := f.parts[0], f.crc
 		if len(f.parts) > 1 {
 			content = (*f.buffer)[:0]
-			for _, part := range f.parts { // each moves towards the buffer's start
+			for _, part := range f.parts { // in place: each part moves towards the start of the buffer
 				content = append(content, part...)
 			}
 			crc = objectstore.Checksum(0, content)
 		}
 		err := store.Put(putCtx, packKey(name), io.NewSectionReader(bytes.NewReader(content), 0, int64(len(content))), crc)
-		if err == nil { // a call that was abandoned may still read it
+		if err == nil { // after an error, an abandoned request may still be reading the buffer
 			packBuffers.Put(f.buffer)
 		}
 		return err

@@ -54,7 +54,7 @@ func transact(ctx context.Context, c *kgo.Client, id string, n int, commit bool)
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "out", TopicID: topics["out"].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(n + 1), LeaderEpoch: -1}}}}
 	resp, err := req.RequestWith(ctx, c)
 	if err == nil {
-		err = refusal(resp.Topics[0].Partitions[0].ErrorCode, nil, "committing")
+		err = responseError(resp.Topics[0].Partitions[0].ErrorCode, nil, "committing")
 	}
 	return errors.Join(err, c.EndTransaction(ctx, kgo.TransactionEndTry(commit)))
 }
@@ -123,7 +123,7 @@ func TestPauseHoldsCommitsUntilItExpires(t *testing.T) {
 		s.commit("a", "out", 0, 0)
 		ok(t, transact(t.Context(), c, "a", 0, true))
 		for _, address := range s.Addrs() {
-			_, err := s.cluster().private(t.Context(), address, private.BackupRequest{Op: private.BackupPause, Pause: "p"})
+			_, err := s.cluster().askPrivate(t.Context(), address, private.BackupRequest{Op: private.BackupPause, Pause: "p"})
 			ok(t, err)
 		}
 		for _, p := range s.read("out") {
@@ -137,7 +137,7 @@ func TestPauseHoldsCommitsUntilItExpires(t *testing.T) {
 			t.Fatalf("a commit waited %v for a pause that nobody ended", waited)
 		}
 		time.Sleep(time.Second)
-		_, err := s.cluster().private(t.Context(), s.Addr(1), private.BackupRequest{Op: private.BackupResume, Pause: "p"})
+		_, err := s.cluster().askPrivate(t.Context(), s.Addr(1), private.BackupRequest{Op: private.BackupResume, Pause: "p"})
 		fails(t, err, "did not last")
 	})
 }
@@ -255,7 +255,7 @@ func TestTruncatedLogIsCopiedAgain(t *testing.T) {
 			Topic: "t", NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}},
 			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("1")}, {Name: "unclean.leader.election.enable", Value: new("true")}},
 		}}}).RequestWith(t.Context(), s.client)
-		ok(t, errors.Join(err, refusal(resp.Topics[0].ErrorCode, nil, "creating")))
+		ok(t, errors.Join(err, responseError(resp.Topics[0].ErrorCode, nil, "creating")))
 		produce(t, s.client, "t", 0, "k=both")
 		s.Stop(2)
 		produce(t, s.client, "t", 0, "k=lost", "k=lost")
@@ -341,7 +341,7 @@ func TestRefusals(t *testing.T) {
 		ok(t, err)
 		restoreKey := "backup.state.restore." + kmeta.UUID(v.Topics["t"].TopicID).String()
 		fails(t, s.cluster().setState(t.Context(), map[string]*string{restoreKey: new("x")}), "cannot be added")
-		resp, err := s.cluster().private(t.Context(), s.Addr(1), private.BackupRequest{
+		resp, err := s.cluster().askPrivate(t.Context(), s.Addr(1), private.BackupRequest{
 			Op: private.BackupWrite, Writes: []private.RestoreWrite{{TopicID: v.Topics["t"].TopicID, Seal: true, Start: 99}},
 		})
 		ok(t, err)

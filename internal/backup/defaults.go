@@ -6,8 +6,9 @@ import (
 	"github.com/quire-log/quire/internal/config"
 )
 
-// inheritedConfigs decide which records a topic keeps and takes. A backup holds them also if the source's brokers set them for all
-// topics, so a topic without one had Kafka's default. Each function tells whether the target's value is stricter than that default.
+// inheritedConfigs are the topic configs that decide which records a topic keeps and accepts. A backup stores them even if the topic
+// only inherits them from the source's brokers. So where a backup has none, the topic had Kafka's default.
+// Each function reports whether the target's value is stricter than that default.
 var inheritedConfigs = map[string]func(target, source string) bool{
 	"cleanup.policy":                  func(target, source string) bool { return target != source && target != "" },
 	"retention.ms":                    lowerLimit,
@@ -25,7 +26,7 @@ var inheritedConfigs = map[string]func(target, source string) bool{
 
 func differs(target, source string) bool { return target != source }
 
-// lowerLimit compares two limits, of which a negative one is none.
+// lowerLimit reports whether the target's limit is lower than the source's, or either is invalid. A negative limit means no limit.
 func lowerLimit(target, source string) bool {
 	t, targetErr := strconv.ParseInt(target, 10, 64)
 	s, sourceErr := strconv.ParseInt(source, 10, 64)
@@ -35,8 +36,8 @@ func lowerLimit(target, source string) bool {
 	return t >= 0 && (s < 0 || t < s)
 }
 
-// overrideDefaults gives a topic the source's value wherever a default of the target would delete or refuse more. effective has
-// the configs that the topic would get, and is updated. If it is empty, the client may not see them. keeps I12
+// overrideDefaults sets a topic config to the source's value wherever the target's default would delete or refuse more records.
+// effective has the configs that the topic would get, and is updated. It is empty if the client may not describe them. keeps I12
 func (t *Target) overrideDefaults(effective map[string]string) {
 	unknown := len(effective) == 0
 	for key, stricter := range inheritedConfigs {
@@ -46,7 +47,8 @@ func (t *Target) overrideDefaults(effective map[string]string) {
 		option, _ := config.Lookup(config.Topic(), key)
 		value, described := effective[key]
 		if unknown || (described && stricter(value, option.Default)) {
-			t.configs[key], effective[key] = option.Default, option.Default
+			t.configs[key] = option.Default
+			effective[key] = option.Default
 		}
 	}
 }

@@ -1,22 +1,39 @@
-// Package backup copies a cluster to an object store, and restores it with the same offsets. It runs in the command, not in a
-// node, and reads records by Kafka's own protocol. docs/reference/formats/backups.md describes the objects.
+// Package backup copies a cluster to an object store, and restores it with the same offsets.
 //
-//	I1  a backup is good while its started and done objects both exist; done is written after all that the manifest names,
-//	    and started is deleted first
+// The package is a client: it runs in the command's process, not in a node. It reaches a broker by Kafka's requests and by
+// private.BackupKey. That key's handler, api.Backup, pauses transaction commits, returns the revisions of logs, and appends restored
+// batches. The controller creates a restored topic closed to clients, and the restore opens it when it is complete.
+//
+// docs/reference/formats/backups.md describes the stored objects. The code uses these terms:
+//
+//	run       one execution of Create, finished or not. Its id is the backup's id
+//	pack      an object that holds the batches of one fetch response
+//	extent    consecutive batches of one partition in a pack
+//	manifest  the object that lists a backup's topics, extents, group offsets and configs
+//	round     one attempt of a run to copy the cluster up to a cut
+//	cut       the end offsets and group offsets of one point in time. The last round's cut is the backup's point
+//	revision  a value from the leader that stays the same while the log only grows at its end and loses records at its start
+//
+// The invariants:
+//
+//	I1  a backup is good while its "started" and "done" objects both exist. "done" is written after everything that the manifest
+//	    names, and "started" is deleted first
 //	I2  no object is written twice, and a run writes only under its own id
-//	I3  prune deletes only packs that it listed before the runs, and that no run with a started object names, pins or owns;
-//	    a run pins what it inherits, and then checks that its parent is unchanged
+//	I3  prune deletes only packs that it listed before it listed the runs, and that no run with a "started" object names, pins or
+//	    owns. A run pins the packs that it inherits, and then checks that its parent is unchanged
 //	I4  at a paused point, every transaction has all its commit markers below the end offsets or none, and the group offsets
-//	    include exactly the committed transactions; group offsets are read before end offsets; the backup has every
+//	    include exactly the committed transactions. Group offsets are read before end offsets. The backup has every
 //	    partition of its topics that a broker knew at the point
-//	I5  a run inherits an extent only if the log of the same topic id has the same revision, or still has the same bytes; a round
-//	    reads one log, in one leader epoch
-//	I6  the last round found every offset that it read, so compaction removed nothing in favour of a record after the point
-//	I7  after copying a gap, which may have held a tombstone or a marker, a run confirms the earlier extents as in I5, or warns
-//	I8  a restore writes only to topics that it created closed, and only at their end; it continues from another backup only
-//	    if that has the same extents; it opens the topics last
-//	I9  restored producer ids are those of the backup plus 2^48, which no cluster allocates
+//	I5  a run inherits an extent only if the log with the same topic id has the same revision, or still has the same bytes.
+//	    A round reads each partition from one log, in one leader epoch
+//	I6  the last round found no gap in the offsets that it read, so compaction removed nothing in favour of a record after the point
+//	I7  a gap may have held a tombstone or a marker. So after copying a gap, a run confirms the earlier extents as in I5, or warns
+//	I8  a restore writes only to topics that it created closed, and only at their end. It continues a restore from another backup
+//	    only if both backups have the same extents. It opens the topics last
+//	I9  restored producer ids are those of the backup plus 2^48, a range that no cluster allocates
 //	I10 a restored batch has no delete horizon, so its tombstones stay for delete.retention.ms after the target's first cleaning
-//	I11 while the newest backup has a Loss against an earlier one, and nobody has accepted that, prune keeps the earlier one
-//	I12 no default of the target makes a restored topic delete or refuse more than it did at the source
+//	I11 while the newest backup has a Loss compared with an earlier one, and nobody has accepted that, prune keeps the earlier one
+//	I12 no default of the target makes a restored topic delete or refuse more records than it did at the source
+//
+// Goroutines live only during a call: one per broker that is asked, and a bounded number that read, write or delete packs.
 package backup

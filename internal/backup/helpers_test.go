@@ -327,7 +327,7 @@ func (s *site) read(topic string) (all []contents) {
 				}
 				got := &resp.Topics[0].Partitions[0]
 				if got.ErrorCode != 0 {
-					return refusal(got.ErrorCode, nil, "reading")
+					return responseError(got.ErrorCode, nil, "reading")
 				}
 				p.Stable, p.End = got.LastStableOffset, got.HighWatermark
 				fetched, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, IsolationLevel: kgo.ReadCommitted()}, got, kgo.DefaultDecompressor(), nil)

@@ -16,25 +16,27 @@ import (
 type logReader struct {
 	cluster    *Cluster
 	source     *source
-	offset     int64 // after the last batch that next returned
+	offset     int64 // the offset after the last batch that next returned
 	end        int64 // at most the high watermark
 	fetchBytes int32
 	limit      *ratelimit.Limiter
 	buffer     []byte
-	fetched    []byte // in buffer
+	fetched    []byte // the unread batches, a slice of buffer
 }
 
 func (c *Cluster) readLog(s *source, from, to int64, t Transfer, limit *ratelimit.Limiter) *logReader {
 	const bytesPerFetch = 1 << 20
-	return &logReader{cluster: c, source: s, offset: from, end: to, fetchBytes: t.step(bytesPerFetch), limit: limit}
+	return &logReader{cluster: c, source: s, offset: from, end: to, fetchBytes: t.fetchBytes(bytesPerFetch), limit: limit}
 }
 
-// next returns the next batch, which is valid until the next call, or nil at the end. After a gap it may lie beyond the end.
+// next returns the next batch, which is valid until the next call, or nil at the end.
+// After a gap in the offsets, the batch may lie beyond r.end.
 func (r *logReader) next(ctx context.Context) (record.Entry, error) {
 	for fetches := 0; r.offset < r.end; {
 		e, err := record.FirstEntry(r.fetched)
 		if errors.Is(err, io.ErrUnexpectedEOF) {
-			if fetches++; fetches > emptyFetchesMax {
+			fetches++
+			if fetches > emptyFetchesMax {
 				return nil, client.Transientf("%s sends nothing for %s at offset %d", r.source.leader, r.source, r.offset)
 			}
 			if err := r.fetch(ctx); err != nil {
@@ -67,7 +69,7 @@ func (r *logReader) fetch(ctx context.Context) error {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode != 0 {
-				return refusal(p.ErrorCode, nil, "reading %s at offset %d", s, r.offset)
+				return responseError(p.ErrorCode, nil, "reading %s at offset %d", s, r.offset)
 			}
 			r.fetched = p.RecordBatches
 		}

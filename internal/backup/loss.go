@@ -7,22 +7,23 @@ import (
 	"strings"
 )
 
-// A cluster that has lost its disks can return with the same id, and its scheduled backups go on. Those must not take the place
-// of the last backup with its records. A loss is found from the manifests, so also in the backups of older releases. keeps I11
+// A cluster that has lost its disks can restart with the same id, and its scheduled backups continue. Prune must not let those empty
+// backups replace the last one that has the records. Losses are found by comparing manifests, which also works for the backups of
+// older releases. keeps I11
 
 // A Loss says that a backup lacks topics of an earlier one, and that this does not look like a planned deletion.
 type Loss struct {
-	Backup string   `json:"backup"` // the last one before the loss
+	Backup string   `json:"backup"` // the id of the last backup before the loss
 	Topics []string `json:"topics"`
 
-	empty []string // those of Topics of which the backup has no record at all, under any id
+	empty []string // the Topics of which the later backup has no records at all, under any topic id
 }
 
 func (l *Loss) String() string {
 	return fmt.Sprintf("topics of backup %s are gone or began again (%s)", l.Backup, Some(l.Topics))
 }
 
-// Some shortens a list of names.
+// Some joins the first ten names, and says how many more there are.
 func Some(names []string) string {
 	const shown = 10
 	if len(names) > shown {
@@ -31,7 +32,7 @@ func Some(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// offsets is how many offsets the topic has ever used. Retention and compaction do not lower it.
+// offsets returns the sum of the topic's end offsets. Unlike its size, retention and compaction do not lower that sum.
 func (t *Topic) offsets() (n float64) {
 	for _, p := range t.Partitions {
 		n += float64(p.End)
@@ -39,9 +40,9 @@ func (t *Topic) offsets() (n float64) {
 	return n
 }
 
-// succeeds reports whether t is the earlier topic and no partition has lost most of its log, or is a full replacement such as
-// its restore.
-func (t *Topic) succeeds(earlier *Topic) bool {
+// preserves reports whether t has kept the data of the earlier topic with its name. With the same topic id, no partition's end offset
+// may have fallen below half. With another id, as after a restore, t must have at least as many offsets.
+func (t *Topic) preserves(earlier *Topic) bool {
 	if t.ID != earlier.ID {
 		return t.offsets() >= earlier.offsets()
 	}
@@ -57,29 +58,33 @@ func (t *Topic) succeeds(earlier *Topic) bool {
 	return true
 }
 
-// A lossFinder is given the good backups, oldest first.
-type lossFinder struct{ whole *Manifest }
+// A lossFinder finds the Loss of each good backup. It must be given the backups oldest first.
+type lossFinder struct {
+	baseline *Manifest // the last backup without a loss
+}
 
-// next compares m with the last backup without a loss. Topics are deleted on purpose all the time, so lost topics are a loss only
-// if they are more than half of those that had records, if no topic has kept its id, or if one of them has: no command shortens a log.
+// next compares m with the last backup without a loss. Topics are often deleted on purpose, so missing topics count as a loss only
+// in three cases: they are more than half of the topics that had records; no topic has kept its id; or one of them has kept its id
+// and lost its records, which no command does.
 func (f *lossFinder) next(m *Manifest) *Loss {
-	if f.whole == nil || m.LossAccepted {
-		f.whole = m
+	if f.baseline == nil || m.LossAccepted {
+		f.baseline = m
 		return nil
 	}
-	counted := slices.DeleteFunc(slices.Clone(f.whole.Topics), func(t *Topic) bool { return t.offsets() == 0 })
+	counted := slices.DeleteFunc(slices.Clone(f.baseline.Topics), func(t *Topic) bool { return t.offsets() == 0 })
 	if len(counted) == 0 {
-		counted = f.whole.Topics
+		counted = f.baseline.Topics
 	}
 	byName := map[string]*Topic{}
 	for _, t := range m.Topics {
 		byName[t.Name] = t
 	}
 	keptID := func(earlier *Topic) bool { return byName[earlier.Name] != nil && byName[earlier.Name].ID == earlier.ID }
-	loss, shortened := &Loss{Backup: f.whole.ID}, false
+	loss := &Loss{Backup: f.baseline.ID}
+	shortened := false
 	for _, earlier := range counted {
 		now := byName[earlier.Name]
-		if now != nil && now.succeeds(earlier) {
+		if now != nil && now.preserves(earlier) {
 			continue
 		}
 		loss.Topics = append(loss.Topics, earlier.Name)
@@ -88,11 +93,12 @@ func (f *lossFinder) next(m *Manifest) *Loss {
 			loss.empty = append(loss.empty, earlier.Name)
 		}
 	}
-	emptied := len(loss.Topics) > 0 && !slices.ContainsFunc(f.whole.Topics, keptID)
-	if 2*len(loss.Topics) > len(counted) || emptied || shortened {
+	mostLost := 2*len(loss.Topics) > len(counted)
+	noIDKept := len(loss.Topics) > 0 && !slices.ContainsFunc(f.baseline.Topics, keptID)
+	if mostLost || noIDKept || shortened {
 		return loss
 	}
-	f.whole = m
+	f.baseline = m
 	return nil
 }
 
@@ -107,10 +113,11 @@ func (s Store) LossOf(ctx context.Context, id string) (*Loss, error) {
 	return nil, err
 }
 
-// checkLoss refuses the newest backup if it would restore nothing of most lost topics that the user wants.
+// checkLoss warns if the plan's backup has a Loss. It fails instead if the user did not name the backup,
+// and the backup has no records for most of the lost topics that are to be restored.
 func (p *Plan) checkLoss(ctx context.Context) error {
 	loss, err := p.store.LossOf(ctx, p.Backup.ID)
-	if err != nil && p.options.Backup != "" { // another backup that cannot be read must not stop this one
+	if err != nil && p.options.Backup != "" { // an unreadable other backup must not prevent the restore of a named one
 		p.warn("The backup was not compared with the earlier ones: %v", err)
 		return nil
 	}
@@ -125,7 +132,8 @@ func (p *Plan) checkLoss(ctx context.Context) error {
 		}
 		return n
 	}
-	if p.options.Backup == "" && 2*wanted(loss.empty) > wanted(loss.Topics) {
+	mostlyEmpty := 2*wanted(loss.empty) > wanted(loss.Topics)
+	if p.options.Backup == "" && mostlyEmpty {
 		return fmt.Errorf("the newest backup is of a cluster that had lost its data: %s. To restore that data, add --backup %s. "+
 			"To restore the newest backup all the same, add --backup %s", loss, loss.Backup, p.Backup.ID)
 	}

@@ -18,7 +18,7 @@ const FormatVersion = 1
 
 const (
 	manifestBytesMax = 1 << 30 // decompressed
-	packBytesMax     = 1 << 30 // a pack is one fetch response, and so at least one batch
+	packBytesMax     = 1 << 30 // a pack holds one fetch response, which has at least one batch however large
 	partitionsMax    = 1 << 20
 	offsetMax        = 1 << 61
 )
@@ -35,9 +35,9 @@ var (
 type Point string
 
 const (
-	Paused Point = "paused" // while Quire's coordinators held back commits
-	Idle   Point = "idle"   // from brokers that cannot pause, twice with the same result and without an open transaction
-	Live   Point = "live"   // from such brokers while they changed: a transaction may be there in part
+	Paused Point = "paused" // while Quire's transaction coordinators held back commits
+	Idle   Point = "idle"   // the brokers cannot pause commits, but two readings were equal and no transaction was open
+	Live   Point = "live"   // the brokers cannot pause commits, and were busy: the backup may have only a part of a transaction
 )
 
 // A Manifest describes a backup, or the progress of one.
@@ -45,7 +45,7 @@ type Manifest struct {
 	Format    int                       `json:"format"`
 	ID        string                    `json:"id"`
 	ClusterID string                    `json:"cluster_id"`
-	Time      time.Time                 `json:"time"` // of the point
+	Time      time.Time                 `json:"time"` // when the offsets were read
 	Point     Point                     `json:"point,omitempty"`
 	PauseMs   float64                   `json:"pause_ms,omitempty"`
 	Warnings  []string                  `json:"warnings,omitempty"`
@@ -60,9 +60,9 @@ type Manifest struct {
 	LossAccepted bool `json:"loss_accepted,omitempty"`
 }
 
-// A Resource has the dynamic configs of a group, of a client metrics subscription, of a broker, or without a name of all brokers.
+// A Resource has the dynamic configs of a group, a client metrics subscription or a broker. A broker without a name means all brokers.
 type Resource struct {
-	Type    int8              `json:"type"` // the number of Kafka's protocol
+	Type    int8              `json:"type"` // the resource type in Kafka's protocol
 	Name    string            `json:"name"`
 	Configs map[string]string `json:"configs,omitempty"`
 	Omitted []string          `json:"omitted,omitempty"` // keys whose values are not in the backup
@@ -74,24 +74,25 @@ type Pack struct {
 	Size int64  `json:"size"`
 }
 
+// A Topic is a topic in a backup.
 type Topic struct {
 	Name           string            `json:"name"`
 	ID             string            `json:"id"` // in base 64; all zeros for a source without topic ids
 	PartitionCount int               `json:"partitions"`
 	Replicas       int               `json:"replicas"`
 	Configs        map[string]string `json:"configs,omitempty"`
-	Partitions     []*Partition      `json:"-"` // each has a line of its own
+	Partitions     []*Partition      `json:"-"` // each partition is a separate line of the stored manifest
 }
 
-// A Partition holds the offsets from Start to End.
+// A Partition lists the extents that hold a partition's offsets from Start up to, but not including, End.
 type Partition struct {
 	Start     int64  `json:"start"`
 	End       int64  `json:"end"`
 	LastEpoch int32  `json:"last_epoch"` // of the last batch
 	LastCRC   uint32 `json:"last_crc"`
-	// Revision is that of the log before the extents were read or compared. It is empty if the broker gave none.
+	// Revision is the log's revision from before the extents were read or compared. It is empty if the broker returned none.
 	Revision string `json:"revision,omitempty"`
-	// Confirmed is false from copying a gap in the offsets until the log has shown that it still has all the extents.
+	// Confirmed becomes false when a gap in the offsets is copied, and true once the log is known to still have all the extents.
 	Confirmed bool     `json:"confirmed,omitempty"`
 	Extents   []Extent `json:"extents,omitempty"`
 }
@@ -103,16 +104,18 @@ type Extent struct {
 	Size    int32  `json:"size"`
 	CRC     uint32 `json:"crc"`
 	End     int64  `json:"end"`      // the offset after its last batch
-	MinTime int64  `json:"min_time"` // the least and the greatest of the batches' largest timestamps, in ms; -1: none has one
+	MinTime int64  `json:"min_time"` // MinTime and MaxTime bound the batches' max timestamps, in ms; -1 if no batch has one
 	MaxTime int64  `json:"max_time"`
 }
 
+// A Group has the offsets of a consumer group or a share group.
 type Group struct {
 	Name    string        `json:"name"`
 	Offsets []GroupOffset `json:"offsets"`
 	Share   bool          `json:"share,omitempty"` // a share group, with its start offsets
 }
 
+// A GroupOffset is a group's position in one partition.
 type GroupOffset struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -120,7 +123,7 @@ type GroupOffset struct {
 	Metadata  string `json:"metadata,omitempty"`
 }
 
-// An ACL has the numbers of Kafka's protocol.
+// An ACL is an access control entry. Its types, operation and permission are the numbers of Kafka's protocol.
 type ACL struct {
 	ResourceType int8   `json:"resource_type"`
 	Resource     string `json:"resource"`
@@ -131,6 +134,7 @@ type ACL struct {
 	Permission   int8   `json:"permission"`
 }
 
+// A Quota has the client quotas of one entity.
 type Quota struct {
 	Entity map[string]*string `json:"entity"` // by type; null is the default entity
 	Values map[string]float64 `json:"values"`
@@ -179,18 +183,20 @@ func (m *Manifest) topic(name string) *Topic {
 	return nil
 }
 
-// dropUnusedPacks removes the packs that hold no extent.
+// dropUnusedPacks removes the packs that hold no extent from the manifest, and renumbers the extents' references to the others.
 func (m *Manifest) dropUnusedPacks() {
-	index := make([]int32, len(m.Packs))
+	inUse := make([]bool, len(m.Packs))
 	for _, p := range m.partitions {
 		for _, e := range p.Extents {
-			index[e.Pack] = 1
+			inUse[e.Pack] = true
 		}
 	}
 	var used []Pack
+	index := make([]int32, len(m.Packs))
 	for i, pack := range m.Packs {
-		if index[i] != 0 {
-			index[i], used = int32(len(used)), append(used, pack)
+		if inUse[i] {
+			index[i] = int32(len(used))
+			used = append(used, pack)
 		}
 	}
 	for _, p := range m.partitions {
@@ -205,7 +211,7 @@ func (m *Manifest) encode() ([]byte, error) {
 	for _, t := range m.Topics {
 		t.PartitionCount = len(t.Partitions)
 	}
-	if err := m.check(); err != nil { // what cannot be read must not become a good backup
+	if err := m.check(); err != nil { // a backup whose manifest cannot be parsed must not be marked as good
 		return nil, fmt.Errorf("the manifest would be invalid: %w", err)
 	}
 	var out bytes.Buffer
@@ -232,7 +238,7 @@ func (w *countingWriter) Write(p []byte) (int, error) {
 	return w.Writer.Write(p)
 }
 
-// parseManifest reads and checks a manifest. The checksum is gzip's.
+// parseManifest decompresses, parses and checks a manifest. Gzip's checksum detects corruption.
 func parseManifest(object []byte) (*Manifest, error) {
 	z, err := gzip.NewReader(bytes.NewReader(object))
 	if err != nil {
@@ -242,11 +248,13 @@ func parseManifest(object []byte) (*Manifest, error) {
 }
 
 func parseLines(r io.Reader) (*Manifest, error) {
-	lines, m := json.NewDecoder(r), &Manifest{}
-	err := lines.Decode(m) // a field of another type does not stop it
+	lines := json.NewDecoder(r)
+	m := &Manifest{}
+	err := lines.Decode(m) // Decode sets Format even if a newer format has changed the type of another field
 	if m.Format > FormatVersion {
 		return nil, fmt.Errorf("its format is %d: %w", m.Format, errNewer)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
 	total := 0
@@ -269,7 +277,7 @@ func parseLines(r io.Reader) (*Manifest, error) {
 	return m, m.check()
 }
 
-// check establishes all that the users of a manifest rely on.
+// check validates the names, indexes and offsets in a manifest, so that other code can use them without further checks.
 func (m *Manifest) check() error {
 	if m.Format != FormatVersion || !idPattern.MatchString(m.ID) {
 		return fmt.Errorf("format %d or id %q is invalid", m.Format, m.ID)
@@ -281,29 +289,52 @@ func (m *Manifest) check() error {
 	}
 	topics := map[string]*Topic{}
 	for _, t := range m.Topics {
-		if len(t.Name) > 249 || !topicPattern.MatchString(t.Name) || topics[t.Name] != nil || t.Replicas < 1 || len(t.Partitions) == 0 {
+		validName := len(t.Name) <= 249 && topicPattern.MatchString(t.Name)
+		if !validName || topics[t.Name] != nil || t.Replicas < 1 || len(t.Partitions) == 0 {
 			return fmt.Errorf("topic %q is invalid or repeated", t.Name)
 		}
 		topics[t.Name] = t
 		for n, p := range t.Partitions {
-			end, pack := p.Start, int32(-1)
-			for _, e := range p.Extents {
-				if e.Pack <= pack || int(e.Pack) >= len(m.Packs) || e.Pos < 0 || e.Size < 1 || int64(e.Pos)+int64(e.Size) > m.Packs[e.Pack].Size || e.End <= end {
-					return fmt.Errorf("%s-%d has an invalid extent after offset %d", t.Name, n, end)
-				}
-				end, pack = e.End, e.Pack
-			}
-			if p.Start < 0 || p.End != end || end > offsetMax {
-				return fmt.Errorf("%s-%d has offsets %d to %d, and batches up to %d", t.Name, n, p.Start, p.End, end)
+			if err := m.checkExtents(t.Name, n, p); err != nil {
+				return err
 			}
 		}
 	}
 	for _, g := range m.Groups {
 		for _, o := range g.Offsets {
-			if t := topics[o.Topic]; t == nil || o.Partition < 0 || int(o.Partition) >= len(t.Partitions) || o.Offset < 0 || o.Offset > t.Partitions[o.Partition].End {
+			t := topics[o.Topic]
+			inBackup := t.hasPartition(o.Partition) && o.Offset >= 0 && o.Offset <= t.Partitions[o.Partition].End
+			if !inBackup {
 				return fmt.Errorf("group %q has an offset outside its data, in %q", g.Name, o.Topic)
 			}
 		}
 	}
 	return nil
+}
+
+// checkExtents checks that the extents of a partition are in order, lie inside their packs, and end at the partition's end offset.
+func (m *Manifest) checkExtents(topic string, number int, p *Partition) error {
+	end := p.Start
+	pack := int32(-1)
+	for _, e := range p.Extents {
+		inOrder := e.Pack > pack && e.End > end
+		if !inOrder || !m.insidePack(e) {
+			return fmt.Errorf("%s-%d has an invalid extent after offset %d", topic, number, end)
+		}
+		end, pack = e.End, e.Pack
+	}
+	if p.Start < 0 || p.End != end || end > offsetMax {
+		return fmt.Errorf("%s-%d has offsets %d to %d, and batches up to %d", topic, number, p.Start, p.End, end)
+	}
+	return nil
+}
+
+// insidePack reports whether an extent's pack exists and contains the extent's bytes. e.Pack must not be negative.
+func (m *Manifest) insidePack(e Extent) bool {
+	return int(e.Pack) < len(m.Packs) && e.Pos >= 0 && e.Size >= 1 && int64(e.Pos)+int64(e.Size) <= m.Packs[e.Pack].Size
+}
+
+// hasPartition reports whether t, which may be nil, has a partition with the given number.
+func (t *Topic) hasPartition(number int32) bool {
+	return t != nil && number >= 0 && int(number) < len(t.Partitions)
 }

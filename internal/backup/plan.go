@@ -22,13 +22,14 @@ import (
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
+// RestoreOptions are the options of NewPlan.
 type RestoreOptions struct {
 	Transfer
-	Backup          string            // its id; "" is the newest
-	Topics          map[string]string // the new name of each topic to restore; nil: all, and the ACLs, quotas and users
+	Backup          string            // the backup's id; "" means the newest
+	Topics          map[string]string // the new name of each topic to restore; nil means all, and also the ACLs, quotas and users
 	Until           time.Time         // unless zero, each partition ends before its first batch with a later timestamp
-	Replicas        int               // 0: as in the backup, or as many as there are brokers
-	Configs         map[string]string // replace those of the topics
+	Replicas        int               // 0 means as in the backup, but at most one per broker
+	Configs         map[string]string // override the configs of all restored topics
 	NoGroups        bool
 	NoSecurity      bool
 	NoBrokerConfigs bool
@@ -40,8 +41,8 @@ type Action string
 
 const (
 	CreateTopic   Action = "create"
-	ContinueTopic Action = "continue"   // an earlier restore left it closed
-	RestartTopic  Action = "start over" // that one's copy cannot be continued, so it is deleted
+	ContinueTopic Action = "continue"   // an earlier restore left the topic closed, and this one appends the rest
+	RestartTopic  Action = "start over" // an earlier restore left the topic closed with other records, so it is recreated
 )
 
 // A Plan is a restore that has changed nothing yet.
@@ -54,14 +55,14 @@ type Plan struct {
 	Users     []private.ScramCredential
 	Resources []Resource // with the configs that the cluster lacks
 	Warnings  []string
-	Refused   []string // after Run: a sentence for each config that the cluster did not take
+	Refused   []string // set by Run: a message for each config that the cluster rejected
 
-	options   RestoreOptions
-	store     Store
-	cluster   *Cluster
-	limit     requestLimit
-	written   int64 // counts steps, as a sign of progress
-	committed int   // of Groups
+	options         RestoreOptions
+	store           Store
+	cluster         *Cluster
+	limit           requestLimit
+	progress        int64 // grows with each topic, group and byte that is restored, so that retries can tell progress
+	groupsCommitted int   // the number of Groups whose offsets are restored
 }
 
 // A Target is a topic that is to be restored.
@@ -71,18 +72,19 @@ type Target struct {
 	Action   Action
 	Replicas int
 
-	configs map[string]string
-	id      [16]byte // in the target, once it exists
-	origin  origin
-	claimed string   // the origin that the topic has until that is set
-	old     [16]byte // of the topic that RestartTopic deletes
+	configs        map[string]string
+	id             [16]byte // the topic id in the target cluster, once the topic exists
+	origin         origin
+	previousOrigin string   // the origin that the topic has in the cluster until claim replaces it
+	staleID        [16]byte // the id of the topic that RestartTopic deletes
 }
 
-// An origin is the note that keeps a topic closed. It says what the topic's logs are a prefix of.
+// An origin is the entry in the cluster's metadata that keeps a restored topic closed to clients.
+// It names the backup and the topic of which the restored logs are a prefix.
 type origin struct {
 	backup, topicID, topic string
 	untilMs                int64
-	sealed                 bool // the logs may have markers that the backup has not
+	sealed                 bool // the logs may have abort markers that are not in the backup
 }
 
 func (o origin) String() string {
@@ -100,7 +102,7 @@ func (p *Plan) warn(format string, args ...any) {
 	}
 }
 
-// NewPlan finds out what a restore would do, and all the reasons against it that can be known beforehand.
+// NewPlan works out what a restore would do, without changing anything. It fails for each obstacle that can be known in advance.
 func NewPlan(ctx context.Context, cluster *Cluster, store Store, o RestoreOptions) (*Plan, error) {
 	m, err := store.Load(ctx, o.Backup)
 	if err != nil {
@@ -134,35 +136,23 @@ func (p *Plan) chooseTopics(ctx context.Context) error {
 		if !chosen && o.Topics != nil {
 			continue
 		}
-		t := &Target{From: from, Name: cmp.Or(name, from.Name), origin: origin{backup: p.Backup.ID, topicID: from.ID, topic: from.Name}, configs: map[string]string{}}
+		t := &Target{
+			From:    from,
+			Name:    cmp.Or(name, from.Name),
+			origin:  origin{backup: p.Backup.ID, topicID: from.ID, topic: from.Name},
+			configs: map[string]string{},
+		}
 		if names[t.Name] {
 			return fmt.Errorf("two topics would be restored as %s", t.Name)
 		}
 		names[t.Name] = true
-		for _, partition := range from.Partitions {
-			for _, e := range partition.Extents {
-				if err := (&Manifest{Packs: p.Backup.Packs[e.Pack:][:1]}).checkPacks(listed); err != nil {
-					return fmt.Errorf("backup %s cannot restore topic %s: %w", p.Backup.ID, from.Name, err)
-				}
-			}
+		if err := p.checkTopicPacks(from, listed); err != nil {
+			return err
 		}
-		for _, key := range slices.Sorted(maps.Keys(from.Configs)) {
-			if _, known := config.Lookup(config.Topic(), key); !known {
-				p.warn("The topic config %s is not restored: Quire does not know it.", key)
-			} else if !strings.HasSuffix(key, ".throttled.replicas") { // those name the source's brokers
-				t.configs[key] = from.Configs[key]
-			}
-		}
-		maps.Copy(t.configs, o.Configs)
+		p.chooseConfigs(t)
 		if !o.Until.IsZero() {
-			t.origin.untilMs = o.Until.UnixMilli()
-			if t.From, err = p.until(ctx, from, t.origin.untilMs); err != nil {
+			if err := p.applyUntil(ctx, t); err != nil {
 				return err
-			}
-			p.warn("--until cuts each partition by its own timestamps. A transaction that was being committed then may be restored in part, " +
-				"and groups resume at their positions in the backup, or at the end.")
-			if strings.Contains(from.Configs["cleanup.policy"], "compact") {
-				p.warn("Topic %s is compacted, so --until leaves out each key whose value of that time had been replaced before the backup.", from.Name)
 			}
 		}
 		p.Topics = append(p.Topics, t)
@@ -170,8 +160,47 @@ func (p *Plan) chooseTopics(ctx context.Context) error {
 	return nil
 }
 
-// until returns a copy of a topic whose partitions end before their first batch with a timestamp after ms.
-func (p *Plan) until(ctx context.Context, whole *Topic, ms int64) (*Topic, error) {
+// checkTopicPacks fails if the listing of the store lacks a pack that a topic needs.
+func (p *Plan) checkTopicPacks(t *Topic, listed map[string]objectstore.Object) error {
+	for _, partition := range t.Partitions {
+		for _, e := range partition.Extents {
+			if err := p.Backup.Packs[e.Pack].checkListed(listed); err != nil {
+				return fmt.Errorf("backup %s cannot restore topic %s: %w", p.Backup.ID, t.Name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// chooseConfigs gives a target the topic configs of the backup that apply in another cluster, and then those of the options.
+func (p *Plan) chooseConfigs(t *Target) {
+	for _, key := range slices.Sorted(maps.Keys(t.From.Configs)) {
+		if _, known := config.Lookup(config.Topic(), key); !known {
+			p.warn("The topic config %s is not restored: Quire does not know it.", key)
+		} else if !strings.HasSuffix(key, ".throttled.replicas") { // replication throttles name the source's brokers
+			t.configs[key] = t.From.Configs[key]
+		}
+	}
+	maps.Copy(t.configs, p.options.Configs)
+}
+
+// applyUntil shortens a target's partitions to RestoreOptions.Until, and warns of the consequences.
+func (p *Plan) applyUntil(ctx context.Context, t *Target) (err error) {
+	t.origin.untilMs = p.options.Until.UnixMilli()
+	if t.From, err = p.topicUntil(ctx, t.From, t.origin.untilMs); err != nil {
+		return err
+	}
+	p.warn("--until cuts each partition by its own timestamps. A transaction that was being committed then may be restored in part, " +
+		"and groups resume at their positions in the backup, or at the end.")
+	if strings.Contains(t.From.Configs["cleanup.policy"], "compact") {
+		p.warn("Topic %s is compacted, so --until leaves out each key whose value of that time had been replaced before the backup.",
+			t.From.Name)
+	}
+	return nil
+}
+
+// topicUntil returns a copy of a topic whose partitions end before their first batch with a timestamp after ms.
+func (p *Plan) topicUntil(ctx context.Context, whole *Topic, ms int64) (*Topic, error) {
 	t := new(*whole)
 	t.Partitions = nil
 	pieces := make([][]piece[*Partition], len(p.Backup.Packs))
@@ -180,7 +209,8 @@ func (p *Plan) until(ctx context.Context, whole *Topic, ms int64) (*Topic, error
 		t.Partitions = append(t.Partitions, part)
 		if at := slices.IndexFunc(from.Extents, func(e Extent) bool { return e.MaxTime > ms }); at >= 0 {
 			part.Extents = slices.Clone(from.Extents[:at])
-			pieces[from.Extents[at].Pack] = append(pieces[from.Extents[at].Pack], piece[*Partition]{Extent: &from.Extents[at], of: part})
+			split := &from.Extents[at] // only its batches can tell where the partition ends
+			pieces[split.Pack] = append(pieces[split.Pack], piece[*Partition]{Extent: split, owner: part})
 		}
 	}
 	for pack, err := range readPacks(ctx, p.store, p.Backup.Packs, pieces, nil) {
@@ -188,18 +218,23 @@ func (p *Plan) until(ctx context.Context, whole *Topic, ms int64) (*Topic, error
 			return nil, err
 		}
 		for _, c := range pack.pieces {
-			part, kept := c.of, Extent{Pack: c.Pack, Pos: c.Pos, MinTime: c.MinTime, MaxTime: -1}
+			part := c.owner
+			kept := Extent{Pack: c.Pack, Pos: c.Pos, MinTime: c.MinTime, MaxTime: -1}
 			for {
 				e, err := record.FirstEntry(c.batches[kept.Size:])
 				if err != nil || e.MaxTimestamp() > ms {
 					break
 				}
-				kept.Size, kept.End, kept.MaxTime = kept.Size+int32(len(e)), int64(e.LastOffset())+1, max(kept.MaxTime, e.MaxTimestamp())
+				kept.Size += int32(len(e))
+				kept.End = int64(e.LastOffset()) + 1
+				kept.MaxTime = max(kept.MaxTime, e.MaxTimestamp())
 			}
-			if kept.CRC = objectstore.Checksum(0, c.batches[:kept.Size]); kept.End > part.Start {
+			kept.CRC = objectstore.Checksum(0, c.batches[:kept.Size])
+			if kept.End > part.Start {
 				part.Extents = append(part.Extents, kept)
 			}
-			if part.End = part.Start; len(part.Extents) > 0 {
+			part.End = part.Start
+			if len(part.Extents) > 0 {
 				part.End = part.Extents[len(part.Extents)-1].End
 			}
 		}
@@ -229,19 +264,41 @@ func (p *Plan) chooseGroups() {
 	}
 }
 
-// inspect compares the plan with the cluster.
+// inspect compares the plan with the target cluster. It decides each topic's Action, and which configs, ACLs, quotas and users to set.
 func (p *Plan) inspect(ctx context.Context) error {
 	v, err := p.cluster.view(ctx)
 	if err != nil {
 		return err
 	}
-	if foreign, err := p.cluster.foreignBroker(ctx, v); err != nil || foreign != "" {
-		return cmp.Or(err, fmt.Errorf("broker %s runs Apache Kafka or an older Quire: a restore needs this release on every node", foreign))
+	unsupported, err := p.cluster.findUnsupportedBroker(ctx, v)
+	if err != nil {
+		return err
+	}
+	if unsupported != "" {
+		return fmt.Errorf("broker %s runs Apache Kafka or an older Quire: a restore needs this release on every node", unsupported)
 	}
 	p.limit, err = p.cluster.requestLimit(ctx, v)
 	if err != nil {
 		return err
 	}
+	if err := p.chooseActions(ctx, v); err != nil {
+		return err
+	}
+	if err := p.checkConfigs(ctx); err != nil {
+		return err
+	}
+	if err := p.planResources(ctx, v); err != nil {
+		return err
+	}
+	restoresSecurity := p.options.Topics == nil && !p.options.NoSecurity && !p.options.KeepClosed
+	if !restoresSecurity {
+		return nil
+	}
+	return p.planSecurity(ctx)
+}
+
+// chooseActions decides each topic's Action. It fails if a name belongs to a topic other than an unfinished restore of the same topic.
+func (p *Plan) chooseActions(ctx context.Context, v *client.View) error {
 	existing, err := p.cluster.describe(ctx, v.Addresses()[0])
 	if err != nil {
 		return err
@@ -249,24 +306,32 @@ func (p *Plan) inspect(ctx context.Context) error {
 	var taken []string
 	earlier := map[string]*Manifest{}
 	for _, t := range p.Topics {
-		t.Action, t.Replicas = CreateTopic, cmp.Or(p.options.Replicas, min(t.From.Replicas, len(v.Brokers)))
+		t.Action = CreateTopic
+		t.Replicas = cmp.Or(p.options.Replicas, min(t.From.Replicas, len(v.Brokers)))
 		if e, exists := existing[t.Name]; exists {
-			was, ok := parseOrigin(*cmp.Or(e.Origin, new("")))
-			if !ok || was.topicID != t.origin.topicID || was.topic != t.origin.topic {
+			was, closed := parseOrigin(originText(e))
+			unfinishedRestore := closed && was.topicID == t.origin.topicID && was.topic == t.origin.topic
+			if !unfinishedRestore {
 				taken = append(taken, t.Name)
 				continue
 			}
-			said := v.Topics[t.Name]
-			if said == nil || said.TopicID != e.ID || len(said.Partitions) == 0 {
+			live := v.Topics[t.Name]
+			if live == nil || live.TopicID != e.ID || len(live.Partitions) == 0 {
 				return client.Transientf("topic %s is not in the metadata; the client needs Describe on it", t.Name)
 			}
-			if ok, err = p.continues(ctx, t, was, earlier); err != nil {
+			isPrefix, err := p.canContinue(ctx, t, was, earlier)
+			if err != nil {
 				return err
-			} else if ok && len(said.Partitions) == len(t.From.Partitions) {
-				t.Action, t.id, t.Replicas = ContinueTopic, e.ID, len(said.Partitions[0].Replicas)
-				t.claimed, t.origin.sealed = *e.Origin, was.sealed
+			}
+			if isPrefix && len(live.Partitions) == len(t.From.Partitions) {
+				t.Action = ContinueTopic
+				t.id = e.ID
+				t.Replicas = len(live.Partitions[0].Replicas)
+				t.previousOrigin = *e.Origin
+				t.origin.sealed = was.sealed
 			} else {
-				t.Action, t.old = RestartTopic, e.ID
+				t.Action = RestartTopic
+				t.staleID = e.ID
 			}
 		}
 		if t.Replicas < t.From.Replicas && p.options.Replicas == 0 {
@@ -274,23 +339,23 @@ func (p *Plan) inspect(ctx context.Context) error {
 		}
 	}
 	if len(taken) > 0 {
-		return fmt.Errorf("a restore never overwrites, and the cluster already has %d of its topics: %s. Choose others with --topic, or a new name with --topic OLD=NEW",
-			len(taken), Some(taken))
+		return fmt.Errorf("a restore never overwrites, and the cluster already has %d of its topics: %s. "+
+			"Choose others with --topic, or a new name with --topic OLD=NEW", len(taken), Some(taken))
 	}
-	if err := p.checkConfigs(ctx); err != nil {
-		return err
-	}
-	if err := p.planResources(ctx, v); err != nil || p.options.Topics != nil || p.options.NoSecurity || p.options.KeepClosed {
-		return err
-	}
-	return p.planSecurity(ctx)
+	return nil
 }
 
-// continues reports whether all that a restore from was may have written is also in the plan's backup, or below its start.
-// keeps I8
-func (p *Plan) continues(ctx context.Context, t *Target, was origin, earlier map[string]*Manifest) (bool, error) {
-	if same := was.backup == p.Backup.ID; same || was.sealed || was.untilMs != 0 || t.origin.untilMs != 0 {
-		return same && was.untilMs == t.origin.untilMs, nil
+// originText returns the origin of a closed topic, or "" for an open one.
+func originText(t private.BackupTopic) string { return *cmp.Or(t.Origin, new("")) }
+
+// canContinue reports whether everything that an earlier restore with the origin was may have written is also in the plan's backup,
+// or lies below that backup's start offsets. earlier caches the manifests of other backups. keeps I8
+func (p *Plan) canContinue(ctx context.Context, t *Target, was origin, earlier map[string]*Manifest) (bool, error) {
+	if was.backup == p.Backup.ID {
+		return was.untilMs == t.origin.untilMs, nil
+	}
+	if was.sealed || was.untilMs != 0 || t.origin.untilMs != 0 {
+		return false, nil
 	}
 	m, loaded := earlier[was.backup]
 	if !loaded {
@@ -300,32 +365,41 @@ func (p *Plan) continues(ctx context.Context, t *Target, was origin, earlier map
 		}
 		earlier[was.backup] = m
 	}
-	if m == nil || m.topic(was.topic) == nil || len(m.topic(was.topic).Partitions) != len(t.From.Partitions) {
+	if m == nil {
 		return false, nil
 	}
-	for n, old := range m.topic(was.topic).Partitions {
+	oldTopic := m.topic(was.topic)
+	if oldTopic == nil || len(oldTopic.Partitions) != len(t.From.Partitions) {
+		return false, nil
+	}
+	sameExtent := func(a, b Extent) bool {
+		return m.Packs[a.Pack] == p.Backup.Packs[b.Pack] && a.Pos == b.Pos && a.Size == b.Size
+	}
+	for n, old := range oldTopic.Partitions {
 		now := t.From.Partitions[n]
 		kept := slices.DeleteFunc(slices.Clone(old.Extents), func(e Extent) bool { return e.End <= now.Start })
-		if old.Start > now.Start || len(kept) > len(now.Extents) || !slices.EqualFunc(kept, now.Extents[:len(kept)], func(a, b Extent) bool {
-			return m.Packs[a.Pack] == p.Backup.Packs[b.Pack] && a.Pos == b.Pos && a.Size == b.Size
-		}) {
+		isPrefix := len(kept) <= len(now.Extents) && slices.EqualFunc(kept, now.Extents[:len(kept)], sameExtent)
+		if old.Start > now.Start || !isPrefix {
 			return false, nil
 		}
 	}
 	return true, nil
 }
 
-// creations yields requests that create topics closed, each within the limits of the controller and of a request's size.
-func (p *Plan) creations(targets []*Target, yield func(*kmsg.CreateTopicsRequest) error) error {
+// forEachCreateRequest calls yield with requests that create the targets as closed topics.
+// Each request stays within the controller's limit of partitions, and within the brokers' limit of a request's size.
+func (p *Plan) forEachCreateRequest(targets []*Target, yield func(*kmsg.CreateTopicsRequest) error) error {
 	const partitionsPerRequest = 2000
 	for len(targets) > 0 {
 		req := &kmsg.CreateTopicsRequest{TimeoutMillis: 20000}
-		partitions, room := 0, p.limit.bytes-requestOverhead
+		partitions := 0
+		freeBytes := p.limit.bytes - requestOverhead
 		for ; len(targets) > 0; targets = targets[1:] {
-			topic := targets[0].creation()
+			topic := targets[0].createRequestTopic()
 			partitions += int(topic.NumPartitions)
-			room -= len((&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}}).AppendTo(nil))
-			if len(req.Topics) > 0 && (partitions > partitionsPerRequest || room < 0) {
+			freeBytes -= len((&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}}).AppendTo(nil))
+			full := partitions > partitionsPerRequest || freeBytes < 0
+			if full && len(req.Topics) > 0 {
 				break
 			}
 			req.Topics = append(req.Topics, topic)
@@ -337,7 +411,7 @@ func (p *Plan) creations(targets []*Target, yield func(*kmsg.CreateTopicsRequest
 	return nil
 }
 
-func (t *Target) creation() kmsg.CreateTopicsRequestTopic {
+func (t *Target) createRequestTopic() kmsg.CreateTopicsRequestTopic {
 	topic := kmsg.CreateTopicsRequestTopic{
 		Topic: t.Name, NumPartitions: int32(len(t.From.Partitions)), ReplicationFactor: int16(t.Replicas),
 		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: metadata.RestoreConfig, Value: new(t.origin.String())}},
@@ -348,18 +422,20 @@ func (t *Target) creation() kmsg.CreateTopicsRequestTopic {
 	return topic
 }
 
-// checkConfigs lets the controller validate the topics, overrides its stricter defaults, and warns of what their retention will delete.
+// checkConfigs has the controller validate the creation of the topics. With the configs that the controller returns, it overrides
+// the target's stricter defaults, and warns of records that retention will delete.
 func (p *Plan) checkConfigs(ctx context.Context) error {
 	byName := map[string]*Target{}
 	var trials []*Target
 	for _, t := range p.Topics {
 		trial := new(*t)
-		if t.Action != CreateTopic { // its own name is taken
+		if t.Action != CreateTopic { // the topic exists, so its configs are validated under another name
 			trial.Name = fmt.Sprintf("quire-restore-trial-%s-%d", p.Backup.ID, len(trials))
 		}
-		byName[trial.Name], trials = t, append(trials, trial)
+		byName[trial.Name] = t
+		trials = append(trials, trial)
 	}
-	return p.creations(trials, func(req *kmsg.CreateTopicsRequest) error {
+	return p.forEachCreateRequest(trials, func(req *kmsg.CreateTopicsRequest) error {
 		req.ValidateOnly = true
 		resp, err := client.AskAny[*kmsg.CreateTopicsResponse](ctx, p.cluster.Direct, req)
 		if err != nil {
@@ -373,7 +449,7 @@ func (p *Plan) checkConfigs(ctx context.Context) error {
 			if t == nil {
 				continue
 			}
-			switch err := refusal(r.ErrorCode, r.ErrorMessage, "topic %s cannot be created", t.Name); {
+			switch err := responseError(r.ErrorCode, r.ErrorMessage, "topic %s cannot be created", t.Name); {
 			case refusedByOlderController(r):
 				return errors.New("the active controller runs Apache Kafka or an older Quire: a restore needs this release on every node")
 			case errors.Is(err, kerr.InvalidConfig):
@@ -397,17 +473,17 @@ func (p *Plan) checkConfigs(ctx context.Context) error {
 	})
 }
 
-// refusedByOlderController reports whether a controller does not know metadata.RestoreConfig. This is a compatibility function, which
-// has to read a message: Apache Kafka and the releases before 0.3.0 send INVALID_CONFIG as for any other config,
-// and name the key only there.
+// refusedByOlderController reports whether a controller does not know metadata.RestoreConfig. It has to read the error message:
+// Apache Kafka and the releases before 0.3.0 return INVALID_CONFIG as for any other config, and name the key only in the message.
 func refusedByOlderController(r kmsg.CreateTopicsResponseTopic) bool {
 	return r.ErrorCode != 0 && r.ErrorMessage != nil && strings.Contains(*r.ErrorMessage, metadata.RestoreConfig)
 }
 
+// checkRetention warns if retention will delete restored records as soon as the topic is open. values are its effective configs.
 func (p *Plan) checkRetention(t *Target, values map[string]string) {
-	ms, err1 := strconv.ParseInt(values["retention.ms"], 10, 64)
-	bytes, err2 := strconv.ParseInt(values["retention.bytes"], 10, 64)
-	if err1 != nil || err2 != nil {
+	retentionMs, msErr := strconv.ParseInt(values["retention.ms"], 10, 64)
+	retentionBytes, bytesErr := strconv.ParseInt(values["retention.bytes"], 10, 64)
+	if msErr != nil || bytesErr != nil {
 		p.warn("Retention may delete restored records of topic %s: without DescribeConfigs on it, its limits are not known.", t.Name)
 		return
 	}
@@ -415,15 +491,17 @@ func (p *Plan) checkRetention(t *Target, values map[string]string) {
 		return
 	}
 	const margin = time.Hour // the restore takes a while
-	var old, large bool
-	for _, part := range t.From.Partitions {
-		old = old || ms >= 0 && slices.ContainsFunc(part.Extents, func(e Extent) bool { return e.MinTime >= 0 && time.Now().Add(margin).UnixMilli()-e.MinTime > ms })
-		large = large || bytes >= 0 && part.bytes() > bytes
+	expiresSoon := func(e Extent) bool {
+		return e.MinTime >= 0 && time.Now().Add(margin).UnixMilli()-e.MinTime > retentionMs
 	}
-	if old {
-		p.warn("Topic %s has records that are older than its retention.ms=%d, or will be within an hour. Retention deletes them once the topic is open; --config retention.ms=-1 keeps them.", t.Name, ms)
+	tooOld := func(part *Partition) bool { return slices.ContainsFunc(part.Extents, expiresSoon) }
+	tooLarge := func(part *Partition) bool { return part.bytes() > retentionBytes }
+	if retentionMs >= 0 && slices.ContainsFunc(t.From.Partitions, tooOld) {
+		p.warn("Topic %s has records that are older than its retention.ms=%d, or will be within an hour. "+
+			"Retention deletes them once the topic is open; --config retention.ms=-1 keeps them.", t.Name, retentionMs)
 	}
-	if large {
-		p.warn("Topic %s is larger than its retention.bytes=%d. Retention deletes its oldest records once the topic is open; --config retention.bytes=-1 keeps them.", t.Name, bytes)
+	if retentionBytes >= 0 && slices.ContainsFunc(t.From.Partitions, tooLarge) {
+		p.warn("Topic %s is larger than its retention.bytes=%d. "+
+			"Retention deletes its oldest records once the topic is open; --config retention.bytes=-1 keeps them.", t.Name, retentionBytes)
 	}
 }

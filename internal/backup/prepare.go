@@ -8,9 +8,10 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// prepare makes batches fit for the target, and drops those that end below from. It may change them in place.
+// prepare rewrites batches of a backup for the target: it shifts producer ids, removes delete horizons and converts old message formats.
+// It drops the batches that end below from, and may change its argument in place.
 func prepare(batches []byte, from record.Offset) ([]byte, error) {
-	var rebuilt []byte // all entries so far, once one of them has changed its size
+	var rebuilt []byte // nil until a batch changes its size; from then on a copy of all batches so far
 	var reader record.Reader
 	for rest := batches; len(rest) > 0; {
 		e, err := record.FirstEntry(rest)
@@ -48,8 +49,8 @@ func prepare(batches []byte, from record.Offset) ([]byte, error) {
 	return batches, nil
 }
 
-// shiftProducer changes a batch's producer id in place. The extent's checksum has covered the batch since its own was checked.
-// keeps I9
+// shiftProducer adds producerShift to a batch's producer id, in place. Recomputing the batch's CRC hides no corruption:
+// the CRC was checked during the backup, and the extent's checksum has covered the batch since. keeps I9
 func shiftProducer(e record.Entry) error {
 	b := e.Batch()
 	if e.Magic() < 2 || !b.HasProducer() {
@@ -62,8 +63,8 @@ func shiftProducer(e record.Entry) error {
 	return nil
 }
 
-// appendWithoutHorizon appends a batch without its delete horizon, so that the target's cleaner sets a new one. The source's may
-// have passed, and then one cleaning would remove a tombstone together with a value that a consumer has just read. keeps I10
+// appendWithoutHorizon appends a batch without its delete horizon, so that the target's log cleaner sets a new one. The old horizon may
+// have passed. Then one cleaning would remove a tombstone together with a value that a consumer has just read. keeps I10
 func appendWithoutHorizon(dst []byte, old record.Batch, r *record.Reader) ([]byte, error) {
 	if err := r.Reset(old, record.DefaultDecompressMax); err != nil {
 		return nil, err
@@ -71,7 +72,8 @@ func appendWithoutHorizon(dst []byte, old record.Batch, r *record.Reader) ([]byt
 	b := record.NewBuilder()
 	b.BaseOffset, b.LastOffsetDelta, b.LeaderEpoch = old.BaseOffset(), old.LastOffsetDelta(), old.LeaderEpoch()
 	b.ProducerID, b.ProducerEpoch, b.BaseSequence = old.ProducerID(), old.ProducerEpoch(), old.BaseSequence()
-	b.Codec, b.Attributes = old.Codec(), old.Attributes()&^record.AttrDeleteHorizon
+	b.Codec = old.Codec()
+	b.Attributes = old.Attributes() &^ record.AttrDeleteHorizon
 	for r.Next() {
 		b.AddAt(int32(r.Record().Offset-b.BaseOffset), *r.Record())
 	}
@@ -81,14 +83,15 @@ func appendWithoutHorizon(dst []byte, old record.Batch, r *record.Reader) ([]byt
 	return b.Batch(dst)
 }
 
-// appendConverted appends a message of format 0 or 1 as a batch. A message has no field for the leader epoch, so a former leader
-// would take it for one of its own epoch, truncate it, and fetch it again without end.
+// appendConverted appends a message of format 0 or 1 as a batch of format 2. The old formats have no leader epoch. A former leader
+// would count such a message to its own epoch, truncate it, and fetch it again without end.
 func appendConverted(dst []byte, e record.Entry, r *record.Reader) ([]byte, error) {
 	if err := r.ResetEntry(e, record.DefaultDecompressMax); err != nil {
 		return nil, err
 	}
 	b := record.NewBuilder()
-	if b.Codec = e.Codec(); e.IsLogAppendTime() {
+	b.Codec = e.Codec()
+	if e.IsLogAppendTime() {
 		b.Attributes = record.AttrLogAppendTime
 	}
 	for r.Next() {

@@ -6,11 +6,11 @@ import "github.com/quire-log/quire/internal/record"
 const replacementBytesMax = 64 << 20
 
 // replacements counts the records that only the backup has, and for whose key the log has a later, committed record.
-// In a compacted topic, a restore loses nothing by them and brings nothing back. It takes all records in offset order.
+// In a compacted topic, restoring such records is harmless: they are no deleted values. The records must be added in offset order.
 type replacements struct {
 	count   int64
-	waiting map[string]int64           // the records without a later one so far, by key
-	open    map[int64]map[string]int64 // those whose later record is in a transaction, by producer until its marker
+	waiting map[string]int64           // by key, the number of records for which no later one was seen yet
+	open    map[int64]map[string]int64 // by producer id and key, those whose later record is in an open transaction
 	bytes   int
 }
 
@@ -21,8 +21,8 @@ func newReplacements() *replacements {
 // undecided reports whether further records of the log can raise the count.
 func (p *replacements) undecided() bool { return len(p.waiting) > 0 || len(p.open) > 0 }
 
-// onlyInBackup takes a record that the log no longer has.
-func (p *replacements) onlyInBackup(in *recordReader, r *record.Record) {
+// addBackupOnly adds a record of the backup that the log no longer has.
+func (p *replacements) addBackupOnly(in *recordReader, r *record.Record) {
 	if in.control || r.Key == nil {
 		return
 	}
@@ -35,8 +35,8 @@ func (p *replacements) onlyInBackup(in *recordReader, r *record.Record) {
 	p.waiting[string(r.Key)]++
 }
 
-// inLog takes a record or marker of the log.
-func (p *replacements) inLog(in *recordReader, r *record.Record) {
+// addLogRecord adds a record or a transaction marker of the log.
+func (p *replacements) addLogRecord(in *recordReader, r *record.Record) {
 	if in.control {
 		kind, err := record.ParseControlKey(r.Key)
 		p.endTransaction(in.producer, err == nil && kind == record.ControlCommit)

@@ -12,46 +12,50 @@ import (
 )
 
 const (
-	writesPerRequest = 250 // each may need an fsync
+	writesPerRequest = 250 // each write may need an fsync
 	// requestOverhead and writeOverhead bound the bytes besides the batches: the header, and the JSON of each write.
 	requestOverhead, writeOverhead = 512, 1200
-	// assumedRequestBytes is for brokers that do not tell their limit. It is the size of a producer's requests.
+	// assumedRequestBytes is for brokers that do not report their limit. It is a producer's default max.request.size.
 	assumedRequestBytes = 1 << 20
 )
 
 // A requestLimit is the lowest socket.request.max.bytes of the target. A broker closes the connection of a larger request.
 type requestLimit struct {
-	bytes    int // of a request that is split at will
-	batchMax int // of a request that has one batch
+	bytes    int // the limit for requests that can be split
+	batchMax int // the limit for a request with a single batch; only reported limits count
 }
 
 func (c *Cluster) requestLimit(ctx context.Context, v *client.View) (requestLimit, error) {
 	l := requestLimit{math.MaxInt32, math.MaxInt32}
 	for _, address := range v.Addresses() {
-		resp, err := c.private(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
+		resp, err := c.askPrivate(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
 		if err != nil {
 			return l, err
 		}
 		if resp.RequestBytesMax == 0 {
 			l.bytes = min(l.bytes, assumedRequestBytes)
 		} else {
-			l.bytes, l.batchMax = min(l.bytes, resp.RequestBytesMax), min(l.batchMax, resp.RequestBytesMax)
+			l.bytes = min(l.bytes, resp.RequestBytesMax)
+			l.batchMax = min(l.batchMax, resp.RequestBytesMax)
 		}
 	}
 	return l, nil
 }
 
-// fit takes one request from the front of writes. It may split a write between two batches.
-func (l requestLimit) fit(writes []write) (request, rest []write, _ error) {
-	room := l.bytes - requestOverhead
+// nextRequest returns the first writes that fit into one request, and the rest. It may split a write between two batches.
+func (l requestLimit) nextRequest(writes []write) (request, rest []write, _ error) {
+	freeBytes := l.bytes - requestOverhead
 	for len(writes) > 0 && len(request) < writesPerRequest {
 		w := writes[0]
-		room -= writeOverhead
-		if len(w.batches) <= room || (len(w.batches) == 0 && len(request) == 0) {
-			request, writes, room = append(request, w), writes[1:], room-len(w.batches)
+		freeBytes -= writeOverhead
+		firstAndEmpty := len(request) == 0 && len(w.batches) == 0 // it cannot be split, so it is sent whatever the limit
+		if len(w.batches) <= freeBytes || firstAndEmpty {
+			request = append(request, w)
+			writes = writes[1:]
+			freeBytes -= len(w.batches)
 			continue
 		}
-		size := wholeBatches(w.batches, room)
+		size := wholeBatches(w.batches, freeBytes)
 		if size == 0 && len(request) > 0 {
 			break
 		}
@@ -66,7 +70,8 @@ func (l requestLimit) fit(writes []write) (request, rest []write, _ error) {
 					"raise that to %d or more", first.BaseOffset(), w.topic.Name, w.number, l.batchMax, needed)
 			}
 		}
-		request, rest = append(request, write{sink: w.sink, batches: w.batches[:size]}), writes[1:]
+		request = append(request, write{sink: w.sink, batches: w.batches[:size]})
+		rest = writes[1:]
 		if size < len(w.batches) {
 			rest = slices.Concat([]write{{sink: w.sink, batches: w.batches[size:]}}, rest)
 		}
@@ -75,11 +80,11 @@ func (l requestLimit) fit(writes []write) (request, rest []write, _ error) {
 	return request, writes, nil
 }
 
-// wholeBatches returns the size of the first batches that fit into room.
-func wholeBatches(batches []byte, room int) (size int) {
+// wholeBatches returns the size of the first batches that fit into bytesMax.
+func wholeBatches(batches []byte, bytesMax int) (size int) {
 	for {
 		e, err := record.FirstEntry(batches[size:])
-		if err != nil || size+len(e) > room {
+		if err != nil || size+len(e) > bytesMax {
 			return size
 		}
 		size += len(e)

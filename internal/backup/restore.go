@@ -17,18 +17,18 @@ import (
 )
 
 // producerShift is added to the producer ids of restored batches. A cluster allocates ids from 0, a thousand at a time, and
-// never gets this far. So no producer of the target, present or future, is taken for one of the source. keeps I9
+// never gets this far. So no producer of the target, present or future, has the id of a restored one. keeps I9
 const producerShift = 1 << 48
 
 // Run carries out the plan. Each step can be repeated, so after a failure a new plan continues where this one stopped.
 func (p *Plan) Run(ctx context.Context) error {
 	steps := []func(context.Context) error{p.deleteStale, p.createTopics, p.claim, p.updateConfigs, p.copyRecords}
 	if !p.options.KeepClosed {
-		// Groups go first: if they have members, the topics can still be continued from a newer backup.
+		// Group offsets come before seal. If a group has members and the step fails, a newer backup can still continue the topics.
 		steps = append(steps, p.commitOffsets, p.seal, p.restoreResources, p.restoreSecurity, p.open)
 	}
 	for _, step := range steps {
-		if err := p.cluster.retry(ctx, func() int64 { return p.written }, func() error { return step(ctx) }); err != nil {
+		if err := p.cluster.retry(ctx, func() int64 { return p.progress }, func() error { return step(ctx) }); err != nil {
 			return err
 		}
 	}
@@ -45,15 +45,17 @@ func (p *Plan) deleteStale(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if e := existing[t.Name]; e.ID != t.old {
+		e := existing[t.Name]
+		if e.ID != t.staleID { // it is already deleted
 			continue
-		} else if e.Origin == nil {
+		}
+		if e.Origin == nil {
 			return fmt.Errorf("topic %s was opened meanwhile", t.Name)
 		}
-		req := &kmsg.DeleteTopicsRequest{TimeoutMillis: 20000, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: t.old}}}
+		req := &kmsg.DeleteTopicsRequest{TimeoutMillis: 20000, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: t.staleID}}}
 		resp, err := client.AskAny[*kmsg.DeleteTopicsResponse](ctx, p.cluster.Direct, req)
 		for i := 0; err == nil && i < len(resp.Topics); i++ {
-			err = refusal(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage, "deleting the unfinished copy of topic %s", t.Name)
+			err = responseError(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage, "deleting the unfinished copy of topic %s", t.Name)
 		}
 		if err != nil {
 			return err
@@ -62,27 +64,30 @@ func (p *Plan) deleteStale(ctx context.Context) error {
 	return nil
 }
 
-// describe returns the topics once all live brokers agree on the plan's.
+// describe returns the cluster's topics. It fails unless all live brokers agree on the id and origin of each topic in the plan.
 func (p *Plan) describe(ctx context.Context) (topics map[string]private.BackupTopic, _ error) {
 	v, err := p.cluster.view(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, address := range v.Addresses() {
-		some, err := p.cluster.describe(ctx, address)
+		described, err := p.cluster.describe(ctx, address)
 		if err != nil {
 			return nil, err
 		}
 		for _, t := range p.Topics {
-			if a, b := some[t.Name], topics[t.Name]; topics != nil && (a.ID != b.ID || *cmp.Or(a.Origin, new("")) != *cmp.Or(b.Origin, new(""))) {
+			a, b := described[t.Name], topics[t.Name]
+			agree := a.ID == b.ID && originText(a) == originText(b)
+			if topics != nil && !agree {
 				return nil, client.Transientf("the brokers disagree on topic %s", t.Name)
 			}
 		}
-		topics = some
+		topics = described
 	}
 	return topics, nil
 }
 
+// createTopics creates the topics that do not exist yet, closed to clients, and stores their ids.
 func (p *Plan) createTopics(ctx context.Context) error {
 	missing := map[string]*Target{}
 	for _, t := range p.Topics {
@@ -91,7 +96,7 @@ func (p *Plan) createTopics(ctx context.Context) error {
 		}
 	}
 	targets := slices.SortedFunc(maps.Values(missing), func(a, b *Target) int { return cmp.Compare(a.Name, b.Name) })
-	err := p.creations(targets, func(req *kmsg.CreateTopicsRequest) error {
+	err := p.forEachCreateRequest(targets, func(req *kmsg.CreateTopicsRequest) error {
 		resp, err := client.AskAny[*kmsg.CreateTopicsResponse](ctx, p.cluster.Direct, req)
 		if err != nil {
 			return err
@@ -100,9 +105,9 @@ func (p *Plan) createTopics(ctx context.Context) error {
 			if t := missing[r.Topic]; t != nil && r.ErrorCode == 0 {
 				t.id = r.TopicID
 				delete(missing, r.Topic)
-				p.written++
+				p.progress++
 			} else if r.ErrorCode != kerr.TopicAlreadyExists.Code {
-				err = cmp.Or(err, refusal(r.ErrorCode, r.ErrorMessage, "creating topic %s", r.Topic))
+				err = cmp.Or(err, responseError(r.ErrorCode, r.ErrorMessage, "creating topic %s", r.Topic))
 			}
 		}
 		return err
@@ -110,13 +115,13 @@ func (p *Plan) createTopics(ctx context.Context) error {
 	if err != nil || len(missing) == 0 {
 		return err
 	}
-	existing, err := p.describe(ctx) // a request whose response was lost may have created them
+	existing, err := p.describe(ctx) // an earlier request, whose response was lost, may have created the missing topics
 	if err != nil {
 		return err
 	}
 	for name, t := range missing {
 		switch e, exists := existing[name]; {
-		case !exists || e.ID == t.old:
+		case !exists || e.ID == t.staleID:
 			return client.Transientf("topic %s is not in the metadata yet", name)
 		case e.Origin == nil || *e.Origin != t.origin.String():
 			return fmt.Errorf("somebody else created topic %s meanwhile: a client may have, with auto.create.topics.enable", name)
@@ -127,7 +132,8 @@ func (p *Plan) createTopics(ctx context.Context) error {
 	return nil
 }
 
-// claim sets the origin of every topic, and waits for the brokers. An older restore can then write no more.
+// claim sets the origin of every topic to this plan's, after which the brokers refuse the writes of an older restore.
+// It returns a transient error until all brokers have the new origins.
 func (p *Plan) claim(ctx context.Context) error {
 	existing, err := p.describe(ctx)
 	if err != nil {
@@ -141,7 +147,7 @@ func (p *Plan) claim(ctx context.Context) error {
 		case e.Origin == nil:
 			return fmt.Errorf("topic %s was opened meanwhile", t.Name)
 		case *e.Origin == t.origin.String():
-		case *e.Origin != t.claimed:
+		case *e.Origin != t.previousOrigin:
 			return fmt.Errorf("another restore has taken topic %s", t.Name)
 		case len(changes) < itemsPerRequest:
 			changes[metadata.RestoreKey(t.id)] = new(t.origin.String())
@@ -168,7 +174,7 @@ func (p *Plan) updateConfigs(ctx context.Context) error {
 		resp, err := client.AskAny[*kmsg.AlterConfigsResponse](ctx, p.cluster.Direct, req)
 		for i := 0; err == nil && i < len(resp.Resources); i++ {
 			r := resp.Resources[i]
-			err = refusal(r.ErrorCode, r.ErrorMessage, "setting the configs of topic %s", r.ResourceName)
+			err = responseError(r.ErrorCode, r.ErrorMessage, "setting the configs of topic %s", r.ResourceName)
 		}
 		if err != nil {
 			return err
@@ -181,7 +187,7 @@ func (p *Plan) updateConfigs(ctx context.Context) error {
 func (p *Plan) seal(ctx context.Context) error {
 	for _, t := range p.Topics {
 		if !t.origin.sealed {
-			t.claimed = t.origin.String()
+			t.previousOrigin = t.origin.String()
 			t.origin.sealed = true
 		}
 	}
@@ -196,52 +202,60 @@ func (p *Plan) seal(ctx context.Context) error {
 	for _, s := range sinks {
 		writes = append(writes, write{sink: s, seal: true})
 	}
-	if err = p.send(ctx, writes); errors.Is(err, kerr.OffsetNotAvailable) { // an unclean election or a power loss took records
+	if err = p.send(ctx, writes); errors.Is(err, kerr.OffsetNotAvailable) { // an unclean election or a power cut has lost records
 		return cmp.Or(p.copyRecords(ctx), err)
 	}
 	return err
 }
 
-// commitOffsets commits without leader epochs, which are those of the source.
+// commitOffsets restores the offsets of the groups. A retry continues with the group that failed.
 func (p *Plan) commitOffsets(ctx context.Context) error {
-	const topicNamesMax = 9
-	for ; p.committed < len(p.Groups); p.committed++ {
-		g := p.Groups[p.committed]
+	for ; p.groupsCommitted < len(p.Groups); p.groupsCommitted++ {
+		g := p.Groups[p.groupsCommitted]
 		coordinator, err := p.cluster.AnyBroker().FindCoordinator(ctx, "findCoordinator", g.Name)
 		if err != nil {
-			return failure(err, "finding the coordinator of group %q", g.Name)
+			return requestError(err, "finding the coordinator of group %q", g.Name)
+		}
+		setOffsets := p.cluster.setCommittedOffsets
+		if g.Share {
+			setOffsets = p.cluster.setStartOffsets
 		}
 		for offsets := range slices.Chunk(g.Offsets, itemsPerRequest) {
-			if g.Share {
-				if err := p.cluster.setStartOffsets(ctx, coordinator.Address(), g.Name, offsets); err != nil {
-					return err
-				}
-				continue
-			}
-			req := &kmsg.OffsetCommitRequest{Group: g.Name, Generation: -1}
-			for i, o := range offsets {
-				if i == 0 || o.Topic != offsets[i-1].Topic {
-					req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: o.Topic})
-				}
-				t := &req.Topics[len(req.Topics)-1]
-				t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: o.Partition, Offset: o.Offset, LeaderEpoch: -1, Metadata: &o.Metadata})
-			}
-			limited := client.UpTo{Request: req, Version: topicNamesMax}
-			resp, err := client.Ask[*kmsg.OffsetCommitResponse](ctx, p.cluster.Direct, coordinator.Address(), limited)
-			if err != nil {
+			if err := setOffsets(ctx, coordinator.Address(), g.Name, offsets); err != nil {
 				return err
 			}
-			for _, t := range resp.Topics {
-				for _, r := range t.Partitions {
-					if r.ErrorCode == kerr.UnknownMemberID.Code || r.ErrorCode == kerr.RebalanceInProgress.Code {
-						return errHasMembers(g.Name)
-					} else if r.ErrorCode != 0 {
-						return refusal(r.ErrorCode, nil, "committing the offset of group %q in %s-%d", g.Name, t.Topic, r.Partition)
-					}
-				}
+		}
+		p.progress++
+	}
+	return nil
+}
+
+// setCommittedOffsets commits the offsets of a consumer group. It sends no leader epochs, since the source's do not apply in the target.
+func (c *Cluster) setCommittedOffsets(ctx context.Context, address, group string, offsets []GroupOffset) error {
+	const topicNamesMax = 9 // the last version of OffsetCommit that identifies topics by name
+	req := &kmsg.OffsetCommitRequest{Group: group, Generation: -1}
+	for i, o := range offsets {
+		if i == 0 || o.Topic != offsets[i-1].Topic {
+			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: o.Topic})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{
+			Partition: o.Partition, Offset: o.Offset, LeaderEpoch: -1, Metadata: &o.Metadata,
+		})
+	}
+	resp, err := client.Ask[*kmsg.OffsetCommitResponse](ctx, c.Direct, address, client.UpTo{Request: req, Version: topicNamesMax})
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for _, r := range t.Partitions {
+			if r.ErrorCode == kerr.UnknownMemberID.Code || r.ErrorCode == kerr.RebalanceInProgress.Code {
+				return errHasMembers(group)
+			}
+			if r.ErrorCode != 0 {
+				return responseError(r.ErrorCode, nil, "committing the offset of group %q in %s-%d", group, t.Topic, r.Partition)
 			}
 		}
-		p.written++
 	}
 	return nil
 }
@@ -250,7 +264,7 @@ func errHasMembers(group string) error {
 	return fmt.Errorf("group %q has members, so its offsets cannot be set: stop them and run the command again, or add --no-groups", group)
 }
 
-// open gives the topics to clients, and returns when every live broker has done so.
+// open opens the topics to clients by removing their origins. It returns a transient error until every live broker has seen that.
 func (p *Plan) open(ctx context.Context) error {
 	const topicsAtOnce = 9000 // below the controller's limit of records for one change
 	existing, err := p.describe(ctx)
@@ -259,10 +273,13 @@ func (p *Plan) open(ctx context.Context) error {
 	}
 	changes := map[string]*string{}
 	for _, t := range p.Topics {
-		switch e := existing[t.Name]; {
-		case e.ID != t.id || e.Origin != nil && *e.Origin != t.origin.String():
+		e := existing[t.Name]
+		closed := e.Origin != nil
+		claimedByOther := closed && *e.Origin != t.origin.String()
+		if e.ID != t.id || claimedByOther {
 			return fmt.Errorf("topic %s was deleted, or another restore has taken it", t.Name)
-		case e.Origin != nil && len(changes) < topicsAtOnce:
+		}
+		if closed && len(changes) < topicsAtOnce {
 			changes[metadata.RestoreKey(t.id)] = nil
 		}
 	}

@@ -135,7 +135,7 @@ func TestRestoreStartsOverOrRefuses(t *testing.T) {
 		corrupt[30]++
 		for _, bad := range [][]byte{record.AppendGap(nil, 0), corrupt, corrupt[:40]} {
 			r.Size = len(bad)
-			resp, err := s.cluster().private(t.Context(), s.Addr(1),
+			resp, err := s.cluster().askPrivate(t.Context(), s.Addr(1),
 				private.BackupRequest{Op: private.BackupWrite, Writes: []private.RestoreWrite{r}}, bad)
 			ok(t, err)
 			fails(t, errors.New(resp.Writes[0].Message), "INVALID_RECORD")

@@ -13,19 +13,21 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// A backup is made in rounds. Each takes a cut and copies up to it. Whatever disturbs a round, such as a new leader, retention
-// or compaction, only means that another follows, which keeps what was copied if the log still has it.
+// A backup is made in rounds. Each round takes a cut and copies up to it. A leader change, retention or compaction can make a round
+// fail. Then another round follows, which keeps the copied extents if the log still has them.
 
 // isInternal reports whether a topic holds the state of brokers, which belongs to one cluster.
 func isInternal(name string) bool {
-	return slices.Contains([]string{kmeta.OffsetsLog.String(), kmeta.TransactionsLog.String(), kmeta.SharesLog.String(), metadata.RemoteLogMetadataTopic}, name)
+	coordinatorTopics := []string{kmeta.OffsetsLog.String(), kmeta.TransactionsLog.String(), kmeta.SharesLog.String()}
+	return slices.Contains(coordinatorTopics, name) || name == metadata.RemoteLogMetadataTopic
 }
 
-// reset forgets what was copied.
+// reset drops all extents, so that the partition is copied again from start.
 func (p *Partition) reset(start int64) { *p = Partition{Start: start, End: start, LastEpoch: -1} }
 
-// choose returns the names of the topics to copy, in order. It asks the broker at address for those that v does not show.
-func (c *creation) choose(ctx context.Context, v *client.View, address string) ([]string, error) {
+// chooseTopics returns the sorted names of the topics to copy. It asks the broker at address which topics are still being restored,
+// and which ones the ACLs hide from v.
+func (c *creation) chooseTopics(ctx context.Context, v *client.View, address string) ([]string, error) {
 	names := slices.Compact(slices.Sorted(slices.Values(c.CreateOptions.Topics)))
 	all := len(names) == 0
 	if all {
@@ -36,11 +38,12 @@ func (c *creation) choose(ctx context.Context, v *client.View, address string) (
 	for _, name := range names {
 		if isInternal(name) {
 			return nil, fmt.Errorf("topic %s is internal: a backup has the offsets of groups without it", name)
-		} else if v.Topics[name] == nil {
+		}
+		if v.Topics[name] == nil {
 			return nil, fmt.Errorf("topic %q does not exist, or the client lacks Describe on it", name)
 		}
 	}
-	if !c.quire {
+	if !c.allQuire {
 		return names, nil
 	}
 	described, err := c.cluster.describe(ctx, address)
@@ -49,33 +52,35 @@ func (c *creation) choose(ctx context.Context, v *client.View, address string) (
 	}
 	for name, t := range described {
 		at, chosen := slices.BinarySearch(names, name)
+		closed := t.Origin != nil
 		switch {
-		case chosen && t.Origin != nil && !all:
+		case chosen && closed && !all:
 			return nil, fmt.Errorf("topic %s is closed until its restore is complete", name)
-		case chosen && t.Origin != nil:
-			if names = slices.Delete(names, at, at+1); c.Manifest != nil {
+		case chosen && closed:
+			names = slices.Delete(names, at, at+1)
+			if c.Manifest != nil { // it is nil until the run has begun
 				c.warn("Topic %s is not in the backup: its restore is not complete.", name)
 			}
 		case all && v.Topics[name] == nil && !isInternal(name):
-			return nil, c.checkVisible(ctx, name)
+			return nil, c.hiddenTopicError(ctx, name)
 		}
 	}
 	return names, nil
 }
 
-// checkVisible says why the metadata lacked a topic. A backup of all topics must not leave one out in silence.
-func (c *creation) checkVisible(ctx context.Context, name string) error {
+// hiddenTopicError explains why the metadata lacked a topic that exists. A backup of all topics must not silently leave one out.
+func (c *creation) hiddenTopicError(ctx context.Context, name string) error {
 	v, err := c.cluster.AnyBroker().View(ctx, name)
 	if err == nil && v.Topics[name] != nil {
 		err = client.BrokerError(v.Topics[name].ErrorCode, new(""))
 	}
-	err = failure(err, "topic %s needs Read and DescribeConfigs, or choose others with --topic", name)
+	err = requestError(err, "topic %s needs Read and DescribeConfigs, or choose others with --topic", name)
 	return cmp.Or(err, client.Transientf("the brokers disagree on whether topic %s exists", name))
 }
 
-// sources makes the manifest's topics those of the cluster, and returns their partitions by leader.
-func (c *creation) sources(ctx context.Context, v *client.View) ([]leader, error) {
-	names, err := c.choose(ctx, v, v.Addresses()[0])
+// refreshSources updates the manifest's topics to those of the cluster, and returns their partitions grouped by leader.
+func (c *creation) refreshSources(ctx context.Context, v *client.View) ([]leader, error) {
+	names, err := c.chooseTopics(ctx, v, v.Addresses()[0])
 	if err != nil {
 		return nil, err
 	}
@@ -84,39 +89,44 @@ func (c *creation) sources(ctx context.Context, v *client.View) ([]leader, error
 		earlier[t.Name] = t
 	}
 	var chosen []*Topic
-	topics, led := map[string]*sourceTopic{}, map[string][]*source{}
+	topics := map[string]*sourceTopic{}
+	byLeader := map[string][]*source{}
 	for _, name := range names {
-		said, t := v.Topics[name], earlier[name]
-		if said.ErrorCode != 0 || len(said.Partitions) == 0 {
-			return nil, cmp.Or(refusal(said.ErrorCode, nil, "describing topic %s", name),
+		live := v.Topics[name]
+		if live.ErrorCode != 0 || len(live.Partitions) == 0 {
+			return nil, cmp.Or(responseError(live.ErrorCode, nil, "describing topic %s", name),
 				client.Transientf("topic %s has no partitions", name))
 		}
-		if id := kmeta.UUID(said.TopicID).String(); t == nil || t.ID != id || len(t.Partitions) > len(said.Partitions) { // keeps I5
+		id := kmeta.UUID(live.TopicID).String()
+		t := earlier[name]
+		sameTopic := t != nil && t.ID == id && len(t.Partitions) <= len(live.Partitions)
+		if !sameTopic { // keeps I5
 			t = &Topic{Name: name, ID: id}
 		}
-		t.Replicas = len(said.Partitions[0].Replicas)
-		topics[name], chosen = &sourceTopic{Topic: t, id: said.TopicID}, append(chosen, t)
-		for n, p := range said.Partitions {
+		t.Replicas = len(live.Partitions[0].Replicas)
+		topics[name] = &sourceTopic{Topic: t, id: live.TopicID}
+		chosen = append(chosen, t)
+		for n, p := range live.Partitions {
 			if n == len(t.Partitions) {
 				t.Partitions = append(t.Partitions, &Partition{LastEpoch: -1})
 			}
-			t.Replicas = max(min(t.Replicas, len(p.Replicas)), 1) // a reassignment has more for a while
+			t.Replicas = max(min(t.Replicas, len(p.Replicas)), 1) // the minimum, since a reassignment adds replicas for a while
 			s := &source{Partition: t.Partitions[n], topic: topics[name], number: int32(n)}
 			if s.leader, s.epoch, err = v.Leader(name, s.number); err != nil {
 				return nil, err
 			}
-			led[s.leader] = append(led[s.leader], s)
+			byLeader[s.leader] = append(byLeader[s.leader], s)
 		}
 	}
 	c.Manifest.Topics = chosen
 	var leaders []leader
-	for _, address := range slices.Sorted(maps.Keys(led)) {
-		leaders = append(leaders, leader{address, led[address]})
+	for _, address := range slices.Sorted(maps.Keys(byLeader)) {
+		leaders = append(leaders, leader{address, byLeader[address]})
 	}
 	return leaders, c.cluster.readConfigs(ctx, topics)
 }
 
-// round returns nil if the manifest now holds one point in time.
+// round takes a cut and copies up to it. If it returns nil, the manifest describes the cluster at that one point in time.
 func (c *creation) round(ctx context.Context) error {
 	v, err := c.cluster.view(ctx)
 	if err != nil {
@@ -125,14 +135,14 @@ func (c *creation) round(ctx context.Context) error {
 	if v.ClusterID != c.ClusterID {
 		return fmt.Errorf("the brokers are now those of cluster %s", v.ClusterID)
 	}
-	leaders, err := c.sources(ctx, v)
+	leaders, err := c.refreshSources(ctx, v)
 	if err != nil {
 		return err
 	}
-	if err := each(leaders, func(_ int, l leader) error { return c.noteRevisions(ctx, l) }); err != nil {
+	if err := inParallel(leaders, func(_ int, l leader) error { return c.readRevisions(ctx, l) }); err != nil {
 		return err
 	}
-	// Before the cut, so that nothing is left out that a group had yet to read then.
+	// The log start offsets are read before the cut, so that the backup has every record that a group had yet to read at the cut.
 	starts, err := c.cluster.listOffsets(ctx, leaders, client.LogStart)
 	if err != nil {
 		return err
@@ -143,18 +153,18 @@ func (c *creation) round(ctx context.Context) error {
 		}
 	}
 	if len(c.CreateOptions.Topics) == 0 {
-		if err := c.cluster.readSecurity(ctx, c.Manifest, v, c.quire, c.warn); err != nil {
+		if err := c.cluster.readSecurity(ctx, c.Manifest, v, c.allQuire, c.warn); err != nil {
 			return err
 		}
 	}
 	if err := c.readResources(ctx, v); err != nil {
 		return err
 	}
-	k, err := c.cluster.takeCut(ctx, v, leaders, c.ID, c.quire)
+	k, err := c.cluster.takeCut(ctx, v, leaders, c.ID, c.allQuire)
 	if err != nil {
 		return err
 	}
-	if err := c.checkChoice(ctx, v); err != nil {
+	if err := c.checkMetadataAfterCut(ctx, v); err != nil {
 		return err
 	}
 	if err := c.confirmAll(ctx, leaders, k); err != nil {
@@ -163,17 +173,18 @@ func (c *creation) round(ctx context.Context) error {
 	if err := c.copyAll(ctx, leaders); err != nil {
 		return err
 	}
-	if err := each(leaders, func(_ int, l leader) error { return c.checkHistories(ctx, l) }); err != nil {
+	if err := inParallel(leaders, func(_ int, l leader) error { return c.checkHistories(ctx, l) }); err != nil {
 		return err
 	}
-	if err := c.checkUnchanged(ctx, v); err != nil {
+	if err := c.checkTopicIDs(ctx, v); err != nil {
 		return err
 	}
-	c.adopt(k)
+	c.adoptCut(k)
 	return nil
 }
 
-// trim follows retention.
+// trim moves the copy's start to the log start offset, and drops the extents below it.
+// It drops all extents if the log starts before the copy does.
 func (s *source) trim(start int64) {
 	if start >= s.End || start < s.Start {
 		s.reset(start)
@@ -182,20 +193,20 @@ func (s *source) trim(start int64) {
 	s.Extents = slices.DeleteFunc(s.Extents, func(e Extent) bool { return e.End <= start })
 }
 
-// checkChoice fails unless every broker, after the cut, knows no other topics and partitions to copy than the round has chosen.
-// A transaction before the cut may have written to such a partition, and then at least its coordinator knows it.
+// checkMetadataAfterCut fails if any broker now knows a topic or partition to copy that the round has not chosen.
+// A transaction before the cut may have written to such a partition, and then at least its coordinator knows the partition.
 //
-// No broker may know a later leader either. One that was deposed without knowing it gives an old high watermark, but the
-// coordinator that sent markers to its successor knows better. keeps I4
-func (c *creation) checkChoice(ctx context.Context, before *client.View) error {
-	for _, address := range before.Addresses() { // in turn, since each response may be large
+// It also fails if a broker knows a later leader epoch. A leader that was replaced without noticing returns an old high watermark,
+// but the coordinator that sent markers to the new leader knows the new epoch. keeps I4
+func (c *creation) checkMetadataAfterCut(ctx context.Context, before *client.View) error {
+	for _, address := range before.Addresses() { // one at a time, since each response may be large
 		now, err := c.cluster.viewBy(ctx, c.cluster.At(address))
 		if err != nil {
 			return err
 		}
-		names, err := c.choose(ctx, now, address)
+		names, err := c.chooseTopics(ctx, now, address)
 		if err != nil {
-			return client.Transient(err) // the next round's own choice decides whether it is final
+			return client.Transient(err) // if the error is permanent, the next round's chooseTopics returns it again
 		}
 		if !slices.EqualFunc(names, c.Manifest.Topics, func(name string, t *Topic) bool { return name == t.Name }) {
 			return client.Transientf("a topic was created or deleted while the offsets were read")
@@ -215,8 +226,8 @@ func (c *creation) checkChoice(ctx context.Context, before *client.View) error {
 	return nil
 }
 
-// checkUnchanged notices a topic that was recreated while it was asked about by name.
-func (c *creation) checkUnchanged(ctx context.Context, before *client.View) error {
+// checkTopicIDs fails if a topic was deleted or recreated during the round. Requests that identify topics by name would not notice.
+func (c *creation) checkTopicIDs(ctx context.Context, before *client.View) error {
 	now, err := c.cluster.view(ctx)
 	if err != nil {
 		return err
@@ -229,9 +240,11 @@ func (c *creation) checkUnchanged(ctx context.Context, before *client.View) erro
 	return nil
 }
 
-// adopt makes a cut the backup's point.
-func (c *creation) adopt(k *cut) {
-	c.Time, c.Point, c.PauseMs = k.time.UTC().Truncate(time.Millisecond), k.point, float64(k.pause.Microseconds())/1000
+// adoptCut stores the time and the group offsets of the last round's cut in the manifest.
+func (c *creation) adoptCut(k *cut) {
+	c.Time = k.time.UTC().Truncate(time.Millisecond)
+	c.Point = k.point
+	c.PauseMs = float64(k.pause.Microseconds()) / 1000
 	topics := map[string]*Topic{}
 	for _, t := range c.Manifest.Topics {
 		topics[t.Name] = t
@@ -239,7 +252,7 @@ func (c *creation) adopt(k *cut) {
 	for _, g := range k.groups {
 		var offsets []GroupOffset
 		for _, o := range g.Offsets {
-			if t := topics[o.Topic]; t != nil && o.Partition >= 0 && int(o.Partition) < len(t.Partitions) {
+			if t := topics[o.Topic]; t.hasPartition(o.Partition) {
 				o.Offset = min(o.Offset, t.Partitions[o.Partition].End) // a client can commit any number
 				offsets = append(offsets, o)
 			}
@@ -252,6 +265,7 @@ func (c *creation) adopt(k *cut) {
 		c.warn("The client may not describe %s, so the backup lacks the groups of any coordinator that was down.", kmeta.OffsetsLog)
 	}
 	if k.point == Live {
-		c.warn("The source cannot pause commits and was not idle, so a transaction may be in the backup in part. For an exact copy, stop its clients and back up again.")
+		c.warn("The source cannot pause commits and was not idle, so a transaction may be in the backup in part. " +
+			"For an exact copy, stop its clients and back up again.")
 	}
 }

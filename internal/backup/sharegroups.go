@@ -11,37 +11,44 @@ import (
 	"github.com/quire-log/quire/internal/client"
 )
 
-// A backup has the start offsets of a share group. Records after them that were acknowledged already are delivered again.
+// For a share group, a backup has only the start offsets. After a restore, acknowledged records above them are delivered again.
 
-func (c *Cluster) fetchStartOffsets(ctx context.Context, address string, names []string, topics map[string]bool) (groups []Group, _ error) {
+// fetchStartOffsets returns the start offsets of the named share groups in the given topics, from their coordinator at address.
+func (c *Cluster) fetchStartOffsets(
+	ctx context.Context, address string, names []string, topics map[string]bool,
+) (groups []Group, _ error) {
 	for names := range slices.Chunk(names, itemsPerRequest) {
 		req := &kmsg.DescribeShareGroupOffsetsRequest{}
 		for _, name := range names {
 			req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
 		}
-		const withoutLag = 0 // commits are paused, and the lag would wait for the leader of each partition
+		// Version 0 has no lag. Computing the lag would wait for the leader of each partition, while commits are paused.
+		const withoutLag = 0
 		limited := client.UpTo{Request: req, Version: withoutLag}
 		resp, err := client.Ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, c.Direct, address, limited)
 		if err != nil {
 			return nil, err
 		}
 		for _, g := range resp.Groups {
-			group, code := Group{Name: g.GroupID, Share: true}, g.ErrorCode
+			group := Group{Name: g.GroupID, Share: true}
+			code := g.ErrorCode
 			for _, t := range g.Topics {
-				if !topics[t.Topic] { // it may be offline
+				if !topics[t.Topic] { // a topic that is not backed up may be offline, and its errors do not matter
 					continue
 				}
 				for _, p := range t.Partitions {
-					if p.ErrorCode == kerr.UnknownTopicOrPartition.Code || p.ErrorCode == kerr.UnknownTopicID.Code { // it was deleted
+					deleted := p.ErrorCode == kerr.UnknownTopicOrPartition.Code || p.ErrorCode == kerr.UnknownTopicID.Code
+					if deleted {
 						continue
 					}
-					if code = cmp.Or(code, p.ErrorCode); p.StartOffset >= 0 {
+					code = cmp.Or(code, p.ErrorCode)
+					if p.StartOffset >= 0 {
 						group.Offsets = append(group.Offsets, GroupOffset{Topic: t.Topic, Partition: p.Partition, Offset: p.StartOffset})
 					}
 				}
 			}
 			if code != 0 && code != kerr.GroupIDNotFound.Code {
-				return nil, refusal(code, g.ErrorMessage, "reading the offsets of share group %q", g.GroupID)
+				return nil, responseError(code, g.ErrorMessage, "reading the offsets of share group %q", g.GroupID)
 			}
 			groups = append(groups, group)
 		}
@@ -56,7 +63,8 @@ func (c *Cluster) setStartOffsets(ctx context.Context, address, group string, of
 			req.Topics = append(req.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: o.Topic})
 		}
 		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: o.Partition, StartOffset: o.Offset})
+		partition := kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: o.Partition, StartOffset: o.Offset}
+		t.Partitions = append(t.Partitions, partition)
 	}
 	resp, err := client.Ask[*kmsg.AlterShareGroupOffsetsResponse](ctx, c.Direct, address, req)
 	if err != nil {
@@ -71,5 +79,5 @@ func (c *Cluster) setStartOffsets(ctx context.Context, address, group string, of
 	if code == kerr.NonEmptyGroup.Code {
 		return errHasMembers(group)
 	}
-	return refusal(code, message, "setting the offsets of share group %q", group)
+	return responseError(code, message, "setting the offsets of share group %q", group)
 }

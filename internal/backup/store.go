@@ -37,7 +37,7 @@ func Open(url string) (Store, error) {
 	return Store{objectstore.Retrying(s.(objectstore.Lister))}, nil
 }
 
-// privateFiles keeps the records and secrets of a backup from other users.
+// privateFiles creates files and directories that only their owner can read, since a backup holds records and credentials.
 type privateFiles struct{ vfs.FS }
 
 func (f privateFiles) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
@@ -51,7 +51,7 @@ func (f privateFiles) MkdirAll(name string, perm fs.FileMode) error {
 func runKey(id, name string) string { return runsDir + "/" + id + "/" + name }
 func packKey(name string) string    { return packsDir + "/" + name }
 
-// A run is what a listing shows of one quire backup create.
+// A run is the listed objects of one execution of Create, without its packs.
 type run struct {
 	id      string
 	objects map[string]objectstore.Object // by name
@@ -62,11 +62,11 @@ func (r *run) has(name string) bool {
 	return ok
 }
 
-// keeps I1
+// A run without a "started" object is neither finished nor unfinished: prune is removing it. keeps I1
 func (r *run) finished() bool   { return r.has(startedName) && r.has(doneName) }
 func (r *run) unfinished() bool { return r.has(startedName) && !r.has(doneName) }
 
-// runs lists the runs, oldest first. With more than one listing, it returns their union.
+// runs lists the runs, oldest first. It lists the store as often as listings says, and returns the union.
 func (s Store) runs(ctx context.Context, listings int) ([]*run, error) {
 	byID := map[string]*run{}
 	for range listings {
@@ -76,7 +76,7 @@ func (s Store) runs(ctx context.Context, listings int) ([]*run, error) {
 		}
 		for _, o := range objects {
 			id, name, _ := strings.Cut(strings.TrimPrefix(o.Key, runsDir+"/"), "/")
-			if !idPattern.MatchString(id) { // not ours
+			if !idPattern.MatchString(id) { // the object does not belong to a backup
 				continue
 			}
 			if byID[id] == nil {
@@ -114,7 +114,7 @@ func (s Store) object(ctx context.Context, r *run, name string) ([]byte, error) 
 	return content, s.Read(ctx, runKey(r.id, name), 0, content)
 }
 
-// manifest reads a run's manifest or progress. One that is missing or corrupt is an objectstore.DamagedError.
+// manifest reads a run's manifest or progress object. If that is missing or corrupt, the error is an objectstore.DamagedError.
 func (s Store) manifest(ctx context.Context, r *run, name string) (*Manifest, error) {
 	content, err := s.object(ctx, r, name)
 	if err != nil {
@@ -132,7 +132,7 @@ func (s Store) manifest(ctx context.Context, r *run, name string) (*Manifest, er
 	return m, nil
 }
 
-// Load returns the manifest of a finished backup: the one with that id, or without one the newest.
+// Load returns the manifest of the finished backup with the given id, or of the newest one if id is empty.
 func (s Store) Load(ctx context.Context, id string) (*Manifest, error) {
 	runs, err := s.runs(ctx, 1)
 	if err != nil {
@@ -152,21 +152,30 @@ func (s Store) Load(ctx context.Context, id string) (*Manifest, error) {
 	return nil, damaged("the store has no backup %q: see quire backup list", id)
 }
 
-// checkPacks looks for a manifest's packs in a listing.
+// checkPacks fails unless a listing of the store has all packs of the manifest, with the right sizes.
 func (m *Manifest) checkPacks(listed map[string]objectstore.Object) error {
 	for _, p := range m.Packs {
-		if o, ok := listed[p.Name]; !ok {
-			return damaged("%s is missing", packKey(p.Name))
-		} else if o.Size != p.Size {
-			return damaged("%s has %d bytes instead of %d", packKey(p.Name), o.Size, p.Size)
+		if err := p.checkListed(listed); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func (p Pack) checkListed(listed map[string]objectstore.Object) error {
+	o, ok := listed[p.Name]
+	if !ok {
+		return damaged("%s is missing", packKey(p.Name))
+	}
+	if o.Size != p.Size {
+		return damaged("%s has %d bytes instead of %d", packKey(p.Name), o.Size, p.Size)
 	}
 	return nil
 }
 
 // The states of a Summary.
 const (
-	Good       = "good" // finished, and its objects are there; only Verify reads them all
+	Good       = "good" // finished, and all its objects exist; only Verify checks their content
 	Unfinished = "unfinished"
 	Damaged    = "damaged"
 	Newer      = "newer-format"
@@ -177,7 +186,7 @@ type Summary struct {
 	ID      string    `json:"id"`
 	State   string    `json:"state"`
 	Problem string    `json:"problem,omitempty"`
-	Time    time.Time `json:"time"` // of its point; without a manifest, of its last write
+	Time    time.Time `json:"time"` // the backup's point, or for a run without a manifest its last write
 	Point   Point     `json:"point,omitempty"`
 	Topics  int       `json:"topics"`
 	Groups  int       `json:"groups"`
@@ -191,29 +200,32 @@ func (s Store) Backups(ctx context.Context) ([]Summary, error) {
 	if err != nil {
 		return nil, err
 	}
-	packs, err := s.packs(ctx) // after the runs, so that it has the packs of those that are finished
+	packs, err := s.packs(ctx) // listed after the runs, so that the listing has all packs of the finished runs
 	if err != nil {
 		return nil, err
 	}
 	written := map[string]time.Time{}
-	note := func(id string, o objectstore.Object) {
+	noteWrite := func(id string, o objectstore.Object) {
 		if o.Modified.After(written[id]) {
 			written[id] = o.Modified
 		}
 	}
 	for name, o := range packs {
-		note(packOwner(name), o)
+		noteWrite(packOwner(name), o)
 	}
-	all, losses := []Summary{}, lossFinder{}
+	all := []Summary{}
+	var losses lossFinder
 	for _, r := range runs {
 		for _, o := range r.objects {
-			note(r.id, o)
+			noteWrite(r.id, o)
 		}
 		b := Summary{ID: r.id, State: Unfinished, Time: written[r.id].UTC()}
 		if r.finished() {
 			m, err := s.manifest(ctx, r, manifestName)
 			if err == nil {
-				b = Summary{ID: r.id, State: Good, Time: m.Time, Point: m.Point, Topics: len(m.Topics), Groups: len(m.Groups), Bytes: m.Bytes()}
+				b = Summary{
+					ID: r.id, State: Good, Time: m.Time, Point: m.Point, Topics: len(m.Topics), Groups: len(m.Groups), Bytes: m.Bytes(),
+				}
 				err = m.checkPacks(packs)
 			}
 			switch {
@@ -234,6 +246,7 @@ func (s Store) Backups(ctx context.Context) ([]Summary, error) {
 	return all, nil
 }
 
+// packOwner returns the id of the run that wrote a pack.
 func packOwner(name string) string {
 	id, _, _ := strings.Cut(name, "/")
 	return id

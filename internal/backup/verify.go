@@ -13,13 +13,13 @@ import (
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
-// readsAhead bounds the packs that are read before their turn.
+// readsAhead bounds the packs that readPacks reads ahead of its caller.
 const readsAhead = 2
 
 // A Transfer paces and reports the bytes that a command moves.
 type Transfer struct {
 	BytesPerSecond int64 // 0: no limit
-	// Progress, which may be nil, is told the bytes that are done and those that are expected, on the caller's goroutine.
+	// Progress, which may be nil, receives the bytes that are done and the expected total, on the caller's goroutine.
 	Progress func(done, total int64)
 }
 
@@ -30,8 +30,8 @@ func (t Transfer) limiter() *ratelimit.Limiter {
 	return ratelimit.New(func() int64 { return t.BytesPerSecond })
 }
 
-// step returns the size of a fetch. A slow transfer takes small steps.
-func (t Transfer) step(bytesMax int32) int32 {
+// fetchBytes returns the size of a fetch: bytesMax, or under a rate limit about one second's worth of bytes.
+func (t Transfer) fetchBytes(bytesMax int32) int32 {
 	if t.BytesPerSecond <= 0 {
 		return bytesMax
 	}
@@ -51,11 +51,11 @@ func (t Transfer) report(done, total int64) {
 	}
 }
 
-// A piece is an extent that is to be read, and whose it is.
+// A piece is an extent that readPacks is to read.
 type piece[T any] struct {
 	*Extent
-	of      T
-	batches []byte
+	owner   T      // the caller's state for the extent's partition
+	batches []byte // set by readPacks
 }
 
 // A packRead has the pieces of one pack. Their batches are valid until release.
@@ -70,9 +70,11 @@ func (r packRead[T]) release() {
 	packBuffers.Put(r.buffer)
 }
 
-// readPacks yields one pack after the other, with batches whose checksum is right. pieces has an entry for each pack. A pack
-// that fails is yielded with its error.
-func readPacks[T any](ctx context.Context, s Store, packs []Pack, pieces [][]piece[T], limit *ratelimit.Limiter) iter.Seq2[packRead[T], error] {
+// readPacks reads the pieces of each pack in order, and verifies their checksums. pieces[i] lists the pieces of packs[i].
+// A pack that cannot be read is yielded with its error.
+func readPacks[T any](
+	ctx context.Context, s Store, packs []Pack, pieces [][]piece[T], limit *ratelimit.Limiter,
+) iter.Seq2[packRead[T], error] {
 	return func(yield func(packRead[T], error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		var readers sync.WaitGroup
@@ -82,7 +84,8 @@ func readPacks[T any](ctx context.Context, s Store, packs []Pack, pieces [][]pie
 		for next := 0; ; queue = queue[1:] {
 			for ; next < len(packs) && len(queue) <= readsAhead; next++ {
 				if len(pieces[next]) > 0 {
-					r, pack := packRead[T]{pieces[next], packBuffers.Get().(*[]byte), make(chan error, 1)}, packs[next]
+					pack := packs[next]
+					r := packRead[T]{pieces: pieces[next], buffer: packBuffers.Get().(*[]byte), err: make(chan error, 1)}
 					queue = append(queue, r)
 					readers.Go(func() { r.err <- readPack(ctx, s, pack, r.pieces, r.buffer, limit) })
 				}
@@ -137,26 +140,28 @@ func (s Store) Verify(ctx context.Context, m *Manifest, t Transfer) (problems []
 			at := &position{topic: topic.Name, partition: n}
 			for i := range p.Extents {
 				e := &p.Extents[i]
-				pieces[e.Pack] = append(pieces[e.Pack], piece[*position]{Extent: e, of: at})
+				pieces[e.Pack] = append(pieces[e.Pack], piece[*position]{Extent: e, owner: at})
 			}
 		}
 	}
-	done, total := int64(0), m.Bytes()
+	var done int64
+	total := m.Bytes()
 	for pack, err := range readPacks(ctx, s, m.Packs, pieces, t.limiter()) {
 		if err != nil && !objectstore.Damaged(err) {
 			return problems, err
 		}
 		if err != nil {
-			first := pack.pieces[0].of
+			first := pack.pieces[0].owner
 			err = fmt.Errorf("%w (it has records of %s-%d, perhaps among others)", err, first.topic, first.partition)
 		}
 		for _, p := range pack.pieces {
-			if done += int64(p.Size); err == nil {
-				if err = checkBatches(p.batches, p.of.next, record.Offset(p.End)); err != nil {
-					err = damaged("%s: %s-%d: %w", packKey(m.Packs[p.Pack].Name), p.of.topic, p.of.partition, err)
+			done += int64(p.Size)
+			if err == nil {
+				if err = checkBatches(p.batches, p.owner.next, record.Offset(p.End)); err != nil {
+					err = damaged("%s: %s-%d: %w", packKey(m.Packs[p.Pack].Name), p.owner.topic, p.owner.partition, err)
 				}
 			}
-			p.of.next = record.Offset(p.End)
+			p.owner.next = record.Offset(p.End)
 		}
 		if err != nil {
 			problems = append(problems, err)
@@ -167,7 +172,7 @@ func (s Store) Verify(ctx context.Context, m *Manifest, t Transfer) (problems []
 	return problems, nil
 }
 
-// checkBatches checks that batches are whole and lie in order from next to exactly end.
+// checkBatches checks that the batches are intact and in order, begin at next or later, and end exactly at end.
 func checkBatches(batches []byte, next, end record.Offset) error {
 	for len(batches) > 0 {
 		e, err := record.FirstEntry(batches)
@@ -180,7 +185,8 @@ func checkBatches(batches []byte, next, end record.Offset) error {
 		if e.BaseOffset() < next {
 			return fmt.Errorf("a batch at offset %d follows offset %d", e.BaseOffset(), next-1)
 		}
-		batches, next = batches[len(e):], e.LastOffset()+1
+		batches = batches[len(e):]
+		next = e.LastOffset() + 1
 	}
 	if next != end {
 		return fmt.Errorf("the batches end at offset %d instead of %d", next, end)

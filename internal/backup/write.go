@@ -18,15 +18,16 @@ import (
 // writesAtOnce bounds the packs that a restore is sending.
 const writesAtOnce = 4
 
-// A sink is a partition of the target during one attempt.
+// A sink is a partition that is being restored, as one attempt sees it.
 type sink struct {
 	*Partition
 	topic  *Target
 	number int32
 	leader string
-	end    int64 // of its log
+	end    int64 // the log end offset in the target
 }
 
+// A write appends batches to a sink, or seals the sink. A write that does neither only asks for the log end offset.
 type write struct {
 	*sink
 	batches []byte
@@ -50,15 +51,15 @@ func (p *Plan) sinks(ctx context.Context) (sinks []*sink, _ error) {
 	return sinks, nil
 }
 
-// send gives writes to their leaders, and notes where the logs then end.
+// send sends the writes to the leaders of their partitions, and updates each sink's log end offset.
 func (p *Plan) send(ctx context.Context, writes []write) error {
 	byLeader := map[string][]write{}
 	for _, w := range writes {
 		byLeader[w.leader] = append(byLeader[w.leader], w)
 	}
-	return each(slices.Collect(maps.Keys(byLeader)), func(_ int, address string) error {
+	return inParallel(slices.Collect(maps.Keys(byLeader)), func(_ int, address string) error {
 		for rest := byLeader[address]; len(rest) > 0; {
-			request, left, err := p.limit.fit(rest)
+			request, left, err := p.limit.nextRequest(rest)
 			if err != nil {
 				return err
 			}
@@ -72,7 +73,8 @@ func (p *Plan) send(ctx context.Context, writes []write) error {
 }
 
 func (p *Plan) sendRequest(ctx context.Context, address string, writes []write) error {
-	req, batches := private.BackupRequest{Op: private.BackupWrite}, [][]byte{}
+	req := private.BackupRequest{Op: private.BackupWrite}
+	var batches [][]byte
 	for _, w := range writes {
 		r := private.RestoreWrite{
 			TopicID: w.topic.id, Partition: w.number, Origin: w.topic.origin.String(), After: w.end, Size: len(w.batches),
@@ -82,22 +84,26 @@ func (p *Plan) sendRequest(ctx context.Context, address string, writes []write) 
 			r.Source = private.RestoreSource{TopicID: id, Topic: w.topic.From.Name, Time: p.Backup.Time.UnixMilli()}
 		}
 		if w.seal {
-			r.Seal, r.Start, r.After = true, w.Start, 0
+			r.Seal = true
+			r.Start = w.Start
+			r.After = 0
 			if len(w.Extents) > 0 {
 				r.After = w.End
 			}
 		}
-		req.Writes, batches = append(req.Writes, r), append(batches, w.batches)
+		req.Writes = append(req.Writes, r)
+		batches = append(batches, w.batches)
 	}
-	resp, err := p.cluster.private(ctx, address, req, batches...)
+	resp, err := p.cluster.askPrivate(ctx, address, req, batches...)
 	if err != nil {
 		return err
-	} else if len(resp.Writes) != len(writes) {
+	}
+	if len(resp.Writes) != len(writes) {
 		return fmt.Errorf("%s answered %d of %d writes", address, len(resp.Writes), len(writes))
 	}
 	for i, r := range resp.Writes {
 		if r.Code != 0 {
-			return refusal(r.Code, &r.Message, "restoring %s-%d on %s", writes[i].topic.Name, writes[i].number, address)
+			return responseError(r.Code, &r.Message, "restoring %s-%d on %s", writes[i].topic.Name, writes[i].number, address)
 		}
 		writes[i].end = r.End
 	}
@@ -121,24 +127,26 @@ func (p *Plan) copyRecords(ctx context.Context) error {
 	pieces := make([][]piece[*sink], len(p.Backup.Packs))
 	for _, s := range sinks {
 		if s.end > s.End && !s.topic.origin.sealed {
-			return fmt.Errorf("%s-%d ends at offset %d, and the backup at %d: delete the topic, and restore it again", s.topic.Name, s.number, s.end, s.End)
+			return fmt.Errorf("%s-%d ends at offset %d, and the backup at %d: delete the topic, and restore it again",
+				s.topic.Name, s.number, s.end, s.End)
 		}
 		for i := range s.Extents {
 			e := &s.Extents[i]
-			if total += int64(e.Size); e.End <= s.end {
+			total += int64(e.Size)
+			if e.End <= s.end {
 				done += int64(e.Size)
 			} else {
-				pieces[e.Pack] = append(pieces[e.Pack], piece[*sink]{Extent: e, of: s})
+				pieces[e.Pack] = append(pieces[e.Pack], piece[*sink]{Extent: e, owner: s})
 			}
 		}
 	}
 	return p.writePacks(ctx, pieces, done, total)
 }
 
-// writePacks writes several packs at once, but those of one partition in their order.
+// writePacks writes several packs concurrently. A pack waits for the earlier packs that hold one of its partitions.
 func (p *Plan) writePacks(ctx context.Context, pieces [][]piece[*sink], done, total int64) error {
 	var written atomic.Int64 // bytes
-	defer func() { p.written += written.Load() }()
+	defer func() { p.progress += written.Load() }()
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(writesAtOnce)
 	latest := map[*sink]chan struct{}{} // closed when the partition's latest pack is written
@@ -147,12 +155,14 @@ func (p *Plan) writePacks(ctx context.Context, pieces [][]piece[*sink], done, to
 			return cmp.Or(work.Wait(), err)
 		}
 		var earlier []chan struct{}
-		this, size := make(chan struct{}), int64(0)
+		var size int64
+		packDone := make(chan struct{})
 		for _, c := range pack.pieces {
-			if before := latest[c.of]; before != nil && before != this {
+			if before := latest[c.owner]; before != nil && before != packDone {
 				earlier = append(earlier, before)
 			}
-			latest[c.of], size = this, size+int64(c.Size)
+			latest[c.owner] = packDone
+			size += int64(c.Size)
 		}
 		work.Go(func() error {
 			for _, before := range earlier {
@@ -167,7 +177,7 @@ func (p *Plan) writePacks(ctx context.Context, pieces [][]piece[*sink], done, to
 			}
 			pack.release()
 			written.Add(size)
-			close(this)
+			close(packDone)
 			return nil
 		})
 		if ctx.Err() != nil {
@@ -183,11 +193,11 @@ func (p *Plan) writePacks(ctx context.Context, pieces [][]piece[*sink], done, to
 func (p *Plan) writePack(ctx context.Context, pieces []piece[*sink]) error {
 	var writes []write
 	for _, c := range pieces {
-		batches, err := prepare(c.batches, record.Offset(max(c.of.end, c.of.Start)))
+		batches, err := prepare(c.batches, record.Offset(max(c.owner.end, c.owner.Start)))
 		if err != nil {
 			return fmt.Errorf("%s: %w", packKey(p.Backup.Packs[c.Pack].Name), err)
 		}
-		writes = append(writes, write{sink: c.of, batches: batches})
+		writes = append(writes, write{sink: c.owner, batches: batches})
 	}
 	return p.send(ctx, writes)
 }

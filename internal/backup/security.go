@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,56 +16,12 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
-// A sourceTopic is a topic of the cluster during one round.
-type sourceTopic struct {
-	*Topic
-	id        [16]byte
-	compacted bool
-}
-
-func (c *Cluster) readConfigs(ctx context.Context, topics map[string]*sourceTopic) error {
-	for names := range slices.Chunk(slices.Sorted(maps.Keys(topics)), itemsPerRequest) {
-		req := &kmsg.DescribeConfigsRequest{}
-		for _, name := range names {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
-		}
-		resp, err := client.AskAny[*kmsg.DescribeConfigsResponse](ctx, c.Direct, req)
-		if err != nil {
-			return err
-		}
-		if len(resp.Resources) != len(names) {
-			return client.Transientf("a broker gave the configs of %d of %d topics", len(resp.Resources), len(names))
-		}
-		for _, r := range resp.Resources {
-			t := topics[r.ResourceName]
-			if r.ErrorCode != 0 {
-				return refusal(r.ErrorCode, r.ErrorMessage, "reading the configs of topic %s, which needs DescribeConfigs on it", r.ResourceName)
-			} else if t == nil {
-				continue
-			}
-			t.Configs = map[string]string{}
-			for _, v := range r.Configs {
-				if v.Value == nil {
-					continue
-				}
-				inherited := v.Source != kmsg.ConfigSourceDefaultConfig && inheritedConfigs[v.Name] != nil
-				if v.Source == kmsg.ConfigSourceDynamicTopicConfig || inherited {
-					t.Configs[v.Name] = *v.Value
-				}
-				if v.Name == "cleanup.policy" {
-					t.compacted = strings.Contains(*v.Value, "compact")
-				}
-			}
-		}
-	}
-	return nil
-}
-
-// readSecurity adds the ACLs, the quotas and the SCRAM users to a manifest. A source that is not Quire may withhold each.
+// readSecurity adds the ACLs, the quotas and the SCRAM users to a manifest.
+// If a source other than Quire refuses to return one of them, the backup only gets a warning.
 func (c *Cluster) readSecurity(ctx context.Context, m *Manifest, v *client.View, quire bool, warn func(string, ...any)) error {
 	apis, err := c.AnyBroker().APIs(ctx, "apiVersions")
 	if err != nil {
-		return failure(err, "listing the APIs")
+		return requestError(err, "listing the APIs")
 	}
 	read := func(what string, key kmsg.Key, read func() error) error {
 		if _, served := apis[key]; !served {
@@ -80,30 +35,35 @@ func (c *Cluster) readSecurity(ctx context.Context, m *Manifest, v *client.View,
 		}
 		return err
 	}
-	return errors.Join(
-		read("ACLs", kmsg.DescribeACLs, func() (err error) { m.ACLs, err = c.acls(ctx); return ignore(err, kerr.SecurityDisabled) }),
-		read("quotas", kmsg.DescribeClientQuotas, func() (err error) { m.Quotas, err = c.quotas(ctx); return err }),
-		read("SCRAM users", kmsg.DescribeUserSCRAMCredentials, func() error {
-			if quire {
-				resp, err := c.private(ctx, v.Addresses()[0], private.BackupRequest{Op: private.BackupUsers})
-				if err == nil {
-					m.Users = resp.Users
-				}
-				return err
-			}
-			users, err := c.users(ctx)
-			if len(users) > 0 {
-				return fmt.Errorf("the source does not give out the keys of its %d credentials, so create the users again", len(users))
+	readACLs := func() (err error) {
+		m.ACLs, err = c.acls(ctx)
+		if errors.Is(err, kerr.SecurityDisabled) {
+			return nil
+		}
+		return err
+	}
+	readQuotas := func() (err error) {
+		m.Quotas, err = c.quotas(ctx)
+		return err
+	}
+	readUsers := func() error {
+		if quire {
+			resp, err := c.askPrivate(ctx, v.Addresses()[0], private.BackupRequest{Op: private.BackupUsers})
+			if err == nil {
+				m.Users = resp.Users
 			}
 			return err
-		}))
-}
-
-func ignore(err, expected error) error {
-	if errors.Is(err, expected) {
-		return nil
+		}
+		users, err := c.users(ctx)
+		if len(users) > 0 {
+			return fmt.Errorf("the source does not give out the keys of its %d credentials, so create the users again", len(users))
+		}
+		return err
 	}
-	return err
+	return errors.Join(
+		read("ACLs", kmsg.DescribeACLs, readACLs),
+		read("quotas", kmsg.DescribeClientQuotas, readQuotas),
+		read("SCRAM users", kmsg.DescribeUserSCRAMCredentials, readUsers))
 }
 
 func (c *Cluster) acls(ctx context.Context) (all []ACL, _ error) {
@@ -111,7 +71,7 @@ func (c *Cluster) acls(ctx context.Context) (all []ACL, _ error) {
 	for _, r := range rules {
 		all = append(all, ACL{int8(r.Type), r.Name, int8(r.Pattern), r.Principal, r.Host, int8(r.Operation), int8(r.Permission)})
 	}
-	return all, failure(err, "reading the ACLs")
+	return all, requestError(err, "reading the ACLs")
 }
 
 func (c *Cluster) quotas(ctx context.Context) (all []Quota, _ error) {
@@ -129,7 +89,7 @@ func (c *Cluster) quotas(ctx context.Context) (all []Quota, _ error) {
 		}
 		all = append(all, q)
 	}
-	return all, refusal(resp.ErrorCode, nil, "reading the quotas, which needs DescribeConfigs on the cluster")
+	return all, responseError(resp.ErrorCode, nil, "reading the quotas, which needs DescribeConfigs on the cluster")
 }
 
 type credential struct {
@@ -148,28 +108,16 @@ func (c *Cluster) users(ctx context.Context) (map[credential]bool, error) {
 			all[credential{r.User, info.Mechanism}] = true
 		}
 	}
-	return all, refusal(resp.ErrorCode, resp.ErrorMessage, "listing the SCRAM users")
+	return all, responseError(resp.ErrorCode, resp.ErrorMessage, "listing the SCRAM users")
 }
 
-// planSecurity chooses the ACLs, quotas and users of the backup that the target lacks. What it has stays as it is.
+// planSecurity chooses the ACLs, quotas and users of the backup that the target lacks. Those that the target has are not changed.
 func (p *Plan) planSecurity(ctx context.Context) error {
 	c, m := p.cluster, p.Backup
 	p.ACLs, p.Quotas, p.Users = nil, nil, nil
 	if len(m.ACLs) > 0 {
-		have, err := c.acls(ctx)
-		if errors.Is(err, kerr.SecurityDisabled) {
-			p.warn("The backup's %d ACLs are not restored: the cluster has no authorizer, so every client may do everything.", len(m.ACLs))
-		} else if err != nil {
+		if err := p.planACLs(ctx); err != nil {
 			return err
-		} else {
-			has := map[ACL]bool{}
-			for _, a := range have {
-				has[a] = true
-			}
-			p.ACLs = slices.DeleteFunc(slices.Clone(m.ACLs), func(a ACL) bool { return has[a] })
-			if err := p.checkHosts(ctx); err != nil {
-				return err
-			}
 		}
 	}
 	if len(m.Quotas) > 0 {
@@ -178,9 +126,7 @@ func (p *Plan) planSecurity(ctx context.Context) error {
 			return err
 		}
 		p.Quotas = slices.DeleteFunc(slices.Clone(m.Quotas), func(q Quota) bool {
-			return slices.ContainsFunc(have, func(h Quota) bool {
-				return maps.EqualFunc(h.Entity, q.Entity, func(a, b *string) bool { return a == b || a != nil && b != nil && *a == *b })
-			})
+			return slices.ContainsFunc(have, q.sameEntity)
 		})
 	}
 	if len(m.Users) > 0 {
@@ -195,7 +141,36 @@ func (p *Plan) planSecurity(ctx context.Context) error {
 	return nil
 }
 
-// checkHosts finds the ACLs that the target would refuse, before any record is restored. Kafka 4.3 and older releases took any host.
+// sameEntity reports whether two quotas apply to the same entity.
+func (q Quota) sameEntity(other Quota) bool {
+	return maps.EqualFunc(q.Entity, other.Entity, func(a, b *string) bool {
+		if a == nil || b == nil {
+			return a == b
+		}
+		return *a == *b
+	})
+}
+
+func (p *Plan) planACLs(ctx context.Context) error {
+	have, err := p.cluster.acls(ctx)
+	if errors.Is(err, kerr.SecurityDisabled) {
+		p.warn("The backup's %d ACLs are not restored: the cluster has no authorizer, so every client may do everything.",
+			len(p.Backup.ACLs))
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	has := map[ACL]bool{}
+	for _, a := range have {
+		has[a] = true
+	}
+	p.ACLs = slices.DeleteFunc(slices.Clone(p.Backup.ACLs), func(a ACL) bool { return has[a] })
+	return p.checkHosts(ctx)
+}
+
+// checkHosts finds the ACLs whose host the target would refuse, before any record is restored.
+// A backup can have such ACLs, because Kafka 4.3 and older releases accept any host.
 func (p *Plan) checkHosts(ctx context.Context) error {
 	p.ACLs = slices.DeleteFunc(p.ACLs, func(a ACL) bool {
 		invalid := acl.HostProblem(a.Host) != ""
@@ -211,7 +186,7 @@ func (p *Plan) checkHosts(ctx context.Context) error {
 	req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "quire-restore", ClientSoftwareVersion: "1", NodeID: -1}
 	resp, err := client.AskAny[*kmsg.ApiVersionsResponse](ctx, p.cluster.Direct, req)
 	if err == nil {
-		err = refusal(resp.ErrorCode, nil, "reading the feature levels")
+		err = responseError(resp.ErrorCode, nil, "reading the feature levels")
 	}
 	if err != nil {
 		return err
@@ -220,20 +195,24 @@ func (p *Plan) checkHosts(ctx context.Context) error {
 		if f.Name == metadata.MetadataVersion && f.MaxVersionLevel < metadata.CIDRLevel {
 			return fmt.Errorf("the backup has an ACL for the network %q, which needs metadata.version %s, and the cluster has %s: "+
 				"run kafka-features upgrade --feature metadata.version=%[4]d first (--no-security leaves all ACLs out)",
-				p.ACLs[i].Host, metadata.MetadataVersionName(metadata.CIDRLevel), metadata.MetadataVersionName(f.MaxVersionLevel), metadata.CIDRLevel)
+				p.ACLs[i].Host, metadata.MetadataVersionName(metadata.CIDRLevel),
+				metadata.MetadataVersionName(f.MaxVersionLevel), metadata.CIDRLevel)
 		}
 	}
 	return nil
 }
 
-// restoreSecurity creates the ACLs last, since they may take rights from the client. It can be repeated.
+// restoreSecurity creates the users, the quotas and the ACLs. The ACLs come last, since they may take permissions from this client.
+// The step can be repeated.
 func (p *Plan) restoreSecurity(ctx context.Context) error {
 	for _, u := range p.Users { // a request may name a user only once
-		upsert := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: u.User, Mechanism: u.Mechanism, Iterations: u.Iterations, Salt: u.Salt}
+		upsert := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+			Name: u.User, Mechanism: u.Mechanism, Iterations: u.Iterations, Salt: u.Salt,
+		}
 		upsert.UnknownTags.Set(private.ScramKeysTag, slices.Concat(u.StoredKey, u.ServerKey))
 		req := &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{upsert}}
 		if err := p.cluster.AnyBroker().AlterCredentials(ctx, req); err != nil {
-			return failure(err, "restoring user %q", u.User)
+			return requestError(err, "restoring user %q", u.User)
 		}
 	}
 	for quotas := range slices.Chunk(p.Quotas, itemsPerRequest) {
@@ -250,7 +229,8 @@ func (p *Plan) restoreSecurity(ctx context.Context) error {
 		}
 		resp, err := client.AskAny[*kmsg.AlterClientQuotasResponse](ctx, p.cluster.Direct, req)
 		for i := 0; err == nil && i < len(resp.Entries); i++ {
-			err = refusal(resp.Entries[i].ErrorCode, resp.Entries[i].ErrorMessage, "restoring a quota (--no-security leaves them out)")
+			entry := resp.Entries[i]
+			err = responseError(entry.ErrorCode, entry.ErrorMessage, "restoring a quota (--no-security leaves them out)")
 		}
 		if err != nil {
 			return err
@@ -267,7 +247,7 @@ func (p *Plan) restoreSecurity(ctx context.Context) error {
 			rules = append(rules, r)
 		}
 		if err := p.cluster.AnyBroker().CreateACLs(ctx, rules); err != nil {
-			return failure(err, "restoring an ACL (--no-security leaves them out)")
+			return requestError(err, "restoring an ACL (--no-security leaves them out)")
 		}
 	}
 	return nil

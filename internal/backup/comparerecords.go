@@ -1,0 +1,202 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/quire-log/quire/internal/record"
+)
+
+// A recordReader turns batches into records.
+type recordReader struct {
+	from    int64
+	batches func(context.Context) (record.Entry, error)
+	reader  record.Reader
+	started bool
+
+	control  bool  // the current record is a control record
+	producer int64 // the current record's producer id, or -1 if the record is not transactional
+}
+
+// next returns the next record, which is valid until the next call, or nil at the end.
+func (r *recordReader) next(ctx context.Context) (*record.Record, error) {
+	for {
+		for r.started && r.reader.Next() {
+			if int64(r.reader.Record().Offset) >= r.from {
+				return r.reader.Record(), nil
+			}
+		}
+		if err := r.reader.Err(); err != nil {
+			return nil, err
+		}
+		e, err := r.batches(ctx)
+		if err != nil || e == nil {
+			return nil, err
+		}
+		r.started = true
+		r.control = e.Magic() == 2 && e.Batch().IsControl()
+		r.producer = -1
+		if e.Magic() == 2 && e.Batch().IsTransactional() {
+			r.producer = e.Batch().ProducerID()
+		}
+		if err := r.reader.ResetEntry(e, record.DefaultDecompressMax); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func sameRecord(a, b *record.Record) bool {
+	same := func(a, b []byte) bool { return bytes.Equal(a, b) && (a == nil) == (b == nil) }
+	sameHeader := func(a, b record.Header) bool { return a.Key == b.Key && same(a.Value, b.Value) }
+	return a.Timestamp == b.Timestamp && same(a.Key, b.Key) && same(a.Value, b.Value) && slices.EqualFunc(a.Headers, b.Headers, sameHeader)
+}
+
+// compareRecords compares the records of the backup and of the log below backupEnd. A record that only the backup has may have been
+// replaced by a later one. To find that one, compareRecords calls extend, which lets log read on to the current high watermark.
+func compareRecords(
+	ctx context.Context, backup, log *recordReader, backupEnd int64, compacted bool, extend func() (int64, error),
+) (Comparison, error) {
+	result := Comparison{Verdict: Equal}
+	var removed int64
+	backupOnly := leftovers{offsets: map[string]record.Offset{}, open: map[int64][]leftover{}}
+	replaced := newReplacements()
+	live, err := log.next(ctx)
+	for err == nil {
+		var saved *record.Record
+		saved, err = backup.next(ctx)
+		if saved == nil {
+			break
+		}
+		if live != nil && live.Offset < saved.Offset {
+			break
+		}
+		inLog := live != nil && live.Offset == saved.Offset
+		backupOnly.add(backup, saved, inLog)
+		if !inLog {
+			removed++
+			if compacted {
+				replaced.addBackupOnly(backup, saved)
+			}
+			continue
+		}
+		sameKind := backup.control == log.control && (backup.producer < 0) == (log.producer < 0)
+		if !sameKind || !sameRecord(saved, live) {
+			return verdict(Different, "the log has another record at offset %d", live.Offset), nil
+		}
+		result.Records++
+		replaced.addLogRecord(log, live)
+		live, err = log.next(ctx)
+	}
+	if err != nil {
+		return Comparison{}, err
+	}
+	if live != nil && int64(live.Offset) < backupEnd {
+		return verdict(Different, "the backup lacks the record at offset %d", live.Offset), nil
+	}
+	backupOnly.abortOpen()
+	logEnd, err := extend()
+	if err == nil && live == nil {
+		live, err = log.next(ctx)
+	}
+	if err != nil {
+		return Comparison{}, err
+	}
+	// A later record with the same key explains why the log lacks a value. After a gap in the offsets nothing is certain,
+	// because that later record may have been removed too.
+	next := backupEnd
+	for len(backupOnly.offsets) > 0 && live != nil && int64(live.Offset) == next {
+		if !log.control {
+			delete(backupOnly.offsets, string(live.Key))
+		}
+		replaced.addLogRecord(log, live)
+		next++
+		live, err = log.next(ctx)
+		if err != nil {
+			return Comparison{}, err
+		}
+	}
+	readWithoutGap := next == logEnd
+	if len(backupOnly.offsets) > 0 && readWithoutGap {
+		first := slices.Min(slices.Collect(maps.Values(backupOnly.offsets)))
+		return verdict(Different,
+			"a restore would bring back values that the log has deleted, aborted or erased, such as that at offset %d", first), nil
+	}
+	for live != nil && replaced.undecided() {
+		replaced.addLogRecord(log, live)
+		live, err = log.next(ctx)
+		if err != nil {
+			return Comparison{}, err
+		}
+	}
+	result.Replaced = replaced.count
+	if unexplained := removed - replaced.count; unexplained > 0 {
+		result.Verdict = Removed
+		result.Detail = fmt.Sprintf("compaction or erasure has removed %d of its records from the log", unexplained)
+	}
+	return result, nil
+}
+
+// leftoverBytesMax bounds the memory of leftovers. Further records that only the backup has count as removed, without a check.
+const leftoverBytesMax = 256 << 20
+
+// leftovers are the values that only the backup has, and that no later record of the backup replaces or aborts.
+type leftovers struct {
+	offsets map[string]record.Offset // by key
+	open    map[int64][]leftover     // the values of open transactions, by producer id
+	bytes   int
+}
+
+type leftover struct {
+	key    string
+	offset record.Offset
+}
+
+const leftoverOverhead = 64
+
+// add must be called for each record of the backup, in offset order. inLog says whether the log has the record too.
+func (l *leftovers) add(in *recordReader, r *record.Record, inLog bool) {
+	if in.control {
+		kind, err := record.ParseControlKey(r.Key)
+		committed := err == nil && kind == record.ControlCommit
+		for _, o := range l.open[in.producer] {
+			if at, current := l.offsets[o.key]; current && at == o.offset && !committed {
+				l.forget(o.key)
+			}
+			l.bytes -= leftoverOverhead
+		}
+		delete(l.open, in.producer)
+		return
+	}
+	l.forget(string(r.Key))
+	if inLog || r.Key == nil || r.Value == nil || l.bytes > leftoverBytesMax {
+		return
+	}
+	key := string(r.Key)
+	l.offsets[key] = r.Offset
+	l.bytes += len(key) + leftoverOverhead
+	if in.producer >= 0 {
+		l.open[in.producer] = append(l.open[in.producer], leftover{key, r.Offset})
+		l.bytes += leftoverOverhead
+	}
+}
+
+func (l *leftovers) forget(key string) {
+	if _, known := l.offsets[key]; known {
+		delete(l.offsets, key)
+		l.bytes -= len(key) + leftoverOverhead
+	}
+}
+
+// abortOpen forgets the transactions that have no marker in the backup, since a restore aborts them.
+func (l *leftovers) abortOpen() {
+	for _, records := range l.open {
+		for _, o := range records {
+			if l.offsets[o.key] == o.offset {
+				l.forget(o.key)
+			}
+		}
+	}
+}
