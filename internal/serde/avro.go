@@ -11,15 +11,16 @@ import (
 	"github.com/twmb/avro"
 )
 
-// An avroSchema gives names and meaning to the values that the library reads and writes by the wire schema.
+// An avroSchema is the codec of an Avro schema. The Avro library reads and writes the bytes by a simplified copy of the schema
+// (see wireSchema), and root supplies the real names, the defaults and the logical types.
 type avroSchema struct {
 	root *avroType
 	wire *avro.Schema
-	// A decoded value takes about this memory at most: weight, and perByte for each byte of input.
-	weight, perByte float64
+	// A decoded value takes at most about baseMemory bytes, plus memoryPerByte for each byte of input.
+	baseMemory, memoryPerByte float64
 }
 
-// compileAvro takes the references before the schemas that use them.
+// compileAvro compiles the last source. A source must come after the sources that it refers to.
 func compileAvro(sources []source) (codec, error) {
 	root, err := parseAvro(sources)
 	if err != nil {
@@ -29,9 +30,10 @@ func compileAvro(sources []source) (codec, error) {
 	if err != nil {
 		return nil, err
 	}
-	cost := avroCost{sizes: map[*avroType]avroSize{}, open: map[*avroType]bool{}, recurs: map[*avroType]bool{}}
-	s := &avroSchema{root: root, weight: cost.measure(root).weight}
-	if s.perByte = cost.perByte; s.weight > outputMax {
+	cost := avroCost{sizes: map[*avroType]avroSize{}, visiting: map[*avroType]bool{}, recursive: map[*avroType]bool{}}
+	size := cost.measure(root)
+	s := &avroSchema{root: root, baseMemory: size.memory, memoryPerByte: cost.memoryPerByte}
+	if s.baseMemory > outputMax {
 		return nil, errors.New("its smallest value is too large to decode")
 	}
 	text, err := json.Marshal(document)
@@ -44,85 +46,98 @@ func compileAvro(sources []source) (codec, error) {
 
 func (*avroSchema) format() Format { return Avro }
 
-// An avroCost bounds what decoding builds. Avro needs no byte for a null or a record, so few bytes can stand for many values. keeps I2
+// An avroCost estimates the memory that decoding needs. Avro encodes a null or an empty record in zero bytes,
+// so a small input can decode into many values. keeps I2
 type avroCost struct {
-	perByte float64 // the most that one byte of input can add, through a union, an array or a map
-	sizes   map[*avroType]avroSize
-	open    map[*avroType]bool // the records that are being measured
-	recurs  map[*avroType]bool // those that contain themselves
+	memoryPerByte float64 // the most memory that one byte of input can add, through a union, an array or a map
+	sizes         map[*avroType]avroSize
+	visiting      map[*avroType]bool // the records that are being measured
+	recursive     map[*avroType]bool // the records that contain themselves
 }
 
-// An avroSize is the memory of a type's value without the content of its unions, arrays and maps, and the least input that it takes.
-type avroSize struct{ weight, bytes float64 }
+// An avroSize describes the values of one type.
+type avroSize struct {
+	memory   float64 // of a decoded value, without the content of its unions, arrays and maps
+	inputMin float64 // the fewest bytes that encode a value
+}
 
+// measure returns the size of a type, and raises c.memoryPerByte for the unions, arrays and maps in it.
 func (c *avroCost) measure(t *avroType) avroSize {
-	const valueWeight, emptyItemsMax = 24, 4096 // the library's limit for an array of items without bytes
-	size := avroSize{valueWeight, 1}
+	const valueMemory = 24
+	size := avroSize{memory: valueMemory, inputMin: 1}
 	if known, ok := c.sizes[t]; ok {
 		return known
-	} else if c.open[t] {
-		c.recurs[t] = true
-		return size
 	}
-	holds := func(s avroSize, ownBytes float64) {
-		c.perByte = max(c.perByte, s.weight/max(s.bytes+ownBytes, 1.0/emptyItemsMax))
+	if c.visiting[t] {
+		c.recursive[t] = true
+		return size
 	}
 	switch t.kind {
 	case "null":
-		size.bytes = 0
+		size.inputMin = 0
 	case "enum":
 		for _, symbol := range t.symbols {
-			size.weight = max(size.weight, float64(valueWeight+len(symbol)))
+			size.memory = max(size.memory, float64(valueMemory+len(symbol)))
 		}
 	case "fixed":
-		size.bytes = float64(min(t.size, 1))
+		size.inputMin = float64(min(t.size, 1))
 	case "array":
-		holds(c.measure(t.item), 0)
+		c.addElement(c.measure(t.item), 0)
 	case "map":
-		holds(c.measure(t.item), 1)
+		c.addElement(c.measure(t.item), 1)
 	case "union":
 		for _, branch := range t.branches {
-			holds(c.measure(branch), 1)
+			c.addElement(c.measure(branch), 1)
 		}
 	case "record":
-		size, c.open[t] = avroSize{8 * valueWeight, 0}, true
+		c.visiting[t] = true
+		size = avroSize{memory: 8 * valueMemory}
 		for _, f := range t.fields {
-			s := c.measure(f.of)
-			size = avroSize{size.weight + s.weight + float64(len(f.name)), size.bytes + s.bytes}
+			s := c.measure(f.typ)
+			size.memory = size.memory + s.memory + float64(len(f.name))
+			size.inputMin += s.inputMin
 		}
-		if c.recurs[t] {
-			holds(size, 0)
+		if c.recursive[t] {
+			c.addElement(size, 0)
 		}
 	}
 	c.sizes[t] = size
 	return size
 }
 
+// addElement accounts for a value that the input can repeat or choose. prefixBytes is the size of its map key or union index.
+func (c *avroCost) addElement(s avroSize, prefixBytes float64) {
+	const emptyItemsMax = 4096 // the library's limit for an array whose items take zero bytes
+	c.memoryPerByte = max(c.memoryPerByte, s.memory/max(s.inputMin+prefixBytes, 1.0/emptyItemsMax))
+}
+
 func (s *avroSchema) decode(payload []byte) (text []byte, message string, _ error) {
-	if s.root.kind == "bytes" { // Confluent's serializers write these without their length
+	if s.root.kind == "bytes" { // Confluent's serializers write a top-level bytes value without its length
 		return s.root.appendJSON(nil, payload), "", nil
 	}
-	if s.weight+s.perByte*float64(len(payload)) > outputMax {
+	if s.baseMemory+s.memoryPerByte*float64(len(payload)) > outputMax {
 		return nil, "", errTooLarge
 	}
 	var v any
-	if rest, err := s.wire.Decode(payload, &v, avro.TaggedUnions()); err != nil {
-		return nil, "", withoutTags(err)
-	} else if len(rest) > 0 {
+	rest, err := s.wire.Decode(payload, &v, avro.TaggedUnions())
+	if err != nil {
+		return nil, "", rootCause(err)
+	}
+	if len(rest) > 0 {
 		return nil, "", fmt.Errorf("%d bytes are left after the value", len(rest))
 	}
 	return s.root.appendJSON(make([]byte, 0, 2*len(payload)+64), v), "", nil
 }
 
-// withoutTags drops the library's path to a failure, which has the names of the wire schema.
-func withoutTags(err error) error {
+// rootCause unwraps an error of the library. The wrappers hold a path of the wire schema's generated names, which mean nothing to users.
+func rootCause(err error) error {
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)
 	}
 	return err
 }
 
-// appendJSON takes a value that the library has decoded by the type's wire schema.
+// appendJSON appends v as JSON. v is a value that the library has decoded by the type's wire schema.
 func (t *avroType) appendJSON(dst []byte, v any) []byte {
 	if t.logical != "" {
 		if text, ok := t.appendLogical(dst, v); ok {
@@ -161,7 +176,8 @@ func (t *avroType) appendJSON(dst []byte, v any) []byte {
 	return append(dst, "null"...)
 }
 
-// appendObject appends a union's value without its branch, a record in the order of its fields, or a map in the order of its keys.
+// appendObject appends a value that the library decodes as a Go map: a union, a record or an Avro map.
+// A union is written without the name of its branch, a record in the order of its fields, and a map in the order of its keys.
 func (t *avroType) appendObject(dst []byte, members map[string]any) []byte {
 	for _, branch := range t.branches {
 		if v, chosen := members[branch.tag]; chosen {
@@ -170,7 +186,7 @@ func (t *avroType) appendObject(dst []byte, members map[string]any) []byte {
 	}
 	dst = append(dst, '{')
 	for _, f := range t.fields {
-		dst = f.of.appendJSON(appendName(dst, f.name), members[f.tag])
+		dst = f.typ.appendJSON(appendName(dst, f.name), members[f.tag])
 	}
 	if t.kind == "map" {
 		for _, key := range slices.Sorted(maps.Keys(members)) {

@@ -13,20 +13,27 @@ import (
 	"strings"
 )
 
-// A fitting turns JSON into the value that the library encodes by the wire schema, with the branch of each union named.
-// It changes nothing silently, and bounds the work, which is exponential for nested unions. keeps I2
-type fitting struct {
-	steps int // that are left
-	// inDefault is set within a field's default. That is in Avro's own JSON, where bytes are characters and logical types do not count.
+// An avroConverter converts parsed JSON into the value that the library encodes by the wire schema, in which each union names its
+// branch. It fails rather than drop or change data. It also bounds its work, which is exponential for nested unions. keeps I2
+type avroConverter struct {
+	stepsLeft int
+	// inDefault is set while a field's default is converted. Defaults use Avro's own JSON encoding,
+	// in which each character of a string is one byte, and logical types are ignored.
 	inDefault bool
 }
 
-// bytesPerStep weighs the work of copying a long scalar or path.
+// bytesPerStep is how many bytes of a long scalar or path count as one step of work.
 const bytesPerStep = 16
 
-var errLaborious = errors.New(`it takes too long to encode: make it smaller, or name its unions' branches, as in {"NAME":{...}}`)
+var errTooManySteps = errors.New(`it takes too long to encode: make it smaller, or name its unions' branches, as in {"NAME":{...}}`)
 
-// missingFields are the paths of all the fields that a value lacks.
+// spend subtracts steps from the budget, and reports whether the budget was enough.
+func (c *avroConverter) spend(steps int) bool {
+	c.stepsLeft -= steps
+	return c.stepsLeft >= 0
+}
+
+// missingFields is an error that lists the paths of all the fields that a value lacks.
 type missingFields []string
 
 func (m missingFields) Error() string {
@@ -36,7 +43,7 @@ func (m missingFields) Error() string {
 	return fmt.Sprintf("%d fields are missing: %s", len(m), strings.Join(m, ", "))
 }
 
-// collect adds the fields that err names, and returns any other error.
+// collect adds the fields of a missingFields error and returns nil. It returns any other error unchanged.
 func (m *missingFields) collect(err error) error {
 	if more, ok := errors.AsType[missingFields](err); ok {
 		*m = append(*m, more...)
@@ -57,17 +64,20 @@ func (s *avroSchema) encode(dst, text []byte, _ string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := fitting{steps: 500_000 + 4*len(text)}
-	if v, _, err = f.fit(s.root, v, ""); f.steps < 0 {
-		return nil, errLaborious
-	} else if err != nil {
+	c := avroConverter{stepsLeft: 500_000 + 4*len(text)}
+	v, _, err = c.convert(s.root, v, "")
+	if c.stepsLeft < 0 {
+		return nil, errTooManySteps
+	}
+	if err != nil {
 		return nil, err
 	}
-	if raw, ok := v.([]byte); ok && s.root.kind == "bytes" { // Confluent's deserializers expect these without their length
+	// Confluent's deserializers expect a top-level bytes value without its length.
+	if raw, ok := v.([]byte); ok && s.root.kind == "bytes" {
 		return append(dst, raw...), nil
 	}
 	dst, err = s.wire.AppendEncode(dst, v)
-	return dst, withoutTags(err)
+	return dst, rootCause(err)
 }
 
 func pathTo(at, name string) string { return strings.TrimPrefix(at+"."+name, ".") }
@@ -79,55 +89,59 @@ func describePath(at string) string {
 	return "field " + at
 }
 
-// fit also reports whether v is a number that the type rounds. at is the path to v.
-func (f *fitting) fit(t *avroType, v any, at string) (_ any, rounds bool, err error) {
-	if f.steps -= 1 + len(at)/(4*bytesPerStep); f.steps < 0 {
-		return nil, false, errLaborious
+// convert converts v to the type t. rounded reports that v is a number that t cannot hold exactly. at is the path to v, for errors.
+func (c *avroConverter) convert(t *avroType, v any, at string) (_ any, rounded bool, err error) {
+	if !c.spend(1 + len(at)/(4*bytesPerStep)) {
+		return nil, false, errTooManySteps
 	}
 	var missing missingFields
 	items, isArray := v.([]any)
 	members, isObject := v.(map[string]any)
 	switch {
 	case t.kind == "union":
-		v, err = f.choose(t, v, at)
+		v, err = c.convertUnion(t, v, at)
 		return v, false, err
 	case t.kind == "array" && isArray:
-		fitted := make([]any, len(items))
+		converted := make([]any, len(items))
 		for i, item := range items {
-			if fitted[i], _, err = f.fit(t.item, item, pathTo(at, strconv.Itoa(i))); missing.collect(err) != nil {
+			converted[i], _, err = c.convert(t.item, item, pathTo(at, strconv.Itoa(i)))
+			if missing.collect(err) != nil {
 				return nil, false, err
 			}
 		}
-		return fitted, false, missing.orNil()
+		return converted, false, missing.orNil()
 	case t.kind == "map" && isObject:
-		fitted := map[string]any{}
+		converted := map[string]any{}
 		for _, key := range slices.Sorted(maps.Keys(members)) {
-			if fitted[key], _, err = f.fit(t.item, members[key], pathTo(at, key)); missing.collect(err) != nil {
+			converted[key], _, err = c.convert(t.item, members[key], pathTo(at, key))
+			if missing.collect(err) != nil {
 				return nil, false, err
 			}
 		}
-		return fitted, false, missing.orNil()
+		return converted, false, missing.orNil()
 	case t.kind == "record" && isObject:
-		v, err = f.record(t, members, at)
+		v, err = c.convertRecord(t, members, at)
 		return v, false, err
 	}
-	if v, rounds, err = f.scalar(t, v); err != nil {
+	if v, rounded, err = c.convertScalar(t, v); err != nil {
 		err = fmt.Errorf("%s: %w", describePath(at), err)
 	}
-	return v, rounds, err
+	return v, rounded, err
 }
 
-func (f *fitting) record(t *avroType, members map[string]any, at string) (_ any, err error) {
-	fitted, unknown := map[string]any{}, maps.Clone(members)
-	f.steps -= len(members) / bytesPerStep
+// convertRecord converts a JSON object to a record. A missing field gets its default, and an unknown member is an error.
+func (c *avroConverter) convertRecord(t *avroType, members map[string]any, at string) (_ any, err error) {
+	converted := map[string]any{}
+	unknown := maps.Clone(members)
+	c.stepsLeft -= len(members) / bytesPerStep
 	var missing missingFields
 	for _, field := range t.fields {
 		path := pathTo(at, field.name)
 		if member, given := members[field.name]; given {
 			delete(unknown, field.name)
-			fitted[field.tag], _, err = f.fit(field.of, member, path)
+			converted[field.tag], _, err = c.convert(field.typ, member, path)
 		} else {
-			fitted[field.tag], err = f.fallback(field, path)
+			converted[field.tag], err = c.convertDefault(field, path)
 		}
 		if missing.collect(err) != nil {
 			return nil, err
@@ -136,19 +150,20 @@ func (f *fitting) record(t *avroType, members map[string]any, at string) (_ any,
 	if len(unknown) > 0 {
 		return nil, fmt.Errorf("%s has no field %q", t.name, slices.Min(slices.Collect(maps.Keys(unknown))))
 	}
-	return fitted, missing.orNil()
+	return converted, missing.orNil()
 }
 
-// fallback returns a field's default. One that is not of the field's type counts as none.
-func (f *fitting) fallback(field avroField, at string) (any, error) {
-	if f.steps -= 1 + len(at)/bytesPerStep; f.steps < 0 {
-		return nil, errLaborious
-	} else if !field.hasDefault {
+// convertDefault converts a field's default. If there is none, or it is not of the field's type, the field is reported as missing.
+func (c *avroConverter) convertDefault(field avroField, at string) (any, error) {
+	if !c.spend(1 + len(at)/bytesPerStep) {
+		return nil, errTooManySteps
+	}
+	if !field.hasDefault {
 		return nil, missingFields{at}
 	}
-	defer func(before bool) { f.inDefault = before }(f.inDefault)
-	f.inDefault = true
-	v, _, err := f.fit(field.of, field.fallback, at)
+	defer func(before bool) { c.inDefault = before }(c.inDefault)
+	c.inDefault = true
+	v, _, err := c.convert(field.typ, field.defaultValue, at)
 	if err != nil {
 		return nil, missingFields{at + " (whose default is not of its type)"}
 	}
@@ -160,54 +175,58 @@ func (t *avroType) isNamedBy(name string) bool {
 	return strings.HasSuffix("."+t.name, "."+name) || name == t.kind+"."+t.logical
 }
 
-// choose takes the branch that v names, or else the first that holds v as it is, or else the one that rounds it least.
-// A default takes the first branch that holds it at all.
-func (f *fitting) choose(union *avroType, v any, at string) (chosen any, failure error) {
-	var branches []*avroType
+// convertUnion chooses a branch of a union for v. It prefers the branch that v names, as in {"NAME":VALUE}. Next comes the first
+// branch that holds v exactly, and last the branch that rounds v least. A default takes the first branch that accepts it.
+func (c *avroConverter) convertUnion(union *avroType, v any, at string) (chosen any, failure error) {
+	var candidates []*avroType
 	members, _ := v.(map[string]any)
+	mayNameBranch := len(members) == 1 && !c.inDefault
 	_, isString := v.(string)
 	for _, t := range union.branches {
 		for name, member := range members {
-			if len(members) > 1 || f.inDefault || !t.isNamedBy(name) {
+			if !mayNameBranch || !t.isNamedBy(name) {
 				break
 			}
-			fitted, _, err := f.fit(t, member, at)
+			converted, _, err := c.convert(t, member, at)
 			if err == nil {
-				return map[string]any{t.tag: fitted}, nil
+				return map[string]any{t.tag: converted}, nil
 			}
 			failure = err
 		}
 		switch {
 		case t.kind == "null" && v == nil:
 			return nil, nil
-		case t.kind == "string" && isString && !f.inDefault: // rather than bytes or a symbol
-			branches = slices.Insert(branches, 0, t)
+		case t.kind == "string" && isString && !c.inDefault: // a JSON string is more likely a string than bytes or an enum symbol
+			candidates = slices.Insert(candidates, 0, t)
 		case t.kind != "null":
-			branches = append(branches, t)
+			candidates = append(candidates, t)
 		}
 	}
-	for _, t := range branches {
-		switch fitted, rounds, err := f.fit(t, v, at); {
-		case err != nil && failure == nil:
-			failure = err
+	for _, t := range candidates {
+		converted, rounded, err := c.convert(t, v, at)
+		switch {
 		case err != nil:
-		case !rounds || f.inDefault:
-			return map[string]any{t.tag: fitted}, nil
+			if failure == nil {
+				failure = err
+			}
+		case !rounded || c.inDefault:
+			return map[string]any{t.tag: converted}, nil
 		case chosen == nil || t.kind == "double":
-			chosen = map[string]any{t.tag: fitted}
+			chosen = map[string]any{t.tag: converted}
 		}
 	}
 	if chosen != nil {
 		return chosen, nil
-	} else if failure == nil {
+	}
+	if failure == nil {
 		failure = fmt.Errorf("%s must be null", describePath(at))
 	}
 	return nil, failure
 }
 
-// scalar undoes appendJSON.
-func (f *fitting) scalar(t *avroType, v any) (_ any, rounds bool, err error) {
-	if t.logical != "" && !f.inDefault {
+// convertScalar converts a value of a primitive, enum or fixed type. It is the inverse of avroType.appendJSON.
+func (c *avroConverter) convertScalar(t *avroType, v any) (_ any, rounded bool, err error) {
+	if t.logical != "" && !c.inDefault {
 		if v, err = t.fromLogical(v); err != nil {
 			return nil, false, err
 		}
@@ -215,7 +234,7 @@ func (f *fitting) scalar(t *avroType, v any) (_ any, rounds bool, err error) {
 	text, isText := v.(string)
 	number, isNumber := v.(json.Number)
 	_, isBool := v.(bool)
-	f.steps -= (len(text) + len(number) + len(t.symbols)) / bytesPerStep
+	c.stepsLeft -= (len(text) + len(number) + len(t.symbols)) / bytesPerStep
 	switch t.kind {
 	case "null", "boolean", "string":
 		if (t.kind == "null" && v == nil) || (t.kind == "boolean" && isBool) || (t.kind == "string" && isText) {
@@ -232,11 +251,14 @@ func (f *fitting) scalar(t *avroType, v any) (_ any, rounds bool, err error) {
 			return v, false, err
 		}
 	case "float", "double":
-		if x, err := strconv.ParseFloat(text, 64); isNumber || (err == nil && (f.inDefault || math.IsNaN(x) || math.IsInf(x, 0))) {
+		// A string is accepted for NaN and the infinities, which JSON lacks, and for any number in a default.
+		x, err := strconv.ParseFloat(text, 64)
+		isNumberText := err == nil && (c.inDefault || math.IsNaN(x) || math.IsInf(x, 0))
+		if isNumber || isNumberText {
 			return floatOf(cmp.Or(string(number), text), t.kind)
 		}
 	case "bytes", "fixed":
-		b, err := f.bytesOf(v)
+		b, err := c.convertBytes(v)
 		if err == nil && t.kind == "fixed" && len(b) != t.size {
 			err = fmt.Errorf("expected %d bytes, got %d", t.size, len(b))
 		}
@@ -247,7 +269,7 @@ func (f *fitting) scalar(t *avroType, v any) (_ any, rounds bool, err error) {
 
 func integerOf(number json.Number, kind string) (any, error) {
 	n, err := strconv.ParseInt(string(number), 10, 64)
-	if err != nil { // as in 1.0 or 1e3
+	if err != nil { // it may still be an integer, written as 1.0 or 1e3
 		exact, err := exactNumber(number)
 		if err != nil || !exact.IsInt() || !exact.Num().IsInt64() {
 			return nil, fmt.Errorf("%.40s is not of the type %s", number, kind)
@@ -256,13 +278,15 @@ func integerOf(number json.Number, kind string) (any, error) {
 	}
 	if kind == "long" {
 		return n, nil
-	} else if n != int64(int32(n)) {
+	}
+	if n != int64(int32(n)) {
 		return nil, fmt.Errorf("%d is too large for an int", n)
 	}
 	return int32(n), nil
 }
 
-func floatOf(text, kind string) (_ any, rounds bool, _ error) {
+// floatOf parses a number as an Avro float or double, and reports whether that has rounded it.
+func floatOf(text, kind string) (_ any, rounded bool, _ error) {
 	bits := 64
 	if kind == "float" {
 		bits = 32
@@ -272,7 +296,7 @@ func floatOf(text, kind string) (_ any, rounds bool, _ error) {
 		return nil, false, fmt.Errorf("%.40s is too large for a %s", text, kind)
 	}
 	if math.IsNaN(x) {
-		x = math.Float64frombits(0x7ff8 << 48) // as Java and Python write it
+		x = math.Float64frombits(0x7ff8 << 48) // the NaN that Java and Python write; Go's has other bits
 	}
 	order, _ := compareNumbers(string(appendFloat(nil, x, bits)), text)
 	if bits == 32 {
@@ -281,17 +305,18 @@ func floatOf(text, kind string) (_ any, rounds bool, _ error) {
 	return x, order != 0, nil
 }
 
-func (f *fitting) bytesOf(v any) ([]byte, error) {
+// convertBytes accepts a string, an object {"base64":"..."}, or the bytes that fromLogical has returned.
+func (c *avroConverter) convertBytes(v any) ([]byte, error) {
 	switch v := v.(type) {
 	case []byte:
 		return v, nil
 	case map[string]any:
 		if text, ok := v["base64"].(string); ok && len(v) == 1 {
-			f.steps -= len(text) / bytesPerStep
+			c.stepsLeft -= len(text) / bytesPerStep
 			return base64.StdEncoding.DecodeString(text)
 		}
 	case string:
-		if !f.inDefault {
+		if !c.inDefault {
 			return []byte(v), nil
 		}
 		b := []byte{}

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// An avroClock is a logical type that counts units since 1970 or, without a layout, since midnight.
-type avroClock struct {
+// An avroTimeType is a logical type for dates or times. It counts units since 1970 or, if it has no layout, since midnight.
+type avroTimeType struct {
 	kind   string
 	unit   time.Duration
 	layout string
@@ -23,11 +23,11 @@ type avroClock struct {
 const (
 	day         = 24 * time.Hour
 	localLayout = "2006-01-02T15:04:05.999999999"
-	// digitsMax bounds a decimal's digits and its scale. A scale costs one byte, and its digits many.
+	// digitsMax bounds a decimal's digits and its scale. Without a bound, a few bytes of scale could expand to very many digits.
 	digitsMax = 1000
 )
 
-var avroClocks = map[string]avroClock{
+var avroTimeTypes = map[string]avroTimeType{
 	"date":                   {"int", day, time.DateOnly},
 	"time-millis":            {"int", time.Millisecond, ""},
 	"time-micros":            {"long", time.Microsecond, ""},
@@ -39,8 +39,8 @@ var avroClocks = map[string]avroClock{
 	"local-timestamp-nanos":  {"long", time.Nanosecond, localLayout},
 }
 
-// text reports false for a count outside a day, or outside the years of four digits.
-func (c avroClock) text(n int64) (string, bool) {
+// format returns the text for a count of n units. It reports false for a time outside a day, or a year outside 1 to 9999.
+func (c avroTimeType) format(n int64) (string, bool) {
 	const firstSecond, lastSecond = -62135596800, 253402300799
 	if c.layout == "" {
 		return (time.Duration(n) * c.unit).String(), n >= 0 && n <= int64(day/c.unit)
@@ -54,14 +54,15 @@ func (c avroClock) text(n int64) (string, bool) {
 	return at.Format(c.layout), at.Unix() >= firstSecond && at.Unix() <= lastSecond
 }
 
-// count undoes text. It refuses a time that the unit cannot hold.
-func (c avroClock) count(text string) (json.Number, error) {
-	example, _ := c.text(0)
+// parse is the inverse of format. It refuses a time that is more precise than the unit.
+func (c avroTimeType) parse(text string) (json.Number, error) {
+	example, _ := c.format(0)
 	nanos := new(big.Int)
 	if c.layout == "" {
 		since, err := time.ParseDuration(text)
 		if clock, clockErr := time.Parse(time.TimeOnly, text); clockErr == nil {
-			since, err = clock.Sub(time.Date(0, 1, 1, 0, 0, 0, 0, time.UTC)), nil
+			since = clock.Sub(time.Date(0, 1, 1, 0, 0, 0, 0, time.UTC))
+			err = nil
 		}
 		if err != nil || since < 0 || since > day {
 			return "", fmt.Errorf("%.40q is not a time of day: write it like 12:34:56", text)
@@ -86,7 +87,7 @@ func (c avroClock) count(text string) (json.Number, error) {
 
 var durationParts = []string{"months", "days", "milliseconds"}
 
-// appendLogical writes times and decimals as people read them. It reports false if v has no such form.
+// appendLogical appends the readable form of a logical type's value, such as a date or a decimal. It reports false if v has none.
 func (t *avroType) appendLogical(dst []byte, v any) (_ []byte, ok bool) {
 	var count int64
 	switch v := v.(type) {
@@ -97,7 +98,7 @@ func (t *avroType) appendLogical(dst []byte, v any) (_ []byte, ok bool) {
 	case []byte:
 		return t.appendLogicalBytes(dst, v)
 	}
-	text, ok := avroClocks[t.logical].text(count)
+	text, ok := avroTimeTypes[t.logical].format(count)
 	return appendString(dst, text), ok
 }
 
@@ -111,7 +112,7 @@ func (t *avroType) appendLogicalBytes(dst, b []byte) (_ []byte, ok bool) {
 			dst = strconv.AppendUint(appendName(dst, name), uint64(binary.LittleEndian.Uint32(b[4*i:])), 10)
 		}
 		return append(dst, '}'), true
-	case "big-decimal": // Avro's bytes of the digits, then its int of the scale
+	case "big-decimal": // the digits as Avro bytes, followed by the scale as an Avro int
 		size, n := binary.Varint(b)
 		if n <= 0 || size < 0 || size >= int64(len(b)-n) {
 			return nil, false
@@ -125,9 +126,9 @@ func (t *avroType) appendLogicalBytes(dst, b []byte) (_ []byte, ok bool) {
 	return appendDecimal(dst, b, int64(t.scale))
 }
 
-// appendDecimal takes the digits in two's complement.
+// appendDecimal appends a decimal whose unscaled value is digits, in big-endian two's complement. It reports false beyond digitsMax.
 func appendDecimal(dst, digits []byte, scale int64) (_ []byte, ok bool) {
-	const plainScaleMax = 40 // beyond it, an exponent keeps the text about as short as the bytes
+	const plainScaleMax = 40 // a larger scale is written as an exponent, which keeps the text short
 	if len(digits) == 0 || len(digits) > digitsMax/2 || scale > digitsMax || scale < -digitsMax {
 		return nil, false
 	}
@@ -151,15 +152,16 @@ func uuidText(b []byte) string {
 
 var uuidPattern = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 
-// fromLogical undoes appendLogical. A value in the form of the underlying type is returned as it is.
+// fromLogical is the inverse of appendLogical. A value that already has the form of the underlying type is returned unchanged.
 func (t *avroType) fromLogical(v any) (any, error) {
 	text, isText := v.(string)
 	number, isNumber := v.(json.Number)
 	members, isObject := v.(map[string]any)
-	clock, isClock := avroClocks[t.logical]
-	switch isDecimal := strings.HasSuffix(t.logical, "decimal"); {
-	case isClock && isText:
-		return clock.count(text)
+	timeType, isTime := avroTimeTypes[t.logical]
+	isDecimal := strings.HasSuffix(t.logical, "decimal")
+	switch {
+	case isTime && isText:
+		return timeType.parse(text)
 	case isDecimal && isText:
 		return t.decimalBytes(json.Number(text))
 	case isDecimal && isNumber:
@@ -184,7 +186,7 @@ func (t *avroType) fromLogical(v any) (any, error) {
 	return v, nil
 }
 
-// decimalBytes refuses a number that the type would round.
+// decimalBytes encodes a number as a decimal or a big-decimal. It refuses a number that the type would round.
 func (t *avroType) decimalBytes(number json.Number) ([]byte, error) {
 	exact, err := exactNumber(number)
 	if err != nil {
@@ -213,5 +215,7 @@ func (t *avroType) decimalBytes(number json.Number) ([]byte, error) {
 	if t.logical == "decimal" {
 		return digits, nil
 	}
-	return binary.AppendVarint(append(binary.AppendVarint(nil, int64(len(digits))), digits...), int64(scale)), nil
+	encoded := binary.AppendVarint(nil, int64(len(digits)))
+	encoded = append(encoded, digits...)
+	return binary.AppendVarint(encoded, int64(scale)), nil
 }

@@ -17,7 +17,7 @@ type avroType struct {
 	name string // the full name of a named type, and otherwise its kind
 	tag  string // its name in the wire schema
 
-	logical          string // "" unless it is valid for the kind
+	logical          string // the logical type; "" if there is none, or it is invalid for the kind
 	precision, scale int
 	size             int
 	symbols          []string
@@ -27,23 +27,24 @@ type avroType struct {
 }
 
 type avroField struct {
-	name       string
-	tag        string // its name in the wire schema
-	of         *avroType
-	fallback   any // the default, which need not be of the field's type
-	hasDefault bool
+	name         string
+	tag          string // its name in the wire schema
+	typ          *avroType
+	defaultValue any // not checked against the field's type
+	hasDefault   bool
 }
 
 var avroPrimitives = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}
 
-// An avroParser accepts what Java's parser does with the checks of names and defaults off, as Confluent's deserializer has them:
-// any name, any default, comments, and a type that is used before its definition. It ignores an invalid logical type.
+// An avroParser is as lenient as Java's parser in Confluent's deserializer, which turns off the checks of names and defaults.
+// It accepts any name, any default, comments, and a type that is used before its definition. It ignores an invalid logical type.
 type avroParser struct {
 	named   map[string]*avroType
-	defined int
-	forward []avroReference
+	defined int             // the number of named types so far
+	forward []avroReference // resolved when all sources are parsed
 }
 
+// An avroReference is a use of a named type before its definition.
 type avroReference struct {
 	into            **avroType
 	name, namespace string
@@ -63,7 +64,8 @@ func parseAvro(sources []source) (root *avroType, _ error) {
 		}
 	}
 	for _, r := range p.forward {
-		if *r.into = cmp.Or(p.named[fullName(r.name, r.namespace)], p.named[r.name]); *r.into == nil {
+		*r.into = cmp.Or(p.named[fullName(r.name, r.namespace)], p.named[r.name])
+		if *r.into == nil {
 			return nil, fmt.Errorf("the type %q is not defined", r.name)
 		}
 	}
@@ -77,13 +79,16 @@ func fullName(name, namespace string) string {
 	return namespace + "." + name
 }
 
-// parse sets *into, or leaves that to parseAvro if the type is not defined yet.
+// parse stores the type that node describes in *into. For a name that is not defined yet, parseAvro stores it later.
 func (p *avroParser) parse(into **avroType, node any, namespace string) error {
 	switch node := node.(type) {
 	case string:
 		if slices.Contains(avroPrimitives, node) {
 			*into = &avroType{kind: node, name: node, tag: node}
-		} else if *into = p.named[fullName(node, namespace)]; *into == nil {
+			return nil
+		}
+		*into = p.named[fullName(node, namespace)]
+		if *into == nil {
 			p.forward = append(p.forward, avroReference{into, node, namespace})
 		}
 		return nil
@@ -120,6 +125,7 @@ func (p *avroParser) parseObject(into **avroType, node map[string]any, namespace
 	return err
 }
 
+// define parses a named type: a record, an enum or a fixed.
 func (p *avroParser) define(t *avroType, node map[string]any, namespace string) error {
 	name, ok := node["name"].(string)
 	if !ok {
@@ -129,7 +135,8 @@ func (p *avroParser) define(t *avroType, node map[string]any, namespace string) 
 		namespace = own
 	}
 	p.defined++
-	t.name, t.tag = fullName(name, namespace), "T"+strconv.Itoa(p.defined)
+	t.name = fullName(name, namespace)
+	t.tag = "T" + strconv.Itoa(p.defined)
 	p.named[t.name] = t
 	switch t.kind {
 	case "fixed":
@@ -162,9 +169,10 @@ func (p *avroParser) parseFields(t *avroType, node any) error {
 		if f.name, ok = attributes["name"].(string); !ok || seen[f.name] {
 			return fmt.Errorf("field %d of %s has no name of its own", i+1, t.name)
 		}
-		seen[f.name], f.tag = true, "f"+strconv.Itoa(i)
-		f.fallback, f.hasDefault = attributes["default"]
-		if err := p.parse(&f.of, attributes["type"], namespace); err != nil {
+		seen[f.name] = true
+		f.tag = "f" + strconv.Itoa(i)
+		f.defaultValue, f.hasDefault = attributes["default"]
+		if err := p.parse(&f.typ, attributes["type"], namespace); err != nil {
 			return err
 		}
 	}
@@ -182,12 +190,14 @@ func (t *avroType) readLogicalType(node map[string]any) {
 	var valid bool
 	switch logical {
 	case "decimal":
-		hasScale := true
-		if t.precision, _ = intAttribute(node["precision"]); node["scale"] != nil {
-			t.scale, hasScale = intAttribute(node["scale"])
+		t.precision, _ = intAttribute(node["precision"])
+		scaleIsInt := true
+		if node["scale"] != nil {
+			t.scale, scaleIsInt = intAttribute(node["scale"])
 		}
-		fits := t.kind == "bytes" || (t.kind == "fixed" && float64(t.precision) <= math.Log10(2)*float64(8*t.size-1))
-		valid = fits && hasScale && t.precision > 0 && t.scale >= 0 && t.scale <= t.precision
+		holdsPrecision := t.kind == "bytes" || (t.kind == "fixed" && float64(t.precision) <= math.Log10(2)*float64(8*t.size-1))
+		validScale := scaleIsInt && t.scale >= 0 && t.scale <= t.precision
+		valid = holdsPrecision && validScale && t.precision > 0
 	case "big-decimal":
 		valid = t.kind == "bytes"
 	case "uuid":
@@ -195,18 +205,18 @@ func (t *avroType) readLogicalType(node map[string]any) {
 	case "duration":
 		valid = t.kind == "fixed" && t.size == 12
 	default:
-		valid = avroClocks[logical].kind == t.kind
+		valid = avroTimeTypes[logical].kind == t.kind
 	}
 	if valid {
 		t.logical = logical
 	}
 }
 
-// symbolPrefix and its index name a symbol in the wire schema.
+// The wire schema names each enum symbol by symbolPrefix and the symbol's index.
 const symbolPrefix = "s"
 
-// wireSchema returns the schema that the library reads and writes by. It has what decides the bytes, and nothing that the library
-// could refuse: its names are generated, and it has no defaults and no logical types.
+// wireSchema returns the simplified schema by which the library reads and writes. It has only what determines the bytes, and nothing
+// that the library could refuse: its names are generated, and it has no defaults and no logical types.
 func (t *avroType) wireSchema(written map[*avroType]bool, depth int) (_ any, err error) {
 	if depth > bracketsMax {
 		return nil, errors.New("its types nest too deeply")
@@ -214,25 +224,27 @@ func (t *avroType) wireSchema(written map[*avroType]bool, depth int) (_ any, err
 	if written[t] {
 		return t.tag, nil
 	}
-	of := func(part *avroType) (schema any) {
+	schemaOf := func(part *avroType) (schema any) { // the first error stays in err
 		if err == nil {
 			schema, err = part.wireSchema(written, depth+1)
 		}
 		return schema
 	}
-	node, parts := map[string]any{"type": t.kind}, []any{}
+	node := map[string]any{"type": t.kind}
+	parts := []any{}
 	if slices.Contains([]string{"record", "enum", "fixed"}, t.kind) {
-		node["name"], written[t] = t.tag, true
+		node["name"] = t.tag
+		written[t] = true
 	}
 	switch t.kind {
 	case "union":
 		for _, branch := range t.branches {
-			parts = append(parts, of(branch))
+			parts = append(parts, schemaOf(branch))
 		}
 		return parts, err
 	case "record":
 		for _, f := range t.fields {
-			parts = append(parts, map[string]any{"name": f.tag, "type": of(f.of)})
+			parts = append(parts, map[string]any{"name": f.tag, "type": schemaOf(f.typ)})
 		}
 		node["fields"] = parts
 	case "enum":
@@ -243,9 +255,9 @@ func (t *avroType) wireSchema(written map[*avroType]bool, depth int) (_ any, err
 	case "fixed":
 		node["size"] = t.size
 	case "array":
-		node["items"] = of(t.item)
+		node["items"] = schemaOf(t.item)
 	case "map":
-		node["values"] = of(t.item)
+		node["values"] = schemaOf(t.item)
 	default:
 		return t.kind, nil
 	}

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
 	"golang.org/x/time/rate"
@@ -18,14 +17,15 @@ import (
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
 
-// The settings of a Registry, after a prefix such as "schema.registry.". Kafka's ssl.* settings may follow it too.
+// The keys of a Registry's settings. They follow a prefix such as "schema.registry.", as do Kafka's ssl.* settings for the registry.
 const (
 	URLKey      = "url"
 	UserInfoKey = "basic.auth.user.info"
 	TokenKey    = "bearer.auth.token"
 )
 
-// NewRegistry reads the settings that begin with prefix. It returns nil if they have no URL, and contacts nobody. The caller closes it.
+// NewRegistry returns a Registry for the settings that begin with prefix, or nil if they have no URL.
+// It does not connect yet. The caller must close the Registry.
 func NewRegistry(prefix string, all map[string]string) (*Registry, error) {
 	settings := tlsconfig.Settings{}
 	for key, value := range all {
@@ -36,25 +36,29 @@ func NewRegistry(prefix string, all map[string]string) (*Registry, error) {
 	addresses, err := config.RegistryURLs(settings[URLKey])
 	if err != nil {
 		return nil, fmt.Errorf("%s%s: %w; a login goes into %[1]s%[4]s", prefix, URLKey, err, UserInfoKey)
-	} else if len(addresses) == 0 {
+	}
+	if len(addresses) == 0 {
 		return nil, nil
 	}
 	secure, err := tlsconfig.Load(settings)
 	if err != nil {
 		return nil, fmt.Errorf("%sssl.*: %w", prefix, err)
 	}
-	transport := &http.Transport{MaxConnsPerHost: 8, IdleConnTimeout: loadTimeout, DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-		return (&tls.Dialer{Config: secure.Client(address)}).DialContext(ctx, network, address)
-	}}
-	var patience time.Duration
-	if len(addresses) > 1 { // the client tries the next address only when one has failed
-		patience = loadTimeout / 5
+	transport := &http.Transport{
+		MaxConnsPerHost: 8,
+		IdleConnTimeout: loadTimeout,
+		DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			return (&tls.Dialer{Config: secure.Client(address)}).DialContext(ctx, network, address)
+		},
 	}
-	options := []sr.ClientOpt{sr.URLs(addresses...), sr.UserAgent("quire"), sr.BearerToken(settings[TokenKey]), sr.HTTPClient(&http.Client{
+	httpClient := &http.Client{
 		Transport:     boundedTransport{transport},
-		Timeout:       patience,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // keeps I3
-	})}
+	}
+	if len(addresses) > 1 { // the client tries the next address only after a failure, so one address must not use up loadTimeout
+		httpClient.Timeout = loadTimeout / 5
+	}
+	options := []sr.ClientOpt{sr.URLs(addresses...), sr.UserAgent("quire"), sr.BearerToken(settings[TokenKey]), sr.HTTPClient(httpClient)}
 	if info := settings[UserInfoKey]; info != "" {
 		user, password, ok := strings.Cut(info, ":")
 		if !ok {
@@ -63,7 +67,7 @@ func NewRegistry(prefix string, all map[string]string) (*Registry, error) {
 		options = append(options, sr.BasicAuth(user, password))
 	}
 	const lookupsPerSecond, lookupsAtOnce = 20, 200
-	r := &Registry{transport: transport, entries: map[frame]*entry{}, lookups: rate.NewLimiter(lookupsPerSecond, lookupsAtOnce)}
+	r := &Registry{transport: transport, entries: map[schemaRef]*cacheEntry{}, lookups: rate.NewLimiter(lookupsPerSecond, lookupsAtOnce)}
 	if r.client, err = sr.NewClient(options...); err != nil {
 		return nil, err
 	}
@@ -71,18 +75,19 @@ func NewRegistry(prefix string, all map[string]string) (*Registry, error) {
 	return r, nil
 }
 
+// A boundedTransport limits the size of response bodies.
 type boundedTransport struct{ http.RoundTripper }
 
 func (t boundedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := t.RoundTripper.RoundTrip(req)
 	if err == nil {
-		resp.Body = http.MaxBytesReader(nil, resp.Body, 2*schemaBytesMax) // the text is escaped
+		resp.Body = http.MaxBytesReader(nil, resp.Body, 2*schemaBytesMax) // JSON escaping can double the size of a schema
 	}
 	return resp, err
 }
 
-// explain words an error of the registry's client. what is "schema 7" or the like.
-func explain(err error, what string) error {
+// registryError turns an error of the registry client into a message for users. what names the request's object, such as "schema 7".
+func registryError(err error, what string) error {
 	refusal, refused := errors.AsType[*sr.ResponseError](err)
 	failure, failed := errors.AsType[*url.Error](err)
 	switch {
@@ -91,7 +96,8 @@ func explain(err error, what string) error {
 	case refused && refusal.StatusCode == http.StatusNotFound:
 		return fmt.Errorf("the schema registry has no %s", what)
 	case refused && (refusal.StatusCode == http.StatusUnauthorized || refusal.StatusCode == http.StatusForbidden):
-		return fmt.Errorf("the schema registry refuses to give %s (HTTP status %d): check its login in the settings", what, refusal.StatusCode)
+		return fmt.Errorf("the schema registry refuses to give %s (HTTP status %d): check its login in the settings",
+			what, refusal.StatusCode)
 	case refused && refusal.StatusCode < http.StatusInternalServerError:
 		return fmt.Errorf("the schema registry answers for %s with HTTP status %d: check its URL", what, refusal.StatusCode)
 	case refused:

@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// inputMax bounds a key or value that is decoded.
+	// inputMax bounds the size of a key or value that is decoded.
 	inputMax = 4 << 20
-	// outputMax bounds an estimate of the memory that one decoded value takes.
+	// outputMax bounds the estimated memory of one decoded value.
 	outputMax = 128 << 20
 )
 
 var errTooLarge = errors.New("it is too large to decode")
 
-// A Format is how bytes are read.
+// A Format is the encoding of a key or value.
 type Format string
 
 // The formats that a user can choose.
@@ -32,17 +32,19 @@ const (
 	Raw      Format = "raw"    // not decoded
 	Schema   Format = "schema" // by the schema id in its first five bytes, or in a header
 	JSON     Format = "json"
-	Protobuf Format = "protobuf" // without a schema, so with field numbers
+	Protobuf Format = "protobuf" // without a schema, so fields are named by their numbers
 	MsgPack  Format = "msgpack"
 	Int      Format = "int" // big-endian, of 1, 2, 4 or 8 bytes
 	Uint     Format = "uint"
 	Float    Format = "float"
 )
 
-// Formats lists them, with the default first.
-var Formats = []string{string(Auto), string(Raw), string(Schema), string(JSON), string(Protobuf), string(MsgPack), string(Int), string(Uint), string(Float)}
+// Formats lists the formats that a user can choose, with the default first.
+var Formats = []string{
+	string(Auto), string(Raw), string(Schema), string(JSON), string(Protobuf), string(MsgPack), string(Int), string(Uint), string(Float),
+}
 
-// The further formats of a Decoded.
+// The formats that occur only in a Decoded.
 const (
 	Avro       Format = "avro"
 	JSONSchema Format = "json-schema"
@@ -54,14 +56,15 @@ type Decoded struct {
 	Format   Format
 	SchemaID int    // 0 if there is none
 	Message  string // the full name of a Protobuf record's message
-	JSON     []byte // may be a view of the input
+	JSON     []byte // may share memory with the input
 	Err      error
 }
 
 // Unavailable reports whether the registry did not answer, so that the same bytes may decode later.
 func (d Decoded) Unavailable() bool { return errors.Is(d.Err, errUnavailable) }
 
-// WhyNoJSON says why a Filter cannot test data, which d is of. It is nil if it can, and for a null.
+// WhyNoJSON returns the reason why data, which d was decoded from, has no JSON for a Filter to test.
+// It returns nil if there is JSON, or data is null.
 func (d Decoded) WhyNoJSON(data []byte) error {
 	if d.JSON != nil || data == nil {
 		return nil
@@ -73,10 +76,10 @@ func (d Decoded) WhyNoJSON(data []byte) error {
 type Field struct {
 	Topic string
 	Data  []byte
-	// Key is the record's key if Data is its value. An internal topic's values are read by it.
+	// Key is the record's key, if Data is its value. In an internal topic, the key determines the type of the value.
 	Key   []byte
 	IsKey bool
-	// Header is the value of the record's header SchemaHeader(IsKey), if it has that.
+	// Header is the value of the record header named SchemaHeader(IsKey), or nil if the record has none.
 	Header []byte
 }
 
@@ -88,7 +91,7 @@ func SchemaHeader(isKey bool) string {
 	return "__value_schema_id"
 }
 
-// Decode decodes a field. ctx bounds the wait for the registry, which may be nil. keeps I1
+// Decode decodes a field. ctx bounds the wait for the registry. r may be nil. keeps I1
 func (r *Registry) Decode(ctx context.Context, f Field, format Format) Decoded {
 	if f.Data == nil || format == Raw {
 		return Decoded{}
@@ -99,32 +102,36 @@ func (r *Registry) Decode(ctx context.Context, f Field, format Format) Decoded {
 	if _, internal := internalLog(f.Topic); internal {
 		return r.decodeAs(ctx, f, Internal)
 	}
-	// A long that is below 2^56 begins with a zero too, so it may only seem to name a schema.
-	// So may any bytes that begin with a one, as a GUID does.
-	if at, _, err := frameOf(f); err == nil {
-		mayBeChance := f.Header == nil && (len(f.Data) == 8 || at.guid != "")
-		if d := r.decodeAs(ctx, f, Schema); d.JSON != nil || !mayBeChance || d.Unavailable() {
+	if ref, _, err := schemaRefOf(f); err == nil {
+		// Other data can look like a schema reference by chance: a 64-bit number below 2^56 begins with a zero byte,
+		// as a schema id does, and any bytes may begin with a one, as a GUID does.
+		mayBeChance := f.Header == nil && (len(f.Data) == 8 || ref.guid != "")
+		d := r.decodeAs(ctx, f, Schema)
+		if d.JSON != nil || !mayBeChance || d.Unavailable() {
 			return d
 		}
 	}
-	for _, format := range guess(f.Data) {
-		if d := r.decodeAs(ctx, f, format); d.Err == nil || d.Err == errTooLarge && format == JSON && json.Valid(f.Data) {
+	for _, format := range guessFormats(f.Data) {
+		d := r.decodeAs(ctx, f, format)
+		oversizedJSON := d.Err == errTooLarge && format == JSON && json.Valid(f.Data)
+		if d.Err == nil || oversizedJSON {
 			return d
 		}
 	}
 	return Decoded{}
 }
 
-// guess lists the formats that data may have, the likeliest first.
-func guess(data []byte) []Format {
-	switch isNumber := len(data) == 4 || len(data) == 8; {
+// guessFormats lists the formats that data may have, the likeliest first.
+func guessFormats(data []byte) []Format {
+	isNumber := len(data) == 4 || len(data) == 8
+	switch {
 	case len(data) == 0:
 		return nil
 	case IsText(data):
 		return []Format{JSON}
 	case isNumber && (data[0] == 0 || data[0] == 0xff):
 		return []Format{Int}
-	case data[0]&0xe0 == 0x80 || data[0] >= 0xdc && data[0] <= 0xdf: // a map or an array
+	case beginsMsgPackContainer(data[0]):
 		return []Format{MsgPack, Protobuf}
 	case isNumber:
 		return []Format{Protobuf, Int}
@@ -132,13 +139,16 @@ func guess(data []byte) []Format {
 	return []Format{Protobuf}
 }
 
+// beginsMsgPackContainer reports whether b is the first byte of a MessagePack map or array.
+func beginsMsgPackContainer(b byte) bool { return b&0xe0 == 0x80 || (b >= 0xdc && b <= 0xdf) }
+
 func (r *Registry) decodeAs(ctx context.Context, f Field, format Format) Decoded {
 	d := Decoded{Format: format}
 	switch {
 	case len(f.Data) > inputMax:
 		d.Err = errTooLarge
 	case format == Schema:
-		d = r.decodeFramed(ctx, f)
+		d = r.decodeBySchema(ctx, f)
 	case format == JSON:
 		d.JSON, d.Err = decodeJSON(f.Data)
 	case format == Protobuf:
@@ -151,57 +161,69 @@ func (r *Registry) decodeAs(ctx context.Context, f Field, format Format) Decoded
 		d.JSON, d.Err = decodeNumber(f.Data, format)
 	}
 	if d.Err != nil {
-		d.JSON, d.Err = nil, shorten(d.Err)
+		d.JSON = nil
+		d.Err = shorten(d.Err)
 	}
 	return d
 }
 
-// A frame names a schema by its id or, if that is 0, by its GUID.
-type frame struct {
+// A schemaRef names a schema by its id or, if that is 0, by its GUID.
+type schemaRef struct {
 	id      int
-	subject string // of the record's topic, by which the registry finds the context of an id
+	subject string // the subject of the record's topic, by which the registry finds the context that the id belongs to
 	guid    string
 }
 
-// frameOf prefers the header to the start of the data, as Confluent's deserializers do.
-func frameOf(f Field) (at frame, payload []byte, _ error) {
-	at, indexes, ok := readFrame(f.Header)
-	if ok { // Protobuf's message indexes follow the id
+// schemaRefOf returns the schema that a field names, and the payload to decode by it.
+// Like Confluent's deserializers, it looks in the record header first, and then at the start of the data.
+func schemaRefOf(f Field) (ref schemaRef, payload []byte, _ error) {
+	ref, indexes, ok := readSchemaRef(f.Header)
+	if ok { // in a header, Protobuf's message indexes follow the id
 		payload = append(slices.Clip(indexes), f.Data...)
-	} else if at, payload, ok = readFrame(f.Data); !ok {
-		return at, nil, errNoFrame
+	} else if ref, payload, ok = readSchemaRef(f.Data); !ok {
+		return ref, nil, errNoSchemaRef
 	}
-	if at.id != 0 && f.Topic != "" {
-		if at.subject = f.Topic + "-value"; f.IsKey {
-			at.subject = f.Topic + "-key"
+	if ref.id != 0 && f.Topic != "" {
+		ref.subject = f.Topic + "-value"
+		if f.IsKey {
+			ref.subject = f.Topic + "-key"
 		}
 	}
-	return at, payload, nil
+	return ref, payload, nil
 }
 
-func readFrame(b []byte) (_ frame, rest []byte, ok bool) {
+const (
+	idPrefixBytes   = 5  // a zero byte and a schema id
+	guidPrefixBytes = 17 // a byte with the value one, and a GUID
+)
+
+// readSchemaRef parses the prefix of Confluent's wire format.
+func readSchemaRef(b []byte) (_ schemaRef, rest []byte, ok bool) {
 	switch {
-	case len(b) >= frameBytes && b[0] == 0 && int32(binary.BigEndian.Uint32(b[1:])) > 0:
-		return frame{id: int(binary.BigEndian.Uint32(b[1:]))}, b[frameBytes:], true
-	case len(b) >= guidFrameBytes && b[0] == 1:
-		return frame{guid: uuidText(b[1:])}, b[guidFrameBytes:], true
+	case len(b) >= idPrefixBytes && b[0] == 0 && int32(binary.BigEndian.Uint32(b[1:])) > 0:
+		return schemaRef{id: int(binary.BigEndian.Uint32(b[1:]))}, b[idPrefixBytes:], true
+	case len(b) >= guidPrefixBytes && b[0] == 1:
+		return schemaRef{guid: uuidText(b[1:])}, b[guidPrefixBytes:], true
 	}
-	return frame{}, nil, false
+	return schemaRef{}, nil, false
 }
 
-var errNoFrame = errors.New("it does not begin with a zero byte and a schema id")
+var errNoSchemaRef = errors.New("it does not begin with a zero byte and a schema id")
 
-func (r *Registry) decodeFramed(ctx context.Context, f Field) Decoded {
-	at, payload, err := frameOf(f)
-	d := Decoded{Format: Schema, SchemaID: at.id, Err: err}
+// decodeBySchema decodes a field by the schema that it names. A payload that is JSON is returned even if the schema cannot be loaded.
+func (r *Registry) decodeBySchema(ctx context.Context, f Field) Decoded {
+	ref, payload, err := schemaRefOf(f)
+	d := Decoded{Format: Schema, SchemaID: ref.id, Err: err}
 	if err != nil {
 		return d
 	}
-	s, err := r.schema(ctx, at)
+	s, err := r.schema(ctx, ref)
 	if err != nil {
-		if d.Err = err; len(payload) > 0 && (payload[0] == '{' || payload[0] == '[') && IsText(payload) && json.Valid(payload) {
-			d.Format, d.JSON, d.Err = JSON, payload, nil
+		beginsLikeJSON := len(payload) > 0 && (payload[0] == '{' || payload[0] == '[')
+		if beginsLikeJSON && IsText(payload) && json.Valid(payload) {
+			return Decoded{Format: JSON, SchemaID: ref.id, JSON: payload}
 		}
+		d.Err = err
 		return d
 	}
 	if d.JSON, d.Message, err = s.decode(payload); err != nil {
@@ -221,7 +243,9 @@ func decodeJSON(data []byte) ([]byte, error) {
 }
 
 func decodeNumber(data []byte, format Format) ([]byte, error) {
-	n, bits := uint64(0), 8*len(data)
+	bits := 8 * len(data)
+	isIntegerSize := bits == 8 || bits == 16 || bits == 32 || bits == 64
+	var n uint64
 	for _, b := range data {
 		n = n<<8 | uint64(b)
 	}
@@ -230,7 +254,7 @@ func decodeNumber(data []byte, format Format) ([]byte, error) {
 		return appendFloat(nil, float64(math.Float32frombits(uint32(n))), bits), nil
 	case format == Float && bits == 64:
 		return appendFloat(nil, math.Float64frombits(n), bits), nil
-	case format == Float || bits != 8 && bits != 16 && bits != 32 && bits != 64:
+	case format == Float || !isIntegerSize:
 		return nil, fmt.Errorf("no %s has %d bytes", format, len(data))
 	case format == Uint:
 		return strconv.AppendUint(nil, n, 10), nil
@@ -255,7 +279,8 @@ func decodeInternal(f Field) ([]byte, error) {
 	k, err := kmeta.ReadKey(log, f.Key)
 	if err != nil {
 		return nil, err
-	} else if f.IsKey {
+	}
+	if f.IsKey {
 		return decodeJSON(kmeta.AppendKeyJSON(nil, k, false))
 	}
 	v, version, err := kmeta.ReadVersioned(k, f.Data)
@@ -265,7 +290,7 @@ func decodeInternal(f Field) ([]byte, error) {
 	return decodeJSON(kmeta.AppendVersionedJSON(nil, v, version, false))
 }
 
-// shorten cuts a message that repeats much of a schema, a value or a response.
+// shorten truncates the message of an error, which may quote much of a schema, a value or a response.
 func shorten(err error) error { return shortenTo(300, err) }
 
 func shortenTo(messageMax int, err error) error {

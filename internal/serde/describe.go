@@ -13,7 +13,7 @@ type Description struct {
 	ID     int    `json:"schemaId,omitempty"`
 	GUID   string `json:"guid,omitempty"`
 	Format Format `json:"format"`
-	// Subjects have the schema as one of their versions. It is empty if the registry does not say.
+	// Subjects are the subjects that have the schema as one of their versions. It is empty if the registry cannot list them.
 	Subjects   []string    `json:"subjects"`
 	Text       string      `json:"text"`
 	References []Reference `json:"references"`
@@ -27,34 +27,36 @@ type Reference struct {
 
 // Describe returns the schema that a field names.
 func (r *Registry) Describe(ctx context.Context, f Field) (*Description, error) {
-	at, _, err := frameOf(f)
+	ref, _, err := schemaRefOf(f)
 	if err != nil {
 		return nil, err
 	}
-	s, err := r.schema(ctx, at)
+	s, err := r.schema(ctx, ref)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
 	root := len(s.sources) - 1
-	d := &Description{ID: at.id, GUID: at.guid, Format: s.format(), Text: s.sources[root].text}
-	d.Subjects, d.References = []string{}, []Reference{}
+	d := &Description{
+		ID: ref.id, GUID: ref.guid, Format: s.format(), Text: s.sources[root].text, Subjects: []string{}, References: []Reference{},
+	}
 	for _, reference := range s.sources[:root] {
 		d.References = append(d.References, Reference{reference.name, reference.text})
 	}
-	subjects, err := r.subjectsOf(ctx, at)
+	subjects, err := r.subjectsOf(ctx, ref)
 	d.Subjects = append(d.Subjects, subjects...)
 	return d, err
 }
 
-// subjectsOf fails only if the registry does not answer: not every registry has this request.
-func (r *Registry) subjectsOf(ctx context.Context, at frame) ([]string, error) {
-	if at.guid != "" {
+// subjectsOf returns the subjects that have a schema. Not every registry supports this request,
+// so it fails only if the registry is unavailable.
+func (r *Registry) subjectsOf(ctx context.Context, ref schemaRef) ([]string, error) {
+	if ref.guid != "" {
 		return nil, nil
 	}
-	subjects, err := inSubject(ctx, at, r.client.SubjectsByID)
-	if err = explain(err, "subjects"); errors.Is(err, errUnavailable) {
+	subjects, err := askByID(ctx, ref, r.client.SubjectsByID)
+	if err = registryError(err, "subjects"); errors.Is(err, errUnavailable) {
 		return nil, err
 	}
 	return subjects, nil
@@ -69,10 +71,10 @@ func (r *Registry) Subjects(ctx context.Context) ([]string, error) {
 	defer cancel()
 	subjects, err := r.client.Subjects(ctx)
 	slices.Sort(subjects)
-	return subjects, explain(err, "list of subjects")
+	return subjects, registryError(err, "list of subjects")
 }
 
-// Template returns JSON with a place for each field of the schema.
+// Template returns JSON with a placeholder value for each field of the schema.
 func (e *Encoder) Template() ([]byte, error) { return e.codec.template(e.message) }
 
 // Messages lists the full names of a Protobuf schema's messages.
@@ -80,20 +82,20 @@ func (e *Encoder) Messages() []string {
 	names := []string{}
 	if s, ok := e.codec.(*protobufSchema); ok {
 		for _, m := range s.messages() {
-			names = append(names, string(m.kind.FullName()))
+			names = append(names, string(m.descriptor.FullName()))
 		}
 	}
 	return names
 }
 
-// inSubject asks about an id as Confluent's deserializers do, with the subject of the record's topic. Each context of a registry counts
-// its own ids, and the registry finds the context by that subject. Some registries know the id only without it.
-func inSubject[T any](ctx context.Context, at frame, ask func(context.Context, int) (T, error)) (T, error) {
-	if at.subject != "" {
-		answer, err := ask(sr.WithParams(ctx, sr.Subject(at.subject)), at.id)
+// askByID sends a request about a schema id. Like Confluent's deserializers, it adds the subject of the record's topic: each context of
+// a registry has its own ids, and the subject selects the context. Some registries refuse that, so it then asks without the subject.
+func askByID[T any](ctx context.Context, ref schemaRef, ask func(context.Context, int) (T, error)) (T, error) {
+	if ref.subject != "" {
+		answer, err := ask(sr.WithParams(ctx, sr.Subject(ref.subject)), ref.id)
 		if refusal, refused := errors.AsType[*sr.ResponseError](err); !refused || refusal.StatusCode/100 != 4 {
 			return answer, err
 		}
 	}
-	return ask(ctx, at.id)
+	return ask(ctx, ref.id)
 }

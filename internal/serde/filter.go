@@ -6,7 +6,6 @@ import (
 	"math"
 	"math/big"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,13 +22,14 @@ type Filter struct {
 	ignoreCase bool
 }
 
+// A condition compares one field with a value, as in `total > 20`.
 type condition struct {
 	path     []string // empty for the whole value
 	operator string
-	text     string
+	text     string // the value, without its quotes
 	quoted   bool
-	number   bool      // text is one, and is not quoted
-	time     time.Time // of text, if it is one
+	isNumber bool      // text is a number, and was not quoted
+	time     time.Time // text as a time, or zero if it is not a time
 }
 
 const (
@@ -38,7 +38,7 @@ const (
 	curlyPattern   = `[“„][^“”]*[”“]|‘[^’]*’` // as word processors and phones write quotes
 	namePattern    = `(?:` + quotedPattern + `|` + curlyPattern + `|[^\s"'.=!<>~:]+)`
 	pathPattern    = `\.|\.?` + namePattern + `(?:\.` + namePattern + `)*`
-	// A colon is an operator too, so that a line of the JSON view can be pasted.
+	// A colon means equality, so that users can paste a line of a record's JSON.
 	operatorPattern = `==?|!=|<=?|>=?|~|:`
 	// A value without quotes does not end in a semicolon.
 	valuePattern     = quotedPattern + `|` + curlyPattern + `|'[^']*'|[^\s"'=<>~,](?:[^\s",]*[^\s",;])?`
@@ -63,29 +63,38 @@ func ParseFilter(text string, ignoreCase bool) (*Filter, error) {
 	for strings.TrimSpace(text) != "" {
 		m := conditionPattern().FindStringSubmatch(text)
 		if m == nil {
-			return nil, fmt.Errorf(`cannot read %.60q: expected FIELD, one of = != < <= > >= ~, and a value, such as status = "paid" and total > 20`, strings.TrimSpace(text))
+			return nil, fmt.Errorf(`cannot read %.60q: expected FIELD, one of = != < <= > >= ~, and a value, `+
+				`such as status = "paid" and total > 20`, strings.TrimSpace(text))
 		}
-		c := condition{operator: m[2]}
-		path := m[1]
-		if strings.HasPrefix(path, "$.") { // the root in JSONPath
-			path = path[1:]
-		}
-		for _, name := range nameOfPath().FindAllString(path, -1) {
-			name, _ = unquote(name)
-			c.path = append(c.path, name)
-		}
-		if c.text, c.quoted = unquote(m[3]); ignoreCase {
-			c.text = strings.ToLower(c.text)
-		}
-		_, c.number = compareNumbers(c.text, c.text)
-		c.number = c.number && !c.quoted
-		c.time, _ = units.ParseTime(c.text)
-		f.conditions, text = append(f.conditions, c), text[len(m[0]):]
+		f.conditions = append(f.conditions, newCondition(m[1], m[2], m[3], ignoreCase))
+		text = text[len(m[0]):]
 	}
 	if len(f.conditions) == 0 {
 		return nil, nil
 	}
 	return f, nil
+}
+
+// newCondition builds a condition from the three parts that conditionPattern has matched.
+func newCondition(path, operator, value string, ignoreCase bool) condition {
+	c := condition{operator: operator}
+	if strings.HasPrefix(path, "$.") { // the root in JSONPath
+		path = path[1:]
+	}
+	for _, name := range nameOfPath().FindAllString(path, -1) {
+		name, _ = unquote(name)
+		c.path = append(c.path, name)
+	}
+	c.text, c.quoted = unquote(value)
+	if ignoreCase {
+		c.text = strings.ToLower(c.text)
+	}
+	_, numeric := compareNumbers(c.text, c.text)
+	c.isNumber = numeric && !c.quoted
+	if t, err := units.ParseTime(c.text); err == nil {
+		c.time = t
+	}
+	return c
 }
 
 func unquote(word string) (_ string, quoted bool) {
@@ -102,26 +111,38 @@ func unquote(word string) (_ string, quoted bool) {
 	return word, false
 }
 
-// Passes reports whether a JSON text meets all conditions. Without one, it passes only the nil Filter.
+// Passes reports whether a JSON text meets all conditions. A nil Filter passes every record.
+// Any other Filter rejects a nil text, which stands for a record that has no JSON.
 func (f *Filter) Passes(text []byte) bool {
-	if f == nil || text == nil {
-		return f == nil
+	if f == nil {
+		return true
+	}
+	if text == nil {
+		return false
 	}
 	root := gjson.ParseBytes(text)
-	return !slices.ContainsFunc(f.conditions, func(c condition) bool {
-		negated := c.operator == "!="
-		if negated {
-			c.operator = "="
+	for _, c := range f.conditions {
+		if !f.meets(root, c) {
+			return false
 		}
-		holds := f.anyAt(root, c.path, 0, func(v gjson.Result) bool { return f.compare(&c, v) })
-		return holds == negated
-	})
+	}
+	return true
 }
 
-// anyAt reports whether a value at a path passes a test. An array stands for each of its items, unless the path gives an index.
-// A field that is absent is tested as the zero Result, which is null.
-func (f *Filter) anyAt(v gjson.Result, path []string, arrays int, test func(gjson.Result) bool) (holds bool) {
-	const arraysMax = 16 // each level reads its text again
+// meets reports whether a JSON value meets one condition. In an array, "!=" means that no item is equal.
+func (f *Filter) meets(root gjson.Result, c condition) bool {
+	negated := c.operator == "!="
+	if negated {
+		c.operator = "="
+	}
+	matches := f.anyAt(root, c.path, 0, func(v gjson.Result) bool { return f.matches(&c, v) })
+	return matches != negated
+}
+
+// anyAt reports whether any value at a path passes a test. In an array, every item is tried, unless the path gives an index.
+// An absent field is tested as the zero Result, which is null. arrays counts the arrays around v.
+func (f *Filter) anyAt(v gjson.Result, path []string, arrays int, test func(gjson.Result) bool) (passed bool) {
+	const arraysMax = 16 // gjson parses the text of each nested array again
 	switch {
 	case v.IsArray() && arrays < arraysMax:
 		index := -1
@@ -132,15 +153,19 @@ func (f *Filter) anyAt(v gjson.Result, path []string, arrays int, test func(gjso
 		}
 		absent := index >= 0
 		v.ForEach(func(i, item gjson.Result) bool {
-			if index < 0 || item.IsObject() && item.Get(path[0]).Exists() { // Protobuf without a schema has numbers as names
-				absent, holds = false, f.anyAt(item, path, arrays+1, test)
+			// A number in the path may also be the name of a field, as in Protobuf without a schema.
+			numberIsName := index >= 0 && item.IsObject() && item.Get(path[0]).Exists()
+			if index < 0 || numberIsName {
+				absent = false
+				passed = f.anyAt(item, path, arrays+1, test)
 			}
-			if !holds && int(i.Num) == index {
-				absent, holds = false, f.anyAt(item, path[1:], arrays+1, test)
+			if !passed && int(i.Num) == index {
+				absent = false
+				passed = f.anyAt(item, path[1:], arrays+1, test)
 			}
-			return !holds
+			return !passed
 		})
-		return holds || (absent && test(gjson.Result{}))
+		return passed || (absent && test(gjson.Result{}))
 	case len(path) == 0:
 		return test(v)
 	}
@@ -160,7 +185,8 @@ func (f *Filter) member(v gjson.Result, wanted string) (member gjson.Result) {
 	return member
 }
 
-func (f *Filter) compare(c *condition, v gjson.Result) bool {
+// matches applies a condition's operator to one JSON value.
+func (f *Filter) matches(c *condition, v gjson.Result) bool {
 	text := cmp.Or(v.Raw, "null")
 	if v.Type == gjson.String {
 		text = v.Str
@@ -171,14 +197,32 @@ func (f *Filter) compare(c *condition, v gjson.Result) bool {
 	if c.operator == "~" {
 		return v.Type != gjson.Null && strings.Contains(text, c.text)
 	}
-	order, numeric := 0, false
-	if c.number { // Protobuf's JSON has 64-bit numbers as strings
+	order, numeric := c.compare(v, text)
+	if c.operator[0] != '<' && c.operator[0] != '>' {
+		return order == 0 && (v.Type != gjson.Null || !c.quoted) // null is not equal to "null"
+	}
+	if c.operator[0] == '<' {
+		order = -order
+	}
+	ordered := numeric || (v.Type == gjson.String && !c.isNumber)
+	allowsEqual := strings.HasSuffix(c.operator, "=")
+	return ordered && (order > 0 || (order == 0 && allowsEqual))
+}
+
+// compare orders the JSON value v, whose text is given, against the condition's value. It compares them as numbers or as times
+// if it can, and otherwise as text. numeric reports that v was read as a number.
+func (c *condition) compare(v gjson.Result, text string) (order int, numeric bool) {
+	if c.isNumber { // v may be a string, since Protobuf's JSON has 64-bit numbers as strings
 		order, numeric = compareNumbers(text, c.text)
 	}
 	if !numeric {
 		order = strings.Compare(text, c.text)
 	}
-	if order != 0 && !c.time.IsZero() && v.Type == gjson.String { // as text, 05.1Z is before 05Z, and zones do not count
+	if c.time.IsZero() {
+		return order, numeric
+	}
+	// Comparing times as text would ignore their zones, and put 05.1Z before 05Z.
+	if order != 0 && v.Type == gjson.String {
 		for _, layout := range []string{time.RFC3339, localLayout, time.DateOnly} {
 			if t, err := time.Parse(layout, v.Str); err == nil {
 				order = t.Compare(c.time)
@@ -186,23 +230,13 @@ func (f *Filter) compare(c *condition, v gjson.Result) bool {
 			}
 		}
 	}
-	if !c.time.IsZero() {
-		if t, ok := epochTime(v); ok {
-			order, numeric = t.Compare(c.time), true
-		}
+	if t, ok := epochTime(v); ok {
+		return t.Compare(c.time), true
 	}
-	if c.operator[0] != '<' && c.operator[0] != '>' {
-		return order == 0 && (v.Type != gjson.Null || !c.quoted)
-	}
-	if c.operator[0] == '<' {
-		order = -order
-	}
-	ordered := numeric || (v.Type == gjson.String && !c.number)
-	allowsEqual := strings.HasSuffix(c.operator, "=")
-	return ordered && (order > 0 || (order == 0 && allowsEqual))
+	return order, numeric
 }
 
-// epochTime reads a number as a time since 1970. Its size gives the unit, which is right for the years 1974 to 5138.
+// epochTime reads a number as a time since 1970. It infers the unit from the magnitude, which is right for the years 1974 to 5138.
 func epochTime(v gjson.Result) (t time.Time, ok bool) {
 	n := v.Int()
 	// Protobuf's JSON has 64-bit numbers as strings. A shorter string of digits may be a date, such as 20260131.
@@ -220,7 +254,7 @@ func epochTime(v gjson.Result) (t time.Time, ok bool) {
 	return time.Unix(0, n), true
 }
 
-// compareNumbers is exact for integers and decimals that a float64 would round.
+// compareNumbers compares two numbers given as text. It is exact even for integers and decimals that a float64 would round.
 func compareNumbers(a, b string) (order int, ok bool) {
 	y, err := strconv.ParseFloat(b, 64)
 	if err != nil || math.IsNaN(y) {
@@ -230,9 +264,11 @@ func compareNumbers(a, b string) (order int, ok bool) {
 	if err != nil || math.IsNaN(x) {
 		return 0, false
 	}
-	if x == y && a != b && len(a) <= filterBytesMax && !strings.ContainsAny(a+b, "eEpP") { // an exponent may be huge
+	mayBeRounded := x == y && a != b
+	if mayBeRounded && len(a) <= filterBytesMax && !strings.ContainsAny(a+b, "eEpP") { // an exponent could make a big.Rat huge
 		exactA, okA := new(big.Rat).SetString(a)
-		if exactB, okB := new(big.Rat).SetString(b); okA && okB {
+		exactB, okB := new(big.Rat).SetString(b)
+		if okA && okB {
 			return exactA.Cmp(exactB), true
 		}
 	}

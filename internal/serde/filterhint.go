@@ -12,8 +12,8 @@ import (
 	"github.com/quire-log/quire/internal/config"
 )
 
-// A FieldSurvey notes which fields of a Filter the tested records had, so that Filter.Hint can explain an empty or surprising
-// result. The zero value is ready for use. It can be sent as JSON, and belongs to one goroutine.
+// A FieldSurvey records which fields of a Filter occurred in the tested records, so that Filter.Hint can explain an empty or
+// surprising result. The zero value is ready for use. It can be sent as JSON, and is not safe for concurrent use.
 type FieldSurvey struct {
 	Records int64           `json:"records"`
 	Fields  []SurveyedField `json:"fields"` // one for each condition
@@ -22,13 +22,13 @@ type FieldSurvey struct {
 // A SurveyedField is what is known about the field of one condition.
 type SurveyedField struct {
 	Found   bool   `json:"found,omitempty"`
-	Similar string `json:"similar,omitempty"` // a field that a record had instead
+	Similar string `json:"similar,omitempty"` // a field with a similar name that a record had
 }
 
 const (
 	suggestFromRecords = 100  // later records are not searched for similar names
-	suggestFromFields  = 1000 // members and items that are visited in one record
-	surveyDepthMax     = 16   // each level reads its text again
+	suggestFromFields  = 1000 // the most members and items that are visited in one record
+	surveyDepthMax     = 16   // gjson parses the text of each nested value again
 )
 
 // Survey adds the JSON text of a record to s. It does nothing for the nil Filter or a record without JSON.
@@ -36,7 +36,8 @@ func (f *Filter) Survey(s *FieldSurvey, text []byte) {
 	if f == nil || text == nil {
 		return
 	}
-	if s.Records++; len(s.Fields) != len(f.conditions) {
+	s.Records++
+	if len(s.Fields) != len(f.conditions) {
 		s.Fields = make([]SurveyedField, len(f.conditions))
 	}
 	for i, c := range f.conditions {
@@ -52,7 +53,7 @@ func (f *Filter) Survey(s *FieldSurvey, text []byte) {
 	}
 }
 
-// Add merges the survey of other records by the same Filter.
+// Add merges a survey that the same Filter made of other records into s.
 func (s *FieldSurvey) Add(other FieldSurvey) {
 	s.Records += other.Records
 	for i, field := range other.Fields {
@@ -88,7 +89,7 @@ func (f *Filter) has(root gjson.Result, path []string) bool {
 	if len(path) == 0 {
 		return true
 	}
-	// anyAt tests the items of an array, so it would miss a field that is an empty one.
+	// anyAt tests the items of an array, so it would miss a field whose value is an empty array.
 	last := len(path) - 1
 	inParent := func(parent gjson.Result) bool { return parent.IsObject() && f.member(parent, path[last]).Exists() }
 	return f.anyAt(root, path[:last], 0, inParent) || f.anyAt(root, path, 0, gjson.Result.Exists)
@@ -97,7 +98,7 @@ func (f *Filter) has(root gjson.Result, path []string) bool {
 // similarField returns the field of a value that a path probably means, or "".
 func (f *Filter) similarField(root gjson.Result, path []string) string {
 	withoutBrackets := strings.NewReplacer("[*]", "", "[]", "", "[", ".", "]", "").Replace(strings.Join(path, "."))
-	for _, other := range [][]string{strings.Split(withoutBrackets, "."), path[1:]} { // as in items[0].n and value.n
+	for _, other := range [][]string{strings.Split(withoutBrackets, "."), path[1:]} { // the user may have written items[0].n or value.n
 		if len(other) > 0 && f.has(root, other) {
 			return pathText(other)
 		}
@@ -113,7 +114,7 @@ func (f *Filter) similarField(root gjson.Result, path []string) string {
 	return config.Nearest(names, wanted)
 }
 
-// fieldPaths lists the fields of a value as a filter names them, up to the bounds above.
+// fieldPaths lists the paths of a value's fields in a filter's syntax, within suggestFromFields and surveyDepthMax.
 func fieldPaths(root gjson.Result) (paths []string) {
 	const pathBytesMax = 200
 	visited := 0
@@ -138,7 +139,7 @@ func fieldPaths(root gjson.Result) (paths []string) {
 	return paths
 }
 
-// pathText writes a path as ParseFilter reads it.
+// pathText formats a path in the syntax of ParseFilter.
 func pathText(path []string) string {
 	names := slices.Clone(path)
 	for i, name := range names {

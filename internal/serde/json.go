@@ -15,14 +15,14 @@ import (
 // IsText reports whether bytes are UTF-8 without control characters other than white space.
 func IsText(b []byte) bool {
 	for _, c := range b {
-		if c < '\t' || c > '\r' && c < ' ' {
+		if c < '\t' || (c > '\r' && c < ' ') {
 			return false
 		}
 	}
 	return utf8.Valid(b)
 }
 
-// appendString replaces invalid UTF-8, and leaves <, > and & as they are.
+// appendString appends s as a JSON string. It replaces invalid UTF-8 and, unlike encoding/json, does not escape <, > and &.
 func appendString(dst []byte, s string) []byte {
 	const hex = "0123456789abcdef"
 	plain := 0
@@ -64,7 +64,7 @@ func appendFloat(dst []byte, f float64, bits int) []byte {
 	return strconv.AppendFloat(dst, f, 'f', -1, bits)
 }
 
-// parseJSON reads one value, and keeps its numbers exact.
+// parseJSON parses a text that holds exactly one JSON value. Numbers become json.Number, so they are not rounded.
 func parseJSON(text []byte) (v any, _ error) {
 	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
 		return nil, fmt.Errorf("it is not JSON: %w", err)
@@ -75,7 +75,7 @@ func parseJSON(text []byte) (v any, _ error) {
 	return v, err
 }
 
-// appendComma separates an item or a member from the one before it, if its array or object has one.
+// appendComma appends a comma, unless dst ends with the opening bracket of an array or an object.
 func appendComma(dst []byte) []byte {
 	if last := dst[len(dst)-1]; last == '[' || last == '{' {
 		return dst
@@ -83,12 +83,12 @@ func appendComma(dst []byte) []byte {
 	return append(dst, ',')
 }
 
-// appendName begins a member of an object.
+// appendName appends the name of an object's member and its colon, after a comma if one is needed.
 func appendName(dst []byte, name string) []byte {
 	return append(appendString(appendComma(dst), name), ':')
 }
 
-// looseToken matches a string, a comment, or a number that JSON lacks.
+// looseToken matches a string, a comment, NaN or an infinity. It matches strings so that their content is left alone.
 var looseToken = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|//[^\n]*|(?s:/\*.*?\*/)|-?Infinity|NaN`)
 
 // standardJSON drops comments, and turns NaN and the infinities into strings.

@@ -11,14 +11,14 @@ import (
 	"strings"
 )
 
-// The validator has no limits: a schema that refers to itself overflows its stack, and nested alternatives take exponential time.
-// A dryRun therefore first visits every pair of a subschema and a part of the value that the validator might.
-// On its way it works out multipleOf exactly. keeps I2
+// A dryRun protects the JSON Schema validator, which has no limits: a schema that refers to itself overflows its stack, and nested
+// alternatives take exponential time. The dryRun visits, within limits, every pair of a subschema and a part of the value that the
+// validator might visit. It also evaluates multipleOf exactly. keeps I2
 type dryRun struct {
 	jsonDocuments
-	checked map[*source]bool // for an inner $id
-	refused indivisible
-	steps   int
+	checked      map[*source]bool // the documents that were checked for a nested $id
+	notMultiples notMultiples
+	steps        int
 }
 
 const (
@@ -26,9 +26,9 @@ const (
 	dryRunDepthMax = 2000
 )
 
-var errEndless = errors.New("checking it would not end, or take too long")
+var errTooCostly = errors.New("checking it would not end, or take too long")
 
-// follow visits the target of a $ref in the document in.
+// follow visits the target of a $ref. in is the document that contains the $ref.
 func (r *dryRun) follow(in *source, ref string, value any, depth int) error {
 	in, target, err := r.resolve(in, ref)
 	if err != nil {
@@ -41,8 +41,8 @@ func (r *dryRun) follow(in *source, ref string, value any, depth int) error {
 	return r.visit(in, target, value, depth+1)
 }
 
-// divide notes a number that is no multiple of the divisor.
-func (r *dryRun) divide(value, argument any) error {
+// checkMultipleOf adds value to r.notMultiples if it is a number and not a multiple of the keyword's argument.
+func (r *dryRun) checkMultipleOf(value, argument any) error {
 	number, isNumber := value.(json.Number)
 	divisor, _ := argument.(json.Number)
 	if !isNumber {
@@ -56,27 +56,32 @@ func (r *dryRun) divide(value, argument any) error {
 	if err != nil {
 		return err
 	}
-	known := r.refused[divisor]
-	if r.steps += len(known) + n.Num().BitLen()/bytesPerStep; !n.Quo(n, d).IsInt() && !slices.Contains(known, number) {
-		r.refused[divisor] = append(known, number)
+	known := r.notMultiples[divisor]
+	r.steps += len(known) + n.Num().BitLen()/bytesPerStep
+	isMultiple := n.Quo(n, d).IsInt()
+	if !isMultiple && !slices.Contains(known, number) {
+		r.notMultiples[divisor] = append(known, number)
 	}
 	return nil
 }
 
-// resolve returns the target of a $ref in the document in, and the document that has it.
+// resolve returns the target of a $ref, and the document that contains the target. in is the document that contains the $ref.
 func (d jsonDocuments) resolve(in *source, ref string) (_ *source, target any, _ error) {
 	address, err := url.Parse(ref)
 	if err != nil {
 		return nil, nil, err
 	}
 	pointer := address.Fragment
-	if address.Fragment, address.RawFragment = "", ""; address.String() != "" {
+	address.Fragment, address.RawFragment = "", ""
+	if address.String() != "" {
 		address.Path = "/" + strings.TrimLeft(address.Path, "./")
-		if in = findReference(d.sources, address); in == nil {
+		in = findReference(d.sources, address)
+		if in == nil {
 			return nil, nil, fmt.Errorf("%w: %.100q", errNoReference, ref)
 		}
 	}
-	target, steps := d.parsed[in], strings.Split(pointer, "/")
+	target = d.parsed[in]
+	steps := strings.Split(pointer, "/")
 	for _, step := range steps[1:] {
 		members, _ := target.(map[string]any)
 		items, _ := target.([]any)
@@ -91,7 +96,7 @@ func (d jsonDocuments) resolve(in *source, ref string) (_ *source, target any, _
 	return in, target, nil
 }
 
-// changesBase reports whether a part of a document has an address of its own, against which its references are resolved.
+// changesBase reports whether a subschema has an $id, which changes the base address of the references inside it.
 func changesBase(v any, isRoot bool) bool {
 	members, _ := v.(map[string]any)
 	if id, ok := members["$id"].(string); ok && !isRoot && !strings.HasPrefix(id, "#") {
@@ -115,12 +120,13 @@ func partsOf(v any) []any {
 	return parts
 }
 
-// visit takes a schema or a list of schemas.
+// visit walks a value with a schema, or with each schema of a list, as the validator would.
 func (r *dryRun) visit(in *source, schema, value any, depth int) (err error) {
-	if r.steps++; r.steps > dryRunStepsMax || depth > dryRunDepthMax {
-		return errEndless
+	r.steps++
+	if r.steps > dryRunStepsMax || depth > dryRunDepthMax {
+		return errTooCostly
 	}
-	each := func(schemas []any, values ...any) {
+	each := func(schemas []any, values ...any) { // visits all pairs; the first error stays in err
 		r.steps += len(schemas) + len(values)
 		for _, schema := range schemas {
 			for i := 0; i < len(values) && err == nil; i++ {
@@ -133,7 +139,8 @@ func (r *dryRun) visit(in *source, schema, value any, depth int) (err error) {
 	keywords, _ := schema.(map[string]any)
 	members, _ := value.(map[string]any)
 	for keyword, argument := range keywords {
-		switch r.steps++; keyword {
+		r.steps++
+		switch keyword {
 		case "$ref":
 			ref, _ := argument.(string)
 			if err == nil {
@@ -142,7 +149,7 @@ func (r *dryRun) visit(in *source, schema, value any, depth int) (err error) {
 		case "$dynamicRef", "$recursiveRef":
 			err = cmp.Or(err, fmt.Errorf("it cannot be checked, because the schema has a %s", keyword))
 		case "multipleOf":
-			err = cmp.Or(err, r.divide(value, argument))
+			err = cmp.Or(err, r.checkMultipleOf(value, argument))
 		case "allOf", "anyOf", "oneOf", "not", "if", "then", "else":
 			each([]any{argument}, value)
 		case "dependencies", "dependentSchemas":

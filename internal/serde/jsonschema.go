@@ -14,13 +14,13 @@ import (
 	"github.com/google/jsonschema-go/jsonschema"
 )
 
-// A jsonSchema is compiled only to encode, since its records are JSON already.
+// A jsonSchema is the codec of a JSON Schema. It is parsed on first use, since decoding does not need it: the records are JSON already.
 type jsonSchema struct {
 	documents func() (jsonDocuments, error)
 	compiled  func() (*jsonschema.Resolved, error) // without multipleOf
 }
 
-// jsonDocuments are a schema and its references, in the drafts that the library knows. They are not changed after their parsing.
+// jsonDocuments are a parsed schema and its references, converted to a draft that the library supports. They are immutable.
 type jsonDocuments struct {
 	sources []source
 	parsed  map[*source]any
@@ -51,7 +51,7 @@ func compileJSONSchema(sources []source) codec {
 	return s
 }
 
-// rewrite returns a copy of a schema, or of a list of them, in which change has been applied to the keywords of each subschema.
+// rewrite copies a schema, or a list of schemas, and calls change on the keywords of each subschema of the copy.
 func rewrite(schema any, change func(keywords map[string]any)) any {
 	if list, ok := schema.([]any); ok {
 		list = slices.Clone(list)
@@ -84,51 +84,71 @@ func rewrite(schema any, change func(keywords map[string]any)) any {
 	return keywords
 }
 
-// inKnownDraft turns drafts 4 and 6 into draft 7, which is also a registry's default, and 2019-09 into 2020-12.
-// The library knows only those two. alone means that the schema has no references.
-func inKnownDraft(document any, alone bool) any {
+// inKnownDraft converts a schema to one of the two drafts that the library supports. Drafts 4 and 6 become draft 7, which is also a
+// registry's default, and 2019-09 becomes 2020-12. standalone means that the schema has no references.
+func inKnownDraft(document any, standalone bool) any {
 	root, _ := document.(map[string]any)
 	declared, _ := root["$schema"].(string)
-	recent := strings.Contains(declared, "/draft/20")
+	since2019 := strings.Contains(declared, "/draft/20")
 	document = rewrite(document, func(keywords map[string]any) {
 		delete(keywords, "$schema")
-		for exclusive, bound := range map[string]string{"exclusiveMinimum": "minimum", "exclusiveMaximum": "maximum"} {
-			if is, isFlag := keywords[exclusive].(bool); isFlag {
-				if delete(keywords, exclusive); is && keywords[bound] != nil {
-					keywords[exclusive] = keywords[bound]
-				}
-			}
+		convertExclusiveBound(keywords, "exclusiveMinimum", "minimum")
+		convertExclusiveBound(keywords, "exclusiveMaximum", "maximum")
+		if since2019 {
+			convertTuple(keywords)
 		}
-		if tuple, isTuple := keywords["items"].([]any); isTuple && recent {
-			keywords["prefixItems"] = tuple
-			if delete(keywords, "items"); keywords["additionalItems"] != nil {
-				keywords["items"] = keywords["additionalItems"]
-			}
-			delete(keywords, "additionalItems")
-		}
-		if target, ok := keywords["$recursiveRef"]; ok && alone {
+		if target, ok := keywords["$recursiveRef"]; ok && standalone {
 			keywords["$ref"] = target
 			delete(keywords, "$recursiveRef")
 		}
 	})
+	draft := "http://json-schema.org/draft-07/schema#"
+	if since2019 {
+		draft = "https://json-schema.org/draft/2020-12/schema"
+	}
 	if root, ok := document.(map[string]any); ok {
-		if root["$schema"] = "http://json-schema.org/draft-07/schema#"; recent {
-			root["$schema"] = "https://json-schema.org/draft/2020-12/schema"
-		}
+		root["$schema"] = draft
 	}
 	return document
 }
 
-// indivisible has, for arguments of multipleOf, the numbers of one value that meet the keyword and are no multiples.
-type indivisible map[json.Number][]json.Number
+// convertExclusiveBound converts draft 4's boolean exclusiveMinimum or exclusiveMaximum to the number that later drafts expect.
+func convertExclusiveBound(keywords map[string]any, exclusive, bound string) {
+	isExclusive, isBool := keywords[exclusive].(bool)
+	if !isBool {
+		return
+	}
+	delete(keywords, exclusive)
+	if isExclusive && keywords[bound] != nil {
+		keywords[exclusive] = keywords[bound]
+	}
+}
 
-// compile replaces each multipleOf by a list of the numbers that it refuses. The library would divide in floating point,
-// where 19.99 is no multiple of 0.01.
-func (d jsonDocuments) compile(refused indivisible) (*jsonschema.Resolved, error) {
+// convertTuple converts draft 2019-09's list of items and its additionalItems to draft 2020-12's prefixItems and items.
+func convertTuple(keywords map[string]any) {
+	tuple, isTuple := keywords["items"].([]any)
+	if !isTuple {
+		return
+	}
+	keywords["prefixItems"] = tuple
+	delete(keywords, "items")
+	if keywords["additionalItems"] != nil {
+		keywords["items"] = keywords["additionalItems"]
+	}
+	delete(keywords, "additionalItems")
+}
+
+// notMultiples maps each argument of multipleOf to the numbers in one value that are checked against it and are not its multiples.
+type notMultiples map[json.Number][]json.Number
+
+// compile builds a validator in which each multipleOf is replaced by a list of the numbers that it refuses.
+// The library would divide in floating point, where 19.99 is not a multiple of 0.01.
+func (d jsonDocuments) compile(refused notMultiples) (*jsonschema.Resolved, error) {
 	load := func(from *source) (*jsonschema.Schema, error) {
 		text, err := json.Marshal(rewrite(d.parsed[from], func(keywords map[string]any) {
 			divisor, _ := keywords["multipleOf"].(json.Number)
-			if delete(keywords, "multipleOf"); len(refused[divisor]) > 0 {
+			delete(keywords, "multipleOf")
+			if len(refused[divisor]) > 0 {
 				others, _ := keywords["allOf"].([]any)
 				keywords["allOf"] = append(others, map[string]any{"not": map[string]any{"enum": refused[divisor]}})
 			}
@@ -157,10 +177,12 @@ func (d jsonDocuments) compile(refused indivisible) (*jsonschema.Resolved, error
 
 var errNoReference = errors.New("the schema has no such reference in the registry")
 
-// findReference finds an address among a schema's references, and nowhere else. keeps I3
+// findReference returns the reference with the longest name that matches an address, or nil. It looks only in sources. keeps I3
 func findReference(sources []source, address *url.URL) (best *source) {
-	for i, s := range sources { // a relative name is resolved against the $id of the schema that uses it
-		if (address.String() == s.name || strings.HasSuffix(address.Path, "/"+strings.TrimLeft(s.name, "./"))) && (best == nil || len(s.name) > len(best.name)) {
+	for i, s := range sources {
+		// A relative name was resolved against the $id of the schema that uses it, so it is only a suffix of the address.
+		matches := address.String() == s.name || strings.HasSuffix(address.Path, "/"+strings.TrimLeft(s.name, "./"))
+		if matches && (best == nil || len(s.name) > len(best.name)) {
 			best = &sources[i]
 		}
 	}
@@ -193,6 +215,7 @@ func (s *jsonSchema) encode(dst, text []byte, _ string) ([]byte, error) {
 	return out.Bytes(), err
 }
 
+// validate checks a value against the schema. exact and rounded are the same value, with json.Number and float64 numbers.
 func (s *jsonSchema) validate(exact, rounded any) error {
 	d, err := s.documents()
 	if err != nil {
@@ -202,23 +225,24 @@ func (s *jsonSchema) validate(exact, rounded any) error {
 	if err != nil {
 		return err
 	}
-	run := &dryRun{jsonDocuments: d, checked: map[*source]bool{}, refused: indivisible{}}
+	run := &dryRun{jsonDocuments: d, checked: map[*source]bool{}, notMultiples: notMultiples{}}
 	if err := run.follow(d.root(), "#", exact, 0); err != nil {
 		return err
 	}
-	otherwise := lenient.Validate(rounded)
-	if len(run.refused) == 0 {
-		return otherwise
+	otherErr := lenient.Validate(rounded) // of all keywords but multipleOf
+	if len(run.notMultiples) == 0 {
+		return otherErr
 	}
-	strict, err := d.compile(run.refused)
+	strict, err := d.compile(run.notMultiples)
 	if err != nil {
 		return err
 	}
 	if strict.Validate(rounded) == nil {
 		return nil
-	} else if otherwise != nil {
-		return otherwise
 	}
-	divisor := slices.Min(slices.Collect(maps.Keys(run.refused)))
-	return fmt.Errorf("%.40s is not a multiple of %.40s", run.refused[divisor][0], divisor)
+	if otherErr != nil {
+		return otherErr
+	}
+	divisor := slices.Min(slices.Collect(maps.Keys(run.notMultiples)))
+	return fmt.Errorf("%.40s is not a multiple of %.40s", run.notMultiples[divisor][0], divisor)
 }

@@ -46,7 +46,7 @@ func TestProtobufAsARegistryPrintsIt(t *testing.T) {
 		}
 	}
 	e := must.Get(f.client.Encoder(t.Context(), "s0", "B"))
-	if got := must.Get(e.Encode([]byte("{}")))[frameBytes:]; string(got) != "\x04\x00\x02" {
+	if got := must.Get(e.Encode([]byte("{}")))[idPrefixBytes:]; string(got) != "\x04\x00\x02" {
 		t.Errorf("the indexes of M.B are %q", got)
 	}
 }

@@ -22,55 +22,61 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
+// A protobufSchema is the codec of a Protobuf schema.
 type protobufSchema struct {
-	file  protoreflect.FileDescriptor // whose messages the indexes count
+	file  protoreflect.FileDescriptor // the file to which a record's message indexes refer
 	types linker.Resolver
-	// widest is about the JSON of the message that has the most of it while it is empty.
-	widest int
-	// spelledOut has the files in which the entry of a map is a message like any other.
-	spelledOut map[string]bool
+	// emptyJSONMax estimates the largest JSON that an empty message of the schema produces.
+	emptyJSONMax int
+	// explicitMapEntries has the files that declare the entry of a map as an ordinary message, by path.
+	explicitMapEntries map[string]bool
 }
 
+// compileProtobuf compiles the last source. The others are the files that it imports.
 func compileProtobuf(ctx context.Context, sources []source) (codec, error) {
 	root := sources[len(sources)-1].name
-	resolve := func(name string) (protocompile.SearchResult, error) { // keeps I3
-		text, known := builtInImports[name]
-		if i := slices.IndexFunc(sources, func(s source) bool { return s.name == name }); i >= 0 && !isStandardImport(name) {
-			text, known = sources[i].text, true
-		}
-		if !known {
-			return protocompile.SearchResult{}, fmt.Errorf("the schema has no reference named %s: %w", name, fs.ErrNotExist)
-		}
-		// Some serializers register the descriptor instead of the text.
-		if raw, err := base64.StdEncoding.DecodeString(text); err == nil {
-			file := &descriptorpb.FileDescriptorProto{}
-			err := proto.UnmarshalOptions{RecursionLimit: nestingMax}.Unmarshal(raw, file)
-			if namesBytes(len(file.GetPackage()), file.MessageType, file.EnumType) > namesBytesMax {
-				return protocompile.SearchResult{}, errLongNames
-			}
-			file.Name = &name
-			nameFields(file.MessageType)
-			return protocompile.SearchResult{Proto: file}, err
-		}
-		file, err := parseProtobuf(name, text)
-		return protocompile.SearchResult{Proto: file}, err
-	}
+	resolve := func(name string) (protocompile.SearchResult, error) { return resolveImport(sources, name) }
 	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(protocompile.ResolverFunc(resolve)), MaxParallelism: 1}
 	files, err := compiler.Compile(ctx, root)
 	if err != nil {
 		return nil, err
 	}
-	s := &protobufSchema{file: files[0], types: linker.ResolverFromFile(files[0]), spelledOut: map[string]bool{}}
+	s := &protobufSchema{file: files[0], types: linker.ResolverFromFile(files[0]), explicitMapEntries: map[string]bool{}}
 	s.measureFile(s.file, map[string]bool{})
 	for _, src := range sources {
 		_, err := base64.StdEncoding.DecodeString(src.text)
-		s.spelledOut[src.name] = err == nil || mapEntryOption.MatchString(src.text)
+		isDescriptor := err == nil
+		s.explicitMapEntries[src.name] = isDescriptor || mapEntryOption.MatchString(src.text)
 	}
-	// Java's serializer looks through a file that only passes another one on.
+	// For a file that has only one public import and no messages, Java's serializer counts the messages of the imported file.
 	for s.file.Messages().Len() == 0 && s.file.Imports().Len() == 1 && s.file.Imports().Get(0).IsPublic {
 		s.file = s.file.Imports().Get(0).FileDescriptor
 	}
 	return s, nil
+}
+
+// resolveImport finds a file among a schema's sources and the built-in imports. It never reads the file system. keeps I3
+func resolveImport(sources []source, name string) (protocompile.SearchResult, error) {
+	text, known := builtInImports[name]
+	if i := slices.IndexFunc(sources, func(s source) bool { return s.name == name }); i >= 0 && !isStandardImport(name) {
+		text, known = sources[i].text, true
+	}
+	if !known {
+		return protocompile.SearchResult{}, fmt.Errorf("the schema has no reference named %s: %w", name, fs.ErrNotExist)
+	}
+	// Some serializers register a descriptor in base 64 instead of the text.
+	if raw, err := base64.StdEncoding.DecodeString(text); err == nil {
+		file := &descriptorpb.FileDescriptorProto{}
+		err := proto.UnmarshalOptions{RecursionLimit: nestingMax}.Unmarshal(raw, file)
+		if namesBytes(len(file.GetPackage()), file.MessageType, file.EnumType) > namesBytesMax {
+			return protocompile.SearchResult{}, errLongNames
+		}
+		file.Name = &name
+		addJSONNames(file.MessageType)
+		return protocompile.SearchResult{Proto: file}, err
+	}
+	file, err := parseProtobuf(name, text)
+	return protocompile.SearchResult{Proto: file}, err
 }
 
 // isStandardImport reports whether a file defines well-known types that have a JSON form of their own.
@@ -82,8 +88,9 @@ func isStandardImport(path string) bool {
 
 var mapEntryOption = regexp.MustCompile(`\boption\s+map_entry\s*=`)
 
-// parseProtobuf parses a text as a registry does. That may spell a map out as a message with the option map_entry, which the compiler
-// accepts only in a descriptor. It may also use custom options that it does not import; they are dropped, since they change no byte.
+// parseProtobuf parses a schema as leniently as a registry does. The text may declare a map as a message with the option map_entry,
+// which the compiler accepts only in a descriptor. It may also use custom options that it does not import. Those are dropped,
+// since they do not affect the encoding.
 func parseProtobuf(name, text string) (*descriptorpb.FileDescriptorProto, error) {
 	handler := reporter.NewHandler(nil)
 	tree, err := parser.Parse(name, strings.NewReader(text), handler)
@@ -103,13 +110,15 @@ func parseProtobuf(name, text string) (*descriptorpb.FileDescriptorProto, error)
 	})
 }
 
-// dropCustomOptions changes only a descriptor's options. It also interprets map_entry.
+// dropCustomOptions removes the custom options if m is the options of a descriptor, and otherwise does nothing.
+// It also turns an uninterpreted map_entry option into the field MapEntry.
 func dropCustomOptions(m protoreflect.Message) {
 	field := m.Descriptor().Fields().ByName("uninterpreted_option")
 	if field == nil || !m.Has(field) {
 		return
 	}
-	list, kept := m.Mutable(field).List(), 0
+	list := m.Mutable(field).List()
+	kept := 0
 	for i := range list.Len() {
 		option := list.Get(i).Message().Interface().(*descriptorpb.UninterpretedOption)
 		ofMessage, isOfMessage := m.Interface().(*descriptorpb.MessageOptions)
@@ -125,8 +134,8 @@ func dropCustomOptions(m protoreflect.Message) {
 	list.Truncate(kept)
 }
 
-// nameFields adds the JSON names that generated code leaves out of its descriptors, and that the compiler demands.
-func nameFields(messages []*descriptorpb.DescriptorProto) {
+// addJSONNames adds the JSON names of fields. Generated code leaves them out of its descriptors, but the compiler requires them.
+func addJSONNames(messages []*descriptorpb.DescriptorProto) {
 	for _, m := range messages {
 		for _, f := range m.Field {
 			if f.JsonName == nil {
@@ -137,65 +146,75 @@ func nameFields(messages []*descriptorpb.DescriptorProto) {
 				f.JsonName = new(strings.Join(words, ""))
 			}
 		}
-		nameFields(m.NestedType)
+		addJSONNames(m.NestedType)
 	}
 }
 
+// measureFile raises emptyJSONMax to cover the messages of a file and of its imports.
 func (s *protobufSchema) measureFile(file protoreflect.FileDescriptor, seen map[string]bool) {
-	if !seen[file.Path()] {
-		seen[file.Path()] = true
-		s.measure(file.Messages())
-		for i := range file.Imports().Len() {
-			s.measureFile(file.Imports().Get(i), seen)
-		}
+	if seen[file.Path()] {
+		return
+	}
+	seen[file.Path()] = true
+	s.measureMessages(file.Messages())
+	for i := range file.Imports().Len() {
+		s.measureFile(file.Imports().Get(i), seen)
 	}
 }
 
-func (s *protobufSchema) measure(messages protoreflect.MessageDescriptors) {
+func (s *protobufSchema) measureMessages(messages protoreflect.MessageDescriptors) {
 	for i := range messages.Len() {
-		m, width := messages.Get(i), 0
+		m := messages.Get(i)
+		jsonBytes := 0
 		for j := range m.Fields().Len() {
 			f := m.Fields().Get(j)
-			if width += len(f.Name()) + 8; f.Enum() != nil {
-				longest := 0
-				for k := range f.Enum().Values().Len() {
-					longest = max(longest, len(f.Enum().Values().Get(k).Name()))
-				}
-				width += longest
+			jsonBytes += len(f.Name()) + 8
+			if f.Enum() != nil {
+				jsonBytes += longestValueName(f.Enum())
 			}
 		}
-		s.widest = max(s.widest, width)
-		s.measure(m.Messages())
+		s.emptyJSONMax = max(s.emptyJSONMax, jsonBytes)
+		s.measureMessages(m.Messages())
 	}
+}
+
+func longestValueName(enum protoreflect.EnumDescriptor) (length int) {
+	for i := range enum.Values().Len() {
+		length = max(length, len(enum.Values().Get(i).Name()))
+	}
+	return length
 }
 
 func (*protobufSchema) format() Format { return Protobuf }
 
 func (s *protobufSchema) decode(payload []byte) (text []byte, message string, err error) {
-	const messageWeight = 200 // a message takes two bytes at least
+	const messageMemory = 200
 	indexes, payload, err := readIndexes(payload)
 	if err != nil {
 		return nil, "", err
 	}
-	kinds, err := s.messagesAt(indexes)
+	candidates, err := s.messagesAt(indexes)
 	if err != nil {
 		return nil, "", err
 	}
-	if len(payload)/2*(messageWeight+s.widest) > 2*outputMax {
+	messagesMax := len(payload) / 2 // a nested message takes at least two bytes
+	if messagesMax*(messageMemory+s.emptyJSONMax) > 2*outputMax {
 		return nil, "", errTooLarge
 	}
-	// The first message that has all the fields is taken, or else the first that reads the bytes.
-	for _, kind := range kinds {
+	// The first candidate that knows all fields of the payload wins. If none does, the first that can parse the payload wins.
+	for _, descriptor := range candidates {
 		p := protobufPrinter{types: s.types, anysLeft: outputMax / max(len(payload), 1<<10)}
 		var m protoreflect.Message
-		m, p.err = p.unmarshal(payload, kind)
-		switch printed := p.appendMessage(nil, m, 0); {
+		m, p.err = p.unmarshal(payload, descriptor)
+		printed := p.appendMessage(nil, m, 0)
+		switch {
 		case p.err != nil:
 			err = p.err
 		case !p.hasUnknown:
-			return printed, string(kind.FullName()), nil
+			return printed, string(descriptor.FullName()), nil
 		case text == nil:
-			text, message = printed, string(kind.FullName())
+			text = printed
+			message = string(descriptor.FullName())
 		}
 	}
 	if text != nil {
@@ -209,7 +228,7 @@ func (s *protobufSchema) encode(dst, text []byte, message string) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	m := dynamicpb.NewMessage(found.kind)
+	m := dynamicpb.NewMessage(found.descriptor)
 	if err := (protojson.UnmarshalOptions{Resolver: s.types, RecursionLimit: nestingMax}).Unmarshal(text, m); err != nil {
 		return nil, err
 	}

@@ -1,7 +1,7 @@
 package serde
 
 // builtInImports are the files that Confluent's registry knows without a reference, besides those of google/protobuf.
-// Each has only what decides the bytes and the JSON.
+// Each is reduced to the declarations that affect the encoding and the JSON.
 var builtInImports = map[string]string{
 	"confluent/meta.proto": `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
 		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }

@@ -10,20 +10,22 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// A record's message indexes are the way from the file to its message: a count and that many indexes, as zigzag varints.
-// The first message of the file is a single zero.
+// A Protobuf payload begins with its message indexes, which are the path from the file to the record's possibly nested message.
+// They are a count followed by that many indexes, all as zigzag varints. A single zero stands for the file's first message.
 
 var errIndexes = errors.New("its message indexes are invalid")
 
 func readIndexes(payload []byte) (indexes []int, rest []byte, _ error) {
-	// Old versions of the Python serializer wrote varints without zigzag. An odd count shows that, since it would be negative.
+	// Old versions of the Python serializer wrote varints without zigzag. An odd first byte reveals that, since no count is negative.
 	unsigned := len(payload) > 0 && payload[0]%2 == 1
 	next := func() (int, bool) {
 		v, n := binary.Uvarint(payload)
-		if n <= 0 || v > schemaBytesMax || (!unsigned && v%2 == 1) {
+		negative := !unsigned && v%2 == 1
+		if n <= 0 || v > schemaBytesMax || negative {
 			return 0, false
 		}
-		if payload = payload[n:]; !unsigned {
+		payload = payload[n:]
+		if !unsigned {
 			v /= 2
 		}
 		return int(v), true
@@ -52,16 +54,17 @@ func appendIndexes(dst []byte, indexes []int) []byte {
 	return dst
 }
 
-// declared returns the messages that the schema spells out, which are those that Java's serializer counts. It leaves out those that the
-// compiler adds for a map or a group.
+// declared returns the messages that the schema's text declares, which are those that Java's serializer counts.
+// It leaves out the messages that the compiler adds for a map or a group.
 func (s *protobufSchema) declared(messages protoreflect.MessageDescriptors) []protoreflect.MessageDescriptor {
 	return slices.DeleteFunc(listOf(messages), func(m protoreflect.MessageDescriptor) bool {
 		parent, isNested := m.Parent().(protoreflect.MessageDescriptor)
-		if !isNested || s.spelledOut[m.ParentFile().Path()] {
+		if !isNested || s.explicitMapEntries[m.ParentFile().Path()] {
 			return false
 		}
-		group := parent.Fields().ByName(protoreflect.Name(strings.ToLower(string(m.Name()))))
-		return m.IsMapEntry() || (group != nil && group.Kind() == protoreflect.GroupKind && m.Syntax() == protoreflect.Proto2)
+		field := parent.Fields().ByName(protoreflect.Name(strings.ToLower(string(m.Name()))))
+		isGroup := field != nil && field.Kind() == protoreflect.GroupKind && m.Syntax() == protoreflect.Proto2
+		return m.IsMapEntry() || isGroup
 	})
 }
 
@@ -73,18 +76,20 @@ func listOf(messages protoreflect.MessageDescriptors) []protoreflect.MessageDesc
 	return all
 }
 
-// messagesAt returns the message that Java means by the indexes. If Python, which counts all messages of the descriptor, means another,
-// that follows.
+// messagesAt returns the messages that the indexes may mean. The first is the one that Java's serializer means. A second follows
+// if Python's serializer means another one, because it also counts the messages that the compiler adds.
 func (s *protobufSchema) messagesAt(indexes []int) (found []protoreflect.MessageDescriptor, _ error) {
 	for _, count := range []func(protoreflect.MessageDescriptors) []protoreflect.MessageDescriptor{s.declared, listOf} {
 		var m protoreflect.MessageDescriptor
 		messages := s.file.Messages()
 		for _, i := range indexes {
 			counted := count(messages)
-			if m = nil; i >= len(counted) {
+			if i >= len(counted) {
+				m = nil
 				break
 			}
-			m, messages = counted[i], counted[i].Messages()
+			m = counted[i]
+			messages = m.Messages()
 		}
 		if m != nil && !m.IsMapEntry() && !slices.Contains(found, m) {
 			found = append(found, m)
@@ -97,32 +102,33 @@ func (s *protobufSchema) messagesAt(indexes []int) (found []protoreflect.Message
 }
 
 type indexedMessage struct {
-	kind    protoreflect.MessageDescriptor
-	indexes []int
+	descriptor protoreflect.MessageDescriptor
+	indexes    []int
 }
 
-// messages returns those that a record can be, the outer ones first.
+// messages returns all messages that a record can have as its type, the outer ones first.
 func (s *protobufSchema) messages() (all []indexedMessage) {
-	add := func(messages protoreflect.MessageDescriptors, way []int) {
+	add := func(messages protoreflect.MessageDescriptors, parentIndexes []int) {
 		for i, m := range s.declared(messages) {
 			if !m.IsMapEntry() {
-				all = append(all, indexedMessage{m, append(slices.Clip(way), i)})
+				all = append(all, indexedMessage{m, append(slices.Clip(parentIndexes), i)})
 			}
 		}
 	}
 	add(s.file.Messages(), nil)
 	for i := 0; i < len(all); i++ {
-		add(all[i].kind.Messages(), all[i].indexes)
+		add(all[i].descriptor.Messages(), all[i].indexes)
 	}
 	return all
 }
 
-// findMessage returns the message of a full name, or else the first whose name ends with name. "" is the first of all.
+// findMessage returns the message with the given full name, or else the first whose full name ends with it.
+// An empty name means the file's first message.
 func (s *protobufSchema) findMessage(name string) (indexedMessage, error) {
 	all := s.messages()
-	i := slices.IndexFunc(all, func(m indexedMessage) bool { return name == "" || string(m.kind.FullName()) == name })
+	i := slices.IndexFunc(all, func(m indexedMessage) bool { return name == "" || string(m.descriptor.FullName()) == name })
 	if i < 0 {
-		i = slices.IndexFunc(all, func(m indexedMessage) bool { return strings.HasSuffix(string(m.kind.FullName()), "."+name) })
+		i = slices.IndexFunc(all, func(m indexedMessage) bool { return strings.HasSuffix(string(m.descriptor.FullName()), "."+name) })
 	}
 	switch {
 	case i >= 0:

@@ -22,33 +22,34 @@ import (
 
 const wellKnownPrefix = "google.protobuf."
 
-// A protobufPrinter writes one record in Protobuf's JSON mapping. The library's printer fails as a whole for one value that the mapping
-// cannot hold, and leaves unknown fields out. This one writes such a value as a plain message, and unknown fields by their numbers.
+// A protobufPrinter writes one record in Protobuf's JSON mapping. The library's printer fails for the whole record if the mapping cannot
+// express one value, and it omits unknown fields. This printer writes such a value as a plain message, and unknown fields by number.
 type protobufPrinter struct {
 	types linker.Resolver
-	// anysLeft bounds how many values of the type Any are unpacked. Each may copy all that it holds. keeps I2
+	// anysLeft bounds how many values of the type Any are unpacked. Unpacking one may copy everything nested in it. keeps I2
 	anysLeft   int
 	hasUnknown bool // some field is not in the schema
 	err        error
 }
 
-func (p *protobufPrinter) unmarshal(payload []byte, kind protoreflect.MessageDescriptor) (protoreflect.Message, error) {
-	m := dynamicpb.NewMessage(kind)
+func (p *protobufPrinter) unmarshal(payload []byte, descriptor protoreflect.MessageDescriptor) (protoreflect.Message, error) {
+	m := dynamicpb.NewMessage(descriptor)
 	return m, proto.UnmarshalOptions{RecursionLimit: nestingMax, Resolver: p.types, AllowPartial: true}.Unmarshal(payload, m)
 }
 
-// hasOwnForm reports whether the mapping writes a well-known type other than by its fields.
-func hasOwnForm(kind protoreflect.MessageDescriptor) bool {
-	name, wellKnown := strings.CutPrefix(string(kind.FullName()), wellKnownPrefix)
-	// The library panics on a type of such a name with other fields. A file of this path is the library's own; see compileProtobuf.
-	return wellKnown && isStandardImport(kind.ParentFile().Path()) && slices.Contains([]string{
+// hasSpecialJSON reports whether a message is a well-known type that the JSON mapping does not write as an object of its fields.
+func hasSpecialJSON(descriptor protoreflect.MessageDescriptor) bool {
+	name, wellKnown := strings.CutPrefix(string(descriptor.FullName()), wellKnownPrefix)
+	// The library panics on a type with a well-known name but other fields. So the type must come from a standard import,
+	// which resolveImport never takes from the registry.
+	return wellKnown && isStandardImport(descriptor.ParentFile().Path()) && slices.Contains([]string{
 		"Timestamp", "Duration", "FieldMask", "Struct", "Value", "ListValue", "BoolValue", "StringValue", "BytesValue",
 		"Int32Value", "Int64Value", "UInt32Value", "UInt64Value", "FloatValue", "DoubleValue",
 	}, name)
 }
 
-// appendOwnForm reports false if the value has none, as for a Timestamp after the year 9999.
-func appendOwnForm(dst []byte, m protoreflect.Message) (_ []byte, ok bool) {
+// appendSpecialJSON appends a well-known type. It reports false if the mapping cannot express the value, such as a year after 9999.
+func appendSpecialJSON(dst []byte, m protoreflect.Message) (_ []byte, ok bool) {
 	text, err := protojson.Marshal(m.Interface())
 	if err != nil {
 		return nil, false
@@ -65,8 +66,8 @@ func (p *protobufPrinter) appendMessage(dst []byte, m protoreflect.Message, dept
 	if p.err != nil {
 		return dst
 	}
-	if hasOwnForm(m.Descriptor()) && len(m.GetUnknown()) == 0 {
-		if text, ok := appendOwnForm(dst, m); ok {
+	if hasSpecialJSON(m.Descriptor()) && len(m.GetUnknown()) == 0 {
+		if text, ok := appendSpecialJSON(dst, m); ok {
 			return text
 		}
 	}
@@ -86,7 +87,7 @@ func partsOfAny(m protoreflect.Message) (url string, packed []byte, ok bool) {
 	return url, packed, isText && isBytes
 }
 
-// appendAny appends the members of an Any. Without its type, the content is shown as Protobuf without a schema is.
+// appendAny appends the members of an Any. If its type is unknown, the content is written as Protobuf without a schema.
 func (p *protobufPrinter) appendAny(dst []byte, url string, packed []byte, depth int) []byte {
 	if url == "" && len(packed) == 0 {
 		return dst
@@ -98,7 +99,8 @@ func (p *protobufPrinter) appendAny(dst []byte, url string, packed []byte, depth
 	}
 	var m protoreflect.Message
 	if err == nil {
-		if p.anysLeft--; p.anysLeft < 0 {
+		p.anysLeft--
+		if p.anysLeft < 0 {
 			p.err = errTooLarge
 			return dst
 		}
@@ -111,7 +113,7 @@ func (p *protobufPrinter) appendAny(dst []byte, url string, packed []byte, depth
 		}
 		return appendBytes(dst, packed)
 	}
-	if _, _, isAny := partsOfAny(m); isAny || hasOwnForm(m.Descriptor()) {
+	if _, _, isAny := partsOfAny(m); isAny || hasSpecialJSON(m.Descriptor()) {
 		return p.appendMessage(appendName(dst, "value"), m, depth+1)
 	}
 	return p.appendFields(dst, m, depth+1)
@@ -138,8 +140,9 @@ func (p *protobufPrinter) appendFields(dst []byte, m protoreflect.Message, depth
 		dst = p.appendField(appendName(dst, f.TextName()), f, m.Get(f), depth)
 	}
 	if unknown := m.GetUnknown(); len(unknown) > 0 {
+		p.hasUnknown = true
 		object, err := appendRawProtobuf(nil, unknown, 0)
-		if p.hasUnknown = true; err != nil {
+		if err != nil {
 			return appendBytes(appendName(dst, "@unknown"), unknown)
 		}
 		dst = append(appendComma(dst), object[1:len(object)-1]...)
@@ -187,7 +190,8 @@ func (p *protobufPrinter) appendSingle(dst []byte, f protoreflect.FieldDescripto
 	case protoreflect.EnumNumber:
 		if f.Enum().FullName() == wellKnownPrefix+"NullValue" {
 			return append(dst, "null"...)
-		} else if symbol := f.Enum().Values().ByNumber(v); symbol != nil {
+		}
+		if symbol := f.Enum().Values().ByNumber(v); symbol != nil {
 			return appendString(dst, string(symbol.Name()))
 		}
 		return strconv.AppendInt(dst, int64(v), 10)

@@ -21,13 +21,11 @@ import (
 )
 
 const (
-	// frameBytes is a zero byte and a schema id. guidFrameBytes is a one and a GUID.
-	frameBytes, guidFrameBytes = 5, 17
 	// loadTimeout bounds the requests for one schema and its references.
 	loadTimeout = 10 * time.Second
-	// failureLifetime is how long a failed lookup, or a registry that does not answer, is not asked again.
+	// failureLifetime is how long a failed lookup, or the failure to reach the registry, is cached.
 	failureLifetime = 5 * time.Second
-	// These bound one schema with its references, and the cache. A compiled schema takes some ten times its text.
+	// The next four bound one schema with its references, and the cache. A compiled schema takes about ten times the size of its text.
 	referencesMax  = 100
 	schemaBytesMax = 2 << 20
 	cacheBytesMax  = 8 << 20
@@ -36,22 +34,22 @@ const (
 
 var (
 	errNoRegistry = errors.New("no schema registry is configured")
-	// errUnavailable is a failure that says nothing about the schema.
+	// errUnavailable marks a failure of the registry itself. The same lookup may succeed later.
 	errUnavailable = errors.New("the schema registry does not answer")
 )
 
 // A codec is a compiled schema. It is safe for concurrent use.
 type codec interface {
 	format() Format
-	// decode also returns the full name of a Protobuf record's message.
+	// decode returns the JSON text of a payload and, for Protobuf, the full name of its message.
 	decode(payload []byte) (text []byte, message string, _ error)
-	// encode appends the payload for a JSON text. message chooses among those of a Protobuf schema; "" is the first.
+	// encode appends the payload for a JSON text. message names a message of a Protobuf schema; "" means the first.
 	encode(dst, text []byte, message string) ([]byte, error)
 	template(message string) ([]byte, error)
 }
 
-// A loaded schema has its references before itself in sources.
-type loaded struct {
+// A loadedSchema is a compiled schema with its texts. The schema's own text is the last source, after those of its references.
+type loadedSchema struct {
 	codec
 	sources []source
 }
@@ -61,7 +59,7 @@ type source struct{ name, text string }
 
 // A Registry is a client of a schema registry, with a cache. The nil Registry has no schemas. It is safe for concurrent use.
 type Registry struct {
-	unusable error // why a Switch could not open it; it then has nothing else
+	unusable error // the reason why a Switch could not open the Registry; if it is set, no other field is
 
 	client    *sr.Client
 	transport *http.Transport
@@ -70,15 +68,17 @@ type Registry struct {
 	loading   sync.WaitGroup
 	lookups   *rate.Limiter
 
+	// mu guards the three fields below.
 	mu      lock.Mutex
-	entries map[frame]*entry
+	entries map[schemaRef]*cacheEntry
 	down    error // the last failure to reach the registry
 	downAt  time.Time
 }
 
-type entry struct {
+// A cacheEntry is the lookup of one schema, finished or not.
+type cacheEntry struct {
 	loaded chan struct{} // closed once schema or err is set
-	schema loaded
+	schema loadedSchema
 	err    error
 	// guarded by Registry.mu:
 	bytes    int
@@ -104,16 +104,16 @@ func (r *Registry) usable() error {
 	return r.unusable
 }
 
-// schema waits until ctx ends at most. The lookup goes on, so a later call finds its result.
-func (r *Registry) schema(ctx context.Context, at frame) (loaded, error) {
+// schema returns a schema from the cache or the registry. If ctx ends first, the lookup continues, and a later call finds its result.
+func (r *Registry) schema(ctx context.Context, ref schemaRef) (loadedSchema, error) {
 	if err := r.usable(); err != nil {
-		return loaded{}, err
+		return loadedSchema{}, err
 	}
-	e, err := r.entry(at)
+	e, err := r.lookUp(ref)
 	if err != nil {
-		return loaded{}, err
+		return loadedSchema{}, err
 	}
-	select {
+	select { // a cached schema is returned even if ctx has ended
 	case <-e.loaded:
 		return e.schema, e.err
 	default:
@@ -122,48 +122,62 @@ func (r *Registry) schema(ctx context.Context, at frame) (loaded, error) {
 	case <-e.loaded:
 		return e.schema, e.err
 	case <-ctx.Done():
-		return loaded{}, fmt.Errorf("%w yet", errUnavailable)
+		return loadedSchema{}, fmt.Errorf("%w yet", errUnavailable)
 	}
 }
 
-// entry starts a lookup unless the cache has one. keeps I4
-func (r *Registry) entry(at frame) (*entry, error) {
+// lookUp returns the cache's entry for a schema. If there is none, or its failure has expired, it starts to load the schema. keeps I4
+func (r *Registry) lookUp(ref schemaRef) (*cacheEntry, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
-	if e := r.entries[at]; e != nil && (e.failedAt.IsZero() || now.Sub(e.failedAt) < failureLifetime) {
+	if e := r.entries[ref]; e != nil && !e.expired(now) {
 		e.used = now
 		return e, nil
 	}
-	if r.down != nil && now.Sub(r.downAt) < failureLifetime {
+	switch {
+	case r.down != nil && now.Sub(r.downAt) < failureLifetime:
 		return nil, r.down
-	} else if r.ctx.Err() != nil {
+	case r.ctx.Err() != nil:
 		return nil, fmt.Errorf("%w: its client was closed", errUnavailable)
-	} else if !r.lookups.Allow() {
+	case !r.lookups.Allow():
 		return nil, errors.New("too many unknown schema ids were looked up just now")
 	}
-	e := &entry{loaded: make(chan struct{}), used: now}
-	r.entries[at] = e
-	r.loading.Go(func() {
-		defer close(e.loaded)
-		ctx, cancel := context.WithTimeout(r.ctx, loadTimeout)
-		defer cancel()
-		var size int
-		e.schema, size, e.err = r.load(ctx, at)
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		if e.bytes = size; e.err != nil {
-			e.failedAt, e.bytes, e.err = time.Now(), 0, shorten(e.err)
-		}
-		if errors.Is(e.err, errUnavailable) {
-			r.down, r.downAt = e.err, time.Now()
-		}
-		r.evict()
-	})
+	e := &cacheEntry{loaded: make(chan struct{}), used: now}
+	r.entries[ref] = e
+	r.loading.Go(func() { r.fill(e, ref) })
 	return e, nil
 }
 
-// evict drops the entries that were used longest ago, until the cache is within its bounds. mu is held.
+// expired reports whether the entry holds a failure that is old enough for another attempt.
+func (e *cacheEntry) expired(now time.Time) bool {
+	return !e.failedAt.IsZero() && now.Sub(e.failedAt) >= failureLifetime
+}
+
+// fill loads a schema into its cache entry.
+func (r *Registry) fill(e *cacheEntry, ref schemaRef) {
+	defer close(e.loaded)
+	ctx, cancel := context.WithTimeout(r.ctx, loadTimeout)
+	defer cancel()
+	var size int
+	e.schema, size, e.err = r.load(ctx, ref)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e.err == nil {
+		e.bytes = size
+	} else {
+		e.failedAt = time.Now()
+		e.err = shorten(e.err)
+	}
+	if errors.Is(e.err, errUnavailable) {
+		r.down = e.err
+		r.downAt = time.Now()
+	}
+	r.evict()
+}
+
+// evict drops the least recently used entries until the cache is within its bounds. The caller holds mu.
 func (r *Registry) evict() {
 	total := 0
 	for _, e := range r.entries {
@@ -172,35 +186,37 @@ func (r *Registry) evict() {
 	if total <= cacheBytesMax && len(r.entries) <= cacheSize {
 		return
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(r.entries), func(a, b frame) int { return r.entries[a].used.Compare(r.entries[b].used) }) {
+	byLastUse := func(a, b schemaRef) int { return r.entries[a].used.Compare(r.entries[b].used) }
+	for _, ref := range slices.SortedFunc(maps.Keys(r.entries), byLastUse) {
 		if total > cacheBytesMax || len(r.entries) > cacheSize {
-			total -= r.entries[at].bytes
-			delete(r.entries, at)
+			total -= r.entries[ref].bytes
+			delete(r.entries, ref)
 		}
 	}
 }
 
-func (r *Registry) load(ctx context.Context, at frame) (_ loaded, size int, err error) {
+// load fetches a schema and its references from the registry, and compiles them. size is the total size of their texts.
+func (r *Registry) load(ctx context.Context, ref schemaRef) (_ loadedSchema, size int, err error) {
 	var s sr.SubjectSchema
-	name := cmp.Or(at.guid, fmt.Sprint(at.id))
-	if at.guid != "" {
-		s, err = r.client.SchemaByGUID(ctx, at.guid)
+	name := cmp.Or(ref.guid, fmt.Sprint(ref.id))
+	if ref.guid != "" {
+		s, err = r.client.SchemaByGUID(ctx, ref.guid)
 	} else {
-		s.Schema, err = inSubject(ctx, at, r.client.SchemaByID)
+		s.Schema, err = askByID(ctx, ref, r.client.SchemaByID)
 	}
 	if err != nil {
-		return loaded{}, 0, explain(err, "schema "+name)
+		return loadedSchema{}, 0, registryError(err, "schema "+name)
 	}
-	if len(s.References) > 0 && s.Subject == "" { // they are in the context of the schema's subjects
-		subjects, err := r.subjectsOf(ctx, at)
+	if len(s.References) > 0 && s.Subject == "" { // the references are in the same registry context as the schema's subjects
+		subjects, err := r.subjectsOf(ctx, ref)
 		if err != nil {
-			return loaded{}, 0, err
+			return loadedSchema{}, 0, err
 		}
 		s.Subject = cmp.Or(subjects...)
 	}
 	c, size, err := r.compile(ctx, s.Subject, s.Schema)
 	if err != nil {
-		return loaded{}, 0, fmt.Errorf("schema %s cannot be used: %w", name, err)
+		return loadedSchema{}, 0, fmt.Errorf("schema %s cannot be used: %w", name, err)
 	}
 	return c, size, nil
 }
@@ -215,15 +231,17 @@ func inContextOf(parent, subject string) string {
 	return ":." + name + ":" + subject
 }
 
-// compile loads the references of a schema. subject is that of root, or "" if it is not known.
-func (r *Registry) compile(ctx context.Context, subject string, root sr.Schema) (_ loaded, size int, err error) {
+// compile fetches the references of the schema root, and compiles them with it. subject is root's subject, or "" if that is unknown.
+func (r *Registry) compile(ctx context.Context, subject string, root sr.Schema) (_ loadedSchema, size int, err error) {
 	var sources []source
 	seen := map[string]bool{}
 	var add func(name, subject string, s sr.Schema) error
 	add = func(name, subject string, s sr.Schema) error {
-		if size += len(s.Schema); size > schemaBytesMax || len(seen) > referencesMax {
+		size += len(s.Schema)
+		if size > schemaBytesMax || len(seen) > referencesMax {
 			return fmt.Errorf("it has more than %d MiB or %d references", schemaBytesMax>>20, referencesMax)
-		} else if err := checkText(s.Schema); err != nil {
+		}
+		if err := checkParseCost(s.Schema); err != nil {
 			return err
 		}
 		for _, ref := range s.References {
@@ -232,7 +250,7 @@ func (r *Registry) compile(ctx context.Context, subject string, root sr.Schema) 
 			}
 			seen[ref.Name] = true
 			referred := inContextOf(subject, ref.Subject)
-			found, err := r.subject(ctx, referred, ref.Version)
+			found, err := r.subjectVersion(ctx, referred, ref.Version)
 			if err == nil {
 				err = add(ref.Name, referred, found.Schema)
 			}
@@ -244,7 +262,7 @@ func (r *Registry) compile(ctx context.Context, subject string, root sr.Schema) 
 		return nil
 	}
 	if err := add("quire-root-schema", subject, root); err != nil {
-		return loaded{}, 0, err
+		return loadedSchema{}, 0, err
 	}
 	var c codec
 	switch root.Type {
@@ -255,11 +273,11 @@ func (r *Registry) compile(ctx context.Context, subject string, root sr.Schema) 
 	default:
 		c = compileJSONSchema(sources)
 	}
-	return loaded{c, sources}, size, err
+	return loadedSchema{c, sources}, size, err
 }
 
-// subject gets one version of a subject; -1 is the latest.
-func (r *Registry) subject(ctx context.Context, subject string, version int) (sr.SubjectSchema, error) {
+// subjectVersion fetches one version of a subject. Version -1 means the latest.
+func (r *Registry) subjectVersion(ctx context.Context, subject string, version int) (sr.SubjectSchema, error) {
 	if subject == "" || subject == "." || subject == ".." {
 		return sr.SubjectSchema{}, fmt.Errorf("%q is not a subject", subject)
 	}
@@ -267,7 +285,7 @@ func (r *Registry) subject(ctx context.Context, subject string, version int) (sr
 		ctx = sr.WithParams(ctx, sr.ShowDeleted)
 	}
 	s, err := r.client.SchemaByVersion(ctx, subject, version)
-	return s, explain(err, fmt.Sprintf("subject %.100q", subject))
+	return s, registryError(err, fmt.Sprintf("subject %.100q", subject))
 }
 
 // An Encoder writes records by one version of a subject's schema.
@@ -279,18 +297,18 @@ type Encoder struct {
 	message string
 }
 
-// Encoder returns the Encoder of a subject's latest version. message names one of a Protobuf schema's messages; "" is the first.
+// Encoder returns the Encoder of a subject's latest version. message names a message of a Protobuf schema; "" means the first.
 func (r *Registry) Encoder(ctx context.Context, subject, message string) (*Encoder, error) {
 	if err := r.usable(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-	s, err := r.subject(ctx, subject, -1)
+	s, err := r.subjectVersion(ctx, subject, -1)
 	if err != nil {
 		return nil, shorten(err)
 	}
-	// The cache is by id, which names another schema in each context of the registry.
+	// The cache is not used: it is keyed by id, and the same id names a different schema in each context of the registry.
 	c, _, err := r.compile(ctx, subject, s.Schema)
 	if err != nil {
 		return nil, shorten(fmt.Errorf("schema %d cannot be used: %w", s.ID, err))
@@ -301,9 +319,9 @@ func (r *Registry) Encoder(ctx context.Context, subject, message string) (*Encod
 	return &Encoder{s.ID, s.Version, c.format(), c.codec, message}, nil
 }
 
-// Encode returns a key or value for a JSON text, as Confluent's serializers frame it.
+// Encode encodes a JSON text as a key or value in Confluent's wire format: a zero byte, the schema id and the payload.
 func (e *Encoder) Encode(text []byte) ([]byte, error) {
-	if !utf8.Valid(text) { // a parser would replace those bytes
+	if !utf8.Valid(text) { // the JSON parsers would silently replace the invalid bytes
 		return nil, errors.New("it is not UTF-8: convert it, for example with iconv")
 	}
 	out, err := e.codec.encode(binary.BigEndian.AppendUint32([]byte{0}, uint32(e.ID)), text, e.message)

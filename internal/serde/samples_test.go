@@ -103,9 +103,9 @@ func (s sample) check(t *testing.T) {
 	}
 	written, err := e.Encode(d.JSON)
 	must.Succeed(t, err)
-	_, want, err := frameOf(field)
+	_, want, err := schemaRefOf(field)
 	must.Succeed(t, err)
-	got := written[frameBytes:]
+	got := written[idPrefixBytes:]
 	// The bytes of Protobuf and JSON leave an order or white space open, and those of an Avro map an order.
 	if again := registry.Decode(t.Context(), Field{Data: got, Header: idOf(field)}, Schema); !sameJSON(again.JSON, d.JSON) {
 		t.Errorf("written again, it is %s", describe(again))
@@ -118,7 +118,7 @@ func (s sample) check(t *testing.T) {
 // idOf returns the part of a field that names its schema.
 func idOf(f Field) []byte {
 	if f.Header != nil {
-		return f.Header[:guidFrameBytes]
+		return f.Header[:guidPrefixBytes]
 	}
-	return f.Data[:frameBytes]
+	return f.Data[:idPrefixBytes]
 }

@@ -9,32 +9,42 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// The parsers cannot be interrupted, and need quadratic time and memory for depth and for long names. keeps I2
+// The schema parsers cannot be interrupted, and their time and memory grow quadratically with depth and with long names. keeps I2
 const (
 	bracketsMax = 256
-	// namesBytesMax bounds the sum of a Protobuf file's names, each with those of the messages around it.
+	// namesBytesMax bounds the total length of the full names in a Protobuf file. A full name includes the enclosing messages.
 	namesBytesMax = 32 << 20
 )
 
 var errLongNames = errors.New("its names are too long")
 
-// checkText reads JSON or Protobuf's language. Their strings and comments end where Go's do.
-func checkText(text string) error {
+// checkParseCost refuses a schema that exceeds bracketsMax or namesBytesMax. The text is JSON or Protobuf's language.
+// Go's scanner can tokenize both, because their strings and comments end where Go's do.
+func checkParseCost(text string) error {
 	var s scanner.Scanner
 	s.Init(strings.NewReader(text))
-	s.Mode, s.Error = scanner.GoTokens&^scanner.ScanRawStrings, func(*scanner.Scanner, string) {}
+	s.Mode = scanner.GoTokens &^ scanner.ScanRawStrings
+	s.Error = func(*scanner.Scanner, string) {}
 	scopes := []int{0} // the length of the full name at each depth
-	var dotted, longest, sum int
-	for last, token := rune(0), s.Scan(); token != scanner.EOF; last, token = token, s.Scan() {
-		switch scope := scopes[len(scopes)-1]; token {
+	var (
+		dotted  int // the length of the current dotted name
+		longest int // the longest name in the current statement
+		sum     int // the total length of all full names
+		last    rune
+	)
+	for token := s.Scan(); token != scanner.EOF; token = s.Scan() {
+		scope := scopes[len(scopes)-1]
+		switch token {
 		case scanner.Ident:
 			if last != '.' && last != '(' {
 				dotted = 0
 			}
 			dotted += len(s.TokenText())
-			longest, sum = max(longest, dotted), sum+scope+dotted
+			longest = max(longest, dotted)
+			sum += scope + dotted
 		case '{':
-			scopes, longest = append(scopes, scope+longest), 0
+			scopes = append(scopes, scope+longest)
+			longest = 0
 		case '[', '<':
 			scopes = append(scopes, scope)
 		case '}', ']', '>':
@@ -42,16 +52,18 @@ func checkText(text string) error {
 		case ';':
 			longest = 0
 		}
+		last = token
 		if len(scopes) > bracketsMax {
 			return fmt.Errorf("it nests more than %d brackets", bracketsMax)
-		} else if sum > namesBytesMax {
+		}
+		if sum > namesBytesMax {
 			return errLongNames
 		}
 	}
 	return nil
 }
 
-// namesBytes is about the sum of the full names in a descriptor's messages and enums, whose scope has a name of that length.
+// namesBytes estimates the total length of the full names in messages and enums. scope is the length of their enclosing name.
 func namesBytes(scope int, messages []*descriptorpb.DescriptorProto, enums []*descriptorpb.EnumDescriptorProto) (sum int) {
 	for _, e := range enums {
 		sum += (scope + len(e.GetName())) * (1 + len(e.Value))

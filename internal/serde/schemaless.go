@@ -16,8 +16,8 @@ const nestingMax = 100
 
 var errNotProtobuf = errors.New("it is not a Protobuf message")
 
-// appendRawProtobuf appends a message as an object of field numbers. A number that occurs several times gets an array.
-// Without a schema, integers are unsigned, and bytes count as a message only if they are not text.
+// appendRawProtobuf appends a message without a schema, as an object keyed by field number. A repeated field becomes an array.
+// Integers are read as unsigned, and a length-delimited field is read as a nested message only if it is not text.
 func appendRawProtobuf(dst, message []byte, depth int) ([]byte, error) {
 	var order []protowire.Number
 	values := map[protowire.Number][][]byte{}
@@ -33,25 +33,29 @@ func appendRawProtobuf(dst, message []byte, depth int) ([]byte, error) {
 		if values[number] == nil {
 			order = append(order, number)
 		}
-		values[number], message = append(values[number], value), message[n+size:]
+		values[number] = append(values[number], value)
+		message = message[n+size:]
 	}
 	dst = append(dst, '{')
 	for i, number := range order {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		if dst = fmt.Appendf(dst, `"%d":`, number); len(values[number]) == 1 {
+		dst = fmt.Appendf(dst, `"%d":`, number)
+		if len(values[number]) == 1 {
 			dst = append(dst, values[number][0]...)
 		} else {
-			dst = append(append(append(dst, '['), bytes.Join(values[number], []byte(","))...), ']')
+			dst = append(dst, '[')
+			dst = append(dst, bytes.Join(values[number], []byte(","))...)
+			dst = append(dst, ']')
 		}
 	}
 	return append(dst, '}'), nil
 }
 
-// rawValue returns a negative size if b does not begin with a value of that kind.
+// rawValue returns the JSON of the value at the start of b, and the value's size in b. The size is negative if the value is invalid.
 func rawValue(b []byte, kind protowire.Type, depth int) (text []byte, size int) {
-	// Each level may read its bytes twice.
+	// Each level of nesting may scan its bytes twice, so the depth is bounded.
 	const rawNestingMax = 16
 	var number uint64
 	switch kind {
@@ -65,8 +69,9 @@ func rawValue(b []byte, kind protowire.Type, depth int) (text []byte, size int) 
 		number = uint64(short)
 	case protowire.BytesType:
 		b, size = protowire.ConsumeBytes(b)
-		// A message whose first field is the string number 1 begins with a newline.
-		if depth < rawNestingMax && len(b) > 0 && (!IsText(b) || b[0] == '\n') {
+		// A message can look like text: if its first field has the number 1 and is a string, its first byte is a newline.
+		mayBeMessage := depth < rawNestingMax && len(b) > 0 && (!IsText(b) || b[0] == '\n')
+		if mayBeMessage {
 			if nested, err := appendRawProtobuf(nil, b, depth+1); err == nil {
 				return nested, size
 			}

@@ -101,7 +101,7 @@ func TestWithoutARegistry(t *testing.T) {
 		{MsgPack, "9101ff", "msgpack: it is not one MessagePack value"},
 		{MsgPack, strings.Repeat("91", 200_000) + "01", "msgpack: it is not one MessagePack value"},
 		{Auto, strings.Repeat("31", inputMax+1), "json: it is too large to decode"},
-		{Schema, "01", "schema: " + errNoFrame.Error()},
+		{Schema, "01", "schema: " + errNoSchemaRef.Error()},
 	} {
 		data, _ := hex.DecodeString(c.hex)
 		if got := describe((*Registry)(nil).Decode(t.Context(), Field{Data: data}, c.format)); got != c.want {
@@ -260,7 +260,7 @@ func TestValuesAndSchemasWithoutEnd(t *testing.T) {
 	f.fails(append(bytes.Clone(tree), nested...), "recursion")
 	f.fails(append(bytes.Clone(tree), packed...), "too large")
 	f.fails(f.register("deep", sr.TypeProtobuf, `option (a) = `+strings.Repeat(`{b:'}' /* } */ a:`, 1000)+"1"+strings.Repeat("}", 1000)+";"), "nests more than")
-	f.fails(append(bytes.Clone(tree[:frameBytes]), 2, 8), "no message [4]")
+	f.fails(append(bytes.Clone(tree[:idPrefixBytes]), 2, 8), "no message [4]")
 	f.fails(f.register("dotted", sr.TypeProtobuf, "option "+strings.Repeat("a.", 20_000)+"a = 1;"), "names are too long")
 	long := &descriptorpb.DescriptorProto{Name: new(strings.Repeat("N", 50_000)), Field: slices.Repeat([]*descriptorpb.FieldDescriptorProto{{}}, 1000)}
 	f.fails(f.register("long", sr.TypeProtobuf, "message "+*long.Name+"{"+strings.Repeat("message A {}", 1000)+"}"), "names are too long")

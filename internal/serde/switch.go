@@ -11,7 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 )
 
-// A Switch holds the Registry of settings that change at run time. The zero value is ready, and it is safe for concurrent use.
+// A Switch replaces its Registry whenever the settings change at run time. The zero value is ready, and is safe for concurrent use.
 type Switch struct {
 	mu       lock.Mutex
 	settings map[string]string
@@ -20,13 +20,13 @@ type Switch struct {
 	closed   bool
 }
 
-// Use returns the Registry of the settings, as NewRegistry reads them, and closes that of earlier ones. If they cannot be used, as when a
-// truststore is missing, each use of the Registry fails with the cause.
+// Use returns a Registry for the settings, which NewRegistry describes. If they have changed, it closes the previous Registry.
+// If the settings cannot be used, for example because a truststore is missing, each call of the returned Registry fails with the cause.
 func (s *Switch) Use(prefix string, settings map[string]string) *Registry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	retry := s.current != nil && s.current.unusable != nil && time.Since(s.openedAt) > failureLifetime
-	if s.closed || (maps.Equal(settings, s.settings) && !retry) {
+	retryDue := s.current != nil && s.current.unusable != nil && time.Since(s.openedAt) > failureLifetime
+	if s.closed || (maps.Equal(settings, s.settings) && !retryDue) {
 		return s.current
 	}
 	s.current.Close()
@@ -34,11 +34,14 @@ func (s *Switch) Use(prefix string, settings map[string]string) *Registry {
 	if err != nil {
 		next = &Registry{unusable: fmt.Errorf("the settings of the schema registry cannot be used: %w", err)}
 	}
-	s.settings, s.current, s.openedAt = settings, next, time.Now()
+	s.settings = settings
+	s.current = next
+	s.openedAt = time.Now()
 	return next
 }
 
-// openWithoutWaiting is NewRegistry for a caller that holds a lock. Reading a named pipe or a terminal might never end.
+// openWithoutWaiting is NewRegistry for a caller that holds a lock. It accepts only regular files as keystores and truststores,
+// because reading a named pipe or a terminal might never end.
 func openWithoutWaiting(prefix string, settings map[string]string) (*Registry, error) {
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		if !strings.HasSuffix(key, ".location") {
@@ -52,7 +55,7 @@ func openWithoutWaiting(prefix string, settings map[string]string) (*Registry, e
 	return NewRegistry(prefix, settings)
 }
 
-// Close closes the current Registry. No other is opened after it.
+// Close closes the current Registry. Use opens no new one afterwards.
 func (s *Switch) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,69 +10,72 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// A template is JSON with a place for each field of a schema, for a person to fill in. It has one item in each list, and the first of
-// several alternatives. A type that contains itself ends as null or as an empty list.
+// A template is JSON with a placeholder for each field of a schema, for a user to fill in. It has one item in each list, and takes the
+// first of several alternatives. Where a type contains itself, the template has null or an empty list.
 type template struct {
 	text []byte
 	open map[any]bool // the types that are being written
 }
 
-// templateBytesMax bounds a template, whose size can be exponential in that of its schema. keeps I2
+// templateBytesMax bounds a template, whose size can be exponential in the size of its schema. keeps I2
 const templateBytesMax = 64 << 10
 
 func newTemplate() *template { return &template{open: map[any]bool{}} }
 
-func (t *template) put(text string) { t.text = append(t.text, text...) }
+func (t *template) write(text string) { t.text = append(t.text, text...) }
 
-func (t *template) name(name string) { t.text = appendName(t.text, name) }
+func (t *template) writeName(name string) { t.text = appendName(t.text, name) }
 
-func (t *template) skips(kind any) bool {
-	return t.open[kind] || len(t.open) > nestingMax || len(t.text) > templateBytesMax
+// mustSkip reports whether a type must not be expanded, because it contains itself, or the template is too deep or too large.
+func (t *template) mustSkip(typ any) bool {
+	return t.open[typ] || len(t.open) > nestingMax || len(t.text) > templateBytesMax
 }
 
 func (s *avroSchema) template(string) ([]byte, error) {
 	t := newTemplate()
-	t.avro(s.root)
+	t.writeAvro(s.root)
 	return t.text, nil
 }
 
-func (t *template) avro(of *avroType) {
-	if t.skips(of) {
-		t.put("null")
+func (t *template) writeAvro(typ *avroType) {
+	if t.mustSkip(typ) {
+		t.write("null")
 		return
 	}
-	t.open[of] = true
-	defer delete(t.open, of)
-	zero := map[string]string{"null": "null", "boolean": "false", "string": `""`, "bytes": `""`, "map": "{}"}[of.kind]
-	switch _, isClock := avroClocks[of.logical]; {
-	case isClock:
-		t.text = of.appendJSON(t.text, int64(0))
-	case of.logical == "decimal" || of.logical == "big-decimal":
-		t.put("0")
-	case of.kind == "fixed":
-		t.text = of.appendJSON(t.text, make([]byte, min(of.size, templateBytesMax)))
-	case of.kind == "enum" && len(of.symbols) > 0:
-		t.text = appendString(t.text, of.symbols[0])
-	case of.kind == "array":
-		if t.put("["); !t.skips(of.item) {
-			t.avro(of.item)
+	t.open[typ] = true
+	defer delete(t.open, typ)
+	_, isTime := avroTimeTypes[typ.logical]
+	switch {
+	case isTime:
+		t.text = typ.appendJSON(t.text, int64(0))
+	case typ.logical == "decimal" || typ.logical == "big-decimal":
+		t.write("0")
+	case typ.kind == "fixed":
+		t.text = typ.appendJSON(t.text, make([]byte, min(typ.size, templateBytesMax)))
+	case typ.kind == "enum" && len(typ.symbols) > 0:
+		t.text = appendString(t.text, typ.symbols[0])
+	case typ.kind == "array":
+		t.write("[")
+		if !t.mustSkip(typ.item) {
+			t.writeAvro(typ.item)
 		}
-		t.put("]")
-	case of.kind == "union":
-		if i := slices.IndexFunc(of.branches, func(b *avroType) bool { return b.kind != "null" && !t.skips(b) }); i >= 0 {
-			t.avro(of.branches[i])
+		t.write("]")
+	case typ.kind == "union":
+		if i := slices.IndexFunc(typ.branches, func(b *avroType) bool { return b.kind != "null" && !t.mustSkip(b) }); i >= 0 {
+			t.writeAvro(typ.branches[i])
 		} else {
-			t.put("null")
+			t.write("null")
 		}
-	case of.kind == "record":
-		t.put("{")
-		for _, f := range of.fields {
-			t.name(f.name)
-			t.avro(f.of)
+	case typ.kind == "record":
+		t.write("{")
+		for _, f := range typ.fields {
+			t.writeName(f.name)
+			t.writeAvro(f.typ)
 		}
-		t.put("}")
+		t.write("}")
 	default:
-		t.put(cmp.Or(zero, "0"))
+		zeros := map[string]string{"null": "null", "boolean": "false", "string": `""`, "bytes": `""`, "map": "{}"}
+		t.write(cmp.Or(zeros[typ.kind], "0"))
 	}
 }
 
@@ -82,39 +85,46 @@ func (s *protobufSchema) template(message string) ([]byte, error) {
 		return nil, err
 	}
 	t := newTemplate()
-	t.protobuf(m.kind)
+	t.writeProtobuf(m.descriptor)
 	return t.text, nil
 }
 
-func (t *template) protobuf(kind protoreflect.MessageDescriptor) {
-	if hasOwnForm(kind) {
-		text, _ := appendOwnForm(nil, dynamicpb.NewMessage(kind))
-		t.put(cmp.Or(string(text), "null"))
-		return
-	} else if t.skips(kind) || kind.FullName() == wellKnownPrefix+"Any" {
-		t.put("null")
+func (t *template) writeProtobuf(message protoreflect.MessageDescriptor) {
+	if hasSpecialJSON(message) {
+		text, _ := appendSpecialJSON(nil, dynamicpb.NewMessage(message))
+		t.write(cmp.Or(string(text), "null"))
 		return
 	}
-	t.open[kind] = true
-	defer delete(t.open, kind)
-	t.put("{")
-	for i := range kind.Fields().Len() {
-		f := kind.Fields().Get(i)
-		if choice := f.ContainingOneof(); choice != nil && choice.Fields().Get(0) != f {
+	if !t.canExpand(message) {
+		t.write("null")
+		return
+	}
+	t.open[message] = true
+	defer delete(t.open, message)
+	t.write("{")
+	for i := range message.Fields().Len() {
+		f := message.Fields().Get(i)
+		if oneof := f.ContainingOneof(); oneof != nil && oneof.Fields().Get(0) != f {
 			continue
 		}
-		switch t.name(f.TextName()); {
-		case f.IsList() && f.Message() != nil && !t.skips(f.Message()) && f.Message().FullName() != wellKnownPrefix+"Any":
-			t.put("[")
-			t.protobuf(f.Message())
-			t.put("]")
+		t.writeName(f.TextName())
+		switch {
+		case f.IsList() && f.Message() != nil && t.canExpand(f.Message()):
+			t.write("[")
+			t.writeProtobuf(f.Message())
+			t.write("]")
 		case f.IsList() || f.IsMap() || f.Message() == nil:
-			t.text = new(protobufPrinter).appendField(t.text, f, dynamicpb.NewMessage(kind).Get(f), 0)
+			t.text = new(protobufPrinter).appendField(t.text, f, dynamicpb.NewMessage(message).Get(f), 0)
 		default:
-			t.protobuf(f.Message())
+			t.writeProtobuf(f.Message())
 		}
 	}
-	t.put("}")
+	t.write("}")
+}
+
+// canExpand reports whether the template can list the fields of a message. The fields of an Any depend on its content.
+func (t *template) canExpand(message protoreflect.MessageDescriptor) bool {
+	return !t.mustSkip(message) && message.FullName() != wellKnownPrefix+"Any"
 }
 
 func (s *jsonSchema) template(string) ([]byte, error) {
@@ -123,11 +133,12 @@ func (s *jsonSchema) template(string) ([]byte, error) {
 		return nil, err
 	}
 	t := newTemplate()
-	err = t.jsonSchema(d, d.root(), d.parsed[d.root()])
+	err = t.writeJSONSchema(d, d.root(), d.parsed[d.root()])
 	return t.text, err
 }
 
-func (t *template) jsonSchema(d jsonDocuments, in *source, schema any) error {
+// writeJSONSchema writes the placeholder for a subschema. in is the document that contains the subschema.
+func (t *template) writeJSONSchema(d jsonDocuments, in *source, schema any) error {
 	keywords, _ := schema.(map[string]any)
 	if ref, ok := keywords["$ref"].(string); ok {
 		type place struct {
@@ -135,13 +146,13 @@ func (t *template) jsonSchema(d jsonDocuments, in *source, schema any) error {
 			ref string
 		}
 		in, target, err := d.resolve(in, ref)
-		if err != nil || t.skips(place{in, ref}) {
-			t.put("null")
+		if err != nil || t.mustSkip(place{in, ref}) {
+			t.write("null")
 			return err
 		}
 		t.open[place{in, ref}] = true
 		defer delete(t.open, place{in, ref})
-		return t.jsonSchema(d, in, target)
+		return t.writeJSONSchema(d, in, target)
 	}
 	given := partsOf(keywords["enum"])
 	for _, keyword := range []string{"default", "const"} {
@@ -151,7 +162,7 @@ func (t *template) jsonSchema(d jsonDocuments, in *source, schema any) error {
 	}
 	if len(given) > 0 {
 		text, err := json.Marshal(given[0])
-		t.put(string(text))
+		t.write(string(text))
 		return err
 	}
 	properties, _ := keywords["properties"].(map[string]any)
@@ -159,37 +170,39 @@ func (t *template) jsonSchema(d jsonDocuments, in *source, schema any) error {
 		func(alternative any) bool { return jsonTypeOf(alternative) == "null" })
 	switch kind := jsonTypeOf(keywords); {
 	case properties != nil:
-		t.put("{")
+		t.write("{")
 		for _, name := range slices.Sorted(maps.Keys(properties)) {
-			t.name(name)
-			if err := t.jsonSchema(d, in, properties[name]); err != nil {
+			t.writeName(name)
+			if err := t.writeJSONSchema(d, in, properties[name]); err != nil {
 				return err
 			}
 		}
-		t.put("}")
+		t.write("}")
 	case len(alternatives) > 0:
-		return t.jsonSchema(d, in, alternatives[0])
+		return t.writeJSONSchema(d, in, alternatives[0])
 	case kind == "array":
-		t.put("[")
+		t.write("[")
 		start := len(t.text)
-		err := t.jsonSchema(d, in, keywords["items"])
+		err := t.writeJSONSchema(d, in, keywords["items"])
 		if string(t.text[start:]) == "null" {
 			t.text = t.text[:start]
 		}
-		t.put("]")
+		t.write("]")
 		return err
 	default:
-		t.put(cmp.Or(map[string]string{"object": "{}", "string": `""`, "number": "0", "integer": "0", "boolean": "false"}[kind], "null"))
+		zeros := map[string]string{"object": "{}", "string": `""`, "number": "0", "integer": "0", "boolean": "false"}
+		t.write(cmp.Or(zeros[kind], "null"))
 	}
 	return nil
 }
 
-// jsonTypeOf returns the first type of a schema, but null only if it has no other.
+// jsonTypeOf returns the first of a schema's types that is not "null". It returns "null" only if the schema has no other type.
 func jsonTypeOf(schema any) (kind string) {
 	keywords, _ := schema.(map[string]any)
 	kind, _ = keywords["type"].(string)
 	for _, item := range partsOf(keywords["type"]) {
-		if kind, _ = item.(string); kind != "null" {
+		kind, _ = item.(string)
+		if kind != "null" {
 			break
 		}
 	}
