@@ -1,7 +1,6 @@
 package tiered
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -11,91 +10,110 @@ import (
 )
 
 const (
-	// failureLifetime is how long readers get a load's error before it is tried again.
+	// failureLifetime is how long the error of a load is cached.
 	failureLifetime = time.Second
-	// aheadLifetime is how long an entry that was read ahead, or read in part, is kept for its reader.
+	// aheadLifetime is how long an entry that was read ahead or pinned is kept for its reader.
 	aheadLifetime = 10 * time.Second
 )
 
-// A cache loads values in the background, so that a load outlives a reader that gives up. keeps I6
+// A cache loads values in the background, so that a load continues when its reader reaches a deadline. keeps I6
 //
-// It grows beyond its usual size only while every entry is wanted, or was used within grace and not passed by its reader.
+// The total cost of its entries normally stays within softLimit. It grows up to capacity only while no entry is idle.
 type cache[K comparable, V any] struct {
-	usual, capacity int64 // of the entries' costs
-	grace           time.Duration
+	softLimit, capacity int64
+	grace               time.Duration // how long an entry counts as recently used
 
 	mu      lock.Mutex
 	entries map[K]*entry[V]
-	changed chan struct{} // closed and replaced when an entry is loaded or released
+	changed chan struct{} // closed and replaced when an entry is loaded, or a reader is done with one
 }
 
 type entry[V any] struct {
-	value   V
-	err     error
-	cost    int64
-	loading bool
-	unread  bool
-	passed  bool // its reader has moved on
-	readers int
-	used    time.Time
-	held    time.Time // when a sequential reader was last at it
+	value    V
+	err      error
+	cost     int64
+	loading  bool
+	unread   bool // the entry was read ahead, and no reader has used it yet
+	passed   bool // its sequential reader has moved on
+	readers  int
+	used     time.Time
+	pinnedAt time.Time // when a sequential reader last pinned it
 }
 
-// A loader returns a value. It may reuse the memory of an evicted one, which may be zero.
+// A loader loads a value. It may reuse the memory of an evicted value, which is the zero value if none was evicted.
 type loader[V any] func(evicted V) (V, error)
 
-func newCache[K comparable, V any](usual, capacity int64, grace time.Duration) *cache[K, V] {
-	return &cache[K, V]{usual: usual, capacity: capacity, grace: grace, entries: map[K]*entry[V]{}, changed: make(chan struct{})}
+func newCache[K comparable, V any](softLimit, capacity int64, grace time.Duration) *cache[K, V] {
+	return &cache[K, V]{softLimit: softLimit, capacity: capacity, grace: grace, entries: map[K]*entry[V]{}, changed: make(chan struct{})}
 }
 
 // pending reports whether the entry is loading, or was read ahead for a reader that may still come.
 func (e *entry[V]) pending(now time.Time) bool {
-	return e.loading || e.unread && e.err == nil && now.Sub(e.used) < aheadLifetime
+	return e.loading || (e.unread && e.err == nil && now.Sub(e.used) < aheadLifetime)
 }
 
-// wanted reports whether the entry is pending or held.
-func (e *entry[V]) wanted(now time.Time) bool {
-	return e.pending(now) || now.Sub(e.held) < aheadLifetime
+func (e *entry[V]) pinned(now time.Time) bool { return now.Sub(e.pinnedAt) < aheadLifetime }
+
+// wanted reports whether a reader is expected to use the entry soon.
+func (e *entry[V]) wanted(now time.Time) bool { return e.pending(now) || e.pinned(now) }
+
+// finishLoad stores the result of a load. The caller holds the cache's mutex.
+func (e *entry[V]) finishLoad(value V, err error) {
+	e.value, e.err = value, err
+	e.loading = false
+	e.used = time.Now()
 }
 
-// hold marks the entries that a sequential reader is at, unless most are marked already. It returns the keys of all marked entries.
-func (c *cache[K, V]) hold(current func(K) bool, most int) (held []K) {
+// pin protects the entries that a sequential reader is currently reading from eviction, as long as fewer than pinnedMax are pinned.
+// It returns the keys of all pinned entries, including those of other readers.
+func (c *cache[K, V]) pin(current func(K) bool, pinnedMax int) (pinned []K) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
 	for key, e := range c.entries {
-		if now.Sub(e.held) < aheadLifetime && !current(key) {
-			held = append(held, key)
+		if e.pinned(now) && !current(key) {
+			pinned = append(pinned, key)
 		}
 	}
 	for key, e := range c.entries {
-		if len(held) < most && current(key) {
-			e.held, e.passed, held = now, false, append(held, key)
+		if len(pinned) < pinnedMax && current(key) {
+			e.pinnedAt = now
+			e.passed = false
+			pinned = append(pinned, key)
 		}
 	}
-	return held
+	return pinned
 }
 
-// release undoes hold.
-func (c *cache[K, V]) release(passed func(K) bool) {
+// unpin marks the entries that a sequential reader has passed, so that they are evicted first.
+func (c *cache[K, V]) unpin(passed func(K) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for key, e := range c.entries {
 		if passed(key) {
-			e.held, e.passed = time.Time{}, true
+			e.pinnedAt = time.Time{}
+			e.passed = true
 		}
 	}
 }
 
-// worth orders entries for eviction: 0 if nobody is likely to need it, 2 if it is wanted.
-func (c *cache[K, V]) worth(e *entry[V], now time.Time) int {
+// A priority says how likely an entry is to be used again. Entries with a lower priority are evicted first.
+type priority int
+
+const (
+	priorityIdle priority = iota
+	priorityRecent
+	priorityWanted
+)
+
+func (c *cache[K, V]) priorityOf(e *entry[V], now time.Time) priority {
 	switch {
 	case e.wanted(now):
-		return 2
+		return priorityWanted
 	case !e.passed && now.Sub(e.used) < c.grace:
-		return 1
+		return priorityRecent
 	}
-	return 0
+	return priorityIdle
 }
 
 func (c *cache[K, V]) notify() {
@@ -103,35 +121,48 @@ func (c *cache[K, V]) notify() {
 	c.changed = make(chan struct{})
 }
 
-// makeRoom evicts the least recently used entries until cost fits, but none that was held within grace. Read-ahead evicts no
-// wanted entry, and may not grow those beyond five sixths of the cache. mu is held.
+// makeRoom evicts entries until a new one with the given cost fits, and returns their values. ahead means that the new entry is a
+// read-ahead. That evicts no wanted entry, and is refused if wanted entries would fill more than five sixths of the cache.
+// The caller holds mu.
 func (c *cache[K, V]) makeRoom(cost int64, ahead bool) (evicted []V, ok bool) {
-	for now := time.Now(); ; {
+	now := time.Now()
+	for {
 		var total, wanted int64
-		var victimWorth int
 		var victim *entry[V]
 		var victimKey K
+		var victimPriority priority
 		for key, e := range c.entries {
-			worth := c.worth(e, now)
-			if total += e.cost; ahead && e.wanted(now) {
+			total += e.cost
+			if ahead && e.wanted(now) {
 				wanted += e.cost
-			} else if busy := e.pending(now) || e.readers > 0 || now.Sub(e.held) < c.grace; !busy && (victim == nil || cmp.Or(worth-victimWorth, e.used.Compare(victim.used)) < 0) {
-				victim, victimKey, victimWorth = e, key, worth
+				continue
+			}
+			inUse := e.pending(now) || e.readers > 0 || now.Sub(e.pinnedAt) < c.grace
+			if inUse {
+				continue
+			}
+			p := c.priorityOf(e, now)
+			betterVictim := victim == nil || p < victimPriority || (p == victimPriority && e.used.Before(victim.used))
+			if betterVictim {
+				victim, victimKey, victimPriority = e, key, p
 			}
 		}
-		switch {
-		case ahead && wanted+cost > c.capacity*5/6:
+		if ahead && wanted+cost > c.capacity*5/6 {
 			return evicted, false
-		case total+cost <= c.usual || victim == nil || total+cost <= c.capacity && victimWorth > 0:
-			return evicted, total+cost <= c.capacity
+		}
+		fits := total+cost <= c.capacity
+		mayGrow := fits && victimPriority > priorityIdle
+		if total+cost <= c.softLimit || victim == nil || mayGrow {
+			return evicted, fits
 		}
 		evicted = append(evicted, victim.value)
 		delete(c.entries, victimKey)
 	}
 }
 
-// start returns the entry of a key, and begins to load it if there is room; or nil. mu is held.
-func (c *cache[K, V]) start(key K, cost int64, ahead bool, load loader[V]) *entry[V] {
+// getOrLoad returns the entry of a key. If there is none, or its error has expired, it starts to load one.
+// It returns nil if there is no room for that. The caller holds mu.
+func (c *cache[K, V]) getOrLoad(key K, cost int64, ahead bool, load loader[V]) *entry[V] {
 	if e := c.entries[key]; e != nil && (e.err == nil || time.Since(e.used) < failureLifetime) {
 		return e
 	}
@@ -143,11 +174,15 @@ func (c *cache[K, V]) start(key K, cost int64, ahead bool, load loader[V]) *entr
 	}
 	e := &entry[V]{cost: cost, loading: true, unread: ahead}
 	c.entries[key] = e
+	var reusable V
+	if len(evicted) > 0 {
+		reusable = evicted[0]
+	}
 	go func() {
-		value, err := load(append(evicted, *new(V))[0])
+		value, err := load(reusable)
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		e.value, e.err, e.loading, e.used = value, err, false, time.Now()
+		e.finishLoad(value, err)
 		c.notify()
 	}()
 	return e
@@ -156,11 +191,11 @@ func (c *cache[K, V]) start(key K, cost int64, ahead bool, load loader[V]) *entr
 func (c *cache[K, V]) readAhead(key K, cost int64, load loader[V]) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.start(key, cost, true, load)
+	c.getOrLoad(key, cost, true, load)
 }
 
-// readAheadRun loads the first run of absent keys in one call, and is false if they do not all fit.
-// load replaces the values, which are evicted or zero ones. If it fails, each key is loaded again when it is needed.
+// readAheadRun loads the first consecutive keys that the cache lacks, in one call of load. It returns false if they do not all fit.
+// load must replace each of its values, and may reuse their memory. If it fails, each key is loaded again when it is needed.
 func (c *cache[K, V]) readAheadRun(keys []K, cost int64, load func(first K, values []V) error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -178,7 +213,8 @@ func (c *cache[K, V]) readAheadRun(keys []K, cost int64, load func(first K, valu
 	if !ok {
 		return false
 	}
-	values, entries := make([]V, len(keys)), make([]*entry[V], len(keys))
+	values := make([]V, len(keys))
+	entries := make([]*entry[V], len(keys))
 	copy(values, evicted)
 	for i, key := range keys {
 		entries[i] = &entry[V]{cost: cost, loading: true, unread: true}
@@ -189,7 +225,7 @@ func (c *cache[K, V]) readAheadRun(keys []K, cost int64, load func(first K, valu
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		for i, e := range entries {
-			e.value, e.err, e.loading, e.used = values[i], err, false, time.Now()
+			e.finishLoad(values[i], err)
 		}
 		c.notify()
 	}()
@@ -202,13 +238,15 @@ func (c *cache[K, V]) has(key K) bool {
 	return c.entries[key] != nil
 }
 
-// use calls read with the value of a key, unless it is not loaded by the deadline.
+// use calls read with the value of a key, which it loads if necessary. At the deadline it returns storage.ErrRemotePending.
 func (c *cache[K, V]) use(deadline time.Time, key K, cost int64, load loader[V], read func(V)) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var e *entry[V]
 	for {
-		if e = c.start(key, cost, !time.Now().Before(deadline), load); e != nil {
+		ahead := !time.Now().Before(deadline) // a reader that does not wait may only start a read-ahead
+		e = c.getOrLoad(key, cost, ahead, load)
+		if e != nil {
 			break
 		}
 		if !c.wait(deadline) {
@@ -228,21 +266,23 @@ func (c *cache[K, V]) use(deadline time.Time, key K, cost int64, load loader[V],
 	if e.err != nil {
 		return e.err
 	}
-	e.unread, e.passed, e.used = false, false, time.Now()
+	e.unread = false
+	e.passed = false
+	e.used = time.Now()
 	c.mu.Unlock()
 	defer c.mu.Lock()
 	read(e.value)
 	return nil
 }
 
-// wait releases mu until something changes, and is false at the deadline.
+// wait releases mu until the cache changes. It returns false once the deadline has passed.
 func (c *cache[K, V]) wait(deadline time.Time) bool {
 	changed := c.changed
 	c.mu.Unlock()
 	defer c.mu.Lock()
 	select {
 	case <-changed:
-	case <-time.After(min(time.Until(deadline), time.Second)): // a hold may have ended
+	case <-time.After(min(time.Until(deadline), time.Second)): // a pin expires without a notification
 	}
 	return time.Now().Before(deadline)
 }

@@ -18,11 +18,11 @@ import (
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
-// A remoteMetadata is one partition of __remote_log_metadata.
+// A remoteMetadata reads and writes one partition of __remote_log_metadata.
 type remoteMetadata interface {
-	// append returns the batch's end offset once it is committed. After an error it may still be committed later.
+	// append returns the batch's end offset once the batch is committed. After an error, the batch may still be committed later.
 	append(ctx context.Context, b record.Batch) (storage.Offset, error)
-	// read returns committed batches from an offset on, of which the last may be partial, and the high watermark.
+	// read returns the committed batches from an offset on, and the high watermark. The last batch may be partial.
 	read(ctx context.Context, from storage.Offset) ([]byte, storage.Offset, error)
 	// start returns the log start offset.
 	start(ctx context.Context) (storage.Offset, error)
@@ -31,39 +31,46 @@ type remoteMetadata interface {
 // metadataTimeout bounds one read or append.
 const metadataTimeout = 10 * time.Second
 
-// A catalog is the replayed state of a partition of the remote metadata. keeps I1
+// A catalog is the state of the remote segments, replayed from one partition of __remote_log_metadata. keeps I1
 type catalog struct {
 	remoteMetadata remoteMetadata
 	broker         int32
-	skipped        func(error) // is told of each record that cannot be decoded
+	skipped        func(error) // is called for each record that cannot be decoded
 
-	// busy guards the fields below. It is held while the remote metadata is read, so a waiter may have to give up.
-	busy        chan struct{}
-	start, next storage.Offset
-	readAt      time.Time // when the last read began
-	readErr     error
-	partitions  map[namedPartition]*remotePartition
-	tokens      map[string]bool // of the cluster's claims on the store
+	// busy is the lock for the fields below. It is held while the topic is read, so it is a channel that a waiter can give up on.
+	busy       chan struct{}
+	start      storage.Offset // where the replay began
+	next       storage.Offset // the next offset to replay
+	readAt     time.Time      // when the last read began
+	readErr    error
+	partitions map[namedPartition]*remotePartition
+	tokens     map[string]bool // the tokens of this cluster's claims on the store
 }
 
+// A remotePartition is what a catalog knows of one tiered partition.
 type remotePartition struct {
 	segments  map[[16]byte]segment
 	deleted   remotelog.Deletions
-	tieredAt  metadata.Offset     // the highest of all locators
-	published *remotelog.Segments // nil after a change
+	tieredAt  metadata.Offset     // the highest locator.tieredAt of its segments
+	published *remotelog.Segments // the cached result of finishedSegments; nil after a change
 	erased    erasedMark
 }
 
 type segment struct {
 	*remotelog.Segment
 	state      int8
-	abandoned  bool           // its deletion began before it was finished
-	recordedAt storage.Offset // in the remote metadata
+	abandoned  bool           // its deletion began before its upload had finished
+	recordedAt storage.Offset // the offset of its first record in __remote_log_metadata
 }
 
-func newCatalog(j remoteMetadata, broker int32) *catalog {
+func (s segment) isFinished() bool { return s.state == copyFinished }
+
+// lastEpoch returns the leader epoch of the segment's last offset.
+func (s segment) lastEpoch() storage.Epoch { return s.EpochAt(s.End - 1) }
+
+func newCatalog(source remoteMetadata, broker int32) *catalog {
 	return &catalog{
-		remoteMetadata: j, broker: broker, busy: make(chan struct{}, 1), skipped: func(error) {}, tokens: map[string]bool{},
+		remoteMetadata: source, broker: broker, busy: make(chan struct{}, 1), skipped: func(error) {}, tokens: map[string]bool{},
 		partitions: map[namedPartition]*remotePartition{},
 	}
 }
@@ -71,7 +78,7 @@ func newCatalog(j remoteMetadata, broker int32) *catalog {
 func (c *catalog) lock()   { c.busy <- struct{}{} }
 func (c *catalog) unlock() { <-c.busy }
 
-// refresh replays what was committed before the call. Callers that wait for one read share the next.
+// refresh replays all records that were committed before the call. Callers that wait during one read share the next read.
 func (c *catalog) refresh(ctx context.Context) error {
 	called := time.Now()
 	select {
@@ -82,18 +89,21 @@ func (c *catalog) refresh(ctx context.Context) error {
 	defer c.unlock()
 	if !c.readAt.After(called) {
 		c.readAt = time.Now()
-		if c.readErr = c.catchUp(ctx); c.readErr != nil {
+		c.readErr = c.catchUp(ctx)
+		if c.readErr != nil {
 			c.readErr = fmt.Errorf("reading %s at offset %d: %w", MetadataTopic, c.next, c.readErr)
 		}
 	}
 	return c.readErr
 }
 
+// catchUp reads and replays the partition up to its high watermark.
 func (c *catalog) catchUp(ctx context.Context) error {
 	for {
 		limited, cancel := context.WithTimeout(ctx, metadataTimeout)
 		batches, end, err := c.remoteMetadata.read(limited, c.next)
-		if c.next == 0 && (errors.Is(err, kerr.OffsetOutOfRange) || errors.As(err, new(*storage.OutOfRangeError))) {
+		outOfRange := errors.Is(err, kerr.OffsetOutOfRange) || errors.As(err, new(*storage.OutOfRangeError))
+		if c.next == 0 && outOfRange {
 			// Kafka's retention has deleted the first records. A log that needs their segments reports the gap.
 			if start, startErr := c.remoteMetadata.start(limited); startErr != nil {
 				err = errors.Join(err, startErr)
@@ -103,7 +113,8 @@ func (c *catalog) catchUp(ctx context.Context) error {
 				continue
 			}
 		}
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return err
 		}
 		before := c.next
@@ -132,18 +143,19 @@ func (c *catalog) replay(batches []byte) error {
 		if err = cmp.Or(err, records.Err()); err != nil {
 			return err
 		}
-		c.next, batches = e.LastOffset()+1, batches[len(e):]
+		c.next = e.LastOffset() + 1
+		batches = batches[len(e):]
 	}
 }
 
-// replayRecord skips what no broker can have written. Every broker skips the same, and has acted on none of it (I1).
-// A record of a newer version is different: it may delete a segment that this broker would go on relying on.
+// replayRecord applies one record. It skips an invalid record, which is safe because every broker skips it (I1).
+// A record of a newer version is an error instead: it may delete a segment that this broker would continue to rely on.
 func (c *catalog) replayRecord(offset storage.Offset, key, value []byte) error {
 	if token, ok := bytes.CutPrefix(key, []byte(tokenPrefix)); ok {
 		c.tokens[string(token)] = true
 	}
-	if note, ok := bytes.CutPrefix(key, []byte(erasedPrefix)); ok {
-		c.replayErased(string(note))
+	if mark, ok := bytes.CutPrefix(key, []byte(erasedPrefix)); ok {
+		c.replayErasedMark(string(mark))
 	}
 	switch e, err := decodeEvent(value); {
 	case err == nil:
@@ -156,7 +168,8 @@ func (c *catalog) replayRecord(offset storage.Offset, key, value []byte) error {
 	return nil
 }
 
-// hasToken reports whether the remote metadata has a token that was written at an offset, or no longer has that offset.
+// hasToken reports whether the catalog has replayed a token that was written at the given offset.
+// It also reports true if retention has deleted that offset.
 func (c *catalog) hasToken(token string, at storage.Offset) bool {
 	c.lock()
 	defer c.unlock()
@@ -170,33 +183,44 @@ func (c *catalog) partition(id namedPartition) *remotePartition {
 	return c.partitions[id]
 }
 
-// apply ignores a record that does not move its segment forward.
+// apply applies the event at an offset. It ignores an event that does not advance its segment's state.
 func (c *catalog) apply(e event, at storage.Offset) {
 	p := c.partition(e.partition)
-	if l, ours := locatorOf(&e.segment); ours && l.seen > p.tieredAt {
-		p.tieredAt, p.published = l.seen, nil
+	if l, byQuire := locatorOf(&e.segment); byQuire && l.tieredAt > p.tieredAt {
+		p.tieredAt = l.tieredAt
+		p.published = nil
 	}
 	s, known := p.segments[e.segment.ID]
+	addsSegment := e.kind == segmentRecord && !known
+	advancesState := e.kind == updateRecord && known && e.state > s.state
 	switch {
-	case e.kind == segmentRecord && !known:
-		s.Segment, s.recordedAt = new(e.segment), at
-	case e.kind != updateRecord || !known || e.state <= s.state, s.state == copyFinished && p.spares(e.segment.Locator):
+	case addsSegment:
+		s.Segment = new(e.segment)
+		s.recordedAt = at
+	case !advancesState:
 		return
-	case s.state == copyFinished && string(e.segment.Locator) != replacedByCopy:
+	case s.isFinished() && p.ignoresDeletion(e.segment.Locator):
+		return
+	case s.isFinished() && string(e.segment.Locator) != replacedByCopy:
 		p.deleted = p.deleted.With(s.Segment)
 	}
-	s.abandoned, s.state, p.published = s.state == copyStarted && e.state == deleteStarted, e.state, nil
-	if p.segments[s.ID] = s; s.state == deleteFinished {
+	s.abandoned = s.state == copyStarted && e.state == deleteStarted
+	s.state = e.state
+	p.published = nil
+	if s.state == deleteFinished {
 		delete(p.segments, s.ID)
+	} else {
+		p.segments[s.ID] = s
 	}
 }
 
-// record appends an event, and returns once it is replayed.
-func (c *catalog) record(ctx context.Context, e event) error {
+// appendEvent appends an event, and returns once the catalog has replayed it.
+func (c *catalog) appendEvent(ctx context.Context, e event) error {
 	_, err := c.append(ctx, record.Record{Value: e.encode(c.broker, time.Now())})
 	return err
 }
 
+// append appends a record, and returns its offset once the catalog has replayed it.
 func (c *catalog) append(ctx context.Context, r record.Record) (storage.Offset, error) {
 	b := record.NewBuilder()
 	r.Timestamp = time.Now().UnixMilli()
@@ -222,13 +246,14 @@ func (c *catalog) append(ctx context.Context, r record.Record) (storage.Offset, 
 	return end - 1, nil
 }
 
-// update records a state, and returns the state that the segment has afterwards.
+// update appends a state change of a segment with the given custom metadata. It returns the segment's state afterwards,
+// which differs from the requested one if another broker's record came first.
 func (c *catalog) update(ctx context.Context, p namedPartition, id [16]byte, state int8, custom []byte) (int8, error) {
-	err := c.record(ctx, event{updateRecord, p, remotelog.Segment{ID: id, Locator: custom}, state})
+	err := c.appendEvent(ctx, event{updateRecord, p, remotelog.Segment{ID: id, Locator: custom}, state})
 	return c.state(p, id), err
 }
 
-// state returns the state of a segment that was recorded.
+// state returns the state of a segment that was once recorded. If the catalog no longer has it, its deletion has finished.
 func (c *catalog) state(p namedPartition, id [16]byte) int8 {
 	c.lock()
 	defer c.unlock()
@@ -238,10 +263,10 @@ func (c *catalog) state(p namedPartition, id [16]byte) int8 {
 	return deleteFinished
 }
 
-// list returns those of Quire's segments that pick accepts, by base offset.
+// list returns the segments that Quire wrote and that pick accepts, ordered by base offset.
 func (p *remotePartition) list(pick func(segment) bool) (list []segment) {
 	for _, s := range p.segments {
-		if _, ours := locatorOf(s.Segment); ours && pick(s) {
+		if _, byQuire := locatorOf(s.Segment); byQuire && pick(s) {
 			list = append(list, s)
 		}
 	}
@@ -255,29 +280,30 @@ func (c *catalog) segments(id namedPartition, pick func(segment) bool) []segment
 	return c.partition(id).list(pick)
 }
 
-// finished returns what a log may rely on. keeps I3, I7
-func (c *catalog) finished(id namedPartition, reader remotelog.Reader, image func() *metadata.Image) *remotelog.Segments {
+// finishedSegments returns the remote segments that a partition's log may rely on. keeps I3, I7
+func (c *catalog) finishedSegments(id namedPartition, reader remotelog.Reader, image func() *metadata.Image) *remotelog.Segments {
 	c.lock()
 	defer c.unlock()
 	p := c.partition(id)
 	if p.published == nil {
 		tieredAt := p.tieredAt
 		p.published = &remotelog.Segments{Deleted: p.deleted, Reader: reader, Fenced: func() bool { return fenced(image(), id, tieredAt) }}
-		for _, s := range p.list(func(s segment) bool { return s.state == copyFinished }) {
+		for _, s := range p.list(segment.isFinished) {
 			p.published.List = append(p.published.List, s.Segment)
 		}
 	}
 	return p.published
 }
 
-// untiered returns the partitions that have segments although img does not tier them, and forgets deleted ones that have none.
+// untiered returns the partitions that have remote segments although their topic is deleted or not tiered in img.
+// It also drops the partitions of deleted topics that have no segments left.
 func (c *catalog) untiered(img *metadata.Image) (ids []namedPartition) {
 	c.lock()
 	defer c.unlock()
 	for id, p := range c.partitions {
-		if t := img.TopicByID(id.topicID); len(p.segments) > 0 && !img.Tiered(id.topicID) {
+		if len(p.segments) > 0 && !img.Tiered(id.topicID) {
 			ids = append(ids, id)
-		} else if t == nil {
+		} else if img.TopicByID(id.topicID) == nil {
 			delete(c.partitions, id)
 		}
 	}

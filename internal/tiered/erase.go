@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,28 +20,29 @@ import (
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
-// A partition's leader reads each remote segment that an erasure may cover. If one has erased records, it uploads a copy without
-// them, and then deletes the original (I9). When none is left it notes that in the remote metadata, so that the next leader need not
-// read them again.
+// To erase keys, a partition's leader reads each remote segment that an erase request may cover. If a segment has erased records,
+// the leader uploads a copy without them, and then deletes the original (I9). When no such segment is left, it writes an erasedMark
+// to __remote_log_metadata, so that the next leader need not read the segments again.
 
 const (
-	// erasedPrefix begins the key of that note: TOPIC:TOPICID:PARTITION:FINGERPRINT:OFFSET. The segments that were recorded below the
-	// remote metadata's OFFSET have no record of the erasure. The note has no value, so Kafka and older releases skip it.
+	// erasedPrefix begins the key of an erasedMark's record. TOPIC:TOPICID:PARTITION:FINGERPRINT:OFFSET follows it.
+	// The record has no value, so Kafka and older releases skip it.
 	erasedPrefix = "quire-erased:"
 	// replacedByCopy is the custom metadata of a deletion that does not remove the segment's offsets from the log.
 	replacedByCopy = "quire-replaced"
 )
 
-// errOutdated means that a segment must be filtered again, since the log's erasure has changed.
+// errOutdated means that a segment must be filtered again, since the log's erase requests have changed.
 var errOutdated = errors.New("the rewritten segment is outdated")
 
-// An erasedMark is a note of the remote metadata.
+// An erasedMark says that a partition's earlier remote segments have no records that a set of erase requests covers.
 type erasedMark struct {
-	fingerprint string
-	below       storage.Offset
+	fingerprint string         // of the erasedkeys.Set
+	below       storage.Offset // the mark applies to the segments that were recorded below this offset of __remote_log_metadata
 }
 
-func (c *catalog) replayErased(key string) {
+// replayErasedMark applies the key of an erasedMark's record, without its prefix. It ignores an invalid key.
+func (c *catalog) replayErasedMark(key string) {
 	fields := strings.Split(key, ":")
 	if len(fields) != 5 {
 		return
@@ -50,32 +50,39 @@ func (c *catalog) replayErased(key string) {
 	topicID, idErr := kmeta.ParseUUID(fields[1])
 	partition, partitionErr := strconv.ParseInt(fields[2], 10, 32)
 	below, belowErr := strconv.ParseInt(fields[4], 10, 64)
-	if cmp.Or(idErr, partitionErr, belowErr) == nil {
-		c.partition(namedPartition{
-			storage.TopicPartition{Topic: fields[0], Partition: int32(partition)}, topicID,
-		}).erased = erasedMark{fields[3], storage.Offset(below)}
+	if cmp.Or(idErr, partitionErr, belowErr) != nil {
+		return
 	}
+	id := namedPartition{storage.TopicPartition{Topic: fields[0], Partition: int32(partition)}, topicID}
+	c.partition(id).erased = erasedMark{fingerprint: fields[3], below: storage.Offset(below)}
 }
 
-// unerased returns the segments, in any state, that the remote metadata does not know to be free of set's records, and the mark that
-// will say so.
+// coveredBy reports whether a set of erase requests may apply to a batch of the segment.
+func (s segment) coveredBy(set *erasedkeys.Set, partition int32) bool {
+	return set.MayCover(partition, erasedkeys.Position{Epoch: s.EpochAt(s.Base), Offset: s.Base})
+}
+
+// unerased returns the segments, in any state, that may still have records that set erases.
+// It also returns the mark to write once all of those segments are clean.
 func (c *catalog) unerased(id namedPartition, set *erasedkeys.Set) (_ []segment, next erasedMark) {
 	c.lock()
 	defer c.unlock()
 	p := c.partition(id)
-	return p.list(func(s segment) bool {
-		known := p.erased.fingerprint == set.Fingerprint() && s.recordedAt < p.erased.below
-		return !known && set.MayCover(id.Partition, erasedkeys.Position{Epoch: s.EpochAt(s.Base), Offset: s.Base})
-	}), erasedMark{set.Fingerprint(), c.next}
+	segments := p.list(func(s segment) bool {
+		markedClean := p.erased.fingerprint == set.Fingerprint() && s.recordedAt < p.erased.below
+		return !markedClean && s.coveredBy(set, id.Partition)
+	})
+	return segments, erasedMark{fingerprint: set.Fingerprint(), below: c.next}
 }
 
-// An eraseProgress belongs to the task of one log.
+// An eraseProgress lists the segments that the task of one log has found or made clean, until it writes an erasedMark.
 type eraseProgress struct {
-	fingerprint string
+	fingerprint string // of the erasedkeys.Set
 	clean       map[[16]byte]bool
 }
 
-// erase checks one segment, or ends the erasure. It reports whether there is more to do.
+// erase erases from the next remote segment that needs it. Once all segments are clean, it writes the erasedMark.
+// It reports whether there is more to do.
 func (t *tier) erase(c *catalog, l leadership, progress *eraseProgress) (more bool, _ error) {
 	set := erasedkeys.Of(l.log)
 	if set == nil {
@@ -86,21 +93,27 @@ func (t *tier) erase(c *catalog, l leadership, progress *eraseProgress) (more bo
 	}
 	segments, mark := c.unerased(l.namedPartition, set)
 	var failed error
-	settled := len(segments) > 0
+	mayMark := len(segments) > 0
 	for _, s := range segments {
-		if s.state != copyFinished || s.EpochAt(s.End-1) > l.epoch {
-			settled = false // lead deletes it, or this leader was replaced
-		} else if !progress.clean[s.ID] {
-			err := t.eraseFrom(c, l, s, set)
-			if progress.clean[s.ID] = err == nil; err == nil || err == errOutdated {
-				return true, nil
-			}
-			if failed = cmp.Or(failed, err); !objectstore.Damaged(err) { // a damaged segment does not hold up the others
-				break
-			}
+		// deleteAndUpload removes an unfinished segment. A segment of a later epoch means that this leader was replaced.
+		if !s.isFinished() || s.lastEpoch() > l.epoch {
+			mayMark = false
+			continue
+		}
+		if progress.clean[s.ID] {
+			continue
+		}
+		err := t.eraseFrom(c, l, s, set)
+		progress.clean[s.ID] = err == nil
+		if err == nil || err == errOutdated {
+			return true, nil
+		}
+		failed = cmp.Or(failed, err)
+		if !objectstore.Damaged(err) { // only a damaged segment must not delay the others
+			break
 		}
 	}
-	if failed != nil || !settled {
+	if failed != nil || !mayMark {
 		return false, failed
 	}
 	key := fmt.Sprintf("%s%s:%s:%d:%s:%d", erasedPrefix, l.Topic, l.topicID, l.Partition, mark.fingerprint, mark.below)
@@ -109,7 +122,7 @@ func (t *tier) erase(c *catalog, l leadership, progress *eraseProgress) (more bo
 	return false, err
 }
 
-// eraseFrom replaces a segment if it has records of set. keeps I9
+// eraseFrom replaces a remote segment by a copy without the records that set erases, if it has any. keeps I9
 func (t *tier) eraseFrom(c *catalog, l leadership, s segment, set *erasedkeys.Set) error {
 	f := set.Filter(l.Partition)
 	in, n, err := t.countErased(t.ctx, l.namedPartition, s.Segment, f)
@@ -124,7 +137,8 @@ func (t *tier) eraseFrom(c *catalog, l leadership, s segment, set *erasedkeys.Se
 		return err
 	}
 	defer file.Close()
-	out, size := bufio.NewWriterSize(io.NewOffsetWriter(file, 0), 256<<10), int64(0)
+	out := bufio.NewWriterSize(io.NewOffsetWriter(file, 0), 256<<10)
+	var size int64
 	n, err = f.CopyFile(in, s.Bytes, func(b []byte) error {
 		size += int64(len(b))
 		_, err := out.Write(b)
@@ -138,25 +152,38 @@ func (t *tier) eraseFrom(c *catalog, l leadership, s segment, set *erasedkeys.Se
 		return err
 	}
 	u := remotelog.Replacement(l.log, set, s.Segment, io.NewSectionReader(file, 0, size), in.manifest.Aborted, state)
-	if err := t.upload(c, l, u); err != nil || c.state(l.namedPartition, u.ID) != copyFinished && u.Outdated() {
-		return cmp.Or(err, l.log.Err(), errOutdated)
-	}
-	if c.state(l.namedPartition, u.ID) != copyFinished {
-		return errors.New("another broker has given up the upload of a rewritten segment")
+	if err := t.uploadReplacement(c, l, u); err != nil {
+		return err
 	}
 	if err := t.permit(true); err != nil {
 		return err
 	}
-	if s.state, err = c.update(t.ctx, l.namedPartition, s.ID, deleteStarted, []byte(replacedByCopy)); err != nil ||
-		s.state != deleteStarted {
+	s.state, err = c.update(t.ctx, l.namedPartition, s.ID, deleteStarted, []byte(replacedByCopy))
+	if err != nil || s.state != deleteStarted {
 		return err
 	}
 	_ = l.publish() // so that no read needs the original; the next round reports an error
 	return t.remove(c, l.namedPartition, s, nil)
 }
 
-func (t *tier) countErased(ctx context.Context, p namedPartition, s *remotelog.Segment, f *erasedkeys.Filter) (_ *segmentStream, n int64,
-	_ error) {
+// uploadReplacement uploads a rewritten segment. It returns nil only if the segment is recorded as finished.
+func (t *tier) uploadReplacement(c *catalog, l leadership, u *remotelog.Upload) error {
+	if err := t.upload(c, l, u); err != nil {
+		return err
+	}
+	if c.state(l.namedPartition, u.ID) == copyFinished {
+		return nil
+	}
+	if u.Outdated() {
+		return cmp.Or(l.log.Err(), errOutdated)
+	}
+	return errors.New("another broker has given up the upload of a rewritten segment")
+}
+
+// countErased reads a remote segment, and counts the records that f erases. It also returns a stream to read the segment again.
+func (t *tier) countErased(
+	ctx context.Context, p namedPartition, s *remotelog.Segment, f *erasedkeys.Filter,
+) (_ *segmentStream, n int64, _ error) {
 	m, err := readManifest(ctx, t.store, p, s)
 	if err != nil {
 		return nil, 0, unreadable(s, err)
@@ -166,49 +193,17 @@ func (t *tier) countErased(ctx context.Context, p namedPartition, s *remotelog.S
 	return in, n, unreadable(s, err)
 }
 
-// A segmentStream reads a remote segment in order, past the caches. It holds the blocks of the last read.
-type segmentStream struct {
-	*tier
-	ctx      context.Context
-	key      string
-	bytes    int64
-	manifest *manifest
-	from     int64 // the position of held
-	held     []byte
-}
-
-func (r *segmentStream) ReadAt(p []byte, pos int64) (int, error) {
-	start, end := pos-pos%blockBytes, pos+int64(len(p))
-	if start < r.from || start > r.from+int64(len(r.held)) {
-		r.from, r.held = start, r.held[:0]
-	}
-	for next := r.from + int64(len(r.held)); next < end; next = r.from + int64(len(r.held)) {
-		r.from, r.held = start, r.held[:copy(r.held, r.held[start-r.from:])]
-		size := int(min(blockBytes, r.bytes-next))
-		grown := slices.Grow(r.held, size)[:len(r.held)+size]
-		if err := r.fetchQuota.Wait(r.ctx, size); err != nil {
-			return 0, err
-		}
-		if err := readChecked(r.ctx, r.store, r.key, next, r.manifest.Blocks[next/blockBytes:], grown[len(r.held):]); err != nil {
-			return 0, err
-		}
-		r.held = grown
-		r.fetchedBytes.Add(int64(size))
-	}
-	return copy(p, r.held[pos-r.from:]), nil
-}
-
-// catalogOf returns nil if the partition cannot have remote segments.
+// catalogOf returns the up-to-date catalog of a partition, or nil if no topic was ever tiered.
 func (m *Manager) catalogOf(ctx context.Context, p *replica.Partition) (*catalog, namedPartition, error) {
 	id := namedPartition{p.TopicPartition(), p.TopicID()}
 	if m.o.Image.Load().Topic(MetadataTopic) == nil {
 		return nil, id, nil
 	}
-	c, err := m.refreshed(ctx, id)
+	c, err := m.refreshedCatalog(ctx, id)
 	return c, id, err
 }
 
-// ErasurePending reports whether the store may still hold records of set. failure is why the last attempt to change that failed.
+// ErasurePending reports whether the store may still hold records that set erases. failure is the error of the last attempt to erase.
 func (m *Manager) ErasurePending(ctx context.Context, p *replica.Partition, set *erasedkeys.Set) (pending bool, failure error) {
 	c, id, err := m.catalogOf(ctx, p)
 	if c == nil || err != nil {
@@ -222,31 +217,38 @@ func (m *Manager) ErasurePending(ctx context.Context, p *replica.Partition, set 
 	return true, m.eraseFailures[id]
 }
 
-func (m *Manager) noteErasure(id namedPartition, err error) {
+// setEraseFailure remembers the result of the last attempt to erase from a partition's remote segments.
+func (m *Manager) setEraseFailure(id namedPartition, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if delete(m.eraseFailures, id); err != nil && !errors.Is(err, errClaimPending) {
+	delete(m.eraseFailures, id)
+	if err != nil && !errors.Is(err, errClaimPending) {
 		m.eraseFailures[id] = err
 	}
 }
 
 // CountErased reads every remote segment of a partition that set may cover, and returns how many records f erases from them.
 // tiered is false if the partition has no remote segment.
-func (m *Manager) CountErased(ctx context.Context, p *replica.Partition, set *erasedkeys.Set, f *erasedkeys.Filter) (total int64,
-	tiered bool, failed error) {
+func (m *Manager) CountErased(
+	ctx context.Context, p *replica.Partition, set *erasedkeys.Set, f *erasedkeys.Filter,
+) (total int64, tiered bool, failed error) {
 	c, id, err := m.catalogOf(ctx, p)
 	if c == nil || err != nil {
 		return 0, err != nil, err
 	}
 	for _, s := range c.segments(id, func(segment) bool { return true }) {
-		if tiered = true; !set.MayCover(id.Partition, erasedkeys.Position{Epoch: s.EpochAt(s.Base), Offset: s.Base}) {
+		tiered = true
+		if !s.coveredBy(set, id.Partition) {
 			continue
 		}
 		_, n, err := m.countErased(ctx, id, s.Segment, f)
-		if err != nil && c.refresh(ctx) == nil && c.state(id, s.ID) == deleteFinished { // it has just expired
+		deletedMeanwhile := err != nil && c.refresh(ctx) == nil && c.state(id, s.ID) == deleteFinished
+		if deletedMeanwhile {
 			continue
 		}
-		if total, failed = total+n, cmp.Or(failed, err); err != nil && !objectstore.Damaged(err) {
+		total += n
+		failed = cmp.Or(failed, err)
+		if err != nil && !objectstore.Damaged(err) {
 			break
 		}
 	}

@@ -98,16 +98,17 @@ func TestObjectsThatArriveAfterTheirDeletionAreRemoved(t *testing.T) {
 				t.Fatalf("%v, with %d objects", err, len(w.objects))
 			}
 			w.stepsLeft = 0
-			if old.checkFailedUploads() == nil {
+			if storagetest.ErrOf(old.checkFailedUploads()) == nil {
 				t.Error("a failed deletion was not reported")
 			}
 			w.stepsLeft = -1
 			late := maps.Clone(w.objects)
-			if must(t, old.checkFailedUploads(), old.checkFailedUploads()); len(w.objects) > 0 || len(old.failed) != 1 {
+			must(t, storagetest.ErrOf(old.checkFailedUploads()), storagetest.ErrOf(old.checkFailedUploads()))
+			if len(w.objects) > 0 || len(old.failed) != 1 {
 				t.Fatalf("%d objects and %d failed uploads are left", len(w.objects), len(old.failed))
 			}
 			w.objects, old.failed[0].deleted = late, time.Now().Add(-lateArrivalWait) // the store completes requests that timed out
-			if must(t, old.checkFailedUploads()); len(w.objects) > 0 || len(old.failed) > 0 {
+			if must(t, storagetest.ErrOf(old.checkFailedUploads())); len(w.objects) > 0 || len(old.failed) > 0 {
 				t.Errorf("%d objects and %d failed uploads are left", len(w.objects), len(old.failed))
 			}
 		})
@@ -126,7 +127,7 @@ func TestCorruptLengthIsNotBuffered(t *testing.T) {
 	source := &farthest{ReaderAt: strings.NewReader(string(content))}
 	u.Bytes = int64(len(content))
 	u.Content = io.NewSectionReader(source, 0, u.Bytes)
-	if _, _, err := describe(b.ctx, u); !errors.As(err, new(*storage.CorruptError)) || source.end > 1<<20 {
+	if _, _, err := buildManifest(b.ctx, u); !errors.As(err, new(*storage.CorruptError)) || source.end > 1<<20 {
 		t.Errorf("%v after reading %d bytes", err, source.end)
 	}
 }

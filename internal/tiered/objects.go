@@ -15,7 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
-// The objects of a segment. docs/reference/formats/remote-segments.md describes them.
+// A remote segment consists of up to three objects. docs/reference/formats/remote-segments.md describes them.
 const (
 	logSuffix      = ".log"
 	manifestSuffix = ".manifest"
@@ -28,6 +28,7 @@ const blockBytes = 2 << 20
 // smallObjectMax bounds a manifest or a producer snapshot.
 const smallObjectMax = 256 << 20
 
+// key returns the key of one of a segment's objects in the store.
 func (p namedPartition) key(s *remotelog.Segment, suffix string) string {
 	return fmt.Sprintf("%.200s-%d-%s/%020d-%s%s", p.Topic, p.Partition, p.topicID, s.Base, kmeta.UUID(s.ID), suffix)
 }
@@ -39,9 +40,10 @@ type digest struct {
 
 func digestOf(p []byte) digest { return digest{uint32(len(p)), objectstore.Checksum(0, p)} }
 
+// A manifest is the object that holds a remote segment's indexes, checksums and leader epochs.
 type manifest struct {
 	remotelog.Index
-	Blocks   []uint32             `json:"blocks"` // CRC-32C
+	Blocks   []uint32             `json:"blocks"` // the CRC-32C of each block
 	Epochs   []storage.EpochEntry `json:"epochs"`
 	Snapshot digest               `json:"snapshot"`
 }
@@ -49,25 +51,27 @@ type manifest struct {
 // A locator is the custom metadata of a segment that Quire wrote.
 type locator struct {
 	manifest digest
-	// seen is an offset of the cluster metadata at which the topic existed and was tiered.
-	seen metadata.Offset
+	// tieredAt is an offset of the cluster metadata at which the topic existed and was tiered.
+	tieredAt metadata.Offset
 }
 
 const locatorMagic = "quire\x01"
 
 func (l locator) encode() []byte {
-	return kbin.AppendInt64(kbin.AppendUint32(kbin.AppendUint32([]byte(locatorMagic), l.manifest.Bytes), l.manifest.CRC), int64(l.seen))
+	b := kbin.AppendUint32([]byte(locatorMagic), l.manifest.Bytes)
+	b = kbin.AppendUint32(b, l.manifest.CRC)
+	return kbin.AppendInt64(b, int64(l.tieredAt))
 }
 
-// locatorOf is false for a segment that a Kafka plug-in wrote.
+// locatorOf decodes a segment's locator. It returns false for a segment that a Kafka plug-in wrote.
 func locatorOf(s *remotelog.Segment) (locator, bool) {
-	rest, ours := bytes.CutPrefix(s.Locator, []byte(locatorMagic))
+	rest, byQuire := bytes.CutPrefix(s.Locator, []byte(locatorMagic))
 	r := kbin.Reader{Src: rest}
 	l := locator{digest{r.Uint32(), r.Uint32()}, metadata.Offset(r.Int64())}
-	return l, ours && r.Ok()
+	return l, byQuire && r.Ok()
 }
 
-// readChecked fills consecutive parts from an object. Each has its own checksum. keeps I5
+// readChecked fills parts with consecutive bytes of an object, and verifies each part against its checksum in crcs. keeps I5
 func readChecked(ctx context.Context, store objectstore.Store, key string, pos int64, crcs []uint32, parts ...[]byte) error {
 	if err := store.Read(ctx, key, pos, parts...); err != nil {
 		return err
@@ -81,6 +85,7 @@ func readChecked(ctx context.Context, store objectstore.Store, key string, pos i
 	return nil
 }
 
+// readSmall reads and verifies a whole manifest or producer snapshot.
 func readSmall(ctx context.Context, store objectstore.Store, key string, d digest) ([]byte, error) {
 	if d.Bytes > smallObjectMax {
 		return nil, fmt.Errorf("%s has %d bytes, more than the limit of %d", key, d.Bytes, smallObjectMax)
@@ -91,7 +96,8 @@ func readSmall(ctx context.Context, store objectstore.Store, key string, d diges
 
 func readManifest(ctx context.Context, store objectstore.Store, p namedPartition, s *remotelog.Segment) (*manifest, error) {
 	l, _ := locatorOf(s)
-	key, m := p.key(s, manifestSuffix), &manifest{}
+	key := p.key(s, manifestSuffix)
+	m := &manifest{}
 	text, err := readSmall(ctx, store, key, l.manifest)
 	if err != nil {
 		return nil, err
@@ -105,20 +111,26 @@ func readManifest(ctx context.Context, store objectstore.Store, p namedPartition
 	return m, nil
 }
 
-// describe checks a segment, and returns its manifest and its checksum.
-func describe(ctx context.Context, u *remotelog.Upload) (text []byte, crc uint32, err error) {
-	m, pos := manifest{Blocks: make([]uint32, (u.Bytes+blockBytes-1)/blockBytes), Epochs: u.History, Snapshot: digestOf(u.ProducerSnapshot)}, 0
+// buildManifest validates the batches of an upload. It returns the encoded manifest, and the CRC-32C of the whole segment.
+func buildManifest(ctx context.Context, u *remotelog.Upload) (text []byte, crc uint32, err error) {
+	m := manifest{Blocks: make([]uint32, (u.Bytes+blockBytes-1)/blockBytes), Epochs: u.History, Snapshot: digestOf(u.ProducerSnapshot)}
+	pos := 0
 	err = u.Scan(ctx, func(batch []byte) {
-		for crc = objectstore.Checksum(crc, batch); len(batch) > 0; {
-			n, sum := min(len(batch), blockBytes-pos%blockBytes), &m.Blocks[pos/blockBytes]
-			*sum, batch, pos = objectstore.Checksum(*sum, batch[:n]), batch[n:], pos+n
+		crc = objectstore.Checksum(crc, batch)
+		for len(batch) > 0 { // a batch can span several blocks
+			block := pos / blockBytes
+			n := min(len(batch), blockBytes-pos%blockBytes)
+			m.Blocks[block] = objectstore.Checksum(m.Blocks[block], batch[:n])
+			batch = batch[n:]
+			pos += n
 		}
 	})
 	if err != nil {
 		return nil, 0, err
 	}
 	m.Index = u.Index
-	if text, err = json.Marshal(m); max(len(text), len(u.ProducerSnapshot)) > smallObjectMax {
+	text, err = json.Marshal(m)
+	if max(len(text), len(u.ProducerSnapshot)) > smallObjectMax {
 		err = fmt.Errorf("the indexes or the producer snapshot of segment %d exceed %d bytes", u.Base, smallObjectMax)
 	}
 	return text, crc, err

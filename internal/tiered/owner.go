@@ -19,16 +19,16 @@ import (
 )
 
 // The owner object keeps a copy of a cluster from deleting the original's segments (I8). A copy may have the same cluster id, so
-// the object also has a token that was first written to partition 0 of MetadataTopic: a copy lacks the tokens that were made
-// after it. docs/decisions/0033-a-remote-store-has-one-owner.md has the reasons.
+// the object also has a token that was first written to partition 0 of MetadataTopic. A copy lacks the tokens that were written
+// after it was made. docs/decisions/0033-a-remote-store-has-one-owner.md has the reasons.
 
 const (
-	// AdoptKey is the broker setting that takes a store from the owner whose token it names.
+	// AdoptKey is the broker setting that takes over a store from another cluster. Its value is that owner's token.
 	AdoptKey = "remote.log.storage.adopt"
 
 	ownerBytes      = 1024 // the object is padded, since a read needs its size
 	challengeSuffix = ".challenge"
-	tokenPrefix     = "quire-owner:" // of a record's key; its value is null, which other readers of the topic skip
+	tokenPrefix     = "quire-owner:" // begins the key of a token's record; the value is null, so other readers skip the record
 	ownerPollMax    = 10 * time.Second
 )
 
@@ -43,10 +43,10 @@ type claim struct {
 	BrokerEpoch int64 `json:"brokerEpoch"`
 	PollMs      int64 `json:"pollMs"`
 
-	key string
+	key string // of the owner object
 }
 
-// held reports whether the broker that wrote the claim still runs in the cluster of img. In a copy it does not.
+// held reports whether the broker that wrote the claim still runs in the cluster of img. In a copy of the cluster it does not.
 func (c claim) held(img *metadata.Image) bool {
 	b := img.Broker(c.Broker)
 	return b != nil && !b.Fenced && b.Epoch == c.BrokerEpoch
@@ -57,7 +57,8 @@ type foreignError struct{ owner, token string }
 
 func (e foreignError) Error() string {
 	return fmt.Sprintf("the remote store belongs to %s, so this cluster uploads and deletes nothing there. Give this cluster its own "+
-		"remote.log.storage.url, with a copy of the objects. If the owner is gone for good, adopt the store with %s=%s", e.owner, AdoptKey, e.token)
+		"remote.log.storage.url, with a copy of the objects. If the owner is gone for good, adopt the store with %s=%s",
+		e.owner, AdoptKey, e.token)
 }
 
 func isForeign(err error) bool { return errors.As(err, new(foreignError)) }
@@ -73,18 +74,18 @@ type ownership struct {
 	broker      int32
 	poll        time.Duration
 	image       func() *metadata.Image
-	catalog     func(topicID kmeta.UUID) *catalog // of partition 0
+	catalog     func(topicID kmeta.UUID) *catalog // of partition 0 of MetadataTopic
 	adopt       func() string                     // the value of AdoptKey
-	hasSegments func() bool
+	hasSegments func() bool                       // whether any log of this broker has remote segments
 
 	reading singleflight.Group
 
-	// The rest belongs to keep.
+	// Only maintain uses the fields below.
 	challenged string // the token of the claim that this broker waits to replace
 	waitUntil  time.Time
 }
 
-// permit returns nil if this broker may upload, or delete what others may have uploaded. keeps I8
+// permit returns nil if this broker may upload to the store or, with deleting, delete objects that others may have uploaded. keeps I8
 func (o *ownership) permit(deleting bool) error {
 	c, err := o.current()
 	if err == nil && deleting && !c.held(o.image()) {
@@ -93,28 +94,39 @@ func (o *ownership) permit(deleting bool) error {
 	return err
 }
 
-// current returns this cluster's claim. It claims a store that has no owner, unless no topic was ever tiered.
+// current returns this cluster's claim on the store. Concurrent calls share one read.
 func (o *ownership) current() (claim, error) {
-	c, err, _ := o.reading.Do("", func() (any, error) {
-		topic := o.image().Topic(MetadataTopic)
-		c, err := o.find(topic)
-		if err != nil || c.Token == "" && topic == nil {
-			return c, err
-		}
-		if c.Token != "" {
-			if err = o.check(c, topic); !isForeign(err) || o.adopt() != c.Token {
-				return c, err
-			}
-		}
-		return o.renew(c.key)
-	})
+	c, err, _ := o.reading.Do("", func() (any, error) { return o.readOrClaim() })
 	return c.(claim), err
 }
 
-// find reads the owner object. Unrelated clusters that shared a prefix before stores had owners get one each.
+// readOrClaim reads and checks the store's claim. It claims a store that has no owner, unless no topic was ever tiered.
+// It also claims the store of another cluster if AdoptKey names that owner's token.
+func (o *ownership) readOrClaim() (claim, error) {
+	topic := o.image().Topic(MetadataTopic)
+	c, err := o.find(topic)
+	if err != nil {
+		return c, err
+	}
+	if c.Token == "" {
+		if topic == nil {
+			return c, nil
+		}
+		return o.renew(c.key)
+	}
+	err = o.check(c, topic)
+	if isForeign(err) && o.adopt() == c.Token {
+		return o.renew(c.key)
+	}
+	return c, err
+}
+
+// find reads the owner object that applies to this cluster. Unrelated clusters may have shared a prefix before stores had owners.
+// If such a cluster already has remote segments, it gets a separate owner object, named by the id of its MetadataTopic.
 func (o *ownership) find(topic *metadata.Topic) (claim, error) {
 	c, err := o.read(objectstore.OwnerKey, topic != nil)
-	if err != nil || c.Token == "" || topic == nil || c.TopicID == topic.ID.String() {
+	ofUnrelatedCluster := c.Token != "" && topic != nil && c.TopicID != topic.ID.String()
+	if err != nil || !ofUnrelatedCluster {
 		return c, err
 	}
 	own, err := o.read(objectstore.OwnerKey+"-"+topic.ID.String(), true)
@@ -124,13 +136,16 @@ func (o *ownership) find(topic *metadata.Topic) (claim, error) {
 	return c, nil
 }
 
-// read returns a claim without a token if the object does not exist. Unless sure is set, a denied read counts as that.
-func (o *ownership) read(key string, sure bool) (claim, error) {
-	c, text := claim{key: key}, make([]byte, ownerBytes)
+// read reads an owner object or a challenge. It returns a claim without a token if the object does not exist.
+// S3 may answer a read of a missing object with Access Denied. With probeIfDenied, read believes that the object is missing
+// only after a probe has shown that the store is accessible.
+func (o *ownership) read(key string, probeIfDenied bool) (claim, error) {
+	c := claim{key: key}
+	text := make([]byte, ownerBytes)
 	err := o.store.Read(o.ctx, key, 0, text)
-	if errors.Is(err, objectstore.ErrDeniedOrMissing) && sure {
+	if errors.Is(err, objectstore.ErrDeniedOrMissing) && probeIfDenied {
 		if err := objectstore.Probe(o.ctx, o.store, fmt.Sprint("owner-", o.broker)); err != nil {
-			return c, errors.New(err.Error()) // not damaged: no segment is lost
+			return c, errors.New(err.Error()) // drops a DamagedError, which would mean that a segment is lost
 		}
 		err = o.store.Read(o.ctx, key, 0, text)
 	}
@@ -151,19 +166,19 @@ func (o *ownership) check(c claim, topic *metadata.Topic) error {
 	case topic == nil || c.TopicID != topic.ID.String():
 		return foreignError{"a cluster with the same id and another " + MetadataTopic, c.Token}
 	}
-	remoteMetadata := o.catalog(topic.ID)
-	if !remoteMetadata.hasToken(c.Token, c.Offset) {
-		if err := remoteMetadata.refresh(o.ctx); err != nil {
+	tokens := o.catalog(topic.ID)
+	if !tokens.hasToken(c.Token, c.Offset) {
+		if err := tokens.refresh(o.ctx); err != nil {
 			return err
 		}
 	}
-	if !remoteMetadata.hasToken(c.Token, c.Offset) && !o.tokenWasLost(c) {
+	if !tokens.hasToken(c.Token, c.Offset) && !o.tokenWasLost(c) {
 		return foreignError{"a cluster with the same id, of which this one is a copy or an older backup", c.Token}
 	}
 	return nil
 }
 
-// tokenWasLost reports whether damage has taken the record of a claim's token. That is no sign of a copy.
+// tokenWasLost reports whether the record of a claim's token was lost by damage to the log. Then its absence does not indicate a copy.
 func (o *ownership) tokenWasLost(c claim) bool {
 	return slices.ContainsFunc(o.image().Losses(), func(l metadata.StoredLoss) bool {
 		damage := l.Cause == metadata.LossGap || l.Cause == metadata.LossCorruption
@@ -171,14 +186,18 @@ func (o *ownership) tokenWasLost(c claim) bool {
 	})
 }
 
-// renew makes this broker the holder, with a new token. All copies of the cluster that exist by now are refused from then on.
+// renew writes a claim with a new token and this broker as its holder. The store then refuses all existing copies of the cluster.
 func (o *ownership) renew(key string) (claim, error) {
 	img := o.image()
-	topic, self := img.Topic(MetadataTopic), img.Broker(o.broker)
+	topic := img.Topic(MetadataTopic)
+	self := img.Broker(o.broker)
 	if topic == nil || self == nil {
 		return claim{}, nil // the first upload claims the store
 	}
-	c := claim{o.clusterID, topic.ID.String(), kmeta.RandomUUID().String(), 0, o.broker, self.Epoch, o.poll.Milliseconds(), key}
+	c := claim{
+		ClusterID: o.clusterID, TopicID: topic.ID.String(), Token: kmeta.RandomUUID().String(),
+		Broker: o.broker, BrokerEpoch: self.Epoch, PollMs: o.poll.Milliseconds(), key: key,
+	}
 	var err error
 	if c.Offset, err = o.catalog(topic.ID).append(o.ctx, record.Record{Key: []byte(tokenPrefix + c.Token)}); err != nil {
 		return claim{}, err
@@ -194,13 +213,16 @@ func (o *ownership) write(key string, c claim) error {
 	return objectstore.PutBytes(o.ctx, o.store, key, append(text, bytes.Repeat([]byte{' '}, ownerBytes-len(text))...))
 }
 
-// keep runs once in each poll interval. A holder that has stopped in this cluster may still run in the cluster that this one was
-// copied from. So a broker first writes a challenge, which a running holder answers by renewing, and takes over only if none does.
-func (o *ownership) keep() error {
+// maintain runs once in each poll interval, and takes over the claim if its holder has stopped. A holder that has stopped in this
+// cluster may still run in the cluster that this one was copied from. So a broker first writes a challenge. A running holder answers
+// it by renewing the claim, and the broker takes over only if none does.
+func (o *ownership) maintain() error {
 	c, err := o.current()
-	switch held := c.held(o.image()); {
-	case err != nil || c.Token == "":
+	if err != nil || c.Token == "" {
 		return err
+	}
+	held := c.held(o.image())
+	switch {
 	case held && c.Broker == o.broker:
 		challenge, err := o.read(c.key+challengeSuffix, false)
 		if err == nil && challenge.Token == c.Token {
@@ -215,7 +237,8 @@ func (o *ownership) keep() error {
 		}
 		// A holder's poll can be late by one interval.
 		wait := 3*min(time.Duration(c.PollMs)*time.Millisecond, ownerPollMax) + time.Second
-		o.challenged, o.waitUntil = c.Token, time.Now().Add(wait)
+		o.challenged = c.Token
+		o.waitUntil = time.Now().Add(wait)
 	case time.Now().After(o.waitUntil):
 		_, err = o.renew(c.key)
 	}

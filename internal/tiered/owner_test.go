@@ -46,7 +46,7 @@ func TestOwnership(t *testing.T) {
 	run := func(t *testing.T, clusters ...*cluster) {
 		for range 8 {
 			for _, c := range clusters {
-				if err := c.keep(); !isForeign(err) {
+				if err := c.maintain(); !isForeign(err) {
 					must(t, err)
 				}
 			}

@@ -115,7 +115,7 @@ func TestFinishedReplayHoldsNoBlock(t *testing.T) {
 		b.twin.SetConfig(cfg)
 		b.fill(1, 80, 4000)
 		must(t, b.work())
-		held := func() int { return len(b.blocks.hold(func(blockKey) bool { return false }, 0)) }
+		held := func() int { return len(b.blocks.pin(func(blockKey) bool { return false }, 0)) }
 		most := 0
 		for offset := storage.Offset(0); offset < b.log.LocalStartOffset(); most = max(most, held()) {
 			d, err := b.log.Read(offset, storage.ReadOptions{Limit: b.log.EndOffset(), MaxBytes: 20_000, MinOneBatch: true})

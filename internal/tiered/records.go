@@ -30,16 +30,17 @@ const (
 	updateRecord  = 1 // RemoteLogSegmentMetadataUpdateRecord
 )
 
-// onlyIfUnfinished is the custom metadata of a deleteStarted update that gives up an upload. It has no effect if the
+// onlyIfUnfinished is the custom metadata of a deleteStarted update that abandons an upload. The update has no effect if the
 // upload's own copyFinished record gets into the log first. keeps I4
 const onlyIfUnfinished = "quire-abandon"
 
+// A namedPartition identifies a partition by both the name and the id of its topic, as the records of __remote_log_metadata do.
 type namedPartition struct {
 	storage.TopicPartition
 	topicID kmeta.UUID
 }
 
-// An event is a record of either type. An update has only the segment's ID, and custom metadata in Locator.
+// An event is a segment record or an update record. In an update, segment has only its ID, and the custom metadata in Locator.
 type event struct {
 	kind      uint32
 	partition namedPartition
@@ -50,27 +51,40 @@ type event struct {
 func (e *event) encode(broker int32, now time.Time) []byte {
 	const frameVersion, version, noTags = 1, 0, 0
 	s := &e.segment
-	b := kbin.AppendCompactString([]byte{frameVersion, byte(e.kind), version}, e.partition.Topic)
-	b = append(kbin.AppendInt32(kbin.AppendUuid(b, e.partition.topicID), e.partition.Partition), noTags)
-	b = append(kbin.AppendUuid(b, s.ID), noTags)
+	b := []byte{frameVersion, byte(e.kind), version}
+	b = kbin.AppendCompactString(b, e.partition.Topic)
+	b = kbin.AppendUuid(b, e.partition.topicID)
+	b = kbin.AppendInt32(b, e.partition.Partition)
+	b = append(b, noTags)
+	b = kbin.AppendUuid(b, s.ID)
+	b = append(b, noTags)
 	if e.kind == updateRecord {
-		b = kbin.AppendInt64(kbin.AppendInt32(b, broker), now.UnixMilli())
+		b = kbin.AppendInt32(b, broker)
+		b = kbin.AppendInt64(b, now.UnixMilli())
 	} else {
-		b = kbin.AppendInt32(kbin.AppendInt64(kbin.AppendInt64(b, int64(s.Base)), int64(s.End-1)), broker)
-		b = kbin.AppendCompactArrayLen(kbin.AppendInt64(kbin.AppendInt64(b, s.MaxTimestamp), now.UnixMilli()), len(s.Epochs))
+		b = kbin.AppendInt64(b, int64(s.Base))
+		b = kbin.AppendInt64(b, int64(s.End-1))
+		b = kbin.AppendInt32(b, broker)
+		b = kbin.AppendInt64(b, s.MaxTimestamp)
+		b = kbin.AppendInt64(b, now.UnixMilli())
+		b = kbin.AppendCompactArrayLen(b, len(s.Epochs))
 		for _, epoch := range s.Epochs {
-			b = append(kbin.AppendInt64(kbin.AppendInt32(b, int32(epoch.Epoch)), int64(epoch.StartOffset)), noTags)
+			b = kbin.AppendInt32(b, int32(epoch.Epoch))
+			b = kbin.AppendInt64(b, int64(epoch.StartOffset))
+			b = append(b, noTags)
 		}
 		b = kbin.AppendInt32(b, int32(s.Bytes))
 	}
-	return append(kbin.AppendCompactNullableBytes(b, s.Locator), byte(e.state), noTags)
+	b = kbin.AppendCompactNullableBytes(b, s.Locator)
+	return append(b, byte(e.state), noTags)
 }
 
 var errNewerRecord = errors.New("this broker needs an upgrade to read the record's version")
 
-// decodeEvent reads a record's value. Of other record types it returns only the kind.
+// decodeEvent decodes a record's value. For Kafka's other record types, it sets only the event's kind.
 func decodeEvent(value []byte) (e event, _ error) {
-	r, s := &kbin.Reader{Src: value}, &e.segment
+	r := &kbin.Reader{Src: value}
+	s := &e.segment
 	skipTags := func() {
 		for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
 			r.Uvarint()
@@ -87,28 +101,36 @@ func decodeEvent(value []byte) (e event, _ error) {
 	case version != 0:
 		return e, fmt.Errorf("%w: %d", errNewerRecord, version)
 	}
-	e.partition.Topic, e.partition.topicID, e.partition.Partition = r.CompactString(), r.Uuid(), r.Int32()
+	e.partition.Topic = r.CompactString()
+	e.partition.topicID = r.Uuid()
+	e.partition.Partition = r.Int32()
 	skipTags()
 	s.ID = r.Uuid()
 	skipTags()
 	if e.kind == updateRecord {
 		r.Span(4 + 8) // broker, event time
 	} else {
-		s.Base, s.End, _, s.MaxTimestamp, _ = storage.Offset(r.Int64()), storage.Offset(r.Int64())+1, r.Int32(), r.Int64(), r.Int64()
+		s.Base = storage.Offset(r.Int64())
+		s.End = storage.Offset(r.Int64()) + 1
+		r.Int32() // broker
+		s.MaxTimestamp = r.Int64()
+		r.Int64() // event time
 		for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 			s.Epochs = append(s.Epochs, storage.EpochEntry{Epoch: storage.Epoch(r.Int32()), StartOffset: storage.Offset(r.Int64())})
 			skipTags()
 		}
 		s.Bytes = int64(r.Int32())
 	}
-	s.Locator, e.state = bytes.Clone(r.CompactNullableBytes()), r.Int8()
-	if strings.ContainsAny(e.partition.Topic, `/\`) || s.Bytes < 0 || s.End < s.Base || e.state < copyStarted || e.state > deleteFinished {
+	s.Locator = bytes.Clone(r.CompactNullableBytes())
+	e.state = r.Int8()
+	validState := e.state >= copyStarted && e.state <= deleteFinished
+	if strings.ContainsAny(e.partition.Topic, `/\`) || s.Bytes < 0 || s.End < s.Base || !validState {
 		return e, errors.New("invalid topic name, size, offsets or state")
 	}
 	return e, r.Complete()
 }
 
-// metadataPartition is Kafka's RemoteLogMetadataTopicPartitioner.
+// metadataPartition returns the partition of __remote_log_metadata that has p's records, as Kafka's RemoteLogMetadataTopicPartitioner.
 func (p namedPartition) metadataPartition(count int) int32 {
 	hash := uint32(1)
 	for _, half := range [][]byte{p.topicID[8:], p.topicID[:8]} {

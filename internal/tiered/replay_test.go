@@ -144,7 +144,7 @@ func TestReadAheadEvictsNoHeldEntry(t *testing.T) {
 		for key := range heldMax {
 			use(key)
 		}
-		held := c.hold(func(int) bool { return true }, heldMax)
+		held := c.pin(func(int) bool { return true }, heldMax)
 		for key := heldMax; key < capacity; key++ {
 			go use(key)
 		}

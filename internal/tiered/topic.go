@@ -22,7 +22,7 @@ const MetadataTopic = metadata.RemoteLogMetadataTopic
 
 const metadataReadBytes = 1 << 20
 
-// TopicSpec is how MetadataTopic is created.
+// TopicSpec returns the partitions, replication factor and configs with which MetadataTopic is created.
 func TopicSpec(settings config.Layers) kmsg.CreateTopicsRequestTopic {
 	replicas := settings.Of("rlmm.config.remote.log.metadata.topic.replication.factor")
 	if replicas.Null {
@@ -34,17 +34,19 @@ func TopicSpec(settings config.Layers) kmsg.CreateTopicsRequestTopic {
 		ReplicationFactor: int16(replicas.Int64()),
 	}
 	for name, value := range map[string]string{
-		"cleanup.policy": "", // which also keeps retention.disk.percent away
-		"retention.ms":   "-1", "retention.bytes": "-1", "unclean.leader.election.enable": "false",
-		"min.insync.replicas": settings.Of("rlmm.config.remote.log.metadata.topic.min.isr").Text,
-		"flush.messages":      "1", // local segments are deleted on the strength of these records
+		"cleanup.policy":                 "", // this also exempts the topic from retention.disk.percent
+		"retention.ms":                   "-1",
+		"retention.bytes":                "-1",
+		"unclean.leader.election.enable": "false",
+		"min.insync.replicas":            settings.Of("rlmm.config.remote.log.metadata.topic.min.isr").Text,
+		"flush.messages":                 "1", // the records must be durable, because local segments are deleted after them
 	} {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
 	}
 	return t
 }
 
-// A metadataPartition reaches the leader of a partition of MetadataTopic, directly if that is this broker.
+// A metadataPartition implements remoteMetadata. It sends requests to the partition's leader, or uses the log if this broker leads it.
 type metadataPartition struct {
 	o         *Options
 	topicID   kmeta.UUID
@@ -52,26 +54,26 @@ type metadataPartition struct {
 }
 
 // local returns the partition if this broker leads it.
-func (j metadataPartition) local() *replica.Partition {
-	if p := j.o.Replicas.PartitionByID(j.topicID, j.partition); p != nil && p.CheckLeader(-1) == nil {
+func (mp metadataPartition) local() *replica.Partition {
+	if p := mp.o.Replicas.PartitionByID(mp.topicID, mp.partition); p != nil && p.CheckLeader(-1) == nil {
 		return p
 	}
 	return nil
 }
 
 // Request sends a request to the leader.
-func (j metadataPartition) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	t := j.o.Image.Load().TopicByID(j.topicID)
-	if t == nil || t.Partitions[j.partition].Leader < 0 {
+func (mp metadataPartition) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	t := mp.o.Image.Load().TopicByID(mp.topicID)
+	if t == nil || t.Partitions[mp.partition].Leader < 0 {
 		return nil, kerr.LeaderNotAvailable
 	}
-	return j.o.Brokers.Request(ctx, t.Partitions[j.partition].Leader, req)
+	return mp.o.Brokers.Request(ctx, t.Partitions[mp.partition].Leader, req)
 }
 
 var errNoPartition = errors.New("the response has no partition")
 
-func (j metadataPartition) append(ctx context.Context, b record.Batch) (storage.Offset, error) {
-	if p := j.local(); p != nil {
+func (mp metadataPartition) append(ctx context.Context, b record.Batch) (storage.Offset, error) {
+	if p := mp.local(); p != nil {
 		_, epoch := p.Leader()
 		a, err := p.AppendInEpoch(epoch, b, -1, storage.AppendOptions{Origin: storage.FromCoordinator})
 		if err != nil {
@@ -79,9 +81,13 @@ func (j metadataPartition) append(ctx context.Context, b record.Batch) (storage.
 		}
 		return a.LastOffset + 1, p.AwaitCommit(ctx, epoch, a.LastOffset+1)
 	}
-	resp, err := (&kmsg.ProduceRequest{Acks: -1, TimeoutMillis: int32(metadataTimeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{
-		Topic: MetadataTopic, TopicID: j.topicID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: j.partition, Records: b}},
-	}}}).RequestWith(ctx, j)
+	partitions := []kmsg.ProduceRequestTopicPartition{{Partition: mp.partition, Records: b}}
+	req := &kmsg.ProduceRequest{
+		Acks:          -1,
+		TimeoutMillis: int32(metadataTimeout.Milliseconds()),
+		Topics:        []kmsg.ProduceRequestTopic{{Topic: MetadataTopic, TopicID: mp.topicID, Partitions: partitions}},
+	}
+	resp, err := req.RequestWith(ctx, mp)
 	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
 		return 0, cmp.Or(err, errNoPartition)
 	}
@@ -89,16 +95,20 @@ func (j metadataPartition) append(ctx context.Context, b record.Batch) (storage.
 	return storage.Offset(p.BaseOffset) + storage.Offset(b.Count()), kerr.ErrorForCode(p.ErrorCode)
 }
 
-func (j metadataPartition) read(ctx context.Context, from storage.Offset) ([]byte, storage.Offset, error) {
-	if p := j.local(); p != nil {
+func (mp metadataPartition) read(ctx context.Context, from storage.Offset) ([]byte, storage.Offset, error) {
+	if p := mp.local(); p != nil {
 		end := p.HighWatermark()
 		batches, err := readLog(p.Log(), from, end)
 		return batches, end, err
 	}
-	req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = j.partition, int64(from), metadataReadBytes
-	req.ReplicaID, req.Topics = -1, []kmsg.FetchRequestTopic{{Topic: MetadataTopic, TopicID: j.topicID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
-	resp, err := req.RequestWith(ctx, j)
+	part := kmsg.NewFetchRequestTopicPartition()
+	part.Partition = mp.partition
+	part.FetchOffset = int64(from)
+	part.PartitionMaxBytes = metadataReadBytes
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID = -1
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: MetadataTopic, TopicID: mp.topicID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+	resp, err := req.RequestWith(ctx, mp)
 	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
 		return nil, 0, cmp.Or(err, errNoPartition)
 	}
@@ -106,11 +116,11 @@ func (j metadataPartition) read(ctx context.Context, from storage.Offset) ([]byt
 	return p.RecordBatches, storage.Offset(p.HighWatermark), kerr.ErrorForCode(p.ErrorCode)
 }
 
-func (j metadataPartition) start(ctx context.Context) (storage.Offset, error) {
+func (mp metadataPartition) start(ctx context.Context) (storage.Offset, error) {
 	const earliest = -2
-	resp, err := (&kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
-		Topic: MetadataTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: j.partition, CurrentLeaderEpoch: -1, Timestamp: earliest}},
-	}}}).RequestWith(ctx, j)
+	partitions := []kmsg.ListOffsetsRequestTopicPartition{{Partition: mp.partition, CurrentLeaderEpoch: -1, Timestamp: earliest}}
+	req := &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: MetadataTopic, Partitions: partitions}}}
+	resp, err := req.RequestWith(ctx, mp)
 	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
 		return 0, cmp.Or(err, errNoPartition)
 	}

@@ -135,7 +135,7 @@ func (b *broker) setTiered(value string, before ...kmeta.Record) {
 	change := &kmeta.ConfigRecord{ResourceType: metadata.TopicResource, ResourceName: "t", Name: metadata.TieredKey, Value: &value}
 	img, _, err := metadata.NewReplayer(b.image).Replay(append(before, change), b.image.Offset()+10, 0)
 	must(b, err)
-	b.image, b.seen = img, img.Offset()
+	b.image, b.tieredAt = img, img.Offset()
 }
 
 func (b *broker) start(w *world) {
@@ -156,9 +156,8 @@ func (b *broker) start(w *world) {
 }
 
 func (b *broker) inform() error {
-	err := remotelog.Of(b.log).SetSegments(b.catalog.finished(b.namedPartition, reader{b.tier, b.namedPartition}, func() *metadata.Image {
-		return b.image
-	}))
+	image := func() *metadata.Image { return b.image }
+	err := remotelog.Of(b.log).SetSegments(b.catalog.finishedSegments(b.namedPartition, reader{b.tier, b.namedPartition}, image))
 	return errors.Join(err, b.confirmCopies(b.catalog, b.namedPartition, b.log))
 }
 
@@ -209,7 +208,7 @@ func (b *broker) fill(seed uint64, batches, size int) {
 func (b *broker) work() (err error) {
 	for idle := 0; idle < 2 && err == nil; idle++ {
 		var uploaded bool
-		if uploaded, err = b.lead(b.catalog, b.leadership); uploaded {
+		if uploaded, err = b.deleteAndUpload(b.catalog, b.leadership); uploaded {
 			idle = -1
 		}
 		must(b, b.catalog.refresh(b.ctx), b.inform(), storagetest.ErrOf(b.log.DeleteOldSegments(b.log.EndOffset())))

@@ -16,15 +16,15 @@ import (
 	ini "gopkg.in/ini.v1"
 )
 
-// A credentialChain tries its sources in order. Unlike the SDK's chain it stops at a source that is configured and fails, so a
-// broker never acts under another identity than the one it was given. The SDK's lock guards all but unsigned. keeps I5
+// A credentialChain tries its sources in order. Unlike the SDK's chain, it stops at a source that is configured and fails. So a broker
+// never acts under another identity than the configured one. The SDK's lock guards all fields but unsigned. keeps I5
 type credentialChain struct {
 	sources  []*credentialSource
 	current  *credentialSource
 	unsigned atomic.Pointer[string] // why the last lookup found no credentials, or nil
 }
 
-// An unconfiguredError lets the chain go on to the next source.
+// An unconfiguredError means that a source is not configured, so the chain continues with the next one.
 type unconfiguredError struct{ error }
 
 func newCredentialChain(transport http.RoundTripper) *credentialChain {
@@ -33,7 +33,11 @@ func newCredentialChain(transport http.RoundTripper) *credentialChain {
 		{Provider: &profile{}, name: "the shared credentials file"},
 	}}
 	role := &credentials.IAM{Client: &http.Client{Transport: transport, Timeout: stallTimeout / 4}}
-	if cmp.Or(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"), os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")) != "" {
+	roleVariable := cmp.Or(
+		os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"),
+		os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"),
+		os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI"))
+	if roleVariable != "" {
 		c.sources = append(c.sources, &credentialSource{Provider: role, name: "the web identity or container role"})
 	} else if !strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true") {
 		role.Endpoint = os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT")
@@ -77,8 +81,8 @@ func (c *credentialChain) RetrieveWithCredContext(cc *credentials.CredContext) (
 type credentialSource struct {
 	credentials.Provider
 	name     string
-	optional bool                  // any failure may mean that there is no such source
-	late     chan credentialLookup // of a lookup that timed out, which still owns Provider
+	optional bool                  // a failure counts as "not configured", since the source may simply not exist
+	late     chan credentialLookup // gets the result of a lookup that timed out; until then, that lookup owns Provider
 }
 
 type credentialLookup struct {
@@ -86,7 +90,8 @@ type credentialLookup struct {
 	err   error
 }
 
-// lookupTimeout bounds one source. The SDK runs a credential_process without a deadline, under a lock that every call needs. keeps I2
+// lookupTimeout bounds the lookup in one source. The SDK runs a credential_process without a deadline,
+// under a lock that every call needs. keeps I2
 const lookupTimeout = stallTimeout * 3 / 4
 
 func (s *credentialSource) lookUp(c *credentials.CredContext) (credentials.Value, error) {
@@ -103,51 +108,62 @@ func (s *credentialSource) lookUp(c *credentials.CredContext) (credentials.Value
 			s.late = done
 		}
 	} else if len(s.late) > 0 {
-		r, s.late = <-s.late, nil
+		r = <-s.late
+		s.late = nil
 	}
 	return r.value, r.err
 }
 
-// environment ignores the white space around a variable, such as the line end of the file that it was read from.
+// environment is the SDK's source for environment variables, but it trims white space, such as a newline from a secret's file.
 type environment struct{ credentials.EnvAWS }
 
 func (e *environment) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
 	v, err := e.EnvAWS.RetrieveWithCredContext(c)
-	v.AccessKeyID, v.SecretAccessKey, v.SessionToken = strings.TrimSpace(v.AccessKeyID), strings.TrimSpace(v.SecretAccessKey), strings.TrimSpace(v.SessionToken)
+	v.AccessKeyID = strings.TrimSpace(v.AccessKeyID)
+	v.SecretAccessKey = strings.TrimSpace(v.SecretAccessKey)
+	v.SessionToken = strings.TrimSpace(v.SessionToken)
 	return v, err
 }
 
-// profile checks the shared files before the SDK reads them. The SDK ignores role_arn, and its errors quote lines of the files. keeps I4
+// profile is the SDK's source for the shared credentials and config files, but it checks the files first.
+// The SDK would ignore role_arn, and its errors quote lines of the files, which may hold secrets. keeps I4
 type profile struct{ credentials.FileAWSCredentials }
 
 func (p *profile) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
 	named := strings.TrimSpace(os.Getenv("AWS_PROFILE"))
 	p.Profile = cmp.Or(named, "default")
-	found, problems := false, ""
-	for _, file := range [][2]string{{"AWS_SHARED_CREDENTIALS_FILE", "credentials"}, {"AWS_CONFIG_FILE", "config"}} {
-		name := os.Getenv(file[0])
-		if name == "" {
+	found := false
+	problems := ""
+	files := []struct{ variable, base string }{{"AWS_SHARED_CREDENTIALS_FILE", "credentials"}, {"AWS_CONFIG_FILE", "config"}}
+	for _, file := range files {
+		name := os.Getenv(file.variable)
+		isDefault := name == ""
+		if isDefault {
 			home, err := os.UserHomeDir()
 			if err != nil {
 				continue
 			}
-			name = filepath.Join(home, ".aws", file[1])
+			name = filepath.Join(home, ".aws", file.base)
 		}
 		parsed, err := ini.Load(name)
-		if _, unread := errors.AsType[*fs.PathError](err); unread && (errors.Is(err, fs.ErrNotExist) || os.Getenv(file[0]) == "") {
+		_, unreadable := errors.AsType[*fs.PathError](err)
+		switch {
+		case unreadable && (isDefault || errors.Is(err, fs.ErrNotExist)):
 			problems += "; " + err.Error()
 			continue
-		} else if unread {
+		case unreadable:
 			return credentials.Value{}, err
-		} else if err != nil {
+		case err != nil:
 			return credentials.Value{}, fmt.Errorf("%s has a line that is neither [PROFILE] nor KEY = VALUE", name)
 		}
 		for _, section := range parsed.Sections() {
 			if strings.TrimSpace(strings.TrimPrefix(section.Name(), "profile ")) != p.Profile {
 				continue
 			}
-			if found = true; section.HasKey("role_arn") {
-				return credentials.Value{}, fmt.Errorf("the profile %q in %s has role_arn, which is not supported: use credential_process", p.Profile, name)
+			found = true
+			if section.HasKey("role_arn") {
+				return credentials.Value{}, fmt.Errorf(
+					"the profile %q in %s has role_arn, which is not supported: use credential_process", p.Profile, name)
 			}
 		}
 	}

@@ -22,16 +22,18 @@ const chunkBytes = 256 << 10
 
 var chunks = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
 
+// A directory is a Store that keeps each object in a file.
 type directory struct {
 	files vfs.FS
 	root  string
-	calls chan struct{}
+	calls chan struct{} // a semaphore of directoryCallsMax
 }
 
-// run abandons a call that outlives its context, since file I/O cannot be interrupted.
+// run runs call on its own goroutine, with the file name of key. File I/O cannot be interrupted, so when the context ends,
+// run returns and abandons the call.
 func (d *directory) run(ctx context.Context, verb, key string, call func(ctx context.Context, name string, progress func()) error) error {
 	name := path.Join(d.root, key)
-	return watched(ctx, verb, name, func(ctx context.Context, progress func()) error {
+	return withStallTimeout(ctx, verb, name, func(ctx context.Context, progress func()) error {
 		select {
 		case d.calls <- struct{}{}:
 		case <-ctx.Done():
@@ -55,7 +57,7 @@ func (d *directory) run(ctx context.Context, verb, key string, call func(ctx con
 	})
 }
 
-// checkRoot keeps a disk that is not mounted from looking like an empty store.
+// checkRoot fails if the store's directory does not exist. Otherwise a disk that is not mounted would look like an empty store.
 func (d *directory) checkRoot() error {
 	_, err := d.files.Stat(d.root)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -73,7 +75,7 @@ func (d *directory) Put(ctx context.Context, key string, content *io.SectionRead
 		if err != nil {
 			return err
 		}
-		// The owner object is overwritten at the same size, and must not look missing meanwhile.
+		// The file is not opened with O_TRUNC: the owner object is overwritten at the same size, and must not look missing meanwhile.
 		info, err := d.files.Stat(name)
 		if err == nil && info.Size() > content.Size() {
 			err = f.Truncate(content.Size())
@@ -81,12 +83,14 @@ func (d *directory) Put(ctx context.Context, key string, content *io.SectionRead
 		chunk := chunks.Get().(*[chunkBytes]byte)
 		defer chunks.Put(chunk)
 		const syncBytes = 64 << 20 // so that no single fsync looks like a stall
+		in := progressReaderAt{content, ctx, progress}
 		for pos := int64(0); pos < content.Size() && err == nil; pos += syncBytes {
-			if _, err = io.CopyBuffer(io.NewOffsetWriter(f, pos), io.NewSectionReader(source{content, ctx, progress}, pos, syncBytes), chunk[:]); err == nil {
+			if _, err = io.CopyBuffer(io.NewOffsetWriter(f, pos), io.NewSectionReader(in, pos, syncBytes), chunk[:]); err == nil {
 				err = f.Sync()
 			}
 		}
-		for err = errors.Join(err, f.Close()); err == nil && name != path.Dir(d.root); {
+		err = errors.Join(err, f.Close())
+		for err == nil && name != path.Dir(d.root) { // any directory up to the root may be new
 			name = path.Dir(name)
 			err = d.files.SyncDir(name)
 		}
@@ -99,7 +103,7 @@ func (d *directory) Put(ctx context.Context, key string, content *io.SectionRead
 }
 
 func (d *directory) Read(ctx context.Context, key string, pos int64, parts ...[]byte) error {
-	var mu sync.Mutex // never held during I/O
+	var mu sync.Mutex // guards abandoned and the content of parts; never held during I/O
 	abandoned := false
 	defer func() {
 		mu.Lock()
@@ -111,17 +115,20 @@ func (d *directory) Read(ctx context.Context, key string, pos int64, parts ...[]
 		f, err := d.files.OpenFile(name, os.O_RDONLY, 0)
 		if errors.Is(err, fs.ErrNotExist) {
 			return DamagedError{err}
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, f.Close()) }()
-		own := chunks.Get().(*[chunkBytes]byte) // an abandoned call must not write to parts
+		own := chunks.Get().(*[chunkBytes]byte) // the file is not read into parts directly, since an abandoned call must not write there
 		defer chunks.Put(own)
+		in := progressReaderAt{f, ctx, progress}
 		for _, part := range parts {
 			for chunk := range slices.Chunk(part, chunkBytes) {
-				if n, err := (source{f, ctx, progress}).ReadAt(own[:len(chunk)], pos); n < len(chunk) && errors.Is(err, io.EOF) {
-					return errShort
-				} else if n < len(chunk) {
+				if n, err := in.ReadAt(own[:len(chunk)], pos); n < len(chunk) {
+					if errors.Is(err, io.EOF) {
+						return errShort
+					}
 					return err
 				}
 				mu.Lock()
@@ -142,7 +149,7 @@ func (d *directory) Delete(ctx context.Context, key string) error {
 			return err
 		}
 		dir := path.Dir(name)
-		if dir != d.root && d.files.Remove(dir) == nil { // fails unless it is empty
+		if dir != d.root && d.files.Remove(dir) == nil { // Remove fails unless the directory is empty
 			dir = path.Dir(dir)
 		}
 		if err := d.files.SyncDir(dir); !errors.Is(err, fs.ErrNotExist) {

@@ -18,7 +18,7 @@ type Object struct {
 	Modified time.Time
 }
 
-// A Lister is a Store that can list its objects. The stores that Open returns are.
+// A Lister is a Store that can list its objects. Every store that Open returns is a Lister.
 type Lister interface {
 	Store
 	// List returns the objects whose keys begin with dir and a slash, in no order.
@@ -41,12 +41,13 @@ func (d *directory) List(ctx context.Context, dir string) ([]Object, error) {
 				err = statErr
 			}
 		}
-		if errors.Is(err, fs.ErrNotExist) { // a directory goes with its last object
+		if errors.Is(err, fs.ErrNotExist) { // Delete removes a directory together with its last object
 			return nil
 		}
 		return err
 	}
-	if err := d.run(ctx, "listing", dir, func(_ context.Context, _ string, progress func()) error { return walk(dir, progress) }); err != nil {
+	err := d.run(ctx, "listing", dir, func(_ context.Context, _ string, progress func()) error { return walk(dir, progress) })
+	if err != nil {
 		return nil, err
 	}
 	return all, nil
@@ -59,7 +60,8 @@ func (b *bucket) List(ctx context.Context, dir string) (all []Object, err error)
 			if o.Err != nil {
 				return o.Err
 			}
-			if progress(); !strings.HasSuffix(o.Key, "/") {
+			progress()
+			if !strings.HasSuffix(o.Key, "/") {
 				all = append(all, Object{dir + "/" + strings.TrimPrefix(o.Key, prefix), o.Size, o.LastModified})
 			}
 		}

@@ -17,7 +17,7 @@ import (
 const (
 	// retryFor is how long a call of a Retrying store is repeated.
 	retryFor = time.Minute
-	// connectFor replaces it until the server has answered once, since the endpoint may be mistyped.
+	// connectFor applies instead of retryFor until the server has answered once, since the endpoint may be mistyped.
 	connectFor = 5 * time.Second
 	backoffMax = 4 * time.Second
 )
@@ -31,8 +31,8 @@ type retrying struct {
 	answered atomic.Bool
 }
 
-// mayPass reports whether a call that failed can succeed later, and whether the server has answered it.
-func mayPass(err error) (passes, answered bool) {
+// classify reports whether a retry of a failed call may succeed, and whether the server has answered the call.
+func classify(err error) (transient, answered bool) {
 	if refusal, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		status := refusal.StatusCode
 		busy := status == http.StatusTooManyRequests || status == http.StatusRequestTimeout || refusal.Code == "RequestTimeout"
@@ -49,11 +49,11 @@ func (s *retrying) retry(ctx context.Context, call func() error) error {
 	var since time.Time
 	for backoff := 100 * time.Millisecond; ; backoff = min(2*backoff, backoffMax) {
 		err := call()
-		passes, answered := mayPass(err)
+		transient, answered := classify(err)
 		if err == nil || answered {
 			s.answered.Store(true)
 		}
-		if !passes || ctx.Err() != nil {
+		if !transient || ctx.Err() != nil {
 			return err
 		}
 		if since.IsZero() {

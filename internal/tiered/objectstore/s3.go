@@ -30,6 +30,7 @@ import (
 // attempts is how often the SDK tries a request. Callers retry later.
 const attempts = 3
 
+// A bucket is a Store in S3 or a compatible server.
 type bucket struct {
 	client       *minio.Core
 	transport    *http.Transport
@@ -39,33 +40,28 @@ type bucket struct {
 	checksCRC    atomic.Bool // the server confirmed the CRC-32C of the last object
 }
 
-// openBucket takes s3://BUCKET/PREFIX?endpoint=URL&region=NAME&path-style=BOOL&sse=ALGORITHM&sse-kms-key-id=KEY.
+// openBucket opens the store of a URL of the form
+// s3://BUCKET/PREFIX?endpoint=URL&region=NAME&path-style=BOOL&sse=ALGORITHM&sse-kms-key-id=KEY.
 func openBucket(u *url.URL) (Store, error) {
 	query, err := url.ParseQuery(u.RawQuery)
 	if err = cmp.Or(err, s3utils.CheckValidBucketName(u.Host)); err != nil {
 		return nil, err
 	}
-	for name, values := range query {
-		if !slices.Contains([]string{"endpoint", "region", "path-style", "sse", "sse-kms-key-id"}, name) {
-			return nil, fmt.Errorf("unknown parameter %q: expected endpoint, region, path-style, sse or sse-kms-key-id", name)
-		}
-		if len(values) > 1 || values[0] == "" {
-			return nil, fmt.Errorf("the parameter %s is empty or repeated", name)
-		}
-		if strings.Contains(values[0], "=") {
-			return nil, fmt.Errorf(`the value of %s has a "=": separate parameters with "&"`, name)
-		}
+	if err := checkParameters(query); err != nil {
+		return nil, err
 	}
 	explicit := cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))
 	endpoint, err := url.Parse(cmp.Or(explicit, "https://s3.amazonaws.com"))
-	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Hostname() == "" || strings.Trim(endpoint.Path, "/") != "" {
+	if err != nil || !validEndpoint(endpoint) {
 		return nil, errors.New("the endpoint must be http://HOST[:PORT] or https://HOST[:PORT]")
 	}
-	lookup, ok := map[string]minio.BucketLookupType{"": minio.BucketLookupAuto, "true": minio.BucketLookupPath, "false": minio.BucketLookupDNS}[query.Get("path-style")]
+	lookups := map[string]minio.BucketLookupType{"": minio.BucketLookupAuto, "true": minio.BucketLookupPath, "false": minio.BucketLookupDNS}
+	lookup, ok := lookups[query.Get("path-style")]
 	if !ok {
 		return nil, errors.New("path-style must be true or false")
 	}
-	b, secure := &bucket{name: u.Host, prefix: strings.Trim(u.Path, "/")}, endpoint.Scheme == "https"
+	b := &bucket{name: u.Host, prefix: strings.Trim(u.Path, "/")}
+	secure := endpoint.Scheme == "https"
 	if b.transport, err = minio.DefaultTransport(secure); err != nil {
 		return nil, err
 	}
@@ -80,9 +76,29 @@ func openBucket(u *url.URL) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The SDK derives an AWS host from the region, and by default takes the dual-stack one, which misses a VPC endpoint.
+	// The SDK derives an AWS host from the region. By default it takes the dual-stack host, which bypasses a VPC endpoint.
 	b.client.SetS3EnableDualstack(explicit == "" || strings.Contains(endpoint.Host, ".dualstack."))
 	return b, nil
+}
+
+func checkParameters(query url.Values) error {
+	for name, values := range query {
+		if !slices.Contains([]string{"endpoint", "region", "path-style", "sse", "sse-kms-key-id"}, name) {
+			return fmt.Errorf("unknown parameter %q: expected endpoint, region, path-style, sse or sse-kms-key-id", name)
+		}
+		if len(values) > 1 || values[0] == "" {
+			return fmt.Errorf("the parameter %s is empty or repeated", name)
+		}
+		if strings.Contains(values[0], "=") {
+			return fmt.Errorf(`the value of %s has a "=": separate parameters with "&"`, name)
+		}
+	}
+	return nil
+}
+
+func validEndpoint(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Hostname() != "" && strings.Trim(u.Path, "/") == ""
 }
 
 // OpenInMemory is Open for an s3:// URL whose requests all go to server, and never to the network. It is for simulations.
@@ -99,7 +115,8 @@ func OpenInMemory(address string, server http.RoundTripper) (Store, error) {
 type encryption struct{ algorithm, keyID string }
 
 func parseEncryption(algorithm, keyID string) (encrypt.ServerSide, error) {
-	switch kms := algorithm == "aws:kms" || algorithm == "aws:kms:dsse"; {
+	kms := algorithm == "aws:kms" || algorithm == "aws:kms:dsse"
+	switch {
 	case !kms && algorithm != "" && algorithm != "AES256":
 		return nil, errors.New("sse must be AES256, aws:kms or aws:kms:dsse")
 	case !kms && keyID != "":
@@ -118,14 +135,15 @@ func (e encryption) Type() encrypt.Type {
 }
 
 func (e encryption) Marshal(h http.Header) {
-	if h.Set(encrypt.SseGenericHeader, e.algorithm); e.keyID != "" {
+	h.Set(encrypt.SseGenericHeader, e.algorithm)
+	if e.keyID != "" {
 		h.Set(encrypt.SseKmsKeyID, e.keyID)
 	}
 }
 
-// run adds to a refusal why the request was not signed.
+// run runs call with the stall timeout. If the server answers 403 to an unsigned request, the error says why there were no credentials.
 func (b *bucket) run(ctx context.Context, verb, key string, call func(ctx context.Context, progress func()) error) error {
-	err := watched(ctx, verb, "s3://"+path.Join(b.name, b.prefix, key), call)
+	err := withStallTimeout(ctx, verb, "s3://"+path.Join(b.name, b.prefix, key), call)
 	if refusal, _ := errors.AsType[minio.ErrorResponse](err); refusal.StatusCode == http.StatusForbidden {
 		if why := b.credentials.unsigned.Load(); why != nil {
 			return fmt.Errorf("%w (%s)", err, *why)
@@ -134,8 +152,8 @@ func (b *bucket) run(ctx context.Context, verb, key string, call func(ctx contex
 	return err
 }
 
-// Put needs no multipart upload: a segment has at most 2 GiB, and one request takes 5 GiB.
-// The proof is the CRC-32C that the server confirms, else an ETag that is the MD5, else reading the object back. keeps I1
+// Put uploads an object in one request: a segment has at most 2 GiB, and S3 accepts 5 GiB. It verifies the upload by the CRC-32C that
+// the server confirms. Without that it uses the ETag, if that is the content's MD5, and otherwise it reads the object back. keeps I1
 func (b *bucket) Put(ctx context.Context, key string, content *io.SectionReader, checksum uint32) error {
 	var etag string
 	var hashing sync.WaitGroup
@@ -147,33 +165,43 @@ func (b *bucket) Put(ctx context.Context, key string, content *io.SectionReader,
 	}
 	var stored minio.UploadInfo
 	crc := base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, checksum))
+	options := minio.PutObjectOptions{
+		DisableContentSha256: true,
+		ServerSideEncryption: b.encryption,
+		UserMetadata:         map[string]string{minio.ChecksumCRC32C.Key(): crc},
+	}
 	err := b.run(ctx, "writing", key, func(ctx context.Context, progress func()) (err error) {
-		stored, err = b.client.PutObject(ctx, b.name, path.Join(b.prefix, key), io.NewSectionReader(source{content, ctx, progress}, 0, content.Size()), content.Size(), "", "",
-			minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: b.encryption, UserMetadata: map[string]string{minio.ChecksumCRC32C.Key(): crc}})
+		body := io.NewSectionReader(progressReaderAt{content, ctx, progress}, 0, content.Size())
+		stored, err = b.client.PutObject(ctx, b.name, path.Join(b.prefix, key), body, content.Size(), "", "", options)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if b.checksCRC.Store(stored.ChecksumCRC32C == crc); stored.ChecksumCRC32C == crc {
+	crcConfirmed := stored.ChecksumCRC32C == crc
+	b.checksCRC.Store(crcConfirmed)
+	if crcConfirmed {
 		return nil
 	}
-	if hashing.Wait(); etag != "" && strings.EqualFold(stored.ETag, etag) {
+	hashing.Wait()
+	if etag != "" && strings.EqualFold(stored.ETag, etag) {
 		return nil
 	}
 	return b.readBack(ctx, key, content.Size(), checksum)
 }
 
-// etagOf returns the MD5 of content. If that cannot be read or has another CRC-32C it returns "", and reading back decides.
+// etagOf returns the MD5 of content. It returns "" if content cannot be read or does not match checksum; Put then reads the object back.
 func etagOf(ctx context.Context, content *io.SectionReader, checksum uint32) string {
-	sum, crc := md5.New(), crc32.New(crc32.MakeTable(crc32.Castagnoli))
-	if _, err := io.Copy(io.MultiWriter(sum, crc), io.NewSectionReader(source{content, ctx, func() {}}, 0, content.Size())); err != nil || crc.Sum32() != checksum {
+	sum := md5.New()
+	crc := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	in := io.NewSectionReader(progressReaderAt{content, ctx, func() {}}, 0, content.Size())
+	if _, err := io.Copy(io.MultiWriter(sum, crc), in); err != nil || crc.Sum32() != checksum {
 		return ""
 	}
 	return hex.EncodeToString(sum.Sum(nil))
 }
 
-// readBack is verify in one request.
+// readBack downloads an object in one request, and checks its size and checksum.
 func (b *bucket) readBack(ctx context.Context, key string, size int64, checksum uint32) error {
 	return b.run(ctx, "verifying", key, func(ctx context.Context, progress func()) error {
 		body, _, _, err := b.client.GetObject(ctx, b.name, path.Join(b.prefix, key), minio.GetObjectOptions{})
@@ -181,7 +209,7 @@ func (b *bucket) readBack(ctx context.Context, key string, size int64, checksum 
 			return err
 		}
 		crc := crc32.New(crc32.MakeTable(crc32.Castagnoli))
-		n, err := io.CopyBuffer(crc, io.LimitReader(download{body, progress}, size+1), make([]byte, 256<<10))
+		n, err := io.CopyBuffer(crc, io.LimitReader(progressReader{body, progress}, size+1), make([]byte, 256<<10))
 		if err == nil && (n != size || crc.Sum32() != checksum) {
 			err = fmt.Errorf("it was stored with checksum %08x and %d bytes instead of %08x and %d", crc.Sum32(), n, checksum, size)
 		}
@@ -189,15 +217,18 @@ func (b *bucket) readBack(ctx context.Context, key string, size int64, checksum 
 	})
 }
 
-// Read tells a missing object from missing permissions by whether the owner object can be read.
+// Read implements Store. S3 can answer Access Denied for a missing object. If the owner object is readable, the permissions
+// are in order, and Read reports the object as missing.
 func (b *bucket) Read(ctx context.Context, key string, pos int64, parts ...[]byte) error {
 	err := b.read(ctx, key, pos, parts...)
 	refusal, _ := errors.AsType[minio.ErrorResponse](err)
+	deniedByKMS := strings.Contains(strings.ToLower(refusal.Message), "kms") // then the object exists, since it has an encryption key
 	switch {
-	case refusal.Code != minio.AccessDenied || strings.Contains(strings.ToLower(refusal.Message), "kms"): // only an object that exists has a key
+	case refusal.Code != minio.AccessDenied || deniedByKMS:
 		return err
 	case key != OwnerKey && b.read(ctx, OwnerKey, 0, []byte{0}) == nil:
-		return DamagedError{fmt.Errorf("%w (other objects can be read, so this one is missing; with the permission s3:ListBucket, S3 would say so)", err)}
+		return DamagedError{fmt.Errorf(
+			"%w (other objects can be read, so this one is missing; with the permission s3:ListBucket, S3 would say so)", err)}
 	}
 	return fmt.Errorf("%w (%w)", err, ErrDeniedOrMissing)
 }
@@ -213,16 +244,18 @@ func (b *bucket) read(ctx context.Context, key string, pos int64, parts ...[]byt
 			return err
 		}
 		body, info, _, err := b.client.GetObject(ctx, b.name, path.Join(b.prefix, key), o)
-		if refusal := minio.ToErrorResponse(err); refusal.Code == minio.NoSuchKey || refusal.StatusCode == http.StatusRequestedRangeNotSatisfiable {
+		refusal := minio.ToErrorResponse(err)
+		if refusal.Code == minio.NoSuchKey || refusal.StatusCode == http.StatusRequestedRangeNotSatisfiable {
 			return DamagedError{err}
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		if 0 <= info.Size && info.Size < end-pos {
 			err = errShort
 		}
 		for i := 0; i < len(parts) && err == nil; i++ {
-			_, err = io.ReadFull(download{body, progress}, parts[i])
+			_, err = io.ReadFull(progressReader{body, progress}, parts[i])
 		}
 		return errors.Join(err, body.Close())
 	})

@@ -20,7 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
-// A Store is safe for concurrent use. Keys are paths with slashes.
+// A Store holds objects by key. A key is a path with slashes. A Store is safe for concurrent use.
 type Store interface {
 	// Put writes an object whose CRC-32C is checksum.
 	Put(ctx context.Context, key string, content *io.SectionReader, checksum uint32) error
@@ -36,7 +36,7 @@ const stallTimeout = 20 * time.Second
 
 var errStalled = fmt.Errorf("the store made no progress for %v", stallTimeout)
 
-// Typos that would otherwise become part of the prefix, or of a parameter's value.
+// These patterns match typos in a URL that would otherwise become part of the prefix, or of a parameter's value.
 var (
 	misplacedSpace     = regexp.MustCompile(`^s3://[^/]*\s|\s/*(\?|$)|\?.*\s`)
 	misplacedParameter = regexp.MustCompile(`^s3://[^?]*([&;,\s](endpoint|region|path-style|sse|sse-kms-key-id)=|endpoint=http)`)
@@ -53,8 +53,9 @@ var errShort = DamagedError{errors.New("the object is too short")}
 // OwnerKey names the object that says which cluster uses the store.
 const OwnerKey = "owner"
 
-// ErrDeniedOrMissing is a refused read that may be of an object which does not exist.
-var ErrDeniedOrMissing = errors.New("the object may be missing: without the permission s3:ListBucket, S3 also answers that with Access Denied")
+// ErrDeniedOrMissing marks a read that was denied, although the cause may be that the object does not exist.
+var ErrDeniedOrMissing = errors.New(
+	"the object may be missing: without the permission s3:ListBucket, S3 also answers that with Access Denied")
 
 // Damaged reports whether err has a DamagedError.
 func Damaged(err error) bool { return errors.As(err, new(DamagedError)) }
@@ -89,7 +90,7 @@ func Open(address string, files vfs.FS) (Store, error) {
 	return openBucket(u)
 }
 
-// Checksum continues a CRC-32C.
+// Checksum updates a CRC-32C with p. The initial value is 0.
 func Checksum(crc uint32, p []byte) uint32 {
 	return crc32.Update(crc, crc32.MakeTable(crc32.Castagnoli), p)
 }
@@ -109,9 +110,11 @@ func verify(ctx context.Context, s Store, key string, size int64, checksum uint3
 	buf := pooled[:]
 	for pos := int64(0); pos < size; pos += int64(len(buf)) {
 		buf = buf[:min(int64(len(buf)), size-pos)]
-		if err := s.Read(ctx, key, pos, buf); Damaged(err) {
-			return errors.New(err.Error()) // the write has failed, and nothing is lost
-		} else if err != nil {
+		err := s.Read(ctx, key, pos, buf)
+		if Damaged(err) {
+			return errors.New(err.Error()) // drops the DamagedError: the write has failed, and no stored object is lost
+		}
+		if err != nil {
 			return err
 		}
 		crc = Checksum(crc, buf)
@@ -132,8 +135,9 @@ func Probe(ctx context.Context, s Store, name string) error {
 	return errors.Join(verify(ctx, s, key, int64(len(key)), Checksum(0, []byte(key))), s.Delete(ctx, key))
 }
 
-// watched runs call with a context that ends when progress is not called for stallTimeout. keeps I2
-func watched(ctx context.Context, verb, name string, call func(ctx context.Context, progress func()) error) error {
+// withStallTimeout runs call with a context that ends if call does not report progress for stallTimeout.
+// It prefixes an error with verb and name. keeps I2
+func withStallTimeout(ctx context.Context, verb, name string, call func(ctx context.Context, progress func()) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timer := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
@@ -144,14 +148,14 @@ func watched(ctx context.Context, verb, name string, call func(ctx context.Conte
 	return nil
 }
 
-// A source reports each read as progress, and fails once its call has ended.
-type source struct {
+// A progressReaderAt reports each read as progress, and fails once its context has ended.
+type progressReaderAt struct {
 	io.ReaderAt
 	ctx      context.Context
 	progress func()
 }
 
-func (s source) ReadAt(p []byte, pos int64) (int, error) {
+func (s progressReaderAt) ReadAt(p []byte, pos int64) (int, error) {
 	if err := s.ctx.Err(); err != nil {
 		return 0, err
 	}
@@ -159,13 +163,13 @@ func (s source) ReadAt(p []byte, pos int64) (int, error) {
 	return s.ReaderAt.ReadAt(p, pos)
 }
 
-// A download reports each read as progress.
-type download struct {
+// A progressReader reports each read as progress.
+type progressReader struct {
 	io.Reader
 	progress func()
 }
 
-func (d download) Read(p []byte) (int, error) {
+func (d progressReader) Read(p []byte) (int, error) {
 	d.progress()
-	return d.Reader.Read(p[:min(len(p), 1<<20)]) // a file would fill all of p in one call
+	return d.Reader.Read(p[:min(len(p), 1<<20)]) // a single large read could take longer than stallTimeout
 }

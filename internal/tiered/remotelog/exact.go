@@ -10,19 +10,20 @@ import (
 )
 
 // ExpireRecords applies retention.exact to the records that are only in remote storage. It reads the store, so only the
-// leader calls it, and followers take the log start offset from there.
+// leader calls it. Followers take the log start offset from the leader.
 func (l *Log) ExpireRecords() error {
 	cfg := l.local.Config()
-	nowMs, decides := l.local.RetentionTime()
-	if !cfg.Exact() || !decides {
+	nowMs, mayExpire := l.local.RetentionTime()
+	if !cfg.Exact() || !mayExpire {
 		return nil
 	}
 	before, err := l.local.View()
 	if err != nil {
 		return err
 	}
-	first, now, local := l.local.StartOffset(), time.Now(), before.Segments[0].BaseOffset()
-	files, err := l.filesOf(first, local, l.local.RemoteLookupDeadline(now))
+	first := l.local.StartOffset()
+	local := before.Segments[0].BaseOffset()
+	files, err := l.filesOf(first, local, l.local.RemoteLookupDeadline(time.Now()))
 	for _, f := range files {
 		if first, err = f.firstUnexpired(nowMs - cfg.RetentionMs); err != nil {
 			err = l.errorAt(first, err)
@@ -39,7 +40,7 @@ func (l *Log) ExpireRecords() error {
 	}))
 }
 
-// firstUnexpired returns the first offset of the range that is not older than cutoff, or its end.
+// firstUnexpired returns the first offset of f's range whose record is not older than cutoff, or else the end of the range.
 func (f segmentFile) firstUnexpired(cutoff int64) (Offset, error) {
 	if f.MaxTimestamp < cutoff {
 		return f.to, nil
@@ -50,7 +51,7 @@ func (f segmentFile) firstUnexpired(cutoff int64) (Offset, error) {
 	}
 	pos, _ := f.around(x, f.from, cutoff)
 	b, err := f.seek(f, pos, f.Bytes, f.from, cutoff)
-	if err != nil || b.Size == 0 { // batches without a timestamp are as old as their segment
+	if err != nil || b.Size == 0 { // a batch without a timestamp counts as being as old as its segment
 		return f.from, err
 	}
 	e, buf, err := batchfile.ReadEntry(f, b)

@@ -16,20 +16,20 @@ type Segment struct {
 	Base, End    Offset // End is exclusive
 	Bytes        int64
 	MaxTimestamp int64
-	Epochs       storage.EpochHistory // the first begins at Base
+	Epochs       storage.EpochHistory // the first entry begins at Base
 	Locator      []byte               // for the Reader
 }
 
 // EpochAt returns the leader epoch of one of the segment's offsets.
 func (s *Segment) EpochAt(offset Offset) Epoch { return s.Epochs.At(offset) }
 
-// Segments are what remote storage holds of a partition. They are immutable.
+// Segments are the finished remote segments of a partition. They are immutable.
 type Segments struct {
 	// List is ordered by Base. Its segments may overlap, and may come from leaders whose records this log does not have.
 	List    []*Segment
 	Deleted Deletions
 	Reader  Reader
-	// Fenced reports whether the segments are safe from the cleanup after an earlier time without tiering.
+	// Fenced reports whether the segments are safe from a broker that still believes that the topic is not tiered, and deletes them.
 	Fenced func() bool
 }
 
@@ -42,8 +42,8 @@ type deletion struct {
 	epoch Epoch
 }
 
-// With adds a segment. It keeps no entry that another reaches in both end and epoch, so only unclean elections leave
-// several.
+// With returns the deletions with s added. It drops each entry that another one equals or exceeds in both end offset and epoch.
+// So there are several entries only after an unclean election.
 func (all Deletions) With(s *Segment) Deletions {
 	added := deletion{s.End, s.EpochAt(s.End - 1)}
 	if slices.ContainsFunc(all, func(d deletion) bool { return d.end >= added.end && d.epoch >= added.epoch }) {
@@ -65,13 +65,13 @@ func (all Deletions) End(history storage.EpochHistory) (end Offset) {
 	return end
 }
 
-// An offsetRange is offsets of this log that one remote segment holds.
+// An offsetRange is the offsets [from, to) of this log that one remote segment holds.
 type offsetRange struct {
 	*Segment
 	from, to Offset
 }
 
-// A view is Segments as they apply to one history of leader epochs.
+// A view is the parts of Segments that agree with one history of leader epochs.
 type view struct {
 	*Segments
 	history storage.EpochHistory
@@ -103,17 +103,21 @@ func (l *Log) Forget() { l.segments.Store(nil) }
 
 // currentView returns nil while the remote segments are not known. keeps I1
 func (l *Log) currentView() *view {
-	segs, history := l.segments.Load(), l.local.Epochs()
+	segs := l.segments.Load()
+	history := l.local.Epochs()
 	if segs == nil || !l.local.Tiered() {
 		return nil
 	}
 	if v := l.view.Load(); v != nil && v.Segments == segs && slices.Equal(v.history, history) {
 		return v
 	}
-	v, end := &view{Segments: segs, history: history}, Offset(0)
+	v := &view{Segments: segs, history: history}
+	var end Offset
 	for _, s := range segs.List {
-		if from, to := max(s.Base, end), commonEnd(s, history); from < to {
-			v.ranges, end = append(v.ranges, offsetRange{s, from, to}), to
+		from, to := max(s.Base, end), commonEnd(s, history)
+		if from < to {
+			v.ranges = append(v.ranges, offsetRange{s, from, to})
+			end = to
 		}
 	}
 	l.view.Store(v)
@@ -121,7 +125,7 @@ func (l *Log) currentView() *view {
 }
 
 // commonEnd returns the offset at which a segment diverges from a history of epochs, or its end.
-// Offsets before the history are taken to agree.
+// Offsets before the start of the history are assumed to agree.
 func commonEnd(s *Segment, history storage.EpochHistory) Offset {
 	end := s.End
 	within := history[sort.Search(len(history), func(i int) bool { return history[i].StartOffset >= s.Base }):]
@@ -148,7 +152,8 @@ func (v *view) after(offset Offset) []offsetRange {
 
 // contiguous returns the ranges that hold the offsets from start on, up to limit or a gap, and the offset that they reach.
 func (v *view) contiguous(start, limit Offset) (ranges []offsetRange, end Offset) {
-	ranges, end = v.after(start), start
+	ranges = v.after(start)
+	end = start
 	for i, r := range ranges {
 		if r.from > end || end >= limit {
 			return ranges[:i], end
@@ -178,14 +183,16 @@ type confirmedCopies struct {
 	err error
 }
 
-// ConfirmCopies calls find once for each remote segment that holds local records, up to the first error. The metadata shows
+// ConfirmCopies calls find once for each remote segment that holds local records, until find fails. The remote metadata proves
 // only that a copy is in the store of the broker that uploaded it, so local retention waits for find. keeps I2
 func (l *Log) ConfirmCopies(find func(*Segment) error) error {
-	before, now := l.copies.Load(), &confirmedCopies{ids: map[[16]byte]bool{}}
+	before := l.copies.Load()
+	now := &confirmedCopies{ids: map[[16]byte]bool{}}
 	ranges, _ := l.currentView().contiguous(l.local.LocalStartOffset(), l.local.EndOffset())
 	for _, r := range ranges {
 		if before == nil || !before.ids[r.ID] {
-			if now.err = find(r.Segment); now.err != nil {
+			now.err = find(r.Segment)
+			if now.err != nil {
 				break
 			}
 		}
@@ -197,7 +204,8 @@ func (l *Log) ConfirmCopies(find func(*Segment) error) error {
 
 // ConfirmedEnd is the first local offset whose copy ConfirmCopies has not found.
 func (l *Log) ConfirmedEnd() Offset {
-	end, confirmed := l.local.LocalStartOffset(), l.copies.Load()
+	end := l.local.LocalStartOffset()
+	confirmed := l.copies.Load()
 	ranges, _ := l.currentView().contiguous(end, math.MaxInt64)
 	for _, r := range ranges {
 		if confirmed == nil || !confirmed.ids[r.ID] {
@@ -219,8 +227,10 @@ func (l *Log) setSegments(locked storage.Locked, segs *Segments) error {
 		return nil
 	}
 	l.segments.Store(segs)
-	// The checkpointed log start offset may be old. keeps I4
-	deleted, local := segs.Deleted.End(l.local.Epochs()), l.local.FirstBaseOffset()
+	// The checkpointed log start offset may be old. It is raised only on evidence: recorded deletions, and the first leader epoch.
+	// keeps I4
+	deleted := segs.Deleted.End(l.local.Epochs())
+	local := l.local.FirstBaseOffset()
 	if history := l.local.Epochs(); len(history) > 0 {
 		deleted = max(deleted, history[0].StartOffset)
 	}

@@ -18,11 +18,11 @@ import (
 // A Reader reads the remote segments of one partition. At the deadline its calls return storage.ErrRemotePending.
 type Reader interface {
 	Index(deadline time.Time, s *Segment) (*Index, error)
-	// ReadAt succeeds in the end if it is repeated with the same range. A series of different reads may never do so.
+	// ReadAt eventually succeeds if it is retried with the same range. Reads of changing ranges may all time out.
 	ReadAt(deadline time.Time, s *Segment, p []byte, pos int64) error
-	// ReadAhead announces reads from pos in the first segment on.
+	// ReadAhead announces sequential reads of the segments, starting at pos in the first.
 	ReadAhead(segments []*Segment, pos int64)
-	// Leave says that the read from pos was the last in s.
+	// Leave announces that the read from pos was the last one in s.
 	Leave(s *Segment, pos int64)
 }
 
@@ -36,7 +36,7 @@ type Index struct {
 // An IndexEntry points to a batch.
 type IndexEntry struct {
 	Position int64  `json:"position"`
-	Offset   Offset `json:"offset"` // all earlier batches are below it
+	Offset   Offset `json:"offset"` // all earlier batches end below this offset
 	Time     int64  `json:"time"`   // no earlier batch has a later timestamp
 }
 
@@ -48,7 +48,7 @@ type Abort struct {
 }
 
 const (
-	// ReadMax bounds the bytes of a remote read, which are held in memory. A larger batch is read whole.
+	// ReadMax bounds the bytes of a remote read, which are held in memory. A single larger batch is still read whole.
 	ReadMax = 4 << 20
 	// defaultWait is the default of ReadOptions.RemoteDeadline.
 	defaultWait       = 500 * time.Millisecond
@@ -67,7 +67,7 @@ func (l *Log) notRemote(offset Offset) error {
 	return l.errorAt(offset, storage.ErrNotRemote)
 }
 
-// A segmentFile is a remote segment for one read.
+// A segmentFile is an io.ReaderAt for a remote segment, with the deadline of one read.
 type segmentFile struct {
 	offsetRange
 	reader   Reader
@@ -81,8 +81,8 @@ func (f segmentFile) ReadAt(p []byte, pos int64) (int, error) {
 	return len(p), nil
 }
 
-// around returns the two index positions between which the search for a batch begins. If only one of offset and ms
-// restricts the search, the batch lies between them. Otherwise it may lie later.
+// around returns the positions of the two index entries around the first batch that reaches both offset and the timestamp ms.
+// If only one of the two restricts the search, the batch lies between the positions. Otherwise it may lie later.
 func (f segmentFile) around(x *Index, offset Offset, ms int64) (from, to int64) {
 	i := sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].Offset > offset && x.Entries[i].Time >= ms })
 	if i > 0 {
@@ -94,7 +94,7 @@ func (f segmentFile) around(x *Index, offset Offset, ms int64) (from, to int64) 
 	return from, f.Bytes
 }
 
-// seek returns the first batch between two positions that reaches both offset and ms. Its size is 0 if there is none.
+// seek returns the first batch between two positions that reaches both offset and the timestamp ms. Its size is 0 if there is none.
 func (f segmentFile) seek(in io.ReaderAt, from, to int64, offset Offset, ms int64) (batchfile.Location, error) {
 	scan := batchfile.ScanHeaders(in, from, to, batchfile.LocateChunk)
 	defer scan.Close()
@@ -106,8 +106,8 @@ func (f segmentFile) seek(in io.ReaderAt, from, to int64, offset Offset, ms int6
 	return batchfile.Location{}, cmp.Or(scan.Err, scan.Fault)
 }
 
-// load finds the batch of an offset between two positions. If that batch is within o's size limit, content begins with
-// it. The caller passes buf to logfile.PutBuffer unless it is nil.
+// load finds the batch that holds an offset, between two positions. If that batch is within o's size limit, content has it and the
+// bytes after it. The caller passes buf to logfile.PutBuffer unless it is nil.
 func (f segmentFile) load(
 	from, to int64, offset Offset, o storage.ReadOptions,
 ) (first batchfile.Location, content []byte, buf *[]byte, err error) {
@@ -120,7 +120,7 @@ func (f segmentFile) load(
 		}
 		return first, content, buf, err
 	}
-	// The caller's progress depends on this read, so it is a single call of the Reader.
+	// The consumer makes no progress without this batch. So it is read in a single call, which succeeds when it is retried.
 	span := max(to-from, min(indexInterval+size, ReadMax, f.Bytes-from))
 	if content, buf, err = batchfile.ReadEntry(f, batchfile.Location{Pos: from, Size: span}); err != nil {
 		return first, nil, nil, err
@@ -144,7 +144,8 @@ func (l *Log) Read(offset Offset, o storage.ReadOptions) (storage.Data, error) {
 	from, to := f.around(x, offset, math.MinInt64)
 	first, content, buf, err := f.load(from, to, offset, o)
 	limit := min(o.Limit, f.to)
-	if err != nil || first.Size == 0 || first.Last >= limit || buf == nil {
+	hasBatch := err == nil && first.Size > 0 && first.Last < limit && buf != nil
+	if !hasBatch {
 		if buf != nil {
 			logfile.PutBuffer(buf)
 		}
@@ -156,7 +157,7 @@ func (l *Log) Read(offset Offset, o storage.ReadOptions) (storage.Data, error) {
 		}
 		return storage.Data{First: offset, UpperBound: offset}, nil
 	}
-	if o.MaxBytes > batchfile.LocateChunk { // not just a look at one header
+	if o.MaxBytes > batchfile.LocateChunk { // a smaller read only looks at one batch header, and needs no read-ahead
 		var next []*Segment
 		for _, r := range ranges[:min(len(ranges), readAheadSegments)] {
 			if r.from < l.local.FirstBaseOffset() {
@@ -168,10 +169,11 @@ func (l *Log) Read(offset Offset, o storage.ReadOptions) (storage.Data, error) {
 	d := storage.Data{First: first.First, FromRemote: &batches{buf, x.Aborted}}
 	for {
 		e, err := record.FirstEntry(content[d.Size:])
-		if err != nil || e.LastOffset() >= limit { // the error is that of a partial batch
+		if err != nil || e.LastOffset() >= limit { // an error means that content ends inside a batch
 			break
 		}
-		d.Size, d.UpperBound = d.Size+int64(len(e)), e.LastOffset()+1
+		d.Size += int64(len(e))
+		d.UpperBound = e.LastOffset() + 1
 	}
 	if d.UpperBound >= f.to {
 		v.Reader.Leave(f.Segment, from)
@@ -192,6 +194,7 @@ func (b *batches) Aborted(from, to Offset) []storage.AbortedTransaction {
 	return overlapping(nil, b.aborts, from, to)
 }
 
+// overlapping appends to all the aborted transactions that overlap the offsets [from, to). aborts are ordered by their last offset.
 func overlapping(all []storage.AbortedTransaction, aborts []Abort, from, to Offset) []storage.AbortedTransaction {
 	for _, a := range aborts[sort.Search(len(aborts), func(i int) bool { return aborts[i].Last >= from }):] {
 		if a.First < to {
@@ -229,7 +232,7 @@ func (l *Log) AbortedTransactions(from, to Offset) (all []storage.AbortedTransac
 }
 
 // MaxTimestampAt returns the largest timestamp of the remote segment that holds an offset, without reading it.
-// It is false for an offset that is also local.
+// It returns false for an offset that is also local.
 func (l *Log) MaxTimestampAt(offset Offset) (ms int64, ok bool) {
 	ranges, _ := l.currentView().contiguous(offset, min(offset+1, l.local.FirstBaseOffset()))
 	if len(ranges) == 0 {
@@ -245,15 +248,18 @@ func (l *Log) OffsetForTime(deadline time.Time, from, to Offset, ms int64) (stor
 		if f.MaxTimestamp < ms {
 			continue
 		}
-		if at, err := f.findTime(ms); err != nil {
+		at, err := f.findTime(ms)
+		if err != nil {
 			return storage.NoOffset, l.errorAt(f.from, err)
-		} else if at.Offset >= 0 {
+		}
+		if at.Offset >= 0 {
 			return at, nil
 		}
 	}
 	return storage.NoOffset, err
 }
 
+// findTime returns the first record of f's range with a timestamp of at least ms, or storage.NoOffset.
 func (f segmentFile) findTime(ms int64) (storage.TimestampOffset, error) {
 	x, err := f.reader.Index(f.deadline, f.Segment)
 	if err != nil {
@@ -272,7 +278,8 @@ func (f segmentFile) findTime(ms int64) (storage.TimestampOffset, error) {
 		}
 		at := storage.TimestampOffset{LeaderEpoch: e.LeaderEpoch()}
 		at.Offset, at.Timestamp, err = e.FindTime(from, ms, record.DefaultDecompressMax)
-		if logfile.PutBuffer(buf); err != nil || at.Offset >= 0 {
+		logfile.PutBuffer(buf)
+		if err != nil || at.Offset >= 0 {
 			return at, err
 		}
 		from = b.Last + 1

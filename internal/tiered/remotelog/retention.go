@@ -12,48 +12,55 @@ func (l *Log) remoteOnly() (infos []storage.SegmentInfo, end Offset) {
 	local := l.local.FirstBaseOffset()
 	ranges, end := l.currentView().contiguous(l.local.StartOffset(), local)
 	for _, r := range ranges {
-		// Replicas roll at different offsets, so segments can overlap. Counting both whole would delete too early.
+		// Replicas roll at different offsets, so segments can overlap. Counting their full sizes would delete records too early.
 		bytes := int64(float64(min(r.to, local)-r.from) / float64(r.End-r.Base) * float64(r.Bytes))
 		infos = append(infos, storage.SegmentInfo{BaseOffset: r.from, Bytes: bytes, LargestTimestamp: r.MaxTimestamp})
 	}
 	return infos, min(end, local)
 }
 
-// expire raises the log start offset past the remote segments that exceed retention.bytes or retention.ms, and are not held.
+// expire raises the log start offset past the remote segments that exceed retention.bytes or retention.ms,
+// unless a retention hold keeps them.
 func (l *Log) expire(locked storage.Locked) error {
 	cfg := l.local.Config()
-	now, decides := l.local.RetentionTime()
-	if !cfg.Tiered || !cfg.Delete || !decides {
+	now, mayExpire := l.local.RetentionTime()
+	if !cfg.Tiered || !cfg.Delete || !mayExpire {
 		return nil
 	}
 	infos, start := l.remoteOnly()
-	size, cause := l.local.Size(), ""
+	size := l.local.Size()
 	for _, s := range infos {
 		size += s.Bytes
 	}
 	var floor storage.Floor
 	if cfg.Floor != nil {
-		floor = cfg.Floor.FloorOf(l.local, false) // deleting remote segments frees no disk
+		floor = cfg.Floor.FloorOf(l.local, false) // a full disk does not override the hold: deleting remote segments frees no space
 	}
-	override := ""
+	var cause, override string
 	for i, s := range infos {
 		size -= s.Bytes
-		age, end := now-s.LargestTimestamp, start
+		age := now - s.LargestTimestamp
+		end := start
 		if i+1 < len(infos) {
 			end = infos[i+1].BaseOffset
 		}
-		held, why := false, ""
+		var held bool
+		var whyNotHeld string
 		if floor != nil {
-			held, why = floor.Keeps(end, age, size)
+			held, whyNotHeld = floor.Keeps(end, age, size)
 		}
-		if !held && cfg.RetentionBytes >= 0 && size >= cfg.RetentionBytes {
-			cause, override = "retention.bytes", why
-		} else if !held && cfg.RetentionMs >= 0 && age > cfg.RetentionMs {
-			cause, override = "retention.ms", why
-		} else {
+		tooLarge := cfg.RetentionBytes >= 0 && size >= cfg.RetentionBytes
+		tooOld := cfg.RetentionMs >= 0 && age > cfg.RetentionMs
+		expired := tooLarge || tooOld
+		if held || !expired {
 			start = s.BaseOffset
 			break
 		}
+		cause = "retention.ms"
+		if tooLarge {
+			cause = "retention.bytes"
+		}
+		override = whyNotHeld
 	}
 	locked.ReportOverride(floor, start, override)
 	return locked.RaiseStart(start, cause)
@@ -64,7 +71,7 @@ func (l *Log) NoteFailure(err error, damaged bool) {
 	l.failure.Store(&inspect.RemoteFailure{At: time.Now().UnixMilli(), Error: err.Error(), Damaged: damaged})
 }
 
-// Status returns nil unless the log is tiered.
+// Status describes the log's remote segments and its upload lag. It returns nil unless the log is tiered.
 func (l *Log) Status() *inspect.RemoteStatus {
 	if !l.local.Tiered() {
 		return nil
@@ -77,15 +84,20 @@ func (l *Log) Status() *inspect.RemoteStatus {
 		s.Unconfirmed = c.err.Error()
 	}
 	for _, r := range l.currentView().after(l.local.StartOffset()) {
-		s.Segments, s.Bytes = s.Segments+1, s.Bytes+r.Bytes
+		s.Segments++
+		s.Bytes += r.Bytes
 	}
-	if segs := l.local.LogSegments(); !s.CopyDisabled {
-		for segs = segs[storage.SegmentAt(segs, s.CopiedEnd):]; len(segs) > 1; segs = segs[1:] {
-			if due, err := l.pastCopyLag(segs); !due && err == nil { // an unreadable segment counts, and its upload reports the error
-				break
-			}
-			s.LagSegments, s.LagBytes = s.LagSegments+1, s.LagBytes+segs[0].Size()
+	if s.CopyDisabled {
+		return s
+	}
+	segs := l.local.LogSegments()
+	for segs = segs[storage.SegmentAt(segs, s.CopiedEnd):]; len(segs) > 1; segs = segs[1:] {
+		// An unreadable segment counts as lag. Its upload reports the error.
+		if due, err := l.pastCopyLag(segs); !due && err == nil {
+			break
 		}
+		s.LagSegments++
+		s.LagBytes += segs[0].Size()
 	}
 	return s
 }

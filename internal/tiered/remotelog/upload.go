@@ -15,7 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// indexInterval is the bytes between the entries of a Index.
+// indexInterval is the number of bytes between the entries of an Index.
 const indexInterval = 128 << 10
 
 // An Upload is a closed segment with the data that is uploaded alongside it. Release it after use.
@@ -31,7 +31,7 @@ type Upload struct {
 	outdated func() bool
 }
 
-// Outdated reports whether Content may have records that were erased since it was chosen.
+// Outdated reports whether Content may have records that were erased after the Upload was created.
 func (u *Upload) Outdated() bool { return u.outdated() }
 
 // Release closes the segment's file.
@@ -57,14 +57,17 @@ func (l *Log) NextUpload(highWatermark func() Offset) (u *Upload, err error) {
 	return u, err
 }
 
-// pastCopyLag reports whether remote.copy.lag.ms or remote.copy.lag.bytes lets the first of the log's last segments go.
+// pastCopyLag reports whether remote.copy.lag.ms or remote.copy.lag.bytes allows the upload of segs[0].
+// segs are the log's segments from that one on.
 func (l *Log) pastCopyLag(segs []*storage.Segment) (bool, error) {
-	c, newer := l.local.Config(), int64(0)
+	c := l.local.Config()
 	if c.CopyLagMs == 0 || c.CopyLagBytes == 0 {
 		return true, nil
 	}
+	var newerBytes int64
 	for i := 1; i < len(segs) && c.CopyLagBytes > 0; i++ {
-		if newer += segs[i].Size(); newer >= c.CopyLagBytes {
+		newerBytes += segs[i].Size()
+		if newerBytes >= c.CopyLagBytes {
 			return true, nil
 		}
 	}
@@ -96,12 +99,13 @@ func newUpload(log *storage.Log, locked storage.Locked, s *storage.Segment) (_ *
 	return u, nil
 }
 
-// Scan checks and indexes every batch, and hands it to each. A corrupt segment must stay local, where a replica can
-// repair it.
+// Scan validates and indexes every batch, and passes it to each. It fails for a corrupt segment, which must stay local
+// so that it can be repaired from another replica.
 func (u *Upload) Scan(ctx context.Context, each func(batch []byte)) error {
 	in := bufio.NewScanner(io.NewSectionReader(u.Content, 0, u.Bytes))
 	in.Buffer(make([]byte, min(u.Bytes, 1<<20)), math.MaxInt32)
-	next, indexed := IndexEntry{Offset: u.Base, Time: -1}, int64(0)
+	next := IndexEntry{Offset: u.Base, Time: -1}
+	var indexed int64 // the position of the last index entry
 	var fault error
 	in.Split(func(data []byte, _ bool) (int, []byte, error) {
 		e, err := record.FirstEntry(data)
@@ -109,7 +113,8 @@ func (u *Upload) Scan(ctx context.Context, each func(batch []byte)) error {
 		if size, _ := record.EntrySize(data); errors.Is(err, io.ErrUnexpectedEOF) && size <= u.Bytes-next.Position {
 			return 0, nil, nil
 		}
-		if fault = err; fault == nil {
+		fault = err
+		if fault == nil {
 			fault = e.Check()
 		}
 		if fault == nil && (e.BaseOffset() < next.Offset || e.LastOffset() >= u.End) {
@@ -119,7 +124,8 @@ func (u *Upload) Scan(ctx context.Context, each func(batch []byte)) error {
 	})
 	for in.Scan() {
 		if next.Position-indexed >= indexInterval {
-			u.Index.Entries, indexed = append(u.Index.Entries, next), next.Position
+			u.Index.Entries = append(u.Index.Entries, next)
+			indexed = next.Position
 		}
 		e := record.Entry(in.Bytes())
 		each(e)
@@ -135,11 +141,15 @@ func (u *Upload) Scan(ctx context.Context, each func(batch []byte)) error {
 	}
 }
 
-// Replacement returns the upload of content in the place of a remote segment, whose batches it has without the records
-// of set. It needs no Release.
-func Replacement(log *storage.Log, set *erasedkeys.Set, s *Segment, content *io.SectionReader, aborted []Abort,
-	atEnd storage.RemoteStart) *Upload {
-	u := &Upload{Segment: *s, Content: content, Index: Index{Aborted: aborted}, History: atEnd.Epochs, ProducerSnapshot: atEnd.ProducerSnapshot, log: log}
+// Replacement returns an Upload that replaces the remote segment s. content has the segment's batches without the records that
+// set erases. The Upload needs no Release.
+func Replacement(
+	log *storage.Log, set *erasedkeys.Set, s *Segment, content *io.SectionReader, aborted []Abort, atEnd storage.RemoteStart,
+) *Upload {
+	u := &Upload{
+		Segment: *s, Content: content, Index: Index{Aborted: aborted},
+		History: atEnd.Epochs, ProducerSnapshot: atEnd.ProducerSnapshot, log: log,
+	}
 	u.Bytes = content.Size()
 	u.outdated = func() bool { return log.Err() != nil || erasedkeys.Of(log).Fingerprint() != set.Fingerprint() }
 	return u
