@@ -17,7 +17,7 @@ import (
 
 // Access says who may use the HTTP listener.
 type Access struct {
-	// OnLogin, if not nil, gets each failed login, and the first successful one of a connection.
+	// OnLogin, if not nil, is called for each failed login, and for the first successful login of a connection.
 	OnLogin func(client netip.Addr, user string, err error)
 
 	users         *auth.Plain // nil: no login
@@ -26,7 +26,7 @@ type Access struct {
 	failedDelay   time.Duration
 }
 
-// ParseAccess reads the admin.* settings. Its errors hold no password.
+// ParseAccess reads the admin.* settings. Its errors never contain a password.
 func ParseAccess(settings config.Layers) (Access, error) {
 	a := Access{
 		metricsPublic: settings.Of("admin.metrics.public").Bool(),
@@ -51,20 +51,23 @@ func ParseAccess(settings config.Layers) (Access, error) {
 	return a, nil
 }
 
-// guard checks the requests of a listener. Requests that arrive on Kafka listeners do not pass through it.
+// guard wraps the HTTP listener's handler with the checks of the host name, TLS and the login.
+// Requests that arrive on Kafka listeners do not pass through it.
 func (a *Access) guard(bound net.Addr, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := r.Context().Value(connKey{}).(*httpConn)
 		r.TLS = c.state
 		path := r.URL.EscapedPath()
-		scrape := path == "/metrics" && a.metricsPublic
+		isProbe := path == "/livez" || path == "/readyz"
+		publicScrape := path == "/metrics" && a.metricsPublic
+		plainOverLoopback := c.state == nil && isLoopback(c.LocalAddr())
 		switch {
-		case path == "/livez" || path == "/readyz":
-		case scrape && !isLoopback(bound): // sidecar proxies connect over loopback, under any name
-		case c.state == nil && isLoopback(c.LocalAddr()) && !a.knowsHost(r.Host):
+		case isProbe:
+		case publicScrape && !isLoopback(bound): // a sidecar proxy connects over loopback, with any host name
+		case plainOverLoopback && !a.knowsHost(r.Host):
 			http.Error(w, "this host name is refused to prevent DNS rebinding: add it to admin.allowed.hosts", http.StatusForbidden)
 			return
-		case scrape:
+		case publicScrape:
 		case c.config != nil && c.state == nil:
 			http.Error(w, "this listener uses TLS: use an https URL, or --bootstrap-server in Quire's commands", http.StatusBadRequest)
 			return
@@ -82,7 +85,7 @@ func isLoopback(a net.Addr) bool {
 	return ok && tcp.IP.IsLoopback()
 }
 
-// knowsHost reports whether a Host header is one that no foreign web page can have.
+// knowsHost reports whether a Host header names this node, so that it cannot come from a foreign web page by DNS rebinding.
 func (a *Access) knowsHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
@@ -94,6 +97,7 @@ func (a *Access) knowsHost(host string) bool {
 	return slices.ContainsFunc(a.hosts, func(known string) bool { return strings.EqualFold(known, host) })
 }
 
+// login checks the Basic credentials of a request, and delays the response if they are wrong.
 func (a *Access) login(c *httpConn, r *http.Request) bool {
 	user, password, given := r.BasicAuth()
 	if !given { // a browser always asks without credentials first
@@ -108,7 +112,7 @@ func (a *Access) login(c *httpConn, r *http.Request) bool {
 		a.OnLogin(client.Addr(), user, err)
 	}
 	if err != nil {
-		time.Sleep(min(a.failedDelay, time.Second)) // also if the client hangs up, so that guesses use up connection slots
+		time.Sleep(min(a.failedDelay, time.Second)) // even if the client hangs up, so that guessing uses up its connection slots
 		return false
 	}
 	c.user = user

@@ -13,12 +13,12 @@ import (
 	"github.com/quire-log/quire/internal/security/routeacl"
 )
 
-// seesEverything reports whether a session is a broker's, or an administrator's who could grant itself any permission.
+// seesEverything reports whether a session belongs to a broker, or to an administrator, who could grant itself any permission.
 func seesEverything(s acl.Session) bool {
 	return s.Has(acl.ClusterAction, acl.Cluster, acl.ClusterName) || s.Has(acl.Alter, acl.Cluster, acl.ClusterName)
 }
 
-// authorize returns what a Kafka client lacks to query a route, or nil.
+// authorize returns the permission that a Kafka client lacks for a request, or nil.
 func authorize(s acl.Session, r *http.Request) *routeacl.Denial {
 	if seesEverything(s) {
 		return nil
@@ -37,7 +37,7 @@ func hiddenLag(r *http.Request, l GroupLag) bool {
 }
 
 func hiddenEvent(r *http.Request, e GroupEvent) bool {
-	mayLackGroup := e.Kind == eventOutOfRange || e.Kind == eventUnreachable // for other kinds, the empty id is a valid group
+	mayLackGroup := e.Kind == eventOutOfRange || e.Kind == eventUnreachable // for other kinds, "" is a valid group id
 	ofGroup := e.Group != "" || !mayLackGroup
 	topic := cmp.Or(e.Topic, e.CauseTopic)
 	switch {
@@ -45,7 +45,7 @@ func hiddenEvent(r *http.Request, e GroupEvent) bool {
 		return true
 	case topic != "":
 		return hidden(r, acl.Topic, topic)
-	case e.Kind == group.EventBeyondEnd: // from a broker of an older release, which does not say the topic
+	case e.Kind == group.EventBeyondEnd: // it comes from an older release, which does not report the topic
 		return !seesEverything(acl.FromContext(r.Context()))
 	}
 	return false
@@ -56,7 +56,8 @@ var (
 	partitionSuffix = regexp.MustCompile(`-\d+$`)
 )
 
-// withoutHiddenTopics is for text in which clients name topics, such as their reasons to join or leave a group.
+// withoutHiddenTopics masks the names of topics that the caller may not describe. It is for free text from clients,
+// such as their reasons to join or leave a group.
 func withoutHiddenTopics(r *http.Request, img *metadata.Image, text string) string {
 	return topicWord.ReplaceAllStringFunc(text, func(word string) string {
 		for _, name := range []string{word, partitionSuffix.ReplaceAllString(word, "")} {

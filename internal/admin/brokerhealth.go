@@ -11,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
+// brokerFindings reports the brokers that are down or fenced.
 func brokerFindings(view *health.View) (all []Finding) {
 	maintenance := view.Image.Operations().Maintenance
 	for b := range view.Image.Brokers() {
@@ -20,7 +21,7 @@ func brokerFindings(view *health.View) (all []Finding) {
 		revive := reviveFix(view, "broker", b.ID)
 		orRemove := fmt.Sprint("; if it will not return, replace it, or run quire cluster decommission ", b.ID)
 		switch {
-		case !view.Down(b) && (!b.Fenced || b.InControlledShutdown):
+		case !view.Down(b) && (!b.Fenced || b.InControlledShutdown): // in service, or shutting down as planned
 		case !view.Down(b):
 			add(true, "runs, but is fenced", revive)
 		case slices.Contains(maintenance, b.ID):
@@ -36,9 +37,10 @@ func brokerFindings(view *health.View) (all []Finding) {
 	return all
 }
 
-// reviveFix says how to get a node back into service. It says to start only one that is known not to run.
+// reviveFix says how to get a node back into service. It advises starting the node only if that is known not to run.
 func reviveFix(view *health.View, role string, id int32) string {
-	node, own := fmt.Sprint(role, " ", id), view.Reports[id].Findings
+	node := fmt.Sprint(role, " ", id)
+	own := view.Reports[id].Findings
 	sickDisk := slices.IndexFunc(own, func(f Finding) bool { return f.Kind == findings.DiskUnavailable || f.Kind == findings.DiskSlow })
 	switch {
 	case sickDisk >= 0:
@@ -47,18 +49,18 @@ func reviveFix(view *health.View, role string, id int32) string {
 		return fmt.Sprintf("read the log of %s, and check that it reaches the controllers", node)
 	case !errors.Is(view.Answers[id], syscall.ECONNREFUSED):
 		return fmt.Sprintf("check the host and the process of %s, and that node %d reaches it", node, view.Node)
-	case fetchesMetadata(view, id): // its listeners open last
+	case fetchesMetadata(view, id): // a starting node fetches metadata before it opens its listeners
 		return fmt.Sprintf("read the log of %s, which is starting or has only just stopped", node)
 	}
 	return fmt.Sprintf("start %s and read its log", node)
 }
 
-// fetchesMetadata reports whether the active controller has heard from a node lately.
+// fetchesMetadata reports whether a node has fetched from the active controller within voterPatience.
 func fetchesMetadata(view *health.View, id int32) bool {
 	if view.Quorum == nil {
 		return false
 	}
-	var now, heard int64 // by the leader's clock
+	var now, heard int64 // by the active controller's clock
 	for _, r := range slices.Concat(view.Quorum.CurrentVoters, view.Quorum.Observers) {
 		now = max(now, r.LastFetchTimestamp)
 		if r.ReplicaID == id {

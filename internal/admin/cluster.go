@@ -18,7 +18,7 @@ import (
 // A ClusterReport is the answer of /cluster.
 type ClusterReport struct {
 	balancer.Report
-	// Decommissioned are the former brokers, with their items of balancer.state.decommissioned.
+	// Decommissioned has the former brokers, each with its item of the config balancer.state.decommissioned.
 	Decommissioned map[int32]string `json:"decommissioned"`
 	// Outdated says why the report may not be current, and is empty if it is.
 	Outdated string `json:"outdated,omitempty"`
@@ -36,9 +36,9 @@ type ClusterReport struct {
 type StopReport struct {
 	Obstacles []balancer.Obstacle `json:"obstacles"`
 	Risks     []balancer.Obstacle `json:"risks"`
-	// Leads counts the leaderships that it has yet to hand over.
+	// Leads is the number of partitions that the node still leads.
 	Leads int `json:"leads"`
-	// Unchecked are the other nodes that have not said whether their disks take writes.
+	// Unchecked are the other nodes that have not reported whether their disks take writes.
 	Unchecked []int32 `json:"unchecked,omitempty"`
 }
 
@@ -64,7 +64,8 @@ func (a *Server) Cluster(ctx context.Context, query url.Values) (*ClusterReport,
 	return a.clusterReport(routeRequest(ctx, "/cluster", query), a.views.view(ctx))
 }
 
-// clusterReport reports on the cluster as if the operations in the query had been started. Operations is what really runs.
+// clusterReport reports on the cluster as if the operations in the query had been started.
+// The report's Operations lists only those that are really running.
 func (a *Server) clusterReport(r *http.Request, view *health.View) (*ClusterReport, error) {
 	report := &ClusterReport{Decommissioned: map[int32]string{}, Fenced: view.FencedButRunning()}
 	img := view.Image
@@ -72,12 +73,14 @@ func (a *Server) clusterReport(r *http.Request, view *health.View) (*ClusterRepo
 	if view.Outdated != nil {
 		report.Outdated = describeOutdated(view)
 	}
-	running, query := img.Operations(), r.URL.Query()
+	running := img.Operations()
+	query := r.URL.Query()
 	if err := addOperations(cluster, img, query); err != nil {
 		return nil, err
 	}
 	if query.Has("maintenance") {
-		id := cluster.Operations.Maintenance[slices.IndexFunc(cluster.Operations.Maintenance, func(id int32) bool { return fmt.Sprint(id) == query.Get("maintenance") })]
+		maintenance := cluster.Operations.Maintenance // addOperations has added the node in the query
+		id := maintenance[slices.IndexFunc(maintenance, func(id int32) bool { return fmt.Sprint(id) == query.Get("maintenance") })]
 		report.Stop = &StopReport{Leads: cluster.Leads(id)}
 		report.Stop.Unchecked = slices.DeleteFunc(view.Unreported(), func(other int32) bool { return other == id })
 		report.Stop.Obstacles, report.Stop.Risks = cluster.CanStop(id)
@@ -100,14 +103,14 @@ func (a *Server) clusterReport(r *http.Request, view *health.View) (*ClusterRepo
 	return report, nil
 }
 
-// loads returns the load of each broker that says it.
+// loads returns the load of each broker that reports one.
 func (a *Server) loads(r *http.Request, view *health.View) map[int32]*balancer.Load {
 	loads := map[int32]*balancer.Load{}
 	if view.Image.Broker(a.node.ID) != nil {
 		loads[a.node.ID] = a.node.Load()
 	}
-	for _, got := range ask[*balancer.Load](a.peers, routeRequest(r.Context(), "/cluster/load", nil), a.peers.balancingPeers(r, view),
-		nil) {
+	req := routeRequest(r.Context(), "/cluster/load", nil)
+	for _, got := range ask[*balancer.Load](a.peers, req, a.peers.balancingPeers(r, view), nil) {
 		if got.Err == nil && got.Value != nil {
 			loads[got.From] = got.Value
 		}
@@ -115,51 +118,26 @@ func (a *Server) loads(r *http.Request, view *health.View) map[int32]*balancer.L
 	return loads
 }
 
-// balancingPeers are the peers that answer, and whose release knows the balancer.
+// balancingPeers returns the peers that answer, and whose release has the balancer.
 func (ps *peerSet) balancingPeers(r *http.Request, view *health.View) []int32 {
 	return slices.DeleteFunc(ps.of(r), func(id int32) bool { return view.Silent(id) || !view.Image.Balances(id) })
 }
 
-// addOperations adds those that a query names.
+// addOperations adds the operations that a query names to the balancer's model of the cluster.
 func addOperations(c *balancer.Cluster, img *metadata.Image, query url.Values) error {
 	o := &c.Operations
 	o.Rebalance = o.Rebalance || query.Get("rebalance") == "true"
-	var brokers []string
-	for _, b := range c.Brokers {
-		brokers = append(brokers, fmt.Sprint(b.ID))
-	}
 	for key, list := range map[string]*[]int32{"decommission": &o.Decommission, "maintenance": &o.Maintenance} {
 		for _, text := range query[key] {
-			n, err := strconv.ParseInt(text, 10, 32)
-			id := int32(n)
-			_, former := img.FormerBroker(id)
-			switch {
-			case err != nil || fmt.Sprint(id) != text:
-				return fmt.Errorf("%s: %q is not a node id", key, text)
-			case slices.Contains(*list, id) || former && key == "decommission":
-			case c.Broker(id) != nil || c.Quorum.Votes(id) && key == "maintenance":
-				*list = append(*list, id)
-			case c.Quorum.Votes(id):
-				return fmt.Errorf("node %d is a controller and no broker: run quire cluster remove-voter %[1]d", id)
-			default:
-				return fmt.Errorf("there is no broker %d; the brokers are %s", id, strings.Join(brokers, ", "))
+			if err := addNode(c, img, key, list, text); err != nil {
+				return err
 			}
 		}
 	}
 	for _, text := range query["replication"] {
-		topic, number, _ := strings.Cut(text, ":")
-		factor, err := strconv.Atoi(number)
-		switch {
-		case err != nil || factor < 1:
-			return fmt.Errorf("replication: %q is not TOPIC:FACTOR", text)
-		case topic == metadata.AllTopics:
-			o.Replication = nil
-		case img.Topic(topic) == nil:
-			return fmt.Errorf("there is no topic %q", topic)
+		if err := addReplication(c, img, text); err != nil {
+			return err
 		}
-		wanted := map[string]int{}
-		maps.Copy(wanted, o.Replication)
-		o.Replication, wanted[topic] = wanted, factor
 	}
 	if query.Has("throttle") {
 		rate, err := strconv.ParseInt(query.Get("throttle"), 10, 64)
@@ -168,5 +146,51 @@ func addOperations(c *balancer.Cluster, img *metadata.Image, query url.Values) e
 		}
 		c.Throttle = rate
 	}
+	return nil
+}
+
+// addNode adds the node id in text to the list of the operation key, which is "decommission" or "maintenance".
+func addNode(c *balancer.Cluster, img *metadata.Image, key string, list *[]int32, text string) error {
+	n, err := strconv.ParseInt(text, 10, 32)
+	id := int32(n)
+	if err != nil || fmt.Sprint(id) != text {
+		return fmt.Errorf("%s: %q is not a node id", key, text)
+	}
+	_, former := img.FormerBroker(id)
+	alreadyDecommissioned := key == "decommission" && former
+	if slices.Contains(*list, id) || alreadyDecommissioned {
+		return nil
+	}
+	isVoter := c.Quorum.Votes(id)
+	if c.Broker(id) != nil || (isVoter && key == "maintenance") {
+		*list = append(*list, id)
+		return nil
+	}
+	if isVoter {
+		return fmt.Errorf("node %d is a controller and no broker: run quire cluster remove-voter %[1]d", id)
+	}
+	var brokers []string
+	for _, b := range c.Brokers {
+		brokers = append(brokers, fmt.Sprint(b.ID))
+	}
+	return fmt.Errorf("there is no broker %d; the brokers are %s", id, strings.Join(brokers, ", "))
+}
+
+// addReplication adds the change of a replication factor, which text gives as TOPIC:FACTOR.
+func addReplication(c *balancer.Cluster, img *metadata.Image, text string) error {
+	topic, number, _ := strings.Cut(text, ":")
+	factor, err := strconv.Atoi(number)
+	wanted := map[string]int{} // a copy, since the old map may belong to the image
+	switch {
+	case err != nil || factor < 1:
+		return fmt.Errorf("replication: %q is not TOPIC:FACTOR", text)
+	case topic == metadata.AllTopics: // it replaces the changes of single topics
+	case img.Topic(topic) == nil:
+		return fmt.Errorf("there is no topic %q", topic)
+	default:
+		maps.Copy(wanted, c.Operations.Replication)
+	}
+	wanted[topic] = factor
+	c.Operations.Replication = wanted
 	return nil
 }

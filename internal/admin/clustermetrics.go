@@ -12,7 +12,7 @@ import (
 // clusterMetrics collects the state of the quorum, of replication and of the scrub.
 type clusterMetrics struct{ *Server }
 
-// Describe makes it an unchecked collector.
+// Describe sends no descriptors, which makes this an unchecked collector in Prometheus' terms.
 func (clusterMetrics) Describe(chan<- *prometheus.Desc) {}
 
 func oneIf(condition bool) int64 {
@@ -52,7 +52,8 @@ func (a clusterMetrics) Collect(ch chan<- prometheus.Metric) {
 	counter("quire_isr_expands_total", "Replicas that joined the ISR of a partition led by this broker.", expands)
 
 	if at, ok := a.node.Image().LastBackup(); ok {
-		gauge("quire_backup_age_seconds", "Age of the cluster's last good backup. Absent until there is one.", int64(max(time.Since(at), 0).Seconds()))
+		gauge("quire_backup_age_seconds", "Age of the cluster's last good backup. Absent until there is one.",
+			int64(max(time.Since(at), 0).Seconds()))
 	}
 
 	s := a.node.Scrub()
@@ -80,7 +81,7 @@ func (a clusterMetrics) count(view *health.View) (c clusterCounts) {
 			c.led++
 			c.underReplicated += oneIf(view.LacksReplicas(p))
 			c.underMinISR += oneIf(condition == health.BelowMinISR || condition == health.Blocked)
-			followers, end := progress(a.node.Replicas.Partition(t.Name, int32(n)))
+			followers, end := followerProgress(a.node.Replicas.Partition(t.Name, int32(n)))
 			for _, f := range followers {
 				if f.LogEnd >= 0 {
 					c.lag = max(c.lag, int64(end-f.LogEnd))

@@ -2,7 +2,8 @@ package admin
 
 import "net/http"
 
-// A Controller is one entry of /controllers: a registration, which Kafka's protocol shows only on controller listeners.
+// A Controller is one entry of /controllers. It shows a controller's registration, which Kafka's protocol gives only on
+// controller listeners.
 type Controller struct {
 	ID        int32                `json:"id"`
 	Listeners []ControllerListener `json:"listeners"`
@@ -18,7 +19,8 @@ type ControllerListener struct {
 }
 
 func (a *Server) showControllers(w http.ResponseWriter, _ *http.Request) {
-	img, all := a.node.Image(), []Controller{}
+	img := a.node.Image()
+	all := []Controller{}
 	for c := range img.Controllers() {
 		b := img.Broker(c.ID)
 		shown := Controller{ID: c.ID, Outdated: b != nil && !b.Fenced && b.IncarnationID != c.IncarnationID}

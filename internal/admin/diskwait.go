@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// diskPatience is how long an admin route waits for work that needs a disk, while a disk keeps calls waiting.
+	// diskPatience is how long an admin route waits for work that needs a disk, if a disk is known to be delayed.
 	diskPatience = 200 * time.Millisecond
-	// diskWorkMax bounds the goroutines of one DiskWait. Those that a report has given up on stay until the disk answers.
+	// diskWorkMax bounds the goroutines of one DiskWait. A goroutine that its report has given up on stays until the disk answers.
 	diskWorkMax = 16
 )
 
@@ -23,30 +23,33 @@ func diskDelayed(logs Logs) bool {
 	return max(logs.DataSpeed(), logs.MetadataSpeed()) >= vfs.Delayed
 }
 
-// A DiskWait runs the parts of reports that read files, or take a lock that is held across I/O. Such work must not use its own DiskWait.
+// A DiskWait runs the parts of reports that read files, or take a lock that is held across I/O.
+// Such work must not use the same DiskWait again, since it could wait for its own slot.
 type DiskWait struct {
 	patience time.Duration
 	delayed  func() bool
 	slots    chan struct{}
 }
 
-// NewDiskWait returns one that gives work at least that much time.
+// NewDiskWait returns a DiskWait that waits at least for patience before it gives up on work.
 func (a *Server) NewDiskWait(patience time.Duration) *DiskWait {
 	delayed := func() bool { return diskDelayed(a.node.Logs) }
 	return &DiskWait{patience, delayed, make(chan struct{}, diskWorkMax)}
 }
 
-// UnlessDiskHangs returns the result of work. It waits as long as the disks answer, and otherwise fails.
-// work then goes on, so it must change no variable of the caller. A panic of work becomes one of the caller, if that still waits. keeps I6
+// UnlessDiskHangs runs work and returns its result. It waits as long as the disks answer, and fails once one of them is delayed.
+// work then continues in the background, so it must not change any variable of the caller. If work panics while the caller
+// still waits, the caller panics. keeps I6
 func UnlessDiskHangs[T any](w *DiskWait, work func() T) (none T, _ error) {
 	var result T
-	done, slot := make(chan error, 1), w.slots
+	done := make(chan error, 1)
+	slot := w.slots
 	check := time.NewTicker(w.patience)
 	defer check.Stop()
 	for {
 		select {
 		case slot <- struct{}{}:
-			slot = nil
+			slot = nil // work starts only once
 			go func() {
 				defer func() { <-w.slots }()
 				done <- panics.Contain(func() error { result = work(); return nil })
@@ -75,9 +78,10 @@ func (a *Server) collectUnlessDiskHangs(ch chan<- prometheus.Metric, collect fun
 	}
 }
 
-// collectAll runs collect on the caller's goroutine, where a panic can be recovered.
+// collectAll returns the metrics that collect sends. It runs collect on the caller's goroutine, where a panic can be recovered.
 func collectAll(collect func(chan<- prometheus.Metric)) []prometheus.Metric {
-	collected, result := make(chan prometheus.Metric), make(chan []prometheus.Metric, 1)
+	collected := make(chan prometheus.Metric)
+	result := make(chan []prometheus.Metric, 1)
 	go func() {
 		var all []prometheus.Metric
 		for m := range collected {

@@ -18,22 +18,22 @@ import (
 // An ElectionsReport is the answer of /elections. It is about the partitions without a leader.
 type ElectionsReport struct {
 	Elections []logelection.Status `json:"elections"`
-	// Total counts the elections, also those beyond the limit.
+	// Total is the number of elections, including those beyond the limit.
 	Total int `json:"total"`
-	// NotCompared are the other partitions without a leader, up to the limit: they have one replica, or one on a broker that runs Kafka
-	// or an earlier release.
+	// NotCompared are the other partitions without a leader, up to the limit. Their logs are not compared, because they have
+	// only one replica, or a replica on a broker that runs Kafka or an earlier release.
 	NotCompared []string `json:"notCompared"`
 	// Unknown says why the controller has not listed the elections, and is empty if it has.
 	Unknown string `json:"unknown,omitempty"`
 }
 
-// Elections asks the active controller for the open elections of a topic, or of all topics if it is empty.
-// Those of internal topics come last, so that their many partitions do not use up the limit.
+// Elections asks the active controller for the open elections of a topic, or of all topics if topic is empty.
+// The elections of internal topics come last, so that their many partitions do not use up the limit.
 func (a *Server) Elections(ctx context.Context, topic string, limit int) ElectionsReport {
 	return a.electionsIn(ctx, &health.View{Image: a.node.Image()}, topic, limit)
 }
 
-// electionsIn does not wait for a controller that the view has found missing.
+// electionsIn is Elections for a view. If the view already lacks an active controller, it does not wait for one.
 func (a *Server) electionsIn(ctx context.Context, view *health.View, topic string, limit int) ElectionsReport {
 	report := ElectionsReport{Elections: []logelection.Status{}, NotCompared: []string{}}
 	img := view.Image
@@ -75,9 +75,10 @@ func (a *Server) electionsIn(ctx context.Context, view *health.View, topic strin
 }
 
 func (a *Server) showElections(w http.ResponseWriter, r *http.Request) {
-	topic, limit := r.FormValue("topic"), math.MaxInt
+	topic := r.FormValue("topic")
+	limit := math.MaxInt
 	if topic != "" {
-		if img, _, _ := a.askedTopic(w, r); img == nil {
+		if img, _, _ := a.requestedTopic(w, r); img == nil {
 			return
 		}
 	}
@@ -91,13 +92,13 @@ func (a *Server) showElections(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, a.Elections(r.Context(), topic, limit))
 }
 
-// openElections are the elections of a topic, or of all topics, by their partitions.
+// openElections are the elections of a topic, or of all topics.
 type openElections struct {
 	byPartition map[storage.TopicPartition]*logelection.Status
-	unknown     string
+	unknown     string // as in ElectionsReport
 }
 
-// electionsOnDemand returns a function that asks the controller at its first call.
+// electionsOnDemand returns a function that asks the controller when it is first called, and then keeps the result.
 func (a *Server) electionsOnDemand(ctx context.Context, view *health.View, topic string) func() openElections {
 	return sync.OnceValue(func() openElections {
 		report := a.electionsIn(ctx, view, topic, math.MaxInt)
@@ -109,8 +110,8 @@ func (a *Server) electionsOnDemand(ctx context.Context, view *health.View, topic
 	})
 }
 
-// offlineState says why a replica of a partition without a leader is offline. In the metadata, one that is held back because it has
-// lost records looks like one on a failed disk.
+// offlineState says why a replica of a partition without a leader is offline. The metadata cannot distinguish a replica on a failed
+// disk from one that is held back because its log has lost records. The election can.
 func (o openElections) offlineState(tp storage.TopicPartition, broker int32) string {
 	if o.unknown != "" {
 		return stateOfflineUnknown

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/hold"
@@ -20,21 +19,20 @@ import (
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
-// Why data is still there, or no longer, as JSON on the admin listener:
+// This file serves the routes that explain the state of a topic's partitions:
 //
-//	/explain/retention?topic=T[&partition=P]    per segment which rule keeps it, and when it goes
-//	/explain/compaction?topic=T[&partition=P]   why the cleaner cleans it, or does not
+//	/explain/retention?topic=T[&partition=P]    which rule keeps each segment, and when it is deleted
+//	/explain/compaction?topic=T[&partition=P]   why the log cleaner cleans a partition, or does not
 //	/explain/leader?topic=T[&partition=P]       who leads and why, and why replicas left the ISR
 //	/explain/config?topic=T&key=K               a setting's value, and where it came from
-//	/events?[topic=T][&partition=P][&kind=K][&limit=N]   what was decided about data, the newest first
 
-// An explanation answers /explain/…: a partition's report, and the settings that decide.
+// An explanation is one entry of an /explain response: a partition's report, and the settings that affect it.
 type explanation struct {
 	Report    any       `json:"report"`
 	Settings  []Setting `json:"settings"`
 	Partition int32     `json:"partition"`
-	Node      int32     `json:"node"`           // that made the report
-	Note      string    `json:"note,omitempty"` // why the leader did not; Report is then null unless this node can make it
+	Node      int32     `json:"node"`           // the node that made the report
+	Note      string    `json:"note,omitempty"` // why the leader made no report; Report is then null unless this node has a replica
 }
 
 // A Setting is a value and where it came from.
@@ -44,18 +42,21 @@ type Setting struct {
 	Source   string    `json:"source"`
 	Doc      string    `json:"doc,omitempty"`
 	Inert    bool      `json:"withoutEffect,omitempty"`
-	Synonyms []Setting `json:"otherLayers,omitempty"` // what holds where this layer is taken away, strongest first
+	Synonyms []Setting `json:"otherLayers,omitempty"` // the values that would apply without this one, in order of precedence
 }
 
 var (
-	retentionKeys  = []string{"cleanup.policy", "retention.ms", "retention.bytes", "segment.ms", "segment.bytes", "message.timestamp.type", "file.delete.delay.ms", storage.ExactKey}
+	retentionKeys = []string{
+		"cleanup.policy", "retention.ms", "retention.bytes", "segment.ms", "segment.bytes", "message.timestamp.type",
+		"file.delete.delay.ms", storage.ExactKey,
+	}
 	holdKeys       = []string{hold.GroupsKey, hold.MaxMsKey, hold.MaxBytesKey}
 	tieredKeys     = []string{"remote.storage.enable", "local.retention.ms", "local.retention.bytes", "remote.log.copy.disable"}
-	compactionKeys = []string{"cleanup.policy", "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "max.compaction.lag.ms", "delete.retention.ms", "segment.ms"}
+	compactionKeys = []string{
+		"cleanup.policy", "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "max.compaction.lag.ms", "delete.retention.ms",
+		"segment.ms",
+	}
 )
-
-// eventsShownMax bounds one answer of /events.
-const eventsShownMax = 1000
 
 func (a *Server) retentionReport(tp storage.TopicPartition) (any, error) {
 	r, err := UnlessDiskHangs(a.diskWait, func() *inspect.RetentionReport { return a.node.Logs.ExplainRetention(tp, remotelog.Tiers) })
@@ -82,9 +83,11 @@ func (a *Server) compactionReport(tp storage.TopicPartition) (any, error) {
 
 var errNoLog = errors.New("this node has no replica of the partition")
 
-// askedTopic finds the topic that a request names, or answers that there is none.
-func (a *Server) askedTopic(w http.ResponseWriter, r *http.Request) (*metadata.Image, string, int) {
-	img, topic := a.node.Image(), r.FormValue("topic")
+// requestedTopic returns the current image, and the name and partition count of the topic that a request names.
+// If there is no such topic, it responds with an error and returns a nil image.
+func (a *Server) requestedTopic(w http.ResponseWriter, r *http.Request) (*metadata.Image, string, int) {
+	img := a.node.Image()
+	topic := r.FormValue("topic")
 	t := img.Topic(topic)
 	if t == nil {
 		http.Error(w, fmt.Sprintf("there is no topic %q", topic), http.StatusNotFound)
@@ -93,16 +96,20 @@ func (a *Server) askedTopic(w http.ResponseWriter, r *http.Request) (*metadata.I
 	return img, topic, len(t.Partitions)
 }
 
-func (a *Server) explain(keys []string, report func(storage.TopicPartition) (any, error)) http.HandlerFunc {
+// A reportFunc makes this node's report on one partition. It returns errNoLog if the node has no replica.
+type reportFunc func(storage.TopicPartition) (any, error)
+
+// explain returns the handler of an /explain route. keys are the topic configs that its responses show.
+func (a *Server) explain(keys []string, report reportFunc) http.HandlerFunc {
 	return a.explainWithNotes(keys, report, func(*http.Request, *metadata.Topic, []explanation) {})
 }
 
-// explainWithNotes lets annotate change the explanations before they are sent.
+// explainWithNotes is explain with a function that may change the explanations before they are sent.
 func (a *Server) explainWithNotes(
-	keys []string, report func(storage.TopicPartition) (any, error), annotate func(*http.Request, *metadata.Topic, []explanation),
+	keys []string, report reportFunc, annotate func(*http.Request, *metadata.Topic, []explanation),
 ) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		img, topic, partitions := a.askedTopic(w, r)
+		img, topic, partitions := a.requestedTopic(w, r)
 		if img == nil {
 			return
 		}
@@ -111,47 +118,68 @@ func (a *Server) explainWithNotes(
 			http.Error(w, fmt.Sprintf("topic %s has no partition %q", topic, r.FormValue("partition")), http.StatusNotFound)
 			return
 		}
-		t, settings := img.Topic(topic), a.topicSettings(img, topic, keys)
-		if slices.Contains(keys, "retention.ms") && slices.Contains(img.TieredTopics(), topic) {
-			settings = append(settings, a.topicSettings(img, topic, tieredKeys)...)
-		}
-		if _, held := img.Config(metadata.TopicResource, topic, hold.GroupsKey); held && slices.Contains(keys, "retention.ms") {
-			settings = append(settings, a.topicSettings(img, topic, holdKeys)...)
-		}
-		remote, failures := a.peers.askLeaders(r, t, asked)
-		all := []explanation{}
-		hung := false // so that many partitions wait for the disk once
-		for _, p := range asked {
-			if e, ok := remote[p]; ok {
-				all = append(all, e)
-				continue
-			}
-			a.node.Replicas.Partition(topic, p) // opens a deferred log
-			one, err := any(nil), errDiskHangs
-			if !hung {
-				one, err = report(storage.TopicPartition{Topic: topic, Partition: p})
-			}
-			e := explanation{Report: one, Settings: settings, Partition: p, Node: a.node.ID}
-			if failure := failures[t.Partitions[p].Leader]; failure != nil {
-				e.Note = "no report from the leader: " + failure.Error()
-			}
-			switch {
-			case errors.Is(err, errNoLog) && (isLocal(r) || t.Partitions[p].Leader == a.node.ID):
-				continue
-			case errors.Is(err, errNoLog):
-				e.Note = cmp.Or(e.Note, "no report: the partition is offline")
-			case errors.Is(err, errDiskHangs):
-				hung = true
-				e.Note = cmp.Or(e.Note, fmt.Sprintf("no report: broker %d waits for a disk", a.node.ID))
-			case err != nil:
-				http.Error(w, err.Error(), http.StatusInternalServerError)
-				return
-			}
-			all = append(all, e)
+		t := img.Topic(topic)
+		all, err := a.explainPartitions(r, t, asked, a.relevantSettings(img, topic, keys), report)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
 		}
 		annotate(r, t, all)
 		writeJSON(w, all)
 	}
+}
+
+// relevantSettings returns a topic's settings for keys. For retention, it adds those of tiering and of holds if the topic uses them.
+func (a *Server) relevantSettings(img *metadata.Image, topic string, keys []string) []Setting {
+	settings := a.topicSettings(img, topic, keys)
+	if !slices.Contains(keys, "retention.ms") {
+		return settings
+	}
+	if slices.Contains(img.TieredTopics(), topic) {
+		settings = append(settings, a.topicSettings(img, topic, tieredKeys)...)
+	}
+	if _, held := img.Config(metadata.TopicResource, topic, hold.GroupsKey); held {
+		settings = append(settings, a.topicSettings(img, topic, holdKeys)...)
+	}
+	return settings
+}
+
+// explainPartitions takes the explanation of each partition from its leader. If that is this node, or does not answer, it calls report.
+func (a *Server) explainPartitions(
+	r *http.Request, t *metadata.Topic, partitions []int32, settings []Setting, report reportFunc,
+) ([]explanation, error) {
+	remote, failures := a.peers.askLeaders(r, t, partitions)
+	all := []explanation{}
+	diskHangs := false // once it is set, the remaining partitions do not wait for the disk again
+	for _, p := range partitions {
+		if e, ok := remote[p]; ok {
+			all = append(all, e)
+			continue
+		}
+		a.node.Replicas.Partition(t.Name, p) // opens the log if that was deferred at the start
+		e := explanation{Settings: settings, Partition: p, Node: a.node.ID}
+		err := errDiskHangs
+		if !diskHangs {
+			e.Report, err = report(storage.TopicPartition{Topic: t.Name, Partition: p})
+		}
+		leader := t.Partitions[p].Leader
+		if failure := failures[leader]; failure != nil {
+			e.Note = "no report from the leader: " + failure.Error()
+		}
+		switch {
+		case errors.Is(err, errNoLog) && (isLocal(r) || leader == a.node.ID):
+			continue
+		case errors.Is(err, errNoLog):
+			e.Note = cmp.Or(e.Note, "no report: the partition is offline")
+		case errors.Is(err, errDiskHangs):
+			diskHangs = true
+			e.Note = cmp.Or(e.Note, fmt.Sprintf("no report: broker %d waits for a disk", a.node.ID))
+		case err != nil:
+			return nil, err
+		}
+		all = append(all, e)
+	}
+	return all, nil
 }
 
 // parsePartitions reads partition numbers below count, separated by commas. An empty list means all.
@@ -174,7 +202,8 @@ func parsePartitions(list string, count int) (partitions []int32, ok bool) {
 }
 
 func (a *Server) topicSettings(img *metadata.Image, topic string, keys []string) (all []Setting) {
-	layers, overrides := a.node.Config(img), img.Configs(metadata.TopicResource, topic)
+	layers := a.node.Config(img)
+	overrides := img.Configs(metadata.TopicResource, topic)
 	for _, key := range keys {
 		if o, ok := config.Lookup(config.Topic(), key); ok {
 			all = append(all, settingOf(key, config.TopicValue(o, overrides, layers)))
@@ -188,14 +217,14 @@ func settingOf(key string, v config.Value) Setting {
 	for _, y := range v.Synonyms {
 		s.Synonyms = append(s.Synonyms, Setting{Key: y.Key, Value: y.Text, Source: y.Source.String()})
 	}
-	if v.Option.Sensitive() { // its name and source may be known, no more
+	if v.Option.Sensitive() { // only the key and the source may be shown
 		s.Value, s.Synonyms = "", nil
 	}
 	return s
 }
 
 func (a *Server) explainConfig(w http.ResponseWriter, r *http.Request) {
-	img, topic, _ := a.askedTopic(w, r)
+	img, topic, _ := a.requestedTopic(w, r)
 	if img == nil {
 		return
 	}
@@ -204,7 +233,8 @@ func (a *Server) explainConfig(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("topics have no setting %q", r.FormValue("key")), http.StatusNotFound)
 		return
 	}
-	if peers := a.peers.of(r); len(peers) > 0 && img.Broker(a.node.ID) == nil { // a controller's own defaults apply to no log
+	// A node that is only a controller asks a broker, since its own defaults apply to no log.
+	if peers := a.peers.of(r); len(peers) > 0 && img.Broker(a.node.ID) == nil {
 		got := ask[Setting](a.peers, r, peers[:1], nil)[0]
 		if got.Err != nil {
 			http.Error(w, got.Err.Error(), http.StatusBadGateway)
@@ -213,46 +243,6 @@ func (a *Server) explainConfig(w http.ResponseWriter, r *http.Request) {
 		all[0] = got.Value
 	}
 	writeJSON(w, all[0])
-}
-
-// A StorageEvent is an event as JSON.
-type StorageEvent struct {
-	At        int64             `json:"at"`        // ms
-	Partition string            `json:"partition"` // "" for what is of a whole directory
-	Kind      storage.EventKind `json:"kind"`
-	Offset    storage.Offset    `json:"offset"` // -1 where there is none
-	Cause     string            `json:"cause"`
-	Node      *int32            `json:"node,omitempty"` // in a cluster
-}
-
-func (a *Server) showEvents(w http.ResponseWriter, r *http.Request) { writeJSON(w, a.storageEvents(r)) }
-
-func (a *Server) storageEvents(r *http.Request) []StorageEvent {
-	limit, err := strconv.Atoi(r.FormValue("limit"))
-	if err != nil || limit <= 0 || limit > eventsShownMax {
-		limit = eventsShownMax
-	}
-	topic, partition, kind := r.FormValue("topic"), r.FormValue("partition"), r.FormValue("kind")
-	all := []StorageEvent{}
-	var node *int32
-	if isLocal(r) || len(a.peers.of(r)) > 0 {
-		node = &a.node.ID
-	}
-	for _, e := range a.node.StorageEvents.Last(limit, func(e *storage.Event) bool {
-		return (topic == "" || e.Partition.Topic == topic) && (kind == "" || string(e.Kind) == kind) &&
-			(partition == "" || partition == strconv.Itoa(int(e.Partition.Partition)))
-	}) {
-		shown := StorageEvent{At: e.At.UnixMilli(), Kind: e.Kind, Offset: e.Offset, Cause: e.Cause, Node: node}
-		if e.Partition.Topic != "" {
-			shown.Partition = e.Partition.String()
-		}
-		all = append(all, shown)
-	}
-	all = append(all, gather(a.peers, r, func(err error) StorageEvent {
-		return StorageEvent{At: time.Now().UnixMilli(), Kind: eventUnreachable, Offset: -1, Cause: err.Error()}
-	})...)
-	slices.SortStableFunc(all, func(x, y StorageEvent) int { return cmp.Compare(y.At, x.At) })
-	return all[:min(len(all), limit)]
 }
 
 func writeJSON(w http.ResponseWriter, v any) {

@@ -54,17 +54,20 @@ func (a *Server) ExplainACL(query url.Values) (ACLReport, error) {
 	case user == "":
 		return ACLReport{}, refuse("principal", "User:NAME")
 	case badOperation != nil || op < acl.Read:
-		return ACLReport{}, refuse("operation", "Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite, CreateTokens or DescribeTokens")
+		return ACLReport{}, refuse("operation", "Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, "+
+			"AlterConfigs, IdempotentWrite, CreateTokens or DescribeTokens")
 	case badType != nil || resource < acl.Topic || name == "":
-		return ACLReport{}, refuse("resource", "Topic:NAME, Group:NAME, TransactionalId:NAME, DelegationToken:ID, User:PRINCIPAL or Cluster")
+		return ACLReport{}, refuse("resource",
+			"Topic:NAME, Group:NAME, TransactionalId:NAME, DelegationToken:ID, User:PRINCIPAL or Cluster")
 	case badHost != nil:
 		return ACLReport{}, refuse("host", "an IP address")
-	default:
-		s := acl.Session{Authorizer: a.node.Authorizer, Principal: auth.Principal{Type: kind, Name: user}, Host: host.Unmap()}
-		d := s.Decide(op, resource, name)
-		if !d.Allowed && resource == acl.Topic && (op == acl.Create || op == acl.Delete) && s.Has(op, acl.Cluster, acl.ClusterName) {
-			d = s.Decide(op, acl.Cluster, acl.ClusterName) // CreateTopics and DeleteTopics accept either
-		}
-		return ACLReport{s.Principal.String(), host.String(), op.String(), resource.String(), name, d.Allowed, d.Reason()}, nil
 	}
+	s := acl.Session{Authorizer: a.node.Authorizer, Principal: auth.Principal{Type: kind, Name: user}, Host: host.Unmap()}
+	d := s.Decide(op, resource, name)
+	// CreateTopics and DeleteTopics also accept the permission on the cluster.
+	clusterACLCounts := resource == acl.Topic && (op == acl.Create || op == acl.Delete)
+	if !d.Allowed && clusterACLCounts && s.Has(op, acl.Cluster, acl.ClusterName) {
+		d = s.Decide(op, acl.Cluster, acl.ClusterName)
+	}
+	return ACLReport{s.Principal.String(), host.String(), op.String(), resource.String(), name, d.Allowed, d.Reason()}, nil
 }

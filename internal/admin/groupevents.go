@@ -12,15 +12,15 @@ import (
 // groupEventsMax is how many events are remembered.
 const groupEventsMax = 4096
 
-// GroupEvents remembers what happened to groups, the last events of them, so that an operator can see why a group rebalanced.
+// GroupEvents keeps the latest events of this broker's groups, so that an operator can see why a group rebalanced.
 type GroupEvents struct {
-	// mu guards the ring. Nothing is taken under it.
+	// mu guards the ring. No other lock is taken under it.
 	mu   lock.Mutex
 	ring []GroupEvent
-	next int // where the next event goes, once the ring is full; before, 0
+	next int // the index of the oldest event, which the next one overwrites once the ring is full
 }
 
-// A GroupEvent is an event as the admin listener shows it.
+// A GroupEvent is one entry of /groups/events.
 type GroupEvent struct {
 	Time       time.Time       `json:"time"`
 	Group      string          `json:"group,omitempty"`
@@ -32,13 +32,14 @@ type GroupEvent struct {
 	Cause      string          `json:"cause,omitempty"`
 	Count      int             `json:"count,omitempty"`
 
-	// Of an offset out of range, and of Count records from Position on that reached the delivery limit:
+	// The fields below are set for an offset that is out of range, and for records that have reached a share group's delivery limit.
+	// For the latter, Position is the first of Count records.
 	Client    string `json:"client,omitempty"`
 	Host      string `json:"host,omitempty"`
 	Topic     string `json:"topic,omitempty"`
 	Partition *int32 `json:"partition,omitempty"`
 	Position  *int64 `json:"position,omitempty"` // the offset that the client asked for
-	Skipped   *int64 `json:"skipped,omitempty"`  // offsets from there to the log's start
+	Skipped   *int64 `json:"skipped,omitempty"`  // the number of offsets from Position to the log start offset
 
 	// CauseTopic is the topic that Cause is about, for the ACL check. Only the answer to a local query has it.
 	CauseTopic string `json:"causeTopic,omitempty"`
@@ -63,7 +64,7 @@ func (e *GroupEvents) put(ev GroupEvent) {
 	e.next = (e.next + 1) % groupEventsMax
 }
 
-// list are the events that want picks, the oldest first.
+// list returns the events that want accepts, the oldest first.
 func (e *GroupEvents) list(want func(*GroupEvent) bool) []GroupEvent {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -76,20 +77,24 @@ func (e *GroupEvents) list(want func(*GroupEvent) bool) []GroupEvent {
 	return list
 }
 
-// showGroupEvents answers GET /groups/events[?group=G][&topic=T][&kind=K] on the admin listener. An offset out of range is a group's if
-// the client that asked for it is one of its members now, and has the partition.
+// showGroupEvents answers GET /groups/events[?group=G][&topic=T][&kind=K]. A fetch does not name its group. So an offset that is
+// out of range counts for a group if the client is now a member of that group, and is assigned the partition.
 func (a *Server) showGroupEvents(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, a.groupEvents(r))
 }
 
 func (a *Server) groupEvents(r *http.Request) []GroupEvent {
-	name, topic, kind := r.FormValue("group"), r.FormValue("topic"), group.EventKind(r.FormValue("kind"))
+	name := r.FormValue("group")
+	topic := r.FormValue("topic")
+	kind := group.EventKind(r.FormValue("kind"))
 	list := a.node.GroupEvents.list(func(e *GroupEvent) bool {
-		return (name == "" || e.Group == name || e.Kind == eventOutOfRange) && (topic == "" || e.Topic == topic) && (kind == "" || e.Kind == kind)
+		mayBeOfGroup := name == "" || e.Group == name || e.Kind == eventOutOfRange
+		return mayBeOfGroup && (topic == "" || e.Topic == topic) && (kind == "" || e.Kind == kind)
 	})
-	if remote := gather(a.peers, r, func(err error) GroupEvent {
+	remote := gather(a.peers, r, func(err error) GroupEvent {
 		return GroupEvent{Time: time.Now(), Group: name, Kind: eventUnreachable, Cause: err.Error()}
-	}); len(remote) > 0 {
+	})
+	if len(remote) > 0 {
 		list = append(list, remote...)
 		slices.SortStableFunc(list, func(x, y GroupEvent) int { return x.Time.Compare(y.Time) })
 	}
@@ -97,7 +102,7 @@ func (a *Server) groupEvents(r *http.Request) []GroupEvent {
 		list = append(list, GroupEvent{Time: time.Now(), Group: name, Kind: eventUnreachable, Cause: noCoordinator})
 	}
 	if name != "" {
-		list = a.groupOfClients(name, list)
+		list = a.attributeToGroup(name, list)
 	}
 	list = slices.DeleteFunc(list, func(e GroupEvent) bool { return hiddenEvent(r, e) })
 	img := a.node.Image()

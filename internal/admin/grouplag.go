@@ -21,7 +21,7 @@ import (
 )
 
 // A GroupLag is how far a group is behind on one partition. The committed offset is read before the partition's offsets, which only
-// grow, so a consumer that reads and commits meanwhile is never ahead of the end. An offset that was committed beyond the end is no lag.
+// grow. So a consumer that commits meanwhile never appears to be beyond the end. An offset that really is beyond it has a lag of 0.
 type GroupLag struct {
 	Group     string `json:"group"`
 	Topic     string `json:"topic"`
@@ -34,24 +34,25 @@ type GroupLag struct {
 	Completed int64 `json:"completed,omitempty"`
 }
 
-// Unread is what a partition has from an offset on.
+// Unread describes the records of a partition from an offset on.
 type Unread struct {
 	LogStart   int64 `json:"logStartOffset"`
 	LastStable int64 `json:"lastStableOffset"`
 	LogEnd     int64 `json:"logEndOffset"`
-	// Records are those that a read_committed consumer gets if the open transactions commit. Unless Exact is set, it is an upper bound:
-	// offsets were counted, of which some may be transaction markers, aborted or compacted away.
+	// Records is the number of records that a read_committed consumer gets if the open transactions commit. Unless Exact is set,
+	// it is an upper bound: it counts offsets, which may be transaction markers, aborted records or gaps from compaction.
 	Records int64 `json:"records"`
 	Exact   bool  `json:"exact"`
-	// Seconds is the age of the first of these records by its timestamp, or 0 if there is none. Retention goes by that.
+	// Seconds is the age of the first unread record by its timestamp, which is what retention uses. It is 0 if there is none.
 	Seconds float64 `json:"seconds"`
-	// WaitSeconds is how long that record has been in the log. It is nil without a record, and from Kafka and earlier releases.
+	// WaitSeconds is how long that record has been in the log. It is nil if there is none, or the leader runs Kafka or an earlier release.
 	WaitSeconds *float64 `json:"waitSeconds,omitempty"`
-	// BeyondEnd means that the log has not reached the offset. LogEnd is the high watermark, which can lag after a change of the leader.
+	// BeyondEnd means that the offset is beyond the log end offset. Comparing it with LogEnd would not do: that is the high watermark,
+	// which can lag after a change of the leader.
 	BeyondEnd bool `json:"beyondEnd,omitempty"`
 }
 
-// Waited is how long the first unread record has waited, in seconds. If the leader does not say, its timestamp stands in.
+// Waited returns how long the first unread record has waited, in seconds. Without WaitSeconds, it uses the record's timestamp.
 func (u Unread) Waited() float64 { return *cmp.Or(u.WaitSeconds, &u.Seconds) }
 
 // A Place is an offset in a partition.
@@ -62,8 +63,8 @@ type Place struct {
 }
 
 const (
-	// lagBytesMax bounds what one measurement reads of compacted partitions whose records have not been counted before.
-	// The next one gets further, since counts are remembered.
+	// lagBytesMax bounds the bytes that one measurement reads to count the records of compacted partitions.
+	// The counts are cached, so the next measurement gets further.
 	lagBytesMax = 64 << 20
 	// unlimited is a limit that no number of committed offsets reaches.
 	unlimited = math.MaxInt32
@@ -71,10 +72,10 @@ const (
 
 // A lagMeasurement is the lag of the groups that one broker coordinates.
 type lagMeasurement struct {
-	// unknown are on partitions whose leader did not answer. Both lists are sorted.
-	known, unknown []GroupLag
-	cut            bool // there are more than the limit
-	loading        bool // some groups could not be read, so that neither list has them
+	known     []GroupLag // sorted
+	unknown   []GroupLag // sorted; the leaders of these partitions did not answer
+	truncated bool       // there are more committed offsets than the limit
+	loading   bool       // some groups could not be read, so neither list has them
 }
 
 // A LagMeter measures how far the groups that this broker coordinates are behind. It asks the leaders of their partitions.
@@ -82,7 +83,7 @@ type LagMeter struct {
 	peers    *peerSet
 	diskWait *DiskWait
 
-	// These are the parts of the node that it reads. Options describes them.
+	// The fields below are copied from Options.
 	id         int32
 	image      func() *metadata.Image
 	replicas   Replicas
@@ -100,21 +101,22 @@ func newLagMeter(o Options, peers *peerSet, diskWait *DiskWait) *LagMeter {
 	}
 }
 
-// GroupLags returns the lag of the groups that this broker coordinates, or only of the one named, on at most limit partitions.
+// GroupLags returns the lag of the groups that this broker coordinates, on at most limit partitions. only, if not empty, names one group.
 // complete is false if there are more, if groups are still loading, or if a partition's leader did not answer.
 func (lm *LagMeter) GroupLags(limit int, only string) (lags []GroupLag, complete bool) {
 	m := lm.measureLags(limit, only)
 	return m.known, m.complete()
 }
 
-func (m lagMeasurement) complete() bool { return len(m.unknown) == 0 && !m.cut && !m.loading }
+func (m lagMeasurement) complete() bool { return len(m.unknown) == 0 && !m.truncated && !m.loading }
 
-// explainGaps names the brokers whose answers a measurement lacks. It names no topic, which the caller may not be allowed to see.
+// explainGaps says why a measurement is incomplete. It names only brokers, since the caller may not be allowed to see the topics.
 func (lm *LagMeter) explainGaps(m lagMeasurement) (causes []string) {
 	if m.loading {
 		causes = append(causes, fmt.Sprintf("some groups of broker %d are still loading, or wait for a disk", lm.id))
 	}
-	img, leaders := lm.image(), map[int32]bool{}
+	img := lm.image()
+	leaders := map[int32]bool{}
 	for _, l := range m.unknown {
 		if t := img.Topic(l.Topic); t != nil && int(l.Partition) < len(t.Partitions) {
 			leaders[t.Partitions[l.Partition].Leader] = true
@@ -130,20 +132,21 @@ func (lm *LagMeter) explainGaps(m lagMeasurement) (causes []string) {
 	return causes
 }
 
-// groupPositions are those of the groups that this broker coordinates.
+// groupPositions are the committed offsets and share group start offsets of the groups that this broker coordinates.
 type groupPositions struct {
 	offsets  []kmsg.OffsetFetchResponseGroup
 	shares   []coordinator.ShareProgress
 	complete bool
 }
 
-// groupPositions waits for the coordinators, which write to their logs.
+// groupPositions reads the positions from the coordinators. It can wait for a disk, since the coordinators write to their logs.
 func (lm *LagMeter) groupPositions(limit int, only string) groupPositions {
 	offsets, hasOffsets := lm.groups.CommittedOffsets(only, limit)
 	shares, hasShares := lm.shareProgress(only, limit)
 	return groupPositions{offsets, shares, hasOffsets && hasShares}
 }
 
+// measureLags reads the positions of this broker's groups, and asks the leaders what follows each position.
 func (lm *LagMeter) measureLags(limit int, only string) lagMeasurement {
 	stored, err := UnlessDiskHangs(lm.diskWait, func() groupPositions { return lm.groupPositions(limit, only) })
 	m := lagMeasurement{known: []GroupLag{}, loading: err != nil || !stored.complete}
@@ -152,12 +155,13 @@ func (lm *LagMeter) measureLags(limit int, only string) lagMeasurement {
 	var places []Place
 	add := func(topic *metadata.Topic, l GroupLag) {
 		switch {
-		case topic == nil || l.Partition < 0 || int(l.Partition) >= len(topic.Partitions):
+		case topic == nil || l.Partition < 0 || int(l.Partition) >= len(topic.Partitions): // the partition does not exist
 		case len(lags) == limit:
-			m.cut = true
+			m.truncated = true
 		default:
 			l.Topic = topic.Name
-			lags, places = append(lags, l), append(places, Place{topic, l.Partition, l.Committed})
+			lags = append(lags, l)
+			places = append(places, Place{topic, l.Partition, l.Committed})
 		}
 	}
 	for _, g := range stored.offsets {
@@ -192,12 +196,14 @@ func sortLags(lags []GroupLag) {
 	})
 }
 
-// UnreadAt asks the leader of each place what follows it. The result lacks the places whose leader did not answer.
+// UnreadAt asks the leaders about the records that follow each place. The result lacks the places whose leader did not answer.
 func (lm *LagMeter) UnreadAt(places []Place) map[Place]Unread {
-	byLeader, seen := map[int32][]Place{}, make(map[Place]bool, len(places))
+	byLeader := map[int32][]Place{}
+	seen := make(map[Place]bool, len(places))
 	for _, p := range places {
 		if leader := p.Topic.Partitions[p.Partition].Leader; leader >= 0 && !seen[p] {
-			byLeader[leader], seen[p] = append(byLeader[leader], p), true
+			byLeader[leader] = append(byLeader[leader], p)
+			seen[p] = true
 		}
 	}
 	own := byLeader[lm.id]
@@ -221,7 +227,7 @@ func (lm *LagMeter) UnreadAt(places []Place) map[Place]Unread {
 	return all
 }
 
-// ownUnread has nil for each place that this broker does not lead, and for all while a disk keeps it from reading them.
+// ownUnread answers for places on this broker. An entry is nil if the broker does not lead the partition. All are nil while a disk hangs.
 func (lm *LagMeter) ownUnread(places []Place) []*Unread {
 	all, err := UnlessDiskHangs(lm.diskWait, func() []*Unread { return lm.readUnread(places) })
 	if err != nil {
@@ -231,7 +237,8 @@ func (lm *LagMeter) ownUnread(places []Place) []*Unread {
 }
 
 func (lm *LagMeter) readUnread(places []Place) []*Unread {
-	all, budget := make([]*Unread, len(places)), int64(lagBytesMax)
+	all := make([]*Unread, len(places))
+	budget := int64(lagBytesMax)
 	for i, p := range places {
 		if p.Topic == nil {
 			continue
@@ -246,7 +253,8 @@ func (lm *LagMeter) readUnread(places []Place) []*Unread {
 	return all
 }
 
-// unreadIn does not count what was deleted, since it cannot be read any more.
+// unreadIn describes the records of a log from an offset on. It does not count those below the log start offset,
+// since they cannot be read. It subtracts the bytes that it scans from budget.
 func unreadIn(log *storage.Log, b storage.Bounds, offset int64, storedFor findings.StoredFor, budget *int64) Unread {
 	u := Unread{LogStart: int64(b.Start), LastStable: int64(b.Stable), LogEnd: int64(b.HighWatermark), Exact: true}
 	u.BeyondEnd = storage.Offset(offset) > log.EndOffset()
@@ -258,13 +266,16 @@ func unreadIn(log *storage.Log, b storage.Bounds, offset int64, storedFor findin
 	if next.Offset >= b.HighWatermark {
 		return u
 	}
-	// A remote record counts as the newest of its segment, so that a scrape never waits for remote storage.
+	// A remote record gets the largest timestamp of its segment, so that a scrape never waits for remote storage.
 	if ms, ok := remotelog.Of(log).MaxTimestampAt(next.Offset); ok {
 		next.Timestamp = ms
 	}
-	u.Records, u.Exact = int64(b.HighWatermark-next.Offset), false
+	u.Records = int64(b.HighWatermark - next.Offset)
+	u.Exact = false
 	if n, exact, scanned, err := inspect.CountRecords(log, next.Offset, b.HighWatermark, *budget); err == nil {
-		u.Records, u.Exact = n, n == 0 || (exact && readErr == nil && !next.Transactional && b.Stable == b.HighWatermark)
+		noTransactions := !next.Transactional && b.Stable == b.HighWatermark
+		u.Records = n
+		u.Exact = n == 0 || (exact && readErr == nil && noTransactions)
 		*budget -= scanned
 	}
 	if u.Records > 0 {
@@ -289,7 +300,8 @@ const lagsShownMax = 100_000
 // showLags answers GET /groups/lag[?group=G] on the admin listener.
 func (a *Server) showLags(w http.ResponseWriter, r *http.Request) {
 	m := a.Lag.measureLags(lagsShownMax, r.FormValue("group"))
-	lags, complete := m.known, m.complete()
+	lags := m.known
+	complete := m.complete()
 	type response struct {
 		Complete   bool       `json:"complete"`
 		Partitions []GroupLag `json:"partitions"`
@@ -305,7 +317,8 @@ func (a *Server) showLags(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if a.lacksCoordinator() {
-		complete, missing = false, append(missing, noCoordinator)
+		complete = false
+		missing = append(missing, noCoordinator)
 	}
 	lags = slices.DeleteFunc(lags, func(l GroupLag) bool { return hiddenLag(r, l) })
 	sortLags(lags)
@@ -316,7 +329,7 @@ func (a *Server) showLags(w http.ResponseWriter, r *http.Request) {
 
 const noCoordinator = "some groups have no coordinator: a partition of " + coordinator.OffsetsTopic + " is offline"
 
-// lacksCoordinator reports whether there may be groups for which no broker answers.
+// lacksCoordinator reports whether a partition of the offsets topic has no leader, so that no broker answers for its groups.
 func (a *Server) lacksCoordinator() bool {
 	t := a.node.Image().Topic(coordinator.OffsetsTopic)
 	return t != nil && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Leader < 0 })
@@ -329,7 +342,7 @@ type Position struct {
 	Offset    int64  `json:"offset"`
 }
 
-// Positions returns where the groups that this broker coordinates are in a topic.
+// Positions returns the positions in a topic of the groups that this broker coordinates.
 func (lm *LagMeter) Positions(topic *metadata.Topic) (all []Position) {
 	offsets, _ := lm.groups.CommittedOffsets("", lagsShownMax)
 	for _, g := range offsets {

@@ -41,9 +41,9 @@ func (a *Server) showHealth(w http.ResponseWriter, r *http.Request) {
 
 // Health returns a view of the cluster and all its findings.
 func (a *Server) Health(ctx context.Context) (*health.View, []Finding) {
-	ofNodes := a.startNodeChecks(routeRequest(ctx, "/health", nil))
+	awaitNodeChecks := a.startNodeChecks(routeRequest(ctx, "/health", nil))
 	view := a.views.view(ctx)
-	return view, a.allFindings(ctx, view, ofNodes())
+	return view, a.allFindings(ctx, view, awaitNodeChecks())
 }
 
 // Findings returns the result of /health.
@@ -52,13 +52,14 @@ func (a *Server) Findings(ctx context.Context) []Finding {
 	return all
 }
 
-// nodeChecks are the results of the nodes that checked themselves in full.
+// nodeChecks are the results of the full self-checks of the nodes.
 type nodeChecks struct {
 	findings []Finding
-	complete map[int32]bool // by each node that was asked
+	complete map[int32]bool // for each node that was asked, whether it answered
 }
 
-// startNodeChecks has this node and the unfenced brokers check themselves. The caller must call the result, which waits for them.
+// startNodeChecks has this node and the unfenced brokers check themselves.
+// The caller must call the returned function, which waits for the results.
 func (a *Server) startNodeChecks(r *http.Request) func() nodeChecks {
 	checks := nodeChecks{complete: map[int32]bool{a.node.ID: true}}
 	var others []scatter.Answer[int32, []Finding]
@@ -83,15 +84,18 @@ func (a *Server) startNodeChecks(r *http.Request) func() nodeChecks {
 
 // allFindings adds the findings about the cluster to those of its nodes.
 func (a *Server) allFindings(ctx context.Context, view *health.View, checks nodeChecks) []Finding {
-	hasBrokerFinding := func(f Finding) bool { return f.Kind == findings.Pending && f.Node != nil && view.Silent(*f.Node) }
-	all := slices.DeleteFunc(checks.findings, hasBrokerFinding)
+	// brokerFindings reports a silent broker as down, so there is no need to say that it was not checked.
+	uncheckedBecauseDown := func(f Finding) bool { return f.Kind == findings.Pending && f.Node != nil && view.Silent(*f.Node) }
+	all := slices.DeleteFunc(checks.findings, uncheckedBecauseDown)
 	for _, id := range slices.Sorted(maps.Keys(view.Reports)) {
-		if !checks.complete[id] { // a fenced broker, or a controller
+		if !checks.complete[id] { // a fenced broker or a controller has only its brief report
 			all = append(all, view.Reports[id].Findings...)
 		}
 	}
 	for _, id := range view.Unreported() {
-		if complete, asked := checks.complete[id]; complete || !asked { // else a finding says that nothing of it was checked
+		complete, asked := checks.complete[id]
+		reportedAsUnchecked := asked && !complete
+		if !reportedAsUnchecked {
 			all = append(all, unreportedFinding(view.Image, id))
 		}
 	}
@@ -99,7 +103,7 @@ func (a *Server) allFindings(ctx context.Context, view *health.View, checks node
 	if a.node.Brokers == nil && view.Image.Broker(a.node.ID) == nil {
 		all = append(all, findings.NotChecked("the logs, disks and groups", "this controller has no settings to reach the brokers"))
 	}
-	return oneWithoutLeader(all)
+	return mergeNoLeaderFindings(all)
 }
 
 func unreportedFinding(img *metadata.Image, node int32) Finding {
@@ -110,6 +114,7 @@ func unreportedFinding(img *metadata.Image, node int32) Finding {
 	return findings.NotChecked(fmt.Sprint("the disk writes and the clock of node ", node), cause).OnNode(node)
 }
 
+// clusterFindings returns the findings that follow from the metadata and the view. ofNodes are the findings of the nodes' self-checks.
 func (a *Server) clusterFindings(ctx context.Context, view *health.View, ofNodes []Finding) []Finding {
 	img := view.Image
 	return slices.Concat(voterFindings(view, ofNodes), brokerFindings(view), a.partitionFindings(ctx, view), internalTopicFindings(img),
@@ -117,7 +122,8 @@ func (a *Server) clusterFindings(ctx context.Context, view *health.View, ofNodes
 		clockFindings(view), a.restartFindings(view))
 }
 
-// restartFindings believes a node that says it stopped cleanly. The last one of a cluster to stop has no controller to record that.
+// restartFindings reports the nodes that keep restarting. It counts no crashes for a node that reports a clean start,
+// because the last node of a cluster to stop has no controller that could record its shutdown.
 func (a *Server) restartFindings(view *health.View) []Finding {
 	streaks := a.node.History.Restarts()
 	for i, s := range streaks {
@@ -136,6 +142,7 @@ func clockFindings(view *health.View) []Finding {
 	return findings.Clocks(ahead)
 }
 
+// abridge joins the first namesShown names, and says how many more there are.
 func abridge(names []string) string {
 	if len(names) > namesShown {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:namesShown], ", "), len(names)-namesShown)

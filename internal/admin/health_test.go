@@ -55,7 +55,7 @@ func TestLeaderLostDuringTheCheckIsReportedOnce(t *testing.T) {
 
 func TestFindingsWithoutALeaderAreMerged(t *testing.T) {
 	other := quorumProblem(4, errors.New("the controller quorum has no leader, so this is only a text"))
-	got := oneWithoutLeader([]Finding{
+	got := mergeNoLeaderFindings([]Finding{
 		other,
 		quorumProblem(1, &quorum.NoLeaderError{}),
 		quorumProblem(2, &quorum.NoLeaderError{Silent: []int32{3}}),

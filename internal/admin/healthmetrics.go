@@ -28,10 +28,12 @@ var (
 		nil, nil)
 )
 
-// collectHealth counts the entries of /health. While there is a controller, their sum over all nodes is the cluster's.
+// collectHealth exports the entries of /health as metrics. While there is an active controller, each finding is exported by one node,
+// so their sum over all nodes is the cluster's.
 func (a *Server) collectHealth(ch chan<- prometheus.Metric, view *health.View) {
 	all := a.checks.nodeFindings()
-	if view.Quorum != nil || view.Outdated != nil {
+	reportsForCluster := view.Quorum != nil || view.Outdated != nil // this node is the active controller, or there is none
+	if reportsForCluster {
 		all = append(all, a.clusterFindings(context.Background(), view, all)...)
 		if !view.Behind {
 			collectTolerance(ch, view.Tolerance(all))
@@ -39,10 +41,12 @@ func (a *Server) collectHealth(ch chan<- prometheus.Metric, view *health.View) {
 		}
 	}
 	collectLosses(ch, view.Image)
-	byKind, bySubject := map[findings.Kind]int{}, map[[6]string]int{}
+	byKind := map[findings.Kind]int{}
+	bySubject := map[[6]string]int{} // by the labels of findingDesc
 	for _, f := range all {
 		byKind[f.Kind] += 1 + f.Omitted
-		level, node := health.LevelOf(f), ""
+		level := health.LevelOf(f)
+		node := ""
 		if f.Node != nil {
 			node = strconv.Itoa(int(*f.Node))
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
-// holds yields the report of each partition with retention.hold.groups that this broker leads.
+// holds yields the retention report of each partition that this broker leads and that has retention.hold.groups.
 func (sc *selfCheck) holds() iter.Seq2[storage.TopicPartition, *inspect.RetentionReport] {
 	return func(yield func(storage.TopicPartition, *inspect.RetentionReport) bool) {
 		for _, l := range sc.logs.Logs() {
@@ -46,11 +46,11 @@ func (sc *selfCheck) olderReplicas(img *metadata.Image, p *metadata.Partition) (
 	return older
 }
 
-// collectHolds sums what is held over a topic's partitions, and takes the nearest of their caps.
+// collectHolds exports the retention holds by topic: the sum of the held bytes over its partitions, and the nearest of their caps.
 func (c storageMetrics) collectHolds(ch chan<- prometheus.Metric) {
 	type topicHold struct {
-		held         map[string]int64 // by group
-		ms, bytesCap []int64
+		held                map[string]int64 // bytes, by group
+		capInMs, capInBytes []int64
 	}
 	topics := map[string]*topicHold{}
 	for tp, r := range c.server.checks.holds() {
@@ -64,21 +64,21 @@ func (c storageMetrics) collectHolds(ch chan<- prometheus.Metric) {
 			t.held[g.Group] += g.HeldBytes
 		}
 		if report.CapAt >= 0 {
-			t.ms = append(t.ms, report.CapAt-r.Now)
+			t.capInMs = append(t.capInMs, report.CapAt-r.Now)
 		}
 		if report.CapInBytes >= 0 {
-			t.bytesCap = append(t.bytesCap, report.CapInBytes)
+			t.capInBytes = append(t.capInBytes, report.CapInBytes)
 		}
 	}
 	for name, t := range topics {
 		for group, bytes := range t.held {
 			ch <- constMetric(c.held, prometheus.GaugeValue, float64(bytes), name, group)
 		}
-		if len(t.ms) > 0 {
-			ch <- constMetric(c.capIn, prometheus.GaugeValue, float64(slices.Min(t.ms))/1000, name)
+		if len(t.capInMs) > 0 {
+			ch <- constMetric(c.capIn, prometheus.GaugeValue, float64(slices.Min(t.capInMs))/1000, name)
 		}
-		if len(t.bytesCap) > 0 {
-			ch <- constMetric(c.capInBytes, prometheus.GaugeValue, float64(slices.Min(t.bytesCap)), name)
+		if len(t.capInBytes) > 0 {
+			ch <- constMetric(c.capInBytes, prometheus.GaugeValue, float64(slices.Min(t.capInBytes)), name)
 		}
 	}
 }

@@ -26,7 +26,8 @@ func (d journalDescs) collect(ch chan<- prometheus.Metric, dirs map[string]journ
 		var count uint64
 		buckets := map[float64]uint64{}
 		for i, n := range s.Syncs.Counts {
-			if count += n; i < len(journal.SyncBuckets) {
+			count += n
+			if i < len(journal.SyncBuckets) {
 				buckets[journal.SyncBuckets[i]] = count
 			}
 		}

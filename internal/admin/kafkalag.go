@@ -21,21 +21,22 @@ func (p Place) topicPartition() storage.TopicPartition {
 	return storage.TopicPartition{Topic: p.Topic.Name, Partition: p.Partition}
 }
 
-// unreadByKafkaRequests is for a leader that runs Kafka or an earlier release. It counts offsets, since no request counts records.
+// unreadByKafkaRequests measures the unread records on a leader that runs Kafka or an earlier release.
+// It counts offsets, since no Kafka request counts records.
 func (lm *LagMeter) unreadByKafkaRequests(ctx context.Context, leader int32, places []Place) ([]*Unread, error) {
-	// All three only grow, so asking in ascending order keeps them in that order.
-	starts, err1 := lm.listOffsets(ctx, leader, places, earliest, readUncommitted)
-	stables, err2 := lm.listOffsets(ctx, leader, places, latest, readCommitted)
-	ends, err3 := lm.listOffsets(ctx, leader, places, latest, readUncommitted)
-	if err := cmp.Or(err1, err2, err3); err != nil {
+	// All three offsets only grow. Asking for the lowest first guarantees start <= stable <= end in the results.
+	starts, startsErr := lm.listOffsets(ctx, leader, places, earliest, readUncommitted)
+	stables, stablesErr := lm.listOffsets(ctx, leader, places, latest, readCommitted)
+	ends, endsErr := lm.listOffsets(ctx, leader, places, latest, readUncommitted)
+	if err := cmp.Or(startsErr, stablesErr, endsErr); err != nil {
 		return nil, err
 	}
 	all := make([]*Unread, len(places))
 	for i, p := range places {
-		start, ok1 := starts[p.topicPartition()]
-		stable, ok2 := stables[p.topicPartition()]
-		end, ok3 := ends[p.topicPartition()]
-		if ok1 && ok2 && ok3 {
+		start, hasStart := starts[p.topicPartition()]
+		stable, hasStable := stables[p.topicPartition()]
+		end, hasEnd := ends[p.topicPartition()]
+		if hasStart && hasStable && hasEnd {
 			records := max(0, end-max(start, p.Offset))
 			all[i] = &Unread{LogStart: start, LastStable: stable, LogEnd: end, Records: records, Exact: records == 0}
 			all[i].BeyondEnd = p.Offset > end
@@ -44,10 +45,13 @@ func (lm *LagMeter) unreadByKafkaRequests(ctx context.Context, leader int32, pla
 	return all, lm.fetchAges(ctx, leader, places, all)
 }
 
-func (lm *LagMeter) listOffsets(ctx context.Context, leader int32, places []Place, timestamp int64, isolation int8,
+func (lm *LagMeter) listOffsets(
+	ctx context.Context, leader int32, places []Place, timestamp int64, isolation int8,
 ) (map[storage.TopicPartition]int64, error) {
-	req, asked := kmsg.NewPtrListOffsetsRequest(), map[storage.TopicPartition]bool{}
-	req.ReplicaID, req.IsolationLevel = -1, isolation
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID = -1
+	req.IsolationLevel = isolation
+	asked := map[storage.TopicPartition]bool{}
 	for _, p := range places {
 		if !asked[p.topicPartition()] {
 			asked[p.topicPartition()] = true
@@ -70,8 +74,8 @@ func (lm *LagMeter) listOffsets(ctx context.Context, leader int32, places []Plac
 	return offsets, nil
 }
 
-// fetchAges sets Seconds from the first unread record of each place, until lagBytesMax are read. It takes a request for
-// each, because only the first partition of a fetch is sure to return a batch.
+// fetchAges sets Seconds from the first unread record of each place, until it has read lagBytesMax. It sends one request per place,
+// because only the first partition of a fetch is sure to return a batch.
 func (lm *LagMeter) fetchAges(ctx context.Context, leader int32, places []Place, all []*Unread) error {
 	budget := lagBytesMax
 	for i, u := range all {
@@ -80,7 +84,7 @@ func (lm *LagMeter) fetchAges(ctx context.Context, leader int32, places []Place,
 		}
 		p := places[i]
 		p.Offset = max(p.Offset, u.LogStart)
-		for u.Records > 0 && budget > 0 { // passes over markers and empty batches
+		for u.Records > 0 && budget > 0 { // skips transaction markers and empty batches
 			batches, err := lm.fetchBatch(ctx, leader, p)
 			if err != nil {
 				return err
@@ -104,8 +108,11 @@ func (lm *LagMeter) fetchAges(ctx context.Context, leader int32, places []Place,
 
 // fetchBatch returns the batch at a place, or nothing if the leader has an error for the partition.
 func (lm *LagMeter) fetchBatch(ctx context.Context, leader int32, at Place) ([]byte, error) {
-	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = at.Partition, at.Offset, record.HeaderSize
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.Partition = at.Partition
+	p.FetchOffset = at.Offset
+	p.PartitionMaxBytes = record.HeaderSize // the leader still returns the first batch whole
+	req := kmsg.NewPtrFetchRequest()
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: at.Topic.Name, TopicID: at.Topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	resp, err := lm.brokers.Request(ctx, leader, req)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// lagMetrics show how far the groups of this broker are behind: in total for each group and topic, and in detail up to a limit.
+// lagMetrics collects the lag of this broker's groups: totals for each group and topic, and series for partitions up to a limit.
 type lagMetrics struct {
 	server                  *Server
 	committed, records, age *prometheus.Desc
@@ -47,7 +47,7 @@ func newLagMetrics(a *Server) *lagMetrics {
 	}
 }
 
-// Describe makes the collector an unchecked one: its series depend on what groups there are.
+// Describe sends no descriptors, because the series depend on the groups. That makes this an unchecked collector in Prometheus' terms.
 func (m *lagMetrics) Describe(chan<- *prometheus.Desc) {}
 
 func (m *lagMetrics) Collect(ch chan<- prometheus.Metric) {

@@ -20,12 +20,13 @@ type LeaderReport struct {
 	Partition   string          `json:"partition"`
 	Leader      int32           `json:"leader"` // -1: none
 	LeaderEpoch storage.Epoch   `json:"leaderEpoch"`
-	Election    *history.Event  `json:"election,omitempty"` // nil: before the history
+	Election    *history.Event  `json:"election,omitempty"` // nil if it is older than the history
 	ISR         []int32         `json:"isr"`
 	MinISR      int             `json:"minIsr"`
 	Replicas    []ReplicaReport `json:"replicas"`
 	History     history.Events  `json:"history"`
-	// OpenElection is set while there is no leader and the logs are compared, unless OpenElectionUnknown says why not.
+	// OpenElection is set while the partition has no leader and its logs are compared. If the controller could not be asked,
+	// OpenElectionUnknown says why.
 	OpenElection        *logelection.Status `json:"openElection,omitempty"`
 	OpenElectionUnknown string              `json:"openElectionUnknown,omitempty"`
 }
@@ -44,7 +45,8 @@ type ReplicaReport struct {
 
 // LeaderReport describes the replicas of a partition of t.
 func (a *Server) LeaderReport(img *metadata.Image, t *metadata.Topic, tp storage.TopicPartition) LeaderReport {
-	p, events := t.Partitions[tp.Partition], a.node.History.Of(img, t, tp.Partition)
+	p := t.Partitions[tp.Partition]
+	events := a.node.History.Of(img, t, tp.Partition)
 	report := LeaderReport{
 		Partition: tp.String(), Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, ISR: append([]int32{}, p.ISR...),
 		MinISR: min(a.node.MinISR(img, t.Name), len(p.Replicas)), History: events,
@@ -52,18 +54,21 @@ func (a *Server) LeaderReport(img *metadata.Image, t *metadata.Topic, tp storage
 	if e := events.Election(); e != nil && e.Broker == p.Leader {
 		report.Election = e
 	}
-	followers, end := progress(a.node.Replicas.Partition(tp.Topic, tp.Partition))
+	followers, end := followerProgress(a.node.Replicas.Partition(tp.Topic, tp.Partition))
 	for _, id := range p.Replicas {
 		r := ReplicaReport{Broker: id, InSync: slices.Contains(p.ISR, id), Eligible: slices.Contains(p.ELR, id), LogEnd: -1}
 		if !r.InSync {
-			r.Departure, r.State = events.Departure(id), replicaState(img, p, id)
+			r.Departure = events.Departure(id)
+			r.State = replicaState(img, p, id)
 		}
 		if id == p.Leader {
 			r.LogEnd = end
 		}
 		for _, f := range followers {
 			if f.ID == id && f.LogEnd >= 0 {
-				r.LogEnd, r.Lag, r.LastFetch = f.LogEnd, int64(max(end-f.LogEnd, 0)), f.LastFetch.UnixMilli()
+				r.LogEnd = f.LogEnd
+				r.Lag = int64(max(end-f.LogEnd, 0))
+				r.LastFetch = f.LastFetch.UnixMilli()
 			}
 		}
 		report.Replicas = append(report.Replicas, r)
@@ -71,8 +76,9 @@ func (a *Server) LeaderReport(img *metadata.Image, t *metadata.Topic, tp storage
 	return report
 }
 
-// progress returns the followers and the log end offset of a partition that this broker leads, or else -1. p may be nil.
-func progress(p *replica.Partition) ([]replica.Follower, storage.Offset) {
+// followerProgress returns the followers and the log end offset of a partition. If p is nil, or this broker does not lead it,
+// it returns nil and -1.
+func followerProgress(p *replica.Partition) ([]replica.Follower, storage.Offset) {
 	if p != nil {
 		if bounds, notLeader := p.Bounds(); notLeader == nil {
 			return p.Followers(), bounds.End
@@ -91,6 +97,7 @@ const (
 	stateOfflineUnknown = "its disk has failed or its log has lost records; the controller did not say which"
 )
 
+// replicaState says why a replica is not in the ISR.
 func replicaState(img *metadata.Image, p *metadata.Partition, broker int32) string {
 	switch cause := history.Unavailable(img, p, broker); {
 	case cause != "":
@@ -103,14 +110,15 @@ func replicaState(img *metadata.Image, p *metadata.Partition, broker int32) stri
 	return stateBehind
 }
 
-// noteOutdated adds to each report of /explain/leader that its ISR may be old, if there is no controller.
+// noteOutdated adds a note to each report of /explain/leader if there is no active controller, since its ISR may then be outdated.
 func (a *Server) noteOutdated(r *http.Request, t *metadata.Topic, all []explanation) {
 	if isLocal(r) || a.node.Quorum.Status().Load().Leader >= 0 {
 		return
 	}
 	view := a.views.view(r.Context())
 	for i := range all {
-		e, notes := &all[i], []string{"there is no active controller, so the leader and the ISR are the last known ones"}
+		e := &all[i]
+		notes := []string{"there is no active controller, so the leader and the ISR are the last known ones"}
 		for _, id := range t.Partitions[e.Partition].ISR {
 			if view.Silent(id) {
 				notes = append(notes, fmt.Sprintf("broker %d does not answer, which blocks writes with acks=all", id))

@@ -9,13 +9,14 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// largeResponse is the size above which only a few responses may wait for their clients at once.
+// largeResponse is the size above which the number of buffered responses that wait for their clients is limited.
 const largeResponse = 2 << 20
 
-// atMost runs a handler for a limited number of requests at once. The response is buffered and sent after the handler's slot
-// is free again, so a client that stalls holds no slot. keeps I3
-func atMost(requests int64, h http.Handler) http.Handler {
-	computing, sendingLarge := semaphore.NewWeighted(requests), semaphore.NewWeighted(requests)
+// limitConcurrency runs a handler for at most the given number of requests at once, and refuses further ones. It buffers each response
+// and sends it after the handler's slot is free again, so a client that stalls holds no slot. keeps I3
+func limitConcurrency(requests int64, h http.Handler) http.Handler {
+	computing := semaphore.NewWeighted(requests)
+	sendingLarge := semaphore.NewWeighted(requests)
 	compute := func(b *bufferedResponse, r *http.Request) bool {
 		if !computing.TryAcquire(1) {
 			return false
@@ -26,14 +27,19 @@ func atMost(requests int64, h http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r = r.Clone(r.Context())
-		r.Body = http.NoBody // no route takes one, and FormValue would wait for it
+		r.Body = http.NoBody // no route takes a body, and FormValue would wait for a client that stalls while it sends one
 		b := &bufferedResponse{header: http.Header{}, status: http.StatusOK}
-		if !compute(b, r) || b.Len() > largeResponse && !sendingLarge.TryAcquire(1) {
+		admitted := compute(b, r)
+		large := b.Len() > largeResponse
+		if admitted && large {
+			admitted = sendingLarge.TryAcquire(1)
+		}
+		if !admitted {
 			w.Header().Set("Retry-After", "1")
 			http.Error(w, fmt.Sprintf("%d requests are in progress: retry in a second", requests), http.StatusServiceUnavailable)
 			return
 		}
-		if b.Len() > largeResponse {
+		if large {
 			defer sendingLarge.Release(1)
 		}
 		maps.Copy(w.Header(), b.header)

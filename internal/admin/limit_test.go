@@ -13,7 +13,7 @@ import (
 func TestAtMost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})
-		h := atMost(2, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-hold }))
+		h := limitConcurrency(2, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-hold }))
 		get := func() *httptest.ResponseRecorder {
 			w := httptest.NewRecorder()
 			h.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
@@ -50,7 +50,7 @@ func (w stalledWriter) Write([]byte) (int, error) { <-w.done; return 0, io.ErrCl
 
 func TestStalledClientsHoldNoSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := atMost(2, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "ok") }))
+		h := limitConcurrency(2, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "ok") }))
 		for range 4 {
 			go h.ServeHTTP(stalledWriter{httptest.NewRecorder(), t.Context().Done()}, httptest.NewRequest("GET", "/metrics", nil))
 			synctest.Wait()

@@ -13,7 +13,7 @@ import (
 )
 
 // An httpListener serves TLS and plain HTTP on one port, so that probes and scrapers keep working when TLS is turned on.
-// Access.guard limits what plain HTTP gets.
+// Access.guard limits the routes that plain HTTP may use.
 type httpListener struct {
 	net.Listener
 	config   *tlsconfig.Reloader // nil: no TLS
@@ -35,14 +35,14 @@ func (l *httpListener) Accept() (net.Conn, error) {
 
 type connKey struct{}
 
-// An httpConn starts TLS during its first Read, which is under the HTTP server's read timeout.
+// An httpConn detects and starts TLS during its first Read, so that the HTTP server's read timeout covers the handshake.
 type httpConn struct {
 	net.Conn
 	listener *httpListener
 	config   *tlsconfig.Reloader
-	decided  bool
-	stream   net.Conn
-	state    *tls.ConnectionState // nil: plaintext
+	decided  bool                 // it is known whether the connection uses TLS
+	stream   net.Conn             // the socket, or the TLS connection over it
+	state    *tls.ConnectionState // nil for plaintext
 	user     string               // of the last login
 }
 
@@ -58,6 +58,7 @@ func (c *httpConn) Read(p []byte) (int, error) {
 	return c.stream.Read(p)
 }
 
+// startTLS performs the TLS handshake if the connection's first byte begins one.
 func (c *httpConn) startTLS() error {
 	const handshakeRecord = 0x16
 	peeked := peekedConn{c.Conn, bufio.NewReaderSize(c.Conn, 16)}

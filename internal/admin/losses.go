@@ -21,7 +21,7 @@ func (a *Server) showLosses(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, LossReport{Losses: append([]metadata.StoredLoss{}, a.node.Image().Losses()...)})
 }
 
-// collectLosses does not leave the losses to the active controller, which may run a release that does not know them.
+// collectLosses exports the unacknowledged losses. Every node does so, because the active controller may run a release without them.
 func collectLosses(ch chan<- prometheus.Metric, img *metadata.Image) {
 	byTopic := map[string]int{"": 0}
 	for _, l := range img.Losses() {

@@ -7,9 +7,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	"github.com/quire-log/quire/internal/metadata"
 )
 
-// metrics are a node's own: several nodes in one process do not share them.
+// metrics holds a node's Prometheus registry, and collects the series of its directories, topics and partitions.
+// Each node has its own registry, since several nodes can run in one process.
 type metrics struct {
 	server   *Server
 	registry *prometheus.Registry
@@ -22,7 +25,7 @@ type metrics struct {
 	}
 }
 
-// detailedPartitions is how many partitions have series of their own. They are the first by name.
+// detailedPartitions returns how many partitions get their own series. The first ones by topic name are chosen.
 func (a *Server) detailedPartitions() int {
 	return int(a.node.Config(a.node.Image()).Of("metrics.partitions.max").Int64())
 }
@@ -45,7 +48,8 @@ func newMetrics(a *Server) *metrics {
 	m.desc.dirOnline = desc("quire_dir_online", "1 if a log directory is online, 0 if it is offline.", "dir")
 	m.desc.logStart = desc("quire_log_start_offset", "Log start offset of a partition.", "topic", "partition")
 	m.desc.logEnd = desc("quire_log_end_offset", "Log end offset of a partition: the offset of its next record.", "topic", "partition")
-	m.desc.highWatermark = desc("quire_high_watermark", "High watermark of a partition: the first offset that consumers cannot read yet.", "topic", "partition")
+	m.desc.highWatermark = desc("quire_high_watermark",
+		"High watermark of a partition: the first offset that consumers cannot read yet.", "topic", "partition")
 	m.desc.logBytes = desc("quire_log_bytes", "Total size of a partition's segments.", "topic", "partition")
 	m.desc.topicBytes = desc("quire_topic_log_bytes", "Total size of this broker's replicas of a topic.", "topic")
 	m.desc.topicStart = desc("quire_topic_log_start_offsets",
@@ -58,10 +62,10 @@ func newMetrics(a *Server) *metrics {
 	return m
 }
 
-// Describe makes the collector an unchecked one: its series depend on what partitions there are.
+// Describe sends no descriptors, because the series depend on the partitions. That makes this an unchecked collector in Prometheus' terms.
 func (m *metrics) Describe(chan<- *prometheus.Desc) {}
 
-// constMetric is a metric of now. Labels are names that clients chose, of any bytes.
+// constMetric returns a metric with a fixed value. It escapes the labels, which can be any bytes that a client has chosen.
 func constMetric(d *prometheus.Desc, kind prometheus.ValueType, v float64, labels ...string) prometheus.Metric {
 	for i, l := range labels {
 		labels[i] = label(l)
@@ -69,8 +73,8 @@ func constMetric(d *prometheus.Desc, kind prometheus.ValueType, v float64, label
 	return prometheus.MustNewConstMetric(d, kind, v, labels...)
 }
 
-// label is a name as Prometheus takes it: what is not UTF-8 is quoted with escapes, and so is what would look like it, so that no two
-// names become one.
+// label turns a name into a valid label value. It quotes a name that is not UTF-8. It also quotes a name that begins with a quote,
+// so that two different names never get the same label.
 func label(name string) string {
 	if utf8.ValidString(name) && !strings.HasPrefix(name, `"`) {
 		return name
@@ -78,7 +82,7 @@ func label(name string) string {
 	return strconv.QuoteToASCII(name)
 }
 
-// Collect reads what the node knows anyway.
+// Collect exports the node's totals, and the series of its directories and logs.
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	a := m.server
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
@@ -90,20 +94,30 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	gauge(m.desc.topics, float64(img.TopicCount()))
 	gauge(m.desc.partitions, float64(len(partitions)))
 	gauge(m.desc.metadataOffset, float64(img.Offset()))
-	for _, d := range a.node.Logs.Dirs() {
-		online := 1.0
-		if d.Err != nil {
-			online = 0
-		}
-		gauge(m.desc.dirOnline, online, d.Path)
+	m.collectDirs(gauge)
+	m.collectLogs(img, gauge)
+}
+
+// A gaugeFunc exports the value of a gauge.
+type gaugeFunc func(d *prometheus.Desc, v float64, labels ...string)
+
+func (m *metrics) collectDirs(gauge gaugeFunc) {
+	for _, d := range m.server.node.Logs.Dirs() {
+		gauge(m.desc.dirOnline, float64(oneIf(d.Err == nil)), d.Path)
 		if d.Err != nil || d.Usage.Known() {
 			gauge(m.desc.dirTotal, float64(d.Usage.Total), d.Path)
 			gauge(m.desc.dirUsable, float64(d.Usage.Usable), d.Path)
 		}
 	}
-	replicas, detailed := 0, a.detailedPartitions()
+}
+
+// collectLogs exports the totals of each topic, and the series of the first detailedPartitions replicas. keeps I2
+func (m *metrics) collectLogs(img *metadata.Image, gauge gaugeFunc) {
+	a := m.server
+	replicas := 0
+	detailed := a.detailedPartitions()
 	for t := range img.Topics() {
-		var held, led, bytes, starts, ends int64
+		var hosted, led, bytes, starts, ends int64
 		for i, state := range t.Partitions {
 			p := a.node.Replicas.Partition(t.Name, int32(i))
 			if p == nil {
@@ -113,14 +127,15 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 			if log == nil {
 				continue
 			}
-			held++
+			hosted++
 			bytes += log.Size()
 			if state.Leader == a.node.ID {
 				led++
 				starts += int64(log.StartOffset())
 				ends += int64(p.HighWatermark())
 			}
-			if replicas++; replicas <= detailed {
+			replicas++
+			if replicas <= detailed {
 				part := strconv.Itoa(i)
 				gauge(m.desc.logStart, float64(log.StartOffset()), t.Name, part)
 				gauge(m.desc.logEnd, float64(log.EndOffset()), t.Name, part)
@@ -128,7 +143,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 				gauge(m.desc.logBytes, float64(log.Size()), t.Name, part)
 			}
 		}
-		if held > 0 {
+		if hosted > 0 {
 			gauge(m.desc.topicBytes, float64(bytes), t.Name)
 		}
 		if led > 0 {

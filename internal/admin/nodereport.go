@@ -18,16 +18,16 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// nodeReportTarget is the query by which a view asks a node for its nodeReport. Only nodes with private.HealthFeature know it.
+// nodeReportTarget is the query by which the viewer asks a node for its nodeReport. Only nodes with private.HealthFeature serve it.
 const nodeReportTarget = "/health?brief=true&local=true"
 
-// A dead host may stay registered for weeks, and each view waits for it. So these nodes get less than answerTimeout.
+// A dead host may stay registered for weeks, and each view waits for it. So fenced brokers and controllers get less than answerTimeout.
 const (
 	fencedTimeout     = answerTimeout / 4
 	controllerTimeout = answerTimeout / 2
 )
 
-// A nodeReport is what a node knows of itself without waiting for anything.
+// A nodeReport is the part of a node's self-check that needs no disk and no other node.
 type nodeReport struct {
 	Node       int32     `json:"node"`
 	ClockMs    int64     `json:"clockMs"`
@@ -39,6 +39,7 @@ func (a *Server) showNodeReport(w http.ResponseWriter) {
 	writeJSON(w, nodeReport{a.node.ID, time.Now().UnixMilli(), a.checks.immediateFindings(), a.checks.cleanStart()})
 }
 
+// cleanStart reports whether the node's previous run ended with a clean shutdown.
 func (sc *selfCheck) cleanStart() bool { return sc.logs.PreviousBrokerEpoch() >= 0 }
 
 // NodeReportAPI serves a node's report, and no other route, on controller listeners. server returns nil until the node has started.
@@ -55,10 +56,10 @@ func NodeReportAPI(server func() *Server) wire.API {
 	}}
 }
 
-// nodeAnswers has nil for a node that answers without a report.
+// nodeAnswers are the results of askNodes. A value is nil for a node that has answered without a report.
 type nodeAnswers = []scatter.Answer[int32, *health.NodeReport]
 
-// askNodes asks the other brokers, fenced or not, and the voters that are no brokers. It asks nobody for a local request.
+// askNodes asks the other brokers, fenced or not, and the voters that are not brokers for their reports. With local, it asks nobody.
 func (vw *viewer) askNodes(ctx context.Context, local bool) *scatter.Pending[int32, *health.NodeReport] {
 	img := vw.reportImage()
 	var ids []int32
@@ -102,7 +103,8 @@ func (vw *viewer) askBroker(ctx context.Context, b *metadata.Broker) (*health.No
 	return askForReport(ctx, b.ID, vw.brokers.Request)
 }
 
-// errUndecided is the result of a controller that did not answer in its short time. The active controller knows whether it is down.
+// errUndecided means that a controller did not answer within controllerTimeout. That is too short to call it down,
+// so the view leaves that judgement to the active controller.
 var errUndecided = errors.New("no answer yet")
 
 func (vw *viewer) askController(ctx context.Context, id int32) (*health.NodeReport, error) {
@@ -124,7 +126,7 @@ func askForReport(ctx context.Context, id int32, send sender) (*health.NodeRepor
 		return nil, err
 	}
 	if decodeAnswer(resp, &r) != nil {
-		return nil, nil // it runs, and health.View.Unreported names it
+		return nil, nil // the node is running, but has sent no report; health.View.Unreported lists it
 	}
 	if r.Node != id {
 		return nil, fmt.Errorf("node %d has taken its address", r.Node)

@@ -12,7 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// An Observer counts the requests that the broker handles and the bytes of each topic, and notes the offsets that clients miss.
+// An Observer counts the requests that the broker handles and the bytes of each topic. It also records fetches that are out of range.
 type Observer struct {
 	requests *prometheus.CounterVec
 	errors   *prometheus.CounterVec
@@ -54,8 +54,11 @@ func (ob *Observer) register(registry *prometheus.Registry) {
 func (ob *Observer) Measure(key kmsg.Key, handle wire.Handler) wire.Handler {
 	name := key.Name()
 	countError := func(code int16) { ob.errors.WithLabelValues(name, kerr.TypedErrorForCode(code).Message).Inc() }
-	requests, closed := ob.requests.WithLabelValues(name), ob.closed.WithLabelValues(name)
-	in, out, seconds := ob.bytesIn.WithLabelValues(name), ob.bytesOut.WithLabelValues(name), ob.seconds.WithLabelValues(name)
+	requests := ob.requests.WithLabelValues(name)
+	closed := ob.closed.WithLabelValues(name)
+	in := ob.bytesIn.WithLabelValues(name)
+	out := ob.bytesOut.WithLabelValues(name)
+	seconds := ob.seconds.WithLabelValues(name)
 	record := func(resp wire.Response, received time.Time) wire.Response {
 		requests.Inc()
 		resp.ErrorCodes(countError)
@@ -70,9 +73,10 @@ func (ob *Observer) Measure(key kmsg.Key, handle wire.Handler) wire.Handler {
 	}
 	return func(ctx context.Context, req *wire.Request) wire.Response {
 		in.Add(float64(len(req.Body)))
-		resp, received := handle(ctx, req), req.Received // a deferred response outlives req
+		resp := handle(ctx, req)
+		received := req.Received // copied, because a deferred response outlives req
 		if !resp.Pending() {
-			return record(resp, received) // without allocating a closure
+			return record(resp, received) // this path allocates no closure
 		}
 		return resp.After(func(resp wire.Response) wire.Response { return record(resp, received) })
 	}

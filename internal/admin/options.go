@@ -61,7 +61,7 @@ type Options struct {
 	MinISR        func(img *metadata.Image, topic string) int
 	TLS           map[string]*tlsconfig.Reloader // by listener name
 	Access        Access
-	// Controllers sends a request to any one controller.
+	// Controllers sends a request to the controller with the given id, whether or not it is the active one.
 	Controllers func(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error)
 	IsBroker    bool
 	// Durable reports whether this node fsyncs a topic's records before it acknowledges them.

@@ -10,24 +10,24 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// eventOutOfRange: a client asked for an offset that a partition does not have, so its consumer begins somewhere else, as
-// auto.offset.reset says.
+// eventOutOfRange means that a client asked for an offset that a partition does not have.
+// The consumer then continues where its auto.offset.reset says.
 const eventOutOfRange group.EventKind = "out of range"
 
-// Why an offset is not there.
+// The reasons why an offset is out of range.
 const (
 	goneByRetention = "retention"     // a retention config of the topic deleted it
 	goneByRequest   = "DeleteRecords" // a request deleted it
-	goneByTruncate  = "truncation"    // it was cut off the end
+	goneByTruncate  = "truncation"    // the log was truncated below it
 	goneWithTopic   = "recreated"     // the topic was deleted and recreated
-	neverExisted    = "never existed" // the log has not come so far
-	goneLongAgo     = "unknown"       // it went before the events that are remembered
+	neverExisted    = "never existed" // the log has not reached it
+	goneLongAgo     = "unknown"       // no retained event of this broker explains its deletion
 )
 
-// sameLately is how many of the last events a client's question is compared with: one that asks again and again is counted.
-const sameLately = 64
+// repeatWindow is the number of recent events that countRepeat searches.
+const repeatWindow = 64
 
-// OffsetOutOfRange remembers that a client asked for an offset that a partition does not have.
+// OffsetOutOfRange records that a client asked for an offset that a partition does not have.
 func (ob *Observer) OffsetOutOfRange(c group.Client, p *replica.Partition, offset int64) {
 	log := p.Log()
 	if log == nil {
@@ -38,7 +38,7 @@ func (ob *Observer) OffsetOutOfRange(c group.Client, p *replica.Partition, offse
 		Time: time.Now(), Kind: eventOutOfRange, Count: 1,
 		Client: strings.Clone(c.ID), Host: c.Host, Topic: tp.Topic, Partition: &tp.Partition, Position: &offset,
 	}
-	if ob.groupEvents.again(&e) {
+	if ob.groupEvents.countRepeat(&e) {
 		return
 	}
 	start := int64(log.StartOffset())
@@ -48,7 +48,7 @@ func (ob *Observer) OffsetOutOfRange(c group.Client, p *replica.Partition, offse
 	ob.groupEvents.put(e)
 }
 
-// whyMissing finds out why an offset outside of [start, end] is not there.
+// whyMissing searches the storage events for the reason why an offset lies outside [start, end].
 func (ob *Observer) whyMissing(tp storage.TopicPartition, offset, start, end int64) (reason, cause string) {
 	last := func(want func(e *storage.Event) bool) []storage.TimedEvent {
 		return ob.storageEvents.Last(outOfRangeEvents, func(e *storage.Event) bool { return e.Partition == tp && want(e) })
@@ -58,7 +58,7 @@ func (ob *Observer) whyMissing(tp storage.TopicPartition, offset, start, end int
 		if len(moved) == 0 {
 			return goneLongAgo, fmt.Sprintf("the log begins at %d; the deletion is older than the retained events", start)
 		}
-		first := moved[len(moved)-1] // the one that took it
+		first := moved[len(moved)-1] // the oldest of these events is the one that deleted the offset
 		switch first.MovedBy {
 		case storage.MovedByRetention:
 			reason = goneByRetention
@@ -67,7 +67,8 @@ func (ob *Observer) whyMissing(tp storage.TopicPartition, offset, start, end int
 		case storage.MovedByLeader: // only the leader of that time knew why
 			reason = goneLongAgo
 		}
-		return reason, fmt.Sprintf("the log begins at %d; at %s its start moved to %d: %s", start, first.At.UTC().Format(time.RFC3339), first.Offset, first.Cause)
+		return reason, fmt.Sprintf("the log begins at %d; at %s its start moved to %d: %s",
+			start, first.At.UTC().Format(time.RFC3339), first.Offset, first.Cause)
 	}
 	cut := last(func(e *storage.Event) bool {
 		shortened := e.Kind == storage.EventTruncate || e.Kind == storage.EventRecover
@@ -83,16 +84,18 @@ func (ob *Observer) whyMissing(tp storage.TopicPartition, offset, start, end int
 	return reason, fmt.Sprintf("the log ends at %d; at %s: %s", end, cut[0].At.UTC().Format(time.RFC3339), cut[0].Cause)
 }
 
-// outOfRangeEvents bounds the events of a partition that are looked at for a cause.
+// outOfRangeEvents bounds the storage events of a partition that whyMissing searches.
 const outOfRangeEvents = 1000
 
-// again counts an event that is one of the last ones once more.
-func (e *GroupEvents) again(x *GroupEvent) bool {
+// countRepeat reports whether the same client has recently asked for the same offset, and if so increments that event's count.
+// So a client that retries does not fill the ring.
+func (e *GroupEvents) countRepeat(x *GroupEvent) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for i := range min(len(e.ring), sameLately) {
+	for i := range min(len(e.ring), repeatWindow) {
 		y := &e.ring[(e.next+len(e.ring)-1-i)%len(e.ring)]
-		if y.Kind == x.Kind && y.Client == x.Client && y.Host == x.Host && y.Topic == x.Topic && *y.Partition == *x.Partition && *y.Position == *x.Position {
+		sameClient := y.Client == x.Client && y.Host == x.Host
+		if y.Kind == x.Kind && sameClient && y.Topic == x.Topic && *y.Partition == *x.Partition && *y.Position == *x.Position {
 			y.Count++
 			y.Time = x.Time
 			return true
@@ -101,8 +104,9 @@ func (e *GroupEvents) again(x *GroupEvent) bool {
 	return false
 }
 
-// groupOfClients says of events without a group which of them are a group's: of clients that are its members and have the partition.
-func (a *Server) groupOfClients(name string, events []GroupEvent) []GroupEvent {
+// attributeToGroup returns the events of the named group. It counts an event without a group for it
+// if the event's client is a member of the group, and is assigned the partition.
+func (a *Server) attributeToGroup(name string, events []GroupEvent) []GroupEvent {
 	kept := events[:0]
 	for _, e := range events {
 		if e.Group == "" && a.node.Groups.IsAssigned(name, group.Client{ID: e.Client, Host: e.Host}, e.Topic, *e.Partition) {

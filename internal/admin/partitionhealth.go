@@ -21,9 +21,10 @@ const (
 
 const electFix = "if the partition stays without a leader, quire cluster elect can elect broker %d or a better one, but may lose records"
 
-// replicaFixes are by replicaState. Any other state needs the broker back in service.
+// replicaFixes has the advice for each result of replicaState. For any other state, the broker must be brought back into service.
 var replicaFixes = map[string]string{
-	history.Disk:    "the log of broker %d names the error: add the directory again if it was removed from log.dirs, otherwise free or replace the disk",
+	history.Disk: "the log of broker %d names the error: " +
+		"add the directory again if it was removed from log.dirs, otherwise free or replace the disk",
 	stateBehind:     "check the disk, network and replication throttle of broker %d",
 	stateAdding:     "wait for broker %d, or raise the reassignment's throttle",
 	stateIneligible: electFix,
@@ -41,7 +42,7 @@ type replicaFault struct {
 
 func newReplicaFault(view *health.View, broker int32, state string) replicaFault {
 	switch b := view.Image.Broker(broker); {
-	case state == history.ControlledShutdown: // it says why the broker is down
+	case state == history.ControlledShutdown: // this state is more specific than stateDown
 	case b != nil && view.Down(b):
 		state = stateDown
 	case state == history.Fenced:
@@ -53,7 +54,7 @@ func newReplicaFault(view *health.View, broker int32, state string) replicaFault
 	return replicaFault{broker, state, reviveFix(view, "broker", broker)}
 }
 
-// conditionTexts are for the conditions that are faults.
+// conditionTexts describes the conditions that are faults.
 var conditionTexts = map[health.Condition]string{
 	health.UnderReplicated: "under-replicated",
 	health.BelowMinISR:     "below min.insync.replicas, so acks=all is refused",
@@ -61,13 +62,14 @@ var conditionTexts = map[health.Condition]string{
 	health.Offline:         "offline, without a leader",
 }
 
-// partitionFindings has one finding for each condition and broker that causes it.
+// partitionFindings returns one finding for each pair of a faulty condition and a broker that causes it.
 func (a *Server) partitionFindings(ctx context.Context, view *health.View) (all []Finding) {
 	type cause struct {
 		condition health.Condition
 		replicaFault
 	}
-	img, open := view.Image, a.electionsOnDemand(ctx, view, "")
+	img := view.Image
+	open := a.electionsOnDemand(ctx, view, "")
 	affected := map[cause][]string{}
 	topics := internalLast(slices.Collect(img.Topics()), func(t *metadata.Topic) string { return t.Name })
 	for _, t := range topics {
@@ -82,7 +84,8 @@ func (a *Server) partitionFindings(ctx context.Context, view *health.View) (all 
 			case condition == health.Offline:
 				faults = []replicaFault{newReplicaFault(view, p.Leader, stateDown)}
 			case condition == health.Blocked:
-				faults = slices.DeleteFunc(outOfSyncFaults(view, p), func(f replicaFault) bool { return !slices.Contains(p.ISR, f.broker) })
+				outsideISR := func(f replicaFault) bool { return !slices.Contains(p.ISR, f.broker) }
+				faults = slices.DeleteFunc(outOfSyncFaults(view, p), outsideISR)
 			default:
 				faults = outOfSyncFaults(view, p)
 			}
@@ -100,6 +103,7 @@ func (a *Server) partitionFindings(ctx context.Context, view *health.View) (all 
 	return all
 }
 
+// outOfSyncFaults returns the replicas that are outside the ISR, and the members of the ISR that do not answer.
 func outOfSyncFaults(view *health.View, p *metadata.Partition) (faults []replicaFault) {
 	for _, id := range p.Replicas {
 		switch {
@@ -112,7 +116,8 @@ func outOfSyncFaults(view *health.View, p *metadata.Partition) (faults []replica
 	return faults
 }
 
-// leaderlessFaults returns the replicas that are unavailable, since the running ones only wait for them. If there are none, it returns all.
+// leaderlessFaults returns the unavailable replicas of a partition without a leader, since the running ones only wait for those.
+// If all replicas are running, it returns them all.
 func leaderlessFaults(view *health.View, p *metadata.Partition, tp storage.TopicPartition, open func() openElections) []replicaFault {
 	var running, unavailable []replicaFault
 	for _, id := range p.Replicas {

@@ -26,9 +26,9 @@ import (
 )
 
 const (
-	// answerTimeout is how long a node may take to answer at all. After that it counts as silent.
+	// answerTimeout is how long a node may take to answer a simple request. After that it counts as silent.
 	answerTimeout = 2 * time.Second
-	// peerTimeout is how long a broker that is not silent may work on a query. After pingAfter it is asked whether it answers at all.
+	// peerTimeout is how long a broker may work on a query. After pingAfter it is pinged, to tell a busy broker from a silent one.
 	peerTimeout = 4 * time.Second
 	pingAfter   = 200 * time.Millisecond
 	// peersAtOnce limits the brokers that one request asks at the same time.
@@ -82,12 +82,12 @@ func ask[T any](ps *peerSet, r *http.Request, brokers []int32, edit func(broker 
 	}).Gather()
 }
 
-// A refusedError is the answer of a broker that does not serve a query.
+// A refusedError is the response of a broker that does not serve a query, such as one for an unknown route.
 type refusedError string
 
 func (e refusedError) Error() string { return string(e) }
 
-// requestUnlessSilent gives a busy broker until the end of ctx, but gives up early on one that does not answer a ping either.
+// requestUnlessSilent sends a request, and waits for a busy broker until ctx ends. It gives up earlier if a ping fails too.
 func (ps *peerSet) requestUnlessSilent(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
@@ -97,7 +97,7 @@ func (ps *peerSet) requestUnlessSilent(ctx context.Context, broker int32, req km
 		if !timing.Sleep(ctx, pingAfter) {
 			return
 		}
-		// The end of the request must not interrupt the ping, which would cost the pool its connections. A live broker answers at once.
+		// The ping outlives the request, because interrupting it would close the pool's connections. A live broker answers it at once.
 		if err := ps.ping(context.WithoutCancel(ctx), broker); err != nil {
 			cancel(err)
 		}
@@ -131,10 +131,10 @@ func decodeAnswer(resp kmsg.Response, value any) error {
 	return decoder.Decode(value)
 }
 
-// eventUnreachable stands in for the events of a broker that did not answer.
+// eventUnreachable is the kind of the event that replaces the events of a broker that did not answer.
 const eventUnreachable = "unreachable"
 
-// gather joins the lists of all peers. missing makes the entry for a broker that does not answer.
+// gather asks all peers for a list, and concatenates the lists. missing makes the entry for a broker that does not answer.
 func gather[T any](ps *peerSet, r *http.Request, missing func(error) T) (all []T) {
 	for _, got := range ask[[]T](ps, r, ps.of(r), nil) {
 		all = append(all, got.Value...)
@@ -145,9 +145,10 @@ func gather[T any](ps *peerSet, r *http.Request, missing func(error) T) (all []T
 	return all
 }
 
-// askLeaders returns the explanations of the partitions that other brokers lead, and the errors of those that did not answer.
+// askLeaders returns the explanations of the partitions that other brokers lead, by partition, and each broker's error, by broker.
 func (ps *peerSet) askLeaders(r *http.Request, t *metadata.Topic, partitions []int32) (map[int32]explanation, map[int32]error) {
-	peers, led := ps.of(r), map[int32][]string{}
+	peers := ps.of(r)
+	led := map[int32][]string{}
 	for _, p := range partitions {
 		if leader := t.Partitions[p].Leader; slices.Contains(peers, leader) {
 			led[leader] = append(led[leader], strconv.Itoa(int(p)))
@@ -169,7 +170,8 @@ func (ps *peerSet) ping(ctx context.Context, broker int32) error {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "quire", "ping"
+	req.ClientSoftwareName = "quire"
+	req.ClientSoftwareVersion = "ping"
 	_, err := ps.brokers.Request(ctx, broker, req)
 	return err
 }

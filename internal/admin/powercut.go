@@ -30,9 +30,9 @@ type PowerCutReport struct {
 	Loses string `json:"loses"`
 	// Topics have a replica that acknowledges records before an fsync. Internal topics come last.
 	Topics []string `json:"topics,omitempty"`
-	// TopicCount counts those topics, also the ones beyond powerCutTopicsMax.
+	// TopicCount is the number of such topics, including those beyond powerCutTopicsMax.
 	TopicCount int `json:"topicCount"`
-	// Brokers have those replicas.
+	// Brokers are the brokers that have such replicas.
 	Brokers []int32 `json:"brokers,omitempty"`
 	// NewTopicsAtRisk is set if a broker's defaults would put a topic without flush settings at risk.
 	NewTopicsAtRisk bool `json:"newTopicsAtRisk"`
@@ -48,7 +48,7 @@ type flushReport struct {
 }
 
 func (a *Server) flushReport(img *metadata.Image) flushReport {
-	const newTopic = "" // it has no configs of its own
+	const newTopic = "" // no topic has this name, so only the defaults apply
 	report := flushReport{AtRisk: []string{}, NewTopicsAtRisk: !a.node.Durable(img, newTopic)}
 	for t := range img.Topics() {
 		if hasReplicaOn(t, a.node.ID) && !a.node.Durable(img, t.Name) {
@@ -67,7 +67,8 @@ func hasReplicaOn(t *metadata.Topic, broker int32) bool {
 	return false
 }
 
-// showFlush first waits for the metadata offset in the query, so that the answer covers every topic that the asking node knows.
+// showFlush answers /cluster/flush. It first waits for the metadata offset in the query,
+// so that the response covers every topic that the asking node knows.
 func (a *Server) showFlush(w http.ResponseWriter, r *http.Request) {
 	if text := r.FormValue("offset"); text != "" {
 		offset, err := strconv.ParseInt(text, 10, 64)
@@ -85,7 +86,8 @@ func (a *Server) showFlush(w http.ResponseWriter, r *http.Request) {
 
 // flushReports returns the reports of the brokers that answer.
 func (a *Server) flushReports(r *http.Request, view *health.View) map[int32]flushReport {
-	img, reports := view.Image, map[int32]flushReport{}
+	img := view.Image
+	reports := map[int32]flushReport{}
 	if img.Broker(a.node.ID) != nil {
 		reports[a.node.ID] = a.flushReport(img)
 	}
@@ -166,14 +168,14 @@ func powerCutReport(img *metadata.Image, reports map[int32]flushReport, mayRead 
 	case len(silent) > 1:
 		report.Unknown = append(report.Unknown, fmt.Sprintf("brokers %s did not report their flush settings", units.JoinIDs(silent, ", ")))
 	}
-	var unread int64
+	var hiddenTopics int64
 	for t := range img.Topics() {
 		if !mayRead(t.Name) {
-			unread++
+			hiddenTopics++
 		}
 	}
-	if unread > 0 {
-		report.Unknown = append(report.Unknown, "you lack DescribeConfigs on "+units.Count(unread, "topic"))
+	if hiddenTopics > 0 {
+		report.Unknown = append(report.Unknown, "you lack DescribeConfigs on "+units.Count(hiddenTopics, "topic"))
 	}
 
 	switch {

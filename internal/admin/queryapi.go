@@ -36,10 +36,13 @@ func (a *Server) QueryAPI() wire.API {
 	}}
 }
 
-// throttle counts a query as request time, including what other brokers spend on it. Known brokers are exempt.
+// throttle charges the duration of a query to the client's request quota, including the time that other brokers spend on it.
+// Brokers are exempt, if an authorizer identifies them.
 func (a *Server) throttle(req *wire.Request, began time.Time) {
-	s, now := req.Session(), time.Now()
-	if s.Authorizer == nil || !s.Has(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+	s := req.Session()
+	now := time.Now()
+	isBroker := s.Authorizer != nil && s.Has(acl.ClusterAction, acl.Cluster, acl.ClusterName)
+	if !isBroker {
 		req.Throttle(a.node.Quotas.Handled(quota.Client{User: s.Principal.Name, ID: s.ClientID}, now.Sub(began), now))
 	}
 }

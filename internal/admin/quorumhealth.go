@@ -17,8 +17,9 @@ import (
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// oneWithoutLeader keeps one of the findings that every node has while the quorum has no leader. A voter's names the silent voters.
-func oneWithoutLeader(all []Finding) []Finding {
+// mergeNoLeaderFindings keeps only one of the findings that every node reports while the quorum has no leader.
+// It prefers the finding of a voter, which names the silent voters.
+func mergeNoLeaderFindings(all []Finding) []Finding {
 	var kept Finding
 	for _, f := range all {
 		first := f.NoLeader != 0 && kept.NoLeader == 0
@@ -47,7 +48,8 @@ func quorumProblem(node int32, err error) Finding {
 	return f.OnNode(node)
 }
 
-// voterFindings leaves a missing leader to the nodes, which know its cause. They may have checked themselves while it still led.
+// voterFindings reports the state of the quorum. It does not report a missing leader if a node's self-check has, since that knows
+// the cause. None may have, because the nodes may have checked themselves while there still was a leader.
 func voterFindings(view *health.View, ofNodes []Finding) []Finding {
 	reported := slices.ContainsFunc(ofNodes, func(f Finding) bool { return f.Kind == findings.Quorum && f.Problem })
 	switch {
@@ -69,11 +71,14 @@ func describeOutdated(view *health.View) string {
 	return "the active controller does not answer: " + peer.Explain(view.Outdated)
 }
 
+// toleranceFindings reports a quorum that survives no failure of a voter or of a host.
 func toleranceFindings(img *metadata.Image, q *kmsg.DescribeQuorumResponseTopicPartition) []Finding {
-	var now int64 // by the leader's clock
-	hosts, votes := map[string]int{}, map[int32]bool{}
+	var now int64 // by the active controller's clock
+	hosts := map[string]int{}
+	votes := map[int32]bool{}
 	for _, v := range q.CurrentVoters {
-		now, votes[v.ReplicaID] = max(now, v.LastFetchTimestamp), true
+		now = max(now, v.LastFetchTimestamp)
+		votes[v.ReplicaID] = true
 		if c := img.Controller(v.ReplicaID); c != nil && len(c.Endpoints) > 0 {
 			if host := c.Endpoints[0].Host; host != "" && !config.IsLoopback(host) && !net.ParseIP(host).IsUnspecified() {
 				hosts[host]++
@@ -87,13 +92,15 @@ func toleranceFindings(img *metadata.Image, q *kmsg.DescribeQuorumResponseTopicP
 		}
 	}
 	slices.Sort(observers)
-	observers = slices.Compact(observers) // one that has a new disk is still listed with its former one
+	observers = slices.Compact(observers) // a controller with a new disk is also still listed with its former disk
 	return findings.Voters(len(q.CurrentVoters), observers, hosts)
 }
 
+// quorumFindings reports the voters that are down, silent, behind, or have a new metadata directory.
 func quorumFindings(view *health.View) (all []Finding) {
-	q, maintenance := view.Quorum, view.Image.Operations().Maintenance
-	var now int64 // by the leader's clock
+	q := view.Quorum
+	maintenance := view.Image.Operations().Maintenance
+	var now int64 // by the active controller's clock
 	for _, v := range q.CurrentVoters {
 		now = max(now, v.LastFetchTimestamp)
 	}

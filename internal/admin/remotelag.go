@@ -20,13 +20,14 @@ import (
 )
 
 const (
-	// unreadPath is the route by which a coordinator asks a leader what follows its groups' offsets.
+	// unreadPath is the route by which a coordinator asks a leader about the records after its groups' offsets.
 	unreadPath = "/groups/unread"
 	// placesPerQuery keeps a query below queryBytesMax, and its answer below largeResponse.
 	placesPerQuery = 10_000
 )
 
-// askForUnread asks other brokers. An answer is in the order of its places. It may be shorter, and has nil for what is unknown.
+// askForUnread asks other brokers about their places. Each answer is in the order of its places. It has nil for an unknown place,
+// and is cut short after an error.
 func (lm *LagMeter) askForUnread(byLeader map[int32][]Place) *scatter.Pending[int32, []*Unread] {
 	leaders := slices.Collect(maps.Keys(byLeader))
 	if lm.brokers == nil {
@@ -35,7 +36,8 @@ func (lm *LagMeter) askForUnread(byLeader map[int32][]Place) *scatter.Pending[in
 	return scatter.Ask(leaders, len(leaders), func(leader int32) (all []*Unread, _ error) {
 		for places := range slices.Chunk(byLeader[leader], placesPerQuery) {
 			some, err := lm.unreadOn(leader, places)
-			if all = append(all, some...); err != nil {
+			all = append(all, some...)
+			if err != nil {
 				return all, err
 			}
 		}
@@ -43,6 +45,7 @@ func (lm *LagMeter) askForUnread(byLeader map[int32][]Place) *scatter.Pending[in
 	})
 }
 
+// unreadOn asks one leader about its places, by Kafka's requests if it does not serve unreadPath.
 func (lm *LagMeter) unreadOn(leader int32, places []Place) ([]*Unread, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
@@ -72,7 +75,7 @@ func (a *Server) showUnread(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// formatPlaces joins TOPIC-ID.PARTITION.OFFSET by ~. A URL has to escape none of these characters.
+// formatPlaces writes each place as TOPIC-ID.PARTITION.OFFSET, separated by "~". None of these characters needs escaping in a URL.
 func formatPlaces(places []Place) string {
 	items := make([]string, len(places))
 	for i, p := range places {
@@ -81,7 +84,7 @@ func formatPlaces(places []Place) string {
 	return strings.Join(items, "~")
 }
 
-// parsePlaces leaves the topic of a place nil if img lacks it.
+// parsePlaces is the inverse of formatPlaces. It leaves the topic of a place nil if img lacks it.
 func parsePlaces(img *metadata.Image, text string) (places []Place, _ error) {
 	if strings.Count(text, "~") >= placesPerQuery {
 		return nil, fmt.Errorf("at: more than %d offsets", placesPerQuery)

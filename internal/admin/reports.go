@@ -8,13 +8,13 @@ import (
 	"github.com/quire-log/quire/internal/admin/health"
 )
 
-// These methods give the console the results of the routes. The caller checks the permission for the route.
+// The methods in this file give the web console the results of the routes. The caller must check the permission for the route.
 
 func routeRequest(ctx context.Context, path string, query url.Values) *http.Request {
 	return (&http.Request{Method: http.MethodGet, URL: &url.URL{Path: path, RawQuery: query.Encode()}}).WithContext(ctx)
 }
 
-// View asks the active controller and the other nodes whether they answer.
+// View returns the current health.View. To build it, the node asks the active controller and the other nodes.
 func (a *Server) View(ctx context.Context) *health.View { return a.views.view(ctx) }
 
 // StorageEvents returns the result of /events.

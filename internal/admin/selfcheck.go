@@ -27,10 +27,10 @@ import (
 
 // A selfCheck finds what is wrong with this node: with its disks, logs, groups and certificates.
 type selfCheck struct {
-	cache findings.Cache // of the checks that read logs and groups
+	cache findings.Cache // the result of dataFindings
 	lag   *LagMeter
 
-	// These are the parts of the node that it reads. Options describes them.
+	// The fields below are copied from Options.
 	id               int32
 	image            func() *metadata.Image
 	config           func(*metadata.Image) config.Layers
@@ -58,19 +58,21 @@ func newSelfCheck(o Options, lag *LagMeter) *selfCheck {
 	}
 }
 
+// ownFindings returns all findings of this node: nodeFindings, and those of a test of the remote store.
 func (sc *selfCheck) ownFindings(ctx context.Context) []Finding {
-	ofStore := make(chan []Finding, 1) // both checks may wait, so they run side by side
+	ofStore := make(chan []Finding, 1) // both checks may wait, so they run concurrently
 	go func() { ofStore <- sc.storeFindings(ctx) }()
 	all := sc.nodeFindings()
 	return append(all, <-ofStore...)
 }
 
+// nodeFindings returns the findings of this node that need no request to the remote store.
 func (sc *selfCheck) nodeFindings() []Finding {
-	ofData := sc.dataFindings() // first, because it may wait
+	ofData := sc.dataFindings() // it may wait, so it comes first, and the immediate findings are fresh
 	return append(sc.immediateFindings(), ofData...)
 }
 
-// immediateFindings need no disk, and no lock that is held across I/O. keeps I6
+// immediateFindings returns the findings that need no disk, and no lock that is held across I/O. keeps I6
 func (sc *selfCheck) immediateFindings() []Finding {
 	all := []Finding{}
 	if err := sc.quorum.Problem(); err != nil {
@@ -89,6 +91,7 @@ func (sc *selfCheck) immediateFindings() []Finding {
 	return append(all, slices.Concat(sc.diskFindings(), sc.certificateFindings())...)
 }
 
+// dataFindings returns the cached findings that need to read logs and groups.
 func (sc *selfCheck) dataFindings() []Finding {
 	all, ok := sc.cache.Get(diskDelayed(sc.logs), func() []Finding {
 		img := sc.image()
@@ -102,19 +105,23 @@ func (sc *selfCheck) dataFindings() []Finding {
 	return all
 }
 
-// diskFindings never waits for a disk. So it is not among the dataFindings, which are old while a disk hangs.
+// diskFindings checks the log directories and the metadata directory. It never waits for a disk, and is not cached,
+// because the cached findings become outdated while a disk hangs.
 func (sc *selfCheck) diskFindings() (all []Finding) {
-	offline, ofMetadata := sc.logs.OfflineCauses(), sc.logs.MetadataDiskState()
-	separate := true
+	offline := sc.logs.OfflineCauses()
+	ofMetadata := sc.logs.MetadataDiskState()
+	metadataIsSeparate := true
 	for i, state := range sc.logs.DiskStates() {
 		disk := findings.Disk{
 			DiskState: state, Broker: sc.id, Offline: offline[i], Fastest: sc.logs.FastestTopics(1),
 			Data: sc.isBroker, Metadata: state.Path == ofMetadata.Path,
 		}
-		separate = separate && !disk.Metadata
+		if disk.Metadata {
+			metadataIsSeparate = false
+		}
 		all = append(all, disk.Check()...)
 	}
-	if separate {
+	if metadataIsSeparate {
 		all = append(all, findings.Disk{DiskState: ofMetadata, Broker: sc.id, Metadata: true}.Check()...)
 	}
 	return all
@@ -155,11 +162,11 @@ func (sc *selfCheck) strayFindings() []Finding {
 	return findings.Strays(sc.id, strays)
 }
 
-// failedLogFindings runs after logFindings, which has tried the deferred logs.
+// failedLogFindings reports the logs that cannot be opened. It must run after logFindings, which opens the deferred logs.
 func (sc *selfCheck) failedLogFindings() (all []Finding) {
 	for _, dir := range sc.logs.Dirs() {
 		for tp, err := range dir.Failed {
-			if dir.Err == nil { // else the directory has a finding
+			if dir.Err == nil { // an offline directory has its own finding
 				f := findings.FailedLog(tp, sc.id, err)
 				if r := sc.replicas.Partition(tp.Topic, tp.Partition); r != nil {
 					f.StopsWrites = r.Metadata().Leader == sc.id
@@ -171,8 +178,10 @@ func (sc *selfCheck) failedLogFindings() (all []Finding) {
 	return all
 }
 
+// logFindings applies the rules of findings.Partition to the logs that this broker leads, and checks each replica's remote copies.
 func (sc *selfCheck) logFindings(img *metadata.Image) (all []Finding) {
-	settings, cleanerErrs := sc.config(img), map[storage.TopicPartition]error{}
+	settings := sc.config(img)
+	cleanerErrs := map[storage.TopicPartition]error{}
 	for _, s := range sc.logs.CleanerStatuses() {
 		cleanerErrs[s.Partition] = s.Err
 	}
@@ -193,12 +202,17 @@ func (sc *selfCheck) logFindings(img *metadata.Image) (all []Finding) {
 				all = append(all, findings.UnconfirmedCopy(log, sc.id)...)
 			}
 			bounds, notLeader := r.Bounds()
-			if p.Log, p.Bounds, p.CleanerErr = r.Log(), bounds, cleanerErrs[r.TopicPartition()]; notLeader != nil || p.Log == nil {
+			p.Log = r.Log()
+			if notLeader != nil || p.Log == nil {
 				continue
 			}
-			p.OlderReplicas, p.StoredFor = sc.olderReplicas(img, t.Partitions[n]), r.StoredFor
+			p.Bounds = bounds
+			p.CleanerErr = cleanerErrs[r.TopicPartition()]
+			p.OlderReplicas = sc.olderReplicas(img, t.Partitions[n])
+			p.StoredFor = r.StoredFor
 			found, err := p.Check()
-			if all = append(all, found...); err != nil {
+			all = append(all, found...)
+			if err != nil {
 				sc.log.Debug("failed to check a partition", "partition", r.TopicPartition().String(), "error", err)
 			}
 		}
@@ -206,6 +220,7 @@ func (sc *selfCheck) logFindings(img *metadata.Image) (all []Finding) {
 	return all
 }
 
+// groupFindings reports the groups that are beyond the end of a log, or are about to lose unread records to retention.
 func (sc *selfCheck) groupFindings(img *metadata.Image) (all []Finding) {
 	lags := sc.lag.measureLags(unlimited, "")
 	if lags.loading {
@@ -229,7 +244,7 @@ func (sc *selfCheck) groupFindings(img *metadata.Image) (all []Finding) {
 			Group: l.Group, Partition: tp, Committed: l.Committed, LogStart: l.LogStart, LogEnd: l.LogEnd, LogBytes: -1,
 			LagMs: int64(l.Seconds * 1000), RetentionMs: value("retention.ms").Int64(), RetentionBytes: value("retention.bytes").Int64(),
 		}
-		if slices.Contains(value(hold.GroupsKey).Items(), l.Group) { // holdFindings says when it loses records
+		if slices.Contains(value(hold.GroupsKey).Items(), l.Group) { // retention waits for this group, and holdFindings reports it
 			p.RetentionMs, p.RetentionBytes = -1, -1
 		}
 		if r := sc.replicas.Partition(l.Topic, l.Partition); r != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/config"
 )
 
-// A Server serves the admin routes. It combines the results of its parts, each of which reads only what it names of the node.
+// A Server serves the admin routes. It combines the results of its parts, which the package comment lists.
 type Server struct {
 	Observer *Observer
 	Lag      *LagMeter
@@ -55,7 +55,7 @@ func New(o Options) *Server {
 	return a
 }
 
-// handlers serve the admin routes of package routeacl, except for the probes, which must not wait for a slot.
+// handlers returns the handlers of the admin routes that package routeacl lists. It leaves out the probes, which must not wait for a slot.
 func (a *Server) handlers() map[string]http.HandlerFunc {
 	metrics := promhttp.HandlerFor(a.metrics.registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
 	return map[string]http.HandlerFunc{
@@ -86,8 +86,9 @@ func (a *Server) routes() http.Handler {
 		mux.Handle("GET "+path, handle)
 	}
 	root := http.NewServeMux()
-	// Requests that wait for other brokers must not use up the slots for those brokers' own requests, or for scrapes.
-	local, cluster := atMost(requestsMax, mux), atMost(requestsMax, mux)
+	// Requests that wait for other brokers have their own slots. Otherwise they could block scrapes, and the requests of those brokers.
+	local := limitConcurrency(requestsMax, mux)
+	cluster := limitConcurrency(requestsMax, mux)
 	root.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Method == http.MethodGet && r.URL.RequestURI() == nodeReportTarget: // it waits for nothing, so it needs no slot
@@ -98,7 +99,8 @@ func (a *Server) routes() http.Handler {
 			cluster.ServeHTTP(w, r)
 		}
 	})
-	root.Handle("GET "+unreadPath, atMost(peersAtOnce, mux)) // the requests of both kinds wait for it
+	// Both local and cluster requests of other brokers wait for this route, so it has its own slots too.
+	root.Handle("GET "+unreadPath, limitConcurrency(peersAtOnce, mux))
 	root.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	root.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if err := a.node.Ready(); err != nil {

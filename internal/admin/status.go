@@ -26,44 +26,49 @@ type Status struct {
 	PowerCut      PowerCutReport   `json:"powerCut"`
 }
 
-// These bound the questions that a status asks after it has taken its view.
-const statusWithin, laterQuestionsMin = 2900 * time.Millisecond, 400 * time.Millisecond
+const (
+	// statusTimeout is the time in which a status should be complete.
+	statusTimeout = 2900 * time.Millisecond
+	// laterRequestsTimeMin is the least time for the requests that a status sends after it has taken its view.
+	laterRequestsTimeMin = 400 * time.Millisecond
+)
 
-// status derives all its parts from one view, so that they agree and a silent node is waited for once.
+// status builds all parts of a Status from one view, so that they agree, and a silent node is waited for only once.
 func (a *Server) status(r *http.Request) (*Status, error) {
-	s, began := &Status{}, time.Now()
-	var ofNodes func() nodeChecks
-	if denial := lacks(r, "/health"); denial != nil {
+	s := &Status{}
+	began := time.Now()
+	var awaitNodeChecks func() nodeChecks
+	if denial := missingPermission(r, "/health"); denial != nil {
 		s.FindingsError = denial.String()
 	} else {
-		ofNodes = a.startNodeChecks(r)
+		awaitNodeChecks = a.startNodeChecks(r)
 	}
 	view := a.views.awaitView(r.Context(), isLocal(r))
 
 	found := []Finding{findings.NotChecked("the logs, disks and groups", s.FindingsError)}
-	if ofNodes != nil {
-		s.Findings = a.allFindings(r.Context(), view, ofNodes())
+	if awaitNodeChecks != nil {
+		s.Findings = a.allFindings(r.Context(), view, awaitNodeChecks())
 		found = s.Findings
 	}
 	s.Health = new(view.Report(found))
-	// A node can fall silent after the view was taken, so the later questions share what is left of the time.
-	ctx, cancel := context.WithTimeout(r.Context(), max(statusWithin-time.Since(began), laterQuestionsMin))
+	// A node can stop answering after the view was taken, so the later requests share the time that is left.
+	ctx, cancel := context.WithTimeout(r.Context(), max(statusTimeout-time.Since(began), laterRequestsTimeMin))
 	defer cancel()
 	s.Elections = new(a.electionsIn(ctx, view, "", ElectionsInStatus))
-	if denial := lacks(r, "/cluster/power-cut"); denial != nil {
+	if denial := missingPermission(r, "/cluster/power-cut"); denial != nil {
 		s.PowerCut = PowerCutReport{Loses: LosesUnknown, Unknown: []string{denial.String()}}
 	} else {
 		s.PowerCut = a.powerCut(r.WithContext(ctx), view)
 	}
 	var err error
 	if s.ClusterReport, err = a.clusterReport(r, view); err == nil {
-		s.Survives = s.Health.Survives // which also knows of single partitions that take no writes
+		s.Survives = s.Health.Survives // unlike the balancer's result, this includes single partitions that take no writes
 	}
 	return s, err
 }
 
-// lacks returns what the caller of a request lacks to query another route, or nil.
-func lacks(r *http.Request, path string) *routeacl.Denial {
+// missingPermission returns the permission that the caller of a request lacks for another route, or nil.
+func missingPermission(r *http.Request, path string) *routeacl.Denial {
 	session := acl.FromContext(r.Context())
 	if seesEverything(session) {
 		return nil

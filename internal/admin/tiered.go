@@ -15,10 +15,10 @@ import (
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
-// storeProbeTimeout leaves the status enough of its three seconds when the store hangs.
+// storeProbeTimeout is below statusTimeout, so that a status is complete in time even if the store hangs.
 const storeProbeTimeout = 2500 * time.Millisecond
 
-// storeFindings tests the object store. That costs requests, so only /health does it.
+// storeFindings tests the remote store. That costs requests to the store, so /health does it, and /metrics does not.
 func (sc *selfCheck) storeFindings(ctx context.Context) []Finding {
 	if sc.tiered == nil {
 		return nil
@@ -35,10 +35,10 @@ func (sc *selfCheck) storeFindings(ctx context.Context) []Finding {
 	return nil
 }
 
-// tieredMetrics show this broker's use of remote storage.
+// tieredMetrics collects this broker's use of remote storage.
 type tieredMetrics struct{ *Server }
 
-// Describe makes the collector an unchecked one.
+// Describe sends no descriptors, which makes this an unchecked collector in Prometheus' terms.
 func (tieredMetrics) Describe(chan<- *prometheus.Desc) {}
 
 func (a tieredMetrics) Collect(ch chan<- prometheus.Metric) {
@@ -68,7 +68,8 @@ func (a tieredMetrics) collectPartitions(ch chan<- prometheus.Metric) {
 
 func collectTiers(ch chan<- prometheus.Metric, tp storage.TopicPartition, s *inspect.RemoteStatus) {
 	show := func(name string, v int64, help string) {
-		ch <- constMetric(prometheus.NewDesc(name, help, []string{"topic", "partition"}, nil), prometheus.GaugeValue, float64(v), tp.Topic, strconv.Itoa(int(tp.Partition)))
+		desc := prometheus.NewDesc(name, help, []string{"topic", "partition"}, nil)
+		ch <- constMetric(desc, prometheus.GaugeValue, float64(v), tp.Topic, strconv.Itoa(int(tp.Partition)))
 	}
 	var failedAt int64
 	if s.LastFailure != nil {

@@ -8,11 +8,11 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// A TimelineEvent is something that happened in the cluster, once for all the brokers and partitions that it happened to.
+// A TimelineEvent is one event in the cluster. The same event on several brokers or partitions is listed once.
 type TimelineEvent struct {
 	At         int64   `json:"at"` // ms
 	Kind       string  `json:"kind"`
-	Partition  string  `json:"partition"` // the first of Partitions
+	Partition  string  `json:"partition"` // the first affected partition; Partitions is their number
 	Partitions int     `json:"partitions"`
 	Brokers    []int32 `json:"brokers"`
 	Cause      string  `json:"cause"`
@@ -32,17 +32,21 @@ func (a *Server) Timeline(ctx context.Context, limit int) []TimelineEvent {
 	return all[:min(len(all), limit)]
 }
 
-// summarize joins the events of a kind in one topic, or in one broker's directories. The newest, which comes first, gives the cause.
+// summarize merges the events of the same kind and topic. It merges events of whole directories if they have the same cause.
+// events are ordered newest first, and the newest of a merged set gives its time and cause.
 func summarize(events []StorageEvent) []TimelineEvent {
 	type subject struct {
 		kind storage.EventKind
 		name string
 	}
-	all, index, counted := []TimelineEvent{}, map[subject]int{}, map[subject]bool{}
+	all := []TimelineEvent{}
+	index := map[subject]int{} // into all
+	counted := map[subject]bool{}
 	for _, e := range events {
 		s := subject{e.Kind, partitionSuffix.ReplaceAllString(e.Partition, "")}
 		switch e.Kind {
-		case storage.EventRoll, storage.EventScan, storage.EventLogStart, eventUnreachable: // routine, part of another event, or a finding
+		case storage.EventRoll, storage.EventScan, storage.EventLogStart, eventUnreachable:
+			// These are routine, part of another event, or already a finding.
 			continue
 		}
 		if e.Partition == "" {
@@ -50,7 +54,8 @@ func summarize(events []StorageEvent) []TimelineEvent {
 		}
 		i, ok := index[s]
 		if !ok {
-			i, index[s] = len(all), len(all)
+			i = len(all)
+			index[s] = i
 			all = append(all, TimelineEvent{e.At, string(e.Kind), e.Partition, 0, []int32{}, e.Cause})
 		}
 		if p := (subject{e.Kind, e.Partition}); e.Partition != "" && !counted[p] {

@@ -16,11 +16,14 @@ type tlsMetrics struct {
 }
 
 func newTLSMetrics(listeners map[string]*tlsconfig.Reloader) tlsMetrics {
-	return tlsMetrics{listeners, prometheus.NewDesc("quire_tls_certificate_expiry_days",
-		"Days until the first certificate in a listener's keystore or truststore expires; negative after that.",
-		[]string{"listener", "store"}, nil),
-		prometheus.NewDesc("quire_tls_certificate_expiry_timestamp_seconds",
-			"When the first certificate in a listener's keystore or truststore expires.", []string{"listener", "store"}, nil)}
+	labels := []string{"listener", "store"}
+	return tlsMetrics{
+		listeners: listeners,
+		expiry: prometheus.NewDesc("quire_tls_certificate_expiry_days",
+			"Days until the first certificate in a listener's keystore or truststore expires; negative after that.", labels, nil),
+		expiresAt: prometheus.NewDesc("quire_tls_certificate_expiry_timestamp_seconds",
+			"When the first certificate in a listener's keystore or truststore expires.", labels, nil),
+	}
 }
 
 func (m tlsMetrics) Describe(ch chan<- *prometheus.Desc) {

@@ -12,15 +12,17 @@ import (
 )
 
 var (
-	topicBytesIn  = prometheus.NewDesc("quire_topic_bytes_in_total", "Bytes of record batches that producers appended, by topic.", []string{"topic"}, nil)
-	topicBytesOut = prometheus.NewDesc("quire_topic_bytes_out_total", "Bytes of record batches in fetch responses, by topic.", []string{"topic"}, nil)
+	topicBytesIn = prometheus.NewDesc("quire_topic_bytes_in_total",
+		"Bytes of record batches that producers appended, by topic.", []string{"topic"}, nil)
+	topicBytesOut = prometheus.NewDesc("quire_topic_bytes_out_total",
+		"Bytes of record batches in fetch responses, by topic.", []string{"topic"}, nil)
 )
 
 // topicTraffic counts bytes by topic id, so that a recreated topic starts from zero.
 type topicTraffic struct {
 	image func() *metadata.Image
 
-	// mu guards the map. Nothing is taken under it.
+	// mu guards the map. No other lock is taken under it.
 	mu   lock.RWMutex
 	byID map[kmeta.UUID]*topicBytes
 }
@@ -39,6 +41,7 @@ func (t *topicTraffic) find(id kmeta.UUID) *topicBytes {
 	return t.byID[id]
 }
 
+// of returns the counters of a topic, and adds them if necessary. It then also drops those of deleted topics, once they are many.
 func (t *topicTraffic) of(id kmeta.UUID) *topicBytes {
 	if b := t.find(id); b != nil {
 		return b

@@ -22,7 +22,7 @@ import (
 
 var errNoLeader = errors.New("the controller quorum has no leader")
 
-// errBehind is the cause of an outdated view that lies on this node.
+// errBehind means that a view is outdated because of this node, not because of the controllers.
 var errBehind = errors.New("is behind with its metadata")
 
 // A viewer builds the health.View of the cluster, from the metadata and from what the other nodes answer.
@@ -30,7 +30,7 @@ type viewer struct {
 	peers  *peerSet
 	checks *selfCheck
 
-	// These are the parts of the node that it reads. Options describes them.
+	// The fields below are copied from Options.
 	id          int32
 	image       func() *metadata.Image
 	logs        Logs
@@ -49,7 +49,7 @@ func newViewer(o Options, peers *peerSet, checks *selfCheck) *viewer {
 	}
 }
 
-// view asks the active controller and the other nodes whether they answer. If this node knows no controller, it does not wait for one.
+// view builds a view by asking the active controller and the other nodes. If this node knows no controller, it does not wait for one.
 func (vw *viewer) view(ctx context.Context) *health.View {
 	if vw.quorum.Status().Load().Leader >= 0 {
 		return vw.awaitView(ctx, false)
@@ -59,8 +59,8 @@ func (vw *viewer) view(ctx context.Context) *health.View {
 	return v
 }
 
-// awaitView outlasts the election of a controller. Its image has all metadata that was committed before the call, unless it is outdated.
-// A local view asks only the controller.
+// awaitView is like view, but waits long enough for the election of a controller. Unless the view is outdated, its image has all
+// metadata that was committed before the call. With local, it asks only the controller.
 func (vw *viewer) awaitView(ctx context.Context, local bool) *health.View {
 	answers := vw.askNodes(ctx, local)
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout+answerTimeout/5) // for both waits together
@@ -78,29 +78,36 @@ func (vw *viewer) awaitView(ctx context.Context, local bool) *health.View {
 	return v
 }
 
-// markOutdated blames the controllers only if this node can follow them. One that waits for its metadata disk misses their elections.
+// markOutdated sets the reason why a view is outdated. It blames the controllers only if this node is able to follow them:
+// a node that waits for its metadata disk misses their elections.
 func (vw *viewer) markOutdated(v *health.View, cause error) {
 	switch {
 	case vw.metadataDelayed():
-		v.Outdated, v.Behind = fmt.Errorf("node %d %w, because it waits for its disk", vw.id, errBehind), true
+		v.Outdated = fmt.Errorf("node %d %w, because it waits for its disk", vw.id, errBehind)
+		v.Behind = true
 	case vw.quorum.Status().Load().Leader < 0:
 		v.Outdated = errNoLeader
 	default:
-		v.Outdated, v.Behind = cause, errors.Is(cause, errBehind)
+		v.Outdated = cause
+		v.Behind = errors.Is(cause, errBehind)
 	}
 }
 
 func (vw *viewer) metadataDelayed() bool { return vw.logs.MetadataSpeed() >= vfs.Delayed }
 
-// scrapeView asks other nodes only on the active controller, which alone has the Quorum, or if there is none.
+// scrapeView builds the view for /metrics. It asks the other nodes only if this node is the active controller, or there is none.
+// So only the active controller's view has a Quorum.
 func (vw *viewer) scrapeView(ctx context.Context) *health.View {
 	switch status := vw.quorum.Status().Load(); {
 	case status.Leader < 0:
 		return vw.view(ctx)
 	case status.Active:
 		v := vw.awaitView(ctx, false)
-		// With a working disk it fences a dead broker within seconds. One that is not fenced may only refuse this controller's login.
-		if disk := vw.logs.MetadataDiskState(); disk.Speed < vfs.Slow && disk.Refused == nil {
+		// If its own disk works, the controller fences a dead broker within seconds. So a broker that is not fenced
+		// and does not answer may only be refusing this controller's login, and does not count as silent.
+		disk := vw.logs.MetadataDiskState()
+		canFence := disk.Speed < vfs.Slow && disk.Refused == nil
+		if canFence {
 			maps.DeleteFunc(v.Answers, func(_ int32, failure error) bool { return failure != nil })
 		}
 		return v
@@ -108,7 +115,8 @@ func (vw *viewer) scrapeView(ctx context.Context) *health.View {
 	return vw.newView(nil)
 }
 
-// reportImage is the image that clients see. While a disk delays its publication, it is the newer one that the quorum has committed.
+// reportImage returns the image that clients see. While a disk delays the publication of images,
+// it returns the newer one that the quorum has committed.
 func (vw *viewer) reportImage() *metadata.Image {
 	if diskDelayed(vw.logs) {
 		return vw.quorum.Log().Image()
@@ -117,7 +125,8 @@ func (vw *viewer) reportImage() *metadata.Image {
 }
 
 func (vw *viewer) newView(answers nodeAnswers) *health.View {
-	img, voters := vw.reportImage(), vw.quorum.Status().Load().Voters
+	img := vw.reportImage()
+	voters := vw.quorum.Status().Load().Voters
 	v := &health.View{
 		Node: vw.id, Image: img, Answers: map[int32]error{}, Voters: voters.IDs(), DynamicQuorum: voters.KRaftVersion > 0,
 		Reports: map[int32]health.NodeReport{vw.id: {Findings: vw.checks.immediateFindings(), CleanStart: vw.checks.cleanStart()}},
@@ -139,7 +148,8 @@ func (vw *viewer) newView(answers nodeAnswers) *health.View {
 	return v
 }
 
-// metadataPatience is how long a view waits for the controller, and for its metadata. That is futile if this node's disk holds them up.
+// metadataPatience returns how long a view waits for the controller and for its metadata.
+// It is shorter if this node's metadata disk is delayed, since waiting is then unlikely to help.
 func (vw *viewer) metadataPatience() time.Duration {
 	if vw.metadataDelayed() {
 		return answerTimeout / 2
@@ -163,6 +173,7 @@ func (vw *viewer) describeQuorum(ctx context.Context) (*kmsg.DescribeQuorumRespo
 	return q, kerr.ErrorForCode(q.ErrorCode)
 }
 
+// awaitMetadata waits until reportImage has reached an offset. It does not wait for a metadata transaction that is still open.
 func (vw *viewer) awaitMetadata(ctx context.Context, offset metadata.Offset) error {
 	ctx, cancel := context.WithTimeout(ctx, vw.metadataPatience())
 	defer cancel()

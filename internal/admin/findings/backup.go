@@ -11,6 +11,8 @@ func BackupAge(ageMs, maxMs int64) []Finding {
 	if ageMs <= maxMs {
 		return nil
 	}
-	return []Finding{New(false, Backup, fmt.Sprintf("the last good backup is %s old, and backup.max.age.ms allows %s", units.FormatAge(ageMs), units.FormatAge(maxMs)),
-		"run quire backup create, and check its schedule; if backups were ended on purpose, delete the cluster's config backup.state.last.ms")}
+	text := fmt.Sprintf("the last good backup is %s old, and backup.max.age.ms allows %s", units.FormatAge(ageMs), units.FormatAge(maxMs))
+	return []Finding{New(false, Backup, text,
+		"run quire backup create, and check its schedule; "+
+			"if backups were ended on purpose, delete the cluster's config backup.state.last.ms")}
 }

@@ -8,11 +8,11 @@ import (
 )
 
 const (
-	// A result is reused for costFactor times as long as it took, and at most reuseMax.
+	// A result is reused for costFactor times as long as its computation took, but at most for reuseMax.
 	costFactor = 100
 	reuseMax   = time.Minute
-	// A caller waits briefWait for a new result if the last is younger than staleMax, and otherwise longWait,
-	// which is below the time that other brokers wait for this one.
+	// A caller waits briefWait for a new result if the last one is younger than staleMax. Otherwise it waits longWait,
+	// which is less than the time that other brokers wait for this one.
 	staleMax  = 3 * time.Minute
 	briefWait = 50 * time.Millisecond
 	longWait  = 2500 * time.Millisecond
@@ -25,16 +25,17 @@ type Cache struct {
 
 	mu        lock.Mutex // guards the fields below
 	result    []Finding
-	at, until time.Time
+	at, until time.Time     // when result was computed, and until when it is reused
 	done      chan struct{} // nil unless a computation runs
 	closed    bool
 }
 
-// Get returns a recent result of compute, or false if there is none yet. hurry means that compute may hang, as on a stalled disk.
-func (c *Cache) Get(hurry bool, compute func() []Finding) ([]Finding, bool) {
+// Get returns a recent result of compute, or false if there is none yet.
+// mayHang means that compute may hang, as on a stalled disk, so that Get waits only briefly.
+func (c *Cache) Get(mayHang bool, compute func() []Finding) ([]Finding, bool) {
 	if done := c.refresh(compute); done != nil {
 		wait := longWait
-		if _, ok := c.recent(); ok || hurry {
+		if _, ok := c.recent(); ok || mayHang {
 			wait = briefWait
 		}
 		select {
@@ -51,7 +52,7 @@ func (c *Cache) recent() ([]Finding, bool) {
 	return c.result, time.Since(c.at) < staleMax
 }
 
-// refresh starts a computation if one is due, and returns the end of the one that runs.
+// refresh starts a computation if one is due. It returns a channel that is closed when the running computation ends, or nil.
 func (c *Cache) refresh(compute func() []Finding) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -65,7 +66,9 @@ func (c *Cache) refresh(compute func() []Finding) <-chan struct{} {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		close(c.done)
-		c.result, c.at, c.done = result, time.Now(), nil
+		c.done = nil
+		c.result = result
+		c.at = time.Now()
 		c.until = c.at.Add(min(costFactor*c.at.Sub(began), reuseMax))
 	})
 	return c.done

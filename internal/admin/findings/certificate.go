@@ -11,8 +11,8 @@ import (
 // expiresWithin is how soon a certificate must expire for a finding. Automatic renewals usually come earlier.
 const expiresWithin = 14 * 24 * time.Hour
 
-// Certificates checks the certificate of a listener's keystore and that of its truststore which expire first. Either may be nil.
-// A trusted certificate that has expired is left out, because bundles of authorities often have one that nobody uses.
+// Certificates checks a listener's certificates. own and trusted are the first to expire in its keystore and its truststore, or nil.
+// An expired trusted certificate is not reported, because CA bundles often have one that nobody uses.
 func Certificates(node int32, listener string, own, trusted *x509.Certificate, now time.Time) (all []Finding) {
 	add := func(problem bool, store string, cert *x509.Certificate, state string) {
 		text := fmt.Sprintf("the certificate %q in the %s of listener %s on node %d %s", cert.Subject, store, listener, node, state)

@@ -13,12 +13,14 @@ import (
 const (
 	// lossShown is how long a lost dead letter stays a finding.
 	lossShown = 24 * time.Hour
-	// stallShown is the time from which failing writes are a finding. A failover takes less.
+	// stallShown is how long writes must have failed to become a finding. A failover takes less.
 	stallShown = 30 * time.Second
 )
 
 func deadLetters(problem bool, group, text, fix string) Finding {
-	return Finding{Problem: problem, Kind: DeadLetters, Subject: "group", Group: group, Text: fmt.Sprintf("group %q %s", group, text), Fix: fix}
+	return Finding{
+		Problem: problem, Kind: DeadLetters, Subject: "group", Group: group, Text: fmt.Sprintf("group %q %s", group, text), Fix: fix,
+	}
 }
 
 // DeadLetterTopics reports the groups whose next dead letter would be lost.
@@ -39,16 +41,18 @@ func DeadLetterWrites(groups []deadletter.Stats, broker int32, now time.Time) (a
 	for _, g := range groups {
 		lost := func(l deadletter.Loss, what string) {
 			if l.Records > 0 && now.Sub(l.At) < lossShown {
-				all = append(all, deadLetters(false, g.Group, fmt.Sprintf("had dead letters %s on broker %d (%d in all), the last %s ago for %s: %s",
-					what, broker, l.Records, units.FormatAge(now.Sub(l.At).Milliseconds()), l.Where, l.Cause), l.Fix+"; the broker's log lists all offsets"))
+				text := fmt.Sprintf("had dead letters %s on broker %d (%d in all), the last %s ago for %s: %s",
+					what, broker, l.Records, units.FormatAge(now.Sub(l.At).Milliseconds()), l.Where, l.Cause)
+				all = append(all, deadLetters(false, g.Group, text, l.Fix+"; the broker's log lists all offsets"))
 			}
 		}
 		lost(g.Dropped, "dropped")
 		lost(g.WithoutCopy, "written without the key and value")
 		if d := g.Stall.Lasted(now); d >= stallShown {
-			all = append(all, deadLetters(true, g.Group,
-				fmt.Sprintf("has not been able to write dead letters of %s for %s: %s", g.Stall.Where, units.FormatAge(d.Milliseconds()), g.Stall.Cause),
-				"make the dead-letter topic writable; they are retried, and delivery pauses when share.partition.max.record.locks is reached"))
+			text := fmt.Sprintf("has not been able to write dead letters of %s for %s: %s",
+				g.Stall.Where, units.FormatAge(d.Milliseconds()), g.Stall.Cause)
+			all = append(all, deadLetters(true, g.Group, text, "make the dead-letter topic writable; "+
+				"they are retried, and delivery pauses when share.partition.max.record.locks is reached"))
 		}
 	}
 	return all

@@ -20,7 +20,7 @@ type Disk struct {
 	logdir.DiskState
 	Broker  int32
 	Offline error
-	// Data means that it is among the log.dirs of a broker, and Metadata that it has the metadata log.
+	// Data means that the directory is in a broker's log.dirs. Metadata means that it has the metadata log.
 	Data, Metadata bool
 	Fastest        []logdir.TopicGrowth
 }
@@ -31,32 +31,41 @@ func (d Disk) Check() []Finding {
 	if !d.Data {
 		role = "node"
 	}
-	f := Finding{Problem: true, Kind: DiskUnavailable, Subject: "directory", Text: fmt.Sprintf("%s on %s %d ", d.Path, role, d.Broker),
-		Node: &d.Broker, Directory: d.Path, StopsWrites: d.Data && d.Offline == nil && !d.TakesWrites(),
+	f := Finding{
+		Problem: true, Kind: DiskUnavailable, Subject: "directory", Node: &d.Broker, Directory: d.Path,
+		StopsWrites:   d.Data && d.Offline == nil && !d.TakesWrites(),
 		StopsMetadata: d.Metadata && d.Stalled(),
-		Fix:           "free disk space, lower retention.bytes or retention.ms, or set retention.disk.percent"}
+		Text:          fmt.Sprintf("%s on %s %d ", d.Path, role, d.Broker),
+		Fix:           "free disk space, lower retention.bytes or retention.ms, or set retention.disk.percent",
+	}
 	switch {
 	case d.Offline != nil:
-		f.Text, f.Fix = f.Text+"is offline: "+d.Offline.Error(), "repair or replace the disk"
+		f.Text += "is offline: " + d.Offline.Error()
+		f.Fix = "repair or replace the disk"
 	case d.Stalled():
 		f.Text += "is stalled: a write or an fsync has not returned for " + units.FormatAge(d.Waiting.Milliseconds())
 		f.Fix = checkDevice
 	case d.Full && !d.Data:
-		f.Text, f.Fix = f.Text+"is nearly full, and the metadata log needs space", "free disk space"
+		f.Text += "is nearly full, and the metadata log needs space"
+		f.Fix = "free disk space"
 	case d.Full:
 		f.Text += "is full, so produce requests are refused"
 	case d.Refused != nil:
 		f.Text += "refuses writes: " + d.Refused.Err.Error()
 		f.Fix = "check the volume's space with df, its inodes with df -i, and the quotas and limits of the broker's user"
 	case d.Speed == vfs.Slow:
-		f.Problem, f.Kind, f.Fix = false, DiskSlow, checkDevice
+		f.Problem = false
+		f.Kind = DiskSlow
+		f.Fix = checkDevice
 		f.Text += "is slow: for " + units.FormatAge(d.SlowFor.Milliseconds()) + ", no fsync of one byte has finished within a second"
 	case d.Filling && d.FullIn < fillingWithin:
-		f.Problem, f.Kind = false, DiskFilling
+		f.Problem = false
+		f.Kind = DiskFilling
 		f.Text += "will be full in " + units.FormatAge(d.FullIn.Milliseconds()) + " at the current rate"
 		switch {
 		case d.Foreign:
-			f.Text, f.Fix = f.Text+"; most of the growth is not Quire's", "find what else writes to this volume, or give the log directory a volume of its own"
+			f.Text += "; most of the growth is not Quire's"
+			f.Fix = "find what else writes to this volume, or give the log directory a volume of its own"
 		case len(d.Fastest) > 0:
 			f.Text += "; the fastest-growing topic is " + d.Fastest[0].Topic
 		default:
@@ -68,13 +77,15 @@ func (d Disk) Check() []Finding {
 	return []Finding{f}
 }
 
-// FailedLog reports a log that cannot be opened. Without other replicas its partition keeps its leader, so nothing else shows that.
+// FailedLog reports a log that cannot be opened. A partition without other replicas keeps its leader then,
+// so no other finding would show the failure.
 func FailedLog(tp storage.TopicPartition, broker int32, cause error) Finding {
 	f := Finding{Problem: true, Kind: Corruption, Subject: "log", Topic: tp.Topic, Partition: &tp.Partition, Node: &broker,
 		Text: fmt.Sprintf("%s is offline on broker %d, because its log cannot be opened: %v", tp, broker, cause),
 		Fix:  "stop the broker, run `quire verify` on its log directory, and repair or restore the file"}
 	if vfs.Exhausted(cause) {
-		f.Kind, f.Fix = DiskUnavailable, "free disk space, or raise the limit on open files"
+		f.Kind = DiskUnavailable
+		f.Fix = "free disk space, or raise the limit on open files"
 	}
 	return f
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// A Kind names a rule. It is the label of quire_findings.
+// A Kind names the rule that made a finding. It is the label "kind" of the metric quire_findings.
 type Kind string
 
 const (
@@ -37,15 +37,15 @@ const (
 	DeadLetters        Kind = "dead_letters"
 	StrayDirectories   Kind = "stray_directories"
 
-	// Pending stands in for findings that are not computed yet, or that could not be asked for.
+	// Pending is a placeholder for findings that are not computed yet, or that could not be requested.
 	Pending Kind = "pending"
 )
 
 // Kinds lists every Kind but Pending.
 var Kinds = []Kind{
-	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, FutureTimestamps,
-	GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage, InternalReplicas, Backup,
-	DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate, Clock, Restarting,
+	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored,
+	FutureTimestamps, GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage,
+	InternalReplicas, Backup, DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate, Clock, Restarting,
 }
 
 // A Finding is something that is wrong, with its cause and its fix.
@@ -70,7 +70,7 @@ type Finding struct {
 	NoLeader NoLeader `json:"noLeader,omitempty"`
 }
 
-// NoLeader marks a finding that says that the quorum has no leader. A higher value says more.
+// NoLeader marks a finding about a quorum without a leader. A higher value means that the finding has more detail.
 type NoLeader int8
 
 const (
@@ -83,12 +83,12 @@ func New(problem bool, kind Kind, text, fix string) Finding {
 	return Finding{Problem: problem, Subject: string(kind), Kind: kind, Text: text, Fix: fix}
 }
 
-// NotChecked stands in for the findings about things that could not be looked at.
+// NotChecked returns the Pending finding for things that could not be checked.
 func NotChecked(things, cause string) Finding {
 	return New(false, Pending, things+" were not checked: "+cause, "")
 }
 
-// OnNode returns the finding as one about a node.
+// OnNode returns a copy of the finding with its Node set.
 func (f Finding) OnNode(id int32) Finding {
 	f.Node = &id
 	return f
@@ -97,7 +97,7 @@ func (f Finding) OnNode(id int32) Finding {
 // perKindMax bounds the findings of one kind that a broker reports.
 const perKindMax = 100
 
-// Merge joins the findings that differ only by partition, and sorts them. keeps I3
+// Merge sorts findings, and joins those that differ only by partition. It keeps at most perKindMax of each kind. keeps I3
 func Merge(all []Finding) (merged []Finding) {
 	order := func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Group, b.Group))
@@ -105,7 +105,8 @@ func Merge(all []Finding) (merged []Finding) {
 	slices.SortStableFunc(all, order)
 	count := map[Kind]int{}
 	for len(all) > 0 {
-		f, n := all[0], 1
+		f := all[0]
+		n := 1 // the number of findings that f represents
 		for f.Topic != "" && n < len(all) && order(f, all[n]) == 0 {
 			f.Problem = f.Problem || all[n].Problem
 			n++
@@ -113,7 +114,8 @@ func Merge(all []Finding) (merged []Finding) {
 		if n > 1 {
 			f.Text += fmt.Sprintf(" (%d partitions are affected)", n)
 		}
-		if count[f.Kind]++; count[f.Kind] <= perKindMax {
+		count[f.Kind]++
+		if count[f.Kind] <= perKindMax {
 			merged = append(merged, f)
 		} else {
 			last := &merged[len(merged)-1]

@@ -7,10 +7,10 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// nearRetention is the share of a retention limit from which a group's lag is reported.
+// nearRetention is the fraction of a retention limit above which a group's lag is reported.
 const nearRetention = 0.8
 
-// A Position is a group's place in a partition whose cleanup.policy includes delete.
+// A Position is a group's committed offset in a partition whose cleanup.policy includes delete, with the partition's limits.
 type Position struct {
 	Group                       string
 	Partition                   storage.TopicPartition
@@ -25,7 +25,7 @@ func (p Position) Check() []Finding {
 	if p.Committed < 0 || max(p.Committed, p.LogStart) >= p.LogEnd {
 		return nil
 	}
-	if p.LogBytes < 0 && p.LogStart > 0 { // a log that has lost segments is taken to be at its limit
+	if p.LogBytes < 0 && p.LogStart > 0 { // a log of unknown size that has already deleted segments is assumed to be at its limit
 		p.LogBytes = p.RetentionBytes
 	}
 	unreadBytes := float64(p.LogBytes) * float64(p.LogEnd-p.Committed) / float64(p.LogEnd-p.LogStart)

@@ -35,7 +35,7 @@ func Losses(stored []metadata.StoredLoss) []Finding {
 	return Merge(all)
 }
 
-// UnreportedLosses returns the findings of the losses that a broker could not yet give to the controller.
+// UnreportedLosses returns the findings for the losses that a broker has not yet been able to report to the controller.
 func UnreportedLosses(broker int32, losses []metadata.Loss) (all []Finding) {
 	for _, l := range losses {
 		all = append(all, lossFinding(l, "the controller has not stored this loss yet; the broker's log says why").OnNode(broker))
@@ -44,7 +44,8 @@ func UnreportedLosses(broker int32, losses []metadata.Loss) (all []Finding) {
 }
 
 func lossFinding(l metadata.Loss, fix string) Finding {
-	place, verb := "the cluster", "may have lost"
+	place := "the cluster"
+	verb := "may have lost"
 	if l.Topic != "" {
 		place = fmt.Sprintf("%s-%d", l.Topic, l.Partition)
 	}

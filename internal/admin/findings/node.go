@@ -13,10 +13,10 @@ import (
 // clockTolerance is how far two clocks may differ and still agree. It is well above the error of measuring them over a network.
 const clockTolerance = 5 * time.Second
 
-// Clocks reports each node whose clock agrees with no majority. ahead is how far each node's clock is ahead of any one clock.
+// Clocks reports each node whose clock does not agree with a majority. ahead has each clock's offset from a common reference clock.
 func Clocks(ahead map[int32]time.Duration) (all []Finding) {
 	for _, id := range slices.Sorted(maps.Keys(ahead)) {
-		var differences []time.Duration // to the clocks that do not agree with it
+		var differences []time.Duration // to the clocks that disagree with this node's
 		for _, other := range ahead {
 			if d := ahead[id] - other; d.Abs() > clockTolerance {
 				differences = append(differences, d)
@@ -26,7 +26,8 @@ func Clocks(ahead map[int32]time.Duration) (all []Finding) {
 			continue
 		}
 		slices.Sort(differences)
-		median, direction := differences[len(differences)/2], "ahead of"
+		median := differences[len(differences)/2]
+		direction := "ahead of"
 		if median < 0 {
 			direction = "behind"
 		}
@@ -38,10 +39,10 @@ func Clocks(ahead map[int32]time.Duration) (all []Finding) {
 	return all
 }
 
-// A node keeps restarting from this many crashes, or restarts of any kind, in a row. An operator may well restart it a few times.
+// A node is reported after this many consecutive crashes, or restarts of any kind. Fewer restarts may be an operator's work.
 const crashesMin, restartsMin = 3, 5
 
-// Restarts reports the nodes that keep restarting. Between two starts such a node looks healthy.
+// Restarts reports the nodes that keep restarting. No other rule would, since such a node looks healthy between its restarts.
 func Restarts(streaks []history.RestartStreak) (all []Finding) {
 	for _, s := range streaks {
 		if s.Crashes < crashesMin && s.Restarts < restartsMin {

@@ -35,10 +35,11 @@ type Partition struct {
 	StoredFor        StoredFor
 }
 
-// A StoredFor bounds how long the record at an offset has been in a log. Its timestamp does not tell, because the producer chooses it.
+// A StoredFor returns bounds on how long the record at an offset has been in a log.
+// The record's timestamp cannot tell that, because the producer chooses it.
 type StoredFor func(storage.Offset) (least, most time.Duration)
 
-// A rule returns an empty text if it finds nothing.
+// A rule checks one aspect of a partition. It returns an empty text if it finds nothing.
 type rule func(*Partition, *storage.Config) (text, fix string, err error)
 
 var partitionRules = []struct {
@@ -56,47 +57,57 @@ var partitionRules = []struct {
 	{RemoteStorage, "tiering", remoteStorageFails},
 }
 
-// Check applies the rules. One that cannot read the log does not stop the others.
+// Check applies all partitionRules. A rule that cannot read the log does not stop the others.
 func (p *Partition) Check() (all []Finding, failed error) {
-	cfg, tp := p.Log.Config(), p.Log.Partition()
+	cfg := p.Log.Config()
+	tp := p.Log.Partition()
 	for _, r := range partitionRules {
 		if text, fix, err := r.check(p, &cfg); err != nil {
 			failed = errors.Join(failed, err)
 		} else if text != "" {
-			all = append(all, Finding{Kind: r.kind, Subject: r.subject, Text: tp.String() + ": " + text, Fix: fix, Topic: tp.Topic, Partition: new(tp.Partition)})
+			all = append(all, Finding{
+				Kind: r.kind, Subject: r.subject, Text: tp.String() + ": " + text, Fix: fix, Topic: tp.Topic, Partition: new(tp.Partition),
+			})
 		}
 	}
 	return all, failed
 }
 
-func (p *Partition) expires(cfg *storage.Config) bool {
+// expiresByTime reports whether the log has records, and retention.ms applies to them.
+func (p *Partition) expiresByTime(cfg *storage.Config) bool {
 	return cfg.Delete && cfg.RetentionMs >= 0 && p.Bounds.Start < p.Bounds.End
 }
 
-// retentionOverdue allows twice retention.ms, which Kafka's defaults reach.
+// retentionOverdue finds records that are older than twice retention.ms. Kafka's default settings can keep a record that long.
 func retentionOverdue(p *Partition, cfg *storage.Config) (text, fix string, err error) {
-	if p.expires(cfg) && cfg.Exact() {
+	if !p.expiresByTime(cfg) {
+		return "", "", nil
+	}
+	if cfg.Exact() {
 		return exactOverdue(p, cfg)
 	}
-	if !p.expires(cfg) || cfg.Floor != nil || cfg.SegmentMs <= cfg.RetentionMs { // so most partitions need no read
+	if cfg.Floor != nil || cfg.SegmentMs <= cfg.RetentionMs { // this spares most partitions the reads below
 		return "", "", nil
 	}
 	oldest := p.Log.LogSegments()[0]
 	first, err := oldest.OldestTimestamp()
-	if err != nil || first <= 0 || (p.Now-first)/2-p.RetentionCheckMs <= cfg.RetentionMs {
+	overdue := first > 0 && (p.Now-first)/2-p.RetentionCheckMs > cfg.RetentionMs
+	if err != nil || !overdue {
 		return "", "", err
 	}
 	newest, err := oldest.LargestTimestamp()
-	if err != nil || p.Now-newest > cfg.RetentionMs { // the next retention check deletes it
+	if err != nil || p.Now-newest > cfg.RetentionMs { // the next retention check deletes the segment
 		return "", "", err
 	}
-	return fmt.Sprintf("records are %s old although retention.ms is %s, because a segment is deleted only when its newest record expires, and segment.ms is %s",
-			units.FormatAge(p.Now-first), units.FormatAge(cfg.RetentionMs), units.FormatAge(cfg.SegmentMs)),
-		"set retention.exact=true, or segment.ms to a fraction of retention.ms", nil
+	text = fmt.Sprintf("records are %s old although retention.ms is %s, "+
+		"because a segment is deleted only when its newest record expires, and segment.ms is %s",
+		units.FormatAge(p.Now-first), units.FormatAge(cfg.RetentionMs), units.FormatAge(cfg.SegmentMs))
+	return text, "set retention.exact=true, or segment.ms to a fraction of retention.ms", nil
 }
 
+// futureTimestamps finds a record whose timestamp is in the future, which delays retention.
 func futureTimestamps(p *Partition, cfg *storage.Config) (text, fix string, err error) {
-	if !p.expires(cfg) || cfg.Exact() {
+	if !p.expiresByTime(cfg) || cfg.Exact() {
 		return "", "", nil
 	}
 	segments := p.Log.LogSegments()
@@ -109,13 +120,16 @@ func futureTimestamps(p *Partition, cfg *storage.Config) (text, fix string, err 
 			return "", "", err
 		}
 		if newest-p.Now > minuteMs {
-			return fmt.Sprintf("the segment at offset %d has a record dated %s ahead, and no later segment expires before that record does", s.BaseOffset(), units.FormatAge(newest-p.Now)),
+			text = fmt.Sprintf("the segment at offset %d has a record dated %s ahead, and no later segment expires before that record does",
+				s.BaseOffset(), units.FormatAge(newest-p.Now))
+			return text,
 				"correct the producer's clock, then lower message.timestamp.after.max.ms or set message.timestamp.type=LogAppendTime", nil
 		}
 	}
 	return "", "", nil
 }
 
+// compactionStalled finds a compacted log whose cleaning fails or is off, or that has been mostly in its active segment for a day.
 func compactionStalled(p *Partition, cfg *storage.Config) (text, fix string, err error) {
 	segments := p.Log.LogSegments()
 	active := segments[len(segments)-1]
@@ -123,35 +137,40 @@ func compactionStalled(p *Partition, cfg *storage.Config) (text, fix string, err
 	case !cfg.Compact:
 		return "", "", nil
 	case p.CleanerErr != nil:
-		return "compaction fails: " + p.CleanerErr.Error(), "remove that cause, and the cleaner retries by itself; quire verify finds corrupt batches", nil
+		return "compaction fails: " + p.CleanerErr.Error(),
+			"remove that cause, and the cleaner retries by itself; quire verify finds corrupt batches", nil
 	case p.CleanerOff && len(segments) > 1:
-		return "the log is not compacted, because the cleaner is off", "set log.cleaner.enable=true and log.cleaner.threads to 1 or more", nil
+		return "the log is not compacted, because the cleaner is off",
+			"set log.cleaner.enable=true and log.cleaner.threads to 1 or more", nil
 	case active.Size() < max(uncompactedBytesMin, p.Log.Size()/2) || strings.HasPrefix(p.Log.Partition().Topic, "__"):
 		return "", "", nil
 	}
 	first, err := active.FirstBatchTimestamp()
 	least, most := p.StoredFor(active.BaseOffset())
-	open := least.Milliseconds()
+	openMs := least.Milliseconds()
 	if first > 0 {
-		open = min(max(p.Now-first, open), most.Milliseconds())
+		openMs = min(max(p.Now-first, openMs), most.Milliseconds())
 	}
-	if err != nil || open < 24*hourMs {
+	if err != nil || openMs < 24*hourMs {
 		return "", "", err
 	}
-	return "most of the log is in the active segment, which is never compacted and has been open for " + units.FormatAge(open),
+	return "most of the log is in the active segment, which is never compacted and has been open for " + units.FormatAge(openMs),
 		"lower max.compaction.lag.ms or segment.ms; the next record then closes the segment", nil
 }
 
+// recordsTooLarge finds a batch that was refused for its size within the last hour.
 func recordsTooLarge(p *Partition, _ *storage.Config) (text, fix string, err error) {
 	b := p.Log.LastOversized()
 	if b == nil || p.Now-b.At > hourMs {
 		return "", "", nil
 	}
-	return fmt.Sprintf("a batch of %d bytes was refused %s ago under %s=%d", b.Bytes, units.FormatAge(max(p.Now-b.At, 0)), b.Setting, b.Limit),
-		"raise the topic's " + b.Setting + ", or send smaller or compressed batches", nil
+	text = fmt.Sprintf("a batch of %d bytes was refused %s ago under %s=%d",
+		b.Bytes, units.FormatAge(max(p.Now-b.At, 0)), b.Setting, b.Limit)
+	return text, "raise the topic's " + b.Setting + ", or send smaller or compressed batches", nil
 }
 
-// keysMoved takes the first record as a sample of whether the partition had keys before the topic grew.
+// keysMoved finds a topic with keyed records that got more partitions within the last day.
+// It reads only the partition's first record, as a sample of whether the records had keys before that.
 func keysMoved(p *Partition, _ *storage.Config) (text, fix string, err error) {
 	g := p.Growth
 	if int(p.Log.Partition().Partition) >= g.From || p.Now-g.At > 24*hourMs {
@@ -159,22 +178,27 @@ func keysMoved(p *Partition, _ *storage.Config) (text, fix string, err error) {
 	}
 	batchesLeft := 100
 	for e, err := range storage.Entries(p.Log, p.Bounds.Start, p.Bounds.HighWatermark) {
-		if batchesLeft--; err != nil || batchesLeft < 0 {
+		batchesLeft--
+		if err != nil || batchesLeft < 0 {
 			return "", "", err
 		}
 		if e.Magic() == 2 && (e.Batch().IsControl() || e.Batch().Count() == 0) {
 			continue
 		}
 		var r record.Reader
-		if err := r.ResetEntry(e, 16<<20); err != nil || !r.Next() || r.Record().Key == nil || r.Record().Timestamp > g.At {
+		err = r.ResetEntry(e, 16<<20)
+		keyedBeforeGrowth := err == nil && r.Next() && r.Record().Key != nil && r.Record().Timestamp <= g.At
+		if !keyedBeforeGrowth {
 			return "", "", cmp.Or(err, r.Err())
 		}
-		return fmt.Sprintf("the topic has keyed records and grew from %d to %d partitions %s ago, so a key's old and new records may be in different partitions", g.From, g.To, units.FormatAge(max(p.Now-g.At, 0))),
-			"where order per key matters, let consumers finish the older records first, or copy the topic to a new one", nil
+		text = fmt.Sprintf("the topic has keyed records and grew from %d to %d partitions %s ago, "+
+			"so a key's old and new records may be in different partitions", g.From, g.To, units.FormatAge(max(p.Now-g.At, 0)))
+		return text, "where order per key matters, let consumers finish the older records first, or copy the topic to a new one", nil
 	}
 	return "", "", nil
 }
 
+// hangingTransaction finds a transaction that has been open for longer than transaction.max.timeout.ms.
 func hangingTransaction(p *Partition, _ *storage.Config) (text, fix string, err error) {
 	if p.Bounds.Stable == p.Bounds.HighWatermark {
 		return "", "", nil
@@ -198,28 +222,35 @@ func hangingTransaction(p *Partition, _ *storage.Config) (text, fix string, err 
 // RemoteStorageFix is the fix of a RemoteStorage finding. damaged means that an object is missing or corrupt.
 func RemoteStorageFix(damaged bool) string {
 	if damaged {
-		return "check that all brokers use the store that has the object; if it is lost, restore it, or give its records up with kafka-delete-records"
+		return "check that all brokers use the store that has the object; " +
+			"if it is lost, restore it, or give its records up with kafka-delete-records"
 	}
 	return "check the store, remote.log.storage.url and the broker's credentials"
 }
 
 // UnconfirmedCopy reports a replica, leader or follower, that cannot find a recorded copy in its broker's store.
 func UnconfirmedCopy(log *storage.Log, broker int32) []Finding {
-	s, tp := remotelog.Of(log).Status(), log.Partition()
+	s := remotelog.Of(log).Status()
+	tp := log.Partition()
 	if s == nil || s.Unconfirmed == "" {
 		return nil
 	}
 	return []Finding{{
 		Problem: true, Kind: RemoteStorage, Subject: "tiering", Topic: tp.Topic, Partition: new(tp.Partition),
 		Text: fmt.Sprintf("%s: broker %d keeps its local segments: %s", tp, broker, s.Unconfirmed),
-		Fix:  "check that the store works and that all brokers share it: the same bucket and prefix, or one shared directory. If the object was deleted, restore it",
+		Fix: "check that the store works and that all brokers share it: the same bucket and prefix, or one shared directory. " +
+			"If the object was deleted, restore it",
 	}}
 }
 
+// remoteStorageFails finds an error of remote storage within the last two minutes.
 func remoteStorageFails(p *Partition, _ *storage.Config) (text, fix string, err error) {
 	s := remotelog.Of(p.Log).Status()
-	if s == nil || s.Unconfirmed != "" || s.LastFailure == nil || p.Now-s.LastFailure.At > 2*minuteMs { // UnconfirmedCopy reports the second
+	failedRecently := s != nil && s.LastFailure != nil && p.Now-s.LastFailure.At <= 2*minuteMs
+	if !failedRecently || s.Unconfirmed != "" { // UnconfirmedCopy reports an unconfirmed copy
 		return "", "", nil
 	}
-	return fmt.Sprintf("remote storage failed %s ago, and %d segments wait for their upload: %s", units.FormatAge(max(p.Now-s.LastFailure.At, 0)), s.LagSegments, s.LastFailure.Error), RemoteStorageFix(s.LastFailure.Damaged), nil
+	text = fmt.Sprintf("remote storage failed %s ago, and %d segments wait for their upload: %s",
+		units.FormatAge(max(p.Now-s.LastFailure.At, 0)), s.LagSegments, s.LastFailure.Error)
+	return text, RemoteStorageFix(s.LastFailure.Damaged), nil
 }

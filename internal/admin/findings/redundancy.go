@@ -7,15 +7,17 @@ import (
 	"github.com/quire-log/quire/internal/config"
 )
 
-// InternalTopic reports an internal topic whose smallest replica set is smaller than the cluster could give it.
+// InternalTopic reports an internal topic with fewer replicas than the cluster could give it. replicas is the minimum of its partitions.
 func InternalTopic(name string, replicas, brokers int) []Finding {
 	want := min(brokers, config.InternalReplicas)
 	if replicas >= want {
 		return nil
 	}
-	f := New(false, InternalReplicas, fmt.Sprintf("%s has partitions with replication factor %d, although the cluster has %d brokers: losing %[2]d of them loses that state", name, replicas, brokers),
-		fmt.Sprintf("run quire topic set-replication %s %d", name, want))
-	f.Subject, f.Topic = "replicas", name
+	text := fmt.Sprintf("%s has partitions with replication factor %d, although the cluster has %d brokers: "+
+		"losing %[2]d of them loses that state", name, replicas, brokers)
+	f := New(false, InternalReplicas, text, fmt.Sprintf("run quire topic set-replication %s %d", name, want))
+	f.Subject = "replicas"
+	f.Topic = name
 	return []Finding{f}
 }
 
@@ -32,11 +34,13 @@ func Voters(voters int, observers []int32, hosts map[string]int) []Finding {
 		return []Finding{New(false, Quorum, text, "run quire cluster add-voter for each of them; "+
 			"if they have controller.quorum.auto.join.enable=true, their logs say why they have not joined")}
 	case voters == 2:
-		return []Finding{New(false, Quorum, "the quorum has two voters and needs both, so it survives no failure", "start a third controller and run quire cluster add-voter; stop no voter until then")}
+		return []Finding{New(false, Quorum, "the quorum has two voters and needs both, so it survives no failure",
+			"start a third controller and run quire cluster add-voter; stop no voter until then")}
 	}
 	for host, n := range hosts {
 		if voters > 2 && 2*n > voters {
-			return []Finding{New(false, Quorum, fmt.Sprintf("%d of the %d voters are on %s, so the quorum does not survive that host's failure", n, voters, host), "move voters to other hosts")}
+			text := fmt.Sprintf("%d of the %d voters are on %s, so the quorum does not survive that host's failure", n, voters, host)
+			return []Finding{New(false, Quorum, text, "move voters to other hosts")}
 		}
 	}
 	return nil

@@ -26,6 +26,7 @@ func Held(tp storage.TopicPartition, report *hold.Report) (all []Finding) {
 	return all
 }
 
+// retentionIgnored finds a topic with retention.exact or a hold that has a replica on a broker which does not support that.
 func retentionIgnored(p *Partition, cfg *storage.Config) (text, fix string, err error) {
 	key := storage.ExactKey
 	if cfg.Floor != nil {
@@ -38,7 +39,7 @@ func retentionIgnored(p *Partition, cfg *storage.Config) (text, fix string, err 
 		"upgrade that broker, or move the replica", nil
 }
 
-// exactOverdue finds a segment that spans more than retention.exact allows.
+// exactOverdue finds a segment whose expired records stay on disk for longer than retention.exact promises.
 func exactOverdue(p *Partition, cfg *storage.Config) (text, fix string, err error) {
 	oldest := p.Log.LogSegments()[0]
 	if oldest.BaseOffset() >= p.Bounds.Start {
@@ -49,10 +50,13 @@ func exactOverdue(p *Partition, cfg *storage.Config) (text, fix string, err erro
 		return "", "", err
 	}
 	newest, err := oldest.LargestTimestamp()
-	if slack := 2 * cfg.ExactStepMs(); err != nil || first <= 0 || p.Now-first <= cfg.RetentionMs || newest-p.Now+cfg.RetentionMs <= slack {
+	remainingMs := newest - p.Now + cfg.RetentionMs // until the segment's newest record expires
+	hasExpiredRecords := first > 0 && p.Now-first > cfg.RetentionMs
+	if err != nil || !hasExpiredRecords || remainingMs <= 2*cfg.ExactStepMs() {
 		return "", "", err
 	}
-	return fmt.Sprintf("expired records cannot be read, but their bytes stay for another %s, because the segment at offset %d was written without %s or with a longer retention.ms",
-			units.FormatAge(newest-p.Now+cfg.RetentionMs), oldest.BaseOffset(), storage.ExactKey),
-		"wait for that segment to expire, or delete its remaining records with kafka-delete-records", nil
+	text = fmt.Sprintf("expired records cannot be read, but their bytes stay for another %s, "+
+		"because the segment at offset %d was written without %s or with a longer retention.ms",
+		units.FormatAge(remainingMs), oldest.BaseOffset(), storage.ExactKey)
+	return text, "wait for that segment to expire, or delete its remaining records with kafka-delete-records", nil
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/quire-log/quire/internal/replica/stray"
 )
 
-// Strays reports the directories that are no replica, and that a broker does not remove by itself.
+// Strays reports the partition directories that are not replicas, and that a broker does not remove by itself.
 func Strays(broker int32, all []stray.Directory) []Finding {
 	var first stray.Directory
 	var count, bytes int64

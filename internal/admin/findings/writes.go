@@ -11,10 +11,10 @@ import (
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
-// refusalAgeMax is how long a refused write counts if no other follows it. Only a write can show whether its cause has ended.
+// refusalAgeMax is how long a refused write stays a finding if no other write follows. Only a write can show that the cause is gone.
 const refusalAgeMax = time.Minute
 
-// Writes is what the leader of a partition knows of its writes.
+// Writes is what the leader of a partition knows about whether the partition takes writes.
 type Writes struct {
 	Partition storage.TopicPartition
 	Broker    int32
@@ -24,8 +24,8 @@ type Writes struct {
 	Dirs      []logdir.DirInfo
 }
 
-// Check reports a partition that takes no writes although its directory does. Without other replicas it keeps its leader, so nothing
-// else shows that.
+// Check reports a partition that takes no writes although its log directory does.
+// A partition without other replicas keeps its leader then, so no other finding would show the failure.
 func (w Writes) Check(now time.Time) []Finding {
 	if (w.Offline == nil && w.Refused == nil) || w.explainedByDirectory() {
 		return nil
@@ -47,12 +47,13 @@ func (w Writes) Check(now time.Time) []Finding {
 	return []Finding{f}
 }
 
-// explainedByDirectory reports whether Disk.Check or FailedLog has the cause, or had it until its repair.
+// explainedByDirectory reports whether Disk.Check or FailedLog reports the cause, or did so until the directory was repaired.
 func (w Writes) explainedByDirectory() bool {
 	for _, d := range w.Dirs {
-		mayHoldIt := w.LogDir == "" || path.Clean(d.Path) == w.LogDir
-		withDirectory := w.Offline == nil && (d.Disk.Full || w.Refused.At.Before(d.Disk.RefusedUntil))
-		if d.Failed[w.Partition] != nil || (mayHoldIt && (d.Err != nil || withDirectory)) {
+		mayHoldLog := w.LogDir == "" || path.Clean(d.Path) == w.LogDir
+		refusedByDirectory := w.Offline == nil && (d.Disk.Full || w.Refused.At.Before(d.Disk.RefusedUntil))
+		directoryFailed := d.Err != nil || refusedByDirectory
+		if d.Failed[w.Partition] != nil || (mayHoldLog && directoryFailed) {
 			return true
 		}
 	}

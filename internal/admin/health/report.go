@@ -9,7 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/balancer"
 )
 
-// A Level sums up a Report.
+// A Level is the overall result of a Report.
 type Level string
 
 const (
@@ -22,7 +22,7 @@ const (
 // levels are in ascending order of urgency.
 var levels = []Level{OK, Unknown, Warning, Problem}
 
-// LevelOf is never OK.
+// LevelOf returns the level of a finding, which is never OK.
 func LevelOf(f findings.Finding) Level {
 	switch {
 	case f.Kind == findings.Pending:
@@ -38,12 +38,12 @@ type Report struct {
 	Level Level `json:"level"`
 	// Headline is the most important sentence.
 	Headline string `json:"headline"`
-	// Outages are sentences on the controller, partitions, brokers and voters that are unavailable, the gravest first.
+	// Outages has one sentence for each kind of unavailable controller, partition, broker or voter, the most serious first.
 	Outages    []string           `json:"outages"`
 	Voters     []Voter            `json:"voters"`
 	Partitions Counts             `json:"partitions"`
 	Survives   balancer.Tolerance `json:"survives"`
-	// Behind means that the node's own metadata may be old, so that Voters and Survives say nothing of the cluster.
+	// Behind means that the node's own metadata may be outdated, so Voters and Survives may not describe the cluster.
 	Behind bool `json:"behind,omitempty"`
 	// Unchecked says what the report leaves out.
 	Unchecked []string `json:"unchecked"`
@@ -63,22 +63,23 @@ const (
 	VoterUp      VoterState = "up"
 	VoterDown    VoterState = "down"
 	VoterUnknown VoterState = "unknown"
-	// VoterStalled runs, but its metadata disk hangs. VoterBehind runs, but does not keep up with the active controller, or is fenced.
+	// VoterStalled is a running voter whose metadata disk hangs.
 	VoterStalled VoterState = "stalled"
-	VoterBehind  VoterState = "behind"
+	// VoterBehind is a running voter that does not keep up with the active controller, or is fenced.
+	VoterBehind VoterState = "behind"
 )
 
-// Report sums up the view and the findings. A findings.Pending among them stands for what was not checked.
+// Report summarizes the view and the findings. A finding of the kind findings.Pending becomes an entry of Unchecked.
 func (v *View) Report(found []findings.Finding) Report {
 	r := Report{Level: OK, Outages: []string{}, Unchecked: []string{}, Survives: v.Tolerance(found), Behind: v.Behind}
 	r.Voters = v.VoterStates(v.quorum())
 	for t := range v.Image.Topics() {
 		v.Count(&r.Partitions, t)
 	}
-	v.noteOutages(&r)
+	v.addOutages(&r)
 
 	var problems, warnings int64
-	counted := map[[3]string]bool{} // several brokers may report the same of a topic
+	counted := map[[3]string]bool{} // several brokers may report the same warning about a topic
 	for _, f := range found {
 		r.raise(LevelOf(f)) // keeps I3
 		subject := [3]string{string(f.Kind), f.Topic, f.Group}
@@ -110,18 +111,19 @@ func (v *View) Report(found []findings.Finding) Report {
 	return r
 }
 
+// raise sets the report's level to the given one, if that is more urgent.
 func (r *Report) raise(level Level) {
 	if slices.Index(levels, level) > slices.Index(levels, r.Level) {
 		r.Level = level
 	}
 }
 
-func (r *Report) outage(level Level, sentence string) {
+func (r *Report) addOutage(level Level, sentence string) {
 	r.raise(level)
 	r.Outages = append(r.Outages, sentence+".")
 }
 
-// VoterStates adds to a quorum what the view knows of its voters.
+// VoterStates returns the state of each voter of a quorum, according to the view.
 func (v *View) VoterStates(q balancer.Quorum) []Voter {
 	all := []Voter{}
 	for _, voter := range q.Voters {
@@ -149,18 +151,19 @@ func (v *View) voterState(voter balancer.Voter, leader int32) VoterState {
 	return VoterUnknown
 }
 
-func (v *View) noteOutages(r *Report) {
+// addOutages adds the outages to a report, the most serious first.
+func (v *View) addOutages(r *Report) {
 	switch {
 	case v.Behind:
-		r.outage(Unknown, fmt.Sprintf("Node %d is behind with its metadata, so ask another node", v.Node))
+		r.addOutage(Unknown, fmt.Sprintf("Node %d is behind with its metadata, so ask another node", v.Node))
 	case v.Outdated != nil:
-		r.outage(Problem, "The cluster has no active controller")
+		r.addOutage(Problem, "The cluster has no active controller")
 	}
 	if n := r.Partitions.Offline; n > 0 {
-		r.outage(Problem, partitions(n, "is", "are")+" offline")
+		r.addOutage(Problem, partitions(n, "is", "are")+" offline")
 	}
 	if n := r.Partitions.RefusingWrites; n > 0 {
-		r.outage(Problem, partitions(n, "takes", "take")+" no writes with acks=all")
+		r.addOutage(Problem, partitions(n, "takes", "take")+" no writes with acks=all")
 	}
 
 	var down, planned []int32
@@ -173,7 +176,7 @@ func (v *View) noteOutages(r *Report) {
 			down = append(down, b.ID)
 		}
 	}
-	var voters []int32 // that are not named as brokers
+	var voters []int32 // the voters that are down, and not already listed as brokers
 	for _, voter := range r.Voters {
 		switch {
 		case voter.State != VoterDown || slices.Contains(slices.Concat(down, planned), voter.ID):
@@ -184,23 +187,23 @@ func (v *View) noteOutages(r *Report) {
 		}
 	}
 	if len(down) > 0 {
-		r.outage(Problem, nodes("Broker", down, "is", "are")+" down")
+		r.addOutage(Problem, nodes("Broker", down, "is", "are")+" down")
 	}
 	if fenced := v.FencedButRunning(); len(fenced) > 0 {
-		r.outage(Problem, nodes("Broker", fenced, "runs, but is", "run, but are")+" fenced")
+		r.addOutage(Problem, nodes("Broker", fenced, "runs, but is", "run, but are")+" fenced")
 	}
 	if len(voters) > 0 {
-		r.outage(Problem, nodes("Voter", voters, "is", "are")+" down")
+		r.addOutage(Problem, nodes("Voter", voters, "is", "are")+" down")
 	}
 	if len(planned) > 0 {
-		r.outage(Warning, nodes("Node", planned, "is", "are")+" down for maintenance")
+		r.addOutage(Warning, nodes("Node", planned, "is", "are")+" down for maintenance")
 	}
 	if n := r.Partitions.UnderReplicated; n > 0 {
-		r.outage(Warning, partitions(n, "is", "are")+" under-replicated")
+		r.addOutage(Warning, partitions(n, "is", "are")+" under-replicated")
 	}
 }
 
-// partitions is the subject and the verb of a sentence.
+// partitions returns the subject and the verb of a sentence, such as "2 partitions are".
 func partitions(n int, singular, plural string) string {
 	if n == 1 {
 		return "1 partition " + singular
@@ -208,7 +211,7 @@ func partitions(n int, singular, plural string) string {
 	return units.Count(int64(n), "partition") + " " + plural
 }
 
-// nodes is the subject and the verb of a sentence.
+// nodes returns the subject and the verb of a sentence, such as "Broker 2 is".
 func nodes(role string, ids []int32, singular, plural string) string {
 	if len(ids) == 1 {
 		return units.Nodes(role, ids) + " " + singular

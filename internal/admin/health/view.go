@@ -22,35 +22,36 @@ type View struct {
 	Behind bool
 	// Answers has the result of each node that was asked: nil, or why it did not answer.
 	Answers map[int32]error
-	// Reports are those of the nodes that have sent one, and this node's.
+	// Reports has this node's report, and that of each other node that has sent one.
 	Reports map[int32]NodeReport
 	// Quorum is the active controller's description of the quorum, or nil if it did not answer or was not asked.
 	Quorum *kmsg.DescribeQuorumResponseTopicPartition
-	// Voters are those that this node knows, and SilentVoters those of them that do not answer its requests for votes.
+	// Voters are the voters that this node knows. SilentVoters are those that do not answer its requests for votes.
 	Voters, SilentVoters []int32
 	DynamicQuorum        bool
 	MinISR               func(topic string) int
 }
 
-// A NodeReport is what a node knows of itself without waiting for anything.
+// A NodeReport is the part of a node's self-check that needs no disk and no other node.
 type NodeReport struct {
 	Findings []findings.Finding
-	// ClockAhead is how far its wall clock is ahead of that of the view's node.
+	// ClockAhead is how far the node's wall clock is ahead of the clock of View.Node.
 	ClockAhead time.Duration
-	// CleanStart means that its last run closed its logs.
+	// CleanStart means that the node's previous run ended with a clean shutdown.
 	CleanStart bool
 }
 
 // Silent reports whether a node was asked and did not answer.
 func (v *View) Silent(node int32) bool { return v.Answers[node] != nil }
 
-// Runs reports whether a node has answered. A fenced broker may have.
+// Runs reports whether a node is known to be running, because it has answered. A fenced broker can be running.
 func (v *View) Runs(node int32) bool {
 	failure, asked := v.Answers[node]
 	return node == v.Node || (asked && failure == nil)
 }
 
-// Down reports whether a broker is out of service, and not known to run. Whether it is fenced yet makes no difference to an operator.
+// Down reports whether a broker does not answer, or is fenced and not known to be running.
+// To an operator it makes no difference whether a dead broker is fenced yet.
 func (v *View) Down(b *metadata.Broker) bool { return v.Silent(b.ID) || (b.Fenced && !v.Runs(b.ID)) }
 
 // FencedButRunning returns the brokers that are fenced, answer, and are not shutting down. keeps I4
@@ -63,12 +64,12 @@ func (v *View) FencedButRunning() (ids []int32) {
 	return ids
 }
 
-// has reports whether a node's own report has such a finding.
-func (v *View) has(node int32, such func(findings.Finding) bool) bool {
-	return slices.ContainsFunc(v.Reports[node].Findings, such)
+// hasFinding reports whether a node's own report has a finding that matches.
+func (v *View) hasFinding(node int32, matches func(findings.Finding) bool) bool {
+	return slices.ContainsFunc(v.Reports[node].Findings, matches)
 }
 
-// Unreported returns the nodes that the cluster relies on, and that have not said whether their disks work. keeps I3
+// Unreported returns the brokers and voters in service that have not reported whether their disks work. keeps I3
 func (v *View) Unreported() (ids []int32) {
 	for b := range v.Image.Brokers() {
 		if !v.Down(b) {
@@ -114,14 +115,14 @@ type Condition int
 
 const (
 	InSync Condition = iota
-	// Unconfirmed is a partition that was in sync in the last metadata that the node got.
+	// Unconfirmed is a partition that is in sync according to metadata that may be outdated.
 	Unconfirmed
 	UnderReplicated
-	// BelowMinISR refuses writes with acks=all.
+	// BelowMinISR is a partition that refuses writes with acks=all.
 	BelowMinISR
-	// Blocked waits for an ISR member that does not answer, and no controller can remove that member.
+	// Blocked is a partition that waits for an ISR member that does not answer, while no controller can remove that member.
 	Blocked
-	// Offline has no leader, or one that does not answer.
+	// Offline is a partition without a leader, or with one that does not answer.
 	Offline
 )
 
@@ -133,7 +134,7 @@ func (v *View) LiveISR(p *metadata.Partition) []int32 {
 	return slices.DeleteFunc(slices.Clone(p.ISR), v.Silent)
 }
 
-// LacksReplicas does not count the replicas that a reassignment adds, as in Kafka.
+// LacksReplicas reports whether a partition is under-replicated. As in Kafka, the replicas that a reassignment adds do not count.
 func (v *View) LacksReplicas(p *metadata.Partition) bool {
 	return len(v.LiveISR(p)) < len(p.Replicas)-len(p.Adding)
 }
@@ -162,7 +163,7 @@ type Counts struct {
 	// UnderReplicated have a leader and lack a replica. RefusingWrites have a leader and take no writes with acks=all.
 	UnderReplicated int `json:"underReplicated"`
 	RefusingWrites  int `json:"refusingWrites"`
-	// Unknown are those of which no fault is known, but whose metadata may be old.
+	// Unknown have no known fault, but their metadata may be outdated.
 	Unknown int `json:"unknown"`
 }
 
@@ -184,12 +185,12 @@ func (v *View) Count(counts *Counts, t *metadata.Topic) {
 	}
 }
 
-// Cluster returns the view as the balancer takes it. loads may lack any broker.
+// Cluster converts the view into the balancer's model of the cluster. loads may lack any broker.
 func (v *View) Cluster(settings balancer.Settings, loads map[int32]*balancer.Load) *balancer.Cluster {
 	c := balancer.Observe(v.Image, settings, loads, v.MinISR)
 	for _, b := range c.Brokers {
 		b.Up = b.Up && !v.Silent(b.ID)
-		b.Unwritable = b.Unwritable || v.has(b.ID, func(f findings.Finding) bool { return f.StopsWrites })
+		b.Unwritable = b.Unwritable || v.hasFinding(b.ID, func(f findings.Finding) bool { return f.StopsWrites })
 	}
 	c.Quorum = v.quorum()
 	return c
@@ -205,12 +206,13 @@ func (v *View) quorum() balancer.Quorum {
 		}
 	}
 	for i, voter := range q.Voters {
-		q.Voters[i].Stalled = v.has(voter.ID, func(f findings.Finding) bool { return f.StopsMetadata })
+		q.Voters[i].Stalled = v.hasFinding(voter.ID, func(f findings.Finding) bool { return f.StopsMetadata })
 	}
 	return q
 }
 
-// Tolerance is what the cluster survives. found may name partitions that take no writes although their disks do.
+// Tolerance returns how many failures the cluster survives. If a finding in found names a partition that takes no writes,
+// writes count as unavailable, even though the disks work.
 func (v *View) Tolerance(found []findings.Finding) balancer.Tolerance {
 	t := v.Cluster(balancer.Settings{}, nil).Tolerance()
 	for _, f := range found {

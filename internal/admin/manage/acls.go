@@ -11,10 +11,13 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
-// OperationNames are the protocol's, by number, as the command line has them.
-var OperationNames = []string{"Unknown", "Any", "All", "Read", "Write", "Create", "Delete", "Alter", "Describe", "ClusterAction", "DescribeConfigs", "AlterConfigs", "IdempotentWrite", "CreateTokens", "DescribeTokens", "TwoPhaseCommit"}
+// OperationNames are the names of the ACL operations on the command line, indexed by their numbers in Kafka's protocol.
+var OperationNames = []string{
+	"Unknown", "Any", "All", "Read", "Write", "Create", "Delete", "Alter", "Describe", "ClusterAction", "DescribeConfigs",
+	"AlterConfigs", "IdempotentWrite", "CreateTokens", "DescribeTokens", "TwoPhaseCommit",
+}
 
-// OperationOf reads the name of an operation in any case. What there is not is unknown.
+// OperationOf parses the name of an operation, ignoring case and underscores. It returns ACLOperationUnknown for any other word.
 func OperationOf(word string) kmsg.ACLOperation {
 	i := slices.IndexFunc(OperationNames, func(o string) bool {
 		return strings.EqualFold(o, strings.ReplaceAll(strings.TrimSpace(word), "_", ""))
@@ -22,7 +25,7 @@ func OperationOf(word string) kmsg.ACLOperation {
 	return kmsg.ACLOperation(max(i, 0))
 }
 
-// OperationName is an operation as OperationOf reads it.
+// OperationName is the inverse of OperationOf.
 func OperationName(o kmsg.ACLOperation) string {
 	if o < 0 || int(o) >= len(OperationNames) {
 		o = kmsg.ACLOperationUnknown
@@ -30,24 +33,31 @@ func OperationName(o kmsg.ACLOperation) string {
 	return OperationNames[o]
 }
 
-// TypeName is a resource type as its flag spells it.
+// TypeName returns a resource type as its command-line flag spells it, such as "transactional-id".
 func TypeName(typ kmsg.ACLResourceType) string {
 	return strings.ReplaceAll(strings.ToLower(typ.String()), "_", "-")
 }
 
-// Supported are the operations of each type of resource. All is one of each.
+// Supported lists the operations of each resource type. The operation All is valid for every type, and is not listed.
 var Supported = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
-	kmsg.ACLResourceTypeTopic: {kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationCreate, kmsg.ACLOperationDescribe, kmsg.ACLOperationDelete,
-		kmsg.ACLOperationAlter, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs},
-	kmsg.ACLResourceTypeGroup: {kmsg.ACLOperationRead, kmsg.ACLOperationDescribe, kmsg.ACLOperationDelete, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs},
-	kmsg.ACLResourceTypeCluster: {kmsg.ACLOperationCreate, kmsg.ACLOperationClusterAction, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs,
-		kmsg.ACLOperationIdempotentWrite, kmsg.ACLOperationAlter, kmsg.ACLOperationDescribe},
+	kmsg.ACLResourceTypeTopic: {
+		kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationCreate, kmsg.ACLOperationDescribe, kmsg.ACLOperationDelete,
+		kmsg.ACLOperationAlter, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs,
+	},
+	kmsg.ACLResourceTypeGroup: {
+		kmsg.ACLOperationRead, kmsg.ACLOperationDescribe, kmsg.ACLOperationDelete, kmsg.ACLOperationDescribeConfigs,
+		kmsg.ACLOperationAlterConfigs,
+	},
+	kmsg.ACLResourceTypeCluster: {
+		kmsg.ACLOperationCreate, kmsg.ACLOperationClusterAction, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs,
+		kmsg.ACLOperationIdempotentWrite, kmsg.ACLOperationAlter, kmsg.ACLOperationDescribe,
+	},
 	kmsg.ACLResourceTypeTransactionalId: {kmsg.ACLOperationDescribe, kmsg.ACLOperationWrite, acl.TwoPhaseCommit},
 	kmsg.ACLResourceTypeDelegationToken: {kmsg.ACLOperationDescribe},
 	kmsg.ACLResourceTypeUser:            {kmsg.ACLOperationCreateTokens, kmsg.ACLOperationDescribeTokens},
 }
 
-// The operations of the two roles.
+// The operations that a producer and a consumer need, by resource type.
 var (
 	ProducerOperations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 		kmsg.ACLResourceTypeTopic:           {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationCreate},
@@ -59,7 +69,7 @@ var (
 	}
 )
 
-// PrincipalOf takes a name without a type for that of a user.
+// PrincipalOf returns a principal of the form TYPE:NAME. A name without a type gets the type User.
 func PrincipalOf(user string) string {
 	if strings.Contains(user, ":") {
 		return user
@@ -93,12 +103,12 @@ func (g Grant) Check() error {
 	return nil
 }
 
-// MatchesNothing reports whether a name is a pattern or a list, which no topic can have.
+// MatchesNothing reports whether an ACL's topic name looks like a wildcard pattern or a list. Such an ACL would match no topic.
 func MatchesNothing(typ kmsg.ACLResourceType, name string, prefix bool) bool {
 	return typ == acl.Topic && strings.ContainsAny(name, "*,") && (name != "*" || prefix)
 }
 
-// OperationsOn returns the operations of the grant on one type of resource. A role may have none there.
+// OperationsOn returns the grant's operations on one resource type. The result may be empty if the grant has only a role.
 func (g Grant) OperationsOn(typ kmsg.ACLResourceType) (operations []kmsg.ACLOperation, err error) {
 	if g.Producer {
 		operations = append(operations, ProducerOperations[typ]...)

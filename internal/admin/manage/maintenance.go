@@ -11,7 +11,8 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// Maintenance keeps leadership away from a node until it is cancelled. The report's Stop says what is in its way.
+// Maintenance returns the operation that keeps leadership away from a node until it is cancelled.
+// ClusterReport.Stop says what prevents the node from being stopped.
 func Maintenance(id int32) Operation {
 	running := func(r *admin.ClusterReport) bool { return slices.Contains(r.Operations.Maintenance, id) }
 	return Operation{
@@ -28,10 +29,10 @@ func Maintenance(id int32) Operation {
 	}
 }
 
-// BeginMaintenance puts a node into maintenance.
+// BeginMaintenance returns the change that puts a node into maintenance.
 func BeginMaintenance(id int32) StateChange { return addState(metadata.MaintenanceConfig(id)) }
 
-// EndMaintenance gives a node its leadership back.
+// EndMaintenance returns the change that lets a node lead partitions again.
 func EndMaintenance(id int32) StateChange {
 	return removeState(metadata.MaintenanceConfig(id))
 }
@@ -46,21 +47,26 @@ func StopObstacles(r *admin.ClusterReport) []balancer.Obstacle {
 	if r.Stop.Leads == 0 {
 		return r.Stop.Obstacles
 	}
-	return append(slices.Clip(r.Stop.Obstacles), balancer.Obstacle{Cause: "leadership has not moved yet", Fix: "check the disks of the other replicas with quire cluster status"})
+	stillLeads := balancer.Obstacle{
+		Cause: "leadership has not moved yet",
+		Fix:   "check the disks of the other replicas with quire cluster status",
+	}
+	return append(slices.Clip(r.Stop.Obstacles), stillLeads)
 }
 
-// Absence says why a node is not back from its maintenance.
+// Absence says why a node is not yet back in service after its maintenance. It returns nil if the node is back.
 func Absence(id int32, r *admin.ClusterReport) []balancer.Obstacle {
-	down := r.Quorum.Votes(id) && !slices.ContainsFunc(r.Quorum.Voters, func(v balancer.Voter) bool { return v.ID == id && v.Up })
+	voterMissing := r.Quorum.Votes(id) && !slices.ContainsFunc(r.Quorum.Voters, func(v balancer.Voter) bool { return v.ID == id && v.Up })
 	i := slices.IndexFunc(r.Brokers, func(b balancer.BrokerReport) bool { return b.ID == id })
+	isBroker := i >= 0
 	switch {
 	case slices.Contains(r.Fenced, id):
 		return []balancer.Obstacle{{Cause: fmt.Sprintf("broker %d runs, but is fenced", id), Fix: "quire cluster status says why"}}
-	case (i < 0 && down) || (i >= 0 && !r.Brokers[i].Up):
+	case !isBroker && voterMissing, isBroker && !r.Brokers[i].Up:
 		return []balancer.Obstacle{{Cause: fmt.Sprintf("node %d is down", id), Fix: "start it if it has stopped"}}
-	case down:
+	case voterMissing:
 		return []balancer.Obstacle{{Cause: fmt.Sprintf("voter %d is not in sync yet", id), Fix: "let it catch up"}}
-	case i >= 0 && r.Brokers[i].OutOfSync > 0:
+	case isBroker && r.Brokers[i].OutOfSync > 0:
 		return []balancer.Obstacle{{Cause: fmt.Sprintf("broker %d is not in sync yet", id), Fix: "let it catch up"}}
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// Rebalance evens out replicas, leaders and disk use.
+// Rebalance returns the operation that evens out replicas, leaders and disk use.
 func Rebalance() Operation {
 	return Operation{
 		Name: "the rebalance", Question: "Rebalance the cluster?", Query: url.Values{"rebalance": {"true"}},
@@ -31,7 +31,7 @@ func Rebalance() Operation {
 	}
 }
 
-// Decommission empties brokers and removes them. Cancelled afterwards, it lets them join again.
+// Decommission returns the operation that empties brokers and removes them. Cancelling it after its end lets them join again.
 func Decommission(ids []int32) Operation {
 	brokers := "broker " + units.JoinIDs(ids, ", ")
 	if len(ids) > 1 {
@@ -45,7 +45,8 @@ func Decommission(ids []int32) Operation {
 		Idle: "Decommissioned " + brokers + " before. Nothing to do.", Done: "Decommissioned " + brokers + ".",
 		Running: func(r *admin.ClusterReport) bool {
 			rest := remaining(r)
-			return len(rest) > 0 && !slices.ContainsFunc(rest, func(id int32) bool { return !slices.Contains(r.Operations.Decommission, id) })
+			notStarted := func(id int32) bool { return !slices.Contains(r.Operations.Decommission, id) }
+			return len(rest) > 0 && !slices.ContainsFunc(rest, notStarted)
 		},
 		Needed: func(r *admin.ClusterReport) bool { return len(remaining(r)) > 0 },
 		Start: func(r *admin.ClusterReport) ([]StateChange, error) {
@@ -55,7 +56,7 @@ func Decommission(ids []int32) Operation {
 			if slices.ContainsFunc(ids, func(id int32) bool { return slices.Contains(r.Operations.Decommission, id) }) {
 				changes = append(changes, removeState(metadata.DecommissionConfig(ids...)))
 			}
-			former := "" // the report has the items as they are stored
+			former := "" // the report has the config's items in their stored form, which removeState needs
 			for _, id := range ids {
 				if item := r.Decommissioned[id]; item != "" {
 					former += item + ","
@@ -87,27 +88,33 @@ func Decommission(ids []int32) Operation {
 // FactorMax bounds a replication factor.
 const FactorMax = 9999
 
-var errOtherFactor = errors.New("the replication factor is being changed already, to another value or for other topics: let that finish, or cancel it")
+var errOtherFactor = errors.New(
+	"the replication factor is being changed already, to another value or for other topics: let that finish, or cancel it")
 
-// SetReplication changes the replication factor of a topic, or of metadata.AllTopics.
+// SetReplication returns the operation that changes the replication factor of a topic, or of metadata.AllTopics.
 func SetReplication(topic string, factor int) Operation {
-	subject, all := "topic "+topic, topic == metadata.AllTopics
+	subject := "topic " + topic
+	all := topic == metadata.AllTopics
 	if all {
 		subject = "all topics"
 	}
 	item := metadata.ReplicationConfig(map[string]int{topic: factor})
 	return Operation{
-		Name: "the change of the replication factor of " + subject, Question: fmt.Sprintf("Set the replication factor of %s to %d?", subject, factor),
-		Topic:   topic,
-		Query:   url.Values{"replication": {item.Value}},
-		Idle:    fmt.Sprintf("The replication factor of %s is %d already. Nothing to do.", subject, factor),
-		Done:    fmt.Sprintf("The replication factor of %s is %d.", subject, factor),
-		Running: func(r *admin.ClusterReport) bool { return r.Operations.Replication[topic] == factor },
+		Name:     "the change of the replication factor of " + subject,
+		Question: fmt.Sprintf("Set the replication factor of %s to %d?", subject, factor),
+		Topic:    topic,
+		Query:    url.Values{"replication": {item.Value}},
+		Idle:     fmt.Sprintf("The replication factor of %s is %d already. Nothing to do.", subject, factor),
+		Done:     fmt.Sprintf("The replication factor of %s is %d.", subject, factor),
+		Running:  func(r *admin.ClusterReport) bool { return r.Operations.Replication[topic] == factor },
 		Needed: func(r *admin.ClusterReport) bool {
-			return r.Replicating[topic] > 0 || r.Operations.Factor(topic) > 0 && r.Operations.Factor(topic) != factor
+			running := r.Operations.Factor(topic)
+			otherFactorRuns := running > 0 && running != factor
+			return r.Replicating[topic] > 0 || otherFactorRuns
 		},
 		Start: func(r *admin.ClusterReport) ([]StateChange, error) {
-			if r.Operations.Factor(topic) > 0 || all && len(r.Operations.Replication) > 0 {
+			conflicts := r.Operations.Factor(topic) > 0 || (all && len(r.Operations.Replication) > 0)
+			if conflicts {
 				return nil, errOtherFactor
 			}
 			return []StateChange{addState(item)}, nil

@@ -23,7 +23,7 @@ const (
 	QuotaIP     = "ip"
 )
 
-// A QuotaEntity says whom a quota limits. It has a name for each type that it uses; nil is the default of that type.
+// A QuotaEntity says whom a quota limits. It maps each entity type that it uses to a name, or to nil for the default of that type.
 type QuotaEntity map[string]*string
 
 // String is a phrase such as "All users" or "User alice, client id shop".
@@ -46,7 +46,7 @@ func (e QuotaEntity) String() string {
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
-// IsDefault reports whether the entity names nobody, so that its quota limits everybody who has no more specific one.
+// IsDefault reports whether the entity has only defaults, so that its quota limits everybody who has no more specific one.
 func (e QuotaEntity) IsDefault() bool {
 	for _, name := range e {
 		if name != nil {
@@ -111,7 +111,7 @@ func FormatQuota(key string, value float64) string {
 	return number + "/s"
 }
 
-// quotaPurposes follow a limit in a preview.
+// quotaPurposes has the words that follow a limit in QuotaChange.Preview.
 var quotaPurposes = map[quota.Kind]string{
 	quota.Produce: "for producing", quota.Fetch: "for consuming", quota.RequestTime: "of a core for requests",
 	quota.Mutations: "for creating and deleting partitions", quota.Connections: "for new connections",
@@ -123,13 +123,13 @@ type QuotaChange struct {
 	ops    []kmsg.AlterClientQuotasRequestEntryOp
 }
 
-// NewQuotaChange checks an entity, and reads its limits by key. A nil limit is removed.
+// NewQuotaChange validates an entity, and parses its limits, which are given by key. A nil limit removes that quota.
 func NewQuotaChange(entity QuotaEntity, limits map[string]*string) (QuotaChange, error) {
 	c := QuotaChange{Entity: entity}
 	if len(entity) == 0 || len(limits) == 0 {
 		return c, errors.New("name a user, a client id or an IP address, and a quota")
 	}
-	if ip := entity[QuotaIP]; ip != nil && net.ParseIP(*ip) == nil { // the controller would look a name up
+	if ip := entity[QuotaIP]; ip != nil && net.ParseIP(*ip) == nil { // the controller would try to resolve a host name
 		return c, fmt.Errorf("%.100q is not an IP address: write it like 192.0.2.7", *ip)
 	}
 	for _, key := range slices.Sorted(maps.Keys(limits)) {

@@ -22,18 +22,18 @@ type Reset struct {
 
 // A ResetPlanner finds the new offsets of a group, for Kafka's tools, quire group reset and the console. It changes nothing.
 type ResetPlanner struct {
-	// ListOffsets answers as client.Admin's does. Any error ends the plan, so that a reset never covers only some partitions.
+	// ListOffsets works like client.Admin.ListOffsets. Any error ends the plan, so that a reset never covers only some partitions.
 	ListOffsets func(partitions []client.TopicPartition, timestamp int64) (map[client.TopicPartition]int64, error)
-	// NoRecord, unless it is nil, is told of a partition that goes to its end, because no record is recent enough.
+	// NoRecord, if not nil, is called for a partition that is reset to its end because no record is recent enough.
 	NoRecord func(client.TopicPartition)
-	// Clamped, unless it is nil, is told of a wanted offset that is outside of the log, and of the nearest one.
+	// Clamped, if not nil, is called for a wanted offset that is outside the log, with the nearest offset inside it.
 	Clamped func(wanted client.PartitionOffset, nearest int64)
 }
 
-// Plan returns a new offset for each partition. committed has the group's offsets; a negative one is not known.
-func (p ResetPlanner) Plan(reset Reset, partitions []client.TopicPartition, committed []client.CommittedOffset) (
-	[]client.PartitionOffset, error,
-) {
+// Plan returns a new offset for each partition. committed has the group's offsets; a negative offset means that it has none.
+func (p ResetPlanner) Plan(
+	reset Reset, partitions []client.TopicPartition, committed []client.CommittedOffset,
+) ([]client.PartitionOffset, error) {
 	current := make(map[client.TopicPartition]int64, len(committed))
 	for _, c := range committed {
 		current[c.TopicPartition] = c.Offset
@@ -63,10 +63,10 @@ func (p ResetPlanner) Plan(reset Reset, partitions []client.TopicPartition, comm
 	return p.Clamp(rows)
 }
 
-// atCurrent returns the committed offsets, and after them the ends of the partitions that have none.
-func (p ResetPlanner) atCurrent(partitions []client.TopicPartition, current map[client.TopicPartition]int64) (
-	[]client.PartitionOffset, error,
-) {
+// atCurrent returns the committed offsets, followed by the end offsets of the partitions that have no committed offset.
+func (p ResetPlanner) atCurrent(
+	partitions []client.TopicPartition, current map[client.TopicPartition]int64,
+) ([]client.PartitionOffset, error) {
 	var rows []client.PartitionOffset
 	var uncommitted []client.TopicPartition
 	for _, partition := range partitions {

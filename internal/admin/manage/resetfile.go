@@ -15,21 +15,24 @@ import (
 	"github.com/quire-log/quire/internal/client"
 )
 
-// A CSVRow has its cells trimmed, and no empty ones at its end: spreadsheets pad rows.
+// A CSVRow is a line of a CSV file. Its cells are trimmed, and empty cells at its end are dropped, since spreadsheets pad rows.
 type CSVRow struct {
 	Line  int
 	Cells []string
 }
 
-// ReadCSVRows returns the rows that are not empty.
+// ReadCSVRows parses a CSV text with any line endings, and returns the rows that are not empty.
 func ReadCSVRows(text string, separator rune) (rows []CSVRow, err error) {
 	reader := csv.NewReader(strings.NewReader(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)))
-	reader.Comma, reader.FieldsPerRecord, reader.TrimLeadingSpace = separator, -1, separator != '\t'
+	reader.Comma = separator
+	reader.FieldsPerRecord = -1
+	reader.TrimLeadingSpace = separator != '\t'
 	for {
 		cells, err := reader.Read()
 		if errors.Is(err, io.EOF) {
 			return rows, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
 		}
 		for i := range cells {
@@ -38,7 +41,8 @@ func ReadCSVRows(text string, separator rune) (rows []CSVRow, err error) {
 		for len(cells) > 0 && cells[len(cells)-1] == "" {
 			cells = cells[:len(cells)-1]
 		}
-		if line, _ := reader.FieldPos(0); len(cells) > 0 {
+		if len(cells) > 0 {
+			line, _ := reader.FieldPos(0)
 			rows = append(rows, CSVRow{line, cells})
 		}
 	}
@@ -50,7 +54,8 @@ type ResetRow struct {
 	Line int
 }
 
-// ParseResetFile returns a group's rows of the file of `quire group reset`. Unlike kafka-consumer-groups it fills in nothing.
+// ParseResetFile parses the file of `quire group reset`, and returns the rows for one group.
+// Unlike kafka-consumer-groups, it does not substitute defaults for missing cells.
 func ParseResetFile(text, group string) ([]ResetRow, error) {
 	rows, err := ReadCSVRows(text, separatorOf(text))
 	if err != nil {
@@ -67,11 +72,12 @@ func ParseResetFile(text, group string) ([]ResetRow, error) {
 		switch first := lines[r.TopicPartition]; {
 		case err != nil:
 			return nil, fmt.Errorf("line %d: %w", row.Line, err)
-		case owner != "" && owner != group:
+		case owner != "" && owner != group: // the row is for another group
 		case first > 0:
 			return nil, fmt.Errorf("lines %d and %d both set partition %d of topic %s", first, row.Line, r.Partition, r.Topic)
 		default:
-			lines[r.TopicPartition], all = row.Line, append(all, r)
+			lines[r.TopicPartition] = row.Line
+			all = append(all, r)
 		}
 	}
 	if len(all) == 0 {
@@ -80,10 +86,10 @@ func ParseResetFile(text, group string) ([]ResetRow, error) {
 	return all, nil
 }
 
-// separatorOf returns the separator that most lines have at least twice.
+// separatorOf guesses the separator of a CSV text: the one that occurs at least twice in the most lines.
 func separatorOf(text string) rune {
 	best, most := ',', 0
-	for _, separator := range ";\t|," { // a comma can also be part of a number
+	for _, separator := range ";\t|," { // the comma is last, so it loses a tie: it can also be part of a number
 		n := 0
 		for line := range strings.Lines(text) {
 			if strings.Count(strings.TrimSpace(line), string(separator)) >= 2 {
@@ -97,7 +103,8 @@ func separatorOf(text string) rune {
 	return best
 }
 
-// columnsOf returns the names of the columns, and the rows below the header. A header may have other columns and any order.
+// columnsOf returns the names of the columns, and the rows below the header. A header may have further columns, in any order.
+// Without a header, the columns are [GROUP,]TOPIC,PARTITION,OFFSET.
 func columnsOf(rows []CSVRow) ([]string, []CSVRow, error) {
 	if len(rows) > 0 && strings.HasPrefix(rows[0].Cells[0], "sep=") { // for Excel
 		rows = rows[1:]
@@ -109,13 +116,16 @@ func columnsOf(rows []CSVRow) ([]string, []CSVRow, error) {
 		}
 		if slices.Contains(names, "topic") && slices.Contains(names, "partition") {
 			for _, name := range []string{"group", "topic", "partition", "offset"} {
-				if at := slices.Index(names, name); (at < 0 && name != "group") || slices.Contains(names[at+1:], name) {
+				at := slices.Index(names, name)
+				missing := at < 0 && name != "group"
+				repeated := slices.Contains(names[at+1:], name)
+				if missing || repeated {
 					return nil, nil, fmt.Errorf("line %d: the header needs exactly one column %s", row.Line, strings.ToUpper(name))
 				}
 			}
 			return names, rows[i+1:], nil
 		}
-		if len(row.Cells) > 2 { // not a title
+		if len(row.Cells) > 2 { // a shorter row may be a title above the header; this one is data
 			break
 		}
 	}
@@ -131,31 +141,47 @@ func parseResetRow(row CSVRow, columns []string) (r ResetRow, group string, err 
 	}
 	cells := append(row.Cells, make([]string, len(columns))...)
 	for i, name := range columns {
-		cell, bits := cells[i], map[string]int{"partition": 31, "offset": 63}[name]
-		n, err := strconv.ParseUint(cell, 10, bits)
-		switch {
-		case bits == 0 && name != "group" && name != "topic":
-		case cell == "":
+		cell := cells[i]
+		if !slices.Contains([]string{"group", "topic", "partition", "offset"}, name) {
+			continue
+		}
+		if cell == "" {
 			return r, "", fmt.Errorf("the %s is empty", name)
-		case name == "group":
+		}
+		var n uint64
+		switch name {
+		case "group":
 			group = cell
-		case name == "topic":
+		case "topic":
 			r.Topic = cell
-		case errors.Is(err, strconv.ErrRange):
-			return r, "", fmt.Errorf("the %s %s is too large", name, cell)
-		case err != nil:
-			return r, "", fmt.Errorf("the %s %q is not a whole number of digits only", name, cell)
-		case name == "partition":
+		case "partition":
+			n, err = parseNumberCell(name, cell, 31)
 			r.Partition = int32(n)
-		default:
+		case "offset":
+			n, err = parseNumberCell(name, cell, 63)
 			r.Offset = int64(n)
+		}
+		if err != nil {
+			return r, "", err
 		}
 	}
 	r.Line = row.Line
 	return r, group, nil
 }
 
-// CheckResetRows names the first row whose partition the cluster does not have.
+// parseNumberCell parses the cell of the named column as a number without a sign that fits into bits.
+func parseNumberCell(name, cell string, bits int) (uint64, error) {
+	n, err := strconv.ParseUint(cell, 10, bits)
+	if errors.Is(err, strconv.ErrRange) {
+		return 0, fmt.Errorf("the %s %s is too large", name, cell)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("the %s %q is not a whole number of digits only", name, cell)
+	}
+	return n, nil
+}
+
+// CheckResetRows returns an error for the first row whose topic or partition the cluster does not have.
 func CheckResetRows(ctx context.Context, a *client.Admin, rows []ResetRow) error {
 	var topics []string
 	for _, r := range rows {
@@ -183,7 +209,7 @@ func CheckResetRows(ctx context.Context, a *client.Admin, rows []ResetRow) error
 	return nil
 }
 
-// OffsetsOfRows returns the offsets without their lines.
+// OffsetsOfRows returns the offsets of the rows, without their line numbers.
 func OffsetsOfRows(rows []ResetRow) (offsets []client.PartitionOffset) {
 	for _, r := range rows {
 		offsets = append(offsets, r.PartitionOffset)

@@ -18,7 +18,7 @@ const SaltSize = 26
 
 var scramHashes = []*auth.ScramHash{auth.ScramSHA256, auth.ScramSHA512}
 
-// ScramHash returns the hash of a mechanism, in any case, or nil.
+// ScramHash returns the hash of a SCRAM mechanism, ignoring the name's case. It returns nil for an unknown mechanism.
 func ScramHash(mechanism string) *auth.ScramHash {
 	for _, h := range scramHashes {
 		if strings.EqualFold(h.Name, mechanism) {
@@ -31,7 +31,7 @@ func ScramHash(mechanism string) *auth.ScramHash {
 // Credentials are a user's SCRAM mechanisms, with their iterations.
 type Credentials map[string]int32
 
-// NewUser returns the credentials that a new user gets: one for each mechanism, unless only names one.
+// NewUser returns the credentials that a new user gets: one for each mechanism or, if only is not empty, one for that mechanism.
 func NewUser(name, only string) (Credentials, error) {
 	wanted := Credentials{}
 	for _, h := range scramHashes {
@@ -62,10 +62,14 @@ func Users(resp *kmsg.DescribeUserSCRAMCredentialsResponse) map[string]Credentia
 	return users
 }
 
-// Upsertion salts a password for a mechanism that ScramHash knows. keeps I3
+// Upsertion returns the request entry that sets a credential. It holds the salted password, never the password itself.
+// mechanism must be one that ScramHash knows. keeps I3
 func Upsertion(user, mechanism, password string, iterations int32) (u kmsg.AlterUserSCRAMCredentialsRequestUpsertion, err error) {
 	h := ScramHash(mechanism)
-	u.Name, u.Mechanism, u.Iterations, u.Salt = user, h.Number, iterations, make([]byte, SaltSize)
+	u.Name = user
+	u.Mechanism = h.Number
+	u.Iterations = iterations
+	u.Salt = make([]byte, SaltSize)
 	rand.Read(u.Salt) // never fails
 	if u.SaltedPassword, err = pbkdf2.Key(h.New, password, u.Salt, int(iterations), h.Size); err != nil {
 		err = fmt.Errorf("salting the password of %s: %w", user, err)
@@ -76,7 +80,7 @@ func Upsertion(user, mechanism, password string, iterations int32) (u kmsg.Alter
 // SendCredentials sends a request, and returns the error in its response.
 type SendCredentials func(*kmsg.AlterUserSCRAMCredentialsRequest) error
 
-// SetPassword gives a user these credentials.
+// SetPassword sets a user's password for each of these credentials.
 func (c Credentials) SetPassword(user, password string, send SendCredentials) error {
 	return c.each(func(mechanism string) error {
 		u, err := Upsertion(user, mechanism, password, c[mechanism])
@@ -87,19 +91,22 @@ func (c Credentials) SetPassword(user, password string, send SendCredentials) er
 	})
 }
 
-// Delete takes these credentials from a user.
+// Delete deletes these credentials of a user.
 func (c Credentials) Delete(user string, send SendCredentials) error {
 	return c.each(func(mechanism string) error {
-		return send(&kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: user, Mechanism: ScramHash(mechanism).Number}}})
+		deletion := kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: user, Mechanism: ScramHash(mechanism).Number}
+		return send(&kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{deletion}})
 	})
 }
 
-// each changes one mechanism at a time, because one request may not name a user twice.
+// each calls change for one mechanism at a time, because a request may not name a user twice.
 func (c Credentials) each(change func(mechanism string) error) error {
 	for i, mechanism := range slices.Sorted(maps.Keys(c)) {
-		if err := change(mechanism); err != nil && i > 0 {
+		err := change(mechanism)
+		if err != nil && i > 0 {
 			return fmt.Errorf("the credential for %s was not changed, but the other one was: %w", mechanism, err)
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 	}
