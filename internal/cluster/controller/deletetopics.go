@@ -62,6 +62,7 @@ func deletionResult(name *string, id kmeta.UUID, err error) kmsg.DeleteTopicsRes
 }
 
 // deleteTopics returns the records for a request, and the result for each of its topics. A name or id that is listed twice gets an error.
+// As in Kafka, a topic that is listed both by name and by id is not deleted.
 func (c *Controller) deleteTopics(
 	img *metadata.Image, m *mutator, requested []kmsg.DeleteTopicsRequestTopic,
 ) (recs []kmeta.Record, answers []kmsg.DeleteTopicsResponseTopic) {
@@ -74,6 +75,7 @@ func (c *Controller) deleteTopics(
 			d.names[*t.Topic]++
 		}
 	}
+	var ids []kmeta.UUID
 	for _, t := range requested {
 		byName, byID := t.Topic != nil, t.TopicID != (kmeta.UUID{})
 		switch {
@@ -82,10 +84,13 @@ func (c *Controller) deleteTopics(
 		case byName:
 			d.deleteByName(*t.Topic)
 		case byID:
-			d.deleteByID(t.TopicID)
+			ids = append(ids, t.TopicID)
 		default:
 			d.fail(nil, t.TopicID, refuse(kerr.InvalidRequest, "Neither topic name nor id were specified."))
 		}
+	}
+	for _, id := range ids { // after the names, so that deleteByName finds every id that conflicts with its name
+		d.deleteByID(id)
 	}
 	return d.recs, d.results
 }
@@ -95,7 +100,7 @@ type topicDeletion struct {
 	c   *Controller
 	img *metadata.Image
 	m   *mutator
-	// names and ids count how often the request lists each topic. A duplicate's count becomes 0 once it has a result.
+	// names and ids count how often the request lists each topic. A count of 0 means that the entry needs no further result.
 	names map[string]int
 	ids   map[kmeta.UUID]int
 
@@ -130,7 +135,11 @@ func (d *topicDeletion) deleteByName(name string) {
 	case !d.m.may(acl.Delete, topic.Name):
 		err = kerr.TopicAuthorizationFailed
 	case d.ids[topic.ID] > 0:
-		err = refuse(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
+		if d.ids[topic.ID] == 1 { // this result stands for the id too; a duplicate id still gets its own error
+			d.ids[topic.ID] = 0
+		}
+		d.fail(&name, topic.ID, refuse(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied."))
+		return
 	default:
 		err = d.c.chargeDeletion(d.img, d.m, topic)
 	}

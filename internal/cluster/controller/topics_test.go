@@ -167,7 +167,10 @@ func TestDeleteTopicsForms(t *testing.T) {
 		{"both and neither", []kmsg.DeleteTopicsRequestTopic{both, {}}, []int16{42, 42}},
 		{"twice by name", []kmsg.DeleteTopicsRequestTopic{byName("a"), byName("a")}, []int16{42}},
 		{"twice by id", []kmsg.DeleteTopicsRequestTopic{byID(a), byID(a)}, []int16{42}},
-		{"by name and id", []kmsg.DeleteTopicsRequestTopic{byName("a"), byID(a)}, []int16{42, 0}},
+		{"by name and id", []kmsg.DeleteTopicsRequestTopic{byName("a"), byID(a)}, []int16{42}},
+		{"by id and name", []kmsg.DeleteTopicsRequestTopic{byID(a), byName("a")}, []int16{42}},
+		{"twice by id, and by name", []kmsg.DeleteTopicsRequestTopic{byID(a), byID(a), byName("a")}, []int16{42, 42}},
+		{"by id", []kmsg.DeleteTopicsRequestTopic{byID(a)}, []int16{0}},
 		{"by name", []kmsg.DeleteTopicsRequestTopic{byName("b")}, []int16{0}},
 	} {
 		r := kmsg.NewPtrDeleteTopicsRequest()
