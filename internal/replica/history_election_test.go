@@ -77,7 +77,7 @@ func checkLastEpoch(h *host, a answer) {
 		return
 	}
 	if last := a.batches[len(a.batches)-1]; last.last+1 == a.log.End && last.epoch != a.log.LastEpoch() {
-		violated("bestlog I1: broker %d names the last epoch %d, and its last batch has %d", h.id, a.log.LastEpoch(), last.epoch)
+		violated("logelection I1: broker %d names the last epoch %d, and its last batch has %d", h.id, a.log.LastEpoch(), last.epoch)
 	}
 }
 

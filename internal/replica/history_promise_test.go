@@ -202,9 +202,9 @@ func (c *cluster) checkWait(was, now *metadata.Partition) {
 	case reliable && intact >= 2 && !memberStarting:
 		c.tally[metOneMember] = true
 	case time.Since(c.leaderlessSince) < electionWait:
-		violated("bestlog I2: broker %d is elected before enough replicas have answered", now.Leader)
+		violated("logelection I2: broker %d is elected before enough replicas have answered", now.Leader)
 	case starting:
-		violated("bestlog I4: the time limit ends while a replica is starting")
+		violated("logelection I4: the time limit ends while a replica is starting")
 	case len(intactMembers) == 0:
 		c.checkKafkaWouldElect(was)
 	}
@@ -230,10 +230,10 @@ func (c *cluster) knowsMembers() bool {
 func (c *cluster) checkKafkaWouldElect(was *metadata.Partition) {
 	last := slices.Concat(was.ISR, was.LastKnownELR, was.LastISR().Members)
 	if len(was.ELR) > 0 || len(was.ISR) > 1 || len(last) == 0 {
-		violated("bestlog I4: a leader is elected without a replica that is known to be complete")
+		violated("logelection I4: a leader is elected without a replica that is known to be complete")
 	}
 	if a, answered := c.answerOf(last[0], was); !answered || a.log.Lost {
-		violated("bestlog I4: a leader is elected without the replica that Kafka would wait for")
+		violated("logelection I4: a leader is elected without the replica that Kafka would wait for")
 	}
 }
 
@@ -264,9 +264,9 @@ func (c *cluster) checkKept(was, now *metadata.Partition, elected []batch) {
 			case compared && c.lostToDeposedLeader(was, b, elected):
 				c.excuse(exceptDeposedLeader)
 			case compared:
-				violated("bestlog I1: broker %d is elected without the committed offset %d of broker %d", now.Leader, b.first, id)
+				violated("logelection I1: broker %d is elected without the committed offset %d of broker %d", now.Leader, b.first, id)
 			default:
-				violated("bestlog I5: the election drops offset %d of broker %d, and records %+v", b.first, id, unclean)
+				violated("logelection I5: the election drops offset %d of broker %d, and records %+v", b.first, id, unclean)
 			}
 		}
 	}
@@ -292,7 +292,7 @@ func (c *cluster) checkRecordedLoss(was *metadata.Partition, u metadata.UncleanE
 		c.lossIsReal = c.lossIsReal || (c.isPromised(b) && !slices.Contains(elected, b))
 	}
 	if u.LostTo > c.everCommittedTo {
-		violated("bestlog I5: the offsets up to %d are said to be lost, and only %d were ever committed", u.LostTo, c.everCommittedTo)
+		violated("logelection I5: the offsets up to %d are said to be lost, and only %d were ever committed", u.LostTo, c.everCommittedTo)
 	}
 	if u.LostTo < 0 || c.cleans || c.excused { // the model lacks some committed batches
 		return
@@ -310,7 +310,7 @@ func (c *cluster) checkRecordedLoss(was *metadata.Partition, u metadata.UncleanE
 		c.tally[exceptRepeatedLoss] = true
 		return
 	}
-	violated("bestlog I5: the offsets %d to %d are said to be lost, and the present history has committed none", u.LostFrom, u.LostTo-1)
+	violated("logelection I5: the offsets %d to %d are said to be lost, and the present history has committed none", u.LostFrom, u.LostTo-1)
 }
 
 // checkWithdrawal checks that the loss of an election stays stored if it is real.
@@ -496,7 +496,7 @@ func (c *cluster) checkStart(leader *host) {
 	}
 	justElected := c.meta().LeaderEpoch == c.electedIn && c.historyFrom != c.electedIn && !leader.damaged
 	if justElected && leader.start < min(c.electedStart, leader.end) {
-		violated("bestlog I6: leader %d starts at offset %d, and the members started at %d", leader.id, leader.start, c.electedStart)
+		violated("logelection I6: leader %d starts at offset %d, and the members started at %d", leader.id, leader.start, c.electedStart)
 	}
 	if c.flushes && !c.mayLose && leader.start < c.confirmedStart {
 		violated("replica I19: leader %d starts at offset %d, after a deletion below %d", leader.id, leader.start, c.confirmedStart)

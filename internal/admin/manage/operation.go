@@ -38,8 +38,8 @@ type Operation struct {
 	Idle, Done string
 }
 
-// Throttle parses a rate such as 100MiB/s, adds it to the operation's Query, and returns the change that sets it.
-func (op Operation) Throttle(text string) ([]StateChange, error) {
+// ParseThrottle parses a rate such as 100MiB/s, adds it to the operation's Query, and returns the change that sets it.
+func (op Operation) ParseThrottle(text string) ([]StateChange, error) {
 	rate, err := units.ParseSize(strings.TrimSuffix(text, "/s"))
 	if err != nil || rate < 1 {
 		return nil, fmt.Errorf("%q is not a size above 0, such as 100MiB", text)

@@ -58,7 +58,7 @@ func (c *balancerCommand) perform(op manage.Operation) error {
 	var throttle []manage.StateChange
 	if c.Flags().Changed("throttle") {
 		var err error
-		if throttle, err = op.Throttle(*c.throttle); err != nil {
+		if throttle, err = op.ParseThrottle(*c.throttle); err != nil {
 			return command.Usagef("--throttle: %v", err)
 		}
 	}

@@ -65,7 +65,7 @@ func (s *balanceStep) add(ch *partitionChange) {
 // moveReplicas reverts, starts and finishes moves, and returns the moves that are running afterwards.
 func (s *balanceStep) moveReplicas() (moves []metadata.BalancerMove) {
 	for _, p := range s.abandoned {
-		if ch := s.changeIfCurrent(p); ch != nil && ch.revertsSafely() {
+		if ch := s.changeIfCurrent(p); ch != nil && ch.tryRevert() {
 			s.add(ch)
 			s.events = append(s.events, "reverted the move of "+p.Name())
 		}
@@ -101,9 +101,9 @@ func (s *balanceStep) moveReplicas() (moves []metadata.BalancerMove) {
 	return append(running, moves...)
 }
 
-// revertsSafely cancels the reassignment in the target state. It reports false if acks=all or committed records depend on a new
+// tryRevert cancels the reassignment in the target state. It reports false if acks=all or committed records depend on a new
 // replica, and the change must then be dropped. keeps I8
-func (ch *partitionChange) revertsSafely() bool {
+func (ch *partitionChange) tryRevert() bool {
 	needed := ch.needs(ch.adding)
 	ch.revert()
 	return !needed && ch.canLeadCleanly(ch.isr)

@@ -101,7 +101,7 @@ func TestCancellationKeepsReplicasThatMayHaveMore(t *testing.T) {
 		s.must(s.reassignTo(2, 3))
 		s.must(s.shutDown(1))
 		s.startUncleanly(1)
-		if s.election(s.Image()).change(s.Image().Topic("t"), 0).revertsSafely() {
+		if s.election(s.Image()).change(s.Image().Topic("t"), 0).tryRevert() {
 			t.Errorf("ELR version %d: the balancer would revert %+v", elrVersion, s.partition())
 		}
 		if err := s.reassignTo(); err != kerr.InvalidReplicaAssignment {

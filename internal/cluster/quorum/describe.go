@@ -96,7 +96,8 @@ func (q *Quorum) Describe(req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumR
 func (q *Quorum) describe(resp *kmsg.DescribeQuorumResponse, r *kmsg.DescribeQuorumResponseTopicPartition) *kerr.Error {
 	now, report := q.reportTime(), q.report.Load()
 	s := report.status
-	if s.Leader != q.o.NodeID || q.status.Load().Leader != q.o.NodeID { // withdrawLeadership changes only the status
+	// The report is only as new as the last round of raft. A leader that has withdrawn since then shows it only in the status.
+	if s.Leader != q.o.NodeID || q.status.Load().Leader != q.o.NodeID {
 		return kerr.NotLeaderForPartition
 	}
 	r.LeaderID, r.LeaderEpoch, r.HighWatermark = s.Leader, int32(s.Epoch), int64(s.HighWatermark)

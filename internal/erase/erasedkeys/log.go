@@ -23,7 +23,7 @@ func (s *Set) Reaches(partition int32, epoch Epoch, offset Offset) bool {
 	return s.Covers(partition, Position{epoch, offset})
 }
 
-// Apply implements storage.BatchFilter by Filter.Batches.
+// Apply removes the erased records from batches. It implements storage.BatchFilter.
 func (s *Set) Apply(partition int32, batches []byte) (_ []byte, changed bool) {
 	return s.Filter(partition).Batches(batches)
 }

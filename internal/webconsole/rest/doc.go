@@ -1,7 +1,7 @@
 // Package rest implements the console's JSON API under /api/v1. docs/reference/console-api.md describes the routes.
 //
 //	I1  a route runs on the broker that owns its subject; other nodes relay the request with the caller's identity
-//	I2  a handler runs only for a caller with the route's permission in package route; for more, it sends Kafka requests as the caller
+//	I2  a handler runs only for a caller with the route's permission in package routeacl; for more, it sends Kafka requests as the caller
 //	I3  a caller who may not describe a topic or group does not learn whether it exists
 //	I4  a list includes what the reachable brokers know, and names the others
 //	I5  no work outlives its request: a long task is a state in the metadata, or a scan that the caller resumes

@@ -132,7 +132,7 @@ func (c *call) plan() (p planned, err error) {
 		return p, badRequest("expected rebalance, decommission or maintenance with broker, or replication with topic and factor")
 	}
 	if text := strings.TrimSpace(c.query.Get("throttle")); text != "" && c.path("kind") != "maintenance" {
-		if p.throttle, err = p.Throttle(text); err != nil {
+		if p.throttle, err = p.ParseThrottle(text); err != nil {
 			return p, badRequest("the throttle %v", err)
 		}
 	}
