@@ -57,8 +57,9 @@ func customer(r *rand.Rand, n int) *kgo.Record {
 	return &kgo.Record{Key: customerKey(r), Value: fmt.Appendf(nil, `{"city":%q,"points":%d}`, pick(r, "Lisbon", "Zürich", "Osaka", "Nairobi"), r.IntN(5000))}
 }
 
+// reading has a binary value. A first byte of 0 would look like a schema id.
 func reading(r *rand.Rand, n int) *kgo.Record {
-	return &kgo.Record{Key: fmt.Appendf(nil, "warehouse-%d", n%8), Value: binary.BigEndian.AppendUint64([]byte{0, 1}, r.Uint64())}
+	return &kgo.Record{Key: fmt.Appendf(nil, "warehouse-%d", n%8), Value: binary.BigEndian.AppendUint64([]byte{0xff, 0xff}, r.Uint64())}
 }
 
 // shipment has a long as its key and MessagePack as its value, which the console decodes without a schema registry.

@@ -114,6 +114,21 @@ test('records are sought, filtered and tailed', async () => {
   await audit('topic-groups');
 });
 
+test('a followed record stops being open when its marker arrives', async () => {
+  await open('/topics/payments?from=end');
+  const marker = rows('Records').filter({ hasText: 'marker' }).last();
+  await rows('Records').filter({ hasText: 'open transaction' }).first().waitFor();
+  await marker.waitFor();
+  await press('Stop');
+  await see('Paused');
+  const ended = new Set();
+  for (const row of await rows('Records').all()) {
+    const [partition, text] = [await row.locator('td').nth(1).innerText(), await row.innerText()];
+    if (text.includes('marker')) ended.add(partition);
+    else assert.ok(!ended.has(partition) || !text.includes('open transaction'), text);
+  }
+});
+
 test('the records come first, on a phone too, and the rest is behind buttons', async () => {
   await open('/topics/shop-orders');
   await see(/^Newest 50 of [\d,]+$/);

@@ -78,6 +78,8 @@ type run struct {
 	// Undecoded says why the filter could not test a record.
 	Undecoded string
 	Survey    serde.FieldSurvey `json:",omitzero"`
+	// SearchedText confirms the parameter text, which releases before 0.5.0 ignore.
+	SearchedText bool `json:",omitzero"`
 
 	log ledLog
 	// The last transactional batch, the state of its transaction, and the first failure to find one out.
@@ -131,7 +133,14 @@ func searchRecords(c *call) (any, error) {
 
 func (s *search) backward() bool { return s.from == "newest" }
 
+const olderLeader = "its leader runs an earlier release, which searches only by the fields under Filters"
+
 func (s *search) join(runs []*run, gaps Gaps) (any, error) {
+	for _, r := range runs {
+		if s.text != nil && !r.SearchedText {
+			*r = run{Partition: r.Partition, Begin: -1, Next: -1, Error: olderLeader}
+		}
+	}
 	v := searchResult{Gaps: gaps, Records: s.merge(runs)}
 	for _, r := range runs {
 		if r.Next >= 0 {
@@ -168,7 +177,7 @@ func (s *search) step() (runs []*run, _ error) {
 		if s.committed { // as for a consumer that reads committed records, the log ends at the first open transaction
 			l.bounds.HighWatermark = l.bounds.Stable
 		}
-		r := &run{Partition: n, Begin: -1, Next: -1, log: l, batch: -1}
+		r := &run{Partition: n, Begin: -1, Next: -1, SearchedText: s.text != nil, log: l, batch: -1}
 		err := s.scan(l, r)
 		if r.stateErr != nil { // the next step reads these offsets again
 			err, r.Next, r.Records = r.stateErr, r.Begin, nil

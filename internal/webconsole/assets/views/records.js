@@ -11,6 +11,18 @@ import { decodedPreview, RecordDetail, transactionBadge } from './record.js';
 const rowsMax = 500;
 const tailPauseMs = 500;
 
+/** Updates the records whose transaction a later marker has ended. @param {Api.LogRecord[]} records the newest first */
+function withOutcomes(records) {
+  /** @type {Map<string, string>} the nearest later marker of each producer in each partition */
+  const markers = new Map();
+  return records.map((r) => {
+    const producer = `${r.partition}:${r.batch.producerId}`;
+    if (r.marker) markers.set(producer, r.marker);
+    if (r.transaction !== 'open' || !markers.has(producer)) return r;
+    return { ...r, transaction: markers.get(producer) === 'abort' ? 'aborted' : undefined };
+  });
+}
+
 /** Runs a search step by step, until it has a page or is stopped. @param {string} path @param {boolean} live */
 function useSearch(path, live) {
   const [found, setFound] = useState(/** @type {Api.Search} */ ({ records: [], cursor: '', scanned: 0, remaining: 0 }));
@@ -23,7 +35,7 @@ function useSearch(path, live) {
       try {
         /** @type {Api.Search} */
         const step = await request('GET', withParams(path, { cursor, survey, limit: live ? rowsMax : wanted }), undefined, signal);
-        records = live ? [...step.records.toReversed(), ...records].slice(0, rowsMax) : [...records, ...step.records].slice(-rowsMax);
+        records = live ? withOutcomes([...step.records.toReversed(), ...records].slice(0, rowsMax)) : [...records, ...step.records].slice(-rowsMax);
         [cursor, scanned, wanted] = [step.cursor, scanned + step.scanned, step.remaining > 0 ? wanted - step.records.length : 0];
         undecoded ??= step.undecoded;
         survey = step.survey;
@@ -76,7 +88,7 @@ function Results({ topic, path, live, knownGaps }) {
     </div>
     ${exported.note}${error && error !== nodeDown && notice(sentence(error), 'bad')}${gaps(missing, knownGaps)}
     ${hint && notice(hint, 'warn')}
-    ${undecoded && notice(sentence(`The filter passes over records that are not decoded, such as ${undecoded}`), 'warn')}
+    ${undecoded && notice(sentence(`${param('where') ? 'The filter passes over records that are not decoded' : 'Records that are not decoded were searched only as bytes'}, such as ${undecoded}`), 'warn')}
     ${table('Records', records, [
     ['Offset', (r) => link(here({ record: `${r.partition}:${r.offset}` }), count(r.offset)), 'num'],
     ['Partition', (r) => link(partitionPath(topic, r.partition), r.partition), 'num'], ['Timestamp', (r) => muted(time(r.timestamp)), 'minor'],
