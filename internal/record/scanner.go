@@ -16,8 +16,7 @@ import (
 //	for s.Next() { use(s.Offset(), s.Key()) }
 //	if err := s.Err(); …
 //
-// Use ResetDecompressed if the records are already decompressed. Keys are valid until Reset or Close. The zero Scanner
-// is ready for Reset. A Scanner is not safe for concurrent use.
+// Keys are valid until Reset or Close. The zero Scanner is ready for Reset. A Scanner is not safe for concurrent use.
 type Scanner struct {
 	Level int // the compression level of Rewrite; 0 means DefaultLevel
 
@@ -67,40 +66,6 @@ func (s *Scanner) Reset(b Batch, limit int) error {
 	}
 	s.records = s.decompressed
 	return nil
-}
-
-// ResetDecompressed starts scanning b, whose records DecompressInto has returned. Both must stay valid until the next
-// Reset.
-func (s *Scanner) ResetDecompressed(b Batch, records []byte) error {
-	s.Close()
-	s.batch, s.next, s.index, s.err = b, 0, 0, nil
-	s.records = records
-	if b.Count() < 0 {
-		return s.fail(&FormatError{fmt.Sprintf("record count %d", b.Count())})
-	}
-	return nil
-}
-
-// DecompressInto returns the records of b. It decompresses them into the spare capacity of dst, unless b is
-// uncompressed. If they do not fit, the error is a *TooLargeError. zstd needs zstdBlock bytes more than the records
-// take.
-func DecompressInto(dst []byte, b Batch) ([]byte, error) {
-	src := b.Payload()
-	capacity := cap(dst) - len(dst)
-	switch {
-	case b.Codec() == None || b.Count() == 0 && len(src) == 0:
-		return src, nil
-	case capacity < 2:
-		return nil, &TooLargeError{capacity}
-	case b.Codec() == Zstd:
-		return decompressZstdInto(dst, src)
-	}
-	// Decompress needs one spare byte to notice that the limit is exceeded.
-	out, err := Decompress(dst, src, b.Codec(), capacity-1)
-	if err != nil {
-		return nil, err
-	}
-	return out[len(dst):], nil
 }
 
 // Close releases the batch. The Scanner keeps its buffers, unless they are unusually large.

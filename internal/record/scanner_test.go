@@ -197,36 +197,6 @@ func TestRewriteDisordered(t *testing.T) {
 	}
 }
 
-// DecompressInto gives what Decompress does, within the room that there is, and says so when that is not enough.
-func TestInflateWithinRoom(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 3))
-	for range 300 {
-		b := randomBatch(t, rng)
-		want, err := Decompress(nil, b.Payload(), b.Codec(), 1<<20)
-		if err != nil {
-			t.Fatal(err)
-		}
-		lead := rng.IntN(100)
-		dst := append(make([]byte, 0, lead+len(want)+rng.IntN(2)*(zstdBlock+2)), make([]byte, lead)...)
-		got, err := DecompressInto(dst, b)
-		var large *TooLargeError
-		switch {
-		case err == nil:
-			if !bytes.Equal(got, want) {
-				t.Fatalf("%v: %d bytes, want %d", b.Codec(), len(got), len(want))
-			}
-			if n := len(got); b.Codec() != None && n > 0 && &got[0] != &dst[:cap(dst)][lead] {
-				t.Fatalf("%v: elsewhere than in the room", b.Codec())
-			}
-		case !errors.As(err, &large) || cap(dst) >= lead+len(want)+zstdBlock:
-			t.Fatalf("%v: %v with room for %d of %d", b.Codec(), err, cap(dst)-lead, len(want))
-		}
-		if _, err := DecompressInto(nil, b); b.Codec() != None && len(want) > 0 && !errors.As(err, &large) {
-			t.Fatalf("%v: %v without room", b.Codec(), err)
-		}
-	}
-}
-
 // Whatever the bytes, a Scanner sees the records that a Reader sees, and finds the same wrong with them.
 func FuzzScanner(f *testing.F) {
 	for seed := range uint64(20) {

@@ -83,24 +83,6 @@ func (z *zstdDecompressor) reset(src []byte) error {
 	return zstdError(z.stream.Reset(&z.src))
 }
 
-// decompressZstdInto is DecompressInto for zstd.
-func decompressZstdInto(dst, src []byte) ([]byte, error) {
-	if _, err := firstZstdHeader(src); err != nil {
-		return nil, err
-	}
-	z := zstdDecompressors.get()
-	defer zstdDecompressors.put(z)
-	capacity := cap(dst) - len(dst)
-	out, err := z.oneStep.DecodeAll(src, dst)
-	switch {
-	case err == nil:
-		return out[len(dst):], nil
-	case bufferTooSmall(err, capacity-max(len(out)-len(dst), 0)):
-		return nil, &TooLargeError{capacity}
-	}
-	return nil, zstdError(err)
-}
-
 // bufferTooSmall reports whether decoding failed because the buffer, with left bytes free, was too small. The library
 // does not always say so, but then less than a block is free.
 func bufferTooSmall(err error, left int) bool {
