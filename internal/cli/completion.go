@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -67,6 +68,7 @@ func completions(line []string) (words []string, files bool, err error) {
 	if len(line) == 0 {
 		return nil, false, nil
 	}
+	line = withoutMistakes(line)
 	var answer strings.Builder
 	env := command.Env{Stdout: &answer, Stderr: io.Discard}
 	root := Root(env)
@@ -90,6 +92,20 @@ func completions(line []string) (words []string, files bool, err error) {
 		words = append(words, flagPrefix+word)
 	}
 	return words, lines[len(lines)-1] == fmt.Sprintf(":%d", cobra.ShellCompDirectiveDefault), nil
+}
+
+// withoutMistakes keeps only the command and the last word of a line that has an invalid flag, after which cobra completes nothing.
+func withoutMistakes(line []string) []string {
+	before, last := line[:len(line)-1], line[len(line)-1:]
+	c, rest, err := Root(command.Env{Stdout: io.Discard, Stderr: io.Discard}).Find(before)
+	if err != nil {
+		return line
+	}
+	err = c.ParseFlags(rest)
+	if _, completesValue := errors.AsType[*pflag.ValueRequiredError](err); err == nil || completesValue {
+		return line
+	}
+	return slices.Concat(strings.Fields(c.CommandPath())[1:], last)
 }
 
 // placeholderValues completes a flag by its placeholder: the word in backquotes in its description.

@@ -67,11 +67,9 @@ func (r Requests) listOffsets(
 	ctx context.Context, partitions []TopicPartition, b Bound, epochs map[TopicPartition]int32,
 ) (found map[TopicPartition]int64, err error) {
 	retry := Retry{Until: time.Now().Add(min(newLeaderPatience, deadline.Left(ctx)/2))}
-	_ = retry.Do(ctx, func() error { // err has the outcome, without the mark
-		if found, err = r.listOffsetsOnce(ctx, partitions, b, epochs); errors.Is(err, kerr.OffsetNotAvailable) {
-			return Transient(err)
-		}
-		return nil
+	retry.Poll(ctx, func() bool {
+		found, err = r.listOffsetsOnce(ctx, partitions, b, epochs)
+		return !errors.Is(err, kerr.OffsetNotAvailable)
 	})
 	return found, err
 }

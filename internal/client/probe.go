@@ -46,11 +46,9 @@ func (a *Admin) Probe(ctx context.Context, timeout time.Duration) error {
 	var meta *kmsg.MetadataResponse
 	var from *kgo.Broker
 	var err error
-	_ = Retry{Every: startPoll, Until: time.Now().Add(startGrace)}.Do(ctx, func() error { // err has the outcome, without the mark
-		if meta, from, err = firstAnswer(ctx, cl.SeedBrokers(), timeout); errors.Is(err, syscall.ECONNREFUSED) {
-			return Transient(err)
-		}
-		return nil
+	Retry{Every: startPoll, Until: time.Now().Add(startGrace)}.Poll(ctx, func() bool {
+		meta, from, err = firstAnswer(ctx, cl.SeedBrokers(), timeout)
+		return !errors.Is(err, syscall.ECONNREFUSED)
 	})
 	if err != nil {
 		return cmp.Or(loginFailure(ctx, cl, err), err)

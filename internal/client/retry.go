@@ -103,6 +103,16 @@ func (r Retry) Do(ctx context.Context, attempt func() error) error {
 	}
 }
 
+// Poll calls done until it returns true, and reports whether it did so in time.
+func (r Retry) Poll(ctx context.Context, done func() bool) bool {
+	return r.Do(ctx, func() error {
+		if done() {
+			return nil
+		}
+		return Transientf("not yet")
+	}) == nil
+}
+
 // Step repeats requests of franz-go or kadm while their failure may pass, and ends them after limit, even within a request.
 // what names the step in its error, such as "creating topic orders".
 func Step(ctx context.Context, limit time.Duration, what string, attempt func(context.Context) error) error {

@@ -71,9 +71,16 @@ func (s *silence) watch(dial DialFunc) DialFunc {
 			timer.Stop()
 			return nil, c.explain(err)
 		}
-		context.AfterFunc(greeting, func() { _ = c.Close() }) // its reader reports the failure
+		closeWhenDone(greeting, c)
 		return c, nil
 	}
+}
+
+// closeWhenDone interrupts the reader of a connection when ctx ends.
+func closeWhenDone(ctx context.Context, conn net.Conn) {
+	context.AfterFunc(ctx, func() {
+		conn.Close() //nolint:errcheck // it may be closed already, and its reader reports the failure
+	})
 }
 
 // awaitReturn keeps one request open at a silent broker, and ends its silence as soon as it answers. keeps I6
@@ -82,7 +89,7 @@ func (s *silence) awaitReturn(dial DialFunc, network, address string) {
 	defer cancel()
 	conn, err := dial(ctx, network, address)
 	if err == nil {
-		context.AfterFunc(ctx, func() { _ = conn.Close() }) // the read reports it
+		closeWhenDone(ctx, conn)
 		_, err = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 0))
 	}
 	if err == nil {

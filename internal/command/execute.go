@@ -47,8 +47,14 @@ func respell(root *cobra.Command, args []string) []string {
 		found, _, err := c.Find(rest[i : i+1])
 		return err == nil && found != c
 	}
-	if len(rest) > 0 && rest[0] == "help" && (len(rest) == 1 || isSubcommand(1)) {
-		return slices.Concat(path, rest[1:], []string{"--help"})
+	if len(rest) > 0 && rest[0] == "help" {
+		asksTwice := len(rest) > 1 && c.HasParent() && slices.Contains([]string{"help", "-h", "--help"}, rest[1])
+		switch {
+		case len(rest) == 1 || asksTwice:
+			return slices.Concat(path, []string{"--help"})
+		case isSubcommand(1):
+			return slices.Concat(path, rest[1:], []string{"--help"})
+		}
 	}
 	if i := slices.Index(rest, "--"); i >= 0 && isSubcommand(i+1) {
 		return slices.Concat(path, rest[:i], []string{rest[i+1], "--"}, rest[i+2:])

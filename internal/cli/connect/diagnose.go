@@ -61,7 +61,9 @@ func nameSickBrokers(ctx context.Context, a *client.Admin, failure error) error 
 // faultOf returns "" for a broker of which no fault is known.
 func faultOf(b client.BrokerAnswer) string {
 	var report struct{ Findings []findings.Finding }
-	_ = json.Unmarshal(b.Body, &report) // Kafka and earlier releases send no report, and a user needs Alter on the cluster for it
+	if json.Unmarshal(b.Body, &report) != nil {
+		report.Findings = nil // Kafka and earlier releases send no report, and a user needs Alter on the cluster for it
+	}
 	sickDisk := slices.IndexFunc(report.Findings, func(f findings.Finding) bool {
 		return f.Kind == findings.DiskUnavailable || f.Kind == findings.DiskSlow
 	})

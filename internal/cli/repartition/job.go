@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/base/timing"
@@ -207,11 +206,10 @@ func (j *job) checkArguments() error {
 
 // loadTarget looks up the target, and refuses a topic of that name that this copy has not created.
 func (j *job) loadTarget(ctx context.Context) (err error) {
-	_ = client.Retry{Until: time.Now().Add(min(metadataLag, j.patience))}.Do(ctx, func() error { // the cases below judge the last look
-		if j.target, err = j.topic(ctx, j.Target); err == nil && j.target == nil && j.state.TargetID != nil {
-			return client.Transient(kerr.UnknownTopicOrPartition)
-		}
-		return nil
+	client.Retry{Until: time.Now().Add(min(metadataLag, j.patience))}.Poll(ctx, func() bool {
+		j.target, err = j.topic(ctx, j.Target)
+		notShownYet := err == nil && j.target == nil && j.state.TargetID != nil
+		return !notShownYet
 	})
 	err = cmp.Or(err, ctx.Err())
 	switch {

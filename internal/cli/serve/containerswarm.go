@@ -111,10 +111,7 @@ func awaitListenerHosts(root string, properties map[string]string, log *slog.Log
 		return
 	}
 	log.Info("waiting for Docker Swarm to publish the host names of the listeners")
-	_ = client.Retry{Every: pollInterval, Until: time.Now().Add(publishTimeout)}.Do(context.Background(), func() error {
-		if slices.ContainsFunc(listeners, unknown) {
-			return client.Transientf("a host name is unknown")
-		}
-		return nil
+	client.Retry{Every: pollInterval, Until: time.Now().Add(publishTimeout)}.Poll(context.Background(), func() bool {
+		return !slices.ContainsFunc(listeners, unknown)
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // playSystemd returns a function that waits for the next notification.
@@ -86,10 +87,12 @@ func closingListener(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = l.Close() }) // it only ends the loop below
+	t.Cleanup(func() { must.Succeed(t, l.Close()) })
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			_ = conn.Close() // nothing was written
+			if conn.Close() != nil {
+				return
+			}
 		}
 	}()
 	return l.Addr().String()

@@ -181,6 +181,7 @@ func (r *consumerPerfRun) consumerOptions(props client.Properties, config *clien
 		return nil, err
 	}
 	opts = append(opts, kgo.ConsumeStartOffset(config.Reset), kgo.ConsumeResetOffset(config.Reset))
+	opts = append(opts, kgo.KeepControlRecords()) // so that a commit passes the marker that ends a transaction
 	if !checksCRCs {
 		opts = append(opts, kgo.DisableFetchCRCValidation())
 	}
@@ -273,9 +274,11 @@ func (r *consumerPerfRun) read(ctx context.Context, consumer *client.Consumer, m
 				return
 			}
 			for _, rec := range p.Records {
-				r.bytes += int64(len(rec.Key) + len(rec.Value))
+				if !rec.Attrs.IsControl() {
+					r.bytes += int64(len(rec.Key) + len(rec.Value))
+					r.records++
+				}
 			}
-			r.records += int64(len(p.Records))
 			consumer.MarkCommitRecords(p.Records[len(p.Records)-1])
 			last = time.Now()
 		})

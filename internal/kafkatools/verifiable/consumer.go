@@ -182,7 +182,11 @@ func (c *verifiableConsumer) run(ctx context.Context) (int, error) {
 		c.cl.AllowRebalance()
 	}
 	sig := end()
-	_ = c.cl.CommitAndClose(c.closeTimeout) // only --enable-autocommit marks offsets, and its commits are not reported
+	// Only --enable-autocommit marks offsets. As in Kafka, the failure of such a commit is logged, and is no event.
+	if err := c.cl.CommitAndClose(c.closeTimeout); err != nil {
+		javacompat.LogLine(c.env.Stderr, "WARN", "Auto-commit of offsets failed: "+err.Error(),
+			"org.apache.kafka.clients.consumer.internals.ConsumerCoordinator", nil)
+	}
 	if failed != nil {
 		javacompat.LogLine(c.env.Stderr, "ERROR", "Error during processing, terminating consumer process: ",
 			"org.apache.kafka.tools.VerifiableConsumer", javacompat.AsException(failed))

@@ -54,6 +54,10 @@ func TestConsumerPerfCounts(t *testing.T) {
 			t.Errorf("%s: row %q, want %s records, %.4f MB", test.args, row, test.records, test.mb/(1<<20))
 		}
 	}
+	described := tool(t, address, "", "kafka-consumer-groups", "--describe", "--group", "cp-group")
+	if !strings.Contains(strings.Join(strings.Fields(described), " "), "cp-tx 0 57 57 0") {
+		t.Errorf("the group has not committed the last marker:\n%s", described)
+	}
 }
 
 // transact writes n records of 5 bytes in a transaction and ends it.
