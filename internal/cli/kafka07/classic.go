@@ -64,7 +64,8 @@ func classicLogs(name string) ([]classicLog, error) {
 		return nil, err
 	}
 	if len(dirs) == 0 {
-		return nil, fmt.Errorf("%s: found no segment file (such as 00000000000.kafka) and no partition directory (such as my_topic_0)", name)
+		return nil, fmt.Errorf("%s: found no segment file (such as 00000000000.kafka) and no partition directory (such as my_topic_0)",
+			name)
 	}
 	logs := make([]classicLog, len(dirs))
 	for i, d := range dirs {
@@ -155,7 +156,8 @@ func dumpClassic(out *bufio.Writer, l classicLog, show func([]byte) string, deep
 		if codecErr == nil {
 			codec = c.String()
 		}
-		fmt.Fprintf(out, "offset: %d size: %d magic: %d codec: %s crc: %08x valid: %t", i.Offset, i.Size, i.Magic, codec, i.CRC, i.Err == nil)
+		fmt.Fprintf(out, "offset: %d size: %d magic: %d codec: %s crc: %08x valid: %t", i.Offset, i.Size, i.Magic, codec, i.CRC,
+			i.Err == nil)
 		if i.Err != nil {
 			fmt.Fprintf(out, " (%v)", i.Err)
 		}
@@ -231,7 +233,8 @@ func verifyClassic(out io.Writer, l classicLog) (good bool, err error) {
 		}
 		if fault != nil {
 			pos := badByte(i, fault)
-			fmt.Fprintf(out, "%s: %s: bad byte %d, offset %d, in the entry at byte %d: %v\n", l.name, i.File, pos, int64(i.Offset)+pos-i.Pos, i.Pos, fault)
+			fmt.Fprintf(out, "%s: %s: bad byte %d, offset %d, in the entry at byte %d: %v\n", l.name, i.File, pos,
+				int64(i.Offset)+pos-i.Pos, i.Pos, fault)
 			return false, nil
 		}
 		entries++
@@ -239,7 +242,8 @@ func verifyClassic(out io.Writer, l classicLog) (good bool, err error) {
 	if err := s.Err(); err != nil {
 		return false, err
 	}
-	fmt.Fprintf(out, "%s: good: %d entries, %d messages, offsets %d to %d in %d files\n", l.name, entries, messages, s.First(), s.End(), s.Files())
+	fmt.Fprintf(out, "%s: good: %d entries, %d messages, offsets %d to %d in %d files\n", l.name, entries, messages, s.First(), s.End(),
+		s.Files())
 	return true, nil
 }
 
