@@ -105,9 +105,11 @@ func (r *Registry) Decode(ctx context.Context, f Field, format Format) Decoded {
 	if ref, _, err := schemaRefOf(f); err == nil {
 		// Other data can look like a schema reference by chance: a 64-bit number below 2^56 begins with a zero byte,
 		// as a schema id does, and any bytes may begin with a one, as a GUID does.
-		mayBeChance := f.Header == nil && (len(f.Data) == 8 || ref.guid != "")
 		d := r.decodeAs(ctx, f, Schema)
-		if d.JSON != nil || !mayBeChance || d.Unavailable() {
+		isLoaded := d.Format != Schema
+		mayBeChance := f.Header == nil && (len(f.Data) == 8 || (ref.guid != "" && !isLoaded))
+		_, isUnusable := errors.AsType[unusableSchemaError](d.Err)
+		if d.JSON != nil || !mayBeChance || d.Unavailable() || isUnusable { // keeps I5
 			return d
 		}
 	}
@@ -210,7 +212,8 @@ func readSchemaRef(b []byte) (_ schemaRef, rest []byte, ok bool) {
 
 var errNoSchemaRef = errors.New("it does not begin with a zero byte and a schema id")
 
-// decodeBySchema decodes a field by the schema that it names. A payload that is JSON is returned even if the schema cannot be loaded.
+// decodeBySchema decodes a field by the schema that it names. A payload that is JSON is returned even if the schema cannot be loaded,
+// unless the schema is known to be of another format. keeps I5
 func (r *Registry) decodeBySchema(ctx context.Context, f Field) Decoded {
 	ref, payload, err := schemaRefOf(f)
 	d := Decoded{Format: Schema, SchemaID: ref.id, Err: err}
@@ -220,7 +223,9 @@ func (r *Registry) decodeBySchema(ctx context.Context, f Field) Decoded {
 	s, err := r.schema(ctx, ref)
 	if err != nil {
 		beginsLikeJSON := len(payload) > 0 && (payload[0] == '{' || payload[0] == '[')
-		if beginsLikeJSON && IsText(payload) && json.Valid(payload) {
+		unusable, exists := errors.AsType[unusableSchemaError](err)
+		mayBeJSON := !exists || unusable.mayBeJSON
+		if mayBeJSON && beginsLikeJSON && IsText(payload) && json.Valid(payload) {
 			return Decoded{Format: JSON, SchemaID: ref.id, JSON: payload}
 		}
 		d.Err = err

@@ -7,6 +7,7 @@
 //	I2  decoding takes bounded time and memory, whatever the bytes and the schema are
 //	I3  only the configured registry is contacted: no record, schema or response can make the package open another address or a file
 //	I4  lookups are cached and rate-limited, so records with random schema ids do not flood the registry
+//	I5  if the registry has a record's schema and it cannot be used, the record's format is not guessed
 //
 // A Registry runs one goroutine for each schema that it is loading, for at most ten seconds.
 package serde

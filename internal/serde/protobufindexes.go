@@ -58,14 +58,13 @@ func appendIndexes(dst []byte, indexes []int) []byte {
 // It leaves out the messages that the compiler adds for a map or a group.
 func (s *protobufSchema) declared(messages protoreflect.MessageDescriptors) []protoreflect.MessageDescriptor {
 	return slices.DeleteFunc(listOf(messages), func(m protoreflect.MessageDescriptor) bool {
-		parent, isNested := m.Parent().(protoreflect.MessageDescriptor)
-		if !isNested || s.explicitMapEntries[m.ParentFile().Path()] {
-			return false
-		}
-		field := parent.Fields().ByName(protoreflect.Name(strings.ToLower(string(m.Name()))))
-		isGroup := field != nil && field.Kind() == protoreflect.GroupKind && m.Syntax() == protoreflect.Proto2
-		return m.IsMapEntry() || isGroup
+		return s.implicit[m.FullName()] || m.IsMapEntry()
 	})
+}
+
+// canBeRecord reports whether a record can have a message as its type. The entry of a map cannot be one.
+func (s *protobufSchema) canBeRecord(m protoreflect.MessageDescriptor) bool {
+	return !s.mapEntries[m.FullName()] && !m.IsMapEntry()
 }
 
 func listOf(messages protoreflect.MessageDescriptors) []protoreflect.MessageDescriptor {
@@ -91,7 +90,7 @@ func (s *protobufSchema) messagesAt(indexes []int) (found []protoreflect.Message
 			m = counted[i]
 			messages = m.Messages()
 		}
-		if m != nil && !m.IsMapEntry() && !slices.Contains(found, m) {
+		if m != nil && s.canBeRecord(m) && !slices.Contains(found, m) {
 			found = append(found, m)
 		}
 	}
@@ -110,7 +109,7 @@ type indexedMessage struct {
 func (s *protobufSchema) messages() (all []indexedMessage) {
 	add := func(messages protoreflect.MessageDescriptors, parentIndexes []int) {
 		for i, m := range s.declared(messages) {
-			if !m.IsMapEntry() {
+			if s.canBeRecord(m) {
 				all = append(all, indexedMessage{m, append(slices.Clip(parentIndexes), i)})
 			}
 		}

@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -25,7 +24,7 @@ const wellKnownPrefix = "google.protobuf."
 // A protobufPrinter writes one record in Protobuf's JSON mapping. The library's printer fails for the whole record if the mapping cannot
 // express one value, and it omits unknown fields. This printer writes such a value as a plain message, and unknown fields by number.
 type protobufPrinter struct {
-	types linker.Resolver
+	types *protoregistry.Types
 	// anysLeft bounds how many values of the type Any are unpacked. Unpacking one may copy everything nested in it. keeps I2
 	anysLeft   int
 	hasUnknown bool // some field is not in the schema
@@ -41,7 +40,7 @@ func (p *protobufPrinter) unmarshal(payload []byte, descriptor protoreflect.Mess
 func hasSpecialJSON(descriptor protoreflect.MessageDescriptor) bool {
 	name, wellKnown := strings.CutPrefix(string(descriptor.FullName()), wellKnownPrefix)
 	// The library panics on a type with a well-known name but other fields. So the type must come from a standard import,
-	// which resolveImport never takes from the registry.
+	// which readProtobufFile never takes from the registry.
 	return wellKnown && isStandardImport(descriptor.ParentFile().Path()) && slices.Contains([]string{
 		"Timestamp", "Duration", "FieldMask", "Struct", "Value", "ListValue", "BoolValue", "StringValue", "BytesValue",
 		"Int32Value", "Int64Value", "UInt32Value", "UInt64Value", "FloatValue", "DoubleValue",
@@ -120,10 +119,11 @@ func (p *protobufPrinter) appendAny(dst []byte, url string, packed []byte, depth
 }
 
 // appendFields appends the fields that are set or have no presence, then the extensions, then the unknown fields.
+// A field with a default is one that has no presence in its source: see reduceField.
 func (p *protobufPrinter) appendFields(dst []byte, m protoreflect.Message, depth int) []byte {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
-		if f := fields.Get(i); m.Has(f) || !f.HasPresence() {
+		if f := fields.Get(i); m.Has(f) || !f.HasPresence() || f.HasDefault() {
 			dst = p.appendField(appendName(dst, f.TextName()), f, m.Get(f), depth)
 		}
 	}

@@ -38,6 +38,18 @@ var (
 	errUnavailable = errors.New("the schema registry does not answer")
 )
 
+// An unusableSchemaError says that the registry has a schema, but that it cannot be compiled.
+type unusableSchemaError struct {
+	name      string
+	cause     error
+	mayBeJSON bool // it is a JSON Schema, or its type is unknown
+}
+
+func (e unusableSchemaError) Error() string {
+	return fmt.Sprintf("schema %s cannot be used: %v", e.name, e.cause)
+}
+func (e unusableSchemaError) Unwrap() error { return e.cause }
+
 // A codec is a compiled schema. It is safe for concurrent use.
 type codec interface {
 	format() Format
@@ -204,7 +216,9 @@ func (r *Registry) load(ctx context.Context, ref schemaRef) (_ loadedSchema, siz
 	} else {
 		s.Schema, err = askByID(ctx, ref, r.client.SchemaByID)
 	}
-	if err != nil {
+	if errors.As(err, new(*http.MaxBytesError)) {
+		return loadedSchema{}, 0, unusableSchemaError{name, registryError(err, "it"), true}
+	} else if err != nil {
 		return loadedSchema{}, 0, registryError(err, "schema "+name)
 	}
 	if len(s.References) > 0 && s.Subject == "" { // the references are in the same registry context as the schema's subjects
@@ -216,7 +230,7 @@ func (r *Registry) load(ctx context.Context, ref schemaRef) (_ loadedSchema, siz
 	}
 	c, size, err := r.compile(ctx, s.Subject, s.Schema)
 	if err != nil {
-		return loadedSchema{}, 0, fmt.Errorf("schema %s cannot be used: %w", name, err)
+		return loadedSchema{}, 0, unusableSchemaError{name, err, s.Type == sr.TypeJSON}
 	}
 	return c, size, nil
 }

@@ -269,7 +269,7 @@ func TestValuesAndSchemasWithoutEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.fails(f.register("descriptor", sr.TypeProtobuf, base64.StdEncoding.EncodeToString(descriptor)), "names are too long")
-	f.fails(f.register("import", sr.TypeProtobuf, `syntax = "proto3"; import "/etc/passwd";`), "no reference named")
+	f.fails(f.register("import", sr.TypeProtobuf, `syntax = "proto3"; import "/etc/passwd"; message M { T t = 1; }`), "no reference named")
 }
 
 func TestRegistryFailures(t *testing.T) {

@@ -1,0 +1,207 @@
+package serde
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/bufbuild/protocompile"
+	"github.com/bufbuild/protocompile/ast"
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/types/descriptorpb"
+)
+
+// A parsedProtobuf is a file as its author wrote it. Its type names are not resolved, and it may break any rule of protoc.
+type parsedProtobuf struct {
+	source *descriptorpb.FileDescriptorProto
+	// implicit has the messages that the parser added for a map or a group.
+	implicit map[*descriptorpb.DescriptorProto]bool
+}
+
+// standardImports finds the files that come with protoc.
+var standardImports = protocompile.WithStandardImports(protocompile.ResolverFunc(func(string) (protocompile.SearchResult, error) {
+	return protocompile.SearchResult{}, fs.ErrNotExist
+}))
+
+// readProtobufFile finds a file among a schema's sources and the built-in imports, or returns fs.ErrNotExist.
+// It never reads the file system. keeps I3
+func readProtobufFile(sources []source, path string) (parsedProtobuf, error) {
+	text, known := builtInImports[path]
+	if i := slices.IndexFunc(sources, func(s source) bool { return s.name == path }); i >= 0 && !isStandardImport(path) {
+		text, known = sources[i].text, true
+	}
+	if !known {
+		found, err := standardImports.FindFileByPath(path)
+		if err != nil {
+			return parsedProtobuf{}, err
+		}
+		return parsedProtobuf{source: protodesc.ToFileDescriptorProto(found.Desc)}, nil
+	}
+	// Some serializers register a descriptor in base 64 instead of the text.
+	raw, err := base64.StdEncoding.DecodeString(text)
+	if err != nil {
+		return parseProtobuf(path, text)
+	}
+	file := &descriptorpb.FileDescriptorProto{}
+	if err := (proto.UnmarshalOptions{RecursionLimit: nestingMax, AllowPartial: true}).Unmarshal(raw, file); err != nil {
+		return parsedProtobuf{}, fmt.Errorf("it is base 64, but not of a file descriptor: %w", err)
+	}
+	if namesBytes(len(file.GetPackage()), []*descriptorpb.DescriptorProto{topOf(file)}, nil) > namesBytesMax {
+		return parsedProtobuf{}, errLongNames
+	}
+	file.Name = &path
+	return parsedProtobuf{source: file}, nil
+}
+
+// topOf returns the declarations at the top of a file as those of a message without a name.
+func topOf(file *descriptorpb.FileDescriptorProto) *descriptorpb.DescriptorProto {
+	return &descriptorpb.DescriptorProto{NestedType: file.MessageType, EnumType: file.EnumType, Extension: file.Extension}
+}
+
+// isStandardImport reports whether a file defines well-known types that have a JSON form of their own.
+func isStandardImport(path string) bool {
+	name, ok := strings.CutPrefix(path, "google/protobuf/")
+	files := []string{"any.proto", "duration.proto", "field_mask.proto", "struct.proto", "timestamp.proto", "wrappers.proto"}
+	return ok && slices.Contains(files, name)
+}
+
+// harmlessErrors are parts of the messages of rules that the parser checks even without validation, and that do not affect a record.
+// The parser's errors have no types. Edition 2024 encodes as 2023 does.
+var harmlessErrors = []string{
+	"is already reserved", "to reserved names with", "disallowed reserved range", "range start ", "range end ", "start must be <= end",
+	"oneof must contain at least one field", "extend sections must define", "starts with a capital letter", `edition value "2024"`,
+}
+
+func ignoreHarmless(err reporter.ErrorWithPos) error {
+	message := err.Unwrap().Error()
+	if slices.ContainsFunc(harmlessErrors, func(part string) bool { return strings.Contains(message, part) }) {
+		return nil
+	}
+	return err
+}
+
+// parseProtobuf parses the text of a file. It interprets only the options that affect a record or its JSON.
+func parseProtobuf(path, text string) (_ parsedProtobuf, err error) {
+	defer func() { // the library catches its parser's panics only in its compiler
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("the parser failed on it: %v", cause)
+		}
+	}()
+	tree, err := parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
+	if err != nil {
+		return parsedProtobuf{}, err
+	}
+	result, err := parser.ResultFromAST(tree, false, reporter.NewHandler(reporter.NewReporter(ignoreHarmless, nil)))
+	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) { // ErrInvalidSource means that all errors were ignored
+		return parsedProtobuf{}, err
+	}
+	p := parsedProtobuf{source: result.FileDescriptorProto(), implicit: map[*descriptorpb.DescriptorProto]bool{}}
+	if tree.Edition != nil {
+		p.source.Edition = descriptorpb.Edition(descriptorpb.Edition_value["EDITION_"+tree.Edition.Edition.AsString()]).Enum()
+	}
+	if options := p.source.Options; options != nil {
+		if options.Features, err = p.parseFeatures(options.UninterpretedOption); err != nil {
+			return parsedProtobuf{}, err
+		}
+	}
+	return p, p.interpretMembers(result, topOf(p.source))
+}
+
+// interpretMembers interprets the options of everything inside a message, and notes which of its messages are implicit.
+func (p parsedProtobuf) interpretMembers(result parser.Result, parent *descriptorpb.DescriptorProto) error {
+	// The name that the parser gives to the entry of a map may be that of a declared message. This one cannot be.
+	entryName := func(field string) *string { return new("map<" + field + ">") }
+	for _, f := range slices.Concat(parent.Field, parent.Extension) {
+		if _, isMap := result.FieldNode(f).(*ast.MapFieldNode); isMap {
+			f.TypeName = entryName(f.GetName())
+		}
+		if err := p.interpretField(f); err != nil {
+			return err
+		}
+	}
+	for _, m := range parent.NestedType {
+		switch node := result.MessageNode(m).(type) {
+		case *ast.SyntheticMapEntryNode:
+			p.implicit[m] = true
+			m.Name = entryName(node.Name.Val)
+		case *ast.SyntheticGroupMessageNode:
+			p.implicit[m] = true
+		}
+		for _, option := range m.GetOptions().GetUninterpretedOption() {
+			switch optionName(option) {
+			case "map_entry":
+				m.Options.MapEntry = new(isTrue(option))
+			case "message_set_wire_format":
+				m.Options.MessageSetWireFormat = new(isTrue(option))
+			}
+		}
+		if err := p.interpretMembers(result, m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p parsedProtobuf) interpretField(f *descriptorpb.FieldDescriptorProto) (err error) {
+	if f.Options == nil {
+		return nil
+	}
+	for _, option := range f.Options.UninterpretedOption {
+		switch optionName(option) {
+		case "json_name":
+			f.JsonName = new(string(option.StringValue))
+		case "packed":
+			f.Options.Packed = new(isTrue(option))
+		}
+	}
+	f.Options.Features, err = p.parseFeatures(f.Options.UninterpretedOption)
+	return err
+}
+
+// parseFeatures returns the features that options set. Only a file with an edition has features.
+func (p parsedProtobuf) parseFeatures(options []*descriptorpb.UninterpretedOption) (*descriptorpb.FeatureSet, error) {
+	features := &descriptorpb.FeatureSet{}
+	if p.source.Edition == nil {
+		return features, nil
+	}
+	for _, option := range options {
+		var text string
+		switch name := optionName(option); name {
+		case "features":
+			text = option.GetAggregateValue()
+		case "features.field_presence", "features.message_encoding", "features.repeated_field_encoding", "features.utf8_validation":
+			text = strings.TrimPrefix(name, "features.") + ":" + option.GetIdentifierValue()
+		default:
+			continue
+		}
+		set := &descriptorpb.FeatureSet{}
+		if err := (prototext.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(text), set); err != nil {
+			return nil, fmt.Errorf("its option %s is invalid: %w", optionName(option), err)
+		}
+		proto.Merge(features, set)
+	}
+	return features, nil
+}
+
+// optionName returns the dotted name of an option, or "" for a custom option.
+func optionName(option *descriptorpb.UninterpretedOption) string {
+	var parts []string
+	for _, part := range option.Name {
+		if part.GetIsExtension() {
+			return ""
+		}
+		parts = append(parts, part.GetNamePart())
+	}
+	return strings.Join(parts, ".")
+}
+
+func isTrue(option *descriptorpb.UninterpretedOption) bool {
+	return option.GetIdentifierValue() == "true" || string(option.StringValue) == "true"
+}
