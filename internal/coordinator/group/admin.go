@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/coordinator/group/classic"
 	"github.com/quire-log/quire/internal/coordinator/group/core"
 )
 
@@ -80,6 +81,7 @@ func (s *Shard) DeleteGroup(_ time.Time, name string, reply func(code int16)) Ef
 
 // ForceRebalance makes the members of a classic or consumer group revoke all their partitions, and then assigns these again.
 // Members see what they would see if another member joined, was given the partitions, and left.
+// A group whose members would revoke nothing gets INCONSISTENT_GROUP_PROTOCOL.
 func (s *Shard) ForceRebalance(now time.Time, name string, reply func(code int16)) Effect {
 	g, ok := s.server(name).(interface {
 		Size() int
@@ -87,6 +89,9 @@ func (s *Shard) ForceRebalance(now time.Time, name string, reply func(code int16
 	})
 	if !ok || g.Size() == 0 {
 		return Effect{Then: func(error) { reply(kerr.GroupIDNotFound.Code) }}
+	}
+	if c, ok := g.(*classic.Group); ok && c.KeepsTasks() {
+		return Effect{Then: func(error) { reply(kerr.InconsistentGroupProtocol.Code) }}
 	}
 	e := g.ForceRebalance(now)
 	return Effect{Records: e.Records, Then: func(err error) {

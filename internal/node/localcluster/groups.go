@@ -40,7 +40,11 @@ func (c *Cluster) Rebalance(ctx context.Context, name string) error {
 		case streamsGroup:
 			return fmt.Errorf("%s is a streams group, which cannot be made to rebalance: start another instance of the application", name)
 		}
-		if err := g.coordinator.ForceRebalance(name); err != nil {
+		switch err := g.coordinator.ForceRebalance(name); {
+		case errors.Is(err, kerr.InconsistentGroupProtocol):
+			return fmt.Errorf("%s is a group of Kafka Streams or Kafka Connect, whose members cannot be made to revoke their tasks: "+
+				"start another instance, or expire a member", name)
+		case err != nil:
 			return fmt.Errorf("group %s cannot rebalance: %w", name, err)
 		}
 		c.log.Info("the test forced a rebalance", "group", name)

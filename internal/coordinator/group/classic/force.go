@@ -17,6 +17,18 @@ func Cooperative(protocolType, protocol string) bool {
 	return protocolType == kmeta.ConsumerProtocolType && strings.Contains(protocol, "cooperative")
 }
 
+// KeepsTasks reports whether members keep their work through any rebalance that ForceRebalance can cause. Kafka Streams and
+// incremental Kafka Connect do, because only their own assignors can write an assignment that takes a task away.
+func (c *Group) KeepsTasks() bool {
+	hasTasks := func(p kmeta.ClassicProtocol) bool {
+		if c.protocolType == "connect" {
+			return p.Name != "default" // the eager protocol
+		}
+		return c.protocolType == kmeta.ConsumerProtocolType && p.Name == "stream"
+	}
+	return slices.ContainsFunc(c.members, func(m *member) bool { return slices.ContainsFunc(m.protocols, hasTasks) })
+}
+
 // ForceRebalance begins a rebalance, unless one is being prepared. An eager member revokes its partitions before it rejoins.
 // A cooperative one revokes only what its next assignment lacks, so assignments are withheld.
 func (c *Group) ForceRebalance(now time.Time) core.Effect {

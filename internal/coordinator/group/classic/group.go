@@ -64,7 +64,7 @@ type Group struct {
 	protocol     string // empty: none
 	leader       string // a member's id; empty: none
 	stateMs      int64  // when the group entered its state; -1 if an old record lacks the time
-	unassigned   bool   // no leader has assigned this generation, so partitions may lack an owner (I5)
+	unassigned   bool   // no leader has assigned this generation, or withhold has emptied it, so partitions may lack an owner (I5)
 
 	members []*member // in the order in which they joined
 	byID    map[string]*member

@@ -183,8 +183,8 @@ func (c *Group) updateMember(
 	return c.rebalanceOrComplete(now, cause)
 }
 
-// replace gives a static member that rejoined without its member id the place of its predecessor. If the group is stable and
-// keeps its protocol, there is no rebalance.
+// replace gives a static member that rejoined without its member id the place of its predecessor. If the group is stable, has
+// assigned its partitions and keeps its protocol, there is no rebalance.
 func (c *Group) replace(
 	now time.Time, m *member, id string, client core.Client, req *kmsg.JoinGroupRequest,
 	reply func(*kmsg.JoinGroupResponse),
@@ -200,7 +200,7 @@ func (c *Group) replace(
 		Group: c.name, Kind: core.EventReplaced, Member: id, Instance: m.instance, Generation: c.generation,
 		Cause: "was " + was.id,
 	})
-	if c.state != stateStable || c.protocol != c.selectProtocol() {
+	if c.state != stateStable || c.unassigned || c.protocol != c.selectProtocol() {
 		c.holdJoin(m, req.Version, reply)
 		c.s.Arm(&m.session, now.Add(max(m.sessionTimeout, newMemberJoinTimeout)))
 		return c.rebalanceOrComplete(now, "a static member rejoined")

@@ -167,6 +167,7 @@ func (c *Group) Sync(now time.Time, req *kmsg.SyncGroupRequest, send func(*kmsg.
 	}
 	if c.revokeAll {
 		c.revokeAll = c.withhold(assignments)
+		c.unassigned = c.revokeAll // a member that restarts, or a new coordinator, must begin the next rebalance
 	}
 	generation := c.generation
 	return core.Effect{Records: []core.Record{c.record(assignments)}, Then: func(err error) {

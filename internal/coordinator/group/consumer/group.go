@@ -73,7 +73,7 @@ type Group struct {
 
 	dirty      bool                 // not durable: the image has changed since the subscribed topics were last hashed
 	resolvedAt map[string]time.Time // not durable: the regular expressions resolved since a topic was last created or deleted
-	emptiedAt  int32                // not durable: the assignment epoch whose target ForceRebalance emptied, or 0
+	forced     *forcedRebalance     // not durable: the last call of ForceRebalance, or nil
 }
 
 // Member states, as the log has them.
