@@ -30,7 +30,9 @@ func (c *Cluster) CreateTopic(name string, partitions int32, configs ...string) 
 	c.do(actionTimeout, func(ctx context.Context) error { return c.nodes.CreateTopic(ctx, topic) })
 }
 
-// DeleteData deletes all topics and all groups without members, and creates the topics of [WithTopic] again.
+// DeleteData deletes the records of the topics of [WithTopic], restores their configs, and aborts their open transactions. Their
+// offsets go on counting, so a consumer that still runs misses no later record. It deletes the other topics,
+// and the groups without members.
 func (c *Cluster) DeleteData() {
 	c.t.Helper()
 	c.do(actionTimeout, c.nodes.DeleteData)

@@ -294,6 +294,7 @@ func TestBadAccessIsNamed(t *testing.T) {
 		`names the user "ap": expected app`: acl("ap", "read", "t"),
 		`has no operation "reed"`:           acl("app", "reed", "t"),
 		"names no topic":                    acl("app", "read", ""),
+		"also needs a group":                acl("app", "consumer", "t"),
 		"with prefix":                       acl("app", "read", "t*"),
 		"given twice":                       quiretest.WithUser("app", "other"),
 		"host.docker.internal":              quiretest.WithContainerHost("0.0.0.0"),

@@ -4,7 +4,7 @@
 export function start(options?: Options): Promise<Quire>;
 
 /** A time or a size may have a unit, as in `'7d'` or `'1GiB'`. */
-export type Settings = Record<string, string | number | boolean>;
+export type Settings = Record<string, string | number | boolean | string[]>;
 
 export interface Topic {
   /** The default is 1. */
@@ -136,7 +136,7 @@ export interface Quire extends AsyncDisposable {
   /**
    * Removes all faults and restarts stopped nodes. Tests that share a broker call it in `afterEach`.
    * It emits a process warning for each fault that was never hit, and resolves to their texts.
-   * With `data`, it also deletes all topics and the groups without members, and creates the topics of `start` again.
+   * With `data`, it also empties the topics of `start`, whose offsets go on, and deletes the other topics and the groups without members.
    */
   reset(options?: { data?: boolean }): Promise<string[]>;
 

@@ -14,8 +14,8 @@ import (
 type (
 	newTopic struct {
 		Topic             string            `json:"topic"`
-		Partitions        int32             `json:"partitions"`        // 0: num.partitions
-		ReplicationFactor int16             `json:"replicationFactor"` // 0: default.replication.factor
+		Partitions        int32             `json:"partitions" zero:"refused"` // by default num.partitions
+		ReplicationFactor int16             `json:"replicationFactor"`         // 0: default.replication.factor
 		Configs           map[string]string `json:"configs"`
 	}
 	recordsQuery struct {

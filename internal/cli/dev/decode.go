@@ -17,8 +17,10 @@ import (
 // expectations say what a field takes, where its type does not.
 var expectations = map[string]string{
 	"nodes":      "node ids, each as an argument of its own",
-	"node":       "a node id",
+	"node":       "a node id (they count from 1)",
 	"error":      "the name of an error, such as NOT_ENOUGH_REPLICAS",
+	"clientId":   "a client id",
+	"partitions": "a number of partitions",
 	"api":        "the name of an API, such as Fetch",
 	"topic":      "the name of one topic",
 	"group":      "the name of one group",
@@ -51,7 +53,18 @@ func decodeObject(text []byte, into any) error {
 		expected := cmp.Or(expectations[name], kindNames[mismatch.Type.Kind()], "a whole number")
 		return fmt.Errorf("%s: expected %s, not %.60s", name, expected, cmp.Or(string(given[name]), mismatch.Value))
 	}
-	return err
+	return cmp.Or(err, refuseZeros(reflect.TypeOf(into).Elem(), given))
+}
+
+// refuseZeros refuses 0 and "" for the fields with the tag zero:"refused", where they would silently mean all, or the default.
+func refuseZeros(t reflect.Type, given map[string]json.RawMessage) error {
+	for _, f := range reflect.VisibleFields(t) {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if value := string(given[name]); f.Tag.Get("zero") == "refused" && (value == "0" || value == `""`) {
+			return fmt.Errorf("%s: expected %s, not %s", name, expectations[name], value)
+		}
+	}
+	return nil
 }
 
 func jsonNames(t reflect.Type) (names []string) {

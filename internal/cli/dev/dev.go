@@ -41,7 +41,7 @@ func Command(env command.Env) *cobra.Command {
 		Args:    noFile,
 	}
 	r := &run{env: env, log: slog.New(slog.DiscardHandler)}
-	port := c.Flags().Uint16("port", 0,
+	port := c.Flags().Int("port", 0,
 		"port `N` on 127.0.0.1; further brokers take the next ports; 0 picks free ones (default 9092 if it is free)")
 	c.Flags().IntVar(&r.brokers, "brokers", 1, "number of brokers, all in this process")
 	topics := c.Flags().StringArray("topic", nil, "create a topic; `SPEC` is NAME[:PARTITIONS[:KEY=VALUE]...]; may be repeated")
@@ -55,9 +55,11 @@ func Command(env command.Env) *cobra.Command {
 	c.RunE = func(_ *cobra.Command, _ []string) error {
 		switch {
 		case r.brokers < 1 || r.brokers > brokersMax:
-			return command.Usagef("--brokers %d: expected 1 to %d", r.brokers, brokersMax)
-		case int(*port)+r.brokers-1 > math.MaxUint16:
-			return command.Usagef("--port %d is too high for %d brokers", *port, r.brokers)
+			return command.Usagef("the number of brokers is %d: expected 1 to %d", r.brokers, brokersMax)
+		case *port < 0 || *port > math.MaxUint16:
+			return command.Usagef("the port is %d: expected 1 to %d, or 0 for a free one", *port, math.MaxUint16)
+		case *port+r.brokers-1 > math.MaxUint16:
+			return command.Usagef("port %d is too high for %d brokers", *port, r.brokers)
 		}
 		var err error
 		if r.topics, err = parseTopics(*topics); err != nil {
@@ -73,9 +75,9 @@ func Command(env command.Env) *cobra.Command {
 			return command.Usagef("the clients of --demo do not log in, so it cannot be combined with --user, --tls or --acls")
 		}
 		if !c.Flags().Changed("port") && !r.forProgram {
-			*port = preferredPort(defaultPort, r.brokers)
+			*port = int(preferredPort(defaultPort, r.brokers))
 		}
-		r.port, r.inMemory = int(*port), r.inMemory || runtime.GOOS == "windows"
+		r.port, r.inMemory = *port, r.inMemory || runtime.GOOS == "windows"
 		if *verbose {
 			r.log = slog.New(slog.NewTextHandler(env.Stderr, nil))
 		}

@@ -199,6 +199,7 @@ func TestBadStartsNameTheirCause(t *testing.T) {
 		"--override num.partition=3":         "did you mean num.partitions?",
 		"--override num.partitions=x":        "num.partitions",
 		"--override log.dirs=/x":             "sets that itself",
+		"--port 99999":                       "the port is 99999",
 		"--user app":                         "needs a name and a password",
 		"--acls {}":                          "must be a list",
 		`--acls [{"user":"*","topics":"t"}]`: "did you mean topic?",

@@ -45,6 +45,14 @@ func (c *faultCommand) afterHandling(spec *faultSpec) {
 }
 
 func (c *faultCommand) inject(spec faultSpec) error {
+	for name, isZero := range map[string]bool{
+		"api": spec.API == "", "topic": spec.Topic == "", "group": spec.Group == "",
+		"client-id": spec.ClientID == "", "node": spec.Node == 0,
+	} {
+		if isZero && c.Flags().Changed(name) {
+			return command.Usagef("--%s %q selects nothing: give it a value, or leave it out", name, c.Flag(name).Value)
+		}
+	}
 	if partition, err := c.Flags().GetInt("partition"); err == nil && c.Flags().Changed("partition") {
 		spec.Partition = &partition
 	}
@@ -188,7 +196,7 @@ func reset(env command.Env) *cobra.Command {
 		Args:    command.NoArgs,
 	})
 	var request resetRequest
-	c.Flags().BoolVar(&request.Data, "data", false, "also delete all topics and the groups without members, and create each --topic again")
+	c.Flags().BoolVar(&request.Data, "data", false, "also empty each --topic, and delete the other topics and the groups without members")
 	c.RunE = func(*cobra.Command, []string) error {
 		var result warnings
 		err := c.call(http.MethodPost, "/reset", request, &result)

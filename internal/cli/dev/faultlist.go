@@ -24,12 +24,12 @@ const (
 
 // A faultSpec is a faults.Fault as the routes take it.
 type faultSpec struct {
-	API           string `json:"api,omitempty"` // by default Produce
-	Topic         string `json:"topic,omitempty"`
+	API           string `json:"api,omitempty" zero:"refused"` // by default Produce
+	Topic         string `json:"topic,omitempty" zero:"refused"`
 	Partition     *int   `json:"partition,omitempty"`
-	Group         string `json:"group,omitempty"`
-	ClientID      string `json:"clientId,omitempty"`
-	Node          int    `json:"node,omitempty"`
+	Group         string `json:"group,omitempty" zero:"refused"`
+	ClientID      string `json:"clientId,omitempty" zero:"refused"`
+	Node          int    `json:"node,omitempty" zero:"refused"`
 	Times         int    `json:"times,omitempty"`
 	DelayMs       int64  `json:"delayMs,omitempty"`
 	Error         string `json:"error,omitempty"`

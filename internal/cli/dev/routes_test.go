@@ -64,14 +64,20 @@ func TestRefusalsSpeakOfArguments(t *testing.T) {
 		`POST /records {"topic":"u"}`:                        "there is no topic",
 		`POST /records {"topic":"t","timeoutMs":-1}`:         "expected 0 to an hour",
 		`POST /wait-for-group {"group":"g","timeoutMs":100}`: "group g has 0 members, not 1",
+		`POST /faults {"delayMs":1,"node":0}`:                "node: expected a node id",
+		`POST /faults {"delayMs":1,"topic":""}`:              "topic: expected the name of one topic",
+		`POST /faults {"delayMs":1,"topic":null,"times":0}`:  `"hits":0`,
+		`POST /create-topic {"topic":"z","partitions":0}`:    "expected a number of partitions, not 0",
 		`POST /leader []`:                                    "expected a JSON object",
 	} {
 		r.route(call, want)
 	}
+	r.fault("disconnect --api Heartbeat --topic t", 1, "Heartbeat requests name no topic")
+	r.fault("disconnect --node 0", 2, "selects nothing")
 }
 
 func TestResetKeepsWhatAMarkNames(t *testing.T) {
-	r := start(t, "--brokers 3 --topic t:1:retention.ms=7d --override log.segment.bytes=64MiB")
+	r := start(t, "--brokers 3 --topic t:1:retention.ms=7d --override log.segment.bytes=64MiB --override log.retention.hours=7d")
 	r.fault("disconnect --api OffsetCommit --group g", 0, "fault 1")
 	r.fault("stop 3", 0, "Stopped")
 	r.route("GET /mark", `{"lastFault":1,"stopped":[3]}`)

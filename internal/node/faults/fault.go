@@ -44,10 +44,12 @@ func (f Fault) selects(p part) bool {
 
 // Check refuses a fault that selects by something that the requests of its API never name.
 func (f Fault) Check() error {
-	byGroup, byPartition := selectors(f.API)
+	byGroup, byTopic, byPartition := selectors(f.API)
 	switch {
 	case f.Group != "" && !byGroup:
 		return fmt.Errorf("%s requests name no group: select an API that does, such as OffsetCommit or JoinGroup", APIName(f.API))
+	case f.Topic != "" && !byTopic:
+		return fmt.Errorf("%s requests name no topic: select an API that does, such as Produce or Fetch", APIName(f.API))
 	case f.Partition != nil && *f.Partition < 0:
 		return fmt.Errorf("there is no partition %d: partitions count from 0", *f.Partition)
 	case f.Partition != nil && !byPartition:

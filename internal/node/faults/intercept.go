@@ -53,7 +53,8 @@ func (s *Set) Intercept(n *node.Node, next wire.Handler) wire.Handler {
 			x.changed = x.session.complete(r)
 		}
 		x.parts = x.namer.parts(x.decoded)
-		x.plan, x.resets = s.plan(applies, x.parts, slices.Contains(divisible, api))
+		noticed := func(i *Injection) bool { return applies(i) && x.canShow(i.Fault) }
+		x.plan, x.resets = s.plan(noticed, x.parts, slices.Contains(divisible, api))
 		if len(x.plan.hit) == 0 && !x.changed {
 			return next(ctx, req)
 		}
@@ -102,6 +103,15 @@ type exchange struct {
 	set     *Set
 	resets  int           // of the set, when the plan was made
 	session *shareSession // nil unless the request is a ShareFetch
+}
+
+// canShow reports whether the response has a place for a fault. Most errors of Metadata need a topic. keeps I5
+func (x *exchange) canShow(f Fault) bool {
+	r, ok := x.decoded.(*kmsg.MetadataRequest)
+	if !ok || f.Err == nil || f.Err == kerr.RebootstrapRequired || f.Disconnect {
+		return true
+	}
+	return len(r.Topics) > 0 || slices.ContainsFunc(x.parts, func(p part) bool { return p.topic != "" })
 }
 
 func (x *exchange) run(ctx context.Context) wire.Response {
@@ -214,6 +224,10 @@ func (x *exchange) handleRest(ctx context.Context) (kmsg.Response, error) {
 		x.session.suspendOthers(r)
 	case *kmsg.ShareAcknowledgeRequest:
 		left = true
+	case *kmsg.AddPartitionsToTxnRequest: // Kafka adds all partitions or none
+		if left && slices.ContainsFunc(x.parts, func(p part) bool { return !x.plan.handles(p) }) {
+			return errorResponse(r, kerr.OperationNotAttempted), nil
+		}
 	}
 	resp := rest.ResponseKind()
 	if !left {

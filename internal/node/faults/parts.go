@@ -140,7 +140,7 @@ func (n namer) parts(r kmsg.Request) (all []part) {
 
 // metadataParts adds what a Metadata request implies: all topics if it names none, and their partitions.
 func (n namer) metadataParts(r *kmsg.MetadataRequest, named []part) []part {
-	if r.Topics == nil {
+	if r.Topics == nil || (r.Version == 0 && len(r.Topics) == 0) {
 		for t := range n.img.Topics() {
 			named = append(named, part{topic: t.Name, partition: noPartition})
 		}
@@ -192,14 +192,16 @@ func (n namer) find(list reflect.Value, p part) reflect.Value {
 
 func structOf(message any) reflect.Value { return reflect.ValueOf(message).Elem() }
 
-// selectors reports whether the requests of an API can name a group, and a partition.
-func selectors(api kmsg.Key) (group, partition bool) {
+// selectors reports whether the requests of an API can name a group, a topic and a partition.
+func selectors(api kmsg.Key) (group, topic, partition bool) {
 	r := api.Request()
 	if r == nil {
-		return false, false
+		return false, false, false
 	}
 	t := reflect.TypeOf(r).Elem()
-	return hasField(t, append([]string{"ResourceName"}, groupFields...)), hasField(t, partitionFields) || api == kmsg.Metadata
+	group = hasField(t, append([]string{"ResourceName"}, groupFields...))
+	topic = hasField(t, append([]string{"ResourceName", "TopicID"}, topicFields...))
+	return group, topic, hasField(t, partitionFields) || api == kmsg.Metadata
 }
 
 // hasField reports whether a struct, or an element of its lists of parts, has one of the fields.

@@ -75,12 +75,25 @@ func (a Access) Check() error {
 		if _, err := acl.creations(); err != nil {
 			return fmt.Errorf("an ACL of %s: %w", acl.User, err)
 		}
+		if acl.allowsConsumer() && !slices.ContainsFunc(a.ACLs, acl.getsGroupFrom) {
+			return fmt.Errorf("an ACL of %s: a consumer also needs a group: name one, or * for all; without a group, allow read", acl.User)
+		}
 	}
 	ip := net.ParseIP(a.ContainerHost)
 	if a.ContainerHost != "" && (ip.IsUnspecified() || (ip == nil && !hostName.MatchString(a.ContainerHost))) {
 		return fmt.Errorf("the container host is %q: expected a name for this machine, such as host.docker.internal", a.ContainerHost)
 	}
 	return nil
+}
+
+func (a ACL) allowsConsumer() bool {
+	return !a.Deny && slices.ContainsFunc(a.Operations, func(word string) bool { return strings.EqualFold(word, "consumer") })
+}
+
+// getsGroupFrom reports whether another ACL, or the same one, allows something on a group to a user of this one.
+func (a ACL) getsGroupFrom(other ACL) bool {
+	user, otherUser := strings.TrimPrefix(a.User, "User:"), strings.TrimPrefix(other.User, "User:")
+	return other.Group != "" && !other.Deny && (user == otherUser || user == "*" || otherUser == "*")
 }
 
 // creations returns one of Kafka's ACLs for each resource and operation.

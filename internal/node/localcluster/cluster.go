@@ -50,6 +50,8 @@ type Cluster struct {
 	security *security
 	members  []*member
 	ports    []*port
+	// startTopics are by name, and do not change after Start.
+	startTopics map[string]startTopic
 	// disturbed is set when a node stops, and cleared when Reset has seen the cluster recover.
 	disturbed atomic.Bool
 }
@@ -74,6 +76,9 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	}
 	if err == nil {
 		err = c.Node(1).EnsureTopics(ctx)
+	}
+	if err == nil {
+		err = poll(ctx, c.noteStartTopics)
 	}
 	if err == nil {
 		err = c.storeAccess(ctx)

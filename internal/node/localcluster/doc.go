@@ -5,4 +5,5 @@
 //	I2  Start and Restart return when every running node shows every running broker as unfenced
 //	I3  the cluster's own requests use no listener, so no login, ACL or injected fault stops them
 //	I4  every listener is on loopback, except the one that Access.ContainerHost asks for
+//	I5  DeleteData deletes a topic of the start only if its partitions, replicas or configs cannot be restored
 package localcluster

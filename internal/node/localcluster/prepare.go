@@ -7,17 +7,28 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
+// timeUnits are the last words of the settings that count in another unit than milliseconds.
+var timeUnits = map[string]time.Duration{"hours": time.Hour, "minutes": time.Minute, "seconds": time.Second}
+
 // WithoutUnit turns the value of a setting or a topic config, such as 7d or 1GiB, into Kafka's number. It returns any other
 // value as it is, for the broker to judge.
 func WithoutUnit(key, value string) string {
+	if unit, ok := timeUnits[key[strings.LastIndexByte(key, '.')+1:]]; ok {
+		_, notNumber := strconv.ParseInt(value, 10, 64)
+		if d, err := units.ParseDuration(value); notNumber != nil && err == nil && d%unit == 0 {
+			return strconv.FormatInt(int64(d/unit), 10)
+		}
+	}
 	if number, err := manage.WithoutUnit(key, value); err == nil {
 		return number
 	}

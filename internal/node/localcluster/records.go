@@ -35,6 +35,7 @@ type reading struct {
 	records map[int32][]*kgo.Record
 	next    map[int32]int64 // the offset to fetch; absent before a partition's first fetch
 	written map[int32]int64 // the log end offset at the first attempt
+	blocked map[int32]bool  // an open transaction hid records from the last fetch
 	count   int
 	bytes   int
 }
@@ -59,7 +60,7 @@ func (c *Cluster) Records(ctx context.Context, topic string, atLeast int) (all [
 			return err
 		}
 		if r.topic == nil || r.topic.ID != t.ID {
-			r = reading{records: map[int32][]*kgo.Record{}, next: map[int32]int64{}, written: map[int32]int64{}}
+			r = reading{records: map[int32][]*kgo.Record{}, next: map[int32]int64{}, written: map[int32]int64{}, blocked: map[int32]bool{}}
 		}
 		r.topic = t
 		for partition := range int32(len(t.Partitions)) {
@@ -73,7 +74,7 @@ func (c *Cluster) Records(ctx context.Context, topic string, atLeast int) (all [
 			}
 		}
 		if r.count < atLeast {
-			return notYet("topic %s has %s, not %d", topic, units.Count(int64(r.count), "record"), atLeast)
+			return notYet("topic %s has %s, not %d%s", topic, units.Count(int64(r.count), "record"), atLeast, r.obstacle())
 		}
 		if r.lags() && time.Since(began) < settle {
 			return notYet("topic %s has records that are not committed", topic)
@@ -99,6 +100,16 @@ func (r *reading) noteLogEnd(leader *node.Node, partition int32) {
 	}
 }
 
+// obstacle names a partition with an open transaction, as the end of a sentence.
+func (r *reading) obstacle() string {
+	for partition := range int32(len(r.topic.Partitions)) {
+		if r.blocked[partition] {
+			return fmt.Sprintf("; an open transaction holds back %s-%d until it is committed or aborted", r.topic.Name, partition)
+		}
+	}
+	return ""
+}
+
 // lags reports whether some records were written before the reading began, and could not be read.
 func (r *reading) lags() bool {
 	for partition, end := range r.written {
@@ -121,6 +132,7 @@ func (r *reading) readToEnd(ctx context.Context, leader kmsg.Requestor, partitio
 		if err != nil {
 			return fmt.Errorf("%s-%d cannot be read: %w", r.topic.Name, partition, err)
 		}
+		r.blocked[partition] = fetched.LastStableOffset < fetched.HighWatermark
 		if end < 0 {
 			end = fetched.LastStableOffset
 		}

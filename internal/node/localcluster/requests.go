@@ -34,7 +34,7 @@ func ownClient(n *node.Node) kmsg.Requestor {
 }
 
 var (
-	errNoMajority = errors.New("most nodes are stopped, so there is no controller: restart them first")
+	errNoMajority = errors.New("no majority of the nodes runs, so there is no controller: restart the stopped nodes first")
 	errNoNode     = errors.New("all nodes are stopped: restart them first")
 )
 

@@ -59,26 +59,3 @@ func checkInSync(img *metadata.Image) error {
 	}
 	return nil
 }
-
-// DeleteData deletes all topics and all groups without members, and creates the topics of the start again.
-func (c *Cluster) DeleteData(ctx context.Context) error {
-	n, err := c.adminNode()
-	if err != nil {
-		return err
-	}
-	if err := deleteTopics(ctx, n); err != nil {
-		return err
-	}
-	for _, id := range c.Running() {
-		if coordinator := c.Node(id); coordinator != nil {
-			if err := poll(ctx, func() error { return deleteEmptyGroups(ctx, coordinator) }); err != nil {
-				return err
-			}
-		}
-	}
-	if err := n.EnsureTopics(ctx); err != nil {
-		return err
-	}
-	c.log.Info("the test deleted all topics and groups")
-	return c.awaitMetadata(ctx)
-}

@@ -88,13 +88,11 @@ func (c *Cluster) leaderNode(topic string, partition int32) (*node.Node, error) 
 	return nil, notYet("%s-%d has no leader", topic, partition)
 }
 
-// deleteTopics deletes all topics but the internal ones.
-func deleteTopics(ctx context.Context, n *node.Node) error {
+// deleteTopics deletes topics by their ids, unless they are gone.
+func deleteTopics(ctx context.Context, n *node.Node, topics ...*metadata.Topic) error {
 	req := kmsg.DeleteTopicsRequest{TimeoutMillis: requestTimeoutMs}
-	for t := range n.Image().Topics() {
-		if !isInternal(t.Name) {
-			req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &t.Name})
-		}
+	for _, t := range topics {
+		req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{TopicID: t.ID})
 	}
 	if len(req.Topics) == 0 {
 		return nil
@@ -104,7 +102,7 @@ func deleteTopics(ctx context.Context, n *node.Node) error {
 		return err
 	}
 	for _, t := range resp.Topics {
-		if err := client.BrokerError(t.ErrorCode, t.ErrorMessage); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		if err := client.BrokerError(t.ErrorCode, t.ErrorMessage); err != nil && !errors.Is(err, kerr.UnknownTopicID) {
 			return fmt.Errorf("deleting the topics: %w", err)
 		}
 	}

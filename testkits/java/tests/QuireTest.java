@@ -71,6 +71,9 @@ class QuireTest {
         assertThatThrownBy(Quire.options().setting("num.partitons", 2)::start).hasMessageFindingMatch("did not start.*num.partitons");
         assertThatThrownBy(() -> quire.fail("<thé>", requests())).hasMessageMatching("unknown error \"<thé>\".*names");
         assertThatThrownBy(() -> quire.clientProperties("app")).hasMessageContaining("no user app");
+        assertThatThrownBy(() -> Quire.options().user("app", null)).hasMessageContaining("password of user app is null");
+        assertThatThrownBy(() -> Quire.options().topic("a:b", 1)).hasMessageContaining("has a colon");
+        quire.createTopic("listed", 1, Map.of("cleanup.policy", List.of("compact", "delete")));
         assertThatThrownBy(quire::containerClientProperties).hasMessageContaining("containerHost");
     }
 

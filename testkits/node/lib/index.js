@@ -3,7 +3,7 @@
 
 const http = require('node:http');
 const { json } = require('node:stream/consumers');
-const { commandLine, milliseconds, readTopic } = require('./options.js');
+const { commandLine, milliseconds, nodeChoice, readTopic, requireObject } = require('./options.js');
 const { Process, QuireError } = require('./process.js');
 
 /** @import * as api from '../index' */
@@ -127,22 +127,23 @@ class Quire {
 
   /** @type {api.Quire['reset']} */
   async reset(options) {
+    requireObject('the argument of reset', options, '{ data: true }');
     return warn(await this.#call('POST', '/reset', options));
   }
 
   /** @param {number[]} nodes */
   async stop(...nodes) {
-    await this.#call('POST', '/stop', { nodes });
+    await this.#call('POST', '/stop', nodeChoice(nodes));
   }
 
   /** @param {number[]} nodes */
   async kill(...nodes) {
-    await this.#call('POST', '/kill', { nodes });
+    await this.#call('POST', '/kill', nodeChoice(nodes));
   }
 
   /** @param {number[]} nodes */
   async restart(...nodes) {
-    await this.#call('POST', '/restart', { nodes });
+    await this.#call('POST', '/restart', nodeChoice(nodes));
   }
 
   /** @type {api.Quire['moveLeader']} */
@@ -199,6 +200,7 @@ class Quire {
    * @param {api.Selection} [selection]
    */
   async #inject(effect, selection) {
+    requireObject('the selection', selection, "{ topic: 'orders' }");
     const { id } = await this.#call('POST', '/faults', { ...selection, ...effect });
     this.#hasFaults = true;
     return new Fault(this.#call, `/faults/${id}`);

@@ -33,7 +33,38 @@ function entries(name, given, expected) {
  */
 function texts(settings) {
   const expected = "names with values, such as { 'retention.ms': '7d' }";
-  return entries('settings or configs', settings, expected).map(([key, value]) => [key, String(value)]);
+  return entries('settings or configs', settings, expected).map(([key, value]) => [key, text(key, value)]);
+}
+
+/**
+ * @param {string} name
+ * @param {unknown} value
+ * @returns {string}
+ */
+function text(name, value) {
+  if (value === undefined || value === null) throw new QuireError(`${name} is ${value}: expected a value`);
+  return String(value);
+}
+
+/**
+ * Refuses anything but an object, or nothing.
+ * @param {string} name
+ * @param {object | undefined} given
+ * @param {string} example
+ */
+function requireObject(name, given, example) {
+  entries(name, /** @type {Record<string, unknown>} */ (given ?? {}), `an object such as ${example}`);
+}
+
+/**
+ * @param {number[]} nodes
+ * @returns {{ nodes: number[] }}
+ */
+function nodeChoice(nodes) {
+  if (nodes.some((id) => id === undefined || id === null)) {
+    throw new QuireError(`the nodes are ${inspect(nodes)}: expected node ids, or no argument for all`);
+  }
+  return { nodes };
 }
 
 /**
@@ -69,12 +100,13 @@ function commandLine({ brokers = 1, port = 0, topics = {}, settings = {}, inMemo
   if (acls !== undefined) args.push(aclsFlag(acls));
   if (containerHost) args.push(`--container-host=${containerHost}`);
   for (const [name, topic] of entries('topics', topics, 'names with partition counts, such as { orders: 3 }')) {
+    if (name.includes(':')) throw new QuireError(`the topic name ${JSON.stringify(name)} has a colon`);
     const { partitions, configs } = readTopic(topic);
     args.push([`--topic=${name}`, partitions, ...configs.map((pair) => pair.join('='))].join(':'));
   }
   for (const [name, password] of entries('users', users, "names with passwords, such as { app: 'secret' }")) {
     if (name.includes('=')) throw new QuireError(`the user name ${JSON.stringify(name)} has an equals sign`);
-    args.push(`--user=${name}=${password}`);
+    args.push(`--user=${name}=${text(`the password of user ${name}`, password)}`);
   }
   return [...args, ...texts(settings).map((pair) => `--override=${pair.join('=')}`)];
 }
@@ -91,4 +123,4 @@ function milliseconds(name, time) {
   return Math.ceil(time);
 }
 
-module.exports = { commandLine, milliseconds, readTopic };
+module.exports = { commandLine, milliseconds, nodeChoice, readTopic, requireObject };

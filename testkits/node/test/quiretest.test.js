@@ -62,6 +62,11 @@ test('unknown names', async (t) => {
   assert.throws(() => quire.kafkaJSConfig(undefined, { container: true }), /containerHost/);
   assert.equal(quire.clientConfig()['bootstrap.servers'], quire.bootstrapServers);
   await assert.rejects(quire.disconnect({ topik: 'orders' }), /topik/);
+  await assert.rejects(start({ users: { a: undefined } }), /password of user a is undefined/);
+  await assert.rejects(start({ topics: { 'a:b': 1 } }), /has a colon/);
+  await assert.rejects(quire.fail('INVALID_RECORD', 'a'), /the selection is 'a'/);
+  await assert.rejects(quire.reset(true), /data: true/);
+  await assert.rejects(quire.kill(undefined), /no argument for all/);
 });
 
 test('a port in use', async (t) => {

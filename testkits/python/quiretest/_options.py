@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import timedelta
 
-Settings = Mapping[str, str | int | float | bool | timedelta]
+Settings = Mapping[str, str | int | float | bool | timedelta | list[str]]
 
 
 @dataclass(frozen=True)
@@ -44,12 +44,17 @@ def require_mapping(name: str, given: object, expected: str) -> None:
 def texts(settings: Settings | None) -> dict[str, str]:
     """Writes values as Kafka reads them."""
     require_mapping("settings or configs", settings, "names with values, such as {'retention.ms': '7d'}")
-    return {key: _text(value) for key, value in (settings or {}).items()}
+    return {key: _text(key, value) for key, value in (settings or {}).items()}
 
 
-def _text(value: object) -> str:
+def _text(key: str, value: object) -> str:
+    if value is None:
+        raise TypeError(f"{key} is None: expected a value")
+    if isinstance(value, list | tuple):
+        return ",".join(_text(key, item) for item in value)
     if isinstance(value, timedelta):
-        return str(value // timedelta(milliseconds=1))
+        unit = "ms" if key.endswith((".hours", ".minutes", ".seconds")) else ""
+        return f"{value // timedelta(milliseconds=1)}{unit}"
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
@@ -59,6 +64,8 @@ def topic_flags(topics: Mapping[str, int | Topic] | None) -> list[str]:
     for name, given in (topics or {}).items():
         if given is None or isinstance(given, Mapping | list | tuple):
             raise TypeError(f"topic {name} is {given!r}: expected a number of partitions, or quiretest.Topic(partitions, configs)")
+        if ":" in str(name):
+            raise ValueError(f"the topic name {name!r} has a colon")
         topic = given if isinstance(given, Topic) else Topic(given)
         configs = [f"{key}={value}" for key, value in texts(topic.configs).items()]
         flags.append(":".join([f"--topic={name}", str(topic.partitions), *configs]))
@@ -67,7 +74,9 @@ def topic_flags(topics: Mapping[str, int | Topic] | None) -> list[str]:
 
 def user_flags(users: Mapping[str, str] | None) -> list[str]:
     require_mapping("users", users, "names with passwords, such as {'app': 'secret'}")
-    for name in users or {}:
+    for name, password in (users or {}).items():
+        if password is None:
+            raise TypeError(f"the password of user {name!r} is None: expected a string")
         if "=" in name:
             raise ValueError(f"the user name {name!r} has an equals sign")
     return [f"--user={name}={password}" for name, password in (users or {}).items()]

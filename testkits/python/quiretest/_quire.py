@@ -62,7 +62,7 @@ def start(
     topics: Mapping[str, int | Topic] | None = None,
     settings: Settings | None = None,
     in_memory: bool = True,
-    start_timeout: float = 60,
+    start_timeout: float | timedelta = 60,
     users: Mapping[str, str] | None = None,
     tls: bool = False,
     acls: Iterable[Acl] | None = None,
@@ -82,7 +82,8 @@ def start(
         arguments.append("--tls")
     if container_host:
         arguments.append(f"--container-host={container_host}")
-    return Quire(Process(arguments, start_timeout, in_memory))
+    seconds = start_timeout.total_seconds() if isinstance(start_timeout, timedelta) else start_timeout
+    return Quire(Process(arguments, seconds, in_memory))
 
 
 def _milliseconds(name: str, time: float | timedelta) -> int:
@@ -136,6 +137,8 @@ class Quire:
 
     def create_topic(self, name: str, partitions: int = 1, configs: Settings | None = None, *, replication_factor: int = 0) -> None:
         """Creates a topic that does not exist."""
+        if isinstance(partitions, Topic):
+            raise TypeError(f"partitions is {partitions!r}: expected a number, as in create_topic({name!r}, 3, configs)")
         self._call("POST", "/create-topic", topic=name, partitions=partitions, configs=texts(configs), replicationFactor=replication_factor)
 
     def leader(self, topic: str, partition: int = 0) -> int:
@@ -183,7 +186,7 @@ class Quire:
     def reset(self, *, data: bool = False) -> None:
         """Removes all faults, warns of those that were never hit, and restarts stopped nodes. The pytest plugin calls it after each test.
 
-        With `data`, it also deletes all topics and the groups without members, and creates the topics of `start` again.
+        With `data`, it also empties the topics of `start`, whose offsets go on, and deletes other topics and groups without members.
         """
         self._reset_to({"data": data})
 

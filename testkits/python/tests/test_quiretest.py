@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer
+from confluent_kafka.admin import AdminClient, ConfigResource
 
 import quiretest
 from quiretest import Quire, QuireError, QuireWarning
@@ -86,6 +87,23 @@ def test_unknown_names(quire: Quire) -> None:
         quiretest.start(acls=[{"user": "app"}])
     with pytest.raises(QuireError, match="no user 'app'"):
         quire.client_config("app")
+    with pytest.raises(QuireError, match="node: expected a node id"):
+        quire.disconnect(node=0)
+    with pytest.raises(TypeError, match="expected a number"):
+        quire.create_topic("c", quiretest.Topic(3))
+    with pytest.raises(ValueError, match="has a colon"):
+        quiretest.start(topics={"a:b": 1})
+    with pytest.raises(TypeError, match="password"):
+        quiretest.start(users={"a": None})
+
+
+def test_lists_and_times_as_values() -> None:
+    settings = {"log.cleanup.policy": ["compact", "delete"], "log.retention.hours": timedelta(days=2)}
+    with quiretest.start(settings=settings, topics={"a": 1}, start_timeout=timedelta(minutes=1)) as quire:
+        admin = AdminClient(quire.client_config())
+        [described] = admin.describe_configs([ConfigResource("topic", "a")]).values()
+        configs = described.result(60)
+    assert (configs["cleanup.policy"].value, configs["retention.ms"].value) == ("compact,delete", "172800000")
 
 
 @pytest.mark.quire(container_host="127.0.0.1", settings={"log.retention.ms": timedelta(days=1)})

@@ -2,6 +2,7 @@ package io.github.quirelog.quiretest;
 
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
@@ -40,14 +41,17 @@ public final class Options {
 
     /** Creates a topic with configs, such as {@code Map.of("retention.ms", "7d")}. */
     public Options topic(String name, int partitions, Map<String, ?> configs) {
+        if (name.contains(":")) {
+            throw new QuireException("the topic name " + name + " has a colon");
+        }
         StringBuilder flag = new StringBuilder("--topic=" + name + ":" + partitions);
-        configs.forEach((key, value) -> flag.append(':').append(key).append('=').append(value));
+        configs.forEach((key, value) -> flag.append(':').append(key).append('=').append(text(key, value)));
         return with(flag.toString());
     }
 
     /** Sets a broker setting, such as {@code num.partitions}. */
     public Options setting(String key, Object value) {
-        return with("--override=" + key + "=" + value);
+        return with("--override=" + key + "=" + text(key, value));
     }
 
     /** Adds a user, who can log in with PLAIN or SCRAM. Every client must then log in. */
@@ -55,7 +59,7 @@ public final class Options {
         if (name.contains("=")) {
             throw new QuireException("the user name " + name + " has an equals sign");
         }
-        return with("--user=" + name + "=" + password);
+        return with("--user=" + name + "=" + text("the password of user " + name, password));
     }
 
     /** With true, clients must use TLS. */
@@ -88,6 +92,17 @@ public final class Options {
         List<String> arguments = new ArrayList<>(List.of("dev", "--json", "--verbose", "--in-memory=" + inMemory));
         arguments.addAll(flags);
         return new Quire(new BrokerProcess(Binary.run(arguments), inMemory, startTimeout));
+    }
+
+    /** Writes a value as Kafka reads it. */
+    static String text(String name, Object value) {
+        if (value == null) {
+            throw new QuireException(name + " is null: expected a value");
+        }
+        if (value instanceof Collection) {
+            return ((Collection<?>) value).stream().map(String::valueOf).collect(Collectors.joining(","));
+        }
+        return value.toString();
     }
 
     private Options with(String flag) {

@@ -87,7 +87,7 @@ public final class Quire implements AutoCloseable {
     /** Creates a topic with a replication factor, where 0 stands for the default. */
     public void createTopic(String name, int partitions, int replicationFactor, Map<String, ?> configs) {
         Map<String, String> texts = new HashMap<>();
-        configs.forEach((key, value) -> texts.put(key, String.valueOf(value)));
+        configs.forEach((key, value) -> texts.put(key, Options.text(key, value)));
         control.post("/create-topic",
             Map.of("topic", name, "partitions", partitions, "replicationFactor", replicationFactor, "configs", texts));
     }
@@ -156,7 +156,7 @@ public final class Quire implements AutoCloseable {
         return resetTo(Map.of());
     }
 
-    /** Also deletes all topics and the groups without members, and creates the topics of {@link Options} again. */
+    /** Also empties the topics of {@link Options}, whose offsets go on, and deletes the other topics and the groups without members. */
     public List<String> resetWithData() {
         return resetTo(Map.of("data", true));
     }
