@@ -147,7 +147,7 @@ func monitoringPage(t *testing.T) string {
 }
 
 // metricRow returns the table row of the metric that a call declares, or "". The call's strings are the name, the help and the labels.
-// More labels can come from a local variable: a helper function that is called, or a slice that is passed with "...".
+// More labels can come from a local variable: a helper function that is called, or a slice that is passed.
 func metricRow(call *ast.CallExpr, variables map[string]ast.Expr) string {
 	if len(call.Args) == 0 {
 		return ""
@@ -160,8 +160,8 @@ func metricRow(call *ast.CallExpr, variables map[string]ast.Expr) string {
 	}
 	texts := stringLiterals(call)
 	var labels []string
-	for _, source := range []ast.Expr{call.Fun, call.Args[len(call.Args)-1]} {
-		if name, ok := source.(*ast.Ident); ok && variables[name.Name] != nil && (source == call.Fun || call.Ellipsis.IsValid()) {
+	for _, source := range append([]ast.Expr{call.Fun}, call.Args[1:]...) {
+		if name, ok := source.(*ast.Ident); ok && variables[name.Name] != nil {
 			labels = append(labels, stringLiterals(variables[name.Name])...)
 		}
 	}
@@ -173,11 +173,26 @@ func metricRow(call *ast.CallExpr, variables map[string]ast.Expr) string {
 }
 
 func stringLiterals(root ast.Node) (texts []string) {
-	for node := range ast.Preorder(root) {
-		if literal, ok := node.(*ast.BasicLit); ok && literal.Kind == token.STRING {
-			text, _ := strconv.Unquote(literal.Value) // the parser accepted it
+	ast.Inspect(root, func(node ast.Node) bool {
+		text, ok := constantText(node)
+		if ok {
 			texts = append(texts, text)
 		}
-	}
+		return !ok
+	})
 	return texts
+}
+
+// constantText returns the value of a string literal, or of a sum of them.
+func constantText(node ast.Node) (text string, ok bool) {
+	switch node := node.(type) {
+	case *ast.BasicLit:
+		text, err := strconv.Unquote(node.Value)
+		return text, node.Kind == token.STRING && err == nil
+	case *ast.BinaryExpr:
+		left, leftOK := constantText(node.X)
+		right, rightOK := constantText(node.Y)
+		return left + right, node.Op == token.ADD && leftOK && rightOK
+	}
+	return "", false
 }

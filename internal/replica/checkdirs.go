@@ -13,9 +13,7 @@ import (
 func CheckDirs(logs *logdir.Manager, img *metadata.Image, brokerID int32) error {
 	var registered []kmeta.UUID
 	if b := img.Broker(brokerID); b != nil {
-		for _, id := range b.Directories {
-			registered = append(registered, id)
-		}
+		registered = b.Directories
 	}
 	replicas := map[TopicPartition]kmeta.UUID{}
 	for t := range img.Topics() {
