@@ -166,7 +166,7 @@ func dumpClassic(out *bufio.Writer, l classicLog, show func([]byte) string, deep
 		case i.Entry == nil:
 			fmt.Fprint(out, " payload: (too large to be shown)")
 		case !inside:
-			out.WriteString(show(i.Entry.Payload()))
+			fmt.Fprint(out, show(i.Entry.Payload()))
 		}
 		if err := out.WriteByte('\n'); err != nil {
 			return nil
