@@ -9,8 +9,10 @@ as_tested = $(if $(RACE),CGO_ENABLED=1) GOFLAGS="$$($(GO) env GOFLAGS) $(RACE) -
 # These packages have files that the tag leaves out.
 untagged = ./internal/base/invariants ./internal/base/lock
 # These packages run a node's goroutines.
-concurrent = ./internal/node/... ./internal/replica/... ./internal/storage ./internal/storage/logdir ./internal/coordinator ./internal/tiered \
-	./internal/wire/... ./internal/testing/simulation ./quiretest
+concurrent = ./internal/testing/simulation ./internal/node/... ./internal/replica/... ./internal/storage ./internal/storage/logdir \
+	./internal/coordinator ./internal/tiered ./internal/wire/... ./quiretest
+# go test starts packages in the order of its arguments. If these came last, a core would idle while they end.
+longest = ./internal/testing/simulation ./cmd/quire
 # The seed of the property tests; 0 draws a new one.
 export RAPID_SEED ?= 1
 
@@ -24,7 +26,7 @@ run: ## build, and start a node on ./data
 	@./bin/quire serve
 
 test: check ## the Go tests
-	GORACE=atexit_sleep_ms=50 $(if $(RACE),$(go_test_race),$(GO) test) -tags invariants -vet=off -timeout 30m ./...
+	GORACE=atexit_sleep_ms=50 $(if $(RACE),$(go_test_race),$(GO) test) -tags invariants -vet=off -timeout 30m $(longest) ./...
 	cd clients && GORACE=atexit_sleep_ms=50 $(if $(RACE),$(go_test_race),$(GO) test) -tags invariants -vet=off -timeout 30m ./...
 
 # The simulated locks order readers for the detector, which hides a write under a read lock. The packages are those of `make test RACE=-race`.

@@ -32,7 +32,7 @@ func TestEveryFieldIsRead(t *testing.T) {
 		for f := range s.Fields() {
 			key, selector := f.Tag.Get("key"), path+`\.`+f.Name
 			if key == "" {
-				walk(f.Type, selector)
+				walk(f.Type, "("+selector+`|\b`+strings.ToLower(f.Name)+")") // a local variable may hold the group
 				continue
 			}
 			if o, known := config.Lookup(config.Broker(), key); !known || o.Inert() {
@@ -43,7 +43,7 @@ func TestEveryFieldIsRead(t *testing.T) {
 			}
 		}
 	}
-	walk(reflect.TypeFor[Static](), `\bcfg`)
+	walk(reflect.TypeFor[Static](), `\b(cfg|c)`) // c is the receiver of node.configuration
 	walk(reflect.TypeFor[Dynamic](), `(\bcfg|\bdynamic\([\w.()]+\))`)
 	walk(reflect.TypeFor[Login](), `(\bcfg|ParseLogin\(.*\))`)
 }
