@@ -243,3 +243,32 @@ func TestSecondRunFencesTheFirst(t *testing.T) {
 		t.Fatal(err, &out)
 	}
 }
+
+func TestDryRunWaitsForTheLastMarker(t *testing.T) {
+	w, ctx := newWorld(t, startCluster(t, 1).Addrs(), 1, 3), t.Context()
+	first := w.newJob(options{Partitions: 4}, io.Discard)
+	defer first.close()
+	must.Succeed(t, first.do(ctx), first.producer.BeginTransaction())
+	entry := must.Get(json.Marshal(state{Format: progressFormat, Run: first.run, Finished: true}))
+	first.produce(ctx, &kgo.Record{Topic: first.progressTopic.name, Partition: statePartition, Value: entry})
+	must.Succeed(t, first.flush(ctx))
+
+	// The marker comes after the dry run has asked for the end of the topic, and once for its last stable offset.
+	var asked atomic.Int32
+	next := w.newJob(options{DryRun: true}, io.Discard, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		return hookedConn{conn, func(key kmsg.Key) {
+			if key != kmsg.ListOffsets || asked.Add(1) != 3 {
+				return
+			}
+			if err := errors.Join(first.producer.EndTransaction(t.Context(), kgo.TryCommit), first.awaitMarkers(t.Context())); err != nil {
+				t.Error(err)
+			}
+		}}, err
+	}))
+	defer next.close()
+	must.Succeed(t, next.inspect(ctx))
+	if !next.state.Finished {
+		t.Error("the dry run has not read the last entry")
+	}
+}

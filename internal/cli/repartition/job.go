@@ -144,7 +144,11 @@ func (j *job) inspect(ctx context.Context) (err error) {
 	if err := j.loadSource(ctx); err != nil {
 		return err
 	}
-	if j.progressTopic, err = j.topic(ctx, progressPrefix+j.Target); err == nil && j.progressTopic != nil {
+	j.progressTopic, err = j.topic(ctx, progressPrefix+j.Target)
+	if err == nil && j.progressTopic != nil && j.DryRun {
+		err = j.awaitMarkers(ctx)
+	}
+	if err == nil && j.progressTopic != nil {
 		err = j.readProgress(ctx, -1)
 	}
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -165,6 +166,21 @@ func (j *job) readProgress(ctx context.Context, to int64) error {
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		return j.hopeless("records of topic %s were deleted", j.progressTopic.name)
 	}
+	return err
+}
+
+// awaitMarkers lets a dry run, which fences no earlier run, see all that the last one has committed. A commit returns before its
+// markers are written. A transaction that stays open, such as that of a run which crashed, only delays the dry run a little.
+func (j *job) awaitMarkers(ctx context.Context) error {
+	written, err := j.offsets(ctx, j.progressTopic, client.HighWatermark)
+	if err != nil {
+		return err
+	}
+	client.Retry{Until: time.Now().Add(min(metadataLag, j.patience))}.Poll(ctx, func() bool {
+		var stable []int64
+		stable, err = j.offsets(ctx, j.progressTopic, client.LastStable)
+		return err != nil || slices.EqualFunc(stable, written, func(stable, written int64) bool { return stable >= written })
+	})
 	return err
 }
 
