@@ -20,7 +20,7 @@ def serves(tools, command, **options):
 
 
 def archive():
-    assert run("sha256sum", "--check", "SHA256SUMS", cwd=DIST).count(": OK") == 8  # the archive, deb, rpm, wheel, two for npm, jar and pom
+    assert run("sha256sum", "--check", "SHA256SUMS", cwd=DIST).count(": OK") == 7  # the archive, deb, rpm, wheel, npm package, jar and pom
     home = directory()
     run("tar", "-xf", *DIST.glob("*.tar.gz"), "--strip-components=1", cwd=home)
     contains(run("chroot", home, "/bin/quire", "version"), "quire v1.2.3-test,")  # it needs no library

@@ -16,7 +16,9 @@ func TestCommandsUseABrokerThatAnswersAgain(t *testing.T) {
 	skipWithoutTags(t)
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // a client's late lookups end by their own timeouts
-		c := startCluster(t, true)
+		// A command may send its first Metadata request to the frozen broker. If that were fenced meanwhile, the command would then
+		// find the partition without a leader, and rightly fail.
+		c := startCluster(t, false)
 		defer client.UseNetwork(c.dial)()
 		paused := (prepare(t, t.TempDir()) + 1) % nodes
 		succeed := func(line string) {
