@@ -16,6 +16,7 @@ var examples = []struct {
 		`[0,-0.0,1.5,100.0,1.0E7,1.0E-4,"Infinity",12345678901234567890]`},
 	{`[-0.0,1.50,1e2,1.5e1,12e-1,0.000001,0.00000012,0e3]`, Options{Decimals: true}, `[0.0,1.50,1E+2,15,1.2,0.000001,1.2E-7,0E+3]`},
 	{"/* a */[\"//\", // b\n1]", Options{Comments: true}, `["//",1]`},
+	{`[NaN,-Infinity,"NaN"]`, Options{NonFinite: true}, `["NaN","-Infinity","NaN"]`},
 	{`{} x`, Options{TrailingText: true}, `{}`},
 	{`{} x`, Options{}, `line 1, column 4: more text follows the JSON value`},
 	{"[1,\n /* a */ 2]", Options{}, `line 2, column 2: invalid character '/' looking for beginning of value`},

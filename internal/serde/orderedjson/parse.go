@@ -25,12 +25,17 @@ type Options struct {
 	TrailingText bool
 	// Decimals keeps all digits of a number with a fraction or an exponent. Otherwise it is rounded to a float64.
 	Decimals bool
+	// NonFinite allows NaN, Infinity and -Infinity, which become strings.
+	NonFinite bool
 }
 
 // Parse parses one value. Its error names a line and a column.
 func Parse(text string, options Options) (*Value, error) {
 	if options.Comments && strings.Contains(text, "/") {
 		text = stringOrComment.ReplaceAllStringFunc(text, blankComment)
+	}
+	if options.NonFinite && (strings.Contains(text, "NaN") || strings.Contains(text, "Infinity")) {
+		text = stringOrNonFinite.ReplaceAllStringFunc(text, quoteNonFinite)
 	}
 	p := parser{json.NewDecoder(strings.NewReader(text)), options}
 	p.tokens.UseNumber()
@@ -63,6 +68,16 @@ func blankComment(token string) string {
 		}
 		return ' '
 	}, token)
+}
+
+// stringOrNonFinite takes a colon along, so that a member's name stays invalid without its quotes.
+var stringOrNonFinite = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"?|(?:NaN|-?Infinity)(?:\s*:)?`)
+
+func quoteNonFinite(token string) string {
+	if token[0] == '"' {
+		return token
+	}
+	return `"` + token + `"`
 }
 
 // place names the position at which a prefix of the text ends.

@@ -1,0 +1,13 @@
+// Package jsonschema implements package schema for JSON Schema, in the drafts 4, 6, 7, 2019-09 and 2020-12. It does not check records.
+//
+// Its verdicts are those of Confluent's registry, which compares the shapes of two schemas and not the sets of values that they
+// allow. So it refuses some harmless changes, and ignores some keywords, such as format and if. Beside the invariants of package schema:
+//
+//	I1  Parse needs only JSON. The keywords are read on first use, and Validate reports what is wrong with them, and where
+//	I2  a $ref leads only into the schema itself or into one of its references
+//	I3  a comparison that ran out of steps or depth never reports that the schemas are compatible
+//	I4  a comparison skips a pair of subschemas only where Confluent's registry would find nothing in it
+//
+// A loader turns the JSON into a graph of nodes, with a resolver for $ref. A comparison walks the writer's graph and the reader's
+// together, and collects findings. explain.go puts those into words.
+package jsonschema
