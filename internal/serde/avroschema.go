@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/quire-log/quire/internal/serde/protoschema"
 )
 
 // An avroType is a type of a schema, with its names resolved.
@@ -218,7 +220,7 @@ const symbolPrefix = "s"
 // wireSchema returns the simplified schema by which the library reads and writes. It has only what determines the bytes, and nothing
 // that the library could refuse: its names are generated, and it has no defaults and no logical types.
 func (t *avroType) wireSchema(written map[*avroType]bool, depth int) (_ any, err error) {
-	if depth > bracketsMax {
+	if depth > protoschema.BracketsMax {
 		return nil, errors.New("its types nest too deeply")
 	}
 	if written[t] {

@@ -14,6 +14,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/quire-log/quire/internal/serde/protoschema"
 )
 
 // compileProtobuf compiles the last source. The others are the files that it imports.
@@ -22,7 +24,7 @@ import (
 // leaves the meaning of a record open: a field's type is unknown, or a name or a field number has two meanings.
 // Each file takes three steps:
 //
-//  1. protobufparse.go reads its text or its base 64 into a descriptor, and checks only the syntax.
+//  1. Package protoschema reads its text or its base 64 into a descriptor, and checks only the syntax.
 //  2. This file loads its imports, and lists the types that its fields can name.
 //  3. protobufreduce.go copies what affects a record into a descriptor that the Protobuf library accepts.
 func compileProtobuf(ctx context.Context, sources []source) (codec, error) {
@@ -37,12 +39,12 @@ func compileProtobuf(ctx context.Context, sources []source) (codec, error) {
 	}
 	s.measureFile(root.built, map[string]bool{})
 	// For a file that has only one public import and no messages, Java's serializer counts the messages of the imported file.
-	for len(root.source.MessageType) == 0 && len(root.source.Dependency) == 1 && len(root.public) > 0 {
+	for len(root.Source.MessageType) == 0 && len(root.Source.Dependency) == 1 && len(root.public) > 0 {
 		root = root.public[0]
 	}
 	s.file = root.built
 	for _, t := range root.types {
-		s.implicit[t.name], s.mapEntries[t.name] = root.implicit[t.message], t.isMapEntry
+		s.implicit[t.name], s.mapEntries[t.name] = root.Implicit[t.message], t.isMapEntry
 	}
 	return s, nil
 }
@@ -59,7 +61,7 @@ type protobufCompiler struct {
 
 // A protobufFile is one file of a schema.
 type protobufFile struct {
-	parsedProtobuf
+	protoschema.File
 	visible []*protobufFile // the other files whose types it can name
 	public  []*protobufFile // those of visible that it passes on to a file that imports it
 	missing []string        // the imports for which the schema has no reference
@@ -98,13 +100,13 @@ func (c *protobufCompiler) load(path string) (*protobufFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &protobufFile{parsedProtobuf: parsed, types: map[protoreflect.FullName]*protobufType{}}
+	f := &protobufFile{File: parsed, types: map[protoreflect.FullName]*protobufType{}}
 	c.files[path] = f
 	isPublic := map[int]bool{}
-	for _, i := range f.source.PublicDependency {
+	for _, i := range f.Source.PublicDependency {
 		isPublic[int(i)] = true
 	}
-	for i, name := range f.source.Dependency {
+	for i, name := range f.Source.Dependency {
 		imported, err := c.load(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			f.missing = append(f.missing, name)
@@ -124,6 +126,21 @@ func (c *protobufCompiler) load(path string) (*protobufFile, error) {
 	return f, nil
 }
 
+// readProtobufFile finds a file among a schema's sources and the built-in imports, or returns fs.ErrNotExist. keeps I3
+func readProtobufFile(sources []source, path string) (protoschema.File, error) {
+	if i := slices.IndexFunc(sources, func(s source) bool { return s.name == path }); i >= 0 && !isStandardImport(path) {
+		return protoschema.ReadFile(path, sources[i].text)
+	}
+	return protoschema.ReadBuiltIn(path)
+}
+
+// isStandardImport reports whether a file defines well-known types that have a JSON form of their own.
+func isStandardImport(path string) bool {
+	name, ok := strings.CutPrefix(path, "google/protobuf/")
+	files := []string{"any.proto", "duration.proto", "field_mask.proto", "struct.proto", "timestamp.proto", "wrappers.proto"}
+	return ok && slices.Contains(files, name)
+}
+
 // appendWithPublicImports appends those of a file and its public imports that are not in files yet.
 func appendWithPublicImports(files []*protobufFile, imported *protobufFile) []*protobufFile {
 	if slices.Contains(files, imported) {
@@ -138,15 +155,15 @@ func appendWithPublicImports(files []*protobufFile, imported *protobufFile) []*p
 
 // checkLimits fails once the compilation has taken too much time or memory. keeps I2
 func (c *protobufCompiler) checkLimits() error {
-	if c.referenceBytes > namesBytesMax {
-		return errLongNames
+	if c.referenceBytes > protoschema.NamesBytesMax {
+		return protoschema.ErrLongNames
 	}
 	return c.ctx.Err()
 }
 
 // build makes the descriptors of a file whose imports are loaded.
 func (c *protobufCompiler) build(f *protobufFile) error {
-	top := &protobufType{name: protoreflect.FullName(f.source.GetPackage()), message: topOf(f.source)}
+	top := &protobufType{name: protoreflect.FullName(f.Source.GetPackage()), message: protoschema.TopOf(f.Source)}
 	if err := f.declareMembers(top); err != nil {
 		return err
 	}
@@ -195,7 +212,7 @@ func (f *protobufFile) declareMembers(parent *protobufType) error {
 		}
 	}
 	for _, e := range parent.message.EnumType {
-		built, err := buildEnum(f.source.GetName(), parent.name, e)
+		built, err := buildEnum(f.Source.GetName(), parent.name, e)
 		if err != nil {
 			return err
 		}
@@ -243,7 +260,7 @@ func (f *protobufFile) find(name protoreflect.FullName) (found *protobufType, _ 
 		case found == nil:
 			found = t
 		case !proto.Equal(t.message, found.message) || !proto.Equal(t.enum, found.enum):
-			return nil, fmt.Errorf("%s and %s declare %s differently", found.file.source.GetName(), t.file.source.GetName(), name)
+			return nil, fmt.Errorf("%s and %s declare %s differently", found.file.Source.GetName(), t.file.Source.GetName(), name)
 		}
 	}
 	return found, nil

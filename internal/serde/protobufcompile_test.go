@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
 
+	"github.com/quire-log/quire/internal/serde/protoschema"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -176,7 +177,7 @@ func FuzzProtobufSchema(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, schema string, payload []byte, value string) {
 		for _, text := range []string{schema, base64.StdEncoding.EncodeToString([]byte(schema))} {
-			if checkParseCost(text) != nil {
+			if protoschema.CheckCost(text) != nil {
 				continue
 			}
 			c, err := compileProtobuf(t.Context(), []source{{"m.proto", text}})

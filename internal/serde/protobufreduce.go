@@ -59,7 +59,7 @@ func (r *protobufReducer) reference(t *protobufType) *string {
 }
 
 func (r *protobufReducer) reduceFile(top *protobufType) (_ *descriptorpb.FileDescriptorProto, err error) {
-	source := r.file.source
+	source := r.file.Source
 	if r.features, err = fileFeatures(source); err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func (r *protobufReducer) reduceFile(top *protobufType) (_ *descriptorpb.FileDes
 		MessageType: members.NestedType, Extension: members.Extension,
 	}
 	for _, imported := range r.file.visible {
-		reduced.Dependency = append(reduced.Dependency, imported.source.GetName())
+		reduced.Dependency = append(reduced.Dependency, imported.Source.GetName())
 	}
 	return reduced, r.compiler.checkLimits()
 }

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/serde/protoschema"
 )
 
 const (
@@ -255,7 +256,7 @@ func (r *Registry) compile(ctx context.Context, subject string, root sr.Schema) 
 		if size > schemaBytesMax || len(seen) > referencesMax {
 			return fmt.Errorf("it has more than %d MiB or %d references", schemaBytesMax>>20, referencesMax)
 		}
-		if err := checkParseCost(s.Schema); err != nil {
+		if err := protoschema.CheckCost(s.Schema); err != nil {
 			return err
 		}
 		for _, ref := range s.References {

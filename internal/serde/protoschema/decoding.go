@@ -1,75 +1,43 @@
-package serde
+package protoschema
 
 import (
-	"encoding/base64"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 
-	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// A parsedProtobuf is a file as its author wrote it. Its type names are not resolved, and it may break any rule of protoc.
-type parsedProtobuf struct {
-	source *descriptorpb.FileDescriptorProto
-	// implicit has the messages that the parser added for a map or a group.
-	implicit map[*descriptorpb.DescriptorProto]bool
+// A File is what a decoder needs of a file as its author wrote it. It has what a registry's text loses, such as editions and groups.
+// Its type names are not resolved, and it may break any rule of protoc.
+type File struct {
+	Source *descriptorpb.FileDescriptorProto
+	// Implicit has the messages that the parser added for a map or a group.
+	Implicit map[*descriptorpb.DescriptorProto]bool
 }
 
-// standardImports finds the files that come with protoc.
-var standardImports = protocompile.WithStandardImports(protocompile.ResolverFunc(func(string) (protocompile.SearchResult, error) {
-	return protocompile.SearchResult{}, fs.ErrNotExist
-}))
-
-// readProtobufFile finds a file among a schema's sources and the built-in imports, or returns fs.ErrNotExist.
-// It never reads the file system. keeps I3
-func readProtobufFile(sources []source, path string) (parsedProtobuf, error) {
-	text, known := builtInImports[path]
-	if i := slices.IndexFunc(sources, func(s source) bool { return s.name == path }); i >= 0 && !isStandardImport(path) {
-		text, known = sources[i].text, true
-	}
-	if !known {
-		found, err := standardImports.FindFileByPath(path)
-		if err != nil {
-			return parsedProtobuf{}, err
-		}
-		return parsedProtobuf{source: protodesc.ToFileDescriptorProto(found.Desc)}, nil
-	}
-	// Some serializers register a descriptor in base 64 instead of the text.
-	raw, err := base64.StdEncoding.DecodeString(text)
+// ReadFile reads the text of a file, or its descriptor in base 64.
+func ReadFile(path, text string) (File, error) {
+	descriptor, err := decodeDescriptor(text)
 	if err != nil {
-		return parseProtobuf(path, text)
+		return File{}, err
 	}
-	file := &descriptorpb.FileDescriptorProto{}
-	if err := (proto.UnmarshalOptions{RecursionLimit: nestingMax, AllowPartial: true}).Unmarshal(raw, file); err != nil {
-		return parsedProtobuf{}, fmt.Errorf("it is base 64, but not of a file descriptor: %w", err)
+	if descriptor == nil {
+		return readText(path, text)
 	}
-	if namesBytes(len(file.GetPackage()), []*descriptorpb.DescriptorProto{topOf(file)}, nil) > namesBytesMax {
-		return parsedProtobuf{}, errLongNames
-	}
-	file.Name = &path
-	return parsedProtobuf{source: file}, nil
+	descriptor.Name = &path
+	return File{Source: descriptor}, nil
 }
 
-// topOf returns the declarations at the top of a file as those of a message without a name.
-func topOf(file *descriptorpb.FileDescriptorProto) *descriptorpb.DescriptorProto {
+// TopOf returns the declarations at the top of a file as those of a message without a name.
+func TopOf(file *descriptorpb.FileDescriptorProto) *descriptorpb.DescriptorProto {
 	return &descriptorpb.DescriptorProto{NestedType: file.MessageType, EnumType: file.EnumType, Extension: file.Extension}
-}
-
-// isStandardImport reports whether a file defines well-known types that have a JSON form of their own.
-func isStandardImport(path string) bool {
-	name, ok := strings.CutPrefix(path, "google/protobuf/")
-	files := []string{"any.proto", "duration.proto", "field_mask.proto", "struct.proto", "timestamp.proto", "wrappers.proto"}
-	return ok && slices.Contains(files, name)
 }
 
 // harmlessErrors are parts of the messages of rules that the parser checks even without validation, and that do not affect a record.
@@ -87,35 +55,31 @@ func ignoreHarmless(err reporter.ErrorWithPos) error {
 	return err
 }
 
-// parseProtobuf parses the text of a file. It interprets only the options that affect a record or its JSON.
-func parseProtobuf(path, text string) (_ parsedProtobuf, err error) {
-	defer func() { // the library catches its parser's panics only in its compiler
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("the parser failed on it: %v", cause)
-		}
-	}()
-	tree, err := parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
+// readText parses the text of a file. It interprets only the options that affect a record or its JSON.
+func readText(path, text string) (_ File, err error) {
+	defer catchPanic(&err)
+	tree, err := parseSyntax(path, text)
 	if err != nil {
-		return parsedProtobuf{}, err
+		return File{}, err
 	}
 	result, err := parser.ResultFromAST(tree, false, reporter.NewHandler(reporter.NewReporter(ignoreHarmless, nil)))
 	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) { // ErrInvalidSource means that all errors were ignored
-		return parsedProtobuf{}, err
+		return File{}, err
 	}
-	p := parsedProtobuf{source: result.FileDescriptorProto(), implicit: map[*descriptorpb.DescriptorProto]bool{}}
+	p := File{Source: result.FileDescriptorProto(), Implicit: map[*descriptorpb.DescriptorProto]bool{}}
 	if tree.Edition != nil {
-		p.source.Edition = descriptorpb.Edition(descriptorpb.Edition_value["EDITION_"+tree.Edition.Edition.AsString()]).Enum()
+		p.Source.Edition = descriptorpb.Edition(descriptorpb.Edition_value["EDITION_"+tree.Edition.Edition.AsString()]).Enum()
 	}
-	if options := p.source.Options; options != nil {
+	if options := p.Source.Options; options != nil {
 		if options.Features, err = p.parseFeatures(options.UninterpretedOption); err != nil {
-			return parsedProtobuf{}, err
+			return File{}, err
 		}
 	}
-	return p, p.interpretMembers(result, topOf(p.source))
+	return p, p.interpretMembers(result, TopOf(p.Source))
 }
 
 // interpretMembers interprets the options of everything inside a message, and notes which of its messages are implicit.
-func (p parsedProtobuf) interpretMembers(result parser.Result, parent *descriptorpb.DescriptorProto) error {
+func (p File) interpretMembers(result parser.Result, parent *descriptorpb.DescriptorProto) error {
 	// The name that the parser gives to the entry of a map may be that of a declared message. This one cannot be.
 	entryName := func(field string) *string { return new("map<" + field + ">") }
 	for _, f := range slices.Concat(parent.Field, parent.Extension) {
@@ -129,10 +93,10 @@ func (p parsedProtobuf) interpretMembers(result parser.Result, parent *descripto
 	for _, m := range parent.NestedType {
 		switch node := result.MessageNode(m).(type) {
 		case *ast.SyntheticMapEntryNode:
-			p.implicit[m] = true
+			p.Implicit[m] = true
 			m.Name = entryName(node.Name.Val)
 		case *ast.SyntheticGroupMessageNode:
-			p.implicit[m] = true
+			p.Implicit[m] = true
 		}
 		for _, option := range m.GetOptions().GetUninterpretedOption() {
 			switch optionName(option) {
@@ -149,7 +113,7 @@ func (p parsedProtobuf) interpretMembers(result parser.Result, parent *descripto
 	return nil
 }
 
-func (p parsedProtobuf) interpretField(f *descriptorpb.FieldDescriptorProto) (err error) {
+func (p File) interpretField(f *descriptorpb.FieldDescriptorProto) (err error) {
 	if f.Options == nil {
 		return nil
 	}
@@ -166,9 +130,9 @@ func (p parsedProtobuf) interpretField(f *descriptorpb.FieldDescriptorProto) (er
 }
 
 // parseFeatures returns the features that options set. Only a file with an edition has features.
-func (p parsedProtobuf) parseFeatures(options []*descriptorpb.UninterpretedOption) (*descriptorpb.FeatureSet, error) {
+func (p File) parseFeatures(options []*descriptorpb.UninterpretedOption) (*descriptorpb.FeatureSet, error) {
 	features := &descriptorpb.FeatureSet{}
-	if p.source.Edition == nil {
+	if p.Source.Edition == nil {
 		return features, nil
 	}
 	for _, option := range options {

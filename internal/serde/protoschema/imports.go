@@ -1,6 +1,63 @@
-package serde
+package protoschema
 
-// builtInImports are the files that Confluent's registry knows without a reference, besides those of google/protobuf.
+import (
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/bufbuild/protocompile"
+	"google.golang.org/protobuf/reflect/protodesc"
+)
+
+// standardImports finds the files that come with protoc.
+var standardImports = protocompile.WithStandardImports(protocompile.ResolverFunc(func(string) (protocompile.SearchResult, error) {
+	return protocompile.SearchResult{}, fs.ErrNotExist
+}))
+
+// ReadBuiltIn reads a file that a schema can import without a reference, or returns fs.ErrNotExist. keeps I3
+func ReadBuiltIn(path string) (File, error) {
+	if text, ok := builtInImports[path]; ok {
+		return readText(path, text)
+	}
+	found, err := standardImports.FindFileByPath(path)
+	if err != nil {
+		return File{}, err
+	}
+	return File{Source: protodesc.ToFileDescriptorProto(found.Desc)}, nil
+}
+
+// builtInFiles returns, by path, the files whose types Confluent's registry knows. They are fewer than ReadBuiltIn reads.
+var builtInFiles = sync.OnceValue(func() map[string]*file {
+	paths := slices.Collect(maps.Keys(builtInImports))
+	for name := range strings.FieldsSeq("any api descriptor duration empty field_mask source_context struct timestamp type wrappers") {
+		paths = append(paths, "google/protobuf/"+name+".proto")
+	}
+	files := map[string]*file{}
+	for _, path := range paths {
+		f, err := parseBuiltIn(path)
+		if err != nil {
+			panic(err) // the files are constants
+		}
+		files[path] = f
+	}
+	delete(files, "google/type/localized_text.proto")
+	return files
+})
+
+func parseBuiltIn(path string) (*file, error) {
+	if text, ok := builtInImports[path]; ok {
+		return parseText(text)
+	}
+	f, err := ReadBuiltIn(path)
+	if err != nil {
+		return nil, err
+	}
+	return fromDescriptor(f.Source)
+}
+
+// builtInImports are the files that need no reference, besides those of google/protobuf.
 // Each is reduced to the declarations that affect the encoding and the JSON.
 var builtInImports = map[string]string{
 	"confluent/meta.proto": `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
