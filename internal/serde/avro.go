@@ -26,17 +26,13 @@ func compileAvro(sources []source) (codec, error) {
 	if err != nil {
 		return nil, err
 	}
-	document, err := root.wireSchema(map[*avroType]bool{}, 0)
-	if err != nil {
-		return nil, err
-	}
 	cost := avroCost{sizes: map[*avroType]avroSize{}, visiting: map[*avroType]bool{}, recursive: map[*avroType]bool{}}
 	size := cost.measure(root)
 	s := &avroSchema{root: root, baseMemory: size.memory, memoryPerByte: cost.memoryPerByte}
 	if s.baseMemory > outputMax {
 		return nil, errors.New("its smallest value is too large to decode")
 	}
-	text, err := json.Marshal(document)
+	text, err := json.Marshal(root.wireSchema(map[*avroType]bool{}))
 	if err != nil {
 		return nil, err
 	}
@@ -72,15 +68,15 @@ func (c *avroCost) measure(t *avroType) avroSize {
 		c.recursive[t] = true
 		return size
 	}
-	switch t.kind {
+	switch t.Kind {
 	case "null":
 		size.inputMin = 0
 	case "enum":
-		for _, symbol := range t.symbols {
+		for _, symbol := range t.Symbols {
 			size.memory = max(size.memory, float64(valueMemory+len(symbol)))
 		}
 	case "fixed":
-		size.inputMin = float64(min(t.size, 1))
+		size.inputMin = float64(min(t.Size, 1))
 	case "array":
 		c.addElement(c.measure(t.item), 0)
 	case "map":
@@ -112,7 +108,7 @@ func (c *avroCost) addElement(s avroSize, prefixBytes float64) {
 }
 
 func (s *avroSchema) decode(payload []byte) (text []byte, message string, _ error) {
-	if s.root.kind == "bytes" { // Confluent's serializers write a top-level bytes value without its length
+	if s.root.Kind == "bytes" { // Confluent's serializers write a top-level bytes value without its length
 		return s.root.appendJSON(nil, payload), "", nil
 	}
 	if s.baseMemory+s.memoryPerByte*float64(len(payload)) > outputMax {
@@ -146,9 +142,9 @@ func (t *avroType) appendJSON(dst []byte, v any) []byte {
 	}
 	switch v := v.(type) {
 	case string:
-		if t.kind == "enum" {
+		if t.Kind == "enum" {
 			if i, err := strconv.Atoi(v[len(symbolPrefix):]); err == nil {
-				v = t.symbols[i]
+				v = t.Symbols[i]
 			}
 		}
 		return appendString(dst, v)
@@ -188,7 +184,7 @@ func (t *avroType) appendObject(dst []byte, members map[string]any) []byte {
 	for _, f := range t.fields {
 		dst = f.typ.appendJSON(appendName(dst, f.name), members[f.tag])
 	}
-	if t.kind == "map" {
+	if t.Kind == "map" {
 		for _, key := range slices.Sorted(maps.Keys(members)) {
 			dst = t.item.appendJSON(appendName(dst, key), members[key])
 		}

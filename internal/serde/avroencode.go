@@ -73,7 +73,7 @@ func (s *avroSchema) encode(dst, text []byte, _ string) ([]byte, error) {
 		return nil, err
 	}
 	// Confluent's deserializers expect a top-level bytes value without its length.
-	if raw, ok := v.([]byte); ok && s.root.kind == "bytes" {
+	if raw, ok := v.([]byte); ok && s.root.Kind == "bytes" {
 		return append(dst, raw...), nil
 	}
 	dst, err = s.wire.AppendEncode(dst, v)
@@ -98,10 +98,10 @@ func (c *avroConverter) convert(t *avroType, v any, at string) (_ any, rounded b
 	items, isArray := v.([]any)
 	members, isObject := v.(map[string]any)
 	switch {
-	case t.kind == "union":
+	case t.Kind == "union":
 		v, err = c.convertUnion(t, v, at)
 		return v, false, err
-	case t.kind == "array" && isArray:
+	case t.Kind == "array" && isArray:
 		converted := make([]any, len(items))
 		for i, item := range items {
 			converted[i], _, err = c.convert(t.item, item, pathTo(at, strconv.Itoa(i)))
@@ -110,7 +110,7 @@ func (c *avroConverter) convert(t *avroType, v any, at string) (_ any, rounded b
 			}
 		}
 		return converted, false, missing.orNil()
-	case t.kind == "map" && isObject:
+	case t.Kind == "map" && isObject:
 		converted := map[string]any{}
 		for _, key := range slices.Sorted(maps.Keys(members)) {
 			converted[key], _, err = c.convert(t.item, members[key], pathTo(at, key))
@@ -119,7 +119,7 @@ func (c *avroConverter) convert(t *avroType, v any, at string) (_ any, rounded b
 			}
 		}
 		return converted, false, missing.orNil()
-	case t.kind == "record" && isObject:
+	case t.Kind == "record" && isObject:
 		v, err = c.convertRecord(t, members, at)
 		return v, false, err
 	}
@@ -148,7 +148,7 @@ func (c *avroConverter) convertRecord(t *avroType, members map[string]any, at st
 		}
 	}
 	if len(unknown) > 0 {
-		return nil, fmt.Errorf("%s has no field %q", t.name, slices.Min(slices.Collect(maps.Keys(unknown))))
+		return nil, fmt.Errorf("%s has no field %q", t.Name, slices.Min(slices.Collect(maps.Keys(unknown))))
 	}
 	return converted, missing.orNil()
 }
@@ -172,7 +172,7 @@ func (c *avroConverter) convertDefault(field avroField, at string) (any, error) 
 
 // isNamedBy reports whether {"NAME":VALUE} chooses this branch of a union.
 func (t *avroType) isNamedBy(name string) bool {
-	return strings.HasSuffix("."+t.name, "."+name) || name == t.kind+"."+t.logical
+	return strings.HasSuffix("."+t.Name, "."+name) || name == t.Kind+"."+t.logical
 }
 
 // convertUnion chooses a branch of a union for v. It prefers the branch that v names, as in {"NAME":VALUE}. Next comes the first
@@ -194,11 +194,11 @@ func (c *avroConverter) convertUnion(union *avroType, v any, at string) (chosen 
 			failure = err
 		}
 		switch {
-		case t.kind == "null" && v == nil:
+		case t.Kind == "null" && v == nil:
 			return nil, nil
-		case t.kind == "string" && isString && !c.inDefault: // a JSON string is more likely a string than bytes or an enum symbol
+		case t.Kind == "string" && isString && !c.inDefault: // a JSON string is more likely a string than bytes or an enum symbol
 			candidates = slices.Insert(candidates, 0, t)
-		case t.kind != "null":
+		case t.Kind != "null":
 			candidates = append(candidates, t)
 		}
 	}
@@ -211,7 +211,7 @@ func (c *avroConverter) convertUnion(union *avroType, v any, at string) (chosen 
 			}
 		case !rounded || c.inDefault:
 			return map[string]any{t.tag: converted}, nil
-		case chosen == nil || t.kind == "double":
+		case chosen == nil || t.Kind == "double":
 			chosen = map[string]any{t.tag: converted}
 		}
 	}
@@ -234,20 +234,20 @@ func (c *avroConverter) convertScalar(t *avroType, v any) (_ any, rounded bool, 
 	text, isText := v.(string)
 	number, isNumber := v.(json.Number)
 	_, isBool := v.(bool)
-	c.stepsLeft -= (len(text) + len(number) + len(t.symbols)) / bytesPerStep
-	switch t.kind {
+	c.stepsLeft -= (len(text) + len(number) + len(t.Symbols)) / bytesPerStep
+	switch t.Kind {
 	case "null", "boolean", "string":
-		if (t.kind == "null" && v == nil) || (t.kind == "boolean" && isBool) || (t.kind == "string" && isText) {
+		if (t.Kind == "null" && v == nil) || (t.Kind == "boolean" && isBool) || (t.Kind == "string" && isText) {
 			return v, false, nil
 		}
 	case "enum":
-		if i := slices.Index(t.symbols, text); isText && i >= 0 {
+		if i := slices.Index(t.Symbols, text); isText && i >= 0 {
 			return symbolPrefix + strconv.Itoa(i), false, nil
 		}
-		return nil, false, fmt.Errorf("expected one of %s", strings.Join(t.symbols[:min(len(t.symbols), 20)], ", "))
+		return nil, false, fmt.Errorf("expected one of %s", strings.Join(t.Symbols[:min(len(t.Symbols), 20)], ", "))
 	case "int", "long":
 		if isNumber {
-			v, err = integerOf(number, t.kind)
+			v, err = integerOf(number, t.Kind)
 			return v, false, err
 		}
 	case "float", "double":
@@ -255,16 +255,16 @@ func (c *avroConverter) convertScalar(t *avroType, v any) (_ any, rounded bool, 
 		x, err := strconv.ParseFloat(text, 64)
 		isNumberText := err == nil && (c.inDefault || math.IsNaN(x) || math.IsInf(x, 0))
 		if isNumber || isNumberText {
-			return floatOf(cmp.Or(string(number), text), t.kind)
+			return floatOf(cmp.Or(string(number), text), t.Kind)
 		}
 	case "bytes", "fixed":
 		b, err := c.convertBytes(v)
-		if err == nil && t.kind == "fixed" && len(b) != t.size {
-			err = fmt.Errorf("expected %d bytes, got %d", t.size, len(b))
+		if err == nil && t.Kind == "fixed" && len(b) != t.Size {
+			err = fmt.Errorf("expected %d bytes, got %d", t.Size, len(b))
 		}
 		return b, false, err
 	}
-	return nil, false, fmt.Errorf("it is not of the type %s", cmp.Or(t.logical, t.name))
+	return nil, false, fmt.Errorf("it is not of the type %s", cmp.Or(t.logical, t.Name))
 }
 
 func integerOf(number json.Number, kind string) (any, error) {

@@ -196,7 +196,7 @@ func (t *avroType) decimalBytes(number json.Number) ([]byte, error) {
 	if t.logical == "big-decimal" {
 		scale, _ = exact.FloatPrec()
 	}
-	if scale > digitsMax || t.size > digitsMax {
+	if scale > digitsMax || t.Size > digitsMax {
 		return nil, fmt.Errorf("a decimal may have %d digits", digitsMax)
 	}
 	if !exact.Mul(exact, new(big.Rat).SetInt(powerOfTen(scale))).IsInt() {
@@ -210,7 +210,7 @@ func (t *avroType) decimalBytes(number json.Number) ([]byte, error) {
 	if n.Sign() < 0 {
 		magnitude = new(big.Int).Not(n)
 	}
-	digits := make([]byte, max(t.size, magnitude.BitLen()/8+1))
+	digits := make([]byte, max(t.Size, magnitude.BitLen()/8+1))
 	new(big.Int).Mod(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(digits)))).FillBytes(digits)
 	if t.logical == "decimal" {
 		return digits, nil

@@ -50,23 +50,23 @@ func (t *template) writeAvro(typ *avroType) {
 		t.text = typ.appendJSON(t.text, int64(0))
 	case typ.logical == "decimal" || typ.logical == "big-decimal":
 		t.write("0")
-	case typ.kind == "fixed":
-		t.text = typ.appendJSON(t.text, make([]byte, min(typ.size, templateBytesMax)))
-	case typ.kind == "enum" && len(typ.symbols) > 0:
-		t.text = appendString(t.text, typ.symbols[0])
-	case typ.kind == "array":
+	case typ.Kind == "fixed":
+		t.text = typ.appendJSON(t.text, make([]byte, min(typ.Size, templateBytesMax)))
+	case typ.Kind == "enum" && len(typ.Symbols) > 0:
+		t.text = appendString(t.text, typ.Symbols[0])
+	case typ.Kind == "array":
 		t.write("[")
 		if !t.mustSkip(typ.item) {
 			t.writeAvro(typ.item)
 		}
 		t.write("]")
-	case typ.kind == "union":
-		if i := slices.IndexFunc(typ.branches, func(b *avroType) bool { return b.kind != "null" && !t.mustSkip(b) }); i >= 0 {
+	case typ.Kind == "union":
+		if i := slices.IndexFunc(typ.branches, func(b *avroType) bool { return b.Kind != "null" && !t.mustSkip(b) }); i >= 0 {
 			t.writeAvro(typ.branches[i])
 		} else {
 			t.write("null")
 		}
-	case typ.kind == "record":
+	case typ.Kind == "record":
 		t.write("{")
 		for _, f := range typ.fields {
 			t.writeName(f.name)
@@ -75,7 +75,7 @@ func (t *template) writeAvro(typ *avroType) {
 		t.write("}")
 	default:
 		zeros := map[string]string{"null": "null", "boolean": "false", "string": `""`, "bytes": `""`, "map": "{}"}
-		t.write(cmp.Or(zeros[typ.kind], "0"))
+		t.write(cmp.Or(zeros[typ.Kind], "0"))
 	}
 }
 
