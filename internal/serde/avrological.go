@@ -15,7 +15,6 @@ import (
 
 // An avroTimeType is a logical type for dates or times. It counts units since 1970 or, if it has no layout, since midnight.
 type avroTimeType struct {
-	kind   string
 	unit   time.Duration
 	layout string
 }
@@ -28,15 +27,15 @@ const (
 )
 
 var avroTimeTypes = map[string]avroTimeType{
-	"date":                   {"int", day, time.DateOnly},
-	"time-millis":            {"int", time.Millisecond, ""},
-	"time-micros":            {"long", time.Microsecond, ""},
-	"timestamp-millis":       {"long", time.Millisecond, time.RFC3339Nano},
-	"timestamp-micros":       {"long", time.Microsecond, time.RFC3339Nano},
-	"timestamp-nanos":        {"long", time.Nanosecond, time.RFC3339Nano},
-	"local-timestamp-millis": {"long", time.Millisecond, localLayout},
-	"local-timestamp-micros": {"long", time.Microsecond, localLayout},
-	"local-timestamp-nanos":  {"long", time.Nanosecond, localLayout},
+	"date":                   {day, time.DateOnly},
+	"time-millis":            {time.Millisecond, ""},
+	"time-micros":            {time.Microsecond, ""},
+	"timestamp-millis":       {time.Millisecond, time.RFC3339Nano},
+	"timestamp-micros":       {time.Microsecond, time.RFC3339Nano},
+	"timestamp-nanos":        {time.Nanosecond, time.RFC3339Nano},
+	"local-timestamp-millis": {time.Millisecond, localLayout},
+	"local-timestamp-micros": {time.Microsecond, localLayout},
+	"local-timestamp-nanos":  {time.Nanosecond, localLayout},
 }
 
 // format returns the text for a count of n units. It reports false for a time outside a day, or a year outside 1 to 9999.

@@ -2,11 +2,9 @@ package serde
 
 import (
 	"errors"
-	"math"
 	"strconv"
 
 	"github.com/quire-log/quire/internal/serde/avroschema"
-	"github.com/quire-log/quire/internal/serde/orderedjson"
 	"github.com/quire-log/quire/internal/serde/protoschema"
 	"github.com/quire-log/quire/internal/serde/schema"
 )
@@ -60,7 +58,9 @@ func (types avroTypes) prepare(parsed *avroschema.Type, depth int) (_ *avroType,
 	if t.IsNamed() {
 		t.tag = "T" + strconv.Itoa(len(types))
 	}
-	t.readLogicalType()
+	if logical := t.Logical(); t.Kind != "string" { // a UUID in a string needs no conversion
+		t.logical, t.precision, t.scale = logical.Name, logical.Precision, logical.Scale
+	}
 	for i, f := range t.Fields {
 		field := avroField{name: f.Name, tag: "f" + strconv.Itoa(i), hasDefault: f.Default != nil}
 		if field.hasDefault {
@@ -83,39 +83,6 @@ func (types avroTypes) prepare(parsed *avroschema.Type, depth int) (_ *avroType,
 		t.item, err = types.prepare(t.Item, depth+1)
 	}
 	return t, err
-}
-
-func intAttribute(v *orderedjson.Value) (int, bool) {
-	n, err := strconv.ParseInt(v.Text(), 10, 32)
-	return int(n), err == nil && v.IsInteger()
-}
-
-func (t *avroType) readLogicalType() {
-	logical := t.Attribute("logicalType").Text()
-	var valid bool
-	switch logical {
-	case "decimal":
-		precision, precisionIsInt := intAttribute(t.Attribute("precision"))
-		t.precision = precision
-		scaleIsInt := true
-		if scale := t.Attribute("scale"); scale != nil && scale.Kind() != orderedjson.Null {
-			t.scale, scaleIsInt = intAttribute(scale)
-		}
-		holdsPrecision := t.Kind == "bytes" || (t.Kind == "fixed" && float64(t.precision) <= math.Log10(2)*float64(8*t.Size-1))
-		validScale := scaleIsInt && t.scale >= 0 && t.scale <= t.precision
-		valid = holdsPrecision && validScale && precisionIsInt && t.precision > 0
-	case "big-decimal":
-		valid = t.Kind == "bytes"
-	case "uuid":
-		valid = t.Kind == "fixed" && t.Size == 16
-	case "duration":
-		valid = t.Kind == "fixed" && t.Size == 12
-	default:
-		valid = avroTimeTypes[logical].kind == t.Kind
-	}
-	if valid {
-		t.logical = logical
-	}
 }
 
 // The wire schema names each enum symbol by symbolPrefix and the symbol's index.

@@ -168,7 +168,13 @@ func (c *comparer) unionFaults(union, writer *Type) []fault {
 		if readsPrimitive(branch, writer) {
 			return nil
 		}
-		if branch.Kind != writer.Kind || !namesMatch(branch, writer) {
+		if branch.Kind != writer.Kind {
+			continue
+		}
+		if !namesMatch(branch, writer) {
+			if m, seen := c.results[pair{branch, writer}]; seen && m == nil {
+				return nil // a recursive use: the comparison that is under way reports the name
+			}
 			continue
 		}
 		m := c.compare(branch, writer)

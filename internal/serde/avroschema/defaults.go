@@ -37,6 +37,7 @@ type defaultChecker struct {
 	stepsLeft int
 	field     *Field // whose default is being checked
 	early     *Type  // a type that failed only because its definition is not complete at the field
+	enclosing *Type  // a record around the field that was tried for an object. Java gives up there, and tries no other branch
 }
 
 func checkDefaults(types []*Type) error {
@@ -45,8 +46,11 @@ func checkDefaults(types []*Type) error {
 		for i := range t.Fields {
 			f, at := &t.Fields[i], place{t.Name, t.Fields[i].Name}
 			c.field, c.early = f, nil
+			valid := f.Default == nil || c.defaultSuits(f, 0)
 			switch {
-			case f.Default == nil || c.defaultSuits(f, 0):
+			case c.enclosing != nil:
+				return at.errorf("the default cannot hold a value of the record %.200q, which contains the field", c.enclosing.Name)
+			case valid:
 			case c.stepsLeft < 0:
 				return at.errorf("the defaults are too large or too deep to check: simplify this one")
 			case c.early != nil:
@@ -70,9 +74,13 @@ func (c *defaultChecker) suits(v *orderedjson.Value, t *Type, depth int) bool {
 	if c.stepsLeft--; c.stepsLeft < 0 {
 		return false
 	}
-	if t.closed > c.field.parsedAt { // Java takes the type for a record here, and cannot look into one that it is still defining
-		if v.Kind() != orderedjson.Object || t.opened <= c.field.parsedAt {
+	if t.closed > c.field.parsedAt { // Java takes a type that is not complete yet for a record
+		if v.Kind() != orderedjson.Object {
 			c.early = t
+			return false
+		}
+		if t.opened <= c.field.parsedAt {
+			c.enclosing = t
 			return false
 		}
 	}

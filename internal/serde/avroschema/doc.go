@@ -5,5 +5,5 @@
 //	I7  a printed text defines each named type once, at its first use. So it grows with the sources, and never exponentially
 //	I8  Compare lists the faults of a pair of named types once for each Code, however many paths lead to the pair
 //
-// Where Confluent's registry departs from Avro's specification, the registry decides. Logical types are only properties here.
+// Where Confluent's registry departs from Avro's specification, the registry decides. Compare ignores logical types.
 package avroschema

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"strconv"
 	"strings"
 
 	"github.com/quire-log/quire/internal/serde/orderedjson"
@@ -13,9 +12,12 @@ import (
 
 // A parser turns the JSON of a schema and its references into Types. It fails only if a type has no meaning. keeps I6
 type parser struct {
+	// bareNameFirst prefers a complete type without a namespace to an incomplete one in the current namespace, as Java does.
+	// The specification and other libraries prefer the current namespace.
+	bareNameFirst bool
+
 	named      map[string]*Type // the first definition of each name, once it is complete
 	redefined  []*Type          // the later ones
-	begun      map[string]bool  // the names whose definition has begun
 	forward    []forwardUse     // resolved when all sources are parsed
 	clock      int              // ticks at the beginning and the end of each definition
 	namesBytes int
@@ -56,29 +58,29 @@ func (p *parser) note(format string, args ...any) {
 }
 
 // parseSources returns the top-level type of each reference, followed by that of the text.
-func parseSources(text string, references []schema.Source) (*parser, []*Type, error) {
-	p := &parser{named: map[string]*Type{}, begun: map[string]bool{}}
+func (p *parser) parseSources(text string, references []schema.Source) ([]*Type, error) {
+	p.named = map[string]*Type{}
 	types := make([]*Type, len(references)+1)
 	for i, reference := range references {
 		if err := p.parseText(&types[i], reference.Text); err != nil {
-			return nil, nil, fmt.Errorf("reference %.200q: %w", reference.Name, err)
+			return nil, fmt.Errorf("reference %.200q: %w", reference.Name, err)
 		}
 	}
 	usesInReferences := len(p.forward)
 	if err := p.parseText(&types[len(references)], text); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	for i, use := range p.forward {
 		p.at = use.at
 		*use.into = cmp.Or(p.named[use.full], p.named[strings.TrimPrefix(use.name, ".")])
 		if *use.into == nil {
-			return nil, nil, p.at.errorf("the type %.200q is not defined: define it, or add a reference to its schema", use.full)
+			return nil, p.at.errorf("the type %.200q is not defined: define it, or add a reference to its schema", use.full)
 		}
 		if p.named[use.full] == nil && i >= usesInReferences {
 			p.note("the type %.200q is not defined: give %.200q a namespace, and use its full name", use.full, (*use.into).Name)
 		}
 	}
-	return p, types, nil
+	return types, nil
 }
 
 func (p *parser) parseText(into **Type, text string) error {
@@ -117,8 +119,8 @@ func (p *parser) use(into **Type, name, namespace string) error {
 		return nil
 	}
 	full, err := p.fullName(name, namespace)
-	if *into = p.named[full]; *into == nil && !p.begun[full] {
-		*into = p.named[name] // Java falls back to a type without a namespace
+	if *into = p.named[full]; *into == nil && p.bareNameFirst {
+		*into = p.named[name]
 	}
 	if *into == nil {
 		p.forward = append(p.forward, forwardUse{into, name, full, p.at})
@@ -234,7 +236,6 @@ func (p *parser) define(t *Type, namespace string, parseBody func(*Type) error) 
 
 	p.clock++
 	t.opened = p.clock
-	p.begun[t.Name] = true
 	usesBefore := len(p.forward)
 	if err := parseBody(t); err != nil {
 		return err
@@ -285,12 +286,10 @@ func distinct(names []string) (kept []string) {
 
 func (p *parser) parseSize(t *Type) error {
 	const javaArrayMax = math.MaxInt32 - 8
-	node := t.node.Get("size")
-	size, err := strconv.ParseInt(node.Text(), 10, 32)
-	if err != nil || !node.IsInteger() || size < 0 {
+	if t.Size = intOf(t.node.Get("size")); t.Size < 0 {
 		return p.at.errorf(`expected an integer from 0 to %d in "size"`, javaArrayMax)
 	}
-	if t.Size = int(size); size > javaArrayMax {
+	if t.Size > javaArrayMax {
 		p.note("the size is more than %d", javaArrayMax)
 	}
 	return nil

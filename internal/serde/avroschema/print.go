@@ -1,6 +1,7 @@
 package avroschema
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -123,6 +124,9 @@ func (p *printer) printField(f *Field, namespace string) {
 	if doc, ok := textOf(f.node, "doc"); ok {
 		p.member("doc").string(doc)
 	}
+	if p.normalize && f.Type.Kind == "union" && len(f.Type.Branches) == 0 {
+		p.fail(errors.New("the union has no branches"))
+	}
 	value := f.Default
 	if p.normalize && value != nil && !f.hasQuotedNumber() {
 		var err error
@@ -150,24 +154,11 @@ func (p *printer) printAliases(aliases []string) {
 }
 
 func (p *printer) printTypeProperties(t *Type) {
-	if !t.isVariantOrMap() {
-		p.printProperties(t.properties())
-		return
+	leading := t.leadingProperties(p.normalize)
+	for _, name := range leading {
+		p.member(name).value(t.node.Get(name))
 	}
-	p.member("logicalType").value(t.Attribute("logicalType"))
-	p.printProperties(membersExcept(t.properties(), []string{"logicalType"}))
-}
-
-// isVariantOrMap reports whether the type is a valid use of one of Confluent's own logical types, which is printed as the first property.
-func (t *Type) isVariantOrMap() bool {
-	switch t.Attribute("logicalType").Text() {
-	case "variant":
-		isPart := func(f Field) bool { return f.Type.Kind == "bytes" && (f.Name == "metadata" || f.Name == "value") }
-		return len(t.Fields) == 2 && isPart(t.Fields[0]) && isPart(t.Fields[1])
-	case "map":
-		return t.Kind == "array" && len(t.Item.Fields) == 2 && t.Item.Fields[0].Name == "key" && t.Item.Fields[1].Name == "value"
-	}
-	return false
+	p.printProperties(membersExcept(t.properties(), leading))
 }
 
 func (p *printer) printProperties(properties *orderedjson.Value) {

@@ -42,7 +42,8 @@ func Parse(text string, references []schema.Source) (schema.Schema, error) {
 }
 
 func parse(text string, references []schema.Source) (*parsed, error) {
-	p, types, err := parseSources(text, references)
+	p := parser{bareNameFirst: true}
+	types, err := p.parseSources(text, references)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +64,7 @@ func parse(text string, references []schema.Source) (*parsed, error) {
 // ParseType returns the top-level type of a schema, for decoding and encoding. Beyond what Parse accepts, it accepts two different
 // definitions of one name. The caller must bound the depth of a walk, since a chain of named types can be as long as the text allows.
 func ParseType(text string, references []schema.Source) (*Type, error) {
-	_, types, err := parseSources(text, references)
+	types, err := new(parser).parseSources(text, references)
 	if err != nil {
 		return nil, err
 	}

@@ -36,9 +36,6 @@ type Field struct {
 	parsedAt int    // by the parser's clock
 }
 
-// Attribute returns a member of the JSON object that defines the type, such as "logicalType", or nil.
-func (t *Type) Attribute(name string) *orderedjson.Value { return t.node.Get(name) }
-
 // IsNamed reports whether the type is a record, an enum or a fixed.
 func (t *Type) IsNamed() bool { return t.Kind == "record" || t.Kind == "enum" || t.Kind == "fixed" }
 
