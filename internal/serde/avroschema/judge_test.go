@@ -69,9 +69,8 @@ func hasInvalidReference(v schemajudge.Version) bool {
 func hasAmbiguousAlias(d schemajudge.Difference) bool {
 	direction := map[string]schema.Direction{"backward": schema.Backward, "forward": schema.Forward}[d.Of]
 	earlier, next := must.Get(Parse(d.Earlier.Text, d.Earlier.References)), must.Get(Parse(d.New.Text, d.New.References))
-	return slices.ContainsFunc(must.Get(next.Compare(earlier, direction, schema.NewBudget(1_000_000))), func(i schema.Incompatibility) bool {
-		return strings.Contains(i.Problem, "alias")
-	})
+	found := must.Get(next.Compare(earlier, direction, schema.NewBudget(1_000_000)))
+	return slices.ContainsFunc(found, func(i schema.Incompatibility) bool { return strings.Contains(i.Problem, "alias") })
 }
 
 func oddPairs() (pairs []schemajudge.Pair) {

@@ -143,7 +143,8 @@ func TestIncompatibilitiesExplainThemselves(t *testing.T) {
 			"keep the type long, alone or in a union"},
 	} {
 		var got []string
-		for _, i := range must.Get(must.Get(parseLine(c.next)).Compare(must.Get(parseLine(c.earlier)), c.direction, schema.NewBudget(1000))) {
+		earlier, next := must.Get(parseLine(c.earlier)), must.Get(parseLine(c.next))
+		for _, i := range must.Get(next.Compare(earlier, c.direction, schema.NewBudget(1000))) {
 			got = append(got, i.Code+": "+i.Problem+"; "+i.Remedy)
 		}
 		if len(got) != 1 || got[0] != c.want {
