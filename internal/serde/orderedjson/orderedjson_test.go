@@ -56,6 +56,11 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
+		// With more text after it, the value goes through json.Decoder and not through validTokens.
+		options.TrailingText = true
+		if decoded, err := Parse(text+"\n!", options); err != nil || decoded.String() != v.String() {
+			t.Errorf("%s is %s by json.Decoder, %v", v, decoded, err)
+		}
 		if again, err := Parse(v.String(), options); err != nil || again.String() != v.String() { // I2
 			t.Errorf("%s became %s, %v", v, again, err)
 		}

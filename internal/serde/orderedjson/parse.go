@@ -31,20 +31,27 @@ type Options struct {
 
 // Parse parses one value. Its error names a line and a column.
 func Parse(text string, options Options) (*Value, error) {
+	if json.Valid([]byte(text)) {
+		return parser{&validTokens{text: text}, options}.parse(text)
+	}
 	if options.Comments && strings.Contains(text, "/") {
 		text = stringOrComment.ReplaceAllStringFunc(text, blankComment)
 	}
 	if options.NonFinite && (strings.Contains(text, "NaN") || strings.Contains(text, "Infinity")) {
 		text = stringOrNonFinite.ReplaceAllStringFunc(text, quoteNonFinite)
 	}
-	p := parser{json.NewDecoder(strings.NewReader(text)), options}
-	p.tokens.UseNumber()
+	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder.UseNumber()
+	return parser{decoder, options}.parse(text)
+}
+
+func (p parser) parse(text string) (*Value, error) {
 	v, err := p.value(1)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, fmt.Errorf("%s: the JSON ends too early", place(text))
 	}
 	rest := strings.TrimLeft(text[p.tokens.InputOffset():], " \t\r\n")
-	if err == nil && rest != "" && !options.TrailingText {
+	if err == nil && rest != "" && !p.options.TrailingText {
 		err = errors.New("more text follows the JSON value")
 	}
 	if err != nil {
@@ -87,7 +94,7 @@ func place(prefix string) string {
 }
 
 type parser struct {
-	tokens  *json.Decoder
+	tokens  tokenizer
 	options Options
 }
 
