@@ -12,7 +12,7 @@ import (
 )
 
 // checkHost prevents DNS rebinding: a foreign page has neither an IP address nor a known name as its Host. keeps I2
-func (s *Server) checkHost(r *http.Request) error {
+func (s *handler) checkHost(r *http.Request) error {
 	host := strings.TrimSuffix((&url.URL{Host: r.Host}).Hostname(), ".")
 	known := func(name string) bool { return name != "" && strings.EqualFold(name, host) }
 	if _, err := netip.ParseAddr(host); err == nil || known("localhost") || slices.ContainsFunc(s.options.Hosts, known) {

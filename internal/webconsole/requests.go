@@ -6,13 +6,13 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/netip"
 	"strings"
 
+	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/webconsole/rest"
 )
 
-func (s *Server) serveAPI(w http.ResponseWriter, r *http.Request) error {
+func (s *handler) serveAPI(w http.ResponseWriter, r *http.Request) error {
 	listeners := s.options.Listeners()
 	if err := cmp.Or(checkOrigin(r), s.closed(listeners)); err != nil {
 		return err
@@ -23,7 +23,7 @@ func (s *Server) serveAPI(w http.ResponseWriter, r *http.Request) error {
 		return err
 	case r.URL.Path == rest.Prefix+"/session":
 		return s.serveSession(w, r, listeners, caller)
-	case caller.User == "" && NeedsLogin(listeners):
+	case caller.User == "" && httpserver.NeedsLogin(listeners):
 		return rest.Errorf(http.StatusUnauthorized, "sign in, or send a Kafka user and password by HTTP Basic authentication")
 	}
 	body, err := readBody(w, r, rest.BodyBytesMax)
@@ -36,7 +36,7 @@ func (s *Server) serveAPI(w http.ResponseWriter, r *http.Request) error {
 }
 
 // run holds a slot only while it computes, so that a client that stalls holds none. keeps I3
-func (s *Server) run(r *http.Request, request rest.Request) (status int, body []byte) {
+func (s *handler) run(r *http.Request, request rest.Request) (status int, body []byte) {
 	if err := s.slots.Acquire(r.Context(), 1); err != nil {
 		return rest.Encode(err)
 	}
@@ -44,25 +44,25 @@ func (s *Server) run(r *http.Request, request rest.Request) (status int, body []
 	return s.options.API.Serve(r.Context(), request)
 }
 
-func (s *Server) caller(r *http.Request, listeners []Listener) (rest.Caller, error) {
-	c := rest.Caller{Address: remoteAddress(r), User: s.sessions.user(s.token(r), listeners)}
-	if user, password, given := r.BasicAuth(); given && c.User == "" && NeedsLogin(listeners) {
-		if _, err := s.login(r, listeners, user, password); err != nil {
-			return c, err
+func (s *handler) caller(r *http.Request, listeners []httpserver.Listener) (rest.Caller, error) {
+	c := rest.Caller{Address: httpserver.RemoteAddress(r), User: s.logins.User(s.token(r), listeners)}
+	if user, password, given := r.BasicAuth(); given && c.User == "" && httpserver.NeedsLogin(listeners) {
+		if err := s.logins.Check(r, listeners, user, password); err != nil {
+			return c, rest.Errorf(http.StatusUnauthorized, "%v", err)
 		}
 		c.User = user
 	}
 	return c, nil
 }
 
-func (s *Server) token(r *http.Request) string {
+func (s *handler) token(r *http.Request) string {
 	if cookie, err := r.Cookie(s.cookie); err == nil {
 		return cookie.Value
 	}
 	return ""
 }
 
-func (s *Server) serveSession(w http.ResponseWriter, r *http.Request, listeners []Listener, caller rest.Caller) error {
+func (s *handler) serveSession(w http.ResponseWriter, r *http.Request, listeners []httpserver.Listener, caller rest.Caller) error {
 	cookie := &http.Cookie{
 		Name: s.cookie, Path: rest.Prefix, HttpOnly: true, SameSite: http.SameSiteStrictMode,
 		Secure: r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https:"),
@@ -71,34 +71,27 @@ func (s *Server) serveSession(w http.ResponseWriter, r *http.Request, listeners 
 	case http.MethodGet:
 	case http.MethodPost:
 		var given struct{ User, Password string }
-		body, err := readBody(w, r, credentialBytesMax)
+		body, err := readBody(w, r, httpserver.CredentialBytesMax)
 		if err = cmp.Or(err, rest.Decode(body, &given)); err != nil {
 			return err
 		}
-		login, err := s.login(r, listeners, given.User, given.Password)
-		if err != nil {
-			return err
+		if cookie.Value, err = s.logins.Begin(r, listeners, given.User, given.Password); err != nil {
+			return rest.Errorf(http.StatusUnauthorized, "%v", err)
 		}
-		caller.User, cookie.Value = given.User, s.sessions.begin(login)
+		caller.User = given.User
 		http.SetCookie(w, cookie)
 	case http.MethodDelete:
-		s.sessions.end(s.token(r))
+		s.logins.End(s.token(r))
 		caller.User, cookie.MaxAge = "", -1
 		http.SetCookie(w, cookie)
 	default:
 		return rest.Errorf(http.StatusMethodNotAllowed, "expected GET, POST or DELETE")
 	}
-	body, err := json.Marshal(map[string]any{"node": s.options.NodeID, "login": NeedsLogin(listeners), "user": caller.User})
+	body, err := json.Marshal(map[string]any{"node": s.options.NodeID, "login": httpserver.NeedsLogin(listeners), "user": caller.User})
 	if err == nil {
 		writeJSON(w, http.StatusOK, body)
 	}
 	return err
-}
-
-// remoteAddress is the host that ACLs see. Forwarding headers are not trusted.
-func remoteAddress(r *http.Request) netip.Addr {
-	a, _ := netip.ParseAddrPort(r.RemoteAddr) // always valid over TCP
-	return a.Addr().Unmap()
 }
 
 func readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {

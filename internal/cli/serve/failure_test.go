@@ -11,8 +11,8 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/config/container"
+	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/node"
-	"github.com/quire-log/quire/internal/webconsole"
 )
 
 func TestContainerNamesTheFix(t *testing.T) {
@@ -69,7 +69,7 @@ func TestContainerExplainsAFailedStart(t *testing.T) {
 		{"KAFKA_LOG_DIRS=/a", failed("/a/.lock", fs.ErrPermission), "chown", "quotes"},
 		{"KAFKA_LOG_DIRS=/a/b", failed("/a", syscall.EROFS), "Mount a writable volume at /a/b", "chown"},
 		{"KAFKA_LOG_DIRS=/a", failed("/etc/a/key.pem", fs.ErrPermission), "key.pem", "chown"},
-		{"KAFKA_CONSOLE_LISTENER=:8085", webconsole.Exposure{}.Check(nil), "set KAFKA_CONSOLE_ALLOW_INSECURE=true", "console.allow"},
+		{"KAFKA_CONSOLE_LISTENER=:8085", httpserver.Exposure{Prefix: "console"}.Check(nil), "set KAFKA_CONSOLE_ALLOW_INSECURE=true", "console.allow"},
 	} {
 		l := launchWith(t, q.variable)
 		if got := l.failure(q.err); !strings.Contains(got, q.want) || strings.Contains(got, q.not) {

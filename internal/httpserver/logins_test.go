@@ -1,6 +1,7 @@
-package webconsole
+package httpserver
 
 import (
+	"crypto/rand"
 	"fmt"
 	"strings"
 	"testing"
@@ -32,11 +33,13 @@ func TestAccess(t *testing.T) {
 		{Exposure{AllowInsecure: true}, []Listener{{Certificate: true}}, "only ask for a password"},
 		{Exposure{AllowInsecure: true}, []Listener{{}}, "false <nil>"},
 		{Exposure{TLS: true}, []Listener{{}}, "not loopback"},
+		{Exposure{BesideOpenListener: true}, []Listener{{}}, "false <nil>"},
+		{Exposure{BesideOpenListener: true}, []Listener{{}, {Login: password, TLS: true}}, "console.ssl.enable"},
 		{Exposure{}, []Listener{{Login: password, TLS: true}}, "console.ssl.enable"},
 		{Exposure{TLS: true}, []Listener{{Login: password, TLS: true}}, "true <nil>"},
 	} {
-		s := Server{options: Options{Exposure: tc.exposure}}
-		if got := fmt.Sprint(NeedsLogin(tc.listeners), s.closed(tc.listeners)); !strings.Contains(got, tc.want) {
+		tc.exposure.Prefix = "console"
+		if got := fmt.Sprint(NeedsLogin(tc.listeners), tc.exposure.Closed(tc.listeners)); !strings.Contains(got, tc.want) {
 			t.Errorf("case %d: %s, want %s", i, got, tc.want)
 		}
 	}
@@ -46,7 +49,11 @@ func TestSessionsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s sessions
 		listeners := []Listener{{Login: &wire.Login{Mechanisms: []auth.Mechanism{auth.NewPlain(nil)}}}}
-		begin := func(user string) string { return s.begin(session{user: user, expires: time.Now().Add(time.Hour)}) }
+		begin := func(user string) string {
+			token := rand.Text()
+			s.begin(token, session{user: user, expires: time.Now().Add(time.Hour)})
+			return token
+		}
 		alice, bob := begin("alice"), begin("bob")
 		for range sessionsMax {
 			begin("bob")

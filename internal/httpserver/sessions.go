@@ -1,7 +1,6 @@
-package webconsole
+package httpserver
 
 import (
-	"crypto/rand"
 	"crypto/sha256"
 	"slices"
 	"sync"
@@ -16,7 +15,7 @@ const (
 	sessionsMax        = 1024
 )
 
-// sessions are the logins of browsers. They are kept in memory, so a restart ends them.
+// sessions are kept in memory, so a restart ends them.
 type sessions struct {
 	mu  sync.Mutex
 	all []session // oldest first
@@ -30,14 +29,14 @@ type session struct {
 	exchange auth.Exchange
 }
 
-// valid reports whether the login behind a session would still succeed. keeps I5
+// valid reports whether the login behind a session would still succeed. keeps I3
 func (x session) valid(listeners []Listener) bool {
 	credential, revocable := x.exchange.(auth.Revocable)
 	return time.Now().Before(x.expires) && !(revocable && credential.Revoked()) &&
 		slices.ContainsFunc(listeners, func(l Listener) bool { return l.Name == x.listener && l.takesPassword() })
 }
 
-func (s *sessions) begin(login session) (token string) {
+func (s *sessions) begin(token string, login session) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now, own := time.Now(), []int{}
@@ -52,10 +51,8 @@ func (s *sessions) begin(login session) (token string) {
 	} else if len(s.all) == sessionsMax {
 		s.all = slices.Delete(s.all, 0, 1)
 	}
-	token = rand.Text()
 	login.token = sha256.Sum256([]byte(token))
 	s.all = append(s.all, login)
-	return token
 }
 
 func hasToken(token string) func(session) bool {
