@@ -8,6 +8,9 @@ const AdminListener = "ADMIN_HTTP"
 // ConsoleListener is the same for console.listener.
 const ConsoleListener = "CONSOLE_HTTP"
 
+// SchemaRegistryListener is the same for schema.registry.listener.
+const SchemaRegistryListener = "SCHEMA_REGISTRY_HTTP"
+
 // ListenerPrefix starts the keys that apply to one listener.
 func ListenerPrefix(listener string) string {
 	return "listener.name." + strings.ToLower(listener) + "."

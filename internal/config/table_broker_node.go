@@ -86,6 +86,13 @@ var brokerNode = []Option{
 		NoEffect: "There is no request queue: a connection reads a request when it can work on it."},
 	{Key: "request.timeout.ms", Type: Int, Default: "30000",
 		Doc: "How long this node waits for a response to a request of its own."},
+	{Key: "schema.registry.allow.insecure", Type: Boolean, Default: "false", Own: true,
+		Doc: "Whether schema.registry.listener may serve other machines with less protection than the Kafka listeners have. " +
+			"It never turns off a login."},
+	{Key: "schema.registry.listener", Type: String, Check: hostPortOrNothing, Own: true,
+		Doc: "HOST:PORT of the built-in schema registry, such as 127.0.0.1:8081; empty disables it."},
+	{Key: "schema.registry.ssl.enable", Type: Boolean, Default: "false", Own: true,
+		Doc: "Whether the schema registry uses TLS, by the ssl.* settings and their overrides under listener.name.schema_registry_http."},
 	{Key: "security.inter.broker.protocol", Type: String, Default: "PLAINTEXT", Check: anyOf("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"),
 		Doc: "Security protocol between brokers, if inter.broker.listener.name is not set."},
 	{Key: "socket.connection.setup.timeout.max.ms", Type: Long, Default: "30000",

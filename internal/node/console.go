@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/webconsole"
@@ -29,36 +30,36 @@ func (h *httpServers) newConsoleAPI() *rest.API {
 	return rest.New(rest.Node{
 		ID: h.id, ClusterID: h.clusterID, IsBroker: h.broker.registered(), Image: h.broker.image, Config: h.cfg.layers,
 		Server: func() *wire.Server { return h.broker.server }, Authorizer: h.access.authorizer,
-		NeedsLogin:          func() bool { return webconsole.NeedsLogin(h.consoleListeners()) },
+		NeedsLogin:          func() bool { return httpserver.NeedsLogin(h.loginListeners()) },
 		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(),
 		Admin:               h.admin, Logs: h.logs, Replicas: h.broker.replicas, Brokers: h.broker.peers, Schemas: h.schemaRegistry,
 		LogConfig: h.cfg.logConfigWith, ConsoleURL: h.advertisedConsoleURL,
 	})
 }
 
-func (w *network) ownConsoleListeners() (all []webconsole.Listener) {
+func (w *network) ownLoginListeners() (all []httpserver.Listener) {
 	for _, l := range w.listeners {
 		if !l.controller {
 			secure := w.tls[l.name]
 			certificate := secure != nil && secure.Config().Server().ClientAuth == tls.RequireAndVerifyClientCert
-			all = append(all, webconsole.Listener{Name: l.name, Login: l.login, TLS: secure != nil, Certificate: certificate})
+			all = append(all, httpserver.Listener{Name: l.name, Login: l.login, TLS: secure != nil, Certificate: certificate})
 		} else if l.protocol != "PLAINTEXT" && !w.cfg.isBroker() {
-			all = append(all, webconsole.Listener{Name: l.name, Foreign: true})
+			all = append(all, httpserver.Listener{Name: l.name, Foreign: true})
 		}
 	}
 	return all
 }
 
-// consoleListeners lists the Kafka listeners whose demands the console must match.
-func (h *httpServers) consoleListeners() []webconsole.Listener {
-	all := h.net.ownConsoleListeners()
+// loginListeners lists the Kafka listeners whose demands the console and the schema registry must match.
+func (h *httpServers) loginListeners() []httpserver.Listener {
+	all := h.net.ownLoginListeners()
 	for b := range h.broker.image().Brokers() {
 		for _, e := range b.Endpoints {
 			if e.Protocol == metadata.ProtocolPlaintext {
 				continue
 			}
 			if own := h.net.listenerNamed(e.Listener); own == nil || own.endpoint().Protocol != e.Protocol {
-				all = append(all, webconsole.Listener{Name: fmt.Sprintf("%s of broker %d", e.Listener, b.ID), Foreign: true})
+				all = append(all, httpserver.Listener{Name: fmt.Sprintf("%s of broker %d", e.Listener, b.ID), Foreign: true})
 			}
 		}
 	}
@@ -69,9 +70,10 @@ func (c *configuration) consoleConfigured() bool {
 	return strings.TrimSpace(c.Console.ConfiguredListener) != ""
 }
 
-func (w *network) consoleExposure() webconsole.Exposure {
+func (w *network) consoleExposure() httpserver.Exposure {
 	host, _, _ := net.SplitHostPort(w.cfg.Console.Listener) // validated by its row
-	return webconsole.Exposure{
+	return httpserver.Exposure{
+		Prefix:        "console",
 		Loopback:      config.IsLoopback(host),
 		TLS:           w.tls[config.ConsoleListener] != nil,
 		AllowInsecure: w.cfg.Console.AllowInsecure,
@@ -85,7 +87,7 @@ func (w *network) checkConsole() error {
 	if err != nil || !w.cfg.consoleConfigured() {
 		return err
 	}
-	if err := w.consoleExposure().Check(w.ownConsoleListeners()); err != nil {
+	if err := w.consoleExposure().Check(w.ownLoginListeners()); err != nil {
 		return &ListenerError{Key: "console.listener", Err: err}
 	}
 	return nil
@@ -107,11 +109,8 @@ func (h *httpServers) listenConsole(byDefault bool) error {
 		return nil
 	}
 	o := webconsole.Options{
-		NodeID: h.id, API: h.consoleAPI, Listeners: h.consoleListeners, Exposure: h.net.consoleExposure(),
-		Hosts: h.net.consoleHosts(), Audit: h.access.audit, Log: h.log,
-	}
-	if secure := h.net.tls[config.ConsoleListener]; secure != nil {
-		o.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return secure.Config().Server(), nil }}
+		NodeID: h.id, API: h.consoleAPI, Listeners: h.loginListeners, Exposure: h.net.consoleExposure(),
+		TLS: h.net.httpTLS(config.ConsoleListener), Hosts: h.net.consoleHosts(), Audit: h.access.audit, Log: h.log,
 	}
 	h.console = webconsole.Start(l, o)
 	h.consoleURL.Store(new(h.console.URLOn(h.net.listeners[0].endpoint().Host)))

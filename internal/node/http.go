@@ -9,13 +9,15 @@ import (
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/httpserver"
+	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/serde"
-	"github.com/quire-log/quire/internal/webconsole"
 	"github.com/quire-log/quire/internal/webconsole/rest"
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// httpServers are the node's admin routes and its web console. Both answer other nodes too, so they exist without their listeners.
+// httpServers are the node's admin routes, its web console and its schema registry. They answer other nodes too, so they exist
+// without their listeners.
 type httpServers struct {
 	*shared
 	broker *brokerRole
@@ -24,20 +26,28 @@ type httpServers struct {
 	adminAddr string // empty without an admin listener
 
 	consoleAPI *rest.API
-	console    *webconsole.Server     // nil without a console listener
+	console    *httpserver.Server     // nil without a console listener
 	consoleURL atomic.Pointer[string] // for the consoles of other nodes, which may ask before this one listens
 	schemas    serde.Switch
+
+	registry       *schemaregistry.Registry
+	registryServer *httpserver.Server // nil without its listener
 }
 
 // create needs the broker to be loaded.
 func (h *httpServers) create() {
 	h.admin = h.newAdmin()
+	h.registry = h.newRegistry()
 	h.consoleAPI = h.newConsoleAPI()
 }
 
-// relayAPIs carry the requests of other nodes' admin routes and consoles.
+// relayAPIs carry the requests of other nodes' admin routes, consoles and schema registries.
 func (h *httpServers) relayAPIs() []wire.API {
-	return []wire.API{asReport(h.admin.QueryAPI()), asReport(h.consoleAPI.RelayAPI())}
+	apis := append(h.registry.APIs(), h.admin.QueryAPI(), h.consoleAPI.RelayAPI())
+	for i, api := range apis {
+		apis[i] = asReport(api)
+	}
+	return apis
 }
 
 // nodeReportAPI is for the controller listeners, which open before the node has an admin server.
@@ -65,6 +75,7 @@ func asReport(api wire.API) wire.API {
 // stop closes the listeners. Other nodes are still answered.
 func (h *httpServers) stop() {
 	h.console.Close()
+	h.registryServer.Close()
 	h.admin.Close()
 }
 

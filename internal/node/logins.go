@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -76,7 +77,7 @@ func (w *network) readLogins() (err error) {
 		}
 		l.unopened = true // a single node does not need its controller listener
 	}
-	if err := w.checkConsole(); err != nil {
+	if err := cmp.Or(w.checkConsole(), w.checkRegistry()); err != nil {
 		return err
 	}
 	return w.preparePeerLogins()

@@ -54,6 +54,9 @@ func (w *network) reservePorts() error {
 	if err := w.tryHTTPPort("console.listener", w.cfg.Console.ConfiguredListener); err != nil {
 		return err
 	}
+	if err := w.tryHTTPPort("schema.registry.listener", w.cfg.SchemaRegistry.Listener); err != nil {
+		return err
+	}
 	for _, l := range w.listeners {
 		if l.unopened {
 			continue
@@ -88,7 +91,7 @@ func (w *network) tryHTTPPort(key, address string) error {
 
 // A ListenerError says that an HTTP listener cannot be used.
 type ListenerError struct {
-	Key string // admin.listener or console.listener
+	Key string // one of config.HTTPListeners
 	Err error
 }
 

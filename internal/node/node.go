@@ -152,6 +152,9 @@ func (n *Node) startParts(ctx context.Context) (err error) {
 	if err := n.broker.serve(); err != nil {
 		return err
 	}
+	if err := n.http.listenRegistry(); err != nil {
+		return err
+	}
 	return n.http.listenConsole(n.options.Console) // last, so that its default port yields to a listener
 }
 
@@ -249,3 +252,6 @@ func (n *Node) AdminAddr() string { return n.http.adminAddr }
 
 // ConsoleURL is the URL of the web console, "" if there is none.
 func (n *Node) ConsoleURL() string { return n.http.console.URL() }
+
+// SchemaRegistryURL is the URL of the schema registry, "" if there is none.
+func (n *Node) SchemaRegistryURL() string { return n.http.registryServer.URL() }

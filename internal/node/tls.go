@@ -1,6 +1,7 @@
 package node
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"maps"
@@ -39,6 +40,9 @@ func (w *network) prepareTLS() error {
 	if w.cfg.Console.TLS {
 		served[config.ConsoleListener] = true
 	}
+	if w.cfg.SchemaRegistry.TLS {
+		served[config.SchemaRegistryListener] = true
+	}
 	w.tls = map[string]*tlsconfig.Reloader{}
 	for _, name := range slices.Sorted(maps.Keys(served)) {
 		r, err := tlsconfig.NewReloader(tlsSettings(s, name), slices.Contains(peers, name))
@@ -58,6 +62,15 @@ func (w *network) prepareTLS() error {
 	}
 	w.controllerDialer.TLS, w.brokerDialer.TLS = w.tls[s.ControllerListener()], w.tls[s.InterBrokerListener()]
 	return nil
+}
+
+// httpTLS returns the TLS config of an HTTP listener, which follows reloads, or nil for plain HTTP.
+func (w *network) httpTLS(listener string) *tls.Config {
+	secure := w.tls[listener]
+	if secure == nil {
+		return nil
+	}
+	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return secure.Config().Server(), nil }}
 }
 
 func tlsSettings(l config.Layers, listener string) tlsconfig.Settings {

@@ -25,6 +25,12 @@ const (
 	BackupKey int16 = 30120
 	// EraseKey serves the counts, scans and reports of an erasure, and removes stray directories. Request and response are JSON.
 	EraseKey int16 = 30121
+	// SchemaRegistryKey runs a request of the schema registry's API as the connection's principal. The request is JSON with its method,
+	// URL and body. The response is encoded like that of AdminKey.
+	SchemaRegistryKey int16 = 30130
+	// SchemaLeaderKey asks the leader of _schemas for its committed batches from an offset, or relays a change with its caller, as JSON.
+	// The response is encoded like that of AdminKey. The body of a read is a line of JSON, and then the batches.
+	SchemaLeaderKey int16 = 30131
 )
 
 // Tagged fields of Kafka's requests and records. Clients need not send them, and Kafka ignores them. A number is unique only within

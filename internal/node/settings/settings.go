@@ -96,6 +96,11 @@ type Static struct {
 		AllowInsecure      bool     `key:"console.allow.insecure"`
 		AllowedHosts       []string `key:"console.allowed.hosts"`
 	}
+	SchemaRegistry struct {
+		Listener      string `key:"schema.registry.listener"`
+		TLS           bool   `key:"schema.registry.ssl.enable"`
+		AllowInsecure bool   `key:"schema.registry.allow.insecure"`
+	}
 }
 
 // Dynamic is the settings for which a node follows the dynamic broker configs.

@@ -38,6 +38,7 @@ var sections = []struct {
 			"The others apply to the console's user. [The console's API](console-api.md) describes them."},
 	{private.BackupKey, "Backup routes", "One permission covers all operations. The commands [need more](backups.md#permissions)."},
 	{private.EraseKey, "Erase routes", "One permission covers all operations. Lists leave out the topics without it."},
+	{private.SchemaLeaderKey, "Schema registry routes", "The node that asks must use the inter-broker listener."},
 }
 
 func TestReferencePage(t *testing.T) {

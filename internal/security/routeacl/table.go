@@ -128,6 +128,8 @@ var table = []Route{
 
 	{private.BackupKey, Any, alterCluster},
 	{private.EraseKey, Any, on(acl.Topic, acl.Delete)},
+
+	{private.SchemaLeaderKey, Any, relay.andByHandler("The caller's permission on the subject")},
 }
 
 // Needs returns the permission of a route. keeps I2

@@ -1,0 +1,72 @@
+package node
+
+import (
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/httpserver"
+	"github.com/quire-log/quire/internal/schemaregistry"
+	"github.com/quire-log/quire/internal/wire"
+)
+
+func (c *configuration) servesSchemas() bool {
+	return strings.TrimSpace(c.SchemaRegistry.Listener) != ""
+}
+
+// newRegistry is needed without a listener too, in case this node leads the registry's topic.
+func (h *httpServers) newRegistry() *schemaregistry.Registry {
+	b := h.broker
+	return schemaregistry.New(schemaregistry.Options{
+		NodeID: h.id, ClusterID: h.clusterID, Enabled: h.cfg.servesSchemas(), Image: b.published, Replica: b.replicas.PartitionByID,
+		Brokers: b.peers, Local: func() kmsg.Requestor { return wire.LocalClient{Server: b.server} }, CreateTopics: b.createTopics,
+		ReplicationFactor: func() int16 {
+			return coordinator.TopicSpec(coordinator.OffsetsTopic, h.cfg.internalTopicLayers()(b.image())).ReplicationFactor
+		},
+		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(), Authorizer: h.access.authorizer, Audit: h.access.audit, Log: h.log,
+	})
+}
+
+func (w *network) registryExposure() httpserver.Exposure {
+	host, _, _ := net.SplitHostPort(w.cfg.SchemaRegistry.Listener) // validated by its row
+	servesOtherMachines := func(l *listener) bool { return !l.controller && !config.IsLoopback(l.host) }
+	return httpserver.Exposure{
+		Prefix:             "schema.registry",
+		Loopback:           config.IsLoopback(host),
+		TLS:                w.tls[config.SchemaRegistryListener] != nil,
+		AllowInsecure:      w.cfg.SchemaRegistry.AllowInsecure,
+		BesideOpenListener: slices.ContainsFunc(w.listeners, servesOtherMachines),
+	}
+}
+
+// checkRegistry refuses a schema.registry.listener that is less protected than the Kafka listeners.
+func (w *network) checkRegistry() error {
+	if !w.cfg.servesSchemas() {
+		return nil
+	}
+	if err := w.registryExposure().Check(w.ownLoginListeners()); err != nil {
+		return &ListenerError{Key: "schema.registry.listener", Err: err}
+	}
+	return nil
+}
+
+// listenRegistry opens schema.registry.listener, if it is set.
+func (h *httpServers) listenRegistry() error {
+	if !h.cfg.servesSchemas() {
+		return nil
+	}
+	l, err := h.net.listen("tcp", h.cfg.SchemaRegistry.Listener)
+	if err != nil {
+		return &ListenerError{Key: "schema.registry.listener", Err: err}
+	}
+	h.registryServer = h.registry.Listen(l, schemaregistry.ListenerOptions{
+		Listeners: h.loginListeners, Exposure: h.net.registryExposure(), TLS: h.net.httpTLS(config.SchemaRegistryListener),
+	})
+	h.run(h.registry.Refresh)
+	h.log.Info("serving the schema registry", "url", h.registryServer.URL())
+	return nil
+}

@@ -1,0 +1,70 @@
+package schemaregistry
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/quire-log/quire/internal/security/acl"
+)
+
+// A permission is granted by either of two operations: one on the topic that a subject is named after, or one on the registry's topic.
+// So the ACLs that let an application produce to a topic also let it register the schemas of that topic.
+type permission struct {
+	what       string
+	onSubject  acl.Operation // zero if only onRegistry grants it
+	onRegistry acl.Operation
+}
+
+var (
+	readSubject     = permission{"read", acl.Describe, acl.Read}
+	registerSchemas = permission{"register schemas under", acl.Write, acl.Write}
+	deleteSchemas   = permission{"delete from", acl.Delete, acl.Write}
+	configure       = permission{"change the config of", acl.AlterConfigs, acl.Write}
+	// changeMode concerns all subjects of a context, because an import chooses ids.
+	changeMode = permission{what: "change the mode of", onRegistry: acl.Write}
+	readAll    = permission{what: "read", onRegistry: acl.Read}
+)
+
+// topicOf returns the topic whose ACLs apply to a subject: "orders" for "orders-value", in any context. For a subject that is not
+// named after a topic's keys or values, it is the subject's own name.
+func topicOf(name string) string {
+	_, subject := splitName(name)
+	if topic, ok := strings.CutSuffix(subject, "-value"); ok {
+		return topic
+	}
+	return strings.TrimSuffix(subject, "-key")
+}
+
+func (p permission) appliesTo(name string) bool { return p.onSubject != 0 && topicOf(name) != "" }
+
+// may is for filtering lists, and is not audited. keeps I8
+func (c *call) may(p permission, name string) bool {
+	return c.session.Has(p.onRegistry, acl.Topic, Topic) || (p.appliesTo(name) && c.session.Has(p.onSubject, acl.Topic, topicOf(name)))
+}
+
+// require refuses a caller without a permission on a subject or a context. keeps I8
+func (c *call) require(p permission, name string) error {
+	if c.may(p, name) {
+		return nil
+	}
+	operation, topic := p.onRegistry, Topic
+	needed := fmt.Sprintf("%v on the topic %q", operation, topic)
+	if p.appliesTo(name) {
+		operation, topic = p.onSubject, topicOf(name)
+		needed = fmt.Sprintf("%v on the topic %q, or %s", operation, topic, needed)
+	}
+	if c.session.Allowed(operation, acl.Topic, topic) { // for the audit log
+		return nil
+	}
+	return errorf(codeForbidden, "%s may not %s %s: that needs %s", c.session.Principal, p.what, describeName(name), needed)
+}
+
+func describeName(name string) string {
+	switch {
+	case name == "":
+		return "the registry"
+	case isContext(name):
+		return fmt.Sprintf("context '%s'", contextOf(name))
+	}
+	return fmt.Sprintf("subject '%s'", name)
+}

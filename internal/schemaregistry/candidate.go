@@ -1,0 +1,182 @@
+package schemaregistry
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/quire-log/quire/internal/serde/schema"
+)
+
+// versionProperty is the property of the metadata that has a version's number, if a request has named that number. It makes the
+// content differ from that of earlier versions, so that an earlier schema can become the latest again.
+const versionProperty = "confluent:version"
+
+// A schemaRequest is the body of a request that registers, looks up or tests a schema.
+type schemaRequest struct {
+	Schema     string          `json:"schema"`
+	Language   string          `json:"schemaType"`
+	References []reference     `json:"references"`
+	Metadata   *schemaMetadata `json:"metadata"`
+	ID         *int32          `json:"id"`
+	// Version is the number that the new version must get, or latest if the schema must become the latest version.
+	Version int32 `json:"version"`
+
+	RuleSet      *ruleSet          `json:"ruleSet"`
+	TagsToAdd    []json.RawMessage `json:"schemaTagsToAdd"`
+	TagsToRemove []json.RawMessage `json:"schemaTagsToRemove"`
+}
+
+// A ruleSet is only read to be refused. Some clients send an empty one.
+type ruleSet struct{ MigrationRules, DomainRules, EncodingRules []json.RawMessage }
+
+func (r *ruleSet) hasRules() bool {
+	return r != nil && len(r.MigrationRules)+len(r.DomainRules)+len(r.EncodingRules) > 0
+}
+
+func (r *schemaRequest) namesID() bool { return r.ID != nil && *r.ID >= 0 }
+
+func (r *schemaRequest) isEmpty() bool { return strings.TrimSpace(r.Schema) == "" }
+
+func (c *call) decodeSchema() (r schemaRequest, _ error) {
+	switch err := c.decode(&r); {
+	case err != nil:
+		return r, err
+	case r.RuleSet.hasRules():
+		return r, unsupported("rules: remove the ruleSet")
+	case len(r.TagsToAdd)+len(r.TagsToRemove) > 0:
+		return r, unsupported("tags: remove schemaTagsToAdd and schemaTagsToRemove")
+	case len(r.Schema) > schemaBytesMax:
+		return r, errorf(codeTooLarge, "The schema is too large: it has %d bytes, and the limit is %d", len(r.Schema), schemaBytesMax)
+	}
+	return r, nil
+}
+
+// A candidate is the schema of a request, in the form in which it would be stored.
+type candidate struct {
+	content
+	subject string
+	config  subjectConfig
+	parsed  schema.Schema
+	textSum [sha256.Size]byte
+	// ownMetadata is that of the request. The content's has what the subject's config and its latest version add.
+	ownMetadata *schemaMetadata
+}
+
+// candidateOf parses the schema of a request for a subject.
+func (c *call) candidateOf(subject string, r schemaRequest) (*candidate, error) {
+	n := &candidate{subject: subject, config: c.state.configOf(subject), ownMetadata: mergeMetadata(r.Metadata)}
+	n.content = content{language: cmp.Or(r.Language, avro), text: r.Schema, references: slices.Clone(r.References), metadata: n.ownMetadata}
+	previous := c.state.version(subject, latest)
+	if r.isEmpty() { // the request changes only the metadata
+		if previous == nil {
+			return nil, invalidSchema(errors.New("it is empty"))
+		}
+		n.language, n.text, n.references = previous.language, previous.text, previous.references
+	} else if err := c.pinReferences(n); err != nil {
+		return nil, err
+	}
+	if c.state.modeOf(subject) != importing {
+		if n.metadata == nil && previous != nil {
+			n.metadata = previous.metadata
+		}
+		n.metadata = mergeMetadata(n.config.DefaultMetadata, n.metadata, n.config.OverrideMetadata)
+	}
+	var err error
+	if n.parsed, err = c.parse(contextOf(subject), &n.content); err != nil {
+		return nil, invalidSchema(err)
+	}
+	n.text = n.parsed.Canonical()
+	if c.flag("normalize") || isTrue(n.config.Normalize) {
+		if n.text, err = n.parsed.Normalized(); err != nil {
+			return nil, invalidSchema(err)
+		}
+		slices.SortStableFunc(n.references, func(a, b reference) int { return strings.Compare(a.Name, b.Name) })
+		n.references = slices.Compact(n.references)
+	}
+	n.textSum = sha256.Sum256([]byte(n.text))
+	return n, nil
+}
+
+// pinReferences replaces a reference to the latest version by its number, and checks that the caller may read what it refers to.
+func (c *call) pinReferences(n *candidate) error {
+	for i, ref := range n.references {
+		if ref.Name == "" || ref.Subject == "" {
+			return invalidSchema(errors.New("a reference needs a name, a subject and a version"))
+		}
+		subject := nameIn(contextOf(n.subject), ref.Subject)
+		if err := c.require(readSubject, subject); err != nil {
+			return err
+		}
+		v := c.state.version(subject, ref.Version)
+		if v == nil {
+			return invalidSchema(missingReference(ref))
+		}
+		n.references[i].Version = v.number
+	}
+	return nil
+}
+
+// validate has the checks that only a new schema must pass.
+func (c *call) validate(n *candidate) error {
+	for _, ref := range n.references {
+		if v := c.state.version(nameIn(contextOf(n.subject), ref.Subject), ref.Version); v == nil || v.deleted {
+			return invalidSchema(missingReference(ref))
+		}
+	}
+	if check := n.config.ValidateNewSchemas; check != nil && !*check {
+		return nil
+	}
+	if err := n.parsed.Validate(); err != nil {
+		return invalidSchema(err)
+	}
+	return nil
+}
+
+// findAmong returns the last of the versions that has the candidate's schema, or nil. The metadata must be that of the request,
+// or else what a new version would get.
+func (c *call) findAmong(versions []*version, n *candidate) (*version, error) {
+	for _, v := range slices.Backward(versions) { // this needs no parsing, and is what a serializer usually finds
+		if v.text == n.text && v.language == n.language && slices.Equal(v.references, n.references) && v.metadata.equal(n.ownMetadata) {
+			return v, nil
+		}
+	}
+	for _, v := range slices.Backward(versions) {
+		if !n.acceptsMetadata(v.metadata) {
+			continue
+		}
+		if same, err := c.means(v, &n.content, n.textSum); err != nil || same {
+			return v, err
+		}
+	}
+	return nil, nil
+}
+
+func (n *candidate) acceptsMetadata(stored *schemaMetadata) bool {
+	if n.ownMetadata.property(versionProperty) != "" {
+		return stored.equal(n.metadata)
+	}
+	return stored.equal(n.ownMetadata) || withoutVersion(stored).equal(withoutVersion(n.metadata))
+}
+
+func withoutVersion(m *schemaMetadata) *schemaMetadata {
+	if m.property(versionProperty) == "" {
+		return m
+	}
+	m = mergeMetadata(m)
+	delete(m.Properties, versionProperty)
+	if len(m.Tags)+len(m.Properties)+len(m.Sensitive) == 0 {
+		return nil
+	}
+	return m
+}
+
+func withVersion(m *schemaMetadata, number int32) *schemaMetadata {
+	return mergeMetadata(m, &schemaMetadata{Properties: map[string]string{versionProperty: strconv.Itoa(int(number))}})
+}
+
+func isTrue(b *bool) bool { return b != nil && *b }

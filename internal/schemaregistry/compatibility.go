@@ -1,0 +1,182 @@
+package schemaregistry
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/quire-log/quire/internal/serde/schema"
+)
+
+const (
+	defaultLevel = "BACKWARD"
+	transitive   = "_TRANSITIVE"
+	lenient      = "LENIENT"
+	// problemsMax bounds the incompatibilities in a response.
+	problemsMax = 50
+)
+
+var levels = []string{"NONE", "BACKWARD", "FORWARD", "FULL", "BACKWARD_TRANSITIVE", "FORWARD_TRANSITIVE", "FULL_TRANSITIVE"}
+
+func directionsOf(level string) []schema.Direction {
+	switch strings.TrimSuffix(level, transitive) {
+	case "NONE":
+		return nil
+	case "FORWARD":
+		return []schema.Direction{schema.Forward}
+	case "FULL":
+		return []schema.Direction{schema.Forward, schema.Backward}
+	}
+	return []schema.Direction{schema.Backward}
+}
+
+// A problem is an incompatibility of a new schema with an earlier version.
+type problem struct {
+	schema.Incompatibility
+	earlier   *version
+	direction schema.Direction
+}
+
+// String says which reader breaks, where, and what would help.
+func (p problem) String() string {
+	who := fmt.Sprintf("A reader with the new schema cannot read data that was written with version %d", p.earlier.number)
+	if p.direction == schema.Forward {
+		who = fmt.Sprintf("A reader with version %d cannot read data that is written with the new schema", p.earlier.number)
+	}
+	return fmt.Sprintf("%s: %s. To make the change compatible, %s.", who, p.Problem, p.Remedy)
+}
+
+// checkCompatibility compares a candidate with earlier versions, as its subject's level demands. It returns the problems with the
+// last version that has any.
+func (c *call) checkCompatibility(n *candidate, earlier []*version) ([]problem, error) {
+	level := n.config.Level
+	if group := n.config.Group; group != "" && n.metadata.property(group) != "" {
+		inOtherGroup := func(v *version) bool { return v.metadata.property(group) != n.metadata.property(group) }
+		earlier = slices.DeleteFunc(slices.Clone(earlier), inOtherGroup)
+	}
+	if len(earlier) > 1 && !strings.HasSuffix(level, transitive) {
+		earlier = earlier[len(earlier)-1:]
+	}
+	if len(directionsOf(level)) == 0 {
+		return nil, nil
+	}
+	for _, v := range slices.Backward(earlier) {
+		if problems, err := c.compare(n, v); err != nil || len(problems) > 0 {
+			return problems[:min(len(problems), problemsMax)], err
+		}
+	}
+	return nil, nil
+}
+
+// A lenientSchema is one of a language that has a second, lenient set of rules.
+type lenientSchema interface {
+	CompareLeniently(earlier schema.Schema, d schema.Direction, b *schema.Budget) ([]schema.Incompatibility, error)
+}
+
+func (c *call) compare(n *candidate, v *version) (problems []problem, _ error) {
+	directions := directionsOf(n.config.Level)
+	if v.language != n.language {
+		return []problem{{schema.Incompatibility{
+			Code:    "SCHEMA_TYPE_CHANGED",
+			Problem: fmt.Sprintf("they are of a different schema type, %s and %s", n.language, v.language),
+			Remedy:  "keep the schemaType " + v.language + ", or use another subject",
+		}, v, directions[0]}}, nil
+	}
+	earlier, err := c.parseStored(v)
+	if err != nil {
+		return nil, err
+	}
+	compare := n.parsed.Compare
+	if s, ok := n.parsed.(lenientSchema); ok && n.config.Policy == lenient {
+		compare = s.CompareLeniently
+	}
+	for _, d := range directions {
+		found, err := compare(earlier, d, c.budget)
+		if err != nil {
+			return nil, tooCostly()
+		}
+		for _, i := range found {
+			problems = append(problems, problem{i, v, d})
+		}
+	}
+	return problems, nil
+}
+
+// messages returns the problems in the shape of Confluent's messages, which tools search for the errorType and the earlier version.
+func messages(n *candidate, problems []problem) []string {
+	all := []string{}
+	for _, p := range problems {
+		all = append(all, fmt.Sprintf("{errorType:'%s', description:'%v', additionalInfo:'%s'}", p.Code, p, p.Path))
+	}
+	if len(problems) > 0 {
+		earlier := problems[0].earlier
+		all = append(all, fmt.Sprintf("{oldSchemaVersion: %d}", earlier.number), fmt.Sprintf("{oldSchema: '%.2000s'}", earlier.text),
+			fmt.Sprintf("{validateFields: 'false', compatibility: '%s'}", n.config.Level))
+	}
+	return all
+}
+
+// incompatibleError begins with the words that clients match.
+func incompatibleError(n *candidate, problems []problem) error {
+	return errorf(codeIncompatible, "Schema being registered is incompatible with an earlier schema for subject \"%s\", details: [%s]",
+		n.subject, strings.Join(messages(n, problems), ", "))
+}
+
+// A verdict has messages only if the request asks for them.
+type verdict struct {
+	Compatible bool     `json:"is_compatible"`
+	Messages   []string `json:"messages,omitzero"`
+}
+
+// testCompatibility tests a schema against one version, or against those that a registration would compare it with.
+// With verbose=true, the messages are in Confluent's shape. With explain=true, which only Quire has, they are plain sentences.
+func testCompatibility(c *call) (any, error) {
+	subject, err := c.subject(readSubject)
+	if err != nil {
+		return nil, err
+	}
+	earlier, err := c.versionsToTest(subject)
+	if err != nil {
+		return nil, err
+	}
+	r, err := c.decodeSchema()
+	if err != nil {
+		return nil, err
+	}
+	n, err := c.candidateOf(subject, r)
+	if err == nil {
+		err = c.validate(n)
+	}
+	if e, ok := errors.AsType[*Error](err); ok && e.Code == codeInvalidSchema && c.flag("verbose") {
+		return verdict{Messages: []string{e.Message}}, nil
+	} else if err != nil {
+		return nil, err
+	}
+	problems, err := c.checkCompatibility(n, earlier)
+	result := verdict{Compatible: len(problems) == 0}
+	if c.flag("explain") {
+		for _, p := range problems {
+			result.Messages = append(result.Messages, p.String())
+		}
+	} else if c.flag("verbose") {
+		result.Messages = messages(n, problems)
+	}
+	return result, err
+}
+
+func (c *call) versionsToTest(subject string) ([]*version, error) {
+	if len(c.args) == 1 {
+		return c.state.versions(subject, false), nil
+	}
+	number, err := c.versionNumber()
+	if err != nil {
+		return nil, err
+	}
+	if v := c.state.version(subject, number); v != nil && !v.deleted {
+		return []*version{v}, nil
+	} else if number != latest {
+		return nil, noVersion(number)
+	}
+	return nil, nil
+}

@@ -1,0 +1,126 @@
+package schemaregistry
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/timing"
+)
+
+// refreshInterval is how often a node reads the topic without a request.
+const refreshInterval = 5 * time.Second
+
+// A topicCopy is this node's copy of the topic.
+type topicCopy struct {
+	// current is nil until the topic has been read to its end once.
+	current atomic.Pointer[state]
+	// begun counts the reads to the end, so that the requests that wait together can share one.
+	begun atomic.Int64
+
+	// reading guards the fields below.
+	reading  semaphore
+	finished int64  // the last of begun that succeeded
+	loading  *state // replaces current when it reaches the end; nil unless the topic is being read from its start
+}
+
+// Refresh keeps the copy recent until ctx ends, so that it has the schemas if the topic becomes unavailable.
+func (r *Registry) Refresh(ctx context.Context) {
+	for {
+		if r.options.Image.Load().Topic(Topic) != nil || r.behind.Load() {
+			attempt, cancel := context.WithTimeout(ctx, requestTimeout)
+			if _, err := r.catchUp(attempt); err != nil {
+				r.options.Log.Debug("cannot read the schema registry's topic", "error", err)
+			}
+			cancel()
+		}
+		if !timing.Sleep(ctx, timing.UntilTick(r.options.NodeID, refreshInterval)) {
+			return
+		}
+	}
+}
+
+// catchUp returns a state with every record that was committed before the call. keeps I3
+func (r *Registry) catchUp(ctx context.Context) (*state, error) {
+	c := &r.copy
+	tooEarly := c.begun.Load()
+	if err := c.reading.acquire(ctx); err != nil {
+		return nil, errors.New("it is still being read")
+	}
+	defer c.reading.release()
+	if c.finished <= tooEarly {
+		read := c.begun.Add(1)
+		if err := r.readToEnd(ctx); err != nil {
+			return nil, err
+		}
+		c.finished = read
+		r.behind.Store(false)
+	}
+	return c.current.Load(), nil
+}
+
+// readToEnd continues the copy. It reads from the start for each new leader, whose log may differ after an unclean election.
+func (r *Registry) readToEnd(ctx context.Context) error {
+	c := &r.copy
+	l, err := r.findLeader(ctx)
+	if err != nil {
+		return err
+	}
+	s := c.loading
+	if s == nil {
+		s = c.current.Load()
+	}
+	if s == nil || !l.continues(s.position()) {
+		s = newState(l.start)
+		c.loading = s
+	}
+	for atEnd := !l.start.hasTopic(); !atEnd; {
+		if err := ctx.Err(); err != nil {
+			return errors.New("it is still being read")
+		}
+		atEnd, err = r.readOnce(ctx, l, s, s == c.loading)
+		if errors.Is(err, errGap) {
+			s = newState(l.start)
+			c.loading = s
+		} else if err != nil {
+			return err
+		}
+	}
+	c.current.Store(s)
+	c.loading = nil
+	return nil
+}
+
+// readOnce reads and replays the next batches of the topic.
+func (r *Registry) readOnce(ctx context.Context, l leader, s *state, gapsAllowed bool) (atEnd bool, _ error) {
+	from := s.position()
+	chunk, err := r.readFrom(ctx, l, from)
+	switch {
+	case err != nil:
+		return false, err
+	case chunk.End < from.Offset: // a disk was rolled back under the only replica
+		return false, errGap
+	case chunk.Damage != "":
+		s.skip(chunk.SkipTo, chunk.Damage, r.reportDamage)
+	case chunk.SkipTo > from.Offset && !gapsAllowed:
+		return false, errGap
+	case chunk.SkipTo > from.Offset:
+		s.mu.Lock()
+		s.next.Offset = chunk.SkipTo
+		s.mu.Unlock()
+	default:
+		if err := s.replay(chunk.batches, gapsAllowed, r.reportDamage); err != nil {
+			return false, err
+		}
+	}
+	next := s.position().Offset
+	if next == from.Offset && next < chunk.End {
+		return false, errors.New("its leader returned no records")
+	}
+	return next >= chunk.End, nil
+}
+
+func (r *Registry) reportDamage(d Damage) {
+	r.options.Log.Warn("the schema registry skips a damaged record", "topic", Topic, "offset", d.Offset, "key", d.Key, "error", d.Problem)
+}

@@ -1,0 +1,20 @@
+// Package schemaregistry serves Confluent's Schema Registry API from the topic _schemas, in the format of Confluent's registry.
+//
+// Every node that serves the API keeps a copy of the topic in memory, and reads it to its end before it answers. A route is a function
+// of that copy: it returns a response, and the records that the request adds. A request that adds records is run again by the leader
+// of the topic's partition, which is the only writer.
+//
+//	I1  a change is acknowledged only when its records are committed
+//	I2  records are appended only directly after the records from which they were decided, and in the same leader epoch
+//	I3  a response reflects every change that was acknowledged before its request. There is one exception: while the topic cannot
+//	    be read, a schema that the copy has is still served by its id or GUID
+//	I4  an id never stands for a second schema: the highest id of a context stays in the topic when its schema is deleted
+//	I5  compaction changes nothing that the API shows: a record is replaced under every spelling of its key, and a copy that may have
+//	    missed a tombstone is read again
+//	I6  a damaged record is reported and skipped, and neither its id nor its version is given to another schema
+//	I7  nothing is written while the group of another registry has members
+//	I8  a caller reads and changes only the subjects that its ACLs allow
+//	I9  requests, their work and their waits are bounded
+//
+// A Registry runs no goroutine and holds no copy until it is used. docs/decisions/0073 gives the reasons for this design.
+package schemaregistry

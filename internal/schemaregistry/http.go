@@ -1,0 +1,141 @@
+package schemaregistry
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"io"
+	"mime"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/httpserver"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/auth"
+)
+
+const (
+	mediaType = "application/vnd.schemaregistry.v1+json"
+	clientID  = "quire-schema-registry"
+	// connectionsMax is high because every application keeps a connection open. An idle one is closed after 15 seconds.
+	connectionsMax = 2048
+	// bodyBytesMax has room for a schema of schemaBytesMax in which every character is escaped.
+	bodyBytesMax = 2*schemaBytesMax + 1<<20
+)
+
+// mediaTypes are those of a request body. A browser's form can send none of them.
+var mediaTypes = []string{"", mediaType, "application/vnd.schemaregistry+json", "application/json", "application/octet-stream"}
+
+// ListenerOptions say who may use the registry's listener.
+type ListenerOptions struct {
+	// Listeners is called for each request, because brokers join and ssl.client.auth can change.
+	Listeners func() []httpserver.Listener
+	Exposure  httpserver.Exposure
+	TLS       *tls.Config // nil: plain HTTP
+}
+
+type handler struct {
+	registry *Registry
+	options  ListenerOptions
+	logins   *httpserver.Logins
+}
+
+// Listen serves the API on l until the server is closed.
+func (r *Registry) Listen(l net.Listener, o ListenerOptions) *httpserver.Server {
+	if err := o.Exposure.Closed(o.Listeners()); err != nil {
+		r.options.Log.Warn(err.Error())
+	}
+	h := &handler{r, o, httpserver.NewLogins(config.SchemaRegistryListener, r.options.Audit)}
+	return httpserver.Start(l, httpserver.Options{Handler: h, ConnectionsMax: connectionsMax, TLS: o.TLS, Log: r.options.Log})
+}
+
+func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	response := h.answer(w, r)
+	header := w.Header()
+	header.Set("Content-Type", responseType(r.Header.Get("Accept")))
+	header.Set("Content-Length", strconv.Itoa(len(response.Body)))
+	header.Set("X-Content-Type-Options", "nosniff")
+	if response.Status == http.StatusUnauthorized {
+		header.Set("WWW-Authenticate", `Basic realm="Quire schema registry", charset="UTF-8"`)
+	}
+	w.WriteHeader(response.Status)
+	if len(response.Body) == 0 {
+		return
+	}
+	if _, err := w.Write(response.Body); err != nil {
+		h.registry.options.Log.Debug("a client of the schema registry did not take its response", "error", err)
+	}
+}
+
+func responseType(accepted string) string {
+	if accepted != "" && !strings.Contains(accepted, mediaType) {
+		for _, media := range mediaTypes[2:4] {
+			if strings.Contains(accepted, media) {
+				return media
+			}
+		}
+	}
+	return mediaType
+}
+
+func (h *handler) answer(w http.ResponseWriter, r *http.Request) Response {
+	session, err := h.session(r)
+	if err != nil {
+		return failure(err)
+	}
+	request := Request{Method: r.Method, URL: r.URL.RequestURI()}
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		if request.Body, err = readBody(w, r); err != nil {
+			return failure(err)
+		}
+	}
+	return h.registry.Serve(r.Context(), session, request)
+}
+
+// session returns the caller of a request. It is ANONYMOUS only if no Kafka listener needs a login.
+func (h *handler) session(r *http.Request) (acl.Session, error) {
+	s := acl.Session{
+		Authorizer: h.registry.options.Authorizer, Principal: auth.Anonymous, Host: httpserver.RemoteAddress(r), ClientID: clientID,
+	}
+	listeners := h.options.Listeners()
+	if err := h.options.Exposure.Closed(listeners); err != nil {
+		return s, errorf(codeForbidden, "%v", err)
+	}
+	if r.Header.Get("Origin") != "" { // otherwise any web page could change a registry on its visitor's machine
+		return s, errorf(codeForbidden, "The schema registry refuses the requests of web pages, which have an Origin header")
+	}
+	if !httpserver.NeedsLogin(listeners) {
+		return s, nil
+	}
+	user, password, given := r.BasicAuth()
+	if !given {
+		return s, errorf(http.StatusUnauthorized, "Send a Kafka user and password by HTTP Basic authentication")
+	}
+	if err := h.logins.CheckOnce(r, listeners, user, password); err != nil {
+		return s, errorf(http.StatusUnauthorized, "%v", err)
+	}
+	s.Principal = auth.User(user)
+	return s, nil
+}
+
+func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, bodyBytesMax))
+	if _, large := errors.AsType[*http.MaxBytesError](err); large {
+		return nil, errorf(codeTooLarge, "The schema is too large: the request exceeds %d bytes", bodyBytesMax)
+	} else if err != nil {
+		return nil, errorf(http.StatusBadRequest, "The request body cannot be read: %v", err)
+	}
+	given := r.Header.Get("Content-Type")
+	media, _, err := mime.ParseMediaType(given)
+	if err != nil {
+		media = cmp.Or(media, given)
+	}
+	if len(body) > 0 && !slices.Contains(mediaTypes, media) {
+		return nil, errorf(http.StatusUnsupportedMediaType, "The Content-Type is %.100q: send application/json", given)
+	}
+	return body, nil
+}

@@ -1,0 +1,246 @@
+package schemaregistry
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/timing"
+	"github.com/quire-log/quire/internal/base/watch"
+	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/audit"
+)
+
+// Topic has the registry's data, in one partition.
+const Topic = "_schemas"
+
+const (
+	// requestTimeout bounds a request, with its wait for a leader.
+	requestTimeout = 15 * time.Second
+	// knownSchemaPatience is how long a request waits for the topic if the copy has the schema that it asks for.
+	knownSchemaPatience = 500 * time.Millisecond
+	retryPauseMax       = 200 * time.Millisecond
+	// computingMax bounds the requests that parse or compare schemas at the same time.
+	computingMax = 4
+)
+
+// Options are the parts of a node that a Registry uses.
+type Options struct {
+	NodeID    int32
+	ClusterID string
+	// Enabled means that the node serves the API. Otherwise it answers only other nodes, while it leads the topic.
+	Enabled bool
+	Image   *watch.Value[*metadata.Image]
+	Replica func(topic kmeta.UUID, partition int32) *replica.Partition
+	// Brokers reaches the other brokers, and Local this one.
+	Brokers coordinator.Brokers
+	Local   func() kmsg.Requestor
+	// CreateTopics returns when the node's image has the result.
+	CreateTopics func(context.Context, *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse
+	// ReplicationFactor is that of the topic, if the registry creates it.
+	ReplicationFactor func() int16
+
+	InterBrokerListener string
+	Authorizer          *acl.Authorizer
+	Audit               *audit.Log
+	Log                 *slog.Logger
+}
+
+// A Registry answers the requests of the API. It is safe for concurrent use.
+type Registry struct {
+	options   Options
+	copy      topicCopy
+	computing semaphore
+	writing   semaphore
+	// behind means that the last attempt to read the topic failed.
+	behind atomic.Bool
+}
+
+// New returns a Registry that has not read its topic yet.
+func New(o Options) *Registry {
+	return &Registry{
+		options: o, copy: topicCopy{reading: make(semaphore, 1)}, computing: make(semaphore, computingMax), writing: make(semaphore, 1),
+	}
+}
+
+// A semaphore serves its waiters in order.
+type semaphore chan struct{}
+
+func (s semaphore) acquire(ctx context.Context) error {
+	select {
+	case s <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return errors.New("the requests before this one have not ended")
+	}
+}
+
+func (s semaphore) release() { <-s }
+
+// A Request is a request of the API.
+type Request struct {
+	Method string
+	URL    string // path and query
+	Body   []byte
+}
+
+// A Response has a body of JSON, or the bare text of a schema.
+type Response struct {
+	Status int
+	Body   []byte
+}
+
+// Serve answers a request under the ACLs of a session.
+func (r *Registry) Serve(ctx context.Context, session acl.Session, req Request) Response {
+	return r.serve(ctx, session, req, false)
+}
+
+// serve is Serve. relayed means that another node has chosen this one as the leader of the topic.
+func (r *Registry) serve(ctx context.Context, session acl.Session, req Request, relayed bool) Response {
+	c, err := newCall(session, req)
+	if err != nil {
+		return failure(err)
+	}
+	c.clusterID = r.options.ClusterID
+	if c.route.needs == nothing {
+		return respond(c.route.handle(c))
+	}
+	if c.route.needs == anyCopy {
+		if response, ok := r.serveKnownSchema(ctx, c); ok {
+			return response
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	backoff := timing.Backoff{Max: retryPauseMax}
+	for {
+		response, err := r.attempt(ctx, c, relayed)
+		if err == nil {
+			return response
+		}
+		if _, final := errors.AsType[*Error](err); final {
+			return failure(err)
+		}
+		if !backoff.Wait(ctx, nil) {
+			return failure(errorf(codeStoreUnavailable, "The topic %s is not available: %v", Topic, err))
+		}
+	}
+}
+
+// serveKnownSchema answers if the schema is in the copy, even if the topic cannot be read. keeps I3
+func (r *Registry) serveKnownSchema(ctx context.Context, c *call) (_ Response, ok bool) {
+	s := r.copy.current.Load()
+	if s == nil {
+		return Response{}, false
+	}
+	if !r.behind.Load() {
+		patient, cancel := context.WithTimeout(ctx, knownSchemaPatience)
+		defer cancel()
+		if newer, err := r.catchUp(patient); err == nil {
+			s = newer
+		} else if ctx.Err() == nil {
+			r.behind.Store(true)
+		}
+	}
+	d, err := r.decide(ctx, c, s)
+	return d.response, err == nil
+}
+
+// attempt runs a request once. An error that is no *Error means that it may run again.
+func (r *Registry) attempt(ctx context.Context, c *call, relayed bool) (Response, error) {
+	s, err := r.catchUp(ctx)
+	if err != nil {
+		return Response{}, err
+	}
+	d, err := r.decide(ctx, c, s)
+	if err != nil || len(d.changes) == 0 {
+		return d.response, err
+	}
+	if !d.from.hasTopic() {
+		if err := r.createTopic(ctx); err != nil {
+			return Response{}, err
+		}
+		return r.attempt(ctx, c, relayed)
+	}
+	l, err := leaderIn(r.options.Image.Load())
+	switch {
+	case err != nil:
+		return Response{}, err
+	case l.broker == r.options.NodeID:
+		return r.write(ctx, c, d)
+	case relayed:
+		return Response{}, errorf(codeLeadershipIsMoving, "its leadership is moving to broker %d", l.broker)
+	}
+	return r.relay(ctx, l, c)
+}
+
+// A decision is the outcome of a request in one state.
+type decision struct {
+	state    *state
+	from     position // of the state, before the route ran
+	response Response
+	changes  []change
+}
+
+// decide runs a route. Its error is an *Error, unless the request found no turn.
+func (r *Registry) decide(ctx context.Context, c *call, s *state) (decision, error) {
+	if len(c.request.Body) > 0 || c.query.Has("format") { // keeps I9
+		if err := r.computing.acquire(ctx); err != nil {
+			return decision{}, err
+		}
+		defer r.computing.release()
+	}
+	d := decision{state: s, from: s.position()}
+	c.begin(s)
+	result, err := c.route.handle(c)
+	if err != nil {
+		return d, asError(err)
+	}
+	d.response, d.changes = respond(result, nil), c.changes
+	return d, nil
+}
+
+// bareText is a response that is not encoded as JSON.
+type bareText string
+
+func respond(result any, err error) Response {
+	if err != nil {
+		return failure(err)
+	}
+	switch result := result.(type) {
+	case nil:
+		return Response{Status: http.StatusNoContent}
+	case bareText:
+		return Response{http.StatusOK, []byte(result)}
+	}
+	body, err := marshal(result)
+	if err != nil {
+		return failure(err)
+	}
+	return Response{http.StatusOK, body}
+}
+
+func asError(err error) *Error {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e
+	}
+	return errorf(codeStoreFailed, "%v", err)
+}
+
+func failure(err error) Response {
+	e := asError(err)
+	body, err := marshal(e)
+	if err != nil {
+		return Response{Status: http.StatusInternalServerError}
+	}
+	return Response{e.status(), body}
+}

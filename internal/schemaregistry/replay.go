@@ -1,0 +1,256 @@
+package schemaregistry
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/quire-log/quire/internal/record"
+)
+
+const (
+	// batchBytesMax bounds a decompressed batch.
+	batchBytesMax = 64 << 20
+	// damagedMax bounds the list of damaged records.
+	damagedMax = 100
+)
+
+// errGap says that offsets have no records, so that compaction may have removed a tombstone that the state has not seen.
+var errGap = errors.New("records were compacted before they were read")
+
+// replay applies batches that continue the state. A last batch that is cut short is left for the next read. It calls report for each
+// damaged record that it lists. Unless gapsAllowed is set, it stops with errGap at a missing offset. keeps I5
+func (s *state) replay(batches []byte, gapsAllowed bool, report func(Damage)) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var reader record.Reader
+	for len(batches) > 0 {
+		e, err := record.FirstEntry(batches)
+		if errors.Is(err, io.ErrUnexpectedEOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		batches = batches[len(e):]
+		end := int64(e.LastOffset()) + 1
+		if err := s.replayBatch(&reader, e, gapsAllowed, report); errors.Is(err, errGap) {
+			return err
+		} else if err != nil {
+			s.skipLocked(end, err.Error(), report)
+		}
+		if s.next.Offset < end && !gapsAllowed {
+			return errGap
+		}
+		s.next.Offset = max(s.next.Offset, end)
+	}
+	return nil
+}
+
+func (s *state) replayBatch(reader *record.Reader, e record.Entry, gapsAllowed bool, report func(Damage)) error {
+	if err := reader.ResetEntry(e, batchBytesMax); err != nil {
+		return err
+	}
+	isControl := e.Magic() == 2 && e.Batch().IsControl()
+	for reader.Next() {
+		r := reader.Record()
+		offset := int64(r.Offset)
+		if offset < s.next.Offset {
+			continue
+		}
+		if offset > s.next.Offset && !gapsAllowed {
+			return errGap
+		}
+		s.next.Offset = offset + 1
+		if isControl {
+			continue
+		}
+		shown := func() string { return fmt.Sprintf("%.300s", r.Key) }
+		if len(s.damaged) > 0 && r.Key != nil {
+			s.damaged = slices.DeleteFunc(s.damaged, func(d Damage) bool { return d.Key == shown() })
+		}
+		if err := s.apply(r); err != nil {
+			s.noteDamage(Damage{offset, shown(), err.Error()}, report)
+		}
+	}
+	return reader.Err()
+}
+
+func (s *state) noteDamage(d Damage, report func(Damage)) {
+	if len(s.damaged) < damagedMax {
+		s.damaged = append(s.damaged, d)
+		report(d)
+	}
+}
+
+// skip passes over offsets that cannot be read. Each may have given an id. keeps I6
+func (s *state) skip(end int64, problem string, report func(Damage)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.skipLocked(end, problem, report)
+}
+
+func (s *state) skipLocked(end int64, problem string, report func(Damage)) {
+	s.noteDamage(Damage{Offset: s.next.Offset, Problem: problem}, report)
+	count := max(end-s.next.Offset, 0)
+	raise := func(id int32) int32 { return int32(min(int64(id)+count, math.MaxInt32)) }
+	for context, id := range s.lastIDs {
+		s.lastIDs[context] = raise(id)
+	}
+	s.unknownIDs = raise(s.unknownIDs)
+	s.next.Offset += count
+}
+
+// apply applies one record. It ignores the types of keys that it does not know, such as those of Confluent's associations.
+func (s *state) apply(r *record.Record) error {
+	k, err := decodeKey(r.Key)
+	if err != nil {
+		return err
+	}
+	if err := s.noteSpelling(k, r); err != nil {
+		return err
+	}
+	switch k.Type {
+	case schemaKey:
+		return s.applySchema(k, r)
+	case deleteSubjectKey:
+		return decodeValue(r, func(v deleteSubjectValue) { s.markDeleted(k.Subject, v.Version) })
+	case configKey:
+		if r.Value == nil {
+			delete(s.configs, k.Subject)
+		}
+		return decodeValue(r, func(v configValue) { s.configs[k.Subject] = v.subjectConfig })
+	case modeKey:
+		if r.Value == nil {
+			delete(s.modes, k.Subject)
+		}
+		return decodeValue(r, func(v modeValue) { s.modes[k.Subject] = v.Mode })
+	case contextKey:
+		if r.Value == nil {
+			delete(s.contexts, k.Context)
+		}
+		return decodeValue(r, func(contextValue) { s.contexts[k.Context] = true })
+	case noopKey:
+		if strings.HasSuffix(k.Subject, lastIDSubject) {
+			return decodeValue(r, func(v lastIDValue) { s.noteID(k.Subject, v.ID) })
+		}
+	}
+	return nil
+}
+
+// decodeValue passes the value of a record to use, unless the record is a tombstone.
+func decodeValue[T any](r *record.Record, use func(T)) error {
+	if r.Value == nil {
+		return nil
+	}
+	var v T
+	if err := json.Unmarshal(r.Value, &v); err != nil {
+		return fmt.Errorf("its value cannot be read: %w", err)
+	}
+	use(v)
+	return nil
+}
+
+func (s *state) noteSpelling(k key, r *record.Record) error {
+	own, err := marshal(k)
+	if err != nil || string(own) == string(r.Key) {
+		return err
+	}
+	others := slices.DeleteFunc(slices.Clone(s.spellings[k]), func(text string) bool { return text == string(r.Key) })
+	if r.Value != nil {
+		others = append(others, string(r.Key))
+	}
+	store(s.spellings, k, others)
+	return nil
+}
+
+// store sets an entry of a map, or deletes it if the list is empty.
+func store[K comparable, V any](m map[K][]V, k K, list []V) {
+	if len(list) == 0 {
+		delete(m, k)
+	} else {
+		m[k] = list
+	}
+}
+
+func (s *state) noteID(subject string, id int32) {
+	context := contextOf(subject)
+	s.lastIDs[context] = max(s.lastIDs[context], id)
+}
+
+func (s *state) applySchema(k key, r *record.Record) error {
+	versions := s.subjects[k.Subject]
+	i, exists := search(versions, k.Version)
+	if r.Value == nil {
+		if exists {
+			s.index(versions[i], nil)
+			store(s.subjects, k.Subject, slices.Delete(slices.Clone(versions), i, i+1))
+		}
+		return nil
+	}
+	v, err := decodeVersion(k, r.Value)
+	if err != nil { // keeps I6
+		if last := s.lastIDs[contextOf(k.Subject)]; v.id == 0 && last < math.MaxInt32 {
+			v.id = last + 1
+		}
+		s.noteID(k.Subject, v.id)
+		s.damagedVersions[k.Subject] = max(s.damagedVersions[k.Subject], k.Version)
+		return err
+	}
+	v.timestamp = r.Timestamp
+	if same := s.byGUID[v.guid]; len(same) > 0 && same[0].equal(&v.content) {
+		v.content = same[0].content // so that all versions share one text
+	}
+	s.noteID(v.subject, v.id)
+	s.contexts[contextOf(v.subject)] = true
+	switch {
+	case exists:
+		s.index(versions[i], v)
+		s.subjects[k.Subject] = slices.Replace(slices.Clone(versions), i, i+1, v)
+	case i == len(versions):
+		s.index(nil, v)
+		s.subjects[k.Subject] = append(versions, v)
+	default:
+		s.index(nil, v)
+		s.subjects[k.Subject] = slices.Insert(slices.Clone(versions), i, v)
+	}
+	return nil
+}
+
+func (s *state) markDeleted(subject string, upTo int32) {
+	versions := slices.Clone(s.subjects[subject])
+	for i, v := range versions {
+		if v.number <= upTo && !v.deleted {
+			marked := *v
+			marked.deleted = true
+			s.index(v, &marked)
+			versions[i] = &marked
+		}
+	}
+	store(s.subjects, subject, versions)
+}
+
+// index replaces a version in byID and byGUID. Either argument may be nil.
+func (s *state) index(old, next *version) {
+	reindex(s.byID, func(v *version) idInContext { return idInContext{contextOf(v.subject), v.id} }, old, next)
+	reindex(s.byGUID, func(v *version) guid { return v.guid }, old, next)
+}
+
+func reindex[K comparable](index map[K][]*version, keyOf func(*version) K, old, next *version) {
+	if old != nil {
+		list := slices.Clone(index[keyOf(old)])
+		i := slices.Index(list, old)
+		if next != nil && keyOf(next) == keyOf(old) {
+			list[i] = next
+			index[keyOf(old)] = list
+			return
+		}
+		store(index, keyOf(old), slices.Delete(list, i, i+1))
+	}
+	if next != nil {
+		index[keyOf(next)] = append(index[keyOf(next)], next)
+	}
+}

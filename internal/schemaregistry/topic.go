@@ -1,0 +1,94 @@
+package schemaregistry
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// A leader is the broker that leads the topic's partition. The zero value means that the topic does not exist.
+type leader struct {
+	broker int32
+	start  position // offset 0 in its epoch
+}
+
+func (l leader) continues(p position) bool {
+	return p.Topic == l.start.Topic && p.Epoch == l.start.Epoch
+}
+
+var errNoTopic = errors.New("this node does not know it yet")
+
+func leaderIn(img *metadata.Image) (leader, error) {
+	t := img.Topic(Topic)
+	switch {
+	case t == nil:
+		return leader{}, errNoTopic
+	case len(t.Partitions) != 1:
+		return leader{}, errorf(codeStoreFailed, "The topic %s has %d partitions, and a schema registry needs it to have one", Topic,
+			len(t.Partitions))
+	case t.Partitions[0].Leader < 0:
+		return leader{}, errors.New("it has no leader; see quire cluster status")
+	}
+	if _, closed := img.Restoring(t); closed {
+		return leader{}, errors.New("it is being restored")
+	}
+	p := t.Partitions[0]
+	return leader{p.Leader, position{Topic: t.ID, Epoch: int32(p.LeaderEpoch)}}, nil
+}
+
+// findLeader asks the controller before it says that there is no topic, because another node may just have created it. keeps I3
+func (r *Registry) findLeader(ctx context.Context) (leader, error) {
+	l, err := leaderIn(r.options.Image.Load())
+	if !errors.Is(err, errNoTopic) {
+		return l, err
+	}
+	probe := kmsg.CreateTopicsRequestTopic{Topic: Topic, NumPartitions: 1, ReplicationFactor: 1}
+	if err := r.askToCreate(ctx, probe, true); errors.Is(err, kerr.TopicAlreadyExists) {
+		return leaderIn(r.options.Image.Load())
+	} else if err != nil {
+		return leader{}, fmt.Errorf("the controller cannot tell whether it exists: %w", err)
+	}
+	return leader{}, nil
+}
+
+// createTopic creates the topic for the first change. Until then a backup can be restored into the cluster, or another registry's
+// topic be copied to it.
+func (r *Registry) createTopic(ctx context.Context) error {
+	replicas := r.options.ReplicationFactor()
+	t := kmsg.CreateTopicsRequestTopic{
+		Topic: Topic, NumPartitions: 1, ReplicationFactor: replicas,
+		Configs: []kmsg.CreateTopicsRequestTopicConfig{
+			{Name: "cleanup.policy", Value: new("compact")},
+			{Name: "flush.messages", Value: new("1")},
+			{Name: "min.insync.replicas", Value: new(strconv.Itoa(int(replicas+1) / 2))},
+			{Name: "unclean.leader.election.enable", Value: new("false")},
+		},
+	}
+	if err := r.askToCreate(ctx, t, false); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		return fmt.Errorf("it cannot be created with the %d replicas of offsets.topic.replication.factor: %w", replicas, err)
+	}
+	return nil
+}
+
+func (r *Registry) askToCreate(ctx context.Context, t kmsg.CreateTopicsRequestTopic, validateOnly bool) error {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Version, req.Topics, req.ValidateOnly = 7, []kmsg.CreateTopicsRequestTopic{t}, validateOnly
+	for _, answer := range r.options.CreateTopics(ctx, req).Topics {
+		e := kerr.TypedErrorForCode(answer.ErrorCode)
+		if e == nil {
+			return nil
+		}
+		if e == kerr.TopicAlreadyExists {
+			return e
+		}
+		return errors.New(*cmp.Or(answer.ErrorMessage, &e.Description))
+	}
+	return errors.New("the controller answered for no topic")
+}
