@@ -81,12 +81,15 @@ func (c *comparison) bounds(w, r *node, at *place) {
 	for _, b := range boundsOf[r.kind] {
 		written, writerHas := w.bounds[b.keyword]
 		read, readerHas := r.bounds[b.keyword]
+		maximum, hasMaximum := r.bounds["maximum"]
 		f := finding{at: at, words: boundDiffers, name: b.keyword, written: written, read: read}
 		switch {
 		case !readerHas:
 			continue
 		case !writerHas:
 			f.code, f.words = b.code+"_ADDED", keywordAdded
+		case b.keyword == "exclusiveMaximum" && hasMaximum && written <= maximum:
+			continue // Confluent's registry lets this pass, although the reader's exclusiveMaximum may be lower
 		case b.isUpper && read < written:
 			f.code = b.code + "_DECREASED"
 		case !b.isUpper && read > written:

@@ -56,6 +56,15 @@ func (c *comparison) spend(steps int) bool {
 	return c.err == nil && len(c.findings) < c.wanted
 }
 
+// stepsFor returns the cost of comparing texts, or of looking them up.
+func stepsFor(texts ...string) (steps int) {
+	const bytesPerStep = 1000
+	for _, s := range texts {
+		steps += 1 + len(s)/bytesPerStep
+	}
+	return steps
+}
+
 // allowedLeniently are the findings that the policy LENIENT drops.
 var allowedLeniently = []string{
 	"ADDITIONAL_PROPERTIES_REMOVED", "ADDITIONAL_PROPERTIES_NARROWED", "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL",
@@ -98,33 +107,42 @@ func (c *comparison) compare(w, r *node, at *place) {
 	}
 	c.depth++
 	defer func() { c.depth-- }()
+	entry := w
 	w, r = w.followed(), r.followed()
+	if !entry.endsRecursion {
+		entry = w
+	}
 	switch {
 	case w.isCombination() != r.isCombination():
 		c.oneCombination(w, r, at)
 	case w.kind != r.kind && !w.isCombination():
 		c.typeChanged(w, r, at, nil)
-	case c.compatible[pair{w, r}]:
-	case c.entered[w]:
+	case c.compatible[pair{entry, r}]:
+	case c.entered[entry]:
 		c.skips++
 	default:
-		c.enter(w, r, at)
+		c.enter(entry, w, r, at)
 	}
 }
 
 func (c *comparison) typeChanged(w, r *node, at *place, cause *finding) {
+	f := finding{code: "TYPE_CHANGED", at: at, words: typeDiffers, written: w, read: r, cause: cause}
+	if w.isCombination() {
+		f.words = combinationDiffers
+	}
 	if w.kind != nothing && r.kind != anything {
-		c.report(finding{code: "TYPE_CHANGED", at: at, words: typeDiffers, written: w, read: r, cause: cause})
+		c.report(f)
 	}
 }
 
 // enter compares two nodes of the same kind, and remembers the result if it holds wherever they meet again.
-func (c *comparison) enter(w, r *node, at *place) {
+// entry is w, or the reference that led to it.
+func (c *comparison) enter(entry, w, r *node, at *place) {
 	findings, skips, trail := len(c.findings), c.skips, len(c.trail)
-	c.entered[w], c.compatible[pair{w, r}] = true, true
-	c.trail = append(c.trail, pair{w, r})
+	c.entered[entry], c.compatible[pair{entry, r}] = true, true
+	c.trail = append(c.trail, pair{entry, r})
 	c.sameKind(w, r, at)
-	delete(c.entered, w)
+	delete(c.entered, entry)
 	if len(c.findings) > findings || c.skips > skips { // keeps I4
 		for _, assumed := range c.trail[trail:] {
 			delete(c.compatible, assumed)
@@ -159,13 +177,12 @@ func (c *comparison) sameKind(w, r *node, at *place) {
 }
 
 func (c *comparison) patterns(w, r *node, at *place) {
-	const bytesPerStep = 1000
 	written, read := w.keywords.Get("pattern"), r.keywords.Get("pattern")
 	switch {
 	case read == nil:
 	case written == nil:
 		c.report(finding{code: "PATTERN_ADDED", at: at, words: keywordAdded, name: "pattern", read: read})
-	case c.spend(len(read.Text())/bytesPerStep) && written.Text() != read.Text():
+	case c.spend(stepsFor(read.Text())) && written.Text() != read.Text():
 		c.report(finding{code: "PATTERN_CHANGED", at: at, words: keywordDiffers, name: "pattern", written: written, read: read})
 	}
 }

@@ -4,7 +4,7 @@ import "fmt"
 
 func (c *comparison) objects(w, r *node, at *place) {
 	written, read := w.members, r.members
-	if !c.spend(len(written.properties.names) + len(read.properties.names)) {
+	if !c.spend(written.steps + read.steps) {
 		return
 	}
 	for _, name := range written.properties.names {
@@ -105,9 +105,6 @@ func (c *comparison) others(w, r *node, at *place, code, what string, othersAt *
 func (c *comparison) dependencies(written, read *objectKeywords, at *place) {
 	for _, name := range read.dependentNames.names {
 		given, needed := written.dependentNames.byName[name], read.dependentNames.byName[name]
-		if !c.spend(len(given) + len(needed)) {
-			return
-		}
 		missing := firstMissing(needed, given)
 		if missing < 0 {
 			continue
@@ -121,9 +118,6 @@ func (c *comparison) dependencies(written, read *objectKeywords, at *place) {
 		c.report(f)
 	}
 	for _, name := range read.dependentSchemas.names {
-		if !c.spend(1) {
-			return
-		}
 		if given := written.dependentSchemas.byName[name]; given != nil {
 			c.compare(given, read.dependentSchemas.byName[name], at)
 		} else {

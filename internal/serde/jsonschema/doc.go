@@ -6,7 +6,7 @@
 //	I1  Parse needs only JSON. The keywords are read on first use, and Validate reports what is wrong with them, and where
 //	I2  a $ref leads only into the schema itself or into one of its references
 //	I3  a comparison that ran out of steps or depth never reports that the schemas are compatible
-//	I4  a comparison skips a pair of subschemas only where Confluent's registry would find nothing in it
+//	I4  a comparison skips a pair of subschemas only where Confluent's registry would find nothing new in it
 //
 // A loader turns the JSON into a graph of nodes, with a resolver for $ref. A comparison walks the writer's graph and the reader's
 // together, and collects findings. explain.go puts those into words.

@@ -97,7 +97,7 @@ var (
 	}
 	combinationDiffers = &words{
 		"{at} is {written} in {writer}, but {read} in {reader}",
-		"combine its parts as the earlier schema does", "combine its parts as the earlier schema does",
+		"keep it {written}, written as in the earlier schema", "keep it {read}, written as in the earlier schema",
 	}
 	conditionAdded = &words{
 		"{at} must also be {read} in {reader}, and {writer} has no condition of its own to match that",
@@ -152,7 +152,15 @@ func (n *node) describe(withParts bool) string {
 		if len(n.parts) > partsMax {
 			parts = append(parts, "...")
 		}
+		if n.isImplied {
+			return strings.Join(parts, " and ")
+		}
+		if n.keywords == nil { // a list of types
+			return strings.Join(parts, " or ")
+		}
 		return nouns[n.kind] + " (" + strings.Join(parts, ", ") + ")"
+	case n.isImplied:
+		return "a schema with several conditions"
 	}
 	return nouns[n.kind]
 }

@@ -1,7 +1,6 @@
 package jsonschema
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/quire-log/quire/internal/serde/orderedjson"
@@ -25,9 +24,17 @@ func load(root *orderedjson.Value, references []schema.Source) (*node, error) {
 	if declared := start.member("$schema"); declared.json != nil {
 		l.expect(declared, aString)
 	}
-	n := l.schema(start)
-	for i := 0; i < len(l.pending); i++ {
-		*l.targets[l.pending[i].json] = *l.schema(l.pending[i])
+	n := &node{}
+	if start.draft == draft2020 { // the earlier drafts have a second copy for a $ref to the root
+		l.targets[root] = n
+	}
+	*n = *l.schema(start)
+	for i, bytes := 0, 0; i < len(l.pending) && l.err == nil; i++ {
+		target := l.pending[i]
+		if bytes += len(target.json.Append(nil)); bytes > TargetBytesMax {
+			l.fail(target.errorf("the targets of $ref have more than %d bytes together", TargetBytesMax))
+		}
+		*l.targets[target.json] = *l.schema(target)
 	}
 	return n, l.err
 }
@@ -47,7 +54,7 @@ func (l *loader) expect(at location, s shape) {
 // schema loads a subschema.
 func (l *loader) schema(at location) *node {
 	if l.count++; l.count > SubschemasMax {
-		l.fail(fmt.Errorf("the schema has more than %d subschemas", SubschemasMax))
+		l.fail(at.errorf("the schema has more than %d subschemas", SubschemasMax))
 	}
 	l.expect(at, aSchema)
 	if l.err != nil {
@@ -56,7 +63,7 @@ func (l *loader) schema(at location) *node {
 	if at.json.Kind() == orderedjson.Bool {
 		return &node{kind: kind(at.json.Text()), identity: l.digests.of(at.json)}
 	}
-	at, _, err := at.entered()
+	at, err := at.entered()
 	l.fail(err)
 	n := &node{kind: anything}
 	if parts := l.parts(at); len(parts) == 1 {
@@ -93,46 +100,15 @@ func (l *loader) parts(at location) (parts []*node) {
 			implied = append(implied, k.implies)
 		}
 	}
-	if types := at.member("type"); types.json != nil && !onlyRefers {
-		typed := l.types(at, types)
+	if at.json.Get("type") != nil && !onlyRefers {
+		var typed *node
+		typed, implied = l.types(at, implied)
 		parts = append(parts, typed)
-		for _, part := range append([]*node{typed}, typed.parts...) {
-			implied = slices.DeleteFunc(implied, func(k kind) bool { return k == part.kind && !part.isCombination() })
-		}
 	}
 	for _, k := range implied {
 		parts = append(parts, l.part(at, k))
 	}
 	return parts
-}
-
-// types loads the argument of the keyword type.
-func (l *loader) types(at, types location) *node {
-	if types.json.Kind() != orderedjson.Array {
-		return l.typed(at, types)
-	}
-	n := &node{kind: anyOf, isSingle: len(types.json.Items()) == 1, identity: l.digests.of(types.json)}
-	var names []string
-	for i, name := range types.json.Items() {
-		if l.err == nil && !slices.Contains(names, name.Text()) {
-			part := l.typed(at, types.item(i))
-			names, n.parts, n.identity = append(names, name.Text()), append(n.parts, part), joined(n.identity, part.identity)
-		}
-	}
-	return n
-}
-
-func (l *loader) typed(at, name location) *node {
-	switch k := kind(name.json.Text()); k {
-	case null, boolean, number, text, array, object:
-		return l.part(at, k)
-	case "integer":
-		n := l.part(at, number)
-		n.isInteger, n.identity = true, joined(n.identity, digestOf("integer"))
-		return n
-	}
-	l.fail(name.errorf("%s is not null, boolean, integer, number, string, array or object", shortened(name.json.String())))
-	return &node{}
 }
 
 // part loads the keywords of a subschema that belong to one kind.
@@ -188,7 +164,9 @@ func (l *loader) reference(at location, keyword string) *node {
 		l.targets[target.json] = &node{}
 		l.pending = append(l.pending, target)
 	}
-	return &node{kind: reference, target: l.targets[target.json], identity: l.digests.of(at.json.Get(keyword))}
+	return &node{
+		kind: reference, target: l.targets[target.json], identity: l.digests.of(at.json.Get(keyword)), endsRecursion: at.draft == draft2020,
+	}
 }
 
 // checkUncompared loads the subschemas that no comparison looks at, for their errors.
@@ -207,62 +185,6 @@ func (l *loader) checkUncompared(at location) {
 		l.named(at.member("$defs"))
 		l.named(at.member("definitions"))
 	}
-}
-
-func (l *loader) array(at location, n *node) {
-	items := at.member("items")
-	switch {
-	case at.draft < draft2020:
-		n.closed, n.others = l.others(at.member("additionalItems"))
-		if n.tuple = l.list(items); aSchema.fits(items.json) {
-			n.items = l.schema(items)
-		}
-	case len(at.json.Get("prefixItems").Items()) > 0:
-		n.tuple = l.list(at.member("prefixItems"))
-		n.closed, n.others = l.others(items)
-	default:
-		n.closed, n.items = l.others(items)
-	}
-}
-
-func (l *loader) object(at location, n *node) {
-	n.closed, n.others = l.others(at.member("additionalProperties"))
-	m := &objectKeywords{properties: l.named(at.member("properties")), required: map[string]bool{}}
-	n.members = m
-	for _, name := range at.json.Get("required").Items() {
-		m.required[name.Text()] = true
-	}
-	patterns := at.member("patternProperties")
-	for _, source := range patterns.json.Names() {
-		m.patterns = append(m.patterns, patternProperty{l.pattern(patterns, source), l.schema(patterns.member(source))})
-	}
-	dependencies := at.member("dependencies")
-	if at.draft == draft2020 {
-		dependencies = at.member("dependentRequired")
-		m.dependentSchemas = l.named(at.member("dependentSchemas"))
-	}
-	for name, dependency := range dependencies.json.Members() {
-		if at.draft < draft2020 && dependency.Kind() != orderedjson.Array {
-			m.dependentSchemas.add(name, l.schema(dependencies.member(name)))
-			continue
-		}
-		l.expect(dependencies.member(name), aNameList)
-		var needed []string
-		for _, item := range dependency.Items() {
-			needed = append(needed, item.Text())
-		}
-		if len(needed) > 0 {
-			m.dependentNames.add(name, needed)
-		}
-	}
-}
-
-// others loads what an object or an array says about the properties or items that it does not list.
-func (l *loader) others(at location) (closed bool, _ *node) {
-	if at.json.Kind() == orderedjson.Object {
-		return false, l.schema(at)
-	}
-	return at.json.Text() == "false", nil
 }
 
 func (l *loader) list(at location) (nodes []*node) {

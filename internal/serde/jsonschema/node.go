@@ -29,11 +29,12 @@ const (
 // A node is a subschema. One that checks several things, such as a type and an enum, is an allOf of a node for each.
 // A list of types is an anyOf. Nodes are immutable once they are loaded.
 type node struct {
-	kind       kind
-	keywords   *orderedjson.Value // the subschema's JSON
-	identity   digest             // equal for nodes that are written alike
-	hasDefault bool
-	bounds     map[string]float64 // by keyword, such as minLength
+	kind          kind
+	keywords      *orderedjson.Value // the subschema's JSON
+	identity      digest             // equal for nodes that are written alike
+	hasDefault    bool
+	endsRecursion bool               // a recursion ends where it meets this reference again, and not already at its target
+	bounds        map[string]float64 // by keyword, such as minLength
 
 	target    *node           // of a reference or a negation
 	parts     []*node         // of a combination, without repetitions
@@ -55,6 +56,7 @@ type objectKeywords struct {
 	required         map[string]bool
 	dependentNames   named[[]string]
 	dependentSchemas named[*node]
+	steps            int // what it costs to look up each of the names above
 }
 
 type patternProperty struct {

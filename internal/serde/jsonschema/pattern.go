@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/dlclark/regexp2/v2"
 	"github.com/dlclark/regexp2/v2/syntax"
@@ -31,7 +32,7 @@ var patternToken = regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\\[pPxN]\{[^}]*\}|\\.
 var javaClass = regexp.MustCompile(`(?s)\\[pP]\{[^}]*\}|\\.`)
 
 var posixClasses = map[string]string{
-	"Lower": "Ll", "Upper": "Lu", "Alpha": "L", "Alphabetic": "L", "Letter": "L", "Digit": "Nd", "Punct": "P", "Space": "Z", "Blank": "Zs",
+	"Lower": "Ll", "Upper": "Lu", "Alpha": "L", "Alphabetic": "L", "Digit": "Nd", "Punct": "P", "Space": "Z", "Blank": "Zs",
 	"Cntrl": "Cc", "XDigit": "ASCII_Hex_Digit",
 }
 
@@ -62,14 +63,15 @@ func translateEscape(escape string) string {
 		return `\p{Zs}`
 	case `\H`, `\V`:
 		return `\S`
-	case `\_`:
-		return "_"
+	}
+	if escape[1] == '_' || escape[1] >= utf8.RuneSelf {
+		return escape[1:]
 	}
 	name, isClass := strings.CutPrefix(strings.TrimSuffix(escape[2:], "}"), "{")
 	if !isClass {
 		return escape
 	}
-	name = strings.TrimPrefix(name, "Is")
+	name = strings.TrimPrefix(name[strings.IndexByte(name, '=')+1:], "Is")
 	switch {
 	case posixClasses[name] != "":
 		name = posixClasses[name]

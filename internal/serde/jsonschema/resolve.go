@@ -33,18 +33,18 @@ func (l location) errorf(format string, args ...any) error {
 	return fmt.Errorf("%s: %w", l.at, fmt.Errorf(format, args...))
 }
 
-// entered applies the location's $id to its base. id is the whole address that the $id names, or empty.
-func (l location) entered() (_ location, id string, err error) {
+// entered applies the location's $id to its base.
+func (l location) entered() (location, error) {
 	declared := l.json.Get(l.draft.idKeyword())
 	if declared.Kind() != orderedjson.String {
-		return l, "", nil
+		return l, nil
 	}
-	base, fragment, err := resolveAddress(l.base, declared.Text())
+	base, err := resolveAddress(l.base, declared.Text())
 	if err != nil {
-		return l, "", l.errorf("%s %w", l.draft.idKeyword(), err)
+		return l, l.errorf("%s %w", l.draft.idKeyword(), err)
 	}
 	l.base = base
-	return l, base + "#" + fragment, nil
+	return l, nil
 }
 
 // A resolver finds the target of a $ref among the schema and its references. It knows no other source. keeps I2
@@ -52,53 +52,74 @@ type resolver struct {
 	draft      draft
 	references map[string]schema.Source // by address
 	known      map[string]location      // documents and $id by "address#", and anchors by "address#name"
+	resolved   map[[2]string]location   // by base and $ref
+	count      int                      // against AddressesMax
 }
 
 // rootAddress is the address of a schema of the later drafts that has no $id. In the earlier drafts, it has none.
 const rootAddress = "registry:/schema/root"
 
 func newResolver(root *orderedjson.Value, references []schema.Source) (*resolver, location, error) {
-	r := &resolver{draftOf(root, draft7), map[string]schema.Source{}, map[string]location{}}
+	r := &resolver{
+		draft:      draftOf(root, draft7),
+		references: map[string]schema.Source{}, known: map[string]location{}, resolved: map[[2]string]location{},
+	}
 	start := location{json: root, draft: r.draft, at: &place{step: "#"}}
 	if r.draft == draft2020 {
 		start.base = rootAddress
 	}
-	inside, _, err := start.entered()
+	inside, err := start.entered()
 	for _, source := range references {
-		if address, fragment, err := resolveAddress(inside.base, source.Name); err == nil && fragment == "" {
+		if address, err := resolveAddress(inside.base, source.Name); err == nil && !strings.Contains(source.Name, "#") {
 			r.references[address] = source
 		}
 		r.references[source.Name] = source
 	}
 	r.known[start.base+"#"] = start
 	r.index(start)
+	if tooMany := r.spend(0); tooMany != nil {
+		err = fmt.Errorf("the schema %w", tooMany)
+	}
 	return r, start, err
+}
+
+// spend counts addresses, each of which may take as much time and memory as AddressBytesMax.
+func (r *resolver) spend(addresses int) error {
+	if r.count += addresses; r.count > AddressesMax {
+		return fmt.Errorf("goes beyond %d addresses in $id, $anchor and $ref", AddressesMax)
+	}
+	return nil
 }
 
 // index notes every $id and anchor in a document. An invalid $id matters only if it is loaded, and is reported then.
 func (r *resolver) index(l location) {
-	inside, id, err := l.entered()
+	inside, err := l.entered()
 	if err != nil {
+		r.count++
 		return
 	}
-	names := []string{id}
+	var names []string
+	if id := l.json.Get(l.draft.idKeyword()); id.Kind() == orderedjson.String {
+		names = append(names, inside.base+"#"+fragmentOf(id.Text()))
+	}
 	for _, anchor := range []string{"$anchor", "$dynamicAnchor"} {
 		if name := l.json.Get(anchor).Text(); name != "" && l.draft == draft2020 {
 			names = append(names, inside.base+"#"+name)
 		}
 	}
+	r.count += len(names)
 	for _, name := range names {
-		if _, taken := r.known[name]; name != "" && !taken {
+		if _, taken := r.known[name]; !taken {
 			r.known[name] = l
 		}
 	}
 	for name, member := range l.json.Members() {
-		if member.Kind() >= orderedjson.Array {
+		if member.Kind() >= orderedjson.Array && r.count <= AddressesMax {
 			r.index(inside.member(name))
 		}
 	}
 	for i, item := range l.json.Items() {
-		if item.Kind() >= orderedjson.Array {
+		if item.Kind() >= orderedjson.Array && r.count <= AddressesMax {
 			r.index(inside.item(i))
 		}
 	}
@@ -106,9 +127,23 @@ func (r *resolver) index(l location) {
 
 // resolve returns the target of a $ref that stands in a location.
 func (r *resolver) resolve(from location, ref string) (location, error) {
-	address, fragment, err := resolveAddress(from.base, ref)
+	key := [2]string{from.base, ref}
+	if target, ok := r.resolved[key]; ok {
+		return target, nil
+	}
+	target, err := r.find(from, ref)
+	r.resolved[key] = target
+	return target, cmp.Or(r.spend(1+strings.Count(ref, "/")), err)
+}
+
+func (r *resolver) find(from location, ref string) (location, error) {
+	fragment := fragmentOf(ref)
+	address, err := resolveAddress(from.base, ref)
 	if err != nil {
 		return from, err
+	}
+	if _, isName := r.references[ref]; isName && fragment != "" && from.draft < draft2020 {
+		address, fragment = ref, "" // a reference whose name has a fragment stands for the target itself
 	}
 	document, err := r.document(address, ref)
 	if err != nil {
@@ -117,10 +152,10 @@ func (r *resolver) resolve(from location, ref string) (location, error) {
 	if anchored, ok := r.known[address+"#"+fragment]; ok {
 		return anchored, nil
 	}
-	if strings.HasPrefix(fragment, "/") {
+	if len(fragment) > 1 && fragment[0] == '/' {
 		return followPointer(document, fragment)
 	}
-	if inside, _, err := document.entered(); err == nil {
+	if inside, err := document.entered(); err == nil {
 		if anchored, ok := r.known[inside.base+"#"+fragment]; ok {
 			return anchored, nil
 		}
@@ -163,7 +198,7 @@ var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
 
 func followPointer(from location, pointer string) (location, error) {
 	for step := range strings.SplitSeq(pointer[1:], "/") {
-		l, _, err := from.entered()
+		l, err := from.entered()
 		if err != nil {
 			return l, err
 		}
@@ -181,24 +216,31 @@ func followPointer(from location, pointer string) (location, error) {
 	return from, nil
 }
 
-// resolveAddress resolves an address against a base, which may itself be relative or empty.
-func resolveAddress(base, ref string) (address, fragment string, _ error) {
+// resolveAddress resolves an address against a base, which may itself be relative or empty. It drops the fragment.
+func resolveAddress(base, ref string) (string, error) {
 	if len(base) > AddressBytesMax || len(ref) > AddressBytesMax {
-		return "", "", fmt.Errorf("gives an address of more than %d bytes", AddressBytesMax)
+		return "", fmt.Errorf("gives an address of more than %d bytes", AddressBytesMax)
 	}
-	address, fragment, _ = strings.Cut(ref, "#")
+	address, fragment, _ := strings.Cut(ref, "#")
 	relative, refErr := url.Parse(address)
 	from, baseErr := url.Parse(base)
 	hasForbidden := strings.ContainsAny(ref, " \"<>\\^`{|}\t\r\n") || strings.Contains(fragment, "#")
 	if errors.Join(refErr, baseErr) != nil || hasForbidden {
-		return "", "", fmt.Errorf("%q is not a valid URI", shortened(ref))
+		return "", fmt.Errorf("%q is not a valid URI", shortened(ref))
 	}
 	if address == "" || base == "" || from.Opaque != "" || relative.IsAbs() {
-		return cmp.Or(address, base), fragment, nil
+		return cmp.Or(address, base), nil
 	}
-	resolved := from.ResolveReference(relative).String()
+	joined := from.ResolveReference(relative)
+	joined.OmitHost = from.OmitHost
+	resolved := joined.String()
 	if !strings.HasPrefix(base, "/") && !strings.HasPrefix(address, "/") {
 		resolved = strings.TrimPrefix(resolved, "/") // which ResolveReference adds to a relative base
 	}
-	return resolved, fragment, nil
+	return resolved, nil
+}
+
+func fragmentOf(ref string) string {
+	_, fragment, _ := strings.Cut(ref, "#")
+	return fragment
 }
