@@ -63,7 +63,10 @@ func (q request) subject(normalize bool) string {
 
 func (r *registry) ask(ctx context.Context, p Pair) (a Answers, err error) {
 	var earlier, next request
-	if earlier, a.Earlier, err = r.store(ctx, p.Earlier); err != nil || p.New.Text == "" {
+	if earlier, a.Earlier, err = r.store(ctx, p.Earlier); err == nil && !a.Earlier.Refused {
+		a.Formatted, err = r.formats(ctx, earlier, p.Formats)
+	}
+	if err != nil || p.New.Text == "" {
 		return a, err
 	}
 	if next, a.New, err = r.store(ctx, p.New); err != nil || a.Earlier.Refused || a.New.Refused {
@@ -74,6 +77,20 @@ func (r *registry) ask(ctx context.Context, p Pair) (a Answers, err error) {
 	}
 	a.Forward, err = r.reads(ctx, earlier, next)
 	return a, err
+}
+
+func (r *registry) formats(ctx context.Context, q request, formats []string) (map[string]string, error) {
+	texts := map[string]string{}
+	for _, format := range formats {
+		var answer struct{ Schema string }
+		err := r.call(ctx, http.MethodGet, "/subjects/"+q.subject(false)+"/versions/1?format="+format, nil, &answer)
+		if err == nil {
+			texts[format] = answer.Schema
+		} else if !errors.Is(err, errRefused) {
+			return nil, err
+		}
+	}
+	return texts, nil
 }
 
 // store registers a version after its references. Each of them refers to all that precede it.

@@ -27,7 +27,8 @@ type Version struct {
 type Pair struct {
 	Name    string `json:",omitempty"` // for the reader of a failure, such as the kind of change
 	Earlier Version
-	New     Version `json:",omitzero"`
+	New     Version  `json:",omitzero"`
+	Formats []string `json:",omitempty"` // the values of the format parameter with which to ask for Earlier
 }
 
 // Stored is what a registry makes of one Version.
@@ -46,8 +47,9 @@ type Verdict struct {
 
 // Answers are all that is asked about a Pair. There are verdicts only if both versions are accepted.
 type Answers struct {
-	Earlier, New      Stored  `json:",omitzero"`
-	Backward, Forward Verdict `json:",omitzero"`
+	Earlier, New      Stored            `json:",omitzero"`
+	Backward, Forward Verdict           `json:",omitzero"`
+	Formatted         map[string]string `json:",omitempty"` // by format, without those on which the registry fails
 }
 
 // A Case is a Pair with the registry's answers.
@@ -79,8 +81,8 @@ func Cases(t testing.TB, file, schemaType string, pairs func() []Pair) []Case {
 // A Difference is an answer in which a parser departs from the registry, or from an invariant of package schema.
 type Difference struct {
 	Case
-	Aspect    string // acceptance, canonical, normalized, verdict, codes, I2 or I5
-	Of        string // earlier, new, backward or forward
+	Aspect    string // acceptance, canonical, normalized, formatted, verdict, codes, I2 or I5
+	Of        string // earlier, new, backward, forward or a format
 	Got, Want string
 }
 
@@ -117,6 +119,9 @@ func Replay(t testing.TB, cases []Case, parse schema.Parser, known func(Differen
 func Differences(c Case, parse schema.Parser) []Difference {
 	r := replay{Case: c, parse: parse}
 	earlier := r.version("earlier", c.Earlier, c.Answers.Earlier)
+	if earlier != nil {
+		r.formats(earlier)
+	}
 	if c.New.Text == "" {
 		return r.differences
 	}
@@ -160,6 +165,16 @@ func (r *replay) version(of string, v Version, want Stored) schema.Schema {
 	r.stable(of, s.Canonical(), v.References, schema.Schema.Canonical)
 	r.stable(of, normalized(s), v.References, normalized)
 	return s
+}
+
+func (r *replay) formats(s schema.Schema) {
+	for format, want := range r.Answers.Formatted {
+		got, err := s.Formatted(format)
+		if err != nil {
+			got = err.Error()
+		}
+		r.expect("formatted", format, got, want)
+	}
 }
 
 // normalized is empty if the schema cannot be normalized.
