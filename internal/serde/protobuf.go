@@ -1,6 +1,8 @@
 package serde
 
 import (
+	"fmt"
+
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -18,9 +20,12 @@ type protobufSchema struct {
 	implicit map[protoreflect.FullName]bool
 	// mapEntries has the messages of file that its source has as the entry of a map, implicitly or not.
 	mapEntries map[protoreflect.FullName]bool
+	// redefined is a well-known type that the schema declares with other fields, or "". The library's JSON parser knows such a type
+	// only by its name, and would panic or fill the wrong fields.
+	redefined protoreflect.FullName
 }
 
-// measureFile raises emptyJSONMax to cover the messages of a file and of its imports.
+// measureFile sets emptyJSONMax and redefined from the messages of a file and of its imports.
 func (s *protobufSchema) measureFile(file protoreflect.FileDescriptor, seen map[string]bool) {
 	if seen[file.Path()] {
 		return
@@ -35,6 +40,9 @@ func (s *protobufSchema) measureFile(file protoreflect.FileDescriptor, seen map[
 func (s *protobufSchema) measureMessages(messages protoreflect.MessageDescriptors) {
 	for i := range messages.Len() {
 		m := messages.Get(i)
+		if isRedefined(m) {
+			s.redefined = m.FullName()
+		}
 		jsonBytes := 0
 		for j := range m.Fields().Len() {
 			f := m.Fields().Get(j)
@@ -97,6 +105,9 @@ func (s *protobufSchema) encode(dst, text []byte, message string) ([]byte, error
 	found, err := s.findMessage(message)
 	if err != nil {
 		return nil, err
+	}
+	if s.redefined != "" {
+		return nil, fmt.Errorf("the schema declares its own %s, whose fields do not fit that type's JSON form", s.redefined)
 	}
 	m := dynamicpb.NewMessage(found.descriptor)
 	if err := (protojson.UnmarshalOptions{Resolver: s.types, RecursionLimit: nestingMax}).Unmarshal(text, m); err != nil {

@@ -198,3 +198,20 @@ func FuzzProtobufSchema(f *testing.F) {
 		}
 	})
 }
+
+func TestEncodingByASchemaThatRedefinesAWellKnownType(t *testing.T) {
+	for _, c := range []struct{ declaration, value, want string }{
+		{`message Timestamp { string text = 1; }`, `"2020-01-01T00:00:00Z"`, "its own google.protobuf.Timestamp"},
+		{`message Duration {}`, `"1s"`, "its own google.protobuf.Duration"},
+		{`message Int32Value { repeated int32 value = 1; }`, `1`, "its own google.protobuf.Int32Value"},
+		{`message Struct { map<int32, Struct> fields = 1; }`, `{"a":1}`, "its own google.protobuf.Struct"},
+		{`message Any { int32 n = 1; }`, `{"@type":"x/google.protobuf.Any","value":{}}`, "its own google.protobuf.Any"},
+		{`message Timestamp { int64 seconds = 1; int32 nanos = 2; }`, `"1970-01-01T00:00:01Z"`, "\x00\x08\x01"},
+	} {
+		s := must.Get(compileProtobuf(t.Context(), []source{{"m.proto", proto3 + "package google.protobuf; " + c.declaration}}))
+		got, err := s.encode(nil, []byte(c.value), "")
+		if string(got) != c.want && !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s: got %q, %v; want %q", c.declaration, got, err, c.want)
+		}
+	}
+}

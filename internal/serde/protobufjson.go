@@ -36,15 +36,42 @@ func (p *protobufPrinter) unmarshal(payload []byte, descriptor protoreflect.Mess
 	return m, proto.UnmarshalOptions{RecursionLimit: nestingMax, Resolver: p.types, AllowPartial: true}.Unmarshal(payload, m)
 }
 
-// hasSpecialJSON reports whether a message is a well-known type that the JSON mapping does not write as an object of its fields.
+// specialJSONTypes are the well-known types, besides Any, that the JSON mapping does not write as an object of their fields.
+var specialJSONTypes = []string{
+	"Timestamp", "Duration", "FieldMask", "Struct", "Value", "ListValue", "BoolValue", "StringValue", "BytesValue",
+	"Int32Value", "Int64Value", "UInt32Value", "UInt64Value", "FloatValue", "DoubleValue",
+}
+
+// hasSpecialJSON reports whether a message is one of specialJSONTypes.
 func hasSpecialJSON(descriptor protoreflect.MessageDescriptor) bool {
 	name, wellKnown := strings.CutPrefix(string(descriptor.FullName()), wellKnownPrefix)
 	// The library panics on a type with a well-known name but other fields. So the type must come from a standard import,
 	// which readProtobufFile never takes from the registry.
-	return wellKnown && isStandardImport(descriptor.ParentFile().Path()) && slices.Contains([]string{
-		"Timestamp", "Duration", "FieldMask", "Struct", "Value", "ListValue", "BoolValue", "StringValue", "BytesValue",
-		"Int32Value", "Int64Value", "UInt32Value", "UInt64Value", "FloatValue", "DoubleValue",
-	}, name)
+	return wellKnown && isStandardImport(descriptor.ParentFile().Path()) && slices.Contains(specialJSONTypes, name)
+}
+
+// isRedefined reports whether a message has the name of Any or of one of specialJSONTypes, but other fields.
+func isRedefined(m protoreflect.MessageDescriptor) bool {
+	name, wellKnown := strings.CutPrefix(string(m.FullName()), wellKnownPrefix)
+	if !wellKnown || (name != "Any" && !slices.Contains(specialJSONTypes, name)) {
+		return false
+	}
+	standard, err := protoregistry.GlobalTypes.FindMessageByName(m.FullName())
+	return err != nil || !slices.Equal(fieldShapes(m), fieldShapes(standard.Descriptor()))
+}
+
+// fieldShapes describes the numbers and types of a message's fields.
+func fieldShapes(m protoreflect.MessageDescriptor) (shapes []string) {
+	for i := range m.Fields().Len() {
+		f := m.Fields().Get(i)
+		shapes = append(shapes, fmt.Sprint(f.Number(), f.Cardinality(), f.Kind()))
+		if f.IsMap() {
+			shapes = append(shapes, fieldShapes(f.Message())...)
+		} else if f.Message() != nil {
+			shapes = append(shapes, string(f.Message().FullName()))
+		}
+	}
+	return shapes
 }
 
 // appendSpecialJSON appends a well-known type. It reports false if the mapping cannot express the value, such as a year after 9999.
