@@ -159,7 +159,8 @@ type fieldPair struct {
 type fieldType struct {
 	encoding string    // set for a scalar or an enum; types with the same encoding read each other's values
 	entry    *mapEntry // set for a map
-	name     string    // set for a message or an unknown type
+	isNamed  bool      // it is a message or an unknown type
+	name     string
 	message  *symbol
 }
 
@@ -183,37 +184,40 @@ func (c *comparison) typeOf(scope *symbol, key, name string) fieldType {
 	}
 	switch t := scope.findType(name); {
 	case t == nil:
-		return fieldType{name: name}
+		return fieldType{isNamed: true, name: name}
 	case t.message == nil:
 		return fieldType{encoding: "varint"}
 	case t.entry != nil:
 		return fieldType{entry: t.entry}
 	default:
-		return fieldType{name: name, message: t}
+		return fieldType{isNamed: true, name: name, message: t}
 	}
 }
 
 func (c *comparison) field(p fieldPair) {
 	w, r := c.typeOf(p.w.scope, p.written.keyType, p.written.typ), c.typeOf(p.r.scope, p.read.keyType, p.read.typ)
-	c.types(p, w, r, 0)
+	c.types(p, w, r, false)
 	labelsDiffer := p.written.label != "" && p.read.label != "" && p.written.label != p.read.label
-	if labelsDiffer && w.isNumeric() && r.isNumeric() {
+	if labelsDiffer && w.isNumeric() && w.encoding == r.encoding {
 		c.labelChanged(p)
 	}
 }
 
-// types compares the types of two fields, or of their keys or values if they are maps. depth counts the maps around the types.
-func (c *comparison) types(p fieldPair, w, r fieldType, depth int) {
+// types compares the types of two fields, or of their keys or values if they are maps.
+func (c *comparison) types(p fieldPair, w, r fieldType, inMap bool) {
 	switch {
-	case !c.spend(memberSteps) || depth > namePartsMax: // the value of an entry can be that entry
+	case !c.spend(memberSteps):
 	case w.encoding != "" && r.encoding != "":
 		if w.encoding != r.encoding {
 			c.typeChanged("FIELD_SCALAR_KIND_CHANGED", p)
 		}
 	case w.entry != nil && r.entry != nil:
-		c.types(p, c.typeOf(p.w.scope, "", w.entry.key), c.typeOf(p.r.scope, "", r.entry.key), depth+1)
-		c.types(p, c.typeOf(p.w.scope, "", w.entry.value), c.typeOf(p.r.scope, "", r.entry.value), depth+1)
-	case w.name == "" || r.name == "":
+		if inMap { // no map has maps, but an entry can name itself
+			return
+		}
+		c.types(p, c.typeOf(p.w.scope, "", w.entry.key), c.typeOf(p.r.scope, "", r.entry.key), true)
+		c.types(p, c.typeOf(p.w.scope, "", w.entry.value), c.typeOf(p.r.scope, "", r.entry.value), true)
+	case !w.isNamed || !r.isNamed:
 		c.typeChanged("FIELD_KIND_CHANGED", p)
 	case w.message == nil || r.message == nil:
 		if w.name != r.name {

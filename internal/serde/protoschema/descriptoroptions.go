@@ -130,10 +130,7 @@ func readValue(f protoreflect.FieldDescriptor, v protoreflect.Value) value {
 func writeOptions(m protoreflect.Message, options []option) error {
 	var members, metaMembers []option
 	for _, o := range options {
-		name, rest, isCustom := o.split()
-		if first, others, ok := strings.Cut(name, "."); ok && !isCustom {
-			name, rest = first, others
-		}
+		name, rest, _ := o.split()
 		if strings.TrimPrefix(name, ".") == metaOptions[m.Descriptor().Name()] {
 			metaMembers = append(metaMembers, nest(rest, o.value).members...)
 		} else {
@@ -141,14 +138,14 @@ func writeOptions(m protoreflect.Message, options []option) error {
 		}
 	}
 	meta := dynamicpb.NewMessage(metaType())
-	if err := writeMembers(meta, metaMembers); err != nil {
+	if err := writeMembers(meta, uniteMembers(metaMembers)); err != nil {
 		return err
 	}
 	content, err := proto.MarshalOptions{Deterministic: true}.Marshal(meta)
 	if err != nil {
 		return err
 	}
-	if len(content) > 0 {
+	if len(itemsOf(metaMembers)) > 0 {
 		m.SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, metaNumber, protowire.BytesType), content))
 	}
 	return writeMembers(m, members)

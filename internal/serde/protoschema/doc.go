@@ -5,7 +5,7 @@
 //
 // The invariants of package schema hold, and also:
 //
-//	I1  a schema means what its Canonical text means: a descriptor is turned into that text before anything else is done with it
+//	I1  a schema means what its Canonical text means: Parse turns a descriptor into that text before it does anything else
 //	I2  printing keeps the order of messages, also when it normalizes, because a record names its message by position
 //	I3  an import is a reference or a built-in file, and is never looked for anywhere else
 //	I4  no text reaches the parser before CheckCost has accepted it

@@ -40,8 +40,10 @@ func (n *normalizer) typeName(at position, scope *symbol, name string) string {
 	if t := scope.findType(name); t != nil {
 		return t.fullName
 	}
-	if i := slices.IndexFunc(n.file.imports, func(i importDecl) bool { return n.err == nil && !n.names.paths[i.path] }); i >= 0 {
-		n.fail(at, "the type %s is unknown, and the schema has no reference named %s", name, n.file.imports[i].path)
+	for i := 0; i < len(n.file.imports) && n.err == nil; i++ {
+		if path := n.file.imports[i].path; !n.names.paths[path] {
+			n.fail(at, "the type %s is unknown, and the schema has no reference named %s", name, path)
+		}
 	}
 	n.fail(at, "the type %s is unknown", name)
 	return name

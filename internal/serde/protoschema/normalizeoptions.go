@@ -1,6 +1,7 @@
 package protoschema
 
 import (
+	"fmt"
 	"math"
 	"math/big"
 	"regexp"
@@ -27,7 +28,7 @@ func normalOptions(scope *symbol, options []option) []option {
 			single = append(single, o)
 		}
 	}
-	for _, same := range groupBy(single, func(o option) string { return o.name }) {
+	for _, same := range groupBy(single, option.getName) {
 		normal = append(normal, option{same[0].name, mergeValues(same)})
 	}
 	slices.SortStableFunc(normal, func(a, b option) int {
@@ -63,8 +64,33 @@ func mergeValues(same []option) value {
 	if last := same[len(same)-1].value; last.kind != messageValue {
 		return last
 	}
-	return value{kind: messageValue, members: mergeMembers(members, true)}
+	return value{kind: messageValue, members: uniteMembers(members)}
 }
+
+// uniteMembers turns the members that have the same name into one, whose value is the list of their distinct values.
+func uniteMembers(members []option) []option {
+	return mapped(groupBy(members, option.getName), func(same []option) option {
+		if len(same) == 1 {
+			return same[0]
+		}
+		equals := groupBy(itemsOf(same), func(v value) string { return string(appendKey(nil, v)) })
+		return option{same[0].name, value{kind: listValue, items: mapped(equals, func(equal []value) value { return equal[0] })}}
+	})
+}
+
+// appendKey appends a text that is the same for values that differ only in the order of their members.
+func appendKey(dst []byte, v value) []byte {
+	dst = fmt.Appendf(dst, "(%d%q", v.kind, v.text)
+	for _, item := range v.items {
+		dst = appendKey(dst, item)
+	}
+	for _, m := range slices.SortedFunc(slices.Values(v.members), byName) {
+		dst = appendKey(append(dst, m.name...), m.value)
+	}
+	return append(dst, ')')
+}
+
+func byName(a, b option) int { return strings.Compare(a.name, b.name) }
 
 func normalValue(scope *symbol, v value) value {
 	switch v.kind {
@@ -86,7 +112,7 @@ func normalValue(scope *symbol, v value) value {
 			}
 			members = append(members, option{m.name, normalValue(scope, m.value)})
 		}
-		slices.SortStableFunc(members, func(a, b option) int { return strings.Compare(a.name, b.name) })
+		slices.SortStableFunc(members, byName)
 		v.members = slices.CompactFunc(members, func(a, b option) bool { return a.name == b.name })
 	}
 	return v
@@ -95,7 +121,7 @@ func normalValue(scope *symbol, v value) value {
 // The patterns bound the digits and the exponent, and so the cost of a number. A longer one stays as it is.
 var (
 	isInteger = regexp.MustCompile(`^-?(0[xX][[:xdigit:]]{1,500}|\d{1,500})$`).MatchString
-	isDecimal = regexp.MustCompile(`^-?(\d{1,500}\.?\d{0,500}|\.\d{1,500})([eE]-?[0-4]?\d?\d)?$`).MatchString
+	isDecimal = regexp.MustCompile(`^-?(\d{1,500}\.?\d{0,500}|\.\d{1,500})([eE][-+]?[0-4]?\d?\d)?$`).MatchString
 )
 
 // normalNumber writes a number in decimal and without an exponent. Like Confluent's registry, it rounds to three places.

@@ -56,6 +56,7 @@ func parseFile(text string) (*file, error) {
 	if f, err = parseText(text); err != nil { // keeps I1
 		return nil, fmt.Errorf("the descriptor has a name or a default that a .proto file cannot have: in its text, %w", err)
 	}
+	f.refusal = nil // a default such as 1e+20 is refused only in a text
 	return f, nil
 }
 

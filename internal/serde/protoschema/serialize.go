@@ -13,15 +13,15 @@ import (
 // serialize returns a file's descriptor in base 64, as Confluent's registry makes it. Type names stay as they were written, the entries
 // of maps follow the declared messages, and groups and imports that do not exist are left out.
 func serialize(f *file, names *names) (string, error) {
+	if f.edition != "" {
+		return "", f.refusal
+	}
 	w := &descriptorWriter{isProto3: f.syntax == "proto3"}
 	top := w.message(names.top, &message{messages: f.top.messages, enums: f.top.enums, extends: f.top.extends})
 	d := &descriptorpb.FileDescriptorProto{
 		Name: new("default"), Package: unlessEmpty(f.pkg), Syntax: unlessEmpty(f.syntax),
 		MessageType: top.NestedType, EnumType: top.EnumType, Extension: top.Extension, Service: mapped(f.services, w.service),
 		Options: optionsOf(w, &descriptorpb.FileOptions{}, f.top.options),
-	}
-	if f.edition != "" {
-		d.Syntax, d.Edition = new("editions"), descriptorpb.Edition(descriptorpb.Edition_value["EDITION_"+f.edition]).Enum()
 	}
 	for _, same := range groupBy(publicLast(f.imports), func(i importDecl) string { return i.path }) {
 		if last := same[len(same)-1]; names.paths[last.path] {

@@ -48,7 +48,7 @@ func (r *textReader) value(node ast.ValueNode) value {
 			}
 			return option{m.Name.Value(), r.value(m.Val)}
 		})
-		return value{kind: messageValue, members: mergeMembers(members, false)}
+		return value{kind: messageValue, members: mergeMembers(members)}
 	}
 	text := r.raw(node)
 	if !isWord(text) {

@@ -2,7 +2,6 @@ package protoschema
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -193,18 +192,23 @@ func (o option) split() (name, rest string, isCustom bool) {
 }
 
 // mergeMembers turns the members that have the same name into one, whose value is the list of their values.
-// With skipsEqual, it leaves out a value that equals what the member has so far.
-func mergeMembers(members []option, skipsEqual bool) []option {
-	return mapped(groupBy(members, func(m option) string { return m.name }), func(same []option) option {
-		merged := same[0]
-		merged.value.items = slices.Clip(merged.value.items)
-		for _, m := range same[1:] {
-			if !skipsEqual || !reflect.DeepEqual(merged.value, m.value) {
-				merged.value = value{kind: listValue, items: append(merged.value.asItems(), m.value.asItems()...)}
-			}
+func mergeMembers(members []option) []option {
+	return mapped(groupBy(members, option.getName), func(same []option) option {
+		if len(same) == 1 {
+			return same[0]
 		}
-		return merged
+		return option{same[0].name, value{kind: listValue, items: itemsOf(same)}}
 	})
+}
+
+func (o option) getName() string { return o.name }
+
+// itemsOf returns the values of options, with the items in place of each list.
+func itemsOf(options []option) (items []value) {
+	for _, o := range options {
+		items = append(items, o.value.asItems()...)
+	}
+	return items
 }
 
 // asItems returns the items of a list, or else the value as the only item.
