@@ -20,8 +20,15 @@ func (l *loader) array(at location, n *node) {
 
 func (l *loader) object(at location, n *node) {
 	n.closed, n.others = l.others(at.member("additionalProperties"))
-	m := &objectKeywords{properties: l.named(at.member("properties")), required: map[string]bool{}}
+	m := &objectKeywords{required: map[string]bool{}}
 	n.members = m
+	properties := at.member("properties")
+	for name, property := range properties.json.Members() {
+		isID := at.draft < draft2020 && name == at.draft.idKeyword() && property.Kind() != orderedjson.Object // as in Confluent's registry
+		if !isID {
+			m.properties.add(name, l.schema(properties.member(name)))
+		}
+	}
 	for _, name := range at.json.Get("required").Items() {
 		m.required[name.Text()] = true
 	}

@@ -43,7 +43,8 @@ func without(kinds []kind, k kind) []kind {
 }
 
 // keepsTypesBare reports whether a list of types in a late draft takes no keywords. In Confluent's registry, that is so if something
-// else stands beside it. The rule is not exact: beside an enum, an if or a $ref, its choice also depends on the order of the keywords.
+// else stands beside it. The rule is not exact: beside an enum, an if or a $ref, its choice also depends on the order of the keywords,
+// and multipleOf beside a keyword of another type keeps the list bare too.
 func keepsTypesBare(at location, implied []kind) bool {
 	isObjectBesideEnum := slices.Contains(implied, object) && slices.Contains(implied, enum)
 	implied = slices.Clone(implied)

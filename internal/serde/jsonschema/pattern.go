@@ -16,7 +16,12 @@ import (
 
 // A pattern is a regular expression in Java's syntax, which Confluent's registry and its Java serializer use.
 // Go's own package would refuse the lookaheads and back references that schemas have.
-type pattern struct{ compiled *regexp2.Regexp }
+type pattern struct {
+	compiled *regexp2.Regexp
+	// ignoresCase stands for the flag i, which is not compiled: with it, regexp2 needs milliseconds for each wide character class.
+	// A name is tried in upper and in lower case instead.
+	ignoresCase bool
+}
 
 // A match can backtrack for ever, and its steps cannot be counted. So this is the one place where time bounds a comparison.
 // A sound pattern needs microseconds for the name of a property.
@@ -30,6 +35,12 @@ var patternToken = regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\\[pPxN]\{[^}]*\}|\\.
 
 // javaClass matches an escape, and with it the character classes that only Java has.
 var javaClass = regexp.MustCompile(`(?s)\\[pP]\{[^}]*\}|\\.`)
+
+// inlineFlags matches the start of a group that sets flags.
+var inlineFlags = regexp.MustCompile(`\(\?[-a-zA-Z]+[:)]`)
+
+// withoutCaseFlag replaces the flag i by one that hardly matters for a name.
+var withoutCaseFlag = strings.NewReplacer("i", "s", "I", "s")
 
 var posixClasses = map[string]string{
 	"Lower": "Ll", "Upper": "Lu", "Alpha": "L", "Alphabetic": "L", "Digit": "Nd", "Punct": "P", "Space": "Z", "Blank": "Zs",
@@ -45,7 +56,8 @@ func compilePattern(source string) (*pattern, error) {
 			return nil, errors.New(`the pattern has a { that begins no repetition; write \{ for the character`)
 		}
 	}
-	compiled, err := regexp2.Compile(javaClass.ReplaceAllStringFunc(source, translateEscape))
+	exactCase := inlineFlags.ReplaceAllStringFunc(source, withoutCaseFlag.Replace)
+	compiled, err := regexp2.Compile(javaClass.ReplaceAllStringFunc(exactCase, translateEscape))
 	if reason, ok := errors.AsType[*syntax.Error](err); ok {
 		reason.Expr = shortened(source)
 	}
@@ -53,7 +65,7 @@ func compilePattern(source string) (*pattern, error) {
 		return nil, err
 	}
 	compiled.MatchTimeout = matchTimeMax
-	return &pattern{compiled}, nil
+	return &pattern{compiled, exactCase != source}, nil
 }
 
 // translateEscape turns an escape of Java into one that regexp2 knows. For the rarer classes, the result is only similar.
@@ -83,14 +95,23 @@ func translateEscape(escape string) string {
 
 // matches reports whether the pattern occurs in a name.
 func (p *pattern) matches(name string, b *schema.Budget) (bool, error) {
-	start := time.Now()
-	found, err := p.compiled.MatchString(name)
-	if err != nil {
-		return false, schema.ErrTooCostly
+	spellings := []string{name}
+	if p.ignoresCase {
+		spellings = append(spellings, strings.ToLower(name), strings.ToUpper(name))
 	}
-	steps := 1 + len(name)
-	if took := time.Since(start); took > matchTimeFree {
-		steps += int(took.Microseconds())
+	for _, spelling := range spellings {
+		start := time.Now()
+		found, err := p.compiled.MatchString(spelling)
+		if err != nil {
+			return false, schema.ErrTooCostly
+		}
+		steps := 1 + len(name)
+		if took := time.Since(start); took > matchTimeFree {
+			steps += int(took.Microseconds())
+		}
+		if err := b.Spend(steps); err != nil || found {
+			return found, err
+		}
 	}
-	return found, b.Spend(steps)
+	return false, nil
 }

@@ -74,6 +74,13 @@ func TestRefusalNamesThePlace(t *testing.T) {
 	}
 }
 
+// Folding the case of these classes would take minutes.
+func TestPatternsThatIgnoreCase(t *testing.T) {
+	if err := validate(`{"anyOf":[` + joinN(60, `{"pattern":"(?i)<i>`+strings.Repeat(`[\\u0000-\\uffff]`, 800)+`"}`) + `]}`); err != nil {
+		t.Error(err)
+	}
+}
+
 // A serializer names a reference by a URL, or by a name that is relative to the schema's $id.
 func TestReferencesWithHosts(t *testing.T) {
 	for _, name := range []string{"https://example.invalid/shop/address.json", "address.json"} {
