@@ -106,6 +106,14 @@ func (c *call) versionNumber() (int32, error) {
 	return int32(n), nil
 }
 
+func (c *call) asksForLatest() bool {
+	if len(c.args) < 2 {
+		return false
+	}
+	number, err := c.versionNumber()
+	return err == nil && number == latest
+}
+
 // decode reads the body. Unknown fields are ignored, as newer clients send them.
 func (c *call) decode(v any) error {
 	body := bytes.TrimSpace(bytes.TrimPrefix(c.request.Body, []byte("\uFEFF")))

@@ -6,8 +6,9 @@
 //
 //	I1  a change is acknowledged only when its records are committed
 //	I2  records are appended only directly after the records from which they were decided, and in the same leader epoch
-//	I3  a response reflects every change that was acknowledged before its request. There is one exception: while the topic cannot
-//	    be read, a schema that the copy has is still served by its id or GUID
+//	I3  a refusal, and so each "not found", reflects every change that was acknowledged before its request. So does a success, except
+//	    in the seconds until a leader that is cut off notices that, and for what never changes: while the topic cannot be read,
+//	    the copy still serves the schemas that it has by id, GUID or version number
 //	I4  an id never stands for a second schema: the highest id of a context stays in the topic when its schema is deleted
 //	I5  compaction changes nothing that the API shows: a record is replaced under every spelling of its key, and a copy that may have
 //	    missed a tombstone is read again

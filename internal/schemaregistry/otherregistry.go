@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,13 +14,8 @@ import (
 	"github.com/quire-log/quire/internal/private"
 )
 
-const (
-	// registryProtocol is the protocol type of the groups in which Confluent's registry and Karapace elect their writer.
-	registryProtocol = "sr"
-	// listTimeout is short, so that the next attempt soon asks the successor of a silent coordinator.
-	listTimeout   = 2 * time.Second
-	brokersAtOnce = 16
-)
+// registryProtocol is the protocol type of the groups in which Confluent's registry and Karapace elect their writer.
+const registryProtocol = "sr"
 
 // checkOtherRegistries fails unless every group coordinator says that no registry has members. keeps I7
 func (r *Registry) checkOtherRegistries(ctx context.Context) error {
@@ -36,7 +30,7 @@ func (r *Registry) checkOtherRegistries(ctx context.Context) error {
 		}
 		coordinators[p.Leader] = true
 	}
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	ask := func(broker int32) (string, error) { return r.registryGroupOn(ctx, broker) }
 	for _, answer := range scatter.Ask(slices.Sorted(maps.Keys(coordinators)), brokersAtOnce, ask).Gather() {

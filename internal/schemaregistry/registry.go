@@ -1,6 +1,7 @@
 package schemaregistry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -28,7 +29,10 @@ const (
 	requestTimeout = 15 * time.Second
 	// knownSchemaPatience is how long a request waits for the topic if the copy has the schema that it asks for.
 	knownSchemaPatience = 500 * time.Millisecond
-	retryPauseMax       = 200 * time.Millisecond
+	// askTimeout bounds a question to several brokers. It is short, so that the next attempt soon leaves out one that was fenced.
+	askTimeout    = 2 * time.Second
+	brokersAtOnce = 16
+	retryPauseMax = 200 * time.Millisecond
 	// computingMax bounds the requests that parse or compare schemas at the same time.
 	computingMax = 4
 )
@@ -114,7 +118,7 @@ func (r *Registry) serve(ctx context.Context, session acl.Session, req Request, 
 	if c.route.needs == nothing {
 		return respond(c.route.handle(c))
 	}
-	if c.route.needs == anyCopy {
+	if c.route.needs == anyCopy && !c.asksForLatest() {
 		if response, ok := r.serveKnownSchema(ctx, c); ok {
 			return response
 		}
@@ -162,8 +166,11 @@ func (r *Registry) attempt(ctx context.Context, c *call, relayed bool) (Response
 		return Response{}, err
 	}
 	d, err := r.decide(ctx, c, s)
-	if err != nil || len(d.changes) == 0 {
-		return d.response, err
+	if err != nil {
+		return Response{}, cmp.Or(r.confirmLeader(ctx, d.from), err)
+	}
+	if len(d.changes) == 0 {
+		return d.response, nil
 	}
 	if !d.from.hasTopic() {
 		if err := r.createTopic(ctx); err != nil {

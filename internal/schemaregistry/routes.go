@@ -14,7 +14,7 @@ type need int
 
 const (
 	currentCopy need = iota
-	anyCopy          // a success may come from a copy that is behind
+	anyCopy          // a success may come from a copy that is behind, unless the request is for the latest version
 	nothing
 )
 
@@ -46,7 +46,7 @@ var routes = sync.OnceValue(func() (all []route) {
 	add("GET /subjects/{}/metadata", currentCopy, versionByMetadata)
 	add("GET /subjects/{}/versions", currentCopy, listVersions)
 	add("POST /subjects/{}/versions", currentCopy, register)
-	add("GET /subjects/{}/versions/{}", currentCopy, showVersion)
+	add("GET /subjects/{}/versions/{}", anyCopy, showVersion)
 	add("DELETE /subjects/{}/versions/{}", currentCopy, deleteVersion)
 	add("GET /subjects/{}/versions/{}/schema", currentCopy, showText)
 	add("GET /subjects/{}/versions/{}/referencedby", currentCopy, listReferrers)

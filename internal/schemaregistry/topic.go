@@ -5,12 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A leader is the broker that leads the topic's partition. The zero value means that the topic does not exist.
@@ -23,7 +27,10 @@ func (l leader) continues(p position) bool {
 	return p.Topic == l.start.Topic && p.Epoch == l.start.Epoch
 }
 
-var errNoTopic = errors.New("this node does not know it yet")
+var (
+	errNoTopic  = errors.New("this node does not know it yet")
+	errReplaced = errors.New("the nodes do not agree on its leader yet")
+)
 
 func leaderIn(img *metadata.Image) (leader, error) {
 	t := img.Topic(Topic)
@@ -58,6 +65,36 @@ func (r *Registry) findLeader(ctx context.Context) (leader, error) {
 	return leader{}, nil
 }
 
+// confirmLeader fails unless every replica that could have replaced the leader of a position knows of no later one. A leader that is cut
+// off learns of its successor only after some seconds, and must not say meanwhile that a new schema does not exist. keeps I3
+func (r *Registry) confirmLeader(ctx context.Context, at position) error {
+	if !at.hasTopic() { // the controller has said so
+		return nil
+	}
+	t := r.options.Image.Load().TopicByID(at.Topic)
+	if t == nil || int32(t.Partitions[0].LeaderEpoch) != at.Epoch {
+		return errReplaced
+	}
+	p := t.Partitions[0]
+	needsNoAsking := func(broker int32) bool { return broker == p.Leader || broker == r.options.NodeID }
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	ask := func(broker int32) (kmsg.Response, error) {
+		return r.options.Brokers.Request(ctx, broker, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(Topic)}}})
+	}
+	for _, answer := range scatter.Ask(slices.DeleteFunc(slices.Concat(p.ISR, p.ELR), needsNoAsking), brokersAtOnce, ask).Gather() {
+		if answer.Err != nil {
+			return fmt.Errorf("broker %d may have become its leader, and does not answer: %s", answer.From, peer.Explain(answer.Err))
+		}
+		for _, known := range answer.Value.(*kmsg.MetadataResponse).Topics {
+			if len(known.Partitions) == 0 || known.TopicID != at.Topic || known.Partitions[0].LeaderEpoch > at.Epoch {
+				return errReplaced
+			}
+		}
+	}
+	return nil
+}
+
 // createTopic creates the topic for the first change. Until then a backup can be restored into the cluster, or another registry's
 // topic be copied to it.
 func (r *Registry) createTopic(ctx context.Context) error {
@@ -78,9 +115,10 @@ func (r *Registry) createTopic(ctx context.Context) error {
 }
 
 func (r *Registry) askToCreate(ctx context.Context, t kmsg.CreateTopicsRequestTopic, validateOnly bool) error {
+	asNode := acl.NewContext(ctx, acl.Session{})
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.Topics, req.ValidateOnly = 7, []kmsg.CreateTopicsRequestTopic{t}, validateOnly
-	for _, answer := range r.options.CreateTopics(ctx, req).Topics {
+	for _, answer := range r.options.CreateTopics(asNode, req).Topics {
 		e := kerr.TypedErrorForCode(answer.ErrorCode)
 		if e == nil {
 			return nil

@@ -158,6 +158,13 @@ var damageMutations = []mutation{
 		"m.lose(Loss{next, end, kind})", "func(LossKind) error { return nil }(kind)"},
 }
 
+// registryMutations must be noticed by the histories of the schema registry.
+var registryMutations = []mutation{
+	{"a change is committed first", "schemaregistry/write.go", "p.AwaitCommit(ctx, epoch, next)", "p.AwaitCommit(ctx, epoch, 0)"},
+	{"the highest id outlasts its schema", "schemaregistry/delete.go", "lastIDValue{c.state.lastID(context)}", "lastIDValue{}"},
+	{"a replaced leader denies no schema", "schemaregistry/topic.go", "if !at.hasTopic() {", "if true {"},
+}
+
 // clockMutations must be noticed by the cluster simulation when it steps wall clocks.
 var clockMutations = []mutation{
 	{"a follower's lag is measured on the monotonic clock", "replica/isr.go", "now.Sub(f.LastCaughtUp)", "now.Round(0).Sub(f.LastCaughtUp)"},
@@ -199,6 +206,11 @@ func TestMutations(t *testing.T) {
 	for _, m := range damageMutations {
 		t.Run("damage: "+m.rule, func(t *testing.T) {
 			m.try(t, "./internal/testing/simulation", "-run", "TestDamageHistories", "-seeds", "100", "-failfast", "-v")
+		})
+	}
+	for _, m := range registryMutations {
+		t.Run(m.rule, func(t *testing.T) {
+			m.try(t, "./internal/testing/simulation", "-run", "TestSchemaRegistryHistories", "-seeds", "100", "-failfast", "-v")
 		})
 	}
 	for _, m := range clockMutations {
