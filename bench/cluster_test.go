@@ -154,8 +154,16 @@ func (c *cluster) await(done func(context.Context) bool) {
 	}
 }
 
-// create makes a topic whose partition p is led by node first+p, modulo the number of nodes. configs are key=value.
+// create makes a topic, and returns when its first partitions have taken a write.
 func (c *cluster) create(topic string, partitions, first int32, configs ...string) {
+	c.createUnwritten(topic, partitions, first, configs...)
+	for p := range min(partitions, 16) {
+		c.write(int(first+p)%len(c.nodes), topic, p)
+	}
+}
+
+// createUnwritten makes a topic whose partition p is led by node first+p, modulo the number of nodes. configs are key=value.
+func (c *cluster) createUnwritten(topic string, partitions, first int32, configs ...string) {
 	t, size := kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: -1, ReplicationFactor: -1}, int32(len(c.nodes))
 	for _, config := range configs {
 		key, value, _ := strings.Cut(config, "=")
@@ -168,9 +176,6 @@ func (c *cluster) create(topic string, partitions, first int32, configs ...strin
 	resp, err := (&kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{t}}).RequestWith(c.b.Context(), c.nodes[0])
 	c.must(err)
 	c.must(kerr.ErrorForCode(resp.Topics[0].ErrorCode))
-	for p := range min(partitions, 16) {
-		c.write(int((first+p)%size), topic, p)
-	}
 }
 
 // write repeats an acks=all produce at one node until it is acknowledged.

@@ -84,9 +84,11 @@ func (j *javaClients) fullRate(c *cluster) (figures []figure) {
 }
 
 // fixedRate writes and reads 10,000 records of 1 KiB a second.
-func (j *javaClients) fixedRate(c *cluster) []figure {
+func (j *javaClients) fixedRate(c *cluster) []figure { return j.fixedRateWith(c, nil) }
+
+func (j *javaClients) fixedRateWith(c *cluster, configs []string) []figure {
 	const perSecond, records = 10_000, 15_000
-	defer j.open(c, 6)()
+	defer j.open(c, 6, configs...)()
 	var p50, p99 float64
 	o := c.measure(func() {
 		_, err := fmt.Sscan(j.do(c, "pace", records, perSecond), &p50, &p99)
