@@ -446,7 +446,7 @@ func TestEverydaySchemas(t *testing.T) {
 	registry := srfake.New(srfake.WithAuth("Basic YW5uOnNlY3JldA=="))
 	defer registry.Close()
 	registry.SeedSchema("orders-value", 1, 1, sr.Schema{Schema: `{"type":"record","name":"O","fields":[{"name":"total","type":"int"}]}`})
-	u, _ := newUser(t, quiretest.WithTopic("orders", 1))
+	u, _ := newUser(t, withoutRegistry, quiretest.WithTopic("orders", 1))
 	login := " --command-config " + clitest.File(t, "client.properties", "schema.registry.url="+registry.URL()+"\nbasic.auth.user.info=ann:secret\n")
 	u.run("produce orders --subject orders-value", 1, "needs --schema-registry")
 	u.run("produce orders --subject orders-value --schema-registry "+registry.URL(), 1, "check its login")

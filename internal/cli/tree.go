@@ -21,6 +21,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/records"
 	"github.com/quire-log/quire/internal/cli/repair"
 	"github.com/quire-log/quire/internal/cli/repartition"
+	"github.com/quire-log/quire/internal/cli/schemas"
 	"github.com/quire-log/quire/internal/cli/serve"
 	"github.com/quire-log/quire/internal/cli/setup"
 	"github.com/quire-log/quire/internal/cli/topics"
@@ -47,7 +48,7 @@ func Root(env command.Env) *cobra.Command {
 	}
 	section("Run a node", dev.Command(env), serve.Command(env), setup.Init(env), serve.ContainerCommand(env), kubernetes.Command(env))
 	section("Work with topics and records",
-		topicCommand(env), records.Produce(env), records.Consume(env), groups.Command(env), erase.Command(env))
+		topicCommand(env), records.Produce(env), records.Consume(env), groups.Command(env), schemas.Command(env), erase.Command(env))
 	section("Connect and control access", profiles.Command(env), users.Command(env), acls.Command(env), quotas.Command(env))
 	section("Operate and diagnose",
 		clusterCommand(env), backup.Command(env), doctor.Command(env), explain.Command(env), serve.ConfigCommand(env),
@@ -85,6 +86,7 @@ var triedCommands = map[string]string{
 	"status": "quire cluster status", "health": "quire cluster status", "rebalance": "quire cluster rebalance", "lag": "quire group lag",
 	"topics": "quire topic or kafka-topics", "groups": "quire group or kafka-groups", "acls": "quire acl or kafka-acls",
 	"start": "quire serve", "login": "quire profile save", "security": "quire acl or quire user",
+	"registry": "quire schema", "schema-registry": "quire schema", "subjects": "quire schema list",
 }
 
 const seeHelp = "quire help lists the commands.\n"

@@ -46,6 +46,9 @@ func Cell(n *int64) string {
 
 // WriteJSON writes a value as indented JSON. A closed pipe, as after `| head`, is no error.
 func WriteJSON(w io.Writer, v any) error {
+	if IsTerminal(w) {
+		w = TerminalJSON{w}
+	}
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")
@@ -53,6 +56,22 @@ func WriteJSON(w io.Writer, v any) error {
 		return err
 	}
 	return nil
+}
+
+// A TerminalJSON escapes the control characters that JSON may hold as they are. It takes whole lines.
+type TerminalJSON struct{ io.Writer }
+
+func (w TerminalJSON) Write(line []byte) (int, error) {
+	var escaped []byte
+	for _, r := range string(line) {
+		if r > ' ' && (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) {
+			escaped = fmt.Appendf(escaped, `\u%04x`, r)
+		} else {
+			escaped = utf8.AppendRune(escaped, r)
+		}
+	}
+	_, err := w.Writer.Write(escaped)
+	return len(line), err
 }
 
 // Printable escapes what a terminal would act on or cannot show: control characters, marks that change the direction of

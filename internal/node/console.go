@@ -1,14 +1,18 @@
 package node
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
+	"net/http"
 	"strings"
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/schemaregistry"
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/webconsole"
 	"github.com/quire-log/quire/internal/webconsole/rest"
@@ -20,20 +24,30 @@ func OpenSchemaRegistry(l config.Layers) (*serde.Registry, error) {
 	return serde.NewRegistry(config.RegistryPrefix, l.SchemaRegistry())
 }
 
-// schemaRegistry returns the registry that the settings name now, or nil.
+// schemaRegistry returns the registry that the settings name now, or else the built-in one, or nil.
 func (h *httpServers) schemaRegistry() *serde.Registry {
 	return h.schemas.Use(config.RegistryPrefix, h.cfg.layers(h.broker.image()).SchemaRegistry())
 }
 
+// builtInRegistry reaches the node's schema registry under the ACLs of a session.
+func (h *httpServers) builtInRegistry(session acl.Session) http.RoundTripper {
+	return schemaregistry.Transport(func(ctx context.Context, r schemaregistry.Request) (schemaregistry.Response, error) {
+		return h.registry.Serve(ctx, session, r), nil
+	})
+}
+
 // newConsoleAPI is needed without a console too, to answer the consoles of other nodes.
 func (h *httpServers) newConsoleAPI() *rest.API {
+	if h.cfg.servesSchemas() {
+		h.schemas.BuiltIn = h.builtInRegistry(acl.Session{})
+	}
 	return rest.New(rest.Node{
 		ID: h.id, ClusterID: h.clusterID, IsBroker: h.broker.registered(), Image: h.broker.image, Config: h.cfg.layers,
 		Server: func() *wire.Server { return h.broker.server }, Authorizer: h.access.authorizer,
 		NeedsLogin:          func() bool { return httpserver.NeedsLogin(h.loginListeners()) },
 		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(),
 		Admin:               h.admin, Logs: h.logs, Replicas: h.broker.replicas, Brokers: h.broker.peers, Schemas: h.schemaRegistry,
-		LogConfig: h.cfg.logConfigWith, ConsoleURL: h.advertisedConsoleURL,
+		LogConfig: h.cfg.logConfigWith, ConsoleURL: h.advertisedConsoleURL, BuiltInRegistry: h.builtInRegistry,
 	})
 }
 

@@ -37,10 +37,15 @@ func topicOf(name string) string {
 
 func (p permission) appliesTo(name string) bool { return p.onSubject != 0 && topicOf(name) != "" }
 
-// may is for filtering lists, and is not audited. keeps I8
-func (c *call) may(p permission, name string) bool {
-	return c.session.Has(p.onRegistry, acl.Topic, Topic) || (p.appliesTo(name) && c.session.Has(p.onSubject, acl.Topic, topicOf(name)))
+func (p permission) heldBy(s acl.Session, name string) bool {
+	return s.Has(p.onRegistry, acl.Topic, Topic) || (p.appliesTo(name) && s.Has(p.onSubject, acl.Topic, topicOf(name)))
 }
+
+// MayRead reports whether the ACLs let a session read a subject. It is not audited.
+func MayRead(s acl.Session, subject string) bool { return readSubject.heldBy(s, subject) }
+
+// may is for filtering lists, and is not audited. keeps I8
+func (c *call) may(p permission, name string) bool { return p.heldBy(c.session, name) }
 
 // require refuses a caller without a permission on a subject or a context. keeps I8
 func (c *call) require(p permission, name string) error {

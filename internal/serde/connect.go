@@ -66,6 +66,20 @@ func NewRegistry(prefix string, all map[string]string) (*Registry, error) {
 		}
 		options = append(options, sr.BasicAuth(user, password))
 	}
+	return newRegistry(transport, options...)
+}
+
+// NewBuiltInRegistry returns a Registry for the cluster's own registry, which transport reaches without a URL or a login.
+// The caller must close the Registry.
+func NewBuiltInRegistry(transport http.RoundTripper) *Registry {
+	r, err := newRegistry(nil, sr.URLs("http://built-in"), sr.HTTPClient(&http.Client{Transport: boundedTransport{transport}}))
+	if err != nil {
+		return &Registry{unusable: err}
+	}
+	return r
+}
+
+func newRegistry(transport *http.Transport, options ...sr.ClientOpt) (_ *Registry, err error) {
 	const lookupsPerSecond, lookupsAtOnce = 20, 200
 	r := &Registry{transport: transport, entries: map[schemaRef]*cacheEntry{}, lookups: rate.NewLimiter(lookupsPerSecond, lookupsAtOnce)}
 	if r.client, err = sr.NewClient(options...); err != nil {
@@ -75,16 +89,41 @@ func NewRegistry(prefix string, all map[string]string) (*Registry, error) {
 	return r, nil
 }
 
+// IsBuiltIn reports whether r is a client of the cluster's own registry.
+func (r *Registry) IsBuiltIn() bool { return r.usable() == nil && r.transport == nil }
+
+// Client returns the client of the registry's API. It fails for the nil Registry, and for one whose settings cannot be used.
+func (r *Registry) Client() (*sr.Client, error) {
+	if err := r.usable(); err != nil {
+		return nil, err
+	}
+	return r.client, nil
+}
+
+// subjectListBytesMax has room for a million subjects.
+const subjectListBytesMax = 64 << 20
+
 // A boundedTransport limits the size of response bodies.
 type boundedTransport struct{ http.RoundTripper }
 
 func (t boundedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := t.RoundTripper.RoundTrip(req)
-	if err == nil {
-		resp.Body = http.MaxBytesReader(nil, resp.Body, 2*schemaBytesMax) // JSON escaping can double the size of a schema
+	if err != nil {
+		return nil, err
 	}
-	return resp, err
+	limit := int64(2 * schemaBytesMax) // JSON escaping can double the size of a schema
+	if strings.HasSuffix(req.URL.EscapedPath(), "/subjects") {
+		limit = subjectListBytesMax
+	}
+	resp.Body = http.MaxBytesReader(nil, resp.Body, limit)
+	return resp, nil
 }
+
+// The error codes whose messages name the cause: a missing ACL, and a fault of the registry's topic.
+const (
+	codeForbidden        = 40301
+	codeStoreUnavailable = 50301
+)
 
 // registryError turns an error of the registry client into a message for users. what names the request's object, such as "schema 7".
 func registryError(err error, what string) error {
@@ -95,6 +134,10 @@ func registryError(err error, what string) error {
 		return nil
 	case refused && refusal.StatusCode == http.StatusNotFound:
 		return fmt.Errorf("the schema registry has no %s", what)
+	case refused && refusal.ErrorCode == codeForbidden:
+		return fmt.Errorf("the schema registry refuses to give %s: %w", what, refusal)
+	case refused && refusal.ErrorCode == codeStoreUnavailable:
+		return fmt.Errorf("%w: %s", errUnavailable, refusal.Message)
 	case refused && (refusal.StatusCode == http.StatusUnauthorized || refusal.StatusCode == http.StatusForbidden):
 		return fmt.Errorf("the schema registry refuses to give %s (HTTP status %d): check its login in the settings",
 			what, refusal.StatusCode)

@@ -63,6 +63,11 @@ type Decoded struct {
 // Unavailable reports whether the registry did not answer, so that the same bytes may decode later.
 func (d Decoded) Unavailable() bool { return errors.Is(d.Err, errUnavailable) }
 
+// BySchema reports whether the bytes name a schema of the registry, whether or not they could be decoded by it.
+func (d Decoded) BySchema() bool {
+	return d.SchemaID != 0 || d.Message != "" || d.Format == Schema || d.Format == Avro || d.Format == JSONSchema
+}
+
 // WhyNoJSON returns the reason why data, which d was decoded from, has no JSON for a Filter to test.
 // It returns nil if there is JSON, or data is null.
 func (d Decoded) WhyNoJSON(data []byte) error {
@@ -81,6 +86,19 @@ type Field struct {
 	IsKey bool
 	// Header is the value of the record header named SchemaHeader(IsKey), or nil if the record has none.
 	Header []byte
+}
+
+// NeedsRegistry reports whether Decode would look up a schema for the field.
+func (f Field) NeedsRegistry(format Format) bool {
+	if f.Data == nil || (format != Auto && format != Schema) {
+		return false
+	}
+	_, _, inHeader := readSchemaRef(f.Header)
+	if _, _, inData := readSchemaRef(f.Data); !inHeader && !inData {
+		return false
+	}
+	_, internal := internalLog(f.Topic)
+	return format == Schema || !internal
 }
 
 // SchemaHeader names the header in which a serializer may put the schema's id.

@@ -75,7 +75,7 @@ type Registry struct {
 	unusable error // the reason why a Switch could not open the Registry; if it is set, no other field is
 
 	client    *sr.Client
-	transport *http.Transport
+	transport *http.Transport // nil for the built-in registry
 	ctx       context.Context
 	cancel    context.CancelFunc
 	loading   sync.WaitGroup
@@ -106,7 +106,9 @@ func (r *Registry) Close() {
 		r.cancel()
 		r.mu.Unlock()
 		r.loading.Wait()
-		r.transport.CloseIdleConnections()
+		if r.transport != nil {
+			r.transport.CloseIdleConnections()
+		}
 	}
 }
 

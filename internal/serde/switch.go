@@ -3,6 +3,7 @@ package serde
 import (
 	"fmt"
 	"maps"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -13,6 +14,9 @@ import (
 
 // A Switch replaces its Registry whenever the settings change at run time. The zero value is ready, and is safe for concurrent use.
 type Switch struct {
+	// BuiltIn, if it is set before the first use, reaches the registry that applies while the settings have no URL.
+	BuiltIn http.RoundTripper
+
 	mu       lock.Mutex
 	settings map[string]string
 	current  *Registry
@@ -26,13 +30,16 @@ func (s *Switch) Use(prefix string, settings map[string]string) *Registry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	retryDue := s.current != nil && s.current.unusable != nil && time.Since(s.openedAt) > failureLifetime
-	if s.closed || (maps.Equal(settings, s.settings) && !retryDue) {
+	unchanged := !s.openedAt.IsZero() && maps.Equal(settings, s.settings)
+	if s.closed || (unchanged && !retryDue) {
 		return s.current
 	}
 	s.current.Close()
 	next, err := openWithoutWaiting(prefix, settings)
 	if err != nil {
 		next = &Registry{unusable: fmt.Errorf("the settings of the schema registry cannot be used: %w", err)}
+	} else if next == nil && s.BuiltIn != nil {
+		next = NewBuiltInRegistry(s.BuiltIn)
 	}
 	s.settings = settings
 	s.current = next

@@ -67,6 +67,11 @@ declare namespace Api {
   interface Decoded { format: string; schemaId?: number; message?: string; json?: string; error?: string }
   /** It has the id or the GUID by which the record names it. */
   interface Schema { schemaId?: number; guid?: string; format: string; subjects: string[]; text: string; references: { name: string; text: string }[] }
+  /** A subject that the registry has not described has only its name and an error. */
+  interface SubjectSummary { subject: string; version?: number; id?: number; type?: string; compatibility?: string; error?: string }
+  interface Subjects { registry: 'built-in' | 'external' | 'none'; total: number; subjects: SubjectSummary[] }
+  /** schema is formatted for reading. mode is absent if the registry has no modes. */
+  interface SubjectVersion { subject: string; version: number; versions: number[]; compatibility: string; mode?: string; id: number; type: string; references: { name: string; subject: string; version: number }[]; schema: string }
   interface Template { json: string; messages: string[]; schemaId: number; version: number; format: string }
   interface Batch { baseOffset: number; lastOffset: number; bytes: number; compression: string; leaderEpoch: number; producerId: number; transactional: boolean }
 

@@ -44,7 +44,8 @@ func contentType(name string) string {
 // servePage serves an asset, or for the URL of a view the page whose script shows it.
 func servePage(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimPrefix(r.URL.Path, "/")
-	if section, _, _ := strings.Cut(name, "/"); slices.Contains([]string{"", "topics", "groups", "brokers", "security"}, section) {
+	section, _, _ := strings.Cut(name, "/")
+	if slices.Contains([]string{"", "topics", "groups", "schemas", "brokers", "security"}, section) {
 		name = "assets/index.html"
 	}
 	content, err := assets.ReadFile(name)

@@ -147,6 +147,9 @@ func TestPermissionsOfConsoleRoutes(t *testing.T) {
 		{"GET /topics/t/partitions/0/cleaner", explainLog},
 		{"POST /topics/t/partitions/0/cleaner", "topic.alter_configs " + explainLog},
 		{"GET /topics/t/partitions/0/cleaner/preview", explainLog},
+		{"GET /subjects", ""},
+		{"GET /subject?name=t-value", ""}, // either of two permissions is enough; see TestSubjectsAreShownByTheCallersACLs
+		{"GET /subject/diff?name=t-value", ""},
 		{"GET /groups", ""},
 		{"GET /group-summaries?id=g", ""},
 		{"GET /groups/g", "group.describe"},

@@ -126,7 +126,10 @@ func documentedRequests(t *testing.T, name string) map[string]string {
 	page, err := os.ReadFile("../../docs/reference/console-api.md")
 	must.Succeed(t, err)
 	all, fill := map[string]string{}, strings.NewReplacer("{topic}", name, "{group}", name, "{partition}", "0", "{offset}", "0")
-	for _, m := range regexp.MustCompile("(?m)^\\| `([A-Z]+ /[^s][^`]*)`").FindAllStringSubmatch(string(page), -1) {
+	for _, m := range regexp.MustCompile("(?m)^\\| `([A-Z]+ /[^`]*)`").FindAllStringSubmatch(string(page), -1) {
+		if strings.HasSuffix(m[1], " /session") {
+			continue
+		}
 		body := map[string]string{
 			"POST /topics": `{"name":"{topic}"}`, "POST /topics/{topic}/partitioner": `{"key":""}`,
 			"PUT /groups/{group}/offsets": `{"offsets":[{"topic":"{topic}","partition":0,"offset":1}]}`,
@@ -150,6 +153,7 @@ func TestEveryRouteChecksACLs(t *testing.T) {
 		must.Succeed(t, err)
 	}
 	allowed := map[string]string{"GET /permissions": `"cluster":[],"createTopics":false`, "GET /topics": `"topics":[]`, "GET /groups": `"groups":[]`, "GET /group-summaries": `"groups":[]`}
+	allowed["GET /subjects"] = `"subjects":[]`
 	check := func(name string) {
 		t.Helper()
 		for route, request := range documentedRequests(t, name) {

@@ -33,8 +33,9 @@ POSITION is start, end, an offset, -N for the last N offsets of each partition, 
 age such as 1h. With --group it continues at the group's offsets, commits what it printed, and follows; --from then applies
 only to partitions without a committed offset.
 
-On a terminal, or with a schema registry, it prints Avro, Protobuf, MessagePack, numbers and internal topics as JSON. Otherwise
-it prints the bytes as they are, unless --format is given.
+A key or a value that names a schema is printed as JSON, by the cluster's schema registry or the configured one. On a terminal,
+or with a configured registry, so are Protobuf, MessagePack, numbers and internal topics. Otherwise it prints the bytes as they
+are, unless --format is given. --format raw and --key-format raw always print the bytes.
 
 A record must pass all filters that are given. A key or a value that is not text is also tested in its decoded form.
 When it follows, the command waits for records without a limit, unless --timeout is given.`
@@ -43,7 +44,7 @@ const consumeExample = `  quire consume orders
   quire consume orders --from 1h --show time,key,value
   quire consume orders --key user-42 --header source=shop
   quire consume orders --from -10 --follow --json
-  quire consume orders --schema-registry http://localhost:8081 --where 'total > 20'`
+  quire consume orders --where 'total > 20'`
 
 // recordFields are the words of --show.
 var recordFields = []string{"topic", "partition", "offset", "time", "headers", "key", "value"}
@@ -147,10 +148,10 @@ func (r *reading) run(ctx context.Context, env command.Env, a *client.Admin) err
 	if err != nil {
 		return err
 	}
-	if err := r.decoder.open(env, a.Properties); err != nil {
+	if err := r.decoder.open(env, a); err != nil {
 		return err
 	}
-	defer r.decoder.registry.Close()
+	defer r.decoder.close()
 	props := maps.Clone(a.Properties)
 	props["allow.auto.create.topics"], props["enable.auto.commit"] = "false", "true"
 	props["auto.offset.reset"], props["isolation.level"] = "earliest", "read_committed"
@@ -245,7 +246,7 @@ func (r *reading) print(ctx context.Context, stdout io.Writer, cl *client.Consum
 	out := bufio.NewWriterSize(stdout, 64<<10)
 	encoder := json.NewEncoder(out)
 	if r.escape {
-		encoder = json.NewEncoder(terminalJSON{out})
+		encoder = json.NewEncoder(command.TerminalJSON{Writer: out})
 	}
 	encoder.SetEscapeHTML(false)
 	for heard := time.Now(); r.wantsMore() && ctx.Err() == nil; {

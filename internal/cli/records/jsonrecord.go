@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,22 +33,6 @@ type jsonHeader struct {
 	Key         string  `json:"key"`
 	Value       *string `json:"value"`
 	ValueBase64 []byte  `json:"valueBase64,omitempty"`
-}
-
-// A terminalJSON escapes the control characters that JSON may hold as they are. It takes whole lines.
-type terminalJSON struct{ io.Writer }
-
-func (w terminalJSON) Write(line []byte) (int, error) {
-	var escaped []byte
-	for _, r := range string(line) {
-		if r > ' ' && (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) {
-			escaped = fmt.Appendf(escaped, `\u%04x`, r)
-		} else {
-			escaped = utf8.AppendRune(escaped, r)
-		}
-	}
-	_, err := w.Writer.Write(escaped)
-	return len(line), err
 }
 
 func textOrBinary(b []byte) (*string, []byte) {

@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/command"
 )
 
 func TestJSONOnATerminalHasNoControlCharacters(t *testing.T) {
 	var out bytes.Buffer
-	if err := json.NewEncoder(terminalJSON{&out}).Encode("ü\x1b\x7f\u009b\u202e"); err != nil || out.String() != `"ü\u001b\u007f\u009b\u202e"`+"\n" {
+	err := json.NewEncoder(command.TerminalJSON{Writer: &out}).Encode("ü\x1b\x7f\u009b\u202e")
+	if err != nil || out.String() != `"ü\u001b\u007f\u009b\u202e"`+"\n" {
 		t.Errorf("got %q, %v", &out, err)
 	}
 }

@@ -52,7 +52,7 @@ func (d *decoder) matches(ctx context.Context, r *kgo.Record) (bool, error) {
 			return false, nil
 		}
 	}
-	key, value := serde.Field{Data: r.Key, IsKey: true}, serde.Field{Data: r.Value, Key: r.Key}
+	key, value := fieldOf(r, true), fieldOf(r, false)
 	if d.keys != nil {
 		isWanted := func(text []byte) bool {
 			return slices.ContainsFunc(d.keys, func(wanted string) bool { return d.equal(text, wanted) })
@@ -82,7 +82,7 @@ func (d *decoder) test(ctx context.Context, r *kgo.Record, f serde.Field, format
 	case format == "" && serde.IsText(f.Data):
 		return false, nil
 	}
-	decoded := d.decodeField(ctx, r, f, format)
+	decoded := d.decodeField(ctx, f, format)
 	if decoded.Unavailable() {
 		return false, untestable("the filter", r, decoded.Err)
 	}

@@ -36,7 +36,7 @@ The topic must exist. Keys go to the same partitions as with Kafka's producer. I
 
 const produceExample = `  echo hello | quire produce greetings
   quire produce orders --key-separator : <orders.txt
-  quire produce orders --subject orders-value --schema-registry http://localhost:8081 <orders.jsonl
+  quire produce orders --subject orders-value <orders.jsonl
   quire consume orders --json | quire produce orders-copy --json`
 
 // recordBytesMax bounds a record, whatever its topic allows.
@@ -119,7 +119,7 @@ func Produce(env command.Env) *cobra.Command {
 			f.headers = append(f.headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 		}
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
-			if err := f.encoder.open(ctx, a.Properties); err != nil {
+			if err := f.encoder.open(ctx, a); err != nil {
 				return err
 			}
 			p, err := f.open(ctx, a, *codec)

@@ -3,43 +3,20 @@ package records
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/serde"
 )
-
-// registryPrefix begins the client properties of a schema registry, as in Confluent's clients.
-const registryPrefix = "schema.registry."
-
-func registryFlag(flags *pflag.FlagSet) *string {
-	return flags.String("schema-registry", "", "the `URL` of a schema registry, instead of the client property schema.registry.url")
-}
-
-// openRegistry returns nil if none is named. The login in the properties is not sent to another registry than theirs.
-func openRegistry(props client.Properties, url string) (*serde.Registry, error) {
-	settings, err := props.Resolved()
-	if err != nil {
-		return nil, err
-	}
-	settings = maps.Clone(settings)
-	for _, key := range []string{serde.UserInfoKey, serde.TokenKey} { // Confluent's clients have these without the prefix
-		settings[registryPrefix+key] = cmp.Or(settings[registryPrefix+key], settings[key])
-	}
-	if own := settings[registryPrefix+serde.URLKey]; url != "" && own != "" && own != url {
-		clear(settings)
-	}
-	settings[registryPrefix+serde.URLKey] = cmp.Or(url, settings[registryPrefix+serde.URLKey])
-	return serde.NewRegistry(registryPrefix, settings)
-}
 
 // A decoder decodes and filters the records of `quire consume`.
 type decoder struct {
@@ -49,6 +26,9 @@ type decoder struct {
 	url                           *string
 
 	registry *serde.Registry
+	// builtIn is set if no registry is configured. The cluster is asked for its own once, when a record first needs one.
+	builtIn  *connect.BuiltInRegistry
+	searched bool
 	filter   *serde.Filter
 	survey   serde.FieldSurvey
 	hinted   bool // the survey's hint was printed
@@ -64,7 +44,7 @@ func (d *decoder) define(flags *pflag.FlagSet) {
 	command.Offer(flags, "key-format", serde.Formats...)
 	flags.StringVar(&d.where, "where", "", "print only records whose decoded value meets `CONDITIONS`, such as 'status = paid and total > 20'")
 	flags.BoolVarP(&d.ignoreCase, "ignore-case", "i", false, "ignore case in --where, --key, --header, --key-contains and --value-contains")
-	d.url = registryFlag(flags)
+	d.url = connect.RegistryFlag(flags)
 	d.matcher.define(flags)
 }
 
@@ -87,10 +67,36 @@ func (d *decoder) check(flags *pflag.FlagSet) (err error) {
 }
 
 // open decides what is decoded. A pipe gets the bytes as they are, unless a flag or a registry asks for more.
-func (d *decoder) open(env command.Env, props client.Properties) (err error) {
-	d.registry, err = openRegistry(props, *d.url)
+// The built-in registry asks for that only for keys and values that name a schema.
+func (d *decoder) open(env command.Env, a *client.Admin) (err error) {
+	if d.registry, err = connect.OpenRegistry(a.Properties, *d.url); err == nil && d.registry == nil {
+		d.builtIn = connect.NewBuiltInRegistry(a)
+	}
 	d.shows, d.stderr = d.registry != nil || command.IsTerminal(env.Stdout), env.Stderr
 	return err
+}
+
+func (d *decoder) close() {
+	if d.builtIn != nil {
+		d.builtIn.Close()
+	} else {
+		d.registry.Close()
+	}
+}
+
+// usesRegistry reports whether a field names a schema, and there is a registry to look it up in.
+func (d *decoder) usesRegistry(ctx context.Context, f serde.Field, format serde.Format) bool {
+	if (d.registry == nil && d.searched) || !f.NeedsRegistry(format) {
+		return false
+	}
+	if d.registry == nil {
+		d.searched = true
+		// After any other failure the cluster may have a registry, and each lookup says why it does not answer.
+		if err := d.builtIn.Find(ctx); !errors.Is(err, connect.ErrNoRegistry) {
+			d.registry = d.builtIn.Registry
+		}
+	}
+	return d.registry != nil
 }
 
 // decode returns the JSON to print for the key and the value, or nil for their bytes. It reports whether the record passes the filter.
@@ -99,21 +105,41 @@ func (d *decoder) decode(ctx context.Context, r *kgo.Record) (key, value []byte,
 	if passes, err = d.matches(ctx, r); !passes {
 		return nil, nil, false, err
 	}
-	showsValue := d.shows || d.valueFormat != ""
-	if showsValue || d.filter != nil {
-		value, err = d.field(ctx, r, serde.Field{Data: r.Value, Key: r.Key}, d.valueFormat)
+	valueField := fieldOf(r, false)
+	var decoded serde.Decoded
+	if d.filter != nil || d.mayShow(ctx, valueField, d.valueFormat) {
+		decoded = d.decodeField(ctx, valueField, d.valueFormat)
 	}
-	d.filter.Survey(&d.survey, value)
-	if !d.filter.Passes(value) {
-		return nil, nil, false, err
+	if d.filter != nil {
+		if decoded.Err = decoded.WhyNoJSON(r.Value); decoded.Unavailable() {
+			return nil, nil, false, untestable("--where", r, decoded.Err)
+		}
 	}
-	if !showsValue {
-		value = nil
+	d.warn(ctx, r, "value", decoded)
+	d.filter.Survey(&d.survey, decoded.JSON)
+	if !d.filter.Passes(decoded.JSON) {
+		return nil, nil, false, nil
 	}
-	if d.shows || d.keyFormat != "" {
-		key, err = d.field(ctx, r, serde.Field{Data: r.Key, IsKey: true}, d.keyFormat)
+	value = d.shown(decoded, d.valueFormat)
+	if keyField := fieldOf(r, true); d.mayShow(ctx, keyField, d.keyFormat) {
+		decoded = d.decodeField(ctx, keyField, d.keyFormat)
+		d.warn(ctx, r, "key", decoded)
+		key = d.shown(decoded, d.keyFormat)
 	}
-	return key, value, true, err
+	return key, value, true, nil
+}
+
+// mayShow reports whether a field may be printed in its decoded form.
+func (d *decoder) mayShow(ctx context.Context, f serde.Field, format string) bool {
+	return d.shows || format != "" || d.usesRegistry(ctx, f, serde.Auto)
+}
+
+// shown returns the JSON to print for a field, or nil for its bytes.
+func (d *decoder) shown(decoded serde.Decoded, format string) []byte {
+	if d.shows || format != "" || (d.registry != nil && decoded.BySchema()) {
+		return decoded.JSON
+	}
+	return nil
 }
 
 // hint says once if no record so far had a field of --where.
@@ -130,31 +156,34 @@ func untestable(filter string, r *kgo.Record, cause error) error {
 		filter, r.Offset, r.Partition, command.Printable(cause.Error()))
 }
 
-func (d *decoder) decodeField(ctx context.Context, r *kgo.Record, f serde.Field, format string) serde.Decoded {
-	f.Topic = r.Topic
+// fieldOf returns the key or the value of a record.
+func fieldOf(r *kgo.Record, isKey bool) serde.Field {
+	f := serde.Field{Topic: r.Topic, Data: r.Value, Key: r.Key, IsKey: isKey}
+	if isKey {
+		f.Data = r.Key
+	}
 	for _, h := range r.Headers {
-		if h.Key == serde.SchemaHeader(f.IsKey) {
+		if h.Key == serde.SchemaHeader(isKey) {
 			f.Header = h.Value
 		}
 	}
-	return d.registry.Decode(ctx, f, serde.Format(cmp.Or(format, string(serde.Auto))))
+	return f
 }
 
-// field returns the JSON of a key or a value, or nil. It warns about the first few that cannot be decoded.
-func (d *decoder) field(ctx context.Context, r *kgo.Record, f serde.Field, format string) ([]byte, error) {
+func (d *decoder) decodeField(ctx context.Context, f serde.Field, name string) serde.Decoded {
+	format := cmp.Or(serde.Format(name), serde.Auto)
+	var registry *serde.Registry
+	if d.usesRegistry(ctx, f, format) {
+		registry = d.registry
+	}
+	return registry.Decode(ctx, f, format)
+}
+
+// warn reports the first few keys and values that cannot be decoded.
+func (d *decoder) warn(ctx context.Context, r *kgo.Record, what string, decoded serde.Decoded) {
 	const warningsMax = 5
-	decoded := d.decodeField(ctx, r, f, format)
-	if d.filter != nil && !f.IsKey {
-		if decoded.Err = decoded.WhyNoJSON(f.Data); decoded.Unavailable() {
-			return nil, untestable("--where", r, decoded.Err)
-		}
-	}
 	if decoded.Err == nil || ctx.Err() != nil {
-		return decoded.JSON, nil
-	}
-	what := "value"
-	if f.IsKey {
-		what = "key"
+		return
 	}
 	if decoded.SchemaID != 0 {
 		what += fmt.Sprintf(" (schema %d)", decoded.SchemaID)
@@ -165,7 +194,6 @@ func (d *decoder) field(ctx context.Context, r *kgo.Record, f serde.Field, forma
 	} else if d.warnings == warningsMax+1 {
 		fmt.Fprintln(d.stderr, "Warning: more are not decoded.")
 	}
-	return nil, nil
 }
 
 // An encoder encodes the keys and values of `quire produce` by the schemas of their subjects.
@@ -179,18 +207,28 @@ func (e *encoder) define(flags *pflag.FlagSet) {
 	flags.StringVar(&e.valueSubject, "subject", "", "read values as JSON, and encode them by the latest schema of `SUBJECT`")
 	flags.StringVar(&e.keySubject, "key-subject", "", "do the same for keys by `SUBJECT`")
 	flags.StringVar(&e.message, "message", "", "the `NAME` of the values' message, if it is not the first of a Protobuf schema")
-	e.url = registryFlag(flags)
+	e.url = connect.RegistryFlag(flags)
 }
 
-func (e *encoder) open(ctx context.Context, props client.Properties) error {
+func (e *encoder) open(ctx context.Context, a *client.Admin) error {
 	if e.keySubject == "" && e.valueSubject == "" {
 		return nil
 	}
-	registry, err := openRegistry(props, *e.url)
-	if err != nil || registry == nil {
-		return cmp.Or(err, fmt.Errorf("a subject needs --schema-registry, or the client property %s%s", registryPrefix, serde.URLKey))
+	registry, err := connect.OpenRegistry(a.Properties, *e.url)
+	if err != nil {
+		return err
 	}
 	defer registry.Close()
+	if registry == nil {
+		builtIn := connect.NewBuiltInRegistry(a)
+		defer builtIn.Close()
+		if err := builtIn.Find(ctx); errors.Is(err, connect.ErrNoRegistry) {
+			return fmt.Errorf("a subject needs --schema-registry, or the client property schema.registry.url: %w", err)
+		} else if err != nil {
+			return err
+		}
+		registry = builtIn.Registry
+	}
 	if e.keySubject != "" {
 		e.key, err = registry.Encoder(ctx, e.keySubject, "")
 	}

@@ -41,6 +41,8 @@ var (
 	describeGroup = on(acl.Group, acl.Describe)
 	explainGroup  = describeGroup.orUnnamed(Permission{}).andByHandler(leavesOut)
 	filtered      = byHandler(leavesOut)
+
+	readSubject = byHandler("Describe on the subject's topic, or Read on the topic _schemas")
 )
 
 var table = []Route{
@@ -125,6 +127,9 @@ var table = []Route{
 	{private.ConsoleKey, "GET /groups/{group}/events", describeGroup.andByHandler(leavesOut)},
 	{private.ConsoleKey, "GET /groups/{group}/reset", describeGroup.andByHandler(leavesOut)},
 	{private.ConsoleKey, "PUT /groups/{group}/offsets", describeGroup.andByHandler("Read on the group and on the topics")},
+	{private.ConsoleKey, "GET /subjects", byHandler("Leaves out the subjects that GET /subject would refuse")},
+	{private.ConsoleKey, "GET /subject", readSubject},
+	{private.ConsoleKey, "GET /subject/diff", readSubject},
 
 	{private.BackupKey, Any, alterCluster},
 	{private.EraseKey, Any, on(acl.Topic, acl.Delete)},

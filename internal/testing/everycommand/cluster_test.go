@@ -145,6 +145,7 @@ func startCluster(t *testing.T, fencing bool) *cluster {
 			"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3", "group.initial.rebalance.delay.ms": "0",
 			"share.coordinator.state.topic.num.partitions": "3", "allow.everyone.if.no.acl.found": "true",
 			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
+			"schema.registry.listener": fmt.Sprint("127.0.0.1:", 18090+id),
 		}}
 		if !fencing {
 			o.Properties["broker.session.timeout.ms"], o.Properties["broker.ping.timeout.ms"] = "60000", "60000"

@@ -240,6 +240,7 @@ func prepare(t *testing.T, dir string) (controller int) {
 	for name, text := range map[string]string{
 		"empty":                                 "",
 		"backup/.keep":                          "",
+		"order.avsc":                            `"string"`,
 		"new/.keep":                             "",
 		"offsets.json":                          `{"version": 1, "partitions": [{"topic": "trimmed", "partition": 0, "offset": -1}]}`,
 		"before/etc/quire/cluster/cluster.json": podSpec,
@@ -268,6 +269,8 @@ func prepare(t *testing.T, dir string) (controller int) {
 		"group reset --group a --topic orders --to-earliest --yes",
 		"group reset --group b --topic orders --to-latest --yes",
 		"group reset --group c --topic orders --to-latest --yes",
+		"schema register orders-value " + dir + "/order.avsc",
+		"schema register deleted-value " + dir + "/order.avsc",
 		"user create renewed --generate",
 		"user create deleted --generate",
 		"acl add deleted --producer --topic deleted",

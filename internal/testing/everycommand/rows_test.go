@@ -47,6 +47,12 @@ var rows = []row{
 	{command: "group delete", args: "c --yes"},
 	{command: "group lag"},
 	{command: "group events"},
+	{command: "schema list", bound: steps},
+	{command: "schema show", args: "orders-value"},
+	{command: "schema register", args: "new-value $DIR/order.avsc"},
+	{command: "schema check", args: "orders-value $DIR/order.avsc"},
+	{command: "schema compatibility", args: "configured-value --set FULL"},
+	{command: "schema delete", args: "deleted-value --yes"},
 	// An erasure waits for every replica, and its report lists those that have not finished.
 	{command: "erase", args: "--topic erased --key k1 --yes", answer: "Not finished", bound: waits},
 	{command: "erase status", args: "--topic forgotten", answer: "Not finished", bound: waits},

@@ -3,7 +3,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { access, may } from './lib/access.js';
 import { nodeDown, refresh, request, useApi } from './lib/api.js';
 import { field, useAction, withValues } from './lib/forms.js';
-import { navigate, useRoute } from './lib/router.js';
+import { navigate, param, useRoute } from './lib/router.js';
 import { button, empty, heading, html, link, loaded, notice } from './lib/widgets.js';
 import { Broker, Brokers } from './views/brokers.js';
 import { Group } from './views/group.js';
@@ -12,6 +12,7 @@ import { Overview } from './views/overview.js';
 import { Partition } from './views/partition.js';
 import { Schema } from './views/schema.js';
 import { Security } from './views/security.js';
+import { Subject, Subjects } from './views/subjects.js';
 import { Topic } from './views/topic.js';
 import { Topics } from './views/topics.js';
 
@@ -19,6 +20,7 @@ const sections = [
   { slug: '', name: 'Overview', offered: () => may('Describe'), icon: 'M3 12h4l3-8 4 16 3-8h4' },
   { slug: 'topics', name: 'Topics', icon: 'M12 3 3 8l9 5 9-5zM3 12.5l9 5 9-5M3 17l9 5 9-5' },
   { slug: 'groups', name: 'Groups', icon: 'M9 11a4 4 0 1 0 0-8 4 4 0 0 0 0 8M2 21a7 6 0 0 1 14 0M17 4a4 4 0 0 1 0 7M19 15a6 6 0 0 1 3 6' },
+  { slug: 'schemas', name: 'Schemas', icon: 'M9 4C5 4 8 12 4 12c4 0 1 8 5 8M15 4c4 0 1 8 5 8-4 0-1 8-5 8' },
   { slug: 'brokers', name: 'Brokers', offered: () => may('Describe'), icon: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01' },
   { slug: 'security', name: 'Security', offered: () => may('Describe') || may('DescribeConfigs'), icon: 'M12 3 4 6v6c0 5 4 8 8 9 4-1 8-4 8-9V6z' },
 ];
@@ -30,6 +32,8 @@ function viewOf([section, name, tab = '', partition, partitionTab = '']) {
   if (section === 'topics' && partition) return h(Partition, { key: `${name}/${partition}`, topic: name, partition, tab: partitionTab });
   if (section === 'topics' && tab === 'schema') return h(Schema, { key: `${name} schema`, topic: name });
   if (section === 'topics') return h(Topic, { key: name, name, tab });
+  if (section === 'schemas' && !name) return h(Subjects, { key: section });
+  if (section === 'schemas' && name === 'subject') return h(Subject, { key: `subject ${param('name')}`, name: param('name') });
   if (section === 'brokers') return name ? h(Broker, { key: `broker ${name}`, id: name, tab }) : h(Brokers, { key: section });
   if (section === 'security') return h(Security, { key: section, tab: name ?? '' });
   if (section === 'groups' && !name) return h(Groups, { key: section });

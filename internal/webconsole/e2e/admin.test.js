@@ -256,7 +256,7 @@ test('users, ACLs and quotas are managed, and a consumer is offered only what it
   await signIn('billing', 'one');
   await see('orders', rows('Topics'));
   assert.equal(await page.getByRole('button', { name: 'Create topic' }).count(), 0);
-  assert.deepEqual(await names('link', page.getByRole('navigation', { name: 'Sections' })), ['Topics', 'Groups']);
+  assert.deepEqual(await names('link', page.getByRole('navigation', { name: 'Sections' })), ['Topics', 'Groups', 'Schemas']);
   await follow('orders');
   await see('No records found');
   assert.deepEqual(await names('link', page.getByRole('navigation', { name: 'Views' })), ['Records', 'Partitions', 'Groups']);

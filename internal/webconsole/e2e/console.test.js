@@ -10,7 +10,7 @@ import { apiOf, audit, base64, binary, choose, confirm, desktop, dialog, fill, f
 const markup = '<img src=x id=injected></td>"&amp;';
 let cluster;
 
-before(async () => { cluster = await start('dev', '--demo', '--brokers', '3'); });
+before(async () => { cluster = await start('dev', '--demo', '--brokers', '3', '--override', 'schema.registry.listener='); });
 
 const open = (path) => page.goto(cluster.url + path);
 const api = (...args) => apiOf(cluster.url, ...args);
@@ -409,6 +409,12 @@ test('a node that stops is reported, and its last data stays', async () => {
   await see('This node does not answer');
   await see('shop-orders');
   await audit('stopped');
+});
+
+test('without a registry, Schemas says how to turn one on', async () => {
+  await page.goto(`${cluster.url}/schemas`);
+  await see('schema.registry.listener=');
+  await audit('subjects-off');
 });
 
 test('a SASL listener makes the console ask for a login', async (t) => {

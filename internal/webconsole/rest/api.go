@@ -59,6 +59,8 @@ type Node struct {
 	Brokers             coordinator.Brokers
 	ConsoleURL          func() string          // returns "" without a console
 	Schemas             func() *serde.Registry // returns nil without one
+	// BuiltInRegistry reaches the cluster's own schema registry under the ACLs of a session.
+	BuiltInRegistry func(acl.Session) http.RoundTripper
 	// LogConfig returns the settings that a topic's logs would have with these overrides.
 	LogConfig func(img *metadata.Image, topic string, overrides map[string]string) storage.Config
 }
@@ -161,6 +163,9 @@ func endpoints() []endpoint {
 		{"GET", group + "/events", groupCoordinator, listGroupEvents},
 		{"GET", group + "/reset", groupCoordinator, previewReset},
 		{"PUT", group + "/offsets", groupCoordinator, setOffsets},
+		{"GET", "/subjects", anyBroker, searchSubjects},
+		{"GET", "/subject", anyBroker, describeSubject},
+		{"GET", "/subject/diff", anyBroker, compareVersions},
 	}
 }
 

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"cmp"
+	"context"
 	"regexp"
 	"slices"
 
@@ -23,14 +24,28 @@ func (c *call) hidesSubject(subject string) bool {
 	return m != nil && !c.seesTopic(m[1])
 }
 
+// callersRegistry returns nil if there is no registry. The built-in one is asked as the caller, and without the cache that all
+// callers share. keeps I3
+func (c *call) callersRegistry() *serde.Registry {
+	r := c.node.Schemas()
+	if r.IsBuiltIn() {
+		r = serde.NewBuiltInRegistry(c.node.BuiltInRegistry(c.session))
+		context.AfterFunc(c.ctx, r.Close)
+	}
+	return r
+}
+
+var errNoRegistry = badRequest("no schema registry is configured: set schema.registry.listener on the brokers, " +
+	"or console.schema.registry.url with quire cluster config")
+
 func (c *call) registry() (*serde.Registry, error) {
 	if _, err := c.topic(); err != nil {
 		return nil, err
 	}
-	if r := c.node.Schemas(); r != nil {
+	if r := c.callersRegistry(); r != nil {
 		return r, nil
 	}
-	return nil, badRequest("no schema registry is configured: set console.schema.registry.url with quire cluster config")
+	return nil, errNoRegistry
 }
 
 func (c *call) encoder(subject, message string) (*serde.Encoder, error) {
@@ -95,7 +110,7 @@ func showTemplate(c *call) (any, error) {
 func describeSchema(c *call) (any, error) {
 	isKey := c.choice("of", "value", "key") == "key"
 	return c.withRecord(func(t *metadata.Topic, _ int32, _ record.Entry, r *record.Record) (any, error) {
-		d, err := c.node.Schemas().Describe(c.ctx, fieldOf(t.Name, r, isKey))
+		d, err := c.callersRegistry().Describe(c.ctx, fieldOf(t.Name, r, isKey))
 		if err != nil {
 			return nil, badRequest("its schema cannot be shown: %v", err)
 		}

@@ -40,6 +40,9 @@ export const recordPath = (topic, partition, offset) => withParams(topicPath(top
 /** Ids that a path cannot hold go into the query. @param {string} id */
 export const groupPath = (id, rest = '') => /^\.{0,2}$|\//.test(id) ? `/groups/-${rest}?id=${encodeURIComponent(id)}` : `/groups/${encodeURIComponent(id)}${rest}`;
 
+/** A path cannot hold every subject. @param {string} name @param {number} [version] */
+export const subjectPath = (name, version) => withParams('/schemas/subject', { name, version });
+
 /** @param {MouseEvent} event */
 function followLink(event) {
   const link = event.target instanceof Element && event.target.closest('a[href^="/"]');

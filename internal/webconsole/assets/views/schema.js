@@ -1,8 +1,8 @@
 import { useApi } from '../lib/api.js';
 import { indented } from '../lib/bytes.js';
 import { copyButton } from '../lib/forms.js';
-import { param, partitionPath, recordPath, topicPath, withParams } from '../lib/router.js';
-import { card, code, heading, html, link, loaded, stats } from '../lib/widgets.js';
+import { param, partitionPath, recordPath, subjectPath, topicPath, withParams } from '../lib/router.js';
+import { card, heading, html, link, loaded, stats } from '../lib/widgets.js';
 
 /** @type {Record<string, string>} */
 export const schemaFormats = { avro: 'Avro', 'json-schema': 'JSON Schema', protobuf: 'Protobuf' };
@@ -28,7 +28,7 @@ export function Schema({ topic }) {
   return html`${heading(`Schema ${resource.data?.schemaId ?? resource.data?.guid ?? ''}`, [['/topics', 'Topics'], [topicPath(topic), topic]])}
     ${loaded(resource, (s) => [
     stats({
-      Format: schemaFormats[s.format], ...s.subjects.length > 0 && { Subjects: s.subjects.map((subject) => code(subject)) },
+      Format: schemaFormats[s.format], ...s.subjects.length > 0 && { Subjects: s.subjects.map((subject) => link(subjectPath(subject), subject)) },
       'Named by': link(recordPath(topic, partition, offset), `The ${of} at offset ${offset} of partition ${partition}`),
     }, 'figures'),
     sourceCard('Definition', s.text), s.references.map((r) => sourceCard(`Reference ${r.name}`, r.text)),

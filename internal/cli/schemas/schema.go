@@ -1,0 +1,160 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/serde"
+)
+
+const about = `These commands use the cluster's own schema registry, with your Kafka login.
+--schema-registry, or schema.registry.url in the profile, names any other registry that has Confluent's API.`
+
+// Command is `quire schema`.
+func Command(env command.Env) *cobra.Command {
+	c := &cobra.Command{Use: "schema", Short: "list, show, register, check and delete schemas", Long: about}
+	elsewhere := map[string]string{
+		"ls": "quire schema list", "get": "quire schema show", "describe": "quire schema show", "create": "quire schema register",
+		"add": "quire schema register", "test": "quire schema check", "rm": "quire schema delete", "config": "quire schema compatibility",
+	}
+	return command.Group(c, elsewhere, list(env), show(env), register(env), check(env), compatibility(env), remove(env))
+}
+
+// latest stands for the latest version of a subject.
+const latest = -1
+
+// A target is how a command finds its registry.
+type target struct {
+	cmd  *cobra.Command
+	conn *connect.Connection
+	url  *string
+}
+
+// targetFlags defines --schema-registry beside the flags of conn, and completes a subject as the first argument.
+func targetFlags(c *cobra.Command, conn *connect.Connection, furtherArgs ...cobra.CompletionFunc) target {
+	t := target{c, conn, connect.RegistryFlag(c.Flags())}
+	c.ValidArgsFunction = command.ByPosition(append([]cobra.CompletionFunc{connect.CompleteFrom(t.subjects)}, furtherArgs...)...)
+	return t
+}
+
+func (t target) subjects(ctx context.Context, a *client.Admin) ([]string, error) {
+	configured, err := connect.OpenRegistry(a.Properties, *t.url)
+	if err != nil {
+		return nil, err
+	}
+	if configured != nil {
+		defer configured.Close()
+		return configured.Subjects(ctx)
+	}
+	builtIn := connect.NewBuiltInRegistry(a)
+	defer builtIn.Close()
+	return builtIn.Subjects(ctx)
+}
+
+// A registry is an open connection to one.
+type registry struct {
+	*serde.Registry
+	api  *sr.Client
+	name string // for a question
+}
+
+// run does a command's work within its deadline. With a configured registry, it needs no broker.
+func (t target) run(work func(context.Context, registry) error) error {
+	if t.cmd.Flags().Changed("schema-registry") && strings.TrimSpace(*t.url) == "" { // often an unset variable in a script
+		return command.Usagef("--schema-registry is empty")
+	}
+	props, err := t.conn.Properties()
+	if err != nil {
+		return err
+	}
+	configured, err := connect.OpenRegistry(props, *t.url)
+	if err != nil {
+		return err
+	}
+	defer configured.Close()
+	ctx, stop := t.conn.Start(context.Background())
+	defer stop()
+	if configured != nil {
+		return use(ctx, configured, "", work)
+	}
+	return t.conn.Use(ctx, func(ctx context.Context, a *client.Admin) error {
+		builtIn := connect.NewBuiltInRegistry(a)
+		defer builtIn.Close()
+		if err := builtIn.Find(ctx); errors.Is(err, connect.ErrNoRegistry) {
+			return fmt.Errorf("%w\nSet that on the brokers, or name another registry with --schema-registry", err)
+		} else if err != nil {
+			return err
+		}
+		return use(ctx, builtIn.Registry, a.Address(), work)
+	})
+}
+
+// use runs work. cluster is the address of the cluster whose own registry r is, or "".
+func use(ctx context.Context, r *serde.Registry, cluster string, work func(context.Context, registry) error) error {
+	api, err := r.Client()
+	if err != nil {
+		return err
+	}
+	name := cluster
+	if urls, ok := api.OptValue(sr.URLs).([]string); ok && cluster == "" {
+		name = strings.Join(urls, ",")
+	}
+	return explain(ctx, work(ctx, registry{r, api, name}), name)
+}
+
+// explain rewords the errors of package sr, which quote whole requests and responses.
+func explain(ctx context.Context, err error, name string) error {
+	refusal, refused := errors.AsType[*sr.ResponseError](err)
+	failure, failed := errors.AsType[*url.Error](err)
+	switch {
+	case refused && refusal.StatusCode == http.StatusUnauthorized:
+		return fmt.Errorf("the schema registry at %s needs a login: check basic.auth.user.info in the profile or in --command-config", name)
+	case refused && refusal.ErrorCode == 0:
+		return fmt.Errorf("%s answers with HTTP status %d, and not as a schema registry: check its URL", name, refusal.StatusCode)
+	case refused:
+		return fmt.Errorf("%.2000s", refusal.Message)
+	case failed && ctx.Err() != nil:
+		return fmt.Errorf("the schema registry at %s did not answer in time", name)
+	case failed:
+		return fmt.Errorf("the schema registry at %s does not answer: %w", name, failure.Err)
+	}
+	return err
+}
+
+// hasCode reports whether a registry has refused a request with one of these errors.
+func hasCode(err error, codes ...*sr.Error) bool {
+	refusal, refused := errors.AsType[*sr.ResponseError](err)
+	return refused && slices.ContainsFunc(codes, func(e *sr.Error) bool { return e.Code == refusal.ErrorCode })
+}
+
+// hasStatus reports whether a registry has refused a request with one of these HTTP statuses.
+func hasStatus(err error, statuses ...int) bool {
+	refusal, refused := errors.AsType[*sr.ResponseError](err)
+	return refused && slices.Contains(statuses, refusal.StatusCode)
+}
+
+// withSuggestion adds a similar subject to the error for one that does not exist.
+func (r registry) withSuggestion(ctx context.Context, err error, subject string) error {
+	if !hasCode(err, sr.ErrSubjectNotFound) {
+		return err
+	}
+	var suggestion string
+	if subjects, err := r.api.Subjects(ctx); err == nil {
+		suggestion = command.DidYouMean(subjects, subject)
+		if slices.Contains(subjects, subject+"-value") {
+			suggestion = "; did you mean " + subject + "-value?"
+		}
+	}
+	return fmt.Errorf("there is no subject %q%s", subject, suggestion)
+}

@@ -1,0 +1,115 @@
+package webconsole_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/sr"
+	"github.com/twmb/franz-go/pkg/sr/srfake"
+
+	"github.com/quire-log/quire"
+	"github.com/quire-log/quire/internal/cli"
+	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/quiretest"
+)
+
+const (
+	orderV1 = `{"type":"record","name":"O","fields":[{"name":"total","type":"int"}]}`
+	orderV2 = `{"type":"record","name":"O","fields":[{"name":"total","type":"long"}]}`
+)
+
+var withRegistry = quiretest.With("schema.registry.listener", "127.0.0.1:0")
+
+// registerSchema runs `quire schema register` with further flags.
+func registerSchema(t *testing.T, n *quire.Node, subject, text, flags string) {
+	t.Helper()
+	var out strings.Builder
+	args := append([]string{"quire", "schema", "register", subject, "-", "--bootstrap-server", n.Addr()}, strings.Fields(flags)...)
+	if cli.Main(args, strings.NewReader(text), &out, &out) != 0 {
+		t.Fatal(out.String())
+	}
+}
+
+func TestSubjectsWithoutARegistry(t *testing.T) {
+	_, c := start(t, quiretest.With("schema.registry.listener", ""))
+	c.want("GET /subjects", 200, `{"registry":"none","total":0,"subjects":[]}`)
+	c.want("GET /subject?name=a", 400, "set schema.registry.listener")
+}
+
+func TestBuiltInRegistry(t *testing.T) {
+	n, c := start(t, withRegistry, quiretest.WithTopic("orders", 1))
+	c.want("GET /subjects", 200, `{"registry":"built-in","total":0,"subjects":[]}`)
+	registerSchema(t, n, "orders-value", orderV1, "")
+	registerSchema(t, n, "orders-value", orderV2, "")
+	registerSchema(t, n, "a/b ?", `["null","O"]`, "--reference O=orders-value:1")
+	registerSchema(t, n, "a/b ?", `["null","O"]`, "--reference O=orders-value:2")
+
+	c.want("GET /subjects?offset=1&limit=1", 200,
+		`"total":2,"subjects":[{"subject":"orders-value","version":2,"id":2,"type":"AVRO","compatibility":"BACKWARD"}]`)
+	c.want("GET /subjects?search=A/B", 200, `"total":1,"subjects":[{"subject":"a/b ?","version":2`)
+	c.want("GET /subjects?limit=201", 400, "from 1 to 200")
+	c.want("GET /subject?name=orders-value&version=1", 200, `"version":1,"versions":[1,2],"compatibility":"BACKWARD","mode":"READWRITE"`)
+	c.want("GET /subject?name=a/b+%3F", 200, `[{"name":"O","subject":"orders-value","version":2}],"schema":"[\n  \"null\",\n`)
+	c.want("GET /subject?name=orders-value&version=3", 404, "Version 3 not found")
+	c.want("GET /subject?name=absent", 404, "not found")
+	c.want("GET /subject/diff?name=orders-value&from=1", 200, `\n-      \"type\": \"int\"\n+      \"type\": \"long\"\n`)
+	c.want("GET /subject/diff?name=a/b+%3F&from=1&to=2", 200, `+// reference \"O\": subject \"orders-value\", version 2`)
+	c.want("GET /subject/diff?name=orders-value&from=2", 200, `{"diff":""}`)
+	c.want("GET /subject/diff?name=orders-value", 400, "from is missing")
+
+	c.want(`POST /topics/orders/encode {"subject":"orders-value","json":"{\"total\":5}"}`, 200, `"bytes":"AAAAAAIK"`)
+	c.want(`POST /topics/orders/partitions/0/records {"value":"AAAAAAIK"}`, 200, "")
+	c.await("GET /topics/orders/partitions/0/records/0", 200, `"json":"{\"total\":5}"`)
+	c.want("GET /topics/orders/partitions/0/records/0/schema", 200, `"subjects":["orders-value"]`)
+}
+
+func TestSubjectsAreShownByTheCallersACLs(t *testing.T) {
+	external := srfake.New()
+	defer external.Close()
+	for _, kind := range []string{"built-in", "external"} {
+		t.Run(kind, func(t *testing.T) {
+			url := map[string]string{"external": external.URL()}[kind]
+			n, c := start(t, secured, withRegistry, quiretest.With("console.schema.registry.url", url))
+			root, bob := c.as("root", "pw"), c.as("bob", "pw")
+			login := "--command-config " + clitest.File(t, "root.properties", "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+
+				`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="root" password="pw";`)
+			for i, subject := range []string{"orders-value", "secret-value", "shop.Secret"} {
+				text := strings.Replace(orderV1, "total", fmt.Sprint("field", i), 1)
+				if url == "" {
+					registerSchema(t, n, subject, text, login)
+				} else {
+					external.SeedSchema(subject, 1, i+1, sr.Schema{Schema: text})
+				}
+			}
+			grant := func(topic string, op kadm.ACLOperation) {
+				b := kadm.NewACLs().Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral)
+				b.Allow("User:bob").AllowHosts("*").Operations(op)
+				_, err := kadm.NewClient(kafka(t, n.Addr(), asRoot())).CreateACLs(t.Context(), b)
+				must.Succeed(t, err)
+			}
+			root.want(`POST /topics {"name":"orders"}`, 200, "")
+			root.await(`POST /topics/orders/partitions/0/records {"value":"AAAAAAMK"}`, 200, "")
+			root.await("GET /topics/orders/partitions/0/records/0/schema", 200, "field2") // the shared cache has it too
+			bob.want("GET /subjects", 200, `{"registry":"`+kind+`","total":0`)
+
+			grant("orders", kadm.OpAll)
+			bob.await("GET /subjects", 200, `"total":1,"subjects":[{"subject":"orders-value","version":1`)
+			bob.want("GET /subject?name=orders-value", 200, "field0")
+			for _, subject := range []string{"secret-value", "shop.Secret", "absent"} {
+				bob.want("GET /subject?name="+subject, 403, "may not read")
+				bob.want("GET /subject/diff?from=1&name="+subject, 403, "may not read")
+			}
+			if url == "" {
+				bob.want("GET /topics/orders/subjects", 200, `"subjects":["orders-value"]`)
+				bob.want("GET /topics/orders/template?subject=shop.Secret", 400, "User:bob may not read")
+				bob.want(`POST /topics/orders/encode {"subject":"shop.Secret","json":"{}"}`, 400, "User:bob may not read")
+				bob.want("GET /topics/orders/partitions/0/records/0/schema", 400, "User:bob may not read schema 3")
+			}
+			grant("_schemas", kadm.OpRead)
+			bob.await("GET /subject?name=shop.Secret", 200, "field2")
+		})
+	}
+}
