@@ -36,7 +36,7 @@ func (c *call) callersRegistry() *serde.Registry {
 }
 
 var errNoRegistry = badRequest("no schema registry is configured: set schema.registry.listener on the brokers, " +
-	"or console.schema.registry.url with quire cluster config")
+	"or set console.schema.registry.url with quire cluster config")
 
 func (c *call) registry() (*serde.Registry, error) {
 	if _, err := c.topic(); err != nil {
