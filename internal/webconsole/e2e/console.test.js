@@ -400,6 +400,12 @@ test('markup, binary and large values, and a deleted topic are shown as what the
   await see('it may have been deleted');
 });
 
+test('without a registry, Schemas says how to turn one on', async () => {
+  await open('/schemas');
+  await see('schema.registry.listener=');
+  await audit('subjects-off');
+});
+
 test('a node that stops is reported, and its last data stays', async () => {
   const asked = page.waitForResponse('**/api/v1/cluster');
   await open('/topics');
@@ -409,12 +415,6 @@ test('a node that stops is reported, and its last data stays', async () => {
   await see('This node does not answer');
   await see('shop-orders');
   await audit('stopped');
-});
-
-test('without a registry, Schemas says how to turn one on', async () => {
-  await page.goto(`${cluster.url}/schemas`);
-  await see('schema.registry.listener=');
-  await audit('subjects-off');
 });
 
 test('a SASL listener makes the console ask for a login', async (t) => {
