@@ -18,7 +18,7 @@ type namedWorkload struct {
 	run  workload
 }
 
-// BenchmarkCompare runs Quire and Kafka side by side and prints the tables of docs/performance.md. An iteration is a round on each.
+// BenchmarkCompare runs Quire and Kafka side by side and prints a table. An iteration is a round on each.
 func BenchmarkCompare(b *testing.B) {
 	java := newJavaClients(b)
 	b.Run("one", func(b *testing.B) {

@@ -91,7 +91,11 @@ func TestEveryPageIsIndexed(t *testing.T) {
 	pages := sourceFiles(t, ".md")
 	for name := range pages {
 		index := "docs/README.md"
-		if path.Dir(name) == "docs/decisions" && path.Base(name) != "README.md" {
+		switch {
+		case name == "docs/contributors/README.md":
+		case strings.HasPrefix(name, "docs/contributors/") || name == "docs/decisions/README.md":
+			index = "docs/contributors/README.md"
+		case path.Dir(name) == "docs/decisions":
 			index = "docs/decisions/README.md"
 		}
 		if strings.HasPrefix(name, "docs/") && name != index && !slices.Contains(links(index, pages[index]), name) {

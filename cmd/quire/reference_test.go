@@ -143,7 +143,7 @@ func monitoringPage(t *testing.T) string {
 		page += fmt.Sprintf("| `%s` | %s | %s |\n", route, routes[route][0], routes[route][1])
 	}
 	return page + "\n## Metrics\n\nThe standard `go_*` and `process_*` metrics are also served.\n" +
-		"[Limits](limits.md) lists the bounds on the number of series.\n\n| Metric | Labels | Meaning |\n|---|---|---|\n" + strings.Join(metrics, "")
+		"[Limits](../contributors/limits.md) lists the bounds on the number of series.\n\n| Metric | Labels | Meaning |\n|---|---|---|\n" + strings.Join(metrics, "")
 }
 
 // metricRow returns the table row of the metric that a call declares, or "". The call's strings are the name, the help and the labels.

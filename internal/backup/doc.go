@@ -4,7 +4,7 @@
 // private.BackupKey. That key's handler, api.Backup, pauses transaction commits, returns the revisions of logs, and appends restored
 // batches. The controller creates a restored topic closed to clients, and the restore opens it when it is complete.
 //
-// docs/reference/formats/backups.md describes the stored objects. The code uses these terms:
+// docs/contributors/formats/backups.md describes the stored objects. The code uses these terms:
 //
 //	run       one execution of Create, finished or not. Its id is the backup's id
 //	pack      an object that holds the batches of one fetch response

@@ -17,7 +17,7 @@ import (
 )
 
 // The histories step the production code of the controller, the replica manager, the Fetch handler and the logs, on
-// in-memory disks and a fake clock. Only one thing runs at a time, so a seed replays exactly. See docs/testing.md.
+// in-memory disks and a fake clock. Only one thing runs at a time, so a seed replays exactly. See docs/contributors/testing.md.
 
 var (
 	firstSeed = flag.Uint64("first", 0, "the first seed of TestHistories")

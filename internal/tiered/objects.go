@@ -15,7 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
-// A remote segment consists of up to three objects. docs/reference/formats/remote-segments.md describes them.
+// A remote segment consists of up to three objects. docs/contributors/formats/remote-segments.md describes them.
 const (
 	logSuffix      = ".log"
 	manifestSuffix = ".manifest"

@@ -15,7 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// This file has the differences from Kafka that the oracle allows. Each is a line in docs/reference/differences-from-kafka.md.
+// This file has the differences from Kafka that the oracle allows. Each is a line in docs/contributors/kafka-differences.md.
 // Mostly, a client does not send the request that would show one. Where a timer or a downgrade shows one, the sequence ends.
 
 // allow counts an exception if it applies, and returns whether it does.

@@ -14,7 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
-var update = flag.Bool("update", false, "rewrite docs/reference/private-protocol.md")
+var update = flag.Bool("update", false, "rewrite docs/contributors/private-protocol.md")
 
 const pageHead = `# The private protocol
 
@@ -32,17 +32,17 @@ var sections = []struct {
 }{
 	{private.AdminKey, "Admin routes",
 		"Alter or ClusterAction on the cluster opens every route. The parameters `topic` and `group` name the\n" +
-			"resource. The admin listener serves the same routes under [its own login](security.md), without ACLs."},
+			"resource. The admin listener serves the same routes under [its own login](../how-to/security.md), without ACLs."},
 	{private.ConsoleKey, "Console routes",
 		"The row `*` applies to the node that relays a request, which must use the inter-broker listener.\n" +
 			"The others apply to the console's user. [The console's API](console-api.md) describes them."},
-	{private.BackupKey, "Backup routes", "One permission covers all operations. The commands [need more](backups.md#permissions)."},
+	{private.BackupKey, "Backup routes", "One permission covers all operations. The commands [need more](../how-to/backup.md)."},
 	{private.EraseKey, "Erase routes", "One permission covers all operations. Lists leave out the topics without it."},
 	{private.SchemaLeaderKey, "Schema registry routes", "The node that asks must use the inter-broker listener."},
 }
 
 func TestReferencePage(t *testing.T) {
-	const path = "../../../docs/reference/private-protocol.md"
+	const path = "../../../docs/contributors/private-protocol.md"
 	var page strings.Builder
 	page.WriteString(pageHead)
 	writeDeclarations(t, &page)
@@ -61,7 +61,7 @@ func TestReferencePage(t *testing.T) {
 	stored, err := os.ReadFile(path)
 	must.Succeed(t, err)
 	if string(stored) != page.String() {
-		t.Error("docs/reference/private-protocol.md is out of date: run make docs")
+		t.Error("docs/contributors/private-protocol.md is out of date: run make docs")
 	}
 }
 

@@ -2,7 +2,7 @@
 //
 // A log writes to its segment, and adds the same bytes to its Stream. The entries of all streams form a group, which is written and
 // fsynced while the next one fills. The checkpoint flushes one log after another, and releases the files that held their entries. After
-// a crash, Replay gives a log what its segments lack. docs/reference/formats/journal.md has the format.
+// a crash, Replay gives a log what its segments lack. docs/contributors/formats/journal.md has the format.
 //
 //	J1  Stream.Durable passes a record only if it and all before it are in fsynced segments or fsynced groups
 //	J2  a group whose write or fsync failed counts for nothing: its logs must flush their segments, and its file gets no other group

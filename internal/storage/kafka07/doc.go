@@ -1,5 +1,5 @@
 // Package kafka07 implements the log of Kafka 0.7, in which an offset is the byte position of an entry in the partition.
-// Server speaks the protocol of that version. docs/reference/formats/classic-log.md describes entries, files and requests.
+// Server speaks the protocol of that version. docs/contributors/formats/classic-log.md describes entries, files and requests.
 //
 // Between calls:
 //

@@ -3,7 +3,7 @@
 //
 // A seed fixes the topology, the faults, packet delays, election timeouts and what a power cut loses. It does not fix
 // how Go schedules goroutines, so a failing seed may need several runs (-count) to fail again. A pause freezes a
-// node's network traffic, but not its timers. docs/testing.md has the commands.
+// node's network traffic, but not its timers. docs/contributors/testing.md has the commands.
 //
 // simulationMutations in the root package lists the rules whose removal the seeds must notice.
 package simulation
