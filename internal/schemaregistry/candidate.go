@@ -63,28 +63,21 @@ type candidate struct {
 	config  subjectConfig
 	parsed  schema.Schema
 	textSum [sha256.Size]byte
-	// ownMetadata is that of the request. The content's has what the subject's config and its latest version add.
-	ownMetadata *schemaMetadata
 }
 
-// candidateOf parses the schema of a request for a subject.
-func (c *call) candidateOf(subject string, r schemaRequest) (*candidate, error) {
-	n := &candidate{subject: subject, config: c.state.configOf(subject), ownMetadata: mergeMetadata(r.Metadata)}
-	n.content = content{language: cmp.Or(r.Language, avro), text: r.Schema, references: slices.Clone(r.References), metadata: n.ownMetadata}
-	previous := c.state.version(subject, latest)
+// candidateOf parses the schema of a request for a subject. An empty schema stands for that of the latest version.
+func (c *call) candidateOf(subject string, config subjectConfig, r schemaRequest) (*candidate, error) {
+	n := &candidate{subject: subject, config: config}
+	n.language, n.text, n.references = cmp.Or(r.Language, avro), r.Schema, slices.Clone(r.References)
+	n.metadata = mergeMetadata(r.Metadata)
 	if r.isEmpty() { // the request changes only the metadata
+		previous := c.state.version(subject, latest)
 		if previous == nil {
 			return nil, invalidSchema(errors.New("it is empty"))
 		}
 		n.language, n.text, n.references = previous.language, previous.text, previous.references
 	} else if err := c.pinReferences(n); err != nil {
 		return nil, err
-	}
-	if c.state.modeOf(subject) != importing {
-		if n.metadata == nil && previous != nil {
-			n.metadata = previous.metadata
-		}
-		n.metadata = mergeMetadata(n.config.DefaultMetadata, n.metadata, n.config.OverrideMetadata)
 	}
 	var err error
 	if n.parsed, err = c.parse(contextOf(subject), &n.content); err != nil {
@@ -108,7 +101,7 @@ func (c *call) pinReferences(n *candidate) error {
 		if ref.Name == "" || ref.Subject == "" {
 			return invalidSchema(errors.New("a reference needs a name, a subject and a version"))
 		}
-		subject := nameIn(contextOf(n.subject), ref.Subject)
+		subject := referredName(contextOf(n.subject), ref)
 		if err := c.require(readSubject, subject); err != nil {
 			return err
 		}
@@ -124,8 +117,13 @@ func (c *call) pinReferences(n *candidate) error {
 // validate has the checks that only a new schema must pass.
 func (c *call) validate(n *candidate) error {
 	for _, ref := range n.references {
-		if v := c.state.version(nameIn(contextOf(n.subject), ref.Subject), ref.Version); v == nil || v.deleted {
+		if v := c.state.referredTo(n.subject, ref); v == nil || v.deleted {
 			return invalidSchema(missingReference(ref))
+		}
+	}
+	if s, ok := n.parsed.(interface{ ValidateFields() error }); ok && isTrue(n.config.ValidateFields) {
+		if err := s.ValidateFields(); err != nil {
+			return invalidSchema(err)
 		}
 	}
 	if check := n.config.ValidateNewSchemas; check != nil && !*check {
@@ -137,16 +135,15 @@ func (c *call) validate(n *candidate) error {
 	return nil
 }
 
-// findAmong returns the last of the versions that has the candidate's schema, or nil. The metadata must be that of the request,
-// or else what a new version would get.
+// findAmong returns the last of the versions that has the candidate's schema and metadata, or nil.
 func (c *call) findAmong(versions []*version, n *candidate) (*version, error) {
 	for _, v := range slices.Backward(versions) { // this needs no parsing, and is what a serializer usually finds
-		if v.text == n.text && v.language == n.language && slices.Equal(v.references, n.references) && v.metadata.equal(n.ownMetadata) {
+		if v.text == n.text && v.language == n.language && slices.Equal(v.references, n.references) && v.metadata.equal(n.metadata) {
 			return v, nil
 		}
 	}
 	for _, v := range slices.Backward(versions) {
-		if !n.acceptsMetadata(v.metadata) {
+		if !v.matchesMetadata(n.metadata) {
 			continue
 		}
 		if same, err := c.means(v, &n.content, n.textSum); err != nil || same {
@@ -156,23 +153,24 @@ func (c *call) findAmong(versions []*version, n *candidate) (*version, error) {
 	return nil, nil
 }
 
-func (n *candidate) acceptsMetadata(stored *schemaMetadata) bool {
-	if n.ownMetadata.property(versionProperty) != "" {
-		return stored.equal(n.metadata)
+// matchesMetadata compares versionProperty only if it is wanted. A version without that property matches its own number.
+func (v *version) matchesMetadata(wanted *schemaMetadata) bool {
+	stored, number := v.metadata.property(versionProperty), wanted.property(versionProperty)
+	switch {
+	case stored == "" && number == "":
+		return v.metadata.equal(wanted)
+	case number != "" && number != cmp.Or(stored, strconv.Itoa(int(v.number))):
+		return false
 	}
-	return stored.equal(n.ownMetadata) || withoutVersion(stored).equal(withoutVersion(n.metadata))
+	return withVersion(v.metadata, 0).equal(withVersion(wanted, 0))
 }
 
-func withoutVersion(m *schemaMetadata) *schemaMetadata {
-	if m.property(versionProperty) == "" {
-		return m
+// inherit gives a candidate without metadata that of the subject's latest version, and adds what the config has.
+func (c *call) inherit(n *candidate) {
+	if previous := c.state.version(n.subject, latest); n.metadata == nil && previous != nil {
+		n.metadata = previous.metadata
 	}
-	m = mergeMetadata(m)
-	delete(m.Properties, versionProperty)
-	if len(m.Tags)+len(m.Properties)+len(m.Sensitive) == 0 {
-		return nil
-	}
-	return m
+	n.metadata = mergeMetadata(n.config.DefaultMetadata, n.metadata, n.config.OverrideMetadata)
 }
 
 func withVersion(m *schemaMetadata, number int32) *schemaMetadata {

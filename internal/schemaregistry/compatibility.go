@@ -34,12 +34,15 @@ func directionsOf(level string) []schema.Direction {
 // A problem is an incompatibility of a new schema with an earlier version.
 type problem struct {
 	schema.Incompatibility
-	earlier   *version
+	earlier   *version // nil if the schema conflicts with its own metadata
 	direction schema.Direction
 }
 
 // String says which reader breaks, where, and what would help.
 func (p problem) String() string {
+	if p.Code == reservedFieldCode {
+		return fmt.Sprintf("The config has validateFields, and %s. To make the change compatible, %s.", p.Problem, p.Remedy)
+	}
 	who := fmt.Sprintf("A reader with the new schema cannot read data that was written with version %d", p.earlier.number)
 	if p.direction == schema.Forward {
 		who = fmt.Sprintf("A reader with version %d cannot read data that is written with the new schema", p.earlier.number)
@@ -51,15 +54,15 @@ func (p problem) String() string {
 // last version that has any.
 func (c *call) checkCompatibility(n *candidate, earlier []*version) ([]problem, error) {
 	level := n.config.Level
-	if group := n.config.Group; group != "" && n.metadata.property(group) != "" {
+	if group := n.config.Group; group != "" {
 		inOtherGroup := func(v *version) bool { return v.metadata.property(group) != n.metadata.property(group) }
 		earlier = slices.DeleteFunc(slices.Clone(earlier), inOtherGroup)
 	}
 	if len(earlier) > 1 && !strings.HasSuffix(level, transitive) {
 		earlier = earlier[len(earlier)-1:]
 	}
-	if len(directionsOf(level)) == 0 {
-		return nil, nil
+	if problems := checkReservedFields(n, earlier); len(problems) > 0 || len(directionsOf(level)) == 0 {
+		return problems[:min(len(problems), problemsMax)], nil
 	}
 	for _, v := range slices.Backward(earlier) {
 		if problems, err := c.compare(n, v); err != nil || len(problems) > 0 {
@@ -109,12 +112,13 @@ func messages(n *candidate, problems []problem) []string {
 	for _, p := range problems {
 		all = append(all, fmt.Sprintf("{errorType:'%s', description:'%v', additionalInfo:'%s'}", p.Code, p, p.Path))
 	}
-	if len(problems) > 0 {
-		earlier := problems[0].earlier
-		all = append(all, fmt.Sprintf("{oldSchemaVersion: %d}", earlier.number), fmt.Sprintf("{oldSchema: '%.2000s'}", earlier.text),
-			fmt.Sprintf("{validateFields: 'false', compatibility: '%s'}", n.config.Level))
+	if len(problems) == 0 {
+		return all
 	}
-	return all
+	if earlier := problems[0].earlier; earlier != nil {
+		all = append(all, fmt.Sprintf("{oldSchemaVersion: %d}", earlier.number), fmt.Sprintf("{oldSchema: '%.2000s'}", earlier.text))
+	}
+	return append(all, fmt.Sprintf("{validateFields: '%t', compatibility: '%s'}", isTrue(n.config.ValidateFields), n.config.Level))
 }
 
 // incompatibleError begins with the words that clients match.
@@ -136,18 +140,15 @@ func testCompatibility(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	earlier, err := c.versionsToTest(subject)
-	if err != nil {
-		return nil, err
-	}
 	r, err := c.decodeSchema()
 	if err != nil {
 		return nil, err
 	}
-	n, err := c.candidateOf(subject, r)
-	if err == nil {
-		err = c.validate(n)
+	earlier, err := c.versionsToTest(subject)
+	if err != nil {
+		return nil, err
 	}
+	n, err := c.candidateToTest(subject, r)
 	if e, ok := errors.AsType[*Error](err); ok && e.Code == codeInvalidSchema && c.flag("verbose") {
 		return verdict{Messages: []string{e.Message}}, nil
 	} else if err != nil {
@@ -163,6 +164,18 @@ func testCompatibility(c *call) (any, error) {
 		result.Messages = messages(n, problems)
 	}
 	return result, err
+}
+
+// candidateToTest inherits no metadata, as in Confluent's registry.
+func (c *call) candidateToTest(subject string, r schemaRequest) (*candidate, error) {
+	if r.isEmpty() {
+		return nil, invalidSchema(errors.New("it is empty"))
+	}
+	n, err := c.candidateOf(subject, c.state.configOf(subject), r)
+	if err != nil {
+		return nil, err
+	}
+	return n, c.validate(n)
 }
 
 func (c *call) versionsToTest(subject string) ([]*version, error) {

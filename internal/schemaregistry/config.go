@@ -52,6 +52,10 @@ func (c subjectConfig) withLevel() subjectConfig {
 	return c
 }
 
+func (c subjectConfig) addsMetadata() bool {
+	return c.DefaultMetadata != nil || c.OverrideMetadata != nil
+}
+
 // readableScope returns the subject or context of the path. Every user may read the config and the mode of a context.
 func (c *call) readableScope() (string, error) {
 	name := c.scope()
@@ -70,28 +74,16 @@ func showConfig(c *call) (any, error) {
 		return c.state.configOf(name), nil
 	}
 	config, has := lookUp(c.state, c.state.configs, name)
-	if !has && name != "" {
+	if !has && !hasDefaults(name) {
 		return nil, errorf(codeNoConfig, "Subject '%s' does not have subject-level compatibility configured", name)
 	}
 	return config.withLevel(), nil
 }
 
-// configurableScope returns the subject or context of the path, if its config may be changed.
-func (c *call) configurableScope() (string, error) {
-	name := c.scope()
-	if err := cmp.Or(c.require(configure, name), checkName(name)); err != nil {
-		return "", err
-	}
-	if isReadOnly(c.state.modeOf(name)) {
-		return "", readOnlyError(name)
-	}
-	return name, nil
-}
-
 // setConfig changes the fields that the request has, and clears those that it sets to null.
 func setConfig(c *call) (any, error) {
-	name, err := c.configurableScope()
-	if err != nil {
+	name := c.scope()
+	if err := cmp.Or(c.require(configure, name), checkName(name)); err != nil {
 		return nil, err
 	}
 	var changed map[string]json.RawMessage
@@ -101,6 +93,9 @@ func setConfig(c *call) (any, error) {
 	}
 	if err := asked.check(); err != nil {
 		return nil, err
+	}
+	if isReadOnly(c.state.modeOf(name)) {
+		return nil, readOnlyError(name)
 	}
 	stored, _ := lookUp(c.state, c.state.configs, name)
 	next, err := configRequest{stored, stored.Level}.with(changed)
@@ -125,8 +120,6 @@ func (r configRequest) check() error {
 		return errorf(codeInvalidLevel, "Invalid compatibility level %.40q: expected one of %s", r.Compatibility, strings.Join(levels, ", "))
 	case hasRules(r.DefaultRuleSet) || hasRules(r.OverrideRuleSet):
 		return unsupported("rules: remove defaultRuleSet and overrideRuleSet")
-	case isTrue(r.ValidateFields):
-		return unsupported("validateFields")
 	case r.Policy != "" && !slices.Contains([]string{"STRICT", lenient}, strings.ToUpper(r.Policy)):
 		return errorf(codeInvalidLevel, "Invalid compatibilityPolicy %.40q: expected STRICT or LENIENT", r.Policy)
 	}
@@ -158,15 +151,18 @@ func (r configRequest) with(changed map[string]json.RawMessage) (next configRequ
 }
 
 func deleteConfig(c *call) (any, error) {
-	name, err := c.configurableScope()
-	if err != nil {
+	name := c.scope()
+	if err := c.require(configure, name); err != nil {
 		return nil, err
 	}
 	config, has := lookUp(c.state, c.state.configs, name)
-	if has {
-		c.add(key{Type: configKey, Subject: name}, nil)
-	} else if name != "" {
+	switch {
+	case !has && !hasDefaults(name):
 		return nil, noSubject(name)
+	case isReadOnly(c.state.modeOf(name)):
+		return nil, readOnlyError(name)
+	case has:
+		c.add(key{Type: configKey, Subject: name}, nil)
 	}
 	return config.withLevel(), nil
 }

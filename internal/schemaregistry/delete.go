@@ -1,6 +1,7 @@
 package schemaregistry
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -28,7 +29,8 @@ func deleteSubject(c *call) (any, error) {
 	case !permanent && len(live) == 0:
 		return nil, errorf(codeSubjectDeleted, "Subject '%s' was soft deleted. Set permanent=true to delete it permanently", subject)
 	case permanent && len(live) > 0:
-		return nil, errorf(codeSubjectNotDeleted, "Subject '%s' was not deleted first before being permanently deleted", subject)
+		return nil, cmp.Or[error](c.checkDeletion(all[:slices.Index(all, live[0])+1], true),
+			errorf(codeSubjectNotDeleted, "Subject '%s' was not deleted first before being permanently deleted", subject))
 	case permanent:
 		return numbersOf(all), c.deletePermanently(all)
 	}
@@ -57,8 +59,9 @@ func deleteVersion(c *call) (any, error) {
 		return nil, errorf(codeVersionDeleted, "Subject '%s' Version %d was soft deleted. Set permanent=true to delete it permanently",
 			subject, v.number)
 	case permanent && !v.deleted:
-		return nil, errorf(codeVersionNotDeleted, "Subject '%s' Version %d was not deleted first before being permanently deleted",
-			subject, v.number)
+		return nil, cmp.Or[error](c.checkDeletion([]*version{v}, true),
+			errorf(codeVersionNotDeleted, "Subject '%s' Version %d was not deleted first before being permanently deleted",
+				subject, v.number))
 	case permanent:
 		return v.number, c.deletePermanently([]*version{v})
 	}
@@ -74,6 +77,10 @@ func (c *call) checkDeletion(versions []*version, permanent bool) error {
 	if isReadOnly(c.state.modeOf(subject)) {
 		return readOnlyError(subject)
 	}
+	return c.checkUnreferenced(versions, permanent)
+}
+
+func (c *call) checkUnreferenced(versions []*version, permanent bool) error {
 	for _, referrer := range c.state.referrers(versions, permanent) {
 		if slices.Contains(versions, referrer) {
 			continue
@@ -83,7 +90,7 @@ func (c *call) checkDeletion(versions []*version, permanent bool) error {
 			name = referrer.String()
 		}
 		return errorf(codeReferenced, "One or more references exist to the schema: %s refers to subject '%s', so delete that first",
-			name, subject)
+			name, versions[0].subject)
 	}
 	return nil
 }
@@ -94,8 +101,7 @@ func (c *call) deletePermanently(versions []*version) error {
 		return err
 	}
 	subject := versions[0].subject
-	context := contextOf(subject)
-	c.add(key{Type: noopKey, Subject: joinName(context, lastIDSubject)}, lastIDValue{c.state.lastID(context)}) // keeps I4
+	c.keepLastID(contextOf(subject))
 	for _, v := range versions {
 		c.add(v.key(), nil)
 	}
@@ -109,6 +115,11 @@ func (c *call) deletePermanently(versions []*version) error {
 		c.add(key{Type: modeKey, Subject: subject}, nil)
 	}
 	return nil
+}
+
+// keepLastID precedes the records that may remove the last use of an id. keeps I4
+func (c *call) keepLastID(context string) {
+	c.add(key{Type: noopKey, Subject: joinName(context, lastIDSubject)}, lastIDValue{c.state.lastID(context)})
 }
 
 func deleteContext(c *call) (any, error) {

@@ -35,7 +35,26 @@ func (c *call) versionsWithID() (all []*version, preferred *version, _ error) {
 	if all, err = c.readable(all); err != nil {
 		return nil, nil, err
 	}
-	return all, all[max(slices.IndexFunc(all, isUnder(name)), 0)], nil
+	return all, representative(all, name), nil
+}
+
+// representative chooses the version whose subject and number are shown with an id: one of the preferred subject, else one that is
+// not deleted, else the last of the first subject. keeps I5
+func representative(all []*version, preferred string) *version {
+	rank := func(v *version) (n int) {
+		if v.subject != preferred {
+			n += 2
+		}
+		if v.deleted {
+			n++
+		}
+		return n
+	}
+	return slices.MinFunc(all, func(a, b *version) int { return cmp.Or(rank(a)-rank(b), bySubjectLastFirst(a, b)) })
+}
+
+func bySubjectLastFirst(a, b *version) int {
+	return cmp.Or(cmp.Compare(a.subject, b.subject), cmp.Compare(b.number, a.number))
 }
 
 func isUnder(subject string) func(*version) bool {
@@ -92,11 +111,8 @@ func (c *call) usesOfID() ([]*version, error) {
 	if !c.flag("deleted") {
 		all = withoutDeleted(all)
 	}
-	lastFirst := func(a, b *version) int {
-		return cmp.Or(cmp.Compare(a.subject, b.subject), cmp.Compare(b.number, a.number))
-	}
 	sameSubject := func(a, b *version) bool { return a.subject == b.subject }
-	return slices.CompactFunc(slices.SortedFunc(slices.Values(all), lastFirst), sameSubject), err
+	return slices.CompactFunc(slices.SortedFunc(slices.Values(all), bySubjectLastFirst), sameSubject), err
 }
 
 func subjectsByID(c *call) (any, error) {
@@ -142,7 +158,7 @@ func schemaByGUID(c *call) (any, error) {
 	if len(all) == 0 {
 		return nil, errorf(codeNoSchema, "Schema %.100s not found", c.args[0])
 	}
-	view, err := c.view(all[0])
+	view, err := c.view(representative(all, ""))
 	view.Subject, view.Version, view.ID = "", 0, 0
 	return view, err
 }
@@ -155,7 +171,7 @@ func idsByGUID(c *call) (any, error) {
 	all, err := c.versionsWithGUID()
 	ids := map[string]int32{}
 	for _, v := range all {
-		ids[contextOf(v.subject)] = v.id
+		ids[contextOf(v.subject)] = max(ids[contextOf(v.subject)], v.id)
 	}
 	list := []contextID{}
 	for _, context := range c.state.contextNames() {

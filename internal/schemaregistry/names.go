@@ -47,6 +47,15 @@ func nameIn(context, name string) string {
 	return joinName(context, name)
 }
 
+// referredName returns the full name of a reference's subject. As in Confluent's registry, a schema in another context than the
+// default cannot refer to the default one.
+func referredName(context string, ref reference) string {
+	if contextOf(ref.Subject) == defaultContext {
+		return nameIn(defaultContext, joinName(context, ref.Subject))
+	}
+	return ref.Subject
+}
+
 // contextNamed accepts "prod", ".prod" and ":.prod:".
 func contextNamed(text string) string {
 	return "." + strings.TrimPrefix(strings.Trim(text, ":"), ".")
@@ -57,6 +66,9 @@ func isContext(name string) bool {
 	_, subject := splitName(name)
 	return subject == ""
 }
+
+// hasDefaults reports whether a name has a config and a mode even if none was set.
+func hasDefaults(name string) bool { return name == "" || name == allContexts }
 
 // hasPrefix applies the parameter subjectPrefix to a subject.
 func hasPrefix(name, prefix string) bool {

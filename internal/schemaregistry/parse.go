@@ -95,7 +95,7 @@ type referenceReader struct {
 
 func (r *referenceReader) add(context string, references []reference) error {
 	for _, ref := range references {
-		v := r.state.version(nameIn(context, ref.Subject), ref.Version)
+		v := r.state.version(referredName(context, ref), ref.Version)
 		switch {
 		case v == nil:
 			return missingReference(ref)

@@ -3,6 +3,7 @@ package schemaregistry
 import (
 	"errors"
 	"math"
+	"slices"
 )
 
 // register adds a version to a subject, unless the subject has the schema already.
@@ -21,14 +22,7 @@ func register(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := c.candidateOf(subject, r)
-	if err != nil {
-		return nil, err
-	}
-	v, err := c.registered(n, r)
-	if err == nil && v == nil {
-		v, err = c.addVersion(n, r)
-	}
+	v, err := c.findOrAdd(subject, r)
 	if err != nil {
 		return nil, err
 	}
@@ -37,30 +31,54 @@ func register(c *call) (any, error) {
 	return view, err
 }
 
-// registered returns the version that already is what a request asks for, or nil.
-func (c *call) registered(n *candidate, r schemaRequest) (*version, error) {
-	var eligible []*version
-	live := c.state.versions(n.subject, false)
-	for i, v := range live {
-		isWanted := r.Version == 0 || r.Version == v.number || (r.Version == latest && i == len(live)-1)
-		if isWanted && (!r.namesID() || *r.ID == v.id) {
-			eligible = append(eligible, v)
-		}
+// findOrAdd looks for the schema twice: as the request has it, which succeeds in every mode, and with the metadata of a new version.
+func (c *call) findOrAdd(subject string, r schemaRequest) (*version, error) {
+	refusal := checkRegistration(c.state.modeOf(subject), subject, r)
+	if refusal != nil && r.isEmpty() {
+		return nil, refusal
 	}
-	return c.findAmong(eligible, n)
-}
-
-func (c *call) addVersion(n *candidate, r schemaRequest) (*version, error) {
-	mode := c.state.modeOf(n.subject)
-	if err := checkRegistration(mode, n.subject, r); err != nil {
+	n, err := c.candidateOf(subject, c.state.configOf(subject), r)
+	if err != nil {
 		return nil, err
 	}
-	v := &version{content: n.content, subject: n.subject}
-	var err error
-	if mode == importing {
-		err = c.prepareImport(v, r)
+	if !r.isEmpty() && !n.config.addsMetadata() {
+		if v, err := c.registered(n, r); err != nil || v != nil {
+			return v, err
+		}
+	}
+	if refusal != nil {
+		return nil, refusal
+	}
+	if err := c.completeMetadata(n, r); err != nil {
+		return nil, err
+	}
+	if v, err := c.registered(n, r); err != nil || v != nil {
+		return v, err
+	}
+	return c.addVersion(n, r)
+}
+
+// registered returns the version that already is what a request asks for, or nil. Outside an import, a request that names a
+// version asks for a new one.
+func (c *call) registered(n *candidate, r schemaRequest) (*version, error) {
+	live := c.state.versions(n.subject, false)
+	if r.Version == latest && len(live) > 0 {
+		live = live[len(live)-1:]
+	}
+	if r.namesID() {
+		isOther := func(v *version) bool { return v.id != *r.ID || (r.Version > 0 && v.number != r.Version) }
+		live = slices.DeleteFunc(slices.Clone(live), isOther)
+	} else if r.Version > 0 {
+		return nil, nil
+	}
+	return c.findAmong(live, n)
+}
+
+func (c *call) addVersion(n *candidate, r schemaRequest) (v *version, err error) {
+	if r.namesID() {
+		v, err = c.imported(n, r)
 	} else {
-		err = c.prepareNext(v, n, r)
+		v, err = c.next(n, r)
 	}
 	if err != nil {
 		return nil, err
@@ -79,40 +97,52 @@ func checkRegistration(mode, subject string, r schemaRequest) error {
 	switch {
 	case isReadOnly(mode):
 		return readOnlyError(subject)
-	case mode == importing && !r.namesID():
-		return errorf(codeNotPermitted, "Subject %s is not in read-write mode: while its mode is IMPORT, a schema needs an id", subject)
-	case mode != importing && r.namesID():
+	case mode != readWrite && !r.namesID():
+		return errorf(codeNotPermitted, "Subject %s is not in read-write mode: while its mode is %s, a schema needs an id", subject, mode)
+	case mode == readWrite && r.namesID():
 		return errorf(codeNotPermitted, "Subject %s is not in import mode: leave out the id, or set the mode to IMPORT", subject)
 	}
 	return nil
 }
 
-// prepareNext checks a new schema, and gives it the next version and an id.
-func (c *call) prepareNext(v *version, n *candidate, r schemaRequest) (err error) {
+// completeMetadata gives a candidate the metadata that it would have as the subject's next version. An import keeps its own.
+func (c *call) completeMetadata(n *candidate, r schemaRequest) error {
+	if r.namesID() {
+		return nil
+	}
+	c.inherit(n)
+	if r.Version == 0 && n.metadata.property(versionProperty) == "" {
+		return nil
+	}
+	number, err := c.nextVersion(n.subject)
+	n.metadata = withVersion(n.metadata, number)
+	return err
+}
+
+// next checks a new schema, and gives it the next version and an id.
+func (c *call) next(n *candidate, r schemaRequest) (v *version, err error) {
 	if err := c.validate(n); err != nil {
-		return err
+		return nil, err
 	}
+	v = &version{content: n.content, subject: n.subject}
 	if v.number, err = c.nextVersion(v.subject); err != nil {
-		return err
-	}
-	if r.Version > 0 && r.Version != v.number {
-		return errorf(codeInvalidSchema, "Version is not one more than previous version: the next version is %d", v.number)
+		return nil, err
 	}
 	if previous := c.state.version(v.subject, latest); previous != nil && previous.ruleSet != nil {
-		return unsupported("rules, and a new version would lose those of " + previous.String())
+		return nil, unsupported("rules, and a new version would lose those of " + previous.String())
 	}
 	problems, err := c.checkCompatibility(n, c.state.versions(v.subject, false))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if len(problems) > 0 {
-		return incompatibleError(n, problems)
+		return nil, incompatibleError(n, problems)
 	}
-	if r.Version != 0 || v.metadata.property(versionProperty) != "" {
-		v.metadata = withVersion(v.metadata, v.number)
+	if r.Version > 0 && r.Version != v.number {
+		return nil, errorf(codeInvalidSchema, "Version is not one more than previous version: the next version is %d", v.number)
 	}
 	v.id, err = c.idFor(v)
-	return err
+	return v, err
 }
 
 func (c *call) nextVersion(subject string) (int32, error) {
@@ -129,7 +159,7 @@ func (c *call) idFor(v *version) (int32, error) {
 	var id int32
 	for _, other := range c.state.withGUID(v.sum()) {
 		if contextOf(other.subject) == context && other.equal(&v.content) {
-			id = other.id
+			id = max(id, other.id) // an import may have given it several
 		}
 	}
 	if id != 0 {
@@ -142,27 +172,36 @@ func (c *call) idFor(v *version) (int32, error) {
 	return last + 1, nil
 }
 
-// prepareImport takes the id and the version from the request. It replaces no other schema.
-func (c *call) prepareImport(v *version, r schemaRequest) (err error) {
-	v.id, v.number = *r.ID, r.Version
+// imported takes the id and the version from the request. It replaces the version of that number, unless that would change what
+// another id stands for.
+func (c *call) imported(n *candidate, r schemaRequest) (v *version, err error) {
+	v = &version{content: n.content, subject: n.subject, id: *r.ID, number: r.Version}
 	if v.id == 0 {
-		return invalidSchema(errors.New("its id must be at least 1"))
+		return nil, invalidSchema(errors.New("its id must be at least 1"))
 	}
 	if v.number <= 0 {
 		if v.number, err = c.nextVersion(v.subject); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	for _, other := range c.state.withID(contextOf(v.subject), v.id) {
 		if !other.equal(&v.content) {
-			return errorf(codeNotPermitted, "Overwrite new schema with id %d is not permitted: the id belongs to another schema. "+
+			return nil, errorf(codeNotPermitted, "Overwrite new schema with id %d is not permitted: the id belongs to another schema. "+
 				"If that schema is softly deleted, delete it permanently first", v.id)
 		}
 	}
-	if other := c.state.version(v.subject, v.number); other != nil && other.id != v.id {
-		return errorf(codeNotPermitted, "The import would replace %v, which has id %d: delete that permanently first", other, other.id)
+	replaced := c.state.version(v.subject, v.number)
+	if replaced == nil || replaced.id == v.id {
+		return v, nil
 	}
-	return nil
+	c.keepLastID(contextOf(v.subject))
+	if replaced.equal(&v.content) {
+		return v, nil
+	}
+	if slices.ContainsFunc(v.references, func(ref reference) bool { return c.state.referredTo(v.subject, ref) == replaced }) {
+		return nil, invalidSchema(errors.New("it refers to the version that it would replace"))
+	}
+	return v, c.checkUnreferenced([]*version{replaced}, true)
 }
 
 // removeDeletedTwins removes the earlier versions of a subject that have the new version's id and are softly deleted, as Confluent's

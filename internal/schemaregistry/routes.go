@@ -67,7 +67,8 @@ var routes = sync.OnceValue(func() (all []route) {
 	add("GET /", nothing, fixed(struct{}{}))
 	add("POST /", nothing, fixed(struct{}{}))
 	add("GET /v1/metadata/id", nothing, describeCluster)
-	add("GET /v1/metadata/version", nothing, fixed(map[string]string{"version": apiVersion, "commitId": "quire"}))
+	add("GET /v1/metadata/version", nothing, fixed(map[string]string{"version": apiVersion, "commitId": "unknown"}))
+	add("GET /v1/metadata/deployment", nothing, fixed(map[string][]string{"attributes": {}}))
 	add("GET /quire/damaged-records", currentCopy, listDamage)
 
 	// A serializer that finds no association names the subject after the topic.

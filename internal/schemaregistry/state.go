@@ -125,7 +125,12 @@ func (s *state) version(subject string, number int32) *version {
 	return nil
 }
 
-// withID returns the versions that have an id, in the order of their first records.
+// referredTo returns the version that a reference of a subject's schema names, or nil.
+func (s *state) referredTo(subject string, ref reference) *version {
+	return s.version(referredName(contextOf(subject), ref), ref.Version)
+}
+
+// withID returns the versions that have an id. No answer may depend on their order, which compaction changes.
 func (s *state) withID(context string, id int32) []*version {
 	all, _ := lookUp(s, s.byID, idInContext{context, id})
 	return all
@@ -163,7 +168,7 @@ func (s *state) referrers(targets []*version, withDeleted bool) (found []*versio
 	for subject, versions := range s.subjects {
 		isTarget := func(r reference) bool {
 			_, listed := search(targets, r.Version)
-			return listed && nameIn(contextOf(subject), r.Subject) == targets[0].subject
+			return listed && referredName(contextOf(subject), r) == targets[0].subject
 		}
 		for _, v := range versions {
 			if (withDeleted || !v.deleted) && slices.ContainsFunc(v.references, isTarget) {

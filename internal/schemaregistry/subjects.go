@@ -14,8 +14,8 @@ func (c *call) subjectsWithPrefix(otherwise string) []string {
 func (c *call) subjectPrefix(otherwise string) string {
 	prefix := c.query.Get("subjectPrefix")
 	switch {
-	case c.context != "" && !strings.HasPrefix(prefix, ":."):
-		return joinName(c.context, strings.TrimPrefix(prefix, anyContext))
+	case c.context != "" && !strings.HasPrefix(prefix, ":.") && !strings.HasPrefix(prefix, anyContext):
+		return joinName(c.context, prefix)
 	case !c.query.Has("subjectPrefix"):
 		return otherwise
 	}
@@ -54,7 +54,8 @@ func listSchemas(c *call) (any, error) {
 	if c.flag("aliases") {
 		prefix := c.subjectPrefix("")
 		for _, name := range sortedKeys(c.state, c.state.configs, func(name string) bool { return hasPrefix(name, prefix) }) {
-			if target := c.resolveAlias(name); target != name && c.may(readSubject, target) {
+			config, _ := lookUp(c.state, c.state.configs, name)
+			if target := c.resolveAlias(name); config.Alias != "" && c.may(readSubject, target) {
 				aliases[target] = append(aliases[target], name)
 				subjects = append(subjects, target)
 			}
@@ -156,7 +157,7 @@ func listReferrers(c *call) (any, error) {
 		return nil, err
 	}
 	var ids []int32
-	for _, referrer := range c.state.referrers([]*version{v}, false) {
+	for _, referrer := range c.state.referrers([]*version{v}, c.flag("deleted")) {
 		ids = append(ids, referrer.id)
 	}
 	slices.Sort(ids)
@@ -183,7 +184,14 @@ func versionByMetadata(c *call) (any, error) {
 			return c.view(v)
 		}
 	}
-	return nil, errorf(codeNoSchema, "Schema not found")
+	return nil, c.notFoundUnder(subject)
+}
+
+func (c *call) notFoundUnder(subject string) error {
+	if len(c.state.versions(subject, c.flag("deleted"))) == 0 {
+		return noSubject(subject)
+	}
+	return errorf(codeNoSchema, "Schema not found")
 }
 
 // lookUpSchema returns the version of a subject that has a schema.
@@ -197,26 +205,32 @@ func lookUpSchema(c *call) (any, error) {
 		return nil, err
 	}
 	for _, name := range c.inAnyContext(subject) {
-		versions := c.state.versions(name, c.flag("deleted"))
-		if r.isEmpty() || (name != subject && len(versions) == 0) {
+		if r.isEmpty() || (name != subject && len(c.state.versions(name, c.flag("deleted"))) == 0) {
 			continue
 		}
-		n, err := c.candidateOf(name, r)
-		if err != nil {
-			return nil, err
-		}
-		if v, err := c.findAmong(versions, n); err != nil {
-			return nil, err
-		} else if v != nil {
+		if v, err := c.findUnder(name, c.state.configOf(subject), r); v != nil {
 			view, err := c.view(v)
 			view.Timestamp, view.Deleted = 0, nil
 			return view, err
+		} else if err != nil && name == subject { // in another context, its references need not exist
+			return nil, err
 		}
 	}
-	if len(c.state.versions(subject, c.flag("deleted"))) == 0 {
-		return nil, noSubject(subject)
+	return nil, c.notFoundUnder(subject)
+}
+
+// findUnder looks for a schema with the metadata of the request, and then with what a registration would inherit.
+func (c *call) findUnder(subject string, config subjectConfig, r schemaRequest) (*version, error) {
+	n, err := c.candidateOf(subject, config, r)
+	if err != nil {
+		return nil, err
 	}
-	return nil, errorf(codeNoSchema, "Schema not found")
+	versions := c.state.versions(subject, c.flag("deleted"))
+	if v, err := c.findAmong(versions, n); err != nil || v != nil {
+		return v, err
+	}
+	c.inherit(n)
+	return c.findAmong(versions, n)
 }
 
 func listContexts(c *call) (any, error) {

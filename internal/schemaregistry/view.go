@@ -1,6 +1,9 @@
 package schemaregistry
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"slices"
+)
 
 // A schemaView is a version as the API shows it. Each route leaves out some fields.
 type schemaView struct {
@@ -19,11 +22,17 @@ type schemaView struct {
 	Aliases    []string        `json:"aliases,omitempty"`
 }
 
-// view applies the parameter format, such as "serialized" for Protobuf.
+// view applies the parameters format, such as "serialized" for Protobuf, and referenceFormat.
 func (c *call) view(v *version) (schemaView, error) {
 	view := schemaView{
 		Subject: v.subject, Version: v.number, ID: v.id, GUID: v.guid.String(), Language: v.language, References: v.references,
 		Metadata: v.metadata, RuleSet: v.ruleSet, Schema: v.text, Timestamp: v.timestamp, Deleted: &v.deleted,
+	}
+	if c.query.Get("referenceFormat") == "qualified" {
+		view.References = slices.Clone(v.references)
+		for i, ref := range v.references {
+			view.References[i].Subject = referredName(contextOf(v.subject), ref)
+		}
 	}
 	format := c.query.Get("format")
 	if format == "" {

@@ -80,3 +80,10 @@ func sameField(a, b Field) bool {
 }
 
 func sameJSON(a, b *orderedjson.Value) bool { return a.Sorted().String() == b.Sorted().String() }
+
+func (s *parsed) FieldNames() (names []string) {
+	for _, f := range s.root.Fields {
+		names = append(names, f.Name)
+	}
+	return names
+}

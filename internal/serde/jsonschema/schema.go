@@ -95,3 +95,5 @@ func unusable(problem string) []schema.Incompatibility {
 	const remedy = "delete the earlier version, or register the new schema under another subject"
 	return []schema.Incompatibility{{Code: invalidSchema, Path: rootName, Problem: problem, Remedy: remedy}}
 }
+
+func (d *document) FieldNames() []string { return d.json.Get("properties").Names() }

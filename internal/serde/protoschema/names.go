@@ -10,8 +10,8 @@ import (
 // whether the schema imports them or not.
 type names struct {
 	root  *symbol
-	top   *symbol         // the schema's package
-	paths map[string]bool // of the files that exist
+	top   *symbol          // the schema's package
+	files map[string]*file // by path
 }
 
 // A symbol is a full name. It may stand for a package, a type and an extension at once. Of two types, the later one counts.
@@ -51,13 +51,13 @@ type namedFile struct {
 }
 
 func newNames(f *file, references []namedFile) *names {
-	n := &names{root: &symbol{}, paths: map[string]bool{}}
+	n := &names{root: &symbol{}, files: map[string]*file{}}
 	for _, r := range references {
-		n.paths[r.path] = true
+		n.files[r.path] = r.file
 	}
 	for _, path := range slices.Sorted(maps.Keys(builtInFiles())) {
-		if !n.paths[path] {
-			n.paths[path] = true
+		if n.files[path] == nil {
+			n.files[path] = builtInFiles()[path]
 			n.add(builtInFiles()[path])
 		}
 	}

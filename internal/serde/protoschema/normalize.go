@@ -41,7 +41,7 @@ func (n *normalizer) typeName(at position, scope *symbol, name string) string {
 		return t.fullName
 	}
 	for i := 0; i < len(n.file.imports) && n.err == nil; i++ {
-		if path := n.file.imports[i].path; !n.names.paths[path] {
+		if path := n.file.imports[i].path; n.names.files[path] == nil {
 			n.fail(at, "the type %s is unknown, and the schema has no reference named %s", name, path)
 		}
 	}

@@ -24,7 +24,7 @@ func serialize(f *file, names *names) (string, error) {
 		Options: optionsOf(w, &descriptorpb.FileOptions{}, f.top.options),
 	}
 	for _, same := range groupBy(publicLast(f.imports), func(i importDecl) string { return i.path }) {
-		if last := same[len(same)-1]; names.paths[last.path] {
+		if last := same[len(same)-1]; names.files[last.path] != nil {
 			if last.isPublic {
 				d.PublicDependency = append(d.PublicDependency, int32(len(d.Dependency)))
 			}

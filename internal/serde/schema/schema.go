@@ -22,6 +22,8 @@ type Parser func(text string, references []Source) (Schema, error)
 type Schema interface {
 	// Validate returns why the schema cannot be registered, or nil.
 	Validate() error
+	// FieldNames lists the fields at the top of the schema, which its metadata may reserve.
+	FieldNames() []string
 	// Canonical returns the text that a registry stores and compares.
 	Canonical() string
 	// Normalized returns the text that a registry stores and compares for a request with normalize=true.

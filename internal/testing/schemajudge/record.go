@@ -10,7 +10,7 @@ import (
 )
 
 // Write stores cases as JSON, compressed with zstd.
-func Write(file string, cases []Case) error {
+func Write[T any](file string, cases []T) error {
 	text, err := json.Marshal(cases)
 	if err != nil {
 		return err
@@ -24,7 +24,7 @@ func Write(file string, cases []Case) error {
 }
 
 // Read returns the cases that Write stored.
-func Read(file string) (cases []Case, _ error) {
+func Read[T any](file string) (cases []T, _ error) {
 	compressed, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err

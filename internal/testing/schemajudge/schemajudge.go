@@ -71,7 +71,7 @@ func Cases(t testing.TB, file, schemaType string, pairs func() []Pair) []Case {
 			t.Fatal(err)
 		}
 	}
-	cases, err := Read(file)
+	cases, err := Read[Case](file)
 	if err != nil || len(cases) == 0 {
 		t.Fatalf("%s has %d cases: %v", file, len(cases), err)
 	}
