@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/quire-log/quire/internal/serde/schema"
 )
@@ -59,10 +60,11 @@ func (c *call) decodeSchema() (r schemaRequest, _ error) {
 // A candidate is the schema of a request, in the form in which it would be stored.
 type candidate struct {
 	content
-	subject string
-	config  subjectConfig
-	parsed  schema.Schema
-	textSum [sha256.Size]byte
+	subject   string
+	config    subjectConfig
+	parsed    schema.Schema
+	textSum   [sha256.Size]byte
+	sortedSum func() [sha256.Size]byte
 }
 
 // candidateOf parses the schema of a request for a subject. An empty schema stands for that of the latest version.
@@ -92,6 +94,7 @@ func (c *call) candidateOf(subject string, config subjectConfig, r schemaRequest
 		n.references = slices.Compact(n.references)
 	}
 	n.textSum = sha256.Sum256([]byte(n.text))
+	n.sortedSum = sync.OnceValue(func() [sha256.Size]byte { return sortedSum(n.text) })
 	return n, nil
 }
 
@@ -146,7 +149,7 @@ func (c *call) findAmong(versions []*version, n *candidate) (*version, error) {
 		if !v.matchesMetadata(n.metadata) {
 			continue
 		}
-		if same, err := c.means(v, &n.content, n.textSum); err != nil || same {
+		if same, err := c.means(v, n); err != nil || same {
 			return v, err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/schemajudge"
 )
@@ -140,8 +141,12 @@ func intendedDifference(m *memoryTopic, s step, got string) string {
 		return "a request with an id has two faults, and each registry names another"
 	case hasCode(got, codeNoSchema) && hasCode(want, codeInvalidSchema) && strings.Contains(s.Body, "references"):
 		return "a lookup has references that cannot be used, and Quire answers that it found nothing"
-	case s.isRegistration() && hasCode(want, codeNotPermitted) && m.hasSeveralIDs(viewIn(got)):
-		return "an import gave a schema several ids, and Confluent finds only one"
+	case s.isRegistration() && sameVersion(got, want) && viewIn(got).GUID != viewIn(want).GUID && strings.Contains(got, versionProperty):
+		return "Confluent answers with the metadata and the GUID of the request, which the version does not have"
+	case byID && m.hasAliasInContext(s.URL):
+		return "Confluent looks for an id in the default context if the subject is an alias"
+	case m.hasAmbiguousImport() && (s.Method == http.MethodPost || strings.Contains(path, "/schemas/")):
+		return "an import replaced a version or gave a schema a second id, after which Confluent mixes up their ids"
 	case s.isRegistration() && hasCode(got, codeInvalidSchema) && viewIn(want).ID != 0 && viewIn(want).Schema == "":
 		return "Confluent imports an empty schema"
 	case byID && slices.Equal(itemsOf(got), itemsOf(want)) && itemsOf(got) != nil:
@@ -151,7 +156,7 @@ func intendedDifference(m *memoryTopic, s step, got string) string {
 	case path == "/contexts" && len(itemsOf(want)) > len(itemsOf(got)):
 		return "Confluent creates a context for a registration that it refuses"
 	case strings.HasSuffix(path, "/ids") && m.hasHadIDs(path, want):
-		return "Confluent lists for a GUID an id that is permanently deleted, or another of several imported ones"
+		return "Confluent lists for a GUID an id that is permanently deleted"
 	}
 	return ""
 }
@@ -198,11 +203,32 @@ func (m *memoryTopic) hasHadIDs(path, answer string) bool {
 	return len(items) > 0 && !slices.ContainsFunc(items, func(item string) bool { return !had[item] })
 }
 
-func (m *memoryTopic) hasSeveralIDs(view schemaView) bool {
-	for g, versions := range m.state.byGUID {
-		if g.String() == view.GUID {
-			return slices.ContainsFunc(versions, func(v *version) bool { return v.id != view.ID })
+// hasAliasInContext reports whether the parameter subject of a URL is an alias in another context than the default.
+func (m *memoryTopic) hasAliasInContext(url string) bool {
+	c, err := newCall(acl.Session{}, Request{Method: http.MethodGet, URL: url})
+	must.Succeed(m.t, err)
+	subject := c.fullName(c.query.Get("subject"))
+	return contextOf(subject) != defaultContext && m.state.configs[subject].Alias != ""
+}
+
+// hasAmbiguousImport reports whether a version has ever changed its id, or a schema has ever had two ids in a context at once.
+func (m *memoryTopic) hasAmbiguousImport() bool {
+	stored := map[key]*version{}
+	for _, r := range m.records {
+		k, err := decodeKey(r.Key)
+		must.Succeed(m.t, err)
+		if k.Type != schemaKey || r.Value == nil {
+			delete(stored, k)
+			continue
 		}
+		v, err := decodeVersion(k, r.Value)
+		must.Succeed(m.t, err)
+		for _, other := range stored {
+			if other.id != v.id && (other.key() == k || (other.guid == v.guid && contextOf(other.subject) == contextOf(v.subject))) {
+				return true
+			}
+		}
+		stored[k] = v
 	}
 	return false
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quire-log/quire/internal/serde/avroschema"
 	"github.com/quire-log/quire/internal/serde/jsonschema"
+	"github.com/quire-log/quire/internal/serde/orderedjson"
 	"github.com/quire-log/quire/internal/serde/protoschema"
 	"github.com/quire-log/quire/internal/serde/schema"
 )
@@ -130,6 +131,8 @@ type textSums struct {
 	canonical [sha256.Size]byte
 	// resolved has the references in the text, as a serializer sends an Avro schema.
 	resolved [sha256.Size]byte
+	// sorted is the sortedSum of the canonical text, if the version mayBeSorted.
+	sorted [sha256.Size]byte
 }
 
 func (c *call) textsOf(v *version) (*textSums, error) {
@@ -144,6 +147,9 @@ func (c *call) textsOf(v *version) (*textSums, error) {
 		return sums, nil
 	}
 	sums.canonical = sha256.Sum256([]byte(parsed.Canonical()))
+	if v.mayBeSorted {
+		sums.sorted = sortedSum(parsed.Canonical())
+	}
 	if len(v.references) > 0 {
 		if text, err := parsed.Formatted("resolved"); err == nil {
 			sums.resolved = sha256.Sum256([]byte(text))
@@ -153,8 +159,16 @@ func (c *call) textsOf(v *version) (*textSums, error) {
 	return sums, nil
 }
 
-// means reports whether a version has the schema of a content whose text is canonical. It does not compare their metadata.
-func (c *call) means(v *version, wanted *content, sum [sha256.Size]byte) (bool, error) {
+// sortedSum does not depend on the order of the members of JSON objects.
+func sortedSum(text string) [sha256.Size]byte {
+	if value, err := orderedjson.Parse(text, orderedjson.Options{}); err == nil {
+		text = value.Sorted().String()
+	}
+	return sha256.Sum256([]byte(text))
+}
+
+// means reports whether a version has the schema of a candidate. It does not compare their metadata.
+func (c *call) means(v *version, wanted *candidate) (bool, error) {
 	sameReferences := slices.Equal(v.references, wanted.references)
 	if v.language != wanted.language || (!sameReferences && len(wanted.references) > 0) {
 		return false, nil
@@ -167,7 +181,7 @@ func (c *call) means(v *version, wanted *content, sum [sha256.Size]byte) (bool, 
 		return false, err
 	}
 	if sameReferences {
-		return sums.canonical == sum, nil
+		return sums.canonical == wanted.textSum || (v.mayBeSorted && sums.sorted == wanted.sortedSum()), nil
 	}
-	return sums.resolved == sum, nil
+	return sums.resolved == wanted.textSum, nil
 }

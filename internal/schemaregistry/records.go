@@ -152,7 +152,7 @@ func decodeVersion(k key, text []byte) (*version, error) {
 		case "schemaType":
 			v.language = languageNamed(value.Str)
 		case "schema":
-			v.text = value.Str
+			v.text, v.mayBeSorted = value.Str, v.language == "" // Confluent's registry writes the schemaType first
 		case "deleted":
 			v.deleted = value.Bool()
 		case "references":

@@ -110,6 +110,9 @@ func (s *state) apply(r *record.Record) error {
 	if err != nil {
 		return err
 	}
+	if len(r.Value) == 0 { // Karapace deletes with an empty value
+		r = &record.Record{Key: r.Key}
+	}
 	if err := s.noteSpelling(k, r); err != nil {
 		return err
 	}

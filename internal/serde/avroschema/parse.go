@@ -74,8 +74,8 @@ func (p *parser) parseSources(text string, references []schema.Source) ([]*Type,
 		p.at = use.at
 		*use.into = cmp.Or(p.named[use.full], p.named[strings.TrimPrefix(use.name, ".")])
 		if *use.into == nil {
-			return nil, p.at.errorf("the type %.200q is not defined: define it, or add a reference to its schema (Undefined schema: %.200s)",
-				use.full, use.full) // the last words are those of Avro's Java library, which users search for
+			return nil, p.at.errorf("the type %.200q is not defined: define it, or add a reference to its schema "+
+				"(Undefined schema: %.200s)", use.full, use.full) // the words of Avro's Java library, which users search for
 		}
 		if p.named[use.full] == nil && i >= usesInReferences {
 			p.note("the type %.200q is not defined: give %.200q a namespace, and use its full name", use.full, (*use.into).Name)
