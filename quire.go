@@ -67,6 +67,9 @@ func (n *Node) AdminAddr() string { return n.node.AdminAddr() }
 // ConsoleURL returns the URL of the web console, or "" if the console is off.
 func (n *Node) ConsoleURL() string { return n.node.ConsoleURL() }
 
+// SchemaRegistryURL returns the URL of the schema registry, or "" unless "schema.registry.listener" is set.
+func (n *Node) SchemaRegistryURL() string { return n.node.SchemaRegistryURL() }
+
 // Close shuts the node down cleanly, and all its data is on disk afterwards. Requests that are still running when ctx
 // ends lose their connection.
 func (n *Node) Close(ctx context.Context) error { return n.node.Close(ctx) }

@@ -56,7 +56,8 @@ func WithACLs(acls ...ACL) Option {
 }
 
 // WithContainerHost gives each node a second listener, for clients that reach this machine by a name such as host.docker.internal.
-// Unless host is an address of this machine, that listener is open on all its addresses. It is for [StartCluster].
+// Unless host is an address of this machine, that listener and the schema registry are open on all its addresses.
+// It is for [StartCluster].
 func WithContainerHost(host string) Option {
 	return func(o *quire.Options) { o.TestHooks.Access.ContainerHost = host }
 }

@@ -40,6 +40,8 @@ func StartCluster(t testing.TB, n int, opts ...Option) *Cluster {
 		Hooks:      o.TestHooks,
 		Log:        cmp.Or(o.Log, slog.New(slog.DiscardHandler)),
 		Properties: func(int) map[string]string { return o.Properties },
+
+		SchemaRegistry: true,
 	}
 	if !o.InMemory {
 		local.Dir = o.Properties["log.dirs"]
@@ -95,7 +97,7 @@ func (c *Cluster) Share(t testing.TB) *Cluster {
 }
 
 // Reset removes the faults of [WithFaults], logs those that were never hit, and restarts the nodes that are stopped.
-// It returns when all replicas are in sync. Topics and groups stay.
+// It returns when all replicas are in sync. Topics, groups and schemas stay.
 func (c *Cluster) Reset() {
 	c.t.Helper()
 	c.reset(localcluster.Mark{})

@@ -3,6 +3,7 @@
 // [Start] and [StartCluster] run the production broker with its files in memory. [WithTopic] creates topics,
 // [OnNetwork] lets it run on the fake clock of [testing/synctest], and [WithFaults] delays or fails requests.
 // A [Cluster], which may have one node, also takes users, TLS and ACLs, moves leaders, rebalances groups and reads topics.
+// Every node serves a schema registry with Confluent's API: see [quire.Node.SchemaRegistryURL] and [Cluster.SchemaRegistryURLs].
 // The file example_test.go has a runnable example of each.
 package quiretest
 
@@ -111,6 +112,8 @@ func Start(t testing.TB, opts ...Option) *quire.Node {
 		"listeners":      "PLAINTEXT://127.0.0.1:0",
 		"admin.listener": "",
 		"log.dirs":       "data",
+
+		"schema.registry.listener": "127.0.0.1:0",
 	}, opts)
 	if !o.TestHooks.Access.IsZero() {
 		t.Fatal("users, TLS, ACLs and a container host need StartCluster(t, 1, ...), whose result has the client's options")

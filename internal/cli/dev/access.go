@@ -62,8 +62,12 @@ var propertyEscapes = strings.NewReplacer(`\`, `\\`, "\n", `\n`)
 // clientProperties writes a client's settings as a properties file, for a person to copy.
 func clientProperties(c localcluster.Client) string {
 	var text strings.Builder
-	for _, key := range slices.Sorted(maps.Keys(c.Java)) {
-		fmt.Fprintf(&text, "  %s=%s\n", key, propertyEscapes.Replace(c.Java[key]))
+	settings := maps.Clone(c.Java)
+	if c.SchemaRegistry != nil {
+		maps.Copy(settings, c.SchemaRegistry.Java)
+	}
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		fmt.Fprintf(&text, "  %s=%s\n", key, propertyEscapes.Replace(settings[key]))
 	}
 	return text.String()
 }

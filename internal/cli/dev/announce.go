@@ -15,6 +15,7 @@ type addresses struct {
 	BootstrapServers string   `json:"bootstrapServers"`
 	Brokers          []broker `json:"brokers"`
 	Console          string   `json:"console"`
+	SchemaRegistry   string   `json:"schemaRegistry"` // the URLs of all nodes, joined by commas
 	Control          string   `json:"control"`
 	Token            string   `json:"token"`
 	PID              int      `json:"pid"`
@@ -37,6 +38,7 @@ func addressesOf(cluster *localcluster.Cluster, c *control) addresses {
 	}
 	a.BootstrapServers = strings.Join(cluster.Addrs(), ",")
 	a.ContainerBootstrapServers = strings.Join(cluster.ContainerAddrs(), ",")
+	a.SchemaRegistry = strings.Join(cluster.SchemaRegistryURLs(), ",")
 	a.CACertificate, a.Clients = cluster.Authority(), cluster.Clients()
 	return a
 }
@@ -80,6 +82,9 @@ func (r *run) announce(a addresses) error {
 `, controlVariable, a.Control, tokenVariable, a.Token)
 	if r.demo {
 		text.WriteString("Sample producers and consumers are running. Some topics are misconfigured on purpose.\n")
+	}
+	if a.SchemaRegistry != "" {
+		fmt.Fprintf(&text, "The schema registry is at %s\n", a.SchemaRegistry)
 	}
 	fmt.Fprintf(&text, "The web console is at %s\n", cmp.Or(a.Console, "no address: console.listener is empty"))
 	_, err := fmt.Fprint(r.env.Stdout, text.String())

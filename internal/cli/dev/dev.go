@@ -18,8 +18,9 @@ import (
 	"github.com/quire-log/quire/internal/node/localcluster"
 )
 
-const about = `Runs a node or a cluster whose data is deleted when it ends. Prints its address, example commands and the URL of its
-web console. quire dev fault delays or fails its requests, and stops its nodes.
+const about = `Runs a node or a cluster whose data is deleted when it ends. Prints its address, example commands and the URLs of its
+web console and schema registry. quire dev fault delays or fails its requests, and stops its nodes.
+Without --port, the schema registry takes port 8081 if that is free. --override schema.registry.listener= turns it off.
 --json is for a test that starts this command. It prints the addresses as one line once the nodes serve, takes free
 ports, and ends when the process that started it ends.`
 
@@ -76,6 +77,9 @@ func Command(env command.Env) *cobra.Command {
 		}
 		if !c.Flags().Changed("port") && !r.forProgram {
 			*port = int(preferredPort(defaultPort, r.brokers))
+			if *port == defaultPort { // of several runs, one has both of the usual ports
+				r.registryPort = defaultRegistryPort
+			}
 		}
 		r.port, r.inMemory = *port, r.inMemory || runtime.GOOS == "windows"
 		if *verbose {

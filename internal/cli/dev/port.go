@@ -8,6 +8,9 @@ import (
 // defaultPort is where the other commands look for a broker by default.
 const defaultPort = 9092
 
+// defaultRegistryPort is where applications look for a schema registry by convention.
+const defaultRegistryPort = 8081
+
 // preferredPort returns first if count ports from it on are free, and otherwise 0, which lets the system choose.
 func preferredPort(first uint16, count int) uint16 {
 	for i := range count {

@@ -93,7 +93,8 @@ func TestResetKeepsWhatAMarkNames(t *testing.T) {
 	r.fault("reset --data", 0, "Warning: a fault was never hit: disconnect for OffsetCommit requests, group g")
 	r.route("GET /mark", `"stopped":[]`)
 	r.route(`POST /records {"topic":"t"}`, `{"records":[]}`)
-	for _, address := range []string{r.Console, "http://" + r.Brokers[0].Admin + "/livez"} { // node 1 has restarted
+	registry, _, _ := strings.Cut(r.SchemaRegistry, ",")
+	for _, address := range []string{r.Console, registry, "http://" + r.Brokers[0].Admin + "/livez"} { // node 1 has restarted
 		must.Succeed(t, must.Get(http.Get(address)).Body.Close())
 	}
 }

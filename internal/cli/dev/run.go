@@ -28,6 +28,7 @@ const (
 type run struct {
 	env                        command.Env
 	brokers, port              int
+	registryPort               int
 	topics                     []kmsg.CreateTopicsRequestTopic
 	access                     localcluster.Access
 	overrides                  map[string]string
@@ -74,6 +75,7 @@ func (r *run) serve() (err error) {
 	defer stopWatching()
 	var injected faults.Set
 	o := localcluster.Options{Nodes: r.brokers, Port: r.port, Log: r.log, Properties: r.properties}
+	o.SchemaRegistry, o.SchemaRegistryPort = true, r.registryPort
 	o.Hooks.Topics, o.Hooks.Access = withoutUnits(r.topics), r.access
 	o.Hooks.Interceptors = append(o.Hooks.Interceptors, faults.AwaitCoordinator)
 	o.Hooks.InjectFrom(&injected)

@@ -129,7 +129,7 @@ func checkStart(b compose.Broker, c *container.Config, properties map[string]str
 	}
 	properties["listener.security.protocol.map"] = protocols
 	maps.DeleteFunc(properties, func(key, _ string) bool { // these may need files too, and no other image has them
-		return strings.HasPrefix(key, "console.") || strings.HasPrefix(key, "admin.ssl.") || strings.HasPrefix(key, config.RegistryPrefix)
+		return strings.HasPrefix(key, "console.") || strings.HasPrefix(key, "admin.ssl.") || strings.HasPrefix(key, "schema.registry.")
 	})
 	return unread, node.CheckLogins(properties)
 }

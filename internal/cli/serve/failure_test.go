@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/config/container"
 	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/node"
@@ -70,6 +71,8 @@ func TestContainerExplainsAFailedStart(t *testing.T) {
 		{"KAFKA_LOG_DIRS=/a/b", failed("/a", syscall.EROFS), "Mount a writable volume at /a/b", "chown"},
 		{"KAFKA_LOG_DIRS=/a", failed("/etc/a/key.pem", fs.ErrPermission), "key.pem", "chown"},
 		{"KAFKA_CONSOLE_LISTENER=:8085", httpserver.Exposure{Prefix: "console"}.Check(nil), "set KAFKA_CONSOLE_ALLOW_INSECURE=true", "console.allow"},
+		{"KAFKA_SCHEMA_REGISTRY_LISTENER=:8081", &node.ListenerError{Key: "schema.registry.listener", Err: syscall.EADDRINUSE},
+			"change KAFKA_SCHEMA_REGISTRY_LISTENER", "--override"},
 	} {
 		l := launchWith(t, q.variable)
 		if got := l.failure(q.err); !strings.Contains(got, q.want) || strings.Contains(got, q.not) {
@@ -93,6 +96,23 @@ func TestNodeThatRanAloneNeedsAnEmptyVolume(t *testing.T) {
 		got := launchWith(t, "KAFKA_CONTROLLER_QUORUM_VOTERS="+voters).failure(&node.OtherClusterError{Stored: "old", Configured: "new"})
 		if strings.Contains(got, "keep CLUSTER_ID, and give it an empty volume") != want || !strings.Contains(got, "CLUSTER_ID=old") {
 			t.Errorf("%s: %s", voters, got)
+		}
+	}
+}
+
+func TestContainerServesTheSchemaRegistry(t *testing.T) {
+	root := t.TempDir()
+	variables := []string{"KAFKA_LOG_DIRS=" + filepath.Join(root, "data"), "KAFKA_SCHEMA_REGISTRY_LISTENER=127.0.0.1:0"}
+	code, log := runUntilReady(root, variables)
+	if code != 0 || !strings.Contains(log, "serving the schema registry") {
+		t.Errorf("exit code %d:\n%s", code, log)
+	}
+}
+
+func TestEveryHTTPListenerHasAnotherAddress(t *testing.T) {
+	for _, key := range config.HTTPListeners {
+		if otherAddresses[key] == "" {
+			t.Errorf("no address is suggested for %s", key)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -81,6 +82,7 @@ type member struct {
 	id                           int32
 	host                         string
 	port, adminPort, consolePort int
+	registryPort                 int               // 0 without a schema registry
 	controller                   string            // its address; "" for a node that is only a broker
 	secure                       bool              // of a node that was read from its file
 	flush                        string            // its lines for log.flush.interval.messages, or ""
@@ -90,7 +92,11 @@ type member struct {
 func (m member) name() string { return nodePrefix + strconv.Itoa(int(m.id)) }
 
 func (m member) ports() []int {
-	return []int{m.port, m.port + 1, m.port + 2, m.adminPort, m.consolePort}
+	ports := []int{m.port, m.port + 1, m.port + 2, m.adminPort, m.consolePort}
+	if m.registryPort != 0 {
+		ports = append(ports, m.registryPort)
+	}
+	return ports
 }
 
 func sameHost(a, b string) bool {
@@ -104,6 +110,9 @@ func place(others []member, base member, host string) member {
 	for _, o := range others {
 		if m.id = max(m.id, o.id+1); sameHost(o.host, host) {
 			m.port, m.adminPort, m.consolePort = o.port+portsPerNode, o.adminPort+1, o.consolePort+1
+			if m.registryPort != 0 && o.registryPort != 0 {
+				m.registryPort = o.registryPort + registryPortStep
+			}
 		}
 	}
 	m.controller = address(host, m.port+1)
@@ -123,7 +132,8 @@ func (m member) check(others []member) error {
 	}
 	for _, port := range m.ports() {
 		if port < 1 || port > math.MaxUint16 || slices.Contains(taken, port) {
-			return fmt.Errorf("node %d would get port %d, which is out of range or used twice on %s: change --port, --admin-port or --console-port", m.id, port, m.host)
+			return fmt.Errorf("node %d would get port %d, which is out of range or used twice on %s: "+
+				"change --port, --admin-port, --console-port or --schema-registry-port", m.id, port, m.host)
 		}
 		taken = append(taken, port)
 	}
@@ -131,7 +141,7 @@ func (m member) check(others []member) error {
 }
 
 func (p plan) base() member {
-	return member{port: p.port, adminPort: p.adminPort, consolePort: p.consolePort, flush: flushProperty}
+	return member{port: p.port, adminPort: p.adminPort, consolePort: p.consolePort, registryPort: p.registryPort, flush: flushProperty}
 }
 
 // members places one node on each of the hosts.
@@ -178,7 +188,7 @@ func (p plan) memberFiles(files map[string]string, ca *certgen.Identity, m membe
 		"{clients}", address(m.host, m.port), "{controller}", m.controller, "{brokers}", address(m.host, m.port+2),
 		"{admin}", address("127.0.0.1", m.adminPort), "{console}", address("127.0.0.1", m.consolePort),
 		"{flush}", m.flush,
-	).Replace(template)
+	).Replace(template) + p.registryProperties(m)
 	return nil
 }
 
@@ -202,6 +212,7 @@ func (p plan) writeCluster(all []member) error {
 		}
 		files, users = p.sharedFiles(ca, clientAddresses(all), password), []kmeta.Record{user}
 	}
+	files["client.properties"] += p.serializerProperties(password, all...)
 	var dirs []string
 	var voters []kmeta.QuorumVoter
 	for _, m := range all {
@@ -239,7 +250,9 @@ func (p plan) addNode(given func(flag string) bool) (member, error) {
 	if err != nil {
 		return member{}, err
 	}
-	m := place(all, all[0], p.hosts[0])
+	base := all[0]
+	base.registryPort = cmp.Or(base.registryPort, p.registryPort)
+	m := place(all, base, p.hosts[0])
 	if given("port") {
 		m.port, m.controller = p.port, address(m.host, p.port+1)
 	}
@@ -248,6 +261,9 @@ func (p plan) addNode(given func(flag string) bool) (member, error) {
 	}
 	if given("console-port") {
 		m.consolePort = p.consolePort
+	}
+	if given("schema-registry-port") || (given("schema-registry") && p.registryPort == 0) {
+		m.registryPort = p.registryPort
 	}
 	if err := m.check(all); err != nil {
 		return m, err
@@ -357,5 +373,6 @@ func readMember(name string) (m member, err error) {
 		return otherwise // the listener is off
 	}
 	m.adminPort, m.consolePort = port("admin.listener", defaultAdminPort), port("console.listener", defaultConsolePort)
+	m.registryPort = port("schema.registry.listener", 0)
 	return m, nil
 }

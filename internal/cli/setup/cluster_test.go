@@ -149,3 +149,39 @@ func TestNewNodeGetsTheSettingsThatAllOthersHave(t *testing.T) {
 		}
 	}
 }
+
+func TestInitWithASchemaRegistry(t *testing.T) {
+	root := t.TempDir()
+	for _, step := range []struct {
+		line, dir       string
+		code            int
+		file, key, want string // without a file, want is part of the output
+	}{
+		{"--nodes 3", "off", 0, "node-1/server", "schema.registry.listener", ""},
+		{"--add-node localhost", "off", 0, "node-4/server", "schema.registry.listener", ""},
+		{"--add-node localhost --schema-registry", "off", 0, "node-5/server", "schema.registry.listener", "localhost:8081"},
+		{"--nodes 9 --schema-registry", "nine", 0, "node-9/server", "schema.registry.listener", "localhost:8881"},
+		{"--hosts a,b,b --schema-registry", "plain", 0, "client", "schema.registry.url", "http://a:8081,http://b:8081,http://b:8181"},
+		{"--add-node b", "plain", 0, "node-4/server", "schema.registry.listener", ":8281"},
+		{"--add-node c --schema-registry=false", "plain", 0, "node-5/server", "schema.registry.listener", ""},
+		{"--secure --hosts a,b,c --schema-registry", "secure", 0, "node-3/server", "schema.registry.ssl.enable", "true"},
+		{"--secure --add-node a", "secure", 0, "", "", "The schema registry is at https://a:8181"},
+		{"--secure --schema-registry --schema-registry-port 81", "one", 0, "client", "schema.registry.url", "https://localhost:81"},
+		{"--nodes 3 --schema-registry-port 81", "bad", 2, "", "", "needs --schema-registry"},
+		{"--nodes 3 --schema-registry --schema-registry-port 0", "bad", 2, "", "", "expected 1 to 65535"},
+		{"--nodes 3 --schema-registry --schema-registry-port 8086", "bad", 2, "", "", "used twice"},
+		{"--secure --schema-registry --port 8080", "bad", 2, "", "", "used twice"},
+	} {
+		dir := filepath.Join(root, step.dir)
+		code, stdout, stderr := clitest.Run(clitest.Func(Init), "", append(strings.Fields(step.line), dir)...)
+		if code != step.code || (step.file == "" && !strings.Contains(stdout+stderr, step.want)) {
+			t.Fatalf("%s: code %d, want %d and %q:\n%s%s", step.line, code, step.code, step.want, stdout, stderr)
+		}
+		if step.file == "" {
+			continue
+		}
+		if got := must.Get(serverconfig.Read(filepath.Join(dir, step.file+".properties"))).Values[step.key]; got != step.want {
+			t.Errorf("%s: %s=%s, want %q", step.line, step.key, got, step.want)
+		}
+	}
+}

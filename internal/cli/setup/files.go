@@ -123,6 +123,9 @@ func (p plan) sharedFiles(ca *certgen.Identity, servers, password string) map[st
 	}
 }
 
+// single returns what the schema registry's lines need of a single node.
+func (p plan) single() member { return member{host: p.hosts[0], registryPort: p.registryPort} }
+
 // writeNode writes a single node.
 func (p plan) writeNode() error {
 	if err := p.claim(); err != nil {
@@ -143,6 +146,8 @@ func (p plan) writeNode() error {
 	}
 	files["server.properties"] = p.fill(serverProperties, server, password,
 		"{bind}", address(bindHost(p.hosts[0]), p.port), "{controller}", address("127.0.0.1", p.port+1), "{admin}", address("127.0.0.1", p.adminPort))
+	files["server.properties"] += p.registryProperties(p.single())
+	files["client.properties"] += p.serializerProperties(password, p.single())
 	return p.create([]string{"data"}, files, func() error { return node.Format(vfs.OS(), p.path("data"), kmeta.RandomUUID().String(), 1, user) })
 }
 

@@ -26,9 +26,11 @@ const about = `Writes the files of a cluster or a node into a new or empty direc
 --secure turns on TLS, SCRAM logins and ACLs. It adds a certificate authority, a server certificate, a super user, and
 properties for Java and librdkafka clients. A single node needs files only with --secure.
 --nodes and --hosts write a cluster, with a directory for each node. A node takes three ports from --port on, and further
-nodes on its host take the following ones. --add-node writes one more node into the directory of such a cluster.`
+nodes on its host take the following ones. --add-node writes one more node into the directory of such a cluster.
+--schema-registry serves a schema registry on every node, with TLS and the same logins under --secure. An added node follows the first.`
 
 const example = `  quire init ./cluster --nodes 3
+  quire init ./cluster --nodes 3 --schema-registry
   quire init --secure ./secure
   quire init --secure /srv/quire --host kafka.example.com
   quire init --secure /srv/quire --hosts kafka1,kafka2,kafka3
@@ -56,6 +58,9 @@ func Init(env command.Env) *cobra.Command {
 	c.Flags().IntVar(&p.port, "port", 9092, "port for clients; the controller takes the next one")
 	c.Flags().IntVar(&p.adminPort, "admin-port", defaultAdminPort, "port of admin.listener on 127.0.0.1")
 	c.Flags().IntVar(&p.consolePort, "console-port", defaultConsolePort, "port of a cluster node's console.listener on 127.0.0.1")
+	registry := c.Flags().Bool("schema-registry", false, "serve a schema registry with Confluent's API")
+	registryPort := c.Flags().Int("schema-registry-port", defaultRegistryPort,
+		"port of schema.registry.listener; each further node on a host adds 100")
 	c.Flags().StringVar(&p.user, "user", "admin", "`NAME` of the super user")
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		given := c.Flags().Changed
@@ -75,12 +80,19 @@ func Init(env command.Env) *cobra.Command {
 			return command.Usagef("--user does not apply to --add-node: the cluster has its super user")
 		case given("console-port") && !cluster && !given("add-node"):
 			return command.Usagef("--console-port applies only to the nodes of a cluster")
+		case given("schema-registry-port") && !*registry && !given("add-node"):
+			return command.Usagef("--schema-registry-port needs --schema-registry")
+		case *registryPort < 1 || *registryPort > math.MaxUint16:
+			return command.Usagef("--schema-registry-port %d: expected 1 to %d", *registryPort, math.MaxUint16)
 		case given("nodes"):
 			p.hosts = slices.Repeat(p.hosts, *nodes)
 		case given("hosts"):
 			p.hosts = *hosts
 		case given("add-node"):
 			p.hosts = []string{*added}
+		}
+		if *registry || given("schema-registry-port") {
+			p.registryPort = *registryPort
 		}
 		var err error
 		if p.dir, err = filepath.Abs(words[0]); err != nil {
@@ -108,6 +120,7 @@ The password is in client.properties. It also opens https://localhost:%d.
 Give clients ca.pem. Move ca-key.pem to a safe place: you need it to renew server.pem within %d days.
 `, p.dir, p.user, textfile.ShellQuote(p.path("server.properties")),
 			textfile.ShellQuote(p.path("client.properties")), p.adminPort, serverDays)
+		p.nameRegistry(env.Stdout, p.single())
 		return nil
 	}
 	return c
@@ -142,6 +155,7 @@ Connect as %s:
 The password is in client.properties. It also opens the web console, at https://localhost:%d on the first node.
 Give clients ca.pem. Keep ca-key.pem off the nodes: you need it to add a node, and to renew each server.pem within %d days.
 `, p.user, textfile.ShellQuote(p.path("client.properties")), all[0].consolePort, serverDays)
+	p.nameRegistry(c.OutOrStdout(), all...)
 	return nil
 }
 
@@ -154,6 +168,7 @@ Then check it:
 
 Clients connect to %s. On the first node, the web console is at http://localhost:%d, and metrics are at http://localhost:%d/metrics.
 `, len(all), textfile.ShellQuote(p.path("client.properties")), clientAddresses(all), all[0].consolePort, all[0].adminPort)
+	p.nameRegistry(c.OutOrStdout(), all...)
 	if !config.IsLoopback(all[0].host) {
 		fmt.Fprintln(c.ErrOrStderr(), "Warning: without --secure, anyone who reaches these hosts can read and change everything.")
 	}
@@ -169,6 +184,7 @@ func (p plan) initMember(c *cobra.Command) error {
 %s
   quire cluster add-voter %[1]d --command-config %[3]s
 `, m.id, p.startLine(m), textfile.ShellQuote(p.path("client.properties")))
+	p.nameRegistry(c.OutOrStdout(), m)
 	return nil
 }
 
@@ -185,6 +201,7 @@ type plan struct {
 	dir, user                    string
 	hosts                        []string
 	port, adminPort, consolePort int
+	registryPort                 int // 0 without a schema registry
 	secure                       bool
 }
 
@@ -204,6 +221,8 @@ func (p plan) check(hostFlag string) error {
 		return fmt.Errorf("--port %d: expected 1 to %d", p.port, math.MaxUint16-1)
 	case p.adminPort < 1 || p.adminPort > math.MaxUint16 || p.adminPort == p.port || p.adminPort == p.port+1:
 		return fmt.Errorf("--admin-port %d: expected 1 to %d, other than %d and %d", p.adminPort, math.MaxUint16, p.port, p.port+1)
+	case slices.Contains([]int{p.port, p.port + 1, p.adminPort}, p.registryPort):
+		return fmt.Errorf("port %d would be used twice: change --schema-registry-port", p.registryPort)
 	case strings.Contains(p.dir, ",") || strings.ContainsFunc(p.dir, unicode.IsControl) || !utf8.ValidString(p.dir):
 		return fmt.Errorf("%q: log.dirs cannot hold a comma, a control character or invalid UTF-8", p.dir)
 	case len(p.hosts) == 0:

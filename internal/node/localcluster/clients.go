@@ -10,6 +10,8 @@ type Client struct {
 	Librdkafka map[string]string `json:"librdkafka"`
 	Java       map[string]string `json:"java"`
 	KafkaJS    map[string]any    `json:"kafkajs"`
+
+	SchemaRegistry *RegistryClient `json:"schemaRegistry,omitempty"` // nil if the registry is off
 }
 
 // Authority returns the PEM certificate that clients must trust, or "" without TLS.
@@ -43,9 +45,9 @@ func (c *Cluster) Clients() (all []Client) {
 		users = []User{{}}
 	}
 	for _, u := range users {
-		all = append(all, c.security.client(u, c.Addrs()))
+		all = append(all, c.security.client(u, c.Addrs(), c.SchemaRegistryURLs()))
 		if addrs := c.ContainerAddrs(); addrs != nil {
-			inContainer := c.security.client(u, addrs)
+			inContainer := c.security.client(u, addrs, c.registryURLs(c.security.ContainerHost))
 			inContainer.Container = true
 			all = append(all, inContainer)
 		}
@@ -53,13 +55,15 @@ func (c *Cluster) Clients() (all []Client) {
 	return all
 }
 
-func (s *security) client(u User, addrs []string) Client {
+func (s *security) client(u User, addrs, registryURLs []string) Client {
 	servers := strings.Join(addrs, ",")
 	c := Client{
 		User:       u.Name,
 		Librdkafka: map[string]string{"bootstrap.servers": servers, "security.protocol": s.protocol},
 		Java:       map[string]string{"bootstrap.servers": servers, "security.protocol": s.protocol},
 		KafkaJS:    map[string]any{"brokers": addrs},
+
+		SchemaRegistry: s.registryClient(u, registryURLs),
 	}
 	if s.TLS {
 		c.Librdkafka["ssl.ca.pem"] = s.authority

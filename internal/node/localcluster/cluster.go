@@ -24,6 +24,10 @@ type Options struct {
 	Dir string
 	// Port is the client port of node 1. The others follow it. If it is 0, the system chooses them.
 	Port int
+	// SchemaRegistry turns the registry on, unless the properties have schema.registry.listener.
+	SchemaRegistry bool
+	// SchemaRegistryPort is to the registry what Port is to clients, except that a node takes a free port if its own is in use.
+	SchemaRegistryPort int
 	// Properties returns further settings of a node. It may be nil.
 	Properties func(id int) map[string]string
 	Log        *slog.Logger

@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/schemaregistry"
 )
 
 // A startTopic is a topic of the options, as it was when the cluster had started.
@@ -40,7 +41,8 @@ func (c *Cluster) noteStartTopics() error {
 }
 
 // DeleteData leaves only the topics of the start, without records and with their first configs, and the groups that have members.
-// It keeps those topics if it can, because a running consumer would keep its position in a new topic of the same name. keeps I5
+// It keeps those topics if it can, because a running consumer would keep its position in a new topic of the same name.
+// The schemas stay too: a running serializer would go on writing the ids that it has cached. keeps I5
 func (c *Cluster) DeleteData(ctx context.Context) error {
 	n, err := c.adminNode()
 	if err != nil {
@@ -69,7 +71,8 @@ func (c *Cluster) restoreTopics(ctx context.Context, n *node.Node) error {
 	}
 	var others []*metadata.Topic
 	for t := range n.Image().Topics() {
-		if _, kept := c.startTopics[t.Name]; !kept && !isInternal(t.Name) {
+		hasSchemas := t.Name == schemaregistry.Topic && c.SchemaRegistryURLs() != nil
+		if _, kept := c.startTopics[t.Name]; !kept && !hasSchemas && !isInternal(t.Name) {
 			others = append(others, t)
 		}
 	}

@@ -71,6 +71,9 @@ func (c *Cluster) prepare(o Options) (err error) {
 		if err := c.fixHTTPPorts(p); err != nil {
 			return err
 		}
+		if err := c.prepareRegistry(o, i, p); err != nil {
+			return err
+		}
 		m.options = node.Options{FS: vfs.OS(), Hooks: o.Hooks.TestHooks, Log: o.Log.With("node", i+1), Properties: p}
 		if o.Dir == "" {
 			m.options.FS = vfs.NewMem()

@@ -30,6 +30,7 @@ type security struct {
 	// separatesNodes gives the brokers a listener among themselves, so that they need nothing that clients need.
 	separatesNodes bool
 	nodesLogIn     bool // as nodeUser, so that an authorizer tells them from clients
+	anonymous      User // from anonymousLogin, where it is needed
 }
 
 // listenerKeys are the settings that an Access takes over.
@@ -127,6 +128,10 @@ func (s *security) connectNodes() {
 		for _, listener := range []string{"INTERNAL", "CONTROLLER"} {
 			s.properties[config.ListenerPrefix(listener)+"sasl.enabled.mechanisms"] = "PLAIN"
 			s.acceptPasswords(listener, loginOptions(self), []User{self})
+		}
+		if len(s.Users) == 0 {
+			s.anonymous = anonymousLogin()
+			s.acceptPasswords("INTERNAL", loginOptions(self), []User{self, s.anonymous})
 		}
 		s.properties["sasl.mechanism.inter.broker.protocol"], s.properties["sasl.mechanism.controller.protocol"] = "PLAIN", "PLAIN"
 	}
