@@ -21,6 +21,9 @@ const (
 	profileFile = runDir + "/pod.properties"
 )
 
+// brokerListeners are off in a pod that is only a controller, because it cannot check the clients' logins.
+var brokerListeners = []string{"console.listener", "schema.registry.listener"}
+
 // stores are the settings with which a node or a command presents the nodes' certificate.
 func (p *pod) stores() map[string]string {
 	return map[string]string{
@@ -59,7 +62,9 @@ func (p *pod) properties(m member, principal, rack string) (map[string]string, e
 		v["broker.rack"] = rack
 	}
 	if !m.isBroker() {
-		v["console.listener"] = ""
+		for _, key := range brokerListeners {
+			v[key] = ""
+		}
 	}
 	if p.TLS {
 		maps.Copy(v, p.stores())
@@ -80,7 +85,7 @@ func (p *pod) properties(m member, principal, rack string) (map[string]string, e
 	for _, key := range slices.Sorted(maps.Keys(p.Settings)) {
 		if _, derived := v[key]; !derived {
 			v[key] = fmt.Sprint(p.Settings[key])
-		} else if key != "console.listener" {
+		} else if !slices.Contains(brokerListeners, key) {
 			problems = append(problems, fmt.Errorf("%s is set by the chart: remove it", key))
 		}
 	}

@@ -75,6 +75,11 @@ console:
   allowedHosts: []
   allowInsecure: false # allows the Service without users.secret
 
+schemaRegistry:
+  # Serves Confluent's API at NAME-schema-registry:8081, with the TLS, logins and ACLs of the Kafka listeners.
+  # With tls.secret, it needs users.secret, and the certificate needs the name of that Service.
+  enabled: false
+
 serviceMonitor:
   enabled: false
   interval: 30s

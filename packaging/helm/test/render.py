@@ -13,6 +13,7 @@ from typing import Any
 
 CHART = Path(__file__).resolve().parents[1] / "quire"
 SECURE = {"tls": {"secret": "tls"}, "users": {"secret": "users"}}
+REGISTRY = {"schemaRegistry": {"enabled": True}}
 
 # Values, and some settings of some pods.
 GOOD = [
@@ -27,6 +28,9 @@ GOOD = [
       "console": {"service": True}, "serviceMonitor": {"enabled": True}, "backup": {"url": "s3://bucket/backups"}, "objectStore": {"secret": "s3"},
       "tieredStorage": {"url": "s3://bucket/tier?region=test&endpoint=http://127.0.0.1:1"}},
      {"quire-0": ["process.roles=broker", "remote.log.storage.system.enable=true"], "quire-controller-4": ["node.id=1004", "process.roles=controller"]}),
+    (REGISTRY, {"quire-0": ["schema.registry.listener=:8081", "schema.registry.ssl.enable=false"]}),
+    ({**SECURE, **REGISTRY, "controllers": {"separate": True}},
+     {"quire-0": ["schema.registry.listener=:8081", "schema.registry.ssl.enable=true"], "quire-controller-0": ["schema.registry.listener="]}),
 ]
 
 # Values, and what the refusal must name.
@@ -45,6 +49,8 @@ BAD = [
     ({"external": {"enabled": True, "allowInsecure": True, "type": "NodePort", "firstNodePort": 32767}}, "32767 to 32769"),
     ({"external": {"enabled": True, "allowInsecure": True, "type": "NodePort", "firstNodePort": 65534}}, "65534 to 65536"),
     ({"console": {"service": True}}, "without a login"),
+    ({**REGISTRY, "tls": {"secret": "tls"}}, "needs users.secret"),
+    ({"schemaRegistry": {"port": 80}}, "port"),
     ({"backup": {"url": "https://bucket"}}, "url"),
     ({"backup": {"url": "file:///backups"}}, "backup.claim"),
     ({"backup": {"schedule": "daily"}}, "schedule"),
@@ -165,6 +171,14 @@ def check_without_helm() -> None:
     assert "optional" not in later["StatefulSet", "shop"] and "persistentVolumeClaim" in later["StatefulSet", "shop"]
 
 
+def check_registry() -> None:
+    on = documents(CHART, {**REGISTRY, "controllers": {"separate": True}})
+    assert "port: 8081" in on["Service", "shop-schema-registry"]
+    assert "containerPort: 8081" in on["StatefulSet", "shop"] and "containerPort: 8081" not in on["StatefulSet", "shop-controller"]
+    for values in {}, {"schemaRegistry": None}:  # the second is what --reuse-values leaves of an earlier chart
+        assert not any(re.search("schema.registry", d) for d in documents(CHART, values).values())
+
+
 def check_dependency(parent: Path) -> None:
     """A parent chart has the chart three times, with conditions, a tag and aliases."""
     shutil.copytree(CHART, parent / "charts/quire")
@@ -198,6 +212,7 @@ def main():
         check_dependency(root / "parent")
         check_lookups(root)
     check_without_helm()
+    check_registry()
     for values, cause in BAD:
         assert cause in (refusal := run("helm", "template", "quire", CHART, "--values", "-", values=values, fails=True)), (values, refusal)
     print(f"The chart renders {len(GOOD)} sets of values, and refuses {len(BAD)}.")

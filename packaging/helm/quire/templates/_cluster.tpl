@@ -67,6 +67,10 @@ quire/layout: {{ printf "separate=%t,tls=%t,domain=%s" .Values.controllers.separ
 {{- $_ := set $s "console.ssl.enable" (not (empty .Values.tls.secret)) }}
 {{- $_ := set $s "console.allow.insecure" .Values.console.allowInsecure }}
 {{- end }}
+{{- if (.Values.schemaRegistry).enabled }}{{/* helm upgrade --reuse-values of an earlier chart has no such value. */}}
+{{- $_ := set $s "schema.registry.listener" ":8081" }}
+{{- $_ := set $s "schema.registry.ssl.enable" (not (empty .Values.tls.secret)) }}
+{{- end }}
 {{- range $key, $value := .Values.config }}
 {{- $_ := set $s $key $value }}
 {{- end }}
@@ -122,6 +126,9 @@ quire/layout: {{ printf "separate=%t,tls=%t,domain=%s" .Values.controllers.separ
 {{- end }}
 {{- if and $v.console.service (not (or $v.users.secret $v.console.allowInsecure)) }}
 {{- fail "console.service would open the console without a login: set users.secret, or console.allowInsecure" }}
+{{- end }}
+{{- if and ($v.schemaRegistry).enabled $v.tls.secret (not $v.users.secret) }}
+{{- fail "schemaRegistry.enabled with tls.secret needs users.secret: the registry asks for a login when a listener does, as that between the nodes then does" }}
 {{- end }}
 {{- if and (hasPrefix "file:" $v.backup.url) (not (or $v.backup.claim $v.extraVolumeMounts)) }}
 {{- fail "backup.url is a directory: set backup.claim, and use file:///backups" }}

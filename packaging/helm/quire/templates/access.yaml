@@ -36,6 +36,19 @@ spec:
   ports:
     - {name: console, port: 8085}
 {{- end }}
+{{- if (.Values.schemaRegistry).enabled }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "quire.metadata" (list . (print $name "-schema-registry")) | nindent 2 }}
+spec:
+  selector: # every broker gives the same answers, so a client needs no affinity
+    {{- include "quire.selector" . | nindent 4 }}
+    app.kubernetes.io/component: broker
+  ports:
+    - {name: schema-registry, port: 8081}
+{{- end }}
 {{- if .Values.serviceMonitor.enabled }}
 ---
 apiVersion: monitoring.coreos.com/v1

@@ -95,6 +95,9 @@ spec:
             {{- if $broker }}
             - {name: kafka, containerPort: 9092}
             - {name: internal, containerPort: 9094}
+            {{- if ($.Values.schemaRegistry).enabled }}
+            - {name: schema-registry, containerPort: 8081}
+            {{- end }}
             {{- end }}
             - {name: controller, containerPort: 9093}
             - {name: metrics, containerPort: 9644}
