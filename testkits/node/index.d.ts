@@ -79,6 +79,15 @@ export interface KafkaJSConfig {
   sasl?: Login<'plain'> | Login<'scram-sha-256'> | Login<'scram-sha-512'>;
 }
 
+/** The argument of `new SchemaRegistry` in @kafkajs/confluent-schema-registry. */
+export interface SchemaRegistryConfig {
+  /** The first node's URL, because that client takes only one. */
+  host: string;
+  auth?: { username: string; password: string };
+  /** With `tls`, an https.Agent that trusts the cluster. It is `any` so that these types do not need those of Node.js. */
+  agent?: any;
+}
+
 /** Buffer, in a project that has the types of Node.js. */
 type NodeBuffer = typeof globalThis extends { Buffer: { alloc(size: number): infer B } } ? B : Uint8Array;
 
@@ -101,6 +110,10 @@ export interface Quire extends AsyncDisposable {
   readonly brokers: string[];
   /** The URL of the web console. */
   readonly console: string;
+  /** The URLs of the nodes' schema registry, joined by commas. A node keeps its URL across restarts. */
+  readonly schemaRegistryUrl: string;
+  /** The same URLs as a list. */
+  readonly schemaRegistryUrls: string[];
   readonly pid: number;
   /** The last lines of the broker's log. */
   readonly log: string;
@@ -113,6 +126,8 @@ export interface Quire extends AsyncDisposable {
   clientConfig(user?: string, options?: ClientOptions): Record<string, string>;
   /** Returns the same for KafkaJS. */
   kafkaJSConfig(user?: string, options?: ClientOptions): KafkaJSConfig;
+  /** Returns what a client of the schema registry needs: a URL, TLS and the login. */
+  schemaRegistryConfig(user?: string, options?: ClientOptions): SchemaRegistryConfig;
 
   /** Creates a topic that does not exist, by default with one partition. */
   createTopic(name: string, topic?: number | (Topic & { replicationFactor?: number })): Promise<void>;
@@ -137,6 +152,7 @@ export interface Quire extends AsyncDisposable {
    * Removes all faults and restarts stopped nodes. Tests that share a broker call it in `afterEach`.
    * It emits a process warning for each fault that was never hit, and resolves to their texts.
    * With `data`, it also empties the topics of `start`, whose offsets go on, and deletes the other topics and the groups without members.
+   * Schemas always stay, because serializers cache their ids. To start again from id 1, delete the topic _schemas.
    */
   reset(options?: { data?: boolean }): Promise<string[]>;
 

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -64,6 +65,17 @@ class QuireTest {
         }
         assertThat(ProcessHandle.of(quire.pid())).isEmpty();
         assertThatThrownBy(quire::stop).hasMessageContaining("closed");
+    }
+
+    @Test
+    void schemaRegistry(Quire quire) throws Exception {
+        assertThat(URI.create(extension.schemaRegistryUrl() + "/subjects").toURL().openStream()).hasContent("[]");
+        assertThat(quire.schemaRegistryProperties()).isEqualTo(Map.of("schema.registry.url", quire.schemaRegistryUrl()));
+        assertThat(quire.clientProperties()).doesNotContainKey("schema.registry.url"); // it would replace a test's own
+        try (Quire secured = Quire.options().tls(true).user("app", "secret").start()) {
+            assertThat(secured.schemaRegistryProperties("app")).containsEntry("basic.auth.user.info", "app:secret")
+                .containsEntry("schema.registry.ssl.truststore.certificates", secured.caCertificate());
+        }
     }
 
     @Test

@@ -2,6 +2,7 @@
 // The broker as a test sees it. ../index.d.ts documents it. As CommonJS, this module serves both require and import.
 
 const http = require('node:http');
+const https = require('node:https');
 const { json } = require('node:stream/consumers');
 const { commandLine, milliseconds, nodeChoice, readTopic, requireObject } = require('./options.js');
 const { Process, QuireError } = require('./process.js');
@@ -53,6 +54,8 @@ class Quire {
     this.bootstrapServers = addresses.bootstrapServers;
     this.brokers = addresses.bootstrapServers.split(',');
     this.console = addresses.console;
+    this.schemaRegistryUrl = addresses.schemaRegistry ?? '';
+    this.schemaRegistryUrls = this.schemaRegistryUrl.split(',').filter(Boolean);
     this.pid = addresses.pid;
     this.caCertificate = addresses.caCertificate;
     this.containerBootstrapServers = addresses.containerBootstrapServers;
@@ -70,6 +73,17 @@ class Quire {
   /** @type {api.Quire['kafkaJSConfig']} */
   kafkaJSConfig(user, options) {
     return this.#client(user, options).kafkajs;
+  }
+
+  /** @type {api.Quire['schemaRegistryConfig']} */
+  schemaRegistryConfig(user, options) {
+    const registry = this.#client(user, options).schemaRegistry;
+    if (!registry) throw new QuireError('the broker has no schema registry: remove schema.registry.listener from settings');
+    return {
+      host: registry.urls[0],
+      ...(registry.user && { auth: { username: registry.user, password: registry.password } }),
+      ...(this.caCertificate && { agent: new https.Agent({ ca: this.caCertificate }) }),
+    };
   }
 
   /** @type {api.Quire['createTopic']} */

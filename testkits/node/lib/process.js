@@ -11,12 +11,20 @@ const ADDRESSES_CHARACTERS = 1 << 24;
 const STOP_TIMEOUT_MS = 15_000;
 const EXPLAINED_EXITS = ['exit code 1', 'exit code 2']; // quire dev has printed the cause
 
-/** @typedef {{ user: string, container: boolean, librdkafka: Record<string, string>, kafkajs: import('../index').KafkaJSConfig }} Client */
+/**
+ * @typedef {object} Client
+ * @property {string} user
+ * @property {boolean} container
+ * @property {Record<string, string>} librdkafka
+ * @property {import('../index').KafkaJSConfig} kafkajs
+ * @property {{ urls: string[], user: string, password: string }} [schemaRegistry]
+ */
 
 /**
  * @typedef {object} Addresses
  * @property {string} bootstrapServers
  * @property {string} console
+ * @property {string} [schemaRegistry]
  * @property {string} control
  * @property {string} token
  * @property {number} pid

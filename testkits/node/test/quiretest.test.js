@@ -5,10 +5,12 @@ const assert = require('node:assert/strict');
 const { spawnSync } = require('node:child_process');
 const { once } = require('node:events');
 const fs = require('node:fs');
+const https = require('node:https');
 const { createRequire } = require('node:module');
 const net = require('node:net');
 const os = require('node:os');
 const path = require('node:path');
+const { json } = require('node:stream/consumers');
 const { test } = require('node:test');
 const vm = require('node:vm');
 const { QuireError, start } = require('quiretest');
@@ -124,4 +126,21 @@ test('a broker that is not closed ends with its parent, and does not keep that a
   const connection = net.connect(Number(port), host).resume();
   connection.on('error', (error) => assert.match(error.code, /ECONNREFUSED|ECONNRESET/));
   await new Promise((resolve) => connection.on('close', resolve));
+});
+
+test('the schema registry has TLS and logins, and keeps its schemas', async (t) => {
+  const quire = await start({ tls: true, users: { app: 'secret' } });
+  t.after(() => quire.close());
+  const { host, auth, agent } = quire.schemaRegistryConfig();
+  assert.deepEqual([quire.schemaRegistryUrl, quire.schemaRegistryUrls], [host, [host]]);
+  /** @param {string} type */
+  const register = async (type) => {
+    const options = { method: 'POST', agent, auth: `${auth?.username}:${auth?.password}`, headers: { 'content-type': 'application/json' } };
+    const request = https.request(`${host}/subjects/${type}/versions`, options).end(JSON.stringify({ schema: `"${type}"` }));
+    return /** @type {{ id: number }} */ (await json((await once(request, 'response'))[0])).id;
+  };
+  assert.equal(await register('int'), 1);
+  await quire.kill();
+  await quire.reset({ data: true });
+  assert.equal(await register('long'), 2);
 });

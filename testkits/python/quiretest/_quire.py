@@ -7,10 +7,12 @@ import contextlib
 import http.client
 import json
 import math
+import tempfile
 import warnings
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import timedelta
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypedDict
 from urllib.parse import urlsplit
 
@@ -104,10 +106,12 @@ class Quire:
         self._process = process
         self.bootstrap_servers: str = process.addresses["bootstrapServers"]
         self.console: str = process.addresses["console"]
+        self.schema_registry_url: str = process.addresses.get("schemaRegistry", "")  # of all nodes, joined by commas
         self.pid: int = process.addresses["pid"]
         self.ca_certificate: str | None = process.addresses.get("caCertificate")  # as PEM, with tls=True
         self.container_bootstrap_servers: str | None = process.addresses.get("containerBootstrapServers")
         self._has_faults = False
+        self._ca_directory: tempfile.TemporaryDirectory[str] | None = None
         open_clusters.append(self)
 
     def __enter__(self) -> Quire:
@@ -124,15 +128,41 @@ class Quire:
             if self._has_faults and self._process.running:
                 self._warn(self._call("POST", "/warnings"))
         finally:
+            if self._ca_directory:
+                self._ca_directory.cleanup()
             self._process.close()
 
     def client_config(self, user: str | None = None, *, container: bool = False) -> dict[str, Any]:
         """Returns librdkafka's settings for a user, by default the first: the addresses, TLS and the login."""
+        return dict(self._client(user, container)["librdkafka"])
+
+    def schema_registry_config(self, user: str | None = None, *, container: bool = False) -> dict[str, Any]:
+        """Returns the settings of confluent-kafka's SchemaRegistryClient for a user, by default the first: the URLs, TLS and the login.
+
+        With TLS, ssl.ca.location is a file of this machine, which lasts until `close`.
+        """
+        registry = self._client(user, container).get("schemaRegistry")
+        if not registry:
+            raise QuireError("the broker has no schema registry: remove schema.registry.listener from settings")
+        config = {"url": ",".join(registry["urls"])}
+        if registry["user"]:
+            config["basic.auth.user.info"] = f"{registry['user']}:{registry['password']}"
+        if self.ca_certificate:
+            config["ssl.ca.location"] = self._ca_file(self.ca_certificate)
+        return config
+
+    def _ca_file(self, certificate: str) -> str:
+        if not self._ca_directory:
+            self._ca_directory = tempfile.TemporaryDirectory(prefix="quiretest-")
+            Path(self._ca_directory.name, "ca.pem").write_text(certificate)
+        return str(Path(self._ca_directory.name, "ca.pem"))
+
+    def _client(self, user: str | None, container: bool) -> dict[str, Any]:
         if container and not self.container_bootstrap_servers:
             raise QuireError("the broker has no listener for containers: start it with container_host")
         for client in self._process.addresses["clients"]:
             if user in (None, client["user"]) and client["container"] == container:
-                return dict(client["librdkafka"])
+                return dict(client)
         raise QuireError(f"the broker has no user {user!r}: give it in users")
 
     def create_topic(self, name: str, partitions: int = 1, configs: Settings | None = None, *, replication_factor: int = 0) -> None:
@@ -187,6 +217,7 @@ class Quire:
         """Removes all faults, warns of those that were never hit, and restarts stopped nodes. The pytest plugin calls it after each test.
 
         With `data`, it also empties the topics of `start`, whose offsets go on, and deletes other topics and groups without members.
+        Schemas always stay, because serializers cache their ids. To start again from id 1, delete the topic _schemas.
         """
         self._reset_to({"data": data})
 

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer
 from confluent_kafka.admin import AdminClient, ConfigResource
+from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 
 import quiretest
 from quiretest import Quire, QuireError, QuireWarning
@@ -55,6 +56,21 @@ def test_operations(quire: Quire, monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(QuireError, match="most of the 3 nodes"):
         quire.restart(3)
     quire.restart(1, 2)
+
+
+def test_schema_registry() -> None:
+    with quiretest.start(brokers=3, tls=True, users={"app": "a:b"}) as quire:
+        config = quire.schema_registry_config()
+        assert config["url"] == quire.schema_registry_url
+        assert config["url"].count("https://") == 3
+        assert SchemaRegistryClient(config).register_schema("orders-value", Schema('"int"', "AVRO")) == 1
+        quire.kill(1)
+        quire.reset(data=True)
+        first_node = {**config, "url": config["url"].split(",")[0]}
+        assert SchemaRegistryClient(first_node).get_schema(1).schema_str == '"int"'
+    assert not Path(config["ssl.ca.location"]).exists()
+    with quiretest.start(settings={"schema.registry.listener": ""}) as quire, pytest.raises(QuireError, match="no schema registry"):
+        quire.schema_registry_config()
 
 
 def test_close_leaves_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

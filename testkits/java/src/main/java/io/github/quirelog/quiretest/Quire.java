@@ -34,6 +34,11 @@ public final class Quire implements AutoCloseable {
         return process.addresses().string("console");
     }
 
+    /** Returns the value of schema.registry.url: the URLs of all nodes, joined by commas. A node keeps its URL across restarts. */
+    public String schemaRegistryUrl() {
+        return process.addresses().string("schemaRegistry");
+    }
+
     /** Returns the id of the process that runs all nodes. */
     public long pid() {
         return process.addresses().number("pid");
@@ -72,6 +77,26 @@ public final class Quire implements AutoCloseable {
     /** Returns {@link #clientProperties(String)} for a client in a container. */
     public Map<String, Object> containerClientProperties(String user) {
         return clientProperties(user, true);
+    }
+
+    /** Returns a new map with what Confluent's serializers need: schema.registry.url, TLS, and the login of the first user, if any. */
+    public Map<String, Object> schemaRegistryProperties() {
+        return schemaRegistryProperties(null, false);
+    }
+
+    /** Returns a new map with what Confluent's serializers need to log in as a user. */
+    public Map<String, Object> schemaRegistryProperties(String user) {
+        return schemaRegistryProperties(user, false);
+    }
+
+    /** Returns {@link #schemaRegistryProperties()} for a serializer in a container. */
+    public Map<String, Object> containerSchemaRegistryProperties() {
+        return schemaRegistryProperties(null, true);
+    }
+
+    /** Returns {@link #schemaRegistryProperties(String)} for a serializer in a container. */
+    public Map<String, Object> containerSchemaRegistryProperties(String user) {
+        return schemaRegistryProperties(user, true);
     }
 
     /** Creates a topic that does not exist. */
@@ -156,7 +181,10 @@ public final class Quire implements AutoCloseable {
         return resetTo(Map.of());
     }
 
-    /** Also empties the topics of {@link Options}, whose offsets go on, and deletes the other topics and the groups without members. */
+    /**
+     * Also empties the topics of {@link Options}, whose offsets go on, and deletes the other topics and the groups without members.
+     * Schemas stay, because serializers cache their ids. To start again from id 1, delete the topic _schemas.
+     */
     public List<String> resetWithData() {
         return resetTo(Map.of("data", true));
     }
@@ -253,12 +281,24 @@ public final class Quire implements AutoCloseable {
     }
 
     private Map<String, Object> clientProperties(String user, boolean container) {
+        return new HashMap<>(client(user, container).object("java").fields());
+    }
+
+    private Map<String, Object> schemaRegistryProperties(String user, boolean container) {
+        Json registry = client(user, container).object("schemaRegistry");
+        if (registry == null) {
+            throw new QuireException("the broker has no schema registry: remove the setting schema.registry.listener");
+        }
+        return new HashMap<>(registry.object("java").fields());
+    }
+
+    private Json client(String user, boolean container) {
         if (container && containerBootstrapServers() == null) {
             throw new QuireException("the broker has no listener for containers: start it with containerHost");
         }
         for (Json client : process.addresses().list("clients", Json.class)) {
             if ((user == null || user.equals(client.string("user"))) && client.fields().get("container").equals(container)) {
-                return new HashMap<>(client.object("java").fields());
+                return client;
             }
         }
         throw new QuireException("the broker has no user " + user + ": add it with Options.user");

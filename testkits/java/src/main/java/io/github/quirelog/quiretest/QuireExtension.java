@@ -67,6 +67,11 @@ public final class QuireExtension
         return get().bootstrapServers();
     }
 
+    /** Returns the value of schema.registry.url, as for Spring's spring.kafka.properties.schema.registry.url. */
+    public String schemaRegistryUrl() {
+        return get().schemaRegistryUrl();
+    }
+
     @Override
     public void beforeAll(ExtensionContext context) {
         enter(context);
