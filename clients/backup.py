@@ -4,6 +4,7 @@ import re
 import shutil
 import subprocess
 import urllib.request
+from collections.abc import Callable
 
 from node import PATIENCE, Checks, Failed, Node, Process, free_port, here, java, main, quire, wait
 
@@ -18,7 +19,7 @@ def run(*args: str, text: str = "") -> str:
     return done.stdout + (done.stderr if args[0] == "backup" else "")
 
 
-def start_cluster(work: str, cluster_id: str, size: int) -> list[Node]:
+def start_cluster(work: str, cluster_id: str, size: int, settings: Callable[[int], dict[str, str]] = lambda _: {}) -> list[Node]:
     nodes, controllers = [], {n: f"127.0.0.1:{free_port()}" for n in range(1, size + 1)}
     for n, controller in controllers.items():
         os.makedirs(f"{work}/{n}")
@@ -26,7 +27,7 @@ def start_cluster(work: str, cluster_id: str, size: int) -> list[Node]:
         node = Node(
             f"{work}/{n}", node_id=n, controller_quorum_voters=",".join(f"{i}@{a}" for i, a in controllers.items()),
             listeners=f"PLAINTEXT://{address},CONTROLLER://{controller}", advertised_listeners="PLAINTEXT://" + address, console_listener="",
-            offsets_topic_replication_factor=size, transaction_state_log_replication_factor=size, min_insync_replicas=min(size, 2), **SMALL)
+            offsets_topic_replication_factor=size, transaction_state_log_replication_factor=size, min_insync_replicas=min(size, 2), **SMALL, **settings(n))
         node.bootstrap, node.port = address, int(address.split(":")[1])
         run("kafka-storage", "format", "-t", cluster_id, "-c", node.properties)
         node.process = Process([quire, "serve", node.properties, "--override", "admin.listener="], node.work + "/quire.log")

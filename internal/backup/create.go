@@ -95,6 +95,7 @@ func Create(ctx context.Context, cluster *Cluster, store Store, o CreateOptions)
 	if err := cluster.retry(ctx, nil, func() error { return c.begin(ctx, v.ClusterID) }); err != nil {
 		return nil, err
 	}
+	c.warnOfMissingSchemas(v)
 	if err := c.copyInRounds(ctx); err != nil {
 		return nil, err
 	}

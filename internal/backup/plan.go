@@ -340,8 +340,10 @@ func (p *Plan) chooseActions(ctx context.Context, v *client.View) error {
 	}
 	if len(taken) > 0 {
 		return fmt.Errorf("a restore never overwrites, and the cluster already has %d of its topics: %s. "+
-			"Choose others with --topic, or a new name with --topic OLD=NEW", len(taken), Some(taken))
+			"Choose others with --topic, or a new name with --topic OLD=NEW%s", len(taken), Some(taken), schemasTakenAdvice(taken))
 	}
+	_, hasSchemas := existing[schemasTopic]
+	p.warnOfMissingSchemas(hasSchemas && v.ClusterID == p.Backup.ClusterID)
 	return nil
 }
 

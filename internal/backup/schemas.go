@@ -1,0 +1,37 @@
+package backup
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/quire-log/quire/internal/client"
+)
+
+// schemasTopic is the topic of a schema registry, Quire's or another. Records name their schemas by the ids in it.
+const schemasTopic = "_schemas"
+
+// warnOfMissingSchemas is for a backup of chosen topics.
+func (c *creation) warnOfMissingSchemas(v *client.View) {
+	if chosen := c.CreateOptions.Topics; len(chosen) > 0 && !slices.Contains(chosen, schemasTopic) && v.Topics[schemasTopic] != nil {
+		c.warn("The backup lacks the schemas, without which another cluster cannot decode records that name one. "+
+			"To include them, add --topic %s to quire backup create.", schemasTopic)
+	}
+}
+
+// warnOfMissingSchemas is for a restore of chosen topics. sameRegistry says that the cluster is the backup's, and has schemas.
+func (p *Plan) warnOfMissingSchemas(sameRegistry bool) {
+	restored := slices.ContainsFunc(p.Topics, func(t *Target) bool { return t.Name == schemasTopic })
+	if p.Backup.topic(schemasTopic) != nil && !restored && !sameRegistry {
+		p.warn("The backup's schemas are not restored. Unless the cluster's registry has them under the same ids, "+
+			"records that name a schema cannot be decoded, or are decoded by the wrong one. To restore them, add --topic %s.", schemasTopic)
+	}
+}
+
+// schemasTakenAdvice continues the refusal of topics that exist.
+func schemasTakenAdvice(taken []string) string {
+	if !slices.Contains(taken, schemasTopic) {
+		return ""
+	}
+	return fmt.Sprintf(".\nThe cluster's schema registry has been used, so its ids may stand for other schemas than in the backup's records. "+
+		"If nothing needs its schemas, stop the applications that use it, run quire topic delete %s, and restore again", schemasTopic)
+}
