@@ -77,7 +77,8 @@ class Cluster:
 
     def __init__(self, work: str, cluster_id: str, size: int) -> None:
         self.urls = [f"http://127.0.0.1:{free_port()}" for _ in range(size)]
-        self.nodes: list[Node] = start_cluster(work, cluster_id, size, lambda n: {"schema_registry_listener": self.urls[n - 1].removeprefix("http://")})
+        self.nodes: list[Node] = start_cluster(work, cluster_id, size, lambda n: {
+            "schema_registry_listener": self.urls[n - 1].removeprefix("http://")})
         for url in self.urls:
             wait("the registry answers", lambda url=url: SchemaRegistryClient({"url": url}).get_subjects() == [])
 
@@ -85,8 +86,8 @@ class Cluster:
         return [url for url, node in zip(self.urls, self.nodes, strict=True) if node.process.alive()]
 
     def registry(self, first: int) -> SchemaRegistryClient:
-        """A client of all nodes, which asks this one first even if it is down."""
-        return SchemaRegistryClient({"url": ",".join(self.urls[first:] + self.urls[:first])})
+        """A client of all nodes, which asks this one first even if it is down. By default, it would wait seconds before the next."""
+        return SchemaRegistryClient({"url": ",".join(self.urls[first:] + self.urls[:first]), "retries.wait.ms": 1})
 
     def write(self, number: int, first: int) -> None:
         producer, registry = Producer({"bootstrap.servers": server(self.nodes)[1], "enable.idempotence": True, "log_level": 0}), self.registry(first)
@@ -142,6 +143,8 @@ def part(checks: Checks, work: str) -> None:
             wait("the node is in sync", lambda: run("cluster", "status", "--wait", "--brokers", "3", *server(old.nodes)))
             old.check_rounds(index + 2, index)
 
+    for name in ("whole", "partial"):
+        os.mkdir(f"{work}/{name}")
     whole, partial = (f"file://{os.path.abspath(work)}/{name}" for name in ("whole", "partial"))
     with checks.check("registry: a backup of chosen topics says that it lacks the schemas"):
         expect("the output", run("backup", "create", partial, "--topic", "avro", *server(old.nodes)), "add --topic _schemas")
