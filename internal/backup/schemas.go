@@ -32,6 +32,7 @@ func schemasTakenAdvice(taken []string) string {
 	if !slices.Contains(taken, schemasTopic) {
 		return ""
 	}
-	return fmt.Sprintf(".\nThe cluster's schema registry has been used, so its ids may stand for other schemas than in the backup's records. "+
-		"If nothing needs its schemas, stop the applications that use it, run quire topic delete %s, and restore again", schemasTopic)
+	return fmt.Sprintf(".\nThe cluster's schema registry has been used, "+
+		"so its ids may stand for other schemas than in the backup's records. If nothing needs its schemas, "+
+		"stop the applications that use it, run quire topic delete %s, and restore again", schemasTopic)
 }
