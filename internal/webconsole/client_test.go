@@ -31,6 +31,7 @@ type console struct {
 func start(t testing.TB, options ...quiretest.Option) (*quire.Node, console) {
 	n := quiretest.Start(t, append([]quiretest.Option{
 		quiretest.With("console.listener", "127.0.0.1:0"), quiretest.With("offsets.topic.num.partitions", "1"), func(o *quire.Options) { o.Log = nil },
+		quiretest.With("schema.registry.listener", ""),
 	}, options...)...)
 	return n, console{t: t, url: n.ConsoleURL()}
 }
