@@ -101,7 +101,8 @@ func (c *call) versionNumber() (int32, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || (n < 1 && n != latest) {
-		return 0, errorf(codeInvalidVersion, "The version %.40q is not valid: expected \"latest\" or a number from 1 to 2147483647", text)
+		return 0, errorf(codeInvalidVersion, "The specified version %.40q is not a valid version id: "+ // the words that clients match
+			"expected \"latest\" or a number from 1 to 2147483647", text)
 	}
 	return int32(n), nil
 }

@@ -166,7 +166,8 @@ func testCompatibility(c *call) (any, error) {
 	return result, err
 }
 
-// candidateToTest inherits no metadata, as in Confluent's registry.
+// candidateToTest inherits no metadata, as in Confluent's registry. With explain=true it does, so that the verdict is that of a
+// registration.
 func (c *call) candidateToTest(subject string, r schemaRequest) (*candidate, error) {
 	if r.isEmpty() {
 		return nil, invalidSchema(errors.New("it is empty"))
@@ -174,6 +175,9 @@ func (c *call) candidateToTest(subject string, r schemaRequest) (*candidate, err
 	n, err := c.candidateOf(subject, c.state.configOf(subject), r)
 	if err != nil {
 		return nil, err
+	}
+	if c.flag("explain") {
+		c.inherit(n)
 	}
 	return n, c.validate(n)
 }

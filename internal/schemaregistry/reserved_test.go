@@ -27,3 +27,13 @@ func TestValidateFields(t *testing.T) {
 		m.expect("POST", "/subjects/p/versions", jsonText(object{"schemaType": protobuf, "schema": `syntax = "proto3"; ` + text}), answer)
 	}
 }
+
+func TestAnExplainedVerdictIsThatOfARegistration(t *testing.T) {
+	m := newMemoryTopic(t)
+	m.expect("PUT", "/config", `{"compatibilityGroup":"major"}`, "major")
+	m.expect("POST", "/subjects/s/versions", `{"schema":"\"int\"","metadata":{"properties":{"major":"1"}}}`, `"id":1`)
+	const other = `{"schema":"\"string\""}`
+	m.expect("POST", "/compatibility/subjects/s/versions", other, `"is_compatible":true`)
+	m.expect("POST", "/compatibility/subjects/s/versions?explain=true", other, `"is_compatible":false`)
+	m.expect("POST", "/subjects/s/versions", other, "40901")
+}
