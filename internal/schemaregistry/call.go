@@ -88,7 +88,7 @@ func (c *call) subject(p permission) (string, error) {
 
 func (c *call) resolveAlias(name string) string {
 	if config, _ := lookUp(c.state, c.state.configs, name); config.Alias != "" && !isContext(name) {
-		return nameIn(contextOf(name), config.Alias)
+		return nameIn(contextOf(name), nameIn(defaultContext, config.Alias)) // ":.:" counts as no context
 	}
 	return name
 }

@@ -139,7 +139,8 @@ func intendedDifference(m *memoryTopic, s step, got string) string {
 		return "Confluent adds the field deleted to some answers"
 	case hasCode(got, codeInvalidSchema) && hasCode(want, codeNotPermitted) && strings.Contains(s.Body, `"id":`):
 		return "a request with an id has two faults, and each registry names another"
-	case hasCode(got, codeNoSchema) && hasCode(want, codeInvalidSchema) && strings.Contains(s.Body, "references"):
+	case (hasCode(got, codeNoSchema) || hasCode(got, codeNoSubject)) && hasCode(want, codeInvalidSchema) &&
+		strings.Contains(s.Body, "references"):
 		return "a lookup has references that cannot be used, and Quire answers that it found nothing"
 	case s.isRegistration() && sameVersion(got, want) && viewIn(got).GUID != viewIn(want).GUID && strings.Contains(got, versionProperty):
 		return "Confluent answers with the metadata and the GUID of the request, which the version does not have"

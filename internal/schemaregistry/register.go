@@ -34,14 +34,16 @@ func register(c *call) (any, error) {
 // findOrAdd looks for the schema twice: as the request has it, which succeeds in every mode, and with the metadata of a new version.
 func (c *call) findOrAdd(subject string, r schemaRequest) (*version, error) {
 	refusal := checkRegistration(c.state.modeOf(subject), subject, r)
-	if refusal != nil && r.isEmpty() {
+	config := c.state.configOf(subject)
+	isComplete := !r.isEmpty() && !config.addsMetadata()
+	if refusal != nil && !isComplete {
 		return nil, refusal
 	}
-	n, err := c.candidateOf(subject, c.state.configOf(subject), r)
+	n, err := c.candidateOf(subject, config, r)
 	if err != nil {
 		return nil, err
 	}
-	if !r.isEmpty() && !n.config.addsMetadata() {
+	if isComplete {
 		if v, err := c.registered(n, r); err != nil || v != nil {
 			return v, err
 		}
