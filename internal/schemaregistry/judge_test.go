@@ -137,8 +137,6 @@ func intendedDifference(m *memoryTopic, s step, got string) string {
 		return "Confluent fails on the text of an unknown id"
 	case s.Method == http.MethodPost && deletedField.ReplaceAllString(want, "") == got:
 		return "Confluent adds the field deleted to some answers"
-	case hasCode(got, codeInvalidSchema) && hasCode(want, codeNotPermitted) && strings.Contains(s.Body, `"id":`):
-		return "a request with an id has two faults, and each registry names another"
 	case (hasCode(got, codeNoSchema) || hasCode(got, codeNoSubject)) && hasCode(want, codeInvalidSchema) &&
 		strings.Contains(s.Body, "references"):
 		return "a lookup has references that cannot be used, and Quire answers that it found nothing"
