@@ -114,7 +114,7 @@ func (r *Registry) relay(ctx context.Context, l leader, c *call) (Response, erro
 	request := leaderRequest{Change: &c.request, Principal: s.Principal, Host: s.Host, Internal: s == acl.Session{}}
 	response, err := r.ask(ctx, l, request)
 	if err != nil {
-		return response, outcomeUnknown(c.request, err)
+		return response, c.outcomeUnknown(err)
 	}
 	if e := response.failure(); e != nil && e.Code == codeLeadershipIsMoving {
 		return response, errors.New(e.Message)

@@ -36,7 +36,7 @@ func (r *Registry) write(ctx context.Context, c *call, d decision) (Response, er
 	}
 	written, err := r.append(ctx, d)
 	if err != nil && written {
-		return Response{}, outcomeUnknown(c.request, err)
+		return Response{}, c.outcomeUnknown(err)
 	} else if err != nil {
 		return Response{}, err
 	}
@@ -44,13 +44,14 @@ func (r *Registry) write(ctx context.Context, c *call, d decision) (Response, er
 	return d.response, nil
 }
 
-// outcomeUnknown returns the error of a request that may or may not have been stored. Only a deletion is not run again, since it
-// would then delete the next "latest" version, or fail because of its own effect.
-func outcomeUnknown(req Request, cause error) error {
-	if req.Method != http.MethodDelete {
-		return cause
+// outcomeUnknown returns the error of a request that may or may not have been stored. The request runs again, and then finds what it
+// has stored. A deletion does not, since it could delete the next "latest" version.
+func (c *call) outcomeUnknown(cause error) error {
+	c.inDoubt = errorf(codeOutcomeUnknown, "The change may or may not have been stored in the topic %s: %v", Topic, cause)
+	if c.request.Method == http.MethodDelete {
+		return c.inDoubt
 	}
-	return errorf(codeOutcomeUnknown, "The deletion may or may not have been stored in the topic %s: %v", Topic, cause)
+	return cause
 }
 
 // append returns when the changes are committed. If it fails, written tells whether some may be in the log. keeps I1, I2

@@ -13,6 +13,9 @@ test('pictures', { timeout: 600_000 }, async () => {
   await page.goto(url);
   await setTimeout(chartMs);
   await save('overview');
+  await page.goto(`${url}/topics/shop-orders`);
+  await page.locator('tbody tr').nth(5).waitFor();
+  await save('records');
   await page.goto(`${url}/topics/shop-orders/partitions/0`);
   await see('Group nightly-export');
   await save('partition');
