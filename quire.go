@@ -16,6 +16,8 @@ import (
 // 127.0.0.1:9092.
 type Options struct {
 	// Properties are the settings of Kafka's server.properties, such as "log.dirs" and "listeners".
+	// Config providers are resolved, but the JAAS file in KAFKA_OPTS is not read.
+	// Several nodes in one process each need their own "log.dirs", "listeners" and "admin.listener".
 	Properties map[string]string
 	// InMemory keeps all files in memory, so nothing survives Close. It is meant for tests.
 	InMemory bool

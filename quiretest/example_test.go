@@ -7,10 +7,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/quire-log/quire/quiretest"
 )
@@ -47,6 +49,7 @@ func TestExampleRetention(t *testing.T) {
 }
 
 // An idempotent producer writes a record once, although it loses two responses.
+// MetadataMinAge is low because franz-go refreshes its metadata before most retries, by default at most every 5 seconds.
 func TestExampleLostResponse(t *testing.T) {
 	var faults quiretest.Faults
 	node := quiretest.Start(t, quiretest.WithFaults(&faults), quiretest.WithTopic("orders", 1))
@@ -140,4 +143,38 @@ func TestExampleSharedCluster(t *testing.T) {
 			t.Fatalf("orders has %d records", len(records))
 		}
 	})
+}
+
+// A consumer decodes an Avro record by the schema that the record names.
+func TestExampleAvro(t *testing.T) {
+	const schema = `{"type": "record", "name": "Order", "fields": [{"name": "item", "type": "string"}]}`
+	cluster := quiretest.StartCluster(t, 1, quiretest.WithTopic("orders", 1))
+	registry, err := sr.NewClient(sr.URLs(cluster.SchemaRegistryURLs()...), sr.HTTPClient(cluster.SchemaRegistryHTTPClient("")))
+	check(t, err)
+	client, err := kgo.NewClient(cluster.ClientOptions("", kgo.DefaultProduceTopic("orders"), kgo.ConsumeTopics("orders"))...)
+	check(t, err)
+	defer client.Close()
+
+	var header sr.ConfluentHeader
+	registered, err := registry.CreateSchema(t.Context(), "orders-value", sr.Schema{Schema: schema})
+	check(t, err)
+	value, err := header.AppendEncode(nil, registered.ID, nil)
+	check(t, err)
+	value, err = avro.MustParse(schema).AppendEncode(value, map[string]any{"item": "tea"})
+	check(t, err)
+	check(t, client.ProduceSync(t.Context(), kgo.SliceRecord(value)).FirstErr())
+
+	// The rest stands for your consumer.
+	fetches := client.PollFetches(t.Context())
+	check(t, fetches.Err())
+	id, payload, err := header.DecodeID(fetches.Records()[0].Value)
+	check(t, err)
+	writer, err := registry.SchemaByID(t.Context(), id)
+	check(t, err)
+	var order map[string]any
+	_, err = avro.MustParse(writer.Schema).Decode(payload, &order)
+	check(t, err)
+	if order["item"] != "tea" {
+		t.Fatalf("read %v", order)
+	}
 }

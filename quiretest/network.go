@@ -32,6 +32,13 @@ func (n *Network) Dial(network, address string) (net.Conn, error) {
 // OnNetwork opens all listeners on n instead of the operating system's network. It also changes defaults so that fake
 // time passes quickly: checkpoints, disk checks and idle cleaners run less often, internal topics have one partition,
 // and no disk space is reserved. [With] overrides each of these.
+//
+// A node in a [testing/synctest] bubble needs this option, because sockets stop the bubble's clock. In a bubble:
+//   - Close clients before a long sleep, because every timer that fires costs real time.
+//   - The nodes of a cluster exchange heartbeats ten times a second, so let minutes pass there, not days.
+//   - S3, OAuth and Kerberos servers are not reached through n.
+//   - Do not consume zstd batches with franz-go 1.22. Its decoder has a finalizer that crashes the test.
+//   - For Sarama, first set UseNilMetrics of github.com/rcrowley/go-metrics. Its meters use a real ticker, which hangs the bubble.
 func OnNetwork(n *Network) Option {
 	return func(o *quire.Options) {
 		o.TestHooks.Network = &n.network

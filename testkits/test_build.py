@@ -62,17 +62,28 @@ def test_a_platform_gets_its_binary(dist: Path, tmp_path: Path, target: str, pip
         assert jar.read(f"io/github/quirelog/quiretest/{target}/quire").decode() == target
 
 
+def blocks_of_the_manual(language: str) -> list[str]:
+    page = (REPO / "docs/how-to/test-with-quire.md").read_text()
+    return re.findall(rf"```{language}\n(.*?)```", page, re.DOTALL)
+
+
 @pytest.mark.parametrize(
-    ("language", "example"),
+    ("language", "block", "example"),
     [
-        ("python", "python/example/test_orders.py"),
-        ("js", "node/example/orders.test.mjs"),
-        ("java", "java/example/src/test/java/example/OrdersTest.java"),
+        ("python", 0, "python/example/test_orders.py"),
+        ("python", 2, "python/example/test_orders.py"),
+        ("js", 0, "node/example/orders.test.mjs"),
+        ("java", 0, "java/example/src/test/java/example/OrdersTest.java"),
+        ("go", 1, "../quiretest/example_test.go"),
     ],
 )
-def test_the_manual_quotes_the_example(language: str, example: str) -> None:
-    page = (REPO / "docs/how-to/test-with-quire.md").read_text()
-    first_block = re.findall(rf"```{language}\n(.*?)```", page, re.DOTALL)[0]
+def test_the_manual_quotes_the_example(language: str, block: int, example: str) -> None:
     source = " ".join((KITS / example).read_text().split())
-    for paragraph in first_block.split("\n\n"):
-        assert " ".join(paragraph.removesuffix("}\n").split()) in source  # the page may end a class early
+    for paragraph in blocks_of_the_manual(language)[block].split("\n\n"):
+        if not paragraph.startswith(("import pytest", "from quiretest")):  # the example's other tests import more
+            assert " ".join(paragraph.removesuffix("}\n").split()) in source  # the page may end a class early
+
+
+def test_the_manual_has_the_whole_avro_test() -> None:
+    """./test python runs that file."""
+    assert (KITS / "python/example/test_avro.py").read_text() in blocks_of_the_manual("python")

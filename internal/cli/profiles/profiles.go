@@ -20,9 +20,18 @@ import (
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
+const about = `A profile saves a cluster's address and credentials under a name. Quire's own commands take the first address of these:
+  1. --bootstrap-server
+  2. the profile that --profile names
+  3. bootstrap.servers in the file of --command-config
+  4. the variable QUIRE_BOOTSTRAP_SERVER
+  5. the profile that QUIRE_PROFILE names, or else that of quire profile use
+  6. localhost:9092; quire explain, group lag and group events first try the admin listener at 127.0.0.1:9644
+--command-config replaces a profile's credentials. The kafka-* commands ignore profiles and these variables.`
+
 // Command is `quire profile`.
 func Command(env command.Env) *cobra.Command {
-	c := &cobra.Command{Use: "profile", Short: "save a cluster's address and credentials, and switch between clusters"}
+	c := &cobra.Command{Use: "profile", Short: "save a cluster's address and credentials, and switch between clusters", Long: about}
 	elsewhere := map[string]string{"create": "quire profile save", "print": "quire profile show", "current": "quire profile show"}
 	return command.Group(c, elsewhere, save(env), use(env), list(env), show(env), remove(env))
 }
