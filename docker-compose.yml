@@ -1,4 +1,4 @@
-# Three nodes for learning and development; see docs/tutorials/compose.md.
+# Three nodes for learning and development; see docs/how-to/containers.md.
 #   From this machine:  localhost:29092, and the web console at http://localhost:8085
 #   From a container:   kafka-1:19092
 name: quire

@@ -79,7 +79,7 @@ def lab():
 def tutorial():
     """Each "$ " command must print the lines below it, in which "..." matches anything. Commands that only read are retried."""
     cluster = Compose(*PROJECT, name="quire")
-    page = (REPO / "docs/tutorials/compose.md").read_text().replace("\\\n", "")
+    page = (REPO / "docs/how-to/containers.md").read_text().replace("\\\n", "")
     steps = [step for block in re.findall(r"```console(\n.*?)```", page, re.S) for step in block.split("\n$ ")[1:]]
     assert len(steps) == page.count("\n$ ") > 0
 

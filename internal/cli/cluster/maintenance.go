@@ -17,6 +17,8 @@ import (
 
 const maintenanceAbout = `Waits until a node can stop without making a partition or the controller quorum unavailable.
 It then moves leadership away from the node, and keeps it away. Nodes that are in maintenance already count as stopped.
+The node still leads a partition that has no other replica in sync, and new topics use it only if they need it.
+The command refuses if the node has a partition's only replica, or is one of fewer than three voters. --force accepts that.
 --dry-run only says whether it can stop now.
 --end waits until the node runs and is in sync, and gives its leadership back. With --force it does not wait.
 Exit code: 0 the node can stop, or is back; 1 it cannot stop, or is not back; 2 usage error.`

@@ -26,6 +26,8 @@ import (
 const statusAbout = `Shows the brokers and their load, the controller quorum, running operations, partitions without a leader, findings, how
 many failures the cluster can survive now, and what a power cut of all nodes would lose. --wait first waits until every node
 is up, every replica is in sync, and none moves between log directories.
+With --json, powerCut.loses is "nothing" if every replica fsyncs, and "records" if the replicas of powerCut.topics do not.
+It is "unknown" if something could not be checked, such as a broker that is down. powerCut.unknown then lists it.
 Exit code: 0, or 1 if the cluster or its active controller does not answer or --wait times out, 2 usage error.`
 
 const statusExample = `  quire cluster status --bootstrap-server localhost:9092

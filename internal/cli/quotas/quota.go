@@ -31,7 +31,8 @@ const listAbout = `Lists the quotas of users, client ids and IP addresses.`
 const setAbout = `Sets limits, and keeps the entity's other ones.
 ENTITY is --user or --all-users, --client-id or --all-clients, or one of each pair.
 For --connections it is --ip or --all-ips. Each broker enforces a limit separately.
-A quota for all is a default: it limits each one that has no quota of its own. The command shows it, and asks first.`
+A quota for all is a default: it limits each one that has no quota of its own. The command shows it, and asks first.
+A client above its limit is throttled. Above --mutations its request is refused, and above --connections its connection is closed.`
 
 const setExample = `  quire quota set --user shop --produce 10MiB --consume 20MiB
   quire quota set --all-users --request-time 50%

@@ -77,7 +77,8 @@ func deletionWarnings(name, self string, users []string, isAdmin func(user strin
 		warnings = append(warnings, fmt.Sprintf("it is not known whether %s is the last user who may create users: %v.", name, err))
 	case last:
 		warnings = append(warnings, fmt.Sprintf("%s is the last SCRAM user who may create users. "+
-			"To create it again you need another login, such as a node's certificate: see docs/how-to/lost-password.md.", name))
+			"To create it again you need another login, such as a node's certificate: "+
+			"see docs/how-to/security.md#recover-a-lost-password.", name))
 	}
 	return warnings
 }
