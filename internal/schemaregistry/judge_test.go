@@ -192,8 +192,8 @@ func sameContent(a, b string) bool {
 func (m *memoryTopic) hasHadIDs(path, answer string) bool {
 	had := map[string]bool{}
 	for _, r := range m.records {
-		if k, err := decodeKey(r.Key); err == nil && k.Type == schemaKey && r.Value != nil {
-			if v, err := decodeVersion(k, r.Value); err == nil && strings.Contains(path, v.guid.String()) {
+		if k, err := decodeKey(string(r.Key)); err == nil && k.Type == schemaKey && r.Value != nil {
+			if v, err := decodeVersion(k, string(r.Value)); err == nil && strings.Contains(path, v.guid.String()) {
 				had[jsonText(object{"context": contextOf(v.subject), "id": v.id})] = true
 			}
 		}
@@ -214,13 +214,13 @@ func (m *memoryTopic) hasAliasInContext(url string) bool {
 func (m *memoryTopic) hasAmbiguousImport() bool {
 	stored := map[key]*version{}
 	for _, r := range m.records {
-		k, err := decodeKey(r.Key)
+		k, err := decodeKey(string(r.Key))
 		must.Succeed(m.t, err)
 		if k.Type != schemaKey || r.Value == nil {
 			delete(stored, k)
 			continue
 		}
-		v, err := decodeVersion(k, r.Value)
+		v, err := decodeVersion(k, string(r.Value))
 		must.Succeed(m.t, err)
 		for _, other := range stored {
 			if other.id != v.id && (other.key() == k || (other.guid == v.guid && contextOf(other.subject) == contextOf(v.subject))) {

@@ -101,11 +101,11 @@ func marshal(v any) ([]byte, error) {
 }
 
 // decodeKey reads a key as any registry spells it. It uses gjson, as decodeVersion does, since the two set the time of a start.
-func decodeKey(text []byte) (k key, _ error) {
-	if !gjson.ValidBytes(text) {
+func decodeKey(text string) (k key, _ error) {
+	if !gjson.Valid(text) {
 		return k, errors.New("its key is not JSON")
 	}
-	for name, value := range gjson.ParseBytes(text).ForEach {
+	for name, value := range gjson.Parse(text).ForEach {
 		switch name.Str {
 		case "keytype":
 			k.Type = value.Str
@@ -139,10 +139,10 @@ func positive(number gjson.Result) int32 {
 }
 
 // decodeVersion reads the value of a SCHEMA record. If that fails, the result still has the id if it could be read.
-func decodeVersion(k key, text []byte) (*version, error) {
+func decodeVersion(k key, text string) (*version, error) {
 	v := &version{subject: k.Subject, number: k.Version, texts: new(atomic.Pointer[textSums])}
 	var err error
-	for name, value := range gjson.ParseBytes(text).ForEach {
+	for name, value := range gjson.Parse(text).ForEach {
 		if value.Type == gjson.Null {
 			continue
 		}
@@ -164,7 +164,7 @@ func decodeVersion(k key, text []byte) (*version, error) {
 		}
 	}
 	switch {
-	case !gjson.ValidBytes(text):
+	case !gjson.Valid(text):
 		return v, errors.New("its value is not JSON")
 	case err != nil:
 		return v, fmt.Errorf("its references or its metadata cannot be read: %w", err)

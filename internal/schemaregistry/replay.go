@@ -4,79 +4,58 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"slices"
 	"strings"
-
-	"github.com/quire-log/quire/internal/record"
 )
 
-const (
-	// batchBytesMax bounds a decompressed batch.
-	batchBytesMax = 64 << 20
-	// damagedMax bounds the list of damaged records.
-	damagedMax = 100
-)
+// damagedMax bounds the list of damaged records.
+const damagedMax = 100
 
 // errGap says that offsets have no records, so that compaction may have removed a tombstone that the state has not seen.
 var errGap = errors.New("records were compacted before they were read")
 
 // replay applies batches that continue the state. A last batch that is cut short is left for the next read. It calls report for each
 // damaged record that it lists. Unless gapsAllowed is set, it stops with errGap at a missing offset. keeps I5
-func (s *state) replay(batches []byte, gapsAllowed bool, report func(Damage)) error {
+func (s *state) replay(data []byte, gapsAllowed bool, report func(Damage)) error {
+	batches, err := decodeBatches(data)
+	if err != nil {
+		return err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var reader record.Reader
-	for len(batches) > 0 {
-		e, err := record.FirstEntry(batches)
-		if errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil
-		} else if err != nil {
-			return err
+	for _, b := range batches {
+		for _, e := range b.entries {
+			if e.offset > s.next.Offset && !gapsAllowed {
+				return errGap
+			}
+			if e.offset >= s.next.Offset {
+				s.replayEntry(e, report)
+			}
 		}
-		batches = batches[len(e):]
-		end := int64(e.LastOffset()) + 1
-		if err := s.replayBatch(&reader, e, gapsAllowed, report); errors.Is(err, errGap) {
-			return err
-		} else if err != nil {
-			s.skipLocked(end, err.Error(), report)
+		if b.err != nil {
+			s.skipLocked(b.end, b.err.Error(), report)
 		}
-		if s.next.Offset < end && !gapsAllowed {
+		if s.next.Offset < b.end && !gapsAllowed {
 			return errGap
 		}
-		s.next.Offset = max(s.next.Offset, end)
+		s.next.Offset = max(s.next.Offset, b.end)
 	}
 	return nil
 }
 
-func (s *state) replayBatch(reader *record.Reader, e record.Entry, gapsAllowed bool, report func(Damage)) error {
-	if err := reader.ResetEntry(e, batchBytesMax); err != nil {
-		return err
+func (s *state) replayEntry(e *entry, report func(Damage)) {
+	s.next.Offset = e.offset + 1
+	if e.isControl {
+		return
 	}
-	isControl := e.Magic() == 2 && e.Batch().IsControl()
-	for reader.Next() {
-		r := reader.Record()
-		offset := int64(r.Offset)
-		if offset < s.next.Offset {
-			continue
-		}
-		if offset > s.next.Offset && !gapsAllowed {
-			return errGap
-		}
-		s.next.Offset = offset + 1
-		if isControl {
-			continue
-		}
-		shown := func() string { return fmt.Sprintf("%.300s", r.Key) }
-		if len(s.damaged) > 0 && r.Key != nil {
-			s.damaged = slices.DeleteFunc(s.damaged, func(d Damage) bool { return d.Key == shown() })
-		}
-		if err := s.apply(r); err != nil {
-			s.noteDamage(Damage{offset, shown(), err.Error()}, report)
-		}
+	shownKey := e.rawKey[:min(len(e.rawKey), 300)]
+	if shownKey != "" {
+		s.damaged = slices.DeleteFunc(s.damaged, func(d Damage) bool { return d.Key == shownKey })
 	}
-	return reader.Err()
+	if err := s.apply(e); err != nil {
+		s.noteDamage(Damage{e.offset, strings.Clone(shownKey), err.Error()}, report)
+	}
 }
 
 func (s *state) noteDamage(d Damage, report func(Damage)) {
@@ -105,34 +84,29 @@ func (s *state) skipLocked(end int64, problem string, report func(Damage)) {
 }
 
 // apply applies one record. It ignores the types of keys that it does not know, such as those of Confluent's associations.
-func (s *state) apply(r *record.Record) error {
-	k, err := decodeKey(r.Key)
-	if err != nil {
-		return err
+func (s *state) apply(r *entry) error {
+	if r.keyErr != nil {
+		return r.keyErr
 	}
-	if len(r.Value) == 0 { // Karapace deletes with an empty value
-		r = &record.Record{Key: r.Key}
-	}
-	if err := s.noteSpelling(k, r); err != nil {
-		return err
-	}
+	s.noteSpelling(r)
+	k := r.key
 	switch k.Type {
 	case schemaKey:
 		return s.applySchema(k, r)
 	case deleteSubjectKey:
 		return decodeValue(r, func(v deleteSubjectValue) { s.markDeleted(k.Subject, v.Version) })
 	case configKey:
-		if r.Value == nil {
+		if r.value == "" {
 			delete(s.configs, k.Subject)
 		}
 		return decodeValue(r, func(v configValue) { s.configs[k.Subject] = v.subjectConfig })
 	case modeKey:
-		if r.Value == nil {
+		if r.value == "" {
 			delete(s.modes, k.Subject)
 		}
 		return decodeValue(r, func(v modeValue) { s.modes[k.Subject] = v.Mode })
 	case contextKey:
-		if r.Value == nil {
+		if r.value == "" {
 			delete(s.contexts, k.Context)
 		}
 		return decodeValue(r, func(contextValue) { s.contexts[k.Context] = true })
@@ -145,29 +119,27 @@ func (s *state) apply(r *record.Record) error {
 }
 
 // decodeValue passes the value of a record to use, unless the record is a tombstone.
-func decodeValue[T any](r *record.Record, use func(T)) error {
-	if r.Value == nil {
+func decodeValue[T any](r *entry, use func(T)) error {
+	if r.value == "" {
 		return nil
 	}
 	var v T
-	if err := json.Unmarshal(r.Value, &v); err != nil {
+	if err := json.Unmarshal([]byte(r.value), &v); err != nil {
 		return fmt.Errorf("its value cannot be read: %w", err)
 	}
 	use(v)
 	return nil
 }
 
-func (s *state) noteSpelling(k key, r *record.Record) error {
-	own, err := marshal(k)
-	if err != nil || string(own) == string(r.Key) {
-		return err
+func (s *state) noteSpelling(r *entry) {
+	if r.isOwnSpelled {
+		return
 	}
-	others := slices.DeleteFunc(slices.Clone(s.spellings[k]), func(text string) bool { return text == string(r.Key) })
-	if r.Value != nil {
-		others = append(others, string(r.Key))
+	others := slices.DeleteFunc(slices.Clone(s.spellings[r.key]), func(text string) bool { return text == r.rawKey })
+	if r.value != "" {
+		others = append(others, r.rawKey)
 	}
-	store(s.spellings, k, others)
-	return nil
+	store(s.spellings, r.key, others)
 }
 
 // store sets an entry of a map, or deletes it if the list is empty.
@@ -184,17 +156,17 @@ func (s *state) noteID(subject string, id int32) {
 	s.lastIDs[context] = max(s.lastIDs[context], id)
 }
 
-func (s *state) applySchema(k key, r *record.Record) error {
+func (s *state) applySchema(k key, r *entry) error {
 	versions := s.subjects[k.Subject]
 	i, exists := search(versions, k.Version)
-	if r.Value == nil {
+	if r.value == "" {
 		if exists {
 			s.index(versions[i], nil)
 			store(s.subjects, k.Subject, slices.Delete(slices.Clone(versions), i, i+1))
 		}
 		return nil
 	}
-	v, err := decodeVersion(k, r.Value)
+	v, err := r.version, r.versionErr
 	if err != nil { // keeps I6
 		if last := s.lastIDs[contextOf(k.Subject)]; v.id == 0 && last < math.MaxInt32 {
 			v.id = last + 1
@@ -203,7 +175,6 @@ func (s *state) applySchema(k key, r *record.Record) error {
 		s.damagedVersions[k.Subject] = max(s.damagedVersions[k.Subject], k.Version)
 		return err
 	}
-	v.timestamp = r.Timestamp
 	if same := s.byGUID[v.guid]; len(same) > 0 && same[0].equal(&v.content) {
 		v.content = same[0].content // so that all versions share one text
 	}

@@ -71,12 +71,12 @@ func TestTheTopicOfAnotherRegistryIsTakenOver(t *testing.T) {
 func TestRecordsAreWrittenAsConfluentWritesThem(t *testing.T) {
 	m, _ := readSample(t, "testdata/confluent.txt")
 	for _, r := range m.records {
-		k, err := decodeKey(r.Key)
+		k, err := decodeKey(string(r.Key))
 		must.Succeed(t, err)
 		if k.Type != schemaKey || r.Value == nil {
 			continue
 		}
-		v, err := decodeVersion(k, r.Value)
+		v, err := decodeVersion(k, string(r.Value))
 		must.Succeed(t, err)
 		key, value, err := v.change().encode()
 		if err != nil || string(key) != string(r.Key) || string(value) != string(r.Value) {
