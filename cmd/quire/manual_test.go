@@ -56,7 +56,7 @@ func TestManual(t *testing.T) {
 // A step is a shell command and the output that the page shows for it.
 type step struct {
 	command, want string
-	repeat        bool // until the output is right; only for what stands in for a person who watches a terminal
+	repeat        bool // until the output is right, as a person would who waits for something to happen
 }
 
 // failsComment ends a command that must exit with 1.
@@ -64,8 +64,8 @@ const failsComment = "# fails"
 
 var (
 	notRunBlock = regexp.MustCompile("<!-- not run: .+ -->\n```sh\n")
-	// testedBlock matches a block's kind and body, or those of a comment that prepares for the blocks after it.
-	testedBlock = regexp.MustCompile("(?s)(?:```|<!-- )(console|properties|after|needs)(\\s.*?)(?:```|-->)")
+	// testedBlock matches the repeat comment, if there is one, and then the kind and body of a block or of a comment.
+	testedBlock = regexp.MustCompile("(?s)(<!-- repeat -->\n)?(?:```|<!-- )(console|hidden|properties|after|needs)(\\s.*?)(?:```|-->)")
 	// stepStart matches a command with its continuation lines.
 	stepStart = regexp.MustCompile(`(?m)^\$ ((?:.*[\\|]\n)*.*)\n`)
 )
@@ -73,11 +73,15 @@ var (
 // parseSteps returns the steps in text, which is the page called name or a section of it.
 func parseSteps(t *testing.T, pages map[string]string, name, text string) (steps []step) {
 	for _, block := range testedBlock.FindAllStringSubmatch(text, -1) {
-		switch kind, body := block[1], block[2]; kind {
-		case "console":
+		switch kind, body := block[2], block[3]; kind {
+		case "console", "hidden":
 			outputs := stepStart.Split(body, -1)[1:]
 			for i, command := range stepStart.FindAllStringSubmatch(body, -1) {
-				steps = append(steps, adapt(step{command: command[1], want: outputs[i]})...)
+				s := step{command: command[1], want: outputs[i], repeat: block[1] != ""}
+				if kind == "hidden" && strings.TrimSpace(s.want) == "" {
+					s.want = "..."
+				}
+				steps = append(steps, adapt(s)...)
 			}
 		case "properties":
 			if first := strings.Fields(body); first[0] == "#" {
@@ -102,10 +106,13 @@ func parseSteps(t *testing.T, pages map[string]string, name, text string) (steps
 }
 
 // serviceCommand matches what an operator types on the machine of one node of the example cluster.
-var serviceCommand = regexp.MustCompile(`^sudo systemctl (stop|start|restart) quire +# on node (\d)$`)
+var serviceCommand = regexp.MustCompile(`^sudo systemctl (stop|start|restart|kill -s KILL) quire +# on node (\d)$`)
 
 // serviceSteps stand in for systemd.
 func serviceSteps(verb, id string) (steps []step) {
+	if verb == "kill -s KILL" { // some shells report the signal
+		return []step{{command: fmt.Sprintf(`kill -KILL "$(cat node-%s.pid)" && ! wait "$(cat node-%[1]s.pid)"`, id), want: "..."}}
+	}
 	if verb != "start" {
 		steps = append(steps, step{command: fmt.Sprintf(`kill "$(cat node-%s.pid)" && wait "$(cat node-%[1]s.pid)"`, id)})
 	}
@@ -126,8 +133,6 @@ func adapt(s step) []step {
 	switch service := serviceCommand.FindStringSubmatch(s.command); {
 	case service != nil:
 		return serviceSteps(service[1], service[2])
-	case hasPrefix("rm -r data ") && has("# with the node stopped"):
-		return []step{stopServing, s}
 	case hasPrefix("for n in 1 2 3; do quire serve "): // QUIRE_PREVIOUS is replaced when a node restarts
 		s.command = strings.NewReplacer("do quire", `do "${QUIRE_PREVIOUS:-quire}"`, "& done", "& echo $! >node-$n.pid; done").Replace(s.command)
 	case hasPrefix("quire init ") && has("--nodes") && has("--secure"): // nine ports in a row
@@ -143,7 +148,7 @@ func adapt(s step) []step {
 	case hasPrefix("quire serve --join") && has("&"):
 		s.command = strings.Replace(s.command, "serve", "serve --override admin.listener= --override console.listener=", 1)
 	case has(failsComment):
-	case s.command == "quire serve" || hasPrefix("quire serve --override "):
+	case s.command == "quire serve" || (hasPrefix("quire serve --override ") && !has("&")):
 		s.command += " --override listeners=PLAINTEXT://127.0.0.1:9092"
 		fallthrough
 	case hasPrefix("quire serve") && !strings.Contains(s.command, "&"):
