@@ -128,8 +128,8 @@ func TestMerge(t *testing.T) {
 
 func TestEveryKindHasAnAlertATitleAndDocs(t *testing.T) {
 	for file, format := range map[string]string{
-		"../../../docs/alerts.yml":           `quire_finding{kind="%s"`,
-		"../../../docs/reference/console.md": "`%s`", "../../webconsole/assets/views/overview.js": "  %s: [",
+		"../../../docs/alerts.yml":        `quire_finding{kind="%s"`,
+		"../../../docs/how-to/monitor.md": "`%s`", "../../webconsole/assets/views/overview.js": "  %s: [",
 	} {
 		text, err := os.ReadFile(file)
 		storagetest.Must(t, err)

@@ -32,7 +32,8 @@ const supersededFile = "quire-superseded"
 var ErrSuperseded = errors.New("the controller quorum was rebuilt by `quire cluster recover`")
 
 // keepMetadata is the advice at the end of every error about a metadata log that may have changes which no other node has.
-const keepMetadata = "Keep this node's metadata log, which may be the newest, and see \"A node stops\" in docs/how-to/recover.md"
+const keepMetadata = "Keep this node's metadata log, which may be the newest, " +
+	"and see docs/how-to/troubleshoot.md#if-an-old-controller-comes-back"
 
 // hasMoreThanCopy reports whether this log may have changes that the recovered copy lacks. It is true if the end of that copy is unknown.
 func (q *Quorum) hasMoreThanCopy(r metadata.Recovery) bool {
