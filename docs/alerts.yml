@@ -46,7 +46,7 @@ groups:
         annotations:
           summary: '{{ with $labels.node }}Voter {{ . }}{{ else }}The quorum{{ end }} of {{ $labels.job }} needs attention'
           description: A voter is behind or in maintenance, or the quorum survives no failure. quire cluster status says which.
-          runbook_url: docs/how-to/add-remove-nodes.md
+          runbook_url: docs/how-to/nodes.md
       - alert: QuireBrokerUnavailable
         expr: max by (job, node) (quire_finding{kind="broker", level="problem"})
         for: 2m
@@ -93,7 +93,7 @@ groups:
         annotations:
           summary: '{{ or $labels.directory "A disk" }} on broker {{ $labels.node }} takes no writes'
           description: quire doctor says whether the disk is full, refuses writes, is stalled or has failed.
-          runbook_url: docs/how-to/disks.md#a-full-disk
+          runbook_url: docs/how-to/troubleshoot.md#a-full-disk
       - alert: QuireDiskSlow
         expr: max by (job, node, directory) (quire_finding{kind="disk_slow"})
         for: 5m
@@ -101,7 +101,7 @@ groups:
         annotations:
           summary: Each fsync in {{ $labels.directory }} on broker {{ $labels.node }} takes seconds
           description: Durable writes wait for it. Check the device with dmesg and iostat -x.
-          runbook_url: docs/how-to/disks.md#a-stalled-or-slow-disk
+          runbook_url: docs/how-to/troubleshoot.md#a-stalled-or-slow-disk
       - alert: QuireDiskFilling
         expr: max by (job, node, directory) (quire_finding{kind="disk_filling"})
         for: 5m
@@ -109,7 +109,7 @@ groups:
         annotations:
           summary: '{{ $labels.directory }} on broker {{ $labels.node }} will be full within 6 hours'
           description: quire doctor names the topic that grows fastest, or says that another program fills the disk.
-          runbook_url: docs/how-to/disks.md#a-full-disk
+          runbook_url: docs/how-to/troubleshoot.md#a-full-disk
       - alert: QuireJournalBehind
         expr: quire_journal_fill_ratio > 0.9 or quire_journal_oldest_entry_seconds > 180
         for: 5m
@@ -157,7 +157,7 @@ groups:
         annotations:
           summary: The internal topic {{ $labels.topic }} has too few replicas
           description: Run quire topic set-replication {{ $labels.topic }} 3.
-          runbook_url: docs/how-to/balance.md
+          runbook_url: docs/how-to/nodes.md#rebalance
       - alert: QuireBackupNeedsAttention
         expr: max by (job) (quire_finding{kind="backup"})
         for: 30m
@@ -173,7 +173,7 @@ groups:
         annotations:
           summary: Records of topic {{ $labels.topic }} outlive their retention
           description: Run quire explain retention {{ $labels.topic }}.
-          runbook_url: docs/how-to/deletion-rule.md
+          runbook_url: docs/how-to/retention.md#delete-records-by-a-deadline
       - alert: QuireRetentionHeld
         expr: max by (job, group, topic) (quire_finding{kind="retention_held"})
         for: 5m
@@ -181,7 +181,7 @@ groups:
         annotations:
           summary: Retention of topic {{ $labels.topic }} waits for group {{ $labels.group }}
           description: Start the group's consumers. quire explain retention {{ $labels.topic }} says when the cap is reached.
-          runbook_url: docs/how-to/retention-hold.md#watch-it
+          runbook_url: docs/how-to/retention.md#keep-records-until-a-group-has-read-them
       - alert: QuireRetentionIgnored
         expr: max by (job, topic) (quire_finding{kind="retention_ignored"})
         for: 5m
@@ -197,7 +197,7 @@ groups:
         annotations:
           summary: Future timestamps block the retention of topic {{ $labels.topic }}
           description: Correct the producer's clock, and lower message.timestamp.after.max.ms.
-          runbook_url: docs/reference/console.md#findings
+          runbook_url: docs/how-to/monitor.md#findings
       - alert: QuireCompactionStalled
         expr: max by (job, topic) (quire_finding{kind="compaction_stalled"})
         for: 5m
@@ -205,7 +205,7 @@ groups:
         annotations:
           summary: The compacted topic {{ $labels.topic }} does not shrink
           description: Run quire explain compaction {{ $labels.topic }}.
-          runbook_url: docs/reference/console.md#findings
+          runbook_url: docs/how-to/monitor.md#findings
       - alert: QuireRecordsTooLarge
         expr: max by (job, topic) (quire_finding{kind="records_too_large"})
         for: 5m
@@ -229,7 +229,7 @@ groups:
         annotations:
           summary: Dead letters of share group {{ $labels.group }} are not written
           description: quire doctor names the cause.
-          runbook_url: docs/how-to/dead-letters.md#when-a-dead-letter-cannot-be-written
+          runbook_url: docs/how-to/share-groups.md#when-a-dead-letter-cannot-be-written
       - alert: QuireStrayDirectories
         expr: max by (job, node) (quire_finding{kind="stray_directories"})
         for: 1h
@@ -237,7 +237,7 @@ groups:
         annotations:
           summary: Broker {{ $labels.node }} of {{ $labels.job }} keeps records outside any replica
           description: If the records are not needed, run quire erase strays.
-          runbook_url: docs/how-to/erase.md#stray-directories
+          runbook_url: docs/how-to/retention.md#stray-directories
       - alert: QuireRemoteStorage
         expr: max by (job, topic) (quire_finding{kind="remote_storage"})
         for: 5m
@@ -245,7 +245,7 @@ groups:
         annotations:
           summary: Remote storage fails for {{ with $labels.topic }}topic {{ . }} of {{ end }}{{ $labels.job }}
           description: Check the store, remote.log.storage.url and the brokers' credentials.
-          runbook_url: docs/how-to/tiered-storage.md#failures
+          runbook_url: docs/how-to/retention.md#if-the-store-fails
       - alert: QuireHangingTransaction
         expr: max by (job, topic) (quire_finding{kind="hanging_transaction"})
         for: 2m
@@ -261,7 +261,7 @@ groups:
         annotations:
           summary: A certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 30 days
           description: Replace the file of the {{ $labels.store }}. The node reloads it.
-          runbook_url: docs/reference/security.md
+          runbook_url: docs/how-to/security.md#renew-a-certificate
       - alert: QuireCertificateExpired
         expr: max by (job, node) (quire_finding{kind="certificate",level="problem"})
         for: 2m
@@ -269,7 +269,7 @@ groups:
         annotations:
           summary: A certificate of node {{ $labels.node }} of {{ $labels.job }} has expired
           description: New connections fail. quire doctor names the listener. Replace its keystore, which the node reloads.
-          runbook_url: docs/reference/security.md
+          runbook_url: docs/how-to/security.md#renew-a-certificate
       - alert: QuireClockWrong
         expr: max by (job, node) (quire_finding{kind="clock"})
         for: 5m
@@ -293,7 +293,7 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} of {{ $labels.job }} has not checked all its logs and groups
           description: Its findings may be missing. Check its disks, and run quire doctor.
-          runbook_url: docs/reference/console.md#findings
+          runbook_url: docs/how-to/monitor.md#findings
       - alert: QuireMetricsOmitPartitions
         expr: quire_log_series_omitted_partitions + quire_group_series_omitted_partitions > 0
         for: 1h

@@ -91,7 +91,7 @@ var routes = map[string][2]string{
 	"GET /cluster/load":      {"", "JSON: this broker's log directories, with their space and the size of each replica."},
 	"GET /cluster/power-cut": {"", "JSON: what a power cut of all nodes `loses`: `nothing`, `records` or `unknown`. It is `powerCut` in `quire cluster status --json`."},
 	"GET /cluster/flush":     {"optional metadata `offset` to wait for", "JSON: the topics whose records this broker acknowledges before an fsync."},
-	"GET /health":            {"", "JSON: the [findings](console.md#findings), each with its cause and fix; `[]` if there are none."},
+	"GET /health":            {"", "JSON: the [findings](../how-to/monitor.md#findings), each with its cause and fix; `[]` if there are none."},
 	"GET /groups/events":     {"optional `group`, `topic`, `kind`", "JSON: recent joins, leaves, rebalances and out-of-range fetches."},
 	"GET /groups/lag":        {"optional `group`", "JSON: lag per partition, in records and seconds."},
 }
@@ -137,7 +137,7 @@ func monitoringPage(t *testing.T) string {
 	if diff := cmp.Diff(served, slices.Sorted(maps.Keys(routes))); diff != "" {
 		t.Errorf("routes (-served +described):\n%s", diff)
 	}
-	page := "# Metrics and HTTP routes\n\n" + generated + "A node serves these at `admin.listener`, by default `127.0.0.1:9644`. The routes are read-only, and can require [TLS and a login](security.md#the-admin-listener). The JSON routes cover the cluster; add local=true for one node.\n\n" +
+	page := "# Metrics and HTTP routes\n\n" + generated + "A node serves these at `admin.listener`, by default `127.0.0.1:9644`. The routes are read-only, and can require [TLS and a login](../how-to/security.md#the-admin-listener). The JSON routes cover the cluster; add local=true for one node.\n\n" +
 		"## Routes\n\n| Route | Query parameters | Response |\n|---|---|---|\n"
 	for _, route := range served {
 		page += fmt.Sprintf("| `%s` | %s | %s |\n", route, routes[route][0], routes[route][1])

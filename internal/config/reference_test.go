@@ -40,7 +40,7 @@ Generated from the tables in ` + "`internal/config`" + ` by ` + "`make docs`" + 
 
 A value comes from the first of these that has it: the topic (or group) itself, the broker's own dynamic value, the cluster's dynamic default,
 ` + "`server.properties`" + ` and ` + "`--override`" + `, the default. A dynamic change applies before it is acknowledged.
-For file syntax, secrets and JAAS files, see [configuration files](../how-to/configure.md#configuration-files).
+For file syntax, secrets and JAAS files, see [configuration files](../how-to/cluster.md#configuration-files).
 
 Marks: **∅** accepted for compatibility, without effect for the reason given · **Q** Quire's own, unknown to Kafka ·
 **i** internal to Kafka: accepted, but described only where it is set.

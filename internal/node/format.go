@@ -163,9 +163,13 @@ func (d *dataDirs) planFormat(dirs []string, nodeID int32, log *slog.Logger) (lo
 	}
 	if found && len(unformatted) > 0 && hasRun(d.fs, dirs) {
 		// It may be a disk that is not mounted: formatting it would hide what it holds.
+		flags := "--ignore-formatted"
+		if d.cfg.isController() && len(d.cfg.fileLayers().Voters()) == 0 { // the tool demands a choice for a dynamic quorum
+			flags += " --no-initial-controllers"
+		}
 		err := fmt.Errorf("no `meta.properties` found in %s, though other log directories have one: mount the right volume, or, "+
-			"if it is new, run `quire kafka-storage format --ignore-formatted --cluster-id %s --config FILE`",
-			unformatted[0], meta.ClusterID)
+			"if it is new, run `quire kafka-storage format %s --cluster-id %s --config FILE`",
+			unformatted[0], flags, meta.ClusterID)
 		return meta, nil, &logdir.DirError{Dir: unformatted[0], Err: err}
 	}
 	return meta, unformatted, nil

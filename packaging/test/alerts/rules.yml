@@ -115,7 +115,7 @@ tests:
             exp_annotations:
               summary: /data on broker 1 takes no writes
               description: quire doctor says whether the disk is full, refuses writes, is stalled or has failed.
-              runbook_url: docs/how-to/disks.md#a-full-disk
+              runbook_url: docs/how-to/troubleshoot.md#a-full-disk
       - eval_time: 20m
         alertname: QuireGroupLagging
         exp_alerts:
