@@ -150,7 +150,9 @@ func (p *Plan) chooseTopics(ctx context.Context) error {
 			return err
 		}
 		p.chooseConfigs(t)
-		if !o.Until.IsZero() {
+		if p.keepsAllSchemas(t) {
+			p.protectSchemas(t)
+		} else if !o.Until.IsZero() {
 			if err := p.applyUntil(ctx, t); err != nil {
 				return err
 			}

@@ -36,3 +36,22 @@ func schemasTakenAdvice(taken []string) string {
 		"so its ids may stand for other schemas than in the backup's records. If nothing needs its schemas, "+
 		"stop the applications that use it, run quire topic delete %s, and restore again", schemasTopic)
 }
+
+// keepsAllSchemas reports whether a target is the registry's topic among others, for which --until and --config are meant.
+func (p *Plan) keepsAllSchemas(t *Target) bool {
+	return t.Name == schemasTopic && len(p.options.Topics) != 1
+}
+
+// protectSchemas exempts the registry's topic from the options that would lose schemas. The registry would give their ids again,
+// and the restored records may name them: a record's timestamp can be earlier than that of its schema.
+func (p *Plan) protectSchemas(t *Target) {
+	const key = "cleanup.policy"
+	if _, given := p.options.Configs[key]; given {
+		t.configs[key] = "compact"
+		p.warn("--config %s does not apply to %s, from which retention would delete schemas.", key, schemasTopic)
+	}
+	if !p.options.Until.IsZero() {
+		p.warn("--until does not apply to %s, so that no schema is lost and no id is given again. "+
+			"To go back to earlier schemas, restore that topic alone with --topic %[1]s.", schemasTopic)
+	}
+}
