@@ -12,8 +12,12 @@ import (
 	"github.com/quire-log/quire/internal/serde/schema"
 )
 
-// stepsMax bounds the parsing and comparing of one request. A step takes at most about a microsecond.
-const stepsMax = 3_000_000
+const (
+	// stepsMax bounds the parsing and comparing of one request. A step takes at most about a microsecond.
+	stepsMax = 3_000_000
+	// cheapSteps is enough to look up a schema of 64 KiB.
+	cheapSteps = 10_000
+)
 
 // A call is a request with its route. The route may run several times, each time on a newer state.
 type call struct {
@@ -59,8 +63,8 @@ func newCall(session acl.Session, req Request) (*call, error) {
 	return c, err
 }
 
-func (c *call) begin(s *state) {
-	c.state, c.budget, c.changes = s, schema.NewBudget(stepsMax), nil
+func (c *call) begin(s *state, steps int) {
+	c.state, c.budget, c.changes = s, schema.NewBudget(steps), nil
 }
 
 func (c *call) add(k key, value any) { c.changes = append(c.changes, change{k, value}) }

@@ -3,6 +3,8 @@ package schemaregistry
 import (
 	"context"
 	"errors"
+	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -60,7 +62,8 @@ func (r *Registry) catchUp(ctx context.Context) (*state, error) {
 	return c.current.Load(), nil
 }
 
-// readToEnd continues the copy. It reads from the start for each new leader, whose log may differ after an unclean election.
+// readToEnd continues the copy. It reads from the start for each new leader, whose log may differ after an unclean election,
+// and after each loss of records.
 func (r *Registry) readToEnd(ctx context.Context) error {
 	c := &r.copy
 	l, err := r.findLeader(ctx)
@@ -71,9 +74,13 @@ func (r *Registry) readToEnd(ctx context.Context) error {
 	if s == nil {
 		s = c.current.Load()
 	}
-	if s == nil || !l.continues(s.position()) {
+	losses := lossesOf(r.options.Image.Load(), l.start.Topic)
+	startOver := func() {
 		s = newState(l.start)
-		c.loading = s
+		s.losses, c.loading = losses, s
+	}
+	if s == nil || !l.continues(s.position()) || !slices.Equal(s.losses, losses) {
+		startOver()
 	}
 	for atEnd := !l.start.hasTopic(); !atEnd; {
 		if err := ctx.Err(); err != nil {
@@ -81,11 +88,15 @@ func (r *Registry) readToEnd(ctx context.Context) error {
 		}
 		atEnd, err = r.readOnce(ctx, l, s, s == c.loading)
 		if errors.Is(err, errGap) {
-			s = newState(l.start)
-			c.loading = s
+			startOver()
 		} else if err != nil {
 			return err
 		}
+	}
+	if s == c.loading {
+		s.mu.Lock()
+		s.passLosses(math.MaxInt64, r.reportDamage)
+		s.mu.Unlock()
 	}
 	c.current.Store(s)
 	c.loading = nil
@@ -107,6 +118,9 @@ func (r *Registry) readOnce(ctx context.Context, l leader, s *state, gapsAllowed
 		return false, errGap
 	case chunk.SkipTo > from.Offset:
 		s.mu.Lock()
+		if from.Offset == 0 { // retention has deleted the beginning of the log. keeps I6
+			s.reserveIDs(chunk.SkipTo)
+		}
 		s.next.Offset = chunk.SkipTo
 		s.mu.Unlock()
 	default:

@@ -12,7 +12,8 @@
 //	I4  only an import can give an id to a second schema: the highest id of a context stays in the topic when its schema is deleted
 //	I5  compaction changes nothing that the API shows: a record is replaced under every spelling of its key, and a copy that may have
 //	    missed a tombstone is read again
-//	I6  a damaged record is reported and skipped, and neither its id nor its version is given to another schema
+//	I6  a damaged or lost record is reported and skipped. Its id is not given to another schema if the lost offsets are known, nor is
+//	    its version if its key can be read
 //	I7  nothing is written while the group of another registry has members
 //	I8  a caller reads and changes only the subjects that its ACLs allow
 //	I9  requests, their work and their waits are bounded

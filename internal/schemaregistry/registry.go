@@ -33,7 +33,7 @@ const (
 	askTimeout    = 2 * time.Second
 	brokersAtOnce = 16
 	retryPauseMax = 200 * time.Millisecond
-	// computingMax bounds the requests that parse or compare schemas at the same time.
+	// computingMax bounds the cheap requests that parse or compare schemas at the same time, and likewise the costly ones.
 	computingMax = 4
 )
 
@@ -61,10 +61,11 @@ type Options struct {
 
 // A Registry answers the requests of the API. It is safe for concurrent use.
 type Registry struct {
-	options   Options
-	copy      topicCopy
-	computing semaphore
-	writing   semaphore
+	options Options
+	copy    topicCopy
+	// cheap and costly are separate, so that the lookups of serializers never wait behind long comparisons.
+	cheap, costly semaphore
+	writing       semaphore
 	// behind means that the last attempt to read the topic failed.
 	behind atomic.Bool
 }
@@ -72,7 +73,8 @@ type Registry struct {
 // New returns a Registry that has not read its topic yet.
 func New(o Options) *Registry {
 	return &Registry{
-		options: o, copy: topicCopy{reading: make(semaphore, 1)}, computing: make(semaphore, computingMax), writing: make(semaphore, 1),
+		options: o, copy: topicCopy{reading: make(semaphore, 1)},
+		cheap: make(semaphore, computingMax), costly: make(semaphore, computingMax), writing: make(semaphore, 1),
 	}
 }
 
@@ -118,13 +120,13 @@ func (r *Registry) serve(ctx context.Context, session acl.Session, req Request, 
 	if c.route.needs == nothing {
 		return respond(c.route.handle(c))
 	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
 	if c.route.needs == anyCopy && !c.asksForLatest() {
 		if response, ok := r.serveKnownSchema(ctx, c); ok {
 			return response
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	backoff := timing.Backoff{Max: retryPauseMax}
 	for {
 		response, err := r.attempt(ctx, c, relayed)
@@ -199,15 +201,32 @@ type decision struct {
 }
 
 // decide runs a route. Its error is an *Error, unless the request found no turn.
+// A request that may parse schemas runs as a cheap one first, and again as a costly one if it uses up that budget. keeps I9
 func (r *Registry) decide(ctx context.Context, c *call, s *state) (decision, error) {
-	if len(c.request.Body) > 0 || c.query.Has("format") { // keeps I9
-		if err := r.computing.acquire(ctx); err != nil {
-			return decision{}, err
-		}
-		defer r.computing.release()
+	if len(c.request.Body) == 0 && !c.query.Has("format") {
+		return c.run(s, stepsMax)
 	}
+	if len(c.request.Body) <= cheapSteps*bytesPerStep {
+		d, err := c.runInTurn(ctx, r.cheap, s, cheapSteps)
+		if d.state == nil || c.budget.Spend(1) == nil {
+			return d, err
+		}
+	}
+	return c.runInTurn(ctx, r.costly, s, stepsMax)
+}
+
+// runInTurn returns the zero decision if the request found no turn.
+func (c *call) runInTurn(ctx context.Context, turns semaphore, s *state, steps int) (decision, error) {
+	if err := turns.acquire(ctx); err != nil {
+		return decision{}, err
+	}
+	defer turns.release()
+	return c.run(s, steps)
+}
+
+func (c *call) run(s *state, steps int) (decision, error) {
 	d := decision{state: s, from: s.position()}
-	c.begin(s)
+	c.begin(s, steps)
 	result, err := c.route.handle(c)
 	if err != nil {
 		return d, asError(err)

@@ -45,6 +45,7 @@ func (s *state) replay(data []byte, gapsAllowed bool, report func(Damage)) error
 }
 
 func (s *state) replayEntry(e *entry, report func(Damage)) {
+	s.passLosses(e.offset, report)
 	s.next.Offset = e.offset + 1
 	if e.isControl {
 		return
@@ -75,12 +76,17 @@ func (s *state) skip(end int64, problem string, report func(Damage)) {
 func (s *state) skipLocked(end int64, problem string, report func(Damage)) {
 	s.noteDamage(Damage{Offset: s.next.Offset, Problem: problem}, report)
 	count := max(end-s.next.Offset, 0)
+	s.reserveIDs(count)
+	s.next.Offset += count
+}
+
+// reserveIDs leaves out the next ids of every context.
+func (s *state) reserveIDs(count int64) {
 	raise := func(id int32) int32 { return int32(min(int64(id)+count, math.MaxInt32)) }
 	for context, id := range s.lastIDs {
 		s.lastIDs[context] = raise(id)
 	}
 	s.unknownIDs = raise(s.unknownIDs)
-	s.next.Offset += count
 }
 
 // apply applies one record. It ignores the types of keys that it does not know, such as those of Confluent's associations.

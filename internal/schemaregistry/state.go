@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
 )
 
 // A position is a place in the log of one leader.
@@ -50,6 +51,9 @@ type state struct {
 	// damagedVersions has the highest version of a subject whose record is damaged. keeps I6
 	damagedVersions map[string]int32
 	damaged         []Damage
+	// losses does not change once the replay has begun. The first lossesPassed of them are counted in the ids. keeps I6
+	losses       []metadata.StoredLoss
+	lossesPassed int
 	// spellings has the bytes of the keys that differ from those that this package writes. keeps I5
 	spellings map[key][]string
 }

@@ -5,6 +5,9 @@ import (
 	"strings"
 )
 
+// listedSchemasMax bounds a page of GET /schemas whatever its limit, as in Confluent's registry. keeps I9
+const listedSchemasMax = 1000
+
 // subjectsWithPrefix lists the subjects that match the parameter subjectPrefix, and that the caller may read.
 func (c *call) subjectsWithPrefix(otherwise string) []string {
 	prefix := c.subjectPrefix(otherwise)
@@ -71,7 +74,8 @@ func listSchemas(c *call) (any, error) {
 		all = append(all, versions...)
 	}
 	views := []schemaView{}
-	for _, v := range page(c, all) {
+	all = page(c, all)
+	for _, v := range all[:min(len(all), listedSchemasMax)] {
 		view, err := c.view(v)
 		if err != nil {
 			return nil, err

@@ -38,8 +38,8 @@ func leaderIn(img *metadata.Image) (leader, error) {
 	case t == nil:
 		return leader{}, errNoTopic
 	case len(t.Partitions) != 1:
-		return leader{}, errorf(codeStoreFailed, "The topic %s has %d partitions, and a schema registry needs it to have one", Topic,
-			len(t.Partitions))
+		return leader{}, errorf(codeStoreFailed, "The topic %s has %d partitions, and a schema registry needs it to have one. "+
+			"If it has no schemas, run quire topic delete %[1]s: the registry then creates it", Topic, len(t.Partitions))
 	case t.Partitions[0].Leader < 0:
 		return leader{}, errors.New("it has no leader; see quire cluster status")
 	}

@@ -312,3 +312,43 @@ func TestTheRegistryDoesNotWriteToATopicWithRetention(t *testing.T) {
 		c.expectOfRegistry(1, "POST", "/subjects/s/versions", numberedSchema(1), http.StatusOK)
 	})
 }
+
+// The broker removes the damaged batch, so that the next start finds only a gap.
+func TestTheIDOfALostSchemaIsNotGivenAgain(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launchRegistries(3)
+		c.must(c.create(schemasTopic, []int32{1}, "cleanup.policy=compact", "min.insync.replicas=1", "segment.ms=3600000"))
+		c.expectOfRegistry(1, "POST", "/subjects/s/versions", numberedSchema(1), http.StatusOK, `"id":1`)
+		c.expectOfRegistry(1, "POST", "/subjects/s/versions", numberedSchema(2), http.StatusOK, `"id":2`)
+		c.stop(1)
+		c.damage(1, schemasTopic+"-0", ".log", func(data []byte) []byte {
+			data[len(data)-10] ^= 1
+			return data
+		})
+		c.start(1)
+		c.await("the loss is recorded", func() bool {
+			return c.askRegistry(1, "GET", "/subjects", "").status == http.StatusOK && len(c.image().Losses()) > 0
+		})
+		time.Sleep(10 * time.Second)
+		c.stop(1)
+		c.start(1)
+		c.expectOfRegistry(1, "GET", "/quire/damaged-records", "", http.StatusOK, "may be lost")
+		c.expectOfRegistry(1, "POST", "/subjects/s/versions", numberedSchema(3), http.StatusOK, `"id":3`)
+	})
+}
+
+func TestTheIDOfASchemaThatRetentionDeletedIsNotGivenAgain(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launchRegistries(3)
+		c.must(c.create(schemasTopic, []int32{1}, "cleanup.policy=compact", "min.insync.replicas=1", "retention.ms=1000"))
+		c.expectOfRegistry(1, "POST", "/subjects/s/versions", numberedSchema(1), http.StatusOK, `"id":1`)
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, schemasTopic, "cleanup.policy", "delete"))
+		c.awaitWithin(10*time.Minute, "retention has deleted the schema", func() bool {
+			return c.replica(1, schemasTopic).Log().StartOffset() > 0
+		})
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, schemasTopic, "cleanup.policy", "compact"))
+		c.stop(1)
+		c.start(1)
+		c.expectOfRegistry(1, "POST", "/subjects/s/versions", numberedSchema(2), http.StatusOK, `"id":2`)
+	})
+}
