@@ -118,15 +118,16 @@ func (r *Registry) askToCreate(ctx context.Context, t kmsg.CreateTopicsRequestTo
 	asNode := acl.NewContext(ctx, acl.Session{})
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.Topics, req.ValidateOnly = 7, []kmsg.CreateTopicsRequestTopic{t}, validateOnly
-	for _, answer := range r.options.CreateTopics(asNode, req).Topics {
-		e := kerr.TypedErrorForCode(answer.ErrorCode)
-		if e == nil {
-			return nil
-		}
-		if e == kerr.TopicAlreadyExists {
-			return e
-		}
-		return errors.New(*cmp.Or(answer.ErrorMessage, &e.Description))
+	answers := r.options.CreateTopics(asNode, req).Topics
+	if len(answers) == 0 {
+		return errors.New("the controller answered for no topic")
 	}
-	return errors.New("the controller answered for no topic")
+	switch e := kerr.TypedErrorForCode(answers[0].ErrorCode); e {
+	case nil:
+		return nil
+	case kerr.TopicAlreadyExists:
+		return e
+	default:
+		return errors.New(*cmp.Or(answers[0].ErrorMessage, &e.Description))
+	}
 }
