@@ -91,9 +91,10 @@ var routes = map[string][2]string{
 	"GET /cluster/load":      {"", "JSON: this broker's log directories, with their space and the size of each replica."},
 	"GET /cluster/power-cut": {"", "JSON: what a power cut of all nodes `loses`: `nothing`, `records` or `unknown`. It is `powerCut` in `quire cluster status --json`."},
 	"GET /cluster/flush":     {"optional metadata `offset` to wait for", "JSON: the topics whose records this broker acknowledges before an fsync."},
-	"GET /health":            {"", "JSON: the [findings](../how-to/monitor.md#findings), each with its cause and fix; `[]` if there are none."},
-	"GET /groups/events":     {"optional `group`, `topic`, `kind`", "JSON: recent joins, leaves, rebalances and out-of-range fetches."},
-	"GET /groups/lag":        {"optional `group`", "JSON: lag per partition, in records and seconds."},
+	"GET /health": {"", "JSON: the [findings](../how-to/monitor.md#findings), each with its cause and fix; " +
+		"`[]` if there are none."},
+	"GET /groups/events": {"optional `group`, `topic`, `kind`", "JSON: recent joins, leaves, rebalances and out-of-range fetches."},
+	"GET /groups/lag":    {"optional `group`", "JSON: lag per partition, in records and seconds."},
 }
 
 // monitoringPage reads the declarations in package admin. A scrape would miss the metrics that only appear after a failure.
@@ -137,13 +138,17 @@ func monitoringPage(t *testing.T) string {
 	if diff := cmp.Diff(served, slices.Sorted(maps.Keys(routes))); diff != "" {
 		t.Errorf("routes (-served +described):\n%s", diff)
 	}
-	page := "# Metrics and HTTP routes\n\n" + generated + "A node serves these at `admin.listener`, by default `127.0.0.1:9644`. The routes are read-only, and can require [TLS and a login](../how-to/security.md#the-admin-listener). The JSON routes cover the cluster; add local=true for one node.\n\n" +
+	page := "# Metrics and HTTP routes\n\n" + generated +
+		"A node serves these at `admin.listener`, by default `127.0.0.1:9644`. " +
+		"The routes are read-only, and can require [TLS and a login](../how-to/security.md#the-admin-listener). " +
+		"The JSON routes cover the cluster; add local=true for one node.\n\n" +
 		"## Routes\n\n| Route | Query parameters | Response |\n|---|---|---|\n"
 	for _, route := range served {
 		page += fmt.Sprintf("| `%s` | %s | %s |\n", route, routes[route][0], routes[route][1])
 	}
 	return page + "\n## Metrics\n\nThe standard `go_*` and `process_*` metrics are also served.\n" +
-		"[Limits](../contributors/limits.md) lists the bounds on the number of series.\n\n| Metric | Labels | Meaning |\n|---|---|---|\n" + strings.Join(metrics, "")
+		"[Limits](../contributors/limits.md) lists the bounds on the number of series.\n\n" +
+		"| Metric | Labels | Meaning |\n|---|---|---|\n" + strings.Join(metrics, "")
 }
 
 // metricRow returns the table row of the metric that a call declares, or "". The call's strings are the name, the help and the labels.

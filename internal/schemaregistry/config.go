@@ -117,7 +117,8 @@ func (r configRequest) check() error {
 	}
 	switch {
 	case r.Compatibility != "" && !slices.Contains(levels, strings.ToUpper(r.Compatibility)):
-		return errorf(codeInvalidLevel, "Invalid compatibility level %.40q: expected one of %s", r.Compatibility, strings.Join(levels, ", "))
+		return errorf(codeInvalidLevel, "Invalid compatibility level %.40q: expected one of %s",
+			r.Compatibility, strings.Join(levels, ", "))
 	case hasRules(r.DefaultRuleSet) || hasRules(r.OverrideRuleSet):
 		return unsupported("rules: remove defaultRuleSet and overrideRuleSet")
 	case r.Policy != "" && !slices.Contains([]string{"STRICT", lenient}, strings.ToUpper(r.Policy)):

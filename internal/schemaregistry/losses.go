@@ -13,12 +13,27 @@ import (
 // repair, and then only the cluster's metadata tells that gap from one of compaction.
 func lossesOf(img *metadata.Image, topic kmeta.UUID) (losses []metadata.StoredLoss) {
 	for _, l := range img.Losses() {
-		if l.Topic == Topic && l.TopicID == topic.String() && l.From != metadata.UnknownOffset && l.To > l.From {
+		if l.TopicID == topic.String() && hasKnownSize(l) {
 			losses = append(losses, l)
 		}
 	}
 	slices.SortStableFunc(losses, func(a, b metadata.StoredLoss) int { return cmp.Compare(a.From, b.From) })
 	return losses
+}
+
+func hasKnownSize(l metadata.StoredLoss) bool {
+	return l.From != metadata.UnknownOffset && l.To > l.From
+}
+
+// checkLosses refuses changes while nobody knows how many ids the lost records gave, until an operator has seen that. keeps I6
+func checkLosses(img *metadata.Image, topic kmeta.UUID) error {
+	for _, l := range img.Losses() {
+		if l.TopicID == topic.String() && !hasKnownSize(l) && !l.Acknowledged {
+			return errorf(codeStoreFailed, "The topic %s may have lost schemas, and a new schema could get one of their ids. "+
+				"Restore the topic from a backup, or accept that with quire cluster losses --acknowledge", Topic)
+		}
+	}
+	return nil
 }
 
 // passLosses reserves an id for each offset of the losses that begin at or before an offset. The caller holds s.mu. keeps I6

@@ -64,6 +64,9 @@ func (r *Registry) append(ctx context.Context, d decision) (written bool, _ erro
 		return false, errorf(codeStoreFailed, "Retention would delete schemas from the topic %s: "+
 			"run quire topic config %[1]s cleanup.policy=compact", Topic)
 	}
+	if err := checkLosses(r.options.Image.Load(), d.from.Topic); err != nil {
+		return false, err
+	}
 	batches, err := encodeBatches(d, int(log.Config().MaxMessageBytes))
 	if err != nil {
 		return false, asError(err)
@@ -79,7 +82,8 @@ func (r *Registry) append(ctx context.Context, d decision) (written bool, _ erro
 		}
 		written = true
 		if a.BaseOffset != next {
-			return true, errorf(codeStoreFailed, "Another program wrote to the topic %s at the same time: stop it, and check the subject", Topic)
+			return true, errorf(codeStoreFailed, "Another program wrote to the topic %s at the same time: "+
+				"stop it, and check the subject", Topic)
 		}
 		next = a.LastOffset + 1
 	}
@@ -113,8 +117,8 @@ func encodeBatches(d decision, batchBytes int) (batches []record.Batch, _ error)
 			}
 			builder.Add(record.Record{Timestamp: now, Key: []byte(spelling), Value: value})
 			if builder.Size() > batchBytes {
-				return nil, errorf(codeTooLarge, "The schema is too large: its record has %d bytes, and max.message.bytes of the topic %s is %d",
-					size, Topic, batchBytes)
+				return nil, errorf(codeTooLarge, "The schema is too large: its record has %d bytes, "+
+					"and max.message.bytes of the topic %s is %d", size, Topic, batchBytes)
 			}
 		}
 	}

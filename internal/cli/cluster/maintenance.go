@@ -89,7 +89,8 @@ func (c *balancerCommand) beginMaintenance(ctx context.Context, id int32, query 
 	left := fmt.Sprintf("Do not stop node %d. It stays in maintenance until quire cluster maintenance %[1]d --end", id)
 	r, err = c.await(ctx, query, left, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
 		obstacles := manage.StopObstacles(r)
-		return len(obstacles) == 0 || !slices.Contains(r.Operations.Maintenance, id), fmt.Sprintf("waiting until node %d can stop", id), obstacles
+		over := len(obstacles) == 0 || !slices.Contains(r.Operations.Maintenance, id)
+		return over, fmt.Sprintf("waiting until node %d can stop", id), obstacles
 	})
 	switch {
 	case err != nil:

@@ -70,7 +70,8 @@ func TestContainerExplainsAFailedStart(t *testing.T) {
 		{"KAFKA_LOG_DIRS=/a", failed("/a/.lock", fs.ErrPermission), "chown", "quotes"},
 		{"KAFKA_LOG_DIRS=/a/b", failed("/a", syscall.EROFS), "Mount a writable volume at /a/b", "chown"},
 		{"KAFKA_LOG_DIRS=/a", failed("/etc/a/key.pem", fs.ErrPermission), "key.pem", "chown"},
-		{"KAFKA_CONSOLE_LISTENER=:8085", httpserver.Exposure{Prefix: "console"}.Check(nil), "set KAFKA_CONSOLE_ALLOW_INSECURE=true", "console.allow"},
+		{"KAFKA_CONSOLE_LISTENER=:8085", httpserver.Exposure{Prefix: "console"}.Check(nil),
+			"set KAFKA_CONSOLE_ALLOW_INSECURE=true", "console.allow"},
 		{"KAFKA_SCHEMA_REGISTRY_LISTENER=:8081", &node.ListenerError{Key: "schema.registry.listener", Err: syscall.EADDRINUSE},
 			"change KAFKA_SCHEMA_REGISTRY_LISTENER", "--override"},
 	} {

@@ -13,7 +13,7 @@ import (
 type words struct{ problem, ifNewReads, ifNewWrites string }
 
 const closingRemedy = `. To add properties, the earlier schema must have "additionalProperties": false at {read}. ` +
-	`Adding that is itself a breaking change: if no record has other properties, register it once with the compatibility level NONE`
+	`If it is too late for that, and no record has other properties, set the subject's compatibilityPolicy to LENIENT`
 
 var (
 	typeDiffers = &words{

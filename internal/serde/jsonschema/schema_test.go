@@ -108,8 +108,8 @@ func TestExplanations(t *testing.T) {
 	}{
 		{open, withNote, schema.Backward, `OPTIONAL_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL note: the new schema restricts the property
 			note, but the earlier schema is open and does not list it, so its records may have any value there; leave the property out,
-			or give it the schema {}. To add properties, the earlier schema must have "additionalProperties": false at the root. Adding
-			that is itself a breaking change: if no record has other properties, register it once with the compatibility level NONE`},
+			or give it the schema {}. To add properties, the earlier schema must have "additionalProperties": false at the root. If it
+			is too late for that, and no record has other properties, set the subject's compatibilityPolicy to LENIENT`},
 		{nullable(withNote), nullable(open), schema.Forward, `COMBINED_TYPE_SUBSCHEMAS_CHANGED lines[].note: the earlier schema
 			restricts the property lines[].note, but the new schema is open and does not list it, so its records may have any value
 			there; keep the property as the earlier schema has it`},

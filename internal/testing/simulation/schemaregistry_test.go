@@ -337,6 +337,18 @@ func TestTheIDOfALostSchemaIsNotGivenAgain(t *testing.T) {
 	})
 }
 
+func TestNoIDIsGivenAfterALossOfUnknownSize(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launchRegistries(3)
+		c.must(c.create(schemasTopic, []int32{1}, "cleanup.policy=compact", "min.insync.replicas=1"))
+		c.expectOfRegistry(1, "POST", "/subjects/s/versions", numberedSchema(1), http.StatusOK, `"id":1`)
+		c.stop(1)
+		c.must(c.hosts[1].fs.RemoveAll("data/" + schemasTopic + "-0"))
+		c.heal()
+		c.expectOfRegistry(2, "POST", "/subjects/s/versions", numberedSchema(2), http.StatusInternalServerError, "losses --acknowledge")
+	})
+}
+
 func TestTheIDOfASchemaThatRetentionDeletedIsNotGivenAgain(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
 		c.launchRegistries(3)
