@@ -282,6 +282,7 @@ func TestNothingIsWrittenWhereAVolumeWas(t *testing.T) {
 				w.create(m, "t", 0)
 				w.append(w.create(m, "t", 1), 5)
 				w.create(m, "t", 2)
+				synctest.Wait() // Start writes the missing checkpoints, and a write that has checked the volume would outlast it
 				_ = w.fs.RemoveAll("/b")
 				if err := w.fs.MkdirAll("/b", 0o755); err != nil {
 					t.Fatal(err)
