@@ -9,7 +9,8 @@
 //	I3  a refusal, and so each "not found", reflects every change that was acknowledged before its request. So does a success, except
 //	    in the seconds until a leader that is cut off notices that, and for what never changes: while the topic cannot be read,
 //	    the copy still serves the schemas that it has by id, GUID or version number
-//	I4  only an import can give an id to a second schema: the highest id of a context stays in the topic when its schema is deleted
+//	I4  no deletion of a schema frees its id, except for an import: the highest id of a context stays in the topic. An id can come
+//	    again only if the topic itself is deleted, or loses records in a way that I6 does not cover
 //	I5  compaction changes nothing that the API shows: a record is replaced under every spelling of its key, and a copy that may have
 //	    missed a tombstone is read again
 //	I6  a damaged or lost record is reported and skipped. Its id is not given to another schema if the lost offsets are known, nor is
