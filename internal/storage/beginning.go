@@ -10,8 +10,8 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// The first leader epoch begins at the log start offset. So leader-epoch-checkpoint is a second witness of where a log begins, for the
-// case that the list of segments is lost together with the first ones (I35).
+// The first leader epoch begins no later than the first record. So leader-epoch-checkpoint is a second witness of where a log begins, for
+// the case that the list of segments is lost together with the first ones (I35).
 
 // saveFirstEpoch must succeed before the first segment changes to a later one. If the disk is full, it removes the checkpoint, because
 // retention must go on. A start then reads the epochs from the batches. mu is held. keeps I35
@@ -50,13 +50,22 @@ func (op *loader) listLostBeginning() error {
 	if err != nil || len(epochs) == 0 || epochs[0].StartOffset >= first.Base {
 		return nil
 	}
-	base := epochs[0].StartOffset
-	if base <= op.storedStart { // DeleteRecords may have put the start inside a batch, which the segment must have room for
-		base = max(op.storedStart-batchOffsetsMax, 0)
-	}
+	base := op.lostBase(epochs[0].StartOffset)
 	op.event(EventRecover, base, "the segments before %s are missing, although no list of segments says so",
 		logfile.Name(first.Base, logfile.LogSuffix))
 	lost := &logfile.ListedSegment{Base: base, End: first.Base, Size: 1} // any zeros make a read fail
 	inv.Segments = slices.Insert(inv.Segments, 0, logfile.SegmentFile{Base: base, Missing: true, Listed: lost})
 	return nil
+}
+
+// lostBase returns the base offset for a segment that stands in for the lost first ones. It is never above the log start offset that the
+// log had, because the other replicas take that offset over if this one leads.
+//
+// The first epoch shows where retention has put the start. In a compacted log it may begin later than the start: a replica that has copied
+// the log, or has read the epochs from the batches, knows nothing of the offsets that compaction had removed before.
+func (op *loader) lostBase(firstEpochStart Offset) Offset {
+	if firstEpochStart > op.storedStart && !op.config.Load().Compact {
+		return firstEpochStart
+	}
+	return max(op.storedStart-batchOffsetsMax, 0) // DeleteRecords may have put the start inside a batch, which the segment needs room for
 }
