@@ -35,12 +35,13 @@ func (r *Registry) write(ctx context.Context, c *call, d decision) (Response, er
 		}
 	}
 	written, err := r.append(ctx, d)
-	if err != nil && written {
-		return Response{}, c.outcomeUnknown(err)
-	} else if err != nil {
+	if !written {
 		return Response{}, err
 	}
-	r.options.Audit.SchemaChange(c.session, c.request.Method+" "+c.request.URL)
+	r.options.Audit.SchemaChange(c.session, c.request.Method+" "+c.request.URL, err == nil)
+	if err != nil {
+		return Response{}, c.outcomeUnknown(err)
+	}
 	return d.response, nil
 }
 
@@ -54,7 +55,7 @@ func (c *call) outcomeUnknown(cause error) error {
 	return cause
 }
 
-// append returns when the changes are committed. If it fails, written tells whether some may be in the log. keeps I1, I2
+// append returns when the changes are committed. written tells whether some may be in the log, also if it fails. keeps I1, I2
 func (r *Registry) append(ctx context.Context, d decision) (written bool, _ error) {
 	p, log, err := r.ledPartition(d.from)
 	if err != nil {

@@ -9,9 +9,15 @@ func (l *Log) Backup(s acl.Session, step string) {
 	}
 }
 
-// SchemaChange records a request that changed the schema registry.
-func (l *Log) SchemaChange(s acl.Session, request string) {
-	if l != nil {
-		l.write(nil, "schema", s.Host, "principal", clip(s.Principal.String()), "request", clip(request))
+// SchemaChange records a request whose change was appended to the schema registry's topic. One that is not known to be committed may still
+// take effect.
+func (l *Log) SchemaChange(s acl.Session, request string, committed bool) {
+	if l == nil {
+		return
 	}
+	event := "schema"
+	if !committed {
+		event = "schema-unknown"
+	}
+	l.write(nil, event, s.Host, "principal", clip(s.Principal.String()), "request", clip(request))
 }

@@ -1,10 +1,12 @@
 package simulation
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -24,10 +26,11 @@ import (
 const schemasTopic = schemaregistry.Topic
 
 // launchRegistries starts nodes 1 to n, each with a schema registry, and a cleaner that soon compacts and drops tombstones.
-func (c *cluster) launchRegistries(n int32) {
+func (c *cluster) launchRegistries(n int32, settings ...string) {
+	settings = append(settings, "log.cleaner.backoff.ms=500", "log.roll.ms=1000", "log.cleaner.delete.retention.ms=2000",
+		"log.cleaner.min.cleanable.ratio=0.01", "group.initial.rebalance.delay.ms=0")
 	for id := int32(1); id <= n; id++ {
-		c.add(id, "schema.registry.listener="+address(id, 8081), "log.cleaner.backoff.ms=500", "log.roll.ms=1000",
-			"log.cleaner.delete.retention.ms=2000", "log.cleaner.min.cleanable.ratio=0.01", "group.initial.rebalance.delay.ms=0")
+		c.add(id, append(settings, "schema.registry.listener="+address(id, 8081))...)
 	}
 	c.heal()
 }
@@ -248,6 +251,28 @@ func TestAKnownSchemaIsServedWithoutTheOtherNodes(t *testing.T) {
 		if a := c.askRegistry(survivor, "GET", "/schemas/ids/2", ""); a.status == http.StatusNotFound {
 			c.t.Error("a node that cannot read the topic says that a schema does not exist")
 		}
+	})
+}
+
+// The followers do not confirm the change in time, but it is stored when their disks answer again.
+func TestASchemaChangeWithAnUnknownOutcomeIsAudited(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		var log bytes.Buffer
+		c.log = slog.New(slog.NewMultiHandler(c.log.Handler(), slog.NewJSONHandler(&log, nil)))
+		c.launchRegistries(3, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"super.users=User:ANONYMOUS", "log.flush.interval.messages=1")
+		c.expectOfRegistry(1, "POST", "/subjects/first/versions", numberedSchema(1), http.StatusOK)
+		leader := c.leader(schemasTopic)
+		restore := c.slowDown(hung, slices.DeleteFunc(c.ids(), func(id int32) bool { return id == leader })...)
+		if a := c.askRegistry(leader, "POST", "/subjects/second/versions", numberedSchema(2)); a.status == http.StatusOK {
+			c.t.Fatal("a change was acknowledged without the followers")
+		}
+		time.Sleep(20 * time.Second) // until the leader has given up too
+		restore()
+		c.heal()
+		c.expectOfRegistry(leader, "GET", "/subjects/second/versions/1", "", http.StatusOK)
+		c.kill(c.ids()...) // so that nothing writes to log
+		c.contains(log.String(), `"event":"schema-unknown"`, "POST /subjects/second/versions")
 	})
 }
 
