@@ -1,7 +1,9 @@
 package schemaregistry
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -11,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/httpserver"
@@ -25,6 +28,11 @@ const (
 	connectionsMax = 2048
 	// bodyBytesMax has room for a schema of schemaBytesMax in which every character is escaped.
 	bodyBytesMax = 2*schemaBytesMax + 1<<20
+	// Every connection may hold a body of smallBodyBytes, and only largeBodiesMax of them a larger one. keeps I9
+	smallBodyBytes = 64 << 10
+	largeBodiesMax = 16
+	// largeBodyPatience bounds the wait for a turn. It leaves time to read the rest of the body before the server's own timeout.
+	largeBodyPatience = 10 * time.Second
 )
 
 // mediaTypes are those of a request body. A browser's form can send none of them.
@@ -39,9 +47,14 @@ type ListenerOptions struct {
 }
 
 type handler struct {
-	registry *Registry
-	options  ListenerOptions
-	logins   *httpserver.Logins
+	registry    *Registry
+	options     ListenerOptions
+	logins      *httpserver.Logins
+	largeBodies semaphore
+}
+
+func newHandler(r *Registry, o ListenerOptions) *handler {
+	return &handler{r, o, httpserver.NewLogins(config.SchemaRegistryListener, r.options.Audit), make(semaphore, largeBodiesMax)}
 }
 
 // Listen serves the API on l until the server is closed.
@@ -49,8 +62,7 @@ func (r *Registry) Listen(l net.Listener, o ListenerOptions) *httpserver.Server 
 	if err := o.Exposure.Closed(o.Listeners()); err != nil {
 		r.options.Log.Warn(err.Error())
 	}
-	h := &handler{r, o, httpserver.NewLogins(config.SchemaRegistryListener, r.options.Audit)}
-	return httpserver.Start(l, httpserver.Options{Handler: h, ConnectionsMax: connectionsMax, TLS: o.TLS, Log: r.options.Log})
+	return httpserver.Start(l, httpserver.Options{Handler: newHandler(r, o), ConnectionsMax: connectionsMax, TLS: o.TLS, Log: r.options.Log})
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -89,9 +101,7 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request) Response {
 	}
 	request := Request{Method: r.Method, URL: r.URL.RequestURI()}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
-		if request.Body, err = readBody(w, r); err != nil {
-			return failure(err)
-		}
+		return h.serveWithBody(w, r, session, request)
 	}
 	return h.registry.Serve(r.Context(), session, request)
 }
@@ -122,20 +132,39 @@ func (h *handler) session(r *http.Request) (acl.Session, error) {
 	return s, nil
 }
 
-func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, bodyBytesMax))
-	if _, large := errors.AsType[*http.MaxBytesError](err); large {
-		return nil, errorf(codeTooLarge, "The schema is too large: the request exceeds %d bytes", bodyBytesMax)
-	} else if err != nil {
-		return nil, errorf(http.StatusBadRequest, "The request body cannot be read: %v", err)
+// serveWithBody reads the body of a request, and serves it. A large body waits for its turn before it is read to its end.
+func (h *handler) serveWithBody(w http.ResponseWriter, r *http.Request, session acl.Session, request Request) Response {
+	var body bytes.Buffer
+	limited := http.MaxBytesReader(w, r.Body, bodyBytesMax)
+	_, err := body.ReadFrom(io.LimitReader(limited, smallBodyBytes+1))
+	if err == nil && body.Len() > smallBodyBytes {
+		waiting, cancel := context.WithTimeout(r.Context(), largeBodyPatience)
+		defer cancel()
+		if err := h.largeBodies.acquire(waiting); err != nil {
+			return failure(err)
+		}
+		defer h.largeBodies.release()
+		_, err = body.ReadFrom(limited)
 	}
-	given := r.Header.Get("Content-Type")
+	if _, large := errors.AsType[*http.MaxBytesError](err); large {
+		return failure(errorf(codeTooLarge, "The schema is too large: the request exceeds %d bytes", bodyBytesMax))
+	} else if err != nil {
+		return failure(errorf(http.StatusBadRequest, "The request body cannot be read: %v", err))
+	}
+	if err := checkMediaType(r.Header.Get("Content-Type")); err != nil && body.Len() > 0 {
+		return failure(err)
+	}
+	request.Body = body.Bytes()
+	return h.registry.Serve(r.Context(), session, request)
+}
+
+func checkMediaType(given string) error {
 	media, _, err := mime.ParseMediaType(given)
 	if err != nil {
 		media = cmp.Or(media, given)
 	}
-	if len(body) > 0 && !slices.Contains(mediaTypes, media) {
-		return nil, errorf(http.StatusUnsupportedMediaType, "The Content-Type is %.100q: send application/json", given)
+	if !slices.Contains(mediaTypes, media) {
+		return errorf(http.StatusUnsupportedMediaType, "The Content-Type is %.100q: send application/json", given)
 	}
-	return body, nil
+	return nil
 }

@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/testing/must"
 )
@@ -38,9 +42,41 @@ func TestCheapRequestsDoNotWaitForCostlyOnes(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), requestTimeout)
 			_, err = r.decide(ctx, c, m.state)
 			cancel()
-			if _, refused := errors.AsType[*Error](err); refused || (err != nil) != test.waits {
+			if (test.waits && !errors.Is(err, errBusy)) || (!test.waits && err != nil) {
 				t.Errorf("%s %s: %v", test.method, test.url, err)
 			}
+		}
+	})
+}
+
+// keeps I9
+func TestOnlyAFewLargeBodiesAreReadAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHandler(New(Options{}), ListenerOptions{
+			Listeners: func() []httpserver.Listener { return nil }, Exposure: httpserver.Exposure{Loopback: true},
+		})
+		post := func(body io.Reader) *httptest.ResponseRecorder {
+			response := httptest.NewRecorder()
+			h.ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), "POST", "/no/such/route", body))
+			return response
+		}
+		large := strings.Repeat(" ", 2*smallBodyBytes)
+		stalled, resume := io.Pipe()
+		for range largeBodiesMax {
+			go post(io.MultiReader(strings.NewReader(large), stalled))
+		}
+		synctest.Wait()
+
+		if got := post(strings.NewReader("{}")); got.Code != http.StatusNotFound {
+			t.Errorf("a small request beside stalled large ones: %d %s", got.Code, got.Body)
+		}
+		waiting := strings.NewReader(large)
+		if got := post(waiting); got.Code != http.StatusServiceUnavailable || waiting.Len() == 0 {
+			t.Errorf("one more large request: %d %s, with %d bytes unread", got.Code, got.Body, waiting.Len())
+		}
+		must.Succeed(t, resume.Close())
+		if got := post(strings.NewReader(large)); got.Code != http.StatusNotFound {
+			t.Errorf("a large request after the others have ended: %d %s", got.Code, got.Body)
 		}
 	})
 }

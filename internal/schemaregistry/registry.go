@@ -81,12 +81,15 @@ func New(o Options) *Registry {
 // A semaphore serves its waiters in order.
 type semaphore chan struct{}
 
+// errBusy answers a request whose time ended before its turn came.
+var errBusy = errorf(codeStoreUnavailable, "The schema registry is busy with earlier requests: try again later")
+
 func (s semaphore) acquire(ctx context.Context) error {
 	select {
 	case s <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return errors.New("the requests before this one have not ended")
+		return errBusy
 	}
 }
 
@@ -200,7 +203,7 @@ type decision struct {
 	changes  []change
 }
 
-// decide runs a route. Its error is an *Error, unless the request found no turn.
+// decide runs a route. Its error is an *Error.
 // A request that may parse schemas runs as a cheap one first, and again as a costly one if it uses up that budget. keeps I9
 func (r *Registry) decide(ctx context.Context, c *call, s *state) (decision, error) {
 	if len(c.request.Body) == 0 && !c.query.Has("format") {
