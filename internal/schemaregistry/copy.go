@@ -117,12 +117,7 @@ func (r *Registry) readOnce(ctx context.Context, l leader, s *state, gapsAllowed
 	case chunk.SkipTo > from.Offset && !gapsAllowed:
 		return false, errGap
 	case chunk.SkipTo > from.Offset:
-		s.mu.Lock()
-		if from.Offset == 0 { // retention has deleted the beginning of the log. keeps I6
-			s.reserveIDs(chunk.SkipTo)
-		}
-		s.next.Offset = chunk.SkipTo
-		s.mu.Unlock()
+		s.skipGap(chunk.SkipTo)
 	default:
 		if err := s.replay(chunk.batches, gapsAllowed, r.reportDamage); err != nil {
 			return false, err

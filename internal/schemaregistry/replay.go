@@ -66,6 +66,17 @@ func (s *state) noteDamage(d Damage, report func(Damage)) {
 	}
 }
 
+// skipGap passes over offsets that have no records. At the beginning of the log, retention has deleted them, and each may have given
+// an id. keeps I6
+func (s *state) skipGap(end int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.next.Offset == 0 {
+		s.reserveIDs(end)
+	}
+	s.next.Offset = end
+}
+
 // skip passes over offsets that cannot be read. Each may have given an id. keeps I6
 func (s *state) skip(end int64, problem string, report func(Damage)) {
 	s.mu.Lock()
