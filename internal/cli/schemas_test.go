@@ -33,6 +33,13 @@ var (
 	withoutRegistry = quiretest.With("schema.registry.listener", "")
 )
 
+func TestDeletingTheRegistrysTopicAsksWithAWarning(t *testing.T) {
+	u, _ := newUser(t, withRegistry)
+	u.pipe(orderV1, "schema register orders-value -", 0, "Registered version 1")
+	u.pipe("", "topic delete _schemas", 1, "_schemas holds all schemas...gives their ids to other schemas...add --yes")
+	u.pipe("", "schema list", 0, "orders-value")
+}
+
 func TestSchemaCommands(t *testing.T) {
 	u, _ := newUser(t, withRegistry)
 	u.prints("schema list --json", "[]\n")

@@ -12,10 +12,14 @@ import (
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/schemaregistry"
 )
 
 const deleteAbout = `Deletes topics and their records, after asking. Names are never patterns.
 If one is unknown or internal, nothing is deleted.`
+
+const schemasWarning = schemaregistry.Topic + ` holds all schemas of the schema registry. Unless you restore it from a backup,
+the registry gives their ids to other schemas, and existing records are then read with the wrong ones.`
 
 // Delete is `quire topic delete`.
 func Delete(env command.Env) *cobra.Command {
@@ -55,6 +59,9 @@ func Delete(env command.Env) *cobra.Command {
 				victims = append(victims, name)
 			}
 			question := fmt.Sprintf("Delete %s from %s?", strings.Join(victims, ", "), a.Address())
+			if slices.Contains(names, schemaregistry.Topic) {
+				question = schemasWarning + "\n" + question
+			}
 			if err := command.Confirm(ctx, env, question, *yes); err != nil {
 				return err
 			}
