@@ -28,34 +28,39 @@ func register(env command.Env) *cobra.Command {
 		Short:   "add a version to a subject",
 		Long:    registerAbout,
 		Example: registerExample,
-		Args:    subjectAndFile,
 	}
+	runOnProposal(c, env, func(ctx context.Context, r registry, p proposal, asJSON bool) error {
+		result, err := r.register(ctx, p)
+		switch {
+		case err != nil:
+			return err
+		case asJSON:
+			return command.WriteJSON(env.Stdout, result)
+		case result.Created:
+			fmt.Fprintf(env.Stdout, "Registered version %d of %s, with id %d.\n",
+				result.Version, command.Printable(p.subject), result.ID)
+		default:
+			fmt.Fprintf(env.Stdout, "Version %d of %s is this schema already, with id %d.\n",
+				result.Version, command.Printable(p.subject), result.ID)
+		}
+		return nil
+	})
+	return c
+}
+
+// runOnProposal gives a command the arguments SUBJECT and FILE and their flags, and has it run on the schema in that file.
+func runOnProposal(c *cobra.Command, env command.Env, run func(ctx context.Context, r registry, p proposal, asJSON bool) error) {
 	t := targetFlags(c, connect.FlagsWithTimeout(c), command.CompleteFiles)
 	flags := defineFileFlags(c)
 	asJSON := command.JSONFlag(c)
+	c.Args = subjectAndFile
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		p, err := flags.read(env, words[0], words[1])
 		if err != nil {
 			return err
 		}
-		return t.run(func(ctx context.Context, r registry) error {
-			result, err := r.register(ctx, p)
-			switch {
-			case err != nil:
-				return err
-			case *asJSON:
-				return command.WriteJSON(env.Stdout, result)
-			case result.Created:
-				fmt.Fprintf(env.Stdout, "Registered version %d of %s, with id %d.\n",
-					result.Version, command.Printable(p.subject), result.ID)
-			default:
-				fmt.Fprintf(env.Stdout, "Version %d of %s is this schema already, with id %d.\n",
-					result.Version, command.Printable(p.subject), result.ID)
-			}
-			return nil
-		})
+		return t.run(func(ctx context.Context, r registry) error { return run(ctx, r, p, *asJSON) })
 	}
-	return c
 }
 
 type registration struct {
@@ -102,31 +107,21 @@ func check(env command.Env) *cobra.Command {
 		Short:   "test whether a schema could be registered",
 		Long:    checkAbout,
 		Example: "  quire schema check orders-value order.avsc",
-		Args:    subjectAndFile,
 	}
-	t := targetFlags(c, connect.FlagsWithTimeout(c), command.CompleteFiles)
-	flags := defineFileFlags(c)
-	asJSON := command.JSONFlag(c)
-	c.RunE = func(_ *cobra.Command, words []string) error {
-		p, err := flags.read(env, words[0], words[1])
-		if err != nil {
-			return err
+	runOnProposal(c, env, func(ctx context.Context, r registry, p proposal, asJSON bool) error {
+		v, err := r.test(ctx, p)
+		switch {
+		case err != nil:
+		case asJSON:
+			err = command.WriteJSON(env.Stdout, v)
+		default:
+			fmt.Fprintln(env.Stdout, v.text(p))
 		}
-		return t.run(func(ctx context.Context, r registry) error {
-			v, err := r.test(ctx, p)
-			switch {
-			case err != nil:
-			case *asJSON:
-				err = command.WriteJSON(env.Stdout, v)
-			default:
-				fmt.Fprintln(env.Stdout, v.text(p))
-			}
-			if err == nil && !v.Compatible {
-				return command.Exit(command.ExitFailure)
-			}
-			return err
-		})
-	}
+		if err == nil && !v.Compatible {
+			return command.Exit(command.ExitFailure)
+		}
+		return err
+	})
 	return c
 }
 
