@@ -109,6 +109,24 @@ func TestRecordsUseTheBuiltInRegistry(t *testing.T) {
 	u.prints("consume orders -n 1 --schema-registry "+other.URL(), "{\"other\":5}\n")
 }
 
+func TestAProfileWithAnotherUserKeepsNoOldLoginForTheRegistry(t *testing.T) {
+	t.Setenv("QUIRE_PROFILE_DIR", t.TempDir())
+	registry := srfake.New(srfake.WithAuth("Basic YW5uOnNlY3JldA==")) // ann:secret
+	defer registry.Close()
+	const kafkaLogin = `sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="old";`
+	for name, c := range map[string]struct{ registryLogin, user string }{
+		"same":     {"basic.auth.user.info=admin:old", "ann"},
+		"prefixed": {"schema.registry.basic.auth.user.info=admin:old", "ann"},
+		"separate": {"basic.auth.user.info=ann:secret", "bob"},
+	} {
+		lines := []string{"bootstrap.servers=127.0.0.1:1", "schema.registry.url=" + registry.URL(), kafkaLogin, c.registryLogin}
+		file := clitest.File(t, "client.properties", strings.Join(lines, "\n"))
+		u := user{T: t}
+		u.pipe("secret", "profile save "+name+" --password-stdin --user "+c.user+" --command-config "+file, 0, "Saved profile")
+		u.prints("schema list --json --profile "+name, "[]\n")
+	}
+}
+
 func TestSchemaCommandsWithAnotherRegistry(t *testing.T) {
 	t.Parallel()
 	other := srfake.New(srfake.WithAuth("Basic YW5uOnNlY3JldA=="))

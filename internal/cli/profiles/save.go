@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/serde"
 )
 
@@ -124,11 +125,12 @@ func save(env command.Env) *cobra.Command {
 	return c
 }
 
+const registryPrefix = "schema.registry."
+
 // setRegistry names the schema registry. It refuses to replace another one, whose login would then go to this one.
 func setRegistry(props client.Properties, url string) error {
-	const prefix = "schema.registry."
-	const key = prefix + serde.URLKey
-	if _, err := serde.NewRegistry(prefix, map[string]string{key: url}); err != nil {
+	const key = registryPrefix + serde.URLKey
+	if _, err := serde.NewRegistry(registryPrefix, map[string]string{key: url}); err != nil {
 		return fmt.Errorf("--schema-registry: %w", err)
 	}
 	if props[key] != "" && props[key] != url {
@@ -142,6 +144,7 @@ var jaasEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 
 // setLogin replaces the user of the properties.
 func setLogin(props client.Properties, mechanism, user, password string) {
+	setRegistryLogin(props, user+":"+password)
 	if mechanism == "" && loginModules[props["sasl.mechanism"]] != "" {
 		mechanism = props["sasl.mechanism"]
 	}
@@ -150,6 +153,19 @@ func setLogin(props client.Properties, mechanism, user, password string) {
 		loginModules[props["sasl.mechanism"]], jaasEscapes.Replace(user), jaasEscapes.Replace(password))
 	delete(props, "admin.username")
 	delete(props, "admin.password")
+}
+
+// setRegistryLogin replaces the schema registry's login if that is the Kafka login, as it is for the built-in registry.
+func setRegistryLogin(props client.Properties, userInfo string) {
+	old, err := auth.ParseJAAS(props["sasl.jaas.config"])
+	if err != nil { // the properties have no Kafka login
+		return
+	}
+	for _, key := range []string{serde.UserInfoKey, registryPrefix + serde.UserInfoKey} {
+		if props[key] == old.Options["username"]+":"+old.Options["password"] {
+			props[key] = userInfo
+		}
+	}
 }
 
 // setProtocol adds TLS or a login to security.protocol. It never removes either.

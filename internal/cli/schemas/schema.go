@@ -119,7 +119,8 @@ func explain(ctx context.Context, err error, name string) error {
 	failure, failed := errors.AsType[*url.Error](err)
 	switch {
 	case refused && refusal.StatusCode == http.StatusUnauthorized:
-		return fmt.Errorf("the schema registry at %s needs a login: check basic.auth.user.info in the profile or in --command-config", name)
+		return fmt.Errorf("the schema registry at %s needs a login, or has refused yours: "+
+			"check basic.auth.user.info in the profile or in --command-config", name)
 	case refused && refusal.ErrorCode == 0:
 		return fmt.Errorf("%s answers with HTTP status %d, and not as a schema registry: check its URL", name, refusal.StatusCode)
 	case refused:
