@@ -84,16 +84,12 @@ func (s *Segment) firstUnexpired(from, end Offset, cutoff int64) (Offset, error)
 	} else if newest < cutoff || size == 0 {
 		return end, nil
 	}
-	x, err := s.indexes()
-	if err != nil {
-		return from, err
-	}
 	f, err := s.Acquire()
 	if err != nil {
 		return from, err
 	}
 	defer s.Release()
-	indexed, err := x.LookupTime(cutoff - 1)
+	indexed, err := s.timeSearchStart(f, cutoff-1)
 	if err != nil {
 		return from, err
 	}

@@ -137,17 +137,12 @@ func (l *Log) lookup(search func([]*Segment) (TimestampOffset, error)) (found Ti
 
 // timeInSegment finds the first record at or after ms, and not below start, in one segment.
 func (l *Log) timeInSegment(s *Segment, ms int64, start Offset) (TimestampOffset, error) {
-	x, err := s.indexes()
-	if err != nil {
-		return NoOffset, err
-	}
 	f, err := s.Acquire()
 	if err != nil {
 		return NoOffset, err
 	}
 	defer s.Release()
-	// Before the batch of the last time index entry at or below ms, no record reaches ms.
-	from, err := x.LookupTime(ms)
+	from, err := s.timeSearchStart(f, ms)
 	if err != nil {
 		return NoOffset, err
 	}

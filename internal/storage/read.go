@@ -174,7 +174,7 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 			return Data{First: first.First, UpperBound: first.First}, true, nil
 		}
 		if l.anyAborted.Load() {
-			if bound, err = s.upperBound(first.Pos+n, bound); err != nil {
+			if bound, err = s.upperBound(f, first.Pos+n, size, bound); err != nil {
 				return d, false, err
 			}
 		}

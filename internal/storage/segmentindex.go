@@ -176,13 +176,38 @@ func (s *Segment) LargestTimestamp() (int64, error) {
 	return min(e.Timestamp, modified+cfg.ExactStepMs()), nil
 }
 
-// upperBound returns the offset of the first index entry at or beyond pos, at most limit.
-func (s *Segment) upperBound(pos int64, limit Offset) (Offset, error) {
+// upperBound returns an offset, at most limit, that is above those of the batches that begin before pos. The index proposes it, and the
+// batches must confirm it: with one that is too low, a consumer would not learn of an aborted transaction.
+func (s *Segment) upperBound(f vfs.File, pos, size int64, limit Offset) (Offset, error) {
 	x, err := s.indexes()
 	if err != nil {
 		return 0, err
 	}
-	return x.UpperBound(pos, limit)
+	bound, err := x.UpperBound(pos, limit)
+	if logfile.NeedsRebuild(err) {
+		return limit, s.replaceIndexes(x, f, err)
+	}
+	if err != nil || bound == limit {
+		return limit, err
+	}
+	b, found, err := s.locate(f, bound, size)
+	if err != nil || !found || b.Pos < pos {
+		return limit, err
+	}
+	return bound, nil
+}
+
+// timeSearchStart returns an offset of the segment before which no record reaches the time ms.
+func (s *Segment) timeSearchStart(f vfs.File, ms int64) (Offset, error) {
+	x, err := s.indexes()
+	if err != nil {
+		return 0, err
+	}
+	from, err := x.LookupTime(ms)
+	if logfile.NeedsRebuild(err) {
+		return s.base, s.replaceIndexes(x, f, err)
+	}
+	return from, err
 }
 
 // locate finds the first batch that ends at or after target, within the first size bytes. ok is false if there is none.
