@@ -13,7 +13,7 @@ import (
 // repair, and then only the cluster's metadata tells that gap from one of compaction.
 func lossesOf(img *metadata.Image, topic kmeta.UUID) (losses []metadata.StoredLoss) {
 	for _, l := range img.Losses() {
-		if l.TopicID == topic.String() && hasKnownSize(l) {
+		if l.TopicID == topic.String() && hasRange(l) {
 			losses = append(losses, l)
 		}
 	}
@@ -21,8 +21,14 @@ func lossesOf(img *metadata.Image, topic kmeta.UUID) (losses []metadata.StoredLo
 	return losses
 }
 
-func hasKnownSize(l metadata.StoredLoss) bool {
+func hasRange(l metadata.StoredLoss) bool {
 	return l.From != metadata.UnknownOffset && l.To > l.From
+}
+
+// hasKnownSize holds only for damage between records that are left. If a log has lost its end, the range goes by a high watermark that
+// may have been behind, so more offsets may be lost.
+func hasKnownSize(l metadata.StoredLoss) bool {
+	return hasRange(l) && (l.Cause == metadata.LossGap || l.Cause == metadata.LossCorruption)
 }
 
 // checkLosses refuses changes while nobody knows how many ids the lost records gave, until an operator has seen that. keeps I6

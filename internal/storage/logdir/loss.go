@@ -81,8 +81,9 @@ func (lt *logTable) forgetWatermark(d *dataDir, tp TopicPartition) {
 // It must be that of the log's own directory, because another may still have that of a deleted topic with the same name.
 func (m *Manager) reportIfShorter(d *dataDir, l *storage.Log, stoppedCleanly bool, recoveryPoint Offset) {
 	d.mu.Lock()
-	formerEnd, when := d.checkpoints[highWatermarks].entries[l.Partition()], "which were committed before the node stopped"
+	formerEnd := d.checkpoints[highWatermarks].entries[l.Partition()]
 	d.mu.Unlock()
+	when := "which were committed before the node stopped, and perhaps later ones"
 	if stoppedCleanly {
 		formerEnd, when = recoveryPoint, "which they had at the last shutdown"
 	}

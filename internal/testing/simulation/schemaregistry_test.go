@@ -374,6 +374,23 @@ func TestNoIDIsGivenAfterALossOfUnknownSize(t *testing.T) {
 	})
 }
 
+// After a crash, the stored high watermark shows only the least that a log has lost.
+func TestNoIDIsGivenAfterTheEndOfTheLogIsLost(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launchRegistries(3)
+		c.must(c.create(schemasTopic, []int32{1}, "cleanup.policy=compact", "min.insync.replicas=1", "segment.ms=3600000"))
+		c.expectOfRegistry(1, "POST", "/subjects/s/versions", numberedSchema(1), http.StatusOK, `"id":1`)
+		c.stop(1)
+		c.heal()
+		c.expectOfRegistry(1, "POST", "/subjects/s/versions", numberedSchema(2), http.StatusOK, `"id":2`)
+		c.kill(1)
+		c.damage(1, schemasTopic+"-0", ".log", func([]byte) []byte { return nil })
+		c.heal()
+		c.await("the loss is recorded", func() bool { return len(c.image().Losses()) > 0 })
+		c.expectOfRegistry(1, "POST", "/subjects/s/versions", numberedSchema(3), http.StatusInternalServerError, "losses --acknowledge")
+	})
+}
+
 func TestTheIDOfASchemaThatRetentionDeletedIsNotGivenAgain(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
 		c.launchRegistries(3)
