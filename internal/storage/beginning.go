@@ -35,7 +35,9 @@ const batchOffsetsMax = 1 << 20
 // listLostBeginning adds a missing segment to the inventory, if the log began before its first file. keeps I35
 func (op *loader) listLostBeginning() error {
 	inv := &op.files.Inventory
-	if !op.maintained || op.config.Load().Tiered || len(inv.Segments) == 0 {
+	// Kafka and older releases may save the epochs after they have deleted a segment. So after their crash, the first may begin too early.
+	epochsCurrent := op.maintained || op.clean
+	if !epochsCurrent || op.config.Load().Tiered || len(inv.Segments) == 0 {
 		return nil
 	}
 	first := inv.Segments[0]
@@ -62,7 +64,8 @@ func (op *loader) listLostBeginning() error {
 // log had, because the other replicas take that offset over if this one leads.
 //
 // The first epoch shows where retention has put the start. In a compacted log it may begin later than the start: a replica that has copied
-// the log, or has read the epochs from the batches, knows nothing of the offsets that compaction had removed before.
+// the log, or has read the epochs from the batches, knows nothing of the offsets that compaction had removed before. So the start of
+// a compacted log is always stored.
 func (op *loader) lostBase(firstEpochStart Offset) Offset {
 	if firstEpochStart > op.storedStart && !op.config.Load().Compact {
 		return firstEpochStart

@@ -12,13 +12,15 @@ import (
 func TestLosingTheListAndTheFirstSegmentDoesNotRaiseTheLogStart(t *testing.T) {
 	for name, c := range map[string]struct {
 		compact    bool
+		foreign    bool   // the checksummed log start offsets are lost too, so that Kafka may have run on the files
 		start      Offset // of the log
 		firstBatch Offset
 	}{
-		"from offset 0":            {},
-		"after retention":          {start: 6, firstBatch: 6},
-		"copy of a compacted log":  {compact: true, firstBatch: 6},
-		"compacted, with no holes": {compact: true},
+		"from offset 0":                        {},
+		"after retention":                      {start: 6, firstBatch: 6},
+		"copy of a compacted log":              {compact: true, firstBatch: 6},
+		"compacted, with no holes":             {compact: true},
+		"after a clean shutdown of any broker": {foreign: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := testOptions(newMem(t), testConfig())
@@ -34,7 +36,7 @@ func TestLosingTheListAndTheFirstSegmentDoesNotRaiseTheLogStart(t *testing.T) {
 			must.Succeed(t, l.Close())
 			must.Succeed(t, errors.Join(o.FS.RemoveAll(o.Dir+"/"+logfile.SegmentList), o.FS.Remove(segmentPath(o, c.start))))
 
-			o.Clean = true
+			o.Clean, o.Maintained = true, !c.foreign
 			l = must.Get(OpenLog(o))
 			defer l.Abandon()
 			if l.Whole() || l.StartOffset() != c.start {

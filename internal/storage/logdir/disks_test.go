@@ -6,6 +6,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -57,6 +58,31 @@ func TestATopicRecreatedInAnotherDirectoryHasLostNothing(t *testing.T) {
 		if e.Kind == storage.EventLogShorter {
 			t.Errorf("a loss is reported: %s", e.Cause)
 		}
+	}
+}
+
+// The leader epochs of a compacted log do not show its start, so the checkpoint must.
+func TestCompactedLogKeepsItsStartWithoutItsFirstSegment(t *testing.T) {
+	w := newWorld(t, "/a")
+	m := w.start()
+	l := w.create(m, "t", 0)
+	for range 3 {
+		w.append(l, 3)
+		must.Succeed(t, l.Roll())
+	}
+	must.Get(l.DeleteRecords(3))
+	must.Get(l.DeleteOldSegments(9))
+	w.close(m, 1)
+
+	w.o.ConfigFor = func(string) storage.Config {
+		config := storage.DefaultConfig()
+		config.Compact, config.Delete = true, true
+		return config
+	}
+	w.close(w.start(), 2)
+	must.Succeed(t, w.fs.Remove("/a/t-0/"+logfile.SegmentList), w.fs.Remove("/a/t-0/"+logfile.Name(3, logfile.LogSuffix)))
+	if l = w.start().Log(l.Partition()); l.Whole() || l.StartOffset() != 3 {
+		t.Errorf("whole %v, and the log starts at %d: want a damaged log that starts at 3", l.Whole(), l.StartOffset())
 	}
 }
 

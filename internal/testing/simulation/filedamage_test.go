@@ -187,9 +187,11 @@ func (s *damageSchedule) runClockAhead(id int32) {
 func (s *damageSchedule) damageOneNode() {
 	id := s.anyBrokerID()
 	topics := s.topicsOn(id)
+	stoppedCleanly := false
 	switch s.random.IntN(3) {
 	case 0:
 		s.stop(id)
+		stoppedCleanly = true
 	case 1:
 		s.kill(id)
 	}
@@ -199,6 +201,9 @@ func (s *damageSchedule) damageOneNode() {
 		s.damageFile(id, names[s.random.IntN(len(names))])
 	case 1:
 		s.removeListAndFirstSegment(id, []string{transactionalTopic, compactedTopic, plainTopic}[s.random.IntN(3)])
+		if stoppedCleanly && s.written%2 == 0 { // after a crash, the directory would look like one that Kafka has left
+			s.must(s.hosts[id].fs.RemoveAll("data/" + checkpoint.LogStartCopy))
+		}
 	default:
 		for range 1 + s.random.IntN(4) {
 			if name := s.chooseFile(id, topics[s.random.IntN(len(topics))]); name != "" {
@@ -327,10 +332,30 @@ func (s *damageSchedule) damageFile(id int32, name string) {
 	case kind == "flip a header":
 		const outsideTheCRC = 17
 		content[min(boundary+s.random.IntN(outsideTheCRC), len(content)-1)] ^= 1 << s.random.IntN(7)
+		if path.Dir(name) == "data/"+compactedTopic+"-0" {
+			s.allowMoveWithinGap(content)
+		}
 	case kind == "append":
 		content = append(content, bytes.Repeat([]byte{0x5a}, 1+s.random.IntN(100))...)
 	}
 	s.overwrite(id, name, content)
+}
+
+// allowMoveWithinGap accepts a record of the compacted topic at the offset that a changed segment gives it, if the offsets still ascend.
+// No checksum covers a base offset, so nothing can show that a batch has moved within a gap.
+func (s *damageSchedule) allowMoveWithinGap(segment []byte) {
+	records, _, err := decode(segment)
+	for i := 1; i < len(records); i++ {
+		if records[i].offset <= records[i-1].offset {
+			return
+		}
+	}
+	if err != nil {
+		return
+	}
+	for _, r := range records {
+		s.possible[compactedTopic] = append(s.possible[compactedTopic], stored{offset: r.offset, key: r.key, value: r.value})
+	}
 }
 
 func (s *damageSchedule) overwrite(id int32, name string, content []byte) {
