@@ -62,7 +62,8 @@ func (r *Registry) Listen(l net.Listener, o ListenerOptions) *httpserver.Server 
 	if err := o.Exposure.Closed(o.Listeners()); err != nil {
 		r.options.Log.Warn(err.Error())
 	}
-	return httpserver.Start(l, httpserver.Options{Handler: newHandler(r, o), ConnectionsMax: connectionsMax, TLS: o.TLS, Log: r.options.Log})
+	h := newHandler(r, o)
+	return httpserver.Start(l, httpserver.Options{Handler: h, ConnectionsMax: connectionsMax, TLS: o.TLS, Log: r.options.Log})
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
