@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -276,9 +278,14 @@ func (c *cluster) deleteRecords(topic string, before int64) {
 	req := &kmsg.DeleteRecordsRequest{TimeoutMillis: 5000, Topics: []kmsg.DeleteRecordsRequestTopic{
 		{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: before}}},
 	}}
-	resp, err := req.RequestWith(c.t.Context(), route{c, c.leader(topic)})
-	c.must(err)
-	c.must(failure(resp.Topics[0].Partitions[0].ErrorCode, nil))
+	var refusal error
+	c.await("the leader takes the request", func() bool { // a preferred election can move it
+		resp, err := req.RequestWith(c.t.Context(), route{c, c.leader(topic)})
+		c.must(err)
+		refusal = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+		return !errors.Is(refusal, kerr.NotLeaderForPartition)
+	})
+	c.must(refusal)
 }
 
 // keeps erase I3
