@@ -35,9 +35,7 @@ const batchOffsetsMax = 1 << 20
 // listLostBeginning adds a missing segment to the inventory, if the log began before its first file. keeps I35
 func (op *loader) listLostBeginning() error {
 	inv := &op.files.Inventory
-	// Kafka and older releases may save the epochs after they have deleted a segment. So after their crash, the first may begin too early.
-	epochsCurrent := op.maintained || op.clean
-	if !epochsCurrent || op.config.Load().Tiered || len(inv.Segments) == 0 {
+	if !op.maintained || op.config.Load().Tiered || len(inv.Segments) == 0 {
 		return nil
 	}
 	first := inv.Segments[0]

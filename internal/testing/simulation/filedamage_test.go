@@ -187,11 +187,9 @@ func (s *damageSchedule) runClockAhead(id int32) {
 func (s *damageSchedule) damageOneNode() {
 	id := s.anyBrokerID()
 	topics := s.topicsOn(id)
-	stoppedCleanly := false
 	switch s.random.IntN(3) {
 	case 0:
 		s.stop(id)
-		stoppedCleanly = true
 	case 1:
 		s.kill(id)
 	}
@@ -201,9 +199,6 @@ func (s *damageSchedule) damageOneNode() {
 		s.damageFile(id, names[s.random.IntN(len(names))])
 	case 1:
 		s.removeListAndFirstSegment(id, []string{transactionalTopic, compactedTopic, plainTopic}[s.random.IntN(3)])
-		if stoppedCleanly && s.written%2 == 0 { // after a crash, the directory would look like one that Kafka has left
-			s.must(s.hosts[id].fs.RemoveAll("data/" + checkpoint.LogStartCopy))
-		}
 	default:
 		for range 1 + s.random.IntN(4) {
 			if name := s.chooseFile(id, topics[s.random.IntN(len(topics))]); name != "" {
