@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -54,6 +55,23 @@ func TestAnOffsetIndexThatChangesInUseHidesNoAbortedTransaction(t *testing.T) {
 					t.Fatalf("%s: a read of %d bytes has offset %d, and the bound %d", name, maxBytes, b.LastOffset(), d.UpperBound)
 				}
 				data = data[len(b):]
+			}
+			d.Release()
+		}
+	}
+}
+
+// keeps I4
+func TestABitThatFlipsInAnOffsetIndexInUseHidesNoBatch(t *testing.T) {
+	_, intact := abortedTransactions(t)
+	name := intact.Dir + "/" + logfile.Name(0, logfile.IndexSuffix)
+	for bit := range 8 * len(must.Get(vfs.ReadFile(intact.FS, name))) {
+		l, o := abortedTransactions(t)
+		editFile(t, o.FS, name, func(b []byte) []byte { b[bit/8] ^= 1 << (bit % 8); return b })
+		for offset := Offset(23); offset >= 0; offset-- {
+			d, err := l.Read(offset, ReadOptions{MaxBytes: 1, Limit: 24, MinOneBatch: true})
+			if err != nil || d.Size == 0 || d.First > offset || d.First < offset-1 {
+				t.Fatalf("bit %d: a read at %d returns %d bytes from %d on: %v", bit, offset, d.Size, d.First, err)
 			}
 			d.Release()
 		}

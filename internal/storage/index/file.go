@@ -45,6 +45,10 @@ func appendTimeEntry(dst []byte, ms int64, delta int32) []byte {
 // An entry is the two fields of an offset or time index entry.
 type entry struct{ key, value int64 }
 
+func (e entry) isBetween(low, high entry) bool {
+	return low.key <= e.key && e.key <= high.key && low.value <= e.value && e.value <= high.value
+}
+
 // A field of an entry to search by.
 type field int
 
@@ -376,6 +380,9 @@ func (x *indexFile) search(isAbove func(entry) bool) (n int, last, next entry, e
 		return 0, last, next, logfile.Malformed("page %d no longer begins with the entry it began with", p)
 	}
 	last = pick(page, i-1)
+	if !last.isBetween(pick(x.pageHeads, p), x.last) { // it could point outside the segment
+		return 0, entry{}, next, logfile.Malformed("page %d has changed, and now has the entry (%d, %d)", p, last.key, last.value)
+	}
 	switch {
 	case i < inPage:
 		next = pick(page, i)
