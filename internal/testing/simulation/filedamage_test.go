@@ -328,7 +328,7 @@ func (s *damageSchedule) damageFile(id int32, name string) {
 		const outsideTheCRC = 17
 		content[min(boundary+s.random.IntN(outsideTheCRC), len(content)-1)] ^= 1 << s.random.IntN(7)
 		if path.Dir(name) == "data/"+compactedTopic+"-0" {
-			s.allowMoveWithinGap(content)
+			s.allowMoveWithinGap(id, name, content)
 		}
 	case kind == "append":
 		content = append(content, bytes.Repeat([]byte{0x5a}, 1+s.random.IntN(100))...)
@@ -336,17 +336,25 @@ func (s *damageSchedule) damageFile(id int32, name string) {
 	s.overwrite(id, name, content)
 }
 
-// allowMoveWithinGap accepts a record of the compacted topic at the offset that a changed segment gives it, if the offsets still ascend.
-// No checksum covers a base offset, so nothing can show that a batch has moved within a gap.
-func (s *damageSchedule) allowMoveWithinGap(segment []byte) {
-	records, _, err := decode(segment)
-	for i := 1; i < len(records); i++ {
-		if records[i].offset <= records[i-1].offset {
+// allowMoveWithinGap accepts the records of the compacted topic at the offsets that a changed segment gives them, if those still ascend
+// and lie within the segment. No checksum covers a base offset, so nothing can show that a batch has moved within a gap.
+func (s *damageSchedule) allowMoveWithinGap(id int32, name string, content []byte) {
+	base, suffix, named := logfile.ParseName(path.Base(name))
+	records, end, err := decode(content)
+	if !named || suffix != logfile.LogSuffix || err != nil {
+		return
+	}
+	inventory, err := logfile.TakeInventory(logfile.NewDir(s.hosts[id].fs, path.Dir(name)))
+	s.must(err)
+	if slices.ContainsFunc(inventory.Segments, func(f logfile.SegmentFile) bool { return base < f.Base && int64(f.Base) < end }) {
+		return
+	}
+	next := int64(base)
+	for _, r := range records {
+		if r.offset < next {
 			return
 		}
-	}
-	if err != nil {
-		return
+		next = r.offset + 1
 	}
 	for _, r := range records {
 		s.possible[compactedTopic] = append(s.possible[compactedTopic], stored{offset: r.offset, key: r.key, value: r.value})
