@@ -10,8 +10,8 @@ import (
 	"github.com/quire-log/quire/internal/serde"
 )
 
-// registryPrefix begins the client properties of a schema registry, as in Confluent's clients.
-const registryPrefix = "schema.registry."
+// RegistryPrefix begins the client properties of a schema registry, as in Confluent's clients.
+const RegistryPrefix = "schema.registry."
 
 // RegistryFlag defines --schema-registry.
 func RegistryFlag(flags *pflag.FlagSet) *string {
@@ -27,11 +27,11 @@ func OpenRegistry(props client.Properties, url string) (*serde.Registry, error) 
 	}
 	settings = maps.Clone(settings)
 	for _, key := range []string{serde.UserInfoKey, serde.TokenKey} { // Confluent's clients have these without the prefix
-		settings[registryPrefix+key] = cmp.Or(settings[registryPrefix+key], settings[key])
+		settings[RegistryPrefix+key] = cmp.Or(settings[RegistryPrefix+key], settings[key])
 	}
-	if own := settings[registryPrefix+serde.URLKey]; url != "" && own != "" && own != url {
+	if own := settings[RegistryPrefix+serde.URLKey]; url != "" && own != "" && own != url {
 		clear(settings)
 	}
-	settings[registryPrefix+serde.URLKey] = cmp.Or(url, settings[registryPrefix+serde.URLKey])
-	return serde.NewRegistry(registryPrefix, settings)
+	settings[RegistryPrefix+serde.URLKey] = cmp.Or(url, settings[RegistryPrefix+serde.URLKey])
+	return serde.NewRegistry(RegistryPrefix, settings)
 }

@@ -125,12 +125,10 @@ func save(env command.Env) *cobra.Command {
 	return c
 }
 
-const registryPrefix = "schema.registry."
-
 // setRegistry names the schema registry. It refuses to replace another one, whose login would then go to this one.
 func setRegistry(props client.Properties, url string) error {
-	const key = registryPrefix + serde.URLKey
-	if _, err := serde.NewRegistry(registryPrefix, map[string]string{key: url}); err != nil {
+	const key = connect.RegistryPrefix + serde.URLKey
+	if _, err := serde.NewRegistry(connect.RegistryPrefix, map[string]string{key: url}); err != nil {
 		return fmt.Errorf("--schema-registry: %w", err)
 	}
 	if props[key] != "" && props[key] != url {
@@ -161,7 +159,7 @@ func setRegistryLogin(props client.Properties, userInfo string) {
 	if err != nil { // the properties have no Kafka login
 		return
 	}
-	for _, key := range []string{serde.UserInfoKey, registryPrefix + serde.UserInfoKey} {
+	for _, key := range []string{serde.UserInfoKey, connect.RegistryPrefix + serde.UserInfoKey} {
 		if props[key] == old.Options["username"]+":"+old.Options["password"] {
 			props[key] = userInfo
 		}
