@@ -58,8 +58,8 @@ func (op *loader) listLostBeginning() error {
 	return nil
 }
 
-// lostBase returns the base offset for a segment that stands in for the lost first ones. It is never above the log start offset that the
-// log had, because the other replicas take that offset over if this one leads.
+// lostBase returns the base offset for a segment that stands in for the lost first ones. It errs on the low side, because the other
+// replicas take over a higher log start offset if this one leads. Decision 0058 has the cases in which it is too high.
 //
 // The first epoch shows where retention has put the start. In a compacted log it may begin later than the start: a replica that has copied
 // the log, or has read the epochs from the batches, knows nothing of the offsets that compaction had removed before. So the start of

@@ -4,7 +4,7 @@
 //	I1  a segment's base offset is at or beyond the end offset of the previous segment; compaction leaves gaps
 //	I2  every byte between the log start offset and the recovery point has been fsynced, and every byte below StoredRecoveryPoint
 //	I3  log start offset <= recovery point <= log end offset; only emptying the log lowers the log start offset
-//	I4  a missing, malformed or zeroed offset or time index is rebuilt from the .log file
+//	I4  a missing, malformed or zeroed offset or time index is rebuilt from the .log file; the batches confirm what an offset index says
 //	I5  readers see an immutable list of segments, and only whole batches below the published end offset
 //	I6  a failed write leaves no bytes, producer state or offsets behind; if it cannot be undone, the log fails
 //	I7  a segment is renamed to .deleted before it is unlinked, and a Region of it stays readable
@@ -65,7 +65,7 @@
 //	I33 a read skips no damage, and returns no batch unverified unless it was appended within two seconds or the reader trusts it
 //	I34 retention.ms and retention.bytes raise the log start offset only where LogOptions.RetentionTime decides, or a Floor lets go
 //	I35 unless the log is tiered, its stored leader epochs begin no earlier than its first segment; so a start notices lost first
-//	    segments also without the list
+//	    segments also without the list, if it has the epochs and LogOptions.Maintained
 //
 // A log that was closed cleanly keeps no file open: whatever changes its active segment calls openActive first.
 //
