@@ -24,7 +24,7 @@ func TestPropertiesAsSaved(t *testing.T) {
 }
 
 func TestPropertiesMatchJava(t *testing.T) {
-	if _, err := exec.LookPath("javac"); err != nil || os.Getenv("QUIRE_TEST_LONG") != "1" {
+	if _, err := exec.LookPath("javac"); err != nil || os.Getenv("QUIRE_TEST_LONG") == "" {
 		t.Skip("needs a JDK and QUIRE_TEST_LONG=1")
 	}
 	pieces := []string{"a", "t", "u", "=", ":", " ", "\t", "\f", `\`, `\`, "\n", "\r", "\r\n", "#", "!", "\xe9", `\u0041`, `x\uD83D\uDE00`, "\\\r\n"}

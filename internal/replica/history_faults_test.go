@@ -109,7 +109,7 @@ func TestPastFaults(t *testing.T) {
 			"lose last leader 1 529815533, catch up 2 1417473011, cut all power 2 1495731203, move off and back 3 2507932057"},
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
-		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {
+		eachSeed(t, []uint64{0}, func(t *testing.T, _ uint64, pool *actorPool) bool {
 			for _, c.comparison = range []comparisonMode{allCompare, noneCompare} {
 				var trace strings.Builder
 				if violation := (history{c.settings, parseSteps(t, c.script)}).run(pool, &trace); violation != "" {
@@ -123,7 +123,7 @@ func TestPastFaults(t *testing.T) {
 
 // The former end of a deposed leader lies beyond its successor's, so it cannot wait to reach that again. keeps I15
 func TestAReplicaThatLostDivergedRecordsReturns(t *testing.T) {
-	eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {
+	eachSeed(t, []uint64{0}, func(t *testing.T, _ uint64, pool *actorPool) bool {
 		c := &cluster{settings: settings{brokers: 3, replicas: 3, minISR: 2, elr: true, fetchBytes: 1 << 20}, pool: pool}
 		defer c.close()
 		c.create()
@@ -143,7 +143,7 @@ func TestAReplicaThatLostDivergedRecordsReturns(t *testing.T) {
 }
 
 func TestOnlyALostLogIsReportedAsMissing(t *testing.T) {
-	eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {
+	eachSeed(t, []uint64{0}, func(t *testing.T, _ uint64, pool *actorPool) bool {
 		c := &cluster{settings: settings{brokers: 3, replicas: 2, minISR: 1, elr: true, fetchBytes: 1 << 20, reckless: true}, pool: pool}
 		defer c.close()
 		c.create()

@@ -1,10 +1,8 @@
 package replica_test
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
@@ -13,15 +11,13 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // The histories step the production code of the controller, the replica manager, the Fetch handler and the logs, on
 // in-memory disks and a fake clock. Only one thing runs at a time, so a seed replays exactly. See docs/contributors/testing.md.
 
 var (
-	firstSeed = flag.Uint64("first", 0, "the first seed of TestHistories")
-	seedCount = flag.Uint64("seeds", 0, "how many histories to run")
 	keepGoing = flag.Bool("keepgoing", false, "go on after a failing history")
 	noShrink  = flag.Bool("noshrink", false, "print a failing history whole")
 	inDetail  = flag.Bool("detail", false, "print the states within the steps of a failing history too")
@@ -158,34 +154,48 @@ func (h history) shrink(pool *actorPool) history {
 }
 
 // eachSeed calls f in a synctest bubble, until it returns false.
-func eachSeed(t *testing.T, first, count uint64, f func(t *testing.T, seed uint64, pool *actorPool) bool) {
+func eachSeed(t *testing.T, list []uint64, f func(t *testing.T, seed uint64, pool *actorPool) bool) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // a second thread would only make each hand-over between goroutines slower
 	synctest.Test(t, func(t *testing.T) {
 		pool := newActorPool()
 		defer pool.close()
-		for seed := first; seed < first+count && f(t, seed, pool); seed++ {
+		for _, seed := range list {
+			if !f(t, seed, pool) {
+				return
+			}
 		}
 	})
 }
 
+var historyBounds = seeds.Bounds{
+	metComparison:      seeds.AtLeast(0.2),
+	metUnclean:         seeds.AtLeast(0.05),
+	metComparisonAfter: seeds.AtLeast(0.04),
+	metMajority:        seeds.AtLeast(0.005),
+	metOneMember:       seeds.AtLeast(0.02),
+	metWithdrawal:      seeds.AtLeast(0.004),
+	metCleaning:        seeds.AtLeast(0.005),
+	metFlippedEpoch:    seeds.AtLeast(0.0025),
+	metRollback:        seeds.AtLeast(0.007),
+
+	exceptDeposedLeader:       seeds.AtMost(0.001),
+	exceptRolledBack:          seeds.AtMost(0.003),
+	exceptRolledBackStart:     seeds.AtMost(0.005),
+	exceptRolledBackLoss:      seeds.AtMost(0.001),
+	exceptRepeatedLoss:        seeds.AtMost(0.001),
+	exceptMovedAway:           seeds.AtMost(0.05),
+	exceptReturnedTransaction: seeds.AtMost(0.001),
+}
+
 func TestHistories(t *testing.T) {
-	met := map[string]int{}
-	defer func() {
-		for _, what := range slices.Sorted(maps.Keys(met)) {
-			t.Logf("%7d histories: %s", met[what], what)
-		}
-	}()
-	eachSeed(t, *firstSeed, cmp.Or(*seedCount, golden.Scale[uint64](300, 10_000)), func(t *testing.T, seed uint64, pool *actorPool) bool {
+	plan := seeds.Plan{Default: 300, CI: 4000, Long: 10_000, Failed: []uint64{5507, 14296, 89160, 99724, 106998, 111095, 118946, 120438}}
+	tally := seeds.NewTally(t, historyBounds)
+	eachSeed(t, plan.List(), func(t *testing.T, seed uint64, pool *actorPool) bool {
 		h := generate(seed)
 		c := &cluster{settings: h.settings, pool: pool}
 		if h.runOn(c, nil) == "" {
-			met["clean"]++
-			for what, happened := range c.tally {
-				if happened {
-					met[what]++
-				}
-			}
+			tally.Add(c.tally)
 			return true
 		}
 		if !*noShrink {
@@ -199,7 +209,7 @@ func TestHistories(t *testing.T) {
 }
 
 func TestHistoriesRepeat(t *testing.T) {
-	eachSeed(t, *firstSeed, cmp.Or(*seedCount, golden.Scale[uint64](30, 1000)), func(t *testing.T, seed uint64, pool *actorPool) bool {
+	eachSeed(t, seeds.Plan{Default: 30, CI: 200, Long: 1000}.List(), func(t *testing.T, seed uint64, pool *actorPool) bool {
 		var first, second strings.Builder
 		generate(seed).run(pool, &first)
 		generate(seed).run(pool, &second)

@@ -67,8 +67,8 @@ type host struct {
 // frozenAfter is the real time after which a simulation counts as frozen. One takes about a second.
 const frozenAfter = 10 * time.Minute
 
-// simulate runs test in a bubble with an empty cluster. The nodes' log is shown if it fails.
-func simulate(t *testing.T, seed uint64, test func(*cluster)) {
+// simulate runs test in a bubble with an empty cluster. It returns the nodes' log, which it shows if the test fails.
+func simulate(t *testing.T, seed uint64, test func(*cluster)) string {
 	// Two collections empty every sync.Pool, whose channels must not pass from one bubble to the next.
 	runtime.GC()
 	runtime.GC()
@@ -80,8 +80,8 @@ func simulate(t *testing.T, seed uint64, test func(*cluster)) {
 	cryptotest.SetGlobalRandom(t, seed) // ids, and raft's election timeouts
 	useFakeCredentials(t)
 	skipped := false
+	var log bytes.Buffer
 	synctest.Test(t, func(t *testing.T) {
-		var log bytes.Buffer
 		c := &cluster{t: t, random: rand.New(rand.NewPCG(seed, 0)), net: newNetwork(seed), hosts: map[int32]*host{}, voters: 3, remote: vfs.NewMem(), log: slog.New(slog.NewTextHandler(&log, nil))}
 		c.dialer = &peer.Dialer{Dial: c.net.dialer(clientHost)}
 		defer func() {
@@ -96,6 +96,7 @@ func simulate(t *testing.T, seed uint64, test func(*cluster)) {
 	if skipped {
 		t.SkipNow() // synctest reports a skip inside its bubble as a pass
 	}
+	return log.String()
 }
 
 // add formats a node: a combined one if its id is among the voters, else a broker. Settings are KEY=VALUE.

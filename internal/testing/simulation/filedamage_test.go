@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -24,18 +23,13 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // TestDamageHistories checks both halves of a promise. Whatever happens to the files or the clock of one node, a replicated topic loses
 // nothing, shows nothing wrong, and repairs itself. When records are lost all the same, the cluster says which.
 func TestDamageHistories(t *testing.T) {
-	count := uint64(3)
-	if os.Getenv("QUIRE_TEST_LONG") == "1" {
-		count = 100
-	}
-	for seed := *firstSeed; seed < *firstSeed+cmp.Or(*seedCount, count); seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed, runDamageSchedule) })
-	}
+	simulateSeeds(t, seeds.Plan{Default: 3, CI: 16, Long: 100, Failed: []uint64{19, 59, 64}}, nil, runDamageSchedule)
 }
 
 // Further topics of the damage schedule, beside compactedTopic and tieredTopic. soloTopic has one replica.

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 const (
@@ -84,13 +84,7 @@ type reportedCluster struct {
 }
 
 func forEachReportedCluster(t *testing.T, test func(reportedCluster)) {
-	count := uint64(2)
-	if os.Getenv("QUIRE_TEST_LONG") == "1" {
-		count = 20
-	}
-	for seed := *firstSeed; seed < *firstSeed+max(*seedCount, count); seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed, func(c *cluster) { test(newReportedCluster(c)) }) })
-	}
+	simulateSeeds(t, seeds.Plan{Default: 2, CI: 6, Long: 20}, nil, func(c *cluster) { test(newReportedCluster(c)) })
 }
 
 func newReportedCluster(c *cluster) reportedCluster {

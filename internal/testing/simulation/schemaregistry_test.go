@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -20,7 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/schemaregistry"
-	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 const schemasTopic = schemaregistry.Topic
@@ -89,9 +88,7 @@ type registryHistory struct {
 
 // Clients register and delete on all nodes, of which one has no replica, while nodes fail and the topic is compacted.
 func TestSchemaRegistryHistories(t *testing.T) {
-	for seed := *firstSeed; seed < *firstSeed+cmp.Or(*seedCount, uint64(golden.Scale(2, 30))); seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed, runRegistryHistory) })
-	}
+	simulateSeeds(t, seeds.Plan{Default: 2, CI: 8, Long: 30}, nil, runRegistryHistory)
 }
 
 func runRegistryHistory(c *cluster) {

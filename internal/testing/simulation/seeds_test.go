@@ -3,10 +3,8 @@ package simulation
 import (
 	"cmp"
 	"errors"
-	"flag"
 	"fmt"
 	"hash/crc32"
-	"os"
 	"slices"
 	"syscall"
 	"testing"
@@ -19,22 +17,12 @@ import (
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/private"
-)
-
-var (
-	firstSeed  = flag.Uint64("first", 0, "the first seed")
-	seedCount  = flag.Uint64("seeds", 0, "how many seeds to run; by default 2, or 100 with QUIRE_TEST_LONG=1")
-	clockSteps = flag.Bool("clock-steps", false, "also step wall clocks; needs the build of make test-clocks")
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 func TestSeeds(t *testing.T) {
-	count := uint64(2)
-	if os.Getenv("QUIRE_TEST_LONG") == "1" {
-		count = 100
-	}
-	for seed := *firstSeed; seed < *firstSeed+cmp.Or(*seedCount, count); seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed, runSchedule) })
-	}
+	plan := seeds.Plan{Default: 2, CI: 12, Long: 100, Failed: []uint64{19, 101, 236, 672, 775, 891, 1107, 1283, 1532}}
+	simulateSeeds(t, plan, nil, runSchedule)
 }
 
 // A schedule injects faults that must lose no acknowledged write.

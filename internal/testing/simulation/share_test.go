@@ -13,7 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/share/sharepartition"
-	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -100,9 +100,7 @@ func (c *cluster) queueIsDrained() bool {
 
 // Three consumers work while the partition leader, the share coordinator and the group coordinator fail in turn.
 func TestShareGroupFailover(t *testing.T) {
-	for seed := range golden.Scale[uint64](1, 60) {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { simulate(t, seed, shareFailover) })
-	}
+	simulateSeeds(t, seeds.Plan{Default: 1, CI: 10, Long: 60}, nil, shareFailover)
 }
 
 func shareFailover(c *cluster) {
