@@ -1,7 +1,9 @@
 package simulation
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -9,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin"
@@ -36,11 +39,15 @@ func TestNoReportWaitsForAHungDisk(t *testing.T) {
 			c.await("an offset is committed", func() bool { return c.commit(coordinator, "g", "t", 1) == nil })
 
 			repair := c.slowDown(hung, victim)
-			blocked := []<-chan error{
-				background(func() error { return errorOf(c.produce(victim, "t", plain, "z")) }),
-				background(func() error { return errorOf(c.produce(victim, "compacted", plain, "k=v")) }),
-				background(func() error { return c.commit(coordinator, "g", "t", 0) }),
-				background(func() error { return c.create("new", []int32{victim}) }),
+			writes := []func() error{
+				func() error { return errorOf(c.produce(victim, "t", plain, "z")) },
+				func() error { return errorOf(c.produce(victim, "compacted", plain, "k=v")) },
+				func() error { return c.commit(c.leader("__consumer_offsets"), "g", "t", 0) },
+				func() error { return c.create("new", []int32{victim}) },
+			}
+			var blocked []<-chan error
+			for _, write := range writes {
+				blocked = append(blocked, background(write))
 			}
 			time.Sleep(time.Second)
 			for range 2 { // while leadership moves, and afterwards
@@ -52,14 +59,21 @@ func TestNoReportWaitsForAHungDisk(t *testing.T) {
 			for _, id := range c.ids() {
 				c.awaitReport(id, 0, "the disk", namesDisk(findings.DiskUnavailable, victim, "is stalled"))
 			}
-			if err := <-blocked[0]; err == nil {
-				c.t.Error("a hung disk took a write")
+			for i, done := range blocked {
+				hasOtherReplicas := nodes > 1 && i >= 2
+				switch err := <-done; {
+				case err == nil && !hasOtherReplicas:
+					c.t.Errorf("SAFETY: the hung disk took write %d", i)
+				case err != nil && !errors.Is(err, context.DeadlineExceeded) && !kerr.IsRetriable(err):
+					c.t.Errorf("write %d has ended with an error that a client does not retry: %v", i, err)
+				}
 			}
 			repair()
-			for _, done := range blocked[1:] {
-				if err := <-done; err != nil {
-					c.t.Log("a request that waited for the disk has ended with:", err)
-				}
+			for i, write := range writes {
+				c.await(fmt.Sprint("write ", i, " succeeds after the repair"), func() bool {
+					err := write()
+					return err == nil || errors.Is(err, kerr.TopicAlreadyExists)
+				})
 			}
 		})
 	}
