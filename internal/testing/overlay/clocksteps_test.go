@@ -16,7 +16,7 @@ import (
 
 var (
 	clockFirst = flag.String("clock-first", "0", "the first of -clock-seeds")
-	clockSeeds = flag.String("clock-seeds", "", "how many seeds of the cluster simulation to run with steps of wall clocks")
+	clockSeeds = flag.String("clock-seeds", "", "how many seeds to simulate with steps of wall clocks; 0 is each test's own number")
 )
 
 // steppedNow replaces time.Now. On the simulated clock, the monotonic reading is the simulated time, and the wall
@@ -57,7 +57,7 @@ func goTestWith(t *testing.T, files map[string][]byte, args ...string) ([]byte, 
 	must.Succeed(t, err)
 	overlayFile := filepath.Join(t.TempDir(), "overlay.json")
 	must.Succeed(t, os.WriteFile(overlayFile, overlay, 0o600))
-	args = append([]string{"test", "-vet=off", "-tags", "invariants", "-overlay", overlayFile}, args...)
+	args = append([]string{"test", "-vet=off", "-tags", "invariants,synctests", "-overlay", overlayFile}, args...)
 	cmd := exec.Command("go", args...)
 	cmd.Dir = golden.Root(t)
 	return cmd.CombinedOutput()

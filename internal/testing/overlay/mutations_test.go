@@ -5,10 +5,11 @@ import (
 	"cmp"
 	"errors"
 	"flag"
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
-	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/quire-log/quire/internal/testing/golden"
@@ -170,53 +171,47 @@ var clockMutations = []mutation{
 	{"a follower's lag is measured on the monotonic clock", "replica/isr.go", "now.Sub(f.LastCaughtUp)", "now.Round(0).Sub(f.LastCaughtUp)"},
 }
 
+// A suite is a random test, and the mutations that it must notice within a number of seeds.
+type suite struct {
+	prefix    string // of the names of the subtests
+	mutations []mutation
+	seeds     string
+	arguments string // of go test
+}
+
+var suites = []suite{
+	{"", slices.Concat(historyMutations, electionMutations), "50000", "./internal/replica -run TestHistories$ -noshrink"},
+	{"", journalMutations, "2000", "./internal/storage/logdir -run TestJournalHistories"},
+	{"", markerMutations, "500", "./internal/coordinator -run TestMarkerHistories"},
+	{"", quorumMutations, "5000", "./internal/cluster/quorum -run TestHistories$ -noshrink"},
+	{"", cleanerMutations, "2000", "./internal/storage/cleaner -run TestHistories$"},
+	{"", simulationMutations, "300", "./internal/testing/simulation -run Seeds"},
+	{"damage: ", damageMutations, "100", "./internal/testing/simulation -run TestDamageHistories"},
+	{"", registryMutations, "100", "./internal/testing/simulation -run TestSchemaRegistryHistories"},
+	{"", clockMutations, "300", "./internal/testing/simulation -run Seeds -clock-steps"},
+}
+
 // TestMutations shows that the random tests can fail. It builds them again with one rule removed from the
 // production code. Without -mutations it only checks that the rules are still where it looks for them.
 func TestMutations(t *testing.T) {
-	for _, m := range slices.Concat(historyMutations, electionMutations) {
-		t.Run(m.rule, func(t *testing.T) {
-			m.try(t, "./internal/replica", "-run", "TestHistories$", "-seeds", "50000", "-noshrink")
-		})
+	t.Setenv("QUIRE_TEST_LONG", "ci")
+	tried, noticedByCI := 0, 0
+	for _, s := range suites {
+		for _, m := range s.mutations {
+			t.Run(s.prefix+m.rule, func(t *testing.T) {
+				files := m.apply(t)
+				if !*runMutations {
+					return
+				}
+				tried++
+				if s.notice(t, files) {
+					noticedByCI++
+				}
+			})
+		}
 	}
-	for _, m := range journalMutations {
-		t.Run(m.rule, func(t *testing.T) {
-			m.try(t, "./internal/storage/logdir", "-run", "TestJournalHistories", "-seeds", "2000", "-failfast", "-v")
-		})
-	}
-	for _, m := range markerMutations {
-		t.Run(m.rule, func(t *testing.T) {
-			m.try(t, "./internal/coordinator", "-run", "TestMarkerHistories", "-seeds", "500", "-failfast", "-v")
-		})
-	}
-	for _, m := range quorumMutations {
-		t.Run(m.rule, func(t *testing.T) {
-			m.try(t, "./internal/cluster/quorum", "-run", "TestHistories$", "-seeds", "5000", "-noshrink")
-		})
-	}
-	for _, m := range cleanerMutations {
-		t.Run(m.rule, func(t *testing.T) {
-			m.try(t, "./internal/storage/cleaner", "-run", "TestHistories$", "-seeds", "2000", "-failfast", "-v")
-		})
-	}
-	for _, m := range simulationMutations {
-		t.Run(m.rule, func(t *testing.T) {
-			m.try(t, "./internal/testing/simulation", "-run", "Seeds", "-seeds", "300", "-failfast", "-v")
-		})
-	}
-	for _, m := range damageMutations {
-		t.Run("damage: "+m.rule, func(t *testing.T) {
-			m.try(t, "./internal/testing/simulation", "-run", "TestDamageHistories", "-seeds", "100", "-failfast", "-v")
-		})
-	}
-	for _, m := range registryMutations {
-		t.Run(m.rule, func(t *testing.T) {
-			m.try(t, "./internal/testing/simulation", "-run", "TestSchemaRegistryHistories", "-seeds", "100", "-failfast", "-v")
-		})
-	}
-	for _, m := range clockMutations {
-		t.Run(m.rule, func(t *testing.T) {
-			m.try(t, "./internal/testing/simulation", "-run", "Seeds", "-seeds", "300", "-failfast", "-v", "-clock-steps")
-		})
+	if tried > 0 {
+		t.Logf("the seeds of CI have noticed %d of %d mutations", noticedByCI, tried)
 	}
 }
 
@@ -225,32 +220,45 @@ var (
 	seedLine      = regexp.MustCompile(`(?:=== RUN   Test(?:Seeds|\w*Histories)/|history_test.go:\d+: seed )(\d+)`)
 )
 
-func (m mutation) try(t *testing.T, testArgs ...string) {
+// apply returns the mutated file by its path.
+func (m mutation) apply(t *testing.T) map[string][]byte {
 	original := golden.Root(t, "internal", m.file)
 	source, err := os.ReadFile(original)
 	must.Succeed(t, err)
 	if n := bytes.Count(source, []byte(m.with)); n != 1 {
 		t.Fatalf("%s has %q %d times", m.file, m.with, n)
 	}
-	if !*runMutations {
-		return
-	}
-	files := map[string][]byte{original: bytes.Replace(source, []byte(m.with), []byte(m.without), 1)}
-	if slices.Contains(testArgs, "-clock-steps") {
+	return map[string][]byte{original: bytes.Replace(source, []byte(m.with), []byte(m.without), 1)}
+}
+
+// notice runs the seeds of CI and then all seeds, up to the first violation. It reports whether those of CI were enough.
+func (s suite) notice(t *testing.T, files map[string][]byte) (byCI bool) {
+	args := append(strings.Fields(s.arguments), "-failfast", "-v", "-count=1", "-timeout", "2h")
+	if slices.Contains(args, "-clock-steps") {
 		timeFile, stepped := steppedClocks(t)
 		files[timeFile] = stepped
 	}
-	if *mutationSeeds != "" {
-		testArgs = append(testArgs, "-seeds", *mutationSeeds) // the last value counts
+	out, ended := goTestWith(t, files, args...) // it is meant to fail
+	if found := violationIn(out); ended != nil && found != "" {
+		t.Log("noticed by the seeds of CI:", found)
+		return true
 	}
-	out, ended := goTestWith(t, files, append(testArgs, "-timeout", "1h")...) // it is meant to fail
-	violation, seeds := violationLine.Find(out), seedLine.FindAllSubmatch(out, -1)
-	if violation == nil || seeds == nil {
+	out, ended = goTestWith(t, files, append(args, "-seeds", cmp.Or(*mutationSeeds, s.seeds))...)
+	found := violationIn(out)
+	if ended == nil || found == "" {
 		t.Fatalf("no seed reports a violation; the run ended with %v:\n%s", cmp.Or(ended, errors.New("success")), whyItEnded(out))
 	}
-	last, err := strconv.Atoi(string(seeds[len(seeds)-1][1]))
-	must.Succeed(t, err)
-	t.Logf("after %d seeds: %s", last+1, violation)
+	t.Log("noticed only by the full count:", found)
+	return false
+}
+
+// violationIn returns the violation that a run has reported, with its seed, or "".
+func violationIn(out []byte) string {
+	violation, begun := violationLine.Find(out), seedLine.FindAllSubmatch(out, -1)
+	if violation == nil || begun == nil {
+		return ""
+	}
+	return fmt.Sprintf("seed %s: %s", begun[len(begun)-1][1], violation)
 }
 
 var failureLine = regexp.MustCompile(`(?m)^\s*(panic:|fatal error:|--- FAIL|# )`)
