@@ -1,51 +1,82 @@
 package settings
 
 import (
+	"cmp"
+	"go/ast"
+	"go/importer"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // keeps I1. TestInertIsTrue takes a key that is named here for one that acts, so a field that nobody reads would deceive it.
 func TestEveryFieldIsRead(t *testing.T) {
-	files, err := filepath.Glob("../*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var source []byte
-	for _, name := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
-		text, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		source = append(source, text...)
-	}
-	var walk func(s reflect.Type, path string)
-	walk = func(s reflect.Type, path string) {
-		for f := range s.Fields() {
-			key, selector := f.Tag.Get("key"), path+`\.`+f.Name
-			if key == "" {
-				walk(f.Type, "("+selector+`|\b`+strings.ToLower(f.Name)+")") // a local variable may hold the group
-				continue
+	selected, settings := checkNode(t)
+	var walk func(s types.Type)
+	walk = func(s types.Type) {
+		group := s.Underlying().(*types.Struct)
+		for i := range group.NumFields() {
+			f, key := group.Field(i), reflect.StructTag(group.Tag(i)).Get("key")
+			if !selected[f] {
+				t.Errorf("package node does not read %s, the field of %s", f.Name(), cmp.Or(key, "a group"))
 			}
-			if o, known := config.Lookup(config.Broker(), key); !known || o.Inert() {
+			if key == "" {
+				walk(f.Type())
+			} else if o, known := config.Lookup(config.Broker(), key); !known || o.Inert() {
 				t.Errorf("%s is not a broker setting that acts", key)
 			}
-			if !regexp.MustCompile(selector + `\b`).Match(source) {
-				t.Errorf("package node does not read %s, the field of %s", f.Name, key)
-			}
 		}
 	}
-	walk(reflect.TypeFor[Static](), `\b(cfg|c)`) // c is the receiver of node.configuration
-	walk(reflect.TypeFor[Dynamic](), `(\bcfg|\bdynamic\([\w.()]+\))`)
-	walk(reflect.TypeFor[Login](), `(\bcfg|ParseLogin\(.*\))`)
+	for _, name := range []string{"Static", "Dynamic", "Login"} {
+		walk(settings.Scope().Lookup(name).Type())
+	}
+}
+
+// checkNode type-checks package node. It returns the fields that node selects, and this package as node sees it.
+func checkNode(t *testing.T) (selected map[types.Object]bool, settings *types.Package) {
+	list := func(args ...string) []string {
+		// With the tags of make test, the packages are compiled already.
+		cmd := exec.Command("go", slices.Concat([]string{"list", "-tags", "invariants,synctests"}, args, []string{".."})...)
+		cmd.Stderr = t.Output()
+		out, err := cmd.Output()
+		must.Succeed(t, err)
+		return strings.Split(strings.TrimSpace(string(out)), "\n")
+	}
+	exports := map[string]string{}
+	for _, line := range list("-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}") {
+		path, file, _ := strings.Cut(line, " ")
+		exports[path] = file
+	}
+	positions := token.NewFileSet()
+	var files []*ast.File
+	for _, name := range list("-f", `{{join .GoFiles "\n"}}`) {
+		file, err := parser.ParseFile(positions, filepath.Join("..", name), nil, 0)
+		must.Succeed(t, err)
+		files = append(files, file)
+	}
+	imports := importer.ForCompiler(positions, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
+	info := types.Info{Selections: map[*ast.SelectorExpr]*types.Selection{}}
+	_, err := (&types.Config{Importer: imports}).Check("node", positions, files, &info)
+	must.Succeed(t, err)
+	selected = map[types.Object]bool{}
+	for _, s := range info.Selections {
+		selected[s.Obj()] = true
+	}
+	settings, err = imports.Import(reflect.TypeFor[Static]().PkgPath())
+	must.Succeed(t, err)
+	return selected, settings
 }
 
 func TestParse(t *testing.T) {
