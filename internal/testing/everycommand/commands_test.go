@@ -83,7 +83,7 @@ func hasSynctestsTag() bool {
 
 func skipWithoutTags(t *testing.T) {
 	if !invariants.Enabled || !hasSynctestsTag() {
-		t.Skip("run by make test-commands: without -tags invariants,synctests, a wait for a mutex stops the simulated clock")
+		t.Skip("without -tags invariants,synctests, a wait for a mutex stops the simulated clock")
 	}
 }
 
