@@ -11,7 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -26,6 +26,7 @@ type randomHistory struct {
 	writer     *kgo.Client // of the open transaction, if any
 	rollBack   func()
 	backups    []backedUp
+	unchecked  int // backups
 }
 
 type backedUp struct {
@@ -106,6 +107,8 @@ func (h *randomHistory) backUp() {
 		for _, c := range h.compare(h.store, b.ID) {
 			same(h.t, "whether the comparison finds a fault: "+c.Detail, c.Verdict == Different || c.Verdict == Unknown, false)
 		}
+	} else {
+		h.unchecked++
 	}
 }
 
@@ -155,7 +158,12 @@ func (h *randomHistory) step(n int) {
 
 // Each backup, restored into another cluster, holds what a consumer found at the source. keeps I5, I7
 func TestRandomHistories(t *testing.T) {
-	for seed := range uint64(golden.Scale(9, 300)) {
+	plan := seeds.Plan{Default: 9, CI: 30, Long: 300}
+	tally := seeds.NewTally(t, seeds.Bounds{
+		"ten checked backups": seeds.AtLeast(0.5),
+		"exception: three backups beside a cleaning are not checked": seeds.AtMost(0.5),
+	})
+	for _, seed := range plan.List() {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				h := &randomHistory{
@@ -169,6 +177,10 @@ func TestRandomHistories(t *testing.T) {
 				}
 				h.backUp()
 				same(t, "whether any backup is checked", len(h.backups) > 0, true)
+				tally.Add(map[string]bool{
+					"ten checked backups": len(h.backups) >= 10,
+					"exception: three backups beside a cleaning are not checked": h.unchecked >= 3,
+				})
 				target := newSite(t, 1)
 				for _, b := range h.backups {
 					target.restore(h.store, RestoreOptions{Backup: b.id, Configs: map[string]string{"cleanup.policy": "delete"}})

@@ -1,9 +1,7 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -16,12 +14,10 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
-
-var markerSeeds = flag.Uint64("seeds", 0, "the seeds of TestMarkerHistories")
 
 // Each seed ends transactions on a leader with a slow disk and a slow follower, and sends a marker again whenever its request has timed
 // out. When a marker is confirmed, the follower has it. An abort marker, and any marker of a durable log, is also synced by then.
@@ -29,19 +25,19 @@ func TestMarkerHistories(t *testing.T) {
 	if !invariants.Enabled {
 		t.Skip("slow fsyncs on a fake clock need the tag invariants")
 	}
-	repeated := 0
-	for seed := range cmp.Or(*markerSeeds, golden.Scale[uint64](20, 500)) {
+	plan := seeds.Plan{Default: 20, CI: 200, Long: 500}
+	const situation = "a marker that was sent again"
+	tally := seeds.NewTally(t, seeds.Bounds{situation: seeds.AtLeast(0.5)})
+	for _, seed := range plan.List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := newMarkerHistory(t, seed)
+				h, repeated := newMarkerHistory(t, seed), 0
 				for producer := range int64(10) {
 					repeated += h.endTransaction(producer)
 				}
+				tally.Add(map[string]bool{situation: repeated > 0})
 			})
 		})
-	}
-	if !t.Failed() && repeated == 0 {
-		t.Error("no marker was sent again")
 	}
 }
 

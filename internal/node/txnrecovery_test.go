@@ -3,7 +3,6 @@ package node
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // A rawProducer runs transactions request by request.
@@ -132,11 +132,8 @@ func (c *dataClient) readCommitted(topic string) (values []string) {
 // A power loss cuts each log at a different point. Afterwards no transaction hangs, the producer can go on, and only committed
 // records are visible. With flush.messages=1 or flush.ms=0 on the data topics, all committed records and offsets are there.
 func TestTransactionsAfterPowerLoss(t *testing.T) {
-	seeds := uint64(18)
-	if os.Getenv("QUIRE_TEST_LONG") == "1" {
-		seeds = 1200
-	}
-	for seed := range seeds {
+	plan := seeds.Plan{Default: 18, CI: 240, Long: 1200}
+	for _, seed := range plan.List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { powerLoss(t, seed, seed%2 == 0, seed%3 == 0) })
 	}
 }

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -19,7 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/storage/producer"
-	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 var testPartition = TopicPartition{Topic: "orders", Partition: 3}
@@ -164,12 +162,10 @@ func (w *workload) resync() {
 
 // Wherever a crash strikes, the log opens, what a flush covered is there, and everything that is derived fits the batches.
 func TestCrashAnywhere(t *testing.T) {
-	seeds := golden.Scale[uint64](30, 500)
-	only := os.Getenv("CRASH_SEED")
-	for seed := range seeds {
-		if only != "" && only != strconv.FormatUint(seed, 10) {
-			continue
-		}
+	list := seeds.Plan{Default: 30, CI: 250, Long: 500}.List()
+	const situation = "flushed records before the last crash"
+	tally := seeds.NewTally(t, seeds.Bounds{situation: seeds.AtLeast(0.5)})
+	for _, seed := range list {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		mem := newMem(t)
 		cfg := testConfig()
@@ -202,7 +198,7 @@ func TestCrashAnywhere(t *testing.T) {
 				}
 				for err == nil {
 					err = w.step()
-					if only != "" && l.active.file != nil {
+					if len(list) == 1 && l.active.file != nil {
 						f, _ := l.active.file.Size()
 						tell(Event{Kind: "step", Offset: l.EndOffset(), Cause: fmt.Sprint(w.acked, l.RecoveryPoint(), l.Size(), f, err)})
 					}
@@ -227,6 +223,7 @@ func TestCrashAnywhere(t *testing.T) {
 		if err != nil {
 			fatalf("the log does not open: %v", err)
 		}
+		tally.Add(map[string]bool{situation: w.acked > 0})
 		w.l = l
 		if err := checkLog(l, w); err != nil {
 			fatalf("%v", err)

@@ -3,33 +3,33 @@ package storage_test
 import (
 	"bufio"
 	"cmp"
-	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/testing/storagetest"
-)
-
-var (
-	oracleSeed      = flag.Uint64("oracle-seed", 1, "the first seed of TestKafkaOracle")
-	oracleSequences = flag.Uint64("oracle-sequences", 300, "how many seeds TestKafkaOracle runs")
 )
 
 // TestKafkaOracle gives the same operations to a Log and to Kafka's UnifiedLog, and compares them after each.
 func TestKafkaOracle(t *testing.T) {
 	kafka, failures := startKafkaLog(t), 0
-	for seed := *oracleSeed; seed < *oracleSeed+*oracleSequences && failures < 5; seed++ {
+	plan := seeds.Plan{Default: 300, CI: 300, Long: 300}
+	tally := seeds.NewTally(t, oracleBounds)
+	for _, seed := range plan.List() {
+		if failures == 5 {
+			break
+		}
 		ops := oracleSequence(seed)
 		first := kafka.difference(t, ops)
 		if first == "" {
+			tally.Add(runOracleOps(t, ops).happened)
 			continue
 		}
 		failures++
@@ -47,7 +47,7 @@ func TestKafkaOracle(t *testing.T) {
 				}
 			}
 		}
-		t.Errorf("replay with -oracle-seed %d -oracle-sequences 1. The shrunk sequence:\n%s", seed, shrunk)
+		t.Errorf("replay with -first %d -seeds 1. The shrunk sequence:\n%s", seed, shrunk)
 	}
 }
 
@@ -71,12 +71,8 @@ type kafkaLog struct {
 }
 
 func startKafkaLog(t *testing.T) kafkaLog {
-	libs := cmp.Or(os.Getenv("QUIRE_KAFKA_LIBS"), "../../clients/.cache/java/libs")
-	jars, _ := filepath.Glob(libs + "/kafka-storage-*.jar") // the pattern is valid
-	if _, err := exec.LookPath("javac"); err != nil || len(jars) == 0 {
-		if os.Getenv("QUIRE_KAFKA_LIBS") != "" {
-			t.Fatalf("QUIRE_KAFKA_LIBS is set, but there is no JDK, or %s lacks Kafka's jars", libs)
-		}
+	libs := os.Getenv("QUIRE_KAFKA_LIBS")
+	if libs == "" {
 		t.Skip("needs a JDK and Kafka's jars: run make test-oracle")
 	}
 	dir, err := os.MkdirTemp("/dev/shm", "quire-oracle") // Kafka fsyncs a lot
@@ -99,7 +95,7 @@ var hexBatches = regexp.MustCompile(` [0-9a-f]{100,}`)
 
 // difference runs ops on both logs. If they disagree, it returns the steps up to there and what differs.
 func (k kafkaLog) difference(t *testing.T, ops []oracleOp) string {
-	steps := runOracleOps(t, ops)
+	steps := runOracleOps(t, ops).steps
 	var commands strings.Builder
 	for _, s := range steps {
 		fmt.Fprintln(&commands, s.probes, s.command)

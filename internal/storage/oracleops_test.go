@@ -13,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -33,6 +34,31 @@ type oracleStep struct{ probes, command, batches, answer string }
 // oracleTick separates timestamps, by more than the test's clock can move during a step.
 const oracleTick = 600_000
 
+const (
+	metTruncation = "a truncation that removes a batch"
+	metRefusal    = "a refused operation"
+	metRecovery   = "a recovery"
+
+	exceptTruncatedBelowStart = "exception: Kafka starts anew in place of a truncation below the log start"
+	exceptTruncatedInside     = "exception: Kafka truncates at the end of the last whole batch"
+	exceptNotReopened         = "exception: a log whose records are all deleted is not reopened"
+	exceptNotRecovered        = "exception: a log is closed cleanly in place of a recovery"
+)
+
+var oracleBounds = seeds.Bounds{
+	metTruncation: seeds.AtLeast(0.25),
+	metRefusal:    seeds.AtLeast(0.4),
+	metRecovery:   seeds.AtLeast(0.1),
+
+	exceptTruncatedBelowStart: seeds.AtMost(0.45),
+	exceptTruncatedInside:     seeds.AtMost(0.6),
+	exceptNotReopened:         seeds.AtMost(0.04),
+	exceptNotRecovered:        seeds.AtMost(0.7),
+}
+
+// A batchSpan is the offsets of a batch that the test has appended.
+type batchSpan struct{ first, last storage.Offset }
+
 type oracleRun struct {
 	*testing.T
 	*rand.Rand
@@ -42,24 +68,31 @@ type oracleRun struct {
 	committed storage.Offset
 	ticks     int64
 	retriable []record.Batch
-	batches   string // describes those of this step
+	batches   string      // describes those of this step
+	appended  []batchSpan // those that the segments must still have
+	steps     []oracleStep
+	happened  map[string]bool
 }
 
-func runOracleOps(t *testing.T, ops []oracleOp) (steps []oracleStep) {
-	o := &oracleRun{T: t}
+func runOracleOps(t *testing.T, ops []oracleOp) *oracleRun {
+	o := &oracleRun{T: t, happened: map[string]bool{}}
 	defer func() { o.log.Abandon() }()
 	for _, op := range ops {
 		o.Rand, o.batches = rand.New(rand.NewPCG(op.seed, 0)), ""
 		command, result, err := o.apply(op.kind)
 		if err != nil {
 			result = kafkaException(err)
+			o.happened[metRefusal] = true
 		}
 		start, end := o.log.StartOffset(), o.log.EndOffset()
+		// Kafka confirms both bounds in this step.
+		o.appended = slices.DeleteFunc(o.appended, func(b batchSpan) bool { return b.last < o.log.FirstBaseOffset() || b.last >= end })
 		o.committed = min(max(o.committed, start), end)
 		probe, ms := o.between(max(start-1, 0), end+1), o.Int64N(o.ticks+2)*oracleTick
-		steps = append(steps, oracleStep{fmt.Sprint(o.committed, probe, ms, o.epoch+2), command, o.batches, cmp.Or(result, "ok") + o.state(probe, ms)})
+		answer := cmp.Or(result, "ok") + o.state(probe, ms)
+		o.steps = append(o.steps, oracleStep{fmt.Sprint(o.committed, probe, ms, o.epoch+2), command, o.batches, answer})
 	}
-	return steps
+	return o
 }
 
 func kafkaException(err error) string {
@@ -84,17 +117,16 @@ func (o *oracleRun) between(low, high storage.Offset) storage.Offset {
 	return low + storage.Offset(o.Int64N(int64(high-low)+1))
 }
 
+func (o *oracleRun) note(what string, applies bool) { o.happened[what] = o.happened[what] || applies }
+
 func (o *oracleRun) rarely() bool { return o.IntN(8) == 0 }
 
 // boundary moves an offset inside a batch to that batch's base offset.
 func (o *oracleRun) boundary(offset storage.Offset) storage.Offset {
-	for _, s := range o.log.LogSegments() {
-		storagetest.EachEntry(o.T, s, func(e record.Entry) error {
-			if base := record.Batch(e).BaseOffset(); base < offset && offset <= e.LastOffset() {
-				offset = base
-			}
-			return nil
-		})
+	for _, b := range o.appended {
+		if b.first < offset && offset <= b.last {
+			return b.first
+		}
 	}
 	return offset
 }
@@ -107,12 +139,11 @@ func (o *oracleRun) keptEnd(offset storage.Offset) storage.Offset {
 	segments := o.log.LogSegments()
 	s := segments[storage.SegmentAt(segments, offset)]
 	end := max(s.BaseOffset(), o.log.StartOffset())
-	storagetest.EachEntry(o.T, s, func(e record.Entry) error {
-		if e.LastOffset() < offset {
-			end = max(end, e.LastOffset()+1)
+	for _, b := range o.appended {
+		if b.last < offset {
+			end = max(end, b.last+1)
 		}
-		return nil
-	})
+	}
 	return min(end, offset)
 }
 
@@ -142,8 +173,12 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 			return o.append(o.retriable[max(len(o.retriable)-1-o.IntN(7), 0)])
 		}
 	case "replicate":
-		batches := o.fetched()
-		return fmt.Sprintf("replicate %x", batches), "", storagetest.ErrOf(o.log.AppendAsFollower(batches))
+		batches, spans := o.fetched()
+		command = fmt.Sprintf("replicate %x", batches)
+		if _, err = o.log.AppendAsFollower(batches); err == nil {
+			o.appended = append(o.appended, spans...)
+		}
+		return command, "", err
 	case "lead":
 		o.epoch += 1 + storage.Epoch(o.IntN(2))
 		return fmt.Sprint("lead ", o.epoch), "", o.log.AssignEpoch(o.epoch)
@@ -152,10 +187,13 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 	case "truncate":
 		to := o.between(max(start-2, end-12, 0), end+1)
 		if o.retriable = nil; o.boundary(to) < start { // a documented difference: Kafka may keep the segment
+			o.note(exceptTruncatedBelowStart, true)
 			return fmt.Sprint("restart-at ", min(to, start)), "", o.log.Truncate(to)
 		}
 		// A documented difference: inside a batch or a gap, Kafka leaves a gap up to the offset.
 		kafkaTo := o.keptEnd(o.boundary(to))
+		o.note(metTruncation, to < end)
+		o.note(exceptTruncatedInside, kafkaTo != to)
 		return fmt.Sprint("truncate ", kafkaTo), "", o.log.Truncate(to)
 	case "restart-at":
 		if to := o.between(max(start-2, 0), end+5); o.IntN(3) == 0 {
@@ -175,6 +213,7 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 		return fmt.Sprint("retain ", c.RetentionBytes, before), fmt.Sprint(n), err
 	case "reopen":
 		if start == end && o.log.Size() > 0 {
+			o.note(exceptNotReopened, true)
 			break // a documented difference: Kafka forgets the producers and the epoch of a log whose records are all deleted
 		}
 		// A documented difference: after a restart, Kafka recognizes only the retry of a producer's last batch.
@@ -183,13 +222,16 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 			return p.LastSequence != b.BaseSequence()+int32(b.Count())-1
 		})
 		o.committed = end // and it forgets which markers are above the high watermark
-		how := []string{"clean", "killed", "rescan"}[o.IntN(3)]
+		drawn := []string{"clean", "killed", "rescan"}[o.IntN(3)]
+		how := drawn
 		switch {
 		case o.options.Config.IndexBytesMax < 100:
 			how = "clean" // Kafka's recovery fails if a tiny index fills up
 		case start > o.log.FirstBaseOffset() || start > 0 && how == "rescan":
 			how = "clean" // a documented difference: recovery may keep producers of deleted records, which Kafka's forgets
 		}
+		o.note(metRecovery, how != "clean")
+		o.note(exceptNotRecovered, how != drawn)
 		err = o.log.Flush()
 		o.options.Clean, o.options.LogStart, o.options.RecoveryPoint = how == "clean", start, o.log.RecoveryPoint()
 		if how == "rescan" {
@@ -215,7 +257,11 @@ func (o *oracleRun) append(b record.Batch) (command, result string, err error) {
 	if o.describe(b); o.log.Epochs().Latest() != o.epoch {
 		storagetest.Must(o.T, o.log.AssignEpoch(o.epoch))
 	}
+	first := o.log.EndOffset()
 	info, err := o.log.Append(slices.Clone(b), options)
+	if err == nil && !info.Duplicate {
+		o.appended = append(o.appended, batchSpan{first, first + storage.Offset(b.Count()) - 1})
+	}
 	if err == nil && !info.Duplicate && !b.IsControl() && b.ProducerID() >= 0 {
 		o.retriable = append(o.retriable, b)
 	}
@@ -285,7 +331,7 @@ func (o *oracleRun) marker(mayBeWrong bool) record.Batch {
 }
 
 // fetched returns one or two batches of a leader. Their epoch can be below one in which this replica led and wrote nothing.
-func (o *oracleRun) fetched() (batches []byte) {
+func (o *oracleRun) fetched() (batches []byte, spans []batchSpan) {
 	next, epoch := o.log.EndOffset(), storage.Epoch(0)
 	for e, err := range storage.Entries(o.log, o.log.StartOffset(), next) {
 		storagetest.Must(o.T, err)
@@ -315,9 +361,10 @@ func (o *oracleRun) fetched() (batches []byte) {
 		b.SetLeaderEpoch(epoch)
 		o.batches += fmt.Sprintf(" at %d in epoch %d", next, epoch)
 		o.describe(b)
+		spans = append(spans, batchSpan{next, b.LastOffset()})
 		batches, next, o.epoch = append(batches, b...), b.LastOffset()+1, max(o.epoch, epoch)
 	}
-	return batches
+	return batches, spans
 }
 
 // state is what LogOracle.java prints for Kafka's log.

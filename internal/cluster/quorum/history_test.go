@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"cmp"
 	"crypto/rand"
 	"flag"
 	"fmt"
@@ -14,17 +13,13 @@ import (
 	"testing/synctest"
 
 	"github.com/quire-log/quire/internal/base/invariants"
-	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // The histories run this package and package metalog, with all their goroutines, on in-memory disks and a fake clock.
 // A step gives one input and waits until every goroutine is blocked, so a seed replays exactly. See README.md.
 
-var (
-	firstSeed = flag.Uint64("first", 0, "the first seed of TestHistories")
-	seedCount = flag.Uint64("seeds", 0, "how many histories to run")
-	noShrink  = flag.Bool("noshrink", false, "print a failing history whole")
-)
+var noShrink = flag.Bool("noshrink", false, "print a failing history whole")
 
 // A history is a cluster's settings and what happens to it. A step that is not possible at its turn does nothing,
 // so any part of a history is a history too.
@@ -75,6 +70,11 @@ func generate(seed uint64) history {
 
 // run returns the violation that h leads to, or "". trace, if not nil, gets the events of each step and the state after it.
 func (h history) run(t *testing.T, trace *strings.Builder) (violation string) {
+	return h.runThen(t, trace, func(*cluster) {})
+}
+
+// runThen is run for a caller that looks at the healed cluster.
+func (h history) runThen(t *testing.T, trace *strings.Builder, inspect func(*cluster)) (violation string) {
 	synctest.Test(t, func(*testing.T) {
 		c := newCluster(h.settings, trace)
 		original := rand.Reader
@@ -91,6 +91,7 @@ func (h history) run(t *testing.T, trace *strings.Builder) (violation string) {
 			c.take(s)
 		}
 		c.heal()
+		inspect(c)
 	})
 	return violation
 }
@@ -119,18 +120,37 @@ func (h history) shrink(t *testing.T) history {
 }
 
 // eachSeed calls f until the test has failed.
-func eachSeed(t *testing.T, count uint64, f func(seed uint64)) {
+func eachSeed(t *testing.T, plan seeds.Plan, f func(seed uint64)) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // goroutines take turns, which is faster on one thread
 	defer debug.SetGCPercent(debug.SetGCPercent(800))
-	for seed := *firstSeed; seed < *firstSeed+cmp.Or(*seedCount, count) && !t.Failed(); seed++ {
+	for _, seed := range plan.List() {
+		if t.Failed() {
+			return
+		}
 		f(seed)
 	}
 }
 
 func TestHistories(t *testing.T) {
-	eachSeed(t, golden.Scale[uint64](100, 800), func(seed uint64) {
+	tally := seeds.NewTally(t, seeds.Bounds{
+		"several elections":        seeds.AtLeast(0.5),
+		"several committed writes": seeds.AtLeast(0.5),
+		"a change of the voters":   seeds.AtLeast(0.1),
+		"a snapshot":               seeds.AtLeast(0.35),
+		"a wiped disk":             seeds.AtLeast(0.09),
+	})
+	count := func(c *cluster) {
+		tally.Add(map[string]bool{
+			"several elections":        len(c.model.leaders) > 1,
+			"several committed writes": len(c.model.written) > 1,
+			"a change of the voters":   len(c.model.last().voters) != c.voters,
+			"a snapshot":               slices.ContainsFunc(c.hosts, func(h *host) bool { return h.disk.visible.SnapshotEnd > 0 }),
+			"a wiped disk":             slices.ContainsFunc(c.hosts, func(h *host) bool { return h.wiped != nil }),
+		})
+	}
+	eachSeed(t, seeds.Plan{Default: 100, CI: 400, Long: 800}, func(seed uint64) {
 		h := generate(seed)
-		if h.run(t, nil) == "" {
+		if h.runThen(t, nil, count) == "" {
 			return
 		}
 		if !*noShrink {
@@ -143,7 +163,7 @@ func TestHistories(t *testing.T) {
 }
 
 func TestHistoriesRepeat(t *testing.T) {
-	eachSeed(t, golden.Scale[uint64](10, 50), func(seed uint64) {
+	eachSeed(t, seeds.Plan{Default: 10, CI: 20, Long: 50}, func(seed uint64) {
 		var first, second strings.Builder
 		generate(seed).run(t, &first)
 		generate(seed).run(t, &second)

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/hex"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -21,25 +20,26 @@ import (
 
 	"github.com/quire-log/quire/internal/coordinator/group/core"
 	"github.com/quire-log/quire/internal/kmeta"
-)
-
-var (
-	oracleSeed      = flag.Uint64("oracle-seed", 1, "the first seed of TestKafkaOracle")
-	oracleSequences = flag.Uint64("oracle-sequences", 300, "how many seeds TestKafkaOracle runs")
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // TestKafkaOracle gives the same operations to a Shard and to Kafka's GroupCoordinatorShard. After each, it compares the responses,
 // the group's description and its offsets.
 func TestKafkaOracle(t *testing.T) {
 	kafka, failures := startKafkaShard(t), 0
-	compared, exceptions := 0, map[string]int{}
-	for seed := *oracleSeed; seed < *oracleSeed+*oracleSequences && failures < 5; seed++ {
+	plan := seeds.Plan{Default: 300, CI: 300, Long: 300}
+	tally := seeds.NewTally(t, oracleBounds)
+	for _, seed := range plan.List() {
+		if failures == 5 {
+			break
+		}
 		ops := oracleSequence(seed)
 		v := kafka.compare(t, ops)
-		compared += v.steps
-		for name, n := range v.exceptions {
-			exceptions[name] += n
+		happened := map[string]bool{metLongSequence: v.steps >= 30}
+		for name := range v.exceptions {
+			happened[name] = true
 		}
+		tally.Add(happened)
 		if v.report == "" {
 			continue
 		}
@@ -54,11 +54,7 @@ func TestKafkaOracle(t *testing.T) {
 				}
 			}
 		}
-		t.Errorf("replay with -oracle-seed %d -oracle-sequences 1. The shrunk sequence:\n%s", seed, v.report)
-	}
-	t.Logf("%d steps were equal", compared)
-	for _, name := range slices.Sorted(maps.Keys(exceptions)) {
-		t.Logf("allowed %d times: %s", exceptions[name], name)
+		t.Errorf("replay with -first %d -seeds 1. The shrunk sequence:\n%s", seed, v.report)
 	}
 }
 

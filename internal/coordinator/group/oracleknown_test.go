@@ -13,10 +13,37 @@ import (
 	"github.com/quire-log/quire/internal/coordinator/group/core"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // This file has the differences from Kafka that the oracle allows. Each is a line in docs/contributors/kafka-differences.md.
 // Mostly, a client does not send the request that would show one. Where a timer or a downgrade shows one, the sequence ends.
+
+const metLongSequence = "30 equal steps"
+
+var oracleBounds = seeds.Bounds{
+	metLongSequence: seeds.AtLeast(0.5),
+
+	"an upgrade during the first rebalance":                       seeds.AtMost(0.42),
+	"the last member leaves during the first rebalance":           seeds.AtMost(0.22),
+	"a static member rejoins with its own id":                     seeds.AtMost(0.31),
+	"a classic member's heartbeat while an assignment is due":     seeds.AtMost(0.24),
+	"a classic member of a consumer group is silent after a load": seeds.AtMost(0.1),
+	"a static member is replaced before its SyncGroup":            seeds.AtMost(0.02),
+	"retention is checked while a first member fetches its id":    seeds.AtMost(0.14),
+	"a member is removed while its SyncGroup waits":               seeds.AtMost(0.03),
+	"a downgrade before the members have their targets":           seeds.AtMost(0.14),
+	"a JoinGroup with a member id to an empty consumer group":     seeds.AtMost(0.07),
+	"a static member upgrades a group without a full assignment":  seeds.AtMost(0.06),
+	"a static member is replaced with other topics":               seeds.AtMost(0.07),
+	"a group that never had members loses its last offset":        seeds.AtMost(0.01),
+	"Kafka gets a pattern as topic names":                         seeds.AtMost(0.7),
+	"a load while a classic member is revoking":                   seeds.AtMost(0.02),
+	"a load before the rebalance of a downgrade":                  seeds.AtMost(0.01),
+	"a load after a static member left while it was revoking":     seeds.AtMost(0.01),
+	"a SyncGroup to a stable group renews the session":            seeds.AtMost(0.25),
+	"an upgrade within the rebalance timeout of a downgrade":      seeds.AtMost(0.02),
+}
 
 // allow counts an exception if it applies, and returns whether it does.
 func (o *oracleRun) allow(name string, applies bool) bool {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/coordinator/group/core"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // dump is all that is durable of a shard.
@@ -267,12 +267,9 @@ func (sim *simulation) sync(j *simClassic) {
 // Clients of both protocols come and go, appends fail, the shard loads anew: I1 and I3 hold, nobody has a partition that another
 // has, and once all clients are gone nothing is left but offsets, until these expire too.
 func TestSimulation(t *testing.T) {
-	seeds := uint64(10)
-	if os.Getenv("QUIRE_TEST_LONG") == "1" {
-		seeds = 60
-	}
+	list := seeds.Plan{Default: 10, CI: 30, Long: 60}.List()
 	kinds := map[EventKind]int{}
-	for seed := range seeds {
+	for _, seed := range list {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			sim := newSimulation(t, seed)
 			for range 300 {
@@ -322,7 +319,7 @@ func TestSimulation(t *testing.T) {
 		})
 	}
 	for _, kind := range []EventKind{core.EventJoined, core.EventLeft, core.EventTimedOut, core.EventReplaced, core.EventRebalance, core.EventStable, core.EventEmpty, core.EventDeleted, core.EventExpired, core.EventMigrated} {
-		if kinds[kind] == 0 {
+		if kinds[kind] == 0 && len(list) >= 10 {
 			t.Errorf("no simulation came to %q: %v", kind, kinds)
 		}
 	}

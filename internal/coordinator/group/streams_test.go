@@ -15,7 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/coordinator/group/streams/topology"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // A thread is a member of the streams group "app", which counts "orders".
@@ -108,7 +108,8 @@ func TestStreamsGroupLifecycle(t *testing.T) {
 
 // Through lost responses, departures and coordinator restarts, no task runs twice, and the group settles.
 func TestStreamsTasksAreExclusive(t *testing.T) {
-	for seed := range uint64(golden.Scale(20, 300)) {
+	plan := seeds.Plan{Default: 20, CI: 100, Long: 300}
+	for _, seed := range plan.List() {
 		r, w := rand.New(rand.NewPCG(seed, 0)), newWorld(t)
 		w.image, w.config.Streams.Standbys = imageOf(t, "orders:7", "counts:7"), 1
 		w.restart()

@@ -10,7 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/coordinator/share"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // A memoryLog has batches in offset order. Retention and compaction remove some.
@@ -296,7 +296,13 @@ func (m *model) drain() {
 }
 
 func TestModel(t *testing.T) {
-	for seed := range golden.Scale[uint64](100, 20_000) {
+	plan := seeds.Plan{Default: 100, CI: 3000, Long: 20_000}
+	tally := seeds.NewTally(t, seeds.Bounds{
+		"a confirmed acceptance": seeds.AtLeast(0.5),
+		"a dead letter":          seeds.AtLeast(0.25),
+		"a pruned state log":     seeds.AtLeast(0.5),
+	})
+	for _, seed := range plan.List() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			m := &model{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1e9, 0)}
 			m.config = Config{time.Minute, int16(2 + m.IntN(6)), 10 + m.Int64N(60), true, seed%2 == 0}
@@ -310,6 +316,11 @@ func TestModel(t *testing.T) {
 				}
 				m.drain()
 			}
+			tally.Add(map[string]bool{
+				"a confirmed acceptance": slices.Contains(slices.Collect(maps.Values(m.confirmed)), true),
+				"a dead letter":          len(m.lettered) > 0,
+				"a pruned state log":     m.pruned > 0,
+			})
 		})
 	}
 }

@@ -2,9 +2,9 @@ package cleaner
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,14 +12,9 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/testing/storagetest"
-)
-
-var (
-	firstSeed = flag.Uint64("first", 0, "the first seed of TestHistories")
-	seedCount = flag.Uint64("seeds", 0, "how many seeds TestHistories runs; by default 20, or 200 with QUIRE_TEST_LONG=1")
 )
 
 const historyRetentionMs = 3000
@@ -65,12 +60,18 @@ func (w *written) visible() bool { return !w.marker && (w.txn == nil || w.txn.co
 
 // TestHistories compares a log with a model after each cleaning and each restart.
 func TestHistories(t *testing.T) {
-	for seed := *firstSeed; seed < *firstSeed+cmp.Or(*seedCount, golden.Scale[uint64](20, 200)); seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { runHistory(t, seed) })
+	plan := seeds.Plan{Default: 20, CI: 100, Long: 200}
+	tally := seeds.NewTally(t, seeds.Bounds{
+		"a removed marker":         seeds.AtLeast(0.5),
+		"a removed tombstone":      seeds.AtLeast(0.5),
+		"a removed aborted record": seeds.AtLeast(0.5),
+	})
+	for _, seed := range plan.List() {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { runHistory(t, seed, tally) })
 	}
 }
 
-func runHistory(t *testing.T, seed uint64) {
+func runHistory(t *testing.T, seed uint64, tally *seeds.Tally) {
 	h := &history{t: t, random: rand.New(rand.NewPCG(seed, 0)), mem: storagetest.NewMem(t), cfg: storagetest.Config(), now: 10_000}
 	h.cfg.Compact, h.cfg.Delete, h.cfg.DeleteRetentionMs = true, false, historyRetentionMs
 	h.cfg.SegmentBytes = 250 << h.random.IntN(3)
@@ -96,6 +97,14 @@ func runHistory(t *testing.T, seed uint64) {
 			h.restart()
 		}
 	}
+	removed := func(kind func(*written) bool) bool {
+		return slices.ContainsFunc(h.written, func(w *written) bool { return w.gone && kind(w) })
+	}
+	tally.Add(map[string]bool{
+		"a removed marker":         removed(func(w *written) bool { return w.marker }),
+		"a removed tombstone":      removed(func(w *written) bool { return w.tombstone && w.visible() }),
+		"a removed aborted record": removed(func(w *written) bool { return !w.marker && !w.visible() }),
+	})
 	h.finish()
 }
 

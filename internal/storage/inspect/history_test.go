@@ -16,7 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/inspect"
-	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -218,7 +218,10 @@ func (h *history) step(check func(*historyReplica)) {
 }
 
 func runHistories(t *testing.T, configure func(*history) func(*historyReplica)) {
-	for seed := range golden.Scale[uint64](8, 60) {
+	plan := seeds.Plan{Default: 8, CI: 30, Long: 60}
+	const situation = "retention has deleted half of the records"
+	tally := seeds.NewTally(t, seeds.Bounds{situation: seeds.AtLeast(0.5)})
+	for _, seed := range plan.List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := &history{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), cfg: storagetest.Config(), open: -1, aheadMs: 1 << 40}
@@ -230,6 +233,7 @@ func runHistories(t *testing.T, configure func(*history) func(*historyReplica)) 
 				for range 300 {
 					h.step(check)
 				}
+				tally.Add(map[string]bool{situation: int(h.leader.StartOffset()) > len(h.records)/2})
 			})
 		})
 	}

@@ -1,10 +1,8 @@
 package logdir
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -18,16 +16,15 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
-
-var journalSeeds = flag.Uint64("journal-seeds", 0, "the seeds of TestJournalCrashesAtEveryOperation")
 
 // Each seed is one life of durable logs. It is run once for each of its file operations, with a power cut there and another during
 // the recovery. No record below SafeEnd is lost, and none that was removed returns.
 func TestJournalCrashesAtEveryOperation(t *testing.T) {
-	for seed := range cmp.Or(*journalSeeds, golden.Scale[uint64](1, 4)) {
+	plan := seeds.Plan{Default: 1, CI: 2, Long: 4}
+	for _, seed := range plan.List() {
 		for cut, ended := 1, false; !ended && !t.Failed(); cut++ {
 			synctest.Test(t, func(t *testing.T) {
 				life := newDurableLife(t, seed)

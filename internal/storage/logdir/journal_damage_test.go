@@ -2,9 +2,7 @@ package logdir
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,20 +13,30 @@ import (
 
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/journal"
-	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
-var damageSeeds = flag.Uint64("damage-seeds", 0, "the seeds of TestJournalIsDamagedAnywhere")
+const (
+	metNoticeable      = "damage with intact groups on both sides"
+	metReportedLoss    = "a reported loss"
+	exceptUnnoticeable = "exception: a loss is not reported, because the damage looks like a torn write or a released file"
+)
 
 // Each seed is one life of durable logs, a power cut, and one damage to the journal. Every log opens, none has a wrong or a removed
 // record, and each that lacks a safe record reports the loss.
 func TestJournalIsDamagedAnywhere(t *testing.T) {
-	for seed := range cmp.Or(*damageSeeds, golden.Scale[uint64](100, 1000)) {
+	plan := seeds.Plan{Default: 100, CI: 1000, Long: 1000}
+	tally := seeds.NewTally(t, seeds.Bounds{
+		metNoticeable:      seeds.AtLeast(0.08),
+		metReportedLoss:    seeds.AtLeast(0.01),
+		exceptUnnoticeable: seeds.AtMost(0.25),
+	})
+	for _, seed := range plan.List() {
 		synctest.Test(t, func(t *testing.T) {
 			life := newDurableLife(t, seed)
 			life.live(10 + life.random.IntN(60))
-			if err := life.recoverFromDamage(); err != nil {
+			if err := life.recoverFromDamage(tally); err != nil {
 				t.Errorf("seed %d: %v\nsteps: %s", seed, err, strings.Join(life.steps, ", "))
 			}
 		})
@@ -41,7 +49,7 @@ func TestJournalIsDamagedAnywhere(t *testing.T) {
 // lastValue is the only record of the journal's last group.
 const lastValue = "the last group"
 
-func (d *durableLife) recoverFromDamage() error {
+func (d *durableLife) recoverFromDamage(tally *seeds.Tally) error {
 	dir := d.o.Dirs[d.random.IntN(2)]
 	last := d.create(d.manager, "last", 0)
 	storagetest.Must(d.t, d.manager.MoveLog(context.Background(), last.Partition(), dir, nil))
@@ -52,14 +60,20 @@ func (d *durableLife) recoverFromDamage() error {
 	if err := d.restart(); err != nil {
 		return err
 	}
+	reported, excused := false, false
 	for tp, known := range d.logs {
-		if !noticeable || d.manager.Loss(tp).Kind == LostFlushed {
+		l, lost := d.manager.Log(tp), d.manager.Loss(tp).Kind == LostFlushed
+		if l != nil && l.EndOffset() < known.safe {
+			reported, excused = reported || lost, excused || !lost
+		}
+		if !noticeable || lost {
 			known.safe = 0
 		}
-		if err := known.check(d.t, d.manager.Log(tp)); err != nil {
+		if err := known.check(d.t, l); err != nil {
 			return fmt.Errorf("%s: %w", tp, err)
 		}
 	}
+	tally.Add(map[string]bool{metNoticeable: noticeable, metReportedLoss: reported, exceptUnnoticeable: excused})
 	return nil
 }
 

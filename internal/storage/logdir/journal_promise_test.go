@@ -1,9 +1,7 @@
 package logdir
 
 import (
-	"cmp"
 	"context"
-	"flag"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -15,11 +13,9 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/journal"
-	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
-
-var promiseSeeds = flag.Uint64("seeds", 0, "the seeds of TestJournalHistories")
 
 // Each seed is one life of durable logs on a disk whose segments are at times slow to fsync, so that the journal fills. Each promise is
 // checked when it is made: a second Manager starts on what the disk has synced by then, and must find the records.
@@ -27,22 +23,19 @@ func TestJournalHistories(t *testing.T) {
 	if !invariants.Enabled {
 		t.Skip("slow fsyncs on a fake clock need the tag invariants")
 	}
-	seeds, filled := cmp.Or(*promiseSeeds, golden.Scale[uint64](8, 300)), 0
-	for seed := range seeds {
+	plan := seeds.Plan{Default: 8, CI: 80, Long: 300}
+	const situation = "a full journal"
+	tally := seeds.NewTally(t, seeds.Bounds{situation: seeds.AtLeast(0.35)})
+	for _, seed := range plan.List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := newPromiseHistory(t, seed)
 				for range 40 {
 					h.step()
 				}
-				if h.filled {
-					filled++
-				}
+				tally.Add(map[string]bool{situation: h.filled})
 			})
 		})
-	}
-	if !t.Failed() && filled < int(seeds)/4 {
-		t.Errorf("only %d of %d histories filled a journal", filled, seeds)
 	}
 }
 

@@ -17,7 +17,7 @@ type Bound struct {
 // AtLeast is the floor of a situation that the test must reach. Take about half of the share that -v prints.
 func AtLeast(share float64) Bound { return Bound{share: share} }
 
-// AtMost is the ceiling of an exception that the test excuses. Take at least twice the share that -v prints.
+// AtMost is the ceiling of an exception that the test excuses. Take about twice the share that -v prints.
 func AtMost(share float64) Bound { return Bound{share: share, ceiling: true} }
 
 // Bounds has the bound of each situation and exception, by its name.

@@ -83,8 +83,8 @@ type reportedCluster struct {
 	minISR  map[string]int
 }
 
-func forEachReportedCluster(t *testing.T, test func(reportedCluster)) {
-	simulateSeeds(t, seeds.Plan{Default: 2, CI: 6, Long: 20}, nil, func(c *cluster) { test(newReportedCluster(c)) })
+func forEachReportedCluster(t *testing.T, plan seeds.Plan, bounds seeds.Bounds, test func(reportedCluster)) {
+	simulateSeeds(t, plan, bounds, func(c *cluster) { test(newReportedCluster(c)) })
 }
 
 func newReportedCluster(c *cluster) reportedCluster {
@@ -152,7 +152,8 @@ func (r reportedCluster) takesWrites(down []int32) bool {
 
 // Whichever nodes fail, the status must agree with what then happens to writes.
 func TestSurvivableFailuresAreSurvived(t *testing.T) {
-	forEachReportedCluster(t, func(r reportedCluster) {
+	bounds := seeds.Bounds{"writes survive a failure": seeds.AtLeast(0.4)}
+	forEachReportedCluster(t, seeds.Plan{Default: 2, CI: 6, Long: 20}, bounds, func(r reportedCluster) {
 		promised := r.status(r.brokers[0]).Survives
 		fail := func(ids []int32) (writes, controller bool) {
 			r.kill(ids...)
@@ -192,6 +193,9 @@ func TestSurvivableFailuresAreSurvived(t *testing.T) {
 				if (!writes && size <= promised.Writes.Failures) || (!controller && size <= promised.Quorum) {
 					r.t.Fatalf("REPORT: without nodes %v, writes: %v, a controller: %v; promised were %d and %d failures",
 						ids, writes, controller, promised.Writes.Failures, promised.Quorum)
+				}
+				if writes {
+					r.note("writes survive a failure")
 				}
 				stopped = !writes
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/admin/health"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // A lastingFault is a fault of one node, with the truth about it.
@@ -35,7 +36,8 @@ type lastingFault struct {
 type faultMaker func(r reportedCluster, spared int32) lastingFault
 
 func TestLastingFaultsAreReportedUntilTheirRepair(t *testing.T) {
-	forEachReportedCluster(t, func(r reportedCluster) {
+	// There are no bounds, because each history has every fault and checks that it has fired.
+	forEachReportedCluster(t, seeds.Plan{Default: 2, CI: 6, Long: 20}, nil, func(r reportedCluster) {
 		makers := []faultMaker{killNode, pauseNode, stopNode, hangDisk, slowDownDisk, exceedQuota}
 		if *clockSteps {
 			makers = append(makers, setClockWrong)

@@ -88,7 +88,8 @@ type registryHistory struct {
 
 // Clients register and delete on all nodes, of which one has no replica, while nodes fail and the topic is compacted.
 func TestSchemaRegistryHistories(t *testing.T) {
-	simulateSeeds(t, seeds.Plan{Default: 2, CI: 8, Long: 30}, nil, runRegistryHistory)
+	bounds := seeds.Bounds{"power cut": seeds.AtLeast(0.25), "a new leader": seeds.AtLeast(0.5)}
+	simulateSeeds(t, seeds.Plan{Default: 2, CI: 8, Long: 30}, bounds, runRegistryHistory)
 }
 
 func runRegistryHistory(c *cluster) {
@@ -141,7 +142,8 @@ func (c *cluster) awaitCompactionOf(text string) {
 }
 
 func (h *registryHistory) injectFault() {
-	victim := h.leader(schemasTopic)
+	leader := h.leader(schemasTopic)
+	victim := leader
 	if h.random.IntN(4) == 0 {
 		victim = 1 + h.random.Int32N(4)
 	}
@@ -162,6 +164,9 @@ func (h *registryHistory) injectFault() {
 		release = h.slowDown(hung, victim)
 	}
 	time.Sleep(time.Duration(h.random.IntN(8000)) * time.Millisecond)
+	if now := h.leader(schemasTopic); now > 0 && now != leader {
+		h.note("a new leader")
+	}
 	release()
 }
 

@@ -20,9 +20,35 @@ import (
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
+var scheduleBounds = seeds.Bounds{
+	"power cut":                          seeds.AtLeast(0.4),
+	"stop":                               seeds.AtLeast(0.15),
+	"wipe":                               seeds.AtLeast(0.15),
+	"failing disk":                       seeds.AtLeast(0.25),
+	"slow disk":                          seeds.AtLeast(0.05),
+	"all disks are slow":                 seeds.AtLeast(0.05),
+	"damage a segment":                   seeds.AtLeast(0.4),
+	"pause a":                            seeds.AtLeast(0.12),
+	"isolate a":                          seeds.AtLeast(0.12),
+	"one-way partition from a to b":      seeds.AtLeast(0.12),
+	"no requests reach a":                seeds.AtLeast(0.12),
+	"no replication from a":              seeds.AtLeast(0.12),
+	"no raft messages to or from":        seeds.AtLeast(0.2),
+	"connections die in one direction":   seeds.AtLeast(0.12),
+	"outage of the controller listeners": seeds.AtLeast(0.1),
+	"move to a new address":              seeds.AtLeast(0.15),
+	"reassign":                           seeds.AtLeast(0.12),
+	"add or remove a voter":              seeds.AtLeast(0.1),
+	"operate":                            seeds.AtLeast(0.3),
+	"decommission":                       seeds.AtLeast(0.1),
+	"rehearse a recovery":                seeds.AtLeast(0.05),
+	"administer":                         seeds.AtLeast(0.5),
+	"backup and restore":                 seeds.AtLeast(0.4),
+}
+
 func TestSeeds(t *testing.T) {
 	plan := seeds.Plan{Default: 2, CI: 12, Long: 100, Failed: []uint64{19, 101, 236, 672, 775, 891, 1107, 1283, 1532}}
-	simulateSeeds(t, plan, nil, runSchedule)
+	simulateSeeds(t, plan, scheduleBounds, runSchedule)
 }
 
 // A schedule injects faults that must lose no acknowledged write.

@@ -100,7 +100,8 @@ func (c *cluster) queueIsDrained() bool {
 
 // Three consumers work while the partition leader, the share coordinator and the group coordinator fail in turn.
 func TestShareGroupFailover(t *testing.T) {
-	simulateSeeds(t, seeds.Plan{Default: 1, CI: 10, Long: 60}, nil, shareFailover)
+	bounds := seeds.Bounds{"power cut": seeds.AtLeast(0.35), "stop": seeds.AtLeast(0.35), "a confirmed acceptance": seeds.AtLeast(0.8)}
+	simulateSeeds(t, seeds.Plan{Default: 1, CI: 10, Long: 60}, bounds, shareFailover)
 }
 
 func shareFailover(c *cluster) {
@@ -121,6 +122,7 @@ func shareFailover(c *cluster) {
 				next, ok := s.exchange(2, sharepartition.Accept, held...)
 				for _, o := range held {
 					if ok {
+						c.note("a confirmed acceptance")
 						confirmed.LoadOrStore(o, time.Now())
 					}
 				}
