@@ -18,16 +18,16 @@ jobs:
       fail-fast: false
       matrix:
         targets:
-          - test test-long RAPID_SEED=0
+          - test test-long RAPID_SEED=0 FIRST=${{ github.run_number }}00000
           - test-clocks SEEDS=200 FIRST=${{ github.run_number }}000
-          - test-oracle SEQUENCES=5000
+          - test-oracle SEQUENCES=5000 FIRST=${{ github.run_number }}0000
           - test-mutations
           - test-migration compare-kafka
           - test-chart
           - fuzz
           - vulncheck
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/make

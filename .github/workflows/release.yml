@@ -7,26 +7,26 @@ permissions: {}
 jobs:
   release:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     permissions:
+      actions: read
       contents: write
       packages: write
     defaults:
       run:
         shell: bash
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          fetch-depth: 0 # the linter compares with the last release
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.26"
           check-latest: true
           cache: false
-      - uses: azure/setup-helm@v4
-      - uses: docker/setup-qemu-action@v3
-      - uses: docker/setup-buildx-action@v3
+      - uses: azure/setup-helm@v5
+      - uses: docker/setup-qemu-action@v4
+      - uses: docker/setup-buildx-action@v4
       - name: Name the release
         run: |
           {
@@ -34,8 +34,20 @@ jobs:
             echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}"
             echo "CHARTS=oci://ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/charts"
           } >>"$GITHUB_ENV"
-      - name: Test
-        run: make test
+      - name: Require the version of the source
+        # A prerelease such as v1.2.3-rc1 has the source of 1.2.3.
+        run: |
+          grep -xF "const Version = \"${VERSION%%-*}\"" internal/cli/version.go ||
+            { echo "::error::The tag $GITHUB_REF_NAME does not match internal/cli/version.go."; exit 1; }
+      - name: Require a green test workflow
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          result=$(gh run list --repo "$GITHUB_REPOSITORY" --workflow test.yml --event push --commit "$(git rev-parse HEAD)" \
+            --limit 1 --json conclusion --jq '.[].conclusion')
+          [ "$result" = success ] || { echo "::error::The test workflow has not passed on this commit: ${result:-no result}."; exit 1; }
+      - name: Run the random tests with their full seed counts
+        run: make test-long
       - name: Build the archives and the packages
         run: make dist
       - name: Build the chart

@@ -21,16 +21,16 @@ jobs:
       fail-fast: false
       matrix:
         targets:
-          - test RACE=-race
+          - test check RACE=-race
           - test-race
           - test-clients test-oracle
-          - test-long test-clocks test-commands
+          - test-seeds test-clocks
           - test-console test-alerts lint check-chart
           - test-testkits
           - test-packaging
           - vulncheck
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
           fetch-depth: 0 # the linter compares with the last release

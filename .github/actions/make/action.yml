@@ -7,7 +7,7 @@ inputs:
 runs:
   using: composite
   steps:
-    - uses: actions/setup-node@v4
+    - uses: actions/setup-node@v7
       with:
         node-version: 20
     - shell: bash
@@ -15,7 +15,7 @@ runs:
         apt-get update -qq
         apt-get install -y -qq default-jdk-headless maven python3-venv zstd
         git config --global --add safe.directory "$PWD"
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
     - shell: bash
