@@ -1,9 +1,9 @@
-# The rules for the lines that have changed since 0.4.0. `make check` applies go vet and staticcheck to all lines.
+# The rules for the lines that have changed since 0.5.0. Those for all lines are in .golangci.all.yml.
 version: "2"
 run:
-  build-tags: [invariants]
+  build-tags: [invariants, synctests]
 issues:
-  new-from-rev: 09efb888
+  new-from-rev: a2f1db96
   max-issues-per-linter: 0
   max-same-issues: 0
   uniq-by-line: false
@@ -11,6 +11,8 @@ linters:
   default: none
   enable: [errcheck, gocritic, lll]
   settings:
+    errcheck:
+      check-blank: true
     lll:
       line-length: 140
       tab-width: 4

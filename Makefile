@@ -1,22 +1,28 @@
-# Only test-clients, test-console, test-testkits, test-packaging, dist, jar and lint need more than Go.
+# quick, test, test-seeds, test-long, test-clocks and test-mutations need only Go. CONTRIBUTING.md says what the others need.
 GO ?= go
 # `make test RACE=-race` adds the race detector, which needs a C compiler.
 RACE ?=
-# It needs cgo. The programs that tests build do not, and keep the caller's setting.
-go_test_race = CGO_ENABLED=1 $(GO) test $(RACE) -exec 'env CGO_ENABLED=$(CGO_ENABLED)'
-# The checks take the flags of the tests, and so share their compiled packages.
-as_tested = $(if $(RACE),CGO_ENABLED=1) GOFLAGS="$$($(GO) env GOFLAGS) $(RACE) -tags=invariants"
-# These packages have files that the tag leaves out.
-untagged = ./internal/base/invariants ./internal/base/lock
+# All tests compile in one way, with the flags of a release, and so share their compiled packages.
+# The tag synctests is franz-go's. With it, a wait for one of its mutexes does not stop the simulated clock.
+test_env = CGO_ENABLED=0 GOFLAGS="-buildvcs=false $$("$(CURDIR)/packaging/build" --flags) $$($(GO) env GOFLAGS)" GO=$(GO)
+test_flags = -tags invariants,synctests -vet=off -timeout 30m
+# TEST_EXEC, if set, starts each test binary. CI measures their CPU time with it.
+go_test = $(test_env) $(GO) test $(test_flags) $(if $(TEST_EXEC),-exec $(TEST_EXEC))
+# The race detector needs cgo. The programs that tests build do not.
+go_test_race = $(test_env) CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(GO) test $(test_flags) -race -exec 'env CGO_ENABLED=0 $(TEST_EXEC) $(1)'
 # These packages run a node's goroutines.
 concurrent = ./internal/testing/simulation ./internal/node/... ./internal/replica/... ./internal/storage ./internal/storage/logdir \
 	./internal/coordinator ./internal/tiered ./internal/wire/... ./quiretest
+# `make test RACE=-race` runs these without the race detector. test-race adds it to the concurrent ones.
+without_race = $(concurrent) ./internal/testing/everycommand
 # go test starts packages in the order of its arguments. If these came last, a core would idle while they end.
-longest = ./internal/testing/simulation ./cmd/quire
+longest = ./cmd/quire ./internal/testing/simulation
+# The first seed of the random tests in test-seeds, test-long, test-clocks and test-oracle.
+FIRST ?= 0
 # The seed of the property tests; 0 draws a new one.
 export RAPID_SEED ?= 1
 
-.PHONY: build run test test-long test-clients test-console check lint docs fuzz bench
+.PHONY: build run quick test test-seeds test-long test-clients test-console check lint docs fuzz bench
 
 build: ## bin/quire
 	$(GO) build -o bin/quire ./cmd/quire
@@ -25,17 +31,30 @@ run: ## build, and start a node on ./data
 	@$(GO) build -o bin/quire ./cmd/quire
 	@./bin/quire serve
 
-test: check ## the Go tests
-	GORACE=atexit_sleep_ms=50 $(if $(RACE),$(go_test_race),$(GO) test) -tags invariants -vet=off -timeout 30m $(longest) ./...
-	cd clients && GORACE=atexit_sleep_ms=50 $(if $(RACE),$(go_test_race),$(GO) test) -tags invariants -vet=off -timeout 30m ./...
+quick: ## gofmt, vet, the layers, and the short tests of the changed packages and their importers; takes BASE
+	@$(test_env) .ci/quick $(test_flags)
 
-# The simulated locks order readers for the detector, which hides a write under a read lock. The packages are those of `make test RACE=-race`.
+test: ## the Go tests
+ifeq ($(RACE),)
+	@status=0; \
+	$(go_test) $(longest) ./... || status=1; \
+	cd clients && $(go_test) ./... && exit $$status
+else
+	@status=0; \
+	$(go_test) $(without_race) || status=1; \
+	$(go_test_race) $$($(GO) list $(longest) ./... | grep -vxF "$$($(GO) list $(without_race))") || status=1; \
+	cd clients && $(go_test_race) ./... && exit $$status
+endif
+
 .PHONY: test-race
-test-race: ## the race detector on the locks of a release
-	QUIRE_INVARIANTS=off GORACE=atexit_sleep_ms=50 $(go_test_race) -race -tags invariants -vet=off -count=1 -timeout 30m $(concurrent)
+test-race: ## the packages that run a node, under the race detector and with the locks of a release
+	$(call go_test_race,$(CURDIR)/.ci/release-locks) $(concurrent)
 
-test-long: ## the randomized tests with their full seed counts
-	GO=$(GO) .ci/test-long
+test-seeds: ## the random tests with the seed counts of CI, and every seed that has ever failed; takes FIRST
+	$(test_env) QUIRE_TEST_LONG=ci FIRST=$(FIRST) .ci/test-long $(test_flags) $(if $(TEST_EXEC),-exec $(TEST_EXEC))
+
+test-long: ## the same with their full seed counts
+	$(test_env) QUIRE_TEST_LONG=1 FIRST=$(FIRST) .ci/test-long $(test_flags) -timeout 2h
 
 lint: ## shell, Python and JavaScript files, the workflows, and whether the notices are current
 	.ci/lint
@@ -50,52 +69,32 @@ vulncheck: ## look for known vulnerabilities in the code that the binary calls; 
 docs: ## regenerate the reference pages
 	$(GO) test ./internal/api ./internal/config ./internal/security/routeacl ./cmd/quire -run ReferencePage -update
 
-golangci_version = v2.15.0
-golangci = bin/tools/golangci-lint-$(golangci_version)
-$(golangci):
-	GOBIN=$(CURDIR)/bin/tools $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(golangci_version)
-	mv bin/tools/golangci-lint $@
-
-check: $(golangci) ## formatting, vet, staticcheck, the rules for new lines, layers
-	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "gofmt -w would change these"; exit 1; }
-	GOGC=300 $(as_tested) $(GO) vet ./...
-	cd clients && GOGC=300 $(as_tested) $(GO) vet ./...
-	tool=$$($(GO) tool -n staticcheck) && for module in . clients; do (cd $$module && GOGC=300 $(as_tested) "$$tool" ./...) || exit; done
-	@if git cat-file -e 09efb888 2>/dev/null; then \
-		for module in . clients; do (set -x; cd $$module && $(as_tested) $(CURDIR)/$(golangci) run) || exit; done; \
-	else echo "golangci-lint is skipped: this checkout lacks the history that tells which lines are new"; fi
-	$(GO) vet $(untagged) && $(GO) tool staticcheck $(untagged)
-	$(as_tested) $(GO) test -vet=off ./internal/testing/layers
+check: ## gofmt, vet, staticcheck and the rules for new lines; takes PACKAGES
+	@$(test_env) RACE=$(RACE) .ci/check $(PACKAGES)
 
 test-clients: build ## clients of other languages, and Apache Kafka's own tools, against this build
 	./clients/run
 
 .PHONY: test-mutations
 test-mutations: ## check that the random tests notice the removal of each listed rule
-	$(GO) test -count=1 -timeout 0 -v ./internal/testing/overlay -run TestMutations -mutations
+	$(go_test) -count=1 -timeout 0 -v ./internal/testing/overlay -run TestMutations -mutations
 
 .PHONY: coverage-random
 coverage-random: ## what 100 simulation seeds and 5,000 histories reach, and the largest functions that they never call
 	GO=$(GO) python3 internal/testing/coverage.py
 
 .PHONY: test-clocks
-FIRST ?= 0
-SEEDS ?= 20
+SEEDS ?= 0
 test-clocks: ## the cluster simulation with steps of each node's wall clock; takes FIRST and SEEDS
-	$(GO) test -count=1 -timeout 0 ./internal/testing/overlay -run TestClockSteps -clock-first $(FIRST) -clock-seeds $(SEEDS)
-
-# The tag synctests is franz-go's. With it, a wait for one of its mutexes does not stop the simulated clock.
-.PHONY: test-commands
-test-commands: ## every command beside a frozen node and a hung disk
-	$(GO) test -tags invariants,synctests -vet=off -count=1 -timeout 20m ./internal/testing/everycommand
+	QUIRE_TEST_LONG=ci $(go_test) -count=1 -timeout 0 ./internal/testing/overlay -run TestClockSteps -clock-first $(FIRST) -clock-seeds $(SEEDS)
 
 .PHONY: test-oracle
 SEQUENCES ?= 300
-test-oracle: ## the same random operations on Quire's log and group coordinator and on Kafka's; takes SEQUENCES
+test-oracle: ## the same random operations on Quire's log and group coordinator and on Kafka's; takes FIRST and SEQUENCES
 	clients/install
-	QUIRE_KAFKA_LIBS=$(CURDIR)/clients/.cache/java/libs $(GO) test -tags invariants -count=1 -timeout 60m ./internal/storage -run KafkaOracle -oracle-sequences $(SEQUENCES)
+	QUIRE_KAFKA_LIBS=$(CURDIR)/clients/.cache/java/libs $(go_test) -count=1 -timeout 60m ./internal/storage -run KafkaOracle -first $(FIRST) -seeds $(SEQUENCES)
 	libs=$$(clients/migration/jars 4.4.0) && QUIRE_KAFKA_BROKER_LIBS=$$libs \
-		$(GO) test -tags invariants -count=1 -timeout 60m ./internal/coordinator/group -run KafkaOracle -oracle-sequences $(SEQUENCES)
+		$(go_test) -count=1 -timeout 60m ./internal/coordinator/group -run KafkaOracle -first $(FIRST) -seeds $(SEQUENCES)
 
 test-console: build ## the web console: types, lint, and every view in Chromium with axe
 	.ci/test-console
@@ -162,3 +161,10 @@ bench-kafka: ## the tables of docs/performance.md; KAFKA_BIN is the bin director
 .PHONY: testdata
 testdata: ## write testdata/kafka again with Apache Kafka; takes NAMES and KAFKA_VERSION
 	testdata/kafka/generate/run $(NAMES)
+
+.PHONY: downloads
+downloads: ## what the longer suites install, in turn because apt takes a lock
+	clients/install
+	clients/migration/jars 4.4.0
+	.ci/test-console browser
+	packaging/test/install
