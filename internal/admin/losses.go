@@ -24,7 +24,7 @@ func (a *Server) showLosses(w http.ResponseWriter, _ *http.Request) {
 // collectLosses exports the unacknowledged losses. Every node does so, because the active controller may run a release without them.
 func collectLosses(ch chan<- prometheus.Metric, img *metadata.Image) {
 	byTopic := map[string]int{"": 0}
-	for _, l := range img.Losses() {
+	for _, l := range metadata.Incidents(img.Losses()) {
 		if !l.Acknowledged {
 			byTopic[l.Topic]++
 		}

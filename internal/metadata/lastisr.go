@@ -20,6 +20,8 @@ type LastISR struct {
 	Unclean UncleanElection
 	// Unheard are the former members without which that election recorded a possible loss, for as long as they can still rule it out.
 	Unheard []int32
+	// Unconfirmed is the last election by logs for which no two members vouched beyond doubt. It is zero if there was none.
+	Unconfirmed UnconfirmedElection
 	// Deleted is a log start offset that a replica may not know of.
 	Deleted Deletion
 	// WaitedMs is how much of its time limit the open election has used.
@@ -31,8 +33,23 @@ type LastISR struct {
 type UncleanElection struct {
 	Epoch Epoch  // the leader epoch that it began
 	End   Offset // of the elected log, or of a longer one from before Epoch that was elected later
-	// LostFrom is the first committed offset that it may have dropped. LostTo is known only if the loss is certain.
+	// LostFrom and LostTo are the committed offsets that it has dropped. If LostTo is unknown, it may have dropped any from LostFrom on.
 	LostFrom, LostTo Offset
+}
+
+// An UnconfirmedElection may have dropped committed records, if only because one disk was wrong.
+type UnconfirmedElection struct {
+	Epoch Epoch // the leader epoch that it began
+	// PossibleFrom is the offset from which it has recorded a possible loss, or UnknownOffset.
+	PossibleFrom Offset
+	// KeptEpoch is the leader epoch of the elected log's batch before PossibleFrom, or -1.
+	KeptEpoch Epoch
+}
+
+// MayHaveDropped reports whether an election may have dropped committed records of a leader epoch. It returns the last such election's.
+func (l LastISR) MayHaveDropped(epoch Epoch) (election Epoch, may bool) {
+	election = max(l.Unclean.Epoch, l.Unconfirmed.Epoch)
+	return election, election > max(epoch, 0)
 }
 
 // UncleanElectionIn returns an election of which only the leader epoch is known.
@@ -50,7 +67,7 @@ type Deletion struct {
 // Equal reports whether both say the same.
 func (l LastISR) Equal(other LastISR) bool {
 	return slices.Equal(l.Members, other.Members) && l.Unclean == other.Unclean && slices.Equal(l.Unheard, other.Unheard) &&
-		l.Deleted == other.Deleted && l.WaitedMs == other.WaitedMs
+		l.Deleted == other.Deleted && l.WaitedMs == other.WaitedMs && l.Unconfirmed == other.Unconfirmed
 }
 
 // WithMembers returns l with those of the brokers as members that have a replica. leader comes first if it is one of them.
@@ -123,13 +140,14 @@ func (p *Partition) StateLastISR(r *kmeta.PartitionChangeRecord, l LastISR) {
 	}
 }
 
-// The tagged field is big-endian. Bytes after the last list are ignored, so that a later release can add some.
+// The tagged field is big-endian. Bytes after the last field are ignored, so that a later release can add some.
 //
 //	unclean election  epoch int32, end int64, lost from int64, lost to int64
 //	deletion          start int64, epoch int32
 //	waited            ms int64
 //	counts            members uint16, unheard uint16
 //	lists             an int32 for each of the members, and then for each of the unheard
+//	unconfirmed       epoch int32, possible from int64, kept epoch int32; left out if it is zero
 type lastISRHead struct {
 	Unclean          UncleanElection
 	Deleted          Deletion
@@ -145,6 +163,11 @@ func (l LastISR) tag() kmeta.Tag {
 	}
 	for _, id := range slices.Concat(l.Members, l.Unheard) {
 		data = binary.BigEndian.AppendUint32(data, uint32(id))
+	}
+	if u := l.Unconfirmed; u != (UnconfirmedElection{}) {
+		data = binary.BigEndian.AppendUint32(data, uint32(u.Epoch))
+		data = binary.BigEndian.AppendUint64(data, uint64(u.PossibleFrom))
+		data = binary.BigEndian.AppendUint32(data, uint32(u.KeptEpoch))
 	}
 	return kmeta.Tag{Num: private.LastISRTag, Data: data}
 }
@@ -167,5 +190,8 @@ func StatedLastISR(tags []kmeta.Tag) (_ LastISR, stated bool) {
 	l := LastISR{Unclean: head.Unclean, Deleted: head.Deleted, WaitedMs: head.WaitedMs}
 	l.Members = append(l.Members, ids[:head.Members]...)
 	l.Unheard = append(l.Unheard, ids[head.Members:]...)
+	if _, err := binary.Decode(tags[i].Data[n+binary.Size(ids):], binary.BigEndian, &l.Unconfirmed); err != nil {
+		l.Unconfirmed = UnconfirmedElection{} // it was left out
+	}
 	return l, true
 }

@@ -15,7 +15,7 @@ type LossCause string
 // The causes of a loss.
 const (
 	LossElection       LossCause = "election"        // a replica that may lack committed records was elected
-	LossTruncation     LossCause = "truncation"      // a replica knows of committed records that the new leader lacks
+	LossTruncation     LossCause = "truncation"      // a replica had records that the new leader lacks
 	LossLogShorter     LossCause = "log-shorter"     // the only replica lost the end of its log
 	LossLogMissing     LossCause = "log-missing"     // the only replica lost its whole log
 	LossJournalDamaged LossCause = "journal-damaged" // the journal of the only replica could not be replayed in full
@@ -53,6 +53,26 @@ type Loss struct {
 	Detail string `json:"detail"`
 	// TimeMs is when the loss was found.
 	TimeMs int64 `json:"time_ms"`
+	// PossibleFrom, beside a certain range, is the offset from which further records may be lost.
+	PossibleFrom *Offset `json:"possible_from,omitempty"`
+	// Election is, for a truncation, the leader epoch of the election that caused it, or 0. It puts the loss into that Incident.
+	Election Epoch `json:"election,omitempty"`
+	// SetAside is where a replica has kept the records.
+	SetAside SetAside `json:"set_aside,omitzero"`
+}
+
+// A SetAside is a directory with the records that a replica has truncated.
+type SetAside struct {
+	Broker    int32  `json:"broker"`
+	Directory string `json:"directory"`
+}
+
+// FirstOffset returns the lowest offset that may be lost.
+func (l Loss) FirstOffset() Offset {
+	if l.PossibleFrom != nil {
+		return min(l.From, *l.PossibleFrom)
+	}
+	return l.From
 }
 
 // ID names the loss in commands and in its state configs.
@@ -131,11 +151,15 @@ func (i *Image) LossConfigs(losses []Loss) (changes []StateConfig) {
 }
 
 // WithdrawLossConfigs returns the changes that remove a possible loss which has turned out to be none.
-func (i *Image) WithdrawLossConfigs(l Loss) []StateConfig {
-	if !i.HasLoss(l.ID()) {
-		return nil
+// The other possible losses of its incident go with it.
+func (i *Image) WithdrawLossConfigs(l Loss) (changes []StateConfig) {
+	incident := l.incident()
+	for _, s := range i.state.losses {
+		if !s.Certain && s.incident() == incident {
+			changes = append(changes, forgetLossConfigs(s.ID)...)
+		}
 	}
-	return forgetLossConfigs(l.ID())
+	return changes
 }
 
 func sortLosses(losses []StoredLoss) {

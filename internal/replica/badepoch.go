@@ -47,7 +47,6 @@ func (f *fetcher) replaceImpossibleEpoch(ctx context.Context, item *fetchItem, l
 		}
 		p.m.o.Log.Warn("a batch has a leader epoch that the partition never had, and is copied again from the leader",
 			"partition", p.tp.String(), "offset", start)
-		p.highWatermark.Store(int64(min(p.HighWatermark(), start))) // no committed record is lost
 		return p.truncate(log, start)
 	})
 }

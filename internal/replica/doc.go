@@ -23,9 +23,12 @@
 //	    or its leader's, or the leader epoch changes; if it finds itself in the ISR or ELR by then, I6 applies again
 //	I16 a log is described to the controller only while it follows no leader, so that it does not change before the answer counts
 //	I17 a leader's high watermark, a follower's fetch offset and the end described in an election never pass the log's SafeEnd
-//	I18 a log with the fsync mark has on disk every record that it acknowledged since it was last in sync, and all before those
+//	I18 a log with the fsync mark has on disk every record that it acknowledged since it was last in sync, and all before those,
+//	    unless it is in doubt
 //	I19 once DeleteRecords is acknowledged, no replica leads with those records
 //	I20 a batch with a leader epoch that the partition never had is truncated only if the leader has deleted it or has a sound one
 //	I21 a replica whose log is damaged is in the LOST directory while the ISR has another member
 //	I22 a damaged log is emptied only outside the ISR and ELR, and then counts as one that lost records (I15)
+//	I23 a follower truncates records that may have been acknowledged only after it has set them aside, or has no room for that
+//	    and no loss waits for an operator
 package replica

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -78,14 +77,15 @@ func (p *Partition) asFollower(asked position, f func(*storage.Log) error) error
 
 // applyFetch appends what the leader sent, or truncates where it says that the logs diverge.
 func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartition) error {
-	return p.asFollower(asked, func(log *storage.Log) error {
-		if d := r.DivergingEpoch; d.EndOffset >= 0 {
-			offset := Offset(d.EndOffset)
+	if d := r.DivergingEpoch; d.EndOffset >= 0 {
+		return p.truncateToLeader(asked, func(log *storage.Log) Offset {
 			if _, end := log.EndOffsetForEpoch(Epoch(d.Epoch)); end >= 0 {
-				offset = min(offset, end)
+				return min(Offset(d.EndOffset), end)
 			}
-			return p.truncate(log, offset)
-		}
+			return Offset(d.EndOffset)
+		})
+	}
+	return p.asFollower(asked, func(log *storage.Log) error {
 		batches, lastEpoch := wholeBatches(r.RecordBatches)
 		if lastEpoch > asked.leaderEpoch {
 			// The sender was replaced between its divergence check and its read. Its new records may not
@@ -105,6 +105,7 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 			p.m.movesIn.record(p, p.m.o.NodeID, int64(len(batches)), asked.end, Offset(r.HighWatermark))
 		}
 		p.raiseHighWatermark(min(Offset(r.HighWatermark), log.EndOffset()))
+		log.LastStableOffset(p.HighWatermark()) // forgets the transactions that have ended below it
 		return p.followStart(log, r)
 	})
 }
@@ -149,12 +150,7 @@ func (p *Partition) truncate(log *storage.Log, offset Offset) error {
 	if offset >= log.EndOffset() {
 		return errors.New("the leader reports a diverging log, but nothing is left to truncate")
 	}
-	if hw := p.HighWatermark(); offset < hw {
-		epoch := log.Epochs().At(hw - 1) // so that another copy of these records reports the same loss
-		p.noteDropped(offset, hw, epoch, fmt.Sprintf("this replica is truncating committed records, because its leader was elected "+
-			"without them; its log ended at offset %d", log.EndOffset()-1))
-		p.highWatermark.Store(int64(offset))
-	}
+	p.highWatermark.Store(int64(min(p.HighWatermark(), offset)))
 	err := p.m.o.Logs.Truncate(p.tp, offset)
 	p.highWatermark.Store(int64(min(p.HighWatermark(), log.EndOffset())))
 	return err
@@ -162,11 +158,11 @@ func (p *Partition) truncate(log *storage.Log, offset Offset) error {
 
 // moveIntoRange handles OFFSET_OUT_OF_RANGE, given the bounds of the leader's log.
 func (p *Partition) moveIntoRange(asked position, start, end Offset) error {
-	return p.asFollower(asked, func(log *storage.Log) error {
-		switch {
-		case end < asked.end:
-			return p.truncate(log, end)
-		case start > asked.end:
+	if end < asked.end {
+		return p.truncateToLeader(asked, func(*storage.Log) Offset { return end })
+	}
+	return p.asFollower(asked, func(*storage.Log) error {
+		if start > asked.end {
 			if err := p.m.o.Logs.TruncateFullyAndStartAt(p.tp, start); err != nil {
 				return err
 			}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/quire-log/quire/internal/storage"
@@ -9,9 +10,9 @@ import (
 // After a crash, a replica with the fsync mark still has every record that it acknowledged, so an election need not wait for the
 // other replicas. The topic's present settings cannot say that: fsync may have been turned on only after the crash. keeps I18
 
-// wantsFsyncMark reports whether the log lacks the mark, and should get it once it is fsynced up to s.unsyncedTo.
+// wantsFsyncMark reports whether the log lacks the mark or is in doubt, and should be marked once it is fsynced up to s.unsyncedTo.
 func (p *Partition) wantsFsyncMark(s *state) bool {
-	if len(s.meta.Replicas) < 2 || !s.healthy() || s.gone || s.log.FsyncMarked() {
+	if len(s.meta.Replicas) < 2 || !s.healthy() || s.gone || (s.log.FsyncMarked() && !s.log.InDoubt()) {
 		return false
 	}
 	inSync := s.meta.Leader >= 0 && slices.Contains(s.meta.ISR, p.nodeID)
@@ -23,7 +24,7 @@ func (p *Partition) addFsyncMark(s *state) {
 	if !p.wantsFsyncMark(s) || s.log.SafeEnd() < min(s.unsyncedTo, s.log.EndOffset()) {
 		return
 	}
-	if err := s.log.SetFsyncMark(true); err != nil { // checkPartitions tries again
+	if err := errors.Join(s.log.EndDoubt(), s.log.SetFsyncMark(true)); err != nil { // checkPartitions tries again
 		p.m.o.Log.Debug("cannot mark a log as fsynced", "partition", p.tp.String(), "error", err)
 	}
 }

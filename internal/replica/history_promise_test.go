@@ -48,7 +48,7 @@ const (
 	metUnclean         = "an election with a recorded loss"
 	metComparisonAfter = "an election by logs after one with a recorded loss"
 	metMajority        = "an election by logs without a member of the last ISR"
-	metOneMember       = "an election by logs with one intact member, another intact replica, and a member away"
+	metOneMember       = "an election by logs with one intact member, another replica, and a member away"
 	metWithdrawal      = "a possible loss that was withdrawn"
 	metCleaning        = "a cleaning that removed records"
 	metFlippedEpoch    = "a batch with an impossible leader epoch"
@@ -176,16 +176,16 @@ func (c *cluster) answerOf(id int32, meta *metadata.Partition) (answer, bool) {
 func (c *cluster) checkWait(was, now *metadata.Partition) {
 	c.tally[metComparison] = true
 	c.tally[metComparisonAfter] = c.tally[metComparisonAfter] || c.tally[metUnclean]
-	var intactMembers []answer
-	var intact int
+	var witnesses []answer
+	var live int
 	var missing, memberMissing, starting, memberStarting bool
 	for _, id := range now.Replicas {
 		a, described := c.answerOf(id, was)
 		member, b := slices.Contains(c.members, id), c.Image().Broker(id)
 		silent := !c.isCurrent(id, a, was)
-		if described && a.log.Fsynced && !a.log.Lost && b.Active() {
-			if intact++; member {
-				intactMembers = append(intactMembers, a)
+		if described && b.Active() {
+			if live++; member && ((a.log.Fsynced && !a.log.Lost) || a.log.Unused) {
+				witnesses = append(witnesses, a)
 			}
 		}
 		starts := silent && c.Verdict(b) == liveness.Alive && !b.InControlledShutdown
@@ -194,18 +194,18 @@ func (c *cluster) checkWait(was, now *metadata.Partition) {
 		starting, memberStarting = starting || starts, memberStarting || (starts && b.Fenced && awaitedAsMember)
 		c.tally[metRollback] = c.tally[metRollback] || (described && a.rolledBack)
 	}
-	reliable := len(intactMembers) == 1 && !c.shownRolledBack(was, intactMembers[0])
+	reliable := len(witnesses) == 1 && witnesses[0].log.Fsynced && !witnesses[0].log.InDoubt && !c.shownRolledBack(was, witnesses[0])
 	switch {
 	case c.forcing, !missing, reliable && !memberMissing:
-	case len(intactMembers) >= 2:
+	case len(witnesses) >= 2:
 		c.tally[metMajority] = c.tally[metMajority] || memberMissing
-	case reliable && intact >= 2 && !memberStarting:
+	case reliable && live >= 2 && !memberStarting:
 		c.tally[metOneMember] = true
 	case time.Since(c.leaderlessSince) < electionWait:
 		violated("logelection I2: broker %d is elected before enough replicas have answered", now.Leader)
 	case starting:
 		violated("logelection I4: the time limit ends while a replica is starting")
-	case len(intactMembers) == 0:
+	case len(witnesses) == 0:
 		c.checkKafkaWouldElect(was)
 	}
 }

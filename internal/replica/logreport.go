@@ -104,6 +104,7 @@ func (p *Partition) describeLog(directories map[string]kmeta.UUID) (logelection.
 	start := s.log.StartOffset()
 	log := logelection.Describe(start, max(p.HighWatermark(), start), s.log.EndOffset(), epochs)
 	log.Lost, log.Fsynced = s.duties.marked, s.log.FsyncMarked()
+	log.InDoubt, log.Unused = s.log.InDoubt(), p.unused.Load() && log.End == 0
 	_, impossibleEpoch := impossibleEpochStart(s.log, s.leaderEpoch)
 	log.Damaged = impossibleEpoch || !s.log.Whole()
 	if s.committedTo > log.End {

@@ -30,6 +30,7 @@ type Partition struct {
 
 	highWatermark atomic.Int64
 	startUnstored atomic.Bool                 // see storeFollowedStart
+	unused        atomic.Bool                 // logdir found the log unused at the start, and it has had no leader since
 	describedIn   atomic.Int32                // the last leader epoch in which the controller got a description of the log
 	refusedAt     atomic.Pointer[time.Time]   // when an append last found the disk full
 	lastRefusal   atomic.Pointer[vfs.Refusal] // see LastRefusal
@@ -183,10 +184,11 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	}
 	end := log.EndOffset()
 	if s.leader == p.nodeID && end < s.committedTo && len(s.meta.Replicas) > 1 {
-		p.noteDropped(end, s.committedTo, s.leaderEpoch, "they were committed, and this replica was elected although it has lost them")
+		p.noteElectedWithout(s)
 	}
 	if s.leader >= 0 {
 		s.committedTo = 0
+		p.unused.Store(false)
 	}
 	// A replica outside the ISR may lack any tombstone or marker, even one that it once fetched.
 	if len(s.meta.Replicas) > max(len(s.meta.ISR), 1) {

@@ -39,7 +39,7 @@ func (l *Log) SetFsyncMark(marked bool) error {
 	return l.setMark(fsyncMarkName, &l.fsyncMarked, marked)
 }
 
-func (l *Log) setMark(name string, exists *atomic.Bool, marked bool) (err error) {
+func (l *Log) setMark(name string, exists *atomic.Bool, marked bool) error {
 	if exists.Load() == marked {
 		return nil
 	}
@@ -48,6 +48,11 @@ func (l *Log) setMark(name string, exists *atomic.Bool, marked bool) (err error)
 	if err := l.usable(); err != nil {
 		return err
 	}
+	return l.storeMark(name, exists, marked)
+}
+
+// storeMark is setMark with mu held.
+func (l *Log) storeMark(name string, exists *atomic.Bool, marked bool) (err error) {
 	if marked {
 		_, err = logfile.Touch(l.dir.FS, l.dir.Path(name))
 	} else {

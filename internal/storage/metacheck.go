@@ -21,13 +21,11 @@ import (
 // completely:
 //
 //	clean shutdown    any byte that is not part of a valid batch
-//	unclean shutdown  an invalid batch with valid ones after it, on a controller, if there are partitions
+//	unclean shutdown  an invalid batch below the SyncedEnd with valid ones after it, on a controller, if there are partitions
 //	partitions exist  no metadata log, or an empty one without a snapshot
 //
-// An invalid batch without valid ones after it is the torn end of the last append. Without partitions, the damage may be
-// from a first start, which writes several batches before one fsync, so that a power cut can keep any of them. The same can
-// happen to later changes that share an fsync. The check then fails needlessly, since none of them was acknowledged, but
-// nothing is lost.
+// An invalid batch without valid ones after it is the torn end of the last append. A power cut can keep any part of the batches
+// that share an fsync, so whatever follows the SyncedEnd may be cut too. Without partitions, nothing depends on the log.
 
 const (
 	damageAdvice = "Nothing was changed"
@@ -124,6 +122,9 @@ func (m MetadataCheck) checkMetadataSegment(dir string, base Offset, last bool) 
 	if !m.Clean {
 		if m.Copy || m.SomePartition == "" && !m.RemotePartitions {
 			return size, next, nil
+		}
+		if synced, err := readSyncedEnd(m.FS, dir); err != nil || next >= synced {
+			return size, next, err
 		}
 		switch whole, err := wholeBatchAfter(f, valid, size, next); {
 		case err != nil:

@@ -62,6 +62,9 @@ func OpenLog(o LogOptions) (*Log, error) {
 	if err == nil && replay {
 		err = l.replayJournal(o)
 	}
+	if err == nil {
+		err = op.settleDoubt()
+	}
 	if err == nil && o.Journal != nil && o.Config.Durable() { // after a killed process, the last records may be only in memory
 		err = l.Flush()
 	}
@@ -106,6 +109,8 @@ type loader struct {
 	end        Offset
 	endKnown   bool // end is known, because the last segment was recovered
 	intact     bool // the active segment and its indexes are as a clean shutdown left them
+
+	bytesBeforeCut int64 // the log's size before a cut that put it in doubt, or 0
 }
 
 // A listing is the files of a partition's directory.
@@ -228,6 +233,9 @@ func (op *loader) listDir() error {
 			op.lossMarked.Store(true)
 		case name == fsyncMarkName:
 			op.fsyncMarked.Store(true)
+		case name == doubtMarkName:
+			op.doubtMarked.Store(true)
+		case name == syncedEndName: // it is no leftover
 		case name == filterMarkName:
 			if err := op.filter.load(); err != nil {
 				return err

@@ -102,6 +102,11 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 	if torn {
 		corrupt := &CorruptError{op.partition, s.FileName(), valid, expect - 1, fault}
 		op.event(EventRecover, expect, "%v: %d bytes cut", corrupt, size-valid)
+		if !follows {
+			if err := op.noteCut(f, valid, size, expect); err != nil {
+				return err
+			}
+		}
 		if unflushed && !follows && i+1 < len(segs) {
 			if err := op.removeAfter(segs, i); err != nil {
 				return err

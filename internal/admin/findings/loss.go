@@ -13,7 +13,7 @@ const lossFix = "quire cluster losses lists the offsets; restore or produce the 
 // Losses returns one finding for each topic with losses that are not acknowledged. It describes the first certain loss, if there is one.
 func Losses(stored []metadata.StoredLoss) []Finding {
 	byTopic := map[string][]metadata.Loss{}
-	for _, l := range stored {
+	for _, l := range metadata.Incidents(stored) {
 		if !l.Acknowledged {
 			byTopic[l.Topic] = append(byTopic[l.Topic], l.Loss)
 		}

@@ -12,7 +12,7 @@ func Strays(broker int32, all []stray.Directory) []Finding {
 	var first stray.Directory
 	var count, bytes int64
 	for _, d := range all {
-		if !d.Kept {
+		if !d.Kept || d.Tail { // a tail goes by itself, and its loss is a finding
 			continue
 		}
 		if count == 0 {

@@ -44,19 +44,19 @@ func Losses(env command.Env) *cobra.Command {
 			if err := c.get(ctx, "/losses", nil, &report); err != nil {
 				return err
 			}
-			var err error
-			if report.Losses, err = selectLosses(report.Losses, ids, *all); err != nil {
+			losses, err := selectLosses(metadata.Incidents(report.Losses), ids, *all)
+			if err != nil {
 				return err
 			}
 			if *acknowledge {
-				if err := c.acknowledgeLosses(ctx, report.Losses); err != nil {
+				if err := c.acknowledgeLosses(ctx, losses); err != nil {
 					return err
 				}
 			}
 			if *asJSON {
-				return json.NewEncoder(env.Stdout).Encode(report)
+				return json.NewEncoder(env.Stdout).Encode(map[string]any{"losses": losses})
 			}
-			c.showLosses(report.Losses)
+			c.showLosses(losses)
 			return nil
 		})
 	}
@@ -64,27 +64,30 @@ func Losses(env command.Env) *cobra.Command {
 }
 
 // selectLosses returns the losses with the ids. Without ids it returns those that are not acknowledged, or all.
-func selectLosses(losses []metadata.StoredLoss, ids []string, all bool) ([]metadata.StoredLoss, error) {
+func selectLosses(losses []metadata.Incident, ids []string, all bool) ([]metadata.Incident, error) {
 	for _, id := range ids {
-		if !slices.ContainsFunc(losses, func(l metadata.StoredLoss) bool { return l.ID == id }) {
+		if !slices.ContainsFunc(losses, func(l metadata.Incident) bool { return l.HasID(id) }) {
 			return nil, fmt.Errorf("no loss has the id %q; quire cluster losses --all lists them", id)
 		}
 	}
-	return slices.DeleteFunc(losses, func(l metadata.StoredLoss) bool {
+	return slices.DeleteFunc(losses, func(l metadata.Incident) bool {
 		if len(ids) > 0 {
-			return !slices.Contains(ids, l.ID)
+			return !slices.ContainsFunc(ids, l.HasID)
 		}
 		return l.Acknowledged && !all
 	}), nil
 }
 
-func (c *clusterCommand) acknowledgeLosses(ctx context.Context, losses []metadata.StoredLoss) error {
+func (c *clusterCommand) acknowledgeLosses(ctx context.Context, losses []metadata.Incident) error {
 	var changes []manage.StateChange
 	for i, l := range losses {
-		if !l.Acknowledged {
-			changes = append(changes, manage.AcknowledgeLoss(l.ID))
-			losses[i].Acknowledged = true
+		for n, report := range l.Reports {
+			if !report.Acknowledged {
+				changes = append(changes, manage.AcknowledgeLoss(report.ID))
+				l.Reports[n].Acknowledged = true
+			}
 		}
+		losses[i].Acknowledged = true
 	}
 	if len(changes) == 0 {
 		return nil
@@ -92,7 +95,7 @@ func (c *clusterCommand) acknowledgeLosses(ctx context.Context, losses []metadat
 	return c.change(ctx, changes...)
 }
 
-func (c *clusterCommand) showLosses(losses []metadata.StoredLoss) {
+func (c *clusterCommand) showLosses(losses []metadata.Incident) {
 	if len(losses) == 0 {
 		c.say("No loss of records waits to be acknowledged.")
 		return
@@ -114,10 +117,25 @@ func (c *clusterCommand) showLosses(losses []metadata.StoredLoss) {
 			state, waiting = "new", true
 		}
 		found := time.UnixMilli(l.TimeMs).UTC().Format(time.RFC3339)
-		rows = append(rows, []string{l.ID, found, partition, offsets, loss, state, fmt.Sprintf("%s: %s", l.Cause, l.Detail)})
+		rows = append(rows, []string{l.ID, found, partition, offsets, loss, state, describeCause(l)})
 	}
 	command.WriteTable(c.env.Stdout, []string{"ID", "FOUND", "PARTITION", "OFFSETS", "LOSS", "STATE", "CAUSE"}, rows)
 	if waiting {
 		c.say("\nOnce you have dealt with them, run quire cluster losses --acknowledge.")
 	}
+}
+
+// describeCause also gives the possible offsets beside the certain ones, and says where records were set aside.
+func describeCause(l metadata.Incident) string {
+	text := fmt.Sprintf("%s: %s", l.Cause, l.Detail)
+	if l.FirstOffset() < l.From {
+		text += fmt.Sprintf("; other records from offset %d on may be lost too", l.FirstOffset())
+	} else if l.PossibleFrom != nil {
+		text += "; later records may be lost too"
+	}
+	for _, kept := range l.Copies() {
+		text += fmt.Sprintf("; broker %d set the offsets %s aside in %s",
+			kept.SetAside.Broker, findings.LostOffsets(kept.Loss), command.Printable(kept.SetAside.Directory))
+	}
+	return text
 }

@@ -38,6 +38,7 @@ func (d *doctor) health(ctx context.Context, login client.Properties) {
 	}
 	d.hasFindings, d.reportedDirs = true, map[string]bool{}
 	for _, f := range all {
+		f.Problem = f.Problem || f.Kind == findings.RecordsLost // it stops no client, but an operator must see it
 		switch health.LevelOf(f) {
 		case health.Problem:
 			d.problem(f.Subject, f.Fix, "%s", f.Text)

@@ -64,17 +64,7 @@ func (ch *partitionChange) noteWinner(v *logelection.Election, winner logelectio
 	if start := v.LogStart(); start > min(winner.Log.Start, ch.last.Deleted.Start) {
 		ch.noteDeleted(start)
 	}
-	// Records that an earlier unclean election gave up count again if a log from before that election wins.
-	if u := &ch.last.Unclean; winner.Log.LastEpoch() < u.Epoch && u.Epoch > 0 {
-		u.End = max(u.End, winner.Log.End)
-	}
-	loss := v.Loss(winner.Broker)
-	if loss.Kind != logelection.NoLoss {
-		ch.noteUncleanElection(metadata.UncleanElection{End: winner.Log.End, LostFrom: loss.From, LostTo: loss.To})
-	}
-	if loss.Kind == logelection.PossibleLoss {
-		ch.last.Unheard = v.Unheard()
-	}
+	ch.last = v.Remember(ch.last, winner.Broker)
 }
 
 // noteLateAnswer handles the answer of a last ISR member that was absent from the last unclean election. Once all absent members have
@@ -84,7 +74,7 @@ func (ch *partitionChange) noteLateAnswer(broker int32, a logelection.Answer) (r
 	if a.Log == nil || a.LeaderEpoch < l.Unclean.Epoch || !slices.Contains(l.Unheard, broker) {
 		return nil
 	}
-	if !a.Log.RulesOutLossFrom(l.Unclean.LostFrom) {
+	if !a.Log.RulesOutLoss(*l) {
 		l.Unheard = nil
 		return nil
 	}
@@ -125,7 +115,7 @@ func (e *election) recordDeletions(report *logelection.Report, seen map[*metadat
 	return recs, nil
 }
 
-// electionLosses returns the losses of the unclean elections among recs. They are stored in the same batch. keeps I13
+// electionLosses returns the losses of the elections among recs. They are stored in the same batch. keeps I13
 func electionLosses(img *metadata.Image, recs []kmeta.Record) (losses []metadata.Loss) {
 	for _, rec := range recs {
 		r, ok := rec.(*kmeta.PartitionChangeRecord)
@@ -137,11 +127,20 @@ func electionLosses(img *metadata.Image, recs []kmeta.Record) (losses []metadata
 		if !stated || t == nil {
 			continue
 		}
-		isNewLoss := l.Unclean.LostFrom >= 0 && l.Unclean.Epoch > t.Partitions[r.PartitionID].LeaderEpoch
-		if !isNewLoss {
+		var loss metadata.Loss
+		epoch := t.Partitions[r.PartitionID].LeaderEpoch
+		switch u := l.Unconfirmed; {
+		case l.Unclean.Epoch > epoch && l.Unclean.LostFrom >= 0:
+			loss = electionLoss(t, r.PartitionID, l.Unclean)
+			if loss.Certain {
+				loss.PossibleFrom = &u.PossibleFrom
+			}
+		case u.Epoch > epoch && u.PossibleFrom >= 0:
+			loss = electionLoss(t, r.PartitionID, metadata.UncleanElectionIn(u.Epoch))
+			loss.From = u.PossibleFrom
+		default:
 			continue
 		}
-		loss := electionLoss(t, r.PartitionID, l.Unclean)
 		loss.Detail = fmt.Sprintf("broker %d was elected, and the last ISR was %s",
 			r.Leader, joinIDs(t.Partitions[r.PartitionID].LastISR().Members))
 		losses = append(losses, loss)

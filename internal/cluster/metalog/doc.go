@@ -8,4 +8,5 @@
 //	I4  a log that contradicts the newest snapshot, or ends before it, is emptied when it is opened
 //	I5  after an error other than a full disk, nothing more is written or replayed
 //	I6  a recovery reuses no offset, leader epoch or producer id that the former quorum is likely to have used
+//	I7  Flush stores where the fsync ended before it returns, so a start may cut whatever is invalid from there on
 package metalog

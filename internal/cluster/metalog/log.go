@@ -53,7 +53,8 @@ type Options struct {
 
 // A Log is an open metadata log. Any goroutine may read it, and one goroutine at a time writes.
 type Log struct {
-	o Options
+	o      Options
+	synced *storage.SyncedEnd // belongs to the writer
 
 	// mu guards the fields below, and prevents a truncation during a read.
 	mu     lock.RWMutex
@@ -87,7 +88,7 @@ type epochStart struct {
 
 // Open loads the newest snapshot that can be read, and checks the log after it. Only the snapshot counts as committed.
 func Open(o Options) (*Log, error) {
-	l := &Log{o: o, snapshotDue: make(chan struct{}, 1)}
+	l := &Log{o: o, synced: storage.NewSyncedEnd(o.Log), snapshotDue: make(chan struct{}, 1)}
 	img, err := l.loadSnapshot()
 	if err != nil {
 		return nil, err
@@ -106,8 +107,8 @@ func Open(o Options) (*Log, error) {
 		}
 	}
 	// A killed process may have left batches in the page cache only. They must be durable before this node acknowledges them.
-	if err := o.Log.Flush(); err != nil {
-		return nil, err
+	if err := l.Flush(); err != nil {
+		return nil, errors.Join(err, l.synced.Close())
 	}
 	l.replayer = metadata.NewReplayer(img)
 	l.commit, l.state = watch.New(l.base.End), watch.New(State{Image: img, End: l.base.End})
@@ -122,6 +123,9 @@ func Open(o Options) (*Log, error) {
 func (l *Log) Close() {
 	l.stop()
 	l.background.Wait()
+	if err := l.synced.Close(); err != nil {
+		l.o.Logger.Warn("cannot close a file of the metadata log", "error", err)
+	}
 }
 
 // Dir is the directory of the log.
@@ -270,8 +274,8 @@ func (l *Log) noteAppended(b record.Batch, voters *Voters) {
 	l.end = b.LastOffset() + 1
 }
 
-// Flush makes all appends durable.
-func (l *Log) Flush() error { return l.o.Log.Flush() }
+// Flush makes all appends durable. keeps I7
+func (l *Log) Flush() error { return l.synced.Flush() }
 
 // Truncate removes the batches from offset on. They must not be committed.
 func (l *Log) Truncate(offset Offset) error {
@@ -287,5 +291,8 @@ func (l *Log) Truncate(offset Offset) error {
 	l.end = l.o.Log.EndOffset()
 	l.epochs = slices.DeleteFunc(l.epochs, func(e epochStart) bool { return e.start >= l.end })
 	l.voters = slices.DeleteFunc(l.voters, func(v *Voters) bool { return v.Since > l.end })
-	return err
+	if err != nil {
+		return err
+	}
+	return l.Flush() // lowers the stored end, below which the next write would count as fsynced
 }

@@ -85,7 +85,7 @@ func (e *Election) describeReplica(r Replica) string {
 	case r.State != Unregistered:
 		facts = append(facts, "has not described its log")
 	}
-	if r.Log != nil && r.Log.Lost {
+	if r.Log != nil && r.Log.Lost && !r.Log.Unused {
 		facts = append(facts, "has lost records")
 	}
 	if r.Log != nil && r.Log.Damaged {
@@ -94,6 +94,10 @@ func (e *Election) describeReplica(r Replica) string {
 	switch {
 	case r.intactMember():
 		facts = append(facts, "was in sync, and has fsynced what it acknowledged")
+	case r.witness() && r.Log.Unused:
+		facts = append(facts, "was in sync, and stopped before its log could take a record")
+	case r.witness():
+		facts = append(facts, "was in sync, but has cut a last write that it may have acknowledged")
 	case r.Complete:
 		facts = append(facts, "has all acknowledged records unless it has crashed")
 	case r.member():
@@ -141,10 +145,13 @@ func (s *Status) describeDrops() string {
 
 func (s *Status) describeLoss() string {
 	absent := keep(s.Replicas, func(r Replica) bool { return !r.canLead() && r.State != Unregistered })
-	reliedOn := s.undisputed(s.liveIntactMembers())
+	reliedOn := keep(s.undisputed(s.liveWitnesses()), Replica.intactMember)
 	switch {
 	case s.Loss.Kind == NoLoss:
 		return "No loss: no replica has an acknowledged record that the new leader lacks."
+	case s.Loss.Kind == CertainLoss && s.Loss.PossibleFrom < s.Loss.From:
+		return fmt.Sprintf("Certain loss: acknowledged records at the offsets %d to %d would be lost, and perhaps others from %d on.",
+			s.Loss.From, s.Loss.To-1, s.Loss.PossibleFrom)
 	case s.Loss.Kind == CertainLoss:
 		return fmt.Sprintf("Certain loss: acknowledged records at the offsets %d to %d would be lost, and perhaps later ones.",
 			s.Loss.From, s.Loss.To-1)
@@ -155,7 +162,7 @@ func (s *Status) describeLoss() string {
 		return fmt.Sprintf("Possible loss: %s may have acknowledged records from offset %d on, which would be lost.",
 			nameBrokers(prefer(absent, Replica.member)), s.Loss.From)
 	}
-	return fmt.Sprintf("Possible loss: no replica that was in sync has its whole log, "+
+	return fmt.Sprintf("Possible loss: no replica that was in sync can vouch for its log, "+
 		"so acknowledged records from offset %d on may be lost.", s.Loss.From)
 }
 

@@ -1,6 +1,10 @@
 package logelection
 
-import "github.com/quire-log/quire/internal/kmeta"
+import (
+	"slices"
+
+	"github.com/quire-log/quire/internal/kmeta"
+)
 
 // An Election is what the controller knows of a partition without a leader.
 type Election struct {
@@ -55,11 +59,19 @@ func (r Replica) canLead() bool   { return r.State == Live && r.Log != nil }
 func (r Replica) silent() bool    { return r.State != Unregistered && !r.Answered }
 func (r Replica) whole() bool     { return !r.Log.Damaged }
 
-// intact reports whether the replica has every record that it acknowledged, unless its disk was rolled back.
-func (r Replica) intact() bool { return r.Log != nil && r.Log.Fsynced && r.Log.sound() }
+// witness reports whether the replica is a member that knows of no record which it has acknowledged and may lack.
+func (r Replica) witness() bool {
+	return r.member() && r.Log != nil && ((r.Log.Fsynced && r.Log.sound()) || r.Log.Unused)
+}
 
 // intactMember reports whether it has every committed record, unless its disk was rolled back.
-func (r Replica) intactMember() bool { return r.member() && r.intact() }
+func (r Replica) intactMember() bool { return r.member() && r.Log != nil && r.Log.intact() }
+
+// vouch reports whether one of the replicas has every committed record. A witness in doubt does not vouch alone, but of two
+// witnesses at least one is right.
+func vouch(replicas []Replica) bool {
+	return slices.ContainsFunc(replicas, Replica.intactMember) || len(keep(replicas, Replica.witness)) >= 2
+}
 
 // Runs reports whether its broker is live or starting.
 func (r Replica) Runs() bool { return r.State == Live || r.State == Starting }

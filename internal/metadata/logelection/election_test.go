@@ -37,6 +37,13 @@ func intact(l *Log) Replica {
 	return member(l)
 }
 
+func inDoubt(l *Log) Replica {
+	l.InDoubt = true
+	return intact(l)
+}
+
+func unused() Replica { return member(&Log{Lost: true, Unused: true}) }
+
 // leftEarlier is a replica that has fsynced its log and is no member, such as the first to fail in a power cut.
 func leftEarlier(l *Log) Replica {
 	l.Fsynced = true
@@ -222,10 +229,14 @@ func TestWinner(t *testing.T) {
 		"the only member is intact":      {[]Replica{intact(short()), otherDown}, soon(1)},
 		"the other member's log is gone": {[]Replica{member(lost(logOf(0))), intact(short()), otherDown}, soon(2)},
 		"or cannot be opened":            {[]Replica{memberOffline, intact(short()), otherDown}, soon(2)},
-		"the other member is down":       {[]Replica{completeDown, intact(short()), other(short())}, winners{-1, -1, 2, 2, 2, 2}},
+		"the other member is down":       {[]Replica{completeDown, intact(short()), other(short())}, soon(2)},
+		"no second replica runs":         {[]Replica{completeDown, intact(short()), otherDown}, winners{-1, -1, 2, 2, 2, 2}},
+		"the member is in doubt":         {[]Replica{completeDown, inDoubt(short()), leftEarlier(short())}, winners{-1, -1, 2, 2, 2, 2}},
+		"two members are in doubt":       {[]Replica{completeDown, inDoubt(short()), inDoubt(long())}, soon(3)},
+		"two members never had a log":    {[]Replica{completeDown, unused(), unused()}, winners{-1, 2, 2, -1, 2, 2}},
 		"one that left earlier is back":  {[]Replica{completeDown, intact(long()), leftEarlier(short())}, soon(2)},
 		"it has lost records since": {
-			[]Replica{completeDown, intact(long()), leftEarlier(lost(short()))}, winners{-1, -1, 2, 2, 2, 2},
+			[]Replica{completeDown, intact(long()), leftEarlier(lost(short()))}, soon(2),
 		},
 		"it shows that the member was rolled back": {
 			[]Replica{completeDown, intact(short()), leftEarlier(logOf(2, 1, 1))}, winners{-1, -1, 3, 3, 3, 3},
@@ -265,23 +276,27 @@ func TestOneMemberWaitsIfOthersMayHaveLeftForNothing(t *testing.T) {
 func TestLoss(t *testing.T) {
 	cut := lost(logOf(1, 1))
 	cut.CommittedTo = 3
-	none := Loss{NoLoss, -1, -1}
+	none := Loss{NoLoss, -1, -1, -1}
 	for name, c := range map[string]struct {
 		replicas []Replica
 		want     Loss
 	}{
-		"all have answered":             {[]Replica{member(logOf(0, 1)), other(logOf(0, 1, 2))}, none},
+		"all have answered":             {[]Replica{intact(logOf(0, 1)), other(logOf(0, 1, 2))}, none},
+		"none has fsynced":              {[]Replica{member(logOf(0, 1)), member(logOf(0, 1))}, Loss{PossibleLoss, 1, -1, 1}},
+		"none ever had a log":           {[]Replica{unused(), unused()}, none},
+		"the only member is in doubt":   {[]Replica{inDoubt(logOf(0, 1)), leftEarlier(logOf(0, 1))}, Loss{PossibleLoss, 1, -1, 1}},
+		"the winner has some of them":   {[]Replica{member(cut), other(logOf(1, 1, 1))}, Loss{CertainLoss, 2, 3, 1}},
 		"two members are intact":        {[]Replica{completeDown, intact(logOf(0, 1)), intact(logOf(0, 1))}, none},
-		"a member is away":              {[]Replica{memberDown, intact(logOf(1, 1, 1))}, Loss{PossibleLoss, 2, -1}},
-		"only a deposed leader is back": {[]Replica{other(logOf(1, 1, 1, 1)), memberDown}, Loss{PossibleLoss, 1, -1}},
-		"no member has its log":         {[]Replica{member(lost(logOf(0))), other(logOf(2, 1, 1))}, Loss{PossibleLoss, 2, -1}},
-		"a longer log is not live":      {[]Replica{in(Down, member(logOf(3, 1, 1, 1))), other(logOf(1, 1))}, Loss{CertainLoss, 1, 3}},
+		"a member is away":              {[]Replica{memberDown, intact(logOf(1, 1, 1))}, Loss{PossibleLoss, 2, -1, 2}},
+		"only a deposed leader is back": {[]Replica{other(logOf(1, 1, 1, 1)), memberDown}, Loss{PossibleLoss, 1, -1, 1}},
+		"no member has its log":         {[]Replica{member(lost(logOf(0))), other(logOf(2, 1, 1))}, Loss{PossibleLoss, 2, -1, 2}},
+		"a longer log is not live":      {[]Replica{in(Down, member(logOf(3, 1, 1, 1))), other(logOf(1, 1))}, Loss{CertainLoss, 1, 3, 1}},
 		"a conflicting log is not live": {
-			[]Replica{in(Down, member(logOf(2, 1, 2))), other(logOf(1, 1, 1, 1))}, Loss{CertainLoss, 1, 2},
+			[]Replica{in(Down, member(logOf(2, 1, 2))), other(logOf(1, 1, 1, 1))}, Loss{CertainLoss, 1, 2, 1},
 		},
-		"a log that an older release gave up": {[]Replica{member(logOf(2, 1, 3)), other(logOf(4, 1, 1, 1, 1))}, none},
-		"the only member was rolled back":     {[]Replica{intact(logOf(1, 1)), other(logOf(2, 1, 1, 1))}, Loss{PossibleLoss, 2, -1}},
-		"every log has lost its tail":         {[]Replica{member(cut), member(logOf(1, 1))}, Loss{CertainLoss, 1, 3}},
+		"a log that an older release gave up": {[]Replica{intact(logOf(2, 1, 3)), other(logOf(4, 1, 1, 1, 1))}, none},
+		"the only member was rolled back":     {[]Replica{intact(logOf(1, 1)), other(logOf(2, 1, 1, 1))}, Loss{PossibleLoss, 2, -1, 2}},
+		"every log has lost its tail":         {[]Replica{member(cut), member(logOf(1, 1))}, Loss{CertainLoss, 1, 3, 1}},
 	} {
 		if got := *electionOf(c.replicas...).Status().Loss; got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)

@@ -26,6 +26,10 @@ type Log struct {
 	Damaged bool `json:"damaged,omitempty"`
 	// Fsynced means that it has fsynced every record that it acknowledged, and has found no loss since it was last in sync.
 	Fsynced bool `json:"fsynced,omitempty"`
+	// InDoubt means that it has cut a last write which it may have acknowledged, and has not been in sync since.
+	InDoubt bool `json:"inDoubt,omitempty"`
+	// Unused means that its broker stopped before the log could take a record, as far as the broker's files show.
+	Unused bool `json:"unused,omitempty"`
 	// CommittedTo is the high watermark that was stored beside a log which no longer reaches it, and otherwise 0.
 	CommittedTo Offset `json:"committedTo,omitempty"`
 }
@@ -63,6 +67,16 @@ func (l *Log) LastEpoch() Epoch {
 		return -1
 	}
 	return l.Epochs[len(l.Epochs)-1].Epoch
+}
+
+// epochBefore is the leader epoch of the batch before an offset, or -1 if that is not listed.
+func (l *Log) epochBefore(offset Offset) Epoch {
+	for _, e := range slices.Backward(l.Epochs) {
+		if e.Start < offset {
+			return e.Epoch
+		}
+	}
+	return -1
 }
 
 // endOf returns the offset at which the batches up to a leader epoch end.
@@ -103,6 +117,9 @@ func (l *Log) committed() position {
 
 // sound reports whether the replica knows of no loss and no damage.
 func (l *Log) sound() bool { return !l.Lost && !l.Damaged }
+
+// intact reports whether the log has every record that it acknowledged, unless its disk was rolled back.
+func (l *Log) intact() bool { return l.Fsynced && l.sound() && !l.InDoubt }
 
 // passes reports whether the log goes on to p or beyond, with no later epoch before p. It may still have other records there.
 func (l *Log) passes(p position) bool {

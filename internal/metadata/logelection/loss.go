@@ -9,9 +9,11 @@ import (
 // A Loss says what an election does to the committed records.
 type Loss struct {
 	Kind LossKind `json:"kind"`
-	// From is the first offset that may be lost. To is the end of those that are certainly lost. Both are -1 where there is none.
+	// From and To are the offsets of a certain loss. A possible loss has only From. Each is -1 where there is none.
 	From Offset `json:"from"`
 	To   Offset `json:"to"`
+	// PossibleFrom is the first offset that may be lost, or -1.
+	PossibleFrom Offset `json:"possibleFrom"`
 }
 
 // A LossKind says how sure a Loss is.
@@ -19,31 +21,59 @@ type LossKind string
 
 const (
 	NoLoss       LossKind = "none"
-	PossibleLoss LossKind = "possible" // a replica that has not answered, or has lost its log, may have had more
+	PossibleLoss LossKind = "possible" // a replica that has not answered, or cannot vouch for its log, may have had more
 	CertainLoss  LossKind = "certain"  // a replica knows of committed records that the leader lacks
 )
 
 // Loss returns the result of electing a broker that has described its log. keeps I5
 func (e *Election) Loss(broker int32) Loss {
 	leader := e.Replica(broker)
-	from := e.agreedTo(leader)
-	if to := e.committedBeyond(leader); to > from {
-		return Loss{CertainLoss, from, to}
+	possibleFrom := e.agreedTo(leader)
+	if from, to := e.committedBeyond(leader); to > from {
+		return Loss{CertainLoss, from, to, min(from, possibleFrom)}
 	}
-	allDescribed := !slices.ContainsFunc(e.Replicas, func(r Replica) bool { return !r.described() })
-	vouches := func(r Replica) bool {
-		lostRecords := r.Log.Lost || r.Log.End < e.UncleanEnd // each member has had the log of the last unclean election
-		return (r.canLead() && r.intact()) || (allDescribed && !lostRecords)
+	if len(e.mayHaveMore()) == 0 && e.vouchedFor() {
+		return Loss{NoLoss, metadata.UnknownOffset, metadata.UnknownOffset, metadata.UnknownOffset}
 	}
-	vouchedFor := slices.ContainsFunc(e.undisputedMembers(), vouches)
-	if vouchedFor && len(e.mayHaveMore()) == 0 {
-		return Loss{NoLoss, metadata.UnknownOffset, metadata.UnknownOffset}
-	}
-	return Loss{PossibleLoss, from, metadata.UnknownOffset}
+	return Loss{PossibleLoss, possibleFrom, metadata.UnknownOffset, possibleFrom}
 }
 
-// Unheard returns the members that an election now goes without. Each can still say that a possible loss was none.
-func (e *Election) Unheard() (brokers []int32) {
+// vouchedFor reports whether the best log has every committed record. A log without fsync cannot show that after a crash.
+func (e *Election) vouchedFor() bool { return vouch(e.undisputedMembers()) }
+
+// keepsAllThatIsLeft reports whether every log was compared, and a member shows which of them count.
+func (e *Election) keepsAllThatIsLeft() bool {
+	allDescribed := len(keep(e.Replicas, Replica.described)) == len(e.Replicas)
+	// Each member has had the log of the last unclean election.
+	knowsOfNoLoss := func(r Replica) bool { return !r.Log.Lost && r.Log.End >= e.UncleanEnd }
+	return allDescribed && len(e.mayHaveMore()) == 0 && slices.ContainsFunc(e.undisputedMembers(), knowsOfNoLoss)
+}
+
+// Remember returns what the controller must remember once it has elected a broker that has described its log. keeps I7
+func (e *Election) Remember(l metadata.LastISR, broker int32) metadata.LastISR {
+	elected, loss, epoch := e.Replica(broker).Log, e.Loss(broker), e.LeaderEpoch+1
+	// Records that an earlier unclean election gave up count again if a log from before that election wins.
+	if elected.LastEpoch() < l.Unclean.Epoch && l.Unclean.Epoch > 0 {
+		l.Unclean.End = max(l.Unclean.End, elected.End)
+	}
+	if loss.Kind != NoLoss || len(keep(e.Replicas, Replica.intactMember)) < 2 {
+		l.Unconfirmed = metadata.UnconfirmedElection{
+			Epoch: epoch, PossibleFrom: loss.PossibleFrom, KeptEpoch: elected.epochBefore(loss.PossibleFrom),
+		}
+	}
+	if loss.Kind == NoLoss || (loss.Kind == PossibleLoss && e.keepsAllThatIsLeft()) {
+		return l
+	}
+	l.Unclean = metadata.UncleanElection{Epoch: epoch, End: elected.End, LostFrom: loss.From, LostTo: loss.To}
+	l.Members, l.Unheard = nil, nil
+	if loss.Kind == PossibleLoss {
+		l.Unheard = e.unheard()
+	}
+	return l
+}
+
+// unheard returns the members that an election now goes without. Each can still say that a possible loss was none.
+func (e *Election) unheard() (brokers []int32) {
 	for _, r := range e.Replicas {
 		if r.member() && r.State != Unregistered && !r.canLead() {
 			brokers = append(brokers, r.Broker)
@@ -52,9 +82,14 @@ func (e *Election) Unheard() (brokers []int32) {
 	return brokers
 }
 
-// RulesOutLossFrom reports whether the log of such a member shows that nothing was committed from an offset on. It must not have
+// RulesOutLoss reports whether the log of such a member shows that the last unclean election has dropped nothing. It must not have
 // followed the new leader yet. A shorter log does not count, because it may be from a restored disk. keeps I5
-func (l *Log) RulesOutLossFrom(offset Offset) bool { return l.Fsynced && l.sound() && l.End == offset }
+func (l *Log) RulesOutLoss(last metadata.LastISR) bool {
+	kept := last.Unconfirmed.KeptEpoch
+	epochsKnown := last.Unconfirmed.Epoch == last.Unclean.Epoch && kept >= 0 && l.LastEpoch() >= 0
+	conflicts := epochsKnown && l.LastEpoch() != kept
+	return (l.intact() || l.Unused) && l.End == last.Unclean.LostFrom && !conflicts
+}
 
 func (e *Election) undisputedMembers() []Replica {
 	return e.undisputed(keep(keep(e.Replicas, Replica.described), Replica.member))
@@ -63,7 +98,7 @@ func (e *Election) undisputedMembers() []Replica {
 // agreedTo returns the offset below which a log has all committed records. A log that is not trusted can end with a deposed leader's.
 func (e *Election) agreedTo(r Replica) Offset {
 	continuesMember := func(member Replica) bool {
-		return member.intact() && member.Log.LastEpoch() >= 0 && r.has(member.Log.last())
+		return member.witness() && member.Log.LastEpoch() >= 0 && r.has(member.Log.last())
 	}
 	if e.trusted(r) || slices.ContainsFunc(e.undisputedMembers(), continuesMember) {
 		return r.Log.End
@@ -79,11 +114,12 @@ func (e *Election) knownCommitted(r Replica) Offset {
 	return r.Log.HighWatermark
 }
 
-// committedBeyond returns the end of the records that some replica knows to be committed and that leader lacks, or 0.
+// committedBeyond returns the offsets that some replica knows to be committed and that leader lacks. There are none unless end > from.
 //
 // A high watermark that the best log does not reach has been overruled: an earlier unclean election has dropped those records,
 // perhaps under a release that did not record it, or the disk is wrong.
-func (e *Election) committedBeyond(leader Replica) (end Offset) {
+func (e *Election) committedBeyond(leader Replica) (from, end Offset) {
+	from = leader.Log.End
 	winners := e.winners()
 	for _, r := range keep(e.Replicas, Replica.described) {
 		if e.givenUp(r) || len(having(winners, r.Log.committed())) == 0 {
@@ -93,8 +129,9 @@ func (e *Election) committedBeyond(leader Replica) (end Offset) {
 			end = max(end, to)
 		}
 		if slices.Contains(winners, r) && !slices.Contains(winners, leader) && !leader.has(r.Log.committed()) { // the logs conflict
+			from = min(from, max(leader.Log.truncatedBy(r.Log), e.agreedTo(leader)))
 			end = max(end, r.Log.HighWatermark)
 		}
 	}
-	return end
+	return from, end
 }

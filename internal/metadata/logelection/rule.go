@@ -103,13 +103,13 @@ func (e *Election) lastCommitted(replicas []Replica) position {
 // continuingBestMember keeps the logs that have the last batch of the best member. A log that conflicts with that one has the
 // records of a deposed leader.
 func (e *Election) continuingBestMember(replicas []Replica) []Replica {
-	if slices.ContainsFunc(replicas, Replica.intactMember) { // a damaged log can only have more records that are not committed
+	if vouch(replicas) { // a damaged log can only have more records that are not committed
 		replicas = keep(replicas, Replica.whole)
 	}
 	trusted := keep(replicas, e.trusted)
 	last := lastOf(trusted)
-	emptied := func(r Replica) bool { return r.intactMember() && r.Log.Start > 0 && r.Log.Start == r.Log.End }
-	if last.epoch < 0 && slices.ContainsFunc(trusted, emptied) { // no batch is left by which another log could show it
+	emptied := func(r Replica) bool { return r.witness() && r.Log.Start > 0 && r.Log.Start == r.Log.End }
+	if last.epoch < 0 && vouch(trusted) && slices.ContainsFunc(trusted, emptied) { // no batch is left by which another log could show it
 		return trusted
 	}
 	return having(replicas, last)

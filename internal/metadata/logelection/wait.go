@@ -48,12 +48,13 @@ func (e *Election) Awaited() []Replica {
 
 // mayHaveMore returns the replicas that may have committed records which no live one has. keeps I2
 //
-// An intact member has them all, unless its disk was rolled back, which looks like a crash. Of two, at least one is right.
+// A witness has them all, unless its disk was rolled back or its last write was damaged. Both look like a crash. Of two,
+// at least one is right.
 func (e *Election) mayHaveMore() []Replica {
-	if len(e.liveIntactMembers()) >= 2 {
+	if len(e.liveWitnesses()) >= 2 {
 		return nil
 	}
-	confirmed, winners := e.memberIsConfirmed(), e.winners()
+	confirmed, winners := e.oneMemberSuffices(), e.winners()
 	liveWins := slices.ContainsFunc(winners, Replica.canLead)
 	return keep(e.Replicas, func(r Replica) bool {
 		hasBestLog := !liveWins && slices.Contains(winners, r)
@@ -62,16 +63,15 @@ func (e *Election) mayHaveMore() []Replica {
 	})
 }
 
-// memberIsConfirmed reports whether the election relies on one intact member. The other members must have answered. A second
-// intact replica stands in for those that are not starting, because the nodes of a power cut fail one after another, and the first
-// of them is then no member.
-func (e *Election) memberIsConfirmed() bool {
-	if len(e.undisputed(e.liveIntactMembers())) == 0 {
+// oneMemberSuffices reports whether the election relies on one intact member. It still waits for another member where that costs
+// little: while that one is starting, and while no second replica runs, without which the partition would not be replicated.
+func (e *Election) oneMemberSuffices() bool {
+	if !vouch(e.undisputed(e.liveWitnesses())) {
 		return false
 	}
-	twoIntact := len(keep(keep(e.Replicas, Replica.canLead), Replica.intact)) >= 2
+	alone := len(keep(e.Replicas, Replica.canLead)) < 2
 	return !slices.ContainsFunc(e.Replicas, func(r Replica) bool {
-		return (r.member() || e.MembersUnknown) && r.silent() && (r.State == Starting || !twoIntact)
+		return (r.member() || e.MembersUnknown) && r.silent() && (r.State == Starting || alone)
 	})
 }
 
@@ -80,9 +80,9 @@ func (e *Election) undisputed(members []Replica) []Replica {
 	return having(members, e.lastCommitted(e.inPresentHistory(keep(e.Replicas, Replica.described))))
 }
 
-// liveIntactMembers returns the intact members that can lead.
-func (e *Election) liveIntactMembers() []Replica {
-	return keep(keep(e.Replicas, Replica.canLead), Replica.intactMember)
+// liveWitnesses returns the witnesses that can lead.
+func (e *Election) liveWitnesses() []Replica {
+	return keep(keep(e.Replicas, Replica.canLead), Replica.witness)
 }
 
 // AnswersDue reports whether a running broker is about to answer, or to become live with a log that is awaited.
@@ -98,5 +98,5 @@ func (e *Election) WaitHasLimit() bool {
 	last := e.Replica(e.LastLeader)
 	someComplete := slices.ContainsFunc(e.Replicas, func(r Replica) bool { return r.Complete })
 	kafkaWouldElect := !someComplete && last.canLead() && !last.Log.Lost
-	return (len(e.liveIntactMembers()) > 0 || kafkaWouldElect) && !e.AnswersDue()
+	return (len(e.liveWitnesses()) > 0 || kafkaWouldElect) && !e.AnswersDue()
 }

@@ -119,6 +119,9 @@ func (s *Sweeper) sweep(ctx context.Context, l logdir.Leftover) error {
 	if err != nil {
 		return err
 	}
+	if l.IsTail() {
+		return s.sweepTail(img, l)
+	}
 	if err := s.whyKept(ctx, img, l, d); err != nil {
 		return err
 	}
@@ -192,6 +195,8 @@ type Directory struct {
 	// Kept means that it may stay until an operator removes it.
 	Kept   bool   `json:"kept"`
 	Reason string `json:"reason"`
+	// Tail means that it has the records which a replica truncated after an election.
+	Tail bool `json:"tail,omitempty"`
 }
 
 // Kinds are the values of Directory.Kind.
@@ -209,6 +214,7 @@ func (s *Sweeper) List() ([]Directory, error) {
 
 func (s *Sweeper) describe(l logdir.Leftover) Directory {
 	d := Directory{Path: l.Dir.Name(), Kind: string(l.Kind[1:]), Topic: l.Partition.Topic, Partition: l.Partition.Partition, Bytes: l.Bytes}
+	d.Tail = l.IsTail()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch cause := s.kept[d.Path]; {

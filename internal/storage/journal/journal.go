@@ -40,6 +40,7 @@ type Options struct {
 type Journal struct {
 	o       Options
 	damage  error // see Damage
+	inDoubt bool  // see InDoubt
 	damages int   // how many Open has found
 
 	releasing lock.RWMutex // held while files are released, and for reading during a replay

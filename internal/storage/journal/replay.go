@@ -76,6 +76,7 @@ func (j *Journal) load() error {
 		}
 	}
 	j.number, j.damage, j.damages = scan.number, scan.damage, scan.damages
+	j.inDoubt = scan.inDoubt
 	for _, id := range parked {
 		j.sequence = max(j.sequence, id.sequence)
 		if err := j.loadParked(id); err != nil {
@@ -100,6 +101,9 @@ func (j *Journal) streamOfLastRun(tp TopicPartition) *Stream {
 
 // Damage describes the first damage that Open found, or is nil. A torn last group does not count as damage.
 func (j *Journal) Damage() error { return j.damage }
+
+// InDoubt reports whether Open has left out a last group that may have been fsynced. It may have had entries of any log.
+func (j *Journal) InDoubt() bool { return j.inDoubt }
 
 // Concerns reports whether the journal may have entries of a log, which must then call Replay when it opens.
 func (j *Journal) Concerns(tp TopicPartition) bool {

@@ -2,9 +2,12 @@ package journal
 
 import (
 	"bufio"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"slices"
+
+	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 const scanBufferBytes = 256 << 10
@@ -18,6 +21,8 @@ type scanner struct {
 	damage  error  // the first that was found
 	damages int
 	group   []byte
+	// inDoubt means that an invalid group which may have been fsynced follows the last intact one.
+	inDoubt bool
 }
 
 // scan reads one file. Invalid bytes at its end are a torn group, zeros or the remains of an earlier use. Invalid bytes before an
@@ -60,8 +65,42 @@ func (s *scanner) scan(f *file) error {
 		s.damaged("%s cannot be read after byte %d: %w", f.path, expected, disk.err)
 	case f.parked && size > expected:
 		s.damaged("%s is damaged after byte %d", f.path, expected)
+	default:
+		return s.examineEnd(disk, f.id.salt, expected, size)
 	}
 	return nil
+}
+
+// examineEnd looks at what follows a file's last intact group. A group of which the disk lacks a part was never fsynced. keeps J10
+func (s *scanner) examineEnd(f io.ReaderAt, salt uint64, pos, size int64) error {
+	if size-pos < groupHeaderBytes {
+		return nil
+	}
+	h := make(groupHeader, groupHeaderBytes)
+	if err := logfile.ReadFull(f, h, pos); err != nil {
+		return err
+	}
+	// Half of the salt shows that a group begins here. The damage may be in the other half.
+	if difference := h.salt() ^ salt; difference>>32 != 0 && uint32(difference) != 0 {
+		return nil
+	}
+	rest := make([]byte, min(size-pos, groupBytesMax))
+	if err := logfile.ReadFull(f, rest, pos); err != nil {
+		return err
+	}
+	lacksBytes := h.size() > size-pos || logfile.HasBlankSector(rest, pos, h.size())
+	s.inDoubt = s.inDoubt || !lacksBytes || intactButForLength(rest)
+	return nil
+}
+
+// intactButForLength reports whether the group at the start of b is intact with the length of its entries. It changes b.
+func intactButForLength(b []byte) bool {
+	end := groupHeaderBytes
+	for e, ok := firstEntry(b[end:]); ok && e.token != 0; e, ok = firstEntry(b[end:]) {
+		end += e.size()
+	}
+	binary.BigEndian.PutUint32(b[20:], uint32(end-groupHeaderBytes))
+	return intact(b[:end])
 }
 
 // read fills s.group from pos, where r is, without advancing r.
@@ -82,7 +121,7 @@ func (s *scanner) take(f *file, pos, expected int64) {
 	case s.number > 0 && number > s.number+1: // a failed group's number is used again
 		s.damaged("groups %d to %d are missing before %s", s.number+1, number-1, f.path)
 	}
-	s.number = number
+	s.number, s.inDoubt = number, false
 	for at := groupHeaderBytes; at < len(s.group); {
 		e, ok := firstEntry(s.group[at:])
 		if !ok {

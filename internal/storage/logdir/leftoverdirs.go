@@ -24,7 +24,7 @@ type Leftover struct {
 	Bytes     int64 // of its segments, like the size of a log; index files may be sparse
 	// IDDamaged means that TopicID is zero because its partition.metadata is malformed.
 	IDDamaged bool
-	// InUse means that a running move writes to it, or that it stands in for its partition's log; see holdFuture.
+	// InUse means that a running move or SetTailAside writes to it, or that it stands in for its partition's log; see holdFuture.
 	InUse bool
 	// Err is why it could not be read, so that TopicID may be zero and Bytes too low, or why it could not be removed.
 	Err error
@@ -96,7 +96,8 @@ func (l *Leftover) read() error {
 
 func (lt *logTable) inUse(l Leftover) bool {
 	if l.Kind != logfile.DirFuture {
-		return false
+		_, isDraft := lt.tailDrafts.Load(l.Dir.Name())
+		return isDraft
 	}
 	lt.mu.RLock()
 	defer lt.mu.RUnlock()

@@ -2,6 +2,7 @@ package logdir
 
 import (
 	"hash/maphash"
+	"sync"
 	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/base/lock"
@@ -15,6 +16,9 @@ type logTable struct {
 	// stripes serialise the creation and deletion of each partition.
 	stripes [1024]lock.Mutex
 	seed    maphash.Seed
+
+	knowsUsedLogs bool     // see listUsedLogs; set only at the start
+	tailDrafts    sync.Map // the paths of the directories that SetTailAside is writing
 
 	mu       lock.RWMutex // guards the fields below
 	logs     map[TopicPartition]*managedLog

@@ -71,6 +71,7 @@ func (m *Manager) readDirs() error {
 		return err
 	}
 	m.storedWatermarks = mergeWatermarks(usable)
+	m.knowsUsedLogs = listUsedLogs(m.dirs)
 	if err := m.loadKnownDirs(); err != nil {
 		return err
 	}

@@ -1,0 +1,111 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/storage"
+)
+
+// A follower truncates what its leader lacks. After a clean election, nobody has acknowledged those records. After any other they
+// may be the only copy of acknowledged ones, so the follower first sets them aside. See docs/decisions/0077.
+
+// EventSetAside is the kind of the event that says where a follower has kept the records that it truncates.
+const EventSetAside storage.EventKind = "set-aside"
+
+// A tail is the end of a follower's log, which its leader lacks.
+type tail struct {
+	from, end Offset
+	// committed has the offsets below the high watermark, if there are any.
+	committed metadata.Loss
+	lastEpoch Epoch
+	election  Epoch // that dropped it
+
+	mayBeAcknowledged bool
+	isLoss            bool // some of it was committed, or the election has recorded a loss
+}
+
+// truncateToLeader removes the records from the offset on that divergence returns. keeps I23
+func (p *Partition) truncateToLeader(asked position, divergence func(*storage.Log) Offset) error {
+	var t tail
+	err := p.asFollower(asked, func(log *storage.Log) error {
+		t = p.tailFrom(log, divergence(log))
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if t.committed.To > t.committed.From {
+		p.noteDropped(t.committed, "they were committed, and the leader was elected without them")
+	}
+	if t.mayBeAcknowledged { // without the partition's lock, which a long copy would keep from new metadata
+		if err := p.setAside(t); err != nil {
+			return err
+		}
+	}
+	return p.asFollower(asked, func(log *storage.Log) error { return p.truncate(log, t.from) })
+}
+
+// tailFrom describes the records from an offset on. mu is held.
+func (p *Partition) tailFrom(log *storage.Log, from Offset) tail {
+	s, epochs, hw := p.state.Load(), log.Epochs(), p.HighWatermark()
+	t := tail{from: from, end: log.EndOffset(), lastEpoch: epochs.At(log.EndOffset() - 1), election: s.leaderEpoch}
+	first := max(from, log.LocalStartOffset())
+	election, unconfirmed := s.meta.LastISR().MayHaveDropped(epochs.At(first))
+	loss, recorded := p.m.image.Load().ElectionLoss(p.id.String(), p.tp.Partition, epochs.At(first), t.end)
+	if recorded {
+		t.election = loss.Epoch
+	} else if unconfirmed {
+		t.election = election
+	}
+	// With the epoch of the records, another copy of them reports the same loss.
+	t.committed = metadata.Loss{From: from, To: hw, Epoch: epochs.At(hw - 1), Election: t.election}
+	t.isLoss = recorded || from < hw
+	t.mayBeAcknowledged = first < t.end && (t.isLoss || unconfirmed)
+	return t
+}
+
+// setAside copies a tail, and adds the copy to the loss. If the copy fails, as on a full disk, the records stay in the log for as
+// long as the loss is not acknowledged.
+func (p *Partition) setAside(t tail) error {
+	dir, err := p.m.o.Logs.SetTailAside(p.m.ctx, p.tp, t.from)
+	if err != nil {
+		if !p.mayGiveUp(t, err) {
+			return fmt.Errorf("setting aside the offsets %d to %d, which an election dropped: %w", t.from, t.end-1, err)
+		}
+		p.m.o.Log.Warn("records that an election dropped are truncated without a copy", "partition", p.tp.String(), "error", err)
+		return nil
+	}
+	p.m.o.Events(storage.Event{
+		Partition: p.tp, Kind: EventSetAside, Offset: t.from, End: t.end,
+		Cause: fmt.Sprintf("the leader was elected without the offsets %d to %d, which are kept in %s", t.from, t.end-1, dir),
+	})
+	if t.isLoss {
+		l := metadata.Loss{From: t.from, To: t.end, Epoch: t.lastEpoch, Election: t.election}
+		l.SetAside = metadata.SetAside{Broker: p.nodeID, Directory: dir}
+		p.reportTruncation(l, "the leader was elected without them")
+	}
+	return nil
+}
+
+// mayGiveUp reports whether a tail may be truncated although its copy has failed with err.
+func (p *Partition) mayGiveUp(t tail, err error) bool {
+	if !t.isLoss {
+		return vfs.Exhausted(err) // a follower frees a full disk only by following its leader
+	}
+	img := p.m.image.Load()
+	if p.m.ctx.Err() != nil || (t.committed.To > t.committed.From && !img.HasLoss(p.certainID(t.committed))) {
+		return false
+	}
+	return !slices.ContainsFunc(img.Losses(), func(l metadata.StoredLoss) bool {
+		return !l.Acknowledged && l.TopicID == p.id.String() && l.Partition == p.tp.Partition
+	})
+}
+
+// certainID returns the id under which noteDropped reports l.
+func (p *Partition) certainID(l metadata.Loss) string {
+	l.TopicID, l.Partition, l.Cause, l.Certain = p.id.String(), p.tp.Partition, metadata.LossTruncation, true
+	return l.ID()
+}

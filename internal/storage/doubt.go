@@ -1,0 +1,78 @@
+package storage
+
+import (
+	"hash/crc32"
+	"io"
+
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// Recovery cuts an invalid last write. If the disk never got all of it, nobody acknowledged it. Otherwise it may have been fsynced,
+// acknowledged and then damaged, and the log cannot tell: it is in doubt. See docs/decisions/0076.
+
+// doubtMarkName qualifies the fsync mark. Kafka and older releases remove it.
+const doubtMarkName = "09223372036854775807.doubt" + logfile.CleanedSuffix
+
+// InDoubt reports whether a recovery has cut a write that may have been acknowledged, in this run or an earlier one.
+func (l *Log) InDoubt() bool { return l.doubtMarked.Load() }
+
+// EndDoubt durably records that the log has all committed records again.
+func (l *Log) EndDoubt() error { return l.setMark(doubtMarkName, &l.doubtMarked, false) }
+
+// noteCut is called before a segment of size bytes is cut at pos, where the batch of offset next belongs.
+func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
+	if !op.FsyncMarked() || op.InDoubt() || pos == size {
+		return nil
+	}
+	if wasFsynced := next < op.recoveryPoint; !wasFsynced {
+		if unfinished, err := unfinishedBatch(f, pos, size); unfinished || err != nil {
+			return err
+		}
+	}
+	op.bytesBeforeCut = op.Size()
+	return op.storeMark(doubtMarkName, &op.doubtMarked, true)
+}
+
+// settleDoubt follows the replay of the journal, which may have restored what was cut, or may have cut a write of its own.
+func (op *loader) settleDoubt() error {
+	if j := op.journal(); j != nil && j.InDoubt() && op.FsyncMarked() {
+		return op.setMark(doubtMarkName, &op.doubtMarked, true)
+	}
+	if op.bytesBeforeCut > 0 && op.Size() >= op.bytesBeforeCut {
+		return op.EndDoubt()
+	}
+	return nil
+}
+
+// unfinishedBatch reports whether the disk lacks a part of the invalid batch at pos: the file ends within it, or a sector is blank.
+func unfinishedBatch(f io.ReaderAt, pos, size int64) (bool, error) {
+	if size-pos < record.HeaderSize {
+		return true, nil
+	}
+	header := make(record.Entry, record.HeaderSize)
+	if err := logfile.ReadFull(f, header, pos); err != nil {
+		return false, err
+	}
+	length, err := record.EntrySize(header)
+	if err != nil || header.Magic() != 2 {
+		length = record.HeaderSize
+	}
+	data := make([]byte, min(size-pos, length+logfile.SectorBytes, afterDamageMax))
+	if err := logfile.ReadFull(f, data, pos); err != nil {
+		return false, err
+	}
+	lacksBytes := length > size-pos || logfile.HasBlankSector(data, pos, length)
+	return lacksBytes && !beginsWithWholeBatch(data), nil
+}
+
+// beginsWithWholeBatch reports whether the checksum of the first batch fits at any length. No checksum covers the length field.
+func beginsWithWholeBatch(data []byte) bool {
+	const checksummedFrom = 21
+	table, want := crc32.MakeTable(crc32.Castagnoli), record.Batch(data).CRC()
+	sum := crc32.Checksum(data[checksummedFrom:record.HeaderSize], table)
+	for i := record.HeaderSize; i < len(data) && sum != want; i++ {
+		sum = crc32.Update(sum, table, data[i:i+1])
+	}
+	return sum == want
+}

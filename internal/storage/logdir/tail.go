@@ -1,0 +1,108 @@
+package logdir
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
+
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// A tail is a copy of the batches that a replica truncated after an election. It is a -stray directory, so that Kafka and older
+// releases leave it alone, and so that an erasure and retention.exact find it. The id in its name begins with tailIDPrefix.
+const (
+	tailIDPrefix = "0000000000000000"
+	dirIDDigits  = 32
+)
+
+// IsTail reports whether SetTailAside has made the directory.
+func (l Leftover) IsTail() bool {
+	return l.Kind == logfile.DirStray && strings.HasPrefix(path.Ext(l.Dir.Name()), "."+tailIDPrefix)
+}
+
+// tailName is the same for the same records, so that a second attempt makes no second copy.
+func tailName(l *storage.Log, from Offset) string {
+	end := l.EndOffset()
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %d %d", l.TopicID(), from, end, l.Epochs().At(end-1)))
+	id := (tailIDPrefix + hex.EncodeToString(sum[:]))[:dirIDDigits]
+	name := logfile.FormatDirName(l.Partition(), logfile.DirStray)
+	return strings.TrimSuffix(name, path.Ext(name)) + "." + id + string(logfile.DirStray)
+}
+
+// SetTailAside durably copies a log's batches from an offset on, and returns the directory of the copy.
+func (m *Manager) SetTailAside(ctx context.Context, tp TopicPartition, from Offset) (string, error) {
+	h := m.managed(tp)
+	if h == nil {
+		return "", fmt.Errorf("%s: %w", tp, fs.ErrNotExist)
+	}
+	tail := path.Join(h.dir.path, tailName(h.log, from))
+	_, err := m.o.FS.Stat(tail)
+	if errors.Is(err, fs.ErrNotExist) {
+		draft := logfile.NewDir(m.o.FS, path.Join(h.dir.path, logfile.FormatDirName(tp, logfile.DirDeleted))) // a start removes it
+		m.tailDrafts.Store(draft.Name(), true)
+		defer m.tailDrafts.Delete(draft.Name())
+		if err = copyTail(ctx, h.log, from, draft); err == nil {
+			err = m.o.FS.Rename(draft.Name(), tail)
+		}
+		if err != nil {
+			err = errors.Join(err, m.o.FS.RemoveAll(draft.Name()))
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	return tail, h.dir.syncNames()
+}
+
+func copyTail(ctx context.Context, l *storage.Log, from Offset, to *logfile.Dir) error {
+	view, err := l.View()
+	if err != nil {
+		return err
+	}
+	if err := to.FS.MkdirAll(to.Name(), 0o755); err != nil {
+		return err
+	}
+	if err := storage.WritePartitionMetadata(to.FS, to.Path(logfile.PartitionMetadata), l.TopicID()); err != nil {
+		return err
+	}
+	for _, s := range view.Segments[storage.SegmentAt(view.Segments, from):] {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := copySegmentFrom(s, from, to); err != nil {
+			return err
+		}
+	}
+	return to.Sync()
+}
+
+// copySegmentFrom copies bytes without checking them: the batches around a damaged one are still of use.
+func copySegmentFrom(s *storage.Segment, from Offset, to *logfile.Dir) error {
+	r, err := s.Open()
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	base, pos := s.BaseOffset(), int64(0)
+	if from > base {
+		first, found, err := r.Locate(from)
+		if err != nil || !found {
+			return err
+		}
+		base, pos = first.First, first.Pos
+	}
+	out, err := to.Create(logfile.Name(base, logfile.LogSuffix))
+	if err != nil {
+		return err
+	}
+	if err = logfile.Copy(out, 0, r, pos, s.Size()-pos); err == nil {
+		err = out.Sync()
+	}
+	return errors.Join(err, out.Close())
+}

@@ -1,0 +1,22 @@
+package logfile
+
+import "bytes"
+
+// SectorBytes is the unit that a disk writes whole or not at all.
+const SectorBytes = 512
+
+// blankBytesMin is more than the zeros with which a batch can begin or end.
+const blankBytesMin = 16
+
+// HasBlankSector reports whether a write of n bytes has only zeros in one of its sectors, as when the power failed before the disk
+// had all of them. data is the file's content from pos on, where the write began.
+func HasBlankSector(data []byte, pos, n int64) bool {
+	for at := int64(0); at < min(n, int64(len(data))); {
+		end := min(at+SectorBytes-(pos+at)%SectorBytes, int64(len(data)))
+		if end-at >= blankBytesMin && len(bytes.TrimLeft(data[at:end], "\x00")) == 0 {
+			return true
+		}
+		at = end
+	}
+	return false
+}
