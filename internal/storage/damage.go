@@ -26,7 +26,10 @@ func (s *Segment) Damaged() bool { return s.health() != logfile.Sound }
 
 // Whole reports whether no segment is known to be damaged. Damage that nothing has read yet is not known.
 func (l *Log) Whole() bool {
-	return !l.shared.everDamaged.Load() || !slices.ContainsFunc(l.list(), (*Segment).Damaged)
+	if !l.shared.everDamaged.Load() {
+		return true
+	}
+	return !slices.ContainsFunc(l.list(), (*Segment).Damaged) && !l.shared.rederiving.Load()
 }
 
 // noteDamage raises the health of a segment in memory. mu is held.
@@ -229,17 +232,4 @@ func (op *loader) adoptListed(s *Segment, file logfile.SegmentFile) {
 	if at := slices.IndexFunc(op.faults, func(f logfile.FileFault) bool { return f.Name == s.FileName() }); at >= 0 {
 		op.noteDamage(s, file.Listed.Health, op.faults[at].Err)
 	}
-}
-
-// rederiveProducers rebuilds the producer state from a segment on, now that its damaged batches are back. mu is held.
-func (l *Log) rederiveProducers(from Offset) error {
-	if err := l.producers.RemoveSnapshots(func(o Offset) bool { return o > from }); err != nil {
-		return err
-	}
-	// A recovery may have derived later transaction indexes from the wrong state. Without the checksums, the next start checks them.
-	l.txnsUnchecked = true
-	if err := l.dir.Remove(logfile.TxnChecksums); err != nil {
-		return err
-	}
-	return l.rewindProducers(l.EndOffset())
 }

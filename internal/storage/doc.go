@@ -66,6 +66,8 @@
 //	I34 retention.ms and retention.bytes raise the log start offset only where LogOptions.RetentionTime decides, or a Floor lets go
 //	I35 unless the log is tiered, its stored leader epochs begin no earlier than its first segment; so a start notices lost first
 //	    segments also without the list, if it has the epochs and LogOptions.Maintained
+//	I36 once a log is Whole again, its producers, transaction indexes and epochs are those of its batches; until then, it lists no
+//	    aborted transactions that damage may have made incomplete
 //
 // A log that was closed cleanly keeps no file open: whatever changes its active segment calls openActive first.
 //

@@ -214,6 +214,9 @@ type AbortedTransaction struct {
 
 // AbortedTransactions lists those that overlap [from, upperBound), in the order in which they ended.
 func (l *Log) AbortedTransactions(from, upperBound Offset) (all []AbortedTransaction, err error) {
+	if err := l.checkAbortsKnown(); err != nil {
+		return nil, err
+	}
 	segs := l.list()
 	if start, end := max(from, l.StartOffset()), min(upperBound, segs[0].base); start < end && l.Tiered() {
 		var tier RemoteTier

@@ -28,6 +28,7 @@ type segmentContext struct {
 
 	scrubRequested atomic.Bool // see RequestScrub
 	everDamaged    atomic.Bool // some segment is, or was, damaged
+	rederiving     atomic.Bool // a repair is replacing a segment, and has yet to derive the log's state again
 }
 
 // A Segment is a .log file with its indexes. The file is open while it is in use, and for a while after that (see

@@ -45,6 +45,17 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 	case l.truncations.Load() != truncations:
 		return abortf("the log was truncated meanwhile")
 	}
+	if slices.ContainsFunc(inputs, (*Segment).Damaged) {
+		defer l.notifyChange()
+	}
+	rederives := slices.ContainsFunc(inputs, l.derivedWithout)
+	if rederives {
+		l.shared.rederiving.Store(true)
+		defer l.shared.rederiving.Store(false)
+		if err := l.discardDerived(inputs[0].base); err != nil {
+			return l.diskError(err)
+		}
+	}
 	if err := l.unlist(inputs); err != nil {
 		return err
 	}
@@ -72,11 +83,8 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 	if err := l.publishSwap(list, inputs, outputs); err != nil {
 		return l.fail(err)
 	}
-	if slices.ContainsFunc(inputs, (*Segment).Damaged) {
-		defer l.notifyChange()
-	}
-	if slices.ContainsFunc(inputs, func(s *Segment) bool { return s.health() == logfile.Skipped }) {
-		if err := l.rederiveProducers(inputs[0].base); err != nil {
+	if rederives {
+		if err := l.rederive(); err != nil {
 			return l.fail(err)
 		}
 	}

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -27,10 +28,10 @@ func (s *Segment) txnChecksum() txnChecksum {
 	return txnChecksum{s.base, s.Size(), crc32.ChecksumIEEE(index.EncodeTxns(s.AbortedTxns()))}
 }
 
-// hasTransactions reports whether the log is known to hold transaction markers. mu is held.
+// hasTransactions reports whether the log is known to hold transactions. mu is held.
 func (l *Log) hasTransactions() bool {
-	hasMarker := func(p ProducerInfo) bool { return p.CoordinatorEpoch >= 0 }
-	return l.anyAborted.Load() || slices.ContainsFunc(l.producers.All(), hasMarker)
+	transacts := func(p ProducerInfo) bool { return p.CoordinatorEpoch >= 0 || p.CurrentTxnStart >= 0 }
+	return l.anyAborted.Load() || slices.ContainsFunc(l.producers.All(), transacts)
 }
 
 // saveTxnChecksums records the transaction indexes as correct, if there is space and a descriptor. mu is held.
@@ -91,27 +92,59 @@ func (op *loader) checkTxnIndexes() error {
 	if txnChecksumsMatch(b, segs) {
 		return nil
 	}
-	checker := producer.TxnIndexChecker{LogStart: op.LocalStartOffset()}
-	for _, s := range segs {
+	return op.rebuildTxnIndexes()
+}
+
+// rebuildTxnIndexes replaces the transaction indexes that disagree with the batches, up to the first damage. mu is held.
+func (l *Log) rebuildTxnIndexes() error {
+	l.txnsUnchecked = true
+	checker := producer.TxnIndexChecker{LogStart: l.LocalStartOffset()}
+	for _, s := range l.list() {
 		fault, err := s.scanTransactions(&checker)
 		if err != nil {
 			return err
 		}
+		if fault == nil && s.Damaged() {
+			fault = errAwaitsRepair
+		}
 		if fault != nil {
-			op.event(EventRecover, s.base, "transaction indexes are not checked from %s on: %v", s.FileName(), fault)
-			op.txnsUnchecked = true
+			l.event(EventRecover, s.base, "transaction indexes are not checked from %s on: %v", s.FileName(), fault)
+			l.noteDamage(s, logfile.Damaged, fault)
+			l.anyAborted.Store(true) // the indexes that would say so may be lost
 			return nil
 		}
 		want := checker.Entries()
 		if _, wrong := checker.EndSegment(s.AbortedTxns()); wrong != nil {
-			if err := s.replaceTxnIndex(want); err != nil {
+			if err := l.correctTxnIndex(s, want, wrong); err != nil {
 				return err
 			}
-			op.anyAborted.Store(true)
-			op.event(EventRecover, s.base, "%s rebuilt: %v", s.name(logfile.TxnIndexSuffix), wrong)
 		}
 	}
-	return op.saveTxnChecksums()
+	l.txnsUnchecked = false
+	return l.saveTxnChecksums()
+}
+
+// correctTxnIndex gives a segment the entries that its batches need. It keeps those whose marker is lost, so that their records stay
+// hidden. mu is held.
+func (l *Log) correctTxnIndex(s *Segment, want []index.AbortedTxn, cause error) error {
+	segs := l.list()
+	end := nextBase(segs, SegmentAt(segs, s.base))
+	for _, a := range s.AbortedTxns() {
+		if a.LastOffset < s.base || a.LastOffset >= end {
+			continue
+		}
+		b, found, err := l.locateBatch(a.LastOffset)
+		if err != nil {
+			return err
+		}
+		if markerLost := !found || b.First > a.LastOffset; markerLost && !l.config.Load().Compact {
+			want = append(want, a)
+		}
+	}
+	slices.SortFunc(want, func(a, b index.AbortedTxn) int { return cmp.Compare(a.LastOffset, b.LastOffset) })
+	l.anyAborted.Store(true)
+	l.event(EventRecover, s.base, "%s rebuilt: %v", s.name(logfile.TxnIndexSuffix), cause)
+	return s.replaceTxnIndex(want)
 }
 
 // scanTransactions gives checker the segment's batches. fault means that the segment is corrupt, err that the disk failed.
