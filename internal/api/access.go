@@ -133,6 +133,7 @@ var accessByKey = map[kmsg.Key]access{
 	kmsg.Key(private.PingKey):     betweenNodes,
 	kmsg.Key(private.LoadKey):     betweenNodes,
 	kmsg.Key(private.ElectionKey): betweenNodes,
+	kmsg.Key(private.LimitsKey):   betweenNodes,
 }
 
 // accessOf returns the declaration of an API on a broker listener or a controller listener.

@@ -53,6 +53,7 @@ func (h *Controller) Table() []wire.API {
 	rows = slices.Concat(withAPIVersions(rows, h.Metadata.Node, false), []wire.API{
 		{Key: private.RaftKey, Handle: h.handleRaft}, {Key: private.PingKey, Handle: h.handlePing},
 		{Key: private.LoadKey, Handle: h.handleLoad}, {Key: private.ElectionKey, Handle: h.handleElection},
+		{Key: private.LimitsKey, Handle: h.handleLimits},
 	})
 	return h.Metadata.guard(rows, true)
 }
@@ -78,6 +79,14 @@ func (h *Controller) handleLoad(_ context.Context, req *wire.Request) wire.Respo
 		return wire.Close(err)
 	}
 	return wire.Reply(&private.Message{APIKey: private.LoadKey, Body: body})
+}
+
+func (h *Controller) handleLimits(ctx context.Context, req *wire.Request) wire.Response {
+	body, err := h.Controller.HandleLimits(ctx, req.Body)
+	if err != nil {
+		return wire.Close(err)
+	}
+	return wire.Reply(&private.Message{APIKey: private.LimitsKey, Body: body})
 }
 
 func (h *Controller) handleElection(ctx context.Context, req *wire.Request) wire.Response {

@@ -68,6 +68,7 @@ func (d *draft) apply(rec kmeta.Record) error {
 		return d.clearELR(r)
 	case *kmeta.RegisterBrokerRecord:
 		d.registerBroker(r)
+		return d.forgetLimitsUnless(r.Features)
 	case *kmeta.UnregisterBrokerRecord:
 		return d.unregisterBroker(r)
 	case *kmeta.FenceBrokerRecord:
@@ -78,6 +79,7 @@ func (d *draft) apply(rec kmeta.Record) error {
 		return d.changeRegistration(r)
 	case *kmeta.RegisterControllerRecord:
 		d.registerController(r)
+		return d.forgetLimitsUnless(r.Features)
 	case *kmeta.UnregisterControllerRecord:
 		mark(&d.changes.controllers, r.ControllerID)
 		if _, ok := own(d, controllerTree, &d.img.controllers).Delete(r.ControllerID); !ok {
@@ -198,7 +200,7 @@ func (d *draft) setPartition(r *kmeta.PartitionRecord) error {
 		LeaderRecoveryState: r.LeaderRecoveryState, Replicas: r.Replicas, ISR: r.ISR,
 		Adding: r.AddingReplicas, Removing: r.RemovingReplicas,
 		ELR: nilIfEmpty(r.EligibleLeaderReplicas), LastKnownELR: nilIfEmpty(r.LastKnownELR),
-		Directories: directories(r.Replicas, r.Directories, nil),
+		Directories: directories(r.Replicas, r.Directories, nil), limits: limitsAfter(nil, r.UnknownTags),
 	}
 	if l, stated := StatedLastISR(r.UnknownTags); stated {
 		t.Partitions[n].setLastISR(l)
@@ -273,6 +275,7 @@ func (p *Partition) changed(r *kmeta.PartitionChangeRecord) *Partition {
 		next.LeaderRecoveryState = r.LeaderRecoveryState
 	}
 	next.PartitionEpoch++
+	next.limits = limitsAfter(p.limits, r.UnknownTags)
 	last, stated := StatedLastISR(r.UnknownTags)
 	if !stated {
 		last = next.derivedLastISR(p)

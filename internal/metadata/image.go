@@ -122,7 +122,8 @@ type Partition struct {
 	ELR, LastKnownELR   []int32
 	Directories         []kmeta.UUID // one for each of Replicas; zero where a record before 3.7-IV2 said nothing
 
-	lastISR *LastISR // nil if the fields above imply it
+	lastISR *LastISR      // nil if the fields above imply it
+	limits  *storedLimits // nil if it has none
 }
 
 // A Broker is a registration.

@@ -79,6 +79,9 @@ func (p *Partition) record(topic kmeta.UUID, id int32) *kmeta.PartitionRecord {
 	if p.lastISR != nil {
 		tags = append(tags, p.lastISR.tag())
 	}
+	if p.limits != nil {
+		tags = append(tags, p.limits.tag())
+	}
 	return &kmeta.PartitionRecord{
 		PartitionID: id, TopicID: topic, Replicas: p.Replicas, ISR: p.ISR,
 		RemovingReplicas: p.Removing, AddingReplicas: p.Adding,

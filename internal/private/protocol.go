@@ -11,6 +11,8 @@ const (
 	// ElectionKey carries a broker's description of its logs, or a query of the open elections, as JSON. Package logelection has the
 	// messages.
 	ElectionKey int16 = 30003
+	// LimitsKey carries a LimitsRequest, and its response a LimitsResponse.
+	LimitsKey int16 = 30004
 )
 
 // API keys of broker listeners.
@@ -49,6 +51,8 @@ const (
 	// LastISRTag is on the metadata records PartitionRecord and PartitionChangeRecord: what the controller remembers for the
 	// partition's next election. Package metadata has the format.
 	LastISRTag = 10000
+	// LimitsTag is on the same records: the partition's LogLimits. Package metadata has the format.
+	LimitsTag = 10010
 	// ScramKeysTag is on an upsertion of AlterUserScramCredentials that has no salted password: the stored key, then the server key.
 	// Those are all that a cluster, and so its backup, has of a password.
 	ScramKeysTag = 30120
@@ -81,12 +85,15 @@ const (
 	LastISRFeature Feature = "quire.last.isr.version"
 	// HealthFeature says that the broker or controller reports the state of its disks and its clock to other nodes.
 	HealthFeature Feature = "quire.health.version"
+	// LimitsFeature says that the broker or controller keeps to the LogLimits in the metadata. A single node announces it too.
+	LimitsFeature Feature = "quire.limits.version"
 )
 
 // The features that each role announces.
 var (
 	BrokerFeatures = []Feature{
 		PingFeature, BalancerFeature, RestoreFeature, RetentionFeature, EraseFeature, ElectionFeature, LastISRFeature, HealthFeature,
+		LimitsFeature,
 	}
-	ControllerFeatures = []Feature{BalancerFeature, ElectionFeature, LastISRFeature, HealthFeature}
+	ControllerFeatures = []Feature{BalancerFeature, ElectionFeature, LastISRFeature, HealthFeature, LimitsFeature}
 )

@@ -78,7 +78,7 @@ func (ch *partitionChange) propose(r *kmsg.AlterPartitionRequest, proposal *kmsg
 		return kerr.FencedLeaderEpoch
 	case r.BrokerID != p.Leader:
 		return kerr.InvalidRequest
-	case proposal.PartitionEpoch < p.PartitionEpoch:
+	case proposal.PartitionEpoch < p.ISREpoch():
 		return kerr.InvalidUpdateVersion
 	case !validISR(p, isr):
 		return kerr.InvalidRequest

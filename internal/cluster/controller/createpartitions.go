@@ -109,7 +109,7 @@ func (c *Controller) createPartitions(
 	}
 	var recs []kmeta.Record
 	for i, replicas := range assignments {
-		recs = append(recs, newPartition(img, topic.ID, int32(existing+i), replicas))
+		recs = append(recs, c.newPartition(img, topic.ID, int32(existing+i), replicas))
 	}
 	return recs, nil
 }

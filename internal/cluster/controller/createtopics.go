@@ -172,7 +172,7 @@ func (c *Controller) createTopic(
 		recs = append(recs, &kmeta.ClearELRRecord{TopicName: name})
 	}
 	for n, replicas := range assignments {
-		recs = append(recs, newPartition(img, id, int32(n), replicas))
+		recs = append(recs, c.newPartition(img, id, int32(n), replicas))
 	}
 
 	return recs, c.createdTopic(img, m, t.Topic, id, assignments, overrides), nil

@@ -159,7 +159,7 @@ func (p *placer) replicas(leader *candidate, factor int) []int32 {
 }
 
 // newPartition puts the active replicas in the ISR, and makes the first of them that is not in maintenance the leader.
-func newPartition(img *metadata.Image, topic kmeta.UUID, n int32, replicas []int32) *kmeta.PartitionRecord {
+func (c *Controller) newPartition(img *metadata.Image, topic kmeta.UUID, n int32, replicas []int32) *kmeta.PartitionRecord {
 	p := &kmeta.PartitionRecord{PartitionID: n, TopicID: topic, Replicas: replicas, Leader: -1, ISR: []int32{}}
 	maintenance := img.Operations().Maintenance
 	for _, id := range replicas {
@@ -173,6 +173,9 @@ func newPartition(img *metadata.Image, topic kmeta.UUID, n int32, replicas []int
 	}
 	if candidates := append(excluding(p.ISR, maintenance), p.ISR...); len(candidates) > 0 {
 		p.Leader = candidates[0]
+	}
+	if c.keepsLimits(img) {
+		metadata.StateNothingRemoved(p)
 	}
 	return p
 }

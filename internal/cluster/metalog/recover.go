@@ -76,6 +76,7 @@ func recoveredRecords(img *metadata.Image, epoch Epoch, replaced map[string]bool
 		case *kmeta.PartitionRecord:
 			r.LeaderEpoch = max(r.LeaderEpoch+epochsSkipped, int32(epoch))
 			r.PartitionEpoch += epochsSkipped
+			metadata.RemoveLimits(r) // the lost metadata may have raised them
 			// No ISR has shrunk without a controller, so its members have all committed records. They move to the ELR, where the
 			// surviving brokers stay eligible even if they restart before the lost brokers are fenced.
 			if elr && r.Leader >= 0 {

@@ -53,7 +53,8 @@ func expectedWait(req kmsg.Request) (wait time.Duration, known bool) {
 		kmsg.BrokerHeartbeat, kmsg.BrokerRegistration, kmsg.ControllerRegistration,
 		kmsg.AlterPartition, kmsg.AssignReplicasToDirs, kmsg.AllocateProducerIDs, kmsg.AddPartitionsToTxn,
 		kmsg.InitializeShareGroupState, kmsg.ReadShareGroupState, kmsg.WriteShareGroupState, kmsg.DeleteShareGroupState,
-		kmsg.ReadShareGroupStateSummary, kmsg.Key(private.PingKey), kmsg.Key(private.LoadKey), kmsg.Key(private.ElectionKey):
+		kmsg.ReadShareGroupStateSummary, kmsg.Key(private.PingKey), kmsg.Key(private.LoadKey), kmsg.Key(private.ElectionKey),
+		kmsg.Key(private.LimitsKey):
 		return 0, true
 	}
 	return 0, false

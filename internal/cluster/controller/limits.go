@@ -1,0 +1,110 @@
+package controller
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
+)
+
+// This file commits the limits below which replicas may remove records. See docs/decisions/0074.
+
+// HandleLimits answers the body of a private.LimitsKey request.
+func (c *Controller) HandleLimits(ctx context.Context, body []byte) ([]byte, error) {
+	var req private.LimitsRequest
+	if err := json.Unmarshal(body, &req); err != nil {
+		return nil, fmt.Errorf("a proposal of log limits: %w", err)
+	}
+	if !c.active() {
+		return json.Marshal(private.LimitsResponse{ErrorCode: errorCode(quorum.ErrNotLeader)})
+	}
+	var resp private.LimitsResponse
+	resp.ErrorCode = errorCode(c.write(ctx, func(d draft) (recs []kmeta.Record, _ error) {
+		if _, err := registeredBroker(d.img, req.Broker, req.BrokerEpoch); err != nil {
+			return nil, err
+		}
+		e, seen, mayBegin := c.election(d.img), map[*metadata.Partition]bool{}, c.keepsLimits(d.img)
+		for _, proposal := range req.Proposals {
+			ch, refused := e.changeByID(proposal.TopicID, proposal.Partition, seen)
+			if refused != nil {
+				continue
+			}
+			proposal.Initial = proposal.Initial && mayBegin
+			if rec := ch.raiseLimits(req.Broker, proposal); rec != nil {
+				recs = append(recs, rec)
+			}
+		}
+		resp.Offset = d.img.Offset()
+		if len(recs) > 0 {
+			resp.Offset = d.next
+		}
+		return recs, nil
+	}))
+	return json.Marshal(resp)
+}
+
+// keepsLimits reports whether partitions can be given limits.
+func (c *Controller) keepsLimits(img *metadata.Image) bool {
+	if c.quorum == nil {
+		return img.KeepsLimits(nil)
+	}
+	return img.KeepsLimits(c.quorum.Status().Load().Voters.IDs())
+}
+
+// raiseLimits returns the record for a broker's proposal, or nil if it is outdated or raises nothing.
+func (ch *partitionChange) raiseLimits(broker int32, proposal private.LimitsProposal) *kmeta.PartitionChangeRecord {
+	p := ch.before
+	before, known := p.Limits()
+	switch {
+	case p.Leader < 0, p.LeaderEpoch != proposal.LeaderEpoch, !slices.Contains(p.ISR, broker):
+		return nil
+	case known && before.Permits(proposal.LogLimits):
+		return nil
+	case !known && (!proposal.Initial || p.Leader != broker):
+		return nil
+	}
+	limits, rec := before.Max(proposal.LogLimits), ch.emptyRecord()
+	if limits.PurgedTo > before.PurgedTo && len(p.ISR) < len(p.Replicas) {
+		rec.Leader = p.Leader // in a new leader epoch, a replica that is behind learns the limit before it fetches again
+	}
+	if limits.Cause == private.CauseRequest && len(p.Replicas) > 1 {
+		ch.noteDeleted(limits.Start) // this outlasts the limits if a node goes back to 0.5.0
+	}
+	p.StateLastISR(rec, ch.last)
+	p.StateLimits(rec, limits)
+	return rec
+}
+
+// ProposeLimits sends proposals to the active controller once. It returns the offset of the metadata that has the result.
+func (c *Client) ProposeLimits(ctx context.Context, req *private.LimitsRequest) (metadata.Offset, error) {
+	body, err := json.Marshal(req)
+	if err != nil {
+		return 0, err
+	}
+	switch s := c.quorum.Status().Load(); {
+	case c.local != nil && s.Leader == c.local.options.NodeID:
+		body, err = c.local.HandleLimits(ctx, body)
+	case s.LeaderAddress == "":
+		err = errors.New("no controller is active")
+	case !c.quorum.Log().Image().NodeHas(s.Leader, private.LimitsFeature):
+		err = fmt.Errorf("controller %d runs Kafka or an earlier release of Quire: restart or upgrade it", s.Leader)
+	default:
+		body, err = c.sendPrivate(ctx, s, private.LimitsKey, body)
+	}
+	if err != nil {
+		return 0, err
+	}
+	var resp private.LimitsResponse
+	if err := json.Unmarshal(body, &resp); err != nil {
+		return 0, fmt.Errorf("the controller's answer about log limits: %w", err)
+	}
+	return resp.Offset, kerr.ErrorForCode(resp.ErrorCode)
+}
