@@ -94,6 +94,7 @@ type Logs interface {
 type Replicas interface {
 	Partition(topic string, partition int32) *replica.Partition
 	Partitions() []*replica.Partition
+	CommitFailure() *replica.CommitFailure
 }
 
 // Groups reports on the groups that this broker coordinates.

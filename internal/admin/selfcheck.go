@@ -72,6 +72,9 @@ func (sc *selfCheck) nodeFindings() []Finding {
 	return append(sc.immediateFindings(), ofData...)
 }
 
+// deletionsPatience is longer than a change of the active controller takes.
+const deletionsPatience = 10 * time.Second
+
 // immediateFindings returns the findings that need no disk, and no lock that is held across I/O. keeps I6
 func (sc *selfCheck) immediateFindings() []Finding {
 	all := []Finding{}
@@ -86,6 +89,11 @@ func (sc *selfCheck) immediateFindings() []Finding {
 		const fix = "replace one replica only: the one that differs from two others, or else the one with the lower epoch. " +
 			"Stop its broker, move its directory of the partition out of log.dirs, and start it"
 		all = append(all, findings.New(true, findings.Corruption, "replicas have diverged: "+abridge(diverged), fix).OnNode(sc.id))
+	}
+	if f := sc.replicas.CommitFailure(); f != nil && time.Since(f.Since) >= deletionsPatience {
+		text := fmt.Sprintf("broker %d deletes and compacts nothing, because the metadata does not record it: %v", sc.id, f.Err)
+		const fix = "start a majority of the controllers, and free space on their disks and on this broker's metadata disk"
+		all = append(all, findings.New(false, findings.DeletionsWait, text, fix).OnNode(sc.id))
 	}
 	all = append(all, findings.UnreportedLosses(sc.id, sc.unreportedLosses())...)
 	return append(all, slices.Concat(sc.diskFindings(), sc.certificateFindings())...)

@@ -164,6 +164,9 @@ func (h *Backup) restore(
 	}
 	results := make([]private.BackupResult, len(writes))
 	for i, w := range writes {
+		if errs[i] == nil && w.Seal {
+			errs[i] = partitions[i].PermitGaps(ctx, written[i].End)
+		}
 		if errs[i] == nil && w.Seal && w.Start > 0 {
 			errs[i] = partitions[i].AwaitLogStart(ctx, replica.Offset(w.Start))
 		}

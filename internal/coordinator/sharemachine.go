@@ -74,7 +74,7 @@ func prune(ctx context.Context, first replica.Offset, end position) error {
 	if err := syncLog(end.partition); err != nil {
 		return err
 	}
-	_, err := end.partition.DeleteRecords(first)
+	_, err := end.partition.DeleteRecords(ctx, first)
 	return err
 }
 

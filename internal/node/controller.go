@@ -87,7 +87,7 @@ func (c *controllerRole) register(ctx context.Context) error {
 			Name: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.Protocol,
 		})
 	}
-	features := metadata.SupportedFeatures()
+	features := metadata.SupportedFeatures(private.LimitsFeature)
 	if c.cfg.fileLayers().Clustered() {
 		features = metadata.SupportedFeatures(private.ControllerFeatures...)
 	}

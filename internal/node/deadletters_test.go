@@ -115,7 +115,7 @@ func TestLostDeadLettersAreReported(t *testing.T) {
 			m := joinShare(t, n, "m", fromEarliest, toLetters, strings.Replace(withCopies, "true", fmt.Sprint(!c.noCopies), 1))
 			m.gets("0-2x1")
 			if c.deleteRecords {
-				must.Get(n.broker.replicas.Partition("t", 0).DeleteRecords(2))
+				must.Get(n.broker.replicas.Partition("t", 0).DeleteRecords(t.Context(), 2))
 			}
 			m.expects(m.ackRequest(0, sharepartition.Reject, sharepartition.Reject, sharepartition.Reject), nil)
 			m.lettersAre(t, n, c.letters...)

@@ -81,7 +81,7 @@ func restartHistory(t *testing.T, seed uint64, deferLogs bool) (answers []string
 		case 4:
 			answer = "fetch " + read(topic)
 		case 5:
-			_, err := n.broker.replicas.Partition(topic, 0).DeleteRecords(-1)
+			_, err := n.broker.replicas.Partition(topic, 0).DeleteRecords(t.Context(), -1)
 			answer = fmt.Sprint("delete records ", err != nil)
 			// Whether a producer without records is remembered depends on how often the log was opened since.
 			producers[topic], sequences[topic] = producers[topic]+1, 0

@@ -33,7 +33,7 @@ func TestGroupLagOfOneMoment(t *testing.T) {
 				return
 			}
 			if i%2 == 1 {
-				if _, err := p.DeleteRecords(a.BaseOffset); err != nil {
+				if _, err := p.DeleteRecords(t.Context(), a.BaseOffset); err != nil {
 					t.Error(err)
 					return
 				}
@@ -98,7 +98,7 @@ func TestGroupLag(t *testing.T) {
 			t.Errorf("committed %d: %+v", q.committed, l)
 		}
 	}
-	if _, err := n.broker.replicas.Partition("t", 0).DeleteRecords(6); err != nil {
+	if _, err := n.broker.replicas.Partition("t", 0).DeleteRecords(t.Context(), 6); err != nil {
 		t.Fatal(err)
 	}
 	c.ask(commitOf("g", "t", 2))

@@ -22,6 +22,8 @@ func (b *brokerRole) logCallbacks() logdir.ManagerOptions {
 		BackOnline:    b.takeBack,
 		LedElsewhere:  b.ledElsewhere,
 		Outdated:      func() bool { return b.quorum.mayBeOutdated(b.image()) },
+		Expected:      b.expectedLog,
+		Limits:        limitKeeper{b},
 		RetentionTime: b.retentionTime,
 		HighWatermark: b.highWatermark,
 	}

@@ -40,7 +40,7 @@ func (b *brokerRole) startMaintenance() {
 	b.scrubber = scrub.New(scrub.Options{
 		NodeID: b.id, Replicas: b.replicas, Image: b.image, Brokers: b.peers, Events: b.event, Log: b.loggers.named(loggerStorage),
 		BytesPerSecond: func() int64 { return b.cfg.dynamic(b.image()).Logs.ScrubBytesPerSecond },
-		Interval:       b.cfg.Logs.ScrubInterval, CleanedTo: b.logs.CleanedTo,
+		Interval:       b.cfg.Logs.ScrubInterval, Logs: b.logs,
 	})
 	if b.registered() {
 		holds := &hold.Tracker{

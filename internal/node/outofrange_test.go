@@ -73,12 +73,12 @@ func TestOutOfRangeEvents(t *testing.T) {
 	outside(99)
 	last("never existed", 99, 0, 3)
 	p := n.broker.replicas.Partition("t", 0)
-	if _, err := p.DeleteRecords(6); err != nil {
+	if _, err := p.DeleteRecords(t.Context(), 6); err != nil {
 		t.Fatal(err)
 	}
 	outside(2)
 	last("DeleteRecords", 2, 4, 1)
-	if _, err := p.DeleteRecords(8); err != nil {
+	if _, err := p.DeleteRecords(t.Context(), 8); err != nil {
 		t.Fatal(err)
 	}
 	outside(6)

@@ -208,7 +208,7 @@ func TestShareSkipsWhatIsNotDeliverable(t *testing.T) {
 	m := joinShare(t, n, "m", "share.auto.offset.reset=by_duration:P60000D", "share.isolation.level=read_committed")
 	m.gets("0-1x1")
 	m.expects(m.ackRequest(0, sharepartition.Release, sharepartition.Release), nil)
-	if _, err := n.broker.replicas.Partition("t", 0).DeleteRecords(1); err != nil {
+	if _, err := n.broker.replicas.Partition("t", 0).DeleteRecords(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
 	p := newRawProducer(t, n, false)

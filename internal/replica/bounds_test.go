@@ -44,7 +44,7 @@ func TestBoundsOfOneMoment(t *testing.T) {
 		if _, err := p.Append(batchOf(t, "a", "b"), 1, storage.AppendOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := p.DeleteRecords(-1); err != nil {
+		if _, err := p.DeleteRecords(t.Context(), -1); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -9,14 +9,21 @@ import (
 // leaves the ISR while another one is in it (I21). Package scrub repairs it.
 
 // Whole reports whether the replica has an open log without known damage. It may still be behind its leader.
-func (p *Partition) Whole() bool {
-	log := p.Log()
-	return log != nil && log.Whole()
-}
+func (p *Partition) Whole() bool { return p.whole(p.state.Load()) }
+
+func (p *Partition) whole(s *state) bool { return s.log != nil && s.log.Whole() && !p.outdated(s) }
 
 func (p *Partition) damaged() bool {
-	log := p.Log()
-	return log != nil && !log.Whole()
+	s := p.state.Load()
+	return s.log != nil && !p.whole(s)
+}
+
+// Outdated reports whether the log cannot be continued under the partition's limits, although its files may be sound. Only CopyAgain
+// repairs that.
+func (p *Partition) Outdated() bool { return p.outdated(p.state.Load()) }
+
+func (p *Partition) outdated(s *state) bool {
+	return s.startsLate || Epoch(p.staleIn.Load()) == s.leaderEpoch
 }
 
 // announceDamage signals DamageFound if the log is damaged.
@@ -30,7 +37,7 @@ func (p *Partition) announceDamage() {
 // DamageFound has a value whenever Damaged may have a new partition. It serves one receiver.
 func (m *Manager) DamageFound() <-chan struct{} { return m.damageFound }
 
-// Damaged lists the partitions whose logs have a damaged segment. It opens no deferred log.
+// Damaged lists the partitions whose logs have a damaged segment, or are outdated. It opens no deferred log.
 func (m *Manager) Damaged() (all []*Partition) {
 	for _, p := range m.known() {
 		if p.damaged() && !p.Gone() {
@@ -65,6 +72,10 @@ func (p *Partition) CopyAgain(epoch Epoch) error {
 			return err
 		}
 		start := s.log.StartOffset()
+		if limits, known := s.meta.Limits(); known {
+			start, s.startsLate = limits.Start, false
+		}
+		p.forgetContinuity()
 		p.highWatermark.Store(int64(start))
 		return p.m.o.Logs.TruncateFullyAndStartAt(p.tp, start)
 	})

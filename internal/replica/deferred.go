@@ -75,6 +75,7 @@ func (m *Manager) OpenDeferred(ctx context.Context) {
 	if ctx.Err() == nil && m.anyDeferred.Swap(false) {
 		m.o.Log.Info("checked all deferred logs", "partitions", len(all))
 		signal(m.directoriesDue)
+		signal(m.limits.due)
 	}
 }
 

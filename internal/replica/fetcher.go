@@ -61,19 +61,21 @@ type fetcher struct {
 	reviewed                time.Time                             // when a request last examined all items
 	rareChanges             uint32                                // Manager.rareChanges at that time
 	inSession               int                                   // the number of items in the fetch session
+	startPause              time.Duration                         // see request
 	forgotten               []kmeta.TopicIDPartition
 	sessionID, sessionEpoch int32
 }
 
 // A fetchItem is one partition of a fetcher.
 type fetchItem struct {
-	p         *Partition
-	sent      position // what the leader's session has, if inSession
-	inSession bool
-	retryAt   time.Time
-	failures  failures
-	remote    *remoteLookup
-	copy      copyProgress
+	p           *Partition
+	sent        position // what the leader's session has, if inSession
+	inSession   bool
+	retryAt     time.Time
+	leaderStart Offset // the log start offset in the last response
+	failures    failures
+	remote      *remoteLookup
+	copy        copyProgress
 }
 
 // failures paces the retries and the log lines of something that keeps failing.
@@ -304,8 +306,14 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 		}
 	}
 	f.handOver()
+	if f.startPause > 0 && len(resp.Topics) == 0 {
+		timing.Sleep(ctx, f.startPause)
+	}
 	return nil
 }
+
+// startPauseMax bounds the pause between fetches that only wait for a new log start offset.
+const startPauseMax = 30 * time.Millisecond
 
 // request builds a fetch request with the partitions whose position has changed. It examines the partitions of the last
 // response and those outside the ISR or the session. Retention or a failure also changes a position, so after either it
@@ -331,6 +339,8 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 		f.reviewed = now
 		f.rareChanges = changes
 	}
+	startPause := min(2*f.startPause+time.Millisecond, startPauseMax)
+	f.startPause = 0
 	for key, item := range items {
 		at, ok := item.p.position(f.key.leader)
 		if item.retryAt.After(now) {
@@ -349,6 +359,9 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 		}
 		if !slices.Contains(item.p.Metadata().ISR, self) {
 			f.due[key] = item
+		}
+		if at.start < item.leaderStart { // the leader answers at once until this broker's metadata has the new start too
+			f.due[key], f.startPause = item, startPause
 		}
 		if !item.inSession {
 			f.inSession++
@@ -394,6 +407,7 @@ func (f *fetcher) throttled(item *fetchItem) bool {
 func (f *fetcher) apply(ctx context.Context, item *fetchItem, r *kmsg.FetchResponseTopicPartition) {
 	err := kerr.ErrorForCode(r.ErrorCode)
 	if err == nil {
+		item.leaderStart = Offset(r.LogStartOffset)
 		item.copy.answered, item.copy.highWatermark = r.DivergingEpoch.EndOffset < 0, Offset(r.HighWatermark)
 		if err = item.p.applyFetch(item.sent, r); err == nil {
 			err = f.checkRefilled(ctx, item, Offset(r.HighWatermark))

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,7 +23,7 @@ type position struct {
 func (p *Partition) position(leader int32) (position, bool) {
 	p.retry()
 	s := p.state.Load()
-	if s.leader != leader || !s.healthy() || p.owesAnswer(s) {
+	if s.leader != leader || !s.healthy() || Epoch(p.staleIn.Load()) == s.leaderEpoch || p.owesAnswer(s) {
 		return position{}, false
 	}
 	if p.syncAppends() != nil { // the fetch offset acknowledges the records below it
@@ -51,7 +52,7 @@ func (p *Partition) syncAppends() error {
 
 // storeFollowedStart stores the log start offset of a durable log. Until that succeeds, the replica does not fetch. keeps I19
 func (p *Partition) storeFollowedStart() error {
-	err := p.m.o.Logs.StoreDurableStart(p.tp)
+	err := p.storeLogStart()
 	p.startUnstored.Store(err != nil)
 	return err
 }
@@ -97,6 +98,9 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 				return err
 			}
 		}
+		if !p.mayContinue(p.state.Load(), Offset(r.HighWatermark)) {
+			return errOutdated
+		}
 		if len(batches) > 0 {
 			if _, err := log.AppendAsFollower(batches); err != nil {
 				return errors.Join(err, p.followStart(log, r)) // only that frees a full disk
@@ -110,10 +114,25 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 	})
 }
 
-// followStart deletes what the leader has deleted. A follower applies no retention.ms or retention.bytes of its own.
+// followStart deletes what the leader has deleted, unless the partition has limits. A follower applies no retention.ms or
+// retention.bytes of its own.
 func (p *Partition) followStart(log *storage.Log, r *kmsg.FetchResponseTopicPartition) error {
+	if limits, known := p.Metadata().Limits(); known { // a truncation, or a first batch that spans the start, has lowered it
+		if limits.Start = min(limits.Start, p.HighWatermark()); limits.Start > log.StartOffset() {
+			return log.ApplyStart(limits)
+		}
+		return nil
+	}
 	if start := min(Offset(r.LogStartOffset), p.HighWatermark()); start > log.StartOffset() {
 		return log.FollowStart(start)
+	}
+	return nil
+}
+
+// checkStartCommitted returns an error if the limits do not let the log start where the leader's does. keeps I24
+func (p *Partition) checkStartCommitted(start Offset) error {
+	if limits, known := p.Metadata().Limits(); known && limits.Start < start {
+		return fmt.Errorf("the leader has deleted the records below offset %d, but the metadata only those below %d", start, limits.Start)
 	}
 	return nil
 }
@@ -122,6 +141,9 @@ func (p *Partition) followStart(log *storage.Log, r *kmsg.FetchResponseTopicPart
 // compare. It may have diverged, so a crash must not bring it back. The producer state stays, unless the next batch spans
 // end: that proves the divergence, and AppendAsFollower then restarts the log.
 func (p *Partition) dropUnverified(end Offset) error {
+	if err := p.checkStartCommitted(end); err != nil {
+		return err
+	}
 	p.raiseHighWatermark(end)
 	return p.m.o.Logs.DeleteRecordsDurably(p.tp, end)
 }
@@ -163,6 +185,9 @@ func (p *Partition) moveIntoRange(asked position, start, end Offset) error {
 	}
 	return p.asFollower(asked, func(*storage.Log) error {
 		if start > asked.end {
+			if err := p.checkStartCommitted(start); err != nil {
+				return err
+			}
 			if err := p.m.o.Logs.TruncateFullyAndStartAt(p.tp, start); err != nil {
 				return err
 			}

@@ -30,13 +30,19 @@ func (c *cluster) deleteRecords(h *host, arg uint32) {
 	_, epoch := part.Leader()
 	offset := storage.Offset(arg) % (part.HighWatermark() + 1)
 	c.deletedTo = max(c.deletedTo, offset)
-	if _, err := part.DeleteRecords(offset); err != nil { // the records may be deleted or not
+	if _, err := part.RaiseLogStart(offset); err != nil { // the records may be deleted or not
 		return
+	}
+	if c.keepsLimits {
+		c.commitLimits(p, arg>>12)
 	}
 	if c.afterStep(); arg>>8%4 > 0 {
 		c.replicate()
 	}
 	if p.ended {
+		return
+	}
+	if c.keepsLimits { // checkLimits holds every committed start to be acknowledged
 		return
 	}
 	expired, cancel := context.WithCancel(ctx)
@@ -97,7 +103,7 @@ func (c *cleanable) Log() cleaner.Log                 { return c.part.Log() }
 func (c *cleanable) FirstDirtyOffset() storage.Offset { return c.cleanedTo }
 func (c *cleanable) HighWatermark() storage.Offset    { return c.part.HighWatermark() }
 func (c *cleanable) Removed() bool                    { return false }
-func (c *cleanable) ApplyRetention()                  {}
+func (c *cleanable) ApplyRetention(context.Context)   {}
 func (c *cleanable) FailDir(err error)                { panic(err) }
 
 func (c *cleanable) SetCleanedTo(o storage.Offset) error {

@@ -22,6 +22,7 @@ import (
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
+	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 const (
@@ -213,6 +214,9 @@ func (c *cluster) start(h *host) {
 				c.missingLogs++
 			}
 		},
+		Limits: p, Expected: func(tp storage.TopicPartition, id kmeta.UUID) *logfile.Expected {
+			return replica.ExpectedLog(p.image, tp, id)
+		},
 		BackOnline: func() { p.replicas.BringOnline() },
 	})
 	if errors.Is(err, vfs.ErrCrashed) {
@@ -224,10 +228,12 @@ func (c *cluster) start(h *host) {
 	h.process = p
 	p.replicas = replica.NewStepped(replica.Options{
 		NodeID: h.id, Logs: p.logs, Log: discard, Controller: connection{pool: c.pool}, LagMax: lagMax,
-		ReportLogs:  c.sendLogReport,
-		BrokerEpoch: func() int64 { return p.brokerEpoch },
-		ConfigFor:   func(*metadata.Image, string) storage.Config { return cfg },
-		MinISR:      minISROf,
+		ReportLogs:    c.sendLogReport,
+		ProposeLimits: c.sendLimits,
+		KeepsLimits:   func(img *metadata.Image) bool { return img.KeepsLimits(nil) },
+		BrokerEpoch:   func() int64 { return p.brokerEpoch },
+		ConfigFor:     func(*metadata.Image, string) storage.Config { return cfg },
+		MinISR:        minISROf,
 		Fetch: replica.FetchOptions{
 			Fetchers: func(*metadata.Image) int { return 1 }, MaxWait: 10 * time.Millisecond, Backoff: 10 * time.Millisecond,
 			PartitionMaxBytes: c.fetchBytes, ResponseMaxBytes: 1 << 20,
@@ -241,6 +247,9 @@ func (c *cluster) start(h *host) {
 	features := metadata.SupportedFeatures()
 	if c.processCompares() {
 		features = append(features, metadata.RangeOf(private.ElectionFeature), metadata.RangeOf(private.LastISRFeature))
+	}
+	if c.keepsLimits {
+		features = append(features, metadata.RangeOf(private.LimitsFeature))
 	}
 	for _, f := range features {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
@@ -381,7 +390,10 @@ func (c *cluster) deliver(m *call) {
 		m.resp, m.err = c.pool.serve(m.to, m.req)
 		return
 	}
-	if report, ok := m.req.(*private.Message); ok {
+	if report, ok := m.req.(*private.Message); ok && report.APIKey == private.LimitsKey {
+		_, m.err = c.controller.HandleLimits(ctx, report.Body)
+		return
+	} else if ok {
 		m.err = c.deliverLogReport(report.Body)
 		return
 	}

@@ -439,7 +439,8 @@ func (c *cluster) endExemptions() {
 	m := c.meta()
 	leader := c.hosts[m.Leader-1]
 	c.mayLose, c.excused, c.committed = false, false, nil
-	c.deletedTo = 0
+	limits, _ := m.Limits()
+	c.deletedTo = limits.Start
 	for _, id := range m.Replicas {
 		c.deletedTo = max(c.deletedTo, c.hosts[id-1].start)
 	}
@@ -491,6 +492,9 @@ func (c *cluster) noteElectedStart(was, now *metadata.Partition) {
 
 // checkStart checks the log start offset of the present leader. Without fsync, a crash can undo DeleteRecords, as in Kafka.
 func (c *cluster) checkStart(leader *host) {
+	if c.checkLimits(leader) {
+		return
+	}
 	if c.comparison != allCompare {
 		return
 	}

@@ -38,6 +38,7 @@ type settings struct {
 	cleans                    bool // the cleaner runs, and nobody writes transactions
 	oldMetadata               bool // metadata.version is below metadata.DirectoriesLevel
 	noticesCrashes            bool // the controller misses the pings of a broker as soon as it ends
+	keepsLimits               bool // the metadata has the log start offset
 	rollsBack                 bool // a disk can return to an earlier state
 	fetchBytes                int32
 	journalFileBytes          int64 // 0 is the default
@@ -84,6 +85,7 @@ func generate(seed uint64) history {
 	if !h.compacted && h.comparison == allCompare {
 		h.oldMetadata, h.rollsBack = !h.elr && r.IntN(2) == 0, r.IntN(2) == 0
 	}
+	h.keepsLimits = h.comparison == allCompare && !h.oldMetadata && !h.cleans && seed%4 > 0
 	// Each history leaves out some kinds of steps and favours others, which reaches states that an even mix rarely does.
 	var kinds []*stepKind
 	for _, kind := range stepKinds {

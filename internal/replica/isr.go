@@ -63,7 +63,7 @@ func (t *isrTracker) update(self int32, meta *metadata.Partition) {
 		}
 		t.followers = append(t.followers, f)
 	}
-	if meta.PartitionEpoch > t.partitionEpoch {
+	if meta.ISREpoch() > t.partitionEpoch {
 		t.commit(meta.ISR, meta.PartitionEpoch)
 	}
 }
@@ -194,7 +194,7 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 		eligible := p.eligible(s, f)
 		f.joining = eligible && fetch.Time.Sub(f.LastCaughtUp) < joinWindow
 		caughtUp := f.LogEnd >= max(p.HighWatermark(), s.epochStart)
-		knowsStart := f.LogStart >= s.log.StartOffset() // keeps I19
+		knowsStart := s.hasLimits || f.LogStart >= s.log.StartOffset() // keeps I19
 		if eligible && caughtUp && knowsStart && t.mayPropose(fetch.Time) {
 			f.LastCaughtUp = fetch.Time
 			p.propose(s, append(slices.Clone(t.members), f.ID), f.ID)
@@ -281,8 +281,11 @@ func (m *Manager) checkPartitions(now time.Time) {
 		}
 		p.retry() // without a leader, no client or fetcher triggers the retry
 		s := p.state.Load()
+		if all && !s.underReplicatedAt.IsZero() {
+			p.reviewTombstoneHold(now)
+		}
 		settled := (s.isr == nil || p.checkISR(now)) && s.healthy() && s.completeness == complete && !p.refusedLately(now)
-		settled = p.retryFsyncMark() && settled && s.log.Whole()
+		settled = p.retryFsyncMark() && settled && p.whole(s)
 		dir := s.meta.Directory(p.nodeID)
 		misreported := (dir == kmeta.LostDirectory) != p.unusable(s, now) || dir == kmeta.UnassignedDirectory
 		if misreported || s.duties.directory == reportRealAfterSurvey {

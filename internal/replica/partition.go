@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"math"
 	"sync/atomic"
 	"time"
 
@@ -32,6 +31,8 @@ type Partition struct {
 	startUnstored atomic.Bool                 // see storeFollowedStart
 	unused        atomic.Bool                 // logdir found the log unused at the start, and it has had no leader since
 	describedIn   atomic.Int32                // the last leader epoch in which the controller got a description of the log
+	continuedIn   atomic.Int32                // the last leader epoch in which mayContinue accepted the log
+	staleIn       atomic.Int32                // the last one in which it did not
 	refusedAt     atomic.Pointer[time.Time]   // when an append last found the disk full
 	lastRefusal   atomic.Pointer[vfs.Refusal] // see LastRefusal
 
@@ -76,11 +77,16 @@ type state struct {
 	// committedTo is the high watermark that was stored when log was opened, until the partition has a leader.
 	committedTo Offset
 	unsyncedTo  Offset // records below it may have been acknowledged without an fsync
+
+	hasLimits         bool      // those of meta are applied
+	startsLate        bool      // the log lacks records above the start in meta, which it had deleted before the partition had limits
+	underReplicatedAt time.Time // since when a replica is outside the ISR, or zero
 }
 
 func newPartition(m *Manager, tp TopicPartition, id kmeta.UUID) *Partition {
 	p := &Partition{m: m, nodeID: m.o.NodeID, tp: tp, id: id}
 	p.state.Store(&state{leader: -1, leaderEpoch: -1, usedIn: -1, meta: unassigned})
+	p.forgetContinuity()
 	return p
 }
 
@@ -177,6 +183,10 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 			return s.err
 		}
 	}
+	if err := p.applyLimits(s); err != nil {
+		p.resign(s)
+		return err
+	}
 	p.storeLossMark(log, s.duties.marked)
 	p.addFsyncMark(s)
 	if s.healthy() {
@@ -190,12 +200,12 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 		s.committedTo = 0
 		p.unused.Store(false)
 	}
-	// A replica outside the ISR may lack any tombstone or marker, even one that it once fetched.
-	if len(s.meta.Replicas) > max(len(s.meta.ISR), 1) {
-		log.SetReplicatedOffset(0)
-	} else {
-		log.SetReplicatedOffset(math.MaxInt64)
+	if len(s.meta.Replicas) <= max(len(s.meta.ISR), 1) {
+		s.underReplicatedAt = time.Time{}
+	} else if s.underReplicatedAt.IsZero() {
+		s.underReplicatedAt = time.Now()
 	}
+	p.holdTombstones(s, time.Now())
 	if s.leader != p.nodeID {
 		return nil
 	}
@@ -263,6 +273,7 @@ func (p *Partition) takeLog(s *state, log *storage.Log) error {
 		hw = p.m.o.Logs.CheckpointedHighWatermark(p.tp)
 	}
 	s.log = log
+	p.forgetContinuity()
 	s.unsyncedTo = log.EndOffset()
 	s.reopen = nil
 	s.restoring = p.closedForRestore()

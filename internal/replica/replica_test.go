@@ -292,7 +292,7 @@ func TestAFailedLogIsOffline(t *testing.T) {
 	if _, err := p.Append(batchOf(t, "a"), 1, storage.AppendOptions{}); !errors.As(err, &offline) {
 		t.Errorf("append: %v", err)
 	}
-	if _, err := p.DeleteRecords(0); !errors.As(err, &offline) {
+	if _, err := p.DeleteRecords(t.Context(), 0); !errors.As(err, &offline) {
 		t.Errorf("delete: %v", err)
 	}
 }
@@ -352,7 +352,7 @@ func TestDeleteRecords(t *testing.T) {
 		offset, low Offset
 		fails       bool
 	}{{0, 0, false}, {2, 2, false}, {1, 2, false}, {4, 0, true}, {-2, 0, true}, {-1, 3, false}} {
-		low, err := p.DeleteRecords(q.offset)
+		low, err := p.DeleteRecords(t.Context(), q.offset)
 		var outside *storage.OutOfRangeError
 		if errors.As(err, &outside) != q.fails || err == nil && low != q.low {
 			t.Errorf("to %d: %d, %v", q.offset, low, err)

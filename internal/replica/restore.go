@@ -2,6 +2,8 @@ package replica
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -128,6 +130,16 @@ func (p *Partition) Seal(start, end Offset) (Restored, error) {
 		if _, err := log.AppendAsFollower(batches); err != nil {
 			return err
 		}
+		p.permitted(p.state.Load(), storage.Limits{CompactedTo: log.EndOffset()}) // so that PermitGaps commits many partitions at once
 		return log.Flush()
 	})
+}
+
+// PermitGaps has the metadata say that the log may skip offsets below end, as a restored or salvaged one does.
+func (p *Partition) PermitGaps(ctx context.Context, end Offset) error {
+	permitted, err := p.Log().Permit(ctx, storage.Limits{CompactedTo: end})
+	if permitted {
+		return nil
+	}
+	return errors.Join(p.notLeader(p.state.Load()), err)
 }

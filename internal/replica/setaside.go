@@ -60,6 +60,10 @@ func (p *Partition) tailFrom(log *storage.Log, from Offset) tail {
 	} else if unconfirmed {
 		t.election = election
 	}
+	// Without its last batch, only the log's checkpoint of epochs differs from the leader, and that may be old or damaged.
+	if !recorded && !unconfirmed && (!log.Whole() || (log.Tiered() && first >= t.end)) {
+		hw = min(hw, from)
+	}
 	// With the epoch of the records, another copy of them reports the same loss.
 	t.committed = metadata.Loss{From: from, To: hw, Epoch: epochs.At(hw - 1), Election: t.election}
 	t.isLoss = recorded || from < hw

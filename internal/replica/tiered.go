@@ -39,6 +39,9 @@ func (f *fetcher) skipRemote(item *fetchItem) error {
 			if l.start.LocalStart <= l.asked.end {
 				return errOutdated
 			}
+			if err := item.p.checkStartCommitted(l.start.LogStart); err != nil {
+				return err
+			}
 			if err := log.StartAfterRemote(l.start); err != nil {
 				return err
 			}

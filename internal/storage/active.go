@@ -159,7 +159,7 @@ func (op *loader) findCleanEnd(s *Segment) error {
 			op.intact = false
 			return op.recoverActive(fmt.Sprintf("no batch ends at its recovery point %d", op.recoveryPoint))
 		}
-		if op.maintained { // it may be a file of another partition, which a repair finds out
+		if op.expected != nil { // it may be a file of another partition, which a repair finds out
 			op.noteDamage(s, logfile.Damaged, fmt.Errorf("it ends at offset %d, but at %d when it was closed", op.end, op.recoveryPoint))
 		}
 	}

@@ -1,94 +1,192 @@
 package storage
 
 import (
-	"slices"
+	"errors"
+	"io/fs"
+	"math"
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A catalog maintains the logfile.SegmentList of a log, by which a start tells a lost segment from a deleted one. A segment is listed
-// some time after its fsync, and unlisted before it is deleted, replaced or truncated (I31).
+// A catalog maintains the logfile.SegmentList of a log, by which a start knows that the segments are those that the log had. A segment
+// is listed some time after its fsync, and unlisted before it is deleted, replaced or truncated (I31).
 type catalog struct {
 	// mu guards the fields below, and is held while the file is written. It may be taken under the log's mu.
-	mu     lock.Mutex
-	stored []logfile.ListedSegment
+	mu        lock.Mutex
+	partition int32
+	cleanedTo Offset        // see Log.LimitCleanedTo
+	stored    *logfile.List // nil if there is no file
 	// unknown means that the file may differ from stored: it is damaged, or a write of it failed.
 	unknown bool
 }
 
-// save writes the file if the listed segments or their health have changed.
-func (c *catalog) save(dir *logfile.Dir, current func() []*Segment) error {
+// load takes over what a start has found. expectsList means that a compacted log would have one.
+func (c *catalog) load(partition int32, inv *logfile.Inventory, expectsList bool) {
+	c.partition, c.unknown = partition, inv.ListFault != nil
+	switch {
+	case inv.HasList:
+		c.stored, c.cleanedTo = new(inv.List), inv.List.CleanedTo
+	case !expectsList:
+		c.cleanedTo = math.MaxInt64
+	}
+}
+
+// savePlan writes the entries of a plan.
+func (c *catalog) savePlan(dir *logfile.Dir, plan []logfile.Verdict) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var entries []logfile.ListedSegment
-	segs := current()
-	for i, s := range segs {
-		if s.listed.Load() && i+1 < len(segs) {
-			entries = append(entries, logfile.ListedSegment{Base: s.base, End: segs[i+1].base, Size: s.Size(), Health: s.health()})
+	for _, v := range plan {
+		if v.Listed {
+			entries = append(entries, v.ListedSegment)
 		}
 	}
-	return c.write(dir, entries)
+	return c.write(dir, entries, false)
+}
+
+// save writes the file if the listed segments or their health have changed.
+func (c *catalog) save(l *Log) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var entries []logfile.ListedSegment
+	segs := l.list()
+	for i := 0; i+1 < len(segs); i++ {
+		s := segs[i]
+		entry := logfile.ListedSegment{Base: s.base, End: segs[i+1].base, Health: logfile.Replacing}
+		if !s.replacing.Load() {
+			if !s.listed.Load() {
+				continue
+			}
+			entry.Size, entry.Health, entry.FirstCRC = s.Size(), s.health(), s.firstCRC.Load()
+		}
+		entries = append(entries, entry)
+	}
+	// An empty list shows that a tiered log has lost no segment before its active one.
+	evenIfEmpty := l.Tiered() && (c.stored != nil || (segs[0].base > 0 && !segs[0].Damaged()))
+	return c.write(l.dir, entries, evenIfEmpty)
 }
 
 // write is called with mu held.
-func (c *catalog) write(dir *logfile.Dir, entries []logfile.ListedSegment) error {
-	if !c.unknown && slices.Equal(entries, c.stored) {
+func (c *catalog) write(dir *logfile.Dir, entries []logfile.ListedSegment, evenIfEmpty bool) error {
+	var list *logfile.List
+	if len(entries) > 0 || evenIfEmpty {
+		list = &logfile.List{Partition: c.partition, CleanedTo: c.cleanedTo, Segments: entries}
+	}
+	if !c.unknown && list.Equal(c.stored) {
 		return nil
 	}
-	err := logfile.WriteSegmentList(dir, entries)
-	c.stored, c.unknown = entries, err != nil
+	err := logfile.WriteSegmentList(dir, list)
+	c.stored, c.unknown = list, err != nil
 	return err
 }
 
-// remove durably takes segments out of the file. If the disk is full, it removes the whole file, because retention must go on.
-func (c *catalog) remove(dir *logfile.Dir, gone []*Segment) error {
+// saveOrRemove is save, but removes the file if the disk is full, because retention must go on.
+func (c *catalog) saveOrRemove(l *Log) error {
+	if err := c.save(l); !vfs.Exhausted(err) {
+		return err
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	bases := map[Offset]bool{}
-	for _, s := range gone {
-		s.listed.Store(false)
-		bases[s.base] = true
+	return c.write(l.dir, nil, false)
+}
+
+// checkFile makes the next save write the file again if it was removed while the log was open.
+func (c *catalog) checkFile(dir *logfile.Dir) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stored == nil {
+		return nil
 	}
-	err := c.write(dir, slices.DeleteFunc(slices.Clone(c.stored), func(l logfile.ListedSegment) bool { return bases[l.Base] }))
-	if vfs.Exhausted(err) {
-		return c.write(dir, nil)
+	_, err := dir.FS.Stat(dir.Path(logfile.SegmentList))
+	if errors.Is(err, fs.ErrNotExist) {
+		c.unknown = true
+		return nil
 	}
 	return err
 }
 
-// unlist must succeed before segments are deleted, replaced or truncated. mu is held. keeps I31
-func (l *Log) unlist(segs []*Segment) error { return l.diskError(l.catalog.remove(l.dir, segs)) }
+// LimitCleanedTo returns how much of the cleaner's checkpoint holds for these files, which may be older than the checkpoint.
+func (l *Log) LimitCleanedTo(checkpoint Offset) Offset {
+	l.catalog.mu.Lock()
+	defer l.catalog.mu.Unlock()
+	l.catalog.cleanedTo = min(l.catalog.cleanedTo, max(checkpoint, 0))
+	return min(l.catalog.cleanedTo, checkpoint)
+}
 
-// listSegments lists the closed segments that are fsynced. syncMu is held, and mu is not.
-func (l *Log) listSegments() error {
-	l.mu.Lock()
-	err := l.usable()
-	segs, synced := l.list(), l.StoredRecoveryPoint()
-	for i := 0; i+1 < len(segs) && segs[i+1].base <= synced && !l.metadata && l.active.nameSynced; i++ {
-		if !segs[i].needsSync.Load() {
-			segs[i].listed.Store(true)
-		}
+// SetCleanedTo records with the list of segments that they are compacted up to an offset. End stores it.
+func (c *Compaction) SetCleanedTo(offset Offset) {
+	c.log.catalog.mu.Lock()
+	defer c.log.catalog.mu.Unlock()
+	c.log.catalog.cleanedTo = offset
+}
+
+// unlist must succeed before segments are deleted or truncated. mu is held. keeps I31
+func (l *Log) unlist(segs []*Segment) error {
+	for _, s := range segs {
+		s.listed.Store(false)
+		s.replacing.Store(false)
+		s.firstCRC.Store(0)
 	}
-	l.mu.Unlock()
+	return l.diskError(l.catalog.saveOrRemove(l))
+}
+
+// listAsReplacing must succeed before segments are replaced. A start then accepts the old files and the new ones. mu is held. keeps I31
+func (l *Log) listAsReplacing(segs []*Segment) error {
+	for _, s := range segs {
+		s.replacing.Store(true)
+	}
+	return l.diskError(l.catalog.saveOrRemove(l))
+}
+
+// ListSegments lists the closed segments that are fsynced. The caller holds no lock.
+func (l *Log) ListSegments() error {
+	l.syncMu.Lock()
+	defer l.syncMu.Unlock()
+	err := l.WithLock(func(h Locked) error {
+		segs, synced := h.Segments, l.StoredRecoveryPoint()
+		for i := 0; i+1 < len(segs) && segs[i+1].base <= synced && !l.metadata && l.active.nameSynced; i++ {
+			if s := segs[i]; !s.needsSync.Load() {
+				s.listed.Store(true)
+				s.replacing.Store(false)
+			}
+		}
+		return l.diskError(l.catalog.checkFile(l.dir))
+	})
 	if err != nil {
 		return err
+	}
+	for _, s := range l.list() {
+		if s.listed.Load() && s.firstCRC.Load() == 0 && s.Size() > 0 && !s.Damaged() && l.readFirstCRC(s) != nil {
+			l.RequestScrub() // it reports the error; the segment is listed without a CRC meanwhile
+		}
 	}
 	return l.saveCatalog()
 }
 
+func (l *Log) readFirstCRC(s *Segment) error {
+	f, err := s.Acquire()
+	if errors.Is(err, ErrSegmentGone) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer s.Release()
+	crc, err := firstCRC(f, s.Size(), 0)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s.listed.Load() { // otherwise it was truncated meanwhile
+		s.firstCRC.Store(crc)
+	}
+	return err
+}
+
 // saveCatalog stores additions and findings, which can wait until the disk has room.
 func (l *Log) saveCatalog() error {
-	if err := l.catalog.save(l.dir, l.list); !vfs.Exhausted(err) {
+	if err := l.catalog.save(l); !vfs.Exhausted(err) {
 		return l.diskError(err)
 	}
 	return nil
-}
-
-// updateCatalog is listSegments for a caller that holds no lock.
-func (l *Log) updateCatalog() error {
-	l.syncMu.Lock()
-	defer l.syncMu.Unlock()
-	return l.listSegments()
 }

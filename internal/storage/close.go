@@ -23,7 +23,7 @@ func (l *Log) Close() error {
 		err = l.syncs.Do(true, l.sync)
 	}
 	if err == nil {
-		err = l.updateCatalog()
+		err = l.ListSegments()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

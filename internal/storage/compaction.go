@@ -10,7 +10,7 @@ import (
 // A Compaction is the cleaner's access to a log for one round: the segments at its start, and the means to replace them.
 type Compaction struct {
 	Rewrite
-	ReplicatedOffset Offset // see Log.SetReplicatedOffset
+	ReplicatedOffset Offset // tombstones and markers may expire only below it
 }
 
 // BeginCompaction starts a round that cleans below limit. It flushes that part first, because recovery reads leader
@@ -30,7 +30,7 @@ func (l *Log) BeginCompaction(limit Offset) (_ *Compaction, err error) {
 	if err != nil {
 		return nil, errors.Join(ErrCleaningAborted, err)
 	}
-	c := &Compaction{Rewrite{v}, l.ReplicatedOffset()}
+	c := &Compaction{Rewrite{v}, min(l.ReplicatedOffset(), l.permitted(Limits{}).PurgedTo)}
 	if l.filesUnsynced() {
 		return c, l.syncs.Do(false, l.sync)
 	}

@@ -33,7 +33,7 @@ func testConfig() Config {
 
 func testOptions(fsys vfs.FS, cfg Config) LogOptions {
 	return LogOptions{
-		FS: fsys, Dir: "/data/orders-3", Partition: testPartition, TopicID: kmeta.UUID{15: 200}, Config: cfg, Maintained: true,
+		FS: fsys, Dir: "/data/orders-3", Partition: testPartition, TopicID: kmeta.UUID{15: 200}, Config: cfg,
 	}
 }
 

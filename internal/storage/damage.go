@@ -24,6 +24,9 @@ func (s *Segment) health() logfile.Health { return logfile.Health(s.damage.Load(
 // Damaged reports whether some of the segment's bytes are known to be missing, unreadable or corrupt.
 func (s *Segment) Damaged() bool { return s.health() != logfile.Sound }
 
+// Unproven reports whether the segment is Damaged, and even its valid batches may be the wrong ones.
+func (s *Segment) Unproven() bool { return s.health() == logfile.Unproven }
+
 // Whole reports whether no segment is known to be damaged. Damage that nothing has read yet is not known.
 func (l *Log) Whole() bool {
 	if !l.shared.everDamaged.Load() {
@@ -63,7 +66,7 @@ func (l *Log) CheckFiles() error {
 			return err
 		}
 	}
-	return l.updateCatalog()
+	return l.ListSegments()
 }
 
 // checkSize is CheckFiles for one segment.
@@ -162,74 +165,4 @@ func (l *Log) expireOverlapping() error {
 		l.overlapping = l.overlapping[1:]
 	}
 	return nil
-}
-
-// restoreListed gives each listed segment a file of at least its listed size, and the log a segment after them. keeps I32
-func (op *loader) restoreListed() error {
-	inv := &op.files.Inventory
-	if inv.ListFault != nil {
-		op.event(EventRecover, -1, "the segments are taken as they are: %v", inv.ListFault)
-	}
-	op.catalog.unknown = inv.ListFault != nil
-	var short []*logfile.SegmentFile
-	for i := range inv.Segments {
-		s := &inv.Segments[i]
-		if s.Listed == nil {
-			continue
-		}
-		op.catalog.stored = append(op.catalog.stored, *s.Listed)
-		if s.Missing || s.Size < s.Listed.Size {
-			short = append(short, s)
-		}
-	}
-	op.faults = inv.Faults()
-	if len(op.faults) == 0 {
-		return nil
-	}
-	if err := op.catalog.markFaulty(op.dir, inv); err != nil { // first, because the zeros hide the fault from the next start
-		return err
-	}
-	for _, s := range short {
-		if err := fillWithZeros(op.dir, logfile.Name(s.Base, logfile.LogSuffix), s.Listed.Size); err != nil {
-			return err
-		}
-	}
-	if base, missing := inv.MissingActive(); missing {
-		if err := fillWithZeros(op.dir, logfile.Name(base, logfile.LogSuffix), 0); err != nil {
-			return err
-		}
-		op.lostActive = true
-	}
-	op.created = true
-	return op.listDir()
-}
-
-// markFaulty stores that the listed segments with a fault are damaged.
-func (c *catalog) markFaulty(dir *logfile.Dir, inv *logfile.Inventory) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	var entries []logfile.ListedSegment
-	for _, s := range inv.Segments {
-		if s.Listed == nil {
-			continue
-		}
-		entry := *s.Listed
-		if s.Fault() != nil {
-			entry.Health = max(entry.Health, logfile.Damaged)
-		}
-		entries = append(entries, entry)
-	}
-	return c.write(dir, entries)
-}
-
-// adoptListed gives a segment what the list says of it.
-func (op *loader) adoptListed(s *Segment, file logfile.SegmentFile) {
-	if file.Listed == nil {
-		return
-	}
-	s.listed.Store(true)
-	op.recoveryPoint = max(op.recoveryPoint, file.Listed.End) // the checkpoint may be older, or lost
-	if at := slices.IndexFunc(op.faults, func(f logfile.FileFault) bool { return f.Name == s.FileName() }); at >= 0 {
-		op.noteDamage(s, file.Listed.Health, op.faults[at].Err)
-	}
 }

@@ -414,7 +414,7 @@ func TestALogThatGrewWhileItWasClosedIsDamaged(t *testing.T) {
 	for recoveryPoint, whole := range map[Offset]bool{0: true, 22: false, 24: true} {
 		o := testOptions(newMem(t), testConfig())
 		must.Succeed(t, fourSegments(t, o).Close())
-		o.Clean, o.RecoveryPoint = true, recoveryPoint
+		o.Clean, o.RecoveryPoint, o.Expected = true, recoveryPoint, &logfile.Expected{}
 		l := must.Get(OpenLog(o))
 		if l.Abandon(); l.Whole() != whole || l.EndOffset() != 24 {
 			t.Errorf("closed at %d: whole %v, end offset %d", recoveryPoint, l.Whole(), l.EndOffset())

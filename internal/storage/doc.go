@@ -59,13 +59,13 @@
 //
 // # Damage
 //
-//	I31 the list of segments has only closed segments that are fsynced; one leaves it durably before it is deleted, replaced or cut
+//	I31 the list of segments has only closed segments that are fsynced; it changes durably before one is deleted, replaced or cut
 //	I32 a listed segment that is missing or short moves neither the log start offset nor any later segment; it is damaged until a
 //	    Rewrite replaces it, also after a restart; no unlisted file hides the batches of a sound one
 //	I33 a read skips no damage, and returns no batch unverified unless it was appended within two seconds or the reader trusts it
 //	I34 retention.ms and retention.bytes raise the log start offset only where LogOptions.RetentionTime decides, or a Floor lets go
-//	I35 unless the log is tiered, its stored leader epochs begin no earlier than its first segment; so a start notices lost first
-//	    segments also without the list, if it has the epochs and LogOptions.Maintained
+//	I35 retention and compaction remove only what LogOptions.Limits permits; with LogOptions.Expected, no file moves the log start offset,
+//	    and a log that cannot prove to have all the rest is not Whole
 //	I36 once a log is Whole again, its producers, transaction indexes and epochs are those of its batches; until then, it lists no
 //	    aborted transactions that damage may have made incomplete
 //

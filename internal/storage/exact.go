@@ -154,5 +154,5 @@ func (l *Log) ExpireRecords(hw Offset) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
-	return errors.Join(searchErr, rollErr, l.raiseStart(min(first, l.EndOffset()), MovedByRetention, ExactKey))
+	return errors.Join(searchErr, rollErr, l.requestStart(min(first, l.EndOffset()), ExactKey))
 }

@@ -29,17 +29,24 @@ func (l *Log) floor() Floor {
 	return nil
 }
 
-// ReportOverride passes an EventHoldOverridden to LogOptions.Events, if a deletion below end overrides floor, which may be nil.
-func (h Locked) ReportOverride(floor Floor, end Offset, override string) {
-	h.log.reportOverride(floor, end, override)
+// A holdOverride describes a requested deletion below end that overrides a floor.
+type holdOverride struct {
+	end   Offset
+	cause string
 }
 
-func (l *Log) reportOverride(floor Floor, end Offset, override string) {
-	if floor == nil {
+// NoteOverride has an EventHoldOverridden reported when the log start offset reaches end, if that overrides floor, which may be nil.
+func (h Locked) NoteOverride(floor Floor, end Offset, override string) {
+	h.log.noteOverride(floor, end, override)
+}
+
+// noteOverride is NoteOverride with mu held.
+func (l *Log) noteOverride(floor Floor, end Offset, override string) {
+	if floor == nil || end <= l.StartOffset() {
 		return
 	}
 	if cause := floor.Overridden(end, override); cause != "" {
-		l.event(EventHoldOverridden, end, "%s", cause)
+		l.override = &holdOverride{end, cause}
 	}
 }
 

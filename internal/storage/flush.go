@@ -188,7 +188,7 @@ func (l *Log) flushRolled(quit <-chan struct{}) {
 		active := l.activeBase()
 		err := l.syncs.Do(false, l.sync)
 		if err == nil {
-			err = l.updateCatalog()
+			err = l.ListSegments()
 		}
 		if l.background.Ended("flush", func() bool { return err != nil || l.activeBase() == active }) {
 			return

@@ -22,10 +22,15 @@ import (
 // return.
 func OpenLog(o LogOptions) (*Log, error) {
 	dir := logfile.NewDir(o.FS, path.Clean(o.Dir))
+	if o.Expected != nil {
+		o.Expected = new(*o.Expected)
+		o.Expected.Partition, o.Expected.Tiered = o.Partition.Partition, o.Config.Tiered
+		o.LogStart = o.Expected.Start
+	}
 	l := &Log{
 		partition: o.Partition, name: o.Partition.String(), metadata: o.Metadata, events: o.Events, onFailure: o.Failed,
 		onCompactionDue: o.CompactionDue, outdated: o.Outdated, retentionTime: o.RetentionTime,
-		rewriting: make(chan struct{}, 1), dir: dir, epochs: newEpochCache(dir),
+		rewriting: make(chan struct{}, 1), dir: dir, epochs: newEpochCache(dir), limits: o.Limits, startFromFiles: o.Expected == nil,
 	}
 	l.shared = segmentContext{dir: dir, config: &l.config, event: l.event}
 	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull, o.DiskFilling, o.Journal})
@@ -38,7 +43,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	op := &loader{
 		Log: l, clean: o.Clean && !o.Metadata, logStart: max(o.LogStart, 0), recoveryPoint: o.RecoveryPoint,
 		wantID: o.TopicID, idRead: o.TopicIDRead, recoverySlots: o.RecoverySlots,
-		maintained: o.Maintained, storedStart: o.LogStart,
+		expected: o.Expected,
 	}
 	if o.Metadata {
 		op.recoveryPoint = 0
@@ -83,10 +88,10 @@ func OpenLog(o LogOptions) (*Log, error) {
 
 // A loader opens a log, in these steps:
 //
+//	checkPartitionMark   refuses the directory of another partition
 //	setAsideOverlapping  renames the files that would hide a part of a listed segment
 //	resolveLeftovers     completes or undoes an interrupted deletion or compaction
-//	listLostBeginning    stands in for the list of segments, if that was lost together with the first segments
-//	restoreListed        fills the listed segments that are missing or short with zeros
+//	applyPlan            compares the files with their list and the metadata, and marks the segments that are damaged
 //	loadSegments         creates the segments from the file names
 //	recoverSegment       reads each segment that may be damaged, and truncates it before its first invalid batch
 //	deriveState          derives the log start offset, the epochs, the producer state and the active segment
@@ -96,15 +101,14 @@ type loader struct {
 	logStart      Offset
 	recoveryPoint Offset
 	wantID        kmeta.UUID
-	idRead        bool          // wantID was read from partition.metadata
-	recoverySlots chan struct{} // see LogOptions
-	maintained    bool          // see LogOptions
-	storedStart   Offset        // LogOptions.LogStart; logStart is 0 until a journal is replayed
+	idRead        bool              // wantID was read from partition.metadata
+	recoverySlots chan struct{}     // see LogOptions
+	expected      *logfile.Expected // see LogOptions; logStart is 0 until a journal is replayed
 
 	files      listing
-	faults     []logfile.FileFault // of the listed segments, before restoreListed
-	lostActive bool                // the last segment was missing
-	created    bool                // files were created, so the directory needs an fsync
+	plan       []logfile.Verdict
+	lostActive bool // the last segment was missing
+	created    bool // files were created, so the directory needs an fsync
 	newDir     bool
 	end        Offset
 	endKnown   bool // end is known, because the last segment was recovered
@@ -124,8 +128,6 @@ type listing struct {
 	epochs    bool
 	meta      bool
 	failed    bool // the failure mark exists
-
-	txnChecksums bool
 }
 
 type listedSegment struct {
@@ -138,6 +140,9 @@ func (op *loader) run() error {
 	if err := op.listDir(); err != nil {
 		return err
 	}
+	if err := op.checkPartitionMark(); err != nil {
+		return err
+	}
 	defer op.awaitRecoverySlot()()
 	if err := op.setAsideOverlapping(); err != nil {
 		return err
@@ -148,10 +153,7 @@ func (op *loader) run() error {
 	if err := op.checkTopicID(); err != nil {
 		return err
 	}
-	if err := op.listLostBeginning(); err != nil {
-		return err
-	}
-	if err := op.restoreListed(); err != nil {
+	if err := op.applyPlan(); err != nil {
 		return err
 	}
 	err := op.loadSegments()
@@ -228,7 +230,7 @@ func (op *loader) listDir() error {
 		case strings.Contains(name, rollMarkInfix):
 			op.rollMarks = append(op.rollMarks, name)
 		case name == logfile.TxnChecksums:
-			op.files.txnChecksums = true
+			op.hasTxnChecksums = true
 		case name == lossMarkName:
 			op.lossMarked.Store(true)
 		case name == fsyncMarkName:
@@ -312,7 +314,7 @@ func (op *loader) loadSegments() error {
 	for i, s := range op.files.segments {
 		segs[i] = newSegment(&op.shared, s.Base, s.Size)
 		segs[i].modified = s.Modified
-		op.adoptListed(segs[i], s.SegmentFile)
+		op.adoptVerdict(segs[i])
 	}
 	op.segments.Store(segs)
 	op.producers = producer.New(op.dir, op.files.snapshots, op.files.windows)
@@ -431,7 +433,7 @@ func (op *loader) deriveState() error {
 	if len(segs) > 0 && op.end < op.logStart {
 		op.event(EventRecover, op.logStart, "all segments removed: the log ends at %d, and its start was %d",
 			op.end, op.logStart)
-		if err := op.catalog.remove(op.dir, segs); err != nil {
+		if err := op.unlist(segs); err != nil {
 			return err
 		}
 		op.releaseActive()

@@ -120,6 +120,9 @@ func (l *Log) read(segs []*Segment, offset Offset, o ReadOptions) (Data, error) 
 // readSegment reads from one segment. next is the next segment's base offset, or -1. ok means that the result is final,
 // even if it is empty.
 func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions) (d Data, ok bool, err error) {
+	if s.Unproven() {
+		return d, false, &CorruptError{l.partition, s.FileName(), 0, s.base - 1, errAwaitsRepair}
+	}
 	f, err := s.Acquire()
 	if err != nil {
 		return d, false, err
@@ -144,7 +147,9 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 	want := span{offset: offset, from: first.Pos, size: size, end: end, afterGap: !ok || first.First > offset}
 	if !ok {
 		want.from, want.to = size, size
-		_, err = l.verify(s, f, want)
+		if _, err = l.verify(s, f, want); err == nil && s.Damaged() { // the segments after it may be missing
+			err = &CorruptError{l.partition, s.FileName(), size, offset - 1, errAwaitsRepair}
+		}
 		return d, false, err
 	}
 	if first.Last >= limit {

@@ -98,6 +98,7 @@ func (l *Log) switchDir(to Relocation) error {
 		s.largest, s.largestKnown = old.largestSoFar()
 		s.txns = old.AbortedTxns()
 		s.listed.Store(old.listed.Load())
+		s.firstCRC.Store(old.firstCRC.Load())
 		s.damage.Store(old.damage.Load())
 		s.idx.Store(old.idx.Load())
 		s.ring.Store(old.ring.Load())

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // A RemoteTier holds the records of one tiered log that lie below its local segments (I13, I20).
@@ -61,6 +64,7 @@ var ErrRemoteNotLoaded = errors.New("__remote_log_metadata is not loaded yet")
 type remoteLink struct {
 	partition TopicPartition
 	tier      atomic.Pointer[RemoteTier]
+	left      atomic.Bool // see LeftRemote
 }
 
 // attach returns the tier. The first call creates it.
@@ -119,17 +123,46 @@ func (l *Log) RemoteLookupDeadline(begin time.Time) time.Time {
 // RemoteConfirmedEnd is the first local offset that local retention must keep, for lack of a confirmed copy.
 func (l *Log) RemoteConfirmedEnd() Offset { return l.remote.confirmedEnd(l.LocalStartOffset()) }
 
+// CauseLeftRemote is why a log that is no longer tiered starts at its local segments.
+const CauseLeftRemote = "remote.storage.enable was turned off"
+
+// LeftRemote reports whether the log is no longer tiered, and has yet to start at its local segments.
+func (l *Log) LeftRemote() bool {
+	return l.remote.left.Load() && !l.Tiered() && l.FirstBaseOffset() > l.StartOffset()
+}
+
 // leaveRemote makes the log start at its local segments.
 func (l *Log) leaveRemote() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.remote.forget()
-	if l.usable() != nil || l.raiseStart(l.FirstBaseOffset(), MovedByRetention, "remote.storage.enable was turned off") != nil {
-		return // an error has failed the log
+	l.remote.left.Store(true)
+	if l.usable() != nil {
+		return
 	}
-	if err := l.saveFirstEpoch(); err != nil {
-		l.event(EventRecover, -1, "the leader epochs could not be stored: %v", l.diskError(err))
+	if err := l.requestStart(l.FirstBaseOffset(), CauseLeftRemote); err != nil {
+		l.takeOffline(err)
 	}
+}
+
+// RestoreRemoteEpochs replaces the leader epochs below the local segments by those that remote storage has for these offsets.
+func (h Locked) RestoreRemoteEpochs(remote EpochHistory) error {
+	l := h.log
+	was, local := l.epochs.list(), l.FirstBaseOffset()
+	now := remote.Below(local)
+	for _, e := range startingAt(was, local) {
+		if e.Epoch < now.Latest() { // the local records do not continue the remote ones
+			return nil
+		}
+		now, _ = withEpoch(now, e.Epoch, e.StartOffset)
+	}
+	if now = startingAt(now, l.StartOffset()); slices.Equal(was, now) {
+		return nil
+	}
+	l.epochs.entries.Store(&now)
+	l.event(EventEpochsRebuilt, -1, "%s disagreed with the remote segments and was rebuilt from them: it had %v, and has %v "+
+		"(epoch, start offset)", logfile.LeaderEpochs, was, now)
+	return l.diskError(l.epochs.saveUnlessFull(math.MaxInt64))
 }
 
 // A RemoteStart is the state with which a follower continues after the remote segments.
@@ -150,5 +183,8 @@ func (l *Log) StartAfterRemote(s RemoteStart) error {
 		return errors.New("remote.storage.enable is not set for this replica yet")
 	}
 	s.LogStart = max(s.LogStart, l.StartOffset())
-	return l.restartWith(s, "the leader has the earlier records only in remote storage")
+	if err := l.restartWith(s, "the leader has the earlier records only in remote storage"); err != nil {
+		return err
+	}
+	return l.saveCatalog()
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/private"
 )
 
 // A retentionPolicy is one reason to delete segments. It is asked about each segment, oldest first, until it keeps one.
@@ -44,6 +45,9 @@ var retentionPolicies = []retentionPolicy{
 		begin: func(v *retentionView) func(int) (string, error) {
 			return func(i int) (string, error) {
 				if i+1 < len(v.segments) && v.segments[i+1].base <= v.start {
+					if expiry := v.segments[i].expiry; expiry != nil {
+						return *expiry, nil
+					}
 					return fmt.Sprintf("it is below the log start offset %d", v.start), nil
 				}
 				return "", nil
@@ -116,7 +120,7 @@ func (l *Log) RetentionTime() (ms int64, decides bool) {
 }
 
 // DeleteOldSegments applies the log start offset and size and time retention to the segments that lie wholly below hw.
-// It returns how many it deleted.
+// It returns how many it deleted. Those that its limits do not permit yet are left to a call after CommitLimits.
 func (l *Log) DeleteOldSegments(hw Offset) (int, error) { return l.DeleteOldestSegments(hw, 0) }
 
 // DeleteOldestSegments is DeleteOldSegments, but deletes at least the oldest count segments if cleanup.policy includes
@@ -199,22 +203,22 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		}
 	}
 	segs := l.list()
-	if err := l.unlist(segs[:n]); err != nil {
-		return 0, err
-	}
 	if onlyCopies {
 		// Recovery cannot read the epochs from batches that are gone.
 		if err := l.epochs.save(segs[n].base); err != nil {
 			return 0, l.diskError(err)
 		}
 	} else {
-		l.reportOverride(floor, segs[n].base, override)
-		if err := l.raiseStart(segs[n].base, MovedByRetention, p.name); err != nil {
+		for i := range causes {
+			segs[i].expiry = &causes[i]
+		}
+		l.noteOverride(floor, segs[n].base, override)
+		if err := l.requestStart(segs[n].base, p.name); err != nil || l.StartOffset() < segs[n].base {
 			return 0, err
 		}
-		if err := l.saveFirstEpoch(); err != nil {
-			return 0, l.diskError(err)
-		}
+	}
+	if err := l.unlist(segs[:n]); err != nil {
+		return 0, err
 	}
 	for i, cause := range causes {
 		l.event(EventDeleteSegment, segs[i].base, "%s, %s: %s", segs[i].FileName(), units.FormatSize(segs[i].size.Load()), cause)
@@ -255,6 +259,10 @@ func (l *Log) raiseStart(start Offset, by StartMover, cause string) error {
 	if start <= l.StartOffset() {
 		return nil
 	}
+	if o := l.override; o != nil && o.end <= start {
+		l.event(EventHoldOverridden, o.end, "%s", o.cause)
+		l.override = nil
+	}
 	l.start.Store(int64(start))
 	if l.RecoveryPoint() < start {
 		l.recoveryPoint.Store(int64(start))
@@ -272,18 +280,18 @@ func (l *Log) raiseStart(start Offset, by StartMover, cause string) error {
 }
 
 // DeleteRecords raises the log start offset to offset, never lowers it, and returns the result. DeleteOldSegments later
-// deletes the segments below it.
+// deletes the segments below it. It does not ask for limits.
 func (l *Log) DeleteRecords(offset Offset) (Offset, error) {
-	return l.deleteBelow(offset, MovedByRequest, "records below it were deleted by request")
+	return l.deleteBelow(offset, private.CauseRequest)
 }
 
 // FollowStart is DeleteRecords on a follower, which does not know why its leader's log starts at offset.
 func (l *Log) FollowStart(offset Offset) error {
-	_, err := l.deleteBelow(offset, MovedByLeader, "the leader's log starts there")
+	_, err := l.deleteBelow(offset, "")
 	return err
 }
 
-func (l *Log) deleteBelow(offset Offset, by StartMover, cause string) (Offset, error) {
+func (l *Log) deleteBelow(offset Offset, cause string) (Offset, error) {
 	l.mu.Lock()
 	defer l.unlock()
 	if err := l.usable(); err != nil {
@@ -292,6 +300,7 @@ func (l *Log) deleteBelow(offset Offset, by StartMover, cause string) (Offset, e
 	if end := l.EndOffset(); offset < 0 || offset > end {
 		return 0, &OutOfRangeError{l.partition, offset, l.StartOffset(), end}
 	}
+	by, cause := moverOf(cause)
 	if err := l.raiseStart(offset, by, cause); err != nil {
 		return 0, err
 	}

@@ -28,7 +28,7 @@ func (l *Log) endRewrite() { <-l.rewriting }
 
 // End lets the next rewrite begin.
 func (r Rewrite) End() {
-	r.log.updateCatalog() //nolint:errcheck // the error has failed the log, whose Err reports it, or the log is closed
+	r.log.ListSegments() //nolint:errcheck // the error has failed the log, whose Err reports it, or the log is closed
 	r.log.endRewrite()
 }
 

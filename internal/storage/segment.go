@@ -42,6 +42,8 @@ type Segment struct {
 	ring      atomic.Pointer[tailRing] // the latest batches; nil unless the segment is active
 	memo      atomic.Pointer[any]      // see SetMemo
 	listed    atomic.Bool              // see catalog
+	replacing atomic.Bool              // see listAsReplacing
+	firstCRC  atomic.Uint32            // see logfile.ListedSegment
 	damage    atomic.Int32             // a logfile.Health; changed under the log's mu
 
 	// writtenFrom is a position from which on this process wrote every byte.
@@ -54,6 +56,8 @@ type Segment struct {
 	view atomic.Pointer[vfs.View]
 	// txnsUnsaved means that the .txnindex on disk may differ from txns. The log's mu guards it.
 	txnsUnsaved bool
+	// expiry is why retention has asked to delete the segment, or nil. The log's mu guards it.
+	expiry *string
 
 	file segments.File // the .log file; retired when the segment is deleted or the log closes
 

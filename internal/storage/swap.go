@@ -56,7 +56,7 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 			return l.diskError(err)
 		}
 	}
-	if err := l.unlist(inputs); err != nil {
+	if err := l.listAsReplacing(inputs); err != nil {
 		return err
 	}
 	dir := l.Dir()
@@ -76,6 +76,7 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 	list := slices.Concat(segs[:at], make([]*Segment, len(outputs)), segs[at+len(inputs):])
 	for i, o := range outputs {
 		list[at+i], o.published = o.s, true
+		o.s.replacing.Store(true) // until ListSegments
 		if len(o.txns) > 0 {
 			l.anyAborted.Store(true)
 		}
@@ -88,7 +89,7 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 			return l.fail(err)
 		}
 	}
-	return nil
+	return l.diskError(l.saveTxnChecksums())
 }
 
 // publishSwap makes list the log's segments, and does steps 2 to 4 of swap. mu is held.

@@ -18,11 +18,14 @@ import (
 // A .txnindex has no checksum, and a missing one looks like a segment without aborts. So a log with transactions writes
 // the file logfile.TxnChecksums at each roll and close: a txnChecksum for each segment with aborts, big-endian, then a
 // CRC-32 of them all. The file only spares the next start a scan of the batch headers, so it is not fsynced.
+// Its last entry has the log end offset and the size endEntry, by which a start notices an outdated file. 0.5.0 wrote no such entry.
 type txnChecksum struct {
 	Base Offset
 	Size int64 // of the .log file; at another size the checksum is out of date
 	CRC  uint32
 }
+
+const endEntry = -1
 
 func (s *Segment) txnChecksum() txnChecksum {
 	return txnChecksum{s.base, s.Size(), crc32.ChecksumIEEE(index.EncodeTxns(s.AbortedTxns()))}
@@ -36,16 +39,17 @@ func (l *Log) hasTransactions() bool {
 
 // saveTxnChecksums records the transaction indexes as correct, if there is space and a descriptor. mu is held.
 func (l *Log) saveTxnChecksums() error {
-	if l.txnsUnchecked || !l.hasTransactions() {
+	if l.txnsUnchecked || (!l.hasTxnChecksums && !l.hasTransactions()) {
 		return nil
 	}
+	l.hasTxnChecksums = true
 	var sums []txnChecksum
 	for _, s := range l.list() {
 		if len(s.AbortedTxns()) > 0 {
 			sums = append(sums, s.txnChecksum())
 		}
 	}
-	b, err := binary.Append(nil, binary.BigEndian, sums)
+	b, err := binary.Append(nil, binary.BigEndian, append(sums, txnChecksum{Base: l.EndOffset(), Size: endEntry}))
 	if err != nil {
 		return err
 	}
@@ -57,8 +61,9 @@ func (l *Log) saveTxnChecksums() error {
 	return err
 }
 
-// txnChecksumsMatch reports whether b is an intact checksum file that contradicts none of segs.
-func txnChecksumsMatch(b []byte, segs []*Segment) bool {
+// txnChecksumsMatch reports whether b is an intact checksum file that contradicts none of segs, and covers the offsets
+// below end.
+func txnChecksumsMatch(b []byte, segs []*Segment, end Offset) bool {
 	n := len(b) - crc32.Size
 	if n < 0 || binary.BigEndian.Uint32(b[n:]) != ^crc32.ChecksumIEEE(b[:n]) {
 		return false
@@ -68,6 +73,9 @@ func txnChecksumsMatch(b []byte, segs []*Segment) bool {
 		return false
 	}
 	for _, sum := range sums {
+		if sum.Size == endEntry {
+			return sum.Base >= end
+		}
 		for len(segs) > 0 && segs[0].base < sum.Base {
 			segs = segs[1:]
 		}
@@ -81,7 +89,7 @@ func txnChecksumsMatch(b []byte, segs []*Segment) bool {
 // checkTxnIndexes rebuilds the transaction indexes that disagree with the batches, unless their checksums match. It
 // never changes a .log file.
 func (op *loader) checkTxnIndexes() error {
-	if !op.files.txnChecksums && !op.hasTransactions() {
+	if !op.hasTxnChecksums && !op.hasTransactions() {
 		return nil
 	}
 	segs := op.segments.Load()
@@ -89,7 +97,11 @@ func (op *loader) checkTxnIndexes() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if txnChecksumsMatch(b, segs) {
+	unread := op.end // recovery has rebuilt the indexes from here on
+	if !op.clean {
+		unread = segs[SegmentAt(segs, op.recoveryPoint)].base
+	}
+	if txnChecksumsMatch(b, segs, unread) {
 		return nil
 	}
 	return op.rebuildTxnIndexes()

@@ -3,6 +3,7 @@ package storage
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"math"
 	"testing"
 )
 
@@ -12,10 +13,10 @@ func FuzzTxnChecksums(f *testing.F) {
 	f.Add([]byte{1})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		file := binary.BigEndian.AppendUint32(b[:len(b):len(b)], ^crc32.ChecksumIEEE(b))
-		if got, want := txnChecksumsMatch(file, nil), len(b)%20 == 0; got != want {
+		if got, want := txnChecksumsMatch(file, nil, math.MinInt64), len(b)%20 == 0; got != want {
 			t.Errorf("%x matches: %v", file, got)
 		}
-		if file[0]++; txnChecksumsMatch(file, nil) {
+		if file[0]++; txnChecksumsMatch(file, nil, math.MinInt64) {
 			t.Errorf("corrupt file %x matches", file)
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"sync/atomic"
 	"syscall"
 
@@ -162,6 +163,9 @@ func (l *Log) readFailed(s *Segment, err error, read func(next Offset) error) er
 		if errors.Is(err, syscall.EIO) {
 			l.RequestScrub()
 			return err
+		}
+		if errors.Is(err, fs.ErrPermission) {
+			return cmp.Or(l.MarkDamaged(s, err), err)
 		}
 		if failed := l.checkSize(s); failed != nil || !s.Damaged() {
 			return cmp.Or(failed, err)

@@ -87,10 +87,9 @@ func (l *Log) WithLock(do func(Locked) error) error {
 	return do(Locked{v})
 }
 
-// RaiseStart moves the log start offset up to start, and reports an EventLogStart with cause. It never lowers it.
-func (h Locked) RaiseStart(start Offset, cause string) error {
-	return h.log.raiseStart(start, MovedByRetention, cause)
-}
+// RaiseStart moves the log start offset up to start, and reports an EventLogStart with cause. If the log's limits do not permit that
+// yet, it only proposes it.
+func (h Locked) RaiseStart(start Offset, cause string) error { return h.log.requestStart(start, cause) }
 
 // ProducerSnapshot returns the content of the producer snapshot at an offset, or nothing if the log has none there.
 func (h Locked) ProducerSnapshot(offset Offset) ([]byte, error) {

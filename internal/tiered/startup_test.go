@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/internal/tiered"
@@ -61,13 +61,13 @@ func TestRecordsThatOnlyAPluginCanReadAreRefused(t *testing.T) {
 }
 
 // Under Kafka, remote.log.metadata.topic.retention.ms may have deleted the first records.
-func TestMetadataTopicThatStartsAboveZero(t *testing.T) {
-	tierWithoutFirstMetadataSegment(t, tiered.MetadataTopic+"-0/"+logfile.SegmentList, checkpoint.LogStartCopy) // as Kafka leaves it
+func TestMetadataTopicThatStartsAboveZero(t *testing.T) { tierWithoutFirstMetadataSegment(t, true) }
+
+func TestTieringGoesOnAfterALossInTheMetadataTopic(t *testing.T) {
+	tierWithoutFirstMetadataSegment(t, false)
 }
 
-func TestTieringGoesOnAfterALossInTheMetadataTopic(t *testing.T) { tierWithoutFirstMetadataSegment(t) }
-
-func tierWithoutFirstMetadataSegment(t *testing.T, alsoRemoved ...string) {
+func tierWithoutFirstMetadataSegment(t *testing.T, byKafka bool) {
 	dir, store, must := t.TempDir(), t.TempDir(), storagetest.Must
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -94,8 +94,9 @@ func tierWithoutFirstMetadataSegment(t *testing.T, alsoRemoved ...string) {
 		twoSegments(cl, tiered.MetadataTopic)
 	})
 	must(t, os.Remove(dir+"/"+tiered.MetadataTopic+"-0/00000000000000000000.log"))
-	for _, name := range alsoRemoved {
-		must(t, os.Remove(dir+"/"+name))
+	if byKafka {
+		must(t, os.Remove(dir+"/"+tiered.MetadataTopic+"-0/"+logfile.SegmentList))
+		storagetest.RegisterKafka(t, vfs.OS(), dir)
 	}
 	run(func(cl *kgo.Client, adm *kadm.Client) {
 		must(t, storagetest.ErrOf(adm.CreateTopic(ctx, 1, 1, map[string]*string{"remote.storage.enable": new("true")}, "t")))

@@ -100,7 +100,8 @@ func (m *Manager) maintain(p *replica.Partition, id namedPartition, log *storage
 	// and a missing or unconfirmed segment must not keep newer ones from being uploaded.
 	fenceErr := c.fence(m.ctx, m.o.Image.Load(), id)
 	publish := func() error {
-		return remotelog.Of(log).SetSegments(c.finishedSegments(id, reader{m.tier, id}, m.o.Image.Load))
+		err := remotelog.Of(log).SetSegments(c.finishedSegments(id, reader{m.tier, id}, m.o.Image.Load))
+		return errors.Join(err, log.CommitLimits(m.ctx))
 	}
 	var uploadErr, eraseErr error
 	for more := true; ; {

@@ -80,6 +80,7 @@ const leftoversMax = 3
 // deleteAndUpload deletes a partition's expired and unfinished segments, and uploads the next segment if one is due.
 func (t *tier) deleteAndUpload(c *catalog, l leadership) (uploaded bool, _ error) {
 	t.reportFailure(l.namedPartition, remotelog.Of(l.log).ExpireRecords()) // a failure does not stop uploads; the next call retries
+	t.reportFailure(l.namedPartition, l.log.CommitLimits(t.ctx))
 	deleteErr := t.deleteObsolete(c, l)
 	if errors.Is(deleteErr, errClaimPending) {
 		deleteErr = nil
@@ -99,18 +100,15 @@ func (t *tier) deleteAndUpload(c *catalog, l leadership) (uploaded bool, _ error
 	return u != nil && uploadErr == nil, errors.Join(uploadErr, deleteErr)
 }
 
-// deleteObsolete deletes the segments that are unfinished, or have no record of the leader's log. It stops at the first error. keeps I4
+// deleteObsolete deletes the segments that are unfinished, or end below the log start offset. It stops at the first error. keeps I4
 func (t *tier) deleteObsolete(c *catalog, l leadership) error {
 	start := l.log.StartOffset()
-	firstEpoch := l.log.Epochs().At(start)
 	obsolete := func(s segment) bool {
 		lastEpoch := s.lastEpoch()
 		if lastEpoch > l.epoch { // this leader was replaced, so its log start offset proves nothing
 			return false
 		}
-		// A segment that ends before the log's first epoch has none of its records, even if an unclean election left it higher offsets.
-		beforeFirstEpoch := lastEpoch >= 0 && lastEpoch < firstEpoch
-		return !s.isFinished() || s.End <= start || beforeFirstEpoch
+		return !s.isFinished() || s.End <= start
 	}
 	for _, s := range c.segments(l.namedPartition, obsolete) {
 		if err := t.remove(c, l.namedPartition, s, s.Locator); err != nil {

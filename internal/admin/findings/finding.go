@@ -36,6 +36,7 @@ const (
 	Backup             Kind = "backup"
 	DeadLetters        Kind = "dead_letters"
 	StrayDirectories   Kind = "stray_directories"
+	DeletionsWait      Kind = "deletions_wait"
 
 	// Pending is a placeholder for findings that are not computed yet, or that could not be requested.
 	Pending Kind = "pending"

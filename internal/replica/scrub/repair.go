@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -58,8 +59,9 @@ func (s *Scrubber) collectDamage() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range partitions {
-		for _, segment := range p.Log().LogSegments() {
-			if !segment.Damaged() || segment.Gone() {
+		for i, segment := range p.Log().LogSegments() {
+			standsForLog := i == 0 && p.Outdated()
+			if (!segment.Damaged() && !standsForLog) || segment.Gone() {
 				continue
 			}
 			if now[segment] = s.damaged[segment]; now[segment] == nil {
@@ -117,11 +119,16 @@ func (s *Scrubber) repair(ctx context.Context, r *repair, meta *metadata.Partiti
 	log, base := r.partition.Log(), r.segment.BaseOffset()
 	sources := s.sources(r.partition, meta)
 	leads, compacted := meta.Leader == s.o.NodeID, log.Config().Compact
-	if isForeign(ctx, log, r.segment, sources, 1) { // the other ways keep its valid batches
-		if leads || meta.Leader < 0 {
-			return "", errForeign
+	follows := !leads && meta.Leader >= 0
+	salvages := leads && (len(sources) == 0 || (len(meta.ISR) == 1 && time.Since(r.found) >= salvageAfter))
+	if cause := whyNoPatch(ctx, r, sources); cause != nil {
+		switch {
+		case follows:
+			return s.copyAgain(ctx, r.partition, meta, cause)
+		case salvages && cause == errUnproven:
+			return s.acceptUnproven(ctx, r, sources)
 		}
-		return s.copyAgain(ctx, r.partition, meta)
+		return "", cause
 	}
 	var failures []error
 	for _, source := range sources {
@@ -138,17 +145,17 @@ func (s *Scrubber) repair(ctx context.Context, r *repair, meta *metadata.Partiti
 
 	var err error
 	switch {
-	case leads && (len(sources) == 0 || (len(meta.ISR) == 1 && time.Since(r.found) >= salvageAfter)):
+	case salvages:
 		outcome, err = s.salvage(ctx, r, sources)
-	case leads, meta.Leader < 0:
+	case !follows:
 		return "", errors.Join(failures...)
 	case compacted: // batches from another stage of compaction could bring back a deleted key
-		outcome, err = s.copyAgain(ctx, r.partition, meta)
+		outcome, err = s.copyAgain(ctx, r.partition, meta, errNoSameBatches)
 	default:
 		outcome = "copied the damaged batches from several replicas"
 		err = Salvage(ctx, log, base, sources, func(Loss) error { return errLeaderDecides })
 		if errors.Is(err, errReplicaDiffers) { // this log's epochs are wrong too
-			outcome, err = s.copyAgain(ctx, r.partition, meta)
+			outcome, err = s.copyAgain(ctx, r.partition, meta, errNoSameBatches)
 		}
 	}
 	if err != nil {
@@ -157,7 +164,52 @@ func (s *Scrubber) repair(ctx context.Context, r *repair, meta *metadata.Partiti
 	return outcome, nil
 }
 
-var errLeaderDecides = errors.New("no replica has some of the records, and only the leader gives them up")
+var (
+	errLeaderDecides = errors.New("no replica has some of the records, and only the leader gives them up")
+	errNoSameBatches = errors.New("no replica has the same batches")
+	errUnproven      = errors.New("nothing shows that the file is the one that the log had")
+	errOutdated      = errors.New("the log lacks its first records, or ends before tombstones that have expired")
+)
+
+// whyNoPatch returns why the valid batches of a segment cannot be kept, or nil.
+func whyNoPatch(ctx context.Context, r *repair, sources []Source) error {
+	file, err := r.segment.Open()
+	if err == nil {
+		file.Close()
+	}
+	switch {
+	case errors.Is(err, fs.ErrPermission): // a patch reports any other error
+		return err
+	case r.partition.Outdated():
+		return errOutdated
+	case r.segment.Unproven():
+		return errUnproven
+	}
+	if foreign, _ := isForeign(ctx, r.partition.Log(), r.segment, sources, 1); foreign {
+		return errForeign
+	}
+	return nil
+}
+
+// acceptUnproven has a leader keep an unproven segment if no replica has a better one, and records a possible loss. keeps I7
+func (s *Scrubber) acceptUnproven(ctx context.Context, r *repair, sources []Source) (outcome string, _ error) {
+	log := r.partition.Log()
+	view, err := log.View()
+	if err = cmp.Or(err, checkNoBetterCopy(ctx, log, r.segment, sources), r.partition.CheckCurrentLeader(-1)); err != nil {
+		return "", err
+	}
+	var end storage.Offset
+	for _, later := range view.Segments { // so that all its unproven segments report one loss
+		if later.Unproven() {
+			_, end = view.Extent(later)
+		}
+	}
+	if err := r.partition.ReportLoss(s.describeLoss(r, Loss{log.StartOffset(), end, LossUnproven})); err != nil {
+		return "", err
+	}
+	_, err = s.salvage(ctx, r, sources)
+	return "kept as it is, because no replica has a better copy", err
+}
 
 // salvage repairs the leader's segment with whatever is left anywhere, and records the rest as lost. keeps I7
 func (s *Scrubber) salvage(ctx context.Context, r *repair, sources []Source) (outcome string, _ error) {
@@ -169,15 +221,34 @@ func (s *Scrubber) salvage(ctx context.Context, r *repair, sources []Source) (ou
 		outcome = fmt.Sprintf("written again, but no replica has the offsets %d to %d as they were", l.From, l.To-1)
 		return r.partition.ReportLoss(s.describeLoss(r, l))
 	})
-	return outcome, err
+	if err != nil {
+		return "", err
+	}
+	s.permitGaps(ctx, r)
+	return outcome, nil
+}
+
+// permitGaps has the metadata permit the gaps that a salvage has left. If that fails, the next scan finds them again.
+func (s *Scrubber) permitGaps(ctx context.Context, r *repair) {
+	log := r.partition.Log()
+	view, err := log.View()
+	if err == nil {
+		_, end := view.Extent(r.segment)
+		err = r.partition.PermitGaps(ctx, end)
+	}
+	if err != nil {
+		s.o.Log.Warn("cannot record that a salvaged log has gaps", "partition", log.Partition().String(), "error", err)
+	}
 }
 
 func (s *Scrubber) describeLoss(r *repair, l Loss) metadata.Loss {
-	loss := metadata.Loss{From: l.From, To: l.To, Cause: metadata.LossCorruption, Certain: l.Kind != LossMixed}
+	loss := metadata.Loss{From: l.From, To: l.To, Cause: metadata.LossCorruption, Certain: l.Kind != LossMixed && l.Kind != LossUnproven}
 	copies := "no other replica has these records"
 	switch l.Kind {
 	case LossMissing:
 		loss.Cause = metadata.LossGap
+	case LossUnproven:
+		copies = "no replica can show that its files are complete and current"
 	case LossMixed:
 		copies = "these records were copied from replicas that are damaged too and have compacted them differently"
 	}
@@ -189,7 +260,7 @@ func (s *Scrubber) describeLoss(r *repair, l Loss) metadata.Loss {
 }
 
 // copyAgain has a follower replace its log by its leader's, once that has been read to its end without a fault. keeps I8
-func (s *Scrubber) copyAgain(ctx context.Context, p *replica.Partition, meta *metadata.Partition) (outcome string, _ error) {
+func (s *Scrubber) copyAgain(ctx context.Context, p *replica.Partition, meta *metadata.Partition, cause error) (outcome string, _ error) {
 	if meta.KnownComplete(s.o.NodeID) {
 		return "", errors.New("the replica has not left the ISR yet")
 	}
@@ -198,6 +269,5 @@ func (s *Scrubber) copyAgain(ctx context.Context, p *replica.Partition, meta *me
 	if err := readToEnd(ctx, leader.Fetch, log.LocalStartOffset(), log.EndOffset()); err != nil {
 		return "", fmt.Errorf("the log of the leader, broker %d, is not known to be whole: %w", meta.Leader, err)
 	}
-	return fmt.Sprintf("no replica has the same batches, so the whole log is copied again from broker %d", meta.Leader),
-		p.CopyAgain(meta.LeaderEpoch)
+	return fmt.Sprintf("%v, so the whole log is copied again from broker %d", cause, meta.Leader), p.CopyAgain(meta.LeaderEpoch)
 }

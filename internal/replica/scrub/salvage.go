@@ -31,6 +31,8 @@ const (
 	// LossMixed means that they are now as another stage of compaction left them. That may lack a tombstone which this log needs,
 	// or have a record whose tombstone this log has removed.
 	LossMixed LossKind = "mixed"
+	// LossUnproven means that their file may be an older one, or may lack a part.
+	LossUnproven LossKind = "unproven"
 )
 
 // Salvage is Repair for damage that no single source can replace. It takes each batch from whichever source has it, or from the
@@ -69,26 +71,43 @@ type merger struct {
 	usedSource bool // a source has supplied a batch, or shown a gap
 }
 
-// acceptMixed reports a LossMixed, unless a source may be whole. Such a replica catches up, and leads in this one's place. keeps I9
+func (m *merger) gapPermitted() bool {
+	return m.damage.isGap() && m.damage.To <= m.l.Limits().CompactedTo
+}
+
+// acceptMixed reports a LossMixed, unless a source may be whole. keeps I9
 func (m *merger) acceptMixed() error {
-	view, err := m.l.View()
+	if err := checkNoBetterCopy(m.ctx, m.l, m.damage.segment, m.sources); err != nil {
+		return err
+	}
+	return m.lose(Loss{max(m.damage.From, m.l.StartOffset()), m.damage.To, LossMixed})
+}
+
+// checkNoBetterCopy fails if a source may be whole up to the end of a segment. Such a replica catches up, and leads in
+// this one's place.
+func checkNoBetterCopy(ctx context.Context, l *storage.Log, segment *storage.Segment, sources []Source) error {
+	view, err := l.View()
 	if err != nil {
 		return err
 	}
-	_, segmentEnd := view.Extent(m.damage.segment)
-	for _, source := range m.sources {
-		err := readToEnd(m.ctx, source.Fetch, m.l.StartOffset(), segmentEnd)
+	_, segmentEnd := view.Extent(segment)
+	segmentEnd = max(segmentEnd, min(l.Limits().PurgedTo, l.EndOffset())) // a replica that ends earlier cannot catch up
+	for _, source := range sources {
+		if source.Remote {
+			continue
+		}
+		err := readToEnd(ctx, source.Fetch, l.LocalStartOffset(), segmentEnd)
 		if err == nil {
-			err = readToEnd(m.ctx, source.Fetch, segmentEnd, m.l.EndOffset())
-			if err == nil || errors.Is(err, errLogEnds) {
-				return fmt.Errorf("%s has compacted these offsets differently, and leads once it has caught up", source.Name)
+			err = readToEnd(ctx, source.Fetch, segmentEnd, l.EndOffset())
+			if (err == nil || errors.Is(err, errLogEnds)) && l.LocalStartOffset() < segmentEnd {
+				return fmt.Errorf("%s has a whole copy of these offsets, and leads once it has caught up", source.Name)
 			}
 		}
-		if !errors.Is(err, ErrLacks) {
+		if err != nil && !errors.Is(err, ErrLacks) {
 			return fmt.Errorf("%s may have a whole copy: %w", source.Name, err)
 		}
 	}
-	return m.lose(Loss{max(m.damage.From, m.l.StartOffset()), m.damage.To, LossMixed})
+	return nil
 }
 
 func (m *merger) run() error {
@@ -100,7 +119,7 @@ func (m *merger) run() error {
 		switch {
 		case e != nil:
 			next, err = e.LastOffset()+1, m.addFetched(e)
-		case skips, m.damage.isGap(): // compaction or an earlier loss has removed the rest
+		case skips, m.gapPermitted(): // compaction or an earlier loss has removed the rest
 			return nil
 		default:
 			next, err = m.giveUp(next)
@@ -137,7 +156,7 @@ func (m *merger) batchAt(next storage.Offset) (first record.Entry, skips bool, _
 			}
 		}
 	}
-	if unanswered != nil && !m.damage.isGap() {
+	if unanswered != nil && !m.gapPermitted() {
 		return nil, false, unanswered
 	}
 	if skips && found && (first == nil || own.First < first.BaseOffset()) {
@@ -191,7 +210,7 @@ func (m *merger) giveUp(next storage.Offset) (storage.Offset, error) {
 		}
 	}
 	kind := LossChanged
-	if m.intact.hasZeros {
+	if m.intact.hasZeros || m.damage.isGap() {
 		kind = LossMissing
 	}
 	if err := m.lose(Loss{next, end, kind}); err != nil || end < m.l.EndOffset() {

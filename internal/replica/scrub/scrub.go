@@ -2,9 +2,9 @@ package scrub
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -32,8 +33,7 @@ type Options struct {
 	Replicas *replica.Manager
 	Image    func() *metadata.Image // the one that the partitions follow
 	Brokers  *peer.Brokers
-	// CleanedTo returns the offset below which compaction may have left gaps in a log, whatever its cleanup.policy is now.
-	CleanedTo func(storage.TopicPartition) storage.Offset
+	Logs     *logdir.Manager // stores the position of a pass
 	// BytesPerSecond limits the scans. At 0 they pause.
 	BytesPerSecond func() int64
 	// Interval is the pause between two passes.
@@ -60,13 +60,15 @@ type Scrubber struct {
 	mu       lock.Mutex // guards the maps
 	damaged  map[*storage.Segment]*repair
 	diverged map[*replica.Partition]string
+	// unasked has the partitions for which checkFirstBatches got too few answers, until askAgain takes them.
+	unasked map[*replica.Partition]bool
 }
 
 // New returns a Scrubber that does not run yet.
 func New(o Options) *Scrubber {
 	return &Scrubber{
 		o: o, limiter: ratelimit.New(o.BytesPerSecond),
-		diverged: map[*replica.Partition]string{},
+		diverged: map[*replica.Partition]string{}, unasked: map[*replica.Partition]bool{},
 	}
 }
 
@@ -76,6 +78,7 @@ func (s *Scrubber) Run(ctx context.Context) {
 	loops.Go(func() { s.runPasses(ctx) })
 	loops.Go(func() { s.runSuspects(ctx) })
 	loops.Go(func() { s.runComparisons(ctx) })
+	loops.Go(func() { s.askAgain(ctx) })
 	loops.Wait()
 }
 
@@ -88,21 +91,6 @@ func (s *Scrubber) Stats() Stats {
 	slices.Sort(stats.Unrepaired)
 	stats.Diverged = s.describeDiverged()
 	return stats
-}
-
-func (s *Scrubber) runPasses(ctx context.Context) {
-	for ended := (time.Time{}); timing.Sleep(ctx, tick); {
-		if s.o.BytesPerSecond() == 0 || (!ended.IsZero() && time.Since(ended) < s.o.Interval) {
-			continue
-		}
-		for _, p := range s.o.Replicas.Partitions() {
-			if len(p.Metadata().Replicas) > 1 { // keeps I4
-				s.scan(ctx, p)
-			}
-		}
-		ended = time.Now()
-		s.passes.Add(1)
-	}
 }
 
 // A suspicion is the state that runSuspects keeps for a partition between ticks.
@@ -136,7 +124,7 @@ func (s *Scrubber) runSuspects(ctx context.Context) {
 				}
 			}
 			if now.Sub(k.scanned) >= rescanPause && log.TakeScrubRequest() {
-				s.scan(ctx, p)
+				s.scan(ctx, p, 0, math.MaxInt64, func(storage.Offset) {})
 				k.scanned = time.Now()
 			}
 			if k.behind >= 0 || now.Sub(k.scanned) < rescanPause {
@@ -161,60 +149,10 @@ func slowestFollower(p *replica.Partition, end storage.Offset) storage.Offset {
 	return lowest
 }
 
-func (s *Scrubber) scan(ctx context.Context, p *replica.Partition) {
-	log := p.Log()
-	if log == nil || ctx.Err() != nil {
-		return
-	}
-	if log.CheckFiles() != nil { // the log has failed, or its disk is full
-		return
-	}
-	damage, gaps, err := verifyLog(ctx, log, func(n int) error {
-		s.bytes.Add(int64(n))
-		return s.limiter.Wait(ctx, n)
-	})
-	if err != nil && ctx.Err() == nil && !p.Gone() {
-		s.o.Log.Warn("the scrub of a partition failed and is retried", "partition", p.TopicPartition().String(), "error", err)
-		log.RequestScrub()
-	}
-	for _, gap := range gaps {
-		if gap.From >= s.o.CleanedTo(p.TopicPartition()) && s.isHole(ctx, p, gap) {
-			damage = append(damage, gap)
-		}
-	}
-	for _, d := range damage {
-		s.markDamaged(p, log, d.segment, errors.New(d.describe()))
-	}
-	inSync := slices.DeleteFunc(s.sources(p, p.Metadata()), func(source Source) bool { return !source.InSync })
-	for _, segment := range log.LogSegments() {
-		if isForeign(ctx, log, segment, inSync, 2) {
-			s.markDamaged(p, log, segment, errForeign)
-		}
-	}
-}
-
 func (s *Scrubber) markDamaged(p *replica.Partition, log *storage.Log, segment *storage.Segment, cause error) {
 	if err := log.MarkDamaged(segment, cause); err != nil && !p.Gone() {
 		s.o.Log.Warn("cannot record the damage of a segment", "partition", p.TopicPartition().String(), "error", err)
 	}
-}
-
-// isHole reports whether a replica in the ISR has records in a gap of p's log, and no other copy has that gap too. A follower copies
-// the gaps of its leader's compaction, of which its own cleaner knows nothing.
-func (s *Scrubber) isHole(ctx context.Context, p *replica.Partition, gap CorruptRange) (hole bool) {
-	log := p.Log()
-	from := max(gap.From, log.StartOffset())
-	for _, source := range s.sources(p, p.Metadata()) {
-		e, err := (&batchReader{fetch: source.Fetch}).at(ctx, from)
-		switch {
-		case err != nil:
-		case e.BaseOffset() >= gap.To:
-			return false
-		case source.InSync && e.BaseOffset() >= gap.From && e.LastOffset() < gap.To && log.CheckEpochOf(e) == nil:
-			hole = true
-		}
-	}
-	return hole
 }
 
 // Rate is the limit in effect, in bytes per second.

@@ -38,6 +38,8 @@ type Source struct {
 	Fetch Fetcher
 	// InSync means that it cannot have diverged. If its batches do not fit, this log is wrong.
 	InSync bool
+	// Remote means that it is no replica, and so cannot lead.
+	Remote bool
 }
 
 // sources lists the other copies of a partition, those in the ISR first.
@@ -63,11 +65,11 @@ func (s *Scrubber) brokerSource(p *replica.Partition, meta *metadata.Partition, 
 		}
 		return batches, err
 	}
-	return Source{fmt.Sprintf("broker %d", id), fetch, slices.Contains(meta.ISR, id)}
+	return Source{Name: fmt.Sprintf("broker %d", id), Fetch: fetch, InSync: slices.Contains(meta.ISR, id)}
 }
 
 func remoteSource(log *storage.Log) Source {
-	return Source{Name: "remote storage", Fetch: func(_ context.Context, from storage.Offset) ([]byte, error) {
+	return Source{Name: "remote storage", Remote: true, Fetch: func(_ context.Context, from storage.Offset) ([]byte, error) {
 		data, err := log.ReadRemote(from, storage.ReadOptions{
 			MaxBytes: fetchBytes, Limit: log.EndOffset(), MinOneBatch: true, RemoteDeadline: time.Now().Add(fetchTimeout),
 		})

@@ -25,8 +25,8 @@ type CorruptRange struct {
 	segment *storage.Segment
 }
 
-// isGap means that no bytes are damaged, but that a log which is not compacted skips these offsets. It may have been compacted
-// earlier, or it may have lost a segment at a time when it had no list of them.
+// isGap means that no bytes are damaged, but that the log skips these offsets. Above its CompactedTo, that is a loss. Below, it is
+// listed only for a topic that is not compacted now, whose repair takes any records that another replica has there.
 func (d CorruptRange) isGap() bool { return d.Len == 0 }
 
 var errGap = errors.New("the log skips these offsets")
@@ -49,27 +49,19 @@ func (d CorruptRange) describe() string {
 // throttle, if not nil, is called before each read; its error ends the scrub. Appends and reads continue meanwhile. A
 // segment that is deleted, compacted or truncated during its turn is skipped.
 func Verify(ctx context.Context, l *storage.Log, throttle func(bytes int) error) ([]CorruptRange, error) {
-	damage, _, err := verifyLog(ctx, l, throttle)
-	return damage, err
-}
-
-// verifyLog is Verify, and also returns the first gap of each segment that has one.
-func verifyLog(ctx context.Context, l *storage.Log, throttle func(bytes int) error) (damage, gaps []CorruptRange, _ error) {
 	epochsErr := l.CheckEpochs() // otherwise a wrong cache would make sound batches look corrupt
+	var damage []CorruptRange
 	for _, s := range l.LogSegments() {
 		found, err := verifySegment(ctx, l, s, throttle)
 		if err != nil && !errors.Is(err, storage.ErrSegmentGone) {
-			return damage, gaps, err
-		}
-		if at := slices.IndexFunc(found, CorruptRange.isGap); at >= 0 {
-			gaps = append(gaps, found[at])
+			return damage, err
 		}
 		damage = append(damage, slices.DeleteFunc(found, CorruptRange.isGap)...)
 	}
 	if len(damage) == 0 {
-		return nil, gaps, epochsErr
+		return nil, epochsErr
 	}
-	return damage, gaps, nil
+	return damage, nil
 }
 
 // A verifier checks one segment.
@@ -80,6 +72,8 @@ type verifier struct {
 	base  storage.Offset
 	size  int64
 	limit storage.Offset // all offsets are below it
+	// compactedTo is the offset up to which gaps are not listed.
+	compactedTo storage.Offset
 }
 
 func verifySegment(
@@ -90,6 +84,9 @@ func verifySegment(
 		return nil, err
 	}
 	c := verifier{log: l, base: s.BaseOffset()}
+	if l.Config().Compact {
+		c.compactedTo = l.Limits().CompactedTo
+	}
 	c.size, c.limit = view.Extent(s)
 	if c.file, err = s.Open(); err != nil {
 		return nil, err
@@ -149,7 +146,7 @@ func (c *verifier) run() (all []CorruptRange) {
 }
 
 func (c *verifier) appendGap(all []CorruptRange, pos int64, from, to storage.Offset) []CorruptRange {
-	if max(from, c.log.StartOffset()) >= to || len(all) >= gapsMax || c.log.Config().Compact {
+	if max(from, c.log.StartOffset()) >= to || len(all) >= gapsMax || to <= c.compactedTo {
 		return all
 	}
 	return append(all, CorruptRange{From: from, To: to, Segment: c.base, Pos: pos, Err: errGap})

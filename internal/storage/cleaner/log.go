@@ -1,6 +1,8 @@
 package cleaner
 
 import (
+	"context"
+
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -14,6 +16,8 @@ type Log interface {
 	EndOffset() Offset
 	LastStableOffset(highWatermark Offset) Offset
 	LogSegments() []*storage.Segment
+	ReplicatedOffset() Offset
+	Permit(context.Context, storage.Limits) (bool, error)
 	BeginCompaction(limit Offset) (*storage.Compaction, error)
 }
 
@@ -27,7 +31,7 @@ type Partition interface {
 	SetCleanedTo(Offset) error
 	// Removed reports whether the log was deleted or reopened.
 	Removed() bool
-	ApplyRetention()
+	ApplyRetention(context.Context)
 	// FailDir takes the log directory offline.
 	FailDir(error)
 }

@@ -90,6 +90,7 @@ func (c *cleanRound) run(ctx context.Context, l Log, first, limit Offset, now in
 	if err := c.rewriteAll(groups, txns, end, legacyHorizon); err != nil {
 		return 0, c.stats, err
 	}
+	compaction.SetCleanedTo(end)
 	return end, c.stats, nil
 }
 

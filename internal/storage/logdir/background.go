@@ -59,6 +59,7 @@ func (m *Manager) Start() {
 		}
 	}
 	loop(millis(m.o.Disk.CheckMs), m.o.Disk.CheckMs, m.watchDisks)
+	loop(millis(m.o.Disk.CheckMs), m.o.Disk.CheckMs, m.retention.overrideFloors) // it waits for the controller
 	m.loops.Go(func() { m.prober.run(ctx, m) })
 	m.cleaner.Start(ctx)
 }

@@ -200,7 +200,7 @@ func TestCheckpointLoops(t *testing.T) {
 			return hw, true
 		}
 		w.fs.FailNth(1<<30, errors.New("never"), func(op, name string) bool {
-			if op == "rename" && path.Dir(name) == "/data" && path.Base(name) != checkpoint.LogStartDraft { // its copy counts
+			if op == "rename" && path.Dir(name) == "/data" {
 				mu.Lock()
 				defer mu.Unlock()
 				writes[path.Base(name)]++

@@ -3,6 +3,7 @@ package logdir
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math"
 	"slices"
 )
@@ -50,12 +51,13 @@ func (r *retention) enforceDiskPercent(ctx context.Context) {
 		if over <= 0 {
 			continue
 		}
-		for h, n := range r.chooseOldest(held, over) {
+		chosen := r.chooseOldest(held, over)
+		r.withLimits(ctx, slices.Collect(maps.Keys(chosen)), func(h *managedLog) {
 			hw, _ := watermark(h)
-			if _, err := h.log.DeleteOldestSegments(hw, n); err != nil {
+			if _, err := h.log.DeleteOldestSegments(hw, chosen[h]); err != nil {
 				r.log.Error("could not delete old segments", "partition", h.tp.String(), "error", err)
 			}
-		}
+		})
 	}
 }
 

@@ -62,11 +62,10 @@ func watermark(h *managedLog) (Offset, bool) {
 	return Offset(hw), hw >= 0
 }
 
-// logStart returns a log's entry for the log start offset checkpoint. A start that a file name shows needs none, unless the log is
-// compacted: if that file is lost, the leader epochs of a compacted log do not show the start either.
+// logStart returns a log's entry for the log start offset checkpoint. A start that a file name shows needs none.
 func logStart(h *managedLog) (Offset, bool) {
 	start := h.log.StartOffset()
-	if start == 0 || (h.log.SegmentsShowStart() && !h.log.Config().Compact) {
+	if start == 0 || h.log.SegmentsShowStart() {
 		return 0, false
 	}
 	return start, true

@@ -70,7 +70,6 @@ func (m *Manager) closeDir(d *dataDir, brokerEpoch int64) error {
 		m.refreshWatermark(h)
 	}
 	errs := []error{m.closeLogs(d, held)}
-	m.markLogStarts(held)
 	m.mu.RLock()
 	metadata, unrecovered := m.metadataLog, !d.loaded && !d.clean
 	for _, f := range m.failed {

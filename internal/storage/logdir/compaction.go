@@ -74,7 +74,9 @@ func (c cleanable) SetCleanedTo(o Offset) error { return c.m.setCleaned(c.h, o) 
 
 func (c cleanable) Removed() bool { return c.m.Log(c.h.tp) != c.h.log }
 
-func (c cleanable) ApplyRetention() { c.m.retention.applyTo(c.h) }
+func (c cleanable) ApplyRetention(ctx context.Context) {
+	c.m.retention.withLimits(ctx, []*managedLog{c.h}, c.m.retention.applyTo)
+}
 
 func (c cleanable) FailDir(err error) { c.h.dir.fail(err) }
 

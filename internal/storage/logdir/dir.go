@@ -8,7 +8,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"syscall"
 
@@ -59,7 +58,6 @@ type dataDir struct {
 	// clean is whether the directory had a clean shutdown file, and brokerEpoch the epoch in that file.
 	clean       bool
 	brokerEpoch int64
-	maintained  bool // it had a checkpoint.LogStartCopy, which no run of Kafka or of an older release leaves
 	checkpoints [checkpointKinds]checkpointState
 	cleaner     checkpointState
 	scratch     []*managedLog // reused by each call of write
@@ -112,8 +110,8 @@ type foundDir struct {
 
 // ownLeftovers are the temporary files that a crash can leave in a data directory.
 var ownLeftovers = []string{
-	checkpoint.RecoveryPointFile, checkpoint.LogStartCopy, checkpoint.HighWatermarkFile, checkpoint.CleanerFile,
-	strings.TrimSuffix(checkpoint.LogStartDraft, ".tmp"), metaFile, bootstrapFile, cleanMarkFile, probeFile, retestFile,
+	checkpoint.RecoveryPointFile, checkpoint.LogStartFile, checkpoint.HighWatermarkFile, checkpoint.CleanerFile,
+	metaFile, bootstrapFile, cleanMarkFile, probeFile, retestFile, scrubPositionFile,
 }
 
 // openDir locks and reads a directory without changing it. An error of the operating system takes the directory
@@ -174,9 +172,6 @@ func (d *dataDir) read() error {
 			return err
 		}
 	}
-	if err := d.checkLogStarts(); err != nil {
-		return err
-	}
 	if d.cleaner.entries, _, err = d.readCheckpoint(checkpoint.CleanerFile); err != nil {
 		return err
 	}
@@ -203,24 +198,6 @@ func (d *dataDir) readCheckpoint(name string) (_ map[TopicPartition]Offset, miss
 		return nil, false, err
 	}
 	return map[TopicPartition]Offset{}, missing, nil
-}
-
-// checkLogStarts replaces the stored log start offsets by those of their checksummed copy, if there is one. keeps M8
-func (d *dataDir) checkLogStarts() error {
-	c := &d.checkpoints[logStarts]
-	copied, err := checkpoint.ReadLogStartCopy(d.fs, d.path)
-	if err != nil {
-		return err
-	}
-	d.maintained = copied != nil
-	if copied == nil {
-		c.missing = true
-	} else if !maps.Equal(copied, c.entries) {
-		d.log.Warn("checkpoint file differs from its checksummed copy, and is restored from it",
-			"file", path.Join(d.path, checkpoint.LogStartFile))
-		c.entries, c.missing = copied, true
-	}
-	return nil
 }
 
 // list fills d.found. It logs foreign directories and leaves them alone.
@@ -324,6 +301,10 @@ func (d *dataDir) adopt(h *managedLog, enter func()) {
 			}
 		}
 	}
+	cleanedTo := d.cleaner.entries[h.tp]
+	if limit := h.log.LimitCleanedTo(cleanedTo); limit < cleanedTo {
+		d.cleaner.entries[h.tp], d.cleaner.changed = limit, true
+	}
 	enter()
 }
 
@@ -410,12 +391,7 @@ func (d *dataDir) writeFile(name string, offsets map[TopicPartition]Offset) erro
 		d.fail(err)
 		return err
 	}
-	var err error
-	if name == checkpoint.LogStartFile {
-		err = checkpoint.WriteLogStarts(d.fs, d.path, offsets)
-	} else {
-		err = vfs.WriteFile(d.fs, path.Join(d.path, name), checkpoint.AppendOffsets(nil, offsets))
-	}
+	err := vfs.WriteFile(d.fs, path.Join(d.path, name), checkpoint.AppendOffsets(nil, offsets))
 	if err != nil && !vfs.Exhausted(err) {
 		d.fail(err)
 	}

@@ -92,7 +92,6 @@ func (m *Manager) watchDisks(context.Context) {
 		if d.offline() == nil {
 			m.sampleGrowth(d)
 			m.watchDisk(d, true)
-			m.retention.overrideFloors(d)
 			m.retestRefusal(d)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -61,7 +62,13 @@ func TestATopicRecreatedInAnotherDirectoryHasLostNothing(t *testing.T) {
 	}
 }
 
-// The leader epochs of a compacted log do not show its start, so the checkpoint must.
+// expectStart has the metadata say where the logs start.
+func (w *world) expectStart(start Offset) {
+	w.o.Expected = func(TopicPartition, kmeta.UUID) *logfile.Expected {
+		return &logfile.Expected{LogLimits: storage.Limits{Start: start}}
+	}
+}
+
 func TestCompactedLogKeepsItsStartWithoutItsFirstSegment(t *testing.T) {
 	w := newWorld(t, "/a")
 	m := w.start()
@@ -79,6 +86,7 @@ func TestCompactedLogKeepsItsStartWithoutItsFirstSegment(t *testing.T) {
 		config.Compact, config.Delete = true, true
 		return config
 	}
+	w.expectStart(3)
 	w.close(w.start(), 2)
 	must.Succeed(t, w.fs.Remove("/a/t-0/"+logfile.SegmentList), w.fs.Remove("/a/t-0/"+logfile.Name(3, logfile.LogSuffix)))
 	if l = w.start().Log(l.Partition()); l.Whole() || l.StartOffset() != 3 {
@@ -102,6 +110,7 @@ func TestMovedPartitionKeepsItsLogStart(t *testing.T) {
 
 	must.Succeed(t, w.fs.Rename("/b/t-1", "/a/t-1"), w.fs.SyncDir("/a"), w.fs.RemoveAll("/b"))
 	w.o.Dirs = []string{"/a"}
+	w.expectStart(6)
 	for _, when := range []string{"the move", "a kill"} {
 		m = w.start()
 		if start := m.Log(l.Partition()).StartOffset(); start != 6 {

@@ -137,6 +137,7 @@ func TestLowDiskOverridesAFloor(t *testing.T) {
 		}
 		defer fillDisk(t, w, 150_000).Close()
 		m.watchDisks(t.Context())
+		m.retention.overrideFloors(t.Context())
 		got := events.Last(2, func(e *storage.Event) bool { return e.Kind == storage.EventHoldOverridden })
 		want := "filling: offsets 3 to 9"
 		if l.StartOffset() != 10 || m.DiskStates()[0].Full || len(got) != 1 || got[0].Cause != want {

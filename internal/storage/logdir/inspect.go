@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"math"
 	"path"
 	"slices"
@@ -23,9 +22,7 @@ func CheckTextFile(fsys vfs.FS, name string) (known bool, err error) {
 	switch path.Base(name) {
 	case logfile.LeaderEpochs:
 		_, err = checkpoint.ReadEpochs(fsys, name)
-	case checkpoint.LogStartFile:
-		err = checkLogStartFile(fsys, name)
-	case checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile, checkpoint.CleanerFile:
+	case checkpoint.LogStartFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile, checkpoint.CleanerFile:
 		_, err = checkpoint.ReadOffsets(fsys, name)
 	case logfile.PartitionMetadata:
 		_, err = storage.ReadPartitionMetadata(fsys, name)
@@ -33,18 +30,6 @@ func CheckTextFile(fsys vfs.FS, name string) (known bool, err error) {
 		return false, nil
 	}
 	return true, err
-}
-
-func checkLogStartFile(fsys vfs.FS, name string) error {
-	stored, err := checkpoint.ReadOffsets(fsys, name)
-	if err != nil {
-		return err
-	}
-	copied, err := checkpoint.ReadLogStartCopy(fsys, path.Dir(name))
-	if copied != nil && !maps.Equal(stored, copied) {
-		return fmt.Errorf("%s: it differs from its checksummed copy, from which the next start restores it", name)
-	}
-	return err
 }
 
 // SegmentFaults returns what a start would find wrong with the segment files of a log directory: those that are missing, have
@@ -85,10 +70,6 @@ func PartitionDirectory(name string) (partition, deleted bool) {
 
 // CheckpointedLogStart returns the log start offset that is stored for the partition in dir, or 0 if there is none.
 func CheckpointedLogStart(fsys vfs.FS, dir string) (Offset, error) {
-	if copied, err := checkpoint.ReadLogStartCopy(fsys, path.Join(dir, "..")); copied != nil || err != nil {
-		tp, _, _ := logfile.ParseDirName(path.Base(dir))
-		return copied[tp], err
-	}
 	return checkpointed(fsys, dir, checkpoint.LogStartFile)
 }
 
@@ -108,6 +89,20 @@ func DurableOffset(fsys vfs.FS, dir string) (Offset, error) {
 		return math.MaxInt64, err
 	}
 	return checkpointed(fsys, dir, checkpoint.RecoveryPointFile)
+}
+
+// ForgetRecoveryPoint removes a partition from the checkpoint of a stopped node's log directory, before another log takes its name.
+func ForgetRecoveryPoint(fsys vfs.FS, logDir string, tp TopicPartition) error {
+	name := path.Join(logDir, checkpoint.RecoveryPointFile)
+	offsets, err := checkpoint.ReadOffsets(fsys, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	delete(offsets, tp)
+	return vfs.WriteFile(fsys, name, checkpoint.AppendOffsets(nil, offsets))
 }
 
 // A StoredPartition is a partition's directory.

@@ -124,6 +124,9 @@ func (m *Manager) loadAs(d *dataDir, f foundDir, keep keepFunc, clean, afterFail
 		}
 	default:
 		err = m.open(d, f.tp, id, true, clean, afterFailure)
+		if misplaced, ok := errors.AsType[*storage.MisplacedError](err); ok {
+			err = m.renameToStray(d, f, misplaced.Holds, misplaced.Error())
+		}
 	}
 	if err != nil {
 		m.log.Error("log cannot be opened: its partition is offline, and its files are unchanged",
@@ -159,6 +162,9 @@ func (ds *dirSet) topicIDIn(d *dataDir, dir string) (kmeta.UUID, error) {
 func (m *Manager) open(d *dataDir, tp TopicPartition, id kmeta.UUID, idRead, clean, afterFailure bool) error {
 	o := m.logOptions(d, tp)
 	o.TopicID, o.TopicIDRead, o.Clean, o.AfterFailure = id, idRead, clean, afterFailure
+	if m.o.Expected != nil {
+		o.Expected = m.o.Expected(tp, id)
+	}
 	l, err := storage.OpenLog(o)
 	if err != nil {
 		return err
@@ -187,7 +193,6 @@ func (m *Manager) open(d *dataDir, tp TopicPartition, id kmeta.UUID, idRead, cle
 func (m *Manager) logOptions(d *dataDir, tp TopicPartition) storage.LogOptions {
 	d.mu.Lock()
 	recovery, start := d.checkpoints[recoveryPoints].entries[tp], d.checkpoints[logStarts].entries[tp]
-	maintained := d.maintained
 	d.mu.Unlock()
 	return storage.LogOptions{
 		FS:            m.o.FS,
@@ -196,7 +201,7 @@ func (m *Manager) logOptions(d *dataDir, tp TopicPartition) storage.LogOptions {
 		Config:        m.o.ConfigFor(tp.Topic),
 		RecoveryPoint: recovery,
 		LogStart:      start,
-		Maintained:    maintained,
+		Limits:        m.o.Limits,
 		SyncParent:    d.syncNames,
 		Journal:       d.journal.Load(),
 		DiskFull:      &d.disk.full,
@@ -213,26 +218,31 @@ func (m *Manager) logOptions(d *dataDir, tp TopicPartition) storage.LogOptions {
 
 // makeStray renames a directory that the metadata does not know. It deletes nothing, in case the metadata is wrong.
 func (m *Manager) makeStray(d *dataDir, f foundDir, id kmeta.UUID) error {
-	if err := m.replayStray(d, f.tp); err != nil {
+	if err := m.replayStray(d, f.tp); err != nil && !errors.As(err, new(*storage.MisplacedError)) {
 		return err
 	}
-	name := logfile.FormatDirName(f.tp, logfile.DirStray)
 	cause := fmt.Sprintf("the metadata has no partition %s with topic id %v on this node", f.tp, id)
 	if id == (kmeta.UUID{}) {
 		cause = "its " + logfile.PartitionMetadata + " is missing, so its topic id is unknown"
 	}
-	m.log.Error("stray partition: its directory is renamed and kept, and an empty log may replace it; "+
-		"if this is unexpected, stop the node and inspect it",
-		"partition", f.tp.String(), "directory", path.Join(d.path, f.name),
-		"renamed", path.Join(d.path, name), "cause", cause)
-	m.event(f.tp, storage.EventStray, "%s", cause)
-	if err := m.rename(d, f.name, name); err != nil {
+	if err := m.renameToStray(d, f, f.tp, cause); err != nil {
 		return err
 	}
 	if id != (kmeta.UUID{}) { // without an id, it may be the log of the present topic
 		m.forgetWatermark(d, f.tp)
 	}
 	return nil
+}
+
+// renameToStray makes a directory a stray of the partition whose records it holds.
+func (m *Manager) renameToStray(d *dataDir, f foundDir, holds TopicPartition, cause string) error {
+	name := logfile.FormatDirName(holds, logfile.DirStray)
+	m.log.Error("stray partition: its directory is renamed and kept, and an empty log may replace it; "+
+		"if this is unexpected, stop the node and inspect it",
+		"partition", f.tp.String(), "directory", path.Join(d.path, f.name),
+		"renamed", path.Join(d.path, name), "cause", cause)
+	m.event(f.tp, storage.EventStray, "%s", cause)
+	return m.rename(d, f.name, name)
 }
 
 func (ds *dirSet) rename(d *dataDir, name, newName string) error {
@@ -552,6 +562,7 @@ func (m *Manager) truncate(tp TopicPartition, cut func(*storage.Log) error) erro
 func (m *Manager) lowerCleanerCheckpoint(h *managedLog) {
 	segments := h.log.Segments()
 	active := segments[len(segments)-1].BaseOffset
+	h.log.LimitCleanedTo(active)
 	h.dir.mu.Lock()
 	defer h.dir.mu.Unlock()
 	if to, ok := h.dir.cleaner.entries[h.tp]; ok && to > active {

@@ -47,6 +47,7 @@ func OpenManager(o ManagerOptions) (*Manager, error) {
 	m.cleaner = cleaner.New(o.Cleaner, m.compacted, o.Events, o.Log)
 	m.retention = &retention{
 		dirs: m.dirSet, logs: m.logTable, cleaner: m.cleaner, fs: m.o.FS, log: o.Log, refreshWatermark: m.refreshWatermark,
+		limits: o.Limits,
 	}
 	m.SetDiskPercent(o.DiskPercent)
 	m.SetDeleteDelay(o.SegmentDeleteDelayMs)
@@ -78,7 +79,6 @@ func (m *Manager) readDirs() error {
 	if err := m.recoverMoves(); err != nil {
 		return err
 	}
-	m.adoptLogStarts()
 	m.copyMetas()
 	return nil
 }

@@ -191,30 +191,40 @@ func (m *Manager) replaceUnidentified(d *dataDir, f foundDir, damage error) erro
 	return fmt.Errorf("%w; unless another broker can lead the partition, stop the node, and run `%s`", damage, command)
 }
 
-// retryUnidentified sets aside the directories that replaceUnidentified has kept, once another broker leads. It reports whether it did.
-func (m *Manager) retryUnidentified() (replaced bool) {
+// needsCopy reports whether a log cannot be opened for a cause that lies in its own files, and that a new copy would not have.
+func (f failedLog) needsCopy() bool {
+	return errors.Is(f.err, storage.ErrPartitionMetadata) || errors.Is(f.err, fs.ErrPermission)
+}
+
+// replaceUnusable sets aside the directories of such logs, once another broker leads. It reports whether it did.
+func (m *Manager) replaceUnusable() (replaced bool) {
 	m.mu.RLock()
 	failed := maps.Clone(m.failed)
 	m.mu.RUnlock()
 	for tp, f := range failed {
-		if errors.Is(f.err, storage.ErrPartitionMetadata) && f.dir.offline() == nil && m.o.LedElsewhere != nil && m.o.LedElsewhere(tp) {
-			replaced = m.setAsideUnidentified(tp) || replaced
+		if f.needsCopy() && f.dir.offline() == nil && m.o.LedElsewhere != nil && m.o.LedElsewhere(tp) {
+			replaced = m.setAsideUnusable(tp) || replaced
 		}
 	}
 	return replaced
 }
 
-func (m *Manager) setAsideUnidentified(tp TopicPartition) bool {
+func (m *Manager) setAsideUnusable(tp TopicPartition) bool {
 	stripe := m.stripe(tp)
 	stripe.Lock()
 	defer stripe.Unlock()
 	_, failed, closed := m.lookup(tp)
-	if closed || !errors.Is(failed.err, storage.ErrPartitionMetadata) {
+	if closed || !failed.needsCopy() {
 		return false
 	}
-	if err := m.replaceUnidentified(failed.dir, foundDir{failed.name, tp}, failed.err); err != nil {
-		m.log.Error("cannot set aside a partition's directory that has no topic id", "partition", tp.String(), "error", err)
+	m.replayFailedStray(failed.dir, tp)
+	cause := fmt.Sprintf("it cannot be opened, so the partition is copied from its leader: %v", failed.err)
+	if err := m.renameToStray(failed.dir, foundDir{failed.name, tp}, tp, cause); err != nil {
+		m.log.Error("cannot set aside the directory of a log that cannot be opened", "partition", tp.String(), "error", err)
 		return false
+	}
+	if j := failed.dir.journal.Load(); j != nil {
+		j.Forget(tp)
 	}
 	m.dropFailed(tp)
 	failed.dir.forget(tp)

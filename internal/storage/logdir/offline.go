@@ -138,7 +138,7 @@ func (p *prober) check(ctx context.Context, m *Manager, every time.Duration) (re
 	for _, tp := range p.failedPartitions() {
 		recovered = p.checkLog(m, tp, every) || recovered
 	}
-	recovered = m.retryUnidentified() || recovered
+	recovered = m.replaceUnusable() || recovered
 	for tp, retry := range p.logs {
 		if !retry.reported && time.Since(retry.next) > 2*reopenPauseMax {
 			delete(p.logs, tp) // its pause would reset anyway
@@ -426,7 +426,7 @@ func (m *Manager) rescan(d *dataDir) ([]foundDir, error) {
 	d.mu.Lock()
 	d.setMeta(now.meta)
 	d.clean, d.brokerEpoch = now.clean, now.brokerEpoch
-	d.checkpoints, d.cleaner, d.maintained = now.checkpoints, now.cleaner, now.maintained
+	d.checkpoints, d.cleaner = now.checkpoints, now.cleaner
 	d.mu.Unlock()
 	m.mu.Lock()
 	first := !d.loaded

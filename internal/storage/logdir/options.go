@@ -4,8 +4,10 @@ import (
 	"log/slog"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
+	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // ManagerOptions configure a Manager. Times are in milliseconds. An interval that is zero, negative or above 292 years
@@ -55,6 +57,10 @@ type ManagerOptions struct {
 	BackOnline func()
 	// LedElsewhere reports whether another broker leads a partition, so that this one can copy it again. It may be nil.
 	LedElsewhere func(TopicPartition) bool
+	// Expected returns what the metadata says of a log, or nil if it has no limits. It may be nil.
+	Expected func(TopicPartition, kmeta.UUID) *logfile.Expected
+	// Limits is storage.LogOptions.Limits.
+	Limits storage.LimitKeeper
 	// RetentionTime is storage.LogOptions.RetentionTime.
 	RetentionTime func(TopicPartition) (nowMs int64, decides bool)
 	// HighWatermark returns a partition's high watermark, for retention and the checkpoint. If it is nil or returns

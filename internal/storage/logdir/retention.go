@@ -3,9 +3,11 @@ package logdir
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 )
 
@@ -13,7 +15,8 @@ import (
 type retention struct {
 	dirs    *dirSet
 	logs    *logTable
-	cleaner *cleaner.Cleaner // a log that it is compacting keeps its segments
+	cleaner *cleaner.Cleaner    // a log that it is compacting keeps its segments
+	limits  storage.LimitKeeper // may be nil
 	fs      vfs.FS
 	log     *slog.Logger
 	// refreshWatermark updates a log's high watermark, above which nothing is deleted.
@@ -29,11 +32,12 @@ func (r *retention) apply(ctx context.Context) {
 		r.openDeferred(ctx)
 	}
 	unsaved, expired := map[*dataDir]bool{}, map[*dataDir][]TopicPartition{}
-	for _, h := range r.logs.logsIn(nil, nil) {
+	all := r.logs.logsIn(nil, nil)
+	r.withLimits(ctx, all, r.applyTo)
+	for _, h := range all {
 		if ctx.Err() != nil {
 			return
 		}
-		r.applyTo(h)
 		if h.expired.Swap(false) {
 			expired[h.dir] = append(expired[h.dir], h.tp)
 		}
@@ -52,7 +56,40 @@ func (r *retention) apply(ctx context.Context) {
 	}
 }
 
-// applyTo applies retention to one log. A log that is being compacted keeps its segments until that is done.
+// withLimits calls expire for each log, and has all their proposals committed together. It then deletes the segments of the logs whose
+// start has moved.
+func (r *retention) withLimits(ctx context.Context, logs []*managedLog, expire func(*managedLog)) {
+	starts := make([]Offset, len(logs))
+	for i, h := range logs {
+		if ctx.Err() != nil {
+			return
+		}
+		starts[i] = h.log.StartOffset()
+		expire(h)
+	}
+	if !r.commit(ctx) {
+		return
+	}
+	for i, h := range logs {
+		if h.log.StartOffset() > starts[i] {
+			r.deleteSegments(h)
+		}
+	}
+	r.commit(ctx) // more may have expired meanwhile, and no proposal may wait for a later config
+}
+
+// commit reports whether proposals may have been applied.
+func (r *retention) commit(ctx context.Context) bool {
+	if r.limits == nil {
+		return false
+	}
+	if err := r.limits.CommitLimits(ctx); err != nil && ctx.Err() == nil {
+		r.log.Warn("retention waits, because the controller has not stored the new log start offsets", "error", err)
+	}
+	return true
+}
+
+// applyTo applies retention to one log.
 func (r *retention) applyTo(h *managedLog) {
 	r.refreshWatermark(h)
 	hw, ok := watermark(h)
@@ -62,7 +99,13 @@ func (r *retention) applyTo(h *managedLog) {
 	if err := h.log.ExpireRecords(hw); err != nil {
 		r.log.Error("could not apply retention.exact", "partition", h.tp.String(), "error", err)
 	}
-	if r.cleaner.Busy(h.tp) {
+	r.deleteSegments(h)
+}
+
+// deleteSegments deletes the segments that a log no longer keeps. One that is being compacted keeps them until that is done.
+func (r *retention) deleteSegments(h *managedLog) {
+	hw, ok := watermark(h)
+	if !ok || h.log.Err() != nil || r.cleaner.Busy(h.tp) {
 		return
 	}
 	// A tiered log's segments do not show its start offset. With an old checkpoint, deleting segments that have no copy
@@ -82,13 +125,11 @@ func (r *retention) applyTo(h *managedLog) {
 }
 
 // overrideFloors applies retention to the logs with a floor if their disk is low, since the next check may come too late.
-func (r *retention) overrideFloors(d *dataDir) {
-	if !d.disk.low.Load() {
-		return
-	}
-	for _, h := range r.logs.logsIn(d, nil) {
-		if h.log.Config().Floor != nil {
-			r.applyTo(h)
+func (r *retention) overrideFloors(ctx context.Context) {
+	for _, d := range r.dirs.dirs {
+		if d.offline() == nil && d.disk.low.Load() {
+			hasNoFloor := func(h *managedLog) bool { return h.log.Config().Floor == nil }
+			r.withLimits(ctx, slices.DeleteFunc(r.logs.logsIn(d, nil), hasNoFloor), r.applyTo)
 		}
 	}
 }

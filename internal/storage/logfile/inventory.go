@@ -17,17 +17,27 @@ type Inventory struct {
 	Entries []fs.DirEntry
 	// Segments are those that exist or are listed, ascending.
 	Segments []SegmentFile
+	// List is the SegmentList, if HasList.
+	List    List
+	HasList bool
 	// ListFault is set if the SegmentList is damaged, and was therefore ignored.
 	ListFault error
 }
 
 // A SegmentFile is a .log file that exists, or should.
 type SegmentFile struct {
-	Base     Offset
-	Missing  bool
-	Size     int64
-	Modified int64          // ms
-	Listed   *ListedSegment // nil if it is not listed
+	Base      Offset
+	Missing   bool
+	Size      int64
+	Modified  int64          // ms
+	Listed    *ListedSegment // nil if it is not listed
+	Replacing bool           // it lies within an entry of that kind
+
+	// A start fills these in for a closed segment, before it calls Plan.
+	Unsynced   bool // its roll was not finished
+	Unreadable error
+	FirstCRC   uint32 // 0 unless its first batch is valid
+	End        Offset // of its last batch; only if it is not listed
 }
 
 // Fault says how the file differs from its entry in the list, or returns nil.
@@ -72,9 +82,9 @@ func TakeInventory(d *Dir) (inv Inventory, err error) {
 	if err != nil {
 		return Inventory{}, err
 	}
-	listed, fault := parseSegmentList(content)
-	inv.ListFault = fault
-	inv.merge(listed)
+	inv.List, inv.ListFault = parseSegmentList(content)
+	inv.HasList = inv.ListFault == nil
+	inv.merge(inv.List.Segments)
 	return inv, nil
 }
 
@@ -83,7 +93,11 @@ func (inv *Inventory) merge(listed []ListedSegment) {
 	existing := inv.Segments
 	for i, l := range listed {
 		at, found := slices.BinarySearchFunc(existing, l.Base, func(s SegmentFile, base Offset) int { return cmp.Compare(s.Base, base) })
-		if found {
+		if l.Health == Replacing {
+			for ; at < len(existing) && existing[at].Base < l.End; at++ {
+				inv.Segments[at].Replacing = true
+			}
+		} else if found {
 			inv.Segments[at].Listed = &listed[i]
 		} else {
 			inv.Segments = append(inv.Segments, SegmentFile{Base: l.Base, Missing: true, Listed: &listed[i]})

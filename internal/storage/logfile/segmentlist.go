@@ -3,6 +3,8 @@ package logfile
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"math"
+	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 )
@@ -10,19 +12,44 @@ import (
 // SegmentList is the file that lists a log's closed segments. Kafka and older releases do not maintain it, so it must not outlive
 // their start. They remove every file that ends in .cleaned, and with the highest offset in its name they remove no .swap file for it.
 //
-// It has an entry of 25 bytes for each segment, ascending and big-endian, and then the inverted CRC-32 of all entries:
+// It is big-endian: a header, an entry for each segment in ascending order, and the inverted CRC-32 of all that.
 //
-//	0      8      16     24       25
-//	+------+------+------+--------+
-//	| base | end  | size | health |
-//	+------+------+------+--------+
+//	header  version int8 (-1), partition int32, cleaned to int64
+//	entry   base int64, end int64, size int64, health int8, CRC of the first batch uint32
+//
+// 0.5.0 wrote no header, and entries without the CRC. It takes a list of this format for a damaged one, and replaces it.
 const SegmentList = "09223372036854775807.segments" + CleanedSuffix
+
+// A List is the content of a SegmentList.
+type List struct {
+	Partition int32  // -1 if unknown
+	CleanedTo Offset // the segments are compacted at most up to here
+	Segments  []ListedSegment
+}
+
+// Equal takes nil for a list that does not exist.
+func (l *List) Equal(other *List) bool {
+	if l == nil || other == nil {
+		return l == other
+	}
+	return l.Partition == other.Partition && l.CleanedTo == other.CleanedTo && slices.Equal(l.Segments, other.Segments)
+}
+
+// listVersion is negative, because a list without a header begins with an offset.
+const listVersion = -1
+
+type listHeader struct {
+	Version   int8
+	Partition int32
+	CleanedTo Offset
+}
 
 // A ListedSegment is a closed segment whose bytes were fsynced.
 type ListedSegment struct {
 	Base, End Offset // End is the base offset of the next segment
 	Size      int64
 	Health    Health
+	FirstCRC  uint32 // 0 if unknown
 }
 
 // Health says what is known about a segment's bytes. It only rises, until the segment is replaced.
@@ -35,17 +62,25 @@ const (
 	Damaged
 	// Skipped is Damaged, and the producer state was also derived without the damaged batches.
 	Skipped
+	// Unproven is Skipped, and even the valid batches may be the wrong ones. None is served.
+	Unproven
 )
 
-// WriteSegmentList durably replaces a log's list. A log without closed segments has no such file.
-func WriteSegmentList(d *Dir, segments []ListedSegment) error {
-	if len(segments) == 0 {
+// Replacing marks an entry that stands for whichever files have its offsets, while a compaction or a repair replaces them.
+const Replacing Health = -1
+
+// WriteSegmentList durably replaces a log's list. nil removes the file.
+func WriteSegmentList(d *Dir, list *List) error {
+	if list == nil {
 		if err := d.Remove(SegmentList); err != nil {
 			return err
 		}
 		return d.Sync()
 	}
-	b, err := binary.Append(nil, binary.BigEndian, segments)
+	b, err := binary.Append(nil, binary.BigEndian, listHeader{listVersion, list.Partition, list.CleanedTo})
+	if err == nil {
+		b, err = binary.Append(b, binary.BigEndian, list.Segments)
+	}
 	if err != nil {
 		return err
 	}
@@ -53,21 +88,29 @@ func WriteSegmentList(d *Dir, segments []ListedSegment) error {
 }
 
 // parseSegmentList returns an error for which NeedsRebuild is true if the list is damaged.
-func parseSegmentList(b []byte) ([]ListedSegment, error) {
+func parseSegmentList(b []byte) (List, error) {
 	n := len(b) - crc32.Size
 	if n < 0 || binary.BigEndian.Uint32(b[n:]) != ^crc32.ChecksumIEEE(b[:n]) {
-		return nil, Malformed("%s has a wrong checksum", SegmentList)
+		return List{}, Malformed("%s has a wrong checksum", SegmentList)
 	}
-	segments := make([]ListedSegment, n/binary.Size(ListedSegment{}))
-	if read, err := binary.Decode(b, binary.BigEndian, segments); err != nil || read != n {
-		return nil, Malformed("%s ends inside an entry", SegmentList)
+	entries, padded := b[:n], make([]byte, binary.Size(ListedSegment{}))
+	list, entryBytes := List{Partition: -1, CleanedTo: math.MaxInt64}, len(padded)-crc32.Size
+	var h listHeader
+	if read, err := binary.Decode(entries, binary.BigEndian, &h); err == nil && h.Version == listVersion {
+		list, entryBytes = List{Partition: h.Partition, CleanedTo: h.CleanedTo}, len(padded)
+		entries = entries[read:]
 	}
 	next := Offset(0)
-	for _, s := range segments {
-		if s.Base < next || s.End <= s.Base || s.Size < 0 || s.Health < Sound || s.Health > Skipped {
-			return nil, Malformed("%s has the invalid entry %+v", SegmentList, s)
+	for entry := range slices.Chunk(entries, entryBytes) {
+		var s ListedSegment
+		copy(padded, entry)
+		if _, err := binary.Decode(padded, binary.BigEndian, &s); err != nil || len(entry) < entryBytes {
+			return List{}, Malformed("%s ends inside an entry", SegmentList)
 		}
-		next = s.End
+		if s.Base < next || s.End <= s.Base || s.Size < 0 || s.Health < Replacing || s.Health > Unproven {
+			return List{}, Malformed("%s has the invalid entry %+v", SegmentList, s)
+		}
+		list.Segments, next = append(list.Segments, s), s.End
 	}
-	return segments, nil
+	return list, nil
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"hash/crc32"
+	"math"
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -13,10 +14,16 @@ import (
 func TestSegmentListBytes(t *testing.T) {
 	d := NewDir(vfs.NewMem(), "t-0")
 	must.Succeed(t, d.FS.MkdirAll(d.Name(), 0o755))
-	must.Succeed(t, WriteSegmentList(d, []ListedSegment{{Base: 7, End: 9, Size: 4096, Health: Damaged}}))
+	must.Succeed(t, WriteSegmentList(d, &List{3, 8, []ListedSegment{{Base: 7, End: 9, Size: 4096, Health: Damaged, FirstCRC: 5}}}))
 	b, err := vfs.ReadFile(d.FS, d.Path(SegmentList))
 	must.Succeed(t, err)
-	if got, want := hex.EncodeToString(b[:len(b)-4]), "0000000000000007"+"0000000000000009"+"0000000000001000"+"01"; got != want {
+	const entryOf050 = "0000000000000007" + "0000000000000009" + "0000000000001000" + "01"
+	old := must.Get(hex.DecodeString(entryOf050))
+	list := must.Get(parseSegmentList(binary.BigEndian.AppendUint32(old, ^crc32.ChecksumIEEE(old))))
+	if !list.Equal(&List{-1, math.MaxInt64, []ListedSegment{{Base: 7, End: 9, Size: 4096, Health: Damaged}}}) {
+		t.Errorf("a list of 0.5.0 is read as %+v", list)
+	}
+	if got, want := hex.EncodeToString(b[:len(b)-4]), "ff"+"00000003"+"0000000000000008"+entryOf050+"00000005"; got != want {
 		t.Errorf("entry = %s, want %s", got, want)
 	}
 	for bit := range 8 * len(b) {
@@ -34,7 +41,7 @@ func FuzzSegmentList(f *testing.F) {
 	f.Fuzz(func(t *testing.T, entries []byte) {
 		listed, _ := parseSegmentList(binary.BigEndian.AppendUint32(entries, ^crc32.ChecksumIEEE(entries)))
 		var inv Inventory
-		inv.merge(listed)
+		inv.merge(listed.Segments)
 		for i, s := range inv.Segments {
 			if s.Fault() == nil || (i > 0 && s.Base <= inv.Segments[i-1].Base) {
 				t.Errorf("%+v gives %+v", listed, inv.Segments)

@@ -150,8 +150,8 @@ var simulationMutations = []mutation{
 var damageMutations = []mutation{
 	{"records that an election dropped are a finding", "admin/findings/loss.go", "if !l.Acknowledged {",
 		"if !l.Acknowledged && l.Cause != metadata.LossElection && l.Cause != metadata.LossTruncation {"},
-	{"a start compares the segments with their list", "storage/logfile/inventory.go", "inv.merge(listed)", "_ = listed"},
-	{"a start compares the first segment with the first epoch", "storage/beginning.go", "if !op.maintained ||", "if true ||"},
+	{"a start compares the segments with their list", "storage/logfile/inventory.go", "inv.merge(inv.List.Segments)", ""},
+	{"a start compares the first segment with the metadata", "storage/logfile/plan.go", "if want == nil || want.Tiered ||", "if true ||"},
 	{"a stray outlives a corrupt original", "replica/stray/compare.go", "err := e.Check(); err != nil", "err := e.Check(); false"},
 	{"a read verifies older batches", "storage/verifiedread.go",
 		"return ring != nil && ring.fresh.includes(pos)", "return true || ring != nil"},

@@ -290,7 +290,7 @@ func TestRestoreContinuesFromInsideAGap(t *testing.T) {
 		c.must(b.restore(c.t.Context(), m, true))
 		c.lead(A, restored)
 		c.put("0", "1", "2", "3")
-		_, err = c.replica(A, "t").DeleteRecords(2)
+		_, err = c.replica(A, "t").DeleteRecords(c.t.Context(), 2)
 		c.must(err)
 		m, err = b.create(c.t.Context(), "t")
 		c.must(err)
@@ -326,7 +326,7 @@ func TestRestoredTopicIsTieredAndMoved(t *testing.T) {
 			for i := range 10 {
 				c.put(fmt.Sprint(10*round + i))
 			}
-			_, err := c.replica(c.leader("t"), "t").DeleteRecords(record.Offset(min(10*round+5, 15)))
+			_, err := c.replica(c.leader("t"), "t").DeleteRecords(c.t.Context(), record.Offset(min(10*round+5, 15)))
 			c.must(err)
 			m, err = b.create(c.t.Context(), "t")
 			c.must(err)

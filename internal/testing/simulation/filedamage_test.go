@@ -47,11 +47,11 @@ type damageSchedule struct {
 	offset   int64 // that the group has committed
 }
 
-func runDamageSchedule(c *cluster) {
+func newDamageSchedule(c *cluster) *damageSchedule {
 	s := &damageSchedule{cluster: c, want: map[string][]stored{}, possible: map[string][]stored{}, logStart: map[string]int64{}}
 	settings := slices.Concat(shrinkingSettings[tieredTopic], []string{
 		"log.cleaner.enable=true", "log.cleaner.backoff.ms=3000", "leader.imbalance.check.interval.seconds=5",
-		"log.index.interval.bytes=200", "log.scrub.interval.ms=30000", "log.flush.start.offset.checkpoint.interval.ms=1000",
+		"log.index.interval.bytes=200", "log.scrub.interval.ms=30000",
 	})
 	if c.random.IntN(2) == 0 {
 		settings = append(settings, "log.flush.interval.messages=1")
@@ -62,13 +62,19 @@ func runDamageSchedule(c *cluster) {
 	c.createCoordinators()
 	for topic, configs := range map[string][]string{
 		compactedTopic: {"cleanup.policy=compact", "delete.retention.ms=1000", "min.cleanable.dirty.ratio=0.01"},
-		tieredTopic:    {"remote.storage.enable=true", "local.retention.ms=15000"}, transactionalTopic: nil, plainTopic: nil,
+		tieredTopic:    {"remote.storage.enable=true", "local.retention.ms=15000"}, transactionalTopic: nil,
 	} {
 		c.must(c.create(topic, []int32{2, 3, 1}, configs...))
 	}
+	c.must(c.createPartitions(plainTopic, [][]int32{{2, 3, 1}, {2, 3, 1}}))
 	c.must(c.create(soloTopic, []int32{2}))
 	c.heal()
 	s.write()
+	return s
+}
+
+func runDamageSchedule(c *cluster) {
+	s := newDamageSchedule(c)
 	for range 4 {
 		s.write()
 		if *clockSteps {
@@ -187,17 +193,16 @@ func (s *damageSchedule) damageOneNode() {
 	case 1:
 		s.kill(id)
 	}
-	switch topic := topics[s.random.IntN(len(topics))]; s.random.IntN(8) {
-	case 0: // these two say what the others should be, so each is damaged alone
-		names := []string{"data/" + topic + "-0/" + logfile.SegmentList, "data/" + checkpoint.LogStartCopy}
-		s.damageFile(id, names[s.random.IntN(len(names))])
-	case 1:
-		s.removeListAndFirstSegment(id, []string{transactionalTopic, compactedTopic, plainTopic}[s.random.IntN(3)])
-	default:
-		for range 1 + s.random.IntN(4) {
-			if name := s.chooseFile(id, topics[s.random.IntN(len(topics))]); name != "" {
-				s.damageFile(id, name)
-			}
+	if s.random.IntN(8) == 0 {
+		s.removeListAndFirstSegment(id, replicatedTopics[s.random.IntN(len(replicatedTopics))])
+	}
+	for range 1 + s.random.IntN(4) {
+		topic := topics[s.random.IntN(len(topics))]
+		if name := s.chooseFile(id, topic); name != "" {
+			s.damageFile(id, name)
+		}
+		if topic != soloTopic && s.random.IntN(6) == 0 {
+			s.damageFile(id, "data/"+topic+"-0/"+logfile.SegmentList)
 		}
 	}
 	if s.node(id) != nil && s.random.IntN(2) == 0 {
@@ -206,6 +211,10 @@ func (s *damageSchedule) damageOneNode() {
 	}
 	s.start(id)
 	s.awaitRepair()
+	s.checkNoLoss()
+}
+
+func (s *damageSchedule) checkNoLoss() {
 	for _, l := range s.image().Losses() {
 		if l.Topic != soloTopic {
 			s.t.Fatalf("SAFETY: damage on one node is reported as a loss: %+v", l)
@@ -256,6 +265,10 @@ func (s *damageSchedule) damageTheOriginalOfAStray() {
 	})
 }
 
+var offsetCheckpoints = []string{
+	checkpoint.LogStartFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile, checkpoint.CleanerFile,
+}
+
 // chooseFile returns a file of a topic or of the log directory, most often a segment.
 func (s *damageSchedule) chooseFile(id int32, topic string) string {
 	dir := "data/" + topic + "-0"
@@ -269,8 +282,7 @@ func (s *damageSchedule) chooseFile(id int32, topic string) string {
 	}
 	switch kind := s.random.IntN(10); {
 	case kind == 0:
-		files := []string{checkpoint.LogStartFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile, checkpoint.CleanerFile}
-		return "data/" + files[s.random.IntN(len(files))]
+		return "data/" + offsetCheckpoints[s.random.IntN(len(offsetCheckpoints))]
 	case kind < 4:
 		if name := inventory.Entries[s.random.IntN(len(inventory.Entries))].Name(); name != logfile.PartitionMetadata &&
 			!strings.HasSuffix(name, logfile.LogSuffix) {
@@ -428,7 +440,7 @@ func (s *damageSchedule) readAll(id int32, topic string) error {
 			return fmt.Errorf("%s at %d on broker %d: %w", topic, offset, id, err)
 		}
 		records, next, err := decode(r.RecordBatches)
-		if err != nil || r.LogStartOffset > s.logStart[topic] {
+		if err != nil || r.LogStartOffset != s.logStart[topic] {
 			s.t.Fatalf("SAFETY: broker %d has %s from %d on, not %d, or sends damaged bytes: %v",
 				id, topic, r.LogStartOffset, s.logStart[topic], err)
 		}

@@ -94,7 +94,7 @@ func TestFollowerCopiesLogThatStartsInsideABatch(t *testing.T) {
 		c.must(errorOf((&kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 3000, Topics: []kmsg.ProduceRequestTopic{
 			{TopicID: c.topicID("t"), Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
 		}}).RequestWith(c.t.Context(), route{c, A})))
-		c.must(errorOf(c.replica(A, "t").DeleteRecords(2)))
+		c.must(errorOf(c.replica(A, "t").DeleteRecords(c.t.Context(), 2)))
 		c.expect("x", "y", "z")
 		if start := c.replica(C, "t").Log().StartOffset(); start != 2 {
 			c.t.Fatalf("the follower's log starts at %d, want 2", start)
@@ -143,7 +143,7 @@ func TestLastLeaderThatLostFlushedRecordsErasesNoReplica(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(c *cluster) {
 				c.put("v", "w", "x", "y", "z")
-				c.must(errorOf(c.replica(A, "t").DeleteRecords(1)))
+				c.must(errorOf(c.replica(A, "t").DeleteRecords(c.t.Context(), 1)))
 				time.Sleep(61 * time.Second) // the log start offsets and high watermarks are checkpointed
 				c.kill(B, C)
 				c.awaitISR(A, A)

@@ -27,7 +27,7 @@ func Config() storage.Config {
 
 func Options(fsys vfs.FS, cfg storage.Config) storage.LogOptions {
 	return storage.LogOptions{
-		FS: fsys, Dir: "/data/orders-3", Partition: testPartition, TopicID: kmeta.UUID{15: 200}, Config: cfg, Maintained: true,
+		FS: fsys, Dir: "/data/orders-3", Partition: testPartition, TopicID: kmeta.UUID{15: 200}, Config: cfg,
 	}
 }
 

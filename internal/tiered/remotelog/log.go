@@ -33,6 +33,33 @@ type Segments struct {
 	Fenced func() bool
 }
 
+// epochsOf returns the leader epochs of the offsets [from, to), or nil unless the segments have them all and agree on them. A replica
+// deletes its own copy only when remote storage has the same records, so those are then its epochs, whatever its checkpoint says.
+func (all *Segments) epochsOf(from, to Offset) (history storage.EpochHistory) {
+	end := from
+	for _, s := range all.List {
+		if s.End <= from || s.Base >= to {
+			continue
+		}
+		if s.Base > end || commonEnd(s, history) < min(end, s.End, to) {
+			return nil
+		}
+		for _, e := range s.Epochs {
+			if e.Epoch > history.Latest() && (len(history) == 0 || e.StartOffset > history[len(history)-1].StartOffset) {
+				history = append(history, e)
+			}
+		}
+		if commonEnd(s, history) < min(s.End, to) {
+			return nil
+		}
+		end = max(end, s.End)
+	}
+	if end < to || from >= to {
+		return nil
+	}
+	return history
+}
+
 // Deletions summarize the finished segments that were deleted. They are immutable.
 type Deletions []deletion
 
@@ -227,11 +254,16 @@ func (l *Log) setSegments(locked storage.Locked, segs *Segments) error {
 		return nil
 	}
 	l.segments.Store(segs)
-	// The checkpointed log start offset may be old. It is raised only on evidence: recorded deletions, and the first leader epoch.
-	// keeps I4
+	if epochs := segs.epochsOf(l.local.StartOffset(), l.local.FirstBaseOffset()); epochs != nil {
+		if err := locked.RestoreRemoteEpochs(epochs); err != nil {
+			return err
+		}
+	}
+	// The checkpointed log start offset may be old. It is raised only on evidence: recorded deletions, and the first leader epoch
+	// of a log that had no start in the metadata. keeps I4
 	deleted := segs.Deleted.End(l.local.Epochs())
 	local := l.local.FirstBaseOffset()
-	if history := l.local.Epochs(); len(history) > 0 {
+	if history := l.local.Epochs(); len(history) > 0 && l.local.StartFromFiles() {
 		deleted = max(deleted, history[0].StartOffset)
 	}
 	if ranges := l.currentView().after(l.local.StartOffset()); len(ranges) > 0 {

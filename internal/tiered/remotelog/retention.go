@@ -62,7 +62,7 @@ func (l *Log) expire(locked storage.Locked) error {
 		}
 		override = whyNotHeld
 	}
-	locked.ReportOverride(floor, start, override)
+	locked.NoteOverride(floor, start, override)
 	return locked.RaiseStart(start, cause)
 }
 

@@ -38,6 +38,7 @@ const kinds = {
   records_too_large: ['Records were refused as too large'],
   keys_moved: ['Added partitions moved keys', ''],
   dead_letters: ['Dead letters are not written'],
+  deletions_wait: ['Deletions wait for the controllers'],
   stray_directories: ['Records are kept outside any replica'],
   hanging_transaction: ['A transaction is hanging', ''],
   remote_storage: ['Remote storage fails', '/retention'],

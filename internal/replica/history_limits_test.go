@@ -1,0 +1,53 @@
+package replica_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/storage"
+)
+
+func (p *process) Committed(l *storage.Log) (storage.Limits, bool) { return p.replicas.Committed(l) }
+
+func (p *process) Permitted(l *storage.Log, want storage.Limits) storage.Limits {
+	return p.replicas.Permitted(l, want)
+}
+
+// CommitLimits leaves the proposals to commitLimits, because only a loop can send a request.
+func (p *process) CommitLimits(context.Context) error { return nil }
+
+func (c *cluster) sendLimits(_ context.Context, req *private.LimitsRequest) error {
+	body, err := json.Marshal(req)
+	must(err)
+	_, err = c.pool.send(nil, &private.Message{APIKey: private.LimitsKey, Body: body})
+	return err
+}
+
+// commitLimits sends a broker's proposals. They may arrive much later, and so may the metadata.
+func (c *cluster) commitLimits(p *process, arg uint32) {
+	p.loops[deleting] = c.pool.start(func() {
+		if err := p.replicas.CommitLimits(ctx); !errors.Is(err, errLost) {
+			must(err)
+		}
+	})
+	if arg%5 == 0 {
+		c.lose(p, deleting)
+	}
+	if c.finish(p, deleting); arg%5 > 2 {
+		c.publish()
+	} else if arg%5 == 2 {
+		c.apply(c.hosts[p.id-1], len(c.records))
+	}
+}
+
+// checkLimits checks that a leader starts exactly where its metadata says, whatever has happened to any disk. It reports whether the
+// partition has limits.
+func (c *cluster) checkLimits(leader *host) bool {
+	limits, known := metaIn(leader.process.image).Limits()
+	if known && leader.start != limits.Start {
+		violated("replica I24: leader %d starts at offset %d, and the metadata says %d", leader.id, leader.start, limits.Start)
+	}
+	return known
+}

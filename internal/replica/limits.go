@@ -1,0 +1,298 @@
+package replica
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/timing"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// A replica removes records only below the limits in the metadata (I24). Retention, compaction and DeleteRecords propose higher
+// ones, the controller commits them, and each replica applies them. See docs/decisions/0074.
+
+const (
+	// commitTimeout bounds a call of CommitLimits.
+	commitTimeout = 10 * time.Second
+	// limitsRetryPause is the pause before the first limits of partitions are proposed again.
+	limitsRetryPause = time.Second
+	// tombstoneHoldMax is how long tombstones and markers are kept for a replica whose broker is down.
+	tombstoneHoldMax = 24 * time.Hour
+)
+
+// A limitsQueue holds at most one proposal for each partition, until the next CommitLimits.
+type limitsQueue struct {
+	committing chan struct{} // holds a token during CommitLimits
+	due        chan struct{} // see runLimitReviews
+	failure    atomic.Pointer[CommitFailure]
+
+	mu        lock.Mutex // a leaf
+	proposals map[*Partition]private.LimitsProposal
+}
+
+// A CommitFailure says that no proposal of limits has reached the metadata since a time, so that nothing is deleted.
+type CommitFailure struct {
+	Since time.Time
+	Err   error
+}
+
+func (q *limitsQueue) add(p *Partition, proposal private.LimitsProposal) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.proposals == nil {
+		q.proposals = map[*Partition]private.LimitsProposal{}
+	}
+	if earlier := q.proposals[p]; earlier.LeaderEpoch == proposal.LeaderEpoch {
+		proposal.LogLimits = earlier.Max(proposal.LogLimits)
+	}
+	q.proposals[p] = proposal
+}
+
+func (q *limitsQueue) take() []private.LimitsProposal {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	all := slices.Collect(maps.Values(q.proposals))
+	q.proposals = nil
+	return all
+}
+
+// ExpectedLog returns what an image says of a log, or nil if the partition has no limits.
+func ExpectedLog(img *metadata.Image, tp TopicPartition, id kmeta.UUID) *logfile.Expected {
+	t := img.TopicByID(id)
+	if t == nil || int(tp.Partition) >= len(t.Partitions) {
+		return nil
+	}
+	p := t.Partitions[tp.Partition]
+	limits, known := p.Limits()
+	if !known {
+		return nil
+	}
+	if _, restoring := img.Restoring(t); restoring { // its gaps are permitted when it is complete
+		limits.CompactedTo = math.MaxInt64
+	}
+	return &logfile.Expected{LogLimits: limits, Replicated: len(p.Replicas) > 1}
+}
+
+// Committed implements storage.LimitKeeper.
+func (m *Manager) Committed(log *storage.Log) (_ storage.Limits, known bool) {
+	if expected := ExpectedLog(m.image.Load(), log.Partition(), log.TopicID()); expected != nil {
+		return expected.LogLimits, true
+	}
+	return storage.Limits{}, false
+}
+
+// Permitted implements storage.LimitKeeper.
+func (m *Manager) Permitted(log *storage.Log, want storage.Limits) storage.Limits {
+	tp := log.Partition()
+	if p := m.topicByName(tp.Topic).partition(tp.Partition); p != nil {
+		if s := p.state.Load(); s.log == log {
+			return p.permitted(s, want)
+		}
+	}
+	return storage.Limits{}
+}
+
+// permitted returns what the replica may remove now, and queues a proposal if want is more. It takes no lock of the partition or the log.
+func (p *Partition) permitted(s *state, want storage.Limits) storage.Limits {
+	limits, known := s.meta.Limits()
+	if !known && !p.m.o.KeepsLimits(p.m.image.Load()) {
+		return private.Unlimited
+	}
+	if !limits.Permits(want) {
+		p.proposeLimits(s, want)
+	}
+	return limits
+}
+
+// proposeLimits queues a proposal, unless another replica knows better.
+func (p *Partition) proposeLimits(s *state, want storage.Limits) {
+	_, known := s.meta.Limits()
+	trusted := s.healthy() && slices.Contains(s.meta.ISR, p.nodeID) && (p.whole(s) || len(s.meta.ISR) == 1)
+	if !trusted || want.Start > p.HighWatermark() || (!known && !s.leading) {
+		return
+	}
+	if !known { // any replica may have been compacted at any time
+		want = want.Max(storage.Limits{Start: s.log.StartOffset(), CompactedTo: s.log.EndOffset()})
+	}
+	p.m.limits.add(p, private.LimitsProposal{
+		TopicID: p.id, Partition: p.tp.Partition, LeaderEpoch: s.leaderEpoch, LogLimits: want, Initial: !known,
+	})
+}
+
+// CommitLimits implements storage.LimitKeeper. It sends each proposal once, because its cause may no longer hold later.
+func (m *Manager) CommitLimits(ctx context.Context) error {
+	q := &m.limits
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	select {
+	case q.committing <- struct{}{}:
+		defer func() { <-q.committing }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	for proposals := range slices.Chunk(q.take(), partitionsPerRequest) {
+		err := m.o.ProposeLimits(ctx, &private.LimitsRequest{Broker: m.o.NodeID, BrokerEpoch: m.o.BrokerEpoch(), Proposals: proposals})
+		if err != nil {
+			q.failure.CompareAndSwap(nil, &CommitFailure{time.Now(), err})
+			signal(q.due)
+			return err
+		}
+		q.failure.Store(nil)
+	}
+	return nil
+}
+
+// CommitFailure returns nil unless deletions are waiting for the controller.
+func (m *Manager) CommitFailure() *CommitFailure { return m.limits.failure.Load() }
+
+// runLimitReviews calls reviewLimits whenever it may have work.
+func (m *Manager) runLimitReviews() {
+	var retry <-chan time.Time
+	for {
+		select {
+		case <-m.ctx.Done():
+			return
+		case <-m.limits.due:
+		case <-retry:
+		}
+		retry = nil
+		if m.reviewLimits() {
+			retry = time.After(limitsRetryPause)
+		}
+		if m.CommitFailure() != nil {
+			m.awaitController()
+		}
+	}
+}
+
+// awaitController ends a CommitFailure once the controller answers, because the next proposal may be far off.
+func (m *Manager) awaitController() {
+	for m.CommitFailure() != nil && timing.Sleep(m.ctx, limitsRetryPause) {
+		ctx, cancel := context.WithTimeout(m.ctx, commitTimeout)
+		if m.o.ProposeLimits(ctx, &private.LimitsRequest{Broker: m.o.NodeID, BrokerEpoch: m.o.BrokerEpoch()}) == nil {
+			m.limits.failure.Store(nil)
+		}
+		cancel()
+	}
+}
+
+// reviewLimits proposes the limits that no deletion asks for, and reports whether there were any.
+func (m *Manager) reviewLimits() (proposed bool) {
+	if !m.o.KeepsLimits(m.image.Load()) {
+		return false
+	}
+	for _, p := range m.known() {
+		s := p.state.Load()
+		if !p.lacksLimits(s) {
+			continue
+		}
+		var want storage.Limits
+		if _, known := s.meta.Limits(); !known {
+			want.PurgedTo = max(min(m.o.Logs.CleanedTo(p.tp), p.HighWatermark()), 0)
+		}
+		err := s.log.WithLock(func(storage.Locked) error { // a deletion that needed no proposal may still be running
+			if want.Start = s.log.StartOffset(); s.log.LeftRemote() {
+				want.Start, want.Cause = s.log.FirstBaseOffset(), storage.CauseLeftRemote
+			}
+			p.proposeLimits(s, want)
+			return nil
+		})
+		proposed = proposed || err == nil // otherwise the log has failed, and reopening it begins a new review
+	}
+	if err := m.CommitLimits(m.ctx); err != nil {
+		m.o.Log.Debug("cannot store the limits of logs in the metadata", "error", err)
+	}
+	return proposed
+}
+
+// lacksLimits reports whether this replica has to tell the controller of records that are gone already.
+func (p *Partition) lacksLimits(s *state) bool {
+	if !s.healthy() || !slices.Contains(s.meta.ISR, p.nodeID) {
+		return false
+	}
+	if _, known := s.meta.Limits(); !known {
+		return s.leading && len(s.meta.ISR) == len(s.meta.Replicas)
+	}
+	return s.log.LeftRemote() || (s.startsLate && s.leading && len(s.meta.ISR) == 1)
+}
+
+// applyLimits moves the log start offset to that of the metadata. mu is held. keeps I19
+func (p *Partition) applyLimits(s *state) error {
+	limits, known := s.meta.Limits()
+	start := s.log.StartOffset()
+	s.startsLate = known && start > limits.Start
+	if known && !s.hasLimits {
+		if err := s.log.ListSegments(); err != nil { // the next start expects the list
+			return err
+		}
+	}
+	s.hasLimits = known
+	if limits.Start <= start {
+		return nil
+	}
+	if s.log.EndOffset() < limits.Start {
+		if err := p.m.o.Logs.TruncateFullyAndStartAt(p.tp, limits.Start); err != nil && s.log.EndOffset() < limits.Start {
+			s.log.Fail(err) // opening it again applies the limits too
+			return err
+		}
+	}
+	p.raiseHighWatermark(limits.Start)
+	return s.log.ApplyStart(limits)
+}
+
+// holdTombstones keeps all tombstones and markers while a replica is outside the ISR, because it would have to be copied anew
+// without them. mu is held.
+func (p *Partition) holdTombstones(s *state, now time.Time) {
+	img := p.m.image.Load()
+	catchesUp := func(id int32) bool { return !slices.Contains(s.meta.ISR, id) && img.Broker(id).Active() }
+	held := !s.underReplicatedAt.IsZero()
+	if held && s.hasLimits && now.Sub(s.underReplicatedAt) > tombstoneHoldMax {
+		held = slices.ContainsFunc(s.meta.Replicas, catchesUp)
+	}
+	if held {
+		s.log.SetReplicatedOffset(0)
+	} else {
+		s.log.SetReplicatedOffset(math.MaxInt64)
+	}
+}
+
+// reviewTombstoneHold ends a hold that has lasted long enough.
+func (p *Partition) reviewTombstoneHold(now time.Time) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if s := p.state.Load(); s.healthy() {
+		p.holdTombstones(s, now)
+	}
+}
+
+// mayContinue reports whether a follower may append to its log. One that ends below PurgedTo may have values whose tombstones it would
+// never get, unless it has copied them all in this leader epoch. mu is read-locked. keeps I25
+func (p *Partition) mayContinue(s *state, highWatermark Offset) bool {
+	limits, _ := s.meta.Limits()
+	end := s.log.EndOffset()
+	if Epoch(p.continuedIn.Load()) != s.leaderEpoch && s.log.StartOffset() < end && end < min(limits.PurgedTo, highWatermark) {
+		p.staleIn.Store(int32(s.leaderEpoch))
+		p.announceDamage()
+		return false
+	}
+	p.continuedIn.Store(int32(s.leaderEpoch))
+	return true
+}
+
+// forgetContinuity makes mayContinue judge the log again.
+func (p *Partition) forgetContinuity() {
+	p.continuedIn.Store(noEpoch)
+	p.staleIn.Store(noEpoch)
+}
+
+// noEpoch differs from every leader epoch, also from that of a partition without metadata.
+const noEpoch = math.MinInt32

@@ -1,0 +1,85 @@
+package storage
+
+import (
+	"context"
+	"math"
+
+	"github.com/quire-log/quire/internal/private"
+)
+
+// Limits say what a log may remove.
+type Limits = private.LogLimits
+
+// A LimitKeeper decides what logs may remove (I35). A log without one decides by itself.
+type LimitKeeper interface {
+	// Committed returns the limits that the metadata has for a log, if any.
+	Committed(*Log) (_ Limits, known bool)
+	// Permitted returns what a log may remove now. If want is more, the next CommitLimits proposes it. The log may be locked.
+	Permitted(l *Log, want Limits) Limits
+	// CommitLimits returns once the proposals of all logs so far are applied or refused. Its wait is bounded.
+	CommitLimits(context.Context) error
+}
+
+func (l *Log) permitted(want Limits) Limits {
+	if l.limits == nil {
+		return private.Unlimited
+	}
+	return l.limits.Permitted(l, want)
+}
+
+// Permit waits for the decision on want, and reports whether the log may remove that much. The log must not be locked.
+func (l *Log) Permit(ctx context.Context, want Limits) (bool, error) {
+	if l.permitted(want).Permits(want) {
+		return true, nil
+	}
+	err := l.limits.CommitLimits(ctx)
+	return l.permitted(Limits{}).Permits(want), err
+}
+
+// CommitLimits is LimitKeeper.CommitLimits. The log must not be locked.
+func (l *Log) CommitLimits(ctx context.Context) error {
+	if l.limits == nil {
+		return nil
+	}
+	return l.limits.CommitLimits(ctx)
+}
+
+// Limits returns the committed limits. If there are none, any gap may be one of compaction.
+func (l *Log) Limits() Limits {
+	if l.limits != nil {
+		if limits, known := l.limits.Committed(l); known {
+			return limits
+		}
+	}
+	return Limits{CompactedTo: math.MaxInt64}
+}
+
+// StartFromFiles reports whether the log was opened without limits, so that its log start offset may be an old one.
+func (l *Log) StartFromFiles() bool { return l.startFromFiles }
+
+// requestStart raises the log start offset if that is permitted. Otherwise it proposes it, and ApplyStart follows if the proposal is
+// committed. mu is held. keeps I35
+func (l *Log) requestStart(start Offset, cause string) error {
+	if start <= l.StartOffset() || l.permitted(Limits{Start: start, Cause: cause}).Start < start {
+		return nil
+	}
+	by, cause := moverOf(cause)
+	return l.raiseStart(start, by, cause)
+}
+
+// ApplyStart raises the log start offset to that of committed limits.
+func (l *Log) ApplyStart(limits Limits) error {
+	_, err := l.deleteBelow(limits.Start, limits.Cause)
+	return err
+}
+
+// moverOf turns the Cause of Limits into the fields of an EventLogStart.
+func moverOf(cause string) (StartMover, string) {
+	switch cause {
+	case "":
+		return MovedByLeader, "the leader's log starts there"
+	case private.CauseRequest:
+		return MovedByRequest, "records below it were deleted by request"
+	}
+	return MovedByRetention, cause
+}

@@ -1,0 +1,113 @@
+package logfile
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/quire-log/quire/internal/private"
+)
+
+// Expected is what the metadata says of a log.
+type Expected struct {
+	private.LogLimits
+	Partition int32
+	// Tiered means that the first records may be in remote storage only.
+	Tiered bool
+	// Replicated means that another replica can replace this one. A single replica is not doubted without proof of damage.
+	Replicated bool
+}
+
+// A Verdict says how a log is to open one of its segments.
+type Verdict struct {
+	ListedSegment
+	Listed bool  // the entry belongs in the list; otherwise only its Base and Health are set
+	Fill   bool  // the file must be created, or filled with zeros up to Size
+	Fault  error // nil if the segment is sound
+}
+
+// batchOffsetsMax is more than the offsets of any usual batch.
+const batchOffsetsMax = 1 << 20
+
+// Plan decides how the log is opened. It does no I/O. want is nil if the metadata has no limits; the rows marked * are then left out.
+// Those marked ** also need want.Replicated. The first row that matches decides.
+//
+//	the segment                                              verdict
+//	--------------------------------------------------------------------------------------
+//	(*)  ends at or below the start                          sound, or forgotten if missing
+//	(**) has the list of another partition                   unproven
+//	     is listed, and missing or short                     damaged, filled with zeros
+//	(**) is listed, and begins with another valid batch      unproven
+//	(**) is listed with another size, below PurgedTo         unproven
+//	     is listed with another size, or as damaged          damaged
+//	(**) cannot be opened                                    damaged
+//	     is listed, or was being replaced                    sound
+//	(**) is a tiered log's first, after the start; no list   unproven
+//	     is active, or not fsynced yet                       left to recovery
+//	(**) ends at or below PurgedTo                           unproven
+//	(*)  ends before the next begins, above CompactedTo      damaged
+//	(**) ends before the next begins                         unproven
+//	     otherwise                                           sound
+//
+// If a log that is not tiered begins after the start, a damaged segment stands in for the missing ones (*).
+func (inv *Inventory) Plan(want *Expected) (plan []Verdict) {
+	for i, s := range inv.Segments {
+		if v := inv.judge(i, want); !s.Missing || v.Fill {
+			plan = append(plan, v)
+		}
+	}
+	if base, missing := inv.MissingActive(); missing {
+		plan = append(plan, Verdict{ListedSegment: ListedSegment{Base: base}, Fill: true})
+	}
+	if want == nil || want.Tiered || len(plan) == 0 || plan[0].Base <= want.Start {
+		return plan
+	}
+	// The start may lie inside a batch, which the segment needs room for. One zero makes every read of it fail.
+	lost := ListedSegment{Base: max(want.Start-batchOffsetsMax, 0), End: plan[0].Base, Size: 1, Health: Skipped}
+	fault := fmt.Errorf("the files with the offsets %d to %d are missing", want.Start, lost.End-1)
+	return append([]Verdict{{ListedSegment: lost, Listed: true, Fill: true, Fault: fault}}, plan...)
+}
+
+// judge applies the table of Plan to segment i.
+func (inv *Inventory) judge(i int, want *Expected) Verdict {
+	s, closed := inv.Segments[i], i+1 < len(inv.Segments)
+	v := Verdict{ListedSegment: ListedSegment{Base: s.Base, Size: s.Size, FirstCRC: s.FirstCRC}, Listed: closed && s.Replacing}
+	if s.Listed != nil {
+		v.ListedSegment, v.Listed = *s.Listed, true
+	} else if closed {
+		v.End = inv.Segments[i+1].Base
+	}
+	faulty := func(health Health, fault error) Verdict {
+		v.Health, v.Fault, v.Listed = max(v.Health, health), fault, v.Listed || (closed && !s.Unsynced)
+		return v
+	}
+	strict := want != nil && want.Replicated
+	switch {
+	case want != nil && 0 < v.End && v.End <= want.Start:
+		v.Health = Sound
+	case strict && inv.HasList && inv.List.Partition >= 0 && inv.List.Partition != want.Partition:
+		v.Fill = s.Missing
+		return faulty(Unproven, fmt.Errorf("the list of segments is that of partition %d", inv.List.Partition))
+	case s.Listed != nil && (s.Missing || s.Size < s.Listed.Size):
+		v.Fill = true
+		return faulty(Damaged, s.Fault())
+	case strict && s.Listed != nil && s.Listed.FirstCRC != 0 && s.FirstCRC != 0 && s.FirstCRC != s.Listed.FirstCRC:
+		return faulty(Unproven, errors.New("the file was replaced by an older copy, or by one of another partition"))
+	case strict && s.Size != v.Size && s.Base < want.PurgedTo:
+		return faulty(Unproven, s.Fault())
+	case s.Fault() != nil:
+		return faulty(Damaged, s.Fault())
+	case strict && s.Unreadable != nil:
+		return faulty(Damaged, s.Unreadable)
+	case v.Listed, want == nil:
+	case strict && want.Tiered && i == 0 && s.Base > want.Start && !inv.HasList:
+		return faulty(Unproven, errors.New("the list of segments is missing, so earlier segments may be missing too"))
+	case !closed, s.Unsynced, s.Unreadable != nil:
+	case strict && v.End <= want.PurgedTo:
+		return faulty(Unproven, errors.New("the file is not in the list of segments, so it may be from before a compaction"))
+	case s.End < v.End && v.End > want.CompactedTo:
+		return faulty(Skipped, fmt.Errorf("the offsets %d to %d are missing after it", s.End, v.End-1))
+	case strict && s.End < v.End:
+		return faulty(Unproven, fmt.Errorf("no list of segments says that compaction removed the offsets %d to %d", s.End, v.End-1))
+	}
+	return v
+}

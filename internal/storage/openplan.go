@@ -1,0 +1,145 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"syscall"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// This file gathers the facts for logfile.Inventory.Plan, and carries the plan out.
+
+// A MisplacedError means that a partition's directory holds the log of another partition of its topic.
+type MisplacedError struct{ Holds TopicPartition }
+
+func (e *MisplacedError) Error() string {
+	return fmt.Sprintf("the directory holds the log of %s", e.Holds)
+}
+
+// checkPartitionMark refuses the directory of another partition before anything in it is changed, and marks one that has no mark.
+func (op *loader) checkPartitionMark() error {
+	if op.limits == nil {
+		return nil
+	}
+	marked := logfile.MarkedPartitions(op.files.Entries)
+	if i := slices.IndexFunc(marked, func(n int32) bool { return n != op.partition.Partition }); i >= 0 {
+		return &MisplacedError{TopicPartition{Topic: op.partition.Topic, Partition: marked[i]}}
+	}
+	if len(marked) > 0 {
+		return nil
+	}
+	if _, err := logfile.Touch(op.dir.FS, op.dir.Path(logfile.PartitionMark(op.partition.Partition))); !vfs.Exhausted(err) {
+		return err
+	}
+	return nil // the next start tries again
+}
+
+// probeSegments completes the inventory. It reads the first header of each closed segment, and all headers of an unlisted one.
+func (op *loader) probeSegments() error {
+	segs := op.files.Segments
+	for i := 0; i+1 < len(segs) && op.expected != nil; i++ {
+		s := &segs[i]
+		s.Unsynced = op.hasRollMark(s.Base)
+		if s.Missing || (s.Listed != nil && !op.expected.Replicated) {
+			continue
+		}
+		err := op.probeFirstBatch(s)
+		if err == nil && s.Listed == nil && !s.Replacing && !s.Unsynced {
+			s.End, err = op.endOfFile(logfile.Name(s.Base, logfile.LogSuffix), s.Base)
+		}
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EIO) {
+			s.Unreadable = err
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (op *loader) probeFirstBatch(s *logfile.SegmentFile) error {
+	f, err := op.dir.FS.OpenFile(op.dir.Path(logfile.Name(s.Base, logfile.LogSuffix)), os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	var known uint32
+	if s.Listed != nil {
+		known = s.Listed.FirstCRC
+	}
+	s.FirstCRC, err = firstCRC(f, s.Size, known)
+	return errors.Join(err, f.Close())
+}
+
+// firstCRC returns the CRC of a file's first batch, or 0 if that is no valid batch of magic 2. If its header has the known CRC, the
+// rest is not read.
+func firstCRC(f vfs.File, size int64, known uint32) (uint32, error) {
+	scan := batchfile.ScanHeaders(f, 0, size, record.HeaderSize)
+	defer scan.Close()
+	if !scan.Next() || scan.Header.Magic() != 2 {
+		return 0, scan.Err
+	}
+	crc := scan.Header.Batch().CRC()
+	if crc == known {
+		return crc, nil
+	}
+	c := batchfile.NewChecker(f, size)
+	defer c.Close()
+	if h, b, fault := c.Header(0); fault != nil || c.CheckCRC(h, b) != nil {
+		return 0, c.Err
+	}
+	return crc, nil
+}
+
+// applyPlan stores the verdicts, and gives each segment a file of at least its listed size. keeps I32
+func (op *loader) applyPlan() error {
+	if err := op.probeSegments(); err != nil {
+		return err
+	}
+	inv := &op.files.Inventory
+	if inv.ListFault != nil {
+		op.event(EventRecover, -1, "the list of segments is not used: %v", inv.ListFault)
+	}
+	op.catalog.load(op.partition.Partition, inv, op.expected != nil && op.expected.Replicated)
+	op.plan = inv.Plan(op.expected)
+	_, op.lostActive = inv.MissingActive()
+	if !slices.ContainsFunc(op.plan, func(v logfile.Verdict) bool { return v.Fill || v.Fault != nil }) {
+		op.files.segments = slices.DeleteFunc(op.files.segments, func(s listedSegment) bool { return s.Missing }) // below the start
+		return nil
+	}
+	if err := op.catalog.savePlan(op.dir, op.plan); err != nil { // first, because the zeros hide a fault from the next start
+		return err
+	}
+	for _, v := range op.plan {
+		if v.Fill {
+			if err := fillWithZeros(op.dir, logfile.Name(v.Base, logfile.LogSuffix), v.Size); err != nil {
+				return err
+			}
+		}
+	}
+	op.created = true
+	return op.listDir()
+}
+
+// adoptVerdict gives a segment what the plan says of it.
+func (op *loader) adoptVerdict(s *Segment) {
+	i, found := slices.BinarySearchFunc(op.plan, s.base, func(v logfile.Verdict, base Offset) int { return cmp.Compare(v.Base, base) })
+	if !found {
+		return
+	}
+	v := op.plan[i]
+	if v.Listed {
+		s.listed.Store(true)
+		s.firstCRC.Store(v.FirstCRC)
+		op.recoveryPoint = max(op.recoveryPoint, v.End) // the checkpoint may be older, or lost
+	}
+	if v.Fault != nil {
+		op.noteDamage(s, v.Health, v.Fault)
+	}
+}
