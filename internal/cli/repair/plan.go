@@ -2,6 +2,7 @@ package repair
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -41,7 +42,7 @@ func (p *plan) findMetadataLog() (found string, _ error) {
 }
 
 // find plans all steps. keeps I1
-func (p *plan) find(metadataLog string) error {
+func (p *plan) find(ctx context.Context, metadataLog string) error {
 	contents, err := metalog.Inspect(p.fs, metadataLog, false)
 	if err != nil {
 		return fmt.Errorf("%w: restore the directory from a backup", err)
@@ -52,6 +53,11 @@ func (p *plan) find(metadataLog string) error {
 	}
 	for _, dir := range p.dirs {
 		if err := p.findTopicIDs(dir, contents.Image, node); err != nil {
+			return err
+		}
+	}
+	if p.putBack != "" {
+		if err := p.findPutBack(ctx, contents.Image, node); err != nil {
 			return err
 		}
 	}

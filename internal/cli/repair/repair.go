@@ -16,7 +16,9 @@ import (
 
 const about = `Repairs the log directories of a stopped node that cannot repair itself. One of them must hold the metadata log.
 It writes a missing or damaged meta.properties or partition.metadata again, from the metadata log and the other directories.
-On a single node, it cuts a damaged metadata log before the damage. The command shows what it would change, and asks.
+On a single node, it cuts a damaged metadata log before the damage.
+With --put-back, it makes a stray directory the log of its partition again, and keeps the present log as a stray.
+The command shows what it would change, and asks.
 Exit code: 0 done, 1 refused or failed, 2 usage error.`
 
 // A step is one change.
@@ -27,11 +29,12 @@ type step struct {
 
 // A plan finds the steps for the directories of one node.
 type plan struct {
-	fs    vfs.FS
-	out   io.Writer
-	dirs  []string
-	given logdir.Meta // by flags
-	steps []step
+	fs      vfs.FS
+	out     io.Writer
+	dirs    []string
+	given   logdir.Meta // by flags
+	putBack string      // a stray directory, or ""
+	steps   []step
 }
 
 func (p *plan) add(apply func() error, format string, args ...any) {
@@ -41,7 +44,7 @@ func (p *plan) add(apply func() error, format string, args ...any) {
 // Command is `quire repair`.
 func Command(env command.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use:               "repair DIR... [--cluster-id ID] [--node-id N] [--dry-run] [--yes]",
+		Use:               "repair DIR... [--cluster-id ID] [--node-id N] [--put-back STRAY] [--dry-run] [--yes]",
 		Short:             "rewrite a damaged meta.properties or partition.metadata, or cut a damaged metadata log",
 		Long:              about,
 		Example:           "  quire repair data",
@@ -50,11 +53,13 @@ func Command(env command.Env) *cobra.Command {
 	}
 	clusterID := c.Flags().String("cluster-id", "", "the cluster's `ID`, if no directory has it any longer")
 	nodeID := c.Flags().Int32("node-id", -1, "the node's id `N`, if no directory has it any longer")
+	putBack := c.Flags().String("put-back", "", "make this stray `DIRECTORY` the log of its partition")
 	dryRun := c.Flags().Bool("dry-run", false, "show the changes, and make none")
 	yes := c.Flags().BoolP("yes", "y", false, "do not ask")
 	c.RunE = func(_ *cobra.Command, dirs []string) error {
 		ctx := context.Background()
 		p := &plan{fs: vfs.OS(), out: env.Stdout, given: logdir.Meta{ClusterID: *clusterID, NodeID: *nodeID}}
+		p.putBack = filepath.ToSlash(*putBack)
 		for _, dir := range dirs {
 			p.dirs = append(p.dirs, filepath.ToSlash(filepath.Clean(dir)))
 		}
@@ -73,7 +78,7 @@ func (p *plan) run(ctx context.Context, env command.Env, dryRun, yes bool) (err 
 		return fmt.Errorf("stop the node first: %w", err)
 	}
 	defer func() { err = errors.Join(err, held.Close()) }()
-	if err := p.find(metadataLog); err != nil {
+	if err := p.find(ctx, metadataLog); err != nil {
 		return err
 	}
 	if len(p.steps) == 0 {
