@@ -28,6 +28,9 @@ func check(t *testing.T, err error) {
 
 // A week of retention passes on the fake clock.
 func TestExampleRetention(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a simulated week takes several seconds")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		network := quiretest.NewNetwork()
 		node := quiretest.Start(t, quiretest.OnNetwork(network), quiretest.WithTopic("orders", 1, "retention.ms=604800000"))

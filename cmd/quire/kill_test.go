@@ -20,9 +20,6 @@ import (
 	"github.com/quire-log/quire/internal/testing/golden"
 )
 
-// killRounds is how often TestKill kills the broker.
-var killRounds = golden.Scale(10, 50)
-
 const (
 	killTopic      = "kept"
 	killPartitions = 3
@@ -31,9 +28,8 @@ const (
 // TestKill kills the real process under load again and again. Whatever was acknowledged is there after each restart, once, at the
 // offset that was named, and records of a partition are in the order in which they were written.
 func TestKill(t *testing.T) {
-	if testing.Short() {
-		t.Skip("kills a broker fifty times")
-	}
+	golden.SkipIfShort(t)
+	killRounds := golden.Scale(10, 50)
 	dir := t.TempDir()
 	program := builtProgram(t)
 	addr := fixedAddr(t)

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // programDir holds the binary that the tests of this package run.
@@ -33,6 +35,7 @@ var buildProgram = sync.OnceValues(func() ([]byte, error) {
 // builtProgram returns the path of the binary, which the first call builds.
 func builtProgram(t testing.TB) string {
 	t.Helper()
+	golden.SkipIfShort(t)
 	if out, err := buildProgram(); err != nil {
 		t.Fatalf("building: %v\n%s", err, out)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 )
 
@@ -78,6 +79,7 @@ func manyPartitions(head, entry []byte, count int) []byte {
 
 // One request cannot have this node keep something for millions of partitions: a few bytes each is all that they cost a client.
 func TestPartitionsOfARequestAreBounded(t *testing.T) {
+	golden.SkipIfShort(t)
 	n := dataNode(t, "")
 	// Produce v3: no client id, no transactional id, acks 1, topic "t"; each partition's records are null.
 	produce := []byte{0, 0, 0, 3, 0, 0, 0, 1, 255, 255, 255, 255, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 1, 't'}

@@ -26,6 +26,7 @@ import (
 
 // Clients cannot tell a node that defers its logs from one that opens them at the start. keeps logdir M6, replica I13
 func TestDeferringLogsChangesNoAnswer(t *testing.T) {
+	golden.SkipIfShort(t)
 	deferred := 0
 	for seed := range golden.Scale(uint64(4), 40) {
 		want, _ := restartHistory(t, seed, false)

@@ -57,6 +57,7 @@ type partitionLine struct {
 // Every directory that Kafka wrote is started on: each partition is led, its log begins and ends where Kafka says; and again after
 // a clean stop and after a kill, two leader epochs later each time.
 func TestStartOnGoldens(t *testing.T) {
+	golden.SkipIfShort(t)
 	for _, name := range golden.Names(t) {
 		if name == "three-nodes" || name == "plain-torn" || name == "plain-killed" {
 			continue // a quorum of three; and what recovery makes of the damaged ones is told elsewhere

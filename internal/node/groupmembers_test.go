@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -64,6 +65,7 @@ func TestHeldJoinAtTheEnd(t *testing.T) {
 
 // Heartbeats of both protocols leave nothing behind that lives.
 func TestHeartbeatsLeaveNothing(t *testing.T) {
+	golden.SkipIfShort(t)
 	n, c := groupsNode(t, "", "group.initial.rebalance.delay.ms", "0", "log.cleaner.enable", "false")
 	join := kafkatest.Version(kmsg.NewPtrJoinGroupRequest(), 3)
 	p := kmsg.NewJoinGroupRequestProtocol()

@@ -14,6 +14,7 @@ import (
 
 // Large bodies: a group's leader may hand out megabytes, but neither a count nor tags make them cost much more than themselves.
 func TestDecodeBoundsMemory(t *testing.T) {
+	golden.SkipIfShort(t)
 	assignments := func(n, size int) *kmsg.SyncGroupRequest {
 		m := kmsg.NewPtrSyncGroupRequest()
 		m.GroupAssignment = make([]kmsg.SyncGroupRequestGroupAssignment, n)

@@ -23,6 +23,7 @@ import (
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/kafkatools"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/must"
 	_ "github.com/quire-log/quire/internal/testing/onethread"
 )
@@ -88,6 +89,7 @@ func skipWithoutTags(t *testing.T) {
 }
 
 func TestNoCommandHangs(t *testing.T) {
+	golden.SkipIfShort(t)
 	skipWithoutTags(t)
 	t.Setenv("POD_NAME", "q-0")
 	t.Setenv("QUIRE_NEXT_CLUSTER", podSpec)

@@ -28,6 +28,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/golden"
 	_ "github.com/quire-log/quire/internal/testing/onethread"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -67,8 +68,14 @@ type host struct {
 // frozenAfter is the real time after which a simulation counts as frozen. One takes about a second.
 const frozenAfter = 10 * time.Minute
 
-// simulate runs test in a bubble with an empty cluster. It returns the nodes' log, which it shows if the test fails.
-func simulate(t *testing.T, seed uint64, test func(*cluster)) string {
+// simulate runs a scenario. Together the scenarios take too long for -short, which runs only one seed of each random test.
+func simulate(t *testing.T, seed uint64, test func(*cluster)) {
+	golden.SkipIfShort(t)
+	runInBubble(t, seed, test)
+}
+
+// runInBubble runs test with an empty cluster. It returns the nodes' log, which it shows if the test fails.
+func runInBubble(t *testing.T, seed uint64, test func(*cluster)) string {
 	// Two collections empty every sync.Pool, whose channels must not pass from one bubble to the next.
 	runtime.GC()
 	runtime.GC()

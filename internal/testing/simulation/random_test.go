@@ -23,7 +23,7 @@ func simulateSeeds(t *testing.T, plan seeds.Plan, bounds seeds.Bounds, history f
 	tally := seeds.NewTally(t, bounds)
 	for _, seed := range plan.List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			log, happened := simulate(t, seed, history), map[string]bool{}
+			log, happened := runInBubble(t, seed, history), map[string]bool{}
 			for what := range bounds {
 				happened[what] = strings.Contains(log, "msg="+strconv.Quote("SIMULATION: "+what))
 			}
