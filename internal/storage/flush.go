@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // flushIfDue does what the flush settings demand after an append up to end. It waits only for the fsync of flush.messages above 1, or of a
@@ -68,7 +67,8 @@ func (l *Log) sync(all bool) error {
 	synced := l.durable.syncedEnd()
 	var snaps []Offset
 	for _, o := range snapshots {
-		if o > synced && o <= segs[len(segs)-1].base {
+		rolledAtSynced := o == synced && len(marks) > 0
+		if (o > synced || rolledAtSynced) && o <= segs[len(segs)-1].base {
 			snaps = append(snaps, o)
 		}
 	}
@@ -88,6 +88,11 @@ func (l *Log) sync(all bool) error {
 		}
 		newFiles = newFiles || i < last
 	}
+	if newFiles || len(marks) > 0 {
+		if err := l.syncSnapshots(snaps); err != nil {
+			return l.syncError(err, renamed)
+		}
+	}
 	for _, name := range marks {
 		if err := l.dir.Remove(name); err != nil {
 			return l.fail(err)
@@ -95,12 +100,6 @@ func (l *Log) sync(all bool) error {
 		newFiles = true
 	}
 	if newFiles {
-		for _, o := range snaps {
-			err := logfile.Sync(l.dir.FS, l.dir.Path(logfile.Name(o, logfile.SnapshotSuffix)))
-			if err != nil && !logfile.NeedsRebuild(err) {
-				return l.syncError(err, renamed)
-			}
-		}
 		if err := l.dir.Sync(); err != nil {
 			return l.syncError(err, renamed)
 		}

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/storage/producer"
 )
 
@@ -78,4 +79,16 @@ func (l *Log) expiryCutoff() int64 {
 		return math.MinInt64
 	}
 	return nowMs() - l.config.Load().ProducerExpirationMs
+}
+
+// syncSnapshots fsyncs the producer snapshots at the offsets, and their windows. Either may be missing.
+func (l *Log) syncSnapshots(offsets []Offset) error {
+	for _, o := range offsets {
+		for _, suffix := range []string{logfile.SnapshotSuffix, logfile.WindowSuffix} {
+			if err := logfile.Sync(l.dir.FS, l.dir.Path(logfile.Name(o, suffix))); err != nil && !logfile.NeedsRebuild(err) {
+				return err
+			}
+		}
+	}
+	return nil
 }

@@ -19,7 +19,7 @@ import (
 // removed too. Cutting preallocated zeros or the remains of a truncation loses none.
 func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why string) error {
 	s := segs[i]
-	if err := op.restoreProducers(segs, s.base, op.logStart); err != nil {
+	if err := op.restoreProducersBefore(segs, i); err != nil {
 		return err
 	}
 	f, err := s.Acquire()
@@ -201,6 +201,26 @@ func (op *loader) segmentHasTxns(i int) bool {
 	return i < len(op.files.segments) && op.files.segments[i].txnIndex
 }
 
+// restoreProducersBefore rebuilds the producer state at the base offset of segment i. If the roll to it was not fsynced, the snapshot
+// may have survived without its window. Both are then written again from the previous segment.
+func (op *loader) restoreProducersBefore(segs []*Segment, i int) error {
+	ps, base := op.producers, segs[i].base
+	if i == 0 || ps.EndOffset() == base || !op.hasRollMark(segs[i-1].base) {
+		return op.restoreProducers(segs, base, op.logStart)
+	}
+	previous := segs[i-1]
+	if previous.Damaged() || (previous.base > 0 && !slices.Contains(ps.Snapshots(), previous.base)) {
+		return op.restoreProducers(segs, base, op.logStart)
+	}
+	if err := op.restoreProducers(segs, previous.base, 0); err != nil {
+		return err
+	}
+	if err := op.replayProducers(segs, base); err != nil {
+		return err
+	}
+	return ps.TakeSnapshot(false)
+}
+
 // restoreProducers rebuilds the producer state at offset end from the newest snapshot and the batches after it.
 func (op *loader) restoreProducers(segs []*Segment, end, start Offset) error {
 	ps := op.producers
@@ -209,7 +229,7 @@ func (op *loader) restoreProducers(segs []*Segment, end, start Offset) error {
 	}
 	notes, err := ps.LoadSnapshot(start, end, op.expiryCutoff())
 	for _, note := range notes {
-		op.event(EventRecover, end, "snapshot removed, and producers are read from the batches: %s", note)
+		op.event(EventRecover, end, "%s", note)
 	}
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"os"
 	"testing"
 
@@ -80,5 +81,32 @@ func TestWindowSurvivesCleanStop(t *testing.T) {
 	}
 	if _, err := fsys.Stat(name); err == nil {
 		t.Error("a file that does not count is left")
+	}
+}
+
+// The power fails at each disk operation of a roll and its flush. A truncation then goes back to the same snapshot.
+func TestWindowSurvivesARollAndAPowerCut(t *testing.T) {
+	const batches, operationsMax = 5, 50
+	for seed := range uint64(4 * operationsMax) {
+		fsys := newMem(t)
+		l := openTest(t, fsys, testConfig())
+		for sequence := range int32(batches) {
+			must.Succeed(t, errOf(l.Append(txnBatch(t, 7, 0, sequence), AppendOptions{})))
+		}
+		must.Succeed(t, l.Flush())
+		fsys.CrashAfter(1 + int(seed%operationsMax))
+		rolled := errors.Join(l.Roll(), l.syncs.Do(true, l.sync))
+		o := testOptions(fsys.AfterCrash(seed), testConfig())
+		l.Abandon()
+		o.Clean, o.RecoveryPoint = false, batches
+		l, err := OpenLog(o)
+		must.Succeed(t, err)
+		for _, after := range []string{"the power cut", "a truncation"} {
+			if a, err := l.Append(txnBatch(t, 7, 0, 0), AppendOptions{}); err != nil || !a.Duplicate {
+				t.Fatalf("seed %d, roll error %v: the oldest batch is no duplicate after %s: %v", seed, rolled, after, err)
+			}
+			must.Succeed(t, errOf(l.Append(txnBatch(t, 7, 0, batches), AppendOptions{})), l.Truncate(batches))
+		}
+		l.Abandon()
 	}
 }

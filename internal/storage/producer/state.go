@@ -23,13 +23,12 @@ type State struct {
 	snapshots      []Offset       // of the .snapshot files that exist, ascending
 	snapshotOffset Offset         // the state at this offset has a snapshot, or needs none
 	windows        []Offset       // of the .window files that exist
-	windowOffset   Offset         // the offset of the .window file that matches this state, or -1
 	reader         *record.Reader // for markers; see markerReader
 }
 
 // New returns an empty State for a log whose directory has .snapshot and .window files at these offsets, ascending.
 func New(dir *logfile.Dir, snapshots, windows []Offset) *State {
-	return &State{dir: dir, snapshots: snapshots, windows: windows, windowOffset: -1}
+	return &State{dir: dir, snapshots: snapshots, windows: windows}
 }
 
 // Apply records a batch that is in the log, without checks. Only a control batch must be whole; the header of any other
@@ -123,7 +122,7 @@ func (ps *State) Save() (created bool, err error) {
 	if err := ps.TakeSnapshot(true); err != nil {
 		return false, err
 	}
-	return ps.snapshotOffset != before, ps.saveWindow()
+	return ps.snapshotOffset != before, nil
 }
 
 // Expire forgets the producers without an open transaction, and the verifications, that were last active at or before
@@ -146,7 +145,7 @@ func (ps *State) All() []Info {
 func (ps *State) Reset(end Offset) {
 	clear(ps.byID)
 	ps.txns.clear()
-	ps.end, ps.snapshotOffset, ps.windowOffset = end, 0, -1
+	ps.end, ps.snapshotOffset = end, 0
 }
 
 // restore adds the producers of a snapshot, except those that have expired.
@@ -179,7 +178,7 @@ func (ps *State) LoadSnapshot(start, end Offset, cutoff int64) (notes []string, 
 		}
 		all, err := parseSnapshot(b)
 		if err != nil {
-			notes = append(notes, name+": "+err.Error())
+			notes = append(notes, "snapshot removed, and producers are read from the batches: "+name+": "+err.Error())
 			if err := ps.RemoveSnapshots(func(o Offset) bool { return o == offset }); err != nil {
 				return notes, err
 			}
@@ -187,7 +186,8 @@ func (ps *State) LoadSnapshot(start, end Offset, cutoff int64) (notes []string, 
 		}
 		ps.restore(all, cutoff)
 		ps.end, ps.snapshotOffset = offset, offset
-		return notes, nil
+		ofWindow, err := ps.restoreWindow()
+		return append(notes, ofWindow...), err
 	}
 	return notes, nil
 }
@@ -196,6 +196,9 @@ func (ps *State) LoadSnapshot(start, end Offset, cutoff int64) (notes []string, 
 func (ps *State) TakeSnapshot(sync bool) error {
 	if ps.end <= ps.snapshotOffset {
 		return nil
+	}
+	if err := ps.saveWindow(sync); err != nil {
+		return err
 	}
 	// The write is not atomic: a torn file fails its checksum, and the previous snapshot is used.
 	if ok, err := ps.writeOptional(logfile.SnapshotSuffix, appendSnapshot(nil, ps.byID), sync); !ok {
@@ -235,7 +238,7 @@ func (ps *State) RemoveSnapshots(which func(Offset) bool) error {
 		}
 		return true
 	})
-	return errs
+	return errors.Join(errs, ps.removeWindows(ps.lacksSnapshot))
 }
 
 // Info describes a producer.

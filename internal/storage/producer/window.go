@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io/fs"
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -13,7 +14,7 @@ import (
 )
 
 // A .snapshot file has only the last batch of each producer. A .window file has the whole duplicate window, so that a
-// clean shutdown forgets no batch. Kafka ignores the file. It is named after the log end offset at the shutdown.
+// restart or a truncation forgets no batch. It is written with each snapshot, and has its offset. Kafka ignores the file.
 // Big-endian:
 //
 //	0         2       6       10
@@ -27,8 +28,7 @@ import (
 //	| producerId | epoch | batches | lastSequence | lastOffset | offsetDelta | timestamp | ...
 //	+------------+-------+---------+--------------+------------+-------------+-----------+-----
 //
-// The file is a hint, and is never fsynced. It is used only after a clean shutdown, if it is at the log end offset, and
-// if each producer's last batch matches the snapshot or the log. Any later append, by Kafka too, changes one of those.
+// The file is used only if each producer's last batch matches the snapshot, which Kafka may have replaced.
 const (
 	windowHeaderSize = 10
 	windowEntrySize  = 11
@@ -138,24 +138,25 @@ func (ps *State) windowList() []producerWindow {
 	return all
 }
 
-// saveWindow replaces the .window files by one at the end offset, unless that one is current or would be empty. A full
-// disk is no error, because the file is a hint.
-func (ps *State) saveWindow() error {
-	if ps.windowOffset == ps.end {
-		return nil
-	}
-	if err := ps.removeWindows(func(Offset) bool { return true }); err != nil {
+// saveWindow writes the .window file of the end offset, unless it would be empty, and removes those without a snapshot.
+func (ps *State) saveWindow(sync bool) error {
+	if err := ps.removeWindows(func(o Offset) bool { return o == ps.end || ps.lacksSnapshot(o) }); err != nil {
 		return err
 	}
 	all := ps.windowList()
 	if len(all) == 0 {
 		return nil
 	}
-	if ok, err := ps.writeOptional(logfile.WindowSuffix, appendWindow(nil, all), false); !ok {
+	if ok, err := ps.writeOptional(logfile.WindowSuffix, appendWindow(nil, all), sync); !ok {
 		return err
 	}
-	ps.windows, ps.windowOffset = append(ps.windows, ps.end), ps.end
+	ps.windows = append(ps.windows, ps.end)
 	return nil
+}
+
+func (ps *State) lacksSnapshot(offset Offset) bool {
+	_, found := slices.BinarySearch(ps.snapshots, offset)
+	return !found
 }
 
 // removeWindows unlinks the .window files whose offset which accepts.
@@ -176,6 +177,9 @@ func (ps *State) removeWindows(which func(Offset) bool) error {
 func (ps *State) loadWindow() (note string, err error) {
 	name := logfile.Name(ps.end, logfile.WindowSuffix)
 	info, err := ps.dir.FS.Stat(ps.dir.Path(name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return name + " is missing", nil
+	}
 	if err != nil {
 		return "", err
 	}
@@ -205,7 +209,6 @@ func (ps *State) loadWindow() (note string, err error) {
 			p.sent = w.sent
 		}
 	}
-	ps.windowOffset = ps.end
 	return "", nil
 }
 
@@ -221,12 +224,20 @@ func (p *entry) sentLast(b sentBatch) bool {
 	return last == b
 }
 
-// RestoreWindow loads the .window file after a clean shutdown and removes stale ones. note says why the file was rejected.
-func (ps *State) RestoreWindow(clean bool) (note string, err error) {
-	if clean && slices.Contains(ps.windows, ps.end) {
-		if note, err = ps.loadWindow(); err != nil {
-			return "", err
-		}
+// restoreWindow adds the .window file to the snapshot that was just loaded. It removes a file that does not fit, and says why.
+func (ps *State) restoreWindow() (notes []string, _ error) {
+	if !slices.Contains(ps.windows, ps.end) {
+		return nil, nil
 	}
-	return note, ps.removeWindows(func(o Offset) bool { return o != ps.windowOffset })
+	note, err := ps.loadWindow()
+	if note == "" {
+		return nil, err
+	}
+	notes = []string{"only the last batch of each producer is known: " + note}
+	return notes, ps.removeWindows(func(o Offset) bool { return o == ps.end })
+}
+
+// RestoreWindow removes the .window files without a snapshot. LoadSnapshot has read the one that counts, so there is no note.
+func (ps *State) RestoreWindow(bool) (note string, err error) {
+	return "", ps.removeWindows(ps.lacksSnapshot)
 }
