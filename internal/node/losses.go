@@ -10,6 +10,14 @@ import (
 
 // startLossReports runs before the logs are opened, which is when most losses are found.
 func (b *brokerRole) startLossReports() error {
+	if err := b.openLossReports(); err != nil {
+		return err
+	}
+	b.run(b.losses.Run)
+	return nil
+}
+
+func (b *brokerRole) openLossReports() error {
 	dirs, metadataDir, err := b.cfg.directories()
 	if err != nil {
 		return err
@@ -19,7 +27,6 @@ func (b *brokerRole) startLossReports() error {
 		FS: b.fs, Dirs: dirs, Send: b.quorum.toController.ReportLosses, Log: b.loggers.named(loggerReplica),
 		Stored: func(id string) bool { return b.quorum.metadataLog.Image().HasLoss(id) },
 	})
-	b.run(b.losses.Run)
 	return nil
 }
 

@@ -106,7 +106,7 @@ func start(ctx context.Context, o Options) (*Node, error) {
 		n.log.Warn(w)
 	}
 	if err != nil {
-		return nil, errors.Join(err, n.abandonStart())
+		return nil, errors.Join(err, n.abandonStart(err))
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, n.cfg.StartupMax, errSlowStart)
 	defer cancel()
@@ -114,7 +114,7 @@ func start(ctx context.Context, o Options) (*Node, error) {
 		if context.Cause(ctx) == errSlowStart {
 			err = fmt.Errorf("%w: %w", errSlowStart, err)
 		}
-		return nil, errors.Join(err, n.abandonStart())
+		return nil, errors.Join(err, n.abandonStart(context.Cause(ctx)))
 	}
 	n.ready.Store(true)
 	if !o.Hooks.KeepLogsDeferred {

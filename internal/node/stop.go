@@ -3,7 +3,9 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 
+	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 )
 
@@ -78,13 +80,42 @@ func (n *Node) stopIfDecommissioned(ctx context.Context) {
 	}()
 }
 
+// ErrStopRequested, as the cause of the context of Start, asks for a clean stop instead of an abort.
+var ErrStopRequested = fmt.Errorf("%w: the node was asked to stop", context.Canceled)
+
+// ErrJournalKept means that such a stop has left acknowledged records where Kafka and older releases do not find them.
+var ErrJournalKept = errors.New("the journal of the last run is kept; to replay it, start this node together with the controllers")
+
+// drainJournals uses the topic configs of this node's own metadata log, because no quorum may have been reached.
+func (n *Node) drainJournals() error {
+	if n.quorum.metadataLog == nil {
+		return errors.New("the metadata log is not open")
+	}
+	contents, err := metalog.Inspect(n.fs, n.quorum.metadataLog.Dir(), false)
+	if err != nil {
+		return err
+	}
+	n.broker.newest.Store(contents.Image)
+	if n.broker.losses == nil {
+		if err := n.broker.openLossReports(); err != nil {
+			return err
+		}
+	}
+	return n.logs.DrainJournals()
+}
+
 // abandonStart ends a node whose start failed. One that only waited for the quorum is still cleanly stopped.
-func (n *Node) abandonStart() error {
+func (n *Node) abandonStart(cause error) error {
 	n.stopParts()
 	switch {
 	case n.logs == nil:
 	case !n.broker.registered() && n.quorum.metadataLog != nil && n.logs.PreviousBrokerEpoch() >= 0:
 		return n.logs.Close(n.logs.PreviousBrokerEpoch())
+	case errors.Is(cause, ErrStopRequested) && n.logs.HasJournal():
+		defer n.logs.Abort()
+		if err := n.drainJournals(); err != nil {
+			return fmt.Errorf("%w: %w", ErrJournalKept, err)
+		}
 	default:
 		n.logs.Abort()
 	}

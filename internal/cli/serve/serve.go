@@ -114,8 +114,8 @@ func (l launch) run(env command.Env) int {
 	// If systemctl start waited for a quorum, the first node of a cluster would keep its operator from starting the second.
 	options.Joining = func() { notifyStarted(log, "Joining the cluster") }
 	signals := env.Signals()
-	starting, cancel := context.WithCancel(context.Background())
-	defer cancel()
+	starting, cancel := context.WithCancelCause(context.Background())
+	defer cancel(nil)
 
 	type started struct {
 		node *node.Node
@@ -134,7 +134,7 @@ func (l launch) run(env command.Env) int {
 	case s = <-done:
 	case sig := <-signals:
 		log.Info("stopping before the node was ready", "signal", sig.String())
-		cancel()
+		cancel(node.ErrStopRequested)
 		select {
 		case s = <-done:
 		case sig := <-signals:
@@ -142,7 +142,7 @@ func (l launch) run(env command.Env) int {
 		}
 	}
 	if s.err != nil {
-		if errors.Is(s.err, context.Canceled) {
+		if errors.Is(s.err, context.Canceled) && !errors.Is(s.err, node.ErrJournalKept) {
 			return 0
 		}
 		fmt.Fprint(env.Stderr, l.failure(s.err))
@@ -177,7 +177,7 @@ func (l launch) run(env command.Env) int {
 			log.Info("stopping", "signal", sig.String())
 		case <-s.node.Done(): // stop reports the cause
 		}
-		cancel()
+		cancel(nil)
 		announcing.Wait()
 	}
 	return stop(s.node.Close, signals, log)

@@ -102,6 +102,13 @@ func (j *Journal) streamOfLastRun(tp TopicPartition) *Stream {
 // Damage describes the first damage that Open found, or is nil. A torn last group does not count as damage.
 func (j *Journal) Damage() error { return j.damage }
 
+// HasFiles reports whether the directory has any file of the journal.
+func (j *Journal) HasFiles() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.files > 0 || len(j.streams) > 0
+}
+
 // InDoubt reports whether Open has left out a last group that may have been fsynced. It may have had entries of any log.
 func (j *Journal) InDoubt() bool { return j.inDoubt }
 

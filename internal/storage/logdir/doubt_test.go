@@ -1,0 +1,107 @@
+package logdir
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/storagetest"
+)
+
+// lastWrite covers several sectors.
+var lastWrite = strings.Repeat("v", 2000)
+
+// inDoubtAfter edits the only copy of a log's last write, which begins at byte pos of the segment or of the journal.
+func inDoubtAfter(t *testing.T, inJournal bool, edit func(b []byte, pos int) []byte) (inDoubt bool) {
+	durable(t, func(t *testing.T, w *world, l *storage.Log) {
+		storagetest.Must(t, l.SetFsyncMark(true))
+		w.produce(l, "first")
+		name, pos := l.Dir()+"/00000000000000000000.log", int(l.Size())
+		w.produce(l, lastWrite)
+		if inJournal {
+			w.cutPower(l)
+			name, pos = w.journalFiles("/a")[0], 512
+		} else {
+			w.manager.Abort()
+			storagetest.Must(t, w.fs.Remove(w.journalFiles("/a")[0]))
+		}
+		w.change(name, func(b []byte) []byte { return edit(b, pos) })
+		w.start()
+		w.wantValues(l, "first")
+		w.cutPower() // the doubt outlasts its evidence
+		inDoubt = w.start().Log(l.Partition()).InDoubt()
+	})
+	return inDoubt
+}
+
+func TestADamagedLastWritePutsALogInDoubt(t *testing.T) {
+	for _, inJournal := range []bool{false, true} {
+		for at := range 70 {
+			if unchecked := at < 8 || (at >= 12 && at < 16); unchecked && !inJournal {
+				continue // no checksum covers a batch's offset and leader epoch, and the batch need not be cut
+			}
+			if !inDoubtAfter(t, inJournal, func(b []byte, pos int) []byte { b[pos+at] ^= 0x10; return b }) {
+				t.Errorf("in the journal %v: a wrong byte %d leaves no doubt", inJournal, at)
+			}
+		}
+	}
+}
+
+func TestAnUnfinishedWriteLeavesNoDoubt(t *testing.T) {
+	for name, edit := range map[string]func([]byte, int) []byte{
+		"its end is missing":        func(b []byte, pos int) []byte { return b[:pos+700] },
+		"its first sector is blank": func(b []byte, pos int) []byte { clear(b[pos : pos/512*512+512]); return b },
+		"a later sector is blank":   func(b []byte, _ int) []byte { clear(b[1024:1536]); return b },
+	} {
+		if inDoubtAfter(t, false, edit) || inDoubtAfter(t, true, edit) {
+			t.Errorf("%s: the log is in doubt", name)
+		}
+	}
+}
+
+func TestAWriteThatTheJournalRestoresLeavesNoDoubt(t *testing.T) {
+	durable(t, func(t *testing.T, w *world, l *storage.Log) {
+		storagetest.Must(t, l.SetFsyncMark(true))
+		w.produce(l, "first", "second")
+		w.manager.Abort()
+		w.change(l.Dir()+"/00000000000000000000.log", func(b []byte) []byte { return bytes.Replace(b, []byte("fir"), []byte("FIR"), 1) })
+		if w.start().Log(l.Partition()).InDoubt() {
+			t.Error("the log is in doubt")
+		}
+		w.wantValues(l, "first", "second")
+	})
+}
+
+func TestOnlyALogThatTookNoRecordIsUnused(t *testing.T) {
+	durable(t, func(t *testing.T, w *world, l *storage.Log) {
+		storagetest.Must(t, w.manager.MarkUsed([]TopicPartition{l.Partition()}))
+		interrupted := w.create(w.manager, "new", 0).Partition()
+		w.cutPower()
+		storagetest.Must(t, w.fs.RemoveAll(l.Dir()))
+		if m := w.start(); m.Unused(l.Partition()) || !m.Unused(interrupted) || !m.Unused(TopicPartition{Topic: "new", Partition: 1}) {
+			t.Error("a lost log is not told from an interrupted creation")
+		}
+		w.cutPower()
+		w.change("/a/replication-offset-checkpoint", func([]byte) []byte { return nil })
+		if w.start().Unused(l.Partition()) {
+			t.Error("a log is unused on the word of a damaged checkpoint")
+		}
+	})
+}
+
+func TestAJournalIsDrainedWithoutLoadingTheLogs(t *testing.T) {
+	durable(t, func(t *testing.T, w *world, l *storage.Log) {
+		w.produce(l, "first", "second")
+		w.cutPower(l)
+		m := w.open()
+		storagetest.Must(t, m.DrainJournals())
+		w.fs = w.fs.AfterCrash(2)
+		m.Abort()
+		if left := w.journalFiles("/a"); len(left) > 0 {
+			t.Errorf("%q is left", left)
+		}
+		w.start()
+		w.wantValues(l, "first", "second")
+	})
+}
