@@ -3,7 +3,10 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"path"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,6 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/security/routeacl"
+	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -30,6 +34,7 @@ const (
 type Backup struct {
 	*Node
 	Replicas     Replicas
+	Logs         *logdir.Manager
 	Transactions *coordinator.Transactions
 	Erasures     func(*metadata.Image) *erasedkeys.Registry
 	// RequestBytesMax is socket.request.max.bytes.
@@ -95,10 +100,34 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.Bac
 		return err
 	case r.Op == private.BackupWrite:
 		resp.Writes = h.restore(ctx, req, img, r.Writes, batches)
+	case r.Op == private.BackupTail:
+		return h.readTail(req, img, r.Tail, resp)
+	case r.Op == private.BackupFilter && len(r.Writes) == 1 && r.Writes[0].Partition >= 0:
+		resp.Batches, _ = h.Erasures(img).Of(r.Writes[0].TopicID).Filter(r.Writes[0].Partition).Batches(batches[0])
 	default:
 		return fmt.Errorf("unknown backup operation %.64q: %w", r.Op, kerr.InvalidRequest)
 	}
 	return nil
+}
+
+// readTail reads only from a directory that logdir lists as a tail.
+func (h *Backup) readTail(req *wire.Request, img *metadata.Image, at private.TailPosition, resp *private.BackupResponse) error {
+	all, unsearched := h.Logs.Leftovers()
+	i := slices.IndexFunc(all, func(l logdir.Leftover) bool { return l.IsTail() && path.Base(l.Dir.Name()) == path.Base(at.Directory) })
+	if i < 0 || at.Byte < 0 {
+		return errors.Join(fmt.Errorf("this broker has no records in %.300q: %w", at.Directory, kerr.InvalidRequest), unsearched)
+	}
+	tail := all[i]
+	if tail.Err != nil || img.TopicByID(tail.TopicID) == nil { // its erase requests are not known
+		return errors.Join(fmt.Errorf("the topic of %s is unknown: %w", tail.Dir.Name(), kerr.InvalidRequest), tail.Err)
+	}
+	if at.Byte == 0 {
+		h.Audit.Backup(req.Session(), "read the records in "+tail.Dir.Name())
+	}
+	batches, next, err := tail.ReadTail(at)
+	resp.Batches, _ = h.Erasures(img).Of(tail.TopicID).Filter(tail.Partition.Partition).Batches(batches)
+	resp.Next = next
+	return err
 }
 
 func (h *Backup) revisions(logs []private.BackupLog) (all []private.LogRevision, _ error) {

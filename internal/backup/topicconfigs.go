@@ -16,6 +16,7 @@ type sourceTopic struct {
 	*Topic
 	id        [16]byte
 	compacted bool
+	effective map[string]string // if not nil, it gets all configs, defaults included
 }
 
 // hasID is false for the topics of a Kafka release without topic ids.
@@ -49,6 +50,9 @@ func (c *Cluster) readConfigs(ctx context.Context, topics map[string]*sourceTopi
 			for _, v := range r.Configs {
 				if v.Value == nil {
 					continue
+				}
+				if t.effective != nil {
+					t.effective[v.Name] = *v.Value
 				}
 				inherited := v.Source != kmsg.ConfigSourceDefaultConfig && inheritedConfigs[v.Name] != nil
 				if v.Source == kmsg.ConfigSourceDynamicTopicConfig || inherited {

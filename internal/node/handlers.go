@@ -26,7 +26,7 @@ func (b *brokerRole) kafkaAPIs(observer api.Observer) []wire.API {
 func (b *brokerRole) backupAPI() wire.API {
 	h := &api.Backup{
 		Node: b.apiNode(b.image), Replicas: b.replicas, Transactions: b.coordinators.transactions, Erasures: b.cfg.eraseRequests,
-		RequestBytesMax: int(b.cfg.Network.RequestBytesMax),
+		RequestBytesMax: int(b.cfg.Network.RequestBytesMax), Logs: b.logs,
 	}
 	return h.API()
 }

@@ -15,6 +15,8 @@ const (
 	BackupResume    = "resume"    // ends a pause, and fails if it had expired
 	BackupRevisions = "revisions" // returns the revisions of logs that the broker leads; older releases answer INVALID_REQUEST
 	BackupWrite     = "write"     // changes partitions of closed topics
+	BackupTail      = "tail"      // reads batches that a replica has set aside, without the records that were erased
+	BackupFilter    = "filter"    // returns the batches of its one write without the records that were erased
 )
 
 // A BackupRequest is a request of BackupKey, without the batches of its writes.
@@ -23,6 +25,14 @@ type BackupRequest struct {
 	Pause  string         `json:"pause,omitempty"` // names the pause
 	Writes []RestoreWrite `json:"writes,omitempty"`
 	Logs   []BackupLog    `json:"logs,omitempty"`
+	Tail   TailPosition   `json:"tail,omitzero"`
+}
+
+// A TailPosition is a place in a directory of records that were set aside. Its zero Segment and Byte are the beginning.
+type TailPosition struct {
+	Directory string `json:"directory"`
+	Segment   int64  `json:"segment"` // a base offset
+	Byte      int64  `json:"byte"`
 }
 
 // A BackupLog names a partition in one leader epoch.
@@ -74,6 +84,9 @@ type BackupResponse struct {
 	Revisions []LogRevision `json:"revisions,omitempty"`
 	// RequestBytesMax is the broker's socket.request.max.bytes, in the answer to BackupDescribe. Older releases leave it out.
 	RequestBytesMax int `json:"request_bytes_max,omitempty"`
+	// Batches answers BackupFilter and BackupTail, which ends when there are none. Next follows them.
+	Batches []byte       `json:"batches,omitempty"`
+	Next    TailPosition `json:"next,omitzero"`
 }
 
 // A BackupResult has one of Kafka's error codes.

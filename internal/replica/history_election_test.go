@@ -269,10 +269,10 @@ func (c *cluster) absentAnswered() bool {
 	return slices.ContainsFunc(c.meta().Replicas, func(id int32) bool { return c.isAway(id) && c.isCurrent(id, c.answers[id], c.meta()) })
 }
 
-// countIntact counts those of the brokers that run and whose logs have the fsync mark.
+// countIntact counts those of the brokers that run and whose logs have the fsync mark, and are not in doubt.
 func (c *cluster) countIntact(ids []int32) (n int) {
 	for _, id := range ids {
-		if h := c.hosts[id-1]; h.serves() && h.process.partition().Log().FsyncMarked() {
+		if h := c.hosts[id-1]; h.serves() && h.process.partition().Log().FsyncMarked() && !h.inDoubt() {
 			n++
 		}
 	}

@@ -23,6 +23,8 @@ type promise struct {
 	// The present history has the batches of the leader epochs from historyFrom on, and those that elected logs had.
 	historyFrom metadata.Epoch
 	inherited   map[batch]bool
+	// givenUp has the committed batches that an election with a recorded loss has dropped, with its leader epoch.
+	givenUp map[batch]metadata.Epoch
 	// members is the last ISR, as the model sees it.
 	members []int32
 
@@ -94,6 +96,10 @@ func (c *cluster) checkTruncation(h *host, before []batch) {
 		if c.isPromised(b) && epoch >= c.committedIn[b] && !slices.Contains(h.batches, b) {
 			violated("controller I9: broker %d has truncated the acknowledged offset %d", h.id, b.first)
 		}
+		// A compacted log of an earlier assignment is emptied, and so is one that the leader's log start offset has passed.
+		if since, lost := c.givenUp[b]; lost && epoch >= since && b.first >= h.start && !c.compacted && !slices.Contains(h.batches, b) {
+			c.checkSetAside(h, b)
+		}
 	}
 }
 
@@ -105,7 +111,7 @@ func (c *cluster) checkFsyncMark(h *host) {
 	if !c.flushes {
 		violated("replica I18: broker %d has the fsync mark on a topic without fsync", h.id)
 	}
-	if h.rolledBack || c.comparison != allCompare || !slices.Contains(c.meta().LastISR().Members, h.id) {
+	if h.rolledBack || h.inDoubt() || c.comparison != allCompare || !slices.Contains(c.meta().LastISR().Members, h.id) {
 		return
 	}
 	for b := range c.committedIn {
@@ -368,8 +374,14 @@ func (c *cluster) beginHistory(now *metadata.Partition, elected []batch) {
 	for _, b := range elected {
 		c.inherited[b] = true
 	}
+	if c.givenUp == nil {
+		c.givenUp = map[batch]metadata.Epoch{}
+	}
 	for b := range c.committedIn {
 		if !c.inherited[b] {
+			if c.isPromised(b) && len(now.Replicas) > 1 {
+				c.givenUp[b] = now.LeaderEpoch
+			}
 			delete(c.committedIn, b)
 		}
 	}

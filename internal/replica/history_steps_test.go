@@ -109,6 +109,7 @@ var stepKinds = []*stepKind{
 	{"toggle slow journal", 2, (*cluster).toggleSlowJournal},
 	{"replace disk", 1, (*cluster).replaceDisk},
 	{"remove log", 1, (*cluster).removeLog},
+	{"damage last write", 2, (*cluster).damageLastWrite},
 	{"cut log", 1, (*cluster).cutLog},
 	{"await election", 2, (*cluster).awaitElection},
 	{"return without", 1, (*cluster).returnWithout},

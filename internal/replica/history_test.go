@@ -179,6 +179,8 @@ var historyBounds = seeds.Bounds{
 	metWithdrawal:      seeds.AtLeast(0.004),
 	metCleaning:        seeds.AtLeast(0.005),
 	metFlippedEpoch:    seeds.AtLeast(0.0025),
+	metDoubt:           seeds.AtLeast(0.005),
+	metSetAside:        seeds.AtLeast(0.005),
 	metRollback:        seeds.AtLeast(0.007),
 
 	exceptDeposedLeader:       seeds.AtMost(0.001),

@@ -19,7 +19,7 @@ import (
 func Subcommands(env command.Env) []*cobra.Command {
 	return []*cobra.Command{
 		Status(env), Rebalance(env), Decommission(env), Maintenance(env), AddVoter(env), RemoveVoter(env),
-		Elect(env), Losses(env), Recover(env),
+		Elect(env), Losses(env), RestoreLoss(env), Recover(env),
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 
 const electAbout = `Ends the wait of partitions that have no leader, and elects the live replica with the best log.
 It first shows each replica's log, and says whether the election means no loss, a possible loss or a certain loss of acknowledged records.
-A loss cannot be undone.
+Lost records never get their offsets back. If a replica returns with them, quire cluster restore-loss writes them again.
 If a name is both a topic and a partition, write orders:1 for partition 1 of orders, or --topic orders-1 for the topic.
 With ACLs, the plan needs Describe on the cluster and on the named topics, and the election needs Alter on the cluster.
 Exit code: 0 the partitions have leaders, or --dry-run found that they can get them; 1 they do not; 2 usage error.`

@@ -121,7 +121,8 @@ func (c *clusterCommand) showLosses(losses []metadata.Incident) {
 	}
 	command.WriteTable(c.env.Stdout, []string{"ID", "FOUND", "PARTITION", "OFFSETS", "LOSS", "STATE", "CAUSE"}, rows)
 	if waiting {
-		c.say("\nOnce you have dealt with them, run quire cluster losses --acknowledge.")
+		c.say("\nquire cluster restore-loss ID writes the records again, if a replica has set them aside or a backup has them.")
+		c.say("Once you have dealt with them, run quire cluster losses --acknowledge.")
 	}
 }
 

@@ -92,7 +92,13 @@ func (c change) choseUncertainLog() bool {
 
 // describeLoss says what an election by logs did to the acknowledged records.
 func (c change) describeLoss() string {
-	switch u := c.after.LastISR().Unclean; {
+	last := c.after.LastISR()
+	u := last.Unclean
+	if possible := last.Unconfirmed; possible.Epoch > u.Epoch && possible.PossibleFrom >= 0 {
+		u = metadata.UncleanElectionIn(possible.Epoch)
+		u.LostFrom = possible.PossibleFrom
+	}
+	switch {
 	case u.Epoch != c.after.LeaderEpoch:
 		return "no loss: no replica had an acknowledged record that it lacked"
 	case u.LostTo >= 0:

@@ -3,11 +3,10 @@ package logelection
 import (
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // The search visits every history within a bound, shortest first. See docs/decisions/0076.
@@ -190,13 +189,26 @@ func (s *search) checkWithdrawal(w *world, last int8) {
 	}
 }
 
+// bounds returns the searches of this run. The largest has ten million states.
+func bounds() []bound {
+	all := []bound{
+		{fsync: true, minISR: 2, writes: 1, outages: 2, faults: 1},
+		{fsync: true, minISR: 1, writes: 1, outages: 2, faults: 1},
+		{fsync: false, minISR: 2, writes: 1, outages: 2, faults: 1},
+	}
+	switch os.Getenv("QUIRE_TEST_LONG") {
+	case "1":
+		all[0].writes, all[1].writes, all[2].writes = 2, 2, 2
+	case "ci":
+		all[0].writes = 2
+	default:
+		return all[:1]
+	}
+	return all
+}
+
 func TestEveryHistory(t *testing.T) {
-	writes := golden.Scale[int8](1, 2)
-	for _, b := range []bound{
-		{fsync: true, minISR: 2, writes: writes, outages: 2, faults: 1},
-		{fsync: true, minISR: 1, writes: writes, outages: 2, faults: 1},
-		{fsync: false, minISR: 2, writes: writes, outages: 2, faults: 1},
-	} {
+	for _, b := range bounds() {
 		s := search{bound: b}
 		states, failure := s.run()
 		t.Logf("%+v: %d states", b, states)

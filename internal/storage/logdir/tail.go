@@ -7,10 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path"
 	"strings"
 
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -105,4 +108,50 @@ func copySegmentFrom(s *storage.Segment, from Offset, to *logfile.Dir) error {
 		err = out.Sync()
 	}
 	return errors.Join(err, out.Close())
+}
+
+// ReadTail returns about a megabyte of whole batches of a tail, and the position after them. It returns none at the end.
+func (l Leftover) ReadTail(at private.TailPosition) (batches []byte, next private.TailPosition, _ error) {
+	files, err := l.Dir.FS.ReadDir(l.Dir.Name())
+	if err != nil {
+		return nil, at, err
+	}
+	for _, file := range files {
+		base, suffix, ok := logfile.ParseName(file.Name())
+		if !ok || suffix != logfile.LogSuffix || int64(base) < at.Segment {
+			continue
+		}
+		if int64(base) > at.Segment {
+			at.Segment, at.Byte = int64(base), 0
+		}
+		if batches, err = readBatches(l.Dir, file.Name(), at.Byte); err != nil || len(batches) > 0 {
+			break
+		}
+	}
+	at.Byte += int64(len(batches))
+	return batches, at, err
+}
+
+func readBatches(dir *logfile.Dir, name string, pos int64) (batches []byte, err error) {
+	const readBytes = 1 << 20
+	f, err := dir.FS.OpenFile(dir.Path(name), os.O_RDONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	size, err := f.Size()
+	if err != nil || pos >= size {
+		return nil, err
+	}
+	scan := batchfile.ScanHeaders(f, pos, size, logfile.ScanChunk)
+	defer scan.Close()
+	var n int64
+	for n < readBytes && scan.Next() {
+		n += scan.Size
+	}
+	if err := errors.Join(scan.Fault, scan.Err); err != nil {
+		return nil, fmt.Errorf("%s, byte %d: %w", dir.Path(name), pos+n, err)
+	}
+	batches = make([]byte, n)
+	return batches, logfile.ReadFull(f, batches, pos)
 }

@@ -45,7 +45,7 @@ func TestBestLogLeadsAfterACrashOfAll(t *testing.T) {
 				c.shows(C, "/explain/leader?topic=t", "Broker 2: live; last epoch 0, log end offset 1", "waits for broker 3", "make broker 4 the leader")
 				c.start(B)
 				c.expect("x", "y")
-				c.shows(B, "/explain/leader?topic=t", "it had the best live log")
+				c.shows(B, "/explain/leader?topic=t", "it had the best live log", "possible loss") // the topic has no fsync
 			})
 		})
 	}

@@ -1,0 +1,9 @@
+// Package lostrecords chooses which records of a loss are written to their partition again. It reads nothing itself: a Selection is
+// given the batches of the copies, and then those that the partition has now.
+//
+//	I1  a record is chosen only if the partition lacks it: at its offset, as a retry of its producer, and as a restored record
+//	I2  a transactional record is chosen only if its commit marker was seen
+//	I3  in a compacted topic, no record is chosen whose key has a later record that is not aborted, unless that is chosen too
+//	I4  no record below the log start offset is chosen
+//	I5  a Selection holds at most recordsMax records, without their contents
+package lostrecords

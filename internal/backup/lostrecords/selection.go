@@ -1,0 +1,289 @@
+package lostrecords
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/quire-log/quire/internal/record"
+)
+
+// Header is added to each restored record. Its value is the leader epoch and the offset that the record had, as EPOCH:OFFSET.
+const Header = "quire.restored"
+
+const recordsMax = 10_000_000
+
+// A position names a record among all that a partition has ever had, and orders them.
+type position struct {
+	epoch  record.Epoch
+	offset record.Offset
+}
+
+func (p position) before(other position) bool {
+	return cmp.Or(cmp.Compare(p.epoch, other.epoch), cmp.Compare(p.offset, other.offset)) < 0
+}
+
+// origin is where a record was first written.
+func origin(b record.Batch, r *record.Record) position {
+	for _, h := range slices.Backward(r.Headers) {
+		if h.Key != Header || !isRestorer(b.ProducerID()) { // a client may have copied the header from another topic
+			continue
+		}
+		var p position
+		if _, err := fmt.Sscanf(string(h.Value), "%d:%d", &p.epoch, &p.offset); err == nil {
+			return p
+		}
+	}
+	return position{b.LeaderEpoch(), r.Offset}
+}
+
+// A sequence names a record of an idempotent producer.
+type sequence struct {
+	producer int64
+	epoch    int16
+	number   int32
+}
+
+func sequenceOf(b record.Batch, r *record.Record) sequence {
+	return sequence{b.ProducerID(), b.ProducerEpoch(), (b.BaseSequence() + int32(r.Offset-b.BaseOffset())) & math.MaxInt32}
+}
+
+// A Verdict says what becomes of a lost record.
+type Verdict int
+
+// The verdicts. All but the first leave the record out.
+const (
+	Restored  Verdict = iota
+	Present           // the partition has it
+	Aborted           // by its transaction
+	Undecided         // no marker of its transaction is left
+	Replaced          // by a later record with its key
+	Deleted           // it is below the log start offset
+)
+
+// Counts has the number of records with each verdict.
+type Counts [Deleted + 1]int64
+
+type lostRecord struct {
+	at       position
+	verdict  Verdict
+	newest   *position // of the records with its key that replace others; nil unless the topic is compacted
+	wasTaken bool
+}
+
+// A transaction is an open one.
+type transaction struct {
+	epoch   int16 // of its producer
+	last    position
+	records []*lostRecord
+	keys    map[*position]position // what it replaces unless it is aborted
+}
+
+// Options describe a loss and its partition.
+type Options struct {
+	LossID    string
+	From, To  record.Offset
+	Before    record.Epoch // no record of this or a later leader epoch is lost
+	LogStart  record.Offset
+	Compacted bool
+}
+
+// A Selection gets each copy by AddCopy and EndCopy, and then the partition by AddLive. After Decide, Take gets the copies again.
+type Selection struct {
+	o          Options
+	reader     record.Reader
+	lost       map[position]*lostRecord
+	bySequence map[sequence]*lostRecord
+	newest     map[[sha256.Size]byte]*position // by key
+	open       map[int64]*transaction          // by producer, in what is being read
+	cutOff     map[int64][]*transaction        // those that were open at the end of a copy
+
+	producer     int64
+	nextSequence int32
+}
+
+// New returns an empty Selection.
+func New(o Options) *Selection {
+	return &Selection{
+		o: o, lost: map[position]*lostRecord{}, bySequence: map[sequence]*lostRecord{}, newest: map[[sha256.Size]byte]*position{},
+		open: map[int64]*transaction{}, cutOff: map[int64][]*transaction{}, producer: restorerOf(o.LossID),
+	}
+}
+
+func (s *Selection) eachRecord(b record.Batch, do func(*record.Record) error) error {
+	if err := s.reader.Reset(b, record.DefaultDecompressMax); err != nil {
+		return err
+	}
+	for s.reader.Next() {
+		if err := do(s.reader.Record()); err != nil {
+			return err
+		}
+	}
+	return s.reader.Err()
+}
+
+// AddCopy takes the next batch of a copy. The batches after the loss matter too, for their markers and keys.
+func (s *Selection) AddCopy(b record.Batch) error {
+	return s.eachRecord(b, func(r *record.Record) error {
+		switch {
+		case b.IsControl():
+			return s.endTransaction(b, r)
+		case r.Offset < s.o.From:
+		case r.Offset >= s.o.To || b.LeaderEpoch() >= s.o.Before:
+			s.noteKey(b, r)
+		case len(s.lost) == recordsMax:
+			return fmt.Errorf("the loss has more than %d records; restore a backup of the whole topic instead", recordsMax)
+		default:
+			s.addLost(b, r)
+		}
+		return nil
+	})
+}
+
+func (s *Selection) addLost(b record.Batch, r *record.Record) {
+	at := origin(b, r)
+	l := s.lost[at]
+	if l == nil {
+		l = &lostRecord{at: at}
+		s.lost[at] = l
+		if r.Offset < s.o.LogStart {
+			l.verdict = Deleted
+		} else if b.IsTransactional() {
+			l.verdict = Undecided
+		}
+	}
+	if s.o.Compacted {
+		key := sha256.Sum256(r.Key)
+		l.newest = cmp.Or(s.newest[key], &position{-1, -1})
+		s.newest[key] = l.newest
+	}
+	if b.HasProducer() && !isRestorer(b.ProducerID()) {
+		if earlier := s.bySequence[sequenceOf(b, r)]; earlier != nil && earlier != l { // its producer has sent it to two leaders
+			earlier.verdict = Present
+		}
+		s.bySequence[sequenceOf(b, r)] = l
+	}
+	if b.IsTransactional() {
+		t := s.transactionOf(b)
+		t.records, t.last = append(t.records, l), at
+	}
+}
+
+func (s *Selection) transactionOf(b record.Batch) *transaction {
+	if s.open[b.ProducerID()] == nil {
+		s.open[b.ProducerID()] = &transaction{epoch: b.ProducerEpoch(), keys: map[*position]position{}}
+	}
+	return s.open[b.ProducerID()]
+}
+
+// noteKey lets a record replace the earlier ones with its key.
+func (s *Selection) noteKey(b record.Batch, r *record.Record) {
+	if !s.o.Compacted {
+		return
+	}
+	newest, at := s.newest[sha256.Sum256(r.Key)], origin(b, r)
+	switch {
+	case newest == nil:
+	case b.IsTransactional():
+		s.transactionOf(b).keys[newest] = at
+	case newest.before(at):
+		*newest = at
+	}
+}
+
+func (s *Selection) endTransaction(b record.Batch, marker *record.Record) error {
+	t := s.transactionOf(b)
+	delete(s.open, b.ProducerID())
+	return t.end(marker)
+}
+
+func (t *transaction) end(marker *record.Record) error {
+	kind, err := record.ParseControlKey(marker.Key)
+	if err != nil {
+		return err
+	}
+	verdict := Aborted
+	if kind == record.ControlCommit {
+		verdict = Restored
+		t.replaceKeys()
+	}
+	for _, l := range t.records {
+		if l.verdict == Undecided {
+			l.verdict = verdict
+		}
+	}
+	return nil
+}
+
+func (t *transaction) replaceKeys() {
+	for newest, at := range t.keys {
+		if newest.before(at) {
+			*newest = at
+		}
+	}
+}
+
+// EndCopy follows the last batch of a copy. wholeTail means that no acknowledged batch came after it, so that the markers of its
+// open transactions went to the new leader.
+func (s *Selection) EndCopy(wholeTail bool) {
+	for producer, t := range s.open {
+		if wholeTail {
+			s.cutOff[producer] = append(s.cutOff[producer], t)
+		}
+	}
+	clear(s.open)
+}
+
+// AddLive takes the partition's next batch, from the first offset of the loss on.
+func (s *Selection) AddLive(b record.Batch) error {
+	if b.ProducerID() == s.producer {
+		s.nextSequence = b.LastSequence() + 1
+	}
+	return s.eachRecord(b, func(r *record.Record) error {
+		if err := s.endCutOff(b, r); err != nil {
+			return err
+		}
+		if b.IsControl() {
+			return s.endTransaction(b, r)
+		}
+		for _, l := range []*lostRecord{s.lost[origin(b, r)], s.bySequence[sequenceOf(b, r)]} {
+			if l != nil {
+				l.verdict = Present
+			}
+		}
+		s.noteKey(b, r)
+		return nil
+	})
+}
+
+// endCutOff ends a copy's open transaction if the next record of its producer is a marker. A marker may raise the epoch by one.
+func (s *Selection) endCutOff(b record.Batch, r *record.Record) error {
+	for _, t := range s.cutOff[b.ProducerID()] {
+		if !t.last.before(origin(b, r)) {
+			continue
+		}
+		if b.IsControl() && b.ProducerEpoch()-t.epoch <= 1 {
+			if err := t.end(r); err != nil {
+				return err
+			}
+		}
+		t.records, t.keys = nil, nil
+	}
+	return nil
+}
+
+// Decide follows the partition's last batch.
+func (s *Selection) Decide() (counts Counts) {
+	for _, t := range s.open { // it may yet commit
+		t.replaceKeys()
+	}
+	for _, l := range s.lost {
+		if l.verdict == Restored && l.newest != nil && l.at.before(*l.newest) {
+			l.verdict = Replaced
+		}
+		counts[l.verdict]++
+	}
+	return counts
+}

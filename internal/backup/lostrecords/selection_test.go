@@ -1,0 +1,102 @@
+package lostrecords
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/must"
+)
+
+// logOf makes a batch of each word: KEY=VALUE, that with the prefix "txn:" or "idem:", commit or abort.
+func logOf(t *testing.T, epoch record.Epoch, words string) (log []record.Batch) {
+	for offset, word := range strings.Fields(words) {
+		b := record.NewBuilder()
+		if kind, rest, hasProducer := strings.Cut(word, ":"); hasProducer {
+			word, b.ProducerID, b.ProducerEpoch, b.BaseSequence = rest, 7, 0, int32(rest[len(rest)-1])
+			if kind == "txn" {
+				b.Attributes = record.AttrTransactional
+			}
+		}
+		key, value, isData := strings.Cut(word, "=")
+		b.Add(record.Record{Key: []byte(key), Value: []byte(value)})
+		batch, err := b.Batch(nil)
+		must.Succeed(t, err)
+		if !isData {
+			batch = record.AppendEndTxnMarker(nil, 7, 0, word == "commit", 0, 0)
+		}
+		record.Batch(batch).SetBaseOffset(record.Offset(offset))
+		record.Batch(batch).SetLeaderEpoch(epoch)
+		log = append(log, batch)
+	}
+	return log
+}
+
+// restore appends to live, and returns the values that it has written. Two replicas have the copy.
+func restore(t *testing.T, o Options, wholeTail bool, lost []record.Batch, live *[]record.Batch) (values string) {
+	s := New(o)
+	for range 2 {
+		for _, b := range lost {
+			must.Succeed(t, s.AddCopy(b))
+		}
+		s.EndCopy(wholeTail)
+	}
+	for _, b := range *live {
+		must.Succeed(t, s.AddLive(b))
+	}
+	counts := s.Decide()
+	out := s.Output(0, func(b record.Batch) error {
+		b.SetBaseOffset(record.Offset(len(*live)))
+		b.SetLeaderEpoch(2)
+		*live = append(*live, b)
+		return new(Selection).eachRecord(b, func(r *record.Record) error {
+			values += string(r.Value)
+			return nil
+		})
+	})
+	for _, b := range append(lost, lost...) {
+		must.Succeed(t, s.Take(b, out))
+	}
+	if must.Succeed(t, out.Flush()); counts[Restored] != int64(len(values)) {
+		t.Errorf("%q is counted as %v", values, counts)
+	}
+	return values
+}
+
+func TestSelection(t *testing.T) {
+	for name, c := range map[string]struct {
+		lost, live, want string
+		o                Options
+		backup           bool
+	}{
+		"all records":                  {lost: "a=1 a=2", live: "a=3", want: "12"},
+		"only those of the loss":       {lost: "a=1 a=2 a=3", want: "2", o: Options{From: 1, To: 2}},
+		"not deleted ones":             {lost: "a=1 a=2", want: "2", o: Options{LogStart: 1}},
+		"not those that were retried":  {lost: "idem:a=1 idem:a=2", live: "idem:a=2", want: "1"},
+		"only committed ones":          {lost: "txn:a=1 abort txn:a=2 commit txn:a=3", want: "2"},
+		"a commit at the new leader":   {lost: "txn:a=1", live: "commit", want: "1"},
+		"an abort at the new leader":   {lost: "txn:a=1", live: "abort commit"},
+		"a later transaction's commit": {lost: "txn:a=1", live: "txn:a=2 commit"},
+		"a commit long after a backup": {lost: "txn:a=1", live: "commit", backup: true},
+		"not replaced ones":            {lost: "a=1 b=2 b=3", live: "a=", want: "23", o: Options{Compacted: true}},
+		"replaced within the backup":   {lost: "a=1 b=2 a=", want: "2", o: Options{To: 2, Compacted: true}},
+		"an abort replaces nothing":    {lost: "a=1 b=2", live: "txn:a=3 abort txn:b=4", want: "1", o: Options{Compacted: true}},
+	} {
+		if c.o.Before = 2; c.o.To == 0 {
+			c.o.To = 100
+		}
+		lost, live := logOf(t, 1, c.lost), logOf(t, 2, c.live)
+		if got := restore(t, c.o, !c.backup, lost, &live); got != c.want {
+			t.Errorf("%s: wrote %q, want %q", name, got, c.want)
+		}
+		if again := restore(t, c.o, !c.backup, lost, &live); again != "" {
+			t.Errorf("%s: wrote %q again", name, again)
+		}
+		if c.want != "" {
+			live = live[:len(live)-1]
+			if rest := restore(t, c.o, !c.backup, lost, &live); rest != c.want[len(c.want)-1:] {
+				t.Errorf("%s: wrote %q after an interruption", name, rest)
+			}
+		}
+	}
+}

@@ -1,0 +1,217 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/backup/lostrecords"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/record"
+)
+
+// LossOptions say where RestoreLoss finds the records.
+type LossOptions struct {
+	Store  Store
+	Backup *Manifest // nil: where replicas have set them aside
+	DryRun bool
+}
+
+// A lossRestore is one attempt of RestoreLoss, in one leader epoch.
+type lossRestore struct {
+	cluster *Cluster
+	o       LossOptions
+	loss    metadata.Incident
+	from    record.Offset
+	live    *source
+	written *int64 // records, by all attempts
+}
+
+// RestoreLoss appends the lost records to their partition. Package lostrecords chooses them, so a second call writes nothing.
+func RestoreLoss(ctx context.Context, c *Cluster, loss metadata.Incident, o LossOptions) (counts lostrecords.Counts, err error) {
+	if loss.Topic == "" {
+		return counts, errors.New("the loss is not of one partition")
+	}
+	var written int64
+	err = c.retry(ctx, func() int64 { return written }, func() error {
+		r := &lossRestore{cluster: c, o: o, loss: loss, from: max(loss.FirstOffset(), 0), written: &written}
+		selection, copies, err := r.choose(ctx)
+		if err != nil {
+			return err
+		}
+		if decided := selection.Decide(); written == 0 { // a later attempt finds this call's own records
+			counts = decided
+		}
+		if o.DryRun {
+			return nil
+		}
+		return r.write(ctx, selection, copies)
+	})
+	return counts, err
+}
+
+// findPartition sets r.live.
+func (r *lossRestore) findPartition(ctx context.Context, v *client.View) (err error) {
+	name := r.loss.Topic
+	t := v.Topics[name]
+	if t == nil || kmeta.UUID(t.TopicID).String() != r.loss.TopicID {
+		return fmt.Errorf("the topic %s was deleted, or the client lacks Describe on it", name)
+	}
+	if t.IsInternal || name == schemasTopic {
+		return fmt.Errorf("only the brokers write to %s; quire backup restore brings back group offsets and schemas", name)
+	}
+	topic := &sourceTopic{Topic: &Topic{Name: name}, id: t.TopicID, effective: map[string]string{}}
+	r.live = &source{topic: topic, number: r.loss.Partition}
+	if r.live.leader, r.live.epoch, err = v.Leader(name, r.live.number); err != nil {
+		return err
+	}
+	return r.cluster.readConfigs(ctx, map[string]*sourceTopic{name: r.live.topic})
+}
+
+// choose reads the copies and the partition.
+func (r *lossRestore) choose(ctx context.Context) (_ *lostrecords.Selection, copies []lostCopy, _ error) {
+	v, err := r.cluster.view(ctx)
+	if err == nil {
+		err = r.findPartition(ctx, v)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if r.o.Backup != nil {
+		copies, err = r.backupCopy()
+	} else {
+		copies, err = r.tails(v)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	start, err := r.cluster.listOffset(ctx, r.live, client.LogStart)
+	if err != nil {
+		return nil, nil, err
+	}
+	selection := lostrecords.New(r.selectionOptions(record.Offset(start)))
+	for _, read := range copies {
+		if err := read(ctx, selection.AddCopy); err != nil {
+			return nil, nil, err
+		}
+		selection.EndCopy(r.o.Backup == nil)
+	}
+	return selection, copies, r.readLive(ctx, selection, max(start, int64(r.loss.FirstOffset())))
+}
+
+// selectionOptions leaves the end open if a log has lost its end: the known one is a high watermark, which can lag.
+func (r *lossRestore) selectionOptions(logStart record.Offset) lostrecords.Options {
+	o := lostrecords.Options{
+		LossID: r.loss.ID, From: r.from, To: math.MaxInt64, Before: math.MaxInt32, LogStart: logStart, Compacted: r.live.topic.compacted,
+	}
+	switch l := r.loss; {
+	case l.Cause == metadata.LossElection:
+		o.Before = l.Epoch
+	case (l.Cause == metadata.LossGap || l.Cause == metadata.LossCorruption) && l.To >= 0:
+		o.To = l.To
+	}
+	return o
+}
+
+// readLive reads the partition up to its high watermark, and then what was written meanwhile.
+func (r *lossRestore) readLive(ctx context.Context, selection *lostrecords.Selection, from int64) (err error) {
+	log := r.cluster.readLog(r.live, from, from, Transfer{}, Transfer{}.limiter())
+	var records int64
+	for range 2 {
+		if log.end, err = r.cluster.listOffset(ctx, r.live, client.HighWatermark); err != nil {
+			return err
+		}
+		for log.offset < log.end {
+			e, err := log.next(ctx)
+			if err == nil {
+				err = eachBatch(e, selection.AddLive)
+			}
+			if err != nil {
+				return err
+			}
+			records += int64(e.Batch().Count())
+		}
+	}
+	if r.live.topic.compacted && records < log.offset-from {
+		return r.checkTombstones()
+	}
+	return nil
+}
+
+// checkTombstones fails if compaction may have removed a tombstone that is newer than the copy.
+func (r *lossRestore) checkTombstones() error {
+	retentionMs, err := strconv.ParseInt(r.live.topic.effective["delete.retention.ms"], 10, 64)
+	if err != nil {
+		return fmt.Errorf("delete.retention.ms of %s: %w", r.loss.Topic, err)
+	}
+	copiedMs := r.loss.TimeMs
+	if r.o.Backup != nil {
+		copiedMs = min(copiedMs, r.o.Backup.Time.UnixMilli())
+	}
+	if time.Now().UnixMilli()-copiedMs > retentionMs {
+		return fmt.Errorf("the records are older than the delete.retention.ms of %s, so they could bring back keys that were deleted "+
+			"since; to accept that, raise the setting", r.loss.Topic)
+	}
+	return nil
+}
+
+func (r *lossRestore) write(ctx context.Context, selection *lostrecords.Selection, copies []lostCopy) error {
+	const batchBytesMax = 512 << 10
+	limit, err := strconv.Atoi(r.live.topic.effective["max.message.bytes"])
+	if err != nil {
+		return fmt.Errorf("max.message.bytes of %s: %w", r.loss.Topic, err)
+	}
+	out := selection.Output(min(limit/2, batchBytesMax), func(b record.Batch) error { return r.produce(ctx, b) })
+	for _, read := range copies {
+		if err := read(ctx, func(b record.Batch) error { return selection.Take(b, out) }); err != nil {
+			return err
+		}
+	}
+	return out.Flush()
+}
+
+func (r *lossRestore) produce(ctx context.Context, b record.Batch) error {
+	const timeoutMs = 20_000
+	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: timeoutMs, Topics: []kmsg.ProduceRequestTopic{{
+		Topic: r.loss.Topic, TopicID: r.live.topic.id,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: r.live.number, Records: b}},
+	}}}
+	resp, err := client.Ask[*kmsg.ProduceResponse](ctx, r.cluster.Direct, r.live.leader, req)
+	if err != nil {
+		return err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return fmt.Errorf("%s has not answered for %s", r.live.leader, r.live)
+	}
+	answer := resp.Topics[0].Partitions[0]
+	if err := responseError(answer.ErrorCode, answer.ErrorMessage, "writing to %s", r.live); err != nil {
+		return err
+	}
+	*r.written += int64(b.Count())
+	return obeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
+}
+
+// LoadBefore returns the manifest of the newest finished backup whose point is before a time.
+func (s Store) LoadBefore(ctx context.Context, limit time.Time) (*Manifest, error) {
+	runs, err := s.runs(ctx, 1)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range slices.Backward(runs) {
+		if !r.finished() {
+			continue
+		}
+		if m, err := s.Load(ctx, r.id); err != nil || m.Time.Before(limit) {
+			return m, err
+		}
+	}
+	return nil, fmt.Errorf("the store has no backup from before %s", limit.UTC().Format(time.RFC3339))
+}

@@ -1,0 +1,140 @@
+package simulation
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/metadata/logelection"
+)
+
+// largeValue goes past the journal, to an fsync of its segment.
+var largeValue = strings.Repeat("y", 600_000)
+
+const withFsync = "log.flush.interval.messages=1"
+
+// damageLastWrite leaves A with the only copy of an acknowledged record, and starts the other brokers.
+func (c *cluster) damageLastWrite() {
+	c.must(c.setDefault(logelection.TimeoutKey, 30_000))
+	c.put("x")
+	c.kill(C)
+	c.awaitISR(A, A, B)
+	c.put(largeValue)
+	c.kill(A, B)
+	c.awaitLeaderless()
+	c.damage(B, "t-0", ".log", flipBit)
+	c.start(B, C)
+	c.staysLeaderless(3 * logelection.AnswerWait)
+}
+
+func (c *cluster) expectIncidents(n int) []metadata.Incident {
+	c.t.Helper()
+	all := metadata.Incidents(c.image().Losses())
+	if len(all) != n {
+		c.t.Fatalf("the losses are %+v, want %d", all, n)
+	}
+	return all
+}
+
+// restoreLoss runs two commands at once, and then a third.
+func (b backups) restoreLoss(m *backup.Manifest) {
+	b.t.Helper()
+	loss := b.expectIncidents(1)[0]
+	restore := func() error {
+		return b.command(func(c *backup.Cluster) error {
+			return errorOf(backup.RestoreLoss(b.t.Context(), c, loss, backup.LossOptions{Store: b.store, Backup: m}))
+		})
+	}
+	other := background(restore)
+	b.must(restore())
+	b.must(<-other)
+	b.must(restore())
+}
+
+func TestElectionWaitsWhileAMemberIsInDoubt(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.damageLastWrite()
+		c.shows(B, "/elections", "has cut a last write")
+		c.expect("x", largeValue)
+		c.expectIncidents(0)
+		c.await("the doubt has ended", func() bool { return !c.replica(B, "t").Log().InDoubt() })
+	}, withFsync)
+}
+
+func TestLossIsRestoredFromWhatWasSetAside(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.damageLastWrite()
+		time.Sleep(30 * time.Second)
+		c.awaitISR(B, B, C)
+		c.put("z")
+		c.expect("x", "z")
+		time.Sleep(20 * time.Second) // the sweeper has seen the copy
+		c.newBackups().restoreLoss(nil)
+		c.expect("x", "z", largeValue)
+	}, withFsync)
+}
+
+func TestLossIsRestoredFromABackup(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		b := c.newBackups()
+		c.put("x", "y")
+		c.must(errorOf(b.create(c.t.Context(), "t")))
+		time.Sleep(6 * time.Second) // the high watermarks are checkpointed
+		c.kill(A, B, C)
+		for _, id := range []int32{A, B, C} {
+			c.damage(id, "t-0", ".log", cutInHalf)
+		}
+		c.expect("x")
+		c.put("z")
+		c.must(errorOf(b.create(c.t.Context(), "t")))
+		m, err := b.store.LoadBefore(c.t.Context(), time.UnixMilli(c.expectIncidents(1)[0].TimeMs))
+		c.must(err)
+		b.restoreLoss(m)
+		c.expect("x", "z", "y")
+	})
+}
+
+func TestPowerCutDuringACreationIsNoLoss(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		release := c.net.hold(func(p packet) bool { return p.key == kmsg.Fetch && p.response && p.from == 1 })
+		created := background(func() error { return c.createPartitions("new", [][]int32{{A, B, C}}) })
+		c.await("the controller has the topic", func() bool { return c.node(1).Image().Topic("new") != nil })
+		if c.replica(A, "new") != nil {
+			c.t.Fatal("the log was created")
+		}
+		c.cutPower(A, B, C)
+		release()
+		<-created // it fails with its broker
+		c.start(A, B)
+		c.awaitWithin(15*time.Second, "two brokers serve it", func() bool {
+			return slices.Equal(slices.Sorted(slices.Values(c.image().Topic("new").Partitions[0].ISR)), []int32{A, B})
+		})
+		c.heal()
+		c.expectIncidents(0)
+	}, withFsync)
+}
+
+func TestPowerCutKeepsALaterPartOfAMetadataWrite(t *testing.T) {
+	const metadataDir = "__cluster_metadata-0"
+	simulate(t, 1, func(c *cluster) {
+		c.launch(3)
+		c.heal()
+		c.must(c.create("t", []int32{2, 3, 1}, "flush.messages=1"))
+		c.put("x")
+		c.kill(1)
+		c.awaitISR(2, 2, 3)
+		c.must(c.create("u", []int32{2}))
+		c.must(c.create("v", []int32{2}))
+		c.kill(2, 3)
+		var whole []byte
+		c.damage(2, metadataDir, ".log", func(b []byte) []byte { whole = slices.Clone(b); return b })
+		c.damage(1, metadataDir, ".log", func(b []byte) []byte { clear(whole[len(b):][:40]); return whole })
+		c.start(1, 2)
+		c.awaitISR(2, 1, 2)
+	})
+}
