@@ -33,7 +33,8 @@ func (b *brokerRole) loadReplicas(ctx context.Context, img *metadata.Image) erro
 		FollowDurability: []string{coordinator.OffsetsTopic, coordinator.TransactionsTopic, coordinator.ShareStateTopic},
 		Controller:       b.quorum.toController, Brokers: b.peers, BrokerEpoch: b.lifecycle.Epoch, Isolated: b.mayBeReplaced,
 		ReportLogs: b.quorum.toController.ReportLogs, ReportLoss: b.losses.Report, Events: b.event,
-		RemoteStart: b.remoteStart, KeepsLimits: b.keepsLimits, ProposeLimits: b.proposeLimits,
+		ImageOfLastRun: b.quorum.metadataLog.ImageAtOpen(),
+		RemoteStart:    b.remoteStart, KeepsLimits: b.keepsLimits, ProposeLimits: b.proposeLimits,
 		BalancerRate: func(img *metadata.Image) int64 { return b.cfg.balancerSettings(img).Throttle },
 		LagMax:       b.cfg.Replica.LagMax, OpenThreads: b.cfg.Logs.RecoveryThreads, Deleted: b.quorum.deletions.Disposable,
 		Fetch: replica.FetchOptions{

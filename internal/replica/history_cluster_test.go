@@ -228,12 +228,13 @@ func (c *cluster) start(h *host) {
 	h.process = p
 	p.replicas = replica.NewStepped(replica.Options{
 		NodeID: h.id, Logs: p.logs, Log: discard, Controller: connection{pool: c.pool}, LagMax: lagMax,
-		ReportLogs:    c.sendLogReport,
-		ProposeLimits: c.sendLimits,
-		KeepsLimits:   func(img *metadata.Image) bool { return img.KeepsLimits(nil) },
-		BrokerEpoch:   func() int64 { return p.brokerEpoch },
-		ConfigFor:     func(*metadata.Image, string) storage.Config { return cfg },
-		MinISR:        minISROf,
+		ReportLogs:     c.sendLogReport,
+		ProposeLimits:  c.sendLimits,
+		ImageOfLastRun: c.Image(),
+		KeepsLimits:    func(img *metadata.Image) bool { return img.KeepsLimits(nil) },
+		BrokerEpoch:    func() int64 { return p.brokerEpoch },
+		ConfigFor:      func(*metadata.Image, string) storage.Config { return cfg },
+		MinISR:         minISROf,
 		Fetch: replica.FetchOptions{
 			Fetchers: func(*metadata.Image) int { return 1 }, MaxWait: 10 * time.Millisecond, Backoff: 10 * time.Millisecond,
 			PartitionMaxBytes: c.fetchBytes, ResponseMaxBytes: 1 << 20,

@@ -1,6 +1,10 @@
 package replica
 
-import "github.com/quire-log/quire/internal/metadata"
+import (
+	"slices"
+
+	"github.com/quire-log/quire/internal/metadata"
+)
 
 // A crash during a topic's creation leaves members of the ISR without a log. They have lost nothing, and say so in the election.
 
@@ -18,5 +22,16 @@ func (m *Manager) markUsed(partitions []*Partition) {
 // foundUnused reports whether the last run ended before the replica could take a record. A replaced disk cannot know that.
 func (m *Manager) foundUnused(p *Partition, meta *metadata.Partition) bool {
 	sameDisk := m.image.Load().MetadataVersion() >= metadata.DirectoriesLevel && m.directoryOnline(meta)
-	return sameDisk && m.o.Logs.Unused(p.tp)
+	return sameDisk && m.creationWasInterrupted(p)
+}
+
+// creationWasInterrupted reports whether the last run knew of the replica, and did not get to use its log. A disk that was rolled
+// back to before the assignment has no such log either, but its metadata lacks the replica too.
+func (m *Manager) creationWasInterrupted(p *Partition) bool {
+	if m.o.ImageOfLastRun == nil {
+		return false
+	}
+	t, n := m.o.ImageOfLastRun.TopicByID(p.id), int(p.tp.Partition)
+	wasAssigned := t != nil && n < len(t.Partitions) && slices.Contains(t.Partitions[n].Replicas, p.nodeID)
+	return wasAssigned && m.o.Logs.Unused(p.tp)
 }

@@ -475,14 +475,7 @@ func (op *loader) deriveState() error {
 	}
 	op.durable.setSynced(rp)
 	op.Log.recoveryPoint.Store(int64(max(rp, start)))
-	if err := op.loadProducers(segs, start); err != nil {
-		return err
-	}
-	note, err := op.producers.RestoreWindow(op.clean)
-	if note != "" {
-		op.event(EventRecover, op.end, "only the last batch of each producer is known: %s", note)
-	}
-	return err
+	return op.loadProducers(segs, start)
 }
 
 // loadProducers removes the snapshots that belong to no segment, and restores the producer state at the log end offset.

@@ -67,6 +67,8 @@ type Log struct {
 	commit    *watch.Value[Offset]
 	state     *watch.Value[State]
 	replayer  *metadata.Replayer // used only by runReplay
+	endAtOpen Offset
+	found     atomic.Pointer[metadata.Image] // see ImageAtOpen
 	installed atomic.Pointer[metadata.Image]
 
 	deltaMu lock.Mutex // guards the two fields below, and stores to state
@@ -110,7 +112,8 @@ func Open(o Options) (*Log, error) {
 	if err := l.Flush(); err != nil {
 		return nil, errors.Join(err, l.synced.Close())
 	}
-	l.replayer = metadata.NewReplayer(img)
+	l.replayer, l.endAtOpen = metadata.NewReplayer(img), l.end
+	l.found.Store(img)
 	l.commit, l.state = watch.New(l.base.End), watch.New(State{Image: img, End: l.base.End})
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop

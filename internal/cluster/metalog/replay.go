@@ -29,6 +29,9 @@ func (l *Log) State() *watch.Value[State] { return l.state }
 // Image is the newest committed image.
 func (l *Log) Image() *metadata.Image { return l.state.Load().Image }
 
+// ImageAtOpen is the image of the committed records that the log already had when it was opened.
+func (l *Log) ImageAtOpen() *metadata.Image { return l.found.Load() }
+
 // Commit lets the records below offset be replayed.
 func (l *Log) Commit(offset Offset) {
 	if offset > l.commit.Load() {
@@ -109,6 +112,9 @@ func (l *Log) replay(from, commit Offset) error {
 		}
 		if l.o.Replayed != nil {
 			l.o.Replayed(delta, time.UnixMilli(b.MaxTimestamp()))
+		}
+		if b.LastOffset() < l.endAtOpen {
+			l.found.Store(l.replayer.Image())
 		}
 		l.sinceSnapshot.Add(int64(len(b)))
 		l.publishState(b.LastOffset()+1, func(p *metadata.Pending) { p.Add(delta) })

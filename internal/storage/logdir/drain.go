@@ -53,10 +53,11 @@ func (m *Manager) drainJournal(d *dataDir) error {
 
 func (m *Manager) replayUnopened(d *dataDir, tp TopicPartition) error {
 	o := m.logOptions(d, tp)
-	o.Failed = nil
+	o.Failed, o.LogStart = nil, 0 // only committed metadata deletes records
 	l, err := storage.OpenLog(o)
 	if err != nil {
 		return err
 	}
-	return l.Close()
+	defer l.Abandon() // Close would list segments that nothing has checked
+	return l.Flush()
 }

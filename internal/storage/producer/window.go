@@ -236,8 +236,3 @@ func (ps *State) restoreWindow() (notes []string, _ error) {
 	notes = []string{"only the last batch of each producer is known: " + note}
 	return notes, ps.removeWindows(func(o Offset) bool { return o == ps.end })
 }
-
-// RestoreWindow removes the .window files without a snapshot. LoadSnapshot has read the one that counts, so there is no note.
-func (ps *State) RestoreWindow(bool) (note string, err error) {
-	return "", ps.removeWindows(ps.lacksSnapshot)
-}

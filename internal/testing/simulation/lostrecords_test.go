@@ -1,14 +1,14 @@
 package simulation
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/logelection"
 )
@@ -101,21 +101,41 @@ func TestLossIsRestoredFromABackup(t *testing.T) {
 
 func TestPowerCutDuringACreationIsNoLoss(t *testing.T) {
 	scenario(t, func(c *cluster) {
-		release := c.net.hold(func(p packet) bool { return p.key == kmsg.Fetch && p.response && p.from == 1 })
-		created := background(func() error { return c.createPartitions("new", [][]int32{{A, B, C}}) })
-		c.await("the controller has the topic", func() bool { return c.node(1).Image().Topic("new") != nil })
-		if c.replica(A, "new") != nil {
-			c.t.Fatal("the log was created")
-		}
+		c.put("x")
+		const checkpoint = "data/replication-offset-checkpoint"
+		before, err := vfs.ReadFile(c.hosts[A].fs, checkpoint)
+		c.must(err)
+		c.must(c.create("new", []int32{A, B, C}))
+		c.must(c.create("single", []int32{A}))
+		time.Sleep(time.Second)
 		c.cutPower(A, B, C)
-		release()
-		<-created // it fails with its broker
+		for _, id := range []int32{A, B, C} { // as if the power had failed before the logs were created
+			disk := c.hosts[id].fs
+			c.must(errors.Join(disk.RemoveAll("data/new-0"), disk.RemoveAll("data/single-0"), vfs.WriteFile(disk, checkpoint, before)))
+		}
 		c.start(A, B)
 		c.awaitWithin(15*time.Second, "two brokers serve it", func() bool {
 			return slices.Equal(slices.Sorted(slices.Values(c.image().Topic("new").Partitions[0].ISR)), []int32{A, B})
 		})
 		c.heal()
 		c.expectIncidents(0)
+	}, withFsync)
+}
+
+func TestRollbackToBeforeACreationIsALoss(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("x")
+		c.kill(A)
+		snapshot := c.hosts[A].fs.AfterCrash(1)
+		c.hosts[A].fs = c.hosts[A].fs.AfterCrash(1)
+		c.heal()
+		c.must(c.create("single", []int32{A}))
+		time.Sleep(time.Second)
+		c.must(errorOf(c.produce(A, "single", plain, "y")))
+		c.kill(A)
+		c.hosts[A].fs = snapshot
+		c.heal()
+		c.expectIncidents(1)
 	}, withFsync)
 }
 
