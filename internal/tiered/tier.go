@@ -100,15 +100,24 @@ func (t *tier) deleteAndUpload(c *catalog, l leadership) (uploaded bool, _ error
 	return u != nil && uploadErr == nil, errors.Join(uploadErr, deleteErr)
 }
 
-// deleteObsolete deletes the segments that are unfinished, or end below the log start offset. It stops at the first error. keeps I4
+// deleteObsolete deletes the segments that are unfinished, or precede the start of the log. It stops at the first error. keeps I4
 func (t *tier) deleteObsolete(c *catalog, l leadership) error {
 	start := l.log.StartOffset()
+	// Only local batches can confirm an epoch. And while they are the whole log, no remote segment is the last copy of a record.
+	firstEpoch := storage.Epoch(-1)
+	if start >= l.log.FirstBaseOffset() && l.log.Whole() {
+		if err := l.log.CheckEpochs(); err != nil {
+			return err
+		}
+		firstEpoch = l.log.Epochs().At(start)
+	}
 	obsolete := func(s segment) bool {
 		lastEpoch := s.lastEpoch()
 		if lastEpoch > l.epoch { // this leader was replaced, so its log start offset proves nothing
 			return false
 		}
-		return !s.isFinished() || s.End <= start
+		// An unclean election can leave higher offsets to a segment that was written before the first record of the log.
+		return !s.isFinished() || s.End <= start || (lastEpoch >= 0 && lastEpoch < firstEpoch)
 	}
 	for _, s := range c.segments(l.namedPartition, obsolete) {
 		if err := t.remove(c, l.namedPartition, s, s.Locator); err != nil {
