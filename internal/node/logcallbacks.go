@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/replica/logmove"
 	"github.com/quire-log/quire/internal/replica/scrub"
@@ -23,6 +24,7 @@ func (b *brokerRole) logCallbacks() logdir.ManagerOptions {
 		LedElsewhere:  b.ledElsewhere,
 		Outdated:      func() bool { return b.quorum.mayBeOutdated(b.image()) },
 		Expected:      b.expectedLog,
+		TopicName:     b.topicName,
 		Limits:        limitKeeper{b},
 		RetentionTime: b.retentionTime,
 		HighWatermark: b.highWatermark,
@@ -34,6 +36,13 @@ func (b *brokerRole) highWatermark(tp storage.TopicPartition) (storage.Offset, b
 		return 0, false
 	}
 	return b.replicas.HighWatermark(tp)
+}
+
+func (b *brokerRole) topicName(id kmeta.UUID) string {
+	if t := b.newest.Load().TopicByID(id); t != nil {
+		return t.Name
+	}
+	return ""
 }
 
 // retentionTime lets only the leader expire records, and only by a time that another node has reached too.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/quire-log/quire/internal/kmeta"
@@ -36,6 +37,11 @@ func (b *brokerRole) keepsLimits(img *metadata.Image) bool {
 
 // proposeLimits returns when the replicas have applied the controller's decision.
 func (b *brokerRole) proposeLimits(ctx context.Context, req *private.LimitsRequest) error {
+	if room, err := b.logs.MakeRoomForMetadata(); err != nil {
+		b.log.Warn("cannot release the reserve of the metadata directory", "error", err)
+	} else if !room && len(req.Proposals) == 0 { // the controller would accept that, because it writes nothing
+		return errors.New("the disk of the metadata log is full")
+	}
 	offset, err := b.quorum.toController.ProposeLimits(ctx, req)
 	if err != nil {
 		return err

@@ -49,8 +49,7 @@ type LimitsRequest struct {
 	Proposals   []LimitsProposal `json:"proposals"`
 }
 
-// A LimitsProposal asks the controller to raise the limits of a partition. It counts only in its leader epoch, and from a member
-// of the ISR.
+// A LimitsProposal asks the controller to raise the limits of a partition. It counts only in its leader epoch.
 type LimitsProposal struct {
 	TopicID     kmeta.UUID   `json:"topicId"`
 	Partition   int32        `json:"partition"`

@@ -23,7 +23,7 @@ func (p *Partition) damaged() bool {
 func (p *Partition) Outdated() bool { return p.outdated(p.state.Load()) }
 
 func (p *Partition) outdated(s *state) bool {
-	return s.startsLate || Epoch(p.staleIn.Load()) == s.leaderEpoch
+	return Epoch(p.staleIn.Load()) == s.leaderEpoch
 }
 
 // announceDamage signals DamageFound if the log is damaged.
@@ -72,9 +72,6 @@ func (p *Partition) CopyAgain(epoch Epoch) error {
 			return err
 		}
 		start := s.log.StartOffset()
-		if limits, known := s.meta.Limits(); known {
-			start, s.startsLate = limits.Start, false
-		}
 		p.forgetContinuity()
 		p.highWatermark.Store(int64(start))
 		return p.m.o.Logs.TruncateFullyAndStartAt(p.tp, start)

@@ -31,6 +31,7 @@
 //	I22 a damaged log is emptied only outside the ISR and ELR, and then counts as one that lost records (I15)
 //	I23 a follower truncates records that may have been acknowledged only after it has set them aside, or has no room for that
 //	    and no loss waits for an operator
-//	I24 where the cluster keeps limits, no replica removes a record unless the metadata permits it; only a member of the ISR proposes that
+//	I24 where a partition has limits, no replica removes a record unless the metadata permits it; a follower proposes that only
+//	    after its leader has confirmed its log
 //	I25 a follower whose log ends below PurgedTo appends to it only in the leader epoch in which it was empty
 package replica

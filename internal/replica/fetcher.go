@@ -410,7 +410,7 @@ func (f *fetcher) apply(ctx context.Context, item *fetchItem, r *kmsg.FetchRespo
 		item.leaderStart = Offset(r.LogStartOffset)
 		item.copy.answered, item.copy.highWatermark = r.DivergingEpoch.EndOffset < 0, Offset(r.HighWatermark)
 		if err = item.p.applyFetch(item.sent, r); err == nil {
-			err = f.checkRefilled(ctx, item, Offset(r.HighWatermark))
+			err = errors.Join(f.checkStart(ctx, item), f.checkRefilled(ctx, item, Offset(r.HighWatermark)))
 		}
 	} else if errors.Is(err, kerr.OffsetMovedToTieredStorage) {
 		err = f.skipRemote(item)
@@ -445,6 +445,8 @@ func (f *fetcher) pause(item *fetchItem, err error) {
 	}
 }
 
+var errNoOffset = errors.New("ListOffsets was answered without an offset")
+
 // Timestamps of ListOffsets.
 const latestOffset, earliestOffset, earliestLocalOffset = -1, -2, -4
 
@@ -465,5 +467,5 @@ func (f *fetcher) listOffset(ctx context.Context, item *fetchItem, timestamp int
 			}
 		}
 	}
-	return 0, fmt.Errorf("broker %d answered ListOffsets without an offset", f.key.leader)
+	return 0, fmt.Errorf("broker %d: %w", f.key.leader, errNoOffset)
 }

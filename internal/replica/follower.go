@@ -23,7 +23,7 @@ type position struct {
 func (p *Partition) position(leader int32) (position, bool) {
 	p.retry()
 	s := p.state.Load()
-	if s.leader != leader || !s.healthy() || Epoch(p.staleIn.Load()) == s.leaderEpoch || p.owesAnswer(s) {
+	if s.leader != leader || !s.healthy() || p.outdated(s) || p.owesAnswer(s) {
 		return position{}, false
 	}
 	if p.syncAppends() != nil { // the fetch offset acknowledges the records below it
@@ -35,6 +35,9 @@ func (p *Partition) position(leader int32) (position, bool) {
 	at := position{leaderEpoch: s.leaderEpoch, lastEpoch: -1, start: s.log.StartOffset(), end: s.log.EndOffset()}
 	if at.end > at.start {
 		at.lastEpoch = s.log.Epochs().At(at.end - 1)
+	}
+	if p.startUnchecked.Load() { // which keeps it out of the ISR
+		at.start = -1
 	}
 	if p.m.o.Fetch.ServesConsumers {
 		at.highWatermark = p.HighWatermark()
@@ -93,7 +96,7 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 			// continue this log, and their epoch would hide that from every later check (KAFKA-18723).
 			return errOutdated
 		}
-		if Offset(r.LogStartOffset) >= asked.end && asked.start < asked.end && asked.lastEpoch != asked.leaderEpoch {
+		if Offset(r.LogStartOffset) >= asked.end && log.StartOffset() < asked.end && asked.lastEpoch != asked.leaderEpoch {
 			if err := p.dropUnverified(asked.end); err != nil {
 				return err
 			}

@@ -153,6 +153,9 @@ func (c *cluster) create() {
 	must(c.Commit(append(first, &kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, Name: "min.insync.replicas", Value: new(fmt.Sprint(c.minISR))})))
 	c.failOver()
 	partition := &kmeta.PartitionRecord{TopicID: topicID, Leader: 1}
+	if c.keepsLimits {
+		metadata.StateNothingRemoved(partition)
+	}
 	for i := range c.brokers {
 		h := &host{id: int32(i + 1)}
 		c.hosts = append(c.hosts, h)

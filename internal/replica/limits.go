@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
-	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -104,7 +103,8 @@ func (m *Manager) Permitted(log *storage.Log, want storage.Limits) storage.Limit
 // permitted returns what the replica may remove now, and queues a proposal if want is more. It takes no lock of the partition or the log.
 func (p *Partition) permitted(s *state, want storage.Limits) storage.Limits {
 	limits, known := s.meta.Limits()
-	if !known && !p.m.o.KeepsLimits(p.m.image.Load()) {
+	// A replica outside the ISR may be opening files that Kafka or an older release has left, which limits would find incomplete.
+	if !known && (len(s.meta.ISR) < len(s.meta.Replicas) || !p.m.o.KeepsLimits(p.m.image.Load())) {
 		return private.Unlimited
 	}
 	if !limits.Permits(want) {
@@ -116,7 +116,8 @@ func (p *Partition) permitted(s *state, want storage.Limits) storage.Limits {
 // proposeLimits queues a proposal, unless another replica knows better.
 func (p *Partition) proposeLimits(s *state, want storage.Limits) {
 	_, known := s.meta.Limits()
-	trusted := s.healthy() && slices.Contains(s.meta.ISR, p.nodeID) && (p.whole(s) || len(s.meta.ISR) == 1)
+	confirmed := slices.Contains(s.meta.ISR, p.nodeID) || Epoch(p.continuedIn.Load()) == s.leaderEpoch
+	trusted := s.healthy() && confirmed && (p.whole(s) || (s.leading && len(s.meta.ISR) == 1))
 	if !trusted || want.Start > p.HighWatermark() || (!known && !s.leading) {
 		return
 	}
@@ -154,83 +155,17 @@ func (m *Manager) CommitLimits(ctx context.Context) error {
 // CommitFailure returns nil unless deletions are waiting for the controller.
 func (m *Manager) CommitFailure() *CommitFailure { return m.limits.failure.Load() }
 
-// runLimitReviews calls reviewLimits whenever it may have work.
-func (m *Manager) runLimitReviews() {
-	var retry <-chan time.Time
-	for {
-		select {
-		case <-m.ctx.Done():
-			return
-		case <-m.limits.due:
-		case <-retry:
-		}
-		retry = nil
-		if m.reviewLimits() {
-			retry = time.After(limitsRetryPause)
-		}
-		if m.CommitFailure() != nil {
-			m.awaitController()
-		}
-	}
-}
-
-// awaitController ends a CommitFailure once the controller answers, because the next proposal may be far off.
-func (m *Manager) awaitController() {
-	for m.CommitFailure() != nil && timing.Sleep(m.ctx, limitsRetryPause) {
-		ctx, cancel := context.WithTimeout(m.ctx, commitTimeout)
-		if m.o.ProposeLimits(ctx, &private.LimitsRequest{Broker: m.o.NodeID, BrokerEpoch: m.o.BrokerEpoch()}) == nil {
-			m.limits.failure.Store(nil)
-		}
-		cancel()
-	}
-}
-
-// reviewLimits proposes the limits that no deletion asks for, and reports whether there were any.
-func (m *Manager) reviewLimits() (proposed bool) {
-	if !m.o.KeepsLimits(m.image.Load()) {
-		return false
-	}
-	for _, p := range m.known() {
-		s := p.state.Load()
-		if !p.lacksLimits(s) {
-			continue
-		}
-		var want storage.Limits
-		if _, known := s.meta.Limits(); !known {
-			want.PurgedTo = max(min(m.o.Logs.CleanedTo(p.tp), p.HighWatermark()), 0)
-		}
-		err := s.log.WithLock(func(storage.Locked) error { // a deletion that needed no proposal may still be running
-			if want.Start = s.log.StartOffset(); s.log.LeftRemote() {
-				want.Start, want.Cause = s.log.FirstBaseOffset(), storage.CauseLeftRemote
-			}
-			p.proposeLimits(s, want)
-			return nil
-		})
-		proposed = proposed || err == nil // otherwise the log has failed, and reopening it begins a new review
-	}
-	if err := m.CommitLimits(m.ctx); err != nil {
-		m.o.Log.Debug("cannot store the limits of logs in the metadata", "error", err)
-	}
-	return proposed
-}
-
-// lacksLimits reports whether this replica has to tell the controller of records that are gone already.
-func (p *Partition) lacksLimits(s *state) bool {
-	if !s.healthy() || !slices.Contains(s.meta.ISR, p.nodeID) {
-		return false
-	}
-	if _, known := s.meta.Limits(); !known {
-		return s.leading && len(s.meta.ISR) == len(s.meta.Replicas)
-	}
-	return s.log.LeftRemote() || (s.startsLate && s.leading && len(s.meta.ISR) == 1)
-}
-
 // applyLimits moves the log start offset to that of the metadata. mu is held. keeps I19
 func (p *Partition) applyLimits(s *state) error {
 	limits, known := s.meta.Limits()
 	start := s.log.StartOffset()
-	s.startsLate = known && start > limits.Start
 	if known && !s.hasLimits {
+		p.startUnchecked.Store(false)
+		if start > limits.Start { // it deleted records before the partition had limits
+			if err := s.log.ExtendTo(limits.Start); err != nil {
+				return err
+			}
+		}
 		if err := s.log.ListSegments(); err != nil { // the next start expects the list
 			return err
 		}

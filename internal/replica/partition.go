@@ -27,14 +27,15 @@ type Partition struct {
 	retries   retryLimiter
 	restoring lock.Mutex // orders the writes of a restore; taken before mu
 
-	highWatermark atomic.Int64
-	startUnstored atomic.Bool                 // see storeFollowedStart
-	unused        atomic.Bool                 // logdir found the log unused at the start, and it has had no leader since
-	describedIn   atomic.Int32                // the last leader epoch in which the controller got a description of the log
-	continuedIn   atomic.Int32                // the last leader epoch in which mayContinue accepted the log
-	staleIn       atomic.Int32                // the last one in which it did not
-	refusedAt     atomic.Pointer[time.Time]   // when an append last found the disk full
-	lastRefusal   atomic.Pointer[vfs.Refusal] // see LastRefusal
+	highWatermark  atomic.Int64
+	startUnstored  atomic.Bool                 // see storeFollowedStart
+	unused         atomic.Bool                 // logdir found the log unused at the start, and it has had no leader since
+	describedIn    atomic.Int32                // the last leader epoch in which the controller got a description of the log
+	startUnchecked atomic.Bool                 // see checkStart
+	continuedIn    atomic.Int32                // the last leader epoch in which mayContinue accepted the log
+	staleIn        atomic.Int32                // the last one in which it did not
+	refusedAt      atomic.Pointer[time.Time]   // when an append last found the disk full
+	lastRefusal    atomic.Pointer[vfs.Refusal] // see LastRefusal
 
 	waiters   waiterList // woken by the high watermark
 	followers waiterList // woken by appends
@@ -79,7 +80,6 @@ type state struct {
 	unsyncedTo  Offset // records below it may have been acknowledged without an fsync
 
 	hasLimits         bool      // those of meta are applied
-	startsLate        bool      // the log lacks records above the start in meta, which it had deleted before the partition had limits
 	underReplicatedAt time.Time // since when a replica is outside the ISR, or zero
 }
 
@@ -273,6 +273,7 @@ func (p *Partition) takeLog(s *state, log *storage.Log) error {
 		hw = p.m.o.Logs.CheckpointedHighWatermark(p.tp)
 	}
 	s.log = log
+	p.startUnchecked.Store(log.StartFromFiles() && log.StartOffset() > 0 && !s.hasLimits && p.m.o.ChecksStarts())
 	p.forgetContinuity()
 	s.unsyncedTo = log.EndOffset()
 	s.reopen = nil

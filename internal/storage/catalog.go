@@ -158,23 +158,27 @@ func (l *Log) ListSegments() error {
 		return err
 	}
 	for _, s := range l.list() {
-		if s.listed.Load() && s.firstCRC.Load() == 0 && s.Size() > 0 && !s.Damaged() && l.readFirstCRC(s) != nil {
+		if s.listed.Load() && s.firstCRC.Load() == 0 && s.Size() > 0 && !s.Damaged() && l.noteFirstCRC(s) != nil {
 			l.RequestScrub() // it reports the error; the segment is listed without a CRC meanwhile
 		}
 	}
 	return l.saveCatalog()
 }
 
-func (l *Log) readFirstCRC(s *Segment) error {
+func (s *Segment) readFirstCRC() (uint32, error) {
 	f, err := s.Acquire()
 	if errors.Is(err, ErrSegmentGone) {
-		return nil
+		return 0, nil
 	}
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer s.Release()
-	crc, err := firstCRC(f, s.Size(), 0)
+	return firstCRC(f, s.Size(), 0)
+}
+
+func (l *Log) noteFirstCRC(s *Segment) error {
+	crc, err := s.readFirstCRC()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s.listed.Load() { // otherwise it was truncated meanwhile

@@ -57,6 +57,9 @@ func (l *Log) finishClose() error {
 	if err := l.saveTxnChecksums(); err != nil {
 		return err
 	}
+	if err := l.markActive(); err != nil {
+		return err
+	}
 	if err := l.finishActive(true); err != nil {
 		return err
 	}

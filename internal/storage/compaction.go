@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -10,7 +11,7 @@ import (
 // A Compaction is the cleaner's access to a log for one round: the segments at its start, and the means to replace them.
 type Compaction struct {
 	Rewrite
-	ReplicatedOffset Offset // tombstones and markers may expire only below it
+	ReplicatedOffset Offset // see Log.SetReplicatedOffset
 }
 
 // BeginCompaction starts a round that cleans below limit. It flushes that part first, because recovery reads leader
@@ -30,11 +31,19 @@ func (l *Log) BeginCompaction(limit Offset) (_ *Compaction, err error) {
 	if err != nil {
 		return nil, errors.Join(ErrCleaningAborted, err)
 	}
-	c := &Compaction{Rewrite{v}, min(l.ReplicatedOffset(), l.permitted(Limits{}).PurgedTo)}
+	c := &Compaction{Rewrite{v}, l.ReplicatedOffset()}
 	if l.filesUnsynced() {
 		return c, l.syncs.Do(false, l.sync)
 	}
 	return c, l.flushTo(limit)
+}
+
+// PermitPurge asks to let the tombstones and markers below an offset expire, and returns the offset below which they may.
+func (c *Compaction) PermitPurge(ctx context.Context, below Offset) Offset {
+	if _, err := c.log.Permit(ctx, Limits{PurgedTo: min(below, c.log.ReplicatedOffset())}); err != nil {
+		c.Report(EventCompact, below, fmt.Sprintf("expired tombstones stay until the next cleaning: %v", err))
+	}
+	return min(c.ReplicatedOffset, c.log.permitted(Limits{}).PurgedTo)
 }
 
 // LastRecords returns where each active producer wrote last. Compaction keeps the headers of those batches.

@@ -3,7 +3,7 @@
 //
 //	I1  a segment's base offset is at or beyond the end offset of the previous segment; compaction leaves gaps
 //	I2  every byte between the log start offset and the recovery point has been fsynced, and every byte below StoredRecoveryPoint
-//	I3  log start offset <= recovery point <= log end offset; only emptying the log lowers the log start offset
+//	I3  log start offset <= recovery point <= log end offset; only emptying the log and ExtendTo lower the log start offset
 //	I4  a missing, malformed or zeroed offset or time index is rebuilt from the .log file; the batches confirm what an offset index says
 //	I5  readers see an immutable list of segments, and only whole batches below the published end offset
 //	I6  a failed write leaves no bytes, producer state or offsets behind; if it cannot be undone, the log fails

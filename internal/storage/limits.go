@@ -2,9 +2,11 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"math"
 
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // Limits say what a log may remove.
@@ -71,6 +73,30 @@ func (l *Log) requestStart(start Offset, cause string) error {
 func (l *Log) ApplyStart(limits Limits) error {
 	_, err := l.deleteBelow(limits.Start, limits.Cause)
 	return err
+}
+
+// ExtendTo makes an open log start at an earlier offset, as opening it with that start would. What it has deleted since is damage.
+func (l *Log) ExtendTo(start Offset) error {
+	return l.WithLock(func(h Locked) error {
+		if start > l.StartOffset() {
+			return nil
+		}
+		if first := l.FirstBaseOffset(); start < first && !l.Tiered() {
+			v := logfile.MissingBeginning(start, first)
+			s := newSegment(&l.shared, v.Base, v.Size)
+			if err := fillWithZeros(l.dir, s.FileName(), v.Size); err != nil {
+				return l.fail(err)
+			}
+			s.listed.Store(true)
+			l.noteDamage(s, v.Health, v.Fault)
+			l.segments.Store(append([]*Segment{s}, h.Segments...))
+		}
+		l.event(EventRecover, start, "the log started at offset %d, and its partition starts at %d", l.LocalStartOffset(), start)
+		l.start.Store(int64(start))
+		l.rewrites.Add(1) // keeps I27
+		defer l.notifyChange()
+		return errors.Join(l.diskError(l.correctEpochs()), l.saveCatalog())
+	})
 }
 
 // moverOf turns the Cause of Limits into the fields of an EventLogStart.

@@ -3,7 +3,6 @@ package storage
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"slices"
@@ -17,42 +16,23 @@ import (
 
 // This file gathers the facts for logfile.Inventory.Plan, and carries the plan out.
 
-// A MisplacedError means that a partition's directory holds the log of another partition of its topic.
-type MisplacedError struct{ Holds TopicPartition }
-
-func (e *MisplacedError) Error() string {
-	return fmt.Sprintf("the directory holds the log of %s", e.Holds)
-}
-
-// checkPartitionMark refuses the directory of another partition before anything in it is changed, and marks one that has no mark.
-func (op *loader) checkPartitionMark() error {
-	if op.limits == nil {
-		return nil
-	}
-	marked := logfile.MarkedPartitions(op.files.Entries)
-	if i := slices.IndexFunc(marked, func(n int32) bool { return n != op.partition.Partition }); i >= 0 {
-		return &MisplacedError{TopicPartition{Topic: op.partition.Topic, Partition: marked[i]}}
-	}
-	if len(marked) > 0 {
-		return nil
-	}
-	if _, err := logfile.Touch(op.dir.FS, op.dir.Path(logfile.PartitionMark(op.partition.Partition))); !vfs.Exhausted(err) {
-		return err
-	}
-	return nil // the next start tries again
-}
-
-// probeSegments completes the inventory. It reads the first header of each closed segment, and all headers of an unlisted one.
+// probeSegments completes the inventory. It reads the first header of each segment, and all headers of a closed one that is not listed.
 func (op *loader) probeSegments() error {
 	segs := op.files.Segments
-	for i := 0; i+1 < len(segs) && op.expected != nil; i++ {
-		s := &segs[i]
+	for i := 0; i < len(segs) && op.expected != nil; i++ {
+		s, closed := &segs[i], i+1 < len(segs)
+		if s.Listed != nil {
+			s.KnownCRC = s.Listed.FirstCRC
+		} else if !closed && s.Base == op.mark.ActiveBase {
+			s.KnownCRC = op.mark.ActiveCRC
+		}
+		needsEnd := closed && s.Listed == nil
 		s.Unsynced = op.hasRollMark(s.Base)
-		if s.Missing || (s.Listed != nil && !op.expected.Replicated) {
+		if s.Missing || (!needsEnd && !op.expected.Replicated) || (!closed && s.KnownCRC == 0) {
 			continue
 		}
 		err := op.probeFirstBatch(s)
-		if err == nil && s.Listed == nil && !s.Replacing && !s.Unsynced {
+		if err == nil && needsEnd && !s.Replacing && !s.Unsynced {
 			s.End, err = op.endOfFile(logfile.Name(s.Base, logfile.LogSuffix), s.Base)
 		}
 		if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EIO) {
@@ -69,11 +49,7 @@ func (op *loader) probeFirstBatch(s *logfile.SegmentFile) error {
 	if err != nil {
 		return err
 	}
-	var known uint32
-	if s.Listed != nil {
-		known = s.Listed.FirstCRC
-	}
-	s.FirstCRC, err = firstCRC(f, s.Size, known)
+	s.FirstCRC, err = firstCRC(f, s.Size, s.KnownCRC)
 	return errors.Join(err, f.Close())
 }
 

@@ -64,7 +64,7 @@ var ErrRemoteNotLoaded = errors.New("__remote_log_metadata is not loaded yet")
 type remoteLink struct {
 	partition TopicPartition
 	tier      atomic.Pointer[RemoteTier]
-	left      atomic.Bool // see LeftRemote
+	leftAt    atomic.Pointer[time.Time] // see LeftRemote
 }
 
 // attach returns the tier. The first call creates it.
@@ -126,9 +126,13 @@ func (l *Log) RemoteConfirmedEnd() Offset { return l.remote.confirmedEnd(l.Local
 // CauseLeftRemote is why a log that is no longer tiered starts at its local segments.
 const CauseLeftRemote = "remote.storage.enable was turned off"
 
-// LeftRemote reports whether the log is no longer tiered, and has yet to start at its local segments.
-func (l *Log) LeftRemote() bool {
-	return l.remote.left.Load() && !l.Tiered() && l.FirstBaseOffset() > l.StartOffset()
+// LeftRemote reports whether the log is no longer tiered but starts before its local segments, and for how long.
+func (l *Log) LeftRemote() (ago time.Duration, left bool) {
+	at := l.remote.leftAt.Load()
+	if at == nil || l.Tiered() || l.FirstBaseOffset() <= l.StartOffset() {
+		return 0, false
+	}
+	return time.Since(*at), true
 }
 
 // leaveRemote makes the log start at its local segments.
@@ -136,8 +140,8 @@ func (l *Log) leaveRemote() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.remote.forget()
-	l.remote.left.Store(true)
-	if l.usable() != nil {
+	l.remote.leftAt.Store(new(time.Now()))
+	if l.usable() != nil || l.permitted(Limits{}).Start < l.FirstBaseOffset() { // only the leader proposes that
 		return
 	}
 	if err := l.requestStart(l.FirstBaseOffset(), CauseLeftRemote); err != nil {

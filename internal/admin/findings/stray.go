@@ -30,6 +30,7 @@ func Strays(broker int32, all []stray.Directory) []Finding {
 	}
 	return []Finding{{
 		Kind: StrayDirectories, Subject: "directory", Node: &broker, Text: text + ": " + first.Reason,
-		Fix: "if the records are not needed, run quire erase strays; it lists the directories, and asks",
+		Fix: "if the records are not needed, run quire erase strays; it lists the directories, and asks. " +
+			"If one is the only copy of a partition, stop its broker and run quire repair with --put-back",
 	}}
 }

@@ -35,7 +35,8 @@ func (p *plan) findPutBack(ctx context.Context, img *metadata.Image, node int32)
 			return errors.Join(fmt.Errorf("%s was not closed cleanly: start the node, stop it, and run this again", dir), err)
 		}
 		if err := stray.CheckReplaces(ctx, logfile.NewDir(p.fs, from), logfile.NewDir(p.fs, present)); err != nil {
-			return fmt.Errorf("%s cannot replace %s: %w", from, present, err)
+			return fmt.Errorf("%s cannot replace %s: %w. To give up the records of that log, move it out of the log directory first",
+				from, present, err)
 		}
 		aside := path.Join(dir, logfile.FormatDirName(tp, logfile.DirStray))
 		p.add(func() error { return p.rename(present, aside) }, "Keep %s as the stray directory %s.", present, aside)
@@ -52,9 +53,16 @@ func (p *plan) findStray(img *metadata.Image, node int32) (string, storage.Topic
 	name := path.Base(p.putBack)
 	tp, kind, ok := logfile.ParseDirName(name)
 	if !ok || kind != logfile.DirStray {
-		return "", tp, fmt.Errorf("%s is not the name of a stray directory: quire erase strays --dry-run lists them", name)
+		return "", tp, fmt.Errorf("%s is not the name of a stray directory: such a name ends in -stray", name)
 	}
-	for _, dir := range p.dirs {
+	if (logdir.Leftover{Kind: kind, Dir: logfile.NewDir(p.fs, name)}).IsTail() {
+		return "", tp, fmt.Errorf("%s has only the end of a log: use quire cluster restore-loss", name)
+	}
+	dirs := p.dirs
+	if parent := path.Dir(path.Clean(p.putBack)); parent != "." {
+		dirs = slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return dir != parent })
+	}
+	for _, dir := range dirs {
 		from := path.Join(dir, name)
 		if _, err := p.fs.Stat(from); errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -74,7 +82,7 @@ func (p *plan) findStray(img *metadata.Image, node int32) (string, storage.Topic
 		}
 		return from, tp, nil
 	}
-	return "", tp, fmt.Errorf("none of the directories holds %s: it was put back already, or must be copied there first", name)
+	return "", tp, fmt.Errorf("none of the directories holds %s: it was put back already, or must be copied there first", p.putBack)
 }
 
 func (p *plan) rename(from, to string) error {

@@ -57,6 +57,9 @@ func Command(env command.Env) *cobra.Command {
 	dryRun := c.Flags().Bool("dry-run", false, "show the changes, and make none")
 	yes := c.Flags().BoolP("yes", "y", false, "do not ask")
 	c.RunE = func(_ *cobra.Command, dirs []string) error {
+		if c.Flags().Changed("put-back") && *putBack == "" {
+			return command.Usagef("--put-back needs the name of a stray directory")
+		}
 		ctx := context.Background()
 		p := &plan{fs: vfs.OS(), out: env.Stdout, given: logdir.Meta{ClusterID: *clusterID, NodeID: *nodeID}}
 		p.putBack = filepath.ToSlash(*putBack)

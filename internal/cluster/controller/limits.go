@@ -64,7 +64,7 @@ func (ch *partitionChange) raiseLimits(broker int32, proposal private.LimitsProp
 	p := ch.before
 	before, known := p.Limits()
 	switch {
-	case p.Leader < 0, p.LeaderEpoch != proposal.LeaderEpoch, !slices.Contains(p.ISR, broker):
+	case p.Leader < 0, p.LeaderEpoch != proposal.LeaderEpoch, !slices.Contains(p.Replicas, broker):
 		return nil
 	case known && before.Permits(proposal.LogLimits):
 		return nil
@@ -75,7 +75,7 @@ func (ch *partitionChange) raiseLimits(broker int32, proposal private.LimitsProp
 	if limits.PurgedTo > before.PurgedTo && len(p.ISR) < len(p.Replicas) {
 		rec.Leader = p.Leader // in a new leader epoch, a replica that is behind learns the limit before it fetches again
 	}
-	if limits.Cause == private.CauseRequest && len(p.Replicas) > 1 {
+	if limits.Cause == private.CauseRequest {
 		ch.noteDeleted(limits.Start) // this outlasts the limits if a node goes back to 0.5.0
 	}
 	p.StateLastISR(rec, ch.last)

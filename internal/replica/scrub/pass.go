@@ -118,10 +118,26 @@ func (s *Scrubber) scanSegment(ctx context.Context, p *replica.Partition, log *s
 	// A follower that is catching up may have copied a gap before it learns the limit.
 	judgesGaps := slices.Contains(p.Metadata().ISR, s.o.NodeID)
 	for _, d := range found {
-		if !d.isGap() || (judgesGaps && d.To > log.Limits().CompactedTo) {
+		if !d.isGap() || (judgesGaps && d.To > log.Limits().CompactedTo) || (len(found) == 1 && s.onlyHere(ctx, p, d)) {
 			s.markDamaged(p, log, segment, errors.New(d.describe()))
 			break
 		}
 	}
 	return err
+}
+
+// onlyHere reports whether a gap is a lost file from before the partition had limits: this replica has not compacted those offsets, and
+// every other replica answers with records there.
+func (s *Scrubber) onlyHere(ctx context.Context, p *replica.Partition, gap CorruptRange) bool {
+	sources := s.sources(p, p.Metadata())
+	if gap.Pos < gap.segment.Size() || gap.From < s.o.Logs.CleanedTo(p.TopicPartition()) || len(sources) == 0 {
+		return false
+	}
+	for _, source := range sources {
+		e, err := (&batchReader{fetch: source.Fetch}).at(ctx, max(gap.From, p.Log().StartOffset()))
+		if err != nil || e.BaseOffset() >= gap.To {
+			return false
+		}
+	}
+	return true
 }

@@ -35,8 +35,8 @@ type repair struct {
 	segment   *storage.Segment
 	found     time.Time
 	due       time.Time
-	pause     time.Duration       // 0 before the first failure
-	tried     *metadata.Partition // a new leader or ISR ends the pause
+	pause     time.Duration // 0 before the first failure
+	triedIn   int32         // an ISREpoch: a new leader or ISR ends the pause
 }
 
 func (s *Scrubber) report(r *repair, kind storage.EventKind, cause string) {
@@ -97,7 +97,7 @@ func (s *Scrubber) RunRepairs(ctx context.Context) {
 func (s *Scrubber) attempt(ctx context.Context, r *repair) bool {
 	meta := r.partition.Metadata()
 	awaitsElection := meta.Leader < 0 && len(meta.Replicas) == 1 // only its leader can salvage it
-	if r.segment.Gone() || awaitsElection || (meta == r.tried && time.Now().Before(r.due)) {
+	if r.segment.Gone() || awaitsElection || (meta.ISREpoch() == r.triedIn && time.Now().Before(r.due)) {
 		return false
 	}
 	outcome, err := s.repair(ctx, r, meta)
@@ -110,7 +110,7 @@ func (s *Scrubber) attempt(ctx context.Context, r *repair) bool {
 		s.report(r, EventRepairFailed, strings.ReplaceAll(err.Error(), "\n", "; ")+"; the repair is retried")
 	}
 	r.pause = min(max(2*r.pause, tick/2), retryPauseMax)
-	r.due, r.tried = time.Now().Add(r.pause), meta
+	r.due, r.triedIn = time.Now().Add(r.pause), meta.ISREpoch()
 	return false
 }
 
@@ -168,7 +168,7 @@ var (
 	errLeaderDecides = errors.New("no replica has some of the records, and only the leader gives them up")
 	errNoSameBatches = errors.New("no replica has the same batches")
 	errUnproven      = errors.New("nothing shows that the file is the one that the log had")
-	errOutdated      = errors.New("the log lacks its first records, or ends before tombstones that have expired")
+	errOutdated      = errors.New("the log ends before tombstones that have expired")
 )
 
 // whyNoPatch returns why the valid batches of a segment cannot be kept, or nil.

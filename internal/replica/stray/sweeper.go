@@ -250,7 +250,7 @@ func (s *Sweeper) OfTopic(name string, id kmeta.UUID) (left []logdir.Leftover, _
 	for _, l := range all {
 		own := l.TopicID
 		ofOtherTopic := own != id && img.TopicByID(own) != nil
-		if !l.MayBeOf(name) || ofOtherTopic {
+		if (!l.MayBeOf(name) && (own != id || own == kmeta.UUID{})) || ofOtherTopic {
 			continue
 		}
 		if l.Kind == logfile.DirDeleted && s.remove(l, "keys of its topic were erased") == nil {

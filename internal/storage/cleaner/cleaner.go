@@ -326,11 +326,7 @@ func (c *Cleaner) Abort(tp TopicPartition, why string) {
 
 func (c *Cleaner) clean(ctx context.Context, round *cleanRound, d candidate, worker int) {
 	h, began := d.h, time.Now()
-	want := storage.Limits{CompactedTo: d.plan.Limit}
-	if d.plan.First > h.Log().StartOffset() { // only an earlier cleaning gives tombstones their delete horizon
-		want.PurgedTo = min(d.plan.First, h.Log().ReplicatedOffset())
-	}
-	if permitted, err := h.Log().Permit(ctx, want); !permitted { // keeps I8
+	if permitted, err := h.Log().Permit(ctx, storage.Limits{CompactedTo: d.plan.Limit}); !permitted { // keeps I8
 		c.log.Debug("compaction waits for the controller", "partition", h.Log().Partition().String(), "error", err)
 		c.updateStatus(h, func(s *Status) { s.RetryAt = time.Now().Add(retryMin) })
 		return

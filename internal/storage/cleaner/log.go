@@ -16,7 +16,6 @@ type Log interface {
 	EndOffset() Offset
 	LastStableOffset(highWatermark Offset) Offset
 	LogSegments() []*storage.Segment
-	ReplicatedOffset() Offset
 	Permit(context.Context, storage.Limits) (bool, error)
 	BeginCompaction(limit Offset) (*storage.Compaction, error)
 }

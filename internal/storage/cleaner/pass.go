@@ -78,7 +78,7 @@ func (p *copyPass) add(b []byte) error {
 // classify decides what can be decided from an entry's header. It is called in log order.
 func (p *copyPass) classify(e record.Entry, v *verdict) (bool, error) {
 	if e.Magic() < 2 {
-		v.keepLegacyTombstones = p.keepsLegacyTombstones || e.LastOffset() >= p.compaction.ReplicatedOffset
+		v.keepLegacyTombstones = p.keepsLegacyTombstones || e.LastOffset() >= p.purgeLimit()
 		return true, nil
 	}
 	b := e.Batch()

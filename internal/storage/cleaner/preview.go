@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/quire-log/quire/internal/record"
@@ -48,7 +49,7 @@ func newPreviewRound(ctx context.Context, l *storage.Log, now int64) *cleanRound
 	return &cleanRound{
 		ctx: ctx, l: l, cfg: new(l.Config()), now: now, segs: l.LogSegments(),
 		memory:     previewMapBytes,
-		compaction: &storage.Compaction{ReplicatedOffset: l.ReplicatedOffset()},
+		purgeLimit: sync.OnceValue(l.ReplicatedOffset),
 		pace: func(ctx context.Context, n int) error {
 			if read += n; read > previewReadBytes {
 				return errPreviewLimit

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync"
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -36,6 +37,8 @@ type cleanRound struct {
 	now        int64
 	segs       []*storage.Segment // the log's segments when the round began
 	compaction *storage.Compaction
+	// purgeLimit returns the offset below which tombstones and markers may expire. Its first call may wait for the controller.
+	purgeLimit func() Offset
 	stats      Stats
 }
 
@@ -66,10 +69,12 @@ func (c *cleanRound) run(ctx context.Context, l Log, first, limit Offset, now in
 	defer compaction.End()
 	c.compaction, c.segs = compaction, compaction.Segments
 	c.ctx, c.l, c.cfg, c.now, c.stats = ctx, l, new(l.Config()), now, Stats{From: first}
+	// Only an earlier cleaning gives tombstones their delete horizon, so those that are due lie below first.
+	c.purgeLimit = sync.OnceValue(func() Offset { return compaction.PermitPurge(ctx, first) })
 	if c.out == nil {
 		c.out = make([]byte, 0, writeBufferBytes)
 	}
-	defer func() { c.segs, c.l, c.compaction = nil, nil, nil }()
+	defer func() { c.segs, c.l, c.compaction, c.purgeLimit = nil, nil, nil, nil }()
 	if err := c.fillMap(first, limit); err != nil {
 		return 0, c.stats, err
 	}
@@ -273,7 +278,7 @@ func (w *worker) eachKey(e record.Entry, decompressMax int, do func(key []byte, 
 
 // expired reports whether a batch's delete horizon has passed and every replica holds the batch.
 func (c *cleanRound) expired(b record.Batch) bool {
-	return b.HasDeleteHorizon() && b.BaseTimestamp() <= c.now && b.LastOffset() < c.compaction.ReplicatedOffset
+	return b.HasDeleteHorizon() && b.BaseTimestamp() <= c.now && b.LastOffset() < c.purgeLimit()
 }
 
 // horizon returns the delete horizon for tombstones that survive this cleaning.

@@ -26,7 +26,7 @@ import (
 //
 // Below lowFactor times the watermark, and while it is full, retention ignores retention.hold.groups.
 //
-// A second, smaller reserve is released only by a start that finds neither free space nor the first reserve. A start
+// A second, smaller reserve is released only by a start or a deletion that finds neither free space nor the first reserve. A start
 // needs a few pages for the metadata log and the checkpoints. The running node recreates this start reserve, on a full
 // disk from half of the free space, and grows it when the disk is no longer full.
 
@@ -152,6 +152,28 @@ func (ds *dirSet) watchDisk(d *dataDir, makeReserve bool) {
 		}
 	}
 	ds.forecast(d, usage.Usable-watermark)
+}
+
+// MakeRoomForMetadata releases the start reserve if the metadata log has hardly any space left, because a deletion must be written
+// there before it frees any. It reports whether there is room now.
+func (ds *dirSet) MakeRoomForMetadata() (room bool, _ error) {
+	const enoughBytes = 64 << 10
+	d := ds.metadataDir
+	if !d.disk.full.Load() {
+		return true, nil
+	}
+	d.disk.mu.Lock()
+	defer d.disk.mu.Unlock()
+	usage, err := d.fs.Usage(d.path)
+	if err != nil || usage.Usable >= enoughBytes {
+		return true, err
+	}
+	err = d.fs.Remove(path.Join(d.path, startReserveFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return usage.Usable > 0, nil
+	}
+	d.disk.startReserved = 0
+	return true, err
 }
 
 // writeStartReserve writes a start reserve of want bytes. On a full disk it keeps the file of an earlier run or takes

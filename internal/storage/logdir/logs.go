@@ -218,6 +218,17 @@ func (m *Manager) logOptions(d *dataDir, tp TopicPartition) storage.LogOptions {
 
 // makeStray renames a directory that the metadata does not know. It deletes nothing, in case the metadata is wrong.
 func (m *Manager) makeStray(d *dataDir, f foundDir, id kmeta.UUID) error {
+	if topic := m.o.TopicName(id); topic != "" && topic != f.tp.Topic { // it has taken the place of a log, which is missing now
+		entries, err := m.o.FS.ReadDir(path.Join(d.path, f.name))
+		if err != nil {
+			return err
+		}
+		misplaced := storage.MisplacedError{Holds: TopicPartition{Topic: topic, Partition: f.tp.Partition}}
+		if marks := logfile.PartitionMarks(entries); len(marks) > 0 {
+			misplaced.Holds.Partition = marks[0].Partition
+		}
+		return m.renameToStray(d, f, misplaced.Holds, misplaced.Error())
+	}
 	if err := m.replayStray(d, f.tp); err != nil && !errors.As(err, new(*storage.MisplacedError)) {
 		return err
 	}

@@ -59,6 +59,8 @@ type ManagerOptions struct {
 	LedElsewhere func(TopicPartition) bool
 	// Expected returns what the metadata says of a log, or nil if it has no limits. It may be nil.
 	Expected func(TopicPartition, kmeta.UUID) *logfile.Expected
+	// TopicName returns "" for an id that the metadata does not have. It may be nil.
+	TopicName func(kmeta.UUID) string
 	// Limits is storage.LogOptions.Limits.
 	Limits storage.LimitKeeper
 	// RetentionTime is storage.LogOptions.RetentionTime.
@@ -78,6 +80,9 @@ func (o ManagerOptions) withDefaults() ManagerOptions {
 	}
 	if o.ConfigFor == nil {
 		o.ConfigFor = func(string) storage.Config { return storage.DefaultConfig() }
+	}
+	if o.TopicName == nil {
+		o.TopicName = func(kmeta.UUID) string { return "" }
 	}
 	if o.BackOnline == nil {
 		o.BackOnline = func() {}

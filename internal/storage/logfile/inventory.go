@@ -33,10 +33,11 @@ type SegmentFile struct {
 	Listed    *ListedSegment // nil if it is not listed
 	Replacing bool           // it lies within an entry of that kind
 
-	// A start fills these in for a closed segment, before it calls Plan.
+	// A start fills these in before it calls Plan.
 	Unsynced   bool // its roll was not finished
 	Unreadable error
 	FirstCRC   uint32 // 0 unless its first batch is valid
+	KnownCRC   uint32 // what the list or the PartitionMark has for it, or 0
 	End        Offset // of its last batch; only if it is not listed
 }
 

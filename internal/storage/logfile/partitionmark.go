@@ -1,26 +1,39 @@
 package logfile
 
 import (
+	"fmt"
 	"io/fs"
-	"strconv"
 	"strings"
 )
 
-// partitionMarkPrefix and a partition's number name an empty file in its directory. partition.metadata has only the topic id, so
-// nothing else shows that two directories of a topic have changed places. Kafka ignores the file.
 const partitionMarkPrefix = ".quire-partition-"
 
-// PartitionMark returns the name of that file.
-func PartitionMark(partition int32) string { return partitionMarkPrefix + strconv.Itoa(int(partition)) }
+// A PartitionMark is the name of an empty file in a partition's directory. partition.metadata has only the topic id, so nothing else
+// shows that two directories of a topic have changed places. Kafka ignores the file.
+type PartitionMark struct {
+	Partition int32
+	// ActiveCRC is that of the first batch of the segment at ActiveBase, which was active at a clean shutdown. It is 0 if unknown.
+	ActiveBase Offset
+	ActiveCRC  uint32
+}
 
-// MarkedPartitions returns the partitions whose marks are among the entries of a directory.
-func MarkedPartitions(entries []fs.DirEntry) (partitions []int32) {
+// Name returns the file's name.
+func (m PartitionMark) Name() string {
+	return fmt.Sprintf("%s%d-%d-%d", partitionMarkPrefix, m.Partition, m.ActiveBase, m.ActiveCRC)
+}
+
+// PartitionMarks returns the marks among the entries of a directory.
+func PartitionMarks(entries []fs.DirEntry) (marks []PartitionMark) {
 	for _, e := range entries {
-		if digits, isMark := strings.CutPrefix(e.Name(), partitionMarkPrefix); isMark {
-			if n, err := strconv.ParseUint(digits, 10, 31); err == nil {
-				partitions = append(partitions, int32(n))
-			}
+		fields, isMark := strings.CutPrefix(e.Name(), partitionMarkPrefix)
+		if !isMark {
+			continue
+		}
+		var m PartitionMark
+		_, err := fmt.Sscanf(fields, "%d-%d-%d", &m.Partition, &m.ActiveBase, &m.ActiveCRC)
+		if err == nil && m.Partition >= 0 && m.Name() == e.Name() {
+			marks = append(marks, m)
 		}
 	}
-	return partitions
+	return marks
 }

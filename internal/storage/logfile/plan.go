@@ -36,7 +36,7 @@ const batchOffsetsMax = 1 << 20
 //	(*)  ends at or below the start                          sound, or forgotten if missing
 //	(**) has the list of another partition                   unproven
 //	     is listed, and missing or short                     damaged, filled with zeros
-//	(**) is listed, and begins with another valid batch      unproven
+//	(**) begins with another valid batch than it did         unproven
 //	(**) is listed with another size, below PurgedTo         unproven
 //	     is listed with another size, or as damaged          damaged
 //	(**) cannot be opened                                    damaged
@@ -61,10 +61,14 @@ func (inv *Inventory) Plan(want *Expected) (plan []Verdict) {
 	if want == nil || want.Tiered || len(plan) == 0 || plan[0].Base <= want.Start {
 		return plan
 	}
+	return append([]Verdict{MissingBeginning(want.Start, plan[0].Base)}, plan...)
+}
+
+// MissingBeginning returns the damaged segment that stands in for the offsets from start up to a log's first segment.
+func MissingBeginning(start, firstBase Offset) Verdict {
 	// The start may lie inside a batch, which the segment needs room for. One zero makes every read of it fail.
-	lost := ListedSegment{Base: max(want.Start-batchOffsetsMax, 0), End: plan[0].Base, Size: 1, Health: Skipped}
-	fault := fmt.Errorf("the files with the offsets %d to %d are missing", want.Start, lost.End-1)
-	return append([]Verdict{{ListedSegment: lost, Listed: true, Fill: true, Fault: fault}}, plan...)
+	lost := ListedSegment{Base: max(start-batchOffsetsMax, 0), End: firstBase, Size: 1, Health: Skipped}
+	return Verdict{ListedSegment: lost, Listed: true, Fill: true, Fault: fmt.Errorf("no file has the offsets %d to %d", start, firstBase-1)}
 }
 
 // judge applies the table of Plan to segment i.
@@ -90,7 +94,7 @@ func (inv *Inventory) judge(i int, want *Expected) Verdict {
 	case s.Listed != nil && (s.Missing || s.Size < s.Listed.Size):
 		v.Fill = true
 		return faulty(Damaged, s.Fault())
-	case strict && s.Listed != nil && s.Listed.FirstCRC != 0 && s.FirstCRC != 0 && s.FirstCRC != s.Listed.FirstCRC:
+	case strict && s.KnownCRC != 0 && s.FirstCRC != 0 && s.FirstCRC != s.KnownCRC:
 		return faulty(Unproven, errors.New("the file was replaced by an older copy, or by one of another partition"))
 	case strict && s.Size != v.Size && s.Base < want.PurgedTo:
 		return faulty(Unproven, s.Fault())

@@ -2,7 +2,9 @@ package simulation
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -13,7 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/must"
 )
@@ -87,7 +91,8 @@ func TestCompactedLogsThatAllLoseTheirListsServeAgain(t *testing.T) {
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.cleanable.dirty.ratio", "0.01"))
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", "compact,delete"))
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "retention.exact", "true")) // so that segments are not merged
-		c.putSegments("a=1", "b=1", "a=2", "c=1", "a=3", "d=1", "a=4")
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "delete.retention.ms", "1000"))
+		c.putSegments("a=1", "gone=", "b=1", "a=2", "c=1", "a=3", "d=1", "a=4")
 		c.stop(C, B, A)
 		for _, id := range []int32{A, B, C} {
 			c.must(c.hosts[id].fs.Remove("data/t-0/" + logfile.SegmentList))
@@ -119,5 +124,146 @@ func TestTheScrubGoesOnAfterARestart(t *testing.T) {
 			time.Sleep(15 * time.Second)
 			c.stop(C)
 		}
+	})
+}
+
+// registerOlderBroker makes the cluster forget its limits, until the returned function is called.
+func (c *cluster) registerOlderBroker() (unregister func()) {
+	const id = 9
+	req := &kmsg.BrokerRegistrationRequest{BrokerID: id, ClusterID: clusterID, IncarnationID: [16]byte{id}, LogDirs: [][16]byte{{id}}}
+	for _, f := range metadata.SupportedFeatures() {
+		feature := kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max}
+		req.Features = append(req.Features, feature)
+	}
+	send := func(req kmsg.Request, wantLimits bool) {
+		c.must(errorOf(c.hosts[1].clients.Load().Request(c.t.Context(), address(1, controllerPort), req)))
+		c.await("the limits have changed", func() bool {
+			_, known := c.partition("t").Limits()
+			return known == wantLimits && c.healthy()
+		})
+	}
+	send(req, false)
+	return func() { send(&kmsg.UnregisterBrokerRequest{BrokerID: id}, true) }
+}
+
+func TestAnAccidentDuringAnUpgradeCostsNothing(t *testing.T) {
+	removeWithList := func(base record.Offset) func(vfs.FS) error {
+		return func(disk vfs.FS) error {
+			return errors.Join(disk.Remove("data/t-0/"+logfile.SegmentList), disk.Remove("data/t-0/"+logfile.Name(base, logfile.LogSuffix)))
+		}
+	}
+	for name, accident := range map[string]func(vfs.FS) error{
+		"first segment":  removeWithList(0),
+		"middle segment": removeWithList(1),
+		"checkpoint": func(disk vfs.FS) error {
+			return vfs.WriteFile(disk, "data/"+checkpoint.LogStartFile, []byte("0\n1\nt 0 2\n"))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				unregister := c.registerOlderBroker()
+				c.putSegments("a", "b", "c")
+				c.stop(A)
+				c.must(accident(c.hosts[A].fs))
+				c.heal()
+				time.Sleep(10 * time.Second)
+				unregister()
+				c.expectStart(0)
+				c.expect("a", "b", "c")
+			})
+		})
+	}
+}
+
+func TestAReplicaThatCatchesUpKeepsToTheDiskPercent(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.stop(C)
+		c.putSegments(slices.Repeat([]string{strings.Repeat("x", 500_000)}, 24)...)
+		c.hosts[C].fs.SetCapacity(10_000_000)
+		c.heal()
+		if limits, _ := c.partition("t").Limits(); limits.Cause != "retention.disk.percent" {
+			t.Errorf("the limits are %+v", limits)
+		}
+	}, "retention.disk.percent=50", "log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=0")
+}
+
+func TestLeavingRemoteStorageKeepsWhatTheLeaderHasLocally(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		set := func(key, value string) { c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", key, value)) }
+		c.must(c.remote.MkdirAll("/store", 0o755))
+		c.must(c.configureVia(route{c, C}, kmsg.ConfigResourceTypeBroker, fmt.Sprint(C), "log.local.retention.ms", "1000"))
+		set("remote.storage.enable", "true")
+		c.putSegments("a", "b", "c")
+		c.await("C has deleted a local segment", func() bool { return c.replica(C, "t").Log().FirstBaseOffset() > 0 })
+		set("remote.log.delete.on.disable", "true")
+		set("remote.storage.enable", "false")
+		time.Sleep(30 * time.Second)
+		c.expectStart(0)
+		c.expect("a", "b", "c")
+	}, shrinkingSettings[tieredTopic]...)
+}
+
+func TestAReplicaThatIsDownHoldsTombstones(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		for key, value := range map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "1", "min.cleanable.dirty.ratio": "0"} {
+			c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", key, value))
+		}
+		c.put("gone=1")
+		c.stop(C)
+		c.putSegments("gone=", "kept=1", "kept=2", "kept=3")
+		if limits, _ := c.partition("t").Limits(); limits.PurgedTo > 0 || limits.CompactedTo == 0 {
+			t.Errorf("the limits are %+v", limits)
+		}
+	}, "log.cleaner.enable=true", "log.cleaner.backoff.ms=1000")
+}
+
+// The scrub is off, and could not ask two replicas.
+func TestASwappedActiveSegmentIsNeverServed(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("a")
+		c.must(c.create("other", []int32{A}, "min.insync.replicas=1"))
+		c.must(errorOf(c.produce(A, "other", plain, "x")))
+		c.stop(A)
+		c.must(c.hosts[A].fs.Rename("data/other-0/"+path.Base(firstSegment), firstSegment))
+		c.expect("a")
+	}, "log.scrub.io.max.bytes.per.second=0")
+}
+
+func TestADirectoryOfAnotherTopicIsItsStray(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("a")
+		c.must(c.create("other", []int32{A}, "min.insync.replicas=1"))
+		c.must(errorOf(c.produce(A, "other", plain, "x")))
+		c.stop(A)
+		disk := c.hosts[A].fs
+		c.must(errors.Join(disk.Rename("data/t-0", "x"), disk.Rename("data/other-0", "data/t-0"), disk.Rename("x", "data/other-0")))
+		c.expect("a")
+		time.Sleep(severalSweeps)
+		left, losses := c.leftovers(A), c.image().Losses()
+		if len(left) != 1 || !strings.Contains(left[0], "other-0.") || len(losses) != 1 || losses[0].Topic != "other" {
+			t.Errorf("the strays are %v, and the losses %+v", left, losses)
+		}
+	})
+}
+
+func TestASingleNodeFreesADiskThatIsCompletelyFull(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.voters = 1
+		c.launch(1, "disk.reserve.bytes=100000", "disk.watermark.bytes=100000")
+		c.heal()
+		c.must(c.create("t", []int32{1}, "min.insync.replicas=1"))
+		c.putSegments("a", "b")
+		disk := c.hosts[1].fs
+		for range 2 { // the second time takes the released reserve
+			usage := must.Get(disk.Usage("data"))
+			disk.SetCapacity(usage.Total - usage.Usable)
+			time.Sleep(10 * time.Second)
+		}
+		for n := 0; c.configure(kmsg.ConfigResourceTypeTopic, "t", "segment.ms", fmt.Sprint(1000+n)) == nil; n++ {
+			if n > 1000 {
+				t.Fatal("the metadata log still has room")
+			}
+		}
+		c.deleteRecords("t", 1)
 	})
 }
