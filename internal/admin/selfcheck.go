@@ -91,7 +91,7 @@ func (sc *selfCheck) immediateFindings() []Finding {
 		all = append(all, findings.New(true, findings.Corruption, "replicas have diverged: "+abridge(diverged), fix).OnNode(sc.id))
 	}
 	if f := sc.replicas.CommitFailure(); f != nil && time.Since(f.Since) >= deletionsPatience {
-		text := fmt.Sprintf("broker %d deletes and compacts nothing, because it cannot have the controllers commit a deletion: %v", sc.id, f.Err)
+		text := fmt.Sprintf("broker %d deletes and compacts nothing, until the controllers commit its deletions: %v", sc.id, f.Err)
 		const fix = "start a majority of the controllers, and free space on their disks and on this broker's metadata disk"
 		all = append(all, findings.New(false, findings.DeletionsWait, text, fix).OnNode(sc.id))
 	}

@@ -77,7 +77,7 @@ func (p *plan) findStray(img *metadata.Image, node int32) (string, storage.Topic
 		}
 		tp.Topic = t.Name
 		if replicas := t.Partitions[tp.Partition].Replicas; !slices.Contains(replicas, node) {
-			return "", tp, fmt.Errorf("node %d has no replica of %s: copy %s into a log directory of one of the brokers %v, and run this there",
+			return "", tp, fmt.Errorf("node %d has no replica of %s: copy %s into a log directory of one of the brokers %v first",
 				node, tp, from, replicas)
 		}
 		return from, tp, nil

@@ -43,7 +43,8 @@ func TestPlan(t *testing.T) {
 			l.Start = 10
 			for _, base := range []Offset{10, 20} {
 				listed := &ListedSegment{Base: base, End: base + 10, Size: 100, FirstCRC: 7}
-				l.Segments = append(l.Segments, SegmentFile{Base: base, End: base + 10, Size: 100, FirstCRC: 7, KnownCRC: 7, Listed: listed})
+				file := SegmentFile{Base: base, End: base + 10, Size: 100, FirstCRC: 7, KnownCRC: 7, Listed: listed}
+				l.Segments = append(l.Segments, file)
 			}
 			l.Segments = append(l.Segments, SegmentFile{Base: 30})
 			c.change(l)

@@ -29,8 +29,15 @@ import (
 // TestDamageHistories checks both halves of a promise. Whatever happens to the files or the clock of one node, a replicated topic loses
 // nothing, shows nothing wrong, and repairs itself. When records are lost all the same, the cluster says which.
 func TestDamageHistories(t *testing.T) {
-	simulateSeeds(t, seeds.Plan{Default: 3, CI: 16, Long: 100, Failed: []uint64{19, 59, 64}}, nil, runDamageSchedule)
+	bounds := seeds.Bounds{metRepair: seeds.AtLeast(0.05), lostBeginning: seeds.AtLeast(0.15), exceptMovedBatch: seeds.AtMost(0.05)}
+	simulateSeeds(t, seeds.Plan{Default: 3, CI: 16, Long: 100, Failed: []uint64{19, 59, 64}}, bounds, runDamageSchedule)
 }
+
+const (
+	metRepair        = "a replica is read while it is damaged"
+	lostBeginning    = "remove the list and the first segment"
+	exceptMovedBatch = "a batch has moved within a gap, and is served"
+)
 
 // Further topics of the damage schedule, beside compactedTopic and tieredTopic. soloTopic has one replica.
 const transactionalTopic, plainTopic, soloTopic = "transactional", "plain", "solo"
@@ -42,6 +49,7 @@ type damageSchedule struct {
 	*cluster
 	want     map[string][]stored // what a read_committed consumer gets; only offset, key and value are set
 	possible map[string][]stored // what it may get too, because a write with an unknown outcome was repeated
+	moved    []stored            // see allowMoveWithinGap
 	logStart map[string]int64
 	written  int
 	offset   int64 // that the group has committed
@@ -212,6 +220,17 @@ func (s *damageSchedule) damageOneNode() {
 	s.start(id)
 	s.awaitRepair()
 	s.checkNoLoss()
+	s.forgetMoves()
+}
+
+// forgetMoves ends the exception for the moved records that no replica has any longer.
+func (s *damageSchedule) forgetMoves() {
+	s.moved = slices.DeleteFunc(s.moved, func(moved stored) bool {
+		return !slices.ContainsFunc(s.ids(), func(id int32) bool {
+			same := func(r stored) bool { return r.offset == moved.offset && r.value == moved.value }
+			return slices.ContainsFunc(s.logOf(id, compactedTopic), same)
+		})
+	})
 }
 
 func (s *damageSchedule) checkNoLoss() {
@@ -227,7 +246,7 @@ func (s *damageSchedule) removeListAndFirstSegment(id int32, topic string) {
 	inventory, err := logfile.TakeInventory(dir)
 	s.must(err)
 	if len(inventory.Segments) > 1 {
-		s.log.Info("SIMULATION: remove the list and the first segment", "node", id, "topic", topic)
+		s.log.Info("SIMULATION: "+lostBeginning, "node", id, "topic", topic)
 		s.must(errors.Join(dir.Remove(logfile.SegmentList), dir.Remove(logfile.Name(inventory.Segments[0].Base, logfile.LogSuffix))))
 	}
 }
@@ -363,7 +382,7 @@ func (s *damageSchedule) allowMoveWithinGap(id int32, name string, content []byt
 		next = r.offset + 1
 	}
 	for _, r := range records {
-		s.possible[compactedTopic] = append(s.possible[compactedTopic], stored{offset: r.offset, key: r.key, value: r.value})
+		s.moved = append(s.moved, stored{offset: r.offset, key: r.key, value: r.value})
 	}
 }
 
@@ -406,6 +425,7 @@ func (s *damageSchedule) checkFiles() error {
 		for _, topic := range s.topicsOn(id) {
 			p := s.replica(id, topic)
 			if !p.Whole() {
+				s.note(metRepair)
 				return fmt.Errorf("broker %d has not repaired %s", id, topic)
 			}
 			if topic == coordinator.OffsetsTopic || topic == coordinator.TransactionsTopic {
@@ -458,7 +478,11 @@ func (s *damageSchedule) readAll(id int32, topic string) error {
 		}
 	}
 	for _, r := range got {
-		if !slices.Contains(want, r) && !slices.Contains(s.possible[topic], r) {
+		switch {
+		case slices.Contains(want, r), slices.Contains(s.possible[topic], r):
+		case topic == compactedTopic && slices.Contains(s.moved, r):
+			s.note(exceptMovedBatch)
+		default:
 			s.t.Fatalf("SAFETY: broker %d shows %+v in %s, which was not written or was aborted", id, r, topic)
 		}
 	}
