@@ -1,6 +1,7 @@
 package cleaner
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -63,4 +64,20 @@ func TestCleanerAborted(t *testing.T) {
 	}
 	k.check(k.l, "at the end")
 	k.l.Abandon()
+}
+
+// No CRC covers a base offset. A cleaning would make a wrong one permanent, or begin a segment there.
+func TestABatchOutOfOrderStopsTheCleaning(t *testing.T) {
+	k := newKeyedLog(t, 1)
+	k.write(50)
+	segs := k.l.LogSegments()
+	f, err := segs[0].Acquire()
+	storagetest.Must(t, err)
+	defer segs[0].Release()
+	storagetest.Must(t, storagetest.ErrOf(f.WriteAt([]byte{0x40}, 3)))
+	round := cleanRound{memory: 1 << 20, loadFactor: 0.9}
+	_, _, err = round.run(t.Context(), k.l, 0, segs[len(segs)-1].BaseOffset(), k.now)
+	if !errors.As(err, new(*storage.CorruptError)) || k.l.LogSegments()[0] != segs[0] || !k.l.TakeScrubRequest() {
+		t.Errorf("the cleaning ends with %v, and the segments %v", err, k.l.Segments())
+	}
 }

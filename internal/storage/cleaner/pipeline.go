@@ -355,7 +355,8 @@ type chunkReader struct {
 	f     vfs.File
 	pos   int64
 	after Offset
-	taken int // entries in the current chunk
+	end   Offset // of s
+	taken int    // entries in the current chunk
 	head  [record.HeaderSize]byte
 }
 
@@ -382,6 +383,7 @@ func (r *chunkReader) next(u *chunk) bool {
 			return false
 		}
 		r.s, r.f, r.pos, r.after, r.segs = s, f, 0, s.BaseOffset()-1, r.segs[1:]
+		r.end = r.c.nextBase(s)
 		r.steps.begin(s)
 	}
 	u.s, u.pos, r.taken = r.s, r.pos, 0
@@ -485,6 +487,9 @@ func (r *chunkReader) take(u *chunk, e record.Entry, at, size int) (bool, error)
 	}
 	if err := r.pacer.count(r.c, size); err != nil {
 		return false, err
+	}
+	if e.BaseOffset() <= r.after || e.LastOffset() >= r.end { // no CRC covers the base offset
+		return false, r.corrupt(fmt.Errorf("a batch claims the offsets %d to %d", e.BaseOffset(), e.LastOffset()))
 	}
 	// Workers verify data batches in parallel. Markers are few, and are verified here because classify reads their
 	// records.

@@ -30,7 +30,7 @@ import (
 // nothing, shows nothing wrong, and repairs itself. When records are lost all the same, the cluster says which.
 func TestDamageHistories(t *testing.T) {
 	bounds := seeds.Bounds{metRepair: seeds.AtLeast(0.05), lostBeginning: seeds.AtLeast(0.15), exceptMovedBatch: seeds.AtMost(0.05)}
-	simulateSeeds(t, seeds.Plan{Default: 3, CI: 16, Long: 100, Failed: []uint64{19, 59, 64}}, bounds, runDamageSchedule)
+	simulateSeeds(t, seeds.Plan{Default: 3, CI: 16, Long: 100, Failed: []uint64{19, 30, 59, 64}}, bounds, runDamageSchedule)
 }
 
 const (
