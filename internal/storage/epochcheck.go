@@ -26,7 +26,7 @@ func (l *Log) CheckEpochs() error {
 	if err == nil && !agree {
 		l.mu.Lock()
 		if err = l.usable(); err == nil {
-			err = l.correctEpochs()
+			err = l.correctEpochs(0)
 		}
 		l.mu.Unlock()
 	}
@@ -44,15 +44,19 @@ func (op *loader) checkNewestEpochs() error {
 	for n > 0 && segs[n].Size() == 0 {
 		n--
 	}
+	var deletedTo Offset
 	if epochs := op.epochs.list(); len(epochs) > 0 && epochs[0].StartOffset > op.StartOffset() {
-		n = 0 // a crash can undo DeleteRecords, whose epochs are already gone
+		n = 0
+		if !op.clean { // a crash, or the replay of the journal, shows records again whose epochs DeleteRecords has removed
+			deletedTo = epochs[0].StartOffset
+		}
 	}
 	agree, err := op.epochsAgree(segs[n:])
 	switch {
 	case err != nil:
 		return err
 	case !agree:
-		return op.correctEpochs()
+		return op.correctEpochs(deletedTo)
 	case n > 0:
 		op.epochsUncheckedTo.Store(int64(segs[n].base))
 	}
@@ -121,15 +125,15 @@ func (l *Log) epochsAgreeAt(s *Segment, stops []Offset) (bool, error) {
 }
 
 // correctEpochs replaces the cache by what the batches say, unless their headers are unsound. Then a batch is more likely
-// corrupt than the cache. A scrub will find it, and needs the cache to repair it. mu is held.
-func (l *Log) correctEpochs() error {
+// corrupt than the cache. A scrub will find it, and needs the cache to repair it. It reports a difference from an offset on. mu is held.
+func (l *Log) correctEpochs(reportFrom Offset) error {
 	was := l.epochs.list()
 	sound, err := l.rebuildEpochs()
 	if err != nil || !sound {
 		l.RequestScrub()
 		return err
 	}
-	if now := l.epochs.list(); !slices.Equal(was, now) {
+	if now := l.epochs.list(); !slices.Equal(was, startingAt(now, reportFrom)) {
 		l.event(EventEpochsRebuilt, -1,
 			"%s disagreed with the batches and was rebuilt from them: it had %v, and has %v (epoch, start offset)",
 			logfile.LeaderEpochs, was, now)

@@ -90,7 +90,8 @@ func TestWrongCheckpointIsRebuilt(t *testing.T) {
 			saved, err := checkpoint.ReadEpochs(mem, name)
 			must.Succeed(t, err)
 			wantEpochs(t, saved, "[{1 0} {3 200} {5 400}]")
-			if clean && !slices.Contains(kinds, EventEpochsRebuilt) {
+			afterDeletion, reported := !clean && wrong[0][1] > 0, slices.Contains(kinds, EventEpochsRebuilt)
+			if (clean && !reported) || (afterDeletion && reported) {
 				t.Errorf("%v: the events are %v", wrong, kinds)
 			}
 			l.Abandon()

@@ -92,10 +92,10 @@ func (l *Log) ExtendTo(start Offset) error {
 			l.segments.Store(append([]*Segment{s}, h.Segments...))
 		}
 		l.event(EventRecover, start, "the log started at offset %d, and its partition starts at %d", l.LocalStartOffset(), start)
-		l.start.Store(int64(start))
+		before := Offset(l.start.Swap(int64(start)))
 		l.rewrites.Add(1) // keeps I27
 		defer l.notifyChange()
-		return errors.Join(l.diskError(l.correctEpochs()), l.saveCatalog())
+		return errors.Join(l.diskError(l.correctEpochs(before)), l.saveCatalog())
 	})
 }
 

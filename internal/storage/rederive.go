@@ -34,7 +34,7 @@ func (l *Log) rederive() error {
 	if slices.ContainsFunc(l.list(), (*Segment).Damaged) { // the last repair does the rest
 		return nil
 	}
-	if err := l.correctEpochs(); err != nil {
+	if err := l.correctEpochs(0); err != nil {
 		return err
 	}
 	if !l.hasTransactions() {
