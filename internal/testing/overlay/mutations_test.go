@@ -34,7 +34,7 @@ var historyMutations = []mutation{
 	{"the high watermark stands below min.insync.replicas", "replica/isr.go", "if len(t.members) < s.requiredISR() {", "if false {"},
 	{"a follower joins the ISR only when it has caught up", "replica/isr.go", "f.LogEnd >= max(p.HighWatermark(), s.epochStart)", "true"},
 	{"followers truncate by leader epoch", "replica/follower.go", "at.lastEpoch = s.log.Epochs().At(at.end - 1)", ""},
-	{"a follower truncates to its own end of the epoch", "replica/follower.go", "offset = min(offset, end)", ""},
+	{"a follower truncates to its own end of the epoch", "replica/follower.go", "min(Offset(d.EndOffset), end)", "Offset(d.EndOffset)"},
 	{"a follower restarts below the leader's start", "replica/follower.go", "if Offset(r.LogStartOffset) >= asked.end &&", "if false &&"},
 	{"a compacted log of an earlier assignment is emptied", "replica/review.go", "return append(events, assignedAnew)", "return events"},
 	{"an added replica has no directory yet", "cluster/controller/partitionchange.go", "return kmeta.UnassignedDirectory",
@@ -57,7 +57,7 @@ var historyMutations = []mutation{
 	{"a move is not reverted while its new replica is needed", "cluster/controller/balancestep.go", "return !needed &&", "return (true || needed) &&"},
 	{"only an empty broker is unregistered", "cluster/controller/balancestep.go", " || !s.cluster.Empty(id) || hasReplicas(img, id)", ""},
 	{"an outdated ISR change is refused", "cluster/controller/alterpartition.go",
-		"case proposal.PartitionEpoch < p.PartitionEpoch:", "case false:"},
+		"case proposal.PartitionEpoch < p.ISREpoch():", "case false:"},
 	{"the high watermark waits for the leader's journal", "replica/leader.go", "appended = min(appended, s.log.SafeEnd())", ""},
 	{"a follower syncs before it fetches", "replica/follower.go", "log != nil && log.SafeEnd() < log.EndOffset() {", "false {"},
 	{"a log is synced before it is described", "replica/logreport.go", "if s.log.SafeEnd() < s.log.EndOffset() {", "if false {"},
@@ -91,7 +91,7 @@ var quorumMutations = []mutation{
 	{"a truncation undoes a voters record", "cluster/metalog/log.go", "return v.Since > l.end", "return false"},
 	{"a snapshot names the voters at its end", "cluster/metalog/snapshot.go", "l.votersAt(s.End)", "l.votersAt(l.end)"},
 	{"a snapshot ends outside a transaction", "cluster/metalog/snapshot.go", " || s.InTransaction", ""},
-	{"an append is flushed", "cluster/metalog/log.go", "error { return l.o.Log.Flush() }", "error { return nil }"},
+	{"an append is flushed", "cluster/metalog/log.go", "error { return l.synced.Flush() }", "error { return nil }"},
 }
 
 // cleanerMutations must be noticed by the cleaner histories.
@@ -159,6 +159,13 @@ var damageMutations = []mutation{
 		"m.lose(Loss{next, end, kind})", "func(LossKind) error { return nil }(kind)"},
 }
 
+// accidentMutations must be noticed by the accident histories of the cluster simulation.
+var accidentMutations = []mutation{
+	{"a log starts where the metadata says", "node/loglimits.go", "return replica.ExpectedLog(b.newest.Load(), tp, id)",
+		"return replica.ExpectedLog(metadata.Empty(), tp, id)"},
+	{"a log from before a purge is copied anew", "replica/limits.go", "min(limits.PurgedTo, highWatermark)", "min(limits.PurgedTo, 0)"},
+}
+
 // registryMutations must be noticed by the histories of the schema registry.
 var registryMutations = []mutation{
 	{"a change is committed first", "schemaregistry/write.go", "p.AwaitCommit(ctx, epoch, next)", "p.AwaitCommit(ctx, epoch, 0)"},
@@ -187,6 +194,7 @@ var suites = []suite{
 	{"", cleanerMutations, "2000", "./internal/storage/cleaner -run TestHistories$"},
 	{"", simulationMutations, "300", "./internal/testing/simulation -run Seeds"},
 	{"damage: ", damageMutations, "100", "./internal/testing/simulation -run TestDamageHistories"},
+	{"accident: ", accidentMutations, "100", "./internal/testing/simulation -run TestAccidentHistories"},
 	{"", registryMutations, "100", "./internal/testing/simulation -run TestSchemaRegistryHistories"},
 	{"", clockMutations, "300", "./internal/testing/simulation -run Seeds -clock-steps"},
 }
