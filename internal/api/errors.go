@@ -86,6 +86,8 @@ func errorCode(err error) (code int16, message string) {
 		return codeRequestTimedOut, ""
 	case errors.As(err, new(*storage.RemoteError)), errors.As(err, &corrupt): // clients retry this, and not CORRUPT_MESSAGE
 		return codeKafkaStorageError, ""
+	case errors.As(err, &offline), errors.As(err, &failed): // before the errors that may have caused them
+		return codeKafkaStorageError, ""
 	case errors.As(err, &invalid):
 		return faultCode(invalid.Fault), invalid.Message
 	case errors.As(err, &format):
@@ -96,8 +98,6 @@ func errorCode(err error) (code int16, message string) {
 		return sequenceCode(sequence.Fault), sequence.Message
 	case errors.As(err, &tooLarge):
 		return codeRecordListTooLarge, tooLarge.Error()
-	case errors.As(err, &offline), errors.As(err, &failed):
-		return codeKafkaStorageError, ""
 	case errors.As(err, &full):
 		if full.NoDescriptor() {
 			return codeKafkaStorageError, "the broker has no file descriptor left"

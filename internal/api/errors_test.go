@@ -35,6 +35,7 @@ func TestErrorCodes(t *testing.T) {
 		{&storage.RecordListTooLargeError{}, 18},
 		{&storage.DiskFullError{Err: syscall.ENOSPC}, 56},
 		{&storage.FailedError{Err: syscall.EIO}, 56},
+		{&storage.FailedError{Err: &record.FormatError{Reason: "entry length 0"}}, 56},
 		{&storage.CorruptError{Err: io.EOF}, 56},
 		{&storage.OutOfRangeError{}, 1},
 		{&replica.NotLeaderError{}, 6},

@@ -251,7 +251,7 @@ func (l *Log) activeAge(maxTime int64) (int64, error) {
 		scan := batchfile.ScanHeaders(a.file, 0, a.seg.size.Load(), batchfile.LocateChunk)
 		defer scan.Close()
 		if !scan.Next() {
-			return 0, errors.Join(scan.Fault, scan.Err)
+			return 0, scan.Err // a read or a scrub reports a malformed batch, and its repair rolls the segment
 		}
 		a.firstTime, a.hasFirstTime = scan.Header.MaxTimestamp(), true
 	}

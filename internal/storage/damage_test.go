@@ -421,3 +421,19 @@ func TestALogThatGrewWhileItWasClosedIsDamaged(t *testing.T) {
 		}
 	}
 }
+
+func TestAppendAfterTruncationIntoAMissingSegment(t *testing.T) {
+	for _, offset := range []Offset{6, 8} {
+		mem := newMem(t)
+		o := testOptions(mem, testConfig())
+		fourSegments(t, o).Abandon()
+		must.Succeed(t, mem.Remove(segmentPath(o, 6)))
+		l := must.Get(OpenLog(o))
+		must.Succeed(t, l.Truncate(offset))
+		if s := l.LogSegments()[1]; offset == s.BaseOffset() && s.Size() != 0 {
+			t.Errorf("the segment keeps %d bytes after a truncation to its base offset", s.Size())
+		}
+		must.Succeed(t, errOf(l.Append(batch(2, 20000), AppendOptions{})))
+		l.Abandon()
+	}
+}
