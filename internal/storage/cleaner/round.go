@@ -7,6 +7,7 @@ import (
 	"math"
 	"sync"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/segments"
@@ -70,7 +71,13 @@ func (c *cleanRound) run(ctx context.Context, l Log, first, limit Offset, now in
 	c.compaction, c.segs = compaction, compaction.Segments
 	c.ctx, c.l, c.cfg, c.now, c.stats = ctx, l, new(l.Config()), now, Stats{From: first}
 	// Only an earlier cleaning gives tombstones their delete horizon, so those that are due lie below first.
-	c.purgeLimit = sync.OnceValue(func() Offset { return compaction.PermitPurge(ctx, first) })
+	permit := sync.OnceValue(func() Offset { return compaction.PermitPurge(ctx, first) })
+	var asking lock.Mutex // a worker that waits inside sync.Once would stop a simulated clock
+	c.purgeLimit = func() Offset {
+		asking.Lock()
+		defer asking.Unlock()
+		return permit()
+	}
 	if c.out == nil {
 		c.out = make([]byte, 0, writeBufferBytes)
 	}
