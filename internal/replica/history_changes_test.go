@@ -78,7 +78,7 @@ const supersededKey = "superseded"
 
 // cleanLog runs the production cleaner once over h's log.
 func (c *cluster) cleanLog(h *host, _ uint32) {
-	if !c.cleans || !h.serves() || h.failing || h.cutAhead || h.slowJournal.Load() {
+	if !c.cleans || !h.serves() || h.failing.Load() || h.cutAhead || h.slowJournal.Load() {
 		return
 	}
 	settings := cleaner.Settings{Threads: 1, DedupeBytes: 4096, LoadFactor: 0.9, BackoffMs: 1000}

@@ -192,7 +192,8 @@ func (c *cluster) check() {
 		if missing >= 0 && !c.mayLose && (leads || !h.damaged && !h.unseen && (inSync || slices.Contains(m.ELR, h.id))) {
 			violated("controller I6: broker %d leads or may be elected, and lacks the committed offset %d", h.id, missing)
 		}
-		if inSync && part != nil && part.Metadata() == m && part.CheckReplica(-1) == nil && m.Leader > 0 && !h.failing && !h.cutAhead &&
+		if inSync && part != nil && part.Metadata() == m && part.CheckReplica(-1) == nil && m.Leader > 0 &&
+			!h.failing.Load() && !h.cutAhead &&
 			c.Image().Broker(h.id).Active() && h.process.loops[reporting] == nil && !slices.ContainsFunc(c.delayed, isReport) {
 			h.suspect, h.damaged, h.erased, h.rolledBack = false, false, false, false
 		}

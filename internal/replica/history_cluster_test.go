@@ -60,7 +60,7 @@ type cluster struct {
 type host struct {
 	id      int32
 	disk    *vfs.Mem
-	failing bool // the disk answers with I/O errors
+	failing atomic.Bool // the disk answers with I/O errors
 	process *process
 	hostModel
 
@@ -173,14 +173,14 @@ func (c *cluster) create() {
 }
 
 func (c *cluster) format(h *host) {
-	h.failing = false
+	h.failing.Store(false)
 	c.mount(h, vfs.NewMem())
 	must(logdir.Format(h.disk, "data", logdir.Meta{ClusterID: clusterID, NodeID: h.id, DirectoryID: c.newID()}, nil))
 }
 
 func (c *cluster) mount(h *host, disk *vfs.Mem) {
 	h.disk = disk
-	disk.FailEvery(syscall.EIO, func(op, _ string) bool { return h.failing && (op == "write" || op == "sync") })
+	disk.FailEvery(syscall.EIO, func(op, _ string) bool { return h.failing.Load() && (op == "write" || op == "sync") })
 }
 
 func (c *cluster) logConfig() storage.Config {
@@ -204,7 +204,7 @@ func (c *cluster) start(h *host) {
 	if h.process != nil {
 		return
 	}
-	h.failing = false
+	h.failing.Store(false)
 	p, cfg := &process{id: h.id}, c.logConfig()
 	var err error
 	p.logs, err = logdir.OpenManager(logdir.ManagerOptions{

@@ -258,7 +258,7 @@ func (c *cluster) isSteady() bool {
 			return active
 		}
 		a := c.answers[id]
-		return !active || h.failing || h.cutAhead || !c.isCurrent(id, a, c.meta()) || (a.log != nil) != h.serves()
+		return !active || h.failing.Load() || h.cutAhead || !c.isCurrent(id, a, c.meta()) || (a.log != nil) != h.serves()
 	})
 }
 

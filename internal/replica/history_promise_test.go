@@ -430,7 +430,7 @@ func (c *cluster) isHealthy() bool {
 	}
 	faulty := func(id int32) bool {
 		h := c.hosts[id-1]
-		return h.suspect || h.failing || h.cutAhead || !h.serves() || h.process.applied < len(c.records)
+		return h.suspect || h.failing.Load() || h.cutAhead || !h.serves() || h.process.applied < len(c.records)
 	}
 	if slices.ContainsFunc(m.Replicas, faulty) {
 		return false

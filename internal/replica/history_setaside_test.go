@@ -78,7 +78,7 @@ func (h *host) inDoubt() bool { return h.serves() && h.process.partition().Log()
 
 // checkSetAside checks that h has a copy of a batch that it has truncated, and that an election with a recorded loss has dropped.
 func (c *cluster) checkSetAside(h *host, b batch) {
-	if h.failing || h.powerIsGone() {
+	if h.failing.Load() || h.powerIsGone() {
 		return
 	}
 	leftovers, err := h.process.logs.Leftovers()

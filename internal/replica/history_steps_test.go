@@ -104,7 +104,7 @@ var stepKinds = []*stepKind{
 	{"cut power", 2, (*cluster).losePower},
 	{"cut power soon", 1, (*cluster).cutPowerSoon},
 	{"toggle io errors", 1, func(c *cluster, h *host, _ uint32) {
-		h.failing = h.process != nil && !h.failing && c.risk(h, !c.flushes)
+		h.failing.Store(h.process != nil && !h.failing.Load() && c.risk(h, !c.flushes))
 	}},
 	{"toggle slow journal", 2, (*cluster).toggleSlowJournal},
 	{"replace disk", 1, (*cluster).replaceDisk},
@@ -507,7 +507,7 @@ const healRounds = 150
 func (c *cluster) heal(trace *strings.Builder) {
 	for _, h := range c.hosts {
 		h.slowJournal.Store(false)
-		if h.failing = false; h.cutAhead {
+		if h.failing.Store(false); h.cutAhead {
 			c.cutPower(h, 0)
 		}
 		c.start(h)
