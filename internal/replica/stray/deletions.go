@@ -57,6 +57,7 @@ func (d *Deletions) Replayed(node int32, delta *metadata.Delta) {
 		was, is := before.Partitions[c.Partition], c.Topic.Partitions[c.Partition]
 		if slices.Contains(was.Replicas, node) && !slices.Contains(is.Replicas, node) {
 			r := removal{epoch: was.LeaderEpoch, inSync: slices.Contains(was.ISR, node), spare: isSpare(node, was, is)}
+			r.spare = r.spare && (r.inSync || !hasNewLoss(delta.After, c.Topic, c.Partition)) // or it may have the lost records
 			d.add(deletion{c.Topic.ID, c.Partition}, r)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/metadata"
@@ -156,5 +158,31 @@ func TestPowerCutKeepsALaterPartOfAMetadataWrite(t *testing.T) {
 		c.damage(1, metadataDir, ".log", func(b []byte) []byte { clear(whole[len(b):][:40]); return whole })
 		c.start(1, 2)
 		c.awaitISR(2, 1, 2)
+	})
+}
+
+func TestARemovedReplicaKeepsLostRecords(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1"))
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", "true"))
+		c.stop(B, C)
+		c.put("only on A")
+		thaw := c.net.freeze(A)
+		c.start(B)
+		c.awaitISR(B, B)
+		c.start(C)
+		c.awaitISR(B, B, C)
+		move := kmsg.AlterPartitionAssignmentsRequestTopic{
+			Topic: "t", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{B, C}}},
+		}
+		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+		req.Topics = append(req.Topics, move)
+		c.must(errorOf(req.RequestWith(c.t.Context(), route{c, B})))
+		thaw()
+		c.await("A has dropped its replica", func() bool { return c.replica(A, "t") == nil })
+		time.Sleep(2 * time.Minute)
+		if left := c.leftovers(A); len(left) == 0 {
+			t.Error("SAFETY: the only copy of a lost record is deleted")
+		}
 	})
 }
