@@ -36,7 +36,7 @@ func RestoreLoss(env command.Env) *cobra.Command {
 		Example: restoreLossExample,
 		Args:    command.Args(1, 1, "the id of a loss"),
 	}
-	c := &clusterCommand{Command: cmd, env: env, connection: connect.Flags(cmd.Flags())}
+	c := &clusterCommand{Command: cmd, env: env, connection: connect.FlagsWithStepTimeout(cmd)}
 	from := cmd.Flags().String("from", "", "read the records from the backups at this `URL`")
 	backupID := cmd.Flags().String("backup", "", "use the backup with this `ID`, and not the newest from before the loss")
 	dryRun := cmd.Flags().Bool("dry-run", false, "count the records, and write nothing")

@@ -79,6 +79,7 @@ var rows = []row{
 	{command: "cluster remove-voter", args: "$FAULTY --yes", answer: "the quorum is static"},
 	{command: "cluster elect", args: "--all --yes"},
 	{command: "cluster losses", args: "--acknowledge"},
+	{command: "cluster restore-loss", args: "0123456789ab", answer: "0123456789ab", bound: steps},
 	{command: "cluster config", args: "log.retention.ms=30d --yes"},
 	{command: "backup create", args: "file://$DIR/new --topic orders", bound: steps},
 	{command: "backup restore", args: "file://$DIR/backup --topic orders=restored --no-groups --yes", bound: steps},
