@@ -15,3 +15,6 @@ linters:
       # staticcheck's own directive, which golangci-lint does not read.
       - linters: [staticcheck]
         source: '//lint:ignore '
+      # Nor does it read the directive at the top of this file.
+      - path: internal/security/tlsconfig/revocation.go
+        text: SA1019
