@@ -83,7 +83,7 @@ func (s *schedule) quietClockSteps() {
 
 func partitionEpochs(t *metadata.Topic) (sum int32) {
 	for _, p := range t.Partitions {
-		sum += p.PartitionEpoch
+		sum += p.ISREpoch()
 	}
 	return sum
 }
