@@ -48,7 +48,7 @@ endif
 
 .PHONY: test-race
 test-race: ## the packages that run a node, under the race detector and with the locks of a release
-	$(call go_test_race,$(CURDIR)/.ci/release-locks) $(concurrent)
+	$(call go_test_race,$(CURDIR)/.ci/release-locks) -timeout 45m $(concurrent)
 
 test-seeds: ## the random tests with the seed counts of CI, and every seed that has ever failed; takes FIRST
 	$(test_env) QUIRE_TEST_LONG=ci FIRST=$(FIRST) .ci/test-long $(test_flags) $(if $(TEST_EXEC),-exec $(TEST_EXEC))
