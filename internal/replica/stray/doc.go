@@ -10,6 +10,7 @@
 //	    directory; that delay is skipped under retention.exact, for an erasure, and on a broker that is being decommissioned
 //	I4  under retention.exact, a segment of one that stays is removed once all its records have expired
 //	I5  a copy is deleted only if two replicas in sync remain, or the remaining one was copied from it, or the leader has sent each of
-//	    its committed batches with a valid checksum; the last does not count while the partition has a loss that is not acknowledged
+//	    its committed batches with a valid checksum; the last does not count while the partition has a loss that is not acknowledged,
+//	    and then neither does the removal of a replica that was out of sync
 //	I6  instead of I2, a copy of what an election dropped stays for tailAgeMin, and while its partition has an unacknowledged loss
 package stray
