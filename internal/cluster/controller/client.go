@@ -100,28 +100,45 @@ func (c *Client) Elections(ctx context.Context, query logelection.Query) (*logel
 }
 
 func (c *Client) askElections(ctx context.Context, req logelection.Request) (*logelection.Response, error) {
+	resp := &logelection.Response{}
+	api := privateAPI{private.ElectionKey, private.ElectionFeature, logelection.ErrNoComparison, (*Controller).HandleElection}
+	if err := c.ask(ctx, api, req, resp); err != nil {
+		return nil, err
+	}
+	return resp, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// A privateAPI is a request in JSON that only controllers with a feature answer.
+type privateAPI struct {
+	key         int16
+	feature     private.Feature
+	unsupported error
+	handle      func(*Controller, context.Context, []byte) ([]byte, error)
+}
+
+// ask sends req to the active controller once, and decodes the answer into resp.
+func (c *Client) ask(ctx context.Context, api privateAPI, req, resp any) error {
 	body, err := json.Marshal(req)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	switch s := c.quorum.Status().Load(); {
 	case c.local != nil && s.Leader == c.local.options.NodeID:
-		body, err = c.local.HandleElection(ctx, body)
+		body, err = api.handle(c.local, ctx, body)
 	case s.LeaderAddress == "":
 		err = errors.New("no controller is active")
-	case !c.quorum.Log().Image().NodeHas(s.Leader, private.ElectionFeature):
-		err = logelection.ErrNoComparison
+	case !c.quorum.Log().Image().NodeHas(s.Leader, api.feature):
+		err = api.unsupported
 	default:
-		body, err = c.sendPrivate(ctx, s, private.ElectionKey, body)
+		body, err = c.sendPrivate(ctx, s, api.key, body)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	resp := &logelection.Response{}
 	if err := json.Unmarshal(body, resp); err != nil {
-		return nil, fmt.Errorf("the controller's answer about elections: %w", err)
+		return fmt.Errorf("the controller's answer to request %d: %w", api.key, err)
 	}
-	return resp, kerr.ErrorForCode(resp.ErrorCode)
+	return nil
 }
 
 func (c *Client) sendPrivate(ctx context.Context, s quorum.Status, key int16, body []byte) ([]byte, error) {

@@ -83,28 +83,14 @@ func (ch *partitionChange) raiseLimits(broker int32, proposal private.LimitsProp
 	return rec
 }
 
+var errKeepsNoLimits = errors.New("the active controller runs Kafka or an earlier release of Quire: restart or upgrade it")
+
 // ProposeLimits sends proposals to the active controller once. It returns the offset of the metadata that has the result.
 func (c *Client) ProposeLimits(ctx context.Context, req *private.LimitsRequest) (metadata.Offset, error) {
-	body, err := json.Marshal(req)
-	if err != nil {
-		return 0, err
-	}
-	switch s := c.quorum.Status().Load(); {
-	case c.local != nil && s.Leader == c.local.options.NodeID:
-		body, err = c.local.HandleLimits(ctx, body)
-	case s.LeaderAddress == "":
-		err = errors.New("no controller is active")
-	case !c.quorum.Log().Image().NodeHas(s.Leader, private.LimitsFeature):
-		err = fmt.Errorf("controller %d runs Kafka or an earlier release of Quire: restart or upgrade it", s.Leader)
-	default:
-		body, err = c.sendPrivate(ctx, s, private.LimitsKey, body)
-	}
-	if err != nil {
-		return 0, err
-	}
 	var resp private.LimitsResponse
-	if err := json.Unmarshal(body, &resp); err != nil {
-		return 0, fmt.Errorf("the controller's answer about log limits: %w", err)
+	api := privateAPI{private.LimitsKey, private.LimitsFeature, errKeepsNoLimits, (*Controller).HandleLimits}
+	if err := c.ask(ctx, api, req, &resp); err != nil {
+		return 0, err
 	}
 	return resp.Offset, kerr.ErrorForCode(resp.ErrorCode)
 }
