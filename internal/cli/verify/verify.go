@@ -240,6 +240,14 @@ func (v *verifier) planPartition(dir string) error {
 	if inventory.ListFault != nil {
 		faults = append(faults, partitionfile.FileFault{Name: partitionfile.SegmentList, Err: inventory.ListFault})
 	}
+	if tp, _, named := partitionfile.ParseDirName(filepath.Base(dir)); named {
+		for _, mark := range partitionfile.PartitionMarks(inventory.Entries) {
+			if mark.Partition != tp.Partition {
+				misplaced := fmt.Errorf("the directory holds the log of partition %d", mark.Partition)
+				faults = append(faults, partitionfile.FileFault{Name: mark.Name(), Err: misplaced})
+			}
+		}
+	}
 	for _, f := range faults {
 		v.jobs = append(v.jobs, func() { v.bad(filepath.Join(dir, f.Name), -1, f.Err.Error()) })
 	}

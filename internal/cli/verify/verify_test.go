@@ -184,3 +184,13 @@ func TestVerifyTransactionIndex(t *testing.T) {
 		}
 	}
 }
+
+func TestVerifyFindsTheDirectoryOfAnotherPartition(t *testing.T) {
+	dir := filepath.Join(golden.Unpack(t, "plain"), "data", "load-0")
+	if err := os.WriteFile(filepath.Join(dir, ".quire-partition-1-0-0"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if code, stdout, _ := clitest.Run(Run, "", dir); code != command.ExitFailure || !strings.Contains(stdout, "the log of partition 1") {
+		t.Errorf("code %d, printed\n%s", code, stdout)
+	}
+}
