@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
+	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -28,14 +30,17 @@ func (k limitKeeper) CommitLimits(ctx context.Context) error { return k.b.replic
 
 // expectedLog returns what the metadata says of a log, or nil if it has no limits.
 func (b *brokerRole) expectedLog(tp storage.TopicPartition, id kmeta.UUID) *logfile.Expected {
-	return replica.ExpectedLog(b.newest.Load(), tp, id)
+	return replica.ExpectedLog(b.quorum.metadataLog.Image(), tp, id)
 }
 
 func (b *brokerRole) keepsLimits(img *metadata.Image) bool {
 	return img.KeepsLimits(b.quorum.Status().Load().Voters.IDs())
 }
 
-// proposeLimits returns when the replicas have applied the controller's decision.
+// applyWaitMax is how long a proposer of limits waits for the replicas to apply them.
+const applyWaitMax = 2 * time.Second
+
+// proposeLimits is replica.Options.ProposeLimits.
 func (b *brokerRole) proposeLimits(ctx context.Context, req *private.LimitsRequest) error {
 	if room, err := b.logs.MakeRoomForMetadata(); err != nil {
 		b.log.Warn("cannot release the reserve of the metadata directory", "error", err)
@@ -46,8 +51,14 @@ func (b *brokerRole) proposeLimits(ctx context.Context, req *private.LimitsReque
 	if err != nil {
 		return err
 	}
-	if _, err := b.published.Await(ctx, func(img *metadata.Image) bool { return img.Offset() >= offset }); err != nil {
+	hasResult := func(img *metadata.Image) bool { return img.Offset() >= offset }
+	if _, err := b.quorum.metadataLog.State().Await(ctx, func(s metalog.State) bool { return hasResult(s.Image) }); err != nil {
 		return fmt.Errorf("this broker's metadata has not reached offset %d: %w", offset, err)
+	}
+	applying, cancel := context.WithTimeout(ctx, applyWaitMax)
+	defer cancel()
+	if _, err := b.published.Await(applying, hasResult); err != nil {
+		return ctx.Err() // the proposer's next attempt finds its deletion permitted
 	}
 	return nil
 }

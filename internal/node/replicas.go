@@ -34,7 +34,7 @@ func (b *brokerRole) loadReplicas(ctx context.Context, img *metadata.Image) erro
 		Controller:       b.quorum.toController, Brokers: b.peers, BrokerEpoch: b.lifecycle.Epoch, Isolated: b.mayBeReplaced,
 		ReportLogs: b.quorum.toController.ReportLogs, ReportLoss: b.losses.Report, Events: b.event,
 		ImageOfLastRun: b.quorum.metadataLog.ImageAtOpen(),
-		RemoteStart:    b.remoteStart, KeepsLimits: b.keepsLimits, ProposeLimits: b.proposeLimits,
+		RemoteStart:    b.remoteStart, KeepsLimits: b.keepsLimits, ProposeLimits: b.proposeLimits, Committed: b.quorum.metadataLog.Image,
 		ChecksStarts: func() bool { return b.cfg.dynamic(b.newest.Load()).Logs.DiskPercent <= 0 },
 		BalancerRate: func(img *metadata.Image) int64 { return b.cfg.balancerSettings(img).Throttle },
 		LagMax:       b.cfg.Replica.LagMax, OpenThreads: b.cfg.Logs.RecoveryThreads, Deleted: b.quorum.deletions.Disposable,

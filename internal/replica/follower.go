@@ -120,7 +120,7 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 // followStart deletes what the leader has deleted, unless the partition has limits. A follower applies no retention.ms or
 // retention.bytes of its own.
 func (p *Partition) followStart(log *storage.Log, r *kmsg.FetchResponseTopicPartition) error {
-	if limits, known := p.Metadata().Limits(); known { // a truncation, or a first batch that spans the start, has lowered it
+	if limits, known := p.limits(p.state.Load()); known { // Apply is late, or a truncation or a first batch has lowered the start
 		if limits.Start = min(limits.Start, p.HighWatermark()); limits.Start > log.StartOffset() {
 			return log.ApplyStart(limits)
 		}

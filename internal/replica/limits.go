@@ -83,7 +83,7 @@ func ExpectedLog(img *metadata.Image, tp TopicPartition, id kmeta.UUID) *logfile
 
 // Committed implements storage.LimitKeeper.
 func (m *Manager) Committed(log *storage.Log) (_ storage.Limits, known bool) {
-	if expected := ExpectedLog(m.image.Load(), log.Partition(), log.TopicID()); expected != nil {
+	if expected := ExpectedLog(m.o.Committed(), log.Partition(), log.TopicID()); expected != nil {
 		return expected.LogLimits, true
 	}
 	return storage.Limits{}, false
@@ -100,9 +100,21 @@ func (m *Manager) Permitted(log *storage.Log, want storage.Limits) storage.Limit
 	return storage.Limits{}
 }
 
+// limits returns those of s, raised by the committed ones that wait for Apply, so that a disk that hangs stops no deletion on another.
+// PurgedTo has to wait, because it may need a new leader epoch.
+func (p *Partition) limits(s *state) (_ storage.Limits, known bool) {
+	limits, known := s.meta.Limits()
+	if t := p.m.o.Committed().TopicByID(p.id); known && t != nil && int(p.tp.Partition) < len(t.Partitions) {
+		newest, _ := t.Partitions[p.tp.Partition].Limits()
+		newest.PurgedTo = 0
+		limits = limits.Max(newest)
+	}
+	return limits, known
+}
+
 // permitted returns what the replica may remove now, and queues a proposal if want is more. It takes no lock of the partition or the log.
 func (p *Partition) permitted(s *state, want storage.Limits) storage.Limits {
-	limits, known := s.meta.Limits()
+	limits, known := p.limits(s)
 	// A replica outside the ISR may be opening files that Kafka or an older release has left, which limits would find incomplete.
 	if !known && (len(s.meta.ISR) < len(s.meta.Replicas) || !p.m.o.KeepsLimits(p.m.image.Load())) {
 		return private.Unlimited
@@ -161,8 +173,8 @@ func (p *Partition) applyLimits(s *state) error {
 	start := s.log.StartOffset()
 	if known && !s.hasLimits {
 		p.startUnchecked.Store(false)
-		if start > limits.Start { // it deleted records before the partition had limits
-			if err := s.log.ExtendTo(limits.Start); err != nil {
+		if newest, _ := p.limits(s); start > newest.Start { // it deleted records before the partition had limits
+			if err := s.log.ExtendTo(newest.Start); err != nil {
 				return err
 			}
 		}
