@@ -124,3 +124,14 @@ func (f *fetcher) checkStart(ctx context.Context, item *fetchItem) error {
 		return s.log.ExtendTo(item.leaderStart)
 	})
 }
+
+// takeEarliestStart is for a replica that leads before checkStart. If its files disagree about its start, it deletes nothing on the
+// other replicas, and repairs its log from them. mu is held.
+func (p *Partition) takeEarliestStart(s *state) error {
+	found := s.log.FoundStart()
+	if !p.startUnchecked.Load() || len(s.meta.Replicas) == 1 || found.Earliest >= found.Offset || s.log.StartOffset() != found.Offset {
+		return nil
+	}
+	p.startUnchecked.Store(false)
+	return s.log.ExtendTo(found.Earliest)
+}

@@ -216,7 +216,10 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 func (p *Partition) takeLeadership(s *state, epochChanged bool) error {
 	log := s.log
 	if !s.leading || epochChanged {
-		err := p.applyRememberedLogStart(s)
+		err := p.takeEarliestStart(s)
+		if err == nil {
+			err = p.applyRememberedLogStart(s)
+		}
 		if err == nil {
 			err = log.AssignEpoch(s.leaderEpoch)
 		}
@@ -273,7 +276,7 @@ func (p *Partition) takeLog(s *state, log *storage.Log) error {
 		hw = p.m.o.Logs.CheckpointedHighWatermark(p.tp)
 	}
 	s.log = log
-	p.startUnchecked.Store(log.StartFromFiles() && log.StartOffset() > 0 && !s.hasLimits && p.m.o.ChecksStarts())
+	p.startUnchecked.Store(log.FoundStart() != nil && log.StartOffset() > 0 && !s.hasLimits && p.m.o.ChecksStarts())
 	p.forgetContinuity()
 	s.unsyncedTo = log.EndOffset()
 	s.reopen = nil

@@ -180,6 +180,11 @@ func (l *Log) rollIfDue(first Offset, n, maxTime int64, last Offset, cfg *Config
 // write writes at pos, the end of the active segment. It undoes a failed write by truncating, and fails the log if that
 // fails too (I6). mu is held.
 func (l *Log) write(b []byte, pos int64) error {
+	if pos == 0 {
+		if err := l.markFirstBatch(b); err != nil {
+			return l.diskError(err)
+		}
+	}
 	n, err := l.active.file.WriteAt(b, pos)
 	if err == nil && n == len(b) {
 		l.startWriteback(pos, pos+int64(n))

@@ -57,8 +57,10 @@ func (l *Log) finishClose() error {
 	if err := l.saveTxnChecksums(); err != nil {
 		return err
 	}
-	if err := l.markActive(); err != nil {
-		return err
+	if l.mark.CRCOf(l.active.seg.base) == 0 {
+		if err := l.markActive(); err != nil {
+			return err
+		}
 	}
 	if err := l.finishActive(true); err != nil {
 		return err

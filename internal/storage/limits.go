@@ -56,8 +56,26 @@ func (l *Log) Limits() Limits {
 	return Limits{CompactedTo: math.MaxInt64}
 }
 
-// StartFromFiles reports whether the log was opened without limits, so that its log start offset may be an old one.
-func (l *Log) StartFromFiles() bool { return l.startFromFiles }
+// A FoundStart is the log start offset that the files of a log without limits showed when it was opened.
+type FoundStart struct {
+	Offset Offset
+	// Earliest is lower if the leader epochs began earlier, as they do when the first segments are lost.
+	Earliest Offset
+}
+
+// FoundStart returns nil if the log was opened with limits.
+func (l *Log) FoundStart() *FoundStart { return l.foundStart }
+
+func (op *loader) noteFoundStart(checkpointed Offset) {
+	found := FoundStart{Offset: op.StartOffset(), Earliest: op.StartOffset()}
+	if len(op.storedEpochs) > 0 && !op.Tiered() {
+		found.Earliest = min(found.Offset, op.storedEpochs[0].StartOffset)
+	}
+	if !op.clean { // DeleteRecords writes the checkpoint before the epochs
+		found.Earliest = max(found.Earliest, checkpointed)
+	}
+	op.foundStart = &found
+}
 
 // requestStart raises the log start offset if that is permitted. Otherwise it proposes it, and ApplyStart follows if the proposal is
 // committed. mu is held. keeps I35

@@ -30,7 +30,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	l := &Log{
 		partition: o.Partition, name: o.Partition.String(), metadata: o.Metadata, events: o.Events, onFailure: o.Failed,
 		onCompactionDue: o.CompactionDue, outdated: o.Outdated, retentionTime: o.RetentionTime,
-		rewriting: make(chan struct{}, 1), dir: dir, epochs: newEpochCache(dir), limits: o.Limits, startFromFiles: o.Expected == nil,
+		rewriting: make(chan struct{}, 1), dir: dir, epochs: newEpochCache(dir), limits: o.Limits,
 	}
 	l.shared = segmentContext{dir: dir, config: &l.config, event: l.event}
 	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull, o.DiskFilling, o.Journal})
@@ -77,6 +77,9 @@ func OpenLog(o LogOptions) (*Log, error) {
 		l.Abandon()
 		return nil, fmt.Errorf("%s: opening %s: %w", o.Partition, o.Dir, err)
 	}
+	if o.Expected == nil {
+		op.noteFoundStart(o.LogStart)
+	}
 	if o.Config.Filter != nil {
 		l.noteFilter()
 	}
@@ -105,14 +108,15 @@ type loader struct {
 	recoverySlots chan struct{}     // see LogOptions
 	expected      *logfile.Expected // see LogOptions; logStart is 0 until a journal is replayed
 
-	files      listing
-	plan       []logfile.Verdict
-	lostActive bool // the last segment was missing
-	created    bool // files were created, so the directory needs an fsync
-	newDir     bool
-	end        Offset
-	endKnown   bool // end is known, because the last segment was recovered
-	intact     bool // the active segment and its indexes are as a clean shutdown left them
+	files        listing
+	plan         []logfile.Verdict
+	storedEpochs EpochHistory // as leader-epoch-checkpoint had them
+	lostActive   bool         // the last segment was missing
+	created      bool         // files were created, so the directory needs an fsync
+	newDir       bool
+	end          Offset
+	endKnown     bool // end is known, because the last segment was recovered
+	intact       bool // the active segment and its indexes are as a clean shutdown left them
 
 	bytesBeforeCut int64 // the log's size before a cut that put it in doubt, or 0
 }
@@ -413,7 +417,8 @@ func (op *loader) loadEpochs() (lost bool, err error) {
 		op.event(EventRecover, -1, "leader epochs are read from the batches: %v", err)
 		return true, nil
 	}
-	return len(op.epochs.list()) == 0, err
+	op.storedEpochs = op.epochs.list()
+	return len(op.storedEpochs) == 0, err
 }
 
 // deriveState derives the offsets, the epochs, the producer state and the active segment from the segments.

@@ -23,12 +23,12 @@ func (op *loader) probeSegments() error {
 		s, closed := &segs[i], i+1 < len(segs)
 		if s.Listed != nil {
 			s.KnownCRC = s.Listed.FirstCRC
-		} else if !closed && s.Base == op.mark.ActiveBase {
-			s.KnownCRC = op.mark.ActiveCRC
+		} else if !closed {
+			s.KnownCRC = op.mark.CRCOf(s.Base)
 		}
 		needsEnd := closed && s.Listed == nil
 		s.Unsynced = op.hasRollMark(s.Base)
-		if s.Missing || (!needsEnd && !op.expected.Replicated) || (!closed && s.KnownCRC == 0) {
+		if s.Missing || (!closed && s.KnownCRC == 0) {
 			continue
 		}
 		err := op.probeFirstBatch(s)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -17,8 +18,8 @@ func (e *MisplacedError) Error() string {
 	return fmt.Sprintf("the directory holds the log of %s", e.Holds)
 }
 
-// checkPartitionMark refuses the directory of another partition before anything in it is changed. It leaves one mark, which names the
-// active segment only if nothing can have changed that since.
+// checkPartitionMark refuses the directory of another partition before anything in it is changed. It leaves one mark. That
+// names no segment if the log has no limits, because Kafka or an older release may have written to it.
 func (op *loader) checkPartitionMark() error {
 	if op.limits == nil {
 		return nil
@@ -38,40 +39,61 @@ func (op *loader) checkPartitionMark() error {
 			return err
 		}
 	}
-	if op.mark = marks[0]; op.clean && op.expected != nil && len(marks) == 1 {
+	if op.mark = marks[0]; op.expected != nil && len(marks) == 1 {
 		return nil
 	}
+	op.renamesUnsynced = op.mark.ActiveCRC != 0
 	return op.renameMark(own)
 }
 
-// markActive puts the first batch of the active segment into the mark, at a clean shutdown. mu is held.
+// markFirstBatch must succeed before the first batch is written to the active segment. mu is held.
+func (l *Log) markFirstBatch(batches []byte) error {
+	if record.Entry(batches).Magic() != 2 {
+		return l.markActiveAs(0)
+	}
+	return l.markActiveAs(record.Batch(batches).CRC())
+}
+
+// markActive is markFirstBatch for a segment that has its first batch already. mu is held.
 func (l *Log) markActive() error {
 	s := l.active.seg
-	unchanged := l.active.file == nil && l.mark.ActiveCRC != 0
-	if l.limits == nil || unchanged || s.Unproven() {
+	if l.limits == nil || s.Size() == 0 {
 		return nil
 	}
-	mark := logfile.PartitionMark{Partition: l.partition.Partition}
-	if s.Size() > 0 {
-		crc, err := s.readFirstCRC()
-		if err != nil {
-			l.event(EventRecover, s.base, "the next start cannot check that %s is this file: %v", s.FileName(), err)
-		}
-		mark.ActiveBase, mark.ActiveCRC = s.base, crc
+	crc, err := s.readFirstCRC()
+	if err != nil {
+		l.event(EventRecover, s.base, "the next start cannot check that %s is this file: %v", s.FileName(), err)
 	}
-	return l.renameMark(mark)
+	return l.markActiveAs(crc)
+}
+
+func (l *Log) markActiveAs(crc uint32) error {
+	s := l.active.seg
+	if l.limits == nil || s.Unproven() {
+		return nil
+	}
+	was := l.mark.CRCOf(s.base)
+	if err := l.renameMark(logfile.PartitionMark{Partition: l.partition.Partition, ActiveBase: s.base, ActiveCRC: crc}); err != nil {
+		return err
+	}
+	if was == 0 || was == crc {
+		return nil
+	}
+	return l.dir.Sync() // after a crash, the old mark would take the segment for a foreign one
 }
 
 // renameMark removes the mark if the disk is full. The next start creates a missing one. mu is held.
 func (l *Log) renameMark(to logfile.PartitionMark) error {
 	from := l.mark
-	if l.mark = to; from == to {
+	if from == to {
 		return nil
 	}
-	l.renamesUnsynced = l.renamesUnsynced || from.ActiveCRC != 0
 	err := l.dir.FS.Rename(l.dir.Path(from.Name()), l.dir.Path(to.Name()))
 	if vfs.Exhausted(err) || errors.Is(err, fs.ErrNotExist) {
-		return l.dir.Remove(from.Name())
+		err = l.dir.Remove(from.Name())
+	}
+	if err == nil {
+		l.mark = to
 	}
 	return err
 }

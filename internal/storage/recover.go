@@ -66,9 +66,10 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 		batches++
 		builder.Add(b.Pos, b.Size, b.Last, e.MaxTimestamp())
 		// The entries for unflushed batches may be missing or outdated. Assigning drops all later entries, which is
-		// right only here, where all later segments are read too.
-		epoch := e.LeaderEpoch()
-		if unflushed && epoch >= 0 && (epoch != op.Epochs().At(b.First) || epoch != op.Epochs().At(b.Last)) {
+		// right only here, where all later segments are read too. An epoch that falls would drop those of flushed batches as well, so
+		// checkNewestEpochs decides which of the two is wrong.
+		epoch, flushedEpoch := e.LeaderEpoch(), op.storedEpochs.At(min(b.First, op.recoveryPoint)-1)
+		if unflushed && epoch >= max(flushedEpoch, 0) && (epoch != op.Epochs().At(b.First) || epoch != op.Epochs().At(b.Last)) {
 			op.epochs.assign(epoch, b.First)
 		}
 		if e.Magic() < 2 {

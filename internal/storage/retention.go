@@ -216,6 +216,9 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		if err := l.requestStart(segs[n].base, p.name); err != nil || l.StartOffset() < segs[n].base {
 			return 0, err
 		}
+		if err := l.epochs.saveUnlessFull(segs[n].base + 1); err != nil { // see FoundStart
+			return 0, l.diskError(err)
+		}
 	}
 	if err := l.unlist(segs[:n]); err != nil {
 		return 0, err

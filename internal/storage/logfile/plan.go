@@ -34,9 +34,9 @@ const batchOffsetsMax = 1 << 20
 //	the segment                                              verdict
 //	--------------------------------------------------------------------------------------
 //	(*)  ends at or below the start                          sound, or forgotten if missing
-//	(**) has the list of another partition                   unproven
+//	(*)  has the list of another partition                   unproven
+//	(*)  begins with another valid batch than it did         unproven
 //	     is listed, and missing or short                     damaged, filled with zeros
-//	(**) begins with another valid batch than it did         unproven
 //	(**) is listed with another size, below PurgedTo         unproven
 //	     is listed with another size, or as damaged          damaged
 //	(**) cannot be opened                                    damaged
@@ -77,6 +77,7 @@ func (inv *Inventory) judge(i int, want *Expected) Verdict {
 	v := Verdict{ListedSegment: ListedSegment{Base: s.Base, Size: s.Size, FirstCRC: s.FirstCRC}, Listed: closed && s.Replacing}
 	if s.Listed != nil {
 		v.ListedSegment, v.Listed = *s.Listed, true
+		v.Fill = s.Missing || s.Size < s.Listed.Size
 	} else if closed {
 		v.End = inv.Segments[i+1].Base
 	}
@@ -87,15 +88,13 @@ func (inv *Inventory) judge(i int, want *Expected) Verdict {
 	strict := want != nil && want.Replicated
 	switch {
 	case want != nil && 0 < v.End && v.End <= want.Start:
-		v.Health = Sound
-	case strict && inv.HasList && inv.List.Partition >= 0 && inv.List.Partition != want.Partition:
-		v.Fill = s.Missing
+		v.Health, v.Fill = Sound, false
+	case want != nil && inv.HasList && inv.List.Partition >= 0 && inv.List.Partition != want.Partition:
 		return faulty(Unproven, fmt.Errorf("the list of segments is that of partition %d", inv.List.Partition))
-	case s.Listed != nil && (s.Missing || s.Size < s.Listed.Size):
-		v.Fill = true
-		return faulty(Damaged, s.Fault())
-	case strict && s.KnownCRC != 0 && s.FirstCRC != 0 && s.FirstCRC != s.KnownCRC:
+	case want != nil && s.KnownCRC != 0 && s.FirstCRC != 0 && s.FirstCRC != s.KnownCRC:
 		return faulty(Unproven, errors.New("the file was replaced by an older copy, or by one of another partition"))
+	case v.Fill:
+		return faulty(Damaged, s.Fault())
 	case strict && s.Size != v.Size && s.Base < want.PurgedTo:
 		return faulty(Unproven, s.Fault())
 	case s.Fault() != nil:

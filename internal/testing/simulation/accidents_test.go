@@ -24,6 +24,7 @@ var accidents = map[string]func(*accident){
 	"interrupt a copy":                    (*accident).interruptCopy,
 	"roll the disk back":                  (*accident).rollBackDisk,
 	"swap two directories":                (*accident).swapDirectories,
+	"copy another partition's segment":    (*accident).copyForeignSegment,
 	"change a digit of the leader epochs": (*accident).changeEpoch,
 }
 
@@ -35,7 +36,7 @@ func TestAccidentHistories(t *testing.T) {
 	for name := range accidents {
 		bounds[name] = seeds.AtLeast(0.3)
 	}
-	simulateSeeds(t, seeds.Plan{Default: 2, CI: 8, Long: 100, Failed: []uint64{4, 5, 16}}, bounds, func(c *cluster) {
+	simulateSeeds(t, seeds.Plan{Default: 2, CI: 8, Long: 100, Failed: []uint64{0, 4, 5, 16}}, bounds, func(c *cluster) {
 		s := newDamageSchedule(c)
 		for range 5 {
 			s.causeAccident()
@@ -196,6 +197,22 @@ func (a *accident) swapDirectories() {
 		for _, move := range [][2]string{{pair[0], "x"}, {pair[1], pair[0]}, {"x", pair[1]}} {
 			a.must(a.disk.Rename("data/"+move[0], "data/"+move[1]))
 		}
+	}
+}
+
+// copyForeignSegment overwrites the newest or another segment of each partition.
+func (a *accident) copyForeignSegment() {
+	foreign := a.read("data/" + plainTopic + "-1")["data/"+plainTopic+"-1/"+path.Base(firstSegment)]
+	for _, dir := range a.dirs {
+		inventory, err := logfile.TakeInventory(logfile.NewDir(a.disk, dir))
+		a.must(err)
+		segments := inventory.Segments
+		s := segments[len(segments)-1-a.random.IntN(2)*a.random.IntN(len(segments))]
+		batch, err := record.FirstBatch(foreign)
+		a.must(err)
+		batch.SetBaseOffset(s.Base)
+		name := path.Join(dir, logfile.Name(s.Base, logfile.LogSuffix))
+		a.copy(map[string][]byte{name: batch}, []string{name})
 	}
 }
 

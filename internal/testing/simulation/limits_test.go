@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -160,19 +161,22 @@ func TestAnAccidentDuringAnUpgradeCostsNothing(t *testing.T) {
 			return vfs.WriteFile(disk, "data/"+checkpoint.LogStartFile, []byte("0\n1\nt 0 2\n"))
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			scenario(t, func(c *cluster) {
-				unregister := c.registerOlderBroker()
-				c.putSegments("a", "b", "c")
-				c.stop(A)
-				c.must(accident(c.hosts[A].fs))
-				c.heal()
-				time.Sleep(10 * time.Second)
-				unregister()
-				c.expectStart(0)
-				c.expect("a", "b", "c")
+		for role, stopped := range map[string][]int32{"follows": {A}, "leads first": {C, B, A}} {
+			t.Run(name+", "+role, func(t *testing.T) {
+				scenario(t, func(c *cluster) {
+					unregister := c.registerOlderBroker()
+					c.putSegments("a", "b", "c")
+					c.stop(stopped...)
+					c.must(accident(c.hosts[A].fs))
+					c.start(A)
+					c.heal()
+					time.Sleep(10 * time.Second)
+					unregister()
+					c.expectStart(0)
+					c.expect("a", "b", "c")
+				})
 			})
-		})
+		}
 	}
 }
 
@@ -220,15 +224,44 @@ func TestAReplicaThatIsDownHoldsTombstones(t *testing.T) {
 }
 
 // The scrub is off, and could not ask two replicas.
-func TestASwappedActiveSegmentIsNeverServed(t *testing.T) {
+func TestSwappedActiveSegmentsAreNoticed(t *testing.T) {
+	for _, end := range []func(*cluster, ...int32){(*cluster).stop, (*cluster).kill} {
+		scenario(t, func(c *cluster) {
+			c.put("a")
+			c.must(c.create("other", []int32{A}, "min.insync.replicas=1"))
+			c.must(errorOf(c.produce(A, "other", plain, "x")))
+			end(c, A)
+			disk, other := c.hosts[A].fs, "data/other-0/"+path.Base(firstSegment)
+			c.must(errors.Join(disk.Rename(other, "x"), disk.Rename(firstSegment, other), disk.Rename("x", firstSegment)))
+			c.expect("a")
+			time.Sleep(10 * time.Second)
+			if losses := c.image().Losses(); len(losses) != 1 || losses[0].Topic != "other" {
+				t.Errorf("the losses are %+v, want one of the topic without another replica", losses)
+			}
+		}, "log.scrub.io.max.bytes.per.second=0")
+	}
+}
+
+// A log whose lock is held stands for one on a second disk that hangs.
+func TestALogThatHangsStopsNoDeletionInAnother(t *testing.T) {
 	scenario(t, func(c *cluster) {
-		c.put("a")
-		c.must(c.create("other", []int32{A}, "min.insync.replicas=1"))
-		c.must(errorOf(c.produce(A, "other", plain, "x")))
-		c.stop(A)
-		c.must(c.hosts[A].fs.Rename("data/other-0/"+path.Base(firstSegment), firstSegment))
-		c.expect("a")
-	}, "log.scrub.io.max.bytes.per.second=0")
+		c.slowDown(0)
+		c.put("a", "b")
+		c.must(c.create("hung", []int32{B, A}))
+		c.heal()
+		repaired := make(chan struct{})
+		defer close(repaired)
+		background(func() error {
+			return c.replica(A, "hung").Log().WithLock(func(storage.Locked) error { <-repaired; return nil })
+		})
+		background(func() error { return errorOf(c.produce(B, "hung", plain, "x")) })
+		c.await("A has left the ISR", func() bool { return len(c.partition("hung").ISR) == 1 })
+		if time.Sleep(time.Second); c.node(A).Image().Offset() == c.image().Offset() {
+			t.Fatal("the log does not hold back the metadata of its broker")
+		}
+		c.deleteRecords("t", 1)
+		c.expectStart(1)
+	})
 }
 
 func TestADirectoryOfAnotherTopicIsItsStray(t *testing.T) {

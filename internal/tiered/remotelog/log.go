@@ -263,7 +263,7 @@ func (l *Log) setSegments(locked storage.Locked, segs *Segments) error {
 	// of a log that had no start in the metadata. keeps I4
 	deleted := segs.Deleted.End(l.local.Epochs())
 	local := l.local.FirstBaseOffset()
-	if history := l.local.Epochs(); len(history) > 0 && l.local.StartFromFiles() {
+	if history := l.local.Epochs(); len(history) > 0 && l.local.FoundStart() != nil {
 		deleted = max(deleted, history[0].StartOffset)
 	}
 	if ranges := l.currentView().after(l.local.StartOffset()); len(ranges) > 0 {
