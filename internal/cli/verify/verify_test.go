@@ -186,7 +186,7 @@ func TestVerifyTransactionIndex(t *testing.T) {
 }
 
 func TestVerifyFindsTheDirectoryOfAnotherPartition(t *testing.T) {
-	dir := filepath.Join(golden.Unpack(t, "plain"), "data", "load-0")
+	dir := filepath.Join(golden.Unpack(t, "plain-clean"), "data", "shapes-0")
 	if err := os.WriteFile(filepath.Join(dir, ".quire-partition-1-0-0"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
