@@ -102,6 +102,14 @@ groups:
           summary: Each fsync in {{ $labels.directory }} on broker {{ $labels.node }} takes seconds
           description: Durable writes wait for it. Check the device with dmesg and iostat -x.
           runbook_url: docs/how-to/troubleshoot.md#a-stalled-or-slow-disk
+      - alert: QuireDeletionsWait
+        expr: max by (job, node) (quire_finding{kind="deletions_wait"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Broker {{ $labels.node }} of {{ $labels.job }} deletes and compacts nothing
+          description: The controllers do not commit its deletions. Start a majority of them, or free space on their disks.
+          runbook_url: docs/how-to/troubleshoot.md#the-quorum-is-lost
       - alert: QuireDiskFilling
         expr: max by (job, node, directory) (quire_finding{kind="disk_filling"})
         for: 5m
