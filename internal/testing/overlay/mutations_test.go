@@ -1,25 +1,6 @@
 package overlay
 
-import (
-	"bytes"
-	"cmp"
-	"errors"
-	"flag"
-	"fmt"
-	"os"
-	"regexp"
-	"slices"
-	"strings"
-	"testing"
-
-	"github.com/quire-log/quire/internal/testing/golden"
-	"github.com/quire-log/quire/internal/testing/must"
-)
-
-var (
-	runMutations  = flag.Bool("mutations", false, "check that the random tests fail when a rule is compiled out")
-	mutationSeeds = flag.String("mutation-seeds", "", "give up on a rule after this many seeds, instead of each test's own limit")
-)
+import "slices"
 
 // A mutation removes one rule from a file under internal/.
 type mutation struct{ rule, file, with, without string }
@@ -91,7 +72,7 @@ var quorumMutations = []mutation{
 	{"a truncation undoes a voters record", "cluster/metalog/log.go", "return v.Since > l.end", "return false"},
 	{"a snapshot names the voters at its end", "cluster/metalog/snapshot.go", "l.votersAt(s.End)", "l.votersAt(l.end)"},
 	{"a snapshot ends outside a transaction", "cluster/metalog/snapshot.go", " || s.InTransaction", ""},
-	{"an append is flushed", "cluster/metalog/log.go", "error { return l.synced.Flush() }", "error { return nil }"},
+	{"an append is flushed", "cluster/metalog/log.go", "{ return l.synced.Flush() }", "{ return nil }"},
 }
 
 // cleanerMutations must be noticed by the cleaner histories.
@@ -183,100 +164,19 @@ type suite struct {
 	prefix    string // of the names of the subtests
 	mutations []mutation
 	seeds     string
-	arguments string // of go test
+	dir       string // under internal/
+	arguments string // of the test binary
 }
 
 var suites = []suite{
-	{"", slices.Concat(historyMutations, electionMutations), "50000", "./internal/replica -run TestHistories$ -noshrink"},
-	{"", journalMutations, "2000", "./internal/storage/logdir -run TestJournalHistories"},
-	{"", markerMutations, "500", "./internal/coordinator -run TestMarkerHistories"},
-	{"", quorumMutations, "5000", "./internal/cluster/quorum -run TestHistories$ -noshrink"},
-	{"", cleanerMutations, "2000", "./internal/storage/cleaner -run TestHistories$"},
-	{"", simulationMutations, "300", "./internal/testing/simulation -run Seeds"},
-	{"damage: ", damageMutations, "100", "./internal/testing/simulation -run TestDamageHistories"},
-	{"accident: ", accidentMutations, "100", "./internal/testing/simulation -run TestAccidentHistories"},
-	{"", registryMutations, "100", "./internal/testing/simulation -run TestSchemaRegistryHistories"},
-	{"", clockMutations, "300", "./internal/testing/simulation -run Seeds -clock-steps"},
-}
-
-// TestMutations shows that the random tests can fail. It builds them again with one rule removed from the
-// production code. Without -mutations it only checks that the rules are still where it looks for them.
-func TestMutations(t *testing.T) {
-	t.Setenv("QUIRE_TEST_LONG", "ci")
-	tried, noticedByCI := 0, 0
-	for _, s := range suites {
-		for _, m := range s.mutations {
-			t.Run(s.prefix+m.rule, func(t *testing.T) {
-				files := m.apply(t)
-				if !*runMutations {
-					return
-				}
-				tried++
-				if s.notice(t, files) {
-					noticedByCI++
-				}
-			})
-		}
-	}
-	if tried > 0 {
-		t.Logf("the seeds of CI have noticed %d of %d mutations", noticedByCI, tried)
-	}
-}
-
-var (
-	violationLine = regexp.MustCompile(`(SAFETY|LIVENESS): .{0,100}`)
-	seedLine      = regexp.MustCompile(`(?:=== RUN   Test(?:Seeds|\w*Histories)/|history_test.go:\d+: seed )(\d+)`)
-)
-
-// apply returns the mutated file by its path.
-func (m mutation) apply(t *testing.T) map[string][]byte {
-	original := golden.Root(t, "internal", m.file)
-	source, err := os.ReadFile(original)
-	must.Succeed(t, err)
-	if n := bytes.Count(source, []byte(m.with)); n != 1 {
-		t.Fatalf("%s has %q %d times", m.file, m.with, n)
-	}
-	return map[string][]byte{original: bytes.Replace(source, []byte(m.with), []byte(m.without), 1)}
-}
-
-// notice runs the seeds of CI and then all seeds, up to the first violation. It reports whether those of CI were enough.
-func (s suite) notice(t *testing.T, files map[string][]byte) (byCI bool) {
-	args := append(strings.Fields(s.arguments), "-failfast", "-v", "-count=1", "-timeout", "2h")
-	if slices.Contains(args, "-clock-steps") {
-		timeFile, stepped := steppedClocks(t)
-		files[timeFile] = stepped
-	}
-	out, ended := goTestWith(t, files, args...) // it is meant to fail
-	if found := violationIn(out); ended != nil && found != "" {
-		t.Log("noticed by the seeds of CI:", found)
-		return true
-	}
-	out, ended = goTestWith(t, files, append(args, "-seeds", cmp.Or(*mutationSeeds, s.seeds))...)
-	found := violationIn(out)
-	if ended == nil || found == "" {
-		t.Fatalf("no seed reports a violation; the run ended with %v:\n%s", cmp.Or(ended, errors.New("success")), whyItEnded(out))
-	}
-	t.Log("noticed only by the full count:", found)
-	return false
-}
-
-// violationIn returns the violation that a run has reported, with its seed, or "".
-func violationIn(out []byte) string {
-	violation, begun := violationLine.Find(out), seedLine.FindAllSubmatch(out, -1)
-	if violation == nil || begun == nil {
-		return ""
-	}
-	return fmt.Sprintf("seed %s: %s", begun[len(begun)-1][1], violation)
-}
-
-var failureLine = regexp.MustCompile(`(?m)^\s*(panic:|fatal error:|--- FAIL|# )`)
-
-// whyItEnded returns a test run's output from its last seed before the first failure, or its end if nothing failed.
-func whyItEnded(out []byte) []byte {
-	const shown = 4000
-	start := max(0, len(out)-shown)
-	if failure := failureLine.FindIndex(out); failure != nil {
-		start = max(0, bytes.LastIndex(out[:failure[0]], []byte("=== RUN")), failure[0]-shown/2)
-	}
-	return out[start:min(len(out), start+shown)]
+	{"", slices.Concat(historyMutations, electionMutations), "50000", "replica", "-test.run TestHistories$ -noshrink"},
+	{"", journalMutations, "2000", "storage/logdir", "-test.run TestJournalHistories"},
+	{"", markerMutations, "500", "coordinator", "-test.run TestMarkerHistories"},
+	{"", quorumMutations, "5000", "cluster/quorum", "-test.run TestHistories$ -noshrink"},
+	{"", cleanerMutations, "2000", "storage/cleaner", "-test.run TestHistories$"},
+	{"", simulationMutations, "300", "testing/simulation", "-test.run Seeds"},
+	{"damage: ", damageMutations, "100", "testing/simulation", "-test.run TestDamageHistories"},
+	{"accident: ", accidentMutations, "100", "testing/simulation", "-test.run TestAccidentHistories"},
+	{"", registryMutations, "100", "testing/simulation", "-test.run TestSchemaRegistryHistories"},
+	{"", clockMutations, "300", "testing/simulation", "-test.run Seeds -clock-steps"},
 }
