@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// seeds are batches and messages of every kind, good and bad.
-func seeds(f *testing.F) (all [][]byte) {
+// fuzzSeeds are batches and messages of every kind, good and bad.
+func fuzzSeeds(f *testing.F) (all [][]byte) {
 	for name := range fixtures {
 		all = append(all, fixture(f, name))
 	}
@@ -40,7 +40,7 @@ func seeds(f *testing.F) (all [][]byte) {
 
 // Any bytes can be walked: no panic, no end later than the bytes', nothing beyond the bound inflated.
 func FuzzReader(f *testing.F) {
-	for _, b := range seeds(f) {
+	for _, b := range fuzzSeeds(f) {
 		f.Add(b)
 	}
 	const limit = 1 << 16
@@ -103,7 +103,7 @@ func wantKnownError(t *testing.T, err error) {
 // What Validate accepts, a Reader reads: as many records as the header says, numbered 0, 1, 2, with the times that the
 // verdict tells, under a checksum that is right. Encoding it again changes nothing of that.
 func FuzzValidate(f *testing.F) {
-	for i, b := range seeds(f) {
+	for i, b := range fuzzSeeds(f) {
 		f.Add(b, uint8(i), i%2 == 0)
 	}
 	f.Fuzz(func(t *testing.T, src []byte, to uint8, appendTime bool) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // randomBatch is a batch with all that a batch can have.
@@ -65,6 +66,7 @@ func TestRewriteAsBuilder(t *testing.T) {
 	var s Scanner
 	var r Reader
 	defer s.Close()
+	tally := seeds.NewTally(t, seeds.Bounds{"some records go and some stay": seeds.AtLeast(0.3)})
 	for seed := range golden.Scale[uint64](300, 3000) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		b := randomBatch(t, rng)
@@ -76,6 +78,7 @@ func TestRewriteAsBuilder(t *testing.T) {
 				kept++
 			}
 		}
+		tally.Add(map[string]bool{"some records go and some stay": kept > 0 && kept < len(keeps)})
 		sets, horizon := rng.IntN(3) == 0, rng.Int64N(1<<42)
 
 		want := NewBuilder()

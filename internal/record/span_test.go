@@ -55,7 +55,7 @@ func wantSpans(t *testing.T, buf []byte, spans []Span, b Batch) {
 
 // Spans are what a Reader finds, in good batches and in bad ones.
 func FuzzSpans(f *testing.F) {
-	for _, b := range seeds(f) {
+	for _, b := range fuzzSeeds(f) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, src []byte) {

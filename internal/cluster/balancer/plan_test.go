@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 func TestANewBrokerGetsItsShareAndLittleElseMoves(t *testing.T) {
@@ -90,6 +91,10 @@ func randomModel(seed uint64) *model {
 
 // The controller completes some moves of a batch, in any order, and plans again.
 func TestRandomOperationsEndAndKeepTheInvariants(t *testing.T) {
+	tally := seeds.NewTally(t, seeds.Bounds{
+		"several moves":            seeds.AtLeast(0.3),
+		"an end without obstacles": seeds.AtLeast(0.45),
+	})
 	for seed := range uint64(1500) {
 		m := randomModel(seed)
 		first := m.Plan()
@@ -126,6 +131,7 @@ func TestRandomOperationsEndAndKeepTheInvariants(t *testing.T) {
 				t.Fatalf("seed %d: I4: %d moves of %d replicas, and no end", seed, moves, replicas)
 			}
 		}
+		tally.Add(map[string]bool{"several moves": moves > 1, "an end without obstacles": len(m.Plan().Obstacles) == 0})
 		if len(m.Plan().Obstacles) == 0 && (len(m.Replicating()) > 0 || slices.ContainsFunc(m.Operations.Decommission, func(id int32) bool { return !m.Empty(id) })) {
 			t.Fatalf("seed %d: the operations are neither done nor blocked", seed)
 		}

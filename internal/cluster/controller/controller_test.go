@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -157,6 +158,7 @@ func TestRestartAfterKill(t *testing.T) {
 
 // What was answered survives a crash at any moment, and no start is ever refused. keeps I1, I2, I3
 func TestCrashes(t *testing.T) {
+	tally := seeds.NewTally(t, seeds.Bounds{"an acknowledged topic": seeds.AtLeast(0.5)})
 	for seed := range uint64(60) {
 		s := newSite(t)
 		s.start()
@@ -175,6 +177,7 @@ func TestCrashes(t *testing.T) {
 			}
 			acked = append(acked, name)
 		}
+		tally.Add(map[string]bool{"an acknowledged topic": len(acked) > 0})
 		s.kill()
 		s.fs = s.fs.AfterCrash(seed)
 		s.start()

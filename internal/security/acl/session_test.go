@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/auth"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 func sessionOver(t testing.TB, o Options, acls ...*metadata.ACL) Session {
@@ -38,6 +39,10 @@ func TestDecisionsMatchAScan(t *testing.T) {
 	const here = "0:0:0:0:0:0:0:1" // as Java writes it
 	ops, names := []Operation{Read, Write, Describe, DescribeConfigs, AlterConfigs}, []string{"a", "ab", "abc", "b", "*"}
 	implies := map[Operation]Operation{Read: Describe, Write: Describe, AlterConfigs: DescribeConfigs}
+	tally := seeds.NewTally(t, seeds.Bounds{
+		"a rule allows":             seeds.AtLeast(0.2),
+		"a denial overrides a rule": seeds.AtLeast(0.02),
+	})
 	for seed := range uint64(1000) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var acls []*metadata.ACL
@@ -47,6 +52,7 @@ func TestDecisionsMatchAScan(t *testing.T) {
 				Host: pick(r, "*", here, "10.0.0.1", "localhost"), Operation: int8(pick(r, append(ops, kmsg.ACLOperationAll)...)), PermissionType: pick(r, allow, allow, deny),
 			})
 		}
+		var anyAllowed, anyOverridden bool
 		open := seed%2 == 0
 		s, anyWrite := sessionOver(t, Options{AllowIfNoACLs: open}, acls...), false
 		for _, name := range slices.Concat(names, []string{"x", "ax", "abx", "abcx", "bx", "*x"}) {
@@ -67,9 +73,11 @@ func TestDecisionsMatchAScan(t *testing.T) {
 				if d := s.Decide(op, Topic, name); d.Allowed != want || (d.Rule != nil) != (allowed || denied) {
 					t.Fatalf("seed %d: %v on %s: %v (%s)", seed, op, name, d.Allowed, d.Reason())
 				}
+				anyAllowed, anyOverridden = anyAllowed || allowed, anyOverridden || (allowed && denied)
 				anyWrite = anyWrite || want && op == Write
 			}
 		}
+		tally.Add(map[string]bool{"a rule allows": anyAllowed, "a denial overrides a rule": anyOverridden})
 		if s.HasAny(Write, Topic) != anyWrite {
 			t.Fatalf("seed %d: HasAny should be %v", seed, anyWrite)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -72,21 +73,32 @@ func (k *keyedLog) checkFiles(l *storage.Log, disk *vfs.Mem, when string) {
 }
 
 func TestEraseModel(t *testing.T) {
+	tally := seeds.NewTally(t, seeds.Bounds{
+		"a pending erasure is applied":     seeds.AtLeast(0.4),
+		"a restart with a pending erasure": seeds.AtLeast(0.4),
+	})
 	for seed := range uint64(golden.Scale(10, 200)) {
 		k := newKeyedLog(t, seed)
 		k.codecs = append(k.codecs, record.Gzip, record.Snappy, record.Zstd)
 		var requests []*erasedkeys.Request
+		happened := map[string]bool{}
 		for step := range 30 {
 			when := fmt.Sprintf("seed %d, step %d", seed, step)
 			switch k.rng.IntN(6) {
 			case 0:
 				k.request(&requests, fmt.Sprint("k", k.rng.IntN(12)), fmt.Sprint("k", k.rng.IntN(12)))
 			case 1:
+				if k.l.FilterPending() {
+					happened["a pending erasure is applied"] = true
+				}
 				if storagetest.Must(t, ApplyFilter(t.Context(), k.l, nil)); k.l.FilterPending() {
 					t.Fatalf("%s: the erasure is still pending", when)
 				}
 			case 2:
 				producers, pending := k.l.Producers().All(), k.l.FilterPending()
+				if pending {
+					happened["a restart with a pending erasure"] = true
+				}
 				k.l.Abandon()
 				k.l = storagetest.Open(t, k.mem, k.cfg)
 				for _, want := range producers {
@@ -108,6 +120,7 @@ func TestEraseModel(t *testing.T) {
 				k.checkFiles(k.l, k.mem, when)
 			}
 		}
+		tally.Add(happened)
 		k.l.Abandon()
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -73,6 +74,7 @@ func TestExplainRetention(t *testing.T) {
 func TestExplainAgreesWithRetention(t *testing.T) { synctest.Test(t, testExplainAgreesWithRetention) }
 
 func testExplainAgreesWithRetention(t *testing.T) {
+	tally := seeds.NewTally(t, seeds.Bounds{"some segments go and some stay": seeds.AtLeast(0.2)})
 	for seed := range golden.Scale[int64](84, 200) {
 		l := storagetest.Open(t, storagetest.NewMem(t), storagetest.Config())
 		for i := range int64(40) {
@@ -100,6 +102,7 @@ func testExplainAgreesWithRetention(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		tally.Add(map[string]bool{"some segments go and some stay": got > 0 && int64(got) < n})
 		if got != want {
 			t.Errorf("seed %d: %d of %d segments went, explained were %d (%+v)", seed, got, n, want, c)
 		}

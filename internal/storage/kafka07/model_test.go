@@ -14,6 +14,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // A model is a log as a slice in memory.
@@ -183,8 +184,11 @@ func TestModel(t *testing.T) {
 // messages that were appended, in order, at their offsets.
 func TestCrashAnywhere(t *testing.T) {
 	const lives, flushMessages = 3, 4
-	seeds := golden.Scale(60, 500)
-	for seed := range uint64(seeds) {
+	tally := seeds.NewTally(t, seeds.Bounds{
+		"messages survive":  seeds.AtLeast(0.5),
+		"a deleted segment": seeds.AtLeast(0.4),
+	})
+	for seed := range golden.Scale[uint64](60, 500) {
 		rng := rand.New(rand.NewPCG(seed, 4))
 		mem := newMem(t)
 		c := Config{SegmentBytes: 300, MessageBytesMax: 200, FlushMessages: flushMessages}
@@ -282,6 +286,7 @@ func TestCrashAnywhere(t *testing.T) {
 			t.Fatalf("seed %d: the log does not open: %v", seed, err)
 		}
 		check(l, lives)
+		tally.Add(map[string]bool{"messages survive": acked > 0, "a deleted segment": deleted > m.first})
 		if err := l.Close(); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

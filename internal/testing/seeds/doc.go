@@ -5,5 +5,5 @@
 //
 //	I1. CI and the long tests run every seed that has ever failed.
 //	I2. Whatever a Tally counts has a floor or a ceiling.
-//	I3. A bound fails only if chance cannot explain the count, so it holds for any number of seeds. No bound applies to a single seed.
+//	I3. A bound fails only if chance is unlikely to explain the count, whatever the number of seeds. No bound applies to a single seed.
 package seeds

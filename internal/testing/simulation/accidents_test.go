@@ -36,7 +36,7 @@ func TestAccidentHistories(t *testing.T) {
 	for name := range accidents {
 		bounds[name] = seeds.AtLeast(0.3)
 	}
-	simulateSeeds(t, seeds.Plan{Default: 2, CI: 8, Long: 100, Failed: []uint64{0, 4, 5, 16}}, bounds, func(c *cluster) {
+	simulateSeeds(t, seeds.Plan{Default: 2, CI: 12, Long: 100, Failed: []uint64{0, 4, 5, 16}}, bounds, func(c *cluster) {
 		s := newDamageSchedule(c)
 		for range 5 {
 			s.causeAccident()

@@ -29,7 +29,7 @@ import (
 // TestDamageHistories checks both halves of a promise. Whatever happens to the files or the clock of one node, a replicated topic loses
 // nothing, shows nothing wrong, and repairs itself. When records are lost all the same, the cluster says which.
 func TestDamageHistories(t *testing.T) {
-	bounds := seeds.Bounds{metRepair: seeds.AtLeast(0.05), lostBeginning: seeds.AtLeast(0.15), exceptMovedBatch: seeds.AtMost(0.05)}
+	bounds := seeds.Bounds{metRepair: seeds.AtLeast(0.35), lostBeginning: seeds.AtLeast(0.15), exceptMovedBatch: seeds.AtMost(0.05)}
 	simulateSeeds(t, seeds.Plan{Default: 3, CI: 16, Long: 100, Failed: []uint64{19, 30, 59, 64}}, bounds, runDamageSchedule)
 }
 

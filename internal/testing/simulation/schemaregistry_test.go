@@ -88,7 +88,7 @@ type registryHistory struct {
 
 // Clients register and delete on all nodes, of which one has no replica, while nodes fail and the topic is compacted.
 func TestSchemaRegistryHistories(t *testing.T) {
-	bounds := seeds.Bounds{"power cut": seeds.AtLeast(0.25), "a new leader": seeds.AtLeast(0.5)}
+	bounds := seeds.Bounds{"power cut": seeds.AtLeast(0.4), "a new leader": seeds.AtLeast(0.5)}
 	simulateSeeds(t, seeds.Plan{Default: 2, CI: 8, Long: 30, Failed: []uint64{3}}, bounds, runRegistryHistory)
 }
 
