@@ -1,7 +1,6 @@
 """franz-go's own tests of its client, as its module has them, against a node of Quire.
 
-KGO_TEST_RECORDS bounds how much its pipelines of groups and transactions carry. A test that fails is run once more by itself: its own
-deadlines are short for a machine under load, and what fails twice is a fault.
+KGO_TEST_RECORDS bounds how much its pipelines of groups and transactions carry.
 """
 import json, os, re, subprocess
 
@@ -52,12 +51,6 @@ def part(checks, work):
         return ends, said
 
     ends, said = run(TESTS)
-    again = [t for t in TESTS if ends.get("Test" + t) != "pass"]
-    if again:
-        for t in again:
-            print(f"     | Test{t}: {ends.get('Test' + t)}; once more: " + "".join(said.get("Test" + t, []))[-500:].replace("\n", "\n     | "), flush=True)
-        more, said = run(again)
-        ends = {name: end for name, end in ends.items() if name.split("/")[0].removeprefix("Test") not in again} | more
     for name in sorted(ends):
         with checks.check("franz-go's " + name) if name and ends[name] != "skip" else node.nothing():
             if ends[name] == "fail":
