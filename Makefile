@@ -1,7 +1,5 @@
-# quick, test, test-seeds, test-long, test-clocks and test-mutations need only Go. CONTRIBUTING.md says what the others need.
+# quick, test, test-seeds, test-clocks, test-mutations and cross-build need only Go. CONTRIBUTING.md says what the others need.
 GO ?= go
-# `make test RACE=-race` adds the race detector, which needs a C compiler.
-RACE ?=
 # All tests compile in one way, with the flags of a release, and so share their compiled packages.
 # The tag synctests is franz-go's. With it, a wait for one of its mutexes does not stop the simulated clock.
 test_env = CGO_ENABLED=0 GOFLAGS="-buildvcs=false $$("$(CURDIR)/packaging/build" --flags) $$($(GO) env GOFLAGS)" GO=$(GO)
@@ -10,13 +8,13 @@ test_flags = -tags invariants,synctests -vet=off -timeout 30m
 go_test = $(test_env) $(GO) test $(test_flags) $(if $(TEST_EXEC),-exec $(TEST_EXEC))
 # The race detector needs cgo. The programs that tests build do not.
 go_test_race = $(test_env) CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(GO) test $(test_flags) -race -exec 'env CGO_ENABLED=0 $(TEST_EXEC) $(1)'
-# These packages run a node's goroutines.
-concurrent = ./internal/testing/simulation ./internal/node/... ./internal/replica/... ./internal/storage ./internal/storage/logdir \
-	./internal/coordinator ./internal/tiered ./internal/wire/... ./quiretest
-# `make test RACE=-race` runs these without the race detector. test-race adds it to the concurrent ones.
-without_race = $(concurrent) ./internal/testing/everycommand
+release_locks = $(CURDIR)/.ci/release-locks
+# The goroutines of these packages share memory. The tests of the first three run whole nodes, and so reach most other packages.
+concurrent = ./internal/testing/simulation ./quiretest ./internal/node ./internal/replica/... ./internal/wire/... ./internal/base/... \
+	./internal/storage ./internal/storage/logdir ./internal/storage/journal ./internal/coordinator ./internal/tiered \
+	./internal/client ./internal/cluster/quorum ./internal/cluster/liveness ./internal/security/tlsio
 # go test starts packages in the order of its arguments. If these came last, a core would idle while they end.
-longest = ./cmd/quire ./internal/testing/simulation
+longest = ./internal/testing/simulation ./cmd/quire ./internal/node
 # The first seed of the random tests in test-seeds, test-long, test-clocks and test-oracle.
 FIRST ?= 0
 # The seed of the property tests; 0 draws a new one.
@@ -34,27 +32,32 @@ run: ## build, and start a node on ./data
 quick: ## gofmt, vet, the layers, and the short tests of the changed packages and their importers; takes BASE
 	@$(test_env) .ci/quick $(test_flags)
 
-test: ## the Go tests
-ifeq ($(RACE),)
+test: ## the Go tests; with QUIRE_TEST_LONG=ci, as CI runs them, they include test-seeds
 	@status=0; \
 	$(go_test) $(longest) ./... || status=1; \
 	cd clients && $(go_test) ./... && exit $$status
-else
-	@status=0; \
-	$(go_test) $(without_race) || status=1; \
-	$(go_test_race) $$($(GO) list $(longest) ./... | grep -vxF "$$($(GO) list $(without_race))") || status=1; \
-	cd clients && $(go_test_race) ./... && exit $$status
-endif
 
-.PHONY: test-race
-test-race: ## the packages that run a node, under the race detector and with the locks of a release
-	$(call go_test_race,$(CURDIR)/.ci/release-locks) -timeout 45m $(concurrent)
+.PHONY: test-race test-race-all test-seeds-all cross-build
+test-race: ## the short tests of the concurrent packages, under the race detector and with the locks of a release
+	$(call go_test_race,$(release_locks)) -short $(concurrent)
+
+test-race-all: ## all tests under the race detector, but for the table of all commands
+	@status=0; \
+	$(call go_test_race,$(release_locks)) -timeout 2h $(concurrent) || status=1; \
+	$(go_test_race) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(concurrent) ./internal/testing/everycommand)") || status=1; \
+	cd clients && $(go_test_race) ./... && exit $$status
 
 test-seeds: ## the random tests with the seed counts of CI, and every seed that has ever failed; takes FIRST
 	$(test_env) QUIRE_TEST_LONG=ci FIRST=$(FIRST) .ci/test-long $(test_flags) $(if $(TEST_EXEC),-exec $(TEST_EXEC))
 
-test-long: ## the same with their full seed counts
+test-seeds-all: ## the same with their full seed counts
 	$(test_env) QUIRE_TEST_LONG=1 FIRST=$(FIRST) .ci/test-long $(test_flags) -timeout 2h
+
+cross-build: ## compile and link for Windows and macOS
+	$(test_env) GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/quire
+	$(test_env) GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/quire
+
+test-long: test-seeds-all test-race-all cross-build ## what takes too long for each push
 
 lint: ## shell, Python and JavaScript files, the workflows, and whether the notices are current
 	.ci/lint
@@ -70,7 +73,7 @@ docs: ## regenerate the reference pages
 	$(GO) test ./internal/api ./internal/config ./internal/security/routeacl ./cmd/quire -run ReferencePage -update
 
 check: ## gofmt, vet, staticcheck and the rules for new lines; takes PACKAGES
-	@$(test_env) RACE=$(RACE) .ci/check $(PACKAGES)
+	@$(test_env) .ci/check $(PACKAGES)
 
 test-clients: build ## clients of other languages, and Apache Kafka's own tools, against this build
 	./clients/run
@@ -86,7 +89,8 @@ coverage-random: ## what 100 simulation seeds and 5,000 histories reach, and the
 .PHONY: test-clocks
 SEEDS ?= 0
 test-clocks: ## the cluster simulation with steps of each node's wall clock; takes FIRST and SEEDS
-	QUIRE_TEST_LONG=ci $(go_test) -count=1 -timeout 0 ./internal/testing/overlay -run TestClockSteps -clock-first $(FIRST) -clock-seeds $(SEEDS)
+	QUIRE_TEST_LONG=ci $(go_test) -count=1 -timeout 0 -overlay "$$(GO=$(GO) .ci/clock-overlay)" ./internal/testing/simulation \
+		-run 'Seeds|DamageHistories|LastingFaults' -clock-steps -first $(FIRST) -seeds $(SEEDS)
 
 .PHONY: test-oracle
 SEQUENCES ?= 300

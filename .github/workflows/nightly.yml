@@ -18,11 +18,13 @@ jobs:
       fail-fast: false
       matrix:
         targets:
-          - test test-long RAPID_SEED=0 FIRST=${{ github.run_number }}00000
+          - test test-seeds-all RAPID_SEED=0 FIRST=${{ github.run_number }}00000
           - test-clocks SEEDS=200 FIRST=${{ github.run_number }}000
           - test-oracle SEQUENCES=5000 FIRST=${{ github.run_number }}0000
+          - test-race-all cross-build
           - test-mutations
           - test-migration compare-kafka
+          - test-packaging QUIRE_TEST_LONG=1
           - test-chart
           - fuzz
           - vulncheck

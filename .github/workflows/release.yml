@@ -7,7 +7,7 @@ permissions: {}
 jobs:
   release:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 240
     permissions:
       actions: read
       contents: write
@@ -46,7 +46,7 @@ jobs:
           result=$(gh run list --repo "$GITHUB_REPOSITORY" --workflow test.yml --event push --commit "$(git rev-parse HEAD)" \
             --limit 1 --json conclusion --jq '.[].conclusion')
           [ "$result" = success ] || { echo "::error::The test workflow has not passed on this commit: ${result:-no result}."; exit 1; }
-      - name: Run the random tests with their full seed counts
+      - name: Run the long tests
         run: make test-long
       - name: Build the archives and the packages
         run: make dist

@@ -21,10 +21,10 @@ jobs:
       fail-fast: false
       matrix:
         targets:
-          - test check RACE=-race
+          - test check QUIRE_TEST_LONG=ci
           - test-race
           - test-clients test-oracle
-          - test-seeds test-clocks
+          - test-clocks
           - test-console test-alerts lint check-chart
           - test-testkits
           - test-packaging

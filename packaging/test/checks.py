@@ -28,13 +28,12 @@ def archive():
     serves(home / "bin", [home / "bin/quire", "serve"])
 
 
-def other_systems():
-    """Windows and macOS are only compiled for. The archive is made by the tar that macOS has."""
+def macos_archive():
+    """The archive is made by the tar that macOS has. This system's binary stands in for the one that make cross-build compiles."""
     home = directory()
-    go = home / "quick-go"  # nothing runs this code, so it is not optimized
-    go.write_text("""#!/bin/sh\n[ -z "$GOOS" ] || export GOFLAGS="$GOFLAGS '-gcflags=all=-N -l -dwarf=false'"\nexec go "$@"\n""")
+    go = home / "native-go"
+    go.write_text('#!/bin/sh\nunset GOOS GOARCH\nexec go "$@"\n')
     go.chmod(0o755)
-    run(go, "build", "./...", cwd=REPO, env=os.environ | {"GOOS": "windows", "GOARCH": "amd64", "CGO_ENABLED": "0"})
     (home / "tar").symlink_to("/usr/bin/bsdtar")
     run(REPO / "packaging/dist", env=os.environ | {
         "TARGETS": "darwin/arm64", "VERSION": "1.2.3-test", "DIST": str(home), "GO": str(go), "PATH": f"{home}:{os.environ['PATH']}"})
@@ -64,20 +63,28 @@ def packages():
 
 
 def go_install():
-    """Installs the last commit by its git URL. Its dependencies come from the module cache."""
+    """Installs the last commit by its git URL. Its dependencies come from the module cache.
+
+    The build cache cannot help with a new version. So unless QUIRE_TEST_LONG is 1, go stops before it compiles.
+    By then it has checked the module's archive and go.mod, and has found every package and embedded file.
+    """
     module, home = run("go", "list", "-m", cwd=REPO).strip(), directory()
     run("git", "init", "--bare", "--initial-branch=main", home / "git")
     run("git", "-C", home / "git", "fetch", "--update-shallow", REPO, "HEAD:main")
     (home / "gitconfig").write_text(f'[url "file://{home}/git"]\ninsteadOf = https://{module}\n')
-    unoptimized = f"-gcflags={module}/...=-N -l -dwarf=false"  # the build cache cannot help with a new version
-    run("go", "install", "-trimpath", "-ldflags=-s -w", unoptimized, f"{module}/cmd/quire@latest", env=os.environ | {
+    install, program = ["go", "install", "-trimpath", "-ldflags=-s -w"], f"{module}/cmd/quire@latest"
+    env = os.environ | {
         "GIT_CONFIG_GLOBAL": str(home / "gitconfig"), "GIT_ALLOW_PROTOCOL": "file", "GOBIN": str(home), "CGO_ENABLED": "0",
-        "GONOPROXY": module, "GOSUMDB": "off", "GOPROXY": f"file://{run('go', 'env', 'GOMODCACHE').strip()}/cache/download"})
+        "GONOPROXY": module, "GOSUMDB": "off", "GOPROXY": f"file://{run('go', 'env', 'GOMODCACHE').strip()}/cache/download"}
+    if os.environ.get("QUIRE_TEST_LONG") != "1":
+        contains(run(*install, "-n", program, env=env), str(home / "quire"))
+        return
+    run(*install, program, env=env)
     run(home / "quire", "link", home)
     serves(home, [home / "quire", "serve"])
 
 
-CHECKS = {f.__name__: f for f in (archive, other_systems, packages, go_install)}
+CHECKS = {f.__name__: f for f in (archive, macos_archive, packages, go_install)}
 
 
 def run_here(name):

@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
@@ -23,6 +24,7 @@ import (
 // Each seed is one life of durable logs. It is run once for each of its file operations, with a power cut there and another during
 // the recovery. No record below SafeEnd is lost, and none that was removed returns.
 func TestJournalCrashesAtEveryOperation(t *testing.T) {
+	golden.SkipIfShort(t)
 	plan := seeds.Plan{Default: 1, CI: 2, Long: 4}
 	for _, seed := range plan.List() {
 		for cut, ended := 1, false; !ended && !t.Failed(); cut++ {

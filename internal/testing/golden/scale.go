@@ -14,7 +14,8 @@ func Scale[T any](quick, long T) T {
 	return quick
 }
 
-// SkipIfShort leaves a test out of make quick. It is for tests that run the built program, or take more than a few seconds.
+// SkipIfShort leaves a test out of make quick and make test-race.
+// It is for tests that run the built program, or take more than a few seconds.
 func SkipIfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {

@@ -62,8 +62,7 @@ type mutantBinaries struct {
 func (b mutantBinaries) of(t *testing.T, s suite) string {
 	files, path := maps.Clone(b.files), filepath.Join(b.dir, filepath.Base(s.dir))
 	if strings.Contains(s.arguments, "-clock-steps") {
-		original, replacement := steppedClocks(t)
-		files[original] = replacement
+		maps.Copy(files, steppedClocks(t))
 		path += "-clocks"
 	}
 	if _, err := os.Stat(path); err == nil {

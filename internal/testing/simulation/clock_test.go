@@ -2,17 +2,20 @@ package simulation
 
 import (
 	"context"
+	"flag"
 	"fmt"
+	"runtime/debug"
 	"runtime/pprof"
 	"sync"
+	"testing"
 	"time"
 	"unsafe"
 
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// testing/synctest has one clock, without a monotonic reading. TestClockSteps in the root package builds these tests
-// with a package time that gives the simulated clock one, and adds wallOffset to its wall reading.
+// testing/synctest has one clock, without a monotonic reading. .ci/clock-overlay writes
+// a package time that gives the simulated clock one, and adds wallOffset to its wall reading.
 //
 //go:linkname wallOffset time.wallOffset
 var wallOffset func() time.Duration
@@ -25,13 +28,20 @@ func goroutineLabels() unsafe.Pointer
 // hostOfLabels maps the result of goroutineLabels to the *host on which the goroutine runs.
 var hostOfLabels sync.Map
 
-func init() {
-	wallOffset = func() time.Duration {
-		if h, ok := hostOfLabels.Load(goroutineLabels()); ok {
-			return time.Duration(h.(*host).clockOffset.Load())
-		}
-		return 0
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if *clockSteps {
+		wallOffset = offsetOfThisHost
 	}
+	debug.SetGCPercent(400) // the simulation makes much garbage, and keeps little
+	m.Run()
+}
+
+func offsetOfThisHost() time.Duration {
+	if h, ok := hostOfLabels.Load(goroutineLabels()); ok {
+		return time.Duration(h.(*host).clockOffset.Load())
+	}
+	return 0
 }
 
 // useClockOf gives the calling goroutine, and those that it starts, the wall clock of h.
