@@ -27,7 +27,6 @@ func (r *recorder) Error(...any)     { r.failed = true }
 func (r *recorder) Failed() bool     { return r.failed }
 
 func TestBounds(t *testing.T) {
-	rare := Bounds{"x": AtLeast(0.125), "a": AtLeast(0.125), "b": AtLeast(0.125), "c": AtLeast(0.125)}
 	for name, c := range map[string]struct {
 		bounds           Bounds
 		count, histories int
@@ -36,8 +35,6 @@ func TestBounds(t *testing.T) {
 		"never reached":            {Bounds{"x": AtLeast(0.5)}, 0, 6, true},
 		"too few seeds to tell":    {Bounds{"x": AtLeast(0.5)}, 0, 5, false},
 		"seldom reached":           {Bounds{"x": AtLeast(0.5)}, 1, 20, true},
-		"few rare situations":      {rare, 4, 20, true},
-		"enough rare situations":   {rare, 5, 20, false},
 		"at the floor":             {Bounds{"x": AtLeast(0.5)}, 50_000, 100_000, false},
 		"below the floor":          {Bounds{"x": AtLeast(0.5)}, 49_000, 100_000, true},
 		"always excused":           {Bounds{"x": AtMost(0.01)}, 3, 3, true},

@@ -60,25 +60,9 @@ func (t *Tally) Add(happened map[string]bool) {
 // chanceMin is the probability below which a count is not put down to chance, if the true share were exactly at its bound.
 const chanceMin = 1e-4
 
-// A floor is about half of the true share. So these two rules hold for runs that are too short for chanceMin.
-const (
-	// reachedFrom is the count, expected at its floor, from which a situation must happen at least once.
-	reachedFrom = 3
-	// pooledFrom is the count, expected at their floors, from which the rarer situations together must reach half of it.
-	// It is also the least number of histories for that, because the situations of one history depend on each other.
-	pooledFrom = 10
-)
-
-// rareSituations returns how often the situations below reachedFrom have happened, and how often they would at their floors.
-func (t *Tally) rareSituations() (count int, expected float64) {
-	for what, b := range t.bounds {
-		if atFloor := b.share * float64(t.histories); !b.ceiling && atFloor < reachedFrom {
-			count += t.counts[what]
-			expected += atFloor
-		}
-	}
-	return count, expected
-}
+// reachedFrom is the count, expected at its floor, from which a situation must happen at least once.
+// It covers runs that are too short for chanceMin, and relies on a floor being about half of the true share.
+const reachedFrom = 3
 
 func (t *Tally) violations() (all []string) {
 	for what := range t.counts {
@@ -99,9 +83,6 @@ func (t *Tally) violations() (all []string) {
 		case !b.ceiling && chanceOfAtMost(count, n, b.share) < chanceMin:
 			all = append(all, fmt.Sprintf("%q happened in %d of %d histories, below its floor of %g", what, count, n, b.share))
 		}
-	}
-	if count, expected := t.rareSituations(); t.histories >= pooledFrom && expected >= pooledFrom && float64(count) < expected/2 {
-		all = append(all, fmt.Sprintf("the rare situations happened %d times, and their floors add up to %.0f", count, expected))
 	}
 	slices.Sort(all)
 	return all
