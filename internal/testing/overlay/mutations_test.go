@@ -142,7 +142,7 @@ var damageMutations = []mutation{
 
 // accidentMutations must be noticed by the accident histories of the cluster simulation.
 var accidentMutations = []mutation{
-	{"a log starts where the metadata says", "node/loglimits.go", "return replica.ExpectedLog(b.newest.Load(), tp, id)",
+	{"a log starts where the metadata says", "node/loglimits.go", "return replica.ExpectedLog(b.quorum.metadataLog.Image(), tp, id)",
 		"return replica.ExpectedLog(metadata.Empty(), tp, id)"},
 	{"a log from before a purge is copied anew", "replica/limits.go", "min(limits.PurgedTo, highWatermark)", "min(limits.PurgedTo, 0)"},
 }
