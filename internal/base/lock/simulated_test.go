@@ -8,10 +8,15 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/invariants"
 )
 
 // Each goroutine holds the lock for a simulated second. With sync.RWMutex this test would never end.
 func TestClockAdvancesWhileWaiting(t *testing.T) {
+	if !invariants.Enabled {
+		t.Skip("needs the simulated locks; .ci/release-locks runs it again with them")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		var m RWMutex
 		var wg sync.WaitGroup
