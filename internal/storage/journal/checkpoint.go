@@ -25,7 +25,7 @@ const (
 	retryPause = 5 * time.Second
 
 	// AgeMax bounds the time for which the journal's files keep a record (J8). A file is written for one cycle and waits another for
-	// its logs. If it is reused, it is spare for one more, and the record can last through the two cycles of its next use.
+	// its logs. The rest is a reserve for late flushes.
 	AgeMax = 6 * cycleTime
 	// ExpiryMax bounds that time after Expire.
 	ExpiryMax = 2*expiryCycleTime + 2*time.Second
@@ -141,9 +141,6 @@ func (j *Journal) setTimer() {
 	}
 	if j.current != nil {
 		consider(j.schedule.timeOf(j.current.due))
-	}
-	for _, f := range j.spares {
-		consider(j.schedule.timeOf(f.due))
 	}
 	switch {
 	case next.IsZero():

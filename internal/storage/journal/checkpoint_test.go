@@ -133,7 +133,7 @@ func TestCheckpointKeepsUpWithSlowFlushes(t *testing.T) {
 	})
 }
 
-// J8: whatever is written afterwards, and however files are reused.
+// J8: whatever is written afterwards.
 func TestRecordsLeaveInTime(t *testing.T) {
 	for _, expire := range []bool{false, true} {
 		for _, pause := range []time.Duration{10 * time.Millisecond, time.Second, 7 * time.Second, time.Hour} {

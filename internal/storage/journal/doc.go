@@ -8,7 +8,7 @@
 //	J2  a group whose write or fsync failed counts for nothing: its logs must flush their segments, and its file gets no other group
 //	J3  a file is released only after each stream with an entry in it was flushed, forgotten or parked, and after all older files
 //	J4  a group is written only after the one before it was fsynced or has failed, so only the last group of a file can be torn
-//	J5  each use of a file has a new random salt, so old bytes never pass for a group
+//	J5  each file has a random salt, so the bytes of another file never pass for a group
 //	J6  there are at most filesMax files and two groups; Add never waits, and leaves out what does not fit; AwaitRoom is bounded
 //	J7  after Purge, no file has a byte from before its position, except the parked entries of a log that is not open
 //	J8  on a disk that keeps up, a record leaves the files within AgeMax, and within ExpiryMax of Expire or Forget, unless it is parked

@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path"
-	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -15,24 +14,22 @@ import (
 // within these bounds.
 const growthMin, growthMax = 16 << 10, 1 << 20
 
-// A file is one use of a journal file. Only the holder of Journal.turn writes to it.
+// A file is never reused: old bytes would make a torn group look like a damaged one (J10).
+// Only the holder of Journal.turn writes to it.
 type file struct {
 	vfs.File
 	id   fileID
 	path string
 	end  int // of the last group
 	size int
-	// filled means that it was sealed because the next group did not fit.
-	filled bool
 	// parked means that it was complete before it got its name, so its last group cannot be torn.
 	parked bool
 
 	// These are guarded by Journal.mu.
-	used    int                // bytes that were given to groups
-	began   time.Time          // of this use
-	first   serial             // the first group of this use; 0 if that was in the last run
-	oldest  serial             // the oldest group of which it may have bytes, also from an earlier use
-	due     cycles             // when the current file is sealed, and a spare one removed
+	used    int // bytes that were given to groups
+	began   time.Time
+	first   serial             // its first group; 0 if that was in the last run
+	due     cycles             // when it is sealed
 	waiting map[*Stream]serial // the logs that need its entries, with the last group of each
 }
 
@@ -77,23 +74,17 @@ func (j *Journal) fileFor(g *group) (*file, error) {
 		if f.end+padded(len(*g.bytes)) <= j.o.FileBytes {
 			return f, nil
 		}
-		f.filled = true
 		j.sealEarly()
 	}
-	spare, err := j.reserveFile()
+	err := j.reserveFile()
 	if err != nil {
 		return nil, err
 	}
 	j.sequence++
-	f := &file{id: fileID{j.sequence, rand.Uint64()}, first: g.serial, oldest: g.serial, waiting: map[*Stream]serial{}} // keeps J5
+	f := &file{id: fileID{j.sequence, rand.Uint64()}, first: g.serial, waiting: map[*Stream]serial{}} // keeps J5
 	f.path = path.Join(j.o.Dir, f.id.name())
-	if spare != nil {
-		f.File, f.size, f.oldest = spare.File, spare.size, spare.oldest
-		err = j.o.FS.Rename(spare.path, f.path)
-	} else {
-		f.File, err = j.o.FS.OpenFile(f.path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
-	}
-	j.settleFile(f, spare, err)
+	f.File, err = j.o.FS.OpenFile(f.path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+	j.settleFile(f, err)
 	if err != nil {
 		return nil, err
 	}
@@ -104,42 +95,30 @@ func (j *Journal) fileFor(g *group) (*file, error) {
 	return f, nil
 }
 
-// reserveFile returns a spare file, or nil if a new one may be created. The spare file stays listed until settleFile, so that its
-// bytes are accounted for. keeps J6
-func (j *Journal) reserveFile() (*file, error) {
+// reserveFile returns nil if a new file may be created. keeps J6
+func (j *Journal) reserveFile() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.closed {
-		return nil, errClosed
-	}
-	for _, spare := range slices.Backward(j.spares) {
-		if !j.outdated(spare) {
-			j.reusing = spare
-			return spare, nil
-		}
+		return errClosed
 	}
 	if j.files >= filesMax {
-		return nil, errFull
+		return errFull
 	}
 	j.files++
-	return nil, nil
+	return nil
 }
 
-// settleFile follows reserveFile. It makes f the current file, unless creating or renaming it has failed with err.
-func (j *Journal) settleFile(f, spare *file, err error) {
+// settleFile follows reserveFile. It makes f the current file, unless creating it has failed with err.
+func (j *Journal) settleFile(f *file, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.reusing = nil
-	switch {
-	case err == nil:
-		j.spares = slices.DeleteFunc(j.spares, func(other *file) bool { return other == spare })
-		j.advanceCycle()
-		j.current, f.began, f.due = f, time.Now(), j.schedule.now+1
-	case spare != nil:
-		spare.due = 0 // it is removed, so that the next group tries another file
-	default:
+	if err != nil {
 		j.files--
+		return
 	}
+	j.advanceCycle()
+	j.current, f.began, f.due = f, time.Now(), j.schedule.now+1
 }
 
 // seal ends the current file, if there is one. The caller has the turn.

@@ -66,8 +66,7 @@ type Journal struct {
 	syncs       SyncStats
 
 	sealed   []*file  // they get no more groups; the oldest first
-	spares   []*file  // released; they are reused or removed
-	reusing  *file    // the spare file that is being renamed, or nil
+	spares   []*file  // released; they wait for their removal
 	files    int      // current, sealed and spare
 	obsolete []string // the paths of parked files that no log needs
 	expired  serial   // a file with bytes of this group or an earlier one is removed soon

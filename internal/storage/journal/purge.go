@@ -38,10 +38,10 @@ func (j *Journal) lastGroupOf(tp TopicPartition) serial {
 func (j *Journal) oldestGroup() serial {
 	oldest := j.finished + 1
 	for f := range j.filesInUse {
-		oldest = min(oldest, f.oldest)
+		oldest = min(oldest, f.first)
 	}
 	for _, f := range j.spares {
-		oldest = min(oldest, f.oldest)
+		oldest = min(oldest, f.first)
 	}
 	return oldest
 }
@@ -68,7 +68,7 @@ func (j *Journal) Expire(tp TopicPartition) {
 	j.expire(j.lastGroupOf(tp))
 }
 
-// expire makes the files with bytes of this group or of earlier ones go soon, and keeps them from being reused. mu is held.
+// expire makes the files with bytes of this group or of earlier ones go soon. mu is held.
 func (j *Journal) expire(group serial) {
 	j.expired = max(j.expired, group)
 	j.checkpoint()

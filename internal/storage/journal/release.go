@@ -11,7 +11,7 @@ import (
 
 // releaseDue reports whether release has work. mu is held.
 func (j *Journal) releaseDue() bool {
-	return j.sealDue() || j.releasable() != nil || len(j.obsolete) > 0 || slices.ContainsFunc(j.spares, j.outdated)
+	return j.sealDue() || j.releasable() != nil || len(j.obsolete) > 0 || len(j.spares) > 0
 }
 
 // sealDue reports whether the current file has been written for a whole cycle. mu is held.
@@ -28,16 +28,6 @@ func (j *Journal) releasable() *file {
 		}
 	}
 	return j.sealed[0]
-}
-
-// outdated reports whether a spare file must be removed instead of reused. mu is held. keeps J8
-func (j *Journal) outdated(spare *file) bool {
-	if spare == j.reusing {
-		return false
-	}
-	hasExpiredRecords := spare.oldest <= j.expired
-	unusedTooLong := spare.due <= j.schedule.now
-	return hasExpiredRecords || unusedTooLong
 }
 
 func (j *Journal) releaseOnSchedule() {
@@ -91,8 +81,8 @@ func (j *Journal) release() error {
 	return j.removeUnused()
 }
 
-// releaseOldest takes f out of what a start reads. It becomes a spare file if it was filled: only a journal that busy overwrites it
-// again in time. After an error it can be called again. releasing is held.
+// releaseOldest takes f out of what a start reads.
+// After an error it can be called again. releasing is held.
 func (j *Journal) releaseOldest(f *file) error {
 	if err := j.park(f); err != nil {
 		return err
@@ -106,25 +96,18 @@ func (j *Journal) releaseOldest(f *file) error {
 	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
 		return err
 	}
-	// The bytes after f.end are from an earlier use. If they cannot be cut off, the file is removed instead of reused.
-	reuse := f.filled && f.Truncate(int64(f.end)) == nil
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.advanceCycle()
-	f.due, f.waiting = j.schedule.now, nil
-	if reuse {
-		f.due, f.size, f.oldest = j.schedule.now+1, f.end, f.first
-	}
+	f.waiting = nil
 	j.sealed = j.sealed[1:]
 	j.spares = append(j.spares, f)
-	j.pausedUntil = time.Time{}
 	return nil
 }
 
-// removeUnused durably removes the outdated spare files, and the parked entries that no log needs. releasing is held.
+// removeUnused durably removes the spare files, and the parked entries that no log needs. releasing is held.
 func (j *Journal) removeUnused() error {
 	j.mu.Lock()
-	spares := slices.DeleteFunc(slices.Clone(j.spares), func(f *file) bool { return !j.outdated(f) })
+	spares := slices.Clone(j.spares)
 	paths := slices.Clone(j.obsolete)
 	obsolete := len(paths)
 	j.mu.Unlock()
@@ -145,6 +128,7 @@ func (j *Journal) removeUnused() error {
 	j.mu.Lock()
 	j.spares = slices.DeleteFunc(j.spares, func(f *file) bool { return slices.Contains(spares, f) })
 	j.obsolete, j.files = j.obsolete[obsolete:], j.files-len(spares)
+	j.pausedUntil = time.Time{}
 	oldest := j.oldestGroup()
 	maps.DeleteFunc(j.former, func(_ TopicPartition, last serial) bool { return last < oldest })
 	j.mu.Unlock()

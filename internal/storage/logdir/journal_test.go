@@ -223,7 +223,7 @@ func TestJournalDamageIsReported(t *testing.T) {
 	}
 }
 
-func TestReusedFilesAreBoundedAndNotReplayed(t *testing.T) {
+func TestReleasedFilesAreBoundedAndNotReplayed(t *testing.T) {
 	durable(t, func(t *testing.T, w *world, l *storage.Log) {
 		var values []string
 		for i := range 101 {
@@ -324,7 +324,7 @@ func TestHungFsyncBlocksNoAppend(t *testing.T) {
 func TestErasurePurgesTheJournal(t *testing.T) {
 	durable(t, func(t *testing.T, w *world, l *storage.Log) {
 		other := w.create(w.manager, "other", 0)
-		w.produce(l, slices.Repeat([]string{"secret"}, 9)...) // also in a spare file
+		w.produce(l, slices.Repeat([]string{"secret"}, 9)...) // in several files
 		w.produce(other, "kept")
 		set := erasedkeys.NewSet(storagetest.EraseRequest(l, "secret"))
 		rewrite, err := l.BeginRewrite(t.Context())
