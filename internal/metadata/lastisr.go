@@ -44,6 +44,25 @@ type UnconfirmedElection struct {
 	PossibleFrom Offset
 	// KeptEpoch is the leader epoch of the elected log's batch before PossibleFrom, or -1.
 	KeptEpoch Epoch
+	// Elected is the end of the elected log, or that of an earlier such election which a replica has missed.
+	Elected LogEnd
+}
+
+// A LogEnd is a log end offset, with the leader epoch of the last batch or -1.
+type LogEnd struct {
+	Epoch  Epoch
+	Offset Offset
+}
+
+// Before orders logs as an election does.
+func (e LogEnd) Before(other LogEnd) bool {
+	return e.Epoch < other.Epoch || (e.Epoch == other.Epoch && e.Offset < other.Offset)
+}
+
+// Missed reports whether a log from before the election is ahead of the elected one. Its further records were committed if the
+// elected log was rolled back, which nobody can rule out.
+func (u UnconfirmedElection) Missed(log LogEnd) bool {
+	return u.Epoch > max(log.Epoch, 0) && u.Elected.Before(log)
 }
 
 // MayHaveDropped reports whether an election may have dropped committed records of a leader epoch. It returns the last such election's.
@@ -147,7 +166,7 @@ func (p *Partition) StateLastISR(r *kmeta.PartitionChangeRecord, l LastISR) {
 //	waited            ms int64
 //	counts            members uint16, unheard uint16
 //	lists             an int32 for each of the members, and then for each of the unheard
-//	unconfirmed       epoch int32, possible from int64, kept epoch int32; left out if it is zero
+//	unconfirmed       epoch int32, possible from int64, kept epoch int32, elected epoch int32 and offset int64; left out if it is zero
 type lastISRHead struct {
 	Unclean          UncleanElection
 	Deleted          Deletion
@@ -168,6 +187,8 @@ func (l LastISR) tag() kmeta.Tag {
 		data = binary.BigEndian.AppendUint32(data, uint32(u.Epoch))
 		data = binary.BigEndian.AppendUint64(data, uint64(u.PossibleFrom))
 		data = binary.BigEndian.AppendUint32(data, uint32(u.KeptEpoch))
+		data = binary.BigEndian.AppendUint32(data, uint32(u.Elected.Epoch))
+		data = binary.BigEndian.AppendUint64(data, uint64(u.Elected.Offset))
 	}
 	return kmeta.Tag{Num: private.LastISRTag, Data: data}
 }

@@ -58,6 +58,11 @@ var errStillCounted = errors.New("the controller still counts this replica as co
 // CopyAgain empties a damaged follower, which then fetches its leader's whole log. The caller has read all of that log without a
 // fault in this leader epoch. keeps I22
 func (p *Partition) CopyAgain(epoch Epoch) error {
+	if s := p.state.Load(); s.healthy() && !p.outdated(s) { // the leader has confirmed an outdated log
+		if err := p.setAsideBeforeEmptying(s, s.log); err != nil {
+			return err
+		}
+	}
 	return p.change(func(s *state) error {
 		switch {
 		case !s.healthy() || s.gone || s.leaderEpoch != epoch:

@@ -29,8 +29,8 @@
 //	I20 a batch with a leader epoch that the partition never had is truncated only if the leader has deleted it or has a sound one
 //	I21 a replica whose log is damaged is in the LOST directory while the ISR has another member
 //	I22 a damaged log is emptied only outside the ISR and ELR, and then counts as one that lost records (I15)
-//	I23 a follower truncates records that may have been acknowledged only after it has set them aside, or has no room for that
-//	    and no loss waits for an operator
+//	I23 a follower truncates or empties a log with records that may have been acknowledged, and that the leader may lack, only after
+//	    it has set them aside, or cannot and no loss waits for an operator; records below the partition's log start count as deleted
 //	I24 where a partition has limits, no replica removes a record unless the metadata permits it; a follower proposes that only
 //	    after its leader has confirmed its log
 //	I25 a follower whose log ends below PurgedTo appends to it only in the leader epoch in which it was empty

@@ -105,6 +105,7 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 			return errOutdated
 		}
 		if len(batches) > 0 {
+			p.unused.Store(false)
 			if _, err := log.AppendAsFollower(batches); err != nil {
 				return errors.Join(err, p.followStart(log, r)) // only that frees a full disk
 			}

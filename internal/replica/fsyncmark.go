@@ -2,9 +2,12 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
 // After a crash, a replica with the fsync mark still has every record that it acknowledged, so an election need not wait for the
@@ -55,4 +58,24 @@ func (p *Partition) setConfig(s *state, log *storage.Log, c storage.Config) {
 		s.unsyncedTo = log.EndOffset()
 	}
 	p.addFsyncMark(s)
+}
+
+// reportDoubt turns the doubt of an only replica into a possible loss, because no election will judge it. mu is held.
+func (p *Partition) reportDoubt(s *state) {
+	if len(s.meta.Replicas) > 1 || !s.log.InDoubt() {
+		return
+	}
+	var err error
+	if p.m.o.Logs.Loss(p.tp).Kind == logdir.NoLoss { // any other has its own report
+		err = p.ReportLoss(metadata.Loss{
+			From: s.log.EndOffset(), To: metadata.UnknownOffset, Epoch: s.leaderEpoch, Cause: metadata.LossLogShorter,
+			Detail: fmt.Sprintf("on broker %d, the only replica: the last write before a crash is damaged", p.nodeID),
+		})
+	}
+	if err == nil {
+		err = s.log.EndDoubt()
+	}
+	if err != nil {
+		p.m.o.Log.Error("cannot record a possible loss of the last write", "partition", p.tp.String(), "error", err)
+	}
 }

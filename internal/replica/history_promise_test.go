@@ -96,8 +96,8 @@ func (c *cluster) checkTruncation(h *host, before []batch) {
 		if c.isPromised(b) && epoch >= c.committedIn[b] && !slices.Contains(h.batches, b) {
 			violated("controller I9: broker %d has truncated the acknowledged offset %d", h.id, b.first)
 		}
-		// A compacted log of an earlier assignment is emptied, and so is one that the leader's log start offset has passed.
-		if since, lost := c.givenUp[b]; lost && epoch >= since && b.first >= h.start && !c.compacted && !slices.Contains(h.batches, b) {
+		// The cleaner removes batches too.
+		if since, lost := c.givenUp[b]; lost && epoch >= since && b.first >= h.start && !c.cleans && !slices.Contains(h.batches, b) {
 			c.checkSetAside(h, b)
 		}
 	}

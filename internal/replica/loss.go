@@ -119,6 +119,9 @@ func (p *Partition) emptyLeftOver(s *state, log *storage.Log) error {
 		if s.leader < 0 {
 			return nil
 		}
+		if err := p.setAsideBeforeEmptying(s, log); err != nil {
+			return err
+		}
 		p.m.o.Log.Info("copying a compacted partition again: it was assigned to this broker anew, and the old log may lack tombstones",
 			"partition", p.tp.String(), "end", end)
 		if err := log.SetFsyncMark(false); err != nil {

@@ -29,7 +29,7 @@ type Partition struct {
 
 	highWatermark  atomic.Int64
 	startUnstored  atomic.Bool                 // see storeFollowedStart
-	unused         atomic.Bool                 // logdir found the log unused at the start, and it has had no leader since
+	unused         atomic.Bool                 // logdir found the log unused at the start, and it has not served or fetched since
 	describedIn    atomic.Int32                // the last leader epoch in which the controller got a description of the log
 	startUnchecked atomic.Bool                 // see checkStart
 	continuedIn    atomic.Int32                // the last leader epoch in which mayContinue accepted the log
@@ -189,6 +189,7 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	}
 	p.storeLossMark(log, s.duties.marked)
 	p.addFsyncMark(s)
+	p.reportDoubt(s)
 	if s.healthy() {
 		s.usedIn = s.leaderEpoch
 	}
@@ -198,6 +199,8 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	}
 	if s.leader >= 0 {
 		s.committedTo = 0
+	}
+	if s.leader >= 0 && s.completeness == complete {
 		p.unused.Store(false)
 	}
 	if len(s.meta.Replicas) <= max(len(s.meta.ISR), 1) {

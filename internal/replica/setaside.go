@@ -24,20 +24,24 @@ type tail struct {
 	election  Epoch // that dropped it
 
 	mayBeAcknowledged bool
-	isLoss            bool // some of it was committed, or the election has recorded a loss
+	recorded          bool // the election has recorded a loss
+	missed            bool // it is ahead of an elected log that may have been rolled back
 }
+
+func (t tail) isCertain() bool { return t.committed.To > t.committed.From }
+func (t tail) isLoss() bool    { return t.isCertain() || t.recorded || t.missed }
 
 // truncateToLeader removes the records from the offset on that divergence returns. keeps I23
 func (p *Partition) truncateToLeader(asked position, divergence func(*storage.Log) Offset) error {
 	var t tail
 	err := p.asFollower(asked, func(log *storage.Log) error {
-		t = p.tailFrom(log, divergence(log))
+		t = p.tailFrom(p.state.Load(), log, divergence(log))
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	if t.committed.To > t.committed.From {
+	if t.isCertain() {
 		p.noteDropped(t.committed, "they were committed, and the leader was elected without them")
 	}
 	if t.mayBeAcknowledged { // without the partition's lock, which a long copy would keep from new metadata
@@ -48,9 +52,32 @@ func (p *Partition) truncateToLeader(asked position, divergence func(*storage.Lo
 	return p.asFollower(asked, func(log *storage.Log) error { return p.truncate(log, t.from) })
 }
 
-// tailFrom describes the records from an offset on. mu is held.
-func (p *Partition) tailFrom(log *storage.Log, from Offset) tail {
-	s, epochs, hw := p.state.Load(), log.Epochs(), p.HighWatermark()
+// setAsideBeforeEmptying keeps the records of a follower that an election may have dropped. Its leader has not compared the log,
+// so the metadata says where they can begin. keeps I23
+func (p *Partition) setAsideBeforeEmptying(s *state, log *storage.Log) error {
+	last, epochs, end := s.meta.LastISR(), log.Epochs(), log.EndOffset()
+	election, predates := last.MayHaveDropped(epochs.At(end - 1))
+	from := log.LocalStartOffset()
+	loss, recorded := p.m.image.Load().ElectionLoss(p.id.String(), p.tp.Partition, epochs.At(end-1), end)
+	switch elected := last.Unconfirmed.Elected; {
+	case recorded:
+		from = max(from, loss.FirstOffset())
+	case !predates:
+		return nil
+	case election == last.Unconfirmed.Epoch && epochs.At(min(end, elected.Offset)-1) == elected.Epoch:
+		from = max(from, elected.Offset)
+	}
+	if from >= end {
+		return nil
+	}
+	t := p.tailFrom(s, log, from)
+	t.committed = metadata.Loss{} // the leader may have them
+	return p.setAside(t)
+}
+
+// tailFrom describes the records from an offset on.
+func (p *Partition) tailFrom(s *state, log *storage.Log, from Offset) tail {
+	epochs, hw := log.Epochs(), p.HighWatermark()
 	t := tail{from: from, end: log.EndOffset(), lastEpoch: epochs.At(log.EndOffset() - 1), election: s.leaderEpoch}
 	first := max(from, log.LocalStartOffset())
 	election, unconfirmed := s.meta.LastISR().MayHaveDropped(epochs.At(first))
@@ -66,8 +93,8 @@ func (p *Partition) tailFrom(log *storage.Log, from Offset) tail {
 	}
 	// With the epoch of the records, another copy of them reports the same loss.
 	t.committed = metadata.Loss{From: from, To: hw, Epoch: epochs.At(hw - 1), Election: t.election}
-	t.isLoss = recorded || from < hw
-	t.mayBeAcknowledged = first < t.end && (t.isLoss || unconfirmed)
+	t.recorded, t.missed = recorded, s.meta.LastISR().Unconfirmed.Missed(metadata.LogEnd{Epoch: t.lastEpoch, Offset: t.end})
+	t.mayBeAcknowledged = first < t.end && (t.isLoss() || unconfirmed)
 	return t
 }
 
@@ -76,6 +103,9 @@ func (p *Partition) tailFrom(log *storage.Log, from Offset) tail {
 func (p *Partition) setAside(t tail) error {
 	dir, err := p.m.o.Logs.SetTailAside(p.m.ctx, p.tp, t.from)
 	if err != nil {
+		if !t.isCertain() && !t.recorded && t.missed {
+			p.reportTruncation(t.withoutCopy(), t.cause())
+		}
 		if !p.mayGiveUp(t, err) {
 			return fmt.Errorf("setting aside the offsets %d to %d, which an election dropped: %w", t.from, t.end-1, err)
 		}
@@ -86,21 +116,22 @@ func (p *Partition) setAside(t tail) error {
 		Partition: p.tp, Kind: EventSetAside, Offset: t.from, End: t.end,
 		Cause: fmt.Sprintf("the leader was elected without the offsets %d to %d, which are kept in %s", t.from, t.end-1, dir),
 	})
-	if t.isLoss {
+	if t.isLoss() {
 		l := metadata.Loss{From: t.from, To: t.end, Epoch: t.lastEpoch, Election: t.election}
 		l.SetAside = metadata.SetAside{Broker: p.nodeID, Directory: dir}
-		p.reportTruncation(l, "the leader was elected without them")
+		p.reportTruncation(l, t.cause())
 	}
 	return nil
 }
 
 // mayGiveUp reports whether a tail may be truncated although its copy has failed with err.
 func (p *Partition) mayGiveUp(t tail, err error) bool {
-	if !t.isLoss {
+	if !t.isLoss() {
 		return vfs.Exhausted(err) // a follower frees a full disk only by following its leader
 	}
 	img := p.m.image.Load()
-	if p.m.ctx.Err() != nil || (t.committed.To > t.committed.From && !img.HasLoss(p.certainID(t.committed))) {
+	reportsItself := t.isCertain() || !t.recorded
+	if p.m.ctx.Err() != nil || (reportsItself && !img.HasLoss(p.truncationID(t.withoutCopy()))) {
 		return false
 	}
 	return !slices.ContainsFunc(img.Losses(), func(l metadata.StoredLoss) bool {
@@ -108,8 +139,24 @@ func (p *Partition) mayGiveUp(t tail, err error) bool {
 	})
 }
 
-// certainID returns the id under which noteDropped reports l.
-func (p *Partition) certainID(l metadata.Loss) string {
-	l.TopicID, l.Partition, l.Cause, l.Certain = p.id.String(), p.tp.Partition, metadata.LossTruncation, true
+// withoutCopy returns the loss that is reported even if the copy fails.
+func (t tail) withoutCopy() metadata.Loss {
+	if l := t.committed; t.isCertain() {
+		l.Certain = true
+		return l
+	}
+	return metadata.Loss{From: t.from, To: metadata.UnknownOffset, Epoch: t.lastEpoch, Election: t.election}
+}
+
+func (t tail) cause() string {
+	if t.isCertain() || t.recorded {
+		return "the leader was elected without them"
+	}
+	return "the leader was elected without them; they were acknowledged with acks=all only if a node started from an older copy of its disk"
+}
+
+// truncationID returns the id under which reportTruncation reports l.
+func (p *Partition) truncationID(l metadata.Loss) string {
+	l.TopicID, l.Partition, l.Cause = p.id.String(), p.tp.Partition, metadata.LossTruncation
 	return l.ID()
 }

@@ -20,13 +20,14 @@ func (m *Manager) markUsed(partitions []*Partition) {
 }
 
 // foundUnused reports whether the last run ended before the replica could take a record. A replaced disk cannot know that.
+// A disk from before the creation says so wrongly, and so an election believes no such replica alone.
 func (m *Manager) foundUnused(p *Partition, meta *metadata.Partition) bool {
 	sameDisk := m.image.Load().MetadataVersion() >= metadata.DirectoriesLevel && m.directoryOnline(meta)
-	return sameDisk && m.creationWasInterrupted(p)
+	return sameDisk && m.o.Logs.Unused(p.tp)
 }
 
-// creationWasInterrupted reports whether the last run knew of the replica, and did not get to use its log. A disk that was rolled
-// back to before the assignment has no such log either, but its metadata lacks the replica too.
+// creationWasInterrupted reports whether the last run knew of an only replica, and did not get to use its log. A disk that was
+// rolled back to before the assignment has no such log either, but its metadata lacks the replica too.
 func (m *Manager) creationWasInterrupted(p *Partition) bool {
 	if m.o.ImageOfLastRun == nil {
 		return false

@@ -20,9 +20,14 @@ func (l *Log) InDoubt() bool { return l.doubtMarked.Load() }
 // EndDoubt durably records that the log has all committed records again.
 func (l *Log) EndDoubt() error { return l.setMark(doubtMarkName, &l.doubtMarked, false) }
 
+// fsyncsRecords reports whether a partition's log acknowledges only fsynced records. An only replica has no fsync mark.
+func (op *loader) fsyncsRecords() bool {
+	return op.FsyncMarked() || (op.Durable() && op.journal() != nil)
+}
+
 // noteCut is called before a segment of size bytes is cut at pos, where the batch of offset next belongs.
 func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
-	if !op.FsyncMarked() || op.InDoubt() || pos == size {
+	if !op.fsyncsRecords() || op.InDoubt() || pos == size {
 		return nil
 	}
 	if wasFsynced := next < op.recoveryPoint; !wasFsynced {
@@ -36,7 +41,7 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
 
 // settleDoubt follows the replay of the journal, which may have restored what was cut, or may have cut a write of its own.
 func (op *loader) settleDoubt() error {
-	if j := op.journal(); j != nil && j.InDoubt() && op.FsyncMarked() {
+	if j := op.journal(); j != nil && j.InDoubt() && (op.FsyncMarked() || op.durable.mark.token != 0) {
 		return op.setMark(doubtMarkName, &op.doubtMarked, true)
 	}
 	if op.bytesBeforeCut > 0 && op.Size() >= op.bytesBeforeCut {

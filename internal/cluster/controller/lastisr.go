@@ -138,11 +138,13 @@ func electionLosses(img *metadata.Image, recs []kmeta.Record) (losses []metadata
 		case u.Epoch > epoch && u.PossibleFrom >= 0:
 			loss = electionLoss(t, r.PartitionID, metadata.UncleanElectionIn(u.Epoch))
 			loss.From = u.PossibleFrom
+			loss.Detail = "; every replica crashed without fsync or with a damaged last write; " +
+				"without fsync, nothing is lost if only the processes were killed, which a broker cannot tell from a power cut"
 		default:
 			continue
 		}
-		loss.Detail = fmt.Sprintf("broker %d was elected, and the last ISR was %s",
-			r.Leader, joinIDs(t.Partitions[r.PartitionID].LastISR().Members))
+		loss.Detail = fmt.Sprintf("broker %d was elected, and the last ISR was %s%s",
+			r.Leader, joinIDs(t.Partitions[r.PartitionID].LastISR().Members), loss.Detail)
 		losses = append(losses, loss)
 	}
 	return losses

@@ -67,10 +67,14 @@ func (r Replica) witness() bool {
 // intactMember reports whether it has every committed record, unless its disk was rolled back.
 func (r Replica) intactMember() bool { return r.member() && r.Log != nil && r.Log.intact() }
 
-// vouch reports whether one of the replicas has every committed record. A witness in doubt does not vouch alone, but of two
-// witnesses at least one is right.
+// emptied reports whether the replica has lost all the records that it had.
+func (r Replica) emptied() bool { return r.Log.Lost && !r.Log.Unused && r.Log.Start == r.Log.End }
+
+// vouch reports whether one of the replicas has every committed record. Witnesses in doubt may all have cut the same write.
+// An unused log needs a second witness, because a disk from before the partition's creation looks the same.
 func vouch(replicas []Replica) bool {
-	return slices.ContainsFunc(replicas, Replica.intactMember) || len(keep(replicas, Replica.witness)) >= 2
+	witnesses := keep(replicas, Replica.witness)
+	return slices.ContainsFunc(witnesses, func(r Replica) bool { return r.Log.intact() || (r.Log.Unused && len(witnesses) >= 2) })
 }
 
 // Runs reports whether its broker is live or starting.

@@ -232,7 +232,10 @@ func TestWinner(t *testing.T) {
 		"the other member is down":       {[]Replica{completeDown, intact(short()), other(short())}, soon(2)},
 		"no second replica runs":         {[]Replica{completeDown, intact(short()), otherDown}, winners{-1, -1, 2, 2, 2, 2}},
 		"the member is in doubt":         {[]Replica{completeDown, inDoubt(short()), leftEarlier(short())}, winners{-1, -1, 2, 2, 2, 2}},
-		"two members are in doubt":       {[]Replica{completeDown, inDoubt(short()), inDoubt(long())}, soon(3)},
+		"two members are in doubt":       {[]Replica{completeDown, inDoubt(short()), inDoubt(long())}, winners{-1, -1, 3, 3, 3, 3}},
+		"one of two is in doubt":         {[]Replica{completeDown, inDoubt(short()), intact(long())}, soon(3)},
+		"the second replica was emptied": {[]Replica{completeDown, intact(short()), other(lost(logOf(0)))}, winners{-1, -1, 2, 2, 2, 2}},
+		"it never had a log":             {[]Replica{completeDown, intact(short()), other(unused().Log)}, soon(2)},
 		"two members never had a log":    {[]Replica{completeDown, unused(), unused()}, winners{-1, 2, 2, -1, 2, 2}},
 		"one that left earlier is back":  {[]Replica{completeDown, intact(long()), leftEarlier(short())}, soon(2)},
 		"it has lost records since": {
@@ -283,6 +286,7 @@ func TestLoss(t *testing.T) {
 	}{
 		"all have answered":             {[]Replica{intact(logOf(0, 1)), other(logOf(0, 1, 2))}, none},
 		"none has fsynced":              {[]Replica{member(logOf(0, 1)), member(logOf(0, 1))}, Loss{PossibleLoss, 1, -1, 1}},
+		"all are in doubt":              {[]Replica{inDoubt(logOf(0, 1)), inDoubt(logOf(0, 1))}, Loss{PossibleLoss, 1, -1, 1}},
 		"none ever had a log":           {[]Replica{unused(), unused()}, none},
 		"the only member is in doubt":   {[]Replica{inDoubt(logOf(0, 1)), leftEarlier(logOf(0, 1))}, Loss{PossibleLoss, 1, -1, 1}},
 		"the winner has some of them":   {[]Replica{member(cut), other(logOf(1, 1, 1))}, Loss{CertainLoss, 2, 3, 1}},

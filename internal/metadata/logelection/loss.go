@@ -59,6 +59,7 @@ func (e *Election) Remember(l metadata.LastISR, broker int32) metadata.LastISR {
 	if loss.Kind != NoLoss || len(keep(e.Replicas, Replica.intactMember)) < 2 {
 		l.Unconfirmed = metadata.UnconfirmedElection{
 			Epoch: epoch, PossibleFrom: loss.PossibleFrom, KeptEpoch: elected.epochBefore(loss.PossibleFrom),
+			Elected: e.lowestElected(l.Unconfirmed, elected),
 		}
 	}
 	if loss.Kind == NoLoss || (loss.Kind == PossibleLoss && e.keepsAllThatIsLeft()) {
@@ -70,6 +71,17 @@ func (e *Election) Remember(l metadata.LastISR, broker int32) metadata.LastISR {
 		l.Unheard = e.unheard()
 	}
 	return l
+}
+
+// lowestElected returns the end of the elected log. It returns that of an earlier election while a replica may still have records
+// which that one lacked. keeps I8
+func (e *Election) lowestElected(earlier metadata.UnconfirmedElection, elected *Log) metadata.LogEnd {
+	end := metadata.LogEnd{Epoch: elected.LastEpoch(), Offset: elected.End}
+	missedEarlier := func(r Replica) bool { return !r.member() && (r.Log == nil || r.Log.LastEpoch() < earlier.Epoch) }
+	if earlier.Epoch > 0 && earlier.Elected.Before(end) && slices.ContainsFunc(e.Replicas, missedEarlier) {
+		return earlier.Elected
+	}
+	return end
 }
 
 // unheard returns the members that an election now goes without. Each can still say that a possible loss was none.
@@ -88,7 +100,7 @@ func (l *Log) RulesOutLoss(last metadata.LastISR) bool {
 	kept := last.Unconfirmed.KeptEpoch
 	epochsKnown := last.Unconfirmed.Epoch == last.Unclean.Epoch && kept >= 0 && l.LastEpoch() >= 0
 	conflicts := epochsKnown && l.LastEpoch() != kept
-	return (l.intact() || l.Unused) && l.End == last.Unclean.LostFrom && !conflicts
+	return l.intact() && l.End == last.Unclean.LostFrom && !conflicts
 }
 
 func (e *Election) undisputedMembers() []Replica {

@@ -68,6 +68,7 @@ type controllerState struct {
 	isr, elr, members, unheard         set
 	uncleanEpoch, uncleanEnd, lostFrom int8
 	unconfirmedEpoch, keptEpoch        int8
+	electedEpoch, electedEnd           int8
 }
 
 // A world is one state of the search.
@@ -84,7 +85,7 @@ type world struct {
 	acknowledged      set
 	dropped           set  // acknowledged, and not in the present history
 	lossIsReal        bool // that of the last unclean election
-	misled            bool // a rolled-back disk has made an election drop records unnoticed
+	unreported        set  // a rolled-back disk has made an election drop them unnoticed
 
 	writes, outages, faults int8 // so far
 }
@@ -114,6 +115,7 @@ var moves = []move{
 	{"loses a write that was not fsynced", (*search).loseUnsynced},
 	{"finds a torn write that looks finished", (*search).tear},
 	{"finds its last write damaged", (*search).damage},
+	{"finds its last write damaged, as do all others that are down", (*search).damageAll},
 	{"gets an empty disk", (*search).empty},
 	{"is rolled back", (*search).rollBack},
 	{"starts", (*search).start},
@@ -256,6 +258,16 @@ func (s *search) damage(w *world, r int8) bool {
 	return s.startAfterFault(w, r)
 }
 
+func (s *search) damageAll(w *world, r int8) bool {
+	for other := range int8(replicaCount) {
+		if d := &w.disks[other]; other != r && !w.running.has(other) && d.end() > 0 && d.records == w.disks[r].records {
+			d.cutLast()
+			d.inDoubt = true
+		}
+	}
+	return s.fsync && s.damage(w, r)
+}
+
 func (s *search) empty(w *world, r int8) bool {
 	w.disks[r] = disk{lost: true}
 	return s.startAfterFault(w, r)
@@ -358,6 +370,7 @@ func (s *search) elect(w *world, r int8, when occasion) bool {
 	}
 	w.members, w.unheard = setOf(l.Members), setOf(l.Unheard)
 	w.unconfirmedEpoch, w.keptEpoch = int8(l.Unconfirmed.Epoch), int8(l.Unconfirmed.KeptEpoch)
+	w.electedEpoch, w.electedEnd = int8(l.Unconfirmed.Elected.Epoch), int8(l.Unconfirmed.Elected.Offset)
 	w.uncleanEpoch, w.uncleanEnd, w.lostFrom = int8(l.Unclean.Epoch), int8(l.Unclean.End), int8(l.Unclean.LostFrom)
 	if slices.Contains(l.Unheard, int32(r)) {
 		w.unheard = 0
@@ -371,8 +384,11 @@ func (s *search) elect(w *world, r int8, when occasion) bool {
 func (w *world) lastISR() metadata.LastISR {
 	return metadata.LastISR{
 		Members: w.members.brokers(), Unheard: w.unheard.brokers(),
-		Unclean:     metadata.UncleanElection{Epoch: Epoch(w.uncleanEpoch), End: Offset(w.uncleanEnd), LostFrom: Offset(w.lostFrom)},
-		Unconfirmed: metadata.UnconfirmedElection{Epoch: Epoch(w.unconfirmedEpoch), KeptEpoch: Epoch(w.keptEpoch)},
+		Unclean: metadata.UncleanElection{Epoch: Epoch(w.uncleanEpoch), End: Offset(w.uncleanEnd), LostFrom: Offset(w.lostFrom)},
+		Unconfirmed: metadata.UnconfirmedElection{
+			Epoch: Epoch(w.unconfirmedEpoch), KeptEpoch: Epoch(w.keptEpoch),
+			Elected: metadata.LogEnd{Epoch: Epoch(w.electedEpoch), Offset: Offset(w.electedEnd)},
+		},
 	}
 }
 

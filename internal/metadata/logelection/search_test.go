@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/quire-log/quire/internal/metadata"
 )
 
 // The search visits every history within a bound, shortest first. See docs/decisions/0076.
@@ -26,6 +28,7 @@ const (
 	metMajority   = "an undamaged majority elects"
 	metReport     = "a loss is reported"
 	metSetAside   = "acknowledged records are set aside"
+	metLateReport = "a returning replica reports what the election could not"
 	metWithdrawal = "a possible loss is withdrawn"
 
 	excludedElection   = "excluded: the election reports no loss, because its only witness was rolled back"
@@ -115,7 +118,7 @@ func (s *search) checkWait(w *world) {
 			undamaged = undamaged.with(r)
 		}
 	}
-	majority := undamaged.count() >= 2 && undamaged&w.members != 0 && w.rolledBack&w.running == 0 && !w.misled
+	majority := undamaged.count() >= 2 && undamaged&w.members != 0 && w.rolledBack&w.running == 0 && w.unreported == 0
 	if majority {
 		s.met[metMajority]++
 	}
@@ -152,7 +155,7 @@ func (s *search) checkElection(w *world, winner int8, loss Loss, lacks set) {
 		switch {
 		case !reported && witnesses != 0 && witnesses == w.rolledBack:
 			s.met[excludedElection]++
-			w.misled = true
+			w.unreported = w.unreported.with(record)
 		case !reported && loss.Kind != NoLoss && w.rolledBack&w.members != 0:
 			s.met[excludedOffset]++
 		case !reported:
@@ -175,6 +178,15 @@ func (s *search) checkTruncation(w *world, r int8, tail set) {
 	s.met[metSetAside]++
 	if _, kept := w.lastISR().MayHaveDropped(Epoch(w.epochOf[tail.first()])); !kept {
 		s.violated("replica %d destroys acknowledged records", r)
+	}
+	if tail&w.unreported == 0 {
+		return
+	}
+	switch l := s.describe(w, r); { // keeps I8
+	case w.lastISR().Unconfirmed.Missed(metadata.LogEnd{Epoch: l.LastEpoch(), Offset: l.End}):
+		s.met[metLateReport]++
+	default:
+		s.violated("replica %d does not report the records that an election missed", r)
 	}
 }
 
@@ -219,7 +231,7 @@ func TestEveryHistory(t *testing.T) {
 		for _, what := range slices.Sorted(maps.Keys(s.met)) {
 			t.Logf("%9d times: %s", s.met[what], what)
 		}
-		if s.met[metReport] == 0 || s.met[metSetAside] == 0 || (b.fsync && s.met[metMajority]*s.met[metWithdrawal] == 0) {
+		if s.met[metReport] == 0 || s.met[metSetAside] == 0 || (b.fsync && s.met[metMajority]*s.met[metWithdrawal]*s.met[metLateReport] == 0) {
 			t.Errorf("%+v does not reach every check", b)
 		}
 	}

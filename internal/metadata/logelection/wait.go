@@ -49,9 +49,9 @@ func (e *Election) Awaited() []Replica {
 // mayHaveMore returns the replicas that may have committed records which no live one has. keeps I2
 //
 // A witness has them all, unless its disk was rolled back or its last write was damaged. Both look like a crash. Of two,
-// at least one is right.
+// at least one is right, unless both are in doubt.
 func (e *Election) mayHaveMore() []Replica {
-	if len(e.liveWitnesses()) >= 2 {
+	if witnesses := e.liveWitnesses(); len(witnesses) >= 2 && vouch(witnesses) {
 		return nil
 	}
 	confirmed, winners := e.oneMemberSuffices(), e.winners()
@@ -65,11 +65,12 @@ func (e *Election) mayHaveMore() []Replica {
 
 // oneMemberSuffices reports whether the election relies on one intact member. It still waits for another member where that costs
 // little: while that one is starting, and while no second replica runs, without which the partition would not be replicated.
+// An emptied replica does not count: it has lost the records that would show a rollback of the member.
 func (e *Election) oneMemberSuffices() bool {
 	if !vouch(e.undisputed(e.liveWitnesses())) {
 		return false
 	}
-	alone := len(keep(e.Replicas, Replica.canLead)) < 2
+	alone := len(slices.DeleteFunc(keep(e.Replicas, Replica.canLead), Replica.emptied)) < 2
 	return !slices.ContainsFunc(e.Replicas, func(r Replica) bool {
 		return (r.member() || e.MembersUnknown) && r.silent() && (r.State == Starting || alone)
 	})

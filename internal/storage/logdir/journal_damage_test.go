@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	metNoticeable      = "damage with intact groups on both sides"
+	metNoticeable      = "a wrong bit, or damage with intact groups on both sides"
 	metReportedLoss    = "a reported loss"
 	exceptUnnoticeable = "exception: a loss is not reported, because the damage looks like a torn write or a released file"
 )
@@ -63,6 +63,7 @@ func (d *durableLife) recoverFromDamage(tally *seeds.Tally) error {
 	reported, excused := false, false
 	for tp, known := range d.logs {
 		l, lost := d.manager.Log(tp), d.manager.Loss(tp).Kind == LostFlushed
+		lost = lost || (l != nil && l.InDoubt()) // the election or the only replica reports that
 		if l != nil && l.EndOffset() < known.safe {
 			reported, excused = reported || lost, excused || !lost
 		}
@@ -77,8 +78,8 @@ func (d *durableLife) recoverFromDamage(tally *seeds.Tally) error {
 	return nil
 }
 
-// damageJournal damages one file of a directory's journal. It reports whether intact groups remain on both sides of the damage.
-// Otherwise the damage can look like a released file or a torn write.
+// damageJournal damages one file of a directory's journal. It reports whether that is a wrong bit, or has intact groups on both
+// sides. Otherwise the damage can look like a released file or a torn write.
 func (d *durableLife) damageJournal(dir string) (noticeable bool) {
 	const sector, groupBytesMax = 512, 2048 // a group holds one step of a life
 	files := slices.DeleteFunc(d.journalFiles(dir), func(name string) bool { return !isJournalFile(name) })
@@ -95,6 +96,7 @@ func (d *durableLife) damageJournal(dir string) (noticeable bool) {
 	to := len(content)
 	switch d.random.IntN(4) {
 	case 0:
+		noticeable = true
 		to = from + 1
 		content[from] ^= 1 << d.random.IntN(8)
 	case 1:
@@ -113,7 +115,7 @@ func (d *durableLife) damageJournal(dir string) (noticeable bool) {
 	}
 	intactBefore := i > 0 || from >= groupBytesMax
 	intactAfter := d.journalHasIn(dir, lastValue) && (lastAt < 0 || to <= lastAt/sector*sector)
-	return intactBefore && intactAfter
+	return noticeable || (intactBefore && intactAfter)
 }
 
 // A parked file is complete before it gets its name, so an invalid last group is no torn write.
