@@ -20,6 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/security/routeacl"
 	"github.com/quire-log/quire/internal/storage/logdir"
+	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -100,6 +101,8 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.Bac
 		return err
 	case r.Op == private.BackupWrite:
 		resp.Writes = h.restore(ctx, req, img, r.Writes, batches)
+	case r.Op == private.BackupStrays && len(r.Logs) == 1:
+		return h.listStrays(r.Logs[0], resp)
 	case r.Op == private.BackupTail:
 		return h.readTail(req, img, r.Tail, resp)
 	case r.Op == private.BackupFilter && len(r.Writes) == 1 && r.Writes[0].Partition >= 0:
@@ -110,10 +113,27 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.Bac
 	return nil
 }
 
-// readTail reads only from a directory that logdir lists as a tail.
+// listStrays also lists what it has found if some log directories cannot be searched.
+func (h *Backup) listStrays(of private.BackupLog, resp *private.BackupResponse) error {
+	all, unsearched := h.Logs.Leftovers()
+	for _, l := range all {
+		switch {
+		case l.Kind != logfile.DirStray || l.TopicID != of.TopicID || l.Partition.Partition != of.Partition:
+		case l.IsTail():
+			resp.Tails = append(resp.Tails, l.Dir.Name())
+		default:
+			resp.Strays = append(resp.Strays, l.Dir.Name())
+		}
+	}
+	return unsearched
+}
+
+// readTail reads only from a directory that logdir lists as a stray.
 func (h *Backup) readTail(req *wire.Request, img *metadata.Image, at private.TailPosition, resp *private.BackupResponse) error {
 	all, unsearched := h.Logs.Leftovers()
-	i := slices.IndexFunc(all, func(l logdir.Leftover) bool { return l.IsTail() && path.Base(l.Dir.Name()) == path.Base(at.Directory) })
+	i := slices.IndexFunc(all, func(l logdir.Leftover) bool {
+		return l.Kind == logfile.DirStray && path.Base(l.Dir.Name()) == path.Base(at.Directory)
+	})
 	if i < 0 || at.Byte < 0 {
 		return errors.Join(fmt.Errorf("this broker has no records in %.300q: %w", at.Directory, kerr.InvalidRequest), unsearched)
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"path"
 	"slices"
 
 	"github.com/quire-log/quire/internal/client"
@@ -13,47 +15,77 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// A lostCopy passes consecutive batches that may have lost records to each, without the records that were erased.
-type lostCopy func(ctx context.Context, each func(record.Batch) error) error
+// A lostCopy may have lost records.
+type lostCopy struct {
+	// read passes its batches to each, without the records that were erased. It passes nil where batches are missing.
+	read func(ctx context.Context, each func(record.Batch) error) error
+	// isTail means that a replica set it aside, so that its last batch is the last one before the election.
+	isTail bool
+}
 
-// ErrNoCopy means that no replica has set records of a loss aside.
-var ErrNoCopy = errors.New("no replica has set records of this loss aside")
+// ErrNoCopy means that no running broker has a directory with records of a loss.
+var ErrNoCopy = errors.New("no running broker has a copy of these records")
 
-// tails returns the copies that replicas have set aside, oldest first.
-func (r *lossRestore) tails(v *client.View) (copies []lostCopy, _ error) {
+// brokerCopies returns the copies that replicas have set aside, oldest first, and then the partition's other stray directories.
+func (r *lossRestore) brokerCopies(ctx context.Context, v *client.View) (copies []lostCopy, _ error) {
 	reports := r.loss.Copies()
-	if len(reports) == 0 {
-		return nil, ErrNoCopy
-	}
 	slices.SortFunc(reports, func(a, b metadata.StoredLoss) int {
 		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.From, b.From))
 	})
-	for len(reports) > 0 {
-		n := 1 // a replica that truncates in several steps makes a directory for each
-		for n < len(reports) && reports[n].From == reports[n-1].To {
-			n++
+	var parts []metadata.SetAside // a replica that truncates in several steps makes a directory for each
+	for i, report := range reports {
+		parts = append(parts, report.SetAside)
+		if i+1 == len(reports) || reports[i+1].From != report.To {
+			copies, parts = append(copies, r.directoryCopy(v, true, parts...)), nil
 		}
-		parts := reports[:n]
-		copies = append(copies, func(ctx context.Context, each func(record.Batch) error) error {
-			for _, part := range parts {
-				if err := r.readTail(ctx, v, part.SetAside, each); err != nil {
-					return fmt.Errorf("reading %s on broker %d: %w", part.SetAside.Directory, part.SetAside.Broker, err)
-				}
-			}
-			return nil
-		})
-		reports = reports[n:]
+	}
+	list := private.BackupRequest{Op: private.BackupStrays, Logs: []private.BackupLog{{TopicID: r.live.topic.id, Partition: r.live.number}}}
+	for _, broker := range slices.Sorted(maps.Keys(v.Brokers)) {
+		resp, err := r.cluster.askPrivate(ctx, v.Brokers[broker], list)
+		if err != nil {
+			r.warn("Broker %d may have a stray directory with more: %v", broker, err)
+		}
+		if resp == nil {
+			continue
+		}
+		notOfThisLoss := func(dir string) bool { // a loss names only one of several equal copies
+			return !slices.ContainsFunc(reports, func(l metadata.StoredLoss) bool {
+				return l.SetAside.Broker != broker && path.Base(l.SetAside.Directory) == path.Base(dir)
+			})
+		}
+		for _, dir := range slices.Concat(slices.DeleteFunc(resp.Tails, notOfThisLoss), resp.Strays) {
+			copies = append(copies, r.directoryCopy(v, false, metadata.SetAside{Broker: broker, Directory: dir}))
+		}
+	}
+	if len(copies) == 0 {
+		return nil, ErrNoCopy
 	}
 	return copies, nil
 }
 
-func (r *lossRestore) readTail(ctx context.Context, v *client.View, kept metadata.SetAside, each func(record.Batch) error) error {
+func (r *lossRestore) directoryCopy(v *client.View, isTail bool, parts ...metadata.SetAside) lostCopy {
+	return lostCopy{isTail: isTail, read: func(ctx context.Context, each func(record.Batch) error) error {
+		for _, part := range parts {
+			if err := r.readDirectory(ctx, v, part, each); err != nil {
+				return fmt.Errorf("reading %s on broker %d: %w", part.Directory, part.Broker, err)
+			}
+		}
+		return nil
+	}}
+}
+
+func (r *lossRestore) readDirectory(ctx context.Context, v *client.View, kept metadata.SetAside, each func(record.Batch) error) error {
 	address, live := v.Brokers[kept.Broker]
 	if !live {
 		return errors.New("the broker is not running")
 	}
 	for at := (private.TailPosition{Directory: kept.Directory}); ; {
 		resp, err := r.cluster.askPrivate(ctx, address, private.BackupRequest{Op: private.BackupTail, Tail: at})
+		if err == nil && resp.Next.Skipped > at.Skipped {
+			r.warn("Skipped corrupt batches in %s on broker %d. Their records stay lost, unless another copy or a backup has them.",
+				kept.Directory, kept.Broker)
+			err = each(nil)
+		}
 		if err != nil || len(resp.Batches) == 0 {
 			return err
 		}
@@ -93,7 +125,7 @@ func (r *lossRestore) backupCopy() ([]lostCopy, error) {
 		}
 		return nil
 	}
-	return []lostCopy{read}, nil
+	return []lostCopy{{read: read}}, nil
 }
 
 func eachBatch(batches []byte, each func(record.Batch) error) error {

@@ -21,41 +21,59 @@ import (
 // LossOptions say where RestoreLoss finds the records.
 type LossOptions struct {
 	Store  Store
-	Backup *Manifest // nil: where replicas have set them aside
+	Backup *Manifest // nil: in the stray directories of the brokers
 	DryRun bool
 }
 
 // A lossRestore is one attempt of RestoreLoss, in one leader epoch.
 type lossRestore struct {
-	cluster *Cluster
-	o       LossOptions
-	loss    metadata.Incident
-	from    record.Offset
-	live    *source
-	written *int64 // records, by all attempts
+	cluster  *Cluster
+	o        LossOptions
+	loss     metadata.Incident
+	from     record.Offset
+	live     *source
+	written  *int64 // records, by all attempts
+	liveFrom int64  // where the reading of the partition begins
+	copiedMs int64  // the time of the oldest copy
+	result   *LossResult
+}
+
+// A LossResult says what RestoreLoss has done with the records that it found.
+type LossResult struct {
+	Counts lostrecords.Counts
+	// TooLarge counts the records that are written only with a max.message.bytes of BytesNeeded. Counts lacks them.
+	TooLarge    int64
+	BytesNeeded int
+	// Warnings are sentences on what could not be read.
+	Warnings []string
+}
+
+func (r *lossRestore) warn(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(r.result.Warnings, text) {
+		r.result.Warnings = append(r.result.Warnings, text)
+	}
 }
 
 // RestoreLoss appends the lost records to their partition. Package lostrecords chooses them, so a second call writes nothing.
-func RestoreLoss(ctx context.Context, c *Cluster, loss metadata.Incident, o LossOptions) (counts lostrecords.Counts, err error) {
+func RestoreLoss(ctx context.Context, c *Cluster, loss metadata.Incident, o LossOptions) (result LossResult, err error) {
 	if loss.Topic == "" {
-		return counts, errors.New("the loss is not of one partition")
+		return result, errors.New("the loss is not of one partition")
 	}
 	var written int64
 	err = c.retry(ctx, func() int64 { return written }, func() error {
-		r := &lossRestore{cluster: c, o: o, loss: loss, from: max(loss.FirstOffset(), 0), written: &written}
+		r := &lossRestore{cluster: c, o: o, loss: loss, from: max(loss.FirstOffset(), 0), written: &written, result: &result}
+		r.copiedMs, result.Warnings = loss.TimeMs, nil
 		selection, copies, err := r.choose(ctx)
 		if err != nil {
 			return err
 		}
 		if decided := selection.Decide(); written == 0 { // a later attempt finds this call's own records
-			counts = decided
-		}
-		if o.DryRun {
-			return nil
+			result.Counts = decided
 		}
 		return r.write(ctx, selection, copies)
 	})
-	return counts, err
+	result.Counts[lostrecords.Restored] -= result.TooLarge
+	return result, err
 }
 
 // findPartition sets r.live.
@@ -88,7 +106,7 @@ func (r *lossRestore) choose(ctx context.Context) (_ *lostrecords.Selection, cop
 	if r.o.Backup != nil {
 		copies, err = r.backupCopy()
 	} else {
-		copies, err = r.tails(v)
+		copies, err = r.brokerCopies(ctx, v)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -97,20 +115,42 @@ func (r *lossRestore) choose(ctx context.Context) (_ *lostrecords.Selection, cop
 	if err != nil {
 		return nil, nil, err
 	}
+	if r.liveFrom, err = r.firstUncommitted(ctx, start, max(start, int64(r.loss.FirstOffset()))); err != nil {
+		return nil, nil, err
+	}
 	selection := lostrecords.New(r.selectionOptions(record.Offset(start)))
-	for _, read := range copies {
-		if err := read(ctx, selection.AddCopy); err != nil {
+	for _, c := range copies {
+		if err := r.addCopy(ctx, selection, c); err != nil {
 			return nil, nil, err
 		}
-		selection.EndCopy(r.o.Backup == nil)
 	}
-	return selection, copies, r.readLive(ctx, selection, max(start, int64(r.loss.FirstOffset())))
+	return selection, copies, r.readLive(ctx, selection, r.liveFrom)
+}
+
+func (r *lossRestore) addCopy(ctx context.Context, selection *lostrecords.Selection, c lostCopy) error {
+	var newestMs int64
+	err := r.readCopy(ctx, c, func(b record.Batch) error {
+		if b == nil {
+			selection.AddGap()
+			return nil
+		}
+		if b.LastOffset() >= r.from {
+			newestMs = max(newestMs, b.MaxTimestamp())
+		}
+		return selection.AddCopy(b)
+	})
+	selection.EndCopy(c.isTail)
+	if isStray := !c.isTail && r.o.Backup == nil; isStray && newestMs > 0 { // it can be much older than the loss
+		r.copiedMs = min(r.copiedMs, newestMs)
+	}
+	return err
 }
 
 // selectionOptions leaves the end open if a log has lost its end: the known one is a high watermark, which can lag.
 func (r *lossRestore) selectionOptions(logStart record.Offset) lostrecords.Options {
 	o := lostrecords.Options{
 		LossID: r.loss.ID, From: r.from, To: math.MaxInt64, Before: math.MaxInt32, LogStart: logStart, Compacted: r.live.topic.compacted,
+		Lookback: max(r.from-record.Offset(r.liveFrom), 0),
 	}
 	switch l := r.loss; {
 	case l.Cause == metadata.LossElection:
@@ -152,7 +192,7 @@ func (r *lossRestore) checkTombstones() error {
 	if err != nil {
 		return fmt.Errorf("delete.retention.ms of %s: %w", r.loss.Topic, err)
 	}
-	copiedMs := r.loss.TimeMs
+	copiedMs := r.copiedMs
 	if r.o.Backup != nil {
 		copiedMs = min(copiedMs, r.o.Backup.Time.UnixMilli())
 	}
@@ -164,22 +204,32 @@ func (r *lossRestore) checkTombstones() error {
 }
 
 func (r *lossRestore) write(ctx context.Context, selection *lostrecords.Selection, copies []lostCopy) error {
-	const batchBytesMax = 512 << 10
 	limit, err := strconv.Atoi(r.live.topic.effective["max.message.bytes"])
 	if err != nil {
 		return fmt.Errorf("max.message.bytes of %s: %w", r.loss.Topic, err)
 	}
-	out := selection.Output(min(limit/2, batchBytesMax), func(b record.Batch) error { return r.produce(ctx, b) })
-	for _, read := range copies {
-		if err := read(ctx, func(b record.Batch) error { return selection.Take(b, out) }); err != nil {
+	out := selection.Output(limit, func(b record.Batch) error { return r.produce(ctx, b) })
+	take := func(b record.Batch) error {
+		if b == nil {
+			return nil
+		}
+		return selection.Take(b, out)
+	}
+	for _, c := range copies {
+		if err := r.readCopy(ctx, c, take); err != nil {
 			return err
 		}
 	}
-	return out.Flush()
+	err = out.Flush()
+	r.result.TooLarge, r.result.BytesNeeded = out.TooLarge, out.BytesNeeded
+	return err
 }
 
 func (r *lossRestore) produce(ctx context.Context, b record.Batch) error {
 	const timeoutMs = 20_000
+	if r.o.DryRun {
+		return nil
+	}
 	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: timeoutMs, Topics: []kmsg.ProduceRequestTopic{{
 		Topic: r.loss.Topic, TopicID: r.live.topic.id,
 		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: r.live.number, Records: b}},

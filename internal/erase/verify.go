@@ -72,7 +72,7 @@ func (e *Eraser) verifyOtherDirs(topic string, topicID kmeta.UUID, set *erasedke
 	for _, l := range leftovers {
 		partition := l.Partition.Partition
 		f := everywhere.Filter(partition)
-		if l.InUse {
+		if l.InUse || (l.IsTail() && l.TopicID == topicID) { // the sweeper erases from a tail as from its replica
 			f = set.Filter(partition)
 		}
 		f.Pace = pace

@@ -15,7 +15,8 @@ const (
 	BackupResume    = "resume"    // ends a pause, and fails if it had expired
 	BackupRevisions = "revisions" // returns the revisions of logs that the broker leads; older releases answer INVALID_REQUEST
 	BackupWrite     = "write"     // changes partitions of closed topics
-	BackupTail      = "tail"      // reads batches that a replica has set aside, without the records that were erased
+	BackupStrays    = "strays"    // lists the -stray directories of its one log
+	BackupTail      = "tail"      // reads batches of such a directory, without the records that were erased
 	BackupFilter    = "filter"    // returns the batches of its one write without the records that were erased
 )
 
@@ -33,6 +34,8 @@ type TailPosition struct {
 	Directory string `json:"directory"`
 	Segment   int64  `json:"segment"` // a base offset
 	Byte      int64  `json:"byte"`
+	Size      int64  `json:"size"`    // of the segment
+	Skipped   int64  `json:"skipped"` // the invalid bytes of the directory so far
 }
 
 // A BackupLog names a partition in one leader epoch.
@@ -87,6 +90,9 @@ type BackupResponse struct {
 	// Batches answers BackupFilter and BackupTail, which ends when there are none. Next follows them.
 	Batches []byte       `json:"batches,omitempty"`
 	Next    TailPosition `json:"next,omitzero"`
+	// Tails and Strays answer BackupStrays: what replicas have set aside after elections, and the other directories.
+	Tails  []string `json:"tails,omitempty"`
+	Strays []string `json:"strays,omitempty"`
 }
 
 // A BackupResult has one of Kafka's error codes.

@@ -6,4 +6,5 @@
 //	I3  in a compacted topic, no record is chosen whose key has a later record that is not aborted, unless that is chosen too
 //	I4  no record below the log start offset is chosen
 //	I5  a Selection holds at most recordsMax records, without their contents
+//	I6  a transaction whose commit marker was lost is chosen with its records from before the loss, once the partition has aborted them
 package lostrecords

@@ -55,36 +55,45 @@ type Verdict int
 
 // The verdicts. All but the first leave the record out.
 const (
-	Restored  Verdict = iota
-	Present           // the partition has it
-	Aborted           // by its transaction
-	Undecided         // no marker of its transaction is left
-	Replaced          // by a later record with its key
-	Deleted           // it is below the log start offset
+	Restored   Verdict = iota
+	Present            // the partition has it
+	Aborted            // by its transaction
+	Undecided          // no marker of its transaction is left
+	Replaced           // by a later record with its key
+	Deleted            // it is below the log start offset
+	Unfinished         // its transaction is still open in the partition
 )
 
 // Counts has the number of records with each verdict.
-type Counts [Deleted + 1]int64
+type Counts [Unfinished + 1]int64
 
 type lostRecord struct {
 	at       position
 	verdict  Verdict
 	newest   *position // of the records with its key that replace others; nil unless the topic is compacted
 	wasTaken bool
+	// precedes means that it lies before the loss, and is lost only if the commit marker of its transaction was.
+	precedes bool
+	txn      *transaction // in a copy
 }
 
 // A transaction is an open one.
 type transaction struct {
 	epoch   int16 // of its producer
 	last    position
-	records []*lostRecord
-	keys    map[*position]position // what it replaces unless it is aborted
+	records []*lostRecord // those that a copy has
+	present []*lostRecord // those that the partition has, unless it aborts them
+	// broken means that the copy lacks batches, which may have had its marker. continued means that the new leader took records.
+	broken, continued bool
+	keys              map[*position]position // what it replaces unless it is aborted
 }
 
 // Options describe a loss and its partition.
 type Options struct {
-	LossID    string
-	From, To  record.Offset
+	LossID   string
+	From, To record.Offset
+	// Lookback is how many offsets before From a transaction began that the partition has not committed.
+	Lookback  record.Offset
 	Before    record.Epoch // no record of this or a later leader epoch is lost
 	LogStart  record.Offset
 	Compacted bool
@@ -130,7 +139,7 @@ func (s *Selection) AddCopy(b record.Batch) error {
 		switch {
 		case b.IsControl():
 			return s.endTransaction(b, r)
-		case r.Offset < s.o.From:
+		case r.Offset < s.o.From-s.o.Lookback, r.Offset < s.o.From && !b.IsTransactional():
 		case r.Offset >= s.o.To || b.LeaderEpoch() >= s.o.Before:
 			s.noteKey(b, r)
 		case len(s.lost) == recordsMax:
@@ -146,7 +155,7 @@ func (s *Selection) addLost(b record.Batch, r *record.Record) {
 	at := origin(b, r)
 	l := s.lost[at]
 	if l == nil {
-		l = &lostRecord{at: at}
+		l = &lostRecord{at: at, precedes: r.Offset < s.o.From}
 		s.lost[at] = l
 		if r.Offset < s.o.LogStart {
 			l.verdict = Deleted
@@ -201,18 +210,22 @@ func (s *Selection) endTransaction(b record.Batch, marker *record.Record) error 
 
 func (t *transaction) end(marker *record.Record) error {
 	kind, err := record.ParseControlKey(marker.Key)
-	if err != nil {
+	if err != nil || t.broken {
 		return err
 	}
 	verdict := Aborted
 	if kind == record.ControlCommit {
 		verdict = Restored
 		t.replaceKeys()
+		for _, l := range t.present {
+			l.verdict = Present
+		}
 	}
 	for _, l := range t.records {
 		if l.verdict == Undecided {
 			l.verdict = verdict
 		}
+		l.txn = t
 	}
 	return nil
 }
@@ -222,6 +235,13 @@ func (t *transaction) replaceKeys() {
 		if newest.before(at) {
 			*newest = at
 		}
+	}
+}
+
+// AddGap says that the copy lacks batches before its next one. keeps I2
+func (s *Selection) AddGap() {
+	for _, t := range s.open {
+		t.broken = true
 	}
 }
 
@@ -236,7 +256,7 @@ func (s *Selection) EndCopy(wholeTail bool) {
 	clear(s.open)
 }
 
-// AddLive takes the partition's next batch, from the first offset of the loss on.
+// AddLive takes the partition's next batch, from Lookback before the loss on.
 func (s *Selection) AddLive(b record.Batch) error {
 	if b.ProducerID() == s.producer {
 		s.nextSequence = b.LastSequence() + 1
@@ -249,7 +269,12 @@ func (s *Selection) AddLive(b record.Batch) error {
 			return s.endTransaction(b, r)
 		}
 		for _, l := range []*lostRecord{s.lost[origin(b, r)], s.bySequence[sequenceOf(b, r)]} {
-			if l != nil {
+			switch {
+			case l == nil:
+			case b.IsTransactional():
+				t := s.transactionOf(b)
+				t.present = append(t.present, l)
+			default:
 				l.verdict = Present
 			}
 		}
@@ -258,13 +283,19 @@ func (s *Selection) AddLive(b record.Batch) error {
 	})
 }
 
-// endCutOff ends a copy's open transaction if the next record of its producer is a marker. A marker may raise the epoch by one.
+// endCutOff ends a copy's open transaction by its producer's next marker. If records come first, they may be of a later
+// transaction, unless the marker raises the producer's epoch, as that of every transaction then does.
 func (s *Selection) endCutOff(b record.Batch, r *record.Record) error {
 	for _, t := range s.cutOff[b.ProducerID()] {
 		if !t.last.before(origin(b, r)) {
 			continue
 		}
-		if b.IsControl() && b.ProducerEpoch()-t.epoch <= 1 {
+		raised := b.ProducerEpoch() - t.epoch
+		if !b.IsControl() && raised == 0 {
+			t.continued = true
+			continue
+		}
+		if b.IsControl() && (raised == 1 || (raised == 0 && !t.continued)) {
 			if err := t.end(r); err != nil {
 				return err
 			}
@@ -276,14 +307,23 @@ func (s *Selection) endCutOff(b record.Batch, r *record.Record) error {
 
 // Decide follows the partition's last batch.
 func (s *Selection) Decide() (counts Counts) {
+	unfinished := map[*transaction]bool{}
 	for _, t := range s.open { // it may yet commit
 		t.replaceKeys()
+		for _, l := range t.present {
+			unfinished[l.txn] = l.txn != nil
+		}
 	}
 	for _, l := range s.lost {
 		if l.verdict == Restored && l.newest != nil && l.at.before(*l.newest) {
 			l.verdict = Replaced
 		}
-		counts[l.verdict]++
+		if l.verdict == Restored && unfinished[l.txn] { // keeps I6
+			l.verdict = Unfinished
+		}
+		if !l.precedes || l.verdict == Restored || l.verdict == Unfinished {
+			counts[l.verdict]++
+		}
 	}
 	return counts
 }

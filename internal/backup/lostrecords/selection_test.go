@@ -1,6 +1,7 @@
 package lostrecords
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -8,9 +9,13 @@ import (
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
-// logOf makes a batch of each word: KEY=VALUE, that with the prefix "txn:" or "idem:", commit or abort.
+// logOf makes a batch of each word: KEY=VALUE, that with the prefix "txn:" or "idem:", commit or abort. A gap is nil.
 func logOf(t *testing.T, epoch record.Epoch, words string) (log []record.Batch) {
 	for offset, word := range strings.Fields(words) {
+		if word == "gap" {
+			log = append(log, nil)
+			continue
+		}
 		b := record.NewBuilder()
 		if kind, rest, hasProducer := strings.Cut(word, ":"); hasProducer {
 			word, b.ProducerID, b.ProducerEpoch, b.BaseSequence = rest, 7, 0, int32(rest[len(rest)-1])
@@ -37,7 +42,11 @@ func restore(t *testing.T, o Options, wholeTail bool, lost []record.Batch, live 
 	s := New(o)
 	for range 2 {
 		for _, b := range lost {
-			must.Succeed(t, s.AddCopy(b))
+			if b == nil {
+				s.AddGap()
+			} else {
+				must.Succeed(t, s.AddCopy(b))
+			}
 		}
 		s.EndCopy(wholeTail)
 	}
@@ -45,7 +54,7 @@ func restore(t *testing.T, o Options, wholeTail bool, lost []record.Batch, live 
 		must.Succeed(t, s.AddLive(b))
 	}
 	counts := s.Decide()
-	out := s.Output(0, func(b record.Batch) error {
+	out := s.Output(100, func(b record.Batch) error {
 		b.SetBaseOffset(record.Offset(len(*live)))
 		b.SetLeaderEpoch(2)
 		*live = append(*live, b)
@@ -55,7 +64,9 @@ func restore(t *testing.T, o Options, wholeTail bool, lost []record.Batch, live 
 		})
 	})
 	for _, b := range append(lost, lost...) {
-		must.Succeed(t, s.Take(b, out))
+		if b != nil {
+			must.Succeed(t, s.Take(b, out))
+		}
 	}
 	if must.Succeed(t, out.Flush()); counts[Restored] != int64(len(values)) {
 		t.Errorf("%q is counted as %v", values, counts)
@@ -68,6 +79,7 @@ func TestSelection(t *testing.T) {
 		lost, live, want string
 		o                Options
 		backup           bool
+		shared           int // batches of the copy that the partition has too
 	}{
 		"all records":                  {lost: "a=1 a=2", live: "a=3", want: "12"},
 		"only those of the loss":       {lost: "a=1 a=2 a=3", want: "2", o: Options{From: 1, To: 2}},
@@ -78,6 +90,12 @@ func TestSelection(t *testing.T) {
 		"an abort at the new leader":   {lost: "txn:a=1", live: "abort commit"},
 		"a later transaction's commit": {lost: "txn:a=1", live: "txn:a=2 commit"},
 		"a commit long after a backup": {lost: "txn:a=1", live: "commit", backup: true},
+		"a transaction whose commit was lost": {
+			lost: "txn:a=1 b=2 txn:a=3 commit", shared: 2, live: "abort", want: "13", o: Options{From: 2, Lookback: 2},
+		},
+		"not while it is open":         {lost: "txn:a=1 txn:a=2 commit b=3", shared: 1, want: "3", o: Options{From: 1, Lookback: 1}},
+		"its rest, if it is committed": {lost: "txn:a=1 txn:a=2 commit", shared: 1, live: "commit", want: "2"},
+		"not across damage":            {lost: "txn:a=1 gap txn:a=2 commit txn:a=3 commit", want: "3"},
 		"not replaced ones":            {lost: "a=1 b=2 b=3", live: "a=", want: "23", o: Options{Compacted: true}},
 		"replaced within the backup":   {lost: "a=1 b=2 a=", want: "2", o: Options{To: 2, Compacted: true}},
 		"an abort replaces nothing":    {lost: "a=1 b=2", live: "txn:a=3 abort txn:b=4", want: "1", o: Options{Compacted: true}},
@@ -86,6 +104,7 @@ func TestSelection(t *testing.T) {
 			c.o.To = 100
 		}
 		lost, live := logOf(t, 1, c.lost), logOf(t, 2, c.live)
+		live = slices.Concat(lost[:c.shared], live)
 		if got := restore(t, c.o, !c.backup, lost, &live); got != c.want {
 			t.Errorf("%s: wrote %q, want %q", name, got, c.want)
 		}

@@ -17,6 +17,9 @@ func restorerOf(lossID string) int64 {
 }
 func isRestorer(producer int64) bool { return producer>>32 == firstRestorer>>32 }
 
+// batchBytesMax bounds a batch of several records, before compression.
+const batchBytesMax = 512 << 10
+
 // Take adds the chosen records of a copy's batch to out.
 func (s *Selection) Take(b record.Batch, out *Output) error {
 	const recordOverhead, headerOverhead = 32, 10
@@ -33,7 +36,7 @@ func (s *Selection) Take(b record.Batch, out *Output) error {
 		for _, h := range restored.Headers {
 			size += headerOverhead + len(h.Key) + len(h.Value)
 		}
-		if out.builder.Size()+size > out.bytesMax {
+		if out.builder.Size()+size > min(out.bytesMax/2, batchBytesMax) {
 			if err := out.Flush(); err != nil {
 				return err
 			}
@@ -48,16 +51,20 @@ func (s *Selection) Take(b record.Batch, out *Output) error {
 
 // An Output makes the batches of the restored records.
 type Output struct {
+	// TooLarge counts the records that were left out for their size, and BytesNeeded is the limit that all of them fit.
+	TooLarge    int64
+	BytesNeeded int
+
 	builder  *record.Builder
 	bytesMax int
 	write    func(record.Batch) error
 }
 
-// Output continues the sequence of an earlier restore. Only a batch of one record exceeds bytesMax before compression.
+// Output continues the sequence of an earlier restore. bytesMax is the topic's limit for a batch.
 func (s *Selection) Output(bytesMax int, write func(record.Batch) error) *Output {
 	b := record.NewBuilder()
 	b.ProducerID, b.ProducerEpoch, b.BaseSequence = s.producer, 0, s.nextSequence
-	return &Output{b, bytesMax, write}
+	return &Output{builder: b, bytesMax: bytesMax, write: write}
 }
 
 // Flush writes the records that were taken since the last write.
@@ -69,6 +76,11 @@ func (o *Output) Flush() error {
 	batch, err := o.builder.Batch(nil)
 	if err != nil {
 		return err
+	}
+	if len(batch) > o.bytesMax {
+		o.TooLarge += int64(records)
+		o.BytesNeeded = max(o.BytesNeeded, len(batch))
+		return nil
 	}
 	o.builder.BaseSequence += int32(records)
 	return o.write(batch)

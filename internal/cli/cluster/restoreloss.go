@@ -18,11 +18,12 @@ import (
 )
 
 const restoreLossAbout = `Writes the records of a loss to the end of their partition, with their keys, values, headers and timestamps.
-It reads them where a replica has set them aside, or from a backup. quire cluster losses lists the ids.
+It reads them where a replica has set them aside, in the partition's stray directories, or from a backup.
+quire cluster losses lists the ids.
 
 Each record gets the header quire.restored, so the command writes it only once, however often it runs. It leaves out records that
 were aborted, erased or deleted, and those that a compacted topic has replaced. Stop the producers of a compacted topic first.
-Exit code: 0 done, 1 failed, 2 usage error.`
+Exit code: 0 done, 1 failed or must be run again, 2 usage error.`
 
 const restoreLossExample = `  quire cluster restore-loss 3f9a1c0b77de
   quire cluster restore-loss 3f9a1c0b77de --from s3://backups/prod`
@@ -80,16 +81,41 @@ func (c *clusterCommand) restoreLoss(ctx context.Context, id, backupID string, o
 		return err
 	}
 	defer closePool()
-	counts, err := backup.RestoreLoss(ctx, &backup.Cluster{Direct: direct, Patience: c.admin.APITimeout}, loss, o)
+	result, err := backup.RestoreLoss(ctx, &backup.Cluster{Direct: direct, Patience: c.admin.APITimeout}, loss, o)
+	for _, warning := range result.Warnings {
+		c.say("%s", command.Printable(warning))
+	}
+	foundNothing := err == nil && result.Counts == lostrecords.Counts{} && result.TooLarge == 0
 	switch {
-	case errors.Is(err, backup.ErrNoCopy):
-		return fmt.Errorf("%w: start the brokers that are down, or name a backup with --from URL", err)
+	case errors.Is(err, backup.ErrNoCopy), foundNothing && o.Backup == nil:
+		return fmt.Errorf("%w: if a replica is down, start it and wait until it is in sync; otherwise name a backup with --from URL",
+			backup.ErrNoCopy)
 	case err != nil:
 		return errors.New(command.PrintableExcept(err.Error(), "\n"))
-	case o.Backup != nil && counts == lostrecords.Counts{}:
+	case foundNothing:
 		return fmt.Errorf("the backup %s has none of the lost records", o.Backup.ID)
 	}
-	c.showRestored(loss, counts, o)
+	c.showRestored(loss, result.Counts, o)
+	if err := whyRunAgain(loss, result); err != nil {
+		return err
+	}
+	if !o.DryRun && !loss.Acknowledged {
+		c.say("To end the alert, run quire cluster losses %s --acknowledge.", loss.ID)
+	}
+	return nil
+}
+
+// whyRunAgain returns an error if a later run can restore more.
+func whyRunAgain(loss metadata.Incident, result backup.LossResult) error {
+	if result.TooLarge > 0 {
+		return fmt.Errorf("left out %s above the size limit, which includes the header %s: "+
+			"run quire topic config %s max.message.bytes=%d, and then this command again",
+			command.Count(result.TooLarge, "record"), lostrecords.Header, loss.Topic, result.BytesNeeded)
+	}
+	if n := result.Counts[lostrecords.Unfinished]; n > 0 {
+		return fmt.Errorf("left out %s whose transaction is still open in the partition: run this command again once it has ended",
+			command.Count(n, "record"))
+	}
 	return nil
 }
 
@@ -114,8 +140,5 @@ func (c *clusterCommand) showRestored(loss metadata.Incident, counts lostrecords
 	}
 	if o.Backup != nil {
 		c.say("The backup %s has no record that was written after %s.", o.Backup.ID, o.Backup.Time.UTC().Format(time.RFC3339))
-	}
-	if !o.DryRun && !loss.Acknowledged {
-		c.say("To end the alert, run quire cluster losses %s --acknowledge.", loss.ID)
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 const straysAbout = `Lists the directories that hold records and are no replica, asks, and removes those that the brokers keep
 because they may be the only copy. It sees the topics on which you have Delete.
+It leaves those of a partition with a loss that is not acknowledged, because quire cluster restore-loss reads them.
 It exits with 1 if a broker or a log directory was not searched.`
 
 const straysExample = `  quire erase strays --dry-run
@@ -118,7 +119,10 @@ func (c *cluster) removeStrays(
 	var count, bytes int64
 	for _, b := range all {
 		for _, d := range b.Directories {
-			if d.Kept {
+			if d.Held {
+				fmt.Fprintf(env.Stdout, "Broker %d keeps %s until its loss is acknowledged: see quire cluster losses.\n",
+					b.Broker, command.Printable(d.Path))
+			} else if d.Kept {
 				paths[b.Broker] = append(paths[b.Broker], d.Path)
 				count++
 				bytes += d.Bytes
@@ -127,7 +131,7 @@ func (c *cluster) removeStrays(
 	}
 	if count == 0 {
 		if anyListed(all) {
-			fmt.Fprintln(env.Stdout, "Removed nothing: none of these directories waits for an operator.")
+			fmt.Fprintln(env.Stdout, "Removed nothing: none of these directories can be removed now.")
 		}
 		return nil
 	}

@@ -28,8 +28,11 @@ type removal struct {
 }
 
 // isSpare holds if two replicas in sync remain. It also holds for a new copy whose move was cancelled, and for the only source of the
-// remaining replicas, which checked every batch as they copied it.
-func isSpare(node int32, was, is *metadata.Partition) bool {
+// remaining replicas, which checked every batch as they copied it. After a loss, a replica out of sync may have the lost records.
+func isSpare(node int32, was, is *metadata.Partition, hasLoss bool) bool {
+	if hasLoss && !slices.Contains(was.ISR, node) {
+		return false
+	}
 	sources := slices.DeleteFunc(slices.Clone(was.Replicas), func(id int32) bool { return slices.Contains(was.Adding, id) })
 	return len(is.ISR) > 1 || slices.Contains(was.Adding, node) || slices.Equal(sources, []int32{node})
 }
@@ -56,8 +59,8 @@ func (d *Deletions) Replayed(node int32, delta *metadata.Delta) {
 		}
 		was, is := before.Partitions[c.Partition], c.Topic.Partitions[c.Partition]
 		if slices.Contains(was.Replicas, node) && !slices.Contains(is.Replicas, node) {
-			r := removal{epoch: was.LeaderEpoch, inSync: slices.Contains(was.ISR, node), spare: isSpare(node, was, is)}
-			r.spare = r.spare && (r.inSync || !hasNewLoss(delta.After, c.Topic, c.Partition)) // or it may have the lost records
+			spare := isSpare(node, was, is, hasNewLoss(delta.After, c.Topic, c.Partition))
+			r := removal{epoch: was.LeaderEpoch, inSync: slices.Contains(was.ISR, node), spare: spare}
 			d.add(deletion{c.Topic.ID, c.Partition}, r)
 		}
 	}

@@ -120,7 +120,7 @@ func (s *Sweeper) sweep(ctx context.Context, l logdir.Leftover) error {
 		return err
 	}
 	if l.IsTail() {
-		return s.sweepTail(img, l)
+		return s.sweepTail(ctx, img, l, d)
 	}
 	if err := s.whyKept(ctx, img, l, d); err != nil {
 		return err
@@ -197,6 +197,8 @@ type Directory struct {
 	Reason string `json:"reason"`
 	// Tail means that it has the records which a replica truncated after an election.
 	Tail bool `json:"tail,omitempty"`
+	// Held means that it cannot be removed until the loss of its partition is acknowledged.
+	Held bool `json:"held,omitempty"`
 }
 
 // Kinds are the values of Directory.Kind.
@@ -214,7 +216,7 @@ func (s *Sweeper) List() ([]Directory, error) {
 
 func (s *Sweeper) describe(l logdir.Leftover) Directory {
 	d := Directory{Path: l.Dir.Name(), Kind: string(l.Kind[1:]), Topic: l.Partition.Topic, Partition: l.Partition.Partition, Bytes: l.Bytes}
-	d.Tail = l.IsTail()
+	d.Tail, d.Held = l.IsTail(), isHeld(s.o.Image(), l)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch cause := s.kept[d.Path]; {
@@ -235,7 +237,11 @@ func (s *Sweeper) Remove(paths []string, allowed func(topic string) bool) error 
 	leftovers, _ := s.o.Logs.Leftovers() // List returns the error
 	var errs []error
 	for _, l := range leftovers {
-		if slices.Contains(paths, l.Dir.Name()) && allowed(l.Partition.Topic) {
+		switch {
+		case !slices.Contains(paths, l.Dir.Name()) || !allowed(l.Partition.Topic):
+		case isHeld(s.o.Image(), l): // keeps I7
+			errs = append(errs, fmt.Errorf("%s may have the records of a loss that is not acknowledged", l.Dir.Name()))
+		default:
 			errs = append(errs, s.remove(l, "an operator asked for it"))
 		}
 	}

@@ -2,9 +2,11 @@ package logdir
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
@@ -103,5 +105,56 @@ func TestAJournalIsDrainedWithoutLoadingTheLogs(t *testing.T) {
 		}
 		w.start()
 		w.wantValues(l, "first", "second")
+	})
+}
+
+// The disk keeps what it had before in one sector of the last group, in each of many files.
+func TestATornGroupOfABusyJournalLeavesNoDoubt(t *testing.T) {
+	for writes := 20; writes < 24; writes++ {
+		durable(t, func(t *testing.T, w *world, l *storage.Log) {
+			storagetest.Must(t, l.SetFsyncMark(true))
+			w.produce(l, slices.Repeat([]string{lastWrite}, writes)...)
+			before := map[string]string{}
+			for _, name := range w.journalFiles("/a") {
+				before[name] = storagetest.Get(t, w.fs, name)
+			}
+			torn := strings.ToUpper(lastWrite)
+			w.produce(l, torn)
+			w.manager.Abort()
+			for _, name := range w.journalFiles("/a") {
+				w.change(name, func(b []byte) []byte {
+					if at := bytes.Index(b, []byte(torn)); at >= 0 {
+						sector := at/512*512 + 1024
+						copy(b[sector:sector+512], append([]byte(before[name]), make([]byte, len(b))...)[sector:])
+					}
+					return b
+				})
+			}
+			if w.start().Log(l.Partition()).InDoubt() {
+				t.Errorf("after %d writes, the log is in doubt", writes)
+			}
+		}, func(o *ManagerOptions) { o.JournalFileBytes = 8192 })
+	}
+}
+
+func TestAWrongByteCostsATailOneBatch(t *testing.T) {
+	durable(t, func(t *testing.T, w *world, l *storage.Log) {
+		w.produce(l, "one", "two", "six")
+		dir, err := w.manager.SetTailAside(t.Context(), l.Partition(), 0)
+		storagetest.Must(t, err)
+		tails, err := w.manager.Leftovers()
+		storagetest.Must(t, err)
+		for at := l.Size() / 3; at < l.Size()/3*2; at++ {
+			flip := func(b []byte) []byte { b[at] ^= 0x10; return b }
+			w.change(dir+"/00000000000000000000.log", flip)
+			first, next, err := tails[0].ReadTail(private.TailPosition{})
+			storagetest.Must(t, err)
+			rest, next, err := tails[0].ReadTail(next)
+			storagetest.Must(t, err)
+			if next.Skipped > l.Size()/3 || int64(len(first)+len(rest))+next.Skipped != l.Size() {
+				t.Errorf("byte %d: read %d and %d bytes, and skipped %d", at, len(first), len(rest), next.Skipped)
+			}
+			w.change(dir+"/00000000000000000000.log", flip)
+		}
 	})
 }

@@ -6,14 +6,13 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
 	"strings"
 
-	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -95,10 +94,13 @@ func copySegmentFrom(s *storage.Segment, from Offset, to *logfile.Dir) error {
 	base, pos := s.BaseOffset(), int64(0)
 	if from > base {
 		first, found, err := r.Locate(from)
-		if err != nil || !found {
-			return err
+		switch {
+		case err != nil: // the segment is damaged, so all of it is copied
+		case !found:
+			return nil
+		default:
+			base, pos = first.First, first.Pos
 		}
-		base, pos = first.First, first.Pos
 	}
 	out, err := to.Create(logfile.Name(base, logfile.LogSuffix))
 	if err != nil {
@@ -110,48 +112,38 @@ func copySegmentFrom(s *storage.Segment, from Offset, to *logfile.Dir) error {
 	return errors.Join(err, out.Close())
 }
 
-// ReadTail returns about a megabyte of whole batches of a tail, and the position after them. It returns none at the end.
-func (l Leftover) ReadTail(at private.TailPosition) (batches []byte, next private.TailPosition, _ error) {
-	files, err := l.Dir.FS.ReadDir(l.Dir.Name())
+// FilterSegment durably replaces a file of a tail by a copy without the filtered records.
+func (l Leftover) FilterSegment(name string, filter storage.FileFilter) (err error) {
+	if path.Ext(name) == logfile.CleanedSuffix { // an interrupted copy
+		return l.Dir.Remove(name)
+	}
+	in, err := l.Dir.FS.OpenFile(l.Dir.Path(name), os.O_RDONLY, 0)
 	if err != nil {
-		return nil, at, err
+		return err
 	}
-	for _, file := range files {
-		base, suffix, ok := logfile.ParseName(file.Name())
-		if !ok || suffix != logfile.LogSuffix || int64(base) < at.Segment {
-			continue
-		}
-		if int64(base) > at.Segment {
-			at.Segment, at.Byte = int64(base), 0
-		}
-		if batches, err = readBatches(l.Dir, file.Name(), at.Byte); err != nil || len(batches) > 0 {
-			break
-		}
-	}
-	at.Byte += int64(len(batches))
-	return batches, at, err
-}
-
-func readBatches(dir *logfile.Dir, name string, pos int64) (batches []byte, err error) {
-	const readBytes = 1 << 20
-	f, err := dir.FS.OpenFile(dir.Path(name), os.O_RDONLY, 0)
+	defer func() { err = errors.Join(err, in.Close()) }()
+	size, err := in.Size()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	size, err := f.Size()
-	if err != nil || pos >= size {
-		return nil, err
+	if n, err := filter.CountFile(in, size); n == 0 || err != nil {
+		return errors.Join(err, l.Dir.Sync()) // an earlier attempt may have failed after its rename
 	}
-	scan := batchfile.ScanHeaders(f, pos, size, logfile.ScanChunk)
-	defer scan.Close()
-	var n int64
-	for n < readBytes && scan.Next() {
-		n += scan.Size
+	draft := name + logfile.CleanedSuffix
+	out, err := l.Dir.Create(draft)
+	if err != nil {
+		return err
 	}
-	if err := errors.Join(scan.Fault, scan.Err); err != nil {
-		return nil, fmt.Errorf("%s, byte %d: %w", dir.Path(name), pos+n, err)
+	w := io.NewOffsetWriter(out, 0)
+	_, err = filter.CopyFile(in, size, func(batch []byte) error {
+		_, err := w.Write(batch)
+		return err
+	})
+	if err = errors.Join(err, out.Sync(), out.Close()); err == nil {
+		err = l.Dir.FS.Rename(l.Dir.Path(draft), l.Dir.Path(name))
 	}
-	batches = make([]byte, n)
-	return batches, logfile.ReadFull(f, batches, pos)
+	if err != nil {
+		return errors.Join(err, l.Dir.Remove(draft))
+	}
+	return l.Dir.Sync()
 }

@@ -1,7 +1,9 @@
 package simulation
 
 import (
+	"bytes"
 	"errors"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/logelection"
 )
@@ -184,5 +187,144 @@ func TestARemovedReplicaKeepsLostRecords(t *testing.T) {
 		if left := c.leftovers(A); len(left) == 0 {
 			t.Error("SAFETY: the only copy of a lost record is deleted")
 		}
+		c.newBackups().restoreLoss(nil)
+		c.expect("only on A")
 	})
+}
+
+// loseOnA lets only A take what write produces, stops it, and elects B.
+func (c *cluster) loseOnA(write func()) {
+	c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1"))
+	c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", "true"))
+	c.stop(B, C)
+	write()
+	c.stop(A)
+	c.start(B)
+	c.awaitISR(B, B)
+}
+
+func (c *cluster) awaitCopy() (dir string) {
+	c.t.Helper()
+	c.heal()
+	c.await("a loss names a copy", func() bool {
+		return slices.ContainsFunc(c.image().Losses(), func(l metadata.StoredLoss) bool { return l.SetAside.Directory != "" })
+	})
+	return c.expectIncidents(1)[0].Copies()[0].SetAside.Directory
+}
+
+func TestLostRecordsOutliveACopyOfTheWholeLog(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", "compact"))
+		c.put("a=x")
+		c.loseOnA(func() { c.put("b=y") })
+		c.start(C)
+		c.awaitISR(B, B, C)
+		c.must(c.reassign("t", B, C))
+		c.must(c.reassign("t", B, C, A))
+		c.awaitCopy()
+		c.newBackups().restoreLoss(nil)
+		c.expect("x", "y")
+	})
+}
+
+func TestLostRecordsOutliveTheRepairOfTheirReplica(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "segment.ms", "1000"))
+		c.put("x")
+		c.loseOnA(func() {
+			for _, value := range []string{"damaged", "y"} {
+				time.Sleep(2 * time.Second)
+				c.put(value)
+			}
+		})
+		c.put("1", "2", "3")
+		c.must(c.hosts[A].fs.Remove("data/t-0/00000000000000000001.log"))
+		c.awaitCopy()
+		c.newBackups().restoreLoss(nil)
+		c.expect("x", "1", "2", "3", "y")
+	})
+}
+
+func TestLostRecordsAreRestoredAroundALargeAndACorruptOne(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		large := strings.Repeat("v", 925)
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "max.message.bytes", "1000"))
+		c.loseOnA(func() { c.put(large, "x", "corrupt", "y") })
+		c.damage(A, path.Base(c.awaitCopy()), ".log", func(b []byte) []byte { b[bytes.Index(b, []byte("corrupt"))]++; return b })
+		b := c.newBackups()
+		b.restoreLoss(nil)
+		c.expect("x", "y")
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "max.message.bytes", "1100"))
+		time.Sleep(time.Second)
+		b.restoreLoss(nil)
+		c.expect("x", "y", large)
+	})
+}
+
+func TestLostRecordsAreErasedAndOtherwiseKept(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.loseOnA(func() { c.put("alice="+erasedValueAt(0), "bob=y") })
+		dir := c.awaitCopy()
+		digest := erasedkeys.DigestOf(clusterID, []byte("alice"))
+		configs, err := erasedkeys.Request{
+			ID: "1", Topic: "t", TopicID: c.topicID("t"), Salt: clusterID, Digests: digest[:],
+			Ends: []erasedkeys.Position{{Epoch: c.partition("t").LeaderEpoch}},
+		}.Configs(metadata.EraseConfigPrefix)
+		c.must(err)
+		const key = metadata.EraseConfigPrefix + "1.0"
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", key, configs[key]))
+		c.await("no file has the key", func() bool { return findErased(c.hosts[A].fs, "data", []int64{0}) == "" })
+		c.strays(A, dir)
+		c.newBackups().restoreLoss(nil)
+		c.expect("y")
+	})
+}
+
+func TestLostRecordsOfARollbackAreReported(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("x")
+		c.kill(C)
+		c.awaitISR(A, A, B)
+		c.kill(B)
+		snapshot := c.hosts[B].fs.AfterCrash(1)
+		c.hosts[B].fs = c.hosts[B].fs.AfterCrash(1)
+		c.start(B)
+		c.awaitISR(A, A, B)
+		c.put("y")
+		c.kill(A, B) // before a high watermark is stored
+		c.awaitLeaderless()
+		c.hosts[B].fs = snapshot
+		c.start(B, C)
+		c.awaitISR(B, B, C)
+		c.awaitCopy()
+		c.newBackups().restoreLoss(nil)
+		c.expect("x", "y")
+	}, withFsync)
+}
+
+func TestLostRecordsOfADamagedLastWriteAreReported(t *testing.T) {
+	for _, replicas := range [][]int32{{A}, {A, B, C}} {
+		scenario(t, func(c *cluster) {
+			c.must(c.create("u", replicas))
+			time.Sleep(time.Second)
+			c.must(errorOf(c.produce(A, "u", plain, largeValue)))
+			c.kill(replicas...)
+			for _, id := range replicas {
+				c.damage(id, "u-0", ".log", flipBit)
+			}
+			c.heal()
+			time.Sleep(5 * time.Second)
+			c.expectIncidents(1)
+		}, withFsync)
+	}
+}
+
+func TestCrashBeforeABrokerLearnsOfATopicIsNoLoss(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("x")
+		c.kill(A, B)
+		c.must(c.create("new", []int32{A, B}))
+		c.heal()
+		c.expectIncidents(0)
+	}, withFsync)
 }
