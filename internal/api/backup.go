@@ -134,6 +134,9 @@ func (h *Backup) readTail(req *wire.Request, img *metadata.Image, at private.Tai
 	i := slices.IndexFunc(all, func(l logdir.Leftover) bool {
 		return l.Kind == logfile.DirStray && path.Base(l.Dir.Name()) == path.Base(at.Directory)
 	})
+	if i < 0 && unsearched == nil {
+		return fmt.Errorf("%.300q: %w", at.Directory, kerr.LogDirNotFound)
+	}
 	if i < 0 || at.Byte < 0 {
 		return errors.Join(fmt.Errorf("this broker has no records in %.300q: %w", at.Directory, kerr.InvalidRequest), unsearched)
 	}

@@ -9,6 +9,8 @@ import (
 	"path"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -21,13 +23,15 @@ type lostCopy struct {
 	read func(ctx context.Context, each func(record.Batch) error) error
 	// isTail means that a replica set it aside, so that its last batch is the last one before the election.
 	isTail bool
+	// isStray means that it is a former replica, which can be much older than the loss.
+	isStray bool
 }
 
 // ErrNoCopy means that no running broker has a directory with records of a loss.
 var ErrNoCopy = errors.New("no running broker has a copy of these records")
 
 // brokerCopies returns the copies that replicas have set aside, oldest first, and then the partition's other stray directories.
-func (r *lossRestore) brokerCopies(ctx context.Context, v *client.View) (copies []lostCopy, _ error) {
+func (r *lossRestore) brokerCopies(ctx context.Context, v *client.View) (copies []lostCopy) {
 	reports := r.loss.Copies()
 	slices.SortFunc(reports, func(a, b metadata.StoredLoss) int {
 		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.From, b.From))
@@ -36,7 +40,7 @@ func (r *lossRestore) brokerCopies(ctx context.Context, v *client.View) (copies 
 	for i, report := range reports {
 		parts = append(parts, report.SetAside)
 		if i+1 == len(reports) || reports[i+1].From != report.To {
-			copies, parts = append(copies, r.directoryCopy(v, true, parts...)), nil
+			copies, parts = append(copies, lostCopy{read: r.directories(v, parts...), isTail: true}), nil
 		}
 	}
 	list := private.BackupRequest{Op: private.BackupStrays, Logs: []private.BackupLog{{TopicID: r.live.topic.id, Partition: r.live.number}}}
@@ -54,33 +58,35 @@ func (r *lossRestore) brokerCopies(ctx context.Context, v *client.View) (copies 
 			})
 		}
 		for _, dir := range slices.Concat(slices.DeleteFunc(resp.Tails, notOfThisLoss), resp.Strays) {
-			copies = append(copies, r.directoryCopy(v, false, metadata.SetAside{Broker: broker, Directory: dir}))
+			read := r.directories(v, metadata.SetAside{Broker: broker, Directory: dir})
+			copies = append(copies, lostCopy{read: read, isStray: slices.Contains(resp.Strays, dir)})
 		}
 	}
-	if len(copies) == 0 {
-		return nil, ErrNoCopy
-	}
-	return copies, nil
+	return copies
 }
 
-func (r *lossRestore) directoryCopy(v *client.View, isTail bool, parts ...metadata.SetAside) lostCopy {
-	return lostCopy{isTail: isTail, read: func(ctx context.Context, each func(record.Batch) error) error {
+func (r *lossRestore) directories(v *client.View, parts ...metadata.SetAside) func(context.Context, func(record.Batch) error) error {
+	return func(ctx context.Context, each func(record.Batch) error) error {
 		for _, part := range parts {
 			if err := r.readDirectory(ctx, v, part, each); err != nil {
 				return fmt.Errorf("reading %s on broker %d: %w", part.Directory, part.Broker, err)
 			}
 		}
 		return nil
-	}}
+	}
 }
 
 func (r *lossRestore) readDirectory(ctx context.Context, v *client.View, kept metadata.SetAside, each func(record.Batch) error) error {
 	address, live := v.Brokers[kept.Broker]
 	if !live {
-		return errors.New("the broker is not running")
+		return errors.New("the broker is not running; start it, or name a backup with --from URL")
 	}
 	for at := (private.TailPosition{Directory: kept.Directory}); ; {
 		resp, err := r.cluster.askPrivate(ctx, address, private.BackupRequest{Op: private.BackupTail, Tail: at})
+		if errors.Is(err, kerr.LogDirNotFound) && at.Byte == 0 {
+			r.warn("Broker %d no longer has %s.", kept.Broker, kept.Directory)
+			return each(nil)
+		}
 		if err == nil && resp.Next.Skipped > at.Skipped {
 			r.warn("Skipped corrupt batches in %s on broker %d. Their records stay lost, unless another copy or a backup has them.",
 				kept.Directory, kept.Broker)

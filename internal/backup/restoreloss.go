@@ -35,6 +35,7 @@ type lossRestore struct {
 	written  *int64 // records, by all attempts
 	liveFrom int64  // where the reading of the partition begins
 	copiedMs int64  // the time of the oldest copy
+	found    bool   // a copy reaches the loss
 	result   *LossResult
 }
 
@@ -106,7 +107,7 @@ func (r *lossRestore) choose(ctx context.Context) (_ *lostrecords.Selection, cop
 	if r.o.Backup != nil {
 		copies, err = r.backupCopy()
 	} else {
-		copies, err = r.brokerCopies(ctx, v)
+		copies = r.brokerCopies(ctx, v)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -124,6 +125,9 @@ func (r *lossRestore) choose(ctx context.Context) (_ *lostrecords.Selection, cop
 			return nil, nil, err
 		}
 	}
+	if !r.found && r.o.Backup == nil {
+		return nil, nil, ErrNoCopy
+	}
 	return selection, copies, r.readLive(ctx, selection, r.liveFrom)
 }
 
@@ -135,12 +139,12 @@ func (r *lossRestore) addCopy(ctx context.Context, selection *lostrecords.Select
 			return nil
 		}
 		if b.LastOffset() >= r.from {
-			newestMs = max(newestMs, b.MaxTimestamp())
+			newestMs, r.found = max(newestMs, b.MaxTimestamp()), true
 		}
 		return selection.AddCopy(b)
 	})
 	selection.EndCopy(c.isTail)
-	if isStray := !c.isTail && r.o.Backup == nil; isStray && newestMs > 0 { // it can be much older than the loss
+	if c.isStray && newestMs > 0 {
 		r.copiedMs = min(r.copiedMs, newestMs)
 	}
 	return err

@@ -7,8 +7,8 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-const lossFix = "quire cluster losses lists the offsets; run quire cluster restore-loss or produce the records again, " +
-	"reset the groups that are beyond the log's end, and run quire cluster losses --acknowledge"
+const lossFix = "quire cluster losses lists the offsets; reset the groups that are beyond the log's end, " +
+	"run quire cluster restore-loss ID or produce the records again, and run quire cluster losses --acknowledge"
 
 // Losses returns one finding for each topic with losses that are not acknowledged. It describes the first certain loss, if there is one.
 func Losses(stored []metadata.StoredLoss) []Finding {

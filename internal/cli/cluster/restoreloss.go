@@ -85,13 +85,15 @@ func (c *clusterCommand) restoreLoss(ctx context.Context, id, backupID string, o
 	for _, warning := range result.Warnings {
 		c.say("%s", command.Printable(warning))
 	}
-	foundNothing := err == nil && result.Counts == lostrecords.Counts{} && result.TooLarge == 0
+	foundNothing := result.Counts == lostrecords.Counts{} && result.TooLarge == 0
 	switch {
-	case errors.Is(err, backup.ErrNoCopy), foundNothing && o.Backup == nil:
+	case errors.Is(err, backup.ErrNoCopy):
 		return fmt.Errorf("%w: if a replica is down, start it and wait until it is in sync; otherwise name a backup with --from URL",
 			backup.ErrNoCopy)
 	case err != nil:
 		return errors.New(command.PrintableExcept(err.Error(), "\n"))
+	case foundNothing && o.Backup == nil:
+		c.say("The copies have only transaction markers or erased records.")
 	case foundNothing:
 		return fmt.Errorf("the backup %s has none of the lost records", o.Backup.ID)
 	}

@@ -231,7 +231,8 @@ func TestEveryHistory(t *testing.T) {
 		for _, what := range slices.Sorted(maps.Keys(s.met)) {
 			t.Logf("%9d times: %s", s.met[what], what)
 		}
-		if s.met[metReport] == 0 || s.met[metSetAside] == 0 || (b.fsync && s.met[metMajority]*s.met[metWithdrawal]*s.met[metLateReport] == 0) {
+		onlyWithFsync := min(s.met[metMajority], s.met[metWithdrawal], s.met[metLateReport])
+		if s.met[metReport] == 0 || s.met[metSetAside] == 0 || (b.fsync && onlyWithFsync == 0) {
 			t.Errorf("%+v does not reach every check", b)
 		}
 	}
