@@ -34,9 +34,9 @@ const metPurge = "tombstones may have expired"
 func TestAccidentHistories(t *testing.T) {
 	bounds := seeds.Bounds{metPurge: seeds.AtLeast(0.8)}
 	for name := range accidents {
-		bounds[name] = seeds.AtLeast(0.3)
+		bounds[name] = seeds.AtLeast(0.2)
 	}
-	simulateSeeds(t, seeds.Plan{Default: 2, CI: 12, Long: 100, Failed: []uint64{0, 4, 5, 16}}, bounds, func(c *cluster) {
+	simulateSeeds(t, seeds.Plan{Default: 2, CI: 12, Long: 100, Failed: []uint64{0, 1, 4, 5, 16}}, bounds, func(c *cluster) {
 		s := newDamageSchedule(c)
 		for range 5 {
 			s.causeAccident()

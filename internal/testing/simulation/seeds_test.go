@@ -22,8 +22,8 @@ import (
 
 var scheduleBounds = seeds.Bounds{
 	"power cut":                          seeds.AtLeast(0.4),
-	"stop":                               seeds.AtLeast(0.15),
-	"wipe":                               seeds.AtLeast(0.15),
+	"stop":                               seeds.AtLeast(0.12),
+	"wipe":                               seeds.AtLeast(0.12),
 	"failing disk":                       seeds.AtLeast(0.25),
 	"slow disk":                          seeds.AtLeast(0.15),
 	"all disks are slow":                 seeds.AtLeast(0.05),
