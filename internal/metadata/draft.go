@@ -358,7 +358,7 @@ func (d *draft) registerBroker(r *kmeta.RegisterBrokerRecord) {
 		ID: r.BrokerID, Epoch: r.BrokerEpoch, IncarnationID: r.IncarnationID,
 		Endpoints: endpointsFromRecord(r.EndPoints), Rack: r.Rack,
 		Fenced: r.Fenced, InControlledShutdown: r.InControlledShutdown, Features: featuresFromRecord(r.Features),
-		Directories: r.LogDirs, CordonedDirectories: r.CordonedLogDirs,
+		Directories: r.LogDirs, CordonedDirectories: r.CordonedLogDirs, unfitness: Unfitness{}.after(r.UnknownTags),
 	})
 }
 
@@ -409,6 +409,7 @@ func (d *draft) changeRegistration(r *kmeta.BrokerRegistrationChangeRecord) erro
 		if r.CordonedLogDirs != nil {
 			b.CordonedDirectories = r.CordonedLogDirs
 		}
+		b.unfitness = b.unfitness.after(r.UnknownTags)
 	})
 }
 

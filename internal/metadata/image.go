@@ -138,6 +138,8 @@ type Broker struct {
 	Features             []FeatureRange
 	Directories          []kmeta.UUID
 	CordonedDirectories  []kmeta.UUID // nil: never said
+
+	unfitness Unfitness // see Image.Unfit
 }
 
 // An Endpoint is an address under a listener's name.

@@ -63,7 +63,7 @@ func (b *Broker) record() *kmeta.RegisterBrokerRecord {
 		BrokerID: b.ID, BrokerEpoch: b.Epoch, IncarnationID: b.IncarnationID,
 		EndPoints: endpointsToRecord(b.Endpoints), Features: featuresToRecord(b.Features), Rack: b.Rack,
 		Fenced: b.Fenced, InControlledShutdown: b.InControlledShutdown,
-		LogDirs: b.Directories, CordonedLogDirs: b.CordonedDirectories,
+		LogDirs: b.Directories, CordonedLogDirs: b.CordonedDirectories, UnknownTags: b.unfitness.snapshotTags(),
 	}
 }
 

@@ -33,6 +33,8 @@ const (
 	// SchemaLeaderKey asks the leader of _schemas for its committed batches from an offset, or relays a change with its caller, as JSON.
 	// The response is encoded like that of AdminKey. The body of a read is a line of JSON, and then the batches.
 	SchemaLeaderKey int16 = 30131
+	// LinkKey shows another broker that it reaches this one. Request and response are empty.
+	LinkKey int16 = 30140
 )
 
 // Tagged fields of Kafka's requests and records. Clients need not send them, and Kafka ignores them. A number is unique only within
@@ -53,6 +55,9 @@ const (
 	LastISRTag = 10000
 	// LimitsTag is on the same records: the partition's LogLimits. Package metadata has the format.
 	LimitsTag = 10010
+	// UnfitTag is on the metadata records RegisterBrokerRecord and BrokerRegistrationChangeRecord: the controller's verdict on the broker.
+	// Package metadata has the format.
+	UnfitTag = 10000
 	// ScramKeysTag is on an upsertion of AlterUserScramCredentials that has no salted password: the stored key, then the server key.
 	// Those are all that a cluster, and so its backup, has of a password.
 	ScramKeysTag = 30120
@@ -87,13 +92,15 @@ const (
 	HealthFeature Feature = "quire.health.version"
 	// LimitsFeature says that the broker or controller keeps to the LogLimits in the metadata. A single node announces it too.
 	LimitsFeature Feature = "quire.limits.version"
+	// FitnessFeature says that the broker or controller takes part in the verdicts on unfit brokers.
+	FitnessFeature Feature = "quire.fitness.version"
 )
 
 // The features that each role announces.
 var (
 	BrokerFeatures = []Feature{
 		PingFeature, BalancerFeature, RestoreFeature, RetentionFeature, EraseFeature, ElectionFeature, LastISRFeature, HealthFeature,
-		LimitsFeature,
+		LimitsFeature, FitnessFeature,
 	}
-	ControllerFeatures = []Feature{BalancerFeature, ElectionFeature, LastISRFeature, HealthFeature, LimitsFeature}
+	ControllerFeatures = []Feature{BalancerFeature, ElectionFeature, LastISRFeature, HealthFeature, LimitsFeature, FitnessFeature}
 )

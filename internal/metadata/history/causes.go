@@ -15,6 +15,7 @@ const (
 	UncleanRestart     = "unclean restart: it had stopped without a controlled shutdown"
 	Lag                = "lag: it did not catch up within replica.lag.time.max.ms"
 	Disk               = "offline or full disk, or a damaged log"
+	Unfit              = "unfit: it held up the other brokers"
 	Reassigned         = "reassigned to another broker"
 	Unregistered       = "not registered"
 )
@@ -32,6 +33,8 @@ func Unavailable(img *metadata.Image, p *metadata.Partition, broker int32) strin
 		return Fenced
 	case !b.HasOnline(p.Directory(broker)):
 		return Disk
+	case p.Leader >= 0 && img.IsUnfit(broker):
+		return Unfit
 	}
 	return ""
 }
@@ -121,7 +124,7 @@ func (c change) whyElected() string {
 		return "unclean election: no replica was known to have all committed records"
 	case old < 0:
 		return "it was the first eligible replica to return"
-	case leader >= 0 && slices.Contains(c.after.ISR, old):
+	case leader >= 0 && slices.Contains(c.after.ISR, old) && !c.delta.After.IsUnfit(old):
 		return "preferred leader election"
 	}
 	return fmt.Sprintf("broker %d stopped leading (%s)", old, c.whyLeft(old))

@@ -1,0 +1,108 @@
+package metadata
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/private"
+)
+
+// This file stores the controller's verdict that a running broker is unfit. See docs/decisions/0080.
+
+// An UnfitCause is what is wrong with a broker. The values are stored.
+type UnfitCause int8
+
+const (
+	Fit          UnfitCause = iota
+	UnfitDisk               // its disk is slow or hangs
+	UnfitClock              // its clock makes it refuse writes
+	UnfitLink               // it does not reach the peer, or the peer does not reach it
+	UnfitFetches            // one of the two follows the other, and has stopped fetching
+	UnfitPause              // it was fenced for its silence, and the same process has returned soon after
+)
+
+// Unfitness is a verdict on a broker. It ends with the broker's registration at the latest.
+type Unfitness struct {
+	Cause UnfitCause
+	Peer  int32 // for the causes that involve two brokers
+}
+
+func (u Unfitness) String() string {
+	switch u.Cause {
+	case Fit:
+		return "it is fit"
+	case UnfitDisk:
+		return "its disk is slow or hangs"
+	case UnfitClock:
+		return "its clock is wrong, so it refuses writes"
+	case UnfitLink:
+		return fmt.Sprint("connections fail between it and broker ", u.Peer)
+	case UnfitFetches:
+		return fmt.Sprint("replication has stopped between it and broker ", u.Peer)
+	case UnfitPause:
+		return "its process or its network has paused"
+	}
+	return fmt.Sprint("cause ", int8(u.Cause))
+}
+
+// JudgesFitness reports whether all registered nodes know the verdict. Otherwise none is given, and a stored one does not count.
+func (i *Image) JudgesFitness() bool {
+	for b := range i.Brokers() {
+		if !b.Has(private.FitnessFeature) {
+			return false
+		}
+	}
+	for c := range i.Controllers() {
+		if !i.NodeHas(c.ID, private.FitnessFeature) {
+			return false
+		}
+	}
+	return true
+}
+
+// Unfit returns the verdict on a broker, if there is one.
+func (i *Image) Unfit(id int32) (_ Unfitness, unfit bool) {
+	b := i.Broker(id)
+	if b == nil || b.unfitness.Cause == Fit || !i.JudgesFitness() {
+		return Unfitness{}, false
+	}
+	return b.unfitness, true
+}
+
+// IsUnfit is Unfit without the cause.
+func (i *Image) IsUnfit(id int32) bool {
+	_, unfit := i.Unfit(id)
+	return unfit
+}
+
+// VerdictRecord returns the record that stores a verdict. The zero Unfitness ends one.
+func (b *Broker) VerdictRecord(u Unfitness) kmeta.Record {
+	return &kmeta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, UnknownTags: []kmeta.Tag{u.tag()}}
+}
+
+// The tagged field is a big-endian Unfitness. Later bytes are ignored.
+func (u Unfitness) tag() kmeta.Tag {
+	return kmeta.Tag{Num: private.UnfitTag, Data: binary.BigEndian.AppendUint32([]byte{byte(u.Cause)}, uint32(u.Peer))}
+}
+
+// snapshotTags returns the tagged fields of a broker's record in a snapshot.
+func (u Unfitness) snapshotTags() []kmeta.Tag {
+	if u.Cause == Fit {
+		return nil
+	}
+	return []kmeta.Tag{u.tag()}
+}
+
+// after returns the verdict that a record states, or else u. A malformed field ends the verdict.
+func (u Unfitness) after(tags []kmeta.Tag) (stated Unfitness) {
+	i := slices.IndexFunc(tags, func(t kmeta.Tag) bool { return t.Num == private.UnfitTag })
+	if i < 0 {
+		return u
+	}
+	if _, err := binary.Decode(tags[i].Data, binary.BigEndian, &stated); err != nil || stated.Cause == Fit {
+		return Unfitness{}
+	}
+	return stated
+}
