@@ -1,0 +1,108 @@
+package fitness
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+const (
+	step     = 50 * time.Millisecond
+	patience = 1500 * time.Millisecond
+)
+
+// A court applies each verdict at once.
+type court struct {
+	judge *Judge
+	size  int32
+	unfit map[int32]bool
+}
+
+func newCourt(size int32) *court { return &court{NewJudge(patience), size, map[int32]bool{}} }
+
+// run lets the brokers report for a time, and returns those that are unfit afterwards.
+func (c *court) run(d time.Duration, reports map[int32]Broker) (unfit []int32) {
+	for range d / step {
+		var brokers []Broker
+		for id := int32(1); id <= c.size; id++ {
+			b := reports[id]
+			b.ID, b.Unfit = id, c.unfit[id]
+			brokers = append(brokers, b)
+		}
+		c.judge.Observe(step, brokers)
+		if v, due := c.judge.Next(); due {
+			c.unfit[v.Broker] = v.Cause != metadata.Fit
+		}
+	}
+	for id := int32(1); id <= c.size; id++ {
+		if c.unfit[id] {
+			unfit = append(unfit, id)
+		}
+	}
+	return unfit
+}
+
+var slow = Broker{Report: Report{SlowDisk: true}}
+
+func misses(ids ...int32) Broker { return Broker{Report: Report{Unreached: ids}} }
+func awaits(ids ...int32) Broker { return Broker{Report: Report{Awaited: ids}} }
+
+func TestVerdicts(t *testing.T) {
+	for name, c := range map[string]struct {
+		size    int32
+		reports map[int32]Broker
+		want    string
+	}{
+		"a slow disk":                     {3, map[int32]Broker{2: slow}, "[2]"},
+		"two slow disks of three":         {3, map[int32]Broker{1: slow, 2: slow}, "[]"},
+		"two slow disks of five":          {5, map[int32]Broker{1: slow, 2: slow}, "[1 2]"},
+		"three slow disks of five":        {5, map[int32]Broker{1: slow, 2: slow, 3: slow}, "[]"},
+		"the only broker":                 {1, map[int32]Broker{1: slow}, "[]"},
+		"a follower that does not fetch":  {3, map[int32]Broker{3: awaits(1)}, "[1]"},
+		"a leader that waits for all":     {3, map[int32]Broker{1: awaits(2, 3)}, "[1]"},
+		"the same among five":             {5, map[int32]Broker{1: awaits(2, 3)}, "[1]"},
+		"a broken link":                   {3, map[int32]Broker{1: misses(2), 2: misses(1)}, "[2]"},
+		"a broken link to the controller": {3, map[int32]Broker{1: {Silent: true}, 3: misses(1)}, "[1]"},
+		"only pings are missing":          {3, map[int32]Broker{1: {Silent: true}}, "[]"},
+		"all links are broken":            {3, map[int32]Broker{1: misses(2, 3), 2: misses(1, 3), 3: misses(1, 2)}, "[]"},
+		"a broker that has stopped":       {3, map[int32]Broker{1: misses(4)}, "[]"},
+	} {
+		court := newCourt(c.size)
+		if early := court.run(patience, c.reports); len(early) > 0 {
+			t.Errorf("%s: %v are unfit within the patience", name, early)
+		}
+		for _, d := range []time.Duration{2 * step, time.Minute} {
+			if got := fmt.Sprint(court.run(d, c.reports)); got != c.want {
+				t.Errorf("%s: %s are unfit after %v, want %s", name, got, d, c.want)
+			}
+		}
+	}
+}
+
+func TestWhateverWasReported(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		size := rapid.Int32Range(2, 5).Draw(t, "size")
+		c, anyID := newCourt(size), rapid.Int32Range(1, size)
+		anyReport := rapid.Custom(func(t *rapid.T) Broker {
+			peer := anyID.Draw(t, "peer")
+			return rapid.SampledFrom([]Broker{slow, {Silent: true}, misses(peer), awaits(peer)}).Draw(t, "kind")
+		})
+		for range 10 {
+			d := step * time.Duration(rapid.IntRange(1, 80).Draw(t, "steps"))
+			if unfit := c.run(d, rapid.MapOfN(anyID, anyReport, 0, 2).Draw(t, "reports")); len(unfit) > int(size/2) {
+				t.Fatalf("I2: %v of %d are unfit", unfit, size)
+			}
+		}
+		sick := anyID.Draw(t, "sick")
+		if c.run(patience+5*step, map[int32]Broker{sick: slow}); !c.unfit[sick] {
+			t.Fatalf("earlier verdicts delay the one on broker %d", sick)
+		}
+		if unfit := c.run(probation<<relapsesMax+3*step, nil); len(unfit) > 0 {
+			t.Fatalf("I3: %v stay unfit", unfit)
+		}
+	})
+}
