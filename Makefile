@@ -90,7 +90,7 @@ coverage-random: ## what 100 simulation seeds and 5,000 histories reach, and the
 SEEDS ?= 0
 test-clocks: ## the cluster simulation with steps of each node's wall clock; takes FIRST and SEEDS
 	QUIRE_TEST_LONG=ci $(go_test) -count=1 -timeout 0 -overlay "$$(GO=$(GO) .ci/clock-overlay)" ./internal/testing/simulation \
-		-run 'Seeds|DamageHistories|LastingFaults' -clock-steps -first $(FIRST) -seeds $(SEEDS)
+		-run 'Seeds|DamageHistories|LastingFaults|ClockRefusesWrites' -clock-steps -first $(FIRST) -seeds $(SEEDS)
 
 .PHONY: test-oracle
 SEQUENCES ?= 300

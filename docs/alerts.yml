@@ -63,6 +63,22 @@ groups:
           summary: Partitions of {{ $labels.job }} are offline or take no writes with acks=all ({{ $value }} in all)
           description: quire cluster status names the partitions, and the brokers that they wait for.
           runbook_url: docs/how-to/troubleshoot.md#a-partition-has-no-leader
+      - alert: QuireNoCommits
+        expr: max by (job) (quire_finding{kind="no_commits"})
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: A partition of {{ $labels.job }} commits no records
+          description: quire cluster status names its leader, and the followers that it waits for.
+          runbook_url: docs/how-to/troubleshoot.md#a-broker-is-unfit
+      - alert: QuireOutOfDescriptors
+        expr: max by (job, node) (quire_finding{kind="descriptors"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.node }} of {{ $labels.job }} is running out of file descriptors
+          description: Raise its limit with ulimit -n or LimitNOFILE, and look for a client that leaks connections.
+          runbook_url: docs/how-to/troubleshoot.md#clients-fail
       - alert: QuireReplicasOutOfSync
         expr: max by (job, node) (quire_finding{kind="partitions"})
         for: 5m

@@ -8,10 +8,11 @@ import (
 
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/admin/health"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// brokerFindings reports the brokers that are down or fenced.
+// brokerFindings reports the brokers that are down, fenced or unfit.
 func brokerFindings(view *health.View) (all []Finding) {
 	maintenance := view.Image.Operations().Maintenance
 	for b := range view.Image.Brokers() {
@@ -20,7 +21,9 @@ func brokerFindings(view *health.View) (all []Finding) {
 		}
 		revive := reviveFix(view, "broker", b.ID)
 		orRemove := fmt.Sprint("; if it will not return, replace it, or run quire cluster decommission ", b.ID)
-		switch {
+		switch verdict, unfit := view.Image.Unfit(b.ID); {
+		case unfit && !view.Down(b) && b.Active():
+			add(true, "runs, but is unfit: "+verdict.String(), unfitFix(b.ID, verdict)+"; the broker then returns by itself")
 		case !view.Down(b) && (!b.Fenced || b.InControlledShutdown): // in service, or shutting down as planned
 		case !view.Down(b):
 			add(true, "runs, but is fenced", revive)
@@ -35,6 +38,18 @@ func brokerFindings(view *health.View) (all []Finding) {
 		}
 	}
 	return all
+}
+
+func unfitFix(id int32, verdict metadata.Unfitness) string {
+	switch verdict.Cause {
+	case metadata.UnfitDisk:
+		return "check its disks with dmesg and iostat -x, and repair or thaw the slow one"
+	case metadata.UnfitPause:
+		return "check its host for swapping, CPU limits and live migration, and its network"
+	case metadata.UnfitClock:
+		return "correct the time of its host"
+	}
+	return fmt.Sprintf("check the network and the firewalls between brokers %d and %d, and read their logs", id, verdict.Peer)
 }
 
 // reviveFix says how to get a node back into service. It advises starting the node only if that is known not to run.

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"strconv"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -23,6 +24,8 @@ var (
 	survivesDesc = prometheus.NewDesc("quire_survivable_failures",
 		"Node failures that the `quorum`, `writes` and `records` survive; negative if unavailable. Served with the cluster's findings.",
 		[]string{"of"}, nil)
+	stallDesc = prometheus.NewDesc("quire_commit_stall_seconds",
+		"The longest time for which a partition that this broker leads has waited for a follower without committing a record.", nil, nil)
 	unreportedDesc = prometheus.NewDesc("quire_unreported_nodes",
 		"Nodes in service that did not report their disks, so that `quire_survivable_failures` assumes that those work. Served with it.",
 		nil, nil)
@@ -40,6 +43,11 @@ func (a *Server) collectHealth(ch chan<- prometheus.Metric, view *health.View) {
 			ch <- constMetric(unreportedDesc, prometheus.GaugeValue, float64(len(view.Unreported())))
 		}
 	}
+	var stalledFor time.Duration
+	if stall, found := a.node.Replicas.LongestStall(); found {
+		stalledFor = time.Since(stall.Since)
+	}
+	ch <- constMetric(stallDesc, prometheus.GaugeValue, stalledFor.Seconds())
 	collectLosses(ch, view.Image)
 	byKind := map[findings.Kind]int{}
 	bySubject := map[[6]string]int{} // by the labels of findingDesc

@@ -68,6 +68,8 @@ type Options struct {
 	Durable func(img *metadata.Image, topic string) bool
 	// UnreportedLosses returns the losses of records that this node has found, and the controller does not have yet.
 	UnreportedLosses func() []metadata.Loss
+	// Outdated reports whether the broker is fenced or unfit, and Image is late with that. It may be nil.
+	Outdated func() bool
 	// Ready returns why the node cannot serve clients, or nil.
 	Ready func() error
 	Log   *slog.Logger
@@ -85,6 +87,7 @@ type Logs interface {
 	JournalStats() map[string]journal.Stats
 	Logs() []*storage.Log
 	FastestTopics(n int) []logdir.TopicGrowth
+	CleanedTo(storage.TopicPartition) storage.Offset
 	CleanerStatuses() []cleaner.Status
 	ExplainRetention(storage.TopicPartition, func(*storage.Log) *inspect.Tiers) *inspect.RetentionReport
 	ExplainCompaction(storage.TopicPartition) (*cleaner.Report, error)
@@ -95,6 +98,7 @@ type Replicas interface {
 	Partition(topic string, partition int32) *replica.Partition
 	Partitions() []*replica.Partition
 	CommitFailure() *replica.CommitFailure
+	LongestStall() (replica.Stall, bool)
 }
 
 // Groups reports on the groups that this broker coordinates.

@@ -25,6 +25,7 @@ const electFix = "if the partition stays without a leader, quire cluster elect c
 var replicaFixes = map[string]string{
 	history.Disk: "the log of broker %d names the error: " +
 		"add the directory again if it was removed from log.dirs, otherwise free or replace the disk",
+	history.Unfit:   "remove the cause for which broker %d is unfit, and it returns by itself",
 	stateBehind:     "check the disk, network and replication throttle of broker %d",
 	stateAdding:     "wait for broker %d, or raise the reassignment's throttle",
 	stateIneligible: electFix,

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/hold"
@@ -43,6 +44,7 @@ type selfCheck struct {
 	scrub            func() scrub.Stats
 	strays           func() ([]stray.Directory, error)
 	tls              map[string]*tlsconfig.Reloader
+	connections      func() int
 	isBroker         bool
 	unreportedLosses func() []metadata.Loss
 	log              *slog.Logger
@@ -54,7 +56,7 @@ func newSelfCheck(o Options, lag *LagMeter) *selfCheck {
 		id:  o.ID, image: o.Image, config: o.Config, logs: o.Logs,
 		replicas: o.Replicas, deadLetters: o.DeadLetters, tiered: o.Tiered, quorum: o.Quorum,
 		history: o.History, scrub: o.Scrub, strays: o.Strays, tls: o.TLS,
-		isBroker: o.IsBroker, unreportedLosses: o.UnreportedLosses, log: o.Log,
+		isBroker: o.IsBroker, unreportedLosses: o.UnreportedLosses, connections: o.Connections, log: o.Log,
 	}
 }
 
@@ -95,6 +97,10 @@ func (sc *selfCheck) immediateFindings() []Finding {
 		const fix = "start a majority of the controllers, and free space on their disks and on this broker's metadata disk"
 		all = append(all, findings.New(false, findings.DeletionsWait, text, fix).OnNode(sc.id))
 	}
+	if stall, found := sc.replicas.LongestStall(); found {
+		all = append(all, findings.NoCommit(sc.id, stall.Partition, time.Since(stall.Since), stall.Awaited)...)
+	}
+	all = append(all, findings.OpenFiles(sc.id, vfs.CheckDescriptors(sc.connections()))...)
 	all = append(all, findings.UnreportedLosses(sc.id, sc.unreportedLosses())...)
 	return append(all, slices.Concat(sc.diskFindings(), sc.certificateFindings())...)
 }
@@ -218,6 +224,7 @@ func (sc *selfCheck) logFindings(img *metadata.Image) (all []Finding) {
 			p.CleanerErr = cleanerErrs[r.TopicPartition()]
 			p.OlderReplicas = sc.olderReplicas(img, t.Partitions[n])
 			p.StoredFor = r.StoredFor
+			p.CleanedTo = sc.logs.CleanedTo(r.TopicPartition())
 			found, err := p.Check()
 			all = append(all, found...)
 			if err != nil {

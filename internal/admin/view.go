@@ -33,6 +33,7 @@ type viewer struct {
 	// The fields below are copied from Options.
 	id          int32
 	image       func() *metadata.Image
+	outdated    func() bool
 	logs        Logs
 	brokers     coordinator.Brokers
 	quorum      *quorum.Quorum
@@ -44,7 +45,7 @@ type viewer struct {
 func newViewer(o Options, peers *peerSet, checks *selfCheck) *viewer {
 	return &viewer{
 		peers: peers, checks: checks,
-		id: o.ID, image: o.Image, logs: o.Logs, brokers: o.Brokers,
+		id: o.ID, image: o.Image, outdated: o.Outdated, logs: o.Logs, brokers: o.Brokers,
 		quorum: o.Quorum, controller: o.Controller, minISR: o.MinISR, controllers: o.Controllers,
 	}
 }
@@ -85,6 +86,9 @@ func (vw *viewer) markOutdated(v *health.View, cause error) {
 	case vw.metadataDelayed():
 		v.Outdated = fmt.Errorf("node %d %w, because it waits for its disk", vw.id, errBehind)
 		v.Behind = true
+	case vw.outdated != nil && vw.outdated():
+		v.Outdated = fmt.Errorf("node %d %w, and the controllers have taken it out of service", vw.id, errBehind)
+		v.Behind, v.Removed = true, true
 	case vw.quorum.Status().Load().Leader < 0:
 		v.Outdated = errNoLeader
 	default:

@@ -29,6 +29,7 @@ func (h *Metadata) handleFindCoordinator(ctx context.Context, req *wire.Request)
 		return wire.Close(err)
 	}
 	resp := r.ResponseKind().(*kmsg.FindCoordinatorResponse)
+	v := h.view(h.Image(), req.Conn)
 	if r.Version < 4 {
 		c := h.findCoordinator(ctx, req, &r, r.CoordinatorKey)
 		resp.ErrorCode = c.ErrorCode
@@ -39,12 +40,12 @@ func (h *Metadata) handleFindCoordinator(ctx context.Context, req *wire.Request)
 		if e := kerr.TypedErrorForCode(c.ErrorCode); e != nil {
 			resp.ErrorMessage = &e.Description
 		}
-		return wire.Reply(resp)
+		return v.reply(req.Conn, resp)
 	}
 	for _, key := range r.CoordinatorKeys {
 		resp.Coordinators = append(resp.Coordinators, h.findCoordinator(ctx, req, &r, key))
 	}
-	return wire.Reply(resp)
+	return v.reply(req.Conn, resp)
 }
 
 // findCoordinator finds the coordinator of one key.
@@ -94,10 +95,10 @@ func (h *Metadata) findCoordinator(
 		}
 	}
 	leader := img.Broker(t.Partitions[coordinator.PartitionFor(t, key)].Leader)
-	if leader == nil || leader.Fenced {
+	v := h.view(img, req.Conn)
+	if !v.serves(leader) {
 		return refuse(kerr.CoordinatorNotAvailable)
 	}
-	v := h.view(img, req.Conn)
 	host, port, ok := v.address(leader)
 	if !ok {
 		return refuse(kerr.CoordinatorNotAvailable)

@@ -31,6 +31,10 @@ type Node struct {
 	// Image returns the metadata that clients may see.
 	Image        func() *metadata.Image
 	KRaftVersion func() int16
+	// Outdated reports whether the broker is fenced or unfit, and Image is late with that. It may be nil.
+	Outdated func() bool
+	// CutOff reports whether the broker may have been replaced, and has nobody to ask. It may be nil.
+	CutOff func() bool
 	// Config returns the node's settings under an image.
 	Config func(*metadata.Image) config.Layers
 	// Advertised returns the address at which the client of a connection reaches this node.

@@ -32,7 +32,7 @@ func (h *Metadata) handleMetadata(ctx context.Context, req *wire.Request) wire.R
 	img := h.Image()
 	view := h.view(img, req.Conn)
 	for b := range img.Brokers() {
-		if host, port, ok := view.address(b); ok && !b.Fenced {
+		if host, port, ok := view.address(b); ok && view.serves(b) {
 			rb := kmsg.NewMetadataResponseBroker()
 			rb.NodeID = b.ID
 			rb.Host = host
@@ -53,10 +53,10 @@ func (h *Metadata) handleMetadata(ctx context.Context, req *wire.Request) wire.R
 				resp.Topics = append(resp.Topics, view.topic(req, t, &r))
 			}
 		}
-		return wire.Reply(resp)
+		return view.reply(req.Conn, resp)
 	}
 	h.lookUp(ctx, req, &view, &r, resp)
-	return wire.Reply(resp)
+	return view.reply(req.Conn, resp)
 }
 
 // lookUp describes each topic that a request names by name or id once, and creates the missing ones if that is allowed.
@@ -235,7 +235,7 @@ func (v *view) topic(req *wire.Request, t *metadata.Topic, r *kmsg.MetadataReque
 // leaderCode returns the error code for a partition's leader, as a client of the view's listener sees it.
 func (v *view) leaderCode(p *metadata.Partition, version int16) int16 {
 	b := v.img.Broker(p.Leader)
-	if p.Leader < 0 || b == nil || b.Fenced {
+	if !v.serves(b) {
 		return kerr.LeaderNotAvailable.Code
 	}
 	if _, _, ok := v.address(b); !ok {

@@ -69,7 +69,7 @@ func (h *Data) checkTransaction(ctx context.Context, req *wire.Request, img *met
 				check.code = codeNotLeaderOrFollower
 				continue
 			}
-			if check.notLeader = p.CheckLeader(-1); check.notLeader != nil {
+			if check.notLeader = p.CheckCurrentLeader(-1); check.notLeader != nil {
 				continue
 			}
 			log := p.Log()

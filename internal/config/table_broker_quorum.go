@@ -5,7 +5,9 @@ var brokerQuorum = []Option{
 	{Key: "broker.heartbeat.interval.ms", Type: Int, Default: "2000",
 		Doc: "Interval between a broker's heartbeats to the controller."},
 	{Key: "broker.ping.timeout.ms", Type: Int, Default: "1500", Check: atLeast(300), Own: true,
-		Doc: "Time without a ping after which a broker that no other broker reaches is fenced. A fifth of it applies if its connection closed. Set the same value on all nodes."},
+		Doc: "Time without a ping after which a broker that no other broker reaches is fenced. " +
+			"A fifth of it applies if its connection closed. Also the time for which a symptom must last before a broker is unfit. " +
+			"Set the same value on all nodes."},
 	{Key: "broker.session.timeout.ms", Type: Int, Default: "9000",
 		Doc: "Time without a heartbeat after which a broker is fenced."},
 	{Key: "controller.state.recovery", Type: String, NoDefault: true, Mode: ClusterWide, Own: true,

@@ -45,7 +45,7 @@ var brokerReplication = []Option{
 	{Key: "replica.high.watermark.checkpoint.interval.ms", Type: Long, Default: "5000",
 		Doc: "How often high watermarks are written to replication-offset-checkpoint."},
 	{Key: "replica.lag.time.max.ms", Type: Long, Default: "30000",
-		Doc: "A follower that has not caught up for this long is removed from the ISR."},
+		Doc: "A follower that has not caught up for this long is removed from the ISR. Unless you set it, an unfit broker leaves sooner."},
 	{Key: "replica.selector.class", Type: String, NoDefault: true,
 		Doc: "Selects the replica that a consumer fetches from; RackAwareReplicaSelector prefers one in the consumer's rack."},
 	{Key: "replica.socket.receive.buffer.bytes", Type: Int, Default: "65536", NoEffect: kernelBuffers,

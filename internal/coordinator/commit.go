@@ -34,7 +34,7 @@ func (p position) committed() (bool, error) {
 }
 
 func (p position) await(ctx context.Context) error {
-	return p.partition.AwaitCommit(ctx, p.epoch, p.end)
+	return p.partition.AwaitCommitUnlessInDoubt(ctx, p.epoch, p.end)
 }
 
 // A commitQueue holds replies until the high watermark passes the records that they depend on, while the shard goes on with

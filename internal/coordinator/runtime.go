@@ -140,6 +140,9 @@ func (c *shards[M]) shard(partition int32) (*shard[M], *kerr.Error) {
 	if partition < 0 || int(partition) >= len(*l) || (*l)[partition] == nil {
 		return nil, kerr.NotCoordinator
 	}
+	if p := c.find(partition); p != nil && p.Replaced() { // the shard may be waiting for a hung disk
+		return nil, kerr.NotCoordinator
+	}
 	return (*l)[partition], nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/quire-log/quire/internal/api"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/cluster/balancer/agent"
 	"github.com/quire-log/quire/internal/cluster/lifecycle"
@@ -33,8 +34,9 @@ type brokerRole struct {
 	hooks TestHooks
 
 	// newest is the image that the replicas are being made to follow. published is the one that clients see.
-	newest    atomic.Pointer[metadata.Image]
-	published *watch.Value[*metadata.Image]
+	newest        atomic.Pointer[metadata.Image]
+	published     *watch.Value[*metadata.Image]
+	outdatedUntil atomic.Int64 // see outdated
 
 	lifecycle    *lifecycle.Broker // nil unless the broker has registered
 	peers        *peer.Brokers
@@ -93,7 +95,7 @@ func (b *brokerRole) load(ctx context.Context) error {
 
 // follow creates the server for the APIs, and from then on applies each change of the metadata.
 func (b *brokerRole) follow(apis []wire.API) {
-	b.server = b.newServer(apis, b.cfg.Network.RequestBytesMax)
+	b.server = b.newServer(append(apis, api.Link()), b.cfg.Network.RequestBytesMax)
 	b.net.limitConnections(b.image(), b.access.quotas)
 	b.net.reloadTLS()
 	b.background.Go(b.runPublisher)
@@ -118,6 +120,8 @@ func (b *brokerRole) serve() error {
 	}
 	if b.registered() { // after the listeners, because the sweeper may ask this broker
 		b.run(b.strays.Run)
+		b.run(b.releaseClients)
+		b.run(func(ctx context.Context) { b.quorum.sensor.WatchLinks(ctx, b.id, b.published, b.peers) })
 	}
 	return nil
 }
@@ -131,7 +135,7 @@ func (b *brokerRole) register(ctx context.Context) (err error) {
 		Registration: r, Controller: b.quorum.toController, Quorum: b.quorum.Status(), Published: b.published,
 		Pings: liveness.PingerOptions{
 			Dialer: &b.net.controllerDialer, BrokerID: b.id, Incarnation: b.incarnation, Timeout: b.cfg.pingTimeout(),
-			Probe: b.net.probe(), Disk: b.logs.DataSpeed, Clocks: &b.quorum.clocks,
+			Probe: b.net.probe(), Disk: b.logs.DataSpeed, Clocks: &b.quorum.clocks, Sensor: b.quorum.sensor,
 		},
 		Bootstrap: b.cfg.fileLayers().BootstrapServers(),
 		Interval:  b.cfg.Broker.HeartbeatInterval, Failed: b.fail, Log: b.log,
@@ -162,7 +166,7 @@ func (b *brokerRole) readiness() error {
 	switch {
 	case !b.image().Broker(b.id).Active():
 		return errors.New("the broker is fenced")
-	case b.lifecycle.Isolated() && b.cutOff():
+	case b.cutOff():
 		return errors.New("the broker has lost contact with the controllers and with its followers, and may be fenced")
 	}
 	return nil
@@ -171,6 +175,9 @@ func (b *brokerRole) readiness() error {
 // cutOff reports whether the broker refuses writes on all the replicated partitions that it leads. A broker that has only lost
 // the controllers still serves, and failing every broker's readiness would take the whole cluster out of service.
 func (b *brokerRole) cutOff() (refuses bool) {
+	if !b.registered() || !b.lifecycle.Isolated() {
+		return false
+	}
 	for _, p := range b.replicas.Partitions() {
 		if p.InDoubt() {
 			refuses = true

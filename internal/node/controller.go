@@ -34,7 +34,7 @@ type controllerRole struct {
 func (c *controllerRole) start(nodeReport wire.API) error {
 	monitor := liveness.NewMonitor(liveness.MonitorOptions{
 		Image: c.quorum.committed, Local: c.incarnation, Timeout: c.cfg.pingTimeout(), Probe: c.net.probe(),
-		Disk: c.logs.DataSpeed, Clocks: &c.quorum.clocks,
+		Disk: c.logs.DataSpeed, Clocks: &c.quorum.clocks, Sensor: c.quorum.sensor,
 	})
 	c.controller = controller.Start(controller.Options{
 		NodeID: c.id, ClusterID: c.clusterID, Quorum: c.quorum.Quorum, Liveness: monitor, Quotas: c.access.quotas,

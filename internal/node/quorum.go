@@ -35,6 +35,7 @@ type metadataQuorum struct {
 	history      *history.History
 	deletions    stray.Deletions
 	clocks       liveness.Clocks
+	sensor       *liveness.Sensor
 	toController *controller.Client
 	// leaderlessAt is when watchQuorum last found no leader.
 	leaderlessAt atomic.Pointer[time.Time]
@@ -52,6 +53,7 @@ func (q *metadataQuorum) openLog(logs *logdir.Manager) error {
 		return err
 	}
 	q.history = history.New(q.id)
+	q.sensor = liveness.NewSensor(&q.clocks, q.cfg.keepsLag())
 	q.metadataLog, err = metalog.Open(metalog.Options{
 		FS: q.fs, Log: log, Replayed: q.replayed, Logger: q.loggers.named(loggerController),
 		SnapshotBytes:    q.cfg.Metadata.SnapshotBytes,
@@ -66,6 +68,9 @@ func (q *metadataQuorum) openLog(logs *logdir.Manager) error {
 func (q *metadataQuorum) replayed(d *metadata.Delta, at time.Time) {
 	q.history.Replayed(d, at)
 	q.deletions.Replayed(q.id, d)
+	if d.After.IsUnfit(q.id) {
+		q.sensor.NoteRemoved(d.After.Offset())
+	}
 }
 
 // committed returns the committed metadata. It can be ahead of what the broker shows to clients.
@@ -82,7 +87,8 @@ func (q *metadataQuorum) open(ctx context.Context, logs *logdir.Manager) (err er
 	o.HostGuessed = slices.ContainsFunc(q.net.listeners, func(l *listener) bool { return l.name == o.Listener && l.advertisedHost == "" })
 	o.Disk = func() (slow, stalled bool) {
 		state := liveness.DiskSpeed(logs.MetadataSpeed).State()
-		return state != liveness.DiskHealthy, state == liveness.DiskStalled
+		slow = state != liveness.DiskHealthy
+		return slow, state == liveness.DiskStalled || (slow && q.sensor.DiskAtFault())
 	}
 	if file.Clustered() {
 		o.Bootstrap = file.BootstrapServers()

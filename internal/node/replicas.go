@@ -33,6 +33,8 @@ func (b *brokerRole) loadReplicas(ctx context.Context, img *metadata.Image) erro
 		FollowDurability: []string{coordinator.OffsetsTopic, coordinator.TransactionsTopic, coordinator.ShareStateTopic},
 		Controller:       b.quorum.toController, Brokers: b.peers, BrokerEpoch: b.lifecycle.Epoch, Isolated: b.mayBeReplaced,
 		ReportLogs: b.quorum.toController.ReportLogs, ReportLoss: b.losses.Report, Events: b.event,
+		Outdated: b.outdated, Awaited: b.quorum.sensor.SetAwaited, RefusedTimestamp: b.quorum.clocks.NoteRefused,
+		KeepsLag:       b.cfg.keepsLag(),
 		ImageOfLastRun: b.quorum.metadataLog.ImageAtOpen(),
 		RemoteStart:    b.remoteStart, KeepsLimits: b.keepsLimits, ProposeLimits: b.proposeLimits, Committed: b.quorum.metadataLog.Image,
 		ChecksStarts: func() bool { return b.cfg.dynamic(b.newest.Load()).Logs.DiskPercent <= 0 },

@@ -5,6 +5,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -14,6 +15,11 @@ func (c *configuration) quorumTimers() quorum.Timers {
 
 func (c *configuration) pingTimeout() liveness.Timeout {
 	return liveness.Timeout(c.Broker.PingTimeout)
+}
+
+// keepsLag reports whether an operator has decided how long leaders wait for a follower.
+func (c *configuration) keepsLag() bool {
+	return c.fileLayers().Of("replica.lag.time.max.ms").Source != config.Default
 }
 
 // Timeouts returns the values that a node with these properties uses for the settings whose default differs from Kafka's.

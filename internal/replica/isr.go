@@ -204,9 +204,14 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 	return nil
 }
 
-// eligible reports whether the controller would take a follower into the ISR (KIP-841, KIP-903).
+// eligible reports whether the controller would take a follower into the ISR (KIP-841, KIP-903), and leave it there.
+// An unfit one joins only an ISR that is too small without it.
 func (p *Partition) eligible(s *state, f *Follower) bool {
-	b := p.m.image.Load().Broker(f.ID)
+	img := p.m.image.Load()
+	if img.IsUnfit(f.ID) && !p.m.o.KeepsLag && len(s.isr.members) >= s.requiredISR() {
+		return false
+	}
+	b := img.Broker(f.ID)
 	return b.Active() && (f.brokerEpoch < 0 || f.brokerEpoch == b.Epoch) && b.HasOnline(s.meta.Directory(f.ID))
 }
 
@@ -274,11 +279,13 @@ func (m *Manager) checkPartitions(now time.Time) {
 	if all {
 		m.checkedAll = now
 	}
+	found := &progress{stalls: map[*Partition]Stall{}}
 	for _, p := range m.known() {
 		changes := p.Changes()
 		if changes == p.settled && !all {
 			continue
 		}
+		found.add(p, m.progress.Load(), now)
 		p.retry() // without a leader, no client or fetcher triggers the retry
 		s := p.state.Load()
 		if all && !s.underReplicatedAt.IsZero() {
@@ -296,5 +303,9 @@ func (m *Manager) checkPartitions(now time.Time) {
 		if !settled {
 			p.settled-- // Changes only rises, so it cannot match
 		}
+	}
+	m.progress.Store(found)
+	if m.o.Awaited != nil {
+		m.o.Awaited(found.overdue)
 	}
 }

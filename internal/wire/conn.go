@@ -45,6 +45,8 @@ type Conn struct {
 	cancel   context.CancelFunc
 	software atomic.Pointer[[2]string]
 
+	lastKey atomic.Int32 // of its last request
+
 	phase atomic.Int32
 	since atomic.Int64 // the server's clock, in ns, when the phase began or bytes last moved
 
@@ -73,8 +75,9 @@ type Conn struct {
 	reserved     int // size of the frame that holds a share of queued.max.request.bytes, or 0
 	largestFrame int // the largest complete frame so far, up to preallocateBytesMax
 
-	principal auth.Principal
-	session   *session // nil unless the listener uses SASL
+	principal    auth.Principal
+	staleAnswers int8
+	session      *session // nil unless the listener uses SASL
 
 	pipeline *pipeline // nil until a response is deferred
 	outBuf   *buffer   // the pooled buffer behind out
@@ -93,6 +96,7 @@ func newConn(s *Server, l Listener, nc net.Conn, ip netip.Addr) *Conn {
 	}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.tryRead, c.trySend = c.readSocket, c.sendSocket
+	c.lastKey.Store(int32(apiVersionsKey))
 	c.enter(reading)
 	return c
 }
@@ -244,6 +248,7 @@ func (c *Conn) handle(frame []byte) error {
 		c.busyCount++
 	}
 	c.phase.Store(handling)
+	c.lastKey.Store(int32(req.Key))
 	c.takeTurn(now)
 	resp := api.Handle(c.ctx, req)
 	if resp.kind == kindLater {

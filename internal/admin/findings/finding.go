@@ -37,6 +37,8 @@ const (
 	DeadLetters        Kind = "dead_letters"
 	StrayDirectories   Kind = "stray_directories"
 	DeletionsWait      Kind = "deletions_wait"
+	NoCommits          Kind = "no_commits"
+	Descriptors        Kind = "descriptors"
 
 	// Pending is a placeholder for findings that are not computed yet, or that could not be requested.
 	Pending Kind = "pending"
@@ -47,7 +49,7 @@ var Kinds = []Kind{
 	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored,
 	FutureTimestamps, GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage,
 	InternalReplicas, Backup, DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate, Clock, Restarting,
-	DeletionsWait,
+	DeletionsWait, NoCommits, Descriptors,
 }
 
 // A Finding is something that is wrong, with its cause and its fix.

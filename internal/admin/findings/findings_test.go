@@ -35,24 +35,32 @@ func TestPartitionRules(t *testing.T) {
 		minutesOld                                         []int64
 		bytes                                              int
 		compact, keyless, transactional, exact, laterExact bool
+		rolled                                             bool
 		state                                              Partition
 		stored                                             time.Duration // how long the records have been in the log; 0 if that is unknown
 		want                                               Kind
 	}{
-		"empty":                   {},
-		"within twice retention":  {minutesOld: []int64{110, 0}},
-		"held by a newer record":  {minutesOld: []int64{130, 0}, want: RetentionOverdue},
-		"waiting for the check":   {minutesOld: []int64{130}},
-		"future":                  {minutesOld: []int64{-30}, want: FutureTimestamps},
-		"future, never deleted":   {minutesOld: []int64{-30}, compact: true},
-		"exact":                   {minutesOld: []int64{130, 0, -30}, exact: true},
-		"exact, older segment":    {minutesOld: []int64{130, 0}, laterExact: true, want: RetentionOverdue},
-		"exact, older replica":    {exact: true, state: Partition{OlderReplicas: []int32{2}}, want: RetentionIgnored},
-		"older replica":           {state: Partition{OlderReplicas: []int32{2}}},
-		"too large":               {minutesOld: []int64{0}, bytes: 2 << 20, want: RecordsTooLarge},
-		"old active segment":      {minutesOld: []int64{2000, 0}, bytes: 600 << 10, compact: true, want: CompactionStalled},
-		"young active segment":    {minutesOld: []int64{200, 0}, bytes: 600 << 10, compact: true},
-		"cleaner fails":           {compact: true, state: Partition{CleanerErr: errors.New("crc")}, want: CompactionStalled},
+		"empty":                  {},
+		"within twice retention": {minutesOld: []int64{110, 0}},
+		"held by a newer record": {minutesOld: []int64{130, 0}, want: RetentionOverdue},
+		"waiting for the check":  {minutesOld: []int64{130}},
+		"future":                 {minutesOld: []int64{-30}, want: FutureTimestamps},
+		"future, never deleted":  {minutesOld: []int64{-30}, compact: true},
+		"exact":                  {minutesOld: []int64{130, 0, -30}, exact: true},
+		"exact, older segment":   {minutesOld: []int64{130, 0}, laterExact: true, want: RetentionOverdue},
+		"exact, older replica":   {exact: true, state: Partition{OlderReplicas: []int32{2}}, want: RetentionIgnored},
+		"older replica":          {state: Partition{OlderReplicas: []int32{2}}},
+		"too large":              {minutesOld: []int64{0}, bytes: 2 << 20, want: RecordsTooLarge},
+		"old active segment":     {minutesOld: []int64{2000, 0}, bytes: 600 << 10, compact: true, want: CompactionStalled},
+		"young active segment":   {minutesOld: []int64{200, 0}, bytes: 600 << 10, compact: true},
+		"cleaner fails":          {compact: true, state: Partition{CleanerErr: errors.New("crc")}, want: CompactionStalled},
+		"cleaner is stuck": {
+			minutesOld: []int64{0, 0}, bytes: 600 << 10, compact: true, rolled: true, stored: 2 * time.Hour, want: CompactionStalled,
+		},
+		"cleaner has cleaned": {
+			minutesOld: []int64{0, 0}, bytes: 600 << 10, compact: true, rolled: true, stored: 2 * time.Hour, state: Partition{CleanedTo: 2},
+		},
+		"cleaner is due":          {minutesOld: []int64{0, 0}, bytes: 600 << 10, compact: true, rolled: true, stored: time.Minute},
 		"grown with keys":         {minutesOld: []int64{1}, state: grown, want: KeysMoved},
 		"grown without keys":      {minutesOld: []int64{1}, state: grown, keyless: true},
 		"transaction in progress": {minutesOld: []int64{10}, transactional: true},
@@ -79,6 +87,9 @@ func TestPartitionRules(t *testing.T) {
 			if _, err := p.Log.Append(batch, storage.AppendOptions{}); (err != nil) != (tc.want == RecordsTooLarge) {
 				t.Fatalf("%s: %v", name, err)
 			}
+		}
+		if tc.rolled {
+			storagetest.Must(t, p.Log.Roll())
 		}
 		cfg.RetentionExact = tc.exact || tc.laterExact
 		p.Log.SetConfig(cfg)
@@ -116,6 +127,12 @@ func TestDiskRule(t *testing.T) {
 		{}: "", {Full: true}: DiskUnavailable, {Filling: true, FullIn: time.Hour}: DiskFilling, {Filling: true, FullIn: 99 * time.Hour}: "",
 	} {
 		wantKind(t, s, Disk{DiskState: s}.Check(), want)
+	}
+}
+
+func TestDescriptorRule(t *testing.T) {
+	for connections, want := range map[int]Kind{0: "", vfs.ProcessBudget().Connections: Descriptors} {
+		wantKind(t, connections, OpenFiles(1, vfs.CheckDescriptors(connections)), want)
 	}
 }
 

@@ -57,3 +57,13 @@ func Restarts(streaks []history.RestartStreak) (all []Finding) {
 	}
 	return all
 }
+
+// OpenFiles reports the error of vfs.CheckDescriptors, which may be nil.
+func OpenFiles(node int32, exhausted error) []Finding {
+	if exhausted == nil {
+		return nil
+	}
+	text := fmt.Sprintf("node %d is running out of file descriptors: %v", node, exhausted)
+	const fix = "raise its limit with ulimit -n or LimitNOFILE, and look for a client that leaks connections"
+	return []Finding{New(true, Descriptors, text, fix).OnNode(node)}
+}

@@ -30,6 +30,7 @@ type Partition struct {
 	TransactionMaxMs int64 // transaction.max.timeout.ms
 	CleanerOff       bool
 	CleanerErr       error // of the last cleaning
+	CleanedTo        storage.Offset
 	Growth           history.Growth
 	OlderReplicas    []int32 // on brokers that ignore retention.exact and holds
 	StoredFor        StoredFor
@@ -142,6 +143,9 @@ func compactionStalled(p *Partition, cfg *storage.Config) (text, fix string, err
 	case p.CleanerOff && len(segments) > 1:
 		return "the log is not compacted, because the cleaner is off",
 			"set log.cleaner.enable=true and log.cleaner.threads to 1 or more", nil
+	case p.cleaningOverdue(cfg):
+		return "the log has been due for compaction for more than an hour",
+			"run quire explain compaction, and raise log.cleaner.io.max.bytes.per.second or log.cleaner.threads if the cleaner is busy", nil
 	case active.Size() < max(uncompactedBytesMin, p.Log.Size()/2) || strings.HasPrefix(p.Log.Partition().Topic, "__"):
 		return "", "", nil
 	}
@@ -156,6 +160,19 @@ func compactionStalled(p *Partition, cfg *storage.Config) (text, fix string, err
 	}
 	return "most of the log is in the active segment, which is never compacted and has been open for " + units.FormatAge(openMs),
 		"lower max.compaction.lag.ms or segment.ms; the next record then closes the segment", nil
+}
+
+// cleaningOverdue reports whether the segments that became cleanable an hour ago are enough by themselves to make the log due.
+func (p *Partition) cleaningOverdue(cfg *storage.Config) bool {
+	var overdue int64
+	segments := p.Log.LogSegments()
+	for i, s := range segments[:len(segments)-1] {
+		closedFor, _ := p.StoredFor(segments[i+1].BaseOffset())
+		if s.BaseOffset() >= p.CleanedTo && closedFor.Milliseconds()-hourMs >= cfg.MinCompactionLagMs {
+			overdue += s.Size()
+		}
+	}
+	return overdue >= uncompactedBytesMin && float64(overdue) > cfg.MinCleanableDirtyRatio*float64(p.Log.Size())
 }
 
 // recordsTooLarge finds a batch that was refused for its size within the last hour.

@@ -59,3 +59,19 @@ func (w Writes) explainedByDirectory() bool {
 	}
 	return false
 }
+
+// commitPatience is the time within which the controller takes a single sick broker out of the ISRs.
+const commitPatience = 5 * time.Second
+
+// NoCommit reports a partition whose records have waited for some followers for that long. It names no node, because either side may be
+// the cause.
+func NoCommit(leader int32, tp storage.TopicPartition, waited time.Duration, followers []int32) []Finding {
+	if waited < commitPatience {
+		return nil
+	}
+	text := fmt.Sprintf("%s has committed no record for %s: its leader, broker %d, waits for %s",
+		tp, units.FormatAge(waited.Milliseconds()), leader, units.Nodes("broker", followers))
+	f := New(true, NoCommits, text, "check the disks of these brokers, and the network between them")
+	f.Subject, f.Topic, f.Partition, f.StopsWrites = "log", tp.Topic, &tp.Partition, true
+	return []Finding{f}
+}

@@ -143,7 +143,7 @@ func (v *View) voterState(voter balancer.Voter, leader int32) VoterState {
 		return VoterBehind
 	case runs:
 		return VoterUp
-	case v.Silent(voter.ID) || slices.Contains(v.SilentVoters, voter.ID) || (leader >= 0 && !voter.Up):
+	case v.Silent(voter.ID) || (!v.Removed && slices.Contains(v.SilentVoters, voter.ID)) || (leader >= 0 && !voter.Up):
 		return VoterDown
 	case leader >= 0:
 		return VoterUp
@@ -191,6 +191,9 @@ func (v *View) addOutages(r *Report) {
 	}
 	if fenced := v.FencedButRunning(); len(fenced) > 0 {
 		r.addOutage(Problem, nodes("Broker", fenced, "runs, but is", "run, but are")+" fenced")
+	}
+	if unfit := v.Unfit(); len(unfit) > 0 {
+		r.addOutage(Problem, nodes("Broker", unfit, "runs, but is", "run, but are")+" unfit")
 	}
 	if len(voters) > 0 {
 		r.addOutage(Problem, nodes("Voter", voters, "is", "are")+" down")

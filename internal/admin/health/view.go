@@ -1,8 +1,11 @@
 package health
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,6 +23,8 @@ type View struct {
 	Outdated error
 	// Behind means that the cause of Outdated is on this node, such as its disk. The cluster may well have a controller.
 	Behind bool
+	// Removed means that a voter has called this node fenced or unfit, and Image is late with that.
+	Removed bool
 	// Answers has the result of each node that was asked: nil, or why it did not answer.
 	Answers map[int32]error
 	// Reports has this node's report, and that of each other node that has sent one.
@@ -41,8 +46,24 @@ type NodeReport struct {
 	CleanStart bool
 }
 
-// Silent reports whether a node was asked and did not answer.
-func (v *View) Silent(node int32) bool { return v.Answers[node] != nil }
+// Silent reports whether a node was asked and did not answer, unless only the link to it is broken.
+func (v *View) Silent(node int32) bool { return v.Answers[node] != nil && !v.behindBrokenLink(node) }
+
+// behindBrokenLink reports whether the controllers still count on a broker, and have found it or this node unfit.
+func (v *View) behindBrokenLink(node int32) bool {
+	oneEndIsUnfit := v.Removed || (v.Outdated == nil && (v.Image.IsUnfit(node) || v.Image.IsUnfit(v.Node)))
+	return oneEndIsUnfit && v.Image.Broker(node).Active() && !errors.Is(v.Answers[node], syscall.ECONNREFUSED)
+}
+
+// Unfit returns the running brokers that the controller has taken out of service.
+func (v *View) Unfit() (ids []int32) {
+	for b := range v.Image.Brokers() {
+		if b.Active() && !v.Down(b) && v.Image.IsUnfit(b.ID) {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
 
 // Runs reports whether a node is known to be running, because it has answered. A fenced broker can be running.
 func (v *View) Runs(node int32) bool {
@@ -211,10 +232,13 @@ func (v *View) quorum() balancer.Quorum {
 	return q
 }
 
-// Tolerance returns how many failures the cluster survives. If a finding in found names a partition that takes no writes,
+// Tolerance returns how many failures the cluster survives. If a finding in found or in a report names a partition that takes no writes,
 // writes count as unavailable, even though the disks work.
 func (v *View) Tolerance(found []findings.Finding) balancer.Tolerance {
 	t := v.Cluster(balancer.Settings{}, nil).Tolerance()
+	for _, id := range slices.Sorted(maps.Keys(v.Reports)) {
+		found = slices.Concat(v.Reports[id].Findings, found)
+	}
 	for _, f := range found {
 		if f.StopsWrites && f.Partition != nil && t.Writes != nil {
 			t.Writes = &balancer.Limit{Failures: -1, Partition: fmt.Sprintf("%s-%d", f.Topic, *f.Partition)}

@@ -15,6 +15,7 @@ type Disk struct {
 	sharesSyncs            atomic.Bool // see Watched.ShareSyncs
 	refusal                atomic.Pointer[Refusal]
 	probe                  atomic.Pointer[probeState] // nil after a quick probe
+	probeLagged            atomic.Bool
 	usage                  usageQuery
 }
 
@@ -25,6 +26,8 @@ type Refusal struct {
 }
 
 const (
+	// laggingCall is the duration from which a write, or an fsync of one byte, holds up a cluster whose other disks are quick.
+	laggingCall = 500 * time.Millisecond
 	// slowCall is the duration from which a write, or an fsync of one byte, is slow.
 	slowCall = time.Second
 	// slowAfter is how long the probes of a disk must have been slow for the disk to count as slow.
@@ -38,6 +41,8 @@ type Speed int8
 
 const (
 	Quick Speed = iota
+	// Lagging is a disk whose last probe took laggingCall, or that keeps a call waiting for that long. No report shows it.
+	Lagging
 	// Delayed is a disk that keeps a write or a probe waiting now. One sample is no fault yet.
 	Delayed
 	// Slow is a disk whose probes have been slow for slowAfter.
@@ -74,6 +79,8 @@ func (d *Disk) Activity() DiskActivity {
 		a.Speed = Slow
 	case max(a.SlowFor, shortCalls) >= slowCall:
 		a.Speed = Delayed
+	case max(a.SlowFor, shortCalls) >= laggingCall || d.probeLagged.Load():
+		a.Speed = Lagging
 	}
 	return a
 }

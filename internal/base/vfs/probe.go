@@ -20,19 +20,25 @@ type probeState struct {
 	runsSince time.Time // zero between two probes
 }
 
-// Probe times an fsync of one byte each second, until ctx ends. That tells a slow disk from one that has much to write.
+// Probe times an fsync of one byte each second, and sooner if a call waits, until ctx ends.
+// That tells a slow disk from one that has much to write.
 // While always returns false, a disk is probed only if a call waits for it or it was slow, so an idle disk stays idle.
 //
 // fsys must not be the Watched: a probe does not queue behind other calls.
 func (d *Disk) Probe(ctx context.Context, fsys FS, always func() bool) {
-	for {
+	for pause, due := probeInterval, time.Now(); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(probeInterval):
+		case <-time.After(pause):
 		}
-		if a := d.Activity(); always() || a.SlowFor > 0 || a.Waiting >= slowCall/2 {
+		periodic := always()
+		if a := d.Activity(); (periodic && !time.Now().Before(due)) || a.Speed > Quick || a.Waiting >= laggingCall/2 {
 			d.probeOnce(fsys)
+			due = time.Now().Add(probeInterval)
+		}
+		if pause = probeInterval; periodic {
+			pause = laggingCall / 2
 		}
 	}
 }
@@ -45,7 +51,9 @@ func (d *Disk) probeOnce(fsys FS) {
 	}
 	d.probe.Store(&probeState{slowSince: slowSince, runsSince: began})
 	// A disk that fails is not slow. The logs meet its errors, and take the directory offline.
-	if err := d.noteOutcome(syncOneByte(fsys, path.Join(d.dir, probeFile))); err != nil || time.Since(began) < slowCall {
+	err := d.noteOutcome(syncOneByte(fsys, path.Join(d.dir, probeFile)))
+	d.probeLagged.Store(err == nil && time.Since(began) >= laggingCall)
+	if err != nil || time.Since(began) < slowCall {
 		d.probe.Store(nil)
 	} else {
 		d.probe.Store(&probeState{slowSince: slowSince})

@@ -200,7 +200,7 @@ func (c *Controller) observe(img *metadata.Image) (cluster *balancer.Cluster, co
 		if loadMissing && time.Since(brokers[broker.ID].since) < loadWait {
 			complete = false
 		}
-		broker.Up = !loadMissing && c.options.Liveness.Disk(registration) != liveness.DiskStalled
+		broker.Up = !loadMissing && !img.IsUnfit(registration.ID) && c.options.Liveness.Disk(registration) != liveness.DiskStalled
 	}
 	if c.quorum != nil {
 		resp := c.quorum.Describe(&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{

@@ -33,6 +33,9 @@ func (c *Controller) election(img *metadata.Image) *election {
 		if b.Active() {
 			e.active[b.ID] = b
 		}
+		if img.IsUnfit(b.ID) {
+			e.avoided = append(slices.Clip(e.avoided), b.ID)
+		}
 	}
 	return e
 }

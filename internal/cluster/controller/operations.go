@@ -25,7 +25,7 @@ func (c *Controller) endMaintenance(img *metadata.Image, recs []kmeta.Record) []
 			remaining = metadata.ParseNodes(*r.Value)
 		}
 		e := c.election(img)
-		ended := excluding(e.avoided, remaining)
+		ended := slices.DeleteFunc(slices.Clone(excluding(e.avoided, remaining)), img.IsUnfit)
 		e.avoided = excluding(e.avoided, ended)
 		return e.changes(func(p *metadata.Partition) bool { return p.Leader >= 0 && slices.Contains(ended, p.Replicas[0]) },
 			func(ch *partitionChange) { ch.preferred, ch.policy = true, logelection.Careful })

@@ -84,7 +84,8 @@ func (c *Controller) awaitBrokers(ctx context.Context) {
 	// The change is committed, whether the wait times out or not.
 	_, _ = c.sessions.changed.Await(ctx, func(struct{}) bool {
 		for b := range c.Image().Brokers() {
-			if b.Active() && c.sessions.published(b.ID) < offset && c.options.Liveness.Verdict(b) == liveness.Alive {
+			live := b.Active() && !c.Image().IsUnfit(b.ID) && c.options.Liveness.Verdict(b) == liveness.Alive
+			if live && c.sessions.published(b.ID) < offset {
 				return !c.active()
 			}
 		}
@@ -113,15 +114,18 @@ func (c *Controller) runSessions() {
 	defer c.options.Liveness.Wait()
 	timeout := c.sessionTimeout()
 	reach := &reachability{c: c, timeout: timeout}
-	for ticks := 0; c.pause(timing.UntilTick(c.options.NodeID, liveness.Tick)); ticks++ {
+	for ticks, retryAt := 0, 0; c.pause(timing.UntilTick(c.options.NodeID, liveness.Tick)); ticks++ {
 		if ticks%10 == 0 {
 			reach.review()
-			c.relieveStalled()
+			c.relieveUnfit()
 			c.ballots.forgetDecided(c.Image())
 		}
 		c.options.Liveness.Tick(c.ctx)
 		c.sessions.tick()
 		c.fenceDeadBrokers(timeout, reach)
+		if v, due := c.options.Liveness.DueVerdict(); due && ticks >= retryAt && c.active() && !c.storeVerdict(v, reach) {
+			retryAt = ticks + 10
+		}
 	}
 }
 

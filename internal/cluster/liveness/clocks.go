@@ -19,6 +19,8 @@ const (
 type Clocks struct {
 	mu       lock.Mutex
 	readings map[string]reading // by the address of a voter, or the id of a broker
+	// refusedBy is how far a timestamp was from this clock when it was refused, if the other clocks were closer to it. See Wrong.
+	refusedBy time.Duration
 }
 
 // A reading is what another node's clock showed.
@@ -77,4 +79,36 @@ func (c *Clocks) Now() time.Time {
 		return furthest
 	}
 	return own
+}
+
+// NoteRefused is told of a timestamp that this node has refused as too old or too new.
+func (c *Clocks) NoteRefused(timestampMs int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	timestamp := time.UnixMilli(timestampMs)
+	distance := time.Until(timestamp).Abs()
+	if distance > 2*clockTolerance && c.anyWithin(distance/2, timestamp) {
+		c.refusedBy = distance
+	}
+}
+
+// Wrong reports whether this node has refused a timestamp on which a client and another node agreed, and no other clock has come close
+// to its own since.
+func (c *Clocks) Wrong() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.refusedBy > 0 && c.anyWithin(c.refusedBy/2, time.Now()) {
+		c.refusedBy = 0
+	}
+	return c.refusedBy > 0
+}
+
+// anyWithin reports whether another node's clock is now within a distance of t. mu is held.
+func (c *Clocks) anyWithin(distance time.Duration, t time.Time) bool {
+	for _, r := range c.readings {
+		if age := time.Since(r.received); age <= readingAgeMax && r.wall.Add(age).Sub(t).Abs() < distance {
+			return true
+		}
+	}
+	return false
 }

@@ -22,7 +22,7 @@ func (speed DiskSpeed) State() DiskState {
 	switch speed() {
 	case vfs.Quick:
 		return DiskHealthy
-	case vfs.Delayed:
+	case vfs.Lagging, vfs.Delayed:
 		return DiskSlow
 	}
 	return DiskStalled

@@ -12,7 +12,10 @@
 //
 // Data safety never depends on these timers: a leader that was wrongly replaced cannot commit.
 //
-// A Pinger runs one goroutine for each voter. A Monitor has no loop of its own: the controller calls Tick. Each probe of a suspected
+// Pings also carry what a Sensor sees of a broker that is only half alive. Package fitness judges that.
+//
+// A Pinger runs one goroutine for each voter, and a Sensor one for each other broker.
+// A Monitor has no loop of its own: the controller calls Tick. Each probe of a suspected
 // broker runs on a short-lived goroutine.
 package liveness
 

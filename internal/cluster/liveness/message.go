@@ -8,15 +8,18 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// suspectsMax bounds the brokers that one pong asks about.
+// suspectsMax bounds the brokers in one list of a ping or a pong.
 const suspectsMax = 32
 
-// A ping is the body of a private.PingKey request. The first release uses only the first line below, and releases before
-// 0.5.0 lack the last:
+// A ping is the body of a private.PingKey request. The first release uses only the first line below, 0.5.0 has added
+// the third, and 0.6.0 the last:
 //
 //	broker id int32 | incarnation id uuid |
 //	count int8 | count times: broker id int32, outcome int8 | disk state int8 |
-//	wall clock int64
+//	wall clock int64 |
+//	wrong clock bool | keeps lag bool | unreached brokers | awaited brokers
+//
+// A list of brokers is: count int8 | count times: broker id int32
 type ping struct {
 	broker      int32
 	incarnation kmeta.UUID
@@ -24,15 +27,18 @@ type ping struct {
 	reports     []report
 	disk        DiskState
 	clockMs     int64 // 0 if it was not sent
+	condition   condition
 }
 
-// A pong is the body of the response. The first release uses only the first field, and releases before 0.5.0 lack the last:
+// A pong is the body of the response. The first release uses only the first field, 0.5.0 has added the third, and 0.6.0 the last:
 //
-//	fenced bool | count int8 | count times: broker id int32 | wall clock int64
+//	fenced bool | suspected brokers | wall clock int64 | removed at int64
 type pong struct {
 	fenced   bool
 	suspects []int32 // the brokers that the receiver should probe
 	clockMs  int64   // 0 if it was not sent
+	// removedAt is the voter's metadata offset if the broker is fenced or unfit there, or else 0.
+	removedAt int64
 }
 
 func (p ping) encode() []byte {
@@ -40,7 +46,26 @@ func (p ping) encode() []byte {
 	for _, r := range p.reports {
 		b = kbin.AppendInt8(kbin.AppendInt32(b, r.broker), int8(r.outcome))
 	}
-	return kbin.AppendInt64(kbin.AppendInt8(b, int8(p.disk)), p.clockMs)
+	b = kbin.AppendInt64(kbin.AppendInt8(b, int8(p.disk)), p.clockMs)
+	b = kbin.AppendBool(kbin.AppendBool(b, p.condition.WrongClock), p.condition.keepsLag)
+	return appendBrokers(appendBrokers(b, p.condition.Unreached), p.condition.Awaited)
+}
+
+// appendBrokers leaves out all but the first suspectsMax.
+func appendBrokers(b []byte, ids []int32) []byte {
+	ids = ids[:min(len(ids), suspectsMax)]
+	b = kbin.AppendInt8(b, int8(len(ids)))
+	for _, id := range ids {
+		b = kbin.AppendInt32(b, id)
+	}
+	return b
+}
+
+func readBrokers(r *kbin.Reader) (ids []int32) {
+	for range min(r.Int8(), suspectsMax) {
+		ids = append(ids, r.Int32())
+	}
+	return ids
 }
 
 func decodePing(body []byte) (ping, error) {
@@ -56,6 +81,10 @@ func decodePing(body []byte) (ping, error) {
 	if len(r.Src) > 0 {
 		p.clockMs = r.Int64()
 	}
+	if len(r.Src) > 0 {
+		p.condition.WrongClock, p.condition.keepsLag = r.Bool(), r.Bool()
+		p.condition.Unreached, p.condition.Awaited = readBrokers(&r), readBrokers(&r)
+	}
 	if !r.Ok() {
 		return ping{}, errors.New("malformed ping")
 	}
@@ -63,23 +92,21 @@ func decodePing(body []byte) (ping, error) {
 }
 
 func (p pong) encode() []byte {
-	b := kbin.AppendInt8(kbin.AppendBool(nil, p.fenced), int8(len(p.suspects)))
-	for _, id := range p.suspects {
-		b = kbin.AppendInt32(b, id)
-	}
-	return kbin.AppendInt64(b, p.clockMs)
+	b := appendBrokers(kbin.AppendBool(nil, p.fenced), p.suspects)
+	return kbin.AppendInt64(kbin.AppendInt64(b, p.clockMs), p.removedAt)
 }
 
 func decodePong(body []byte) (pong, error) {
 	r := kbin.Reader{Src: body}
 	p := pong{fenced: r.Bool()}
 	if len(r.Src) > 0 {
-		for range min(r.Int8(), suspectsMax) {
-			p.suspects = append(p.suspects, r.Int32())
-		}
+		p.suspects = readBrokers(&r)
 	}
 	if len(r.Src) > 0 {
 		p.clockMs = r.Int64()
+	}
+	if len(r.Src) > 0 {
+		p.removedAt = r.Int64()
 	}
 	if !r.Ok() {
 		return pong{}, errors.New("malformed answer to a ping")

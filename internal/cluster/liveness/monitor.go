@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/cluster/fitness"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -43,6 +44,7 @@ type MonitorOptions struct {
 	Probe   Probe
 	Disk    DiskSpeed // the disks of this process
 	Clocks  *Clocks   // may be nil
+	Sensor  *Sensor   // may be nil
 }
 
 // A Monitor tracks the pings that brokers send to this controller. It is safe for concurrent use.
@@ -55,6 +57,10 @@ type Monitor struct {
 	// Tick computes witnesses and mostMissing.
 	witnesses   []int32
 	mostMissing bool
+
+	judge  *fitness.Judge
+	due    fitness.Verdict // if anyDue
+	anyDue bool
 }
 
 // A contact is what the monitor knows about one broker process.
@@ -63,6 +69,7 @@ type contact struct {
 	conn        context.Context // ends with the connection of the last ping; nil before the first ping
 	witness     bool            // it probes other brokers when it is asked to
 	disk        DiskState
+	condition   condition
 	silent      time.Duration     // time since the last ping or heartbeat
 	closed      time.Duration     // time since conn closed
 	reports     map[int32]outcome // the latest probe result of each witness since the broker was last heard
@@ -74,7 +81,7 @@ type contact struct {
 
 // NewMonitor returns a monitor that has heard no broker.
 func NewMonitor(o MonitorOptions) *Monitor {
-	return &Monitor{o: o, witness: newWitness(o.Probe), brokers: map[int32]*contact{}}
+	return &Monitor{o: o, witness: newWitness(o.Probe), brokers: map[int32]*contact{}, judge: fitness.NewJudge(o.Timeout.silence())}
 }
 
 // Ping handles the body of a private.PingKey request. conn ends when the connection closes.
@@ -98,10 +105,13 @@ func (m *Monitor) Ping(conn context.Context, body []byte) ([]byte, error) {
 		c = &contact{incarnation: p.incarnation}
 		m.brokers[b.ID] = c
 	}
-	c.conn, c.witness, c.disk = conn, p.witness, p.disk
+	c.conn, c.witness, c.disk, c.condition = conn, p.witness, p.disk, p.condition
 	m.heard(c)
 	m.storeReports(b.ID, p.reports)
 	answer := pong{fenced: b.Fenced, clockMs: time.Now().UnixMilli()}
+	if b.Fenced || img.IsUnfit(b.ID) {
+		answer.removedAt = int64(img.Offset())
+	}
 	if slices.Contains(m.witnesses, b.ID) {
 		answer.suspects = m.suspects(img)
 	}
@@ -197,6 +207,7 @@ func (m *Monitor) Tick(ctx context.Context) {
 		}
 	}
 	m.chooseWitnesses(img)
+	m.judgeFitness(img)
 	m.storeReports(thisNode, m.witness.takeReports())
 	m.witness.startProbes(ctx, m.suspects(img), m.o.Timeout.probeWait())
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -35,6 +36,7 @@ type PingerOptions struct {
 	Probe       Probe
 	Disk        DiskSpeed
 	Clocks      *Clocks // may be nil
+	Sensor      *Sensor // may be nil
 }
 
 // A Pinger sends a broker's pings to every voter. It is safe for concurrent use.
@@ -148,6 +150,7 @@ func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn, w *w
 	}
 	body := ping{
 		broker: p.o.BrokerID, incarnation: p.o.Incarnation, reports: reports, disk: p.o.Disk.State(), clockMs: time.Now().UnixMilli(),
+		condition: p.o.Sensor.condition(),
 	}.encode()
 	var req kmsg.Request = &private.Message{APIKey: private.PingKey, Body: body}
 	if conn.Serves(kmsg.Vote) { // a Java controller does not know pings
@@ -168,6 +171,7 @@ func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn, w *w
 		return nil, false
 	}
 	p.o.Clocks.observe(address, answer.clockMs)
+	p.o.Sensor.NoteRemoved(metadata.Offset(answer.removedAt))
 	// After a failed probe, the next one waits for the next ping. Otherwise a refused connection would be retried without a pause.
 	if !slices.ContainsFunc(reports, func(r report) bool { return r.outcome != reached }) {
 		w.startProbes(ctx, answer.suspects, min(p.o.Timeout.probeWait()+connectRoundTrips*time.Since(sent), 2*p.o.Timeout.silence()))

@@ -89,7 +89,7 @@ var simulationMutations = []mutation{
 	{"a dead raft connection is replaced", "wire/peer/stream.go", "func() { s.probe(kind) }", "func() {}"},
 	{"a silent connection is replaced", "wire/peer/silence.go", "if r.limit > 0 {", "if false {"},
 	{"witnesses confirm a suspicion", "cluster/liveness/monitor.go", "case c.reports[thisNode] == reached || m.reported(c, reached): // keeps I5\n\t\treturn false", "case true:\n\t\treturn true"},
-	{"a stalled broker gives up leadership", "cluster/controller/sessions.go", "c.relieveStalled()", ""},
+	{"a stalled broker gives up leadership", "cluster/controller/unfit.go", "if len(unfit)+len(stalled) == 0 {", "if true {"},
 	{"a deposed controller says so before it writes", "cluster/quorum/slowdisk.go", "if !leads {", "if false {"},
 	{"a vote is stored before it is sent", "cluster/quorum/electionstate.go",
 		"voteStored && leadershipStored {", "(true || voteStored || leadershipStored) {"},

@@ -30,7 +30,7 @@ func (r route) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 	if r.broker < 0 {
 		return nil, kerr.LeaderNotAvailable
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.c.patience, requestTimeout))
 	defer cancel()
 	return r.c.hosts[r.broker].clients.Load().Request(ctx, address(r.broker, brokerPort), req)
 }
@@ -208,7 +208,8 @@ func (c *cluster) produce(broker int32, topic string, p producer, text string) (
 	if err != nil {
 		return -1, err
 	}
-	resp, err := (&kmsg.ProduceRequest{Acks: p.acks, TransactionID: p.transaction, TimeoutMillis: 3500, Topics: []kmsg.ProduceRequestTopic{
+	ms := int32(cmp.Or(c.patience, requestTimeout).Milliseconds()) - 500
+	resp, err := (&kmsg.ProduceRequest{Acks: p.acks, TransactionID: p.transaction, TimeoutMillis: ms, Topics: []kmsg.ProduceRequestTopic{
 		{TopicID: c.topicID(topic), Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.partition, Records: batch}}},
 	}}).RequestWith(c.t.Context(), route{c, broker})
 	if err != nil {

@@ -48,7 +48,8 @@ type cluster struct {
 	remote  *vfs.Mem     // the remote store of all brokers
 	outage  atomic.Pointer[storeOutage]
 
-	topicDefaults []string // KEY=VALUE for each topic that a client creates
+	patience      time.Duration // of clients; 0: requestTimeout
+	topicDefaults []string      // KEY=VALUE for each topic that a client creates
 }
 
 type host struct {
@@ -106,7 +107,7 @@ func runInBubble(t *testing.T, seed uint64, test func(*cluster)) string {
 	return log.String()
 }
 
-// add formats a node: a combined one if its id is among the voters, else a broker. Settings are KEY=VALUE.
+// add formats a node: a combined one if its id is among the voters, else a broker. Settings are KEY=VALUE, or KEY for its default.
 func (c *cluster) add(id int32, settings ...string) {
 	var voters []string
 	for v := int32(1); v <= c.voters; v++ {
@@ -121,8 +122,11 @@ func (c *cluster) add(id int32, settings ...string) {
 		p["process.roles"] = "broker,controller"
 	}
 	for _, s := range settings {
-		key, value, _ := strings.Cut(s, "=")
-		p[key] = value
+		if key, value, set := strings.Cut(s, "="); set {
+			p[key] = value
+		} else {
+			delete(p, key)
+		}
 	}
 	p["listeners"] = strings.NewReplacer("broker", "PLAINTEXT://"+address(id, brokerPort), "controller", "CONTROLLER://"+address(id, controllerPort)).Replace(p["process.roles"])
 	c.hosts[id] = &host{properties: p}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -64,6 +65,7 @@ func TestNoReportWaitsForAHungDisk(t *testing.T) {
 				switch err := <-done; {
 				case err == nil && !hasOtherReplicas:
 					c.t.Errorf("SAFETY: the hung disk took write %d", i)
+				case errors.Is(err, io.EOF) && nodes > 1: // the unfit broker has released its clients
 				case err != nil && !errors.Is(err, context.DeadlineExceeded) && !kerr.IsRetriable(err):
 					c.t.Errorf("write %d has ended with an error that a client does not retry: %v", i, err)
 				}

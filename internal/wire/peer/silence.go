@@ -54,7 +54,7 @@ func expectedWait(req kmsg.Request) (wait time.Duration, known bool) {
 		kmsg.AlterPartition, kmsg.AssignReplicasToDirs, kmsg.AllocateProducerIDs, kmsg.AddPartitionsToTxn,
 		kmsg.InitializeShareGroupState, kmsg.ReadShareGroupState, kmsg.WriteShareGroupState, kmsg.DeleteShareGroupState,
 		kmsg.ReadShareGroupStateSummary, kmsg.Key(private.PingKey), kmsg.Key(private.LoadKey), kmsg.Key(private.ElectionKey),
-		kmsg.Key(private.LimitsKey):
+		kmsg.Key(private.LimitsKey), kmsg.Key(private.LinkKey):
 		return 0, true
 	}
 	return 0, false

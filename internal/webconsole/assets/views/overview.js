@@ -23,6 +23,8 @@ const kinds = {
   corruption: ['A segment is corrupt'],
   records_lost: ['Acknowledged records may be lost', ''],
   disk_unavailable: ['A disk takes no writes'],
+  no_commits: ['A partition commits no records', ''],
+  descriptors: ['A node is running out of file descriptors'],
   disk_slow: ['A disk is slow'],
   certificate: ['A certificate expires'],
   clock: ['A clock is wrong'],

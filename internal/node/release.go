@@ -1,0 +1,46 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
+)
+
+// publishPatience is how long a broker that is fenced or unfit may take to publish the metadata that says so.
+const publishPatience = 300 * time.Millisecond
+
+// releaseClients sends the clients of a fenced or unfit broker elsewhere, if its metadata waits for its disk or for the controller.
+// Meanwhile the broker is outdated: it leads no replicated partition, coordinates nothing, and names itself in no metadata.
+func (b *brokerRole) releaseClients(ctx context.Context) {
+	for {
+		removedAt, err := b.quorum.sensor.Removed().Await(ctx, func(at metadata.Offset) bool { return at > b.image().Offset() })
+		if err != nil {
+			return
+		}
+		published := func(img *metadata.Image) bool { return img.Offset() >= removedAt }
+		soon, cancel := context.WithTimeout(ctx, publishPatience)
+		_, err = b.published.Await(soon, published)
+		cancel()
+		if err == nil {
+			continue
+		}
+		b.outdatedUntil.Store(int64(removedAt))
+		if b.replicas.WakeReplaced() && ctx.Err() == nil {
+			// A request that waits inside a system call cannot be answered. Reports never wait for a disk.
+			count := b.server.Disconnect(private.AdminKey, private.ConsoleKey, private.LinkKey)
+			b.log.Warn("disconnected the clients: this broker is fenced or unfit, and behind with its metadata", "connections", count)
+		}
+		if _, err := b.published.Await(ctx, published); err != nil {
+			return
+		}
+		b.outdatedUntil.Store(0)
+	}
+}
+
+// outdated is described at releaseClients.
+func (b *brokerRole) outdated() bool {
+	until := metadata.Offset(b.outdatedUntil.Load())
+	return until > 0 && b.image().Offset() < until
+}
