@@ -115,6 +115,15 @@ func (inv *Inventory) MissingActive() (base Offset, missing bool) {
 	return 0, false
 }
 
+// lacksSuccessor reports whether segment i is listed with an end at which no entry begins, and the next file begins later.
+func (inv *Inventory) lacksSuccessor(i int) bool {
+	listed := inv.Segments[i].Listed
+	if listed == nil || i+1 == len(inv.Segments) || inv.Segments[i+1].Base <= listed.End {
+		return false
+	}
+	return !slices.ContainsFunc(inv.List.Segments, func(l ListedSegment) bool { return l.Base == listed.End })
+}
+
 // A FileFault is what is wrong with a file.
 type FileFault struct {
 	Name string // without its directory

@@ -40,6 +40,8 @@ const batchOffsetsMax = 1 << 20
 //	(**) is listed with another size, below PurgedTo         unproven
 //	     is listed with another size, or as damaged          damaged
 //	(**) cannot be opened                                    damaged
+//	(**) lacks its listed successor, below CompactedTo       unproven
+//	     lacks its listed successor                          damaged
 //	     is listed, or was being replaced                    sound
 //	(**) is a tiered log's first, after the start; no list   unproven
 //	     is active, or not fsynced yet                       left to recovery
@@ -78,7 +80,9 @@ func (inv *Inventory) judge(i int, want *Expected) Verdict {
 	if s.Listed != nil {
 		v.ListedSegment, v.Listed = *s.Listed, true
 		v.Fill = s.Missing || s.Size < s.Listed.Size
-	} else if closed {
+	}
+	lacksSuccessor := inv.lacksSuccessor(i)
+	if lacksSuccessor || (closed && s.Listed == nil) {
 		v.End = inv.Segments[i+1].Base
 	}
 	faulty := func(health Health, fault error) Verdict {
@@ -101,6 +105,10 @@ func (inv *Inventory) judge(i int, want *Expected) Verdict {
 		return faulty(Damaged, s.Fault())
 	case strict && s.Unreadable != nil:
 		return faulty(Damaged, s.Unreadable)
+	case lacksSuccessor && strict && s.Listed.End < want.CompactedTo:
+		return faulty(Unproven, errors.New("the next segment is missing, or this file and the list of segments are older copies"))
+	case lacksSuccessor:
+		return faulty(Skipped, fmt.Errorf("the offsets %d to %d are missing after it", s.Listed.End, v.End-1))
 	case v.Listed, want == nil:
 	case strict && want.Tiered && i == 0 && s.Base > want.Start && !inv.HasList:
 		return faulty(Unproven, errors.New("the list of segments is missing, so earlier segments may be missing too"))

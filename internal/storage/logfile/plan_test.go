@@ -35,6 +35,8 @@ func TestPlan(t *testing.T) {
 		"crash in a roll":           {func(l *log) { loseMiddle(l); l.Segments[0].Unsynced = true }, "10 30", "10 30"},
 		"a hole":                    {loseMiddle, "10s 30", "10s 30"},
 		"a hole or a compaction":    {func(l *log) { loseMiddle(l); l.CompactedTo = 30 }, "10u 30", "10 30"},
+		"an older list":             {func(l *log) { l.Segments[2].Base = 40 }, "10 20s 40", "10 20s 40"},
+		"an older list, compacted":  {func(l *log) { l.Segments[2].Base, l.CompactedTo = 40, 40 }, "10 20u 40", "10 20s 40"},
 		"no beginning":              {loseFirst, "0s+ 20 30", "0s+ 20 30"},
 		"tiered":                    {func(l *log) { l.Start, l.Tiered = 0, true }, "10 20 30", "10 20 30"},
 		"tiered, no list":           {func(l *log) { loseFirst(l); l.Tiered = true }, "20u 30", "20 30"},
