@@ -59,12 +59,6 @@ func (e LogEnd) Before(other LogEnd) bool {
 	return e.Epoch < other.Epoch || (e.Epoch == other.Epoch && e.Offset < other.Offset)
 }
 
-// Missed reports whether a log from before the election is ahead of the elected one. Its further records were committed if the
-// elected log was rolled back, which nobody can rule out.
-func (u UnconfirmedElection) Missed(log LogEnd) bool {
-	return u.Epoch > max(log.Epoch, 0) && u.Elected.Before(log)
-}
-
 // MayHaveDropped reports whether an election may have dropped committed records of a leader epoch. It returns the last such election's.
 func (l LastISR) MayHaveDropped(epoch Epoch) (election Epoch, may bool) {
 	election = max(l.Unclean.Epoch, l.Unconfirmed.Epoch)

@@ -25,11 +25,10 @@ type tail struct {
 
 	mayBeAcknowledged bool
 	recorded          bool // the election has recorded a loss
-	missed            bool // it is ahead of an elected log that may have been rolled back
 }
 
 func (t tail) isCertain() bool { return t.committed.To > t.committed.From }
-func (t tail) isLoss() bool    { return t.isCertain() || t.recorded || t.missed }
+func (t tail) isLoss() bool    { return t.isCertain() || t.recorded }
 
 // truncateToLeader removes the records from the offset on that divergence returns. keeps I23
 func (p *Partition) truncateToLeader(asked position, divergence func(*storage.Log) Offset) error {
@@ -93,7 +92,7 @@ func (p *Partition) tailFrom(s *state, log *storage.Log, from Offset) tail {
 	}
 	// With the epoch of the records, another copy of them reports the same loss.
 	t.committed = metadata.Loss{From: from, To: hw, Epoch: epochs.At(hw - 1), Election: t.election}
-	t.recorded, t.missed = recorded, s.meta.LastISR().Unconfirmed.Missed(metadata.LogEnd{Epoch: t.lastEpoch, Offset: t.end})
+	t.recorded = recorded
 	t.mayBeAcknowledged = first < t.end && (t.isLoss() || unconfirmed)
 	return t
 }
@@ -103,9 +102,6 @@ func (p *Partition) tailFrom(s *state, log *storage.Log, from Offset) tail {
 func (p *Partition) setAside(t tail) error {
 	dir, err := p.m.o.Logs.SetTailAside(p.m.ctx, p.tp, t.from)
 	if err != nil {
-		if !t.isCertain() && !t.recorded && t.missed {
-			p.reportTruncation(t.withoutCopy(), t.cause())
-		}
 		if !p.mayGiveUp(t, err) {
 			return fmt.Errorf("setting aside the offsets %d to %d, which an election dropped: %w", t.from, t.end-1, err)
 		}
@@ -119,7 +115,7 @@ func (p *Partition) setAside(t tail) error {
 	if t.isLoss() {
 		l := metadata.Loss{From: t.from, To: t.end, Epoch: t.lastEpoch, Election: t.election}
 		l.SetAside = metadata.SetAside{Broker: p.nodeID, Directory: dir}
-		p.reportTruncation(l, t.cause())
+		p.reportTruncation(l, "the leader was elected without them")
 	}
 	return nil
 }
@@ -130,29 +126,14 @@ func (p *Partition) mayGiveUp(t tail, err error) bool {
 		return vfs.Exhausted(err) // a follower frees a full disk only by following its leader
 	}
 	img := p.m.image.Load()
-	reportsItself := t.isCertain() || !t.recorded
-	if p.m.ctx.Err() != nil || (reportsItself && !img.HasLoss(p.truncationID(t.withoutCopy()))) {
+	certain := t.committed
+	certain.Certain = true
+	if p.m.ctx.Err() != nil || (t.isCertain() && !img.HasLoss(p.truncationID(certain))) {
 		return false
 	}
 	return !slices.ContainsFunc(img.Losses(), func(l metadata.StoredLoss) bool {
 		return !l.Acknowledged && l.TopicID == p.id.String() && l.Partition == p.tp.Partition
 	})
-}
-
-// withoutCopy returns the loss that is reported even if the copy fails.
-func (t tail) withoutCopy() metadata.Loss {
-	if l := t.committed; t.isCertain() {
-		l.Certain = true
-		return l
-	}
-	return metadata.Loss{From: t.from, To: metadata.UnknownOffset, Epoch: t.lastEpoch, Election: t.election}
-}
-
-func (t tail) cause() string {
-	if t.isCertain() || t.recorded {
-		return "the leader was elected without them"
-	}
-	return "the leader was elected without them; they were acknowledged with acks=all only if a node started from an older copy of its disk"
 }
 
 // truncationID returns the id under which reportTruncation reports l.

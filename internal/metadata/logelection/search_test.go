@@ -25,11 +25,11 @@ type bound struct {
 
 // What the search counts. Its promise excludes the last ones: their answers are those of a history without a loss.
 const (
-	metMajority   = "an undamaged majority elects"
-	metReport     = "a loss is reported"
-	metSetAside   = "acknowledged records are set aside"
-	metLateReport = "a returning replica reports what the election could not"
-	metWithdrawal = "a possible loss is withdrawn"
+	metMajority      = "an undamaged majority elects"
+	metReport        = "a loss is reported"
+	metSetAside      = "acknowledged records are set aside"
+	metBeyondElected = "a returning replica keeps what the election could not report"
+	metWithdrawal    = "a possible loss is withdrawn"
 
 	excludedElection   = "excluded: the election reports no loss, because its only witness was rolled back"
 	excludedOffset     = "excluded: the reported loss begins too late, because a rollback has brought back truncated records"
@@ -183,10 +183,10 @@ func (s *search) checkTruncation(w *world, r int8, tail set) {
 		return
 	}
 	switch l := s.describe(w, r); { // keeps I8
-	case w.lastISR().Unconfirmed.Missed(metadata.LogEnd{Epoch: l.LastEpoch(), Offset: l.End}):
-		s.met[metLateReport]++
+	case w.lastISR().Unconfirmed.Elected.Before(metadata.LogEnd{Epoch: l.LastEpoch(), Offset: l.End}):
+		s.met[metBeyondElected]++
 	default:
-		s.violated("replica %d does not report the records that an election missed", r)
+		s.violated("replica %d would empty its log without keeping the records that an election missed", r)
 	}
 }
 
@@ -231,7 +231,7 @@ func TestEveryHistory(t *testing.T) {
 		for _, what := range slices.Sorted(maps.Keys(s.met)) {
 			t.Logf("%9d times: %s", s.met[what], what)
 		}
-		onlyWithFsync := min(s.met[metMajority], s.met[metWithdrawal], s.met[metLateReport])
+		onlyWithFsync := min(s.met[metMajority], s.met[metWithdrawal], s.met[metBeyondElected])
 		if s.met[metReport] == 0 || s.met[metSetAside] == 0 || (b.fsync && onlyWithFsync == 0) {
 			t.Errorf("%+v does not reach every check", b)
 		}

@@ -280,7 +280,7 @@ func TestLostRecordsAreErasedAndOtherwiseKept(t *testing.T) {
 	})
 }
 
-func TestLostRecordsOfARollbackAreReported(t *testing.T) {
+func TestLostRecordsOfARollbackAreSetAside(t *testing.T) {
 	scenario(t, func(c *cluster) {
 		c.put("x")
 		c.kill(C)
@@ -296,9 +296,8 @@ func TestLostRecordsOfARollbackAreReported(t *testing.T) {
 		c.hosts[B].fs = snapshot
 		c.start(B, C)
 		c.awaitISR(B, B, C)
-		c.awaitCopy()
-		c.newBackups().restoreLoss(nil)
-		c.expect("x", "y")
+		c.heal()
+		c.shows(A, "/events", "the leader was elected without the offsets 1 to 1, which are kept in")
 	}, withFsync)
 }
 
