@@ -20,6 +20,7 @@ type Options struct {
 	// Several nodes in one process each need their own "log.dirs", "listeners" and "admin.listener".
 	Properties map[string]string
 	// InMemory keeps all files in memory, so nothing survives Close. It is meant for tests.
+	// The files may take an eighth of the process's memory limit. Then writes fail as on a full disk.
 	InMemory bool
 	// Log receives the node's log output. Nil discards it.
 	Log *slog.Logger
@@ -48,7 +49,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 		Hooks:      o.TestHooks.TestHooks,
 	}
 	if o.InMemory {
-		nodeOptions.FS = vfs.NewMem()
+		nodeOptions.FS = vfs.NewBoundedMem(1)
 	}
 	n, err := node.Start(ctx, nodeOptions)
 	if err != nil {

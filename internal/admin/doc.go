@@ -14,7 +14,7 @@
 // The invariants:
 //
 //	I1  no route changes the node's state
-//	I2  connections, concurrent requests and per-partition series are bounded. Every topic and group has its totals
+//	I2  connections, concurrent requests and the series of partitions and groups are bounded. Every topic has its totals
 //	I3  a client that stalls does not keep others from being served
 //	I4  a JSON route covers the cluster by asking the other brokers with local=true. A broker never forwards such a request
 //	I5  a node that does not answer delays a route by about answerTimeout, and the response names that node

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math"
@@ -10,9 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
@@ -76,6 +76,9 @@ type lagMeasurement struct {
 	unknown   []GroupLag // sorted; the leaders of these partitions did not answer
 	truncated bool       // there are more committed offsets than the limit
 	loading   bool       // some groups could not be read, so neither list has them
+
+	omittedGroups int          // beyond the limits
+	claim         memory.Claim // the caller releases it
 }
 
 // A LagMeter measures how far the groups that this broker coordinates are behind. It asks the leaders of their partitions.
@@ -88,6 +91,7 @@ type LagMeter struct {
 	image      func() *metadata.Image
 	replicas   Replicas
 	groups     Groups
+	memory     *memory.Budget
 	brokers    coordinator.Brokers
 	readShares func(ctx context.Context, only string, limit int) []coordinator.ShareProgress
 	log        *slog.Logger
@@ -97,23 +101,28 @@ func newLagMeter(o Options, peers *peerSet, diskWait *DiskWait) *LagMeter {
 	return &LagMeter{
 		peers: peers, diskWait: diskWait,
 		id: o.ID, image: o.Image, replicas: o.Replicas, groups: o.Groups,
-		brokers: o.Brokers, readShares: o.ShareProgress, log: o.Log,
+		brokers: o.Brokers, readShares: o.ShareProgress, log: o.Log, memory: o.Memory,
 	}
 }
 
 // GroupLags returns the lag of the groups that this broker coordinates, on at most limit partitions. only, if not empty, names one group.
 // complete is false if there are more, if groups are still loading, or if a partition's leader did not answer.
 func (lm *LagMeter) GroupLags(limit int, only string) (lags []GroupLag, complete bool) {
-	m := lm.measureLags(limit, only)
+	m := lm.measureLags(lagScope{only, limit, unlimited})
+	defer m.claim.Release()
 	return m.known, m.complete()
 }
 
 func (m lagMeasurement) complete() bool { return len(m.unknown) == 0 && !m.truncated && !m.loading }
 
+func (lm *LagMeter) loadingCause() string {
+	return fmt.Sprintf("some groups of broker %d are still loading, or wait for a disk or for memory", lm.id)
+}
+
 // explainGaps says why a measurement is incomplete. It names only brokers, since the caller may not be allowed to see the topics.
 func (lm *LagMeter) explainGaps(m lagMeasurement) (causes []string) {
 	if m.loading {
-		causes = append(causes, fmt.Sprintf("some groups of broker %d are still loading, or wait for a disk", lm.id))
+		causes = append(causes, lm.loadingCause())
 	}
 	img := lm.image()
 	leaders := map[int32]bool{}
@@ -132,31 +141,19 @@ func (lm *LagMeter) explainGaps(m lagMeasurement) (causes []string) {
 	return causes
 }
 
-// groupPositions are the committed offsets and share group start offsets of the groups that this broker coordinates.
-type groupPositions struct {
-	offsets  []kmsg.OffsetFetchResponseGroup
-	shares   []coordinator.ShareProgress
-	complete bool
-}
-
-// groupPositions reads the positions from the coordinators. It can wait for a disk, since the coordinators write to their logs.
-func (lm *LagMeter) groupPositions(limit int, only string) groupPositions {
-	offsets, hasOffsets := lm.groups.CommittedOffsets(only, limit)
-	shares, hasShares := lm.shareProgress(only, limit)
-	return groupPositions{offsets, shares, hasOffsets && hasShares}
-}
-
 // measureLags reads the positions of this broker's groups, and asks the leaders what follows each position.
-func (lm *LagMeter) measureLags(limit int, only string) lagMeasurement {
-	stored, err := UnlessDiskHangs(lm.diskWait, func() groupPositions { return lm.groupPositions(limit, only) })
-	m := lagMeasurement{known: []GroupLag{}, loading: err != nil || !stored.complete}
+func (lm *LagMeter) measureLags(scope lagScope) lagMeasurement {
+	scope.partitionsMax = min(scope.partitionsMax, lm.rowsMax())
+	m := lagMeasurement{claim: lm.memory.Lag.Claim()}
+	stored := lm.groupPositions(scope, &m.claim)
+	m.loading, m.omittedGroups, m.truncated = !stored.complete, stored.omittedGroups, stored.omittedGroups > 0
 	img := lm.image()
-	var lags []GroupLag
+	lags := make([]GroupLag, 0, m.claim.Bytes()/lagRowBytes)
 	var places []Place
 	add := func(topic *metadata.Topic, l GroupLag) {
 		switch {
 		case topic == nil || l.Partition < 0 || int(l.Partition) >= len(topic.Partitions): // the partition does not exist
-		case len(lags) == limit:
+		case len(lags) == scope.partitionsMax:
 			m.truncated = true
 		default:
 			l.Topic = topic.Name
@@ -176,6 +173,7 @@ func (lm *LagMeter) measureLags(limit int, only string) lagMeasurement {
 		add(img.TopicByID(s.TopicID), l)
 	}
 	unread := lm.UnreadAt(places)
+	m.known = lags[:0]
 	for i, l := range lags {
 		var ok bool
 		if l.Unread, ok = unread[places[i]]; !ok {
@@ -299,16 +297,18 @@ const lagsShownMax = 100_000
 
 // showLags answers GET /groups/lag[?group=G] on the admin listener.
 func (a *Server) showLags(w http.ResponseWriter, r *http.Request) {
-	m := a.Lag.measureLags(lagsShownMax, r.FormValue("group"))
-	lags := m.known
-	complete := m.complete()
 	type response struct {
 		Complete   bool       `json:"complete"`
 		Partitions []GroupLag `json:"partitions"`
 		Missing    []string   `json:"missing,omitempty"` // why coordinators or leaders have not answered
 	}
-	missing := a.Lag.explainGaps(m)
-	for _, got := range ask[response](a.peers, r, a.peers.of(r), nil) {
+	// The others are asked first. Two brokers that each held their claim and asked the other would wait until their timeouts.
+	others := ask[response](a.peers, r, a.peers.of(r), nil)
+	shownMax := min(lagsShownMax, a.Lag.rowsMax())
+	m := a.Lag.measureLags(lagScope{r.FormValue("group"), shownMax, unlimited})
+	defer m.claim.Release()
+	lags, complete, missing := m.known, m.complete(), a.Lag.explainGaps(m)
+	for _, got := range others {
 		lags = append(lags, got.Value.Partitions...)
 		missing = append(missing, got.Value.Missing...)
 		complete = complete && got.Err == nil && got.Value.Complete
@@ -324,7 +324,7 @@ func (a *Server) showLags(w http.ResponseWriter, r *http.Request) {
 	sortLags(lags)
 	slices.Sort(missing)
 	missing = slices.Compact(missing)
-	writeJSON(w, response{complete && len(lags) <= lagsShownMax, lags[:min(len(lags), lagsShownMax)], missing})
+	writeLongJSON(w, response{complete && len(lags) <= shownMax, []GroupLag{}, missing}, lags[:min(len(lags), shownMax)])
 }
 
 const noCoordinator = "some groups have no coordinator: a partition of " + coordinator.OffsetsTopic + " is offline"
@@ -342,10 +342,12 @@ type Position struct {
 	Offset    int64  `json:"offset"`
 }
 
-// Positions returns the positions in a topic of the groups that this broker coordinates.
-func (lm *LagMeter) Positions(topic *metadata.Topic) (all []Position) {
-	offsets, _ := lm.groups.CommittedOffsets("", lagsShownMax)
-	for _, g := range offsets {
+// Positions returns the positions in a topic of the groups that this broker coordinates. An error says that some are missing.
+func (lm *LagMeter) Positions(topic *metadata.Topic) (all []Position, err error) {
+	claim := lm.memory.Lag.Claim()
+	defer claim.Release()
+	stored := lm.groupPositions(lagScope{"", min(lagsShownMax, lm.rowsMax()), unlimited}, &claim)
+	for _, g := range stored.offsets {
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
 				if t.Topic == topic.Name && p.Offset >= 0 {
@@ -354,11 +356,13 @@ func (lm *LagMeter) Positions(topic *metadata.Topic) (all []Position) {
 			}
 		}
 	}
-	shares, _ := lm.shareProgress("", lagsShownMax)
-	for _, s := range shares {
+	for _, s := range stored.shares {
 		if s.TopicID == topic.ID {
 			all = append(all, Position{s.GroupID, s.Partition, s.StartOffset})
 		}
 	}
-	return all
+	if !stored.complete {
+		err = errors.New(lm.loadingCause())
+	}
+	return all, err
 }

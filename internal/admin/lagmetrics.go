@@ -8,12 +8,12 @@ import (
 
 // lagMetrics collects the lag of this broker's groups: totals for each group and topic, and series for partitions up to a limit.
 type lagMetrics struct {
-	server                  *Server
-	committed, records, age *prometheus.Desc
-	totalRecords, totalAge  *prometheus.Desc
-	totalWait               *prometheus.Desc
-	unknown, omitted        *prometheus.Desc
-	complete, beyondEnd     *prometheus.Desc
+	server                   *Server
+	committed, records, age  *prometheus.Desc
+	totalRecords, totalAge   *prometheus.Desc
+	totalWait, omittedGroups *prometheus.Desc
+	unknown, omitted         *prometheus.Desc
+	complete, beyondEnd      *prometheus.Desc
 }
 
 func newLagMetrics(a *Server) *lagMetrics {
@@ -41,6 +41,8 @@ func newLagMetrics(a *Server) *lagMetrics {
 			"Partitions whose leader did not say a group's lag; absent if there are none.", "group", "topic"),
 		omitted: desc("quire_group_series_omitted_partitions",
 			"Committed offsets that have no series of their own because of metrics.partitions.max. The totals include them."),
+		omittedGroups: desc("quire_group_series_omitted_groups",
+			"Groups that have no series at all because of metrics.groups.max or the memory limit."),
 		beyondEnd: desc("quire_group_offsets_beyond_log_end", "Committed offsets that are beyond the log end offset."),
 		complete: desc("quire_group_lag_complete",
 			"1 if every committed offset has its own series; 0 if some are omitted, a leader did not respond or groups are loading."),
@@ -54,7 +56,9 @@ func (m *lagMetrics) Collect(ch chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		ch <- constMetric(d, prometheus.GaugeValue, v, labels...)
 	}
-	lags := m.server.Lag.measureLags(unlimited, "")
+	node := &m.server.node
+	lags := m.server.Lag.measureLags(monitoredScope(node.Config(node.Image())))
+	defer lags.claim.Release()
 	for subject, total := range lags.totals() {
 		if total.unknown > 0 {
 			gauge(m.unknown, float64(total.unknown), subject.group, subject.topic)
@@ -77,8 +81,9 @@ func (m *lagMetrics) Collect(ch chan<- prometheus.Metric) {
 		beyondEnd += oneIf(l.Committed > l.LogEnd)
 	}
 	gauge(m.beyondEnd, float64(beyondEnd))
+	gauge(m.omittedGroups, float64(lags.omittedGroups))
 	gauge(m.omitted, float64(len(lags.known)-shown))
-	gauge(m.complete, float64(oneIf(shown == len(lags.known) && len(lags.unknown) == 0 && !lags.loading)))
+	gauge(m.complete, float64(oneIf(shown == len(lags.known) && lags.complete())))
 }
 
 type groupTopic struct{ group, topic string }

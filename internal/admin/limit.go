@@ -7,16 +7,15 @@ import (
 	"net/http"
 
 	"golang.org/x/sync/semaphore"
-)
 
-// largeResponse is the size above which the number of buffered responses that wait for their clients is limited.
-const largeResponse = 2 << 20
+	"github.com/quire-log/quire/internal/base/memory"
+	"github.com/quire-log/quire/internal/httpserver"
+)
 
 // limitConcurrency runs a handler for at most the given number of requests at once, and refuses further ones. It buffers each response
 // and sends it after the handler's slot is free again, so a client that stalls holds no slot. keeps I3
-func limitConcurrency(requests int64, h http.Handler) http.Handler {
+func limitConcurrency(requests int64, budget *memory.Budget, h http.Handler) http.Handler {
 	computing := semaphore.NewWeighted(requests)
-	sendingLarge := semaphore.NewWeighted(requests)
 	compute := func(b *bufferedResponse, r *http.Request) bool {
 		if !computing.TryAcquire(1) {
 			return false
@@ -29,18 +28,16 @@ func limitConcurrency(requests int64, h http.Handler) http.Handler {
 		r = r.Clone(r.Context())
 		r.Body = http.NoBody // no route takes a body, and FormValue would wait for a client that stalls while it sends one
 		b := &bufferedResponse{header: http.Header{}, status: http.StatusOK}
-		admitted := compute(b, r)
-		large := b.Len() > largeResponse
-		if admitted && large {
-			admitted = sendingLarge.TryAcquire(1)
-		}
-		if !admitted {
+		if !compute(b, r) {
 			w.Header().Set("Retry-After", "1")
 			http.Error(w, fmt.Sprintf("%d requests are in progress: retry in a second", requests), http.StatusServiceUnavailable)
 			return
 		}
-		if large {
-			defer sendingLarge.Release(1)
+		done, err := httpserver.HoldResponse(w, b.Cap(), budget)
+		defer done()
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
 		}
 		maps.Copy(w.Header(), b.header)
 		w.WriteHeader(b.status)

@@ -58,7 +58,7 @@ func newMetrics(a *Server) *metrics {
 	m.desc.omitted = desc("quire_log_series_omitted_partitions",
 		"Replicas that have no series of their own because of metrics.partitions.max. The totals by topic include them.")
 	m.registry.MustRegister(m, storageMetrics{a, newStorageDescs()}, newLagMetrics(a), clusterMetrics{a})
-	m.registry.MustRegister(shareMetrics{a}, tieredMetrics{a}, quotaMetrics{a.node.Quotas})
+	m.registry.MustRegister(shareMetrics{a}, tieredMetrics{a}, quotaMetrics{a.node.Quotas}, memoryMetrics{a.node.Memory})
 	return m
 }
 

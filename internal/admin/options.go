@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/cluster/quorum"
@@ -61,6 +62,7 @@ type Options struct {
 	MinISR        func(img *metadata.Image, topic string) int
 	TLS           map[string]*tlsconfig.Reloader // by listener name
 	Access        Access
+	Memory        *memory.Budget
 	// Controllers sends a request to the controller with the given id, whether or not it is the active one.
 	Controllers func(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error)
 	IsBroker    bool
@@ -103,6 +105,7 @@ type Replicas interface {
 
 // Groups reports on the groups that this broker coordinates.
 type Groups interface {
-	CommittedOffsets(only string, limit int) (all []kmsg.OffsetFetchResponseGroup, complete bool)
+	Summaries(only string) (all []group.Summary, complete bool)
+	CommittedOffsets([]group.Summary) (all []kmsg.OffsetFetchResponseGroup, complete bool)
 	IsAssigned(name string, c group.Client, topic string, partition int32) bool
 }

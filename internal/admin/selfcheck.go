@@ -237,9 +237,15 @@ func (sc *selfCheck) logFindings(img *metadata.Image) (all []Finding) {
 
 // groupFindings reports the groups that are beyond the end of a log, or are about to lose unread records to retention.
 func (sc *selfCheck) groupFindings(img *metadata.Image) (all []Finding) {
-	lags := sc.lag.measureLags(unlimited, "")
+	lags := sc.lag.measureLags(monitoredScope(sc.config(img)))
+	defer lags.claim.Release()
+	if lags.omittedGroups > 0 {
+		text := fmt.Sprintf("broker %d does not monitor the lag of %d groups, because it has too many", sc.id, lags.omittedGroups)
+		const fix = "delete unused groups, or raise metrics.groups.max and the memory limit"
+		all = append(all, findings.New(false, findings.TooManyGroups, text, fix).OnNode(sc.id))
+	}
 	if lags.loading {
-		f := findings.NotChecked(fmt.Sprint("some groups of broker ", sc.id), "they are still loading, or wait for a disk")
+		f := findings.NotChecked(fmt.Sprint("some groups of broker ", sc.id), "they are still loading, or wait for a disk or for memory")
 		all = append(all, f.OnNode(sc.id))
 	}
 	layers := sc.config(img)

@@ -59,7 +59,7 @@ func New(o Options) *Server {
 func (a *Server) handlers() map[string]http.HandlerFunc {
 	metrics := promhttp.HandlerFor(a.metrics.registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
 	return map[string]http.HandlerFunc{
-		"/metrics":            metrics.ServeHTTP,
+		"/metrics":            a.reserving(a.scrapeBytes, metrics.ServeHTTP),
 		"/health":             a.showHealth,
 		"/cluster":            a.showCluster,
 		"/cluster/load":       a.showLoad,
@@ -75,7 +75,7 @@ func (a *Server) handlers() map[string]http.HandlerFunc {
 		"/explain/leader":     a.showLeaders,
 		"/explain/retention":  a.explain(retentionKeys, a.retentionReport),
 		"/groups/events":      a.showGroupEvents,
-		"/groups/lag":         a.showLags,
+		"/groups/lag":         a.reserving(a.peerLagBytes, a.showLags),
 		"/groups/unread":      a.showUnread,
 	}
 }
@@ -87,8 +87,8 @@ func (a *Server) routes() http.Handler {
 	}
 	root := http.NewServeMux()
 	// Requests that wait for other brokers have their own slots. Otherwise they could block scrapes, and the requests of those brokers.
-	local := limitConcurrency(requestsMax, mux)
-	cluster := limitConcurrency(requestsMax, mux)
+	local := limitConcurrency(requestsMax, a.node.Memory, mux)
+	cluster := limitConcurrency(requestsMax, a.node.Memory, mux)
 	root.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Method == http.MethodGet && r.URL.RequestURI() == nodeReportTarget: // it waits for nothing, so it needs no slot
@@ -100,7 +100,7 @@ func (a *Server) routes() http.Handler {
 		}
 	})
 	// Both local and cluster requests of other brokers wait for this route, so it has its own slots too.
-	root.Handle("GET "+unreadPath, limitConcurrency(peersAtOnce, mux))
+	root.Handle("GET "+unreadPath, limitConcurrency(peersAtOnce, a.node.Memory, mux))
 	root.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	root.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if err := a.node.Ready(); err != nil {

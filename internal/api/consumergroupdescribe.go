@@ -18,6 +18,7 @@ func (h *Groups) handleConsumerGroupDescribe(_ context.Context, req *wire.Reques
 		return wire.Close(err)
 	}
 	resp := r.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
+	var size responseSize
 	for _, name := range r.Groups {
 		g, code := kmsg.NewConsumerGroupDescribeResponseGroup(), kerr.UnsupportedVersion
 		switch {
@@ -38,6 +39,9 @@ func (h *Groups) handleConsumerGroupDescribe(_ context.Context, req *wire.Reques
 		}
 		if r.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = req.Session().Operations(acl.Group, name)
+		}
+		if err := size.add(req, &g); err != nil {
+			return wire.Close(err)
 		}
 		resp.Groups = append(resp.Groups, g)
 	}

@@ -17,6 +17,7 @@ func (h *Groups) handleDescribeGroups(_ context.Context, req *wire.Request) wire
 		return wire.Close(err)
 	}
 	resp := r.ResponseKind().(*kmsg.DescribeGroupsResponse)
+	var size responseSize
 	for _, name := range r.Groups {
 		g, code := kmsg.DescribeGroupsResponseGroup{}, kerr.GroupAuthorizationFailed
 		if req.Allowed(acl.Describe, acl.Group, name) {
@@ -28,6 +29,9 @@ func (h *Groups) handleDescribeGroups(_ context.Context, req *wire.Request) wire
 		}
 		if r.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = req.Session().Operations(acl.Group, name)
+		}
+		if err := size.add(req, &g); err != nil {
+			return wire.Close(err)
 		}
 		resp.Groups = append(resp.Groups, g)
 	}

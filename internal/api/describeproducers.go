@@ -20,6 +20,7 @@ func (h *Data) handleDescribeProducers(_ context.Context, req *wire.Request) wir
 	}
 	img := h.Image()
 	resp := m.ResponseKind().(*kmsg.DescribeProducersResponse)
+	var size responseSize
 	for i := range m.Topics {
 		t := &m.Topics[i]
 		rt := kmsg.NewDescribeProducersResponseTopic()
@@ -35,6 +36,9 @@ func (h *Data) handleDescribeProducers(_ context.Context, req *wire.Request) wir
 				rp.ErrorCode = code
 			} else {
 				rp.ActiveProducers = activeProducers(log)
+			}
+			if err := size.add(req, &rp); err != nil {
+				return wire.Close(err)
 			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}

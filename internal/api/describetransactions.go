@@ -25,6 +25,7 @@ func (h *Transactions) handleDescribeTransactions(_ context.Context, req *wire.R
 		found := h.Coordinator.DescribeForLookup(m.TransactionalIDs)
 		describe = func(i int) txn.Description { return found[i] }
 	}
+	var size responseSize
 	for i, id := range m.TransactionalIDs {
 		t := kmsg.NewDescribeTransactionsResponseTransactionState()
 		t.TransactionalID = id
@@ -53,6 +54,9 @@ func (h *Transactions) handleDescribeTransactions(_ context.Context, req *wire.R
 				rt.Topic, rt.Partitions = p.Topic, p.PartitionIDs
 				t.Topics = append(t.Topics, rt)
 			}
+		}
+		if err := size.add(req, &t); err != nil {
+			return wire.Close(err)
 		}
 		resp.TransactionStates = append(resp.TransactionStates, t)
 	}

@@ -15,12 +15,15 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// guard wraps the handlers of a table in authorization, auditing and the request time quota. keeps I4
+// guard wraps the handlers of a table in the memory budget, authorization, auditing and the request time quota. keeps I4
 func (n *Node) guard(rows []wire.API, onController bool) []wire.API {
 	rows = slices.Clone(rows)
 	for i := range rows {
 		key, handle := kmsg.Key(rows[i].Key), rows[i].Handle
 		a := accessOf(key, onController)
+		if size := listSizes[key]; size != nil {
+			handle = n.reserving(size, handle)
+		}
 		if n.Authorizer != nil {
 			handle = n.authorized(a, handle)
 		}

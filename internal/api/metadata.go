@@ -47,6 +47,9 @@ func (h *Metadata) handleMetadata(ctx context.Context, req *wire.Request) wire.R
 	}
 	allTopics := r.Topics == nil || (r.Version == 0 && len(r.Topics) == 0)
 	if allTopics {
+		if err := req.Reserve(clusterBytes(img)); err != nil {
+			return wire.Close(err)
+		}
 		resp.Topics = make([]kmsg.MetadataResponseTopic, 0, img.TopicCount())
 		for t := range img.Topics() {
 			if req.Has(acl.Describe, acl.Topic, t.Name) {
@@ -54,6 +57,9 @@ func (h *Metadata) handleMetadata(ctx context.Context, req *wire.Request) wire.R
 			}
 		}
 		return view.reply(req.Conn, resp)
+	}
+	if err := req.Reserve(metadataBytes(img, r.Topics)); err != nil {
+		return wire.Close(err)
 	}
 	h.lookUp(ctx, req, &view, &r, resp)
 	return view.reply(req.Conn, resp)

@@ -16,9 +16,13 @@ func (h *Groups) handleOffsetFetch(_ context.Context, req *wire.Request) wire.Re
 		return wire.Close(err)
 	}
 	resp := r.ResponseKind().(*kmsg.OffsetFetchResponse)
+	var size responseSize
 	if r.Version >= 8 {
 		for i := range r.Groups {
 			resp.Groups = append(resp.Groups, h.fetchOffsets(req, &r, &r.Groups[i]))
+			if err := size.add(req, &resp.Groups[i]); err != nil {
+				return wire.Close(err)
+			}
 		}
 		return wire.Reply(resp)
 	}
@@ -33,6 +37,9 @@ func (h *Groups) handleOffsetFetch(_ context.Context, req *wire.Request) wire.Re
 		one.Topics = append(one.Topics, gt)
 	}
 	g := h.fetchOffsets(req, &r, &one)
+	if err := size.add(req, &g); err != nil {
+		return wire.Close(err)
+	}
 	resp.ErrorCode = g.ErrorCode
 	if g.ErrorCode != 0 && r.Version < 2 { // v1 has no top-level error code
 		g = refuseOffsets(&one, g.ErrorCode)

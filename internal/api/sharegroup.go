@@ -36,6 +36,7 @@ func (h *Shares) handleDescribe(_ context.Context, req *wire.Request) wire.Respo
 		return wire.Close(err)
 	}
 	resp := r.ResponseKind().(*kmsg.ShareGroupDescribeResponse)
+	var size responseSize
 	for _, name := range r.GroupIDs {
 		g, err := h.describe(req, name)
 		if err != nil {
@@ -45,6 +46,9 @@ func (h *Shares) handleDescribe(_ context.Context, req *wire.Request) wire.Respo
 		}
 		if r.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = req.Session().Operations(acl.Group, name)
+		}
+		if err := size.add(req, &g); err != nil {
+			return wire.Close(err)
 		}
 		resp.Groups = append(resp.Groups, g)
 	}

@@ -133,6 +133,7 @@ func (h *streamsGroups) handleDescribe(_ context.Context, req *wire.Request) wir
 		return wire.Close(err)
 	}
 	resp := r.ResponseKind().(*kmsg.StreamsGroupDescribeResponse)
+	var size responseSize
 	for _, name := range r.Groups {
 		g := h.describe(req, name)
 		if r.IncludeAuthorizedOperations && g.ErrorCode == codeNone {
@@ -140,6 +141,9 @@ func (h *streamsGroups) handleDescribe(_ context.Context, req *wire.Request) wir
 		}
 		if r.IncludeTopologyDescription && g.ErrorCode == codeNone {
 			g.TopologyDescriptionStatus = descriptionNotStored
+		}
+		if err := size.add(req, &g); err != nil {
+			return wire.Close(err)
 		}
 		resp.Groups = append(resp.Groups, g)
 	}

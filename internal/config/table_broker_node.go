@@ -80,7 +80,7 @@ var brokerNode = []Option{
 	{Key: "process.roles", Type: List, NoDefault: true, Whole: oneOfEach("broker", "controller"),
 		Doc: "Roles of this process: broker, controller, or both. Quire defaults to both."},
 	{Key: "queued.max.request.bytes", Type: Long, Default: "-1",
-		Doc: "Memory for requests above 68 KiB that are being read or handled. -1 means an eighth of the memory limit, if the process has one."},
+		Doc: "Memory for requests above 68 KiB that are being read or handled. -1 means an eighth of the memory limit."},
 	{Key: "queued.max.requests", Type: Int, Default: "500", Check: atLeast(1),
 		Doc:      "Requests that may wait for a thread before sockets are no longer read.",
 		NoEffect: "There is no request queue: a connection reads a request when it can work on it."},

@@ -36,11 +36,14 @@ var brokerQuotas = []Option{
 		Doc: "Java classes that report Yammer metrics."},
 	{Key: "metric.reporters", Type: List, Default: "org.apache.kafka.common.metrics.JmxReporter", Mode: ClusterWide, NoEffect: noReporters,
 		Doc: "Java classes that report metrics."},
+	{Key: "metrics.groups.max", Type: Int, Default: "5000", Check: atLeast(0), Mode: ClusterWide, Own: true,
+		Doc: "How many groups a broker measures for /metrics and for its findings. A group counts once for each of its topics. " +
+			"Groups with members come first, and then those with the latest commits."},
 	{Key: "metrics.num.samples", Type: Int, Default: "2", Check: atLeast(1), NoEffect: noSampling,
 		Doc: "Number of sample windows that a metric is computed over."},
 	{Key: "metrics.partitions.max", Type: Int, Default: "1000", Check: atLeast(0), Mode: ClusterWide, Own: true,
 		Doc: "How many replicas, and how many committed offsets, have series of their own in a node's /metrics. " +
-			"Every topic and group has its totals regardless."},
+			"The totals of topics and groups include the others."},
 	{Key: "metrics.recording.level", Type: String, Default: "INFO", Check: anyOf("INFO", "DEBUG", "TRACE"), NoEffect: noSampling,
 		Doc: "Metrics recording level."},
 	{Key: "metrics.sample.window.ms", Type: Long, Default: "30000", Check: atLeast(1), NoEffect: noSampling,

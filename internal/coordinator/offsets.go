@@ -2,11 +2,14 @@ package coordinator
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/coordinator/group"
 	"github.com/quire-log/quire/internal/coordinator/group/offsets"
 )
 
@@ -44,27 +47,39 @@ func (g *Groups) OffsetDelete(r *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDeleteRe
 	}).wait()
 }
 
-// CommittedOffsets returns the offsets of one group, or of all if only is empty. It stops after the group that takes the number
-// of partitions above limit. complete is false if groups are left out because they are being loaded.
-func (g *Groups) CommittedOffsets(only string, limit int) (all []kmsg.OffsetFetchResponseGroup, complete bool) {
+// Summaries describes one group, or all if only is empty. complete is false if groups are left out because they are being loaded.
+func (g *Groups) Summaries(only string) (_ []group.Summary, complete bool) {
 	complete = true
-	ctx, cancel := context.WithTimeout(context.Background(), peekWait)
-	defer cancel()
+	ended, cancel := context.WithCancel(context.Background())
+	cancel() // sizes need not be committed
+	var all [][]group.Summary
 	for _, s := range g.shards.all() {
 		if only != "" && s.partition != g.partitionFor(only) {
 			continue
 		}
-		some, _, err := startPeek(g.shards, s.partition, func(m *groupMachine, now time.Time) (some []kmsg.OffsetFetchResponseGroup) {
-			for _, listed := range m.ListGroups(now, &kmsg.ListGroupsRequest{}) {
-				filteredOut := only != "" && listed.Group != only
-				if limit < 0 || filteredOut {
-					continue
-				}
-				o := m.OffsetFetch(now, &kmsg.OffsetFetchRequestGroup{Group: listed.Group, MemberEpoch: -1}, 8, false)
-				for _, t := range o.Topics {
-					limit -= len(t.Partitions)
-				}
-				some = append(some, o)
+		some, _, err := startPeek(g.shards, s.partition, func(m *groupMachine, _ time.Time) []group.Summary {
+			return m.Summaries(only)
+		}).wait(ended)
+		all, complete = append(all, some), complete && err == nil
+	}
+	return slices.Concat(all...), complete
+}
+
+// CommittedOffsets returns the offsets of some groups. complete is false if groups are left out because they are being loaded.
+func (g *Groups) CommittedOffsets(groups []group.Summary) (all []kmsg.OffsetFetchResponseGroup, complete bool) {
+	names := map[int32][]string{}
+	for _, s := range groups {
+		partition := g.partitionFor(s.Name)
+		names[partition] = append(names[partition], s.Name)
+	}
+
+	complete = true
+	ctx, cancel := context.WithTimeout(context.Background(), peekWait)
+	defer cancel()
+	for _, partition := range slices.Sorted(maps.Keys(names)) {
+		some, _, err := startPeek(g.shards, partition, func(m *groupMachine, now time.Time) (some []kmsg.OffsetFetchResponseGroup) {
+			for _, name := range names[partition] {
+				some = append(some, m.OffsetFetch(now, &kmsg.OffsetFetchRequestGroup{Group: name, MemberEpoch: -1}, 8, false))
 			}
 			return some
 		}).wait(ctx)

@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// headerBytesMax has room for the console's search cursor over 10,000 partitions.
-	headerBytesMax = 256 << 10
-	readTimeout    = 15 * time.Second
-	writeTimeout   = time.Minute
+	// headerBytes is shared by the connections of a server. The few of the console have room for a search cursor over 10,000 partitions.
+	headerBytes  = 32 << 20
+	readTimeout  = 15 * time.Second
+	writeTimeout = time.Minute
 )
 
 // Options of a Server.
@@ -54,9 +54,10 @@ func Start(l net.Listener, o Options) *Server {
 	running, stop := context.WithCancel(context.Background())
 	s := &Server{options: o, host: host, port: port, stop: stop}
 	s.http = &http.Server{
-		Handler: o.Handler, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, MaxHeaderBytes: headerBytesMax, ConnState: s.count,
-		BaseContext: func(net.Listener) context.Context { return context.WithValue(running, stoppedKey{}, running) },
-		ErrorLog:    slog.NewLogLogger(o.Log.Handler(), slog.LevelWarn),
+		Handler: o.Handler, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, ConnState: s.count,
+		MaxHeaderBytes: headerBytes / o.ConnectionsMax,
+		BaseContext:    func(net.Listener) context.Context { return context.WithValue(running, stoppedKey{}, running) },
+		ErrorLog:       slog.NewLogLogger(o.Log.Handler(), slog.LevelWarn),
 	}
 	s.accepting.Go(func() {
 		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {

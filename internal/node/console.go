@@ -43,7 +43,7 @@ func (h *httpServers) newConsoleAPI() *rest.API {
 	}
 	return rest.New(rest.Node{
 		ID: h.id, ClusterID: h.clusterID, IsBroker: h.broker.registered(), Image: h.broker.image, Config: h.cfg.layers,
-		Server: func() *wire.Server { return h.broker.server }, Authorizer: h.access.authorizer,
+		Server: func() *wire.Server { return h.broker.server }, Authorizer: h.access.authorizer, Memory: h.memory,
 		NeedsLogin:          func() bool { return httpserver.NeedsLogin(h.loginListeners()) },
 		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(),
 		Admin:               h.admin, Logs: h.logs, Replicas: h.broker.replicas, Brokers: h.broker.peers, Schemas: h.schemaRegistry,
@@ -124,7 +124,7 @@ func (h *httpServers) listenConsole(byDefault bool) error {
 	}
 	o := webconsole.Options{
 		NodeID: h.id, API: h.consoleAPI, Listeners: h.loginListeners, Exposure: h.net.consoleExposure(),
-		TLS: h.net.httpTLS(config.ConsoleListener), Hosts: h.net.consoleHosts(), Audit: h.access.audit, Log: h.log,
+		TLS: h.net.httpTLS(config.ConsoleListener), Hosts: h.net.consoleHosts(), Audit: h.access.audit, Log: h.log, Memory: h.memory,
 	}
 	h.console = webconsole.Start(l, o)
 	h.consoleURL.Store(new(h.console.URLOn(h.net.listeners[0].endpoint().Host)))

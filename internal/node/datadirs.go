@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/node/settings"
 	"github.com/quire-log/quire/internal/storage"
@@ -110,7 +111,7 @@ func cleanerConfig(cfg *settings.Dynamic) cleaner.Settings {
 	}
 	return cleaner.Settings{
 		Threads:        cfg.Cleaner.Threads,
-		DedupeBytes:    cfg.Cleaner.DedupeBytes,
+		DedupeBytes:    min(cfg.Cleaner.DedupeBytes, memory.Limit()/6),
 		LoadFactor:     cfg.Cleaner.LoadFactor,
 		BytesPerSecond: cfg.Cleaner.BytesPerSecond,
 		BackoffMs:      cfg.Cleaner.BackoffMs,

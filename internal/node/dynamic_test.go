@@ -57,7 +57,7 @@ func TestDynamicOptionsAct(t *testing.T) {
 	// the configs that hold the state of operations.
 	elsewhere := map[string]bool{"unclean.leader.election.enable": true, "unsafe.internal.topic.changes.enable": true, "remote.log.storage.adopt": true, "backup.max.age.ms": true,
 		"errors.deadletterqueue.auto.create.topics.enable": true, "errors.deadletterqueue.topic.name.prefix": true,
-		"unclean.recovery.timeout.ms": true, "metrics.partitions.max": true}
+		"unclean.recovery.timeout.ms": true, "metrics.partitions.max": true, "metrics.groups.max": true}
 	alter := func(op kmsg.IncrementalAlterConfigOp, key, value string) {
 		t.Helper()
 		r := kmsg.NewPtrIncrementalAlterConfigsRequest()

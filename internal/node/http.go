@@ -91,7 +91,7 @@ func (h *httpServers) newAdmin() *admin.Server {
 		h.access.audit.Login(config.AdminListener, client, "Basic", user, err)
 	}
 	return admin.New(admin.Options{
-		ID: h.id, IsBroker: b.registered(), Image: b.image, Ready: h.readiness, Outdated: b.outdated, Log: h.log,
+		ID: h.id, IsBroker: b.registered(), Image: b.image, Ready: h.readiness, Outdated: b.outdated, Log: h.log, Memory: h.memory,
 		Config: h.cfg.layers, MinISR: h.cfg.minISR, Balancer: h.cfg.balancerSettings, Durable: h.cfg.fsyncsBeforeAck,
 		Logs: h.logs, Replicas: b.replicas, Tiered: b.tiered, StorageEvents: &b.events, UnreportedLosses: b.losses.Waiting,
 		Scrub: b.scrubber.Stats, Load: b.balancer.Load, Strays: b.strays.List,

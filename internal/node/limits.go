@@ -3,30 +3,46 @@ package node
 import (
 	"context"
 	"errors"
-	"math"
 	"net"
 	"net/netip"
-	"runtime/debug"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node/settings"
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/quota"
+	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// requestMemoryShare is the fraction of the process's memory limit that large requests may take if queued.max.request.bytes is
-// not set. Buffers are rounded up to a power of two, so they can occupy twice that.
-const requestMemoryShare = 8
-
-// queuedBytesMax is queued.max.request.bytes, or its default under a memory limit.
-func (c *configuration) queuedBytesMax() int64 {
-	configured := c.Network.QueuedBytesMax
-	if limit := debug.SetMemoryLimit(-1); configured <= 0 && limit < math.MaxInt64 {
-		return limit / requestMemoryShare
+// budgetOf returns the memory budget of a node. One on a simulated network has its own, because waiters cannot be shared between
+// bubbles of testing/synctest.
+func budgetOf(o Options, queuedBytesMax int64) *memory.Budget {
+	budget := memory.Process()
+	if o.Dial != nil {
+		budget = memory.NewBudget(budget.Limit)
 	}
-	return configured
+	if queuedBytesMax > 0 {
+		return budget.WithRequests(queuedBytesMax)
+	}
+	return budget
+}
+
+// kafkaFetcher matches the client id with which a Kafka broker replicates.
+var kafkaFetcher = regexp.MustCompile(`^broker-\d+-fetcher-\d+$`)
+
+// isNode reports whether a request comes from a node of the cluster. Without an authorizer, its client id is believed.
+func (a *access) isNode(req *wire.Request) bool {
+	s := req.Session()
+	s.Authorizer = a.authorizer
+	named := peer.IsClientID(s.ClientID) || (req.Key == kmsg.Fetch.Int16() && kafkaFetcher.MatchString(s.ClientID))
+	return named && s.Has(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }
 
 // limitConnections applies the connection limits of an image to all servers.

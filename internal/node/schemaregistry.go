@@ -28,6 +28,7 @@ func (h *httpServers) newRegistry() *schemaregistry.Registry {
 			return coordinator.TopicSpec(coordinator.OffsetsTopic, h.cfg.internalTopicLayers()(b.image())).ReplicationFactor
 		},
 		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(), Authorizer: h.access.authorizer, Audit: h.access.audit, Log: h.log,
+		Memory: h.memory,
 	})
 }
 

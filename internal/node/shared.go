@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/quire-log/quire/internal/api"
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/wire"
@@ -13,6 +14,7 @@ type shared struct {
 	cfg    *configuration
 	net    *network
 	access *access
+	memory *memory.Budget
 	quorum *metadataQuorum
 	logs   *logdir.Manager // nil until the data directories are open
 }
@@ -21,6 +23,7 @@ func newShared(o Options) *shared {
 	self := newProcess(o.FS, o.Log)
 	cfg := newConfiguration(self, o.Properties)
 	s := &shared{process: self, cfg: cfg, access: &access{process: self}}
+	s.memory = budgetOf(o, cfg.Network.QueuedBytesMax)
 	s.net = &network{process: self, cfg: cfg, listen: o.Listen, dial: o.Dial}
 	s.quorum = &metadataQuorum{process: self, cfg: cfg, net: s.net}
 	s.net.committed = s.quorum.committed
@@ -42,7 +45,8 @@ func (s *shared) newServer(apis []wire.API, requestBytesMax int32) *wire.Server 
 	server := wire.NewServer(apis, wire.Limits{
 		RequestBytesMax: requestBytesMax,
 		OnLogin:         s.access.auditLogin,
-		QueuedBytesMax:  s.cfg.queuedBytesMax(),
+		Memory:          s.memory,
+		IsNode:          s.access.isNode,
 		IdleMax:         s.cfg.Network.IdleMax,
 	}, s.loggers.named(loggerWire))
 	s.net.servers = append(s.net.servers, server)

@@ -3,10 +3,11 @@ package record
 import (
 	"fmt"
 	"io"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/quire-log/quire/internal/base/memory"
 )
 
 // A Codec is how a batch's records are compressed; the numbers are those on the wire.
@@ -213,62 +214,45 @@ func readAll(dst []byte, in io.Reader, limit int) ([]byte, error) {
 	}
 }
 
-// Large decompression buffers need a slot, which bounds their total however many clients send compression bombs.
-// Decompression waits only for the CPU, so a slot always becomes free. The holder of a large slot may wait for the huge
-// slot, but not the reverse.
-var (
-	largeSlots = make(chan struct{}, runtime.GOMAXPROCS(0)) // for buffers above pooledBufferMax, up to hugeBufferBytes
-	hugeSlot   = make(chan struct{}, 1)                     // for larger ones
-)
-
 const (
-	// pooledBufferMax is the largest buffer that is pooled and needs no slot.
+	// pooledBufferMax is the largest buffer that is pooled and needs no claim of its own.
 	pooledBufferMax = 2 << 20
-	// hugeBufferBytes is the largest buffer of which several may exist at once.
+	// hugeBufferBytes is the largest buffer that is allocated for a payload of unknown size.
 	hugeBufferBytes = 8 << 20
 )
 
 // blocks holds the current decompressed block of a block-based codec.
 type blocks struct {
-	block       []byte // the unread rest: part of buf, or of the payload if the block is stored uncompressed
-	buf         []byte
-	large, huge bool // which slots are held
+	block []byte // the unread rest: part of buf, or of the payload if the block is stored uncompressed
+	buf   []byte
+	claim memory.Claim // for a buffer or window above pooledBufferMax
 }
 
-// acquireSlot waits for the slot that a buffer of n bytes needs.
-func (b *blocks) acquireSlot(n int) {
-	switch {
-	case n <= pooledBufferMax || b.huge:
-	case n > hugeBufferBytes:
-		hugeSlot <- struct{}{}
-		b.huge = true
-	case !b.large:
-		largeSlots <- struct{}{}
-		b.large = true
+// reserve waits until the process has memory for a buffer of n bytes, however many clients send compression bombs.
+func (b *blocks) reserve(n int) {
+	if n <= pooledBufferMax {
+		return
 	}
+	if b.claim.Bytes() == 0 {
+		b.claim = memory.Process().Windows.Claim()
+	}
+	b.claim.Await(int64(n))
 }
 
 // buffer returns buf with a length of n.
 func (b *blocks) buffer(n int) []byte {
 	if cap(b.buf) < n {
-		b.acquireSlot(n)
+		b.reserve(n)
 		b.buf = make([]byte, n)
 	}
 	return b.buf[:n]
 }
 
-// clear frees large buffers and releases slots.
+// clear frees large buffers and releases their claim.
 func (b *blocks) clear() {
 	b.block = nil
 	if cap(b.buf) > pooledBufferMax {
 		b.buf = nil
 	}
-	if b.large {
-		b.large = false
-		<-largeSlots
-	}
-	if b.huge {
-		b.huge = false
-		<-hugeSlot
-	}
+	b.claim.Release()
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/quire-log/quire/internal/base/memory"
 )
 
 // Rules are the topic configs that apply to a batch from a producer.
@@ -54,13 +56,15 @@ func Validate(b Batch, rules Rules, buf []byte) (Verdict, error) {
 	if rules.Recompress {
 		target = rules.Codec
 	}
-	v := validations.get()
+	v := newValidation(b.Codec(), target)
 	defer v.close()
 	v.batch, v.rules, v.target, v.buf = b, rules, target, buf
 	v.rewrite = target != b.Codec()
 	err := v.run()
 	if err == errRenumber { // earlier records were not copied, so start again
 		v.rewrite = true
+		v.window.close() // a window may not be held during the wait for a codec
+		v.claim.Await(codecBytes[b.Codec()].read + codecBytes[target].write)
 		err = v.run()
 	}
 	if err != nil {
@@ -123,9 +127,32 @@ func checkHeader(b Batch, rules *Rules) error {
 
 var validations = pool[*validation]{new: func() *validation { return new(validation) }}
 
+// codecBytes is about what a codec takes to read and to write a batch, without the buffers that blocks.reserve claims.
+var codecBytes = [AttrCodecMask + 1]struct{ read, write int64 }{
+	Gzip:   {128 << 10, 2 << 20},
+	Snappy: {1 << 20, 1 << 20},
+	LZ4:    {1 << 20, 2 << 20},
+	Zstd:   {3 << 19, 8 << 20},
+}
+
+// newValidation waits until the process has memory to read one codec, and to write the other if they differ.
+func newValidation(from, to Codec) *validation {
+	bytes := codecBytes[from].read
+	if to != from {
+		bytes += codecBytes[to].write
+	}
+	claim := memory.Process().Codecs.Claim()
+	claim.Await(bytes)
+
+	v := validations.get()
+	v.claim = claim
+	return v
+}
+
 // A validation is one pass over a batch's records.
 type validation struct {
 	window
+	claim   memory.Claim
 	batch   Batch
 	rules   Rules
 	target  Codec
@@ -340,6 +367,7 @@ func (v *validation) finish(maxTimestamp int64) (Batch, error) {
 func (v *validation) close() {
 	v.window.close()
 	v.out.drop()
+	v.claim.Release()
 	buf := v.window.buf
 	*v = validation{window: window{buf: buf}}
 	validations.put(v)

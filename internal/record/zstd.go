@@ -8,17 +8,19 @@ import (
 	"io"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/quire-log/quire/internal/base/memory"
 )
 
 // A zstd frame declares the window that its reader needs. Java accepts up to 128 MiB, and a hostile frame can declare
 // that without using it. So a payload is decompressed in the first of these ways that works:
 //
 //  1. in one step, into at most zstdOneStepBytes; this needs no window and suits nearly every batch
-//  2. as a stream with a window of at most zstdWindow, once a slot is free
+//  2. as a stream with a window of at most zstdWindow, once the memory budget has room
 //  3. if it declares a larger window: in one step up to zstdWindow, and beyond that as a stream with
 //     the large window, one payload at a time
 //
-// All large payloads together thus take at most GOMAXPROCS windows of 8 MiB and one of 128 MiB.
+// A process refuses the large window if that would take more than half of its memory.
 const (
 	zstdOneStepBytes     = 1<<20 + zstdBlock // the library uses a slower copy when less than a block is free
 	zstdWindow           = hugeBufferBytes
@@ -50,6 +52,7 @@ type zstdDecompressor struct {
 	src     bytes.Reader
 	oneStep *zstd.Decoder
 	stream  *zstd.Decoder // nil if block holds everything
+	wide    bool          // stream has the large window, and is not pooled
 }
 
 func (z *zstdDecompressor) reset(src []byte) error {
@@ -72,11 +75,15 @@ func (z *zstdDecompressor) reset(src []byte) error {
 			return zstdError(err)
 		}
 	}
+	if wide && zstdWideWindow > memory.Limit()/2 {
+		return &TooLargeError{zstdWindow}
+	}
+	z.wide = wide
 	if wide {
-		z.acquireSlot(zstdWideWindow)
+		z.reserve(zstdWideWindow)
 		z.stream = newZstdDecoder(zstdWideWindow)
 	} else {
-		z.acquireSlot(zstdWindow)
+		z.reserve(zstdWindow)
 		z.stream = zstdStreams.get()
 	}
 	z.src.Reset(src)
@@ -105,7 +112,7 @@ func (z *zstdDecompressor) Read(p []byte) (int, error) {
 func (z *zstdDecompressor) close() {
 	if z.stream != nil {
 		_ = z.stream.Reset(nil)
-		if z.huge {
+		if z.wide {
 			z.stream.Close()
 		} else {
 			zstdStreams.put(z.stream)

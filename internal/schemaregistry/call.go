@@ -36,6 +36,7 @@ type call struct {
 	// Of one run:
 	state   *state
 	budget  *schema.Budget
+	space   workspace
 	changes []change
 }
 

@@ -1,9 +1,7 @@
 package schemaregistry
 
 import (
-	"bytes"
 	"cmp"
-	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -13,8 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -28,11 +26,6 @@ const (
 	connectionsMax = 2048
 	// bodyBytesMax has room for a schema of schemaBytesMax in which every character is escaped.
 	bodyBytesMax = 2*schemaBytesMax + 1<<20
-	// Every connection may hold a body of smallBodyBytes, and only largeBodiesMax of them a larger one. keeps I9
-	smallBodyBytes = 64 << 10
-	largeBodiesMax = 16
-	// largeBodyPatience bounds the wait for a turn. It leaves time to read the rest of the body before the server's own timeout.
-	largeBodyPatience = 10 * time.Second
 )
 
 // mediaTypes are those of a request body. A browser's form can send none of them.
@@ -47,14 +40,13 @@ type ListenerOptions struct {
 }
 
 type handler struct {
-	registry    *Registry
-	options     ListenerOptions
-	logins      *httpserver.Logins
-	largeBodies semaphore
+	registry *Registry
+	options  ListenerOptions
+	logins   *httpserver.Logins
 }
 
 func newHandler(r *Registry, o ListenerOptions) *handler {
-	return &handler{r, o, httpserver.NewLogins(config.SchemaRegistryListener, r.options.Audit), make(semaphore, largeBodiesMax)}
+	return &handler{r, o, httpserver.NewLogins(config.SchemaRegistryListener, r.options.Audit)}
 }
 
 // Listen serves the API on l until the server is closed.
@@ -68,20 +60,35 @@ func (r *Registry) Listen(l net.Listener, o ListenerOptions) *httpserver.Server 
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	response := h.answer(w, r)
+	done, err := httpserver.HoldResponse(w, response.heldBytes(), h.registry.options.Memory)
+	defer done()
+	if err != nil && r.Method != http.MethodDelete { // a deletion must not be repeated
+		response = failure(err)
+	}
+
 	header := w.Header()
 	header.Set("Content-Type", responseType(r.Header.Get("Accept")))
-	header.Set("Content-Length", strconv.Itoa(len(response.Body)))
+	if response.list == nil {
+		header.Set("Content-Length", strconv.Itoa(len(response.Body)))
+	}
 	header.Set("X-Content-Type-Options", "nosniff")
 	if response.Status == http.StatusUnauthorized {
 		header.Set("WWW-Authenticate", `Basic realm="Quire schema registry", charset="UTF-8"`)
 	}
 	w.WriteHeader(response.Status)
-	if len(response.Body) == 0 {
-		return
-	}
-	if _, err := w.Write(response.Body); err != nil {
+	if err := response.writeTo(w); err != nil {
 		h.registry.options.Log.Debug("a client of the schema registry did not take its response", "error", err)
 	}
+}
+
+func (r Response) writeTo(w io.Writer) (err error) {
+	if r.list != nil {
+		return r.list.writeTo(w)
+	}
+	if len(r.Body) > 0 {
+		_, err = w.Write(r.Body)
+	}
+	return err
 }
 
 func responseType(accepted string) string {
@@ -104,7 +111,7 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request) Response {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return h.serveWithBody(w, r, session, request)
 	}
-	return h.registry.Serve(r.Context(), session, request)
+	return h.registry.serve(r.Context(), session, request, false)
 }
 
 // session returns the caller of a request. It is ANONYMOUS only if no Kafka listener needs a login.
@@ -135,27 +142,20 @@ func (h *handler) session(r *http.Request) (acl.Session, error) {
 
 // serveWithBody reads the body of a request, and serves it. A large body waits for its turn before it is read to its end.
 func (h *handler) serveWithBody(w http.ResponseWriter, r *http.Request, session acl.Session, request Request) Response {
-	var body bytes.Buffer
-	limited := http.MaxBytesReader(w, r.Body, bodyBytesMax)
-	_, err := body.ReadFrom(io.LimitReader(limited, smallBodyBytes+1))
-	if err == nil && body.Len() > smallBodyBytes {
-		waiting, cancel := context.WithTimeout(r.Context(), largeBodyPatience)
-		defer cancel()
-		if err := h.largeBodies.acquire(waiting); err != nil {
-			return failure(err)
-		}
-		defer h.largeBodies.release()
-		_, err = body.ReadFrom(limited)
+	body, claim, err := httpserver.ReadBody(w, r, bodyBytesMax, h.registry.options.Memory)
+	defer claim.Release()
+	if errors.Is(err, memory.ErrBusy) || errors.Is(err, memory.ErrTooLarge) {
+		return failure(err)
 	}
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
 		return failure(errorf(codeTooLarge, "The schema is too large: the request exceeds %d bytes", bodyBytesMax))
 	} else if err != nil {
 		return failure(errorf(http.StatusBadRequest, "The request body cannot be read: %v", err))
 	}
-	if err := checkMediaType(r.Header.Get("Content-Type")); err != nil && body.Len() > 0 {
+	if err := checkMediaType(r.Header.Get("Content-Type")); err != nil && len(body) > 0 {
 		return failure(err)
 	}
-	request.Body = body.Bytes()
+	request.Body = body
 	return h.registry.Serve(r.Context(), session, request)
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -52,7 +53,7 @@ func TestCheapRequestsDoNotWaitForCostlyOnes(t *testing.T) {
 // keeps I9
 func TestOnlyAFewLargeBodiesAreReadAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHandler(New(Options{}), ListenerOptions{
+		h := newHandler(New(Options{Memory: memory.NewBudget(1 << 30).WithRequests(1)}), ListenerOptions{
 			Listeners: func() []httpserver.Listener { return nil }, Exposure: httpserver.Exposure{Loopback: true},
 		})
 		post := func(body io.Reader) *httptest.ResponseRecorder {
@@ -60,11 +61,9 @@ func TestOnlyAFewLargeBodiesAreReadAtOnce(t *testing.T) {
 			h.ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), "POST", "/no/such/route", body))
 			return response
 		}
-		large := strings.Repeat(" ", 2*smallBodyBytes)
+		large := strings.Repeat(" ", 2*httpserver.FreeBytes)
 		stalled, resume := io.Pipe()
-		for range largeBodiesMax {
-			go post(io.MultiReader(strings.NewReader(large), stalled))
-		}
+		go post(io.MultiReader(strings.NewReader(large), stalled))
 		synctest.Wait()
 
 		if got := post(strings.NewReader("{}")); got.Code != http.StatusNotFound {
@@ -90,5 +89,21 @@ func TestAPageOfSchemasIsBounded(t *testing.T) {
 		if got := strings.Count(string(m.serve("GET", url, "").Body), `"guid"`); got != want {
 			t.Errorf("%s lists %d schemas, want %d", url, got, want)
 		}
+	}
+}
+
+func TestParsingIsChargedByTokens(t *testing.T) {
+	m, r := newMemoryTopic(t), New(Options{Memory: memory.NewBudget(64 << 20)})
+	register := func(text string) error {
+		body := fmt.Appendf(nil, `{"schemaType":"PROTOBUF","schema":"option (a) = {b:[%s]}; message A {}"}`, text)
+		_, err := r.decide(t.Context(), must.Get(newCall(acl.Session{}, Request{"POST", "/subjects/s/versions", body})), m.state)
+		return err
+	}
+	must.Succeed(t, register(strings.Repeat("x", 200_000)))
+	if err := register(strings.Repeat("1,", 100_000) + "1"); asError(err).Code != codeTooLarge {
+		t.Errorf("many short tokens: %v", err)
+	}
+	if s := r.options.Memory.Schemas.Stats(); s.Used != 0 || s.Refusals != 1 {
+		t.Errorf("afterwards: %+v", s)
 	}
 }

@@ -66,6 +66,9 @@ func (c *call) parse(context string, of *content) (schema.Schema, error) {
 	if err := c.budget.Spend((len(of.text) + r.bytes) / bytesPerStep); err != nil {
 		return nil, err
 	}
+	if err := c.space.reserve(of.language, of.text, r.sources); err != nil {
+		return nil, err
+	}
 	return parser(of.text, r.sources)
 }
 

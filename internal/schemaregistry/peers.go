@@ -78,7 +78,7 @@ func (r *Registry) serveNode(ctx context.Context, req *wire.Request) Response {
 		if !request.Internal {
 			session.Authorizer = r.options.Authorizer
 		}
-		return r.serve(ctx, session, *request.Change, true)
+		return r.whole(ctx, r.serve(ctx, session, *request.Change, true))
 	}
 	c, err := r.readOwn(*request.Read)
 	response := respond(c, err)
@@ -151,7 +151,7 @@ func (r *Registry) ask(ctx context.Context, l leader, request leaderRequest) (Re
 
 func readResponse(resp kmsg.Response, err error) (Response, error) {
 	body, status, err := private.ReadAdminResponse(resp, err)
-	return Response{status, body}, err
+	return Response{Status: status, Body: body}, err
 }
 
 // failure returns the error in a response, or nil.

@@ -30,7 +30,7 @@ func (r recorder) send(method, url, body string) Response {
 	must.Succeed(r.t, err)
 	text, err := io.ReadAll(resp.Body)
 	must.Succeed(r.t, errors.Join(err, resp.Body.Close()))
-	return Response{resp.StatusCode, text}
+	return Response{Status: resp.StatusCode, Body: text}
 }
 
 func (r recorder) list(url string) (names []string) {

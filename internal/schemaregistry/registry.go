@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/coordinator"
@@ -56,6 +57,7 @@ type Options struct {
 	InterBrokerListener string
 	Authorizer          *acl.Authorizer
 	Audit               *audit.Log
+	Memory              *memory.Budget // nil: that of the process
 	Log                 *slog.Logger
 }
 
@@ -72,6 +74,7 @@ type Registry struct {
 
 // New returns a Registry that has not read its topic yet.
 func New(o Options) *Registry {
+	o.Memory = cmp.Or(o.Memory, memory.Process())
 	return &Registry{
 		options: o, copy: topicCopy{reading: make(semaphore, 1)},
 		cheap: make(semaphore, computingMax), costly: make(semaphore, computingMax), writing: make(semaphore, 1),
@@ -106,14 +109,16 @@ type Request struct {
 type Response struct {
 	Status int
 	Body   []byte
+
+	list *schemaList // in place of Body, until it is encoded
 }
 
 // Serve answers a request under the ACLs of a session.
 func (r *Registry) Serve(ctx context.Context, session acl.Session, req Request) Response {
-	return r.serve(ctx, session, req, false)
+	return r.whole(ctx, r.serve(ctx, session, req, false))
 }
 
-// serve is Serve. relayed means that another node has chosen this one as the leader of the topic.
+// serve is Serve, but does not encode a list. relayed means that another node has chosen this one as the leader of the topic.
 func (r *Registry) serve(ctx context.Context, session acl.Session, req Request, relayed bool) Response {
 	c, err := newCall(session, req)
 	if err != nil {
@@ -207,31 +212,33 @@ type decision struct {
 // A request that may parse schemas runs as a cheap one first, and again as a costly one if it uses up that budget. keeps I9
 func (r *Registry) decide(ctx context.Context, c *call, s *state) (decision, error) {
 	if len(c.request.Body) == 0 && !c.query.Has("format") {
-		return c.run(s, stepsMax)
+		return r.run(ctx, c, s, stepsMax)
 	}
 	if len(c.request.Body) <= cheapSteps*bytesPerStep {
-		d, err := c.runInTurn(ctx, r.cheap, s, cheapSteps)
+		d, err := r.runInTurn(ctx, c, r.cheap, s, cheapSteps)
 		if d.state == nil || c.budget.Spend(1) == nil {
 			return d, err
 		}
 	}
-	return c.runInTurn(ctx, r.costly, s, stepsMax)
+	return r.runInTurn(ctx, c, r.costly, s, stepsMax)
 }
 
 // runInTurn returns the zero decision if the request found no turn.
-func (c *call) runInTurn(ctx context.Context, turns semaphore, s *state, steps int) (decision, error) {
+func (r *Registry) runInTurn(ctx context.Context, c *call, turns semaphore, s *state, steps int) (decision, error) {
 	if err := turns.acquire(ctx); err != nil {
 		return decision{}, err
 	}
 	defer turns.release()
-	return c.run(s, steps)
+	return r.run(ctx, c, s, steps)
 }
 
-func (c *call) run(s *state, steps int) (decision, error) {
+func (r *Registry) run(ctx context.Context, c *call, s *state, steps int) (decision, error) {
 	d := decision{state: s, from: s.position()}
 	c.begin(s, steps)
+	c.space = workspace{ctx: ctx, claim: r.options.Memory.Schemas.Claim()}
+	defer c.space.claim.Release()
 	result, err := c.route.handle(c)
-	if err != nil {
+	if err = cmp.Or(c.space.err, err); err != nil {
 		return d, asError(err)
 	}
 	d.response, d.changes = respond(result, nil), c.changes
@@ -248,19 +255,27 @@ func respond(result any, err error) Response {
 	switch result := result.(type) {
 	case nil:
 		return Response{Status: http.StatusNoContent}
+	case *schemaList:
+		return Response{Status: http.StatusOK, list: result}
 	case bareText:
-		return Response{http.StatusOK, []byte(result)}
+		return Response{Status: http.StatusOK, Body: []byte(result)}
 	}
 	body, err := marshal(result)
 	if err != nil {
 		return failure(err)
 	}
-	return Response{http.StatusOK, body}
+	return Response{Status: http.StatusOK, Body: body}
 }
 
 func asError(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
+	}
+	switch {
+	case errors.Is(err, memory.ErrBusy):
+		return errBusy
+	case errors.Is(err, memory.ErrTooLarge):
+		return errorf(codeTooLarge, "The schemas cannot be processed, because %v", err)
 	}
 	return errorf(codeStoreFailed, "%v", err)
 }
@@ -271,5 +286,5 @@ func failure(err error) Response {
 	if err != nil {
 		return Response{Status: http.StatusInternalServerError}
 	}
-	return Response{e.status(), body}
+	return Response{Status: e.status(), Body: body}
 }

@@ -48,7 +48,7 @@ func (m *memoryTopic) serve(method, url, body string) Response {
 		return failure(err)
 	}
 	if len(d.changes) == 0 {
-		return d.response
+		return New(Options{}).whole(m.t.Context(), d.response)
 	}
 	batches, err := encodeBatches(d, 1<<20)
 	if err != nil {

@@ -83,7 +83,7 @@ func listSchemas(c *call) (any, error) {
 		view.Aliases = aliases[v.subject]
 		views = append(views, view)
 	}
-	return views, nil
+	return &schemaList{views, c.query.Has("format")}, nil
 }
 
 func listVersions(c *call) (any, error) {

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/webconsole/rest"
 )
@@ -26,11 +26,19 @@ func (s *handler) serveAPI(w http.ResponseWriter, r *http.Request) error {
 	case caller.User == "" && httpserver.NeedsLogin(listeners):
 		return rest.Errorf(http.StatusUnauthorized, "sign in, or send a Kafka user and password by HTTP Basic authentication")
 	}
-	body, err := readBody(w, r, rest.BodyBytesMax)
+	body, claim, err := s.readBody(w, r, rest.BodyBytesMax)
+	defer claim.Release()
 	if err != nil {
 		return err
 	}
 	status, response := s.run(r, rest.Request{Caller: caller, Method: r.Method, URL: r.URL.RequestURI(), Body: body})
+	claim.Release()
+
+	done, err := httpserver.HoldResponse(w, len(response), s.options.Memory)
+	defer done()
+	if err != nil && r.Method == http.MethodGet { // a change that was made must be reported
+		return err
+	}
 	writeJSON(w, status, response)
 	return nil
 }
@@ -71,7 +79,8 @@ func (s *handler) serveSession(w http.ResponseWriter, r *http.Request, listeners
 	case http.MethodGet:
 	case http.MethodPost:
 		var given struct{ User, Password string }
-		body, err := readBody(w, r, httpserver.CredentialBytesMax)
+		body, claim, err := s.readBody(w, r, httpserver.CredentialBytesMax)
+		defer claim.Release()
 		if err = cmp.Or(err, rest.Decode(body, &given)); err != nil {
 			return err
 		}
@@ -94,12 +103,12 @@ func (s *handler) serveSession(w http.ResponseWriter, r *http.Request, listeners
 	return err
 }
 
-func readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+func (s *handler) readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, memory.Claim, error) {
+	body, claim, err := httpserver.ReadBody(w, r, limit, s.options.Memory)
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
-		return nil, rest.Errorf(http.StatusRequestEntityTooLarge, "the request body exceeds %d bytes", limit)
+		return nil, claim, rest.Errorf(http.StatusRequestEntityTooLarge, "the request body exceeds %d bytes", limit)
 	}
-	return body, err
+	return body, claim, err
 }
 
 func writeJSON(w http.ResponseWriter, status int, body []byte) {

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/security/audit"
@@ -29,6 +30,7 @@ type Options struct {
 	Exposure  httpserver.Exposure
 	TLS       *tls.Config // nil: plain HTTP
 	Hosts     []string    // allowed besides localhost and IP addresses
+	Memory    *memory.Budget
 	Audit     *audit.Log
 	Log       *slog.Logger
 }

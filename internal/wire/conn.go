@@ -28,7 +28,8 @@ const (
 	reading int32 = iota
 	handling
 	writing
-	queued // waiting for queued.max.request.bytes
+	queued  // for memory
+	waiting // for records or replicas, as long as the client has asked
 )
 
 // A Conn is one client connection.
@@ -50,7 +51,8 @@ type Conn struct {
 	phase atomic.Int32
 	since atomic.Int64 // the server's clock, in ns, when the phase began or bytes last moved
 
-	holdsMemory atomic.Bool // reserved > 0, for the sweeper
+	frame, work holding      // the memory of the request's bytes, and of its handling and response
+	heldSince   atomic.Int64 // the server's clock when either was last claimed
 
 	// The rest belongs to the connection's goroutine.
 	request   Request
@@ -72,7 +74,7 @@ type Conn struct {
 	oversized int     // buffers in a row that were larger than needed
 	peak      int     // the most bytes that in has held
 
-	reserved     int // size of the frame that holds a share of queued.max.request.bytes, or 0
+	reserved     int // size of the frame that reserveFrame has admitted, or 0
 	largestFrame int // the largest complete frame so far, up to preallocateBytesMax
 
 	principal    auth.Principal
@@ -154,6 +156,7 @@ func (c *Conn) run() (handOver bool) {
 			c.logClose(err)
 			return false
 		}
+		c.releaseRequest()
 		if c.later != nil {
 			return true
 		}
@@ -202,7 +205,8 @@ func (c *Conn) end(handOver *bool) {
 	putBuffer(c.in)
 	putBuffer(c.outBuf)
 	c.in, c.outBuf, c.out = nil, nil, nil
-	c.unreserve()
+	c.releaseFrame()
+	c.work.release()
 	c.server.forget(c)
 }
 
@@ -240,6 +244,9 @@ func (c *Conn) handle(frame []byte) error {
 			return err
 		}
 	}
+	if err := req.reserveEntries(); err != nil {
+		return &closeError{err}
+	}
 	req.Received = time.Now()
 	now := req.Received.Sub(c.server.start)
 	if pause := now - time.Duration(c.since.Swap(int64(now))); pause >= idleAfter {
@@ -257,6 +264,7 @@ func (c *Conn) handle(frame []byte) error {
 		return nil
 	}
 	if resp.kind == kindDeferred {
+		c.releaseRequest() // the queue may be full
 		c.enqueue(req, resp.wait)
 		return nil
 	}
@@ -279,6 +287,8 @@ func (c *Conn) respond(resp Response) error {
 		c.out = appendResponseHeader(c.out, req.CorrelationID, resp.message.Key(), resp.message.IsFlexible())
 		c.out = resp.message.AppendTo(c.out)
 		c.finish(at, 0)
+		resp.message = nil // only its encoding waits for the client
+		c.holdResponse(int64(len(c.out)))
 		if resp.kind == kindFail {
 			if err := c.flush(); err != nil {
 				return err
@@ -286,6 +296,9 @@ func (c *Conn) respond(resp Response) error {
 			return &closeError{resp.reason}
 		}
 	case kindStream:
+		if err := c.holdBody(resp.body); err != nil {
+			return err
+		}
 		if err := c.appendBody(req, resp.body); err != nil {
 			return err
 		}

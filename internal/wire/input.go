@@ -54,10 +54,11 @@ func (c *Conn) nextFrame() ([]byte, error) {
 		if c.server.draining.Load() {
 			return nil, errShuttingDown
 		}
-		if err := c.reserve(need); err != nil {
+		allowed, err := c.reserveFrame(need)
+		if err != nil {
 			return nil, err
 		}
-		c.prepareRead(need)
+		c.prepareRead(allowed)
 		if err := c.fill(); err != nil {
 			return nil, err
 		}
@@ -97,7 +98,7 @@ func (c *Conn) releaseInput() {
 		return
 	}
 	c.adaptBufferClass()
-	c.unreserve()
+	c.releaseFrame()
 	putBuffer(c.in)
 	c.in, c.r, c.w, c.peak = nil, 0, 0, 0
 }

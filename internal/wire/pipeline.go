@@ -58,7 +58,7 @@ func (c *Conn) enqueue(req *Request, wait func(context.Context) Response) {
 func (c *Conn) drain() {
 	if p := c.pipeline; p != nil {
 		if p.pending.Load() > 0 {
-			c.enter(handling) // the sweeper ends the wait if the client is gone
+			c.enter(waiting) // the sweeper ends the wait if the client is gone
 		}
 		p.sender.Wait()
 	}

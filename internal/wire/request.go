@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
-	"sync"
 	"time"
 	"unsafe"
 
@@ -53,6 +52,7 @@ func (r *Request) Waits() {
 	}
 	if r.Conn != nil {
 		r.Conn.flushBeforeWait()
+		r.Conn.phase.Store(waiting)
 	}
 }
 
@@ -81,13 +81,6 @@ const (
 	entriesMax = 1 << 20
 )
 
-// serialDecodeBytes is the size from which bodies are decoded one at a time, so that many clients cost no more memory
-// than one.
-const serialDecodeBytes = 256 << 10
-
-// decoding is held while a body of serialDecodeBytes or more is decoded. No lock is taken under it.
-var decoding sync.Mutex
-
 var errShort = errors.New("the request is truncated")
 
 // Decode decodes the body into m without copying, and ignores trailing bytes, as Kafka does. It corrects two of kmsg's
@@ -103,10 +96,7 @@ func (r *Request) decode(m kmsg.Request) error {
 	if err := r.boundBody(); err != nil {
 		return fail(err)
 	}
-	if len(r.Body) >= serialDecodeBytes {
-		decoding.Lock()
-		defer decoding.Unlock()
-	}
+
 	m.SetVersion(r.Version)
 	if m.(unsafeReader).UnsafeReadFrom(r.Body) != nil {
 		return fail(errShort)
@@ -132,7 +122,7 @@ func (r *Request) boundBody() error {
 		return nil
 	}
 	p := r.Reader()
-	if n := schemaOf(r.Key, r.Version).count(&p); p.Err() == nil && n > entriesMax {
+	if n := cachedSchema(r.Key, r.Version).count(&p); p.Err() == nil && n > entriesMax {
 		return fmt.Errorf("the request has %d entries, more than the limit of %d", n, entriesMax)
 	}
 	return p.Err()

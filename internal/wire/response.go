@@ -127,10 +127,11 @@ func (r *Response) done() {
 // A Body collects the bytes and file regions of a response. The zero Body is empty.
 type Body struct {
 	// Buf holds the bytes, which callers append. A region is sent at the length that Buf had when it was added.
-	Buf     []byte
-	regions []placed
-	size    int64 // of the regions
-	errors  []int16
+	Buf       []byte
+	regions   []placed
+	size      int64 // of the regions
+	heapBytes int64 // of those that refer to memory
+	errors    []int16
 }
 
 // A placed region follows Buf[:at] and the regions before it.
@@ -146,6 +147,7 @@ func (b *Body) AddRegion(r vfs.Region) {
 	}
 	b.regions = append(b.regions, placed{len(b.Buf), r})
 	b.size += r.Len
+	b.heapBytes += r.HeapBytes()
 }
 
 // Len is the size of all pieces in bytes.
@@ -154,6 +156,7 @@ func (b *Body) Len() int64 { return int64(len(b.Buf)) + b.size }
 // Reset makes b empty and keeps its memory.
 func (b *Body) Reset() {
 	clear(b.regions)
+	b.heapBytes = 0
 	b.Buf, b.regions, b.size, b.errors = b.Buf[:0], b.regions[:0], 0, b.errors[:0]
 }
 

@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"reflect"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -55,10 +56,28 @@ func (s schema) count(r *Reader) (entries int) {
 	return entries
 }
 
+// schemas has the layouts that were needed so far, by API key and version. Private APIs have higher keys.
+var schemas [128][32]atomic.Pointer[schema]
+
+// cachedSchema is schemaOf. The layout of a request that kmsg does not know is empty.
+func cachedSchema(key, version int16) schema {
+	if uint(key) >= uint(len(schemas)) || uint(version) >= uint(len(schemas[key])) {
+		return schema{}
+	}
+	cached := &schemas[key][version]
+	if cached.Load() == nil {
+		cached.Store(new(schemaOf(key, version)))
+	}
+	return *cached.Load()
+}
+
 // schemaOf derives a request's layout from kmsg's encoder. kmsg does not export which fields a version has, and a table kept
 // by hand would go out of date. So each field is changed in turn, and the change of the encoding shows how it is written.
 func schemaOf(key, version int16) schema {
 	m := kmsg.RequestForKey(key)
+	if m == nil {
+		return schema{}
+	}
 	m.SetVersion(version)
 	s, _ := probe(m, reflect.ValueOf(m).Elem())
 	return s

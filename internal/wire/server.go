@@ -12,18 +12,20 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/memnet"
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
 
 // Limits bound what connections may do. Zero means Kafka's default.
 type Limits struct {
-	RequestBytesMax int32         // socket.request.max.bytes
-	IdleMax         time.Duration // connections.max.idle.ms; also for a client that does not read
-	QueuedBytesMax  int64         // queued.max.request.bytes; zero or less: no limit
+	RequestBytesMax int32          // socket.request.max.bytes
+	IdleMax         time.Duration  // connections.max.idle.ms; also for a client that does not read
+	Memory          *memory.Budget // nil: a budget of the server's own
+	// IsNode, if not nil, tells by a request's header and session that another node of the cluster sent it.
+	IsNode func(*Request) bool
 
 	// OnLogin, if not nil, gets the outcome of each SASL login and TLS handshake (mechanism "SSL"), on the connection's goroutine.
 	// After a failure, user is the name that the client claimed, if any.
@@ -31,6 +33,9 @@ type Limits struct {
 }
 
 func (l *Limits) setDefaults() {
+	if l.Memory == nil {
+		l.Memory = memory.NewBudget(memory.Limit())
+	}
 	if l.RequestBytesMax <= 0 {
 		l.RequestBytesMax = 104857600
 	}
@@ -65,17 +70,15 @@ type Handler func(ctx context.Context, req *Request) Response
 
 // A Server serves the APIs of its table on listeners.
 type Server struct {
-	limits        Limits
-	requestMemory *semaphore.Weighted // nil: no limit
-	memoryWaiters atomic.Int32        // connections that wait for requestMemory
-	apis          map[int16]*API
-	flexibleFrom  map[int16]int16 // the first version of a key with the compact types
-	faults        faultLog
-	start         time.Time
-	ids           atomic.Uint64
-	overRate      atomic.Int32 // refused connections that are not closed yet
-	draining      atomic.Bool
-	rounds        rounds
+	limits       Limits
+	apis         map[int16]*API
+	flexibleFrom map[int16]int16 // the first version of a key with the compact types
+	faults       faultLog
+	start        time.Time
+	ids          atomic.Uint64
+	overRate     atomic.Int32 // refused connections that are not closed yet
+	draining     atomic.Bool
+	rounds       rounds
 
 	ctx    context.Context // ends with Shutdown; the parent of each connection's context
 	cancel context.CancelFunc
@@ -100,9 +103,7 @@ func NewServer(apis []API, l Limits, log *slog.Logger) *Server {
 		limits: l, apis: map[int16]*API{}, flexibleFrom: map[int16]int16{}, start: time.Now(),
 		listeners: map[net.Listener]struct{}{}, conns: map[*Conn]struct{}{}, admission: newAdmission(),
 	}
-	if l.QueuedBytesMax > 0 {
-		s.requestMemory = semaphore.NewWeighted(l.QueuedBytesMax)
-	}
+
 	s.changed.L = &s.mu
 	s.faults.log = log
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -28,7 +28,7 @@ func (s *Server) sweep(sockets bool) {
 		}
 		s.mu.Lock()
 		for c := range s.conns {
-			if s.clock()-time.Duration(c.since.Load()) > min(s.limits.IdleMax, hangupCheckAfter) {
+			if c.holdsMemory() || s.clock()-time.Duration(c.since.Load()) > min(s.limits.IdleMax, hangupCheckAfter) {
 				suspects = append(suspects, c)
 			}
 		}
@@ -46,14 +46,15 @@ func (c *Conn) inspect() {
 	phase := c.phase.Load() // before since, so that a new phase is not charged with the time of the last one
 	stalledFor := c.server.clock() - time.Duration(c.since.Load())
 	switch {
-	case phase == queued: // the server is the one that stalls
-	case phase == handling:
+	case c.starvesOthers(phase, stalledFor):
+		c.server.faults.report("closed a connection: the client was slow with a large request or response while others lacked memory",
+			"client", c.nc.RemoteAddr())
+		c.cancel()
+		c.nc.Close()
+	case phase == queued, phase == handling, phase == waiting:
 		if stalledFor > hangupCheckAfter && c.socket != nil && hungUp(c.socket) {
 			c.cancel()
 		}
-	case stalledFor > stallMax && c.holdsMemory.Load() && c.server.memoryWaiters.Load() > 0:
-		c.server.faults.report("closed a connection: the client stalled during a large request while others waited for queued.max.request.bytes", "client", c.nc.RemoteAddr())
-		c.nc.Close()
 	case stalledFor > c.server.limits.IdleMax:
 		if phase == writing {
 			c.server.faults.report("closed a connection: the client does not read its responses", "client", c.nc.RemoteAddr(), "connections.max.idle.ms", c.server.limits.IdleMax.Milliseconds())

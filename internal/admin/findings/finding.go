@@ -27,6 +27,7 @@ const (
 	FutureTimestamps   Kind = "future_timestamps"
 	GroupNearRetention Kind = "group_near_retention"
 	GroupBeyondEnd     Kind = "group_beyond_end"
+	TooManyGroups      Kind = "too_many_groups"
 	CompactionStalled  Kind = "compaction_stalled"
 	RecordsTooLarge    Kind = "records_too_large"
 	KeysMoved          Kind = "keys_moved"
@@ -46,7 +47,7 @@ const (
 
 // Kinds lists every Kind but Pending.
 var Kinds = []Kind{
-	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored,
+	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, TooManyGroups,
 	FutureTimestamps, GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage,
 	InternalReplicas, Backup, DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate, Clock, Restarting,
 	DeletionsWait, NoCommits, Descriptors,

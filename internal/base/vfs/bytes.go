@@ -21,3 +21,11 @@ func (*bytesFile) Name() string                       { return "memory" }
 func (*bytesFile) Sync() error                        { return nil }
 func (*bytesFile) Close() error                       { return nil }
 func (*bytesFile) ModTime() (time.Time, error)        { return time.Time{}, nil }
+
+// HeapBytes returns the length of a region that refers to memory, and 0 for one of a file.
+func (r Region) HeapBytes() int64 {
+	if _, inMemory := r.File.(*bytesFile); inMemory {
+		return r.Len
+	}
+	return 0
+}

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/memory"
 )
 
 // ErrCrashed is returned by a Mem after a simulated power cut.
@@ -79,6 +81,15 @@ type failRule struct {
 // NewMem returns an empty file system with unlimited capacity.
 func NewMem() *Mem {
 	return &Mem{root: newDir(0o755), capacity: math.MaxInt64, crashIn: -1}
+}
+
+// NewBoundedMem returns an empty file system for one of several nodes in this process. Their files may fill an eighth of the memory
+// limit, since a Mem keeps each byte twice and the garbage collector lets the heap double. Beyond that the disk is full.
+func NewBoundedMem(nodes int) *Mem {
+	m := NewMem()
+	const keptFree = 80 << 20 // by the defaults of disk.watermark.bytes and disk.reserve.bytes
+	m.SetCapacity(keptFree + memory.Limit()/8/int64(nodes))
+	return m
 }
 
 func newDir(perm fs.FileMode) *node {

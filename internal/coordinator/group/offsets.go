@@ -104,3 +104,28 @@ func (s *Shard) OffsetsBeyondEnd(logEnds func(*metadata.Topic) []int64) (events 
 	}
 	return events
 }
+
+// A Summary says how many committed offsets a group has, and whether it is in use.
+type Summary struct {
+	Name               string
+	Topics, Partitions int
+	LastCommitMs       int64
+	HasMembers         bool
+}
+
+// Summaries describes the groups that have committed offsets: one group, or all if only is empty.
+func (s *Shard) Summaries(only string) (all []Summary) {
+	add := func(g *group) {
+		if topics, partitions, ms := g.offsets.Count(); partitions > 0 {
+			all = append(all, Summary{g.name(), topics, partitions, ms, !g.empty()})
+		}
+	}
+	if only == "" {
+		for _, g := range s.groups {
+			add(g)
+		}
+	} else if g := s.groups[only]; g != nil {
+		add(g)
+	}
+	return all
+}

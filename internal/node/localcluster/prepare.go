@@ -76,7 +76,7 @@ func (c *Cluster) prepare(o Options) (err error) {
 		}
 		m.options = node.Options{FS: vfs.OS(), Hooks: o.Hooks.TestHooks, Log: o.Log.With("node", i+1), Properties: p}
 		if o.Dir == "" {
-			m.options.FS = vfs.NewMem()
+			m.options.FS = vfs.NewBoundedMem(len(given))
 		}
 		meta, formatted, err := logdir.Formatted(m.options.FS, dir)
 		if formatted {

@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/health"
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
@@ -54,6 +55,7 @@ type Node struct {
 	NeedsLogin          func() bool
 	InterBrokerListener string
 	Admin               *admin.Server
+	Memory              *memory.Budget
 	Logs                *logdir.Manager
 	Replicas            admin.Replicas
 	Brokers             coordinator.Brokers
@@ -191,7 +193,12 @@ func newMux() *http.ServeMux {
 func (a *API) Serve(ctx context.Context, r Request) (status int, body []byte) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	result, err := a.run(ctx, r)
+	claim := a.node.Memory.Reports.Claim()
+	if r.Local { // the node that asks holds a claim on its own Reports
+		claim = a.node.Memory.PeerReports.Claim()
+	}
+	defer claim.Release()
+	result, err := a.run(ctx, r, &claim)
 	if err == nil {
 		body, err = json.Marshal(result)
 	}
@@ -201,7 +208,7 @@ func (a *API) Serve(ctx context.Context, r Request) (status int, body []byte) {
 	return http.StatusOK, body
 }
 
-func (a *API) run(ctx context.Context, r Request) (any, error) {
+func (a *API) run(ctx context.Context, r Request, claim *memory.Claim) (any, error) {
 	parsed, err := http.NewRequestWithContext(ctx, r.Method, r.URL, nil)
 	if err != nil {
 		return nil, badRequest("%v", err)
@@ -211,7 +218,7 @@ func (a *API) run(ctx context.Context, r Request) (any, error) {
 	if m.endpoint == nil {
 		return nil, Errorf(max(m.status, http.StatusNotFound), "there is no route %s %s", r.Method, parsed.URL.Path)
 	}
-	c := &call{API: a, ctx: ctx, request: r, path: parsed.PathValue, img: a.node.Image()}
+	c := &call{API: a, ctx: ctx, request: r, claim: claim, path: parsed.PathValue, img: a.node.Image()}
 	c.view = a.viewOnce(ctx)
 	if !a.node.IsBroker {
 		return c.relayToBroker()
@@ -253,6 +260,9 @@ func (c *call) serve(e *endpoint) (any, error) {
 	subject := routeacl.Subject{Topic: c.path("topic"), Group: c.group()}
 	if d := routeacl.Needs(private.ConsoleKey, e.name()).Check(c.session, subject); d != nil {
 		return nil, c.forbidden(d.Operation, d.Resource, d.Name)
+	}
+	if err := c.reserveAbout(0); err != nil {
+		return nil, err
 	}
 	return e.handle(c)
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/quire-log/quire/internal/admin/health"
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 )
@@ -25,6 +26,7 @@ type call struct {
 	*API
 	ctx     context.Context
 	request Request
+	claim   *memory.Claim // until the response is encoded
 	session acl.Session
 	client  kmsg.Requestor // this broker, as the caller
 	img     *metadata.Image

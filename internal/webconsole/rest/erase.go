@@ -135,7 +135,7 @@ func storeErasure(e *eraseCall) (any, error) {
 	slices.Sort(e.body.Tombstones)
 	for _, n := range slices.Compact(e.body.Tombstones) {
 		path := fmt.Sprintf("%s/topics/%s/partitions/%d/records", Prefix, t.Name, n)
-		if _, err := e.run(e.ctx, Request{Caller: e.request.Caller, Method: http.MethodPost, URL: path, Body: tombstone}); err != nil {
+		if _, err := e.runPart(e.ctx, Request{Caller: e.request.Caller, Method: http.MethodPost, URL: path, Body: tombstone}); err != nil {
 			return nil, fmt.Errorf("the key is being erased, but its tombstones from partition %d on are missing, so produce them yourself: %w", n, err)
 		}
 	}

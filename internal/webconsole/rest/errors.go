@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/inspect"
 )
@@ -42,6 +43,10 @@ func Encode(err error) (status int, body []byte) {
 		e.status, e.Code = known.status, known.Code
 	} else if _, ok := errors.AsType[*storage.OutOfRangeError](err); ok || errors.Is(err, inspect.ErrOnlyRemote) {
 		e.status = http.StatusNotFound
+	} else if errors.Is(err, memory.ErrTooLarge) {
+		e.status = http.StatusRequestEntityTooLarge
+	} else if errors.Is(err, memory.ErrBusy) {
+		e.status = http.StatusServiceUnavailable
 	} else if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, storage.ErrCleaningAborted) || errors.As(err, new(*storage.RemoteError)) {
 		e.status = http.StatusServiceUnavailable
 	}

@@ -45,6 +45,9 @@ type groupList struct {
 
 // coordinated lists the groups of this broker that the caller may see.
 func (c *call) coordinated(want func(id string) bool) (all []groupRow, _ error) {
+	if err := c.reserveAbout(groupListBytes); err != nil {
+		return nil, err
+	}
 	resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(c.ctx, c.client)
 	if err != nil {
 		return nil, err
@@ -255,9 +258,10 @@ func listCommits(c *call) (any, error) {
 	}
 	only := int32(c.number("partition", -1, 0, int64(len(topic.Partitions)-1)))
 	share := func() ([]admin.Position, error) {
-		return slices.DeleteFunc(c.node.Admin.Lag.Positions(topic), func(p admin.Position) bool {
+		all, err := c.node.Admin.Lag.Positions(topic)
+		return slices.DeleteFunc(all, func(p admin.Position) bool {
 			return only >= 0 && p.Partition != only || !c.session.Has(acl.Describe, acl.Group, p.Group)
-		}), nil
+		}), err
 	}
 	return gatherGroups(c, share, func(all []admin.Position, gaps Gaps) (any, error) {
 		slices.SortFunc(all, func(a, b admin.Position) int {

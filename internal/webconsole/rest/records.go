@@ -116,7 +116,7 @@ func (c *call) fetch(t *metadata.Topic, partition int32, from, to record.Offset,
 			break
 		}
 		if err == nil {
-			err = cmp.Or(e.Check(), reader.ResetEntry(e, inflatedBytesMax))
+			err = cmp.Or(e.Check(), c.openBatch(&reader, e))
 		}
 		for err == nil && reader.Next() {
 			r := reader.Record()
@@ -200,6 +200,9 @@ func readRecord(c *call) (any, error) {
 	d := c.decoding(c.path("topic"))
 	defer d.end()
 	return c.withRecord(func(t *metadata.Topic, n int32, e record.Entry, r *record.Record) (_ any, err error) {
+		if err := c.claim.GrowTo(c.ctx, recordCopies*int64(len(r.Key)+len(r.Value))); err != nil {
+			return nil, err
+		}
 		v := viewRecord(n, e, r, inflatedBytesMax, headersMax).withDecoded(r, d.decode(e, r, true), d.decode(e, r, false), inflatedBytesMax)
 		l, leads := c.ledLog(t, n)
 		if !leads {

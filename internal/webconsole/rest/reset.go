@@ -121,7 +121,7 @@ func (c *call) offsetsOf(topic string, timed bool, ms int64) ([]partitionOffsets
 	if timed {
 		r.URL += fmt.Sprint("?timestamp=", ms)
 	}
-	result, err := c.run(c.ctx, r)
+	result, err := c.runPart(c.ctx, r)
 	if err != nil {
 		return nil, err
 	}

@@ -142,3 +142,17 @@ func (g *Group) BeyondEnd(events []core.Event, logEnds func(*metadata.Topic) []i
 	}
 	return events
 }
+
+// Count returns how many topics and partitions have committed offsets, and the time of the last commit.
+func (g *Group) Count() (topics, partitions int, lastCommitMs int64) {
+	for _, t := range g.offsets {
+		partitions += t.n
+		for i := range t.low {
+			lastCommitMs = max(lastCommitMs, t.low[i].commitMs)
+		}
+		for _, h := range t.high {
+			lastCommitMs = max(lastCommitMs, h.commitMs)
+		}
+	}
+	return len(g.offsets), partitions, lastCommitMs
+}

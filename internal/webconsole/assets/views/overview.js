@@ -40,6 +40,7 @@ const kinds = {
   records_too_large: ['Records were refused as too large'],
   keys_moved: ['Added partitions moved keys', ''],
   dead_letters: ['Dead letters are not written'],
+  too_many_groups: ['Some groups are not monitored'],
   deletions_wait: ['Deletions wait for the controllers'],
   stray_directories: ['Records are kept outside any replica'],
   hanging_transaction: ['A transaction is hanging', ''],
