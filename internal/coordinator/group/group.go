@@ -69,6 +69,10 @@ func (d directory) Find(name string) (core.Group, bool) {
 func (d directory) Set(name string, other core.Group) {
 	g := d.s.groupOf(name)
 	g.other = other
+	delete(d.s.shareGroups, name)
+	if shared, ok := other.(*share.Group); ok {
+		d.s.shareGroups[g.name()] = shared
+	}
 	g.keepOrForget()
 }
 

@@ -59,6 +59,8 @@ type Shard struct {
 	groups  map[string]*group
 	recent  *group // the group of the last replayed offset, or nil
 	watched watched
+
+	shareGroups map[string]*share.Group // those among groups
 }
 
 // NewShard returns an empty Shard. The caller replays the log and then calls Loaded.
@@ -69,8 +71,8 @@ func NewShard(o Options) *Shard {
 	if o.OnEvent == nil {
 		o.OnEvent = func(Event) {}
 	}
-	s := &Shard{config: o.Config, groups: map[string]*group{}}
-	s.env = core.Env{Directory: directory{s}, Image: o.Image, NewID: o.NewID, OnEvent: o.OnEvent}
+	s := &Shard{config: o.Config, groups: map[string]*group{}, shareGroups: map[string]*share.Group{}}
+	s.env = core.Env{Directory: directory{s}, Image: o.Image, NewID: o.NewID, OnEvent: o.OnEvent, TopicChanges: 1, NameChanges: 1}
 	s.classics = classic.NewGroups(&s.env, &s.config.Classic)
 	s.consumers = consumer.NewGroups(&s.env, &s.config.Consumer, &s.config.Classic)
 	s.Shares = share.NewGroups(&s.env, &s.config.Share)
@@ -123,14 +125,18 @@ func (s *Shard) NextTimer() (time.Time, bool) {
 // OnImage applies a metadata change. Any records that this requires come from a later Tick.
 func (s *Shard) OnImage(now time.Time, d *metadata.Delta) {
 	s.watched.forget()
-	for _, g := range s.groups {
-		for _, t := range d.Deleted {
-			if g.offsets.TopicDeleted(t) {
-				s.env.Arm(&g.cleanup, now)
-			}
+	if len(d.Created)+len(d.Deleted)+len(d.Changed) > 0 {
+		s.env.TopicChanges++
+	}
+	if len(d.Created)+len(d.Deleted) > 0 {
+		s.env.NameChanges++
+	}
+	for _, t := range d.Deleted {
+		for _, name := range s.offsets.TopicDeleted(t) {
+			s.env.Arm(&s.groups[name].cleanup, now)
 		}
-		if g.other != nil {
-			g.other.OnImage(now, d)
+		for _, g := range s.shareGroups {
+			g.TopicDeleted(now, t)
 		}
 	}
 }

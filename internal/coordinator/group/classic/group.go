@@ -12,7 +12,6 @@ import (
 
 	"github.com/quire-log/quire/internal/coordinator/group/core"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/metadata"
 )
 
 // A state is where a classic group is in a rebalance:
@@ -424,10 +423,8 @@ func (c *Group) RestoreProtocols(id string, protocols []kmeta.ClassicProtocol) {
 	}
 }
 
-// OnImage and Dump do nothing: the group's leader watches topic metadata, and a classic group changes without replay.
-
-func (c *Group) OnImage(time.Time, *metadata.Delta) {}
-func (c *Group) Dump(io.Writer)                     {}
+// Dump does nothing: a classic group changes without replay.
+func (c *Group) Dump(io.Writer) {}
 
 // Describe fills in the group for DescribeGroups. Only a stable group shows its protocol and its members' subscriptions.
 func (c *Group) Describe(d *kmsg.DescribeGroupsResponseGroup) {

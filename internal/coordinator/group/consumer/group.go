@@ -47,7 +47,7 @@ func (s *Groups) find(name string) *Group { return core.Find[*Group](s.Directory
 func (s *Groups) newGroup(name string) *Group {
 	return &Group{
 		s: s, name: name, epoch: core.NewGroupEpoch, members: map[string]*member{}, regexes: map[string][]string{},
-		target: map[string]assignment.Set{}, static: map[string]string{}, owners: map[kmeta.UUID]map[int32]string{}, dirty: true,
+		target: map[string]assignment.Set{}, static: map[string]string{}, owners: map[kmeta.UUID]map[int32]string{},
 		resolvedAt: map[string]time.Time{},
 	}
 }
@@ -71,9 +71,10 @@ type Group struct {
 	static map[string]string
 	owners map[kmeta.UUID]map[int32]string
 
-	dirty      bool                 // not durable: the image has changed since the subscribed topics were last hashed
-	resolvedAt map[string]time.Time // not durable: the regular expressions resolved since a topic was last created or deleted
-	forced     *forcedRebalance     // not durable: the last call of ForceRebalance, or nil
+	hashedAt    uint64               // not durable: TopicChanges when the subscribed topics were last hashed, or 0
+	resolvedAt  map[string]time.Time // not durable: see resolutions
+	nameChanges uint64               // not durable: NameChanges when resolvedAt was last cleared
+	forced      *forcedRebalance     // not durable: the last call of ForceRebalance, or nil
 }
 
 // Member states, as the log has them.
@@ -106,11 +107,13 @@ type member struct {
 // isCurrent reports whether the group id still refers to this group, which it does not after a deletion or a conversion.
 func (c *Group) isCurrent() bool { return c.s.find(c.name) == c }
 
-func (c *Group) OnImage(_ time.Time, d *metadata.Delta) {
-	c.dirty = c.dirty || len(d.Created)+len(d.Deleted)+len(d.Changed) > 0
-	if len(d.Created)+len(d.Deleted) > 0 {
+// resolutions returns when the regular expressions were resolved, if that was after a topic was last created or deleted.
+func (c *Group) resolutions() map[string]time.Time {
+	if c.nameChanges != c.s.NameChanges {
+		c.nameChanges = c.s.NameChanges
 		clear(c.resolvedAt)
 	}
+	return c.resolvedAt
 }
 
 func (c *Group) Listing() (groupType, protocolType, state string) {

@@ -88,9 +88,9 @@ func (s *Groups) Heartbeat(
 		if g := s.find(c.name); g != nil {
 			s.Watch(g.name, now)
 			if s.Image() == image {
-				g.dirty = false
+				g.hashedAt = g.s.TopicChanges
 				if d.resolved {
-					g.resolvedAt[m.regex] = now
+					g.resolutions()[m.regex] = now
 				}
 			}
 			if len(before) > 0 {

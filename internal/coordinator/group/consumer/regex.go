@@ -22,7 +22,7 @@ func (d *draft) updateRegexes() (changed bool) {
 	if regex == "" {
 		return false
 	}
-	resolvedAt, current := c.resolvedAt[regex]
+	resolvedAt, current := c.resolutions()[regex]
 	if current && d.now.Sub(resolvedAt) < c.s.config.RegexRefreshInterval {
 		return false
 	}

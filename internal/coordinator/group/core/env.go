@@ -19,6 +19,10 @@ type Env struct {
 	NewID   func() kmeta.UUID
 	OnEvent func(Event)
 
+	// TopicChanges counts the metadata changes of topics and partitions, and NameChanges those that created or deleted a topic.
+	// A group compares them with the counts at which it derived something, so that a change need not visit it. Both begin at 1.
+	TopicChanges, NameChanges uint64
+
 	timers   timerHeap
 	unloaded bool
 }

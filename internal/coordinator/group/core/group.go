@@ -28,7 +28,6 @@ type Group interface {
 
 	// Loaded starts the timers of a group that was replayed.
 	Loaded(now time.Time)
-	OnImage(now time.Time, d *metadata.Delta)
 
 	// CheckInvariants panics if the group breaks an invariant of its package.
 	CheckInvariants()

@@ -14,6 +14,8 @@ func (g *Group) CheckInvariants() {
 	for o := range g.allOffsets {
 		for name, t := range o {
 			invariants.Check(t.n > 0, "offsets I2: %s holds topic %s without partitions", g.name, name)
+			_, holds := t.topic.holders[g]
+			invariants.Check(holds && g.s.topics[name] == t.topic, "offsets I2: the deletion of topic %s would miss %s", name, g.name)
 		}
 	}
 	for id, p := range g.pending {

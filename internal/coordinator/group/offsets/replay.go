@@ -60,7 +60,7 @@ func (g *Group) Replay(k *Key, e *core.Entry) error {
 	if g.pending[id] == nil {
 		g.pending[id] = table{}
 	}
-	g.pending[id].topic(s.topic(k.topic)).put(k.partition, &c, note)
+	g.pending[id].topic(g.hold(k.topic)).put(k.partition, &c, note)
 	if s.open[id] == nil {
 		s.open[id] = map[*Group]struct{}{}
 	}
@@ -75,7 +75,7 @@ func (g *Group) topic(topic []byte) *topicOffsets {
 	}
 	t := g.offsets[string(topic)]
 	if t == nil {
-		t = g.offsets.topic(g.s.topic(topic))
+		t = g.offsets.topic(g.hold(topic))
 	}
 	g.recent = t
 	return t
@@ -171,11 +171,16 @@ func (g *Group) forget(topic string, partition int32) {
 			g.ended(id)
 		}
 	}
+	g.releaseIfUnused(topic)
 }
 
 // ended removes the pending offsets of a producer's transaction from the group.
 func (g *Group) ended(producerID int64) {
+	topics := g.pending[producerID]
 	delete(g.pending, producerID)
+	for topic := range topics {
+		g.releaseIfUnused(topic)
+	}
 	delete(g.s.open[producerID], g)
 	if len(g.s.open[producerID]) == 0 {
 		delete(g.s.open, producerID)

@@ -66,14 +66,30 @@ func (g *Group) unstable(topic string, partition int32) bool {
 	return false
 }
 
-// topic returns the topicName that all groups of the shard share for a topic.
-func (s *Store) topic(name []byte) *topicName {
-	t := s.topics[string(name)]
+// hold returns the topicName that all groups of the shard share for a topic, and makes g one of its holders.
+func (g *Group) hold(name []byte) *topicName {
+	t := g.s.topics[string(name)]
 	if t == nil {
-		t = &topicName{name: string(name)}
-		s.topics[t.name] = t
+		t = &topicName{name: string(name), holders: map[*Group]struct{}{}}
+		g.s.topics[t.name] = t
 	}
+	t.holders[g] = struct{}{}
 	return t
+}
+
+// releaseIfUnused undoes hold once the group has no offset of a topic. The store forgets the name with its last holder.
+func (g *Group) releaseIfUnused(name string) {
+	for o := range g.allOffsets {
+		if o[name] != nil {
+			return
+		}
+	}
+	if t := g.s.topics[name]; t != nil {
+		delete(t.holders, g)
+		if len(t.holders) == 0 {
+			delete(g.s.topics, name)
+		}
+	}
 }
 
 // allOffsets yields the committed table, then those of each open transaction.
@@ -108,15 +124,21 @@ func (g *Group) HasOrphans() bool {
 	return false
 }
 
-// TopicDeleted ties the offsets of a deleted topic to its id, and reports whether there are any.
-func (g *Group) TopicDeleted(t *metadata.Topic) (found bool) {
-	for o := range g.allOffsets {
-		if held := o[t.Name]; held != nil {
-			held.bind(t.ID)
-			found = true
+// TopicDeleted ties the offsets of a deleted topic to its id, and returns the groups that have any.
+func (s *Store) TopicDeleted(t *metadata.Topic) (groups []string) {
+	name := s.topics[t.Name]
+	if name == nil {
+		return nil
+	}
+	for g := range name.holders {
+		groups = append(groups, g.name)
+		for o := range g.allOffsets {
+			if held := o[t.Name]; held != nil {
+				held.bind(t.ID)
+			}
 		}
 	}
-	return found
+	return groups
 }
 
 // BeyondEnd appends an event for each topic with offsets beyond the log end. logEnds returns the log end offsets of a topic's

@@ -23,8 +23,9 @@ type topicOffsets struct {
 
 // A topicName is shared by the offsets of all groups for one topic.
 type topicName struct {
-	name string
-	most int // the greatest length of low in any group
+	name    string
+	most    int                 // the greatest length of low in any group
+	holders map[*Group]struct{} // the groups with committed or pending offsets of the topic; never empty
 }
 
 // kept is the fixed-size part of a committed offset.

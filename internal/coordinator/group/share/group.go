@@ -48,8 +48,9 @@ type Group struct {
 
 	topics topicStates
 
-	checked bool       // a heartbeat has compared the subscribed topics with the image, and neither has changed since
-	prune   core.Timer // removes deleted topics from topics
+	checked   bool       // a heartbeat has compared the subscribed topics with the image, and neither has changed since
+	checkedAt uint64     // TopicChanges when checked was set
+	prune     core.Timer // removes deleted topics from topics
 }
 
 type member struct {
@@ -177,12 +178,10 @@ func (g *Group) Loaded(now time.Time) {
 	}
 }
 
-func (g *Group) OnImage(now time.Time, d *metadata.Delta) {
-	g.checked = g.checked && len(d.Created)+len(d.Deleted)+len(d.Changed) == 0
-	for _, t := range d.Deleted {
-		if g.topics.has(t.ID) {
-			g.s.Arm(&g.prune, now)
-		}
+// TopicDeleted schedules the removal of a topic from the group.
+func (g *Group) TopicDeleted(now time.Time, t *metadata.Topic) {
+	if g.topics.has(t.ID) {
+		g.s.Arm(&g.prune, now)
 	}
 }
 

@@ -46,14 +46,15 @@ func (s *Groups) Heartbeat(now time.Time, client core.Client, req *kmsg.ShareGro
 	isNew := g.members[id] == nil
 	d.subscribe(client, req)
 	changed := false
-	if !g.checked || d.cause != "" || d.epoch > d.assignmentEpoch || d.member.epoch != d.assignmentEpoch {
+	checked := g.checked && g.checkedAt == g.s.TopicChanges
+	if !checked || d.cause != "" || d.epoch > d.assignmentEpoch || d.member.epoch != d.assignmentEpoch {
 		subscribed := subscribedTopics(d.image, d.members)
 		d.bump(subscribed)
 		d.assign(now)
 		changed = d.reconcile()
 		d.addTopics(subscribed)
 	}
-	g.checked = len(d.recs) == 0
+	g.checked, g.checkedAt = len(d.recs) == 0, g.s.TopicChanges
 	resp := &kmsg.ShareGroupHeartbeatResponse{
 		MemberID: &id, MemberEpoch: d.member.epoch,
 		HeartbeatIntervalMillis: int32(s.Duration(g.name, "share.heartbeat.interval.ms", s.config.HeartbeatInterval).Milliseconds()),

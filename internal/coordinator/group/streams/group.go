@@ -51,6 +51,7 @@ type Group struct {
 
 	layout        *topology.Layout // nil after topics or the topology changed
 	layoutHash    int64
+	laidOutAt     uint64    // TopicChanges when layout was made
 	delayedUntil  time.Time // the end of the initial rebalance delay
 	shutdownBy    string    // the member that asked the application to stop
 	endpointEpoch int32     // changes with the tasks of members that have a user endpoint
@@ -198,17 +199,12 @@ func (g *Group) Loaded(now time.Time) {
 	}
 }
 
-func (g *Group) OnImage(_ time.Time, d *metadata.Delta) {
-	if len(d.Created)+len(d.Deleted)+len(d.Changed) > 0 {
-		g.layout = nil
-	}
-}
-
 // layOut applies the topology to the current topics. It returns why the topology is invalid, or "".
 func (g *Group) layOut() (invalid string) {
-	if g.layout != nil {
+	if g.layout != nil && g.laidOutAt == g.s.TopicChanges {
 		return ""
 	}
+	g.laidOutAt = g.s.TopicChanges
 	image := g.s.Image()
 	topics := map[string]*metadata.Topic{}
 	counts := map[string]int32{}
