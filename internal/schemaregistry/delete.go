@@ -95,7 +95,7 @@ func (c *call) checkUnreferenced(versions []*version, permanent bool) error {
 	return nil
 }
 
-// deletePermanently writes tombstones for versions of one subject. The config and the mode of the subject go with its last version.
+// deletePermanently writes tombstones for versions of one subject. The other records of the subject go with its last version.
 func (c *call) deletePermanently(versions []*version) error {
 	if err := c.checkDeletion(versions, true); err != nil {
 		return err
@@ -107,6 +107,9 @@ func (c *call) deletePermanently(versions []*version) error {
 	}
 	if len(versions) < len(c.state.versions(subject, true)) {
 		return nil
+	}
+	if marked, _ := lookUp(c.state, c.state.deletions, subject); marked {
+		c.add(key{Type: deleteSubjectKey, Subject: subject}, nil)
 	}
 	if _, has := lookUp(c.state, c.state.configs, subject); has {
 		c.add(key{Type: configKey, Subject: subject}, nil)

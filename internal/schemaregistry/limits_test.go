@@ -107,3 +107,19 @@ func TestParsingIsChargedByTokens(t *testing.T) {
 		t.Errorf("afterwards: %+v", s)
 	}
 }
+
+func TestADeletedSubjectLeavesNoRecord(t *testing.T) {
+	m := newMemoryTopic(t)
+	m.expect("POST", "/subjects/gone/versions", recordSchema(1), `"id":1`)
+	m.expect("DELETE", "/subjects/gone", "", "[1]")
+	m.expect("DELETE", "/subjects/gone?permanent=true", "", "[1]")
+	compacted := map[string][]byte{}
+	for _, r := range m.records {
+		compacted[string(r.Key)] = r.Value
+	}
+	for key, value := range compacted {
+		if value != nil && strings.Contains(key, "gone") {
+			t.Errorf("%s stays in the topic", key)
+		}
+	}
+}

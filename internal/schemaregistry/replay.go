@@ -111,6 +111,7 @@ func (s *state) apply(r *entry) error {
 	case schemaKey:
 		return s.applySchema(k, r)
 	case deleteSubjectKey:
+		delete(s.deletions, k.Subject)
 		return decodeValue(r, func(v deleteSubjectValue) { s.markDeleted(k.Subject, v.Version) })
 	case configKey:
 		if r.value == "" {
@@ -222,6 +223,9 @@ func (s *state) markDeleted(subject string, upTo int32) {
 		}
 	}
 	store(s.subjects, subject, versions)
+	if len(versions) > 0 {
+		s.deletions[strings.Clone(subject)] = true
+	}
 }
 
 // index replaces a version in byID and byGUID. Either argument may be nil.

@@ -37,12 +37,13 @@ type state struct {
 	mu   lock.RWMutex
 	next position
 
-	subjects map[string][]*version // in the order of their numbers
-	byID     map[idInContext][]*version
-	byGUID   map[guid][]*version
-	configs  map[string]subjectConfig // by the name of a subject or a context
-	modes    map[string]string        // likewise
-	contexts map[string]bool
+	subjects  map[string][]*version // in the order of their numbers
+	byID      map[idInContext][]*version
+	byGUID    map[guid][]*version
+	configs   map[string]subjectConfig // by the name of a subject or a context
+	modes     map[string]string        // likewise
+	contexts  map[string]bool
+	deletions map[string]bool // the subjects with versions that have a record of a soft deletion
 
 	// lastIDs has the highest id that each context has ever had. keeps I4
 	lastIDs map[string]int32
@@ -62,7 +63,7 @@ func newState(start position) *state {
 	return &state{
 		next: start, subjects: map[string][]*version{}, byID: map[idInContext][]*version{}, byGUID: map[guid][]*version{},
 		configs: map[string]subjectConfig{}, modes: map[string]string{}, contexts: map[string]bool{}, lastIDs: map[string]int32{},
-		damagedVersions: map[string]int32{}, spellings: map[key][]string{},
+		damagedVersions: map[string]int32{}, spellings: map[key][]string{}, deletions: map[string]bool{},
 	}
 }
 
