@@ -38,6 +38,7 @@ const (
 	configTree
 	quotaTree
 	aclTree
+	aclNameTree
 	scramTree
 	tokenTree
 )
@@ -94,11 +95,9 @@ func (d *draft) apply(rec kmeta.Record) error {
 	case *kmeta.ProducerIDsRecord:
 		d.img.nextProducerID = r.NextProducerID
 	case *kmeta.AccessControlEntryRecord:
-		d.changes.acls = true
-		own(d, aclTree, &d.img.acls).Set(string(r.ID[:]), r)
+		d.addACL(r)
 	case *kmeta.RemoveAccessControlEntryRecord:
-		d.changes.acls = true
-		if _, ok := own(d, aclTree, &d.img.acls).Delete(string(r.ID[:])); !ok {
+		if !d.removeACL(r.ID) {
 			return fmt.Errorf("no access control entry %v", r.ID)
 		}
 	case *kmeta.UserScramCredentialRecord:

@@ -40,6 +40,9 @@ type Image struct {
 	scram   *btree.Map[string, *ScramCredential] // by scramKey
 	tokens  *btree.Map[string, *DelegationToken] // by token id
 
+	aclsByName *btree.Map[string, *ACL] // by aclNameKey
+	aclChanges []*ACLChange             // the last ones, oldest first
+
 	state *clusterState // parsed from configs
 
 	nextProducerID int64
@@ -72,6 +75,7 @@ func Empty() *Image {
 		configs:      newTree[string, *resourceConfigs](),
 		quotas:       newTree[string, *Quota](),
 		acls:         newTree[string, *ACL](),
+		aclsByName:   newTree[string, *ACL](),
 		scram:        newTree[string, *ScramCredential](),
 		tokens:       newTree[string, *DelegationToken](),
 		state:        &clusterState{},
@@ -315,8 +319,7 @@ func (i *Image) DelegationTokens() iter.Seq[*DelegationToken] { return values(i.
 // NextProducerID is the first producer id that no block holds.
 func (i *Image) NextProducerID() int64 { return i.nextProducerID }
 
-// ACLsVersion and QuotasVersion return comparable values. Images with equal ones have the same ACLs, or the same quotas.
-func (i *Image) ACLsVersion() any   { return i.acls }
+// QuotasVersion returns a comparable value. Images with equal ones have the same quotas.
 func (i *Image) QuotasVersion() any { return i.quotas }
 
 func (i *Image) ACLCount() int   { return i.acls.Len() }

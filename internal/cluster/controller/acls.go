@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,6 +25,10 @@ func bindingOf(a *metadata.ACL) binding {
 	return binding{[4]int8{a.ResourceType, a.PatternType, a.Operation, a.PermissionType}, a.ResourceName, a.Principal, a.Host}
 }
 
+func (b binding) existsIn(img *metadata.Image) bool {
+	return slices.ContainsFunc(img.ACLsNamed(b.name, &b.principal), func(a *metadata.ACL) bool { return bindingOf(a) == b })
+}
+
 // writeACLs calls write, but refuses the request if no authorizer is configured.
 func (c *Controller) writeACLs(ctx context.Context, decide func(draft) ([]kmeta.Record, error)) error {
 	if c.refusal == nil && c.static("authorizer.class.name").Text == "" {
@@ -36,10 +41,7 @@ func (c *Controller) writeACLs(ctx context.Context, decide func(draft) ([]kmeta.
 func (c *Controller) CreateACLs(ctx context.Context, r *kmsg.CreateACLsRequest) *kmsg.CreateACLsResponse {
 	problems := make([]error, len(r.Creations))
 	err := c.writeACLs(ctx, func(d draft) (recs []kmeta.Record, _ error) {
-		exists := map[binding]bool{}
-		for a := range d.img.ACLs() {
-			exists[bindingOf(a)] = true
-		}
+		added := map[binding]bool{}
 		for i, in := range r.Creations {
 			a := &metadata.ACL{
 				ID:             kmeta.RandomUUID(),
@@ -52,8 +54,8 @@ func (c *Controller) CreateACLs(ctx context.Context, r *kmsg.CreateACLsRequest) 
 				PermissionType: int8(in.PermissionType),
 			}
 			problems[i] = checkACL(d.img, a)
-			if b := bindingOf(a); problems[i] == nil && !exists[b] {
-				exists[b] = true
+			if b := bindingOf(a); problems[i] == nil && !added[b] && !b.existsIn(d.img) {
+				added[b] = true
 				recs = append(recs, a)
 			}
 			if len(recs) > batchRecordsMax {
@@ -98,7 +100,7 @@ func (c *Controller) DeleteACLs(ctx context.Context, r *kmsg.DeleteACLsRequest) 
 				result.ErrorCode, result.ErrorMessage = kerr.InvalidRequest.Code, &problem
 				continue
 			}
-			for a := range d.img.ACLs() {
+			for a := range filter.Candidates(d.img) {
 				if !filter.Matches(a) {
 					continue
 				}

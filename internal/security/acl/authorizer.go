@@ -33,8 +33,9 @@ type Authorizer struct {
 	options    Options
 	superUsers map[principal]bool
 	loaded     atomic.Bool
-	index      atomic.Pointer[index]
-	indexing   sync.Mutex
+
+	mu    sync.RWMutex // guards index; nothing waits under it
+	index index
 }
 
 // OpenWithoutACLs reports whether everyone may use a resource until it has an ACL. a may be nil.
@@ -58,15 +59,19 @@ func (a *Authorizer) isLoaded() bool {
 	return a.loaded.Load()
 }
 
-// current returns the index of the newest ACLs, which the first caller after a change builds.
-func (a *Authorizer) current() *index {
-	if x := a.index.Load(); x != nil && x.version == a.options.Image().ACLsVersion() {
-		return x
+// withIndex calls read with the index of the newest ACLs, which the first caller after a change updates.
+func (a *Authorizer) withIndex(read func(*index)) {
+	version := a.options.Image().LastACLChange()
+	a.mu.RLock()
+	if a.index.version == version {
+		defer a.mu.RUnlock()
+		read(&a.index)
+		return
 	}
-	a.indexing.Lock()
-	defer a.indexing.Unlock()
-	if x, img := a.index.Load(), a.options.Image(); x == nil || x.version != img.ACLsVersion() {
-		a.index.Store(newIndex(img))
-	}
-	return a.index.Load()
+	a.mu.RUnlock()
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.index.update(a.options.Image())
+	read(&a.index)
 }

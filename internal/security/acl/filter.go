@@ -2,7 +2,9 @@ package acl
 
 import (
 	"fmt"
+	"iter"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -64,4 +66,12 @@ func Problem(a *metadata.ACL) string {
 		return "Could not parse principal from `" + a.Principal + "` (no colon is present separating the principal type from the principal name)"
 	}
 	return ""
+}
+
+// Candidates yields the ACLs that the filter may match, by id. They are few if it names one resource.
+func (f Filter) Candidates(img *metadata.Image) iter.Seq[*metadata.ACL] {
+	if f.ResourceName == nil || f.ResourcePatternType == kmsg.ACLResourcePatternTypeMatch {
+		return img.ACLs()
+	}
+	return slices.Values(img.ACLsNamed(*f.ResourceName, f.Principal))
 }

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"bytes"
 	"net/netip"
 	"slices"
 	"strings"
@@ -10,12 +11,12 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// An index is one version of the ACLs, arranged for lookup. It is immutable. keeps I4
+// An index has the ACLs of one image, arranged for lookup. keeps I4
 type index struct {
-	version       any
-	patterns      map[pattern]bool
+	version       *metadata.ACLChange
+	patterns      map[pattern]int // how many ACLs each has
 	rules         map[principal]map[pattern][]rule
-	prefixLengths map[ResourceType][]int // ascending
+	prefixLengths map[ResourceType][]int // ascending; a length may outlast its ACLs
 }
 
 type pattern struct {
@@ -38,28 +39,66 @@ type rule struct {
 	hosts netip.Prefix // invalid for the wildcard, and for a name or a malformed network, which never match
 }
 
-func newIndex(img *metadata.Image) *index {
-	x := &index{img.ACLsVersion(), map[pattern]bool{}, map[principal]map[pattern][]rule{}, map[ResourceType][]int{}}
-	for a := range img.ACLs() {
-		p, who := pattern{ResourceType(a.ResourceType), a.PatternType, a.ResourceName}, parsePrincipal(a.Principal)
-		x.patterns[p] = true
-		if at, found := slices.BinarySearch(x.prefixLengths[p.resource], len(p.name)); p.kind == prefixed && !found {
-			x.prefixLengths[p.resource] = slices.Insert(x.prefixLengths[p.resource], at, len(p.name))
+// update applies the changes that lead to img, or starts again if img does not remember them.
+func (x *index) update(img *metadata.Image) {
+	changes, known := img.ACLChangesSince(x.version)
+	x.version = img.LastACLChange()
+	if !known {
+		x.patterns, x.rules, x.prefixLengths = map[pattern]int{}, map[principal]map[pattern][]rule{}, map[ResourceType][]int{}
+		for a := range img.ACLs() {
+			x.add(a)
 		}
-		if x.rules[who] == nil {
-			x.rules[who] = map[pattern][]rule{}
-		}
-		hosts, _ := addresses(a.Host)
-		x.rules[who][p] = append(x.rules[who][p], rule{a, hosts})
+		return
 	}
-	return x
+	for _, c := range changes {
+		if c.Removed {
+			x.remove(c.ACL)
+		} else {
+			x.add(c.ACL)
+		}
+	}
+}
+
+func placeOf(a *metadata.ACL) (pattern, principal) {
+	return pattern{ResourceType(a.ResourceType), a.PatternType, a.ResourceName}, parsePrincipal(a.Principal)
+}
+
+func (x *index) add(a *metadata.ACL) {
+	p, who := placeOf(a)
+	x.patterns[p]++
+	if at, found := slices.BinarySearch(x.prefixLengths[p.resource], len(p.name)); p.kind == prefixed && !found {
+		x.prefixLengths[p.resource] = slices.Insert(x.prefixLengths[p.resource], at, len(p.name))
+	}
+	if x.rules[who] == nil {
+		x.rules[who] = map[pattern][]rule{}
+	}
+	hosts, _ := addresses(a.Host)
+	// In the order of their ids, so that all nodes name the same deciding ACL.
+	at, _ := slices.BinarySearchFunc(x.rules[who][p], a.ID[:], func(r rule, id []byte) int { return bytes.Compare(r.ID[:], id) })
+	x.rules[who][p] = slices.Insert(x.rules[who][p], at, rule{a, hosts})
+}
+
+func (x *index) remove(a *metadata.ACL) {
+	p, who := placeOf(a)
+	x.patterns[p]--
+	if x.patterns[p] == 0 {
+		delete(x.patterns, p)
+	}
+	rules := x.rules[who]
+	rules[p] = slices.DeleteFunc(rules[p], func(r rule) bool { return r.ID == a.ID })
+	if len(rules[p]) == 0 {
+		delete(rules, p)
+	}
+	if len(rules) == 0 {
+		delete(x.rules, who)
+	}
 }
 
 // find returns the deciding ACL, if any, and whether the resource has an ACL for anybody.
 func (x *index) find(who principal, host netip.Addr, op Operation, resource ResourceType, name string) (deciding *metadata.ACL, covered bool) {
 	candidates := [...]map[pattern][]rule{x.rules[who], x.rules[anyUser]}
 	try := func(p pattern) {
-		if !x.patterns[p] {
+		if x.patterns[p] == 0 {
 			return
 		}
 		covered = true

@@ -3,7 +3,9 @@ package acl
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -54,7 +56,10 @@ func (s Session) Decide(op Operation, resource ResourceType, name string) Decisi
 	case !a.isLoaded():
 		return Decision{reason: "the ACLs are not loaded yet, and the principal is not in super.users"}
 	}
-	switch rule, covered := a.current().find(s.who(), s.Host, op, resource, name); {
+	var rule *metadata.ACL
+	var covered bool
+	a.withIndex(func(x *index) { rule, covered = x.find(s.who(), s.Host, op, resource, name) })
+	switch {
 	case rule != nil:
 		return Decision{Allowed: rule.PermissionType == allow, Rule: rule}
 	case covered:
@@ -85,15 +90,13 @@ func (s Session) HasAny(op Operation, resource ResourceType) bool {
 	if s.Has(op, resource, other) {
 		return true
 	}
-	x := s.Authorizer.current()
-	for _, who := range []principal{s.who(), anyUser} {
-		for p := range x.rules[who] {
-			if p.resource == resource && (s.Has(op, resource, p.name) || p.kind == prefixed && s.Has(op, resource, p.name+other)) {
-				return true
-			}
-		}
-	}
-	return false
+	var patterns []pattern
+	s.Authorizer.withIndex(func(x *index) {
+		patterns = slices.AppendSeq(slices.Collect(maps.Keys(x.rules[s.who()])), maps.Keys(x.rules[anyUser]))
+	})
+	return slices.ContainsFunc(patterns, func(p pattern) bool {
+		return p.resource == resource && (s.Has(op, resource, p.name) || (p.kind == prefixed && s.Has(op, resource, p.name+other)))
+	})
 }
 
 // Operations returns the authorized-operations field of a topic, a group or the cluster.
