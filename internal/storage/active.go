@@ -164,7 +164,7 @@ func (op *loader) findCleanEnd(s *Segment) error {
 		}
 	}
 	// The file was cut between two batches. Such an entry would abort the transaction that its producer writes next.
-	if txns := s.AbortedTxns(); len(txns) > 0 && txns[len(txns)-1].LastOffset >= op.end {
+	if s.txnList().LastOffset() >= op.end {
 		op.intact = false
 		return op.recoverActive(s.name(logfile.TxnIndexSuffix) + " names a marker beyond the end")
 	}
@@ -348,6 +348,7 @@ func (l *Log) roll(base Offset, cause string) error {
 	l.becomeActive(next)
 	l.segments.Append(next.seg)
 	old.ring.Store(nil)
+	old.unloadAborted()
 	old.Release()
 	l.event(EventRoll, base, "%s", cause)
 	l.background.Start("flush", l.flushRolled)

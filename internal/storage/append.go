@@ -231,13 +231,13 @@ func (l *Log) noteProducer(b record.Batch, newEpochs bool) error {
 		return nil
 	}
 	s := l.active.seg
-	txns := s.AbortedTxns()
-	if err := index.WriteTxn(l.dir, s.base, len(txns), a); err != nil && !vfs.Exhausted(err) {
+	txns := s.txnList()
+	if err := index.WriteTxn(l.dir, s.base, txns.Len(), a); err != nil && !vfs.Exhausted(err) {
 		return l.fail(err)
 	}
 	// Without space or a descriptor the entry stays in memory, until saveTxnIndex writes it or recovery rebuilds it (I11).
 	s.txnsUnsaved = true
-	s.setAborted(append(txns, a))
+	s.setTxnList(txns.With(a))
 	l.anyAborted.Store(true)
 	return nil
 }

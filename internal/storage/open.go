@@ -342,6 +342,9 @@ func (op *loader) loadSegments() error {
 				return err
 			}
 			s.setAborted(txns)
+			if i+1 < len(segs) {
+				s.unloadAborted()
+			}
 			op.anyAborted.Store(true)
 		}
 		switch {

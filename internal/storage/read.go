@@ -1,12 +1,11 @@
 package storage
 
 import (
-	"iter"
-	"sort"
+	"errors"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/storage/index"
+	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // Data is the result of a read, as regions of .log files. Release it once, after the last use of its regions.
@@ -53,6 +52,8 @@ type ReadOptions struct {
 	NoEmptyBatch bool
 	// TrustWritten returns the batches that this process wrote without verifying them, however old they are.
 	TrustWritten bool
+	// Queued makes a read that is not at the end of the log take turns with the others of its disk. See vfs.View.Queued.
+	Queued bool
 
 	unverified bool // the caller verifies what it uses
 }
@@ -105,6 +106,7 @@ func (l *Log) read(segs []*Segment, offset Offset, o ReadOptions) (Data, error) 
 		}
 		d, ok, err := l.readSegment(segs[i], nextBase(segs, i), offset, limit, o)
 		if err != nil {
+			o.Queued = false // it must not wait with the log locked
 			err = l.readFailed(segs[i], err, func(next Offset) (err error) {
 				d, ok, err = l.readSegment(segs[i], next, offset, min(limit, l.EndOffset()), o)
 				return err
@@ -133,6 +135,11 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 		}
 	}()
 	view := s.viewOf(f) // before the size, which a truncation lowers before it cuts the view
+	if o.Queued && !s.isAtTail(offset) {
+		view = view.Queued()
+		view.BeginTurn()
+		defer view.EndTurn()
+	}
 	// Load the size before the end offset, so that every batch within the size is below that end (see Log).
 	size := s.size.Load()
 	end := l.EndOffset()
@@ -222,7 +229,19 @@ func (l *Log) AbortedTransactions(from, upperBound Offset) (all []AbortedTransac
 	if err := l.checkAbortsKnown(); err != nil {
 		return nil, err
 	}
-	segs := l.list()
+	list := func(segs []*Segment) (err error) {
+		all, err = l.abortedTransactions(segs, from, upperBound)
+		return err
+	}
+	if err = l.WithSegments(list); logfile.NeedsRebuild(err) && !errors.As(err, new(*RemoteError)) {
+		if err = l.CheckTxnIndexes(); err == nil {
+			err = l.WithSegments(list)
+		}
+	}
+	return all, err
+}
+
+func (l *Log) abortedTransactions(segs []*Segment, from, upperBound Offset) (all []AbortedTransaction, err error) {
 	if start, end := max(from, l.StartOffset()), min(upperBound, segs[0].base); start < end && l.Tiered() {
 		var tier RemoteTier
 		if tier, err = l.remote.tierFor(start); err == nil {
@@ -232,7 +251,11 @@ func (l *Log) AbortedTransactions(from, upperBound Offset) (all []AbortedTransac
 	if err != nil || !l.anyAborted.Load() || upperBound <= segs[0].base {
 		return all, err
 	}
-	for t := range abortedIn(segs, from, upperBound) {
+	local, err := AbortedWithin(segs, from, upperBound)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range local {
 		all = append(all, AbortedTransaction{t.ProducerID, t.FirstOffset})
 	}
 	return all, nil
@@ -244,17 +267,4 @@ func (l *Log) AbortedIn(d *Data, offset Offset) ([]AbortedTransaction, error) {
 		return d.FromRemote.Aborted(offset, d.UpperBound), nil
 	}
 	return l.AbortedTransactions(offset, d.UpperBound)
-}
-
-func abortedIn(segs []*Segment, from, upperBound Offset) iter.Seq[index.AbortedTxn] {
-	return func(yield func(index.AbortedTxn) bool) {
-		for _, s := range segs[SegmentAt(segs, from):] {
-			txns := s.AbortedTxns()
-			for _, t := range txns[sort.Search(len(txns), func(j int) bool { return txns[j].LastOffset >= from }):] {
-				if t.FirstOffset < upperBound && !yield(t) || t.LastStableOffset >= upperBound {
-					return
-				}
-			}
-		}
-	}
 }

@@ -133,6 +133,7 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 		op.anyAborted.Store(true)
 	}
 	if i+1 < len(segs) {
+		s.unloadAborted()
 		// A later flush passes over a segment below the recovery point.
 		if err := x.Finish(!unflushed); err != nil && !vfs.Exhausted(err) {
 			return err

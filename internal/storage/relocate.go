@@ -96,7 +96,7 @@ func (l *Log) switchDir(to Relocation) error {
 		old.retire() // readers now wait for mu, and then find the new list
 		s := newSegment(&l.shared, old.base, old.Size())
 		s.largest, s.largestKnown = old.largestSoFar()
-		s.txns = old.AbortedTxns()
+		s.txns = old.txnList()
 		s.listed.Store(old.listed.Load())
 		s.firstCRC.Store(old.firstCRC.Load())
 		s.damage.Store(old.damage.Load())

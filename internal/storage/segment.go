@@ -3,7 +3,6 @@ package storage
 import (
 	"io"
 	"os"
-	"slices"
 	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/base/lock"
@@ -63,7 +62,7 @@ type Segment struct {
 
 	// mu guards the fields below. It is a leaf.
 	mu   lock.Mutex
-	txns []index.AbortedTxn // what .txnindex holds; loaded by OpenLog
+	txns index.TxnList // what .txnindex holds; loaded by OpenLog
 
 	// largest is the largest timestamp and its batch's last offset, or (-1, base) if there is none. It
 	// is valid only if largestKnown is set.
@@ -103,19 +102,6 @@ func (s *Segment) retire() {
 	if idx := s.idx.Load(); idx != nil {
 		idx.Close()
 	}
-}
-
-// AbortedTxns returns the .txnindex entries; the slice only grows at its end.
-func (s *Segment) AbortedTxns() []index.AbortedTxn {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.txns
-}
-
-func (s *Segment) setAborted(txns []index.AbortedTxn) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.txns = txns
 }
 
 // observe records the max timestamp of an appended batch that ends at offset last.
@@ -219,6 +205,16 @@ func (r *tailRing) find(target int64) (b batchfile.Location, ok, past bool) {
 	return b, ok, past
 }
 
+// isAtTail reports whether an offset is in one of the last batches that were appended, which the page cache is likely to have.
+func (s *Segment) isAtTail(offset Offset) bool {
+	ring := s.ring.Load()
+	if ring == nil {
+		return false
+	}
+	_, found, past := ring.find(int64(offset - s.base))
+	return found || past
+}
+
 // viewOf returns the current view of f, the segment's file, which the caller holds.
 func (s *Segment) viewOf(f vfs.File) *vfs.View {
 	for {
@@ -228,44 +224,6 @@ func (s *Segment) viewOf(f vfs.File) *vfs.View {
 		}
 		s.view.CompareAndSwap(v, vfs.NewView(f, &s.scrubRequested)) // a view of an earlier descriptor has no readers left
 	}
-}
-
-// saveTxnIndex makes the active segment's .txnindex complete and durable (I11). The log's mu is held.
-func (s *Segment) saveTxnIndex() error {
-	if !s.txnsUnsaved {
-		return nil
-	}
-	err := index.RewriteTxns(s.dir, s.base, s.AbortedTxns())
-	if err == nil {
-		err = s.syncTxnIndex()
-	}
-	s.txnsUnsaved = err != nil
-	return err
-}
-
-// syncTxnIndex makes the .txnindex, or its absence, durable.
-func (s *Segment) syncTxnIndex() error {
-	if len(s.AbortedTxns()) > 0 {
-		if err := logfile.Sync(s.dir.FS, s.dir.Path(s.name(logfile.TxnIndexSuffix))); err != nil {
-			return err
-		}
-	}
-	return s.dir.Sync()
-}
-
-// replaceTxnIndex makes txns the segment's aborted transactions, atomically and durably.
-func (s *Segment) replaceTxnIndex(txns []index.AbortedTxn) (err error) {
-	switch {
-	case len(txns) == 0:
-		err = index.RewriteTxns(s.dir, s.base, nil)
-	case !slices.Equal(txns, s.AbortedTxns()):
-		err = vfs.ReplaceFile(s.dir.FS, s.dir.Path(s.name(logfile.TxnIndexSuffix)), index.EncodeTxns(txns))
-	}
-	if err != nil {
-		return err
-	}
-	s.setAborted(txns)
-	return s.syncTxnIndex()
 }
 
 // FirstBatchTimestamp returns the max timestamp of the segment's first batch, or 0 if it has none.

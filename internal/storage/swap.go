@@ -84,6 +84,9 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 	if err := l.publishSwap(list, inputs, outputs); err != nil {
 		return l.fail(err)
 	}
+	for _, o := range outputs {
+		o.s.unloadAborted()
+	}
 	if rederives {
 		if err := l.rederive(); err != nil {
 			return l.fail(err)

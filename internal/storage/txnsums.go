@@ -27,8 +27,14 @@ type txnChecksum struct {
 
 const endEntry = -1
 
+func (c txnChecksum) appendTo(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(c.Base))
+	b = binary.BigEndian.AppendUint64(b, uint64(c.Size))
+	return binary.BigEndian.AppendUint32(b, c.CRC)
+}
+
 func (s *Segment) txnChecksum() txnChecksum {
-	return txnChecksum{s.base, s.Size(), crc32.ChecksumIEEE(index.EncodeTxns(s.AbortedTxns()))}
+	return txnChecksum{s.base, s.Size(), s.txnList().CRC()}
 }
 
 // hasTransactions reports whether the log is known to hold transactions. mu is held.
@@ -43,18 +49,15 @@ func (l *Log) saveTxnChecksums() error {
 		return nil
 	}
 	l.hasTxnChecksums = true
-	var sums []txnChecksum
+	var b []byte
 	for _, s := range l.list() {
-		if len(s.AbortedTxns()) > 0 {
-			sums = append(sums, s.txnChecksum())
+		if s.txnList().Len() > 0 {
+			b = s.txnChecksum().appendTo(b)
 		}
 	}
-	b, err := binary.Append(nil, binary.BigEndian, append(sums, txnChecksum{Base: l.EndOffset(), Size: endEntry}))
-	if err != nil {
-		return err
-	}
+	b = txnChecksum{Base: l.EndOffset(), Size: endEntry}.appendTo(b)
 	// The CRC is inverted, so that a file of zeros is invalid.
-	err = l.dir.Write(logfile.TxnChecksums, binary.BigEndian.AppendUint32(b, ^crc32.ChecksumIEEE(b)), false)
+	err := l.dir.Write(logfile.TxnChecksums, binary.BigEndian.AppendUint32(b, ^crc32.ChecksumIEEE(b)), false)
 	if vfs.Exhausted(err) {
 		return nil
 	}
@@ -126,10 +129,17 @@ func (l *Log) rebuildTxnIndexes() error {
 			return nil
 		}
 		want := checker.Entries()
-		if _, wrong := checker.EndSegment(s.AbortedTxns()); wrong != nil {
-			if err := l.correctTxnIndex(s, want, wrong); err != nil {
+		have, damage := s.AbortedTxns()
+		if damage != nil && !logfile.NeedsRebuild(damage) {
+			return damage
+		}
+		if _, wrong := checker.EndSegment(have); wrong != nil || damage != nil {
+			if err := l.correctTxnIndex(s, have, want, cmp.Or(damage, wrong)); err != nil {
 				return err
 			}
+		}
+		if s.base != l.activeBase() {
+			s.unloadAborted()
 		}
 	}
 	l.txnsUnchecked = false
@@ -138,10 +148,10 @@ func (l *Log) rebuildTxnIndexes() error {
 
 // correctTxnIndex gives a segment the entries that its batches need. It keeps those whose marker is lost, so that their records stay
 // hidden. mu is held.
-func (l *Log) correctTxnIndex(s *Segment, want []index.AbortedTxn, cause error) error {
+func (l *Log) correctTxnIndex(s *Segment, have, want []index.AbortedTxn, cause error) error {
 	segs := l.list()
 	end := nextBase(segs, SegmentAt(segs, s.base))
-	for _, a := range s.AbortedTxns() {
+	for _, a := range have {
 		if a.LastOffset < s.base || a.LastOffset >= end {
 			continue
 		}

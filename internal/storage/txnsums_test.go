@@ -21,3 +21,6 @@ func FuzzTxnChecksums(f *testing.F) {
 		}
 	})
 }
+
+// All tests of this package read aborted transactions from their files, which otherwise needs over a hundred in a segment.
+func init() { txnBlockEntries = 2 }

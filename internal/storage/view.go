@@ -3,11 +3,9 @@ package storage
 import (
 	"errors"
 	"io/fs"
-	"iter"
 	"sort"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -65,11 +63,6 @@ func (v View) Extent(s *Segment) (bytes int64, end Offset) {
 
 // Truncated reports whether a truncation has begun since the view was taken. What was read through it may then be void.
 func (v View) Truncated() bool { return v.log.truncations.Load() != v.truncations }
-
-// AbortedTxns yields the aborted transactions that overlap [from, to), in the order of their markers.
-func (v View) AbortedTxns(from, to Offset) iter.Seq[index.AbortedTxn] {
-	return abortedIn(v.Segments, from, to)
-}
 
 // A Locked is a log during WithLock.
 type Locked struct{ View }

@@ -5,14 +5,15 @@ import (
 	"time"
 )
 
-// callsMax bounds the writes that wait in the kernel for one disk, and separately its fsyncs. Each of them holds a thread.
+// callsMax bounds the writes that wait in the kernel for one disk, and separately its fsyncs and queued reads. Each holds a thread.
 const callsMax = 32
 
 // A Disk bounds the calls that change the files below one directory, and knows how they fare. keeps I5
 type Disk struct {
 	dir                    string
 	writes, syncs, queries calls
-	sharesSyncs            atomic.Bool // see Watched.ShareSyncs
+	readTurns              chan struct{} // see View.Queued
+	sharesSyncs            atomic.Bool   // see Watched.ShareSyncs
 	refusal                atomic.Pointer[Refusal]
 	probe                  atomic.Pointer[probeState] // nil after a quick probe
 	probeLagged            atomic.Bool

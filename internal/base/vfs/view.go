@@ -3,6 +3,7 @@ package vfs
 import (
 	"errors"
 	"io"
+	"math"
 	"sync/atomic"
 	"syscall"
 
@@ -21,13 +22,38 @@ type View struct {
 	next *View // the View that Cut returned, or nil before Cut
 	cut  int64 // the size that was passed to Cut
 
-	damaged *atomic.Bool // see NewView
+	damaged *atomic.Bool  // see NewView
+	turns   chan struct{} // see Queued; otherwise nil
 }
 
 // NewView returns the first View of f. A read that finds the file unreadable or too short sets damaged.
 // The owner of f may not see the error, since it hands out Regions unread.
 func NewView(f File, damaged *atomic.Bool) *View {
 	return &View{File: f, mu: new(lock.RWMutex), damaged: damaged}
+}
+
+// Queued returns a View whose reads take turns with the other queued reads of their Disk. Thousands of readers of a slow disk then
+// hold only callsMax threads. Other reads do not wait for them.
+func (v *View) Queued() *View {
+	_, disk := unwatch(v.File)
+	if disk == nil {
+		return v
+	}
+	return &View{File: v.File, mu: v.mu, next: v, cut: math.MaxInt64, damaged: v.damaged, turns: disk.readTurns}
+}
+
+// BeginTurn waits for a turn if the View is queued. Until EndTurn, the caller may read its File, but not the View.
+func (v *View) BeginTurn() {
+	if v.turns != nil {
+		v.turns <- struct{}{}
+	}
+}
+
+// EndTurn ends the turn that BeginTurn took.
+func (v *View) EndTurn() {
+	if v.turns != nil {
+		<-v.turns
+	}
 }
 
 // Cut makes reads beyond size fail with ErrTruncated, in v and all Views before it. It returns the View for later readers.
@@ -45,10 +71,11 @@ func (v *View) beginRead(end int64) error {
 	if v == nil {
 		return nil
 	}
+	v.BeginTurn()
 	v.mu.RLock()
 	for w := v; w.next != nil; w = w.next {
 		if end > w.cut {
-			v.mu.RUnlock()
+			v.endRead()
 			return ErrTruncated
 		}
 	}
@@ -58,6 +85,7 @@ func (v *View) beginRead(end int64) error {
 func (v *View) endRead() {
 	if v != nil {
 		v.mu.RUnlock()
+		v.EndTurn()
 	}
 }
 

@@ -96,6 +96,7 @@ func (s *Scrubber) scan(ctx context.Context, p *replica.Partition, first, end st
 			failure = cmp.Or(s.scanSegment(ctx, p, log, segment), failure)
 		}
 	}
+	failure = cmp.Or(failure, log.CheckTxnIndexes())
 	if failure != nil && ctx.Err() == nil && !p.Gone() {
 		s.o.Log.Warn("the scrub of a partition failed and is retried", "partition", p.TopicPartition().String(), "error", failure)
 		log.RequestScrub()

@@ -11,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/batchfile"
+	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // errReplicaDiffers means that a replica's batches cannot replace the damaged ones: it lacks them, has diverged, or has
@@ -105,12 +106,16 @@ func (w *repairWriter) write(s *storage.Segment, damage []CorruptRange, fill fun
 
 // seal gives the copy its transaction index and its time.
 func (w *repairWriter) seal(rewrite storage.Rewrite, s *storage.Segment) error {
-	for _, a := range s.AbortedTxns() { // also those whose marker is lost, so that their records stay hidden
+	aborted, damage := s.AbortedTxns()
+	if damage != nil && !logfile.NeedsRebuild(damage) {
+		return damage
+	}
+	for _, a := range aborted { // also those whose marker is lost, so that their records stay hidden
 		if a.LastOffset >= w.l.StartOffset() {
 			w.out.AppendAborted(a)
 		}
 	}
-	if w.hasMarkers && len(s.AbortedTxns()) == 0 { // the index may be lost with the segment
+	if w.hasMarkers && (len(aborted) == 0 || damage != nil) { // the index may be lost with the segment
 		if err := rewrite.IndexTransactions(s, w.out); err != nil {
 			return err
 		}

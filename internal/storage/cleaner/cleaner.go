@@ -37,6 +37,8 @@ const (
 	// retryMax bounds the backoff after a failed cleaning.
 	retryMax = time.Hour
 	retryMin = time.Second
+	// rankingLifetime is how long a thread cleans logs in one order before it plans all of them again.
+	rankingLifetime = 5 * time.Second
 )
 
 var internalTopics = []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}
@@ -197,7 +199,7 @@ func (c *Cleaner) work(ctx context.Context, i int) {
 		if i == internalThread {
 			round.memory = min(round.memory, internalMapBytes)
 		}
-		did := c.cleanOne(ctx, round, i)
+		did := c.cleanDue(ctx, round, i, wake)
 		if i == 0 {
 			c.retain(ctx)
 		}
@@ -223,30 +225,41 @@ type candidate struct {
 	internal bool
 }
 
-// cleanOne cleans the dirtiest log that is due, internal topics first. It reports whether there was one.
-func (c *Cleaner) cleanOne(ctx context.Context, round *cleanRound, worker int) (did bool) {
-	var due []candidate
+// cleanDue cleans the logs that are due, until their order is outdated or wake is closed. It reports whether there was one.
+func (c *Cleaner) cleanDue(ctx context.Context, round *cleanRound, worker int, wake <-chan struct{}) (did bool) {
+	due, ranked := c.rank(worker), time.Now()
+	for _, d := range due {
+		if d.h.Removed() || d.h.Log().Rewriting() || !d.h.Log().Whole() {
+			continue
+		}
+		if d = c.consider(d.h, worker); !d.plan.Due { // the log may have changed since
+			continue
+		}
+		cleaning, end, ok := c.begin(ctx, d.h)
+		if !ok {
+			continue
+		}
+		c.clean(cleaning, round, d, worker)
+		end()
+		did = true
+
+		select {
+		case <-wake:
+			return true
+		default:
+		}
+		if ctx.Err() != nil || time.Since(ranked) > rankingLifetime {
+			break
+		}
+	}
+	return did
+}
+
+// rank lists the logs that are due: internal topics first, and then the dirtiest.
+func (c *Cleaner) rank(worker int) (due []candidate) {
 	for _, h := range c.partitions() {
-		internal := slices.Contains(internalTopics, h.Log().Partition().Topic)
-		if !h.Log().Config().Compact || worker == internalThread && !internal || c.skips(h) {
-			continue
-		}
-		plan, err := planFor(h)
-		if err != nil {
-			if h.Log().Err() == nil && !errors.Is(err, segments.ErrGone) {
-				c.failed(h, err, Stats{}, 0)
-			}
-			continue
-		}
-		if plan.CheckpointInvalid {
-			c.log.Warn("the cleaner checkpoint is outside the log; the whole log counts as dirty", "partition", h.Log().Partition().String(), "log_start", plan.First)
-			c.checkpoint(h, plan.First)
-		}
-		if !plan.Due && plan.Dirty > 0 && plan.First < plan.Limit && c.isRequested(h.Log().Partition()) {
-			plan.Due, plan.Why = true, "an operator requested it"
-		}
-		if plan.Due {
-			due = append(due, candidate{h, plan, internal})
+		if d := c.consider(h, worker); d.plan.Due {
+			due = append(due, d)
 		}
 	}
 	slices.SortStableFunc(due, func(a, b candidate) int {
@@ -258,14 +271,31 @@ func (c *Cleaner) cleanOne(ctx context.Context, round *cleanRound, worker int) (
 		}
 		return cmp.Compare(b.plan.Ratio, a.plan.Ratio)
 	})
-	for _, d := range due {
-		if cleaning, end, ok := c.begin(ctx, d.h); ok {
-			c.clean(cleaning, round, d, worker)
-			end()
-			return true
-		}
+	return due
+}
+
+// consider plans the cleaning of a log. The plan is not due if this thread may not clean the log now.
+func (c *Cleaner) consider(h Partition, worker int) candidate {
+	internal := slices.Contains(internalTopics, h.Log().Partition().Topic)
+	if !h.Log().Config().Compact || (worker == internalThread && !internal) || c.skips(h) {
+		return candidate{}
 	}
-	return false
+	plan, err := planFor(h)
+	if err != nil {
+		if h.Log().Err() == nil && !errors.Is(err, segments.ErrGone) {
+			c.failed(h, err, Stats{}, 0)
+		}
+		return candidate{}
+	}
+	if plan.CheckpointInvalid {
+		c.log.Warn("the cleaner checkpoint is outside the log; the whole log counts as dirty",
+			"partition", h.Log().Partition().String(), "log_start", plan.First)
+		c.checkpoint(h, plan.First)
+	}
+	if !plan.Due && plan.Dirty > 0 && plan.First < plan.Limit && c.isRequested(h.Log().Partition()) {
+		plan.Due, plan.Why = true, "an operator requested it"
+	}
+	return candidate{h, plan, internal}
 }
 
 // planFor decides whether a log is due now.

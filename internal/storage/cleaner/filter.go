@@ -124,7 +124,11 @@ func rewriteWithout(l *storage.Log, rewrite storage.Rewrite, s *storage.Segment,
 	if err != nil {
 		return segmentError(l, s, err)
 	}
-	for _, a := range s.AbortedTxns() { // every batch is still there
+	aborted, err := s.AbortedTxns()
+	if err != nil {
+		return err
+	}
+	for _, a := range aborted { // every batch is still there
 		out.AppendAborted(a)
 	}
 	if err := out.Seal(modified, false); err != nil {

@@ -12,6 +12,8 @@ type Log interface {
 	Partition() TopicPartition
 	Config() storage.Config
 	Err() error
+	Whole() bool
+	Rewriting() bool
 	StartOffset() Offset
 	EndOffset() Offset
 	LastStableOffset(highWatermark Offset) Offset

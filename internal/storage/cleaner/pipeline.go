@@ -154,7 +154,7 @@ func (p *passBuffers) allocate(workers int) {
 
 // passSteps are the callbacks of a pass.
 type passSteps struct {
-	begin    func(s *storage.Segment)                                    // called before each segment, in order
+	begin    func(s *storage.Segment) error                              // called before each segment, in order
 	classify func(e record.Entry, v *verdict) (kept bool, _ error)       // called in order; an entry that is not kept is skipped
 	work     func(w *worker, u *chunk, e *chunkEntry, decompressMax int) // sets e.err, or e.large if the entry exceeds decompressMax
 	commit   func(w *worker, u *chunk) error                             // called in order; errPassEnds ends the pass
@@ -384,7 +384,9 @@ func (r *chunkReader) next(u *chunk) bool {
 		}
 		r.s, r.f, r.pos, r.after, r.segs = s, f, 0, s.BaseOffset()-1, r.segs[1:]
 		r.end = r.c.nextBase(s)
-		r.steps.begin(s)
+		if u.err = r.steps.begin(s); u.err != nil {
+			return false
+		}
 	}
 	u.s, u.pos, r.taken = r.s, r.pos, 0
 	size := r.s.Size()

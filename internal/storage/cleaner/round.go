@@ -133,11 +133,11 @@ func (c *cleanRound) nextBase(s *storage.Segment) Offset {
 // classifyDirty returns the classify step of the first pass.
 func (c *cleanRound) classifyDirty(first, limit Offset) func(e record.Entry, v *verdict) (bool, error) {
 	txns := newTxnTracker()
-	txns.add(abortedWithin(c.segs, first, limit))
+	unreadable := txns.load(c.segs, first, limit)
 	var markers record.Reader
 	return func(e record.Entry, v *verdict) (bool, error) {
-		if e.LastOffset() < first {
-			return false, nil
+		if unreadable != nil || e.LastOffset() < first {
+			return false, unreadable
 		}
 		if e.Magic() < 2 {
 			return true, nil
@@ -161,7 +161,7 @@ func (c *cleanRound) fillMap(first, limit Offset) error {
 	dirty := c.segmentsIn(first, limit)
 	c.zstdLevel = c.chooseZstdLevel(dirty)
 	return c.pass(dirty, passSteps{
-		begin:    func(*storage.Segment) {},
+		begin:    func(*storage.Segment) error { return nil },
 		classify: c.classifyDirty(first, limit),
 		work: func(w *worker, u *chunk, e *chunkEntry, decompressMax int) {
 			if e.skip || e.large {
@@ -378,9 +378,9 @@ func (c *cleanRound) rewrite(g []*storage.Segment, txns *txnTracker, end Offset,
 		p.before += s.Size()
 	}
 	err := c.pass(g, passSteps{
-		begin: func(s *storage.Segment) {
-			txns.add(abortedWithin(c.segs, s.BaseOffset(), c.nextBase(s)))
+		begin: func(s *storage.Segment) error {
 			p.keepsLegacyTombstones = times[s] > legacyHorizon
+			return txns.load(c.segs, s.BaseOffset(), c.nextBase(s))
 		},
 		classify: p.classify,
 		work:     p.work,

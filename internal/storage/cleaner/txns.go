@@ -1,6 +1,7 @@
 package cleaner
 
 import (
+	"errors"
 	"slices"
 	"sort"
 
@@ -96,18 +97,12 @@ func (t *txnTracker) marker(b record.Batch, r *record.Reader) (idle bool, wanted
 	return false, nil, nil
 }
 
-// abortedWithin lists the aborted transactions that overlap [from, to), of the .txnindex files of segs.
-func abortedWithin(segs []*storage.Segment, from, to Offset) (all []index.AbortedTxn) {
-	i := max(sort.Search(len(segs), func(i int) bool { return segs[i].BaseOffset() > from })-1, 0)
-	for _, s := range segs[i:] {
-		for _, a := range s.AbortedTxns() {
-			if a.LastOffset >= from && a.FirstOffset < to {
-				all = append(all, a)
-			}
-			if a.LastStableOffset >= to {
-				return all
-			}
-		}
+// load adds the aborted transactions of segs that overlap [from, to).
+func (t *txnTracker) load(segs []*storage.Segment, from, to Offset) error {
+	txns, err := storage.AbortedWithin(segs, from, to)
+	if errors.Is(err, storage.ErrSegmentGone) {
+		return abortf("segments were deleted meanwhile")
 	}
-	return all
+	t.add(txns)
+	return err
 }

@@ -83,7 +83,11 @@ func newUpload(log *storage.Log, locked storage.Locked, s *storage.Segment) (_ *
 	first := max(u.Base, log.StartOffset())
 	later := u.History[len(u.History.Below(first+1)):]
 	u.Epochs = append(storage.EpochHistory{{Epoch: log.Epochs().At(first), StartOffset: u.Base}}, later...)
-	for t := range locked.AbortedTxns(u.Base, u.End) {
+	aborted, err := storage.AbortedWithin(locked.Segments, u.Base, u.End)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range aborted {
 		u.Index.Aborted = append(u.Index.Aborted, Abort{t.ProducerID, t.FirstOffset, t.LastOffset})
 	}
 	if u.MaxTimestamp, err = s.LargestTimestamp(); err != nil {
