@@ -95,6 +95,12 @@ var routes = map[string][2]string{
 		"`[]` if there are none."},
 	"GET /groups/events": {"optional `group`, `topic`, `kind`", "JSON: recent joins, leaves, rebalances and out-of-range fetches."},
 	"GET /groups/lag":    {"optional `group`", "JSON: lag per partition, in records and seconds."},
+
+	"GET /debug/metrics":         {"optional `node`", "The metrics of any node."},
+	"GET /debug/node":            {"optional `node`", "JSON: a node's version, limits and settings, without secrets."},
+	"GET /debug/pprof/goroutine": {"optional `node`, `debug=1` for text", "Go's profile of the goroutines."},
+	"GET /debug/pprof/heap":      {"optional `node`, `debug=1` for text, `gc=1` to collect first", "Go's profile of the heap."},
+	"GET /debug/pprof/profile":   {"optional `node`, `seconds` up to 20", "Go's CPU profile of the next 10 seconds."},
 }
 
 // monitoringPage reads the declarations in package admin. A scrape would miss the metrics that only appear after a failure.

@@ -71,6 +71,9 @@ func (a *Access) guard(bound net.Addr, next http.Handler) http.Handler {
 		case c.config != nil && c.state == nil:
 			http.Error(w, "this listener uses TLS: use an https URL, or --bootstrap-server in Quire's commands", http.StatusBadRequest)
 			return
+		case a.users == nil && !isLoopback(bound) && strings.HasPrefix(r.URL.Path, debugPrefix):
+			http.Error(w, "this route is for administrators: set admin.users, or run quire doctor --bundle FILE", http.StatusForbidden)
+			return
 		case a.users != nil && !a.login(c, r):
 			w.Header().Set("WWW-Authenticate", `Basic realm="Quire", charset="UTF-8"`)
 			http.Error(w, "a user name and password from admin.users are required", http.StatusUnauthorized)

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -42,11 +43,11 @@ func (a *Server) showNodeReport(w http.ResponseWriter) {
 // cleanStart reports whether the node's previous run ended with a clean shutdown.
 func (sc *selfCheck) cleanStart() bool { return sc.logs.PreviousBrokerEpoch() >= 0 }
 
-// NodeReportAPI serves a node's report, and no other route, on controller listeners. server returns nil until the node has started.
+// NodeReportAPI serves a node's report and its debug routes on controller listeners. server returns nil until the node has started.
 func NodeReportAPI(server func() *Server) wire.API {
 	return wire.API{Key: private.AdminKey, Handle: func(ctx context.Context, req *wire.Request) wire.Response {
 		switch a := server(); {
-		case string(req.Body) != nodeReportTarget:
+		case string(req.Body) != nodeReportTarget && !bytes.HasPrefix(req.Body, []byte(debugPrefix)):
 			return wire.Reply(private.AdminResponse(http.StatusNotFound, []byte("this is a controller listener: ask a broker")))
 		case a == nil:
 			return wire.Reply(private.AdminResponse(http.StatusServiceUnavailable, []byte("the node is starting or stopping")))

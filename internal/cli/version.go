@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
@@ -20,6 +21,8 @@ const Version = "0.6.0"
 
 // releaseVersion replaces it if the linker sets it, as for a release candidate.
 var releaseVersion string
+
+func init() { admin.Release = cmp.Or(releaseVersion, "v"+Version) }
 
 // quireVersion is `quire version`.
 func quireVersion(env command.Env) *cobra.Command {

@@ -18,7 +18,7 @@ const (
 // API keys of broker listeners.
 const (
 	// AdminKey runs a GET of an admin route. The request is the path and query. The response is a two-byte HTTP status and the body.
-	// A controller listener serves it too, but only for the node's own report.
+	// A controller listener serves it too, but only for the node's own report and `/debug/`.
 	AdminKey int16 = 30100
 	// ConsoleKey relays a request of the web console, with its caller, as JSON. The response is encoded like that of AdminKey.
 	ConsoleKey int16 = 30110

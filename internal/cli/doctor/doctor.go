@@ -33,7 +33,8 @@ What doctor may not or cannot ask is reported as unknown.
 Exit code: 0 no problem was found, 1 a problem was found, 2 usage error.`
 
 const doctorExample = `  quire doctor server.properties
-  quire doctor --bootstrap-server localhost:9092 --client-config producer.properties`
+  quire doctor --bootstrap-server localhost:9092 --client-config producer.properties
+  quire doctor --bundle report.zip`
 
 // A doctor prints what it finds, one line each, problems with what to do about them.
 type doctor struct {
@@ -68,6 +69,8 @@ func Command(env command.Env) *cobra.Command {
 	clientConfigs := c.Flags().StringArray("client-config", nil,
 		"producer or consumer properties `FILE` to compare with the broker's limits; may be repeated")
 	timeout := c.Flags().Duration("timeout", 5*time.Second, "timeout of each connection and request")
+	bundle := c.Flags().String("bundle", "",
+		"also write the versions, settings, status, events, metrics and profiles of all nodes to this new ZIP `FILE`")
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		ctx := context.Background()
 		if *timeout <= 0 {
@@ -113,6 +116,11 @@ func Command(env command.Env) *cobra.Command {
 		}
 		if named {
 			d.cluster(ctx, login, clients)
+		}
+		if *bundle != "" && named {
+			d.bundle(ctx, login, *bundle)
+		} else if *bundle != "" {
+			d.problem("bundle", "name a running broker with --bootstrap-server", "%s was not written", *bundle)
 		}
 		if *asJSON {
 			report := map[string]any{"problems": d.problems, "warnings": d.warnings, "unknown": d.skipped, "checks": d.checks}
