@@ -20,7 +20,7 @@ const (
 	viewBytes = 256
 )
 
-// tokenBytes is the most that was measured for a word or a punctuation mark of a parsed schema.
+// tokenBytes is about what a word or a punctuation mark takes while its schema is parsed.
 var tokenBytes = map[string]int64{avro: 64, jsonSchema: 128, protobuf: 320}
 
 // parsedBytes estimates the memory that parsing a text takes. Its length says little, since a token can be a single byte.

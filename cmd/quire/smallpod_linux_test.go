@@ -1,0 +1,193 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+const podBytes = 256 << 20
+
+// limitedProgram returns a script that runs the binary in a new cgroup below that of the test. If the machine does not allow one,
+// the script sets the limit that the binary would derive from it.
+func limitedProgram(t *testing.T) string {
+	limit := fmt.Sprint("export GOMEMLIMIT=", podBytes/10*9)
+	if dir, err := newMemoryCgroup(t); err == nil {
+		limit = fmt.Sprintf("echo $$ >'%s/cgroup.procs'", dir)
+	} else {
+		t.Log("the node runs without a cgroup:", err)
+	}
+	script := filepath.Join(t.TempDir(), "quire")
+	text := fmt.Sprintf("#!/bin/sh -e\nunset GOGC GOMEMLIMIT\n%s\nexec '%s' \"$@\"\n", limit, builtProgram(t))
+	must.Succeed(t, os.WriteFile(script, []byte(text), 0o700))
+	return script
+}
+
+func newMemoryCgroup(t *testing.T) (dir string, _ error) {
+	own, err := os.ReadFile("/proc/self/cgroup")
+	if err != nil {
+		return "", err
+	}
+	parent, file := "/sys/fs/cgroup"+strings.TrimSpace(strings.TrimPrefix(string(own), "0::")), "memory.max"
+	if v1 := regexp.MustCompile(`:memory:(.*)`).FindSubmatch(own); v1 != nil {
+		parent, file = "/sys/fs/cgroup/memory"+string(v1[1]), "memory.limit_in_bytes"
+	}
+	if dir, err = os.MkdirTemp(parent, "quire-test"); err != nil {
+		return "", err
+	}
+	t.Cleanup(func() { must.Succeed(t, os.Remove(dir)) })
+	return dir, os.WriteFile(filepath.Join(dir, file), fmt.Append(nil, podBytes), 0)
+}
+
+// A pod is a node under test, with its addresses.
+type pod struct {
+	t                      *testing.T
+	kafka, admin, registry string
+	batches                int // of each producer
+}
+
+// ask sends requests over a new connection, and returns the responses.
+func (p pod) ask(requests ...kmsg.Request) (responses []kmsg.Response, _ error) {
+	conn, err := (&peer.Dialer{ClientID: "test", Silence: 5 * time.Minute}).Connect(p.t.Context(), p.kafka)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	for _, req := range requests {
+		resp, err := conn.Request(p.t.Context(), req)
+		if err != nil {
+			return nil, err
+		}
+		responses = append(responses, resp)
+	}
+	return responses, nil
+}
+
+// call repeats an HTTP request until it has the status, while the node is busy or cuts the response off.
+func (p pod) call(method, address, body string, want int) (err error) {
+	for range 60 {
+		var resp *http.Response
+		req := must.Get(http.NewRequestWithContext(p.t.Context(), method, "http://"+address, strings.NewReader(body)))
+		if resp, err = http.DefaultClient.Do(req); err == nil {
+			_, err = io.Copy(io.Discard, resp.Body)
+			if err = errors.Join(err, resp.Body.Close()); err == nil && resp.StatusCode == want {
+				return nil
+			}
+			err = cmp.Or(err, fmt.Errorf("%s %s: %s", method, address, resp.Status))
+			if resp.StatusCode != want && resp.StatusCode != http.StatusServiceUnavailable {
+				break
+			}
+		}
+		time.Sleep(time.Second) // as Retry-After says
+	}
+	return err
+}
+
+func (p pod) register(subject int, language, text string, want int) error {
+	body := must.Get(json.Marshal(map[string]string{"schemaType": language, "schema": text}))
+	return p.call(http.MethodPost, fmt.Sprintf("%s/subjects/s%d/versions", p.registry, subject), string(body), want)
+}
+
+func (p pod) produce(topic kadm.CreateTopicResponse, partition int32, batch record.Batch) error {
+	partitions := []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}
+	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 120_000}
+	req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic.Topic, TopicID: topic.ID, Partitions: partitions}}
+	responses, err := p.ask(slices.Repeat([]kmsg.Request{req}, p.batches)...)
+	for _, resp := range responses {
+		err = cmp.Or(err, kerr.ErrorForCode(resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode))
+	}
+	return err
+}
+
+// storeState leaves dead groups with offsets for 12 partitions, and schemas of 60 KB.
+func (p pod) storeState(cl *kadm.Client, topic kadm.CreateTopicResponse, groups, schemas int) {
+	var offsets kadm.Offsets
+	for partition := range topic.NumPartitions {
+		offsets.AddOffset(topic.Topic, partition, 0, -1)
+	}
+	var writers errgroup.Group
+	writers.SetLimit(16)
+	for i := range groups {
+		writers.Go(func() error { return cl.CommitAllOffsets(p.t.Context(), fmt.Sprint("service-", i), offsets) })
+	}
+	for i := range schemas {
+		text := fmt.Sprintf(`{"type":"record","name":"T%d","doc":"%s","fields":[]}`, i, strings.Repeat("x", 60_000))
+		writers.Go(func() error { return p.register(i, "AVRO", text, http.StatusOK) })
+	}
+	must.Succeed(p.t, writers.Wait())
+}
+
+func batchOfKilobytes(codec record.Codec, count int) record.Batch {
+	b := record.NewBuilder()
+	b.Codec = codec
+	for i := range count {
+		b.Add(record.Record{Timestamp: time.Now().UnixMilli(), Value: fmt.Appendf(nil, "%1000d", i)})
+	}
+	return must.Get(b.Batch(nil))
+}
+
+func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
+	p := pod{t, fixedAddr(t), fixedAddr(t), fixedAddr(t), golden.Scale(1, 3)}
+	node := startBroker(t, limitedProgram(t), t.TempDir(), p.kafka, "--override", "admin.listener="+p.admin,
+		"--override", "schema.registry.listener="+p.registry, "--override", "console.listener=",
+		"--override", "log.flush.interval.messages=9223372036854775807", "--override", "log.segment.bytes=1073741824")
+	cl := kadm.NewClient(must.Get(kgo.NewClient(kgo.SeedBrokers(p.kafka))))
+	defer cl.Close()
+	topic := must.Get(cl.CreateTopic(t.Context(), 12, 1, nil, "t"))
+	p.storeState(cl, topic, golden.Scale(1000, 50_000), golden.Scale(50, 1000))
+
+	var clients errgroup.Group
+	start := func(count int, client func(i int) error) {
+		for i := range count {
+			clients.Go(func() error { return client(i) })
+		}
+	}
+	compressed, plain := batchOfKilobytes(record.Zstd, 3000), batchOfKilobytes(record.None, 900)
+	numbers := func(n int) string { return "option (a) = {b:[" + strings.Repeat("1,", n) + "1]}; message A {}" }
+	start(500, func(i int) error { return p.produce(topic, int32(i%12), compressed) })
+	start(golden.Scale(30, 100), func(i int) error { return p.produce(topic, int32(i%12), plain) })
+	start(2, func(int) error { return p.call(http.MethodGet, p.admin+"/metrics", "", http.StatusOK) })
+	start(1, func(int) error { return p.call(http.MethodGet, p.admin+"/groups/lag", "", http.StatusOK) })
+	start(12, func(int) error { return p.call(http.MethodGet, p.registry+"/schemas", "", http.StatusOK) })
+	start(4, func(i int) error {
+		return p.register(-1-i, "PROTOBUF", numbers(1_000_000), http.StatusUnprocessableEntity)
+	})
+	start(20, func(int) error {
+		_, err := p.ask(kmsg.NewPtrListGroupsRequest())
+		return err
+	})
+	must.Succeed(t, clients.Wait())
+	must.Succeed(t, p.call(http.MethodGet, p.admin+"/readyz", "", http.StatusOK))
+
+	status := must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/status", node.cmd.Process.Pid)))
+	bytesOf := func(field string) int {
+		return must.Get(strconv.Atoi(string(regexp.MustCompile(field + `:\s+(\d+)`).FindSubmatch(status)[1]))) << 10
+	}
+	peak := bytesOf("VmHWM") - bytesOf("RssFile") // the kernel can reclaim the pages of the binary
+	t.Logf("the peak was %d MiB", peak>>20)
+	if peak > podBytes {
+		t.Error("the node exceeded its limit")
+	}
+}
