@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/replica"
 )
@@ -37,7 +38,8 @@ type fetchSessions struct {
 }
 
 func newFetchSessions(slots int) *fetchSessions {
-	return &fetchSessions{slots: slots, partitionsMax: sessionPartitionsMax, byID: map[int32]*fetchSession{}}
+	affordable := int(min(sessionPartitionsMax, memory.Limit()/8/partitionBytes))
+	return &fetchSessions{slots: slots, partitionsMax: affordable, byID: map[int32]*fetchSession{}}
 }
 
 // A fetchSession holds what a client fetches and what it was last sent, so that requests and responses need name only changes.

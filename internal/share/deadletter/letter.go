@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/share/sharepartition"
 	"github.com/quire-log/quire/internal/storage"
@@ -108,7 +109,7 @@ func (c *copier) nextBatch(offset storage.Offset) error {
 		return nil
 	}
 	if c.broken = e.Check(); c.broken == nil {
-		c.broken = c.reader.ResetEntry(e, decompressedMax)
+		c.broken = c.reader.ResetEntry(e, int(min(decompressedMax, memory.Limit()/64)))
 	}
 	if c.broken == nil {
 		c.ahead = c.reader.Next()

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/segments"
@@ -411,5 +412,5 @@ func abortf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", storage.ErrCleaningAborted, fmt.Sprintf(format, args...))
 }
 
-// decompressedBatchMax bounds the decompressed size of one batch.
-const decompressedBatchMax = 256 << 20
+// decompressedBatchMax bounds the decompressed size of one batch. Rewriting it takes three times as much.
+var decompressedBatchMax = int(min(256<<20, max(16<<20, memory.Limit()/8)))

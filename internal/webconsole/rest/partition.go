@@ -88,6 +88,9 @@ func listElections(c *call) (any, error) {
 }
 
 func traceLookup(c *call) (any, error) {
+	if err := c.reserveAbout(inflatedBytesMax); err != nil {
+		return nil, err
+	}
 	l, err := c.log()
 	if err != nil {
 		return nil, err
