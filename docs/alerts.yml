@@ -318,6 +318,14 @@ groups:
           summary: Node {{ $labels.instance }} of {{ $labels.job }} has not checked all its logs and groups
           description: Its findings may be missing. Check its disks, and run quire doctor.
           runbook_url: docs/how-to/monitor.md#findings
+      - alert: QuireTooManyGroups
+        expr: max by (job, node) (quire_finding{kind="too_many_groups"})
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Broker {{ $labels.node }} of {{ $labels.job }} does not monitor the lag of some groups
+          description: Delete unused groups, or raise metrics.groups.max and the memory limit.
+          runbook_url: docs/how-to/monitor.md#large-clusters
       - alert: QuireMetricsOmitPartitions
         expr: quire_log_series_omitted_partitions + quire_group_series_omitted_partitions > 0
         for: 1h

@@ -123,14 +123,29 @@ func (p pod) produce(topic kadm.CreateTopicResponse, partition int32, batch reco
 
 // storeState leaves dead groups with offsets for 12 partitions, and schemas of 60 KB.
 func (p pod) storeState(cl *kadm.Client, topic kadm.CreateTopicResponse, groups, schemas int) {
-	var offsets kadm.Offsets
+	var first kadm.Offsets
+	first.AddOffset(topic.Topic, 0, 0, -1)
+	must.Succeed(p.t, cl.CommitAllOffsets(p.t.Context(), "first", first)) // it creates the offsets topic
+	must.Get(cl.ListGroups(p.t.Context()))                                // it waits until that is loaded
+
+	offsets := []kmsg.OffsetCommitRequestTopic{{Topic: topic.Topic, TopicID: topic.ID}}
 	for partition := range topic.NumPartitions {
-		offsets.AddOffset(topic.Topic, partition, 0, -1)
+		offsets[0].Partitions = append(offsets[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: partition})
+	}
+	var commits []kmsg.Request
+	for i := range groups {
+		commits = append(commits, &kmsg.OffsetCommitRequest{Group: fmt.Sprint("service-", i), Generation: -1, Topics: offsets})
 	}
 	var writers errgroup.Group
 	writers.SetLimit(16)
-	for i := range groups {
-		writers.Go(func() error { return cl.CommitAllOffsets(p.t.Context(), fmt.Sprint("service-", i), offsets) })
+	for some := range slices.Chunk(commits, 100) {
+		writers.Go(func() error {
+			responses, err := p.ask(some...)
+			for _, resp := range responses {
+				err = cmp.Or(err, kerr.ErrorForCode(resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode))
+			}
+			return err
+		})
 	}
 	for i := range schemas {
 		text := fmt.Sprintf(`{"type":"record","name":"T%d","doc":"%s","fields":[]}`, i, strings.Repeat("x", 60_000))
@@ -158,6 +173,7 @@ func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
 	topic := must.Get(cl.CreateTopic(t.Context(), 12, 1, nil, "t"))
 	p.storeState(cl, topic, golden.Scale(1000, 50_000), golden.Scale(50, 1000))
 
+	began := time.Now()
 	var clients errgroup.Group
 	start := func(count int, client func(i int) error) {
 		for i := range count {
@@ -186,7 +202,7 @@ func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
 		return must.Get(strconv.Atoi(string(regexp.MustCompile(field + `:\s+(\d+)`).FindSubmatch(status)[1]))) << 10
 	}
 	peak := bytesOf("VmHWM") - bytesOf("RssFile") // the kernel can reclaim the pages of the binary
-	t.Logf("the peak was %d MiB", peak>>20)
+	t.Logf("the loads took %v, with a peak of %d MiB", time.Since(began), peak>>20)
 	if peak > podBytes {
 		t.Error("the node exceeded its limit")
 	}
