@@ -33,6 +33,8 @@ type Node struct {
 	KRaftVersion func() int16
 	// Outdated reports whether the broker is fenced or unfit, and Image is late with that. It may be nil.
 	Outdated func() bool
+	// FitBroker reaches another broker, within a bounded time. It is used only while this one is Outdated.
+	FitBroker kmsg.Requestor
 	// CutOff reports whether the broker may have been replaced, and has nobody to ask. It may be nil.
 	CutOff func() bool
 	// Config returns the node's settings under an image.

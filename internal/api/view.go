@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -21,6 +22,7 @@ type view struct {
 	here bool
 	// outdated makes the view show this broker as fenced, so that the client asks another one.
 	outdated bool
+	borrowed map[kmeta.TopicIDPartition]*kmsg.MetadataResponseTopicPartition // see borrowLeaders
 }
 
 // view returns the image as the client of a connection sees it. If this node advertises no address, the client is given the one
@@ -45,7 +47,7 @@ var errStale = errors.New("this broker's metadata may be outdated, so the client
 // reply answers a request for leaders or coordinators. A client keeps asking the broker to which it is connected, so
 // repeated stale answers close the connection.
 func (v *view) reply(c *wire.Conn, resp kmsg.Response) wire.Response {
-	stale := v.outdated || (v.node.CutOff != nil && v.node.CutOff())
+	stale := v.outdated || (v.borrowed == nil && v.node.CutOff != nil && v.node.CutOff())
 	if stale && c.CountStaleAnswer() >= staleAnswersMax {
 		return wire.Fail(resp, errStale)
 	}

@@ -8,7 +8,7 @@ import (
 // kafkaAPIs wires the handlers of Kafka's requests. observer counts their traffic.
 func (b *brokerRole) kafkaAPIs(observer api.Observer) []wire.API {
 	self, c := b.apiNode(b.image), &b.coordinators
-	self.Outdated, self.CutOff = b.outdated, b.cutOff
+	self.Outdated, self.CutOff, self.FitBroker = b.outdated, b.cutOff, fitBroker{b}
 	return api.Broker{
 		Data: &api.Data{
 			Node: self, Replicas: b.replicas, LogDirs: b.logs.Dirs, Mover: b.mover, Transactions: c.transactions, Observer: observer,

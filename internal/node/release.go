@@ -2,7 +2,10 @@ package node
 
 import (
 	"context"
+	"errors"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -12,7 +15,7 @@ import (
 const publishPatience = 300 * time.Millisecond
 
 // releaseClients sends the clients of a fenced or unfit broker elsewhere, if its metadata waits for its disk or for the controller.
-// Meanwhile the broker is outdated: it leads no replicated partition, coordinates nothing, and names itself in no metadata.
+// Meanwhile the broker is outdated: it leads no replicated partition, coordinates nothing, and asks another broker for the leaders.
 func (b *brokerRole) releaseClients(ctx context.Context) {
 	for {
 		removedAt, err := b.quorum.sensor.Removed().Await(ctx, func(at metadata.Offset) bool { return at > b.image().Offset() })
@@ -43,4 +46,19 @@ func (b *brokerRole) releaseClients(ctx context.Context) {
 func (b *brokerRole) outdated() bool {
 	until := metadata.Offset(b.outdatedUntil.Load())
 	return until > 0 && b.image().Offset() < until
+}
+
+// A fitBroker sends a request to another broker that this one reaches.
+type fitBroker struct{ b *brokerRole }
+
+func (f fitBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	img := f.b.image()
+	for other := range img.Brokers() {
+		if f.b.quorum.sensor.Reaches(other.ID) && !img.IsUnfit(other.ID) {
+			return f.b.peers.Request(ctx, other.ID, req)
+		}
+	}
+	return nil, errors.New("this broker reaches no other one")
 }

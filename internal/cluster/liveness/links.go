@@ -33,6 +33,13 @@ func (l *link) broken() bool {
 	return at != nil && time.Since(*at) >= linkBrokenAfter
 }
 
+// Reaches reports whether the link to a broker is watched, and works.
+func (s *Sensor) Reaches(broker int32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.links[broker] != nil && !s.links[broker].broken()
+}
+
 // WatchLinks checks the links to all other active brokers, until ctx ends.
 func (s *Sensor) WatchLinks(ctx context.Context, self int32, images *watch.Value[*metadata.Image], brokers *peer.Brokers) {
 	var checks sync.WaitGroup
