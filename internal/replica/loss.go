@@ -90,7 +90,7 @@ func (p *Partition) examine(s *state, log *storage.Log) openedLog {
 		shorter:     s.log != nil && log.EndOffset() < s.log.EndOffset(),
 		usedInEpoch: s.usedIn == s.meta.LeaderEpoch,
 		lostOnDisk:  loss == logdir.LostFlushed || loss == logdir.LostLog || (impossibleEpoch && len(s.meta.Replicas) > 1),
-		recreated:   s.log == nil && empty && loss == logdir.NoLoss && !p.m.directoryOnline(s.meta),
+		recreated:   s.log == nil && empty && loss == logdir.NoLoss && !log.FsyncMarked() && !p.m.directoryOnline(s.meta),
 	}
 }
 

@@ -68,7 +68,7 @@ type openedLog struct {
 	// lostOnDisk means that its files show a loss which no unclean shutdown explains, or a leader epoch that never was.
 	lostOnDisk bool
 	// recreated means that it is empty, is the first of this process, and has a loss in the metadata. An earlier process may have
-	// created it, and crashed before it stored the loss mark.
+	// created it, and crashed before it stored the loss mark. A log with the fsync mark was in sync, and so is not new.
 	recreated bool
 }
 

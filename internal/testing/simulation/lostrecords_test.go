@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/logelection"
 )
@@ -325,5 +327,18 @@ func TestCrashBeforeABrokerLearnsOfATopicIsNoLoss(t *testing.T) {
 		c.must(c.create("new", []int32{A, B}))
 		c.heal()
 		c.expectIncidents(0)
+	}, withFsync)
+}
+
+func TestAnEmptyReplicaOnAFullDiskHasLostNothing(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		full := reportedCluster{cluster: c}.refuseWrites("a full disk", C, syscall.ENOSPC, "/t-0/")
+		c.must(errorOf(c.produce(A, "t", acksOne, "x")))
+		c.await("C has given up its replica", func() bool { return c.partition("t").Directory(C) == kmeta.LostDirectory })
+		c.kill(A, B, C)
+		c.awaitLeaderless()
+		full.repair()
+		c.start(B, C)
+		c.awaitWithin(15*time.Second, "B leads", func() bool { return c.leader("t") == B })
 	}, withFsync)
 }
