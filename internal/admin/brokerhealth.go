@@ -16,12 +16,16 @@ import (
 func brokerFindings(view *health.View) (all []Finding) {
 	maintenance := view.Image.Operations().Maintenance
 	for b := range view.Image.Brokers() {
+		verdict, unfit := view.Image.Unfit(b.ID)
 		add := func(problem bool, text, fix string) {
+			if unfit && b.Fenced && !b.InControlledShutdown {
+				text += "; before that it was unfit: " + verdict.String()
+			}
 			all = append(all, findings.New(problem, findings.Broker, fmt.Sprint("broker ", b.ID, " ", text), fix).OnNode(b.ID))
 		}
 		revive := reviveFix(view, "broker", b.ID)
 		orRemove := fmt.Sprint("; if it will not return, replace it, or run quire cluster decommission ", b.ID)
-		switch verdict, unfit := view.Image.Unfit(b.ID); {
+		switch {
 		case unfit && !view.Down(b) && b.Active():
 			add(true, "runs, but is unfit: "+verdict.String(), unfitFix(b.ID, verdict)+"; the broker then returns by itself")
 		case !view.Down(b) && (!b.Fenced || b.InControlledShutdown): // in service, or shutting down as planned

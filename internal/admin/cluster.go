@@ -28,6 +28,8 @@ type ClusterReport struct {
 	Unstoppable []int32 `json:"unstoppable,omitempty"`
 	// Fenced are the brokers that are not up although they run.
 	Fenced []int32 `json:"fenced,omitempty"`
+	// Unfit are the brokers that are up, and that the controller has taken out of service.
+	Unfit []int32 `json:"unfit,omitempty"`
 	// Stop is set if the query names a node for maintenance.
 	Stop *StopReport `json:"stop,omitempty"`
 }
@@ -67,7 +69,7 @@ func (a *Server) Cluster(ctx context.Context, query url.Values) (*ClusterReport,
 // clusterReport reports on the cluster as if the operations in the query had been started.
 // The report's Operations lists only those that are really running.
 func (a *Server) clusterReport(r *http.Request, view *health.View) (*ClusterReport, error) {
-	report := &ClusterReport{Decommissioned: map[int32]string{}, Fenced: view.FencedButRunning()}
+	report := &ClusterReport{Decommissioned: map[int32]string{}, Fenced: view.FencedButRunning(), Unfit: view.Unfit()}
 	img := view.Image
 	cluster := view.Cluster(a.node.Balancer(img), a.loads(r, view))
 	if view.Outdated != nil {

@@ -39,6 +39,7 @@ func (a clusterMetrics) Collect(ch chan<- prometheus.Metric) {
 	view := a.views.scrapeView(context.Background())
 	a.collectHealth(ch, view)
 	c := a.count(view)
+	gauge("quire_unfit_brokers", "Running brokers that the controller has taken out of their leaderships and ISRs.", c.unfit)
 	gauge("quire_unreachable_brokers", "Brokers that do not answer this node while no controller can fence them.", c.unreachable)
 	gauge("quire_fenced_brokers", "Fenced brokers in the cluster.", c.fenced)
 	gauge("quire_offline_partitions", "Partitions in the cluster without a leader, or with one that does not answer.", c.offline)
@@ -64,11 +65,12 @@ func (a clusterMetrics) Collect(ch chan<- prometheus.Metric) {
 	gauge("quire_scrub_unrepaired_segments", "Corrupt segments that are not repaired yet.", int64(len(s.Unrepaired)))
 }
 
-type clusterCounts struct{ fenced, unreachable, offline, led, underReplicated, underMinISR, lag int64 }
+type clusterCounts struct{ fenced, unfit, unreachable, offline, led, underReplicated, underMinISR, lag int64 }
 
 func (a clusterMetrics) count(view *health.View) (c clusterCounts) {
 	for b := range view.Image.Brokers() {
 		c.fenced += oneIf(view.BrokerState(b) == health.Fenced)
+		c.unfit += oneIf(view.BrokerState(b) == health.Unfit)
 		c.unreachable += oneIf(view.BrokerState(b) == health.Unreachable)
 	}
 	for t := range view.Image.Topics() {

@@ -45,6 +45,7 @@ type selfCheck struct {
 	strays           func() ([]stray.Directory, error)
 	tls              map[string]*tlsconfig.Reloader
 	connections      func() int
+	outdated         func() bool
 	isBroker         bool
 	unreportedLosses func() []metadata.Loss
 	log              *slog.Logger
@@ -53,7 +54,7 @@ type selfCheck struct {
 func newSelfCheck(o Options, lag *LagMeter) *selfCheck {
 	return &selfCheck{
 		lag: lag,
-		id:  o.ID, image: o.Image, config: o.Config, logs: o.Logs,
+		id:  o.ID, image: o.Image, outdated: o.Outdated, config: o.Config, logs: o.Logs,
 		replicas: o.Replicas, deadLetters: o.DeadLetters, tiered: o.Tiered, quorum: o.Quorum,
 		history: o.History, scrub: o.Scrub, strays: o.Strays, tls: o.TLS,
 		isBroker: o.IsBroker, unreportedLosses: o.UnreportedLosses, connections: o.Connections, log: o.Log,
@@ -81,6 +82,9 @@ const deletionsPatience = 10 * time.Second
 func (sc *selfCheck) immediateFindings() []Finding {
 	all := []Finding{}
 	if err := sc.quorum.Problem(); err != nil {
+		if errors.As(err, new(*quorum.NoLeaderError)) && sc.outdated != nil && sc.outdated() { // a leader has written the verdict
+			err = errors.New("it does not reach the active controller: check the network between their controller listeners")
+		}
 		all = append(all, quorumProblem(sc.id, err))
 	}
 	if corrupt := sc.scrub().Unrepaired; len(corrupt) > 0 {

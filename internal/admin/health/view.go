@@ -116,6 +116,7 @@ const (
 	Stopping    BrokerState = "stopping"
 	Fenced      BrokerState = "fenced"
 	Unreachable BrokerState = "unreachable"
+	Unfit       BrokerState = "unfit"
 )
 
 // BrokerState returns the state of a broker of the image.
@@ -127,6 +128,8 @@ func (v *View) BrokerState(b *metadata.Broker) BrokerState {
 		return Unreachable
 	case b.InControlledShutdown:
 		return Stopping
+	case v.Image.IsUnfit(b.ID):
+		return Unfit
 	}
 	return Running
 }

@@ -203,6 +203,8 @@ func state(b balancer.BrokerReport, r *admin.ClusterReport) string {
 	text := map[bool]string{true: "up", false: "down"}[b.Up]
 	if slices.Contains(r.Fenced, b.ID) {
 		text = "fenced"
+	} else if slices.Contains(r.Unfit, b.ID) {
+		text = "unfit"
 	}
 	if slices.Contains(o.Maintenance, b.ID) {
 		text += ", maintenance"
