@@ -23,7 +23,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -163,15 +162,23 @@ func batchOfKilobytes(codec record.Codec, count int) record.Batch {
 	return must.Get(b.Batch(nil))
 }
 
+// podScale returns the size of a load. The full sizes take minutes, so only make test-long uses them.
+func podScale(quick, full int) int {
+	if os.Getenv("QUIRE_TEST_LONG") == "1" {
+		return full
+	}
+	return quick
+}
+
 func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
-	p := pod{t, fixedAddr(t), fixedAddr(t), fixedAddr(t), golden.Scale(1, 3)}
+	p := pod{t, fixedAddr(t), fixedAddr(t), fixedAddr(t), podScale(1, 3)}
 	node := startBroker(t, limitedProgram(t), t.TempDir(), p.kafka, "--override", "admin.listener="+p.admin,
 		"--override", "schema.registry.listener="+p.registry, "--override", "console.listener=",
 		"--override", "log.flush.interval.messages=9223372036854775807", "--override", "log.segment.bytes=1073741824")
 	cl := kadm.NewClient(must.Get(kgo.NewClient(kgo.SeedBrokers(p.kafka))))
 	defer cl.Close()
 	topic := must.Get(cl.CreateTopic(t.Context(), 12, 1, nil, "t"))
-	p.storeState(cl, topic, golden.Scale(1000, 50_000), golden.Scale(50, 1000))
+	p.storeState(cl, topic, podScale(1000, 50_000), podScale(50, 1000))
 
 	began := time.Now()
 	var clients errgroup.Group
@@ -183,7 +190,7 @@ func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
 	compressed, plain := batchOfKilobytes(record.Zstd, 3000), batchOfKilobytes(record.None, 900)
 	numbers := func(n int) string { return "option (a) = {b:[" + strings.Repeat("1,", n) + "1]}; message A {}" }
 	start(500, func(i int) error { return p.produce(topic, int32(i%12), compressed) })
-	start(golden.Scale(30, 100), func(i int) error { return p.produce(topic, int32(i%12), plain) })
+	start(podScale(30, 100), func(i int) error { return p.produce(topic, int32(i%12), plain) })
 	start(2, func(int) error { return p.call(http.MethodGet, p.admin+"/metrics", "", http.StatusOK) })
 	start(1, func(int) error { return p.call(http.MethodGet, p.admin+"/groups/lag", "", http.StatusOK) })
 	start(12, func(int) error { return p.call(http.MethodGet, p.registry+"/schemas", "", http.StatusOK) })
