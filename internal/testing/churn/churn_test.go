@@ -89,8 +89,8 @@ func (w workload) subject(name string) {
 
 // ignored matches the functions whose allocations may rise during a short test.
 var ignored = regexp.MustCompile(strings.Join([]string{
-	`testing/churn\.`,
-	`base/vfs\.|^path\.Join|Dir\)\.Path`, // the disk, which is in memory, and the names of its files
+	`testing/churn\.|^testing\.`,                                                   // the test, and the buffer in which it keeps the nodes' logs
+	`base/vfs\.|^path\.Join|Dir\)\.Path`,                                           // the disk, which is in memory, and the names of its files
 	`api\.\(\*fetchState|base/memnet\.|wire\.getBuffer|peer\.\(\*Conn\)\.exchange`, // buffers of the requests in flight
 	`GroupEvents|Env\)\.Emit|EventRing|dirSet\)\.event|stray\.\(\*Deletions`,       // histories of a fixed length
 	`internal/kmeta\.`, // the names that those histories and the last changes of ACLs refer to
