@@ -162,7 +162,9 @@ def run(scene):
     if STALLING_NODE:
         with scene.stalled_disk(STALLING_NODE):
             scene.expect("QuireDiskUnavailable", f"data{STALLING_NODE} on broker {STALLING_NODE}")
+            scene.expect("QuireReplicasOutOfSync", str(STALLING_NODE))
         scene.expect_none("QuireDiskUnavailable")
+        scene.expect_none("QuireReplicasOutOfSync")  # only a member of the ISR blocks writes when it is killed below
     else:
         print("skipped: a stalled disk, which needs root", flush=True)
 
