@@ -89,11 +89,16 @@ func (w workload) subject(name string) {
 
 // ignored matches the functions whose allocations may rise during a short test.
 var ignored = regexp.MustCompile(strings.Join([]string{
-	`testing/churn\.|^testing\.`,                                                   // the test, and the buffer in which it keeps the nodes' logs
-	`base/vfs\.|^path\.Join|Dir\)\.Path`,                                           // the disk, which is in memory, and the names of its files
-	`api\.\(\*fetchState|base/memnet\.|wire\.getBuffer|peer\.\(\*Conn\)\.exchange`, // buffers of the requests in flight
-	`GroupEvents|Env\)\.Emit|EventRing|dirSet\)\.event|stray\.\(\*Deletions`,       // histories of a fixed length
-	`internal/kmeta\.`, // the names that those histories and the last changes of ACLs refer to
+	// The test, and the buffer in which it keeps the nodes' logs.
+	`testing/churn\.|^testing\.`,
+	// The disk, which is in memory, and the names of its files.
+	`base/vfs\.|^path\.Join|Dir\)\.Path`,
+	// The buffers of the requests in flight.
+	`api\.\(\*fetchState|base/memnet\.|wire\.getBuffer|peer\.\(\*Conn\)\.exchange`,
+	// Histories of a fixed length.
+	`GroupEvents|Env\)\.Emit|EventRing|dirSet\)\.event|stray\.\(\*Deletions`,
+	// The names that those histories and the last changes of ACLs refer to.
+	`internal/kmeta\.`,
 }, "|"))
 
 // liveHeap returns the live bytes of the nodes, by the function that allocated them.
