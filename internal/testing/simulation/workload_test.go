@@ -251,17 +251,18 @@ func (w *workload) administer() func() {
 func (w *workload) checkSnapshot(img *metadata.Image, file []byte) {
 	loaded, err := metalog.ParseSnapshot(metalog.SnapshotID{End: img.Offset() + 1, Epoch: img.Epoch()}, file)
 	w.must(err)
-	if diff := gocmp.Diff(img, loaded.Image(), everyField, treesByContent, withoutTieredSince, cmpopts.EquateEmpty()); diff != "" {
+	if diff := gocmp.Diff(img, loaded.Image(), everyField, treesByContent, withoutHistory, cmpopts.EquateEmpty()); diff != "" {
 		w.violation("a snapshot differs from the image that the log gives:\n%s", diff)
 	}
 }
 
 var (
 	everyField = gocmp.Exporter(func(reflect.Type) bool { return true })
-	// withoutTieredSince ignores an offset for which a snapshot has no record. A node takes that of the snapshot, which is later.
-	withoutTieredSince = gocmp.FilterPath(func(p gocmp.Path) bool {
+	// withoutHistory ignores what depends on the way to an image, for which a snapshot has no record: the offset at which a topic
+	// became tiered, and the order of the last ACL changes. The ACLs themselves are compared.
+	withoutHistory = gocmp.FilterPath(func(p gocmp.Path) bool {
 		field, isField := p.Last().(gocmp.StructField)
-		return isField && field.Name() == "tieredSince"
+		return isField && (field.Name() == "tieredSince" || field.Name() == "aclChanges")
 	}, gocmp.Ignore())
 	// treesByContent leaves out the shape of a B-tree, which depends on the order of its changes.
 	treesByContent = gocmp.FilterPath(
