@@ -44,12 +44,12 @@ func HoldResponse(w http.ResponseWriter, size int, budget *memory.Budget) (done 
 	if size <= FreeBytes {
 		return func() {}, nil
 	}
-	claim := budget.Responses.Claim()
+	claim := budget.HTTPResponses.Claim()
 	if err := claim.TryGrowTo(int64(size)); err != nil {
 		w.Header().Set("Retry-After", "1")
 		return func() {}, err
 	}
-	stop := interruptIfScarce(budget.Responses, http.NewResponseController(w).SetWriteDeadline)
+	stop := interruptIfScarce(budget.HTTPResponses, http.NewResponseController(w).SetWriteDeadline)
 	return func() {
 		stop()
 		claim.Release()

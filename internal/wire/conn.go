@@ -52,6 +52,7 @@ type Conn struct {
 	since atomic.Int64 // the server's clock, in ns, when the phase began or bytes last moved
 
 	frame, work holding      // the memory of the request's bytes, and of its handling and response
+	optional    holding      // of the pool Fetches
 	heldSince   atomic.Int64 // the server's clock when either was last claimed
 
 	// The rest belongs to the connection's goroutine.
@@ -207,6 +208,7 @@ func (c *Conn) end(handOver *bool) {
 	c.in, c.outBuf, c.out = nil, nil, nil
 	c.releaseFrame()
 	c.work.release()
+	c.optional.release()
 	c.server.forget(c)
 }
 
@@ -296,9 +298,7 @@ func (c *Conn) respond(resp Response) error {
 			return &closeError{resp.reason}
 		}
 	case kindStream:
-		if err := c.holdBody(resp.body); err != nil {
-			return err
-		}
+		c.holdResponse(int64(len(resp.body.Buf)) + resp.body.heapBytes)
 		if err := c.appendBody(req, resp.body); err != nil {
 			return err
 		}

@@ -106,6 +106,7 @@ func (c *Conn) releaseRequest() {
 	}
 	c.releaseFrame()
 	c.work.release()
+	c.optional.release()
 }
 
 // readable is the part of b that the next read may fill. Reading stops at the end of a large frame, so that its buffer is
@@ -150,17 +151,36 @@ func (c *Conn) holdResponse(bytes int64) {
 	c.heldSince.Store(int64(c.server.clock()))
 }
 
-// holdBody is holdResponse for a body. With TLS, it first waits for the buffers through which the regions pass.
-func (c *Conn) holdBody(b *Body) error {
-	bytes := int64(len(b.Buf)) + b.heapBytes
-	if c.stream != c.nc {
-		bytes += 2 * min(b.size, tlsio.BatchMax)
-		if err := c.request.Reserve(bytes); err != nil {
-			return err
-		}
+// holdOptional adds to the connection's claim on the pool Fetches, if that has room.
+func (c *Conn) holdOptional(bytes int64) bool {
+	c.optional.use(c.server.limits.Memory.Fetches)
+	return c.optional.claim.TryGrowTo(c.optional.claim.Bytes()+bytes) == nil
+}
+
+// crowdedPollMax is how long a request may wait for records while it holds memory that others need.
+const crowdedPollMax = 100 * time.Millisecond
+
+// Poll moves the memory of a request out of the pools that others wait for, and returns how long it may then wait for records.
+func (r *Request) Poll(wanted time.Duration) time.Duration {
+	c := r.Conn
+	if c == nil || !c.holdsMemory() {
+		return wanted
 	}
-	c.holdResponse(bytes)
-	return nil
+	if !c.holdOptional(c.frame.claim.Bytes() + c.work.claim.Bytes()) {
+		return min(wanted, crowdedPollMax)
+	}
+	c.frame.release()
+	c.work.release()
+	return wanted
+}
+
+// tlsBatchBytes returns how much of a body is encrypted at once. A large batch needs two buffers until the client has read all.
+func (c *Conn) tlsBatchBytes(b *Body) int {
+	bytes := 2 * min(b.size, tlsio.BatchMax)
+	if c.stream == c.nc || bytes <= freeWorkBytes || c.fromNode(&c.request) || c.holdOptional(bytes) {
+		return tlsio.BatchMax
+	}
+	return tlsio.RecordMax
 }
 
 // starvesOthers reports whether the client has kept scarce memory for too long. keeps I10

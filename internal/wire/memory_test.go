@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/memory"
+	"github.com/quire-log/quire/internal/security/tlsio"
 )
 
 func largeFrame() []byte {
@@ -102,5 +103,29 @@ func TestASlowClientGivesUpItsMemory(t *testing.T) {
 			})
 			readFrame(t, other)
 		})
+	}
+}
+
+func TestALongPollAndATLSBatchHoldNothingThatOthersWaitFor(t *testing.T) {
+	budget := memory.NewBudget(16 << 20)
+	s, _, _ := serve(t, echoAPIs, Limits{Memory: budget})
+	open := func() *Conn {
+		c := &Conn{server: s, stream: &net.TCPConn{}}
+		c.request.Conn = c
+		c.holdResponse(tlsio.BatchMax)
+		t.Cleanup(c.releaseRequest)
+		return c
+	}
+	large := &Body{size: 1 << 20}
+	if first := open(); first.request.Poll(time.Minute) != time.Minute || first.tlsBatchBytes(large) != tlsio.BatchMax {
+		t.Error("the first request gets no memory")
+	}
+	for open().request.Poll(time.Minute) == time.Minute {
+		if used := budget.Responses.Stats().Used; used > 0 {
+			t.Fatalf("long polls hold %d bytes of the responses", used)
+		}
+	}
+	if got := open().tlsBatchBytes(large); got != tlsio.RecordMax || budget.Responses.Scarce() {
+		t.Errorf("with a full pool, a TLS batch has %d bytes, and the responses are %+v", got, budget.Responses.Stats())
 	}
 }

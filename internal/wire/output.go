@@ -39,7 +39,7 @@ func (c *Conn) appendBody(req *Request, b *Body) error {
 	at := c.begin()
 	c.out = appendResponseHeader(c.out, req.CorrelationID, req.Key, req.flexible)
 	c.finish(at, b.Len())
-	done := 0
+	done, batchBytes := 0, c.tlsBatchBytes(b)
 	for _, p := range b.regions {
 		if err := c.appendBytes(b.Buf[done:p.at]); err != nil {
 			return err
@@ -47,7 +47,7 @@ func (c *Conn) appendBody(req *Request, b *Body) error {
 		done = p.at
 		var err error
 		if c.stream != c.nc {
-			err = c.encryptRegion(p.region)
+			err = c.encryptRegion(p.region, batchBytes)
 		} else if p.region.Len <= copyRegionBytesMax {
 			err = c.appendRegion(p.region)
 		} else {

@@ -91,14 +91,14 @@ func (c *Conn) linger() {
 }
 
 // encryptRegion sends a region in full TLS batches. Its last part stays buffered, and is sent with what follows.
-func (c *Conn) encryptRegion(r vfs.Region) error {
+func (c *Conn) encryptRegion(r vfs.Region, batchBytes int) error {
 	for r.Len > 0 {
-		if len(c.out) >= tlsio.BatchMax {
+		if len(c.out) >= batchBytes {
 			if err := c.flush(); err != nil {
 				return err
 			}
 		}
-		n := min(r.Len, int64(tlsio.BatchMax-len(c.out)))
+		n := min(r.Len, int64(batchBytes-len(c.out)))
 		if err := readRegion(r, c.extend(int(n))); err != nil {
 			return err
 		}

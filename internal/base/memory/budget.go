@@ -5,14 +5,16 @@ import (
 	"sync"
 )
 
-// A Budget divides half of a memory limit into pools, so that one kind of work cannot starve another.
-// The other half is for stored state, oversized claims and garbage.
+// A Budget divides two thirds of a memory limit into pools, so that one kind of work cannot starve another.
+// The rest is for stored state, oversized claims and garbage.
 type Budget struct {
 	Limit int64
 
 	SmallRequests *Pool // requests up to 68 KiB that arrive in several reads
 	Requests      *Pool // larger requests and HTTP bodies
 	Responses     *Pool // decoded requests, and responses until they are sent
+	Fetches       *Pool // fetches that wait for records, and TLS batches. Both only save CPU time, so nobody waits for it
+	HTTPResponses *Pool // until they are sent
 	Reports       *Pool // admin routes and the console
 	PeerReports   *Pool // this node's part of a page of another node's console
 	Lag           *Pool // measurements of group lag
@@ -31,6 +33,8 @@ func NewBudget(limit int64) *Budget {
 	b.SmallRequests = pool("small_requests", limit/32)
 	b.Requests = pool("requests", limit/8)
 	b.Responses = pool("responses", limit/16)
+	b.Fetches = pool("fetches", limit/10)
+	b.HTTPResponses = pool("http_responses", limit/16)
 	b.Reports = pool("reports", limit/16)
 	b.PeerReports = pool("peer_reports", limit/32)
 	b.Lag = pool("lag", limit/32)
@@ -55,5 +59,8 @@ func (b *Budget) WithRequests(capacity int64) *Budget {
 
 // Pools lists the pools.
 func (b *Budget) Pools() []*Pool {
-	return []*Pool{b.SmallRequests, b.Requests, b.Responses, b.Reports, b.PeerReports, b.Lag, b.Schemas, b.Codecs, b.Windows}
+	return []*Pool{
+		b.SmallRequests, b.Requests, b.Responses, b.Fetches, b.HTTPResponses,
+		b.Reports, b.PeerReports, b.Lag, b.Schemas, b.Codecs, b.Windows,
+	}
 }

@@ -72,7 +72,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 func (c *Conn) Write(p []byte) (n int, err error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	if len(p) <= recordMax {
+	if len(p) <= RecordMax {
 		return c.tls.Write(p)
 	}
 	for part := range slices.Chunk(p, BatchMax) {

@@ -11,7 +11,7 @@ const (
 	// BatchMax is the most plaintext that one system call moves.
 	BatchMax = 256 << 10
 
-	recordMax = 16 << 10
+	RecordMax = 16 << 10
 )
 
 // A buffer holds a batch with the overhead of its records.
