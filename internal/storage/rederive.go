@@ -1,17 +1,40 @@
 package storage
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // The producer state and the transaction indexes are derived from the batches in order. What was derived while a segment was damaged
-// may be wrong from that segment on, also for the batches that were appended meanwhile. So a repair derives both again (I36).
+// may be wrong from that segment on, also for the batches that were appended meanwhile. So its removal derives both again (I36).
 
 // derivedWithout reports whether the log's state may lack something of a segment. mu is held.
 func (l *Log) derivedWithout(s *Segment) bool {
 	return s.health() >= logfile.Skipped || (s.Damaged() && l.txnsUnchecked)
+}
+
+// replaceSegments runs a change that takes segments out of the log, to repair or to delete them. mu is held. keeps I36
+func (l *Log) replaceSegments(old []*Segment, change func() error) error {
+	if slices.ContainsFunc(old, (*Segment).Damaged) {
+		defer l.notifyChange()
+	}
+	if !slices.ContainsFunc(old, l.derivedWithout) {
+		return change()
+	}
+	l.shared.rederiving.Store(true)
+	defer l.shared.rederiving.Store(false)
+	if err := l.discardDerived(old[0].base); err != nil {
+		return l.diskError(err)
+	}
+	err := change()
+	if l.Err() == nil && !slices.Contains(l.list(), old[0]) { // a change that has failed may have removed some segments
+		if failed := l.rederive(); failed != nil {
+			return l.fail(errors.Join(err, failed))
+		}
+	}
+	return err
 }
 
 // discardDerived durably removes the files by which a start would trust the state after an offset. mu is held.
@@ -26,7 +49,7 @@ func (l *Log) discardDerived(from Offset) error {
 	return l.dir.Sync()
 }
 
-// rederive follows discardDerived, once the repaired segment is in the log. mu is held. keeps I36
+// rederive follows discardDerived. mu is held. keeps I36
 func (l *Log) rederive() error {
 	if err := l.rewindProducers(l.EndOffset()); err != nil {
 		return err

@@ -234,12 +234,17 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		}
 		l.active.nameSynced = true
 	}
-	if onlyCopies {
-		return l.discardInOrder(n)
-	}
-	kept := segs[n:len(segs):len(segs)]
-	l.segments.Store(kept)
-	return n, l.discard(segs[:n])
+	deleted := 0
+	err := l.replaceSegments(segs[:n], func() (err error) {
+		if onlyCopies {
+			deleted, err = l.discardInOrder(n)
+			return err
+		}
+		deleted = n
+		l.segments.Store(segs[n:len(segs):len(segs)])
+		return l.discard(segs[:n])
+	})
+	return deleted, err
 }
 
 // discardInOrder keeps a power loss from bringing back a segment without its successor: readers would skip the hole.

@@ -45,17 +45,14 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 	case l.truncations.Load() != truncations:
 		return abortf("the log was truncated meanwhile")
 	}
-	if slices.ContainsFunc(inputs, (*Segment).Damaged) {
-		defer l.notifyChange()
+	if err := l.replaceSegments(inputs, func() error { return l.swapFiles(at, inputs, outputs) }); err != nil {
+		return err
 	}
-	rederives := slices.ContainsFunc(inputs, l.derivedWithout)
-	if rederives {
-		l.shared.rederiving.Store(true)
-		defer l.shared.rederiving.Store(false)
-		if err := l.discardDerived(inputs[0].base); err != nil {
-			return l.diskError(err)
-		}
-	}
+	return l.diskError(l.saveTxnChecksums())
+}
+
+// swapFiles does the steps of swap. at is the position of the first input. mu is held.
+func (l *Log) swapFiles(at int, inputs []*Segment, outputs []*CleanedSegment) error {
 	if err := l.listAsReplacing(inputs); err != nil {
 		return err
 	}
@@ -73,6 +70,7 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 		}
 	}
 
+	segs := l.list()
 	list := slices.Concat(segs[:at], make([]*Segment, len(outputs)), segs[at+len(inputs):])
 	for i, o := range outputs {
 		list[at+i], o.published = o.s, true
@@ -87,12 +85,7 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 	for _, o := range outputs {
 		o.s.unloadAborted()
 	}
-	if rederives {
-		if err := l.rederive(); err != nil {
-			return l.fail(err)
-		}
-	}
-	return l.diskError(l.saveTxnChecksums())
+	return nil
 }
 
 // publishSwap makes list the log's segments, and does steps 2 to 4 of swap. mu is held.

@@ -45,7 +45,7 @@ func (l *Log) hasTransactions() bool {
 
 // saveTxnChecksums records the transaction indexes as correct, if there is space and a descriptor. mu is held.
 func (l *Log) saveTxnChecksums() error {
-	if l.txnsUnchecked || (!l.hasTxnChecksums && !l.hasTransactions()) {
+	if l.txnsUnchecked || slices.ContainsFunc(l.list(), l.derivedWithout) || (!l.hasTxnChecksums && !l.hasTransactions()) {
 		return nil
 	}
 	l.hasTxnChecksums = true

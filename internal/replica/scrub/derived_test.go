@@ -44,3 +44,31 @@ func TestARepairDerivesLaterAbortsAgain(t *testing.T) {
 		t.Errorf("aborted transactions: %v, want %v", got, want)
 	}
 }
+
+func TestDeletingADamagedSegmentDerivesLaterAbortsAgain(t *testing.T) {
+	o := storagetest.Options(storagetest.NewMem(t), storagetest.Config())
+	log := must.Get(storage.OpenLog(o))
+	plain, aborted := record.NewBuilder(), record.NewBuilder()
+	aborted.ProducerID, aborted.ProducerEpoch, aborted.BaseSequence, aborted.Attributes = 7, 0, 0, record.AttrTransactional
+	plain.Add(record.Record{})
+	aborted.Add(record.Record{})
+	marker := record.AppendEndTxnMarker(nil, 7, 0, false, 0, 0)
+	for _, b := range []record.Batch{must.Get(plain.Batch(nil)), must.Get(aborted.Batch(nil)), marker} {
+		b.SetBaseOffset(log.EndOffset())
+		must.Get(log.AppendAsFollower(b))
+		storagetest.Must(t, log.Roll())
+	}
+	storagetest.Must(t, log.Close(),
+		o.FS.Remove(o.Dir+"/"+logfile.Name(0, logfile.LogSuffix)), o.FS.Remove(o.Dir+"/"+logfile.Name(2, logfile.TxnIndexSuffix)))
+	log = must.Get(storage.OpenLog(o))
+	defer log.Abandon()
+	if log.Whole() {
+		t.Fatal("the log has no damage")
+	}
+
+	must.Get(log.DeleteRecords(1))
+	must.Get(log.DeleteOldSegments(1))
+	if got := must.Get(log.AbortedTransactions(1, 3)); len(got) != 1 || !log.Whole() {
+		t.Errorf("aborted transactions: %v; whole: %v", got, log.Whole())
+	}
+}
