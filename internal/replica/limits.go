@@ -78,7 +78,8 @@ func ExpectedLog(img *metadata.Image, tp TopicPartition, id kmeta.UUID) *logfile
 	if _, restoring := img.Restoring(t); restoring { // its gaps are permitted when it is complete
 		limits.CompactedTo = math.MaxInt64
 	}
-	return &logfile.Expected{LogLimits: limits, Replicated: len(p.Replicas) > 1}
+	mayLeave, _ := img.Config(metadata.TopicResource, t.Name, "remote.log.delete.on.disable")
+	return &logfile.Expected{LogLimits: limits, Replicated: len(p.Replicas) > 1, LeftRemote: metadata.IsTrue(mayLeave)}
 }
 
 // Committed implements storage.LimitKeeper.

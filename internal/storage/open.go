@@ -8,6 +8,7 @@ import (
 	"path"
 	"sort"
 	"strings"
+	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -466,6 +467,9 @@ func (op *loader) deriveState() error {
 	start := max(op.logStart, segs[0].base)
 	if cfg.Tiered {
 		start = op.logStart // the RemoteTier corrects an old checkpoint
+	} else if op.expected != nil && op.expected.LeftRemote && op.logStart < start {
+		start = op.logStart
+		op.remote.leftAt.Store(new(time.Now()))
 	}
 	op.epochs.truncateFromEnd(op.end)
 	op.epochs.truncateFromStart(start)

@@ -13,6 +13,8 @@ type Expected struct {
 	Partition int32
 	// Tiered means that the first records may be in remote storage only.
 	Tiered bool
+	// LeftRemote means that the topic may have been tiered until recently. The leader then raises the start to its first local offset.
+	LeftRemote bool
 	// Replicated means that another replica can replace this one. A single replica is not doubted without proof of damage.
 	Replicated bool
 }
@@ -51,6 +53,7 @@ const batchOffsetsMax = 1 << 20
 //	     otherwise                                           sound
 //
 // If a log that is not tiered begins after the start, a damaged segment stands in for the missing ones (*).
+// A log that has left remote storage may begin where its list does.
 func (inv *Inventory) Plan(want *Expected) (plan []Verdict) {
 	for i, s := range inv.Segments {
 		if v := inv.judge(i, want); !s.Missing || v.Fill {
@@ -60,7 +63,7 @@ func (inv *Inventory) Plan(want *Expected) (plan []Verdict) {
 	if base, missing := inv.MissingActive(); missing {
 		plan = append(plan, Verdict{ListedSegment: ListedSegment{Base: base}, Fill: true})
 	}
-	if want == nil || want.Tiered || len(plan) == 0 || plan[0].Base <= want.Start {
+	if want == nil || want.Tiered || (want.LeftRemote && inv.HasList) || len(plan) == 0 || plan[0].Base <= want.Start {
 		return plan
 	}
 	return append([]Verdict{MissingBeginning(want.Start, plan[0].Base)}, plan...)

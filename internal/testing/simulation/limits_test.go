@@ -208,6 +208,26 @@ func TestLeavingRemoteStorageKeepsWhatTheLeaderHasLocally(t *testing.T) {
 	}, shrinkingSettings[tieredTopic]...)
 }
 
+func TestLeavingRemoteStorageWhileTheOnlyReplicaIsDownIsNoLoss(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		set := func(key, value string) { c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", key, value)) }
+		c.must(c.remote.MkdirAll("/store", 0o755))
+		set("remote.storage.enable", "true")
+		set("local.retention.ms", "1000")
+		c.putSegments("a", "b", "c")
+		c.must(c.reassign("t", A))
+		c.await("A has deleted a local segment", func() bool { return c.replica(A, "t").Log().FirstBaseOffset() > 0 })
+		c.stop(A)
+		set("remote.log.delete.on.disable", "true")
+		set("remote.storage.enable", "false")
+		c.heal()
+		time.Sleep(30 * time.Second)
+		if limits, _ := c.partition("t").Limits(); limits.Cause != storage.CauseLeftRemote || len(c.image().Losses()) > 0 {
+			t.Errorf("the limits are %+v, and the losses %+v", limits, c.image().Losses())
+		}
+	}, shrinkingSettings[tieredTopic]...)
+}
+
 func TestAReplicaThatIsDownHoldsTombstones(t *testing.T) {
 	scenario(t, func(c *cluster) {
 		configs := map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "1", "min.cleanable.dirty.ratio": "0"}
