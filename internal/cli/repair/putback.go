@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"math"
 	"path"
+	"path/filepath"
 	"slices"
 
 	"github.com/quire-log/quire/internal/metadata"
@@ -35,8 +36,8 @@ func (p *plan) findPutBack(ctx context.Context, img *metadata.Image, node int32)
 			return errors.Join(fmt.Errorf("%s was not closed cleanly: start the node, stop it, and run this again", dir), err)
 		}
 		if err := stray.CheckReplaces(ctx, logfile.NewDir(p.fs, from), logfile.NewDir(p.fs, present)); err != nil {
-			return fmt.Errorf("%s cannot replace %s: %w. To give up the records of that log, move it out of the log directory first",
-				from, present, err)
+			return fmt.Errorf("%s cannot replace %s: %w. To keep the records of both, start the node and run quire cluster restore-loss. "+
+				"To give up the records of that log, move it out of the log directory first", from, present, err)
 		}
 		aside := path.Join(dir, logfile.FormatDirName(tp, logfile.DirStray))
 		p.add(func() error { return p.rename(present, aside) }, "Keep %s as the stray directory %s.", present, aside)
@@ -60,7 +61,7 @@ func (p *plan) findStray(img *metadata.Image, node int32) (string, storage.Topic
 	}
 	dirs := p.dirs
 	if parent := path.Dir(path.Clean(p.putBack)); parent != "." {
-		dirs = slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return dir != parent })
+		dirs = slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !samePath(dir, parent) })
 	}
 	for _, dir := range dirs {
 		from := path.Join(dir, name)
@@ -90,4 +91,11 @@ func (p *plan) rename(from, to string) error {
 		return err
 	}
 	return p.fs.SyncDir(path.Dir(to))
+}
+
+// samePath compares a relative path with an absolute one.
+func samePath(a, b string) bool {
+	absoluteA, errA := filepath.Abs(a)
+	absoluteB, errB := filepath.Abs(b)
+	return a == b || (errA == nil && errB == nil && absoluteA == absoluteB)
 }
