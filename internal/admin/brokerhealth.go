@@ -26,6 +26,8 @@ func brokerFindings(view *health.View) (all []Finding) {
 		revive := reviveFix(view, "broker", b.ID)
 		orRemove := fmt.Sprint("; if it will not return, replace it, or run quire cluster decommission ", b.ID)
 		switch {
+		case unfit && !view.Down(b) && b.Active() && verdict.Scope == metadata.HoldsUpNone:
+			add(true, "runs, but is unfit for an earlier fault: "+verdict.String(), "wait: it returns by itself unless the fault does")
 		case unfit && !view.Down(b) && b.Active():
 			add(true, "runs, but is unfit: "+verdict.String(), unfitFix(b.ID, verdict)+"; the broker then returns by itself")
 		case !view.Down(b) && (!b.Fenced || b.InControlledShutdown): // in service, or shutting down as planned

@@ -90,7 +90,7 @@ func (m memoryMetrics) Collect(ch chan<- prometheus.Metric) {
 	}
 	limit := desc("quire_memory_limit_bytes", "Memory limit from which the pools of the memory budget are derived.")
 	capacity := desc("quire_memory_pool_capacity_bytes", "Size of a pool of the memory budget.", "pool")
-	used := desc("quire_memory_pool_used_bytes", "Memory that requests hold of a pool, with this scrape. It can exceed the capacity.", "pool")
+	used := desc("quire_memory_pool_used_bytes", "Memory in use of a pool, this scrape included. It can exceed the capacity.", "pool")
 	waiting := desc("quire_memory_pool_waiting", "Requests that wait for a pool.", "pool")
 	waits := desc("quire_memory_pool_waits_total", "Requests that had to wait for a pool.", "pool")
 	refusals := desc("quire_memory_pool_refusals_total", "Requests that were too large for a pool, or did not get it in time.", "pool")

@@ -34,10 +34,18 @@ type nodeReport struct {
 	ClockMs    int64     `json:"clockMs"`
 	Findings   []Finding `json:"findings"`
 	CleanStart bool      `json:"cleanStart"`
+	Reached    []int32   `json:"reached,omitempty"`
 }
 
 func (a *Server) showNodeReport(w http.ResponseWriter) {
-	writeJSON(w, nodeReport{a.node.ID, time.Now().UnixMilli(), a.checks.immediateFindings(), a.checks.cleanStart()})
+	var reached []int32
+	img := a.node.Image()
+	for b := range img.Brokers() {
+		if img.IsUnfit(b.ID) && a.node.Reaches(b.ID) {
+			reached = append(reached, b.ID)
+		}
+	}
+	writeJSON(w, nodeReport{a.node.ID, time.Now().UnixMilli(), a.checks.immediateFindings(), a.checks.cleanStart(), reached})
 }
 
 // cleanStart reports whether the node's previous run ended with a clean shutdown.
@@ -132,7 +140,9 @@ func askForReport(ctx context.Context, id int32, send sender) (*health.NodeRepor
 	if r.Node != id {
 		return nil, fmt.Errorf("node %d has taken its address", r.Node)
 	}
-	return &health.NodeReport{Findings: r.Findings, ClockAhead: time.UnixMilli(r.ClockMs).Sub(halfway), CleanStart: r.CleanStart}, nil
+	return &health.NodeReport{
+		Findings: r.Findings, ClockAhead: time.UnixMilli(r.ClockMs).Sub(halfway), CleanStart: r.CleanStart, Reached: r.Reached,
+	}, nil
 }
 
 // A sender sends a request to a node.

@@ -72,6 +72,8 @@ type Options struct {
 	UnreportedLosses func() []metadata.Loss
 	// Outdated reports whether the broker is fenced or unfit, and Image is late with that. It may be nil.
 	Outdated func() bool
+	// Reaches reports whether the link to an unfit broker works.
+	Reaches func(broker int32) bool
 	// Ready returns why the node cannot serve clients, or nil.
 	Ready func() error
 	Log   *slog.Logger

@@ -3,6 +3,7 @@ package api
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -54,9 +55,13 @@ func (head *fetchRequest) recordFollower(p *replica.Partition, log *storage.Log,
 	case offset < log.LocalStartOffset():
 		return kerr.OffsetMovedToTieredStorage.Code
 	}
+	var linger time.Duration
+	if head.minBytes > 1 {
+		linger = time.Duration(head.maxWaitMs) * time.Millisecond
+	}
 	code, _ := errorCode(p.RecordFetch(replica.FollowerFetch{
 		BrokerID: head.replica, BrokerEpoch: head.brokerEpoch, LeaderEpoch: epoch,
-		Offset: offset, LogStart: replica.Offset(part.ask.logStart), Time: head.received,
+		Offset: offset, LogStart: replica.Offset(part.ask.logStart), Time: head.received, Linger: linger,
 	}))
 	return code
 }
@@ -71,6 +76,11 @@ func (h *Data) countReplication(s *fetchState) {
 	}
 }
 
+// outOfService reports whether this broker's followers may get no further records. Their consumers must return to the leaders.
+func (h *Data) outOfService() bool {
+	return h.Image().IsUnfit(h.ID) || (h.Outdated != nil && h.Outdated()) || (h.CutOff != nil && h.CutOff())
+}
+
 // replicaInRack returns the in-sync follower in a consumer's rack with the longest log, unless the leader is in that rack (KIP-392).
 func replicaInRack(img *metadata.Image, p *replica.Partition, rack string, offset replica.Offset) (id int32, found bool) {
 	inRack := func(id int32) bool {
@@ -82,7 +92,7 @@ func replicaInRack(img *metadata.Image, p *replica.Partition, rack string, offse
 	}
 	end := offset - 1
 	for _, f := range p.Followers() {
-		if f.InSync && f.LogStart <= offset && f.LogEnd > end && inRack(f.ID) {
+		if f.InSync && f.LogStart <= offset && f.LogEnd > end && inRack(f.ID) && !img.IsUnfit(f.ID) {
 			id = f.ID
 			end = f.LogEnd
 			found = true

@@ -27,6 +27,25 @@ const (
 type Unfitness struct {
 	Cause UnfitCause
 	Peer  int32 // for the causes that involve two brokers
+	Scope UnfitScope
+}
+
+// An UnfitScope says which leaders an unfit broker would hold up as their follower. The values are stored, and a higher one is narrower.
+type UnfitScope int8
+
+const (
+	HoldsUpAll UnfitScope = iota
+	HoldsUpPeer
+	HoldsUpNone // it is on probation
+)
+
+// OthersNeeded returns how many other members the ISR of a leader must have to do without the unfit broker. A partition is not left with
+// a single copy for the sake of a follower that works.
+func (u Unfitness) OthersNeeded(leader int32, minISR int) int {
+	if u.Scope == HoldsUpAll || (u.Scope == HoldsUpPeer && u.Peer == leader) {
+		return minISR
+	}
+	return max(minISR, 2)
 }
 
 func (u Unfitness) String() string {
@@ -84,7 +103,8 @@ func (b *Broker) VerdictRecord(u Unfitness) kmeta.Record {
 
 // The tagged field is a big-endian Unfitness. Later bytes are ignored.
 func (u Unfitness) tag() kmeta.Tag {
-	return kmeta.Tag{Num: private.UnfitTag, Data: binary.BigEndian.AppendUint32([]byte{byte(u.Cause)}, uint32(u.Peer))}
+	data := binary.BigEndian.AppendUint32([]byte{byte(u.Cause)}, uint32(u.Peer))
+	return kmeta.Tag{Num: private.UnfitTag, Data: append(data, byte(u.Scope))}
 }
 
 // snapshotTags returns the tagged fields of a broker's record in a snapshot.

@@ -100,7 +100,7 @@ func (h *httpServers) newAdmin() *admin.Server {
 		Quorum: h.quorum.Quorum, History: h.quorum.history, Brokers: b.peers,
 		Controller: toController, Controllers: toController.RequestNode, Elections: toController.Elections,
 		Authorizer: h.access.authorizer, Quotas: h.access.quotas, TLS: h.net.tls, Access: login,
-		Connections: func() int { return b.server.Connections() },
+		Connections: func() int { return b.server.Connections() }, Reaches: h.quorum.sensor.Reaches,
 	})
 }
 

@@ -48,6 +48,12 @@ func (b *brokerRole) outdated() bool {
 	return until > 0 && b.image().Offset() < until
 }
 
+// linkBroken needs a verdict too, so that no request fails because all nodes are busy.
+func (b *brokerRole) linkBroken(other int32) bool {
+	img := b.newest.Load()
+	return b.quorum.sensor.Misses(other) && (img.IsUnfit(other) || img.IsUnfit(b.id) || b.outdated())
+}
+
 // A fitBroker sends a request to another broker that this one reaches.
 type fitBroker struct{ b *brokerRole }
 

@@ -17,6 +17,7 @@ import (
 // A node that is only a controller gets an empty manager.
 func (b *brokerRole) loadReplicas(ctx context.Context, img *metadata.Image) error {
 	b.peers = peer.NewBrokers(&b.net.brokerDialer, b.cfg.fileLayers().InterBrokerListener(), b.newest.Load)
+	b.peers.LinkBroken = b.linkBroken
 	if !b.registered() {
 		b.replicas = replica.NewManager(replica.Options{NodeID: b.id, Logs: b.logs})
 		if b.logs.HasPartitions() { // left from its time as a broker; retention must not touch them

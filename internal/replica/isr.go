@@ -43,9 +43,10 @@ type Follower struct {
 	LastCaughtUp     time.Time
 
 	brokerEpoch int64
-	leaderEnd   Offset // the leader's log end offset at LastFetch
-	joining     bool   // outside the ISR, eligible, and caught up within joinWindow
-	idle        *Idle  // if not nil, the two times are current only after countIdleFetches
+	leaderEnd   Offset        // the leader's log end offset at LastFetch
+	linger      time.Duration // of the fetch at LastFetch
+	joining     bool          // outside the ISR, eligible, and caught up within joinWindow
+	idle        *Idle         // if not nil, the two times are current only after countIdleFetches
 }
 
 // update takes the replicas and the ISR from the metadata.
@@ -149,6 +150,8 @@ type FollowerFetch struct {
 	LeaderEpoch      Epoch
 	Offset, LogStart Offset
 	Time             time.Time
+	// Linger is how long the leader may hold the fetch although it has records, because replica.fetch.min.bytes asks for more.
+	Linger time.Duration
 }
 
 // RecordFetch notes a follower's progress, moves the high watermark, and proposes the follower for the
@@ -189,7 +192,7 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 	f.LogEnd = fetch.Offset
 	f.LogStart = fetch.LogStart
 	f.brokerEpoch = fetch.BrokerEpoch
-	f.LastFetch, f.leaderEnd = fetch.Time, end
+	f.LastFetch, f.leaderEnd, f.linger = fetch.Time, end, fetch.Linger
 	if !f.InSync {
 		eligible := p.eligible(s, f)
 		f.joining = eligible && fetch.Time.Sub(f.LastCaughtUp) < joinWindow
@@ -208,7 +211,8 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 // An unfit one joins only an ISR that is too small without it.
 func (p *Partition) eligible(s *state, f *Follower) bool {
 	img := p.m.image.Load()
-	if img.IsUnfit(f.ID) && !p.m.o.KeepsLag && len(s.isr.members) >= s.requiredISR() {
+	verdict, unfit := img.Unfit(f.ID)
+	if unfit && !p.m.o.KeepsLag && len(s.isr.members) >= verdict.OthersNeeded(s.meta.Leader, s.requiredISR()) {
 		return false
 	}
 	b := img.Broker(f.ID)

@@ -42,7 +42,7 @@ func (pr *progress) add(p *Partition, before *progress, now time.Time) {
 		if f.LogEnd <= stall.highWatermark {
 			stall.Awaited = append(stall.Awaited, f.ID)
 		}
-		if f.LogEnd >= 0 && now.Sub(f.LastFetch) >= fetchOverdue && !slices.Contains(pr.overdue, f.ID) {
+		if f.LogEnd >= 0 && now.Sub(f.LastFetch) >= f.linger+fetchOverdue && !slices.Contains(pr.overdue, f.ID) {
 			pr.overdue = append(pr.overdue, f.ID)
 		}
 	}

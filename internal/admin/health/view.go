@@ -44,10 +44,14 @@ type NodeReport struct {
 	ClockAhead time.Duration
 	// CleanStart means that the node's previous run ended with a clean shutdown.
 	CleanStart bool
+	// Reached are the unfit brokers that answer the node.
+	Reached []int32
 }
 
 // Silent reports whether a node was asked and did not answer, unless only the link to it is broken.
-func (v *View) Silent(node int32) bool { return v.Answers[node] != nil && !v.behindBrokenLink(node) }
+func (v *View) Silent(node int32) bool {
+	return v.Answers[node] != nil && !v.behindBrokenLink(node) && !v.Runs(node)
+}
 
 // behindBrokenLink reports whether the controllers still count on a broker, and have found it or this node unfit.
 func (v *View) behindBrokenLink(node int32) bool {
@@ -65,8 +69,13 @@ func (v *View) Unfit() (ids []int32) {
 	return ids
 }
 
-// Runs reports whether a node is known to be running, because it has answered. A fenced broker can be running.
+// Runs reports whether a node is known to be running, because it has answered this node or another. A fenced broker can be running.
 func (v *View) Runs(node int32) bool {
+	for _, r := range v.Reports {
+		if slices.Contains(r.Reached, node) {
+			return true
+		}
+	}
 	failure, asked := v.Answers[node]
 	return node == v.Node || (asked && failure == nil)
 }

@@ -18,7 +18,9 @@ func (c *Controller) storeVerdict(v fitness.Verdict, reach *reachability) bool {
 	if judged == nil {
 		return false
 	}
-	if v.Cause == metadata.UnfitDisk && c.options.Liveness.Local(judged) && reach.yield(v.String()) { // the write would wait for that disk
+	holdsUpAll := v.Cause != metadata.Fit && v.Scope == metadata.HoldsUpAll
+	// The write would wait for that disk.
+	if holdsUpAll && v.Cause == metadata.UnfitDisk && c.options.Liveness.Local(judged) && reach.yield(v.String()) {
 		return false
 	}
 	var recs []kmeta.Record
@@ -27,7 +29,7 @@ func (c *Controller) storeVerdict(v fitness.Verdict, reach *reachability) bool {
 		if err != nil {
 			return nil, err
 		}
-		if v.Cause != metadata.Fit {
+		if holdsUpAll { // relieveUnfit follows up on a narrower scope
 			recs = c.reliefChanges(d.img, b.ID)
 		}
 		return append(recs, b.VerdictRecord(v.Unfitness)), nil
@@ -37,6 +39,8 @@ func (c *Controller) storeVerdict(v fitness.Verdict, reach *reachability) bool {
 		c.logger.Warn("cannot store a verdict on a broker", "broker", v.Broker, "verdict", v.String(), "error", err)
 	case v.Cause == metadata.Fit:
 		c.logger.Info("a broker is fit again", "broker", v.Broker)
+	case !holdsUpAll:
+		c.logger.Info("an unfit broker may follow where a partition has no second copy", "broker", v.Broker)
 	default:
 		c.logger.Warn("a broker is unfit", "broker", v.Broker, "cause", v.String(), "partitions", len(recs))
 	}
@@ -62,13 +66,13 @@ func (c *Controller) relieveUnfit() {
 
 // reliefChanges returns the changes for the brokers that are unfit in img, and for those named. A broker with a stalled disk gives up its
 // leaderships without a verdict too: there is none in a cluster with Kafka's nodes, or while half of the others have symptoms. keeps I15
-func (c *Controller) reliefChanges(img *metadata.Image, unfit ...int32) []kmeta.Record {
-	var stalled, healthy, keepLag []int32
+func (c *Controller) reliefChanges(img *metadata.Image, named ...int32) []kmeta.Record {
+	var unfit, stalled, healthy, keepLag []int32
 	monitor := c.options.Liveness
 	for b := range img.Brokers() {
 		contact := monitor.Verdict(b)
 		switch disk := monitor.Disk(b); {
-		case img.IsUnfit(b.ID) || slices.Contains(unfit, b.ID):
+		case img.IsUnfit(b.ID) || slices.Contains(named, b.ID):
 			unfit = append(unfit, b.ID)
 		case disk == liveness.DiskStalled:
 			stalled = append(stalled, b.ID)
@@ -103,7 +107,11 @@ func (c *Controller) reliefChanges(img *metadata.Image, unfit ...int32) []kmeta.
 		return len(leaving(p)) > 0 && slices.ContainsFunc(p.ISR, canLead)
 	}, func(ch *partitionChange) {
 		for _, id := range leaving(ch.before) {
-			if len(ch.isr) > ch.minISR {
+			verdict, _ := img.Unfit(id)
+			if slices.Contains(named, id) {
+				verdict.Scope = metadata.HoldsUpAll
+			}
+			if len(ch.isr) > verdict.OthersNeeded(ch.before.Leader, ch.minISR) {
 				ch.remove(id, false)
 			}
 		}

@@ -28,8 +28,8 @@ type Report struct {
 
 // A Broker is one that is neither fenced nor shutting down.
 type Broker struct {
-	ID    int32
-	Unfit bool
+	ID      int32
+	Verdict metadata.Unfitness // zero if it is fit
 	// Silent means that its pings are missing. It has no Report then.
 	Silent bool
 	// Paused means that it has just returned from a silence for which it was fenced. That symptom has lasted already.
@@ -37,7 +37,9 @@ type Broker struct {
 	Report
 }
 
-// A Verdict changes a broker from fit to unfit, or back.
+func (b Broker) unfit() bool { return b.Verdict.Cause != metadata.Fit }
+
+// A Verdict changes a broker from fit to unfit, or back, or changes the scope of its unfitness.
 type Verdict struct {
 	Broker int32
 	metadata.Unfitness
@@ -129,10 +131,10 @@ func (j *Judge) unfit(id int32) bool { return j.histories[id] != nil && j.histor
 func (j *Judge) updateHistories() {
 	for _, b := range j.brokers {
 		switch h := j.histories[b.ID]; {
-		case b.Unfit == j.unfit(b.ID):
+		case b.unfit() == j.unfit(b.ID):
 		case h == nil:
 			j.histories[b.ID] = &history{unfit: true, since: j.now}
-		case b.Unfit:
+		case b.unfit():
 			*h = history{unfit: true, relapses: min(h.relapses+1, relapsesMax), since: j.now}
 		default:
 			h.unfit, h.since = false, j.now
@@ -168,7 +170,7 @@ func (j *Judge) explained(s symptom) bool { return j.unfit(s.reporter) || j.unfi
 func (j *Judge) Next() (_ Verdict, due bool) {
 	lasting := slices.DeleteFunc(j.reportedFor(j.patience), j.explained) // keeps I1
 	for _, b := range j.brokers {
-		if b.Unfit && j.mayReturn(b, len(lasting) > 0) {
+		if b.unfit() && j.mayReturn(b, len(lasting) > 0) {
 			return Verdict{Broker: b.ID}, true
 		}
 	}
@@ -189,7 +191,39 @@ func (j *Judge) Next() (_ Verdict, due bool) {
 			verdict, most, due = Verdict{id, j.diagnosis(id)}, healthy, true
 		}
 	}
-	return verdict, due
+	if !due {
+		return j.nextScope()
+	}
+	return verdict, true
+}
+
+// nextScope widens the scope of a verdict for a lasting symptom, and narrows it once a symptom is forgotten.
+func (j *Judge) nextScope() (_ Verdict, due bool) {
+	for _, b := range j.brokers {
+		if !b.unfit() {
+			continue
+		}
+		v := Verdict{b.ID, b.Verdict}
+		widest, narrowest := scopeOf(v, slices.Collect(maps.Keys(j.symptoms))), scopeOf(v, j.reportedFor(j.patience))
+		if v.Scope = min(max(v.Scope, widest), narrowest); v.Scope != b.Verdict.Scope {
+			return v, true
+		}
+	}
+	return Verdict{}, false
+}
+
+func scopeOf(v Verdict, symptoms []symptom) metadata.UnfitScope {
+	scope := metadata.HoldsUpNone
+	for _, s := range symptoms {
+		switch {
+		case !s.involves(v.Broker):
+		case v.Peer != v.Broker && s.involves(v.Peer):
+			scope = metadata.HoldsUpPeer
+		default:
+			return metadata.HoldsUpAll
+		}
+	}
+	return scope
 }
 
 // mayReturn reports whether the verdict on a broker ends. If others have a lasting symptom, they may be the cause of its broken links, and
@@ -212,7 +246,7 @@ func (j *Judge) healthyWithout(suspect int32) (count int) {
 		}
 	}
 	for _, b := range j.brokers {
-		if !b.Unfit && !troubled[b.ID] {
+		if !b.unfit() && !troubled[b.ID] {
 			count++
 		}
 	}

@@ -19,10 +19,12 @@ const (
 type court struct {
 	judge *Judge
 	size  int32
-	unfit map[int32]bool
+	unfit map[int32]metadata.Unfitness
 }
 
-func newCourt(size int32) *court { return &court{NewJudge(patience), size, map[int32]bool{}} }
+func newCourt(size int32) *court {
+	return &court{NewJudge(patience), size, map[int32]metadata.Unfitness{}}
+}
 
 // run lets the brokers report for a time, and returns those that are unfit afterwards.
 func (c *court) run(d time.Duration, reports map[int32]Broker) (unfit []int32) {
@@ -30,16 +32,16 @@ func (c *court) run(d time.Duration, reports map[int32]Broker) (unfit []int32) {
 		var brokers []Broker
 		for id := int32(1); id <= c.size; id++ {
 			b := reports[id]
-			b.ID, b.Unfit = id, c.unfit[id]
+			b.ID, b.Verdict = id, c.unfit[id]
 			brokers = append(brokers, b)
 		}
 		c.judge.Observe(step, brokers)
 		if v, due := c.judge.Next(); due {
-			c.unfit[v.Broker] = v.Cause != metadata.Fit
+			c.unfit[v.Broker] = v.Unfitness
 		}
 	}
 	for id := int32(1); id <= c.size; id++ {
-		if c.unfit[id] {
+		if c.unfit[id].Cause != metadata.Fit {
 			unfit = append(unfit, id)
 		}
 	}

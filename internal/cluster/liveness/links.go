@@ -40,14 +40,21 @@ func (s *Sensor) Reaches(broker int32) bool {
 	return s.links[broker] != nil && !s.links[broker].broken()
 }
 
-// WatchLinks checks the links to all other active brokers, until ctx ends.
+// Misses reports whether the link to a broker is watched, and broken.
+func (s *Sensor) Misses(broker int32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.links[broker] != nil && s.links[broker].broken()
+}
+
+// WatchLinks checks the links to all other active or unfit brokers, until ctx ends.
 func (s *Sensor) WatchLinks(ctx context.Context, self int32, images *watch.Value[*metadata.Image], brokers *peer.Brokers) {
 	var checks sync.WaitGroup
 	defer checks.Wait()
 	for ctx.Err() == nil {
 		img, changed := images.Watch()
 		judged := img.JudgesFitness()
-		wanted := func(id int32) bool { return judged && id != self && img.Broker(id).Active() }
+		wanted := func(id int32) bool { return judged && id != self && (img.Broker(id).Active() || img.IsUnfit(id)) }
 		s.mu.Lock()
 		for id, l := range s.links {
 			if !wanted(id) {

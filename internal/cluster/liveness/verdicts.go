@@ -21,8 +21,9 @@ func (m *Monitor) judgeFitness(img *metadata.Image) {
 		}
 		report := c.condition.Report
 		report.SlowDisk = c.disk != DiskHealthy
+		verdict, _ := img.Unfit(b.ID)
 		brokers = append(brokers, fitness.Broker{
-			ID: b.ID, Unfit: img.IsUnfit(b.ID), Report: report,
+			ID: b.ID, Verdict: verdict, Report: report,
 			Silent: !m.Local(b) && m.missing(c), Paused: c.falseAlarms > 0 && c.trusted < m.o.Timeout.silence(),
 		})
 	}

@@ -10,7 +10,7 @@ import (
 const (
 	// BatchMax is the most plaintext that one system call moves.
 	BatchMax = 256 << 10
-
+	// RecordMax is the most plaintext of one TLS record. A write of that size needs no batch buffer.
 	RecordMax = 16 << 10
 )
 

@@ -2,18 +2,24 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 )
 
 // Brokers reaches brokers by id on the inter-broker listener.
 type Brokers struct {
+	// LinkBroken, if it is set before the first request, reports whether no answer can be expected from a broker.
+	LinkBroken func(brokerID int32) bool
+
 	pool     *Pool
 	listener string
 	image    func() *metadata.Image
@@ -25,7 +31,7 @@ func NewBrokers(d *Dialer, listener string, image func() *metadata.Image) *Broke
 }
 
 // Request sends req to a broker once, at the highest common version. A broker that is silent holds
-// the request until ctx ends, or for 30 seconds if ctx has no deadline.
+// the request until ctx ends or its link is found broken, or for 30 seconds if ctx has no deadline.
 func (b *Brokers) Request(ctx context.Context, brokerID int32, req kmsg.Request) (kmsg.Response, error) {
 	address, err := b.address(brokerID)
 	if err != nil {
@@ -35,8 +41,27 @@ func (b *Brokers) Request(ctx context.Context, brokerID int32, req kmsg.Request)
 	if isPrivate && b.image().RunsKafka(brokerID) { // it would log an error and close the connection
 		return nil, fmt.Errorf("broker %d runs Apache Kafka, which does not serve this query", brokerID)
 	}
-	return b.pool.Request(ctx, address, req)
+	if b.LinkBroken == nil {
+		return b.pool.Request(ctx, address, req)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer time.AfterFunc(linkPatience, func() {
+		for !b.LinkBroken(brokerID) && timing.Sleep(ctx, linkPatience) {
+		}
+		cancel(errLinkBroken)
+	}).Stop()
+	resp, err := b.pool.Request(ctx, address, req)
+	if err != nil && context.Cause(ctx) == errLinkBroken {
+		err = errLinkBroken
+	}
+	return resp, err
 }
+
+// linkPatience is how often a request that waits looks at its link.
+const linkPatience = 250 * time.Millisecond
+
+var errLinkBroken = errors.New("the link to it is broken")
 
 // Probe reports whether a broker answers.
 func (b *Brokers) Probe(ctx context.Context, brokerID int32) error {

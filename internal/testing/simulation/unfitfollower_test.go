@@ -1,0 +1,78 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/config"
+)
+
+func othersThan(node int32) (int32, int32) { return node%3 + 1, (node+1)%3 + 1 }
+
+func TestABrokerOnProbationKeepsTheSecondCopy(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launchForStalls()
+		leader, sick := othersThan(c.controller())
+		c.must(c.create("pair", []int32{leader, sick}, "min.insync.replicas=1"))
+		c.heal()
+		repair := c.slowDown(hung, sick)
+		c.await("the follower leaves the ISR", func() bool { return len(c.partition("pair").ISR) == 1 })
+		repair()
+		c.await("it returns", func() bool { return len(c.partition("pair").ISR) == 2 })
+		time.Sleep(2 * time.Second)
+		if !c.image().IsUnfit(sick) || len(c.partition("pair").ISR) != 2 || slices.Contains(c.partition(stallTopics[0]).ISR, sick) {
+			t.Fatal("during its probation, it must be in the ISRs that need it, and in no other")
+		}
+
+		defer c.slowDown(hung, sick)()
+		c.awaitWithin(stallMax, "it leaves after a relapse", func() bool { return len(c.partition("pair").ISR) == 1 })
+	})
+}
+
+func TestAFetchThatWaitsForMoreBytesIsNoSymptom(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		for id := int32(1); id <= 3; id++ {
+			c.add(id, "replica.lag.time.max.ms", "replica.fetch.min.bytes=65536", "replica.fetch.wait.max.ms=3000")
+		}
+		c.heal()
+		c.must(c.create("t", []int32{1, 2, 3}))
+		c.heal()
+		for range 100 {
+			c.must(errorOf(c.produce(1, "t", acksOne, "x")))
+			if time.Sleep(100 * time.Millisecond); slices.ContainsFunc(c.ids(), c.image().IsUnfit) {
+				t.Fatal("a healthy broker is unfit")
+			}
+		}
+	})
+}
+
+func TestAnUnfitFollowerSendsItsConsumersBack(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launchForStalls("replica.selector.class=" + config.RackAwareSelector)
+		leader, sick := othersThan(c.controller())
+		topic := stallTopics[leader-1]
+		c.must(errorOf(c.fetch(sick, topic, 0, nil)))
+		defer sicknesses["it reaches no broker port"](c, sick, leader)()
+		time.Sleep(stallMax)
+		c.expectError(errorOf(c.fetch(sick, topic, 0, nil)), kerr.NotLeaderForPartition)
+	})
+}
+
+func TestABrokerThatOnlyTheControllerMissesIsNotCalledDown(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launchForStalls()
+		controller := c.controller()
+		sick, _ := othersThan(controller)
+		defer sicknesses["one link is cut"](c, sick, controller)()
+		time.Sleep(15 * time.Second)
+		began := time.Now()
+		if text := fmt.Sprint(c.status(controller).Findings); strings.Contains(text, "is down") || time.Since(began) > stallMax {
+			t.Errorf("after %v: %s", time.Since(began), text)
+		}
+	})
+}
