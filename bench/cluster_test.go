@@ -32,6 +32,8 @@ type cluster struct {
 	port      int    // of controller 0. Broker 0 listens 10 above it
 	nodes     []node // node i has the id i
 	processes [3]*exec.Cmd
+
+	beforeLaunch func(id int, process *exec.Cmd) // may be nil
 }
 
 func eachCluster(b *testing.B, run func(*cluster)) { eachClusterOf(b, 3, run) }
@@ -103,6 +105,9 @@ log.initial.task.delay.ms=500
 
 func (c *cluster) launch(id int) {
 	c.processes[id] = exec.Command(filepath.Join(c.bin, "kafka-server-start.sh"), c.properties(id))
+	if c.beforeLaunch != nil {
+		c.beforeLaunch(id, c.processes[id])
+	}
 	c.must(c.processes[id].Start())
 	c.nodes[id].pid = c.processes[id].Process.Pid
 }

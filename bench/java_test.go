@@ -20,11 +20,15 @@ type javaClients struct {
 	out   *bufio.Scanner
 }
 
+func javaClassPath() string {
+	libs := cmp.Or(os.Getenv("KAFKA_LIBS"), filepath.Join(os.Getenv("KAFKA_BIN"), "../libs"))
+	return filepath.Join(libs, "*")
+}
+
 func newJavaClients(b *testing.B) *javaClients {
 	j := &javaClients{}
 	j.start = sync.OnceValue(func() error {
-		libs := cmp.Or(os.Getenv("KAFKA_LIBS"), filepath.Join(os.Getenv("KAFKA_BIN"), "../libs"))
-		java := exec.CommandContext(b.Context(), "java", "-Xmx512M", "-cp", filepath.Join(libs, "*"), "testdata/Clients.java")
+		java := exec.CommandContext(b.Context(), "java", "-Xmx512M", "-cp", javaClassPath(), "testdata/Clients.java")
 		java.Stderr = os.Stderr
 		out, err := java.StdoutPipe()
 		if err != nil {

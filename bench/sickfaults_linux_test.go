@@ -1,0 +1,190 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// A nodeFault is a row of BenchmarkSickNode.
+type nodeFault struct {
+	name, title  string
+	leadsNothing bool
+	// hold causes the fault, which lasts at least until the context ends. It fails the row if the fault did not take effect.
+	hold func(*sickCluster, context.Context)
+}
+
+var nodeFaults = []nodeFault{
+	{name: "killed", title: "It is killed", hold: (*sickCluster).killSick},
+	{name: "full", title: "Its disk is full", hold: (*sickCluster).fillDisk},
+	{name: "fsync-hangs", title: "Its fsync hangs, and it leads nothing", hold: delayFsync(time.Hour), leadsNothing: true},
+	{name: "fsync-850ms", title: "Its fsync takes 0.85 s", hold: delayFsync(850 * time.Millisecond)},
+	{name: "fsync-3s", title: "Its fsync takes 3 s", hold: delayFsync(3 * time.Second)},
+	{name: "frozen", title: "Its file system is frozen", hold: (*sickCluster).freezeDisk},
+	{name: "broker-link", title: "Its link to another broker is cut", hold: (*sickCluster).cutBrokerLink},
+	{name: "controller-link", title: "Its link to the active controller is cut", hold: (*sickCluster).cutControllerLink},
+	{name: "silent", title: "It is silent, as after a power loss", hold: (*sickCluster).silence},
+	{name: "pauses", title: "It stops for 2.6 s again and again", hold: (*sickCluster).pauseRepeatedly},
+	{name: "broker-port", title: "Its peers cannot reach its broker port", hold: (*sickCluster).blockBrokerPort},
+	{name: "clock", title: "Its clock is 90 minutes behind", hold: (*sickCluster).setClockBack},
+	{name: "restart", title: "Each node restarts in turn", hold: (*sickCluster).restartEach},
+	{name: "none", title: "No fault", hold: func(*sickCluster, context.Context) {}},
+}
+
+func (c *sickCluster) confirm(happened bool, otherwise string) {
+	c.b.Helper()
+	if !happened {
+		c.b.Fatal("the fault did not take effect: ", otherwise)
+	}
+}
+
+func (c *sickCluster) confirmDown(id int) {
+	_, err := new(net.Dialer).DialContext(c.b.Context(), "tcp", c.nodes[id].addr)
+	c.confirm(errors.Is(err, syscall.ECONNREFUSED), "the node still listens")
+}
+
+func (c *sickCluster) killSick(context.Context) {
+	c.kill(c.sick)
+	c.confirmDown(c.sick)
+}
+
+// restartEach takes as long as the restarts do.
+func (c *sickCluster) restartEach(context.Context) {
+	for id := range c.nodes {
+		c.must(c.processes[id].Process.Signal(syscall.SIGTERM))
+		c.awaitExit(c.processes[id])
+		c.processes[id] = nil
+		c.confirmDown(id)
+		c.start(id)
+		for asked := range c.nodes {
+			c.await(func(ctx context.Context) bool { return c.everyPartition(ctx, asked, isInSync) })
+		}
+		c.awaitWrites()
+	}
+}
+
+// fillDisk also takes the space that the node frees later.
+func (c *sickCluster) fillDisk(ctx context.Context) {
+	filler, err := os.Create(filepath.Join(c.logDir(c.sick), "filler"))
+	c.must(err)
+	defer filler.Close()
+	for ctx.Err() == nil {
+		// This is more than the disk has. ext4 keeps what it could allocate.
+		err := syscall.Fallocate(int(filler.Fd()), 0, 0, 4<<30)
+		c.confirm(errors.Is(err, syscall.ENOSPC), fmt.Sprint("filling the disk returned ", err))
+		sleepWithin(ctx, writeInterval)
+	}
+	var disk syscall.Statfs_t
+	c.must(syscall.Statfs(filler.Name(), &disk))
+	c.confirm(disk.Bavail == 0, "the disk has free blocks")
+}
+
+func delayFsync(delay time.Duration) func(*sickCluster, context.Context) {
+	return func(c *sickCluster, ctx context.Context) {
+		trace := c.createLog("strace")
+		strace := exec.Command("strace", "-f", "-tt", "-p", fmt.Sprint(c.nodes[c.sick].pid), "-e", "signal=none",
+			"-e", "trace=fsync,fdatasync", "-e", fmt.Sprintf("inject=fsync,fdatasync:delay_enter=%dms", delay.Milliseconds()))
+		strace.Stderr = trace
+		c.must(strace.Start())
+		c.b.Cleanup(func() {
+			c.must(strace.Process.Kill())
+			c.awaitExit(strace)
+		})
+		<-ctx.Done()
+		calls, err := os.ReadFile(trace.Name())
+		c.must(err)
+		c.confirm(strings.Contains(string(calls), "sync("), "strace caught no fsync: "+string(calls))
+	}
+}
+
+func (c *sickCluster) freezeDisk(ctx context.Context) {
+	dir := c.logDir(c.sick)
+	c.run("fsfreeze", "--freeze", dir)
+	probe := make(chan error, 1)
+	go func() { probe <- os.WriteFile(filepath.Join(dir, "probe"), nil, 0o600) }()
+	c.b.Cleanup(func() {
+		c.run("fsfreeze", "--unfreeze", dir)
+		c.must(<-probe)
+	})
+	<-ctx.Done()
+	c.confirm(len(probe) == 0, "a write to the frozen file system returned")
+}
+
+func (c *sickCluster) brokerPort(id int) int { return c.port + 10 + id }
+
+// ports is the set of a node's listeners, in the syntax of nft.
+func (c *sickCluster) ports(id int) string {
+	return fmt.Sprintf("{ %d, %d }", c.port+id, c.brokerPort(id))
+}
+
+// packets matches what a node sends to a port, or to a set of ports.
+func packets(from int, ports any) string {
+	return fmt.Sprintf("meta skgid %d tcp dport %v", groupOf(from), ports)
+}
+
+// drop discards the packets that match. Each match must meet a packet before ctx ends.
+func (c *sickCluster) drop(ctx context.Context, matches ...string) {
+	rules := "type filter hook output priority 0;"
+	for _, match := range matches {
+		rules += match + " counter drop;"
+	}
+	c.run("nft", "table inet fault { chain out { "+rules+" }; }")
+	<-ctx.Done()
+	counters := c.run("nft", "list", "ruleset")
+	c.confirm(!strings.Contains(counters, "packets 0 "), "a rule dropped nothing: "+counters)
+}
+
+func (c *sickCluster) cutLink(ctx context.Context, peer int) {
+	c.drop(ctx, packets(c.sick, c.ports(peer)), packets(peer, c.ports(c.sick)))
+}
+
+func (c *sickCluster) cutBrokerLink(ctx context.Context) { c.cutLink(ctx, c.other) }
+
+func (c *sickCluster) cutControllerLink(ctx context.Context) { c.cutLink(ctx, c.active) }
+
+func (c *sickCluster) blockBrokerPort(ctx context.Context) {
+	c.drop(ctx, packets(c.active, c.brokerPort(c.sick)), packets(c.other, c.brokerPort(c.sick)))
+}
+
+// silence needs the firewall too, because the kernel accepts connections and data for a stopped process.
+func (c *sickCluster) silence(ctx context.Context) {
+	c.stopSick()
+	c.drop(ctx, "tcp dport "+c.ports(c.sick))
+}
+
+func (c *sickCluster) pauseRepeatedly(ctx context.Context) {
+	for ctx.Err() == nil {
+		c.stopSick()
+		sleepWithin(ctx, 2600*time.Millisecond)
+		c.resumeSick()
+		sleepWithin(ctx, time.Second)
+	}
+}
+
+// stopSick returns when all threads of the node have stopped.
+func (c *sickCluster) stopSick() {
+	pid := c.nodes[c.sick].pid
+	c.must(syscall.Kill(pid, syscall.SIGSTOP))
+	var status syscall.WaitStatus
+	_, err := syscall.Wait4(pid, &status, syscall.WUNTRACED, nil)
+	c.must(err)
+	c.confirm(status.Stopped(), "the node has exited")
+}
+
+func (c *sickCluster) resumeSick() { c.must(syscall.Kill(c.nodes[c.sick].pid, syscall.SIGCONT)) }
+
+func (c *sickCluster) setClockBack(ctx context.Context) {
+	c.stopSick()
+	c.must(shiftWallClock(c.nodes[c.sick].pid, -90*time.Minute))
+	c.resumeSick()
+	<-ctx.Done()
+	failures := strings.Join(c.writers["franz-go"].failed(), "\n")
+	c.confirm(strings.Contains(failures, "INVALID_TIMESTAMP"), "the node refused no timestamp")
+}
