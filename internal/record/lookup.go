@@ -21,7 +21,7 @@ func (e Entry) FindTime(from Offset, ms int64, limit int) (Offset, int64, error)
 				v.window.view = v.window.view[s.size:]
 			} else {
 				v.window.view = v.window.view[s.head:]
-				fault, err = v.window.streamRecord(&s, nil)
+				fault, err = v.window.streamRecord(&s, nil, nil)
 			}
 		}
 		if err != nil {

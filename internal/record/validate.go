@@ -21,9 +21,10 @@ type Rules struct {
 	Codec                Codec // the codec to store, if Recompress is set
 	Recompress           bool  // compression.type is not "producer"
 	Level                int
-	MaxBytes             int // max.message.bytes, of the batch as received and after recompression
-	MaxRecordBytes       int // max.decompressed.message.bytes, of a compressed record without its length; 0 means no limit
-	DecompressMax        int // bounds the decompressed payload; 0 means DefaultDecompressMax
+	MaxBytes             int         // max.message.bytes, of the batch as received and after recompression
+	MaxRecordBytes       int         // max.decompressed.message.bytes, of a compressed record without its length; 0 means no limit
+	DecompressMax        int         // bounds the decompressed payload; 0 means DefaultDecompressMax
+	Schemas              SchemaCheck // nil if the topic does not validate schema ids
 }
 
 // DefaultDecompressMax bounds the decompressed size of a batch. Records are streamed, so it bounds time and not memory,
@@ -159,6 +160,7 @@ type validation struct {
 	buf     []byte
 	rewrite bool
 	out     boundedBatch // the re-encoded batch, if rewrite is set
+	ids     schemaIDs    // of the current record, if rules.Schemas is set
 
 	maxTimestamp int64
 	offsetOfMax  int32
@@ -242,6 +244,9 @@ var errRecords = errors.New("record: some records are invalid")
 func (v *validation) consumeWhole(s *recordSummary, i int32) error {
 	bytes := v.window.view[:s.size]
 	v.window.view = v.window.view[s.size:]
+	if v.rules.Schemas != nil {
+		v.ids = schemaIDsOf(bytes[s.head:])
+	}
 	if !v.rewrite {
 		if s.offsetDelta != i {
 			return errRenumber
@@ -276,7 +281,10 @@ func (v *validation) consumeLong(s *recordSummary, i int32) (fault string, err e
 		return "", errRenumber
 	}
 	v.window.view = v.window.view[s.head:]
-	return v.window.streamRecord(s, tee)
+	if v.rules.Schemas != nil {
+		return v.window.streamRecord(s, tee, &v.ids)
+	}
+	return v.window.streamRecord(s, tee, nil)
 }
 
 // renumber writes the head of a record with the offset delta i.
@@ -294,6 +302,12 @@ func (v *validation) renumber(s *recordSummary, i int32) error {
 // check applies the rules to one record.
 func (v *validation) check(s *recordSummary, i int32, timestamp int64) {
 	r := &v.rules
+	if r.Schemas != nil && v.refused < maxRecordErrors {
+		if problem := r.Schemas.Check(v.ids.key, v.ids.value); problem != "" {
+			v.reject(i, "%s", problem)
+			return
+		}
+	}
 	switch {
 	case r.Compacted && s.keySize < 0:
 		v.reject(i, "Compacted topic cannot accept message without key in topic partition %s", r.Partition)

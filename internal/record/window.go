@@ -236,8 +236,9 @@ func fillHeaders(body []byte, at int, count int32) (fault string) {
 }
 
 // streamRecord is fill for a record that is larger than the window, after its head was consumed. It copies every byte
-// to tee.
-func (w *window) streamRecord(s *recordSummary, tee io.Writer) (fault string, err error) {
+// to tee, and fills ids. Both may be nil.
+func (w *window) streamRecord(s *recordSummary, tee io.Writer, ids *schemaIDs) (fault string, err error) {
+	var previous, latest []byte // the starts of the last two fields
 	left := s.size - s.head
 	number := func() (v int32, err error) {
 		w.ensure(min(maxVarint32, left))
@@ -252,6 +253,9 @@ func (w *window) streamRecord(s *recordSummary, tee io.Writer) (fault string, er
 	}
 	field := func() (size int32, err error) {
 		size, err = number()
+		if ids != nil {
+			previous, latest = latest, w.peekField(size)
+		}
 		if fault != "" || err != nil || size <= 0 {
 			return size, err
 		}
@@ -272,6 +276,9 @@ func (w *window) streamRecord(s *recordSummary, tee io.Writer) (fault string, er
 	if s.valueSize, err = field(); fault != "" || err != nil {
 		return fault, err
 	}
+	if ids != nil {
+		*ids = schemaIDs{key: previous, value: latest}
+	}
 	count, err := number()
 	switch {
 	case fault != "" || err != nil:
@@ -291,6 +298,9 @@ func (w *window) streamRecord(s *recordSummary, tee io.Writer) (fault string, er
 		}
 		if _, err := field(); fault != "" || err != nil {
 			return fault, err
+		}
+		if ids != nil {
+			ids.applyHeader(previous, latest)
 		}
 	}
 	if left != 0 {

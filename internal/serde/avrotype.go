@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"github.com/quire-log/quire/internal/serde/avroschema"
-	"github.com/quire-log/quire/internal/serde/protoschema"
 	"github.com/quire-log/quire/internal/serde/schema"
 )
 
@@ -33,7 +32,7 @@ type avroField struct {
 func parseAvro(sources []source) (*avroType, error) {
 	var texts []schema.Source
 	for _, s := range sources {
-		texts = append(texts, schema.Source{Name: s.name, Text: string(standardJSON([]byte(s.text)))})
+		texts = append(texts, schema.Source{Name: s.Name, Text: string(standardJSON([]byte(s.Text)))})
 	}
 	last := len(texts) - 1
 	root, err := avroschema.ParseType(texts[last].Text, texts[:last])
@@ -47,7 +46,7 @@ func parseAvro(sources []source) (*avroType, error) {
 type avroTypes map[*avroschema.Type]*avroType
 
 func (types avroTypes) prepare(parsed *avroschema.Type, depth int) (_ *avroType, err error) {
-	if depth > protoschema.BracketsMax {
+	if depth > avroschema.DepthMax {
 		return nil, errors.New("its types nest too deeply")
 	}
 	if t := types[parsed]; t != nil {

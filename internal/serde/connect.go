@@ -15,6 +15,7 @@ import (
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
+	"github.com/quire-log/quire/internal/serde/schema"
 )
 
 // The keys of a Registry's settings. They follow a prefix such as "schema.registry.", as do Kafka's ssl.* settings for the registry.
@@ -80,8 +81,9 @@ func NewBuiltInRegistry(transport http.RoundTripper) *Registry {
 }
 
 func newRegistry(transport *http.Transport, options ...sr.ClientOpt) (_ *Registry, err error) {
-	const lookupsPerSecond, lookupsAtOnce = 20, 200
-	r := &Registry{transport: transport, entries: map[schemaRef]*cacheEntry{}, lookups: rate.NewLimiter(lookupsPerSecond, lookupsAtOnce)}
+	const failuresPerSecond, failuresAtOnce = 20, 200
+	r := &Registry{transport: transport, entries: map[schemaRef]*cacheEntry{}}
+	r.failures = rate.NewLimiter(failuresPerSecond, failuresAtOnce)
 	if r.client, err = sr.NewClient(options...); err != nil {
 		return nil, err
 	}
@@ -111,7 +113,7 @@ func (t boundedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	limit := int64(2 * schemaBytesMax) // JSON escaping can double the size of a schema
+	limit := int64(2*schema.TextBytesMax + 1<<20) // JSON escaping can double the size of a schema
 	if strings.HasSuffix(req.URL.EscapedPath(), "/subjects") {
 		limit = subjectListBytesMax
 	}
@@ -150,7 +152,7 @@ func registryError(err error, what string) error {
 	case failed:
 		return fmt.Errorf("%w: %v", errUnavailable, failure.Err)
 	case errors.As(err, new(*http.MaxBytesError)):
-		return fmt.Errorf("%s has more than %d MiB", what, schemaBytesMax>>20)
+		return fmt.Errorf("%s has more than %d MiB", what, schema.TextBytesMax>>20)
 	}
 	return fmt.Errorf("the response for %s is not that of a schema registry: check its URL", what)
 }

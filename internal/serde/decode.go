@@ -12,6 +12,7 @@ import (
 	"strconv"
 
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/record"
 )
 
 const (
@@ -60,8 +61,10 @@ type Decoded struct {
 	Err      error
 }
 
-// Unavailable reports whether the registry did not answer, so that the same bytes may decode later.
-func (d Decoded) Unavailable() bool { return errors.Is(d.Err, errUnavailable) }
+// Unavailable reports whether the registry did not answer or was not asked, so that the same bytes may decode later.
+func (d Decoded) Unavailable() bool {
+	return errors.Is(d.Err, errUnavailable) || errors.Is(d.Err, errManyUnknown)
+}
 
 // BySchema reports whether the bytes name a schema of the registry, whether or not they could be decoded by it.
 func (d Decoded) BySchema() bool {
@@ -104,9 +107,9 @@ func (f Field) NeedsRegistry(format Format) bool {
 // SchemaHeader names the header in which a serializer may put the schema's id.
 func SchemaHeader(isKey bool) string {
 	if isKey {
-		return "__key_schema_id"
+		return record.KeySchemaHeader
 	}
-	return "__value_schema_id"
+	return record.ValueSchemaHeader
 }
 
 // Decode decodes a field. ctx bounds the wait for the registry. r may be nil. keeps I1
@@ -127,7 +130,7 @@ func (r *Registry) Decode(ctx context.Context, f Field, format Format) Decoded {
 		isLoaded := d.Format != Schema
 		mayBeChance := f.Header == nil && (len(f.Data) == 8 || (ref.guid != "" && !isLoaded))
 		_, isUnusable := errors.AsType[unusableSchemaError](d.Err)
-		if d.JSON != nil || !mayBeChance || d.Unavailable() || isUnusable { // keeps I5
+		if d.JSON != nil || !mayBeChance || errors.Is(d.Err, errUnavailable) || isUnusable { // keeps I5
 			return d
 		}
 	}

@@ -39,10 +39,10 @@ func (r *Registry) Describe(ctx context.Context, f Field) (*Description, error) 
 	defer cancel()
 	root := len(s.sources) - 1
 	d := &Description{
-		ID: ref.id, GUID: ref.guid, Format: s.format(), Text: s.sources[root].text, Subjects: []string{}, References: []Reference{},
+		ID: ref.id, GUID: ref.guid, Format: s.format(), Text: s.sources[root].Text, Subjects: []string{}, References: []Reference{},
 	}
 	for _, reference := range s.sources[:root] {
-		d.References = append(d.References, Reference{reference.name, reference.text})
+		d.References = append(d.References, Reference(reference))
 	}
 	subjects, err := r.subjectsOf(ctx, ref)
 	d.Subjects = append(d.Subjects, subjects...)

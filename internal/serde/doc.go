@@ -6,7 +6,7 @@
 //	I1  a Decoded has valid JSON or none. If it has none although a format was expected, it has an error
 //	I2  decoding takes bounded time and memory, whatever the bytes and the schema are
 //	I3  only the configured registry is contacted: no record, schema or response can make the package open another address or a file
-//	I4  lookups are cached and rate-limited, so records with random schema ids do not flood the registry
+//	I4  lookups are cached, and those that fail are rate-limited, so records with random schema ids do not flood the registry
 //	I5  if the registry has a record's schema and it cannot be used, the record's format is not guessed
 //
 // A Registry runs one goroutine for each schema that it is loading, for at most ten seconds.

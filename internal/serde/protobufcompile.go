@@ -29,7 +29,7 @@ import (
 //  3. protobufreduce.go copies what affects a record into a descriptor that the Protobuf library accepts.
 func compileProtobuf(ctx context.Context, sources []source) (codec, error) {
 	c := &protobufCompiler{ctx: ctx, sources: sources, files: map[string]*protobufFile{}}
-	root, err := c.load(sources[len(sources)-1].name)
+	root, err := c.load(sources[len(sources)-1].Name)
 	if err != nil {
 		return nil, err
 	}
@@ -128,8 +128,8 @@ func (c *protobufCompiler) load(path string) (*protobufFile, error) {
 
 // readProtobufFile finds a file among a schema's sources and the built-in imports, or returns fs.ErrNotExist. keeps I3
 func readProtobufFile(sources []source, path string) (protoschema.File, error) {
-	if i := slices.IndexFunc(sources, func(s source) bool { return s.name == path }); i >= 0 && !isStandardImport(path) {
-		return protoschema.ReadFile(path, sources[i].text)
+	if i := slices.IndexFunc(sources, func(s source) bool { return s.Name == path }); i >= 0 && !isStandardImport(path) {
+		return protoschema.ReadFile(sources[i], sources[:i])
 	}
 	return protoschema.ReadBuiltIn(path)
 }

@@ -149,7 +149,7 @@ func TestUnusableSchemaIsReportedAndNotGuessedAround(t *testing.T) {
 		}
 	}
 
-	huge := f.register("huge", sr.TypeProtobuf, "//"+strings.Repeat("x", 3*schemaBytesMax))
+	huge := f.register("huge", sr.TypeProtobuf, "//"+strings.Repeat("x", 3*schema.TextBytesMax))
 	if got := describe(f.client.Decode(t.Context(), Field{Data: append(huge, 0, 8, 1)}, Auto)); !strings.Contains(got, "more than 2 MiB") {
 		t.Errorf("by a schema that is too large to fetch: got %s", got)
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/quire-log/quire/internal/serde/schema"
 )
 
 // A Protobuf payload begins with its message indexes, which are the path from the file to the record's possibly nested message.
@@ -21,7 +23,7 @@ func readIndexes(payload []byte) (indexes []int, rest []byte, _ error) {
 	next := func() (int, bool) {
 		v, n := binary.Uvarint(payload)
 		negative := !unsigned && v%2 == 1
-		if n <= 0 || v > schemaBytesMax || negative {
+		if n <= 0 || v > schema.TextBytesMax || negative {
 			return 0, false
 		}
 		payload = payload[n:]

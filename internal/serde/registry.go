@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -18,7 +17,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/quire-log/quire/internal/base/lock"
-	"github.com/quire-log/quire/internal/serde/protoschema"
+	"github.com/quire-log/quire/internal/serde/schema"
 )
 
 const (
@@ -26,17 +25,16 @@ const (
 	loadTimeout = 10 * time.Second
 	// failureLifetime is how long a failed lookup, or the failure to reach the registry, is cached.
 	failureLifetime = 5 * time.Second
-	// The next four bound one schema with its references, and the cache. A compiled schema takes about ten times the size of its text.
-	referencesMax  = 100
-	schemaBytesMax = 2 << 20
-	cacheBytesMax  = 8 << 20
-	cacheSize      = 1000
+	// The next two bound the cache. It has room for the largest schema, which takes about ten times the size of its texts.
+	cacheBytesMax = 2*schema.TextBytesMax + schema.ReferenceBytesMax
+	cacheSize     = 1000
 )
 
 var (
 	errNoRegistry = errors.New("no schema registry is configured")
 	// errUnavailable marks a failure of the registry itself. The same lookup may succeed later.
 	errUnavailable = errors.New("the schema registry does not answer")
+	errManyUnknown = errors.New("too many unknown schema ids were looked up just now")
 )
 
 // An unusableSchemaError says that the registry has a schema, but that it cannot be compiled.
@@ -67,9 +65,6 @@ type loadedSchema struct {
 	sources []source
 }
 
-// A source is the text of a schema, and the name by which others refer to it.
-type source struct{ name, text string }
-
 // A Registry is a client of a schema registry, with a cache. The nil Registry has no schemas. It is safe for concurrent use.
 type Registry struct {
 	unusable error // the reason why a Switch could not open the Registry; if it is set, no other field is
@@ -79,10 +74,11 @@ type Registry struct {
 	ctx       context.Context
 	cancel    context.CancelFunc
 	loading   sync.WaitGroup
-	lookups   *rate.Limiter
+	failures  *rate.Limiter // of the lookups that find no usable schema
 
-	// mu guards the three fields below.
+	// mu guards the fields below.
 	mu      lock.Mutex
+	running int // lookups, each of which may fail
 	entries map[schemaRef]*cacheEntry
 	down    error // the last failure to reach the registry
 	downAt  time.Time
@@ -155,9 +151,10 @@ func (r *Registry) lookUp(ref schemaRef) (*cacheEntry, error) {
 		return nil, r.down
 	case r.ctx.Err() != nil:
 		return nil, fmt.Errorf("%w: its client was closed", errUnavailable)
-	case !r.lookups.Allow():
-		return nil, errors.New("too many unknown schema ids were looked up just now")
+	case r.failures.TokensAt(now) < float64(r.running+1):
+		return nil, errManyUnknown
 	}
+	r.running++
 	e := &cacheEntry{loaded: make(chan struct{}), used: now}
 	r.entries[ref] = e
 	r.loading.Go(func() { r.fill(e, ref) })
@@ -179,9 +176,11 @@ func (r *Registry) fill(e *cacheEntry, ref schemaRef) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.running--
 	if e.err == nil {
 		e.bytes = size
 	} else {
+		r.failures.Reserve()
 		e.failedAt = time.Now()
 		e.err = shorten(e.err)
 	}
@@ -236,61 +235,6 @@ func (r *Registry) load(ctx context.Context, ref schemaRef) (_ loadedSchema, siz
 		return loadedSchema{}, 0, unusableSchemaError{name, err, s.Type == sr.TypeJSON}
 	}
 	return c, size, nil
-}
-
-// inContextOf qualifies the subject of a reference with the registry context of the subject that refers to it, as in ":.staging:address".
-func inContextOf(parent, subject string) string {
-	name, inContext := strings.CutPrefix(parent, ":.")
-	if !inContext || strings.HasPrefix(subject, ":.") {
-		return subject
-	}
-	name, _, _ = strings.Cut(name, ":")
-	return ":." + name + ":" + subject
-}
-
-// compile fetches the references of the schema root, and compiles them with it. subject is root's subject, or "" if that is unknown.
-func (r *Registry) compile(ctx context.Context, subject string, root sr.Schema) (_ loadedSchema, size int, err error) {
-	var sources []source
-	seen := map[string]bool{}
-	var add func(name, subject string, s sr.Schema) error
-	add = func(name, subject string, s sr.Schema) error {
-		size += len(s.Schema)
-		if size > schemaBytesMax || len(seen) > referencesMax {
-			return fmt.Errorf("it has more than %d MiB or %d references", schemaBytesMax>>20, referencesMax)
-		}
-		if err := protoschema.CheckCost(s.Schema); err != nil {
-			return err
-		}
-		for _, ref := range s.References {
-			if seen[ref.Name] {
-				continue
-			}
-			seen[ref.Name] = true
-			referred := inContextOf(subject, ref.Subject)
-			found, err := r.subjectVersion(ctx, referred, ref.Version)
-			if err == nil {
-				err = add(ref.Name, referred, found.Schema)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		sources = append(sources, source{name, s.Schema})
-		return nil
-	}
-	if err := add("quire-root-schema", subject, root); err != nil {
-		return loadedSchema{}, 0, err
-	}
-	var c codec
-	switch root.Type {
-	case sr.TypeAvro:
-		c, err = compileAvro(sources)
-	case sr.TypeProtobuf:
-		c, err = compileProtobuf(ctx, sources)
-	default:
-		c = compileJSONSchema(sources)
-	}
-	return loadedSchema{c, sources}, size, err
 }
 
 // subjectVersion fetches one version of a subject. Version -1 means the latest.

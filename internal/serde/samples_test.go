@@ -50,7 +50,7 @@ func serveSchemas(t *testing.T, answers map[string]any) *Registry {
 func sameJSON(a, b []byte) bool {
 	var same func(a, b any) bool
 	same = func(a, b any) bool {
-		if reflect.TypeOf(a) != reflect.TypeOf(b) || len(partsOf(a)) != len(partsOf(b)) {
+		if reflect.TypeOf(a) != reflect.TypeOf(b) || countParts(a) != countParts(b) {
 			return false
 		}
 		switch a := a.(type) {
@@ -121,4 +121,11 @@ func idOf(f Field) []byte {
 		return f.Header[:guidPrefixBytes]
 	}
 	return f.Data[:idPrefixBytes]
+}
+
+// countParts counts the items of an array, or the members of an object.
+func countParts(v any) int {
+	items, _ := v.([]any)
+	members, _ := v.(map[string]any)
+	return len(items) + len(members)
 }

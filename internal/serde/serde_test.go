@@ -22,6 +22,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/quire-log/quire/internal/serde/schema"
 )
 
 type fake struct {
@@ -154,7 +156,7 @@ func TestEncodeAndDecode(t *testing.T) {
 		{"protobuf", "", `{"m":1}`, `unknown field "m"`},
 		{"json", "", `{ "city": "Lisbon" }`, `json-schema {"city":"Lisbon"}`},
 		{"json", "", `{"city":"L"}`, "/city"},
-		{"outside", "", `1`, "no such reference"},
+		{"outside", "", `1`, "not among the schema's references"},
 		{"itself", "", `1`, "would not end"},
 		{"tree", "", `[[[]]]`, `json-schema [[[]]]`},
 		{"tree", "", strings.Repeat("[", 60) + strings.Repeat("]", 60), "would not end"},
@@ -247,7 +249,7 @@ func TestValuesAndSchemasWithoutEnd(t *testing.T) {
 		doubling = fmt.Sprintf(`{"type":"record","name":"R%d","fields":[{"name":"a","type":%s},{"name":"b","type":"R%d"}]}`, i, doubling, i-1)
 	}
 	f.fails(f.register("doubling", sr.TypeAvro, doubling), "too large")
-	f.fails(f.register("huge", sr.TypeJSON, `{"title":"`+strings.Repeat("x", 3*schemaBytesMax)+`"}`), "more than 2 MiB")
+	f.fails(f.register("huge", sr.TypeJSON, `{"title":"`+strings.Repeat("x", 3*schema.TextBytesMax)+`"}`), "more than 2 MiB")
 
 	tree := append(f.register("tree", sr.TypeProtobuf, `syntax = "proto3"; import "google/protobuf/any.proto"; message T { T t = 1; google.protobuf.Any any = 2; }`), 0)
 	field := func(number protowire.Number, content []byte) []byte {

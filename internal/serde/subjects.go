@@ -60,6 +60,15 @@ func (r *Registry) summarize(ctx context.Context, s *SubjectSummary) error {
 	return err
 }
 
+// HasSubject reports whether the registry says that a subject has a version. r may be nil.
+func (r *Registry) HasSubject(ctx context.Context, subject string) bool {
+	if r.usable() != nil {
+		return false
+	}
+	versions, err := r.client.SubjectVersions(ctx, subject)
+	return err == nil && len(versions) > 0
+}
+
 // pathSegment escapes a subject. The client would resolve "." and ".." as it does in the path of a file.
 func pathSegment(subject string) string {
 	if subject == "." || subject == ".." {

@@ -2,8 +2,6 @@ package serde
 
 import (
 	"cmp"
-	"encoding/json"
-	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -125,86 +123,4 @@ func (t *template) writeProtobuf(message protoreflect.MessageDescriptor) {
 // canExpand reports whether the template can list the fields of a message. The fields of an Any depend on its content.
 func (t *template) canExpand(message protoreflect.MessageDescriptor) bool {
 	return !t.mustSkip(message) && message.FullName() != wellKnownPrefix+"Any"
-}
-
-func (s *jsonSchema) template(string) ([]byte, error) {
-	d, err := s.documents()
-	if err != nil {
-		return nil, err
-	}
-	t := newTemplate()
-	err = t.writeJSONSchema(d, d.root(), d.parsed[d.root()])
-	return t.text, err
-}
-
-// writeJSONSchema writes the placeholder for a subschema. in is the document that contains the subschema.
-func (t *template) writeJSONSchema(d jsonDocuments, in *source, schema any) error {
-	keywords, _ := schema.(map[string]any)
-	if ref, ok := keywords["$ref"].(string); ok {
-		type place struct {
-			in  *source
-			ref string
-		}
-		in, target, err := d.resolve(in, ref)
-		if err != nil || t.mustSkip(place{in, ref}) {
-			t.write("null")
-			return err
-		}
-		t.open[place{in, ref}] = true
-		defer delete(t.open, place{in, ref})
-		return t.writeJSONSchema(d, in, target)
-	}
-	given := partsOf(keywords["enum"])
-	for _, keyword := range []string{"default", "const"} {
-		if v := keywords[keyword]; v != nil {
-			given = []any{v}
-		}
-	}
-	if len(given) > 0 {
-		text, err := json.Marshal(given[0])
-		t.write(string(text))
-		return err
-	}
-	properties, _ := keywords["properties"].(map[string]any)
-	alternatives := slices.DeleteFunc(slices.Concat(partsOf(keywords["oneOf"]), partsOf(keywords["anyOf"]), partsOf(keywords["allOf"])),
-		func(alternative any) bool { return jsonTypeOf(alternative) == "null" })
-	switch kind := jsonTypeOf(keywords); {
-	case properties != nil:
-		t.write("{")
-		for _, name := range slices.Sorted(maps.Keys(properties)) {
-			t.writeName(name)
-			if err := t.writeJSONSchema(d, in, properties[name]); err != nil {
-				return err
-			}
-		}
-		t.write("}")
-	case len(alternatives) > 0:
-		return t.writeJSONSchema(d, in, alternatives[0])
-	case kind == "array":
-		t.write("[")
-		start := len(t.text)
-		err := t.writeJSONSchema(d, in, keywords["items"])
-		if string(t.text[start:]) == "null" {
-			t.text = t.text[:start]
-		}
-		t.write("]")
-		return err
-	default:
-		zeros := map[string]string{"object": "{}", "string": `""`, "number": "0", "integer": "0", "boolean": "false"}
-		t.write(cmp.Or(zeros[kind], "null"))
-	}
-	return nil
-}
-
-// jsonTypeOf returns the first of a schema's types that is not "null". It returns "null" only if the schema has no other type.
-func jsonTypeOf(schema any) (kind string) {
-	keywords, _ := schema.(map[string]any)
-	kind, _ = keywords["type"].(string)
-	for _, item := range partsOf(keywords["type"]) {
-		kind, _ = item.(string)
-		if kind != "null" {
-			break
-		}
-	}
-	return kind
 }

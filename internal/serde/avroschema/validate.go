@@ -87,3 +87,5 @@ func (s *parsed) FieldNames() (names []string) {
 	}
 	return names
 }
+
+func (s *parsed) RecordNames() []string { return []string{s.root.Name} }

@@ -1,4 +1,4 @@
-// Package jsonschema implements package schema for JSON Schema, in the drafts 4, 6, 7, 2019-09 and 2020-12. It does not check records.
+// Package jsonschema implements package schema for JSON Schema, in the drafts 4, 6, 7, 2019-09 and 2020-12. A Checker checks records.
 //
 // Its verdicts are those of Confluent's registry, which compares the shapes of two schemas and not the sets of values that they
 // allow. So it refuses some harmless changes, and ignores some keywords, such as format and if. Beside the invariants of package schema:
@@ -7,6 +7,7 @@
 //	I2  a $ref leads only into the schema itself or into one of its references
 //	I3  a comparison that ran out of steps or depth never reports that the schemas are compatible
 //	I4  a comparison skips a pair of subschemas only where Confluent's registry would find nothing new in it
+//	I5  a Checker reads drafts, references and patterns by the same code as Validate, so it can use every valid schema
 //
 // A loader turns the JSON into a graph of nodes, with a resolver for $ref. A comparison walks the writer's graph and the reader's
 // together, and collects findings. explain.go puts those into words.

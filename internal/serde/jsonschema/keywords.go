@@ -20,7 +20,12 @@ const (
 
 // draftOf returns the draft that a document declares, or the fallback.
 func draftOf(document *orderedjson.Value, fallback draft) draft {
-	_, address, _ := strings.Cut(document.Get("$schema").Text(), "://")
+	return draftAt(document.Get("$schema").Text(), fallback)
+}
+
+// draftAt returns the draft whose meta-schema has an address, or the fallback.
+func draftAt(address string, fallback draft) draft {
+	_, address, _ = strings.Cut(address, "://")
 	switch strings.TrimSuffix(address, "#") {
 	case "json-schema.org/draft-04/schema":
 		return draft4

@@ -1,6 +1,7 @@
 package jsonschema
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -47,7 +48,24 @@ var posixClasses = map[string]string{
 	"Cntrl": "Cc", "XDigit": "ASCII_Hex_Digit",
 }
 
+// asciiClasses are the classes of Java for which Unicode has no similar property.
+var asciiClasses = map[string]string{`\p{Alnum}`: `a-zA-Z0-9`, `\p{ASCII}`: `\x00-\x7F`, `\p{Graph}`: `!-~`, `\p{Print}`: `\x20-~`}
+
+// compilePattern compiles a pattern for the names of properties in a comparison.
 func compilePattern(source string) (*pattern, error) {
+	exactCase := inlineFlags.ReplaceAllStringFunc(source, withoutCaseFlag.Replace)
+	p, err := compileExactly(exactCase)
+	if reason, ok := errors.AsType[*syntax.Error](err); ok {
+		reason.Expr = shortened(source)
+	}
+	if err == nil {
+		p.ignoresCase = exactCase != source
+	}
+	return p, err
+}
+
+// compileExactly compiles a pattern with its flag i.
+func compileExactly(source string) (*pattern, error) {
 	if len(source) > PatternBytesMax {
 		return nil, fmt.Errorf("the pattern is longer than %d bytes", PatternBytesMax)
 	}
@@ -56,16 +74,21 @@ func compilePattern(source string) (*pattern, error) {
 			return nil, errors.New(`the pattern has a { that begins no repetition; write \{ for the character`)
 		}
 	}
-	exactCase := inlineFlags.ReplaceAllStringFunc(source, withoutCaseFlag.Replace)
-	compiled, err := regexp2.Compile(javaClass.ReplaceAllStringFunc(exactCase, translateEscape))
-	if reason, ok := errors.AsType[*syntax.Error](err); ok {
-		reason.Expr = shortened(source)
-	}
+	compiled, err := regexp2.Compile(patternToken.ReplaceAllStringFunc(source, translateToken))
 	if err != nil {
 		return nil, err
 	}
 	compiled.MatchTimeout = matchTimeMax
-	return &pattern{compiled, exactCase != source}, nil
+	return &pattern{compiled: compiled}, nil
+}
+
+func translateToken(token string) string {
+	if ranges := asciiClasses[token]; ranges != "" {
+		return "[" + ranges + "]"
+	}
+	return javaClass.ReplaceAllStringFunc(token, func(escape string) string {
+		return cmp.Or(asciiClasses[escape], translateEscape(escape))
+	})
 }
 
 // translateEscape turns an escape of Java into one that regexp2 knows. For the rarer classes, the result is only similar.

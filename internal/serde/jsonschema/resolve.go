@@ -132,7 +132,9 @@ func (r *resolver) resolve(from location, ref string) (location, error) {
 		return target, nil
 	}
 	target, err := r.find(from, ref)
-	r.resolved[key] = target
+	if err == nil {
+		r.resolved[key] = target
+	}
 	return target, cmp.Or(r.spend(1+strings.Count(ref, "/")), err)
 }
 
@@ -174,6 +176,9 @@ func (r *resolver) document(address, ref string) (location, error) {
 	source, ok := r.references[address]
 	if name, _, _ := strings.Cut(ref, "#"); !ok && r.draft == draft2020 {
 		source, ok = r.references[name]
+	}
+	if !ok && r.draft == draft2020 && draftAt(address, 0) == draft2020 { // Confluent's registry has these meta-schemas built in
+		source, ok = schema.Source{Name: address, Text: `{"type":["object","boolean"]}`}, true
 	}
 	if !ok {
 		return location{}, fmt.Errorf("%q is not among the schema's references, and the registry fetches nothing", shortened(ref))

@@ -97,3 +97,5 @@ func unusable(problem string) []schema.Incompatibility {
 }
 
 func (d *document) FieldNames() []string { return d.json.Get("properties").Names() }
+
+func (d *document) RecordNames() []string { return []string{d.json.Get("title").Text()} }

@@ -27,8 +27,8 @@ var ErrLongNames = errors.New("its names are too long")
 
 var errLongText = fmt.Errorf("it takes more than %d MiB when it is written out", textBytesMax>>20)
 
-// CheckCost refuses a schema that exceeds BracketsMax or NamesBytesMax. The text is JSON or Protobuf's language.
-// Go's scanner can tokenize both, because their strings and comments end where Go's do.
+// CheckCost refuses a schema that exceeds BracketsMax or NamesBytesMax.
+// Go's scanner can tokenize it, because its strings and comments end where Go's do.
 func CheckCost(text string) error {
 	var s scanner.Scanner
 	s.Init(strings.NewReader(text))

@@ -12,6 +12,8 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/quire-log/quire/internal/serde/schema"
 )
 
 // A File is what a decoder needs of a file as its author wrote it. It has what a registry's text loses, such as editions and groups.
@@ -22,17 +24,38 @@ type File struct {
 	Implicit map[*descriptorpb.DescriptorProto]bool
 }
 
-// ReadFile reads the text of a file, or its descriptor in base 64.
-func ReadFile(path, text string) (File, error) {
-	descriptor, err := decodeDescriptor(text)
+// ReadFile reads the text of a file, or its descriptor in base 64. It accepts every file that can be registered with those references.
+func ReadFile(source schema.Source, references []schema.Source) (File, error) {
+	descriptor, err := decodeDescriptor(source.Text)
 	if err != nil {
 		return File{}, err
 	}
 	if descriptor == nil {
-		return readText(path, text)
+		f, err := readText(source.Name, source.Text)
+		if err == nil {
+			return f, nil
+		}
+		// The library has limits that a registry lacks, such as 31 messages inside each other.
+		if descriptor = registeredDescriptor(source.Text, references); descriptor == nil {
+			return File{}, err
+		}
 	}
-	descriptor.Name = &path
+	descriptor.Name = &source.Name
 	return File{Source: descriptor}, nil
+}
+
+// registeredDescriptor returns the descriptor that a registry serves for a text, or nil.
+func registeredDescriptor(text string, references []schema.Source) *descriptorpb.FileDescriptorProto {
+	parsed, err := Parse(text, references)
+	if err != nil {
+		return nil
+	}
+	s := parsed.(*protoSchema)
+	descriptor, err := describe(s.file, s.names())
+	if err != nil {
+		return nil
+	}
+	return descriptor
 }
 
 // TopOf returns the declarations at the top of a file as those of a message without a name.

@@ -1,6 +1,9 @@
 package protoschema
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // FieldNames lists the fields of the messages at the top of the file. As in Confluent's registry, those of a oneof do not count.
 func (s *protoSchema) FieldNames() (names []string) {
@@ -8,6 +11,17 @@ func (s *protoSchema) FieldNames() (names []string) {
 		for _, f := range m.fields {
 			names = append(names, f.name)
 		}
+	}
+	return names
+}
+
+// RecordNames lists the full names of all messages of the file.
+func (s *protoSchema) RecordNames() []string { return messageNames(s.file.pkg, &s.file.top) }
+
+func messageNames(scope string, parent *message) (names []string) {
+	for _, m := range parent.messages {
+		name := strings.TrimPrefix(scope+"."+m.name, ".")
+		names = append(append(names, name), messageNames(name, m)...)
 	}
 	return names
 }

@@ -10,11 +10,21 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// serialize returns a file's descriptor in base 64, as Confluent's registry makes it. Type names stay as they were written, the entries
-// of maps follow the declared messages, and groups and imports that do not exist are left out.
+// serialize returns a file's descriptor in base 64.
 func serialize(f *file, names *names) (string, error) {
+	d, err := describe(f, names)
+	if err != nil {
+		return "", err
+	}
+	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(d)
+	return base64.StdEncoding.EncodeToString(raw), err
+}
+
+// describe returns a file's descriptor, as Confluent's registry makes it. Type names stay as they were written, the entries
+// of maps follow the declared messages, and groups and imports that do not exist are left out.
+func describe(f *file, names *names) (*descriptorpb.FileDescriptorProto, error) {
 	if f.edition != "" {
-		return "", f.refusal
+		return nil, f.refusal
 	}
 	w := &descriptorWriter{isProto3: f.syntax == "proto3"}
 	top := w.message(names.top, &message{messages: f.top.messages, enums: f.top.enums, extends: f.top.extends})
@@ -31,11 +41,7 @@ func serialize(f *file, names *names) (string, error) {
 			d.Dependency = append(d.Dependency, last.path)
 		}
 	}
-	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(d)
-	if err = cmp.Or(w.err, err); err != nil {
-		return "", err
-	}
-	return base64.StdEncoding.EncodeToString(raw), nil
+	return d, w.err
 }
 
 func unlessEmpty(text string) *string {

@@ -24,6 +24,8 @@ type Schema interface {
 	Validate() error
 	// FieldNames lists the fields at the top of the schema, which its metadata may reserve.
 	FieldNames() []string
+	// RecordNames lists the names after which a serializer may name the schema's subject.
+	RecordNames() []string
 	// Canonical returns the text that a registry stores and compares.
 	Canonical() string
 	// Normalized returns the text that a registry stores and compares for a request with normalize=true.

@@ -1,0 +1,102 @@
+package jsonschema
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/quire-log/quire/internal/testing/must"
+)
+
+const late = `"$schema":"https://json-schema.org/draft/2020-12/schema",`
+
+var checkCases = []struct{ keywords, fits, misfits string }{
+	{`"type":["integer","null"]`, `1.0`, `1.5`},
+	{`"enum":[{"a":1,"b":[2]}]`, `{"b":[2.0],"a":1}`, `{"a":1,"b":["2"]}`},
+	{`"const":9007199254740993`, `9007199254740993`, `9007199254740992`},
+	{`"multipleOf":0.01`, `19.99`, `19.999`},
+	{`"minimum":1,"exclusiveMaximum":2`, `1`, `2`},
+	{`"$schema":"http://json-schema.org/draft-04/schema#","minimum":1,"exclusiveMinimum":true`, `1.1`, `1`},
+	{`"maxLength":1`, `"ü"`, `"ab"`},
+	{`"pattern":"^(?!admin)"`, `"ann"`, `"admin"`},
+	{`"items":[{"type":"null"}],"additionalItems":false`, `[null]`, `[null,1]`},
+	{`"uniqueItems":true`, `[1,"1"]`, `[1,1.0]`},
+	{`"patternProperties":{"^a":{}},"additionalProperties":false`, `{"ab":1}`, `{"b":1}`},
+	{`"propertyNames":{"maxLength":1},"required":["a"]`, `{"a":1}`, `{"a":1,"bc":1}`},
+	{`"dependencies":{"a":["b"]}`, `{"b":1}`, `{"a":1}`},
+	{`"oneOf":[{"minimum":1},{"maximum":2}]`, `3`, `2`},
+	{`"if":{"minimum":1},"then":{"not":{"const":2}},"else":false`, `1`, `2`},
+	{`"$ref":"#/definitions/a","type":"null","definitions":{"a":{"type":"string"}}`, `""`, `null`},
+	{late + `"contains":{"const":1},"maxContains":1`, `[1,2]`, `[1,1]`},
+	{late + `"prefixItems":[true],"unevaluatedItems":false`, `[1]`, `[1,2]`},
+	{late + `"anyOf":[{"properties":{"a":{"const":1}}},true],"unevaluatedProperties":false`, `{"a":1}`, `{"a":2}`},
+	{late + `"$ref":"inner#n","$defs":{"i":{"$id":"inner","$defs":{"n":{"$anchor":"n","type":"null"}}}}`, `null`, `1`},
+	{late + `"$dynamicAnchor":"n","maxItems":1,"$ref":"list",
+		"$defs":{"l":{"$id":"list","$dynamicAnchor":"n","items":{"$dynamicRef":"#n"}}}`, `[[1]]`, `[[1,2]]`},
+	{late + `"$ref":"https://json-schema.org/draft/2019-09/schema"`, `{}`, `1`},
+}
+
+func TestCheck(t *testing.T) {
+	for _, c := range checkCases {
+		checker := must.Get(NewChecker("{"+c.keywords+"}", nil))
+		if fits, misfits := checker.Check(c.fits), checker.Check(c.misfits); fits != nil || !errors.Is(misfits, ErrMismatch) {
+			t.Errorf("%s: %s gives %v, and %s gives %v", c.keywords, c.fits, fits, c.misfits, misfits)
+		}
+	}
+}
+
+func FuzzCheck(f *testing.F) {
+	for _, c := range checkCases {
+		f.Add("{"+c.keywords+"}", c.misfits)
+	}
+	f.Fuzz(func(t *testing.T, text, record string) {
+		checker, err := NewChecker(text, nil)
+		if err != nil {
+			return
+		}
+		if checker.Check(record) == nil && !json.Valid([]byte(record)) {
+			t.Error("a record that is not JSON has passed")
+		}
+		if template, err := checker.Template(1 << 10); err == nil && !json.Valid(template) {
+			t.Errorf("the template is %s", template)
+		}
+	})
+}
+
+var suite = flag.String("suite", "", "a directory of the JSON Schema Test Suite, such as tests/draft7")
+
+func TestCheckAgreesWithTheOfficialSuite(t *testing.T) {
+	if *suite == "" {
+		t.Skip("it needs -suite")
+	}
+	var agreed, skipped int
+	for _, file := range must.Get(filepath.Glob(filepath.Join(*suite, "*.json"))) {
+		var groups []struct {
+			Description string
+			Schema      json.RawMessage
+			Tests       []struct {
+				Data  json.RawMessage
+				Valid bool
+			}
+		}
+		must.Succeed(t, json.Unmarshal(must.Get(os.ReadFile(file)), &groups))
+		for _, g := range groups {
+			if parsed, err := Parse(string(g.Schema), nil); err != nil || parsed.Validate() != nil { // such as a remote reference
+				skipped += len(g.Tests)
+				continue
+			}
+			for _, c := range g.Tests {
+				if err := must.Get(NewChecker(string(g.Schema), nil)).Check(string(c.Data)); (err == nil) == c.Valid {
+					agreed++
+				} else {
+					t.Errorf("%s, %s: %s gives %v", filepath.Base(file), g.Description, strings.Fields(string(c.Data)), err)
+				}
+			}
+		}
+	}
+	t.Logf("%d cases agree, and %d have a schema that cannot be registered", agreed, skipped)
+}
