@@ -99,6 +99,10 @@ class Cluster:
         for text in kafkajs("write", self.running()[0], str(number)):  # its client takes one URL
             producer.produce("kafkajs", base64.b64decode(text))
         same("unsent", producer.flush(PATIENCE), 0)
+        errors: list[str] = []
+        producer.produce("avro", b"plain text", on_delivery=lambda error, _: errors.append(error and error.name()))
+        producer.flush(PATIENCE)
+        same("the error of a plain producer", errors, ["INVALID_RECORD"])
 
     def records(self, topic: str, count: int) -> Iterator[Any]:
         consumer = Consumer({"bootstrap.servers": server(self.nodes)[1], "group.id": "unused", "enable.auto.commit": False, "log_level": 0,
@@ -130,7 +134,9 @@ def expect(what: str, text: str, *parts: str) -> None:
 
 def part(checks: Checks, work: str) -> None:
     old = Cluster(work + "/old", "c2NoZW1hcy1jbHVzdGVyMQ", 3)
-    run("topic", "create", *FORMATS, "kafkajs", "--partitions", "1", "--replication-factor", "3", *server(old.nodes))
+    run("topic", "create", *FORMATS, "kafkajs", "--partitions", "1", "--replication-factor", "3",
+        "--config", "confluent.value.schema.validation=true", *server(old.nodes))
+    run("schema", "compatibility", "kafkajs-value", "--set", "NONE", *server(old.nodes))  # it has all formats
     with checks.check("registry: Python and KafkaJS round-trip Avro, JSON Schema and Protobuf"):
         old.write(1, 0)
         old.check_rounds(1, 1)
@@ -160,6 +166,7 @@ def part(checks: Checks, work: str) -> None:
         new.registry(0).register_schema("early", Schema('"int"', "AVRO"))
         refused = subprocess.run([quire, "backup", "restore", whole, "--yes", *server(new.nodes)], text=True, capture_output=True, check=False)
         expect("the refusal", refused.stderr, "schema registry has been used", "quire topic delete _schemas")
+        run("cluster", "config", "schema.registry.topic.protection.enable=false", "--yes", *server(new.nodes))
         run("topic", "delete", "_schemas", "--yes", *server(new.nodes))
     with checks.check("registry: a restored cluster has the schemas with their ids, and gives out new ones"):
         run("backup", "restore", whole, "--yes", *server(new.nodes))

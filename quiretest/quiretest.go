@@ -80,6 +80,7 @@ func inBubble() bool { return !strings.Contains(time.Now().String(), " m=") }
 func options(t testing.TB, properties map[string]string, opts []Option) quire.Options {
 	t.Helper()
 	properties["group.initial.rebalance.delay.ms"] = "0"
+	properties["schema.registry.topic.protection.enable"] = "false" // a test deletes _schemas to start again from id 1
 	o := quire.Options{InMemory: true, Properties: properties, Log: slog.New(slog.NewTextHandler(t.Output(), nil))}
 	o.TestHooks.Interceptors = append(o.TestHooks.Interceptors, faults.AwaitCoordinator)
 	for _, opt := range opts {

@@ -30,7 +30,7 @@ async function write() {
   for (const [type, [name, address, schema]] of Object.entries(formats)) {
     const subject = `js-${type}-address`
     await registry.register({ type, schema: address }, { subject })
-    const { id } = await registry.register({ type, schema, references: [{ name, subject, version: 1 }] }, { subject: `js-${type}-${round}` })
+    const { id } = await registry.register({ type, schema, references: [{ name, subject, version: 1 }] }, { subject: 'kafkajs-value', compatibility: 'NONE' })
     encoded.push((await registry.encode(id, { round: Number(round), to: { city: 'Zürich' } })).toString('base64'))
   }
   return encoded

@@ -33,7 +33,7 @@ func (a *Server) detailedPartitions() int {
 func newMetrics(a *Server) *metrics {
 	m := &metrics{server: a, registry: prometheus.NewRegistry()}
 	a.Observer.register(m.registry)
-	m.registry.MustRegister(newTLSMetrics(a.node.TLS))
+	m.registry.MustRegister(newTLSMetrics(a.node.TLS), schemaMetrics{a.node.Schemas})
 	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 
 	desc := func(name, help string, labels ...string) *prometheus.Desc {

@@ -19,6 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/replica/scrub"
 	"github.com/quire-log/quire/internal/replica/stray"
+	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
@@ -62,6 +63,7 @@ type Options struct {
 	MinISR        func(img *metadata.Image, topic string) int
 	TLS           map[string]*tlsconfig.Reloader // by listener name
 	Access        Access
+	Schemas       *schemaregistry.Registry
 	Memory        *memory.Budget
 	// Controllers sends a request to the controller with the given id, whether or not it is the active one.
 	Controllers func(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error)

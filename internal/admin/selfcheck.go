@@ -20,6 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/replica/scrub"
 	"github.com/quire-log/quire/internal/replica/stray"
+	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 	"github.com/quire-log/quire/internal/share/deadletter"
 	"github.com/quire-log/quire/internal/storage"
@@ -44,6 +45,7 @@ type selfCheck struct {
 	scrub            func() scrub.Stats
 	strays           func() ([]stray.Directory, error)
 	tls              map[string]*tlsconfig.Reloader
+	schemas          *schemaregistry.Registry
 	connections      func() int
 	outdated         func() bool
 	isBroker         bool
@@ -56,7 +58,7 @@ func newSelfCheck(o Options, lag *LagMeter) *selfCheck {
 		lag: lag,
 		id:  o.ID, image: o.Image, outdated: o.Outdated, config: o.Config, logs: o.Logs,
 		replicas: o.Replicas, deadLetters: o.DeadLetters, tiered: o.Tiered, quorum: o.Quorum,
-		history: o.History, scrub: o.Scrub, strays: o.Strays, tls: o.TLS,
+		history: o.History, scrub: o.Scrub, strays: o.Strays, tls: o.TLS, schemas: o.Schemas,
 		isBroker: o.IsBroker, unreportedLosses: o.UnreportedLosses, connections: o.Connections, log: o.Log,
 	}
 }
@@ -106,7 +108,7 @@ func (sc *selfCheck) immediateFindings() []Finding {
 	}
 	all = append(all, findings.OpenFiles(sc.id, vfs.CheckDescriptors(sc.connections()))...)
 	all = append(all, findings.UnreportedLosses(sc.id, sc.unreportedLosses())...)
-	return append(all, slices.Concat(sc.diskFindings(), sc.certificateFindings())...)
+	return append(all, slices.Concat(sc.diskFindings(), sc.certificateFindings(), sc.schemaFindings())...)
 }
 
 // dataFindings returns the cached findings that need to read logs and groups.

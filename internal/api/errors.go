@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -113,6 +114,8 @@ func errorCode(err error) (code int16, message string) {
 			return codeFencedLeaderEpoch, ""
 		}
 		return codeUnknownLeaderEpoch, ""
+	case errors.As(err, new(*schemaregistry.UnavailableError)): // as for a transaction's coordinator: every producer retries this code
+		return codeNotEnoughReplicas, err.Error()
 	case errors.As(err, &few):
 		return codeNotEnoughReplicas, few.Error()
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/replica/logmove"
+	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/audit"
 	"github.com/quire-log/quire/internal/security/quota"
@@ -56,6 +57,7 @@ type Data struct {
 	Mover        *logmove.Mover
 	Transactions TransactionVerifier
 	Observer     Observer
+	Schemas      *schemaregistry.Registry
 
 	fetchSessions *fetchSessions
 	fetchMaxBytes int32 // fetch.max.bytes

@@ -66,6 +66,8 @@ type produceWalk struct {
 	id                 kmeta.UUID
 	partition          int32
 	records            []byte // nil if the field is null
+
+	registryDeadline time.Time // of all waits for the schema registry; zero before the first
 }
 
 func walkProduce(req *wire.Request) produceWalk {
@@ -200,7 +202,7 @@ func (h *Data) handleProduce(ctx context.Context, req *wire.Request) wire.Respon
 				if transactional {
 					check = s.checks[len(s.results)]
 				}
-				s.results = append(s.results, h.produce(req, &w, t, check))
+				s.results = append(s.results, h.produce(ctx, req, &w, t, check))
 			}
 			s.results[len(s.results)-1].index = w.partition
 		}
@@ -267,7 +269,7 @@ func failed(code int16) produced {
 }
 
 // produce appends the batch of one partition. The order of the checks is Kafka's.
-func (h *Data) produce(req *wire.Request, w *produceWalk, t *metadata.Topic, check txnCheck) produced {
+func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t *metadata.Topic, check txnCheck) produced {
 	if t == nil {
 		if w.version >= produceTopicIDsMin {
 			return failed(codeUnknownTopicID)
@@ -302,7 +304,7 @@ func (h *Data) produce(req *wire.Request, w *produceWalk, t *metadata.Topic, che
 		return failed(codeNotLeaderOrFollower)
 	}
 	_, epoch := p.Leader()
-	a, err := p.Append(batch, w.acks, storage.AppendOptions{
+	a, err := h.appendValidated(ctx, req, w, p, batch, storage.AppendOptions{
 		Origin: storage.FromClient, Verification: check.verification,
 		VerifyUnknownProducer: check.verification != nil && w.version >= produceAddsMin,
 	})

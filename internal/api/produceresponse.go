@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -160,6 +161,9 @@ func (s *produceState) respond(n *Node, conn *wire.Conn) wire.Response {
 
 // appendRecordErrors appends the invalid records of a batch and the error message. Other errors have no message.
 func appendRecordErrors(b []byte, err error, flexible bool) []byte {
+	if unavailable, ok := errors.AsType[*schemaregistry.UnavailableError](err); ok {
+		return wire.AppendString(wire.AppendArrayLen(b, 0, flexible), unavailable.Error(), flexible)
+	}
 	var invalid *record.InvalidError
 	if err == nil || !errors.As(err, &invalid) || len(invalid.Records) == 0 {
 		b = wire.AppendArrayLen(b, 0, flexible)

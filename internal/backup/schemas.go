@@ -34,7 +34,7 @@ func schemasTakenAdvice(taken []string) string {
 	}
 	return fmt.Sprintf(".\nThe cluster's schema registry has been used, "+
 		"so its ids may stand for other schemas than in the backup's records. If nothing needs its schemas, "+
-		"stop the applications that use it, run quire topic delete %s, and restore again", schemasTopic)
+		"stop the applications that use it, run quire topic delete %s as its error says, and restore again", schemasTopic)
 }
 
 // keepsAllSchemas reports whether a target is the registry's topic among others, for which --until and --config are meant.

@@ -79,3 +79,25 @@ func checkRegistry(before, after map[string]string) error {
 	}
 	return nil
 }
+
+// ProtectSchemasKey is the broker setting that protects the topic of the built-in schema registry.
+const ProtectSchemasKey = "schema.registry.topic.protection.enable"
+
+// The subject name strategies of Confluent's serializers, by their short names.
+const (
+	TopicNameStrategy       = "TopicNameStrategy"
+	RecordNameStrategy      = "RecordNameStrategy"
+	TopicRecordNameStrategy = "TopicRecordNameStrategy"
+
+	strategyPackage = "io.confluent.kafka.serializers.subject."
+)
+
+var subjectStrategies = []string{
+	TopicNameStrategy, RecordNameStrategy, TopicRecordNameStrategy,
+	strategyPackage + TopicNameStrategy, strategyPackage + RecordNameStrategy, strategyPackage + TopicRecordNameStrategy,
+}
+
+// ShortStrategy returns the short name of a subject name strategy.
+func ShortStrategy(name string) string {
+	return strings.TrimPrefix(strings.TrimSpace(name), strategyPackage)
+}

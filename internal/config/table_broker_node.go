@@ -93,6 +93,8 @@ var brokerNode = []Option{
 		Doc: "HOST:PORT of the built-in schema registry, such as 127.0.0.1:8081; empty disables it."},
 	{Key: "schema.registry.ssl.enable", Type: Boolean, Default: "false", Own: true,
 		Doc: "Whether the schema registry uses TLS, by the ssl.* settings and their overrides under listener.name.schema_registry_http."},
+	{Key: ProtectSchemasKey, Type: Boolean, Default: "true", Own: true, Mode: ClusterWide,
+		Doc: "Whether the topic _schemas is kept from deletion and retention while a broker has schema.registry.listener."},
 	{Key: "security.inter.broker.protocol", Type: String, Default: "PLAINTEXT", Check: anyOf("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"),
 		Doc: "Security protocol between brokers, if inter.broker.listener.name is not set."},
 	{Key: "socket.connection.setup.timeout.max.ms", Type: Long, Default: "30000",

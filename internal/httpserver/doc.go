@@ -1,7 +1,8 @@
 // Package httpserver has what the web console and the schema registry share: a bounded HTTP server, and logins by the users of the
 // node's Kafka listeners.
 //
-//	I1  a server needs a login if any Kafka listener does, and is closed if none of those takes a password
+//	I1  a server needs a login if any Kafka listener does, and is closed if it can check none of their logins
 //	I2  connections and sessions are bounded
 //	I3  a session ends when the credential that began it is deleted or replaced
+//	I4  a password, a token or a certificate gives the user that a Kafka listener would give for it alone
 package httpserver

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/security/auth"
+	"github.com/quire-log/quire/internal/security/tlsconfig"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -16,6 +17,8 @@ type Listener struct {
 	Login       *wire.Login // nil: no SASL
 	TLS         bool
 	Certificate bool // ssl.client.auth=required
+	// Clients verifies client certificates. It is nil if the listener asks for none.
+	Clients *tlsconfig.Config
 	// Foreign marks a secured listener whose users this node cannot check, such as one that only other brokers have.
 	Foreign bool
 }
@@ -73,12 +76,17 @@ func (e Exposure) Closed(listeners []Listener) error {
 func (e Exposure) checkLogin(listeners []Listener) error {
 	i := slices.IndexFunc(listeners, Listener.needsLogin)
 	switch {
-	case i < 0 || slices.ContainsFunc(listeners, Listener.takesPassword):
+	case i < 0 || slices.ContainsFunc(listeners, Listener.takesPassword) || len(tokenListeners(listeners)) > 0:
 		return nil
+	case e.TLS && slices.ContainsFunc(listeners, Listener.takesCertificate):
+		return nil
+	case listeners[i].takesCertificate():
+		return fmt.Errorf("listener %s needs a client certificate, for which the %s needs TLS: set %s.ssl.enable=true",
+			listeners[i].Name, e.name(), e.Prefix)
 	case listeners[i].Foreign:
 		return fmt.Errorf("listener %s is secured, and this node cannot check its users: "+
 			"use the %s of a broker with a PLAIN or SCRAM listener", listeners[i].Name, e.name())
 	}
-	return fmt.Errorf("listener %s needs a client certificate, Kerberos or OAuth, and the %s can only ask for a password: "+
+	return fmt.Errorf("listener %s needs a login that the %s cannot check, such as Kerberos, or SASL with a client certificate: "+
 		"add a listener with PLAIN or SCRAM", listeners[i].Name, e.name())
 }

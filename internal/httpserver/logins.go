@@ -3,6 +3,7 @@ package httpserver
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -57,15 +58,9 @@ func (l *Logins) User(token string, listeners []Listener) string {
 // End ends a session, if there is one.
 func (l *Logins) End(token string) { l.sessions.end(token) }
 
-// Check checks a password, and begins no session.
-func (l *Logins) Check(r *http.Request, listeners []Listener, user, password string) error {
-	_, err := l.login(r, listeners, user, password)
-	return err
-}
-
-// CheckOnce is Check for clients that send their password with each of many requests. A SCRAM exchange takes milliseconds, so a right
+// checkOnce is for clients that send their password with each of many requests. A SCRAM exchange takes milliseconds, so a right
 // password begins a session, and is the token of that session.
-func (l *Logins) CheckOnce(r *http.Request, listeners []Listener, user, password string) error {
+func (l *Logins) checkOnce(r *http.Request, listeners []Listener, user, password string) error {
 	token := l.salt + strconv.Quote(user) + password
 	if l.sessions.user(token, listeners) != "" {
 		return nil
@@ -133,6 +128,9 @@ func (l *Logins) login(r *http.Request, listeners []Listener, user, password str
 		}
 	}
 	err := fmt.Errorf("wrong user or password, or the user has no credential for %s", strings.Join(mechanisms, " or "))
+	if len(mechanisms) == 0 {
+		err = errors.New("no Kafka listener takes a password: send " + Ways(listeners))
+	}
 	l.audit.Login(l.listener, RemoteAddress(r), "", user, err)
 	timing.Sleep(serverContext(r), delay) // not ended by the client, so that guesses use up connections
 	return session{}, err

@@ -54,9 +54,15 @@ func (h *httpServers) newConsoleAPI() *rest.API {
 func (w *network) ownLoginListeners() (all []httpserver.Listener) {
 	for _, l := range w.listeners {
 		if !l.controller {
-			secure := w.tls[l.name]
-			certificate := secure != nil && secure.Config().Server().ClientAuth == tls.RequireAndVerifyClientCert
-			all = append(all, httpserver.Listener{Name: l.name, Login: l.login, TLS: secure != nil, Certificate: certificate})
+			demands := httpserver.Listener{Name: l.name, Login: l.login}
+			if secure := w.tls[l.name]; secure != nil {
+				current := secure.Config()
+				demands.TLS, demands.Certificate = true, current.Server().ClientAuth == tls.RequireAndVerifyClientCert
+				if current.Server().ClientAuth != tls.NoClientCert {
+					demands.Clients = current
+				}
+			}
+			all = append(all, demands)
 		} else if l.protocol != "PLAINTEXT" && !w.cfg.isBroker() {
 			all = append(all, httpserver.Listener{Name: l.name, Foreign: true})
 		}

@@ -31,7 +31,7 @@ type controllerRole struct {
 }
 
 // start starts the controller and opens its listeners. They also serve nodeReport.
-func (c *controllerRole) start(nodeReport wire.API) error {
+func (c *controllerRole) start(nodeReport wire.API, hasNoSchemas func(context.Context) bool) error {
 	monitor := liveness.NewMonitor(liveness.MonitorOptions{
 		Image: c.quorum.committed, Local: c.incarnation, Timeout: c.cfg.pingTimeout(), Probe: c.net.probe(),
 		Disk: c.logs.DataSpeed, Clocks: &c.quorum.clocks, Sensor: c.quorum.sensor,
@@ -39,7 +39,7 @@ func (c *controllerRole) start(nodeReport wire.API) error {
 	c.controller = controller.Start(controller.Options{
 		NodeID: c.id, ClusterID: c.clusterID, Quorum: c.quorum.Quorum, Liveness: monitor, Quotas: c.access.quotas,
 		Bootstrap: c.bootstrapRecords(), Static: c.cfg.static, Certificate: c.net.controllerCertificate,
-		Logger: c.loggers.named(loggerController),
+		Logger: c.loggers.named(loggerController), HasNoSchemas: hasNoSchemas,
 	})
 	handlers := &api.Controller{
 		Metadata:   &api.Metadata{Node: c.apiNode(c.quorum.committed), Loggers: c.loggers},

@@ -2,16 +2,18 @@ package node
 
 import (
 	"github.com/quire-log/quire/internal/api"
+	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/wire"
 )
 
 // kafkaAPIs wires the handlers of Kafka's requests. observer counts their traffic.
-func (b *brokerRole) kafkaAPIs(observer api.Observer) []wire.API {
+func (b *brokerRole) kafkaAPIs(observer api.Observer, schemas *schemaregistry.Registry) []wire.API {
 	self, c := b.apiNode(b.image), &b.coordinators
 	self.Outdated, self.CutOff, self.FitBroker = b.outdated, b.cutOff, fitBroker{b}
 	return api.Broker{
 		Data: &api.Data{
 			Node: self, Replicas: b.replicas, LogDirs: b.logs.Dirs, Mover: b.mover, Transactions: c.transactions, Observer: observer,
+			Schemas: schemas,
 		},
 		Metadata: &api.Metadata{Node: self, CreateTopics: b.createTopics, Loggers: b.loggers},
 		Groups:   &api.Groups{Image: b.image, Coordinator: c.groups, Shares: c.shares.groups},

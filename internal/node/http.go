@@ -36,8 +36,8 @@ type httpServers struct {
 
 // create needs the broker to be loaded.
 func (h *httpServers) create() {
-	h.admin = h.newAdmin()
 	h.registry = h.newRegistry()
+	h.admin = h.newAdmin()
 	h.consoleAPI = h.newConsoleAPI()
 }
 
@@ -99,7 +99,7 @@ func (h *httpServers) newAdmin() *admin.Server {
 		ShareProgress: shares.groups.AllProgress, ShareStats: shares.fetches.Stats, DeadLetters: shares.letters.Stats,
 		Quorum: h.quorum.Quorum, History: h.quorum.history, Brokers: b.peers,
 		Controller: toController, Controllers: toController.RequestNode, Elections: toController.Elections,
-		Authorizer: h.access.authorizer, Quotas: h.access.quotas, TLS: h.net.tls, Access: login,
+		Authorizer: h.access.authorizer, Quotas: h.access.quotas, TLS: h.net.tls, Access: login, Schemas: h.registry,
 		Connections: func() int { return b.server.Connections() }, Reaches: h.quorum.sensor.Reaches,
 	})
 }

@@ -22,6 +22,7 @@ type configDraft struct {
 	compression                                        string
 	localMs, localBytes, remoteFetchMs, remoteLookupMs int64
 	copyLagMs, copyLagBytes                            int64
+	validatesKeys, validatesValues                     bool
 	gzip, lz4, zstd                                    int
 	internalSegments                                   int32 // internal.segment.bytes, 0: not set
 }
@@ -70,6 +71,10 @@ var configSetters = map[string]func(*configDraft, config.Value){
 			d.internalSegments = int32(v.Int64())
 		}
 	},
+	"confluent.key.schema.validation":       func(d *configDraft, v config.Value) { d.validatesKeys = v.Bool() },
+	"confluent.value.schema.validation":     func(d *configDraft, v config.Value) { d.validatesValues = v.Bool() },
+	"confluent.key.subject.name.strategy":   func(d *configDraft, v config.Value) { d.Subjects.Key = config.ShortStrategy(v.Text) },
+	"confluent.value.subject.name.strategy": func(d *configDraft, v config.Value) { d.Subjects.Value = config.ShortStrategy(v.Text) },
 }
 
 func (d configDraft) finish() storage.Config {
@@ -93,6 +98,12 @@ func (d configDraft) finish() storage.Config {
 		}
 		c.RemoteFetchMs = d.remoteFetchMs
 		c.Compact = false // even if the broker's default policy changes to it
+	}
+	if !d.validatesKeys {
+		c.Subjects.Key = ""
+	}
+	if !d.validatesValues {
+		c.Subjects.Value = ""
 	}
 	if d.internalSegments > 0 {
 		c.SegmentBytes = d.internalSegments
@@ -149,6 +160,8 @@ func (c *configuration) logConfigWith(img *metadata.Image, topic string, overrid
 	case coordinator.IsInternalTopic(topic) && !cfg.UnsafeInternalChanges:
 		// Broker defaults, retention.disk.percent and overrides that are already stored must not drop coordinator state either.
 		draft.Delete, draft.Compact = false, topic != coordinator.ShareStateTopic && (draft.Compact || draft.Delete)
+	case topic == metadata.SchemasTopic && (c.servesSchemas() || img.HoldsSchemas(topic)) && cfg.layers.Of(config.ProtectSchemasKey).Bool():
+		draft.Delete, draft.Compact = false, true
 	}
 	if coordinator.IsInternalTopic(topic) && !draft.Durable() && anyDurableTopic(img) {
 		draft.FlushMessages = 1 // a coordinator does not know which topics its offsets and transactions concern

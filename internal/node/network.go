@@ -200,6 +200,9 @@ func (w *network) registration(id int32, clusterID string, dirs [][16]byte) kmsg
 	if w.cfg.fileLayers().Clustered() || len(w.endpoints(true)) > 0 { // other nodes can join
 		features = metadata.SupportedFeatures(private.BrokerFeatures...)
 	}
+	if w.cfg.servesSchemas() {
+		features = append(features, metadata.RangeOf(private.RegistryFeature))
+	}
 	for _, f := range features {
 		r.Features = append(r.Features, kmsg.BrokerRegistrationRequestFeature{
 			Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max,

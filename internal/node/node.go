@@ -170,7 +170,7 @@ func (n *Node) joinQuorum(ctx context.Context) error {
 	var local *controller.Controller
 	if n.cfg.isController() {
 		n.controller = &controllerRole{shared: n.shared}
-		if err := n.controller.start(n.http.nodeReportAPI()); err != nil {
+		if err := n.controller.start(n.http.nodeReportAPI(), n.http.hasNoSchemas); err != nil {
 			return err
 		}
 		local = n.controller.controller
@@ -210,7 +210,7 @@ func (n *Node) startBroker(ctx context.Context) error {
 
 // apiTable wraps the broker's handlers in the interceptors of tests, and in the request metrics.
 func (n *Node) apiTable() []wire.API {
-	table := n.broker.kafkaAPIs(n.http.admin.Observer)
+	table := n.broker.kafkaAPIs(n.http.admin.Observer, n.http.registry)
 	for i, row := range table {
 		for _, intercept := range n.options.Hooks.Interceptors {
 			row.Handle = intercept(n, row.Handle)

@@ -108,3 +108,24 @@ func provokePanic(t *testing.T, name string) {
 	_, err = pool.Request(ctx, n.Addr(), kmsg.NewPtrMetadataRequest())
 	must.Succeed(t, err)
 }
+
+func TestAPanicInAWriteOfTheRegistryEndsTheProcess(t *testing.T) {
+	if os.Getenv(panicCaseVariable) == "" {
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.timeout=1m", "-test.run=^"+t.Name()+"$")
+		child.Env = append(os.Environ(), panicCaseVariable+"=registry", "GOTRACEBACK=single")
+		if out, err := child.CombinedOutput(); err == nil || !bytes.Contains(out, []byte("panic: "+plantedBug)) {
+			t.Errorf("the process ended with %v:\n%s", err, out)
+		}
+		return
+	}
+	disk := vfs.NewMem()
+	n := mustStart(t, Options{FS: disk, Properties: local("schema.registry.listener", "127.0.0.1:0")})
+	disk.FailEvery(os.ErrInvalid, func(op, name string) bool {
+		if op == "write" && strings.Contains(name, "_schemas-0") && strings.HasSuffix(name, ".log") {
+			panic(plantedBug)
+		}
+		return false
+	})
+	resp, err := http.Post(n.SchemaRegistryURL()+"/subjects/s/versions", "application/json", strings.NewReader(`{"schema":"\"int\""}`))
+	t.Fatal("the node went on:", resp, err)
+}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"net"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/schemaregistry"
+	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -28,8 +30,14 @@ func (h *httpServers) newRegistry() *schemaregistry.Registry {
 			return coordinator.TopicSpec(coordinator.OffsetsTopic, h.cfg.internalTopicLayers()(b.image())).ReplicationFactor
 		},
 		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(), Authorizer: h.access.authorizer, Audit: h.access.audit, Log: h.log,
-		Memory: h.memory,
+		Memory:     h.memory,
+		BatchBytes: func() int { return int(h.cfg.logConfig(b.image(), schemaregistry.Topic).MaxMessageBytes) },
 	})
+}
+
+// hasNoSchemas is for the controller, which starts before the node has a registry.
+func (h *httpServers) hasNoSchemas(ctx context.Context) bool {
+	return h.ready.Load() && h.registry.IsEmpty(ctx)
 }
 
 func (w *network) registryExposure() httpserver.Exposure {
@@ -57,6 +65,7 @@ func (w *network) checkRegistry() error {
 
 // listenRegistry opens schema.registry.listener, if it is set.
 func (h *httpServers) listenRegistry() error {
+	h.run(h.registry.Refresh)
 	if !h.cfg.servesSchemas() {
 		return nil
 	}
@@ -67,7 +76,14 @@ func (h *httpServers) listenRegistry() error {
 	h.registryServer = h.registry.Listen(l, schemaregistry.ListenerOptions{
 		Listeners: h.loginListeners, Exposure: h.net.registryExposure(), TLS: h.net.httpTLS(config.SchemaRegistryListener),
 	})
-	h.run(h.registry.Refresh)
 	h.log.Info("serving the schema registry", "url", h.registryServer.URL())
+	return nil
+}
+
+// Schemas returns a client of the node's own registry, to which no ACLs apply, or nil if the console uses none or another.
+func (n *Node) Schemas() *serde.Registry {
+	if r := n.http.schemaRegistry(); r.IsBuiltIn() {
+		return r
+	}
 	return nil
 }

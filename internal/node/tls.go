@@ -11,6 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
 
@@ -70,7 +71,9 @@ func (w *network) httpTLS(listener string) *tls.Config {
 	if secure == nil {
 		return nil
 	}
-	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return secure.Config().Server(), nil }}
+	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		return httpserver.AskingForCertificates(secure.Config().Server(), w.ownLoginListeners()), nil
+	}}
 }
 
 func tlsSettings(l config.Layers, listener string) tlsconfig.Settings {

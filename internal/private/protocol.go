@@ -94,13 +94,17 @@ const (
 	LimitsFeature Feature = "quire.limits.version"
 	// FitnessFeature says that the broker or controller takes part in the verdicts on unfit brokers.
 	FitnessFeature Feature = "quire.fitness.version"
+	// ValidationFeature says that the broker validates schema ids.
+	ValidationFeature Feature = "quire.validation.version"
+	// RegistryFeature says that the broker has schema.registry.listener. A single node announces it too.
+	RegistryFeature Feature = "quire.registry.version"
 )
 
 // The features that each role announces.
 var (
 	BrokerFeatures = []Feature{
 		PingFeature, BalancerFeature, RestoreFeature, RetentionFeature, EraseFeature, ElectionFeature, LastISRFeature, HealthFeature,
-		LimitsFeature, FitnessFeature,
+		LimitsFeature, FitnessFeature, ValidationFeature,
 	}
 	ControllerFeatures = []Feature{BalancerFeature, ElectionFeature, LastISRFeature, HealthFeature, LimitsFeature, FitnessFeature}
 )

@@ -2,6 +2,7 @@ package schemaregistry
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/quire-log/quire/internal/security/acl"
@@ -37,12 +38,29 @@ func topicOf(name string) string {
 
 func (p permission) appliesTo(name string) bool { return p.onSubject != 0 && topicOf(name) != "" }
 
+// heldBy lets a Deny on the subject's topic win, as it does for that topic's records. An ACL for all topics covers the registry's too.
 func (p permission) heldBy(s acl.Session, name string) bool {
-	return s.Has(p.onRegistry, acl.Topic, Topic) || (p.appliesTo(name) && s.Has(p.onSubject, acl.Topic, topicOf(name)))
+	if p.appliesTo(name) {
+		if d := s.Decide(p.onSubject, acl.Topic, topicOf(name)); d.Allowed || d.Rule != nil {
+			return d.Allowed
+		}
+	}
+	return s.Has(p.onRegistry, acl.Topic, Topic)
 }
 
 // MayRead reports whether the ACLs let a session read a subject. It is not audited.
 func MayRead(s acl.Session, subject string) bool { return readSubject.heldBy(s, subject) }
+
+// MayChange lists how the ACLs let a session change a subject, each by its operation on a topic. It is not audited.
+func MayChange(s acl.Session, subject string) (operations []string) {
+	for name, p := range map[string]permission{"Write": registerSchemas, "Delete": deleteSchemas, "AlterConfigs": configure} {
+		if p.heldBy(s, subject) {
+			operations = append(operations, name)
+		}
+	}
+	slices.Sort(operations)
+	return operations
+}
 
 // may is for filtering lists, and is not audited. keeps I8
 func (c *call) may(p permission, name string) bool { return p.heldBy(c.session, name) }
@@ -57,11 +75,28 @@ func (c *call) require(p permission, name string) error {
 	if p.appliesTo(name) {
 		operation, topic = p.onSubject, topicOf(name)
 		needed = fmt.Sprintf("%v on the topic %q, or %s", operation, topic, needed)
+		if c.session.Decide(operation, acl.Topic, topic).Rule != nil {
+			needed = fmt.Sprintf("%v on the topic %q, which an ACL denies", operation, topic)
+		}
 	}
 	if c.session.Allowed(operation, acl.Topic, topic) { // for the audit log
 		return nil
 	}
 	return errorf(codeForbidden, "%s may not %s %s: that needs %s", c.session.Principal, p.what, describeName(name), needed)
+}
+
+// requireReferences refuses a caller that may not read all schemas that a version refers to, directly or not. keeps I8
+func (c *call) requireReferences(v *version) error {
+	references, err := c.state.readReferences(contextOf(v.subject), &v.content)
+	if err != nil {
+		return invalidSchema(err)
+	}
+	for _, subject := range references.subjects {
+		if err := c.require(readSubject, subject); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func describeName(name string) string {

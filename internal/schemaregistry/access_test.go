@@ -165,3 +165,17 @@ func TestTheRegistryIsNotMoreOpenThanTheKafkaListeners(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestADenyOnATopicHidesItsSubjects(t *testing.T) {
+	s := startSecured(t)
+	s.expect("root:pw", `POST /subjects/secret-value/versions {"schema":"{\"type\":\"fixed\",\"name\":\"S\",\"size\":1}"}`, 200, "")
+	const user = `{"schema":"[\"S\"]","references":[{"name":"S","subject":"secret-value","version":1}]}`
+	s.expect("root:pw", "POST /subjects/open-value/versions "+user, 200, "")
+	s.allow(kadm.OpAll, "*")
+	deny := kadm.NewACLs().Deny("User:app").DenyHosts("*").ResourcePatternType(kadm.ACLPatternLiteral)
+	must.Get(s.admin.CreateACLs(t.Context(), deny.Topics("secret").Operations(kadm.OpAll)))
+	for _, request := range []string{"GET /schemas/ids/1", "DELETE /subjects/secret-value", "GET /schemas/ids/2?format=resolved"} {
+		s.expect("app:pw", request, 403, "may not")
+	}
+	s.expect("app:pw", "GET /schemas/ids/2", 200, "")
+}

@@ -1,8 +1,6 @@
 package schemaregistry
 
 import (
-	"bytes"
-	"encoding/json"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -21,12 +19,12 @@ const (
 
 // A call is a request with its route. The route may run several times, each time on a newer state.
 type call struct {
-	request   Request
-	session   acl.Session
-	clusterID string
-	route     *route
-	args      []string // the variable segments of the path
-	query     url.Values
+	request Request
+	session acl.Session
+	options *Options
+	route   *route
+	args    []string // the variable segments of the path
+	query   url.Values
 	// context is the one that a path below /contexts/NAME names, or else "".
 	context string
 
@@ -36,6 +34,7 @@ type call struct {
 	// Of one run:
 	state   *state
 	budget  *schema.Budget
+	isCheap bool // it runs again with more steps if it uses up its budget
 	space   workspace
 	changes []change
 }
@@ -66,6 +65,7 @@ func newCall(session acl.Session, req Request) (*call, error) {
 
 func (c *call) begin(s *state, steps int) {
 	c.state, c.budget, c.changes = s, schema.NewBudget(steps), nil
+	c.isCheap = steps < stepsMax
 }
 
 func (c *call) add(k key, value any) { c.changes = append(c.changes, change{k, value}) }
@@ -90,12 +90,12 @@ func (c *call) scope() string {
 
 // subject returns the subject of the path, if the caller has a permission on it.
 func (c *call) subject(p permission) (string, error) {
-	name := c.resolveAlias(c.scope())
+	name := c.state.resolveAlias(c.scope())
 	return name, c.require(p, name)
 }
 
-func (c *call) resolveAlias(name string) string {
-	if config, _ := lookUp(c.state, c.state.configs, name); config.Alias != "" && !isContext(name) {
+func (s *state) resolveAlias(name string) string {
+	if config, _ := lookUp(s, s.configs, name); config.Alias != "" && !isContext(name) {
 		return nameIn(contextOf(name), nameIn(defaultContext, config.Alias)) // ":.:" counts as no context
 	}
 	return name
@@ -121,18 +121,6 @@ func (c *call) asksForLatest() bool {
 	}
 	number, err := c.versionNumber()
 	return err == nil && number == latest
-}
-
-// decode reads the body. Unknown fields are ignored, as newer clients send them.
-func (c *call) decode(v any) error {
-	body := bytes.TrimSpace(bytes.TrimPrefix(c.request.Body, []byte("\uFEFF")))
-	if len(body) == 0 || string(body) == "null" {
-		return errorf(http.StatusUnprocessableEntity, "The request has no body")
-	}
-	if err := json.NewDecoder(bytes.NewReader(body)).Decode(v); err != nil {
-		return errorf(http.StatusBadRequest, "The request body is not the JSON that is expected: %v", err)
-	}
-	return nil
 }
 
 // page cuts a list by the parameters offset and limit. The result is never nil.

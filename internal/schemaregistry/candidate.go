@@ -51,8 +51,8 @@ func (c *call) decodeSchema() (r schemaRequest, _ error) {
 		return r, unsupported("rules: remove the ruleSet")
 	case len(r.TagsToAdd)+len(r.TagsToRemove) > 0:
 		return r, unsupported("tags: remove schemaTagsToAdd and schemaTagsToRemove")
-	case len(r.Schema) > schemaBytesMax:
-		return r, errorf(codeTooLarge, "The schema is too large: it has %d bytes, and the limit is %d", len(r.Schema), schemaBytesMax)
+	case len(r.Schema) > schema.TextBytesMax:
+		return r, errorf(codeTooLarge, "The schema is too large: it has %d bytes, and the limit is %d", len(r.Schema), schema.TextBytesMax)
 	}
 	return r, nil
 }
@@ -82,7 +82,7 @@ func (c *call) candidateOf(subject string, config subjectConfig, r schemaRequest
 		return nil, err
 	}
 	var err error
-	if n.parsed, err = c.parse(contextOf(subject), &n.content); err != nil {
+	if n.parsed, err = c.parse(contextOf(subject), &n.content, c.budget); err != nil {
 		return nil, invalidSchema(err)
 	}
 	n.text = n.parsed.Canonical()

@@ -1,8 +1,10 @@
 package schemaregistry
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -123,8 +125,10 @@ func messages(n *candidate, problems []problem) []string {
 
 // incompatibleError begins with the words that clients match.
 func incompatibleError(n *candidate, problems []problem) error {
-	return errorf(codeIncompatible, "Schema being registered is incompatible with an earlier schema for subject \"%s\", details: [%s]",
+	e := errorf(codeIncompatible, "Schema being registered is incompatible with an earlier schema for subject \"%s\", details: [%s]",
 		n.subject, strings.Join(messages(n, problems), ", "))
+	e.problems = problems
+	return e
 }
 
 // A verdict has messages only if the request asks for them.
@@ -144,6 +148,9 @@ func testCompatibility(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.flag("explain") && len(c.args) == 1 {
+		return c.tryRegistration(subject, r)
+	}
 	earlier, err := c.versionsToTest(subject)
 	if err != nil {
 		return nil, err
@@ -157,13 +164,37 @@ func testCompatibility(c *call) (any, error) {
 	problems, err := c.checkCompatibility(n, earlier)
 	result := verdict{Compatible: len(problems) == 0}
 	if c.flag("explain") {
-		for _, p := range problems {
-			result.Messages = append(result.Messages, p.String())
-		}
+		result.Messages = sentences(problems)
 	} else if c.flag("verbose") {
 		result.Messages = messages(n, problems)
 	}
 	return result, err
+}
+
+// tryRegistration runs all steps of a registration, and stores nothing.
+func (c *call) tryRegistration(subject string, r schemaRequest) (any, error) {
+	_, err := c.findOrAdd(subject, r)
+	if err = cmp.Or(checkSubject(subject), err); err == nil && len(c.changes) > 0 {
+		_, err = encodeBatches(decision{state: c.state, changes: c.changes}, c.options.BatchBytes())
+	}
+	c.changes = nil
+	if err == nil {
+		return verdict{Compatible: true}, nil
+	}
+	switch e := asError(err); {
+	case e.problems != nil:
+		return verdict{Messages: sentences(e.problems)}, nil
+	case e.status() == http.StatusUnprocessableEntity:
+		return verdict{Messages: []string{e.Message}}, nil
+	}
+	return nil, err
+}
+
+func sentences(problems []problem) (all []string) {
+	for _, p := range problems {
+		all = append(all, p.String())
+	}
+	return all
 }
 
 // candidateToTest inherits no metadata, as in Confluent's registry. With explain=true it does, so that the verdict is that of a

@@ -88,7 +88,7 @@ func setConfig(c *call) (any, error) {
 	}
 	var changed map[string]json.RawMessage
 	var asked configRequest
-	if err := cmp.Or(c.decode(&changed), c.decode(&asked)); err != nil {
+	if err := cmp.Or(c.decode(&asked), c.decode(&changed)); err != nil {
 		return nil, err
 	}
 	if err := asked.check(); err != nil {
@@ -97,7 +97,10 @@ func setConfig(c *call) (any, error) {
 	if isReadOnly(c.state.modeOf(name)) {
 		return nil, readOnlyError(name)
 	}
-	stored, _ := lookUp(c.state, c.state.configs, name)
+	stored, exists := lookUp(c.state, c.state.configs, name)
+	if level := c.state.configOf(name).Level; !exists && level != defaultLevel {
+		stored.Level = level // the nearest config applies as a whole, so Confluent's registry falls back to BACKWARD here
+	}
 	next, err := configRequest{stored, stored.Level}.with(changed)
 	if err != nil {
 		return nil, err

@@ -47,6 +47,7 @@ type version struct {
 	guid      guid
 	deleted   bool  // softly
 	timestamp int64 // of its record
+	offset    int64 // likewise
 	// mayBeSorted means that its record is in the form of Karapace, which sorts the members of a schema's JSON objects.
 	mayBeSorted bool
 	// texts caches what a lookup compares. It is shared with the copies of this version that mark it as deleted.

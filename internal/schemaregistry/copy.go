@@ -28,12 +28,21 @@ type topicCopy struct {
 }
 
 // Refresh keeps the copy recent until ctx ends, so that it has the schemas if the topic becomes unavailable.
+// On a node that does not serve the API, it begins with the first validation.
 func (r *Registry) Refresh(ctx context.Context) {
+	if !r.options.Enabled {
+		select {
+		case <-r.needed:
+		case <-ctx.Done():
+			return
+		}
+	}
 	for {
-		if r.options.Image.Load().Topic(Topic) != nil || r.behind.Load() {
+		s := r.copy.current.Load()
+		if r.options.Image.Load().Topic(Topic) != nil || r.failure.Load() != nil || (s != nil && s.position().hasTopic()) {
 			attempt, cancel := context.WithTimeout(ctx, requestTimeout)
 			if _, err := r.catchUp(attempt); err != nil {
-				r.options.Log.Debug("cannot read the schema registry's topic", "error", err)
+				r.noteFailure(err)
 			}
 			cancel()
 		}
@@ -57,7 +66,7 @@ func (r *Registry) catchUp(ctx context.Context) (*state, error) {
 			return nil, err
 		}
 		c.finished = read
-		r.behind.Store(false)
+		r.failure.Store(nil)
 	}
 	return c.current.Load(), nil
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/quire-log/quire/internal/record"
 )
 
@@ -89,6 +91,16 @@ func (e *entry) decode() {
 	e.isOwnSpelled, e.keyErr = string(own) == e.rawKey, err
 	if e.key.Type == schemaKey && e.value != "" {
 		e.version, e.versionErr = decodeVersion(e.key, e.value)
-		e.version.timestamp = e.timestamp
+		e.version.timestamp, e.version.offset = e.timestamp, e.offset
 	}
+}
+
+// lostRace reports whether Redpanda ignores the record. Each of its nodes writes, and puts the offset that it expects into the key.
+// A tombstone repeats an earlier key, and a seq above the offset means that the topic is a copy without the gaps.
+func (e *entry) lostRace() bool {
+	if e.isOwnSpelled || e.value == "" {
+		return false
+	}
+	seq := gjson.Get(e.rawKey, "seq")
+	return seq.Type == gjson.Number && seq.Int() < e.offset
 }

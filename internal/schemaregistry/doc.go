@@ -18,6 +18,8 @@
 //	I7  nothing is written while the group of another registry has members
 //	I8  a caller reads and changes only the subjects that its ACLs allow
 //	I9  requests, their work and their waits are bounded
+//	I10 a validated record passes only if its id was registered under its subject when the copy was last read. It is refused for good
+//	    only under I3
 //
-// A Registry runs no goroutine and holds no copy until it is used. docs/decisions/0073 gives the reasons for this design.
+// A Registry holds no copy until it is used. docs/decisions/0073 gives the reasons for this design.
 package schemaregistry

@@ -37,6 +37,8 @@ const (
 type Error struct {
 	Code    int    `json:"error_code"`
 	Message string `json:"message"`
+
+	problems []problem // of an incompatible schema
 }
 
 func (e *Error) Error() string { return e.Message }
@@ -49,7 +51,7 @@ func (e *Error) status() int {
 }
 
 func errorf(code int, format string, args ...any) *Error {
-	return &Error{code, fmt.Sprintf(format, args...)}
+	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
 func noSubject(name string) error { return errorf(codeNoSubject, "Subject '%s' not found.", name) }

@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth"
+	"github.com/quire-log/quire/internal/serde/schema"
 )
 
 const (
@@ -24,8 +25,8 @@ const (
 	clientID  = "quire-schema-registry"
 	// connectionsMax is high because every application keeps a connection open. An idle one is closed after 15 seconds.
 	connectionsMax = 2048
-	// bodyBytesMax has room for a schema of schemaBytesMax in which every character is escaped.
-	bodyBytesMax = 2*schemaBytesMax + 1<<20
+	// bodyBytesMax has room for a schema of schema.TextBytesMax in which every character is escaped.
+	bodyBytesMax = 2*schema.TextBytesMax + 1<<20
 )
 
 // mediaTypes are those of a request body. A browser's form can send none of them.
@@ -65,6 +66,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil && r.Method != http.MethodDelete { // a deletion must not be repeated
 		response = failure(err)
 	}
+	h.registry.counts.request(response)
 
 	header := w.Header()
 	header.Set("Content-Type", responseType(r.Header.Get("Accept")))
@@ -129,12 +131,12 @@ func (h *handler) session(r *http.Request) (acl.Session, error) {
 	if !httpserver.NeedsLogin(listeners) {
 		return s, nil
 	}
-	user, password, given := r.BasicAuth()
-	if !given {
-		return s, errorf(http.StatusUnauthorized, "Send a Kafka user and password by HTTP Basic authentication")
-	}
-	if err := h.logins.CheckOnce(r, listeners, user, password); err != nil {
+	user, err := h.logins.Identify(r, listeners)
+	if err != nil {
 		return s, errorf(http.StatusUnauthorized, "%v", err)
+	}
+	if user == "" {
+		return s, errorf(http.StatusUnauthorized, "Send %s", httpserver.Ways(listeners))
 	}
 	s.Principal = auth.User(user)
 	return s, nil

@@ -18,7 +18,7 @@ func (c *call) versionsWithID() (all []*version, preferred *version, _ error) {
 	if err != nil {
 		return nil, nil, errorf(http.StatusNotFound, "HTTP 404 Not Found")
 	}
-	name := c.resolveAlias(c.fullName(c.query.Get("subject")))
+	name := c.state.resolveAlias(c.fullName(c.query.Get("subject")))
 	context, subject := splitName(name)
 	all = c.state.withID(context, int32(id))
 	if subject != "" && !slices.ContainsFunc(all, isUnder(name)) {
@@ -72,11 +72,8 @@ func (c *call) withIDInOtherContext(subject string, id int32) []*version {
 
 // readable leaves out the versions that the caller may not read, and fails if none is left. keeps I8
 func (c *call) readable(all []*version) ([]*version, error) {
-	if c.may(readAll, "") {
-		return all, nil
-	}
 	some := slices.DeleteFunc(slices.Clone(all), func(v *version) bool { return !c.may(readSubject, v.subject) })
-	if len(some) == 0 && c.require(readAll, "") != nil {
+	if len(some) == 0 && c.require(readSubject, all[0].subject) != nil {
 		return nil, errorf(codeForbidden, "%s may not read schema %s: that needs DESCRIBE on the topic of one of its subjects, "+
 			"or READ on the topic %q", c.session.Principal, c.args[0], Topic)
 	}

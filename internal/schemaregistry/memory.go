@@ -5,37 +5,13 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"unicode"
 
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/serde/schema"
 )
 
-const (
-	// freeBytes is what a run of a route may take without a claim, so that the lookups of serializers never wait for memory.
-	freeBytes = 1 << 20
-	// textCopies counts the copies that parsing makes of a text, such as its canonical form.
-	textCopies = 8
-	// viewBytes is about what a listed schema takes besides its text.
-	viewBytes = 256
-)
-
-// tokenBytes is about what a word or a punctuation mark takes while its schema is parsed.
-var tokenBytes = map[string]int64{avro: 64, jsonSchema: 128, protobuf: 320}
-
-// parsedBytes estimates the memory that parsing a text takes. Its length says little, since a token can be a single byte.
-func parsedBytes(language, text string) int64 {
-	var tokens int64
-	inWord := false
-	for _, r := range text {
-		letter := unicode.IsLetter(r) || unicode.IsDigit(r) || r == '_' || r == '"'
-		if !unicode.IsSpace(r) && (!letter || !inWord) {
-			tokens++
-		}
-		inWord = letter
-	}
-	return tokens*tokenBytes[language] + textCopies*int64(len(text))
-}
+// viewBytes is about what a listed schema takes besides its text.
+const viewBytes = 256
 
 // A workspace is the memory of one run of a route. The first schema that the run parses stays, and each later one replaces the last.
 type workspace struct {
@@ -47,12 +23,9 @@ type workspace struct {
 }
 
 func (w *workspace) reserve(language, text string, sources []schema.Source) error {
-	bytes := w.first + parsedBytes(language, text)
-	for _, s := range sources {
-		bytes += parsedBytes(language, s.Text)
-	}
+	bytes := w.first + schema.ParsedBytes(language, schema.Source{Text: text}) + schema.ParsedBytes(language, sources...)
 	w.first = cmp.Or(w.first, bytes)
-	if bytes > freeBytes && w.err == nil {
+	if bytes > schema.FreeBytes && w.err == nil {
 		w.err = w.claim.GrowTo(w.ctx, bytes)
 	}
 	return w.err

@@ -21,15 +21,8 @@ const (
 	jsonSchema = "JSON"
 )
 
-// Limits of a schema. keeps I9
-const (
-	schemaBytesMax = 2 << 20
-	// The next two count the schemas that it refers to, directly or not.
-	referencesMax     = 1000
-	referenceBytesMax = 8 << 20
-	// bytesPerStep is how much text counts as one step of a request's budget.
-	bytesPerStep = 8
-)
+// bytesPerStep is how much text counts as one step of a request's budget. keeps I9
+const bytesPerStep = 8
 
 // languageNamed returns the constant for a name, so that a version does not keep the text of its record in memory.
 func languageNamed(name string) string {
@@ -54,16 +47,16 @@ func parserOf(language string) schema.Parser {
 }
 
 // parse parses a content of a context, with the schemas that it refers to. Those may be softly deleted.
-func (c *call) parse(context string, of *content) (schema.Schema, error) {
+func (c *call) parse(context string, of *content, budget *schema.Budget) (schema.Schema, error) {
 	parser := parserOf(of.language)
 	if parser == nil {
 		return nil, fmt.Errorf("the schemaType %.40q is none of AVRO, PROTOBUF and JSON", of.language)
 	}
-	r := referenceReader{state: c.state, open: map[*version]bool{}, names: map[string]bool{}}
-	if err := r.add(context, of.references); err != nil {
+	r, err := c.state.readReferences(context, of)
+	if err != nil {
 		return nil, err
 	}
-	if err := c.budget.Spend((len(of.text) + r.bytes) / bytesPerStep); err != nil {
+	if err := budget.Spend((len(of.text) + r.bytes) / bytesPerStep); err != nil {
 		return nil, err
 	}
 	if err := c.space.reserve(of.language, of.text, r.sources); err != nil {
@@ -74,7 +67,7 @@ func (c *call) parse(context string, of *content) (schema.Schema, error) {
 
 // parseStored parses a version. Its error is for the caller.
 func (c *call) parseStored(v *version) (schema.Schema, error) {
-	parsed, err := c.parse(contextOf(v.subject), &v.content)
+	parsed, err := c.parse(contextOf(v.subject), &v.content, c.budget)
 	if errors.Is(err, schema.ErrTooCostly) {
 		return nil, tooCostly()
 	} else if err != nil {
@@ -90,11 +83,17 @@ func tooCostly() error {
 
 // A referenceReader collects the texts that a schema needs. Each follows those that it needs itself.
 type referenceReader struct {
-	state   *state
-	open    map[*version]bool // those whose references are being read
-	names   map[string]bool
-	sources []schema.Source
-	bytes   int
+	state    *state
+	open     map[*version]bool // those whose references are being read
+	names    map[string]bool
+	sources  []schema.Source
+	subjects []string // of the sources
+	bytes    int
+}
+
+func (s *state) readReferences(context string, of *content) (*referenceReader, error) {
+	r := &referenceReader{state: s, open: map[*version]bool{}, names: map[string]bool{}}
+	return r, r.add(context, of.references)
 }
 
 func (r *referenceReader) add(context string, references []reference) error {
@@ -110,8 +109,8 @@ func (r *referenceReader) add(context string, references []reference) error {
 		}
 		r.names[ref.Name] = true
 		r.bytes += len(v.text)
-		if len(r.names) > referencesMax || r.bytes > referenceBytesMax {
-			return fmt.Errorf("it refers to more than %d schemas, or to more than %d MiB", referencesMax, referenceBytesMax>>20)
+		if err := schema.CheckReferences(len(r.names), r.bytes); err != nil {
+			return err
 		}
 		r.open[v] = true
 		if err := r.add(contextOf(v.subject), v.references); err != nil {
@@ -119,6 +118,7 @@ func (r *referenceReader) add(context string, references []reference) error {
 		}
 		delete(r.open, v)
 		r.sources = append(r.sources, schema.Source{Name: ref.Name, Text: v.text})
+		r.subjects = append(r.subjects, v.subject)
 	}
 	return nil
 }
@@ -136,20 +136,34 @@ type textSums struct {
 	resolved [sha256.Size]byte
 	// sorted is the sortedSum of the canonical text, if the version mayBeSorted.
 	sorted [sha256.Size]byte
+	// recordNames are those of the schema with which the version's subject ends.
+	recordNames []string
 }
 
 func (c *call) textsOf(v *version) (*textSums, error) {
 	if sums := v.texts.Load(); sums != nil {
 		return sums, nil
 	}
+	// A verdict must not depend on what is cached. So only time bounds this work, and a request that is sent again continues it.
+	budget := schema.NewBudget(stepsMax)
+	if c.isCheap {
+		budget = c.budget
+	} else if c.space.ctx.Err() != nil {
+		return nil, errBusy
+	}
 	sums := &textSums{}
-	parsed, err := c.parse(contextOf(v.subject), &v.content)
+	parsed, err := c.parse(contextOf(v.subject), &v.content, budget)
 	if errors.Is(err, schema.ErrTooCostly) {
 		return nil, tooCostly()
 	} else if err != nil { // it must not block the versions after it
 		return sums, nil
 	}
 	sums.canonical = sha256.Sum256([]byte(parsed.Canonical()))
+	for _, name := range parsed.RecordNames() {
+		if name != "" && strings.HasSuffix(v.subject, name) {
+			sums.recordNames = append(sums.recordNames, strings.Clone(name))
+		}
+	}
 	if v.mayBeSorted {
 		sums.sorted = sortedSum(parsed.Canonical())
 	}

@@ -59,7 +59,9 @@ func (r *Registry) serveClient(ctx context.Context, req *wire.Request) Response 
 	if err := json.Unmarshal(req.Body, &request); err != nil {
 		return failure(errorf(http.StatusBadRequest, "The request cannot be read: %v", err))
 	}
-	return r.Serve(ctx, req.Session(), request)
+	response := r.Serve(ctx, req.Session(), request)
+	r.counts.request(response)
+	return response
 }
 
 // serveNode serves another node. The request names its own caller, so no client may send it.

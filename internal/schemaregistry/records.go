@@ -18,6 +18,8 @@ const (
 	modeKey          = "MODE"
 	contextKey       = "CONTEXT"
 	deleteSubjectKey = "DELETE_SUBJECT"
+	// clearSubjectKey removes the softly deleted versions of a subject or a context. Only Confluent's registry writes it.
+	clearSubjectKey = "CLEAR_SUBJECT"
 	// noopKey marks a record that other registries ignore. With a subject that ends in lastIDSubject, it holds a context's highest id.
 	noopKey       = "NOOP"
 	lastIDSubject = "__quire_last_id"

@@ -12,10 +12,7 @@ func register(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if subject == "" || subject == allContexts {
-		return nil, errorf(codeInvalidSubject, "The subject %q is not valid: it names a context", c.args[0])
-	}
-	if err := checkName(subject); err != nil {
+	if err := checkSubject(subject); err != nil {
 		return nil, err
 	}
 	r, err := c.decodeSchema()
@@ -29,6 +26,13 @@ func register(c *call) (any, error) {
 	view, err := c.view(v)
 	view.Subject, view.Timestamp, view.Deleted = "", 0, nil
 	return view, err
+}
+
+func checkSubject(subject string) error {
+	if subject == "" || subject == allContexts {
+		return errorf(codeInvalidSubject, "The subject %q is not valid: it names a context", subject)
+	}
+	return checkName(subject)
 }
 
 // findOrAdd looks for the schema twice: as the request has it, which succeeds in every mode, and with the metadata of a new version.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,7 +24,7 @@ import (
 )
 
 // Topic has the registry's data, in one partition.
-const Topic = "_schemas"
+const Topic = metadata.SchemasTopic
 
 const (
 	// requestTimeout bounds a request, with its wait for a leader.
@@ -53,6 +54,8 @@ type Options struct {
 	CreateTopics func(context.Context, *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse
 	// ReplicationFactor is that of the topic, if the registry creates it.
 	ReplicationFactor func() int16
+	// BatchBytes is the max.message.bytes of the topic.
+	BatchBytes func() int
 
 	InterBrokerListener string
 	Authorizer          *acl.Authorizer
@@ -68,14 +71,20 @@ type Registry struct {
 	// cheap and costly are separate, so that the lookups of serializers never wait behind long comparisons.
 	cheap, costly semaphore
 	writing       semaphore
-	// behind means that the last attempt to read the topic failed.
-	behind atomic.Bool
+	// failure is nil unless the last attempt to read the topic failed.
+	failure atomic.Pointer[readFailure]
+	counts  counts
+	// needed is closed by startRefreshing, once the copy must be kept recent.
+	needed          chan struct{}
+	startRefreshing func()
 }
 
 // New returns a Registry that has not read its topic yet.
 func New(o Options) *Registry {
 	o.Memory = cmp.Or(o.Memory, memory.Process())
+	needed := make(chan struct{})
 	return &Registry{
+		needed: needed, startRefreshing: sync.OnceFunc(func() { close(needed) }),
 		options: o, copy: topicCopy{reading: make(semaphore, 1)},
 		cheap: make(semaphore, computingMax), costly: make(semaphore, computingMax), writing: make(semaphore, 1),
 	}
@@ -124,7 +133,7 @@ func (r *Registry) serve(ctx context.Context, session acl.Session, req Request, 
 	if err != nil {
 		return failure(err)
 	}
-	c.clusterID = r.options.ClusterID
+	c.options = &r.options
 	if c.route.needs == nothing {
 		return respond(c.route.handle(c))
 	}
@@ -156,13 +165,13 @@ func (r *Registry) serveKnownSchema(ctx context.Context, c *call) (_ Response, o
 	if s == nil {
 		return Response{}, false
 	}
-	if !r.behind.Load() {
+	if r.failure.Load() == nil {
 		patient, cancel := context.WithTimeout(ctx, knownSchemaPatience)
 		defer cancel()
 		if newer, err := r.catchUp(patient); err == nil {
 			s = newer
 		} else if ctx.Err() == nil {
-			r.behind.Store(true)
+			r.noteFailure(err)
 		}
 	}
 	d, err := r.decide(ctx, c, s)

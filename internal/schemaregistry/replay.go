@@ -106,8 +106,13 @@ func (s *state) apply(r *entry) error {
 		return r.keyErr
 	}
 	s.noteSpelling(r)
+	if r.lostRace() {
+		return s.passLoser(r.version)
+	}
 	k := r.key
 	switch k.Type {
+	case clearSubjectKey:
+		return decodeValue(r, func(struct{}) { s.clearDeleted(k.Subject) })
 	case schemaKey:
 		return s.applySchema(k, r)
 	case deleteSubjectKey:
@@ -134,6 +139,30 @@ func (s *state) apply(r *entry) error {
 		}
 	}
 	return nil
+}
+
+// passLoser skips a record that has lost a race. v is nil unless it is a schema. The winner has usually taken the same id.
+// If not, the offsets of the topic may have changed, and the record may have counted. keeps I6
+func (s *state) passLoser(v *version) error {
+	if v == nil || v.id <= s.lastIDs[contextOf(v.subject)] {
+		return nil
+	}
+	s.noteID(v.subject, v.id)
+	return errors.New("the seq in its key is below its offset, so Redpanda has ignored it, unless the topic was copied to other offsets")
+}
+
+func (s *state) clearDeleted(scope string) {
+	for subject, versions := range s.subjects {
+		if subject != scope && (!isContext(scope) || contextOf(subject) != contextOf(scope)) {
+			continue
+		}
+		for _, v := range versions {
+			if v.deleted {
+				s.index(v, nil)
+			}
+		}
+		store(s.subjects, subject, withoutDeleted(versions))
+	}
 }
 
 // decodeValue passes the value of a record to use, unless the record is a tombstone.
@@ -198,6 +227,9 @@ func (s *state) applySchema(k key, r *entry) error {
 	}
 	s.noteID(v.subject, v.id)
 	s.contexts[contextOf(v.subject)] = true
+	if id := (idInContext{contextOf(v.subject), v.id}); len(s.byID[id]) > 0 && s.byID[id][0].text != v.text {
+		s.ambiguous[id] = true
+	}
 	switch {
 	case exists:
 		s.index(versions[i], v)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/serde/schema"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -43,6 +44,7 @@ func (m *memoryTopic) serve(method, url, body string) Response {
 	if err != nil {
 		return failure(err)
 	}
+	c.options = &Options{BatchBytes: func() int { return 1 << 20 }}
 	d, err := New(Options{}).decide(m.t.Context(), c, m.state)
 	if err != nil {
 		return failure(err)
@@ -151,7 +153,7 @@ func TestReferencesInACycleAreRefused(t *testing.T) {
 func TestALargeSchemaIsRefused(t *testing.T) {
 	m := newMemoryTopic(t)
 	m.expect("POST", "/subjects/s/versions", recordSchema(strings.Repeat("x", 1<<20)), "42209", "max.message.bytes")
-	m.expect("POST", "/subjects/s/versions", recordSchema(strings.Repeat("x", schemaBytesMax)), "42209", "the limit is")
+	m.expect("POST", "/subjects/s/versions", recordSchema(strings.Repeat("x", schema.TextBytesMax)), "42209", "the limit is")
 	m.expect("GET", "/subjects", "", "[]")
 }
 

@@ -125,7 +125,7 @@ func findRoute(method string, path []string) (*route, []string, error) {
 }
 
 func describeCluster(c *call) (any, error) {
-	clusters := map[string]string{"kafka-cluster": c.clusterID, "schema-registry-cluster": "schema-registry"}
+	clusters := map[string]string{"kafka-cluster": c.options.ClusterID, "schema-registry-cluster": "schema-registry"}
 	return map[string]any{"scope": map[string]any{"path": []string{}, "clusters": clusters}}, nil
 }
 

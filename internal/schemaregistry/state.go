@@ -24,7 +24,7 @@ type idInContext struct {
 	id      int32
 }
 
-// A Damage is a record that was skipped.
+// A Damage is a record that was skipped, or that contradicts another.
 type Damage struct {
 	Offset  int64  `json:"offset"`
 	Key     string `json:"key"`
@@ -52,6 +52,8 @@ type state struct {
 	// damagedVersions has the highest version of a subject whose record is damaged. keeps I6
 	damagedVersions map[string]int32
 	damaged         []Damage
+	// ambiguous has the ids that another registry has given to different texts.
+	ambiguous map[idInContext]bool
 	// losses does not change once the replay has begun. The first lossesPassed of them are counted in the ids. keeps I6
 	losses       []metadata.StoredLoss
 	lossesPassed int
@@ -64,6 +66,7 @@ func newState(start position) *state {
 		next: start, subjects: map[string][]*version{}, byID: map[idInContext][]*version{}, byGUID: map[guid][]*version{},
 		configs: map[string]subjectConfig{}, modes: map[string]string{}, contexts: map[string]bool{}, lastIDs: map[string]int32{},
 		damagedVersions: map[string]int32{}, spellings: map[key][]string{}, deletions: map[string]bool{},
+		ambiguous: map[idInContext]bool{},
 	}
 }
 
@@ -187,10 +190,4 @@ func (s *state) referrers(targets []*version, withDeleted bool) (found []*versio
 
 func bySubjectAndNumber(a, b *version) int {
 	return cmp.Or(cmp.Compare(a.subject, b.subject), cmp.Compare(a.number, b.number))
-}
-
-func (s *state) damage() []Damage {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return append([]Damage{}, s.damaged...)
 }

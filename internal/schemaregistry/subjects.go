@@ -58,7 +58,7 @@ func listSchemas(c *call) (any, error) {
 		prefix := c.subjectPrefix("")
 		for _, name := range sortedKeys(c.state, c.state.configs, func(name string) bool { return hasPrefix(name, prefix) }) {
 			config, _ := lookUp(c.state, c.state.configs, name)
-			if target := c.resolveAlias(name); config.Alias != "" && c.may(readSubject, target) {
+			if target := c.state.resolveAlias(name); config.Alias != "" && c.may(readSubject, target) {
 				aliases[target] = append(aliases[target], name)
 				subjects = append(subjects, target)
 			}

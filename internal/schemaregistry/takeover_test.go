@@ -84,3 +84,31 @@ func TestRecordsAreWrittenAsConfluentWritesThem(t *testing.T) {
 		}
 	}
 }
+
+// store writes version 1 of a subject, with id 1. moreKey continues its key.
+func (m *memoryTopic) store(subject, avroType, moreKey string) {
+	m.produce(fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1,"magic":1%s}`, subject, moreKey),
+		fmt.Appendf(nil, `{"subject":%q,"version":1,"id":1,"schema":"\"%s\""}`, subject, avroType))
+}
+
+func TestARecordThatLostItsRaceInRedpandaIsIgnored(t *testing.T) {
+	m := newMemoryTopic(t)
+	m.store("s", "int", `,"seq":0,"node":0`)
+	m.store("s", "long", `,"seq":0,"node":1`)
+	m.expect("GET", "/schemas/ids/1", "", "int")
+	m.expect("DELETE", "/subjects/s/versions/1", "", "1")
+	m.compactAndRestart()
+	m.expect("GET", "/schemas/ids/1", "", "int")
+	m.expect("GET", "/quire/damaged-records", "", "[]")
+}
+
+func TestAnIDWithTwoMeaningsIsReportedUntilOneIsCleared(t *testing.T) {
+	m := newMemoryTopic(t)
+	m.store("old", "long", "")
+	m.expect("DELETE", "/subjects/old", "", "[1]")
+	m.store("new", "int", "")
+	m.expect("GET", "/quire/damaged-records", "", "stands for two schemas")
+	m.produce([]byte(`{"keytype":"CLEAR_SUBJECT","subject":null,"magic":0}`), []byte(`{"subject":null}`))
+	m.expect("GET", "/schemas/ids/1?subject=old", "", "int")
+	m.expect("GET", "/quire/damaged-records", "", "[]")
+}

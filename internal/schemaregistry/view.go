@@ -3,6 +3,7 @@ package schemaregistry
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 )
 
 // A schemaView is a version as the API shows it. Each route leaves out some fields.
@@ -41,6 +42,11 @@ func (c *call) view(v *version) (schemaView, error) {
 	parsed, err := c.parseStored(v)
 	if err != nil {
 		return view, err
+	}
+	if strings.EqualFold(format, "resolved") && v.language == avro { // the other languages have no such format
+		if err := c.requireReferences(v); err != nil {
+			return view, err
+		}
 	}
 	if view.Schema, err = parsed.Formatted(format); err != nil {
 		return view, errorf(codeInvalidSchema, "The stored %v has no format %.40q: %v", v, format, err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/invariants"
+	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
@@ -18,13 +19,13 @@ const recordOverhead = 36
 
 // write stores a decision, as the leader of the topic. It decides again if the topic has changed since.
 func (r *Registry) write(ctx context.Context, c *call, d decision) (Response, error) {
-	if err := r.checkOtherRegistries(ctx); err != nil {
-		return Response{}, err
-	}
 	if err := r.writing.acquire(ctx); err != nil {
 		return Response{}, err
 	}
 	defer r.writing.release()
+	if err := r.checkOtherRegistries(ctx); err != nil { // in turn, because the lists of groups can be large
+		return Response{}, err
+	}
 	s, err := r.catchUp(ctx)
 	if err != nil {
 		return Response{}, err
@@ -57,6 +58,7 @@ func (c *call) outcomeUnknown(cause error) error {
 
 // append returns when the changes are committed. written tells whether some may be in the log, also if it fails. keeps I1, I2
 func (r *Registry) append(ctx context.Context, d decision) (written bool, _ error) {
+	defer panics.EndProcess() // the callers would recover, and leave the log locked
 	p, log, err := r.ledPartition(d.from)
 	if err != nil {
 		return false, err

@@ -33,6 +33,8 @@ type AppendOptions struct {
 	NewEpochPerTransaction bool
 	// Verification permits a client's batch to open a transaction. If nil, no permission is needed.
 	Verification *Verification
+	// Schemas checks the schema ids of a client's records, unless it is nil.
+	Schemas record.SchemaCheck
 }
 
 // AppendInfo says where a batch was appended.
@@ -59,7 +61,7 @@ var reencodeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Append writes one batch at the end of the log. It sets the base offset, the leader epoch and any LogAppendTime in
 // place, and does not keep batch. The batch may be acknowledged once SafeEnd has passed it.
-// Errors: *record.InvalidError, *SequenceError, *RecordListTooLargeError,
+// Errors: *record.InvalidError, *SequenceError, *RecordListTooLargeError, *UncheckedError,
 // *DiskFullError, *FailedError.
 func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 	cfg := l.config.Load()
@@ -69,10 +71,15 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 		if l.diskFull() {
 			return AppendInfo{}, &DiskFullError{l.partition, ErrDiskWatermark}
 		}
+		if o.Schemas == nil && cfg.Subjects != (SubjectStrategies{}) {
+			return AppendInfo{}, &UncheckedError{l.partition.Topic, cfg.Subjects}
+		}
 		// Validation needs no state of the log, so it runs outside the lock, concurrently for all producers.
 		buf := reencodeBuffers.Get().(*[]byte)
 		defer reencodeBuffers.Put(buf)
-		v, err := validateBatch(batch, cfg.rules(now, l.name), (*buf)[:0])
+		rules := cfg.rules(now, l.name)
+		rules.Schemas = o.Schemas
+		v, err := validateBatch(batch, rules, (*buf)[:0])
 		if err != nil {
 			l.futureTimestamps.noteRejected(err, batch, cfg, now)
 			l.noteOversized(err, batch, cfg, now)

@@ -19,7 +19,8 @@ type Config struct {
 	Preallocate       bool
 	MaxMessageBytes   int32
 	MaxRecordBytes    int32 // max.decompressed.message.bytes
-	Compact, Delete   bool  // cleanup.policy
+	Subjects          SubjectStrategies
+	Compact, Delete   bool // cleanup.policy
 	RetentionMs       int64
 	RetentionBytes    int64
 	FileDeleteDelayMs int64
@@ -101,4 +102,17 @@ func (c *Config) rules(now int64, partition string) record.Rules {
 		Compacted: c.Compact, Codec: c.Codec, Recompress: c.Recompress, Level: c.CompressionLevel,
 		MaxBytes: int(c.MaxMessageBytes), MaxRecordBytes: int(c.MaxRecordBytes),
 	}
+}
+
+// SubjectStrategies say under which subjects the schema ids of keys and values must be registered. An empty one demands no id.
+type SubjectStrategies struct{ Key, Value string }
+
+// An UncheckedError refuses a client's batch without AppendOptions.Schemas, if its topic demands schema ids.
+type UncheckedError struct {
+	Topic    string
+	Subjects SubjectStrategies
+}
+
+func (e *UncheckedError) Error() string {
+	return "topic " + e.Topic + " takes only records whose schema ids are checked"
 }

@@ -24,7 +24,7 @@ func (s *handler) serveAPI(w http.ResponseWriter, r *http.Request) error {
 	case r.URL.Path == rest.Prefix+"/session":
 		return s.serveSession(w, r, listeners, caller)
 	case caller.User == "" && httpserver.NeedsLogin(listeners):
-		return rest.Errorf(http.StatusUnauthorized, "sign in, or send a Kafka user and password by HTTP Basic authentication")
+		return rest.Errorf(http.StatusUnauthorized, "sign in, or send %s", httpserver.Ways(listeners))
 	}
 	body, claim, err := s.readBody(w, r, rest.BodyBytesMax)
 	defer claim.Release()
@@ -54,8 +54,9 @@ func (s *handler) run(r *http.Request, request rest.Request) (status int, body [
 
 func (s *handler) caller(r *http.Request, listeners []httpserver.Listener) (rest.Caller, error) {
 	c := rest.Caller{Address: httpserver.RemoteAddress(r), User: s.logins.User(s.token(r), listeners)}
-	if user, password, given := r.BasicAuth(); given && c.User == "" && httpserver.NeedsLogin(listeners) {
-		if err := s.logins.Check(r, listeners, user, password); err != nil {
+	if c.User == "" && httpserver.NeedsLogin(listeners) {
+		user, err := s.logins.Identify(r, listeners)
+		if err != nil {
 			return c, rest.Errorf(http.StatusUnauthorized, "%v", err)
 		}
 		c.User = user

@@ -40,6 +40,7 @@ const (
 	DeletionsWait      Kind = "deletions_wait"
 	NoCommits          Kind = "no_commits"
 	Descriptors        Kind = "descriptors"
+	SchemaRegistry     Kind = "schema_registry"
 
 	// Pending is a placeholder for findings that are not computed yet, or that could not be requested.
 	Pending Kind = "pending"
@@ -50,7 +51,7 @@ var Kinds = []Kind{
 	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, TooManyGroups,
 	FutureTimestamps, GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage,
 	InternalReplicas, Backup, DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate, Clock, Restarting,
-	DeletionsWait, NoCommits, Descriptors,
+	DeletionsWait, NoCommits, Descriptors, SchemaRegistry,
 }
 
 // A Finding is something that is wrong, with its cause and its fix.

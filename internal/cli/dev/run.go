@@ -109,7 +109,7 @@ func (r *run) serve() (err error) {
 	}
 	stops = append(stops, control.close)
 	if r.demo {
-		d, err := demo.Start(cluster.Addr(1), r.log)
+		d, err := demo.Start(cluster.Addr(1), cluster.Node(1).Schemas(), r.log)
 		if err != nil {
 			return err
 		}

@@ -171,5 +171,5 @@ func (c *Controller) checkTopicConfigs(img *metadata.Image, topic string, before
 		return err
 	}
 	return cmp.Or(checkTieringChange(topic, before, after), c.checkInternalConfigs(img, topic, before, after),
-		c.checkRetentionChange(img, topic, before, after))
+		c.checkRetentionChange(img, topic, before, after), c.checkSchemaConfigs(img, topic, before, after))
 }

@@ -30,6 +30,8 @@ type Options struct {
 	Logger    *slog.Logger
 	// Certificate, if not nil, returns the certificate of the controller listener that expires first, or nil.
 	Certificate func() *x509.Certificate
+	// HasNoSchemas, if not nil, reports whether the topic of the schema registry is known to be empty.
+	HasNoSchemas func(context.Context) bool
 }
 
 // A Controller changes the cluster's metadata while its node leads the quorum. It is safe for concurrent use.

@@ -78,6 +78,9 @@ func (c *Controller) createPartitions(
 		return nil, refuse(kerr.InvalidPartitions,
 			fmt.Sprintf("The topic %s currently has %d partition(s); %d would not be an increase.", t.Topic, existing, t.Count))
 	}
+	if err := c.checkSchemasTopic(img, kerr.InvalidPartitions, t.Topic, "Adding partitions to"); err != nil {
+		return nil, err
+	}
 	if err := c.checkInternal(img, kerr.InvalidPartitions, t.Topic, "Adding partitions to"); err != nil {
 		return nil, err
 	}

@@ -37,10 +37,11 @@ func (c *Controller) DeleteTopics(ctx context.Context, r *kmsg.DeleteTopicsReque
 		}
 		return resp
 	}
+	noSchemas := c.deletesNoSchemas(ctx, requested)
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
 		var recs []kmeta.Record
 		m := c.mutator(ctx, r.Version >= 5)
-		recs, resp.Topics = c.deleteTopics(d.img, m, requested)
+		recs, resp.Topics = c.deleteTopics(d.img, m, requested, noSchemas)
 		resp.ThrottleMillis = m.throttleMs
 		return recs, nil
 	})
@@ -64,9 +65,9 @@ func deletionResult(name *string, id kmeta.UUID, err error) kmsg.DeleteTopicsRes
 // deleteTopics returns the records for a request, and the result for each of its topics. A name or id that is listed twice gets an error.
 // As in Kafka, a topic that is listed both by name and by id is not deleted.
 func (c *Controller) deleteTopics(
-	img *metadata.Image, m *mutator, requested []kmsg.DeleteTopicsRequestTopic,
+	img *metadata.Image, m *mutator, requested []kmsg.DeleteTopicsRequestTopic, noSchemas bool,
 ) (recs []kmeta.Record, answers []kmsg.DeleteTopicsResponseTopic) {
-	d := topicDeletion{c: c, img: img, m: m, names: map[string]int{}, ids: map[kmeta.UUID]int{}}
+	d := topicDeletion{c: c, img: img, m: m, noSchemas: noSchemas, names: map[string]int{}, ids: map[kmeta.UUID]int{}}
 	for _, t := range requested {
 		switch {
 		case t.Topic == nil && t.TopicID != (kmeta.UUID{}):
@@ -100,6 +101,8 @@ type topicDeletion struct {
 	c   *Controller
 	img *metadata.Image
 	m   *mutator
+	// noSchemas means that the topic of the schema registry needs no protection.
+	noSchemas bool
 	// names and ids count how often the request lists each topic. A count of 0 means that the entry needs no further result.
 	names map[string]int
 	ids   map[kmeta.UUID]int
@@ -110,6 +113,13 @@ type topicDeletion struct {
 
 func (d *topicDeletion) fail(name *string, id kmeta.UUID, err error) {
 	d.results = append(d.results, deletionResult(name, id, err))
+}
+
+func (d *topicDeletion) admit(topic *metadata.Topic) error {
+	if err := d.c.checkSchemasTopic(d.img, kerr.PolicyViolation, topic.Name, "Deleting"); err != nil && !d.noSchemas {
+		return err
+	}
+	return d.c.chargeDeletion(d.img, d.m, topic)
 }
 
 func (d *topicDeletion) remove(topic *metadata.Topic) {
@@ -141,7 +151,7 @@ func (d *topicDeletion) deleteByName(name string) {
 		d.fail(&name, topic.ID, refuse(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied."))
 		return
 	default:
-		err = d.c.chargeDeletion(d.img, d.m, topic)
+		err = d.admit(topic)
 	}
 	if err != nil {
 		d.fail(&name, kmeta.UUID{}, err)
@@ -166,7 +176,7 @@ func (d *topicDeletion) deleteByID(id kmeta.UUID) {
 	case !d.m.may(acl.Delete, topic.Name):
 		err = kerr.TopicAuthorizationFailed
 	default:
-		err = d.c.chargeDeletion(d.img, d.m, topic)
+		err = d.admit(topic)
 	}
 	if err == nil {
 		d.remove(topic)

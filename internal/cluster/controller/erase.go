@@ -113,6 +113,9 @@ func (c *Controller) checkErasable(img *metadata.Image, r *erasedkeys.Request) e
 	if _, internal := internalTopics[r.Topic]; internal {
 		return refuse(kerr.InvalidTopicException, "Keys cannot be erased from an internal topic.")
 	}
+	if err := c.checkSchemasTopic(img, kerr.PolicyViolation, r.Topic, "Erasing keys from"); err != nil {
+		return err
+	}
 	if t == nil || t.ID != r.TopicID {
 		return refuse(kerr.UnknownTopicID, "The topic '"+r.Topic+"' was deleted meanwhile.")
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/serde"
 )
 
 const setupTimeout = time.Minute
@@ -27,11 +30,11 @@ type Demo struct {
 	running sync.WaitGroup
 }
 
-// Start creates the topics with their history, and returns while producers and consumers go on.
-func Start(address string, log *slog.Logger) (*Demo, error) {
+// Start creates the topics with their history, and returns while producers and consumers go on. registry may be nil.
+func Start(address string, registry *serde.Registry, log *slog.Logger) (*Demo, error) {
 	d := &Demo{address: address, log: log}
 	d.ctx, d.stop = context.WithCancel(context.Background())
-	if err := d.setUp(); err != nil {
+	if err := d.setUp(registry); err != nil {
 		d.Close()
 		return nil, fmt.Errorf("creating the demo's data: %w", err)
 	}
@@ -50,7 +53,7 @@ func (d *Demo) connect(id string, options ...kgo.Opt) (*kgo.Client, error) {
 		kgo.MetadataMinAge(100*time.Millisecond), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 }
 
-func (d *Demo) setUp() error {
+func (d *Demo) setUp(registry *serde.Registry) error {
 	ctx, cancel := context.WithTimeout(d.ctx, setupTimeout)
 	defer cancel()
 	client, err := d.connect("importer", kgo.ProducerBatchMaxBytes(900)) // small batches give the indexes many entries
@@ -59,8 +62,16 @@ func (d *Demo) setUp() error {
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
+	all := slices.Clone(topics)
+	if registry != nil {
+		withSchema, err := reviews(ctx, registry)
+		if err != nil {
+			return err
+		}
+		all = append(all, withSchema)
+	}
 	var backlog []*kgo.Record
-	for _, t := range topics {
+	for _, t := range all {
 		configs := map[string]*string{}
 		for pair := range strings.FieldsSeq(t.configs) {
 			name, value, _ := strings.Cut(pair, "=")

@@ -108,6 +108,18 @@ func (c *Config) verifyChain(chain []*x509.Certificate, usage x509.ExtKeyUsage) 
 	return chain[0].Verify(x509.VerifyOptions{Roots: c.base.RootCAs, Intermediates: pool(chain[1:]), KeyUsages: []x509.ExtKeyUsage{usage}})
 }
 
+// Trusted returns the certificates of the truststore. The caller must not change them.
+func (c *Config) Trusted() []*x509.Certificate { return c.trusted }
+
+// Authenticate verifies the chain of a client that has proven its key to another listener, and returns its user name.
+func (c *Config) Authenticate(chain []*x509.Certificate) (string, error) {
+	chains, err := c.verifyChain(chain, x509.ExtKeyUsageClientAuth)
+	if err = cmp.Or(err, c.revocation.check(chains)); err != nil {
+		return "", err
+	}
+	return c.User(chain[0])
+}
+
 // User maps a client's certificate to a user name by ssl.principal.mapping.rules.
 func (c *Config) User(cert *x509.Certificate) (string, error) {
 	name, err := namerules.DistinguishedName(cert.RawSubject)

@@ -95,6 +95,7 @@ function aclsFlag(acls) {
 function commandLine({ brokers = 1, port = 0, topics = {}, settings = {}, inMemory, users = {}, tls, acls, containerHost, ...others }) {
   refuseUnknown(others);
   const args = ['dev', '--json', '--verbose', `--brokers=${brokers}`, `--port=${port}`];
+  args.push('--override=schema.registry.topic.protection.enable=false'); // a test deletes _schemas to start again from id 1
   if (inMemory) args.push('--in-memory');
   if (tls) args.push('--tls');
   if (acls !== undefined) args.push(aclsFlag(acls));

@@ -76,6 +76,7 @@ def start(
     `container_host` is the name by which containers reach this machine. `Quire.client_config` has a client's settings for all these.
     """
     arguments = ["dev", "--json", "--verbose", f"--brokers={brokers}", f"--port={port}"]
+    arguments.append("--override=schema.registry.topic.protection.enable=false")  # a test deletes _schemas to start again from id 1
     arguments += [*topic_flags(topics), *user_flags(users), *acl_flags(acls)]
     arguments += [f"--override={key}={value}" for key, value in texts(settings).items()]
     if in_memory:

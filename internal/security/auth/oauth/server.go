@@ -74,6 +74,9 @@ func (s *Server) Run(ctx context.Context, log *slog.Logger) {
 func (*Server) Name() string           { return Name }
 func (s *Server) Begin() auth.Exchange { return &exchange{server: s} }
 
+// ChecksSignatures is false for Kafka's default validator, which takes unsigned tokens.
+func (s *Server) ChecksSignatures() bool { return s.keys != nil }
+
 // validate returns a token's subject, as far as it is known, and its expiry.
 func (s *Server) validate(token string) (subject string, expires time.Time, err error) {
 	var payload []byte

@@ -90,6 +90,8 @@ public final class Options {
     /** Starts a cluster, and returns when it serves. The caller closes it. */
     public Quire start() {
         List<String> arguments = new ArrayList<>(List.of("dev", "--json", "--verbose", "--in-memory=" + inMemory));
+        // A test deletes _schemas to start again from id 1.
+        arguments.add("--override=schema.registry.topic.protection.enable=false");
         arguments.addAll(flags);
         return new Quire(new BrokerProcess(Binary.run(arguments), inMemory, startTimeout));
     }

@@ -1,0 +1,73 @@
+package admin
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/schemaregistry"
+)
+
+// schemasPatience is longer than a change of the leader of the registry's topic takes.
+const schemasPatience = 8 * time.Second
+
+func (sc *selfCheck) schemaFindings() (all []Finding) {
+	s := sc.schemas.Status()
+	if s == nil {
+		return nil
+	}
+	if s.Unreadable != nil && time.Since(s.UnreadableSince) >= schemasPatience {
+		text := fmt.Sprintf("the schema registry on node %d cannot read its topic, so new schemas fail: %v", sc.id, s.Unreadable)
+		fix := "see quire explain leader " + schemaregistry.Topic + "-0"
+		all = append(all, findings.New(true, findings.SchemaRegistry, text, fix).OnNode(sc.id))
+	}
+	if len(s.Damaged) > 0 {
+		first := s.Damaged[0]
+		text := fmt.Sprintf("the schema registry on node %d cannot rely on %d of its records, such as that at offset %d: %s",
+			sc.id, len(s.Damaged), first.Offset, first.Problem)
+		fix := "quire schema list names them all; import a missing schema again under its id"
+		all = append(all, findings.New(false, findings.SchemaRegistry, text, fix).OnNode(sc.id))
+	}
+	return all
+}
+
+var (
+	registryUpDesc = prometheus.NewDesc("quire_schema_registry_up",
+		"1 unless this node's last attempt to read the topic `_schemas` has failed.", nil, nil)
+	registrySubjectsDesc = prometheus.NewDesc("quire_schema_registry_subjects",
+		"Subjects in this node's copy of the schema registry, with those that are softly deleted.", nil, nil)
+	registrySchemasDesc = prometheus.NewDesc("quire_schema_registry_schemas",
+		"Schema ids in this node's copy of the schema registry.", nil, nil)
+	registryRequestsDesc = prometheus.NewDesc("quire_schema_registry_requests_total",
+		"Requests to this node's schema registry, by the class of their HTTP `status`: 2xx, 4xx or 5xx.", []string{"status"}, nil)
+	validationDesc = prometheus.NewDesc("quire_schema_validation_failures_total",
+		"Batches that schema validation refused, by `reason`: invalid, or unavailable if producers can retry.", []string{"reason"}, nil)
+)
+
+// schemaMetrics has no series on a node that does not use the registry.
+type schemaMetrics struct{ registry *schemaregistry.Registry }
+
+func (schemaMetrics) Describe(ch chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{registryUpDesc, registrySubjectsDesc, registrySchemasDesc, registryRequestsDesc, validationDesc} {
+		ch <- d
+	}
+}
+
+func (m schemaMetrics) Collect(ch chan<- prometheus.Metric) {
+	s := m.registry.Status()
+	if s == nil {
+		return
+	}
+	ch <- constMetric(registryUpDesc, prometheus.GaugeValue, float64(oneIf(s.Unreadable == nil)))
+	if s.Loaded {
+		ch <- constMetric(registrySubjectsDesc, prometheus.GaugeValue, float64(s.Subjects))
+		ch <- constMetric(registrySchemasDesc, prometheus.GaugeValue, float64(s.Schemas))
+	}
+	for status, count := range s.Requests {
+		ch <- constMetric(registryRequestsDesc, prometheus.CounterValue, float64(count), status)
+	}
+	ch <- constMetric(validationDesc, prometheus.CounterValue, float64(s.RefusedBatches), "invalid")
+	ch <- constMetric(validationDesc, prometheus.CounterValue, float64(s.DeferredBatches), "unavailable")
+}

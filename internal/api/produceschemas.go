@@ -1,0 +1,42 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/schemaregistry"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/wire"
+)
+
+// appendValidated appends a batch, and checks its schema ids if its topic demands that.
+func (h *Data) appendValidated(
+	ctx context.Context, req *wire.Request, w *produceWalk, p *replica.Partition, batch record.Batch, o storage.AppendOptions,
+) (storage.AppendInfo, error) {
+	a, err := p.Append(batch, w.acks, o)
+	unchecked, validates := errors.AsType[*storage.UncheckedError](err)
+	if !validates {
+		return a, err
+	}
+	validation := h.Schemas.Validation(unchecked.Topic, unchecked.Subjects.Key, unchecked.Subjects.Value)
+	o.Schemas = validation
+	a, err = p.Append(batch, w.acks, o)
+	if validation.InDoubt() {
+		if w.registryDeadline.IsZero() {
+			w.registryDeadline = time.Now().Add(schemaregistry.ValidationPatience)
+		}
+		ctx, cancel := context.WithDeadline(ctx, w.registryDeadline)
+		defer cancel()
+		req.Waits()
+		if validation.CatchUp(ctx) {
+			a, err = p.Append(batch, w.acks, o)
+		}
+	}
+	if unavailable := validation.Finish(); unavailable != nil && err != nil {
+		return a, unavailable
+	}
+	return a, err
+}
