@@ -71,7 +71,7 @@ declare namespace Api {
   interface SubjectSummary { subject: string; version?: number; id?: number; type?: string; compatibility?: string; error?: string }
   interface Subjects { registry: 'built-in' | 'external' | 'none'; total: number; subjects: SubjectSummary[] }
   /** schema is formatted for reading. mode is absent if the registry has no modes. */
-  interface SubjectVersion { subject: string; version: number; versions: number[]; compatibility: string; mode?: string; id: number; type: string; references: { name: string; subject: string; version: number }[]; schema: string }
+  interface SubjectVersion { subject: string; version: number; versions: number[]; compatibility: string; mode?: string; id: number; type: string; references: { name: string; subject: string; version: number }[]; schema: string; topic?: string; allowed: Operation[] }
   interface Template { json: string; messages: string[]; schemaId: number; version: number; format: string }
   interface Batch { baseOffset: number; lastOffset: number; bytes: number; compression: string; leaderEpoch: number; producerId: number; transactional: boolean }
 

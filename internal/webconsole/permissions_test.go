@@ -150,6 +150,11 @@ func TestPermissionsOfConsoleRoutes(t *testing.T) {
 		{"GET /subjects", ""},
 		{"GET /subject?name=t-value", ""}, // either of two permissions is enough; see TestSubjectsAreShownByTheCallersACLs
 		{"GET /subject/diff?name=t-value", ""},
+		{"POST /subject?name=t-value {}", ""},
+		{"POST /subject/check?name=t-value {}", ""},
+		{"DELETE /subject?name=t-value", ""},
+		{"PUT /subject/compatibility?name=t-value {}", ""},
+		{"GET /topics/t/own-subjects", "topic.describe"},
 		{"GET /groups", ""},
 		{"GET /group-summaries?id=g", ""},
 		{"GET /groups/g", "group.describe"},

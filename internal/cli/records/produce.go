@@ -47,6 +47,8 @@ var codecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
 // A feed turns standard input into records.
 type feed struct {
+	plain                    plainWarning
+	validates                bool // the topic is known to validate schema ids
 	topic, separator         string
 	key                      []byte
 	headers                  []kgo.RecordHeader
@@ -127,6 +129,7 @@ func Produce(env command.Env) *cobra.Command {
 				return err
 			}
 			defer p.Client.Close()
+			f.plain = findSubjects(ctx, a, *f.encoder.url, f.topic)
 			if timeout, given := conn.Timeout(); given {
 				p.Config.DeliveryTimeout, p.Config.MaxBlock = timeout, min(timeout, p.Config.MaxBlock)
 			}
@@ -149,6 +152,9 @@ func (f *feed) open(ctx context.Context, a *client.Admin, codec string) (*client
 	limit := int64(1 << 20)
 	configs, _ := a.Configs(ctx, kmsg.ConfigResourceTypeTopic, f.topic) // a producer need not be allowed to see them
 	for _, c := range configs {
+		if strings.HasSuffix(c.Name, ".schema.validation") && c.Value != nil && strings.EqualFold(*c.Value, "true") {
+			f.validates = true
+		}
 		if c.Name == "max.message.bytes" && c.Value != nil {
 			limit, _ = strconv.ParseInt(*c.Value, 10, 64)
 		}
@@ -344,6 +350,7 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 		return f.ctx.Err()
 	}
 	r.Topic, r.Partition, r.Headers = f.topic, f.partition, append(r.Headers, f.headers...)
+	f.plain.check(f.stderr, r, line)
 	keyless := r.Key == nil
 	p.Send(p.Client.Context(), r, func(_ *kgo.Record, err error) {
 		switch {
@@ -353,6 +360,9 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 			f.fail(tooLarge(p, line))
 		case client.IsDenied(err):
 			f.fail(client.Needs(err, "Write on topic "+f.topic))
+		case client.Is(err, kerr.InvalidRecord) && f.validates:
+			f.fail(fmt.Errorf("line %d, or one that was sent with it, was refused. The topic validates schema ids: "+
+				"name its subjects with --subject and --key-subject", line))
 		case client.Is(err, kerr.InvalidRecord) && keyless:
 			f.fail(fmt.Errorf("line %d was refused; a compacted topic needs --key or --key-separator", line))
 		default:

@@ -96,8 +96,8 @@ func (r registry) register(ctx context.Context, p proposal) (registration, error
 	return registration{p.subject, after.Version, after.ID, !existed || before.Version != after.Version}, nil
 }
 
-const checkAbout = `Tests whether the schema in FILE is valid, and compatible with a subject at the subject's level. It changes nothing.
-The exit code is 0 if it is, also for a new subject. It is 1 if it is not, and if the registry gave no verdict:
+const checkAbout = `Tests whether the schema in FILE could be registered under a subject. It changes nothing.
+The exit code is 0 if it could, also for a new subject. It is 1 if it could not, and if the registry gave no verdict:
 only a verdict is printed to standard output.
 ` + fileAbout
 
@@ -108,8 +108,18 @@ func check(env command.Env) *cobra.Command {
 		Long:    checkAbout,
 		Example: "  quire schema check orders-value order.avsc",
 	}
+	existing := c.Flags().Bool("existing", false, "fail if the subject has no versions, as after a misspelling")
 	runOnProposal(c, env, func(ctx context.Context, r registry, p proposal, asJSON bool) error {
 		v, err := r.test(ctx, p)
+		if err == nil && v.NewSubject {
+			suggestion := r.suggestion(ctx, p.subject)
+			if *existing {
+				return fmt.Errorf("there is no subject %q%s", p.subject, suggestion)
+			}
+			if suggestion != "" {
+				fmt.Fprintf(env.Stderr, "Warning: there is no subject %q%s\n", p.subject, command.Printable(suggestion))
+			}
+		}
 		switch {
 		case err != nil:
 		case asJSON:

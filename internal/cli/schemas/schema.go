@@ -150,12 +150,17 @@ func (r registry) withSuggestion(ctx context.Context, err error, subject string)
 	if !hasCode(err, sr.ErrSubjectNotFound) {
 		return err
 	}
-	var suggestion string
-	if subjects, err := r.api.Subjects(ctx); err == nil {
-		suggestion = command.DidYouMean(subjects, subject)
-		if slices.Contains(subjects, subject+"-value") {
-			suggestion = "; did you mean " + subject + "-value?"
-		}
+	return fmt.Errorf("there is no subject %q%s", subject, r.suggestion(ctx, subject))
+}
+
+// suggestion continues a sentence with a similar subject, or is empty.
+func (r registry) suggestion(ctx context.Context, subject string) string {
+	switch subjects, err := r.api.Subjects(ctx); {
+	case err != nil:
+		return ""
+	case slices.Contains(subjects, subject+"-value"):
+		return "; did you mean " + subject + "-value?"
+	default:
+		return command.DidYouMean(subjects, subject)
 	}
-	return fmt.Errorf("there is no subject %q%s", subject, suggestion)
 }

@@ -48,3 +48,38 @@ test('a record leads to its subject, which compares versions and leads to a refe
   assert.equal(await page.getByRole('heading', { level: 1 }).innerText(), markup);
   assert.equal(await page.locator('#injected').count(), 0);
 });
+
+test('a schema is checked, registered, used by the form of its topic, and deleted', async () => {
+  const dialog = page.getByRole('dialog');
+  const user = (...fields) => JSON.stringify({ type: 'record', name: 'User', fields: [{ name: 'age', type: 'int' }, ...fields] }, null, 2);
+  quire('', 'topic', 'create', 'users', '--config', 'confluent.value.schema.validation=true');
+  await page.goto(`${node.url}/schemas`);
+  await press('Register a schema');
+  await fill('Subject', 'users-value');
+  await dialog.getByRole('textbox', { name: 'Definition' }).fill(user());
+  await press('Check');
+  await see('This schema can be registered.');
+  await press('Register');
+  await press('New version');
+  await dialog.getByRole('textbox', { name: 'Definition' }).fill(user({ name: 'city', type: 'string' }));
+  await press('Register');
+  await see('give the field a default');
+  await audit('register');
+  await press('Cancel');
+
+  await follow('users');
+  await follow('Produce');
+  await see('Avro, version 1');
+  await page.waitForFunction("document.querySelector('textarea').value.includes('age')");
+  await press('Produce');
+  await see('partition 0 at offset 0');
+  await audit('produce-by-schema');
+
+  await follow('users-value');
+  await see('"name": "age"');
+  await press('Actions');
+  await press('Delete subject');
+  await fill('Type the subject’s name to confirm', 'users-value');
+  await press('Delete');
+  await see('1–50 of 52');
+});

@@ -148,6 +148,7 @@ func endpoints() []endpoint {
 		{"POST", topic + "/partitioner", anyBroker, partitionKey},
 		{"POST", topic + "/encode", anyBroker, encodeRecord},
 		{"GET", topic + "/subjects", anyBroker, listSubjects},
+		{"GET", topic + "/own-subjects", anyBroker, listOwnSubjects},
 		{"GET", topic + "/template", anyBroker, showTemplate},
 		{"GET", partition, leader, fromDisk(describePartition)},
 		{"POST", partition + "/records", leader, produce},
@@ -168,6 +169,10 @@ func endpoints() []endpoint {
 		{"GET", "/subjects", anyBroker, searchSubjects},
 		{"GET", "/subject", anyBroker, describeSubject},
 		{"GET", "/subject/diff", anyBroker, compareVersions},
+		{"POST", "/subject", anyBroker, registerSchema},
+		{"POST", "/subject/check", anyBroker, checkSchema},
+		{"DELETE", "/subject", anyBroker, deleteSchemas},
+		{"PUT", "/subject/compatibility", anyBroker, setCompatibility},
 	}
 }
 

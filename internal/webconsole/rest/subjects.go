@@ -2,6 +2,7 @@ package rest
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -9,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/twmb/franz-go/pkg/sr"
@@ -84,7 +86,36 @@ func describeSubject(c *call) (any, error) {
 		return nil, registryFailure(err)
 	}
 	v.Schema = serde.Readable(v.Schema)
-	return v, nil
+	page := subjectPage{SubjectVersion: v, Allowed: []string{}}
+	if registry.IsBuiltIn() {
+		page.Allowed = append(page.Allowed, schemaregistry.MayChange(c.session, name)...)
+	}
+	if m := topicSubject.FindStringSubmatch(name); m != nil && c.node.Image().Topic(m[1]) != nil && c.seesTopic(m[1]) {
+		page.Topic = m[1]
+	}
+	return page, nil
+}
+
+type subjectPage struct {
+	serde.SubjectVersion
+	Topic   string   `json:"topic,omitempty"` // after which the subject is named, if that exists
+	Allowed []string `json:"allowed"`
+}
+
+// ownSubjectsPatience keeps a registry that is down from delaying a topic's produce form.
+const ownSubjectsPatience = 2 * time.Second
+
+// listOwnSubjects lists the subjects that are named after a topic's keys and values, as far as the registry answers.
+func listOwnSubjects(c *call) (any, error) {
+	t, err := c.topic()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, ownSubjectsPatience)
+	defer cancel()
+	registry := c.callersRegistry()
+	isAbsent := func(subject string) bool { return !registry.HasSubject(ctx, subject) }
+	return map[string][]string{"subjects": slices.DeleteFunc([]string{t.Name + "-key", t.Name + "-value"}, isAbsent)}, nil
 }
 
 // compareVersions returns the hunks of a unified diff.

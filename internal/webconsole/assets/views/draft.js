@@ -14,8 +14,12 @@ import { schemaRoute } from './schema.js';
 /** @param {string} topic @param {string} of key or value @returns {Part} */
 const emptyPart = (topic, of) => ({ text: '', format: 'text', subject: `${topic}-${of}`, message: '' });
 
-/** @param {string} topic @returns {Draft} */
-export const emptyDraft = (topic) => ({ key: emptyPart(topic, 'key'), value: emptyPart(topic, 'value'), tombstone: false, headers: [] });
+/** A part whose subject exists begins with its schema. @param {string} topic @param {string[]} subjects @returns {Draft} */
+export function emptyDraft(topic, subjects) {
+  const [key, value] = [emptyPart(topic, 'key'), emptyPart(topic, 'value')]
+    .map((part) => subjects.includes(part.subject) ? { ...part, format: 'schema' } : part);
+  return { key, value, tombstone: false, headers: [] };
+}
 
 /** Returns null unless a field of the form gives the same bytes back. @param {string} base64 @param {boolean} lines it may have several */
 function editable(base64, lines) {

@@ -41,6 +41,7 @@ const kinds = {
   keys_moved: ['Added partitions moved keys', ''],
   dead_letters: ['Dead letters are not written'],
   too_many_groups: ['Some groups are not monitored'],
+  schema_registry: ['The schema registry needs attention'],
   deletions_wait: ['Deletions wait for the controllers'],
   stray_directories: ['Records are kept outside any replica'],
   hanging_transaction: ['A transaction is hanging', ''],

@@ -139,5 +139,8 @@ function Copy({ topic, position }) {
   return loaded(resource, (draft) => h(ProduceForm, { topic, draft }));
 }
 
-/** @param {Api.Topic} topic */
-export const Produce = (topic) => param('copyOf') ? h(Copy, { key: param('copyOf'), topic, position: param('copyOf') }) : h(ProduceForm, { topic, draft: emptyDraft(topic.name) });
+/** @param {{topic: Api.Topic, subjects: Resource<{subjects: string[]}>}} props */
+export function Produce({ topic, subjects }) {
+  if (param('copyOf')) return h(Copy, { key: param('copyOf'), topic, position: param('copyOf') });
+  return subjects.current && h(ProduceForm, { topic, draft: emptyDraft(topic.name, subjects.data?.subjects ?? []) });
+}

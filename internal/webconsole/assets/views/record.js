@@ -12,6 +12,11 @@ import { schemaFormats, schemaPath } from './schema.js';
 const shownBytes = 64 << 10;
 const colouredTokensMax = 10_000;
 
+/** @param {ReturnType<typeof jsonTokens>} tokens */
+export const coloured = (tokens) => tokens && (tokens.length > colouredTokensMax
+  ? tokens.map((t) => t.text).join('')
+  : tokens.map((t) => t.kind ? html`<span class="json-${t.kind}">${t.text}</span>` : t.text));
+
 /** One line for a key or value. @param {Api.Bytes} base64 @param {number} length of the whole, if base64 is only its start */
 export function preview(base64, length = 0) {
   if (!base64) return badge(base64 === null ? 'null' : 'empty');
@@ -47,7 +52,7 @@ function renderings(bytes, cut, json) {
   /** @type {Record<string, () => import('../lib/widgets.js').Content>} */
   const formats = { Text: () => textOf(bytes), Hex: () => hexDump(bytes) };
   if (!tokens) return { formats, best: text === null ? 'Hex' : 'Text' };
-  formats.JSON = () => tokens.length > colouredTokensMax ? tokens.map((t) => t.text).join('') : tokens.map((t) => t.kind ? html`<span class="json-${t.kind}">${t.text}</span>` : t.text);
+  formats.JSON = () => coloured(tokens);
   return { formats, best: 'JSON' };
 }
 

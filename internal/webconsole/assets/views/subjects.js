@@ -1,17 +1,17 @@
 import { h } from 'preact';
 import { useApi } from '../lib/api.js';
+import { jsonTokens } from '../lib/bytes.js';
 import { count, unknown } from '../lib/format.js';
 import { copyButton, searchField, select, useSettled } from '../lib/forms.js';
-import { param, setParams, subjectPath, withParams } from '../lib/router.js';
+import { param, setParams, subjectPath, topicPath, withParams } from '../lib/router.js';
 import { card, code, empty, explained, heading, html, link, loaded, pager, pageSize, pageStart, stats, table } from '../lib/widgets.js';
+import { coloured } from './record.js';
+import { registerButton, subjectActions, typeNames } from './subjectchanges.js';
 
 /** @import { Resource } from '../lib/api.js' */
 
 /** Schemas seldom change, and a list may cost a hundred requests to another service. */
 const every = 15_000;
-
-/** @type {Record<string, string>} */
-const typeNames = { AVRO: 'Avro', JSON: 'JSON Schema', PROTOBUF: 'Protobuf' };
 
 const howToTurnOn = () => card('There is no schema registry', html`<div class="body stack">
   <p>To turn on Quire’s own, add this line to the settings of each broker, and restart them:</p>
@@ -26,7 +26,7 @@ export function Subjects() {
   const list = useApi(withParams('/subjects', { search, offset: pageStart(), limit: pageSize }), { every });
   if (list.data?.registry === 'none') return [heading('Schemas', []), howToTurnOn()];
   const none = search ? 'No subject matches.' : 'No subjects yet. One appears when a serializer or quire schema register adds a schema.';
-  return html`${heading('Schemas', [])}
+  return html`${heading('Schemas', [], list.data?.registry === 'built-in' && registerButton())}
     <section class="card"><div class="toolbar">${searchField('Search subjects')}</div>
       ${loaded(list, ({ subjects, total }) => [table('Subjects', subjects, [
     ['Subject', (s) => link(subjectPath(s.subject), s.subject), 'name'],
@@ -55,7 +55,7 @@ function Difference({ name, from, to }) {
 
 /** @param {Api.SubjectVersion} v */
 const definition = (v) => [
-  card('Definition', html`<div class="body payload"><pre tabindex="0" class="whole">${v.schema}</pre></div>`, copyButton(() => v.schema)),
+  card('Definition', html`<div class="body payload"><pre tabindex="0" class="whole">${coloured(jsonTokens(v.schema)) ?? v.schema}</pre></div>`, copyButton(() => v.schema)),
   v.references.length > 0 && card('References', table('References', v.references, [
     ['Name', (r) => r.name, 'name'], ['Subject', (r) => link(subjectPath(r.subject, r.version), r.subject), 'name'],
     ['Version', (r) => r.version, 'num'],
@@ -67,12 +67,15 @@ export function Subject({ name }) {
   /** @type {Resource<Api.SubjectVersion>} */
   const resource = useApi(withParams('/subject', { name, version: param('version') }), { every });
   const from = param('from');
-  return html`${heading(name, [['/schemas', 'Schemas']])}
+  return html`${heading(name, [['/schemas', 'Schemas']], resource.current && resource.data && subjectActions(resource.data))}
     ${loaded(resource, (v) => {
     const options = v.versions.toReversed().map((n, i) => [String(n), `Version ${n}${i === 0 ? ' (latest)' : ''}`]);
     const others = options.filter(([n]) => n !== String(v.version));
     return [
-      stats({ Type: typeNames[v.type], 'Schema id': v.id, Compatibility: v.compatibility, ...v.mode && { Mode: v.mode } }, 'figures'),
+      stats({
+        Type: typeNames[v.type], 'Schema id': v.id, Compatibility: v.compatibility, ...v.mode && { Mode: v.mode },
+        ...v.topic && { Topic: link(topicPath(v.topic), v.topic) },
+      }, 'figures'),
       html`<section class="card"><div class="toolbar">
         ${select('Show', String(v.version), options, (version) => setParams({ version, from: from === version ? '' : from }))}
         ${others.length > 0 && select('Compare with', from, [['', 'No version'], ...others], (other) => setParams({ from: other }))}

@@ -4,7 +4,7 @@ import { request, useApi } from '../lib/api.js';
 import { count, plural, size, sum, unknown } from '../lib/format.js';
 import { ask, checkTyped, field, typedField } from '../lib/forms.js';
 import { menu } from '../lib/menu.js';
-import { groupPath, navigate, partitionPath, topicPath } from '../lib/router.js';
+import { groupPath, navigate, partitionPath, subjectPath, topicPath } from '../lib/router.js';
 import { badge, bar, card, heading, html, link, loaded, muted, notice, stats, table, tabs } from '../lib/widgets.js';
 import { Configs } from './configs.js';
 import { DeleteData } from './deletedata.js';
@@ -77,18 +77,22 @@ const actions = (topic) => [mayChange(topic, 'Alter') && growButton(topic), mayO
 export function Topic({ name, tab }) {
   /** @type {Resource<Api.Topic>} */
   const resource = useApi(topicPath(name));
+  /** @type {Resource<{subjects: string[]}>} */
+  const subjects = useApi(resource.data ? `${topicPath(name)}/own-subjects` : null, { every: 0 });
+  const schemaLinks = (subjects.data?.subjects ?? []).map((subject) => [link(subjectPath(subject), subject), ' ']);
   return html`${heading(name, [['/topics', 'Topics']], resource.data && menu('Actions', actions(resource.data)))}
     ${loaded(resource, (topic) => [
     topic.wantedReplicationFactor && notice([`The replication factor is changing to ${topic.wantedReplicationFactor}. `, may('Describe') && link('/brokers', 'Follow or cancel it.')]),
     stats({
       Partitions: count(topic.partitions), Replication: [topic.replicationFactor, health(topic)], Records: recordCount(topic),
       'On disk': size(topic.bytes), Cleanup: topic.cleanupPolicy?.replace(',', ', ') ?? unknown, Retention: retentionOf(topic),
+      ...schemaLinks.length > 0 && { Schemas: schemaLinks },
     }, 'figures'),
     topic.partitionList.some((p) => p.leader < 0) && topic.allowed.includes('DescribeConfigs') && h(Elections, { topic: name }),
     tabs((rest) => topicPath(name) + rest, tab, [
       ['', 'Records', () => h(Records, { ...topic, key: topic.id }), topic.allowed.includes('Read')], ['partitions', 'Partitions', () => partitionCard(topic)],
       ['groups', 'Groups', () => h(Consumers, topic)], ['configs', 'Configs', () => h(Configs, topic), topic.allowed.includes('DescribeConfigs')],
-      ['produce', 'Produce', () => h(Produce, topic), mayChange(topic, 'Write')], ['delete', 'Delete data', () => h(DeleteData, topic), mayChange(topic, 'Delete')],
+      ['produce', 'Produce', () => h(Produce, { topic, subjects }), mayChange(topic, 'Write')], ['delete', 'Delete data', () => h(DeleteData, topic), mayChange(topic, 'Delete')],
     ]),
   ])}`;
 }
