@@ -118,6 +118,14 @@ groups:
           summary: Each fsync in {{ $labels.directory }} on broker {{ $labels.node }} takes seconds
           description: Durable writes wait for it. Check the device with dmesg and iostat -x.
           runbook_url: docs/how-to/troubleshoot.md#a-stalled-or-slow-disk
+      - alert: QuireSchemaRegistry
+        expr: max by (job) (quire_finding{kind="schema_registry"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The schema registry of {{ $labels.job }} cannot read its topic, or some of its records
+          description: quire cluster status names the cause.
+          runbook_url: docs/how-to/schemas.md#watch-the-registry
       - alert: QuireDeletionsWait
         expr: max by (job, node) (quire_finding{kind="deletions_wait"})
         for: 15m
