@@ -51,7 +51,7 @@ func checkReplicas(img *metadata.Image, replicas []int32) error {
 type candidate struct {
 	id            int32
 	rack          int // racks are numbered from 0
-	inactive      int // 2 if it is fenced or stopping, 1 if it is in maintenance
+	inactive      int // 2 if it is fenced or stopping, 1 if it is in maintenance or unfit
 	followerCount int // how many follower replicas the placer has given it
 }
 
@@ -66,7 +66,7 @@ type placer struct {
 func newPlacer(img *metadata.Image) *placer {
 	p := &placer{successors: map[[2]int32]int{}}
 	racks, o := map[string]int{}, img.Operations()
-	var inMaintenance []*candidate
+	var avoided []*candidate
 	for b := range img.Brokers() {
 		if b.Cordoned() || slices.Contains(o.Decommission, b.ID) {
 			continue
@@ -79,16 +79,16 @@ func newPlacer(img *metadata.Image) *placer {
 		p.all = append(p.all, c)
 		switch {
 		case !b.Active():
-		case slices.Contains(o.Maintenance, b.ID):
+		case slices.Contains(o.Maintenance, b.ID), img.IsUnfit(b.ID):
 			c.inactive = 1
-			inMaintenance = append(inMaintenance, c)
+			avoided = append(avoided, c)
 		default:
 			c.inactive = 0
 			p.active = append(p.active, c)
 		}
 	}
 	if len(p.active) == 0 {
-		p.active = inMaintenance
+		p.active = avoided
 	}
 	p.racks = len(racks)
 	return p

@@ -19,8 +19,8 @@ func (c *Controller) storeVerdict(v fitness.Verdict, reach *reachability) bool {
 		return false
 	}
 	holdsUpAll := v.Cause != metadata.Fit && v.Scope == metadata.HoldsUpAll
-	// The write would wait for that disk.
-	if holdsUpAll && v.Cause == metadata.UnfitDisk && c.options.Liveness.Local(judged) && reach.yield(v.String()) {
+	ownDisk := holdsUpAll && v.Cause == metadata.UnfitDisk && c.options.Liveness.Local(judged)
+	if ownDisk && c.quorum.Replaceable() && reach.yield(v.String()) { // the write would wait for that disk
 		return false
 	}
 	var recs []kmeta.Record

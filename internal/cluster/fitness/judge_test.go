@@ -100,7 +100,7 @@ func TestWhateverWasReported(t *testing.T) {
 			}
 		}
 		sick := anyID.Draw(t, "sick")
-		if c.run(patience+5*step, map[int32]Broker{sick: slow}); !c.unfit[sick] {
+		if c.run(patience+5*step, map[int32]Broker{sick: slow}); c.unfit[sick].Cause == metadata.Fit {
 			t.Fatalf("earlier verdicts delay the one on broker %d", sick)
 		}
 		if unfit := c.run(probation<<relapsesMax+3*step, nil); len(unfit) > 0 {

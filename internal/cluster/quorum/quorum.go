@@ -88,11 +88,13 @@ type Quorum struct {
 	// startedSole means that this node was the only voter at its start, and has committed its log by itself.
 	startedSole bool
 
-	report    atomic.Pointer[report]
-	observers observerTable
-	successor atomic.Pointer[successor]
-	answers   atomic.Uint64 // counts the voters' answers to heartbeats
-	refusals  rate.Sometimes
+	report     atomic.Pointer[report]
+	observers  observerTable
+	successor  atomic.Pointer[successor]
+	answeredMu sync.Mutex
+	answeredAt map[int32]time.Time // of the voters that have answered a heartbeat lately
+	answers    atomic.Uint64       // counts the voters' answers to heartbeats
+	refusals   rate.Sometimes
 
 	unreachable atomic.Bool // see SetUnreachable
 

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"maps"
 	"sync/atomic"
 	"time"
 
@@ -35,7 +36,8 @@ func (l *diskLock) hung() bool {
 	return since != nil && time.Since(*since) >= slowDiskMax
 }
 
-// A successor is the voter that last answered a heartbeat with a healthy disk. It is read without Quorum.mu.
+// A successor is the voter that last answered a heartbeat with a healthy disk, while the other voters were a majority.
+// Without that majority, the election and every commit would need this disk anyway. It is read without Quorum.mu.
 type successor struct {
 	id int32
 	at time.Time
@@ -46,9 +48,27 @@ func (q *Quorum) noteAnswer(m *message) {
 		return
 	}
 	q.answers.Add(1)
-	if !m.slowDisk {
+	if q.noteHeard(m.from.id) && !m.slowDisk {
 		q.successor.Store(&successor{m.from.id, time.Now()})
 	}
+}
+
+// noteHeard reports whether a majority of the voters, without this one, has answered lately.
+func (q *Quorum) noteHeard(id int32) bool {
+	q.answeredMu.Lock()
+	defer q.answeredMu.Unlock()
+	if q.answeredAt == nil {
+		q.answeredAt = map[int32]time.Time{}
+	}
+	q.answeredAt[id] = time.Now()
+	maps.DeleteFunc(q.answeredAt, func(_ int32, at time.Time) bool { return time.Since(at) >= q.o.Timers.fetch() })
+	return len(q.answeredAt) > len(q.status.Load().Voters.IDs())/2
+}
+
+// Replaceable reports whether the quorum could go on without this leader's disk.
+func (q *Quorum) Replaceable() bool {
+	_, ok := q.healthySuccessor()
+	return ok
 }
 
 func (q *Quorum) healthySuccessor() (id int32, ok bool) {
@@ -118,9 +138,8 @@ func (q *Quorum) repeatHeartbeats(ctx context.Context, heartbeats map[*link][]by
 			answers, silentTicks = q.answers.Load(), 0
 		}
 		_, stalled := q.disk()
-		_, replaceable := q.healthySuccessor()
 		waited := time.Since(began)
-		shouldYield := replaceable && (stalled || waited > slowDiskMax)
+		shouldYield := q.Replaceable() && (stalled || waited > slowDiskMax)
 		mayBeReplaced := silentTicks > 2*electionTicks
 		if waited > writeTimeout || (leads && (shouldYield || mayBeReplaced)) {
 			return true

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/config"
 )
@@ -73,6 +74,39 @@ func TestABrokerThatOnlyTheControllerMissesIsNotCalledDown(t *testing.T) {
 		began := time.Now()
 		if text := fmt.Sprint(c.status(controller).Findings); strings.Contains(text, "is down") || time.Since(began) > stallMax {
 			t.Errorf("after %v: %s", time.Since(began), text)
+		}
+	})
+}
+
+func TestNewPartitionsAvoidAnUnfitBroker(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launchForStalls()
+		healthy, sick := othersThan(c.controller())
+		defer c.slowDown(hung, sick)()
+		c.await("the verdict", func() bool { return c.image().IsUnfit(sick) })
+		req := kmsg.NewPtrCreateTopicsRequest()
+		req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 3, ReplicationFactor: 2}}
+		c.must(errorOf(req.RequestWith(t.Context(), route{c, healthy})))
+		for _, p := range c.image().Topic("new").Partitions {
+			if slices.Contains(p.Replicas, sick) {
+				t.Errorf("the replicas are %v", p.Replicas)
+			}
+		}
+	})
+}
+
+func TestASlowControllerStaysIfTheQuorumNeedsItsDisk(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launchForStalls()
+		controller := c.controller()
+		down, _ := othersThan(controller)
+		c.kill(down)
+		time.Sleep(stallMax)
+		epoch := c.node(controller).Quorum().Epoch
+		defer c.slowDown(600*time.Millisecond, controller)()
+		time.Sleep(20 * time.Second)
+		if s := c.node(controller).Quorum(); s.Epoch != epoch || s.Leader != controller {
+			t.Errorf("the quorum is %+v, after epoch %d", s, epoch)
 		}
 	})
 }
