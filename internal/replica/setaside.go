@@ -18,6 +18,7 @@ const EventSetAside storage.EventKind = "set-aside"
 // A tail is the end of a follower's log, which its leader lacks.
 type tail struct {
 	from, end Offset
+	first     Offset // of its copy
 	// committed has the offsets below the high watermark, if there are any.
 	committed metadata.Loss
 	lastEpoch Epoch
@@ -60,7 +61,7 @@ func (p *Partition) setAsideBeforeEmptying(s *state, log *storage.Log) error {
 	loss, recorded := p.m.image.Load().ElectionLoss(p.id.String(), p.tp.Partition, epochs.At(end-1), end)
 	switch elected := last.Unconfirmed.Elected; {
 	case recorded:
-		from = max(from, loss.FirstOffset())
+		from = max(log.StartOffset(), loss.FirstOffset())
 	case !predates:
 		return nil
 	case election == last.Unconfirmed.Epoch && epochs.At(min(end, elected.Offset)-1) == elected.Epoch:
@@ -92,28 +93,31 @@ func (p *Partition) tailFrom(s *state, log *storage.Log, from Offset) tail {
 	}
 	// With the epoch of the records, another copy of them reports the same loss.
 	t.committed = metadata.Loss{From: from, To: hw, Epoch: epochs.At(hw - 1), Election: t.election}
-	t.recorded = recorded
-	t.mayBeAcknowledged = first < t.end && (t.isLoss() || unconfirmed)
+	t.first, t.recorded = first, recorded
+	if recorded && log.Tiered() {
+		t.first = max(from, log.StartOffset())
+	}
+	t.mayBeAcknowledged = t.first < t.end && (t.isLoss() || unconfirmed)
 	return t
 }
 
 // setAside copies a tail, and adds the copy to the loss. If the copy fails, as on a full disk, the records stay in the log for as
 // long as the loss is not acknowledged.
 func (p *Partition) setAside(t tail) error {
-	dir, err := p.m.o.Logs.SetTailAside(p.m.ctx, p.tp, t.from)
+	dir, err := p.m.o.Logs.SetTailAside(p.m.ctx, p.tp, t.first)
 	if err != nil {
 		if !p.mayGiveUp(t, err) {
-			return fmt.Errorf("setting aside the offsets %d to %d, which an election dropped: %w", t.from, t.end-1, err)
+			return fmt.Errorf("setting aside the offsets %d to %d, which an election dropped: %w", t.first, t.end-1, err)
 		}
 		p.m.o.Log.Warn("records that an election dropped are truncated without a copy", "partition", p.tp.String(), "error", err)
 		return nil
 	}
 	p.m.o.Events(storage.Event{
-		Partition: p.tp, Kind: EventSetAside, Offset: t.from, End: t.end,
-		Cause: fmt.Sprintf("the leader was elected without the offsets %d to %d, which are kept in %s", t.from, t.end-1, dir),
+		Partition: p.tp, Kind: EventSetAside, Offset: t.first, End: t.end,
+		Cause: fmt.Sprintf("the leader was elected without the offsets %d to %d, which are kept in %s", t.first, t.end-1, dir),
 	})
 	if t.isLoss() {
-		l := metadata.Loss{From: t.from, To: t.end, Epoch: t.lastEpoch, Election: t.election}
+		l := metadata.Loss{From: t.first, To: t.end, Epoch: t.lastEpoch, Election: t.election}
 		l.SetAside = metadata.SetAside{Broker: p.nodeID, Directory: dir}
 		p.reportTruncation(l, "the leader was elected without them")
 	}

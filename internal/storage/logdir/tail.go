@@ -1,6 +1,8 @@
 package logdir
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -11,7 +13,9 @@ import (
 	"os"
 	"path"
 	"strings"
+	"time"
 
+	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -73,6 +77,11 @@ func copyTail(ctx context.Context, l *storage.Log, from Offset, to *logfile.Dir)
 	if err := storage.WritePartitionMetadata(to.FS, to.Path(logfile.PartitionMetadata), l.TopicID()); err != nil {
 		return err
 	}
+	if local := view.Segments[0].BaseOffset(); from < local && l.Tiered() {
+		if err := copyRemote(ctx, l, from, local, to); err != nil {
+			return err
+		}
+	}
 	for _, s := range view.Segments[storage.SegmentAt(view.Segments, from):] {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -82,6 +91,47 @@ func copyTail(ctx context.Context, l *storage.Log, from Offset, to *logfile.Dir)
 		}
 	}
 	return to.Sync()
+}
+
+// copyRemote copies the batches that only remote storage has. The new leader's log does not refer to them.
+func copyRemote(ctx context.Context, l *storage.Log, from, end Offset, to *logfile.Dir) error {
+	out, err := to.Create(logfile.Name(from, logfile.LogSuffix))
+	if err != nil {
+		return err
+	}
+	for w := io.NewOffsetWriter(out, 0); from < end && err == nil; err = cmp.Or(err, ctx.Err()) {
+		from, err = copyRemoteBatches(l, from, end, w)
+	}
+	return errors.Join(err, out.Sync(), out.Close())
+}
+
+// copyRemoteBatches writes the whole batches of one read, and returns the offset after them.
+func copyRemoteBatches(l *storage.Log, from, end Offset, w io.Writer) (next Offset, _ error) {
+	const readBytes, patience = 1 << 20, 10 * time.Second
+	o := storage.ReadOptions{MaxBytes: readBytes, Limit: end, MinOneBatch: true, RemoteDeadline: time.Now().Add(patience)}
+	d, err := l.Read(from, o)
+	if err != nil {
+		return from, err
+	}
+	defer d.Release()
+	var read bytes.Buffer
+	for _, r := range d.Regions {
+		if _, err := read.ReadFrom(io.NewSectionReader(r.File, r.Pos, r.Len)); err != nil {
+			return from, err
+		}
+	}
+	for next = from; ; {
+		e, err := record.FirstEntry(read.Bytes())
+		if errors.Is(err, io.ErrUnexpectedEOF) && next > from {
+			return next, nil
+		} else if err != nil {
+			return next, fmt.Errorf("reading offset %d from remote storage: %w", next, err)
+		}
+		next = e.LastOffset() + 1
+		if _, err := w.Write(read.Next(len(e))); err != nil {
+			return next, err
+		}
+	}
 }
 
 // copySegmentFrom copies bytes without checking them: the batches around a damaged one are still of use.

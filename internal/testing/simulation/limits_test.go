@@ -322,3 +322,29 @@ func TestASingleNodeFreesADiskThatIsCompletelyFull(t *testing.T) {
 		c.deleteRecords("t", 1)
 	})
 }
+
+func TestRemoteRecordsThatAnElectionDropsAreSetAside(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.remote.MkdirAll("/store", 0o755))
+		for _, pair := range []string{"remote.storage.enable=true", "local.retention.ms=1000", "min.insync.replicas=1"} {
+			key, value, _ := strings.Cut(pair, "=")
+			c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", key, value))
+		}
+		c.must(c.reassign("t", A, B))
+		c.putSegments("kept")
+		c.stop(B)
+		c.putSegments("only remote", "b", "c")
+		c.await("A has deleted the local copy", func() bool { return c.replica(A, "t").Log().FirstBaseOffset() > 1 })
+		c.kill(A)
+		c.start(B)
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", "true"))
+		c.awaitWithin(10*time.Minute, "B leads", func() bool { return c.leader("t") == B })
+		c.heal()
+		c.await("the loss names a copy of the record", func() bool {
+			return slices.ContainsFunc(c.image().Losses(), func(l metadata.StoredLoss) bool {
+				kept, err := vfs.ReadFile(c.hosts[A].fs, l.SetAside.Directory+"/"+logfile.Name(1, logfile.LogSuffix))
+				return err == nil && bytes.Contains(kept, []byte("only remote"))
+			})
+		})
+	}, shrinkingSettings[tieredTopic]...)
+}
