@@ -314,6 +314,21 @@ func TestAWrongTimeIndexEntryDatesNoSegment(t *testing.T) {
 	}
 }
 
+func TestATimeIndexThatLeadsToNoBatchDatesNoSegment(t *testing.T) {
+	o := testOptions(newMem(t), testConfig())
+	must.Succeed(t, fourSegments(t, o).Close())
+	foreign := map[string][]byte{logfile.IndexSuffix: {0, 0, 0, 3, 0, 0, 0, 9}, logfile.TimeIndexSuffix: {7: 1, 11: 3}}
+	for suffix, entry := range foreign {
+		editFile(t, o.FS, o.Dir+"/"+logfile.Name(0, suffix), func([]byte) []byte { return entry })
+	}
+	o.Clean = true
+	l := must.Get(OpenLog(o))
+	defer l.Abandon()
+	if ms := must.Get(l.list()[0].LargestTimestamp()); ms != 3000 {
+		t.Errorf("the segment is dated %d", ms)
+	}
+}
+
 // keeps I33
 func TestABatchThatIsReturnedInPartIsVerified(t *testing.T) {
 	o := testOptions(newMem(t), testConfig())

@@ -112,6 +112,7 @@ type loader struct {
 	files        listing
 	plan         []logfile.Verdict
 	storedEpochs EpochHistory // as leader-epoch-checkpoint had them
+	lostMark     bool         // the partition mark was missing, so the checksums of the transaction indexes may be too
 	lostActive   bool         // the last segment was missing
 	created      bool         // files were created, so the directory needs an fsync
 	newDir       bool

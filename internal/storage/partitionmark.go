@@ -32,7 +32,7 @@ func (op *loader) checkPartitionMark() error {
 		if _, err := logfile.Touch(op.dir.FS, op.dir.Path(own.Name())); err != nil && !vfs.Exhausted(err) { // else the next start does
 			return err
 		}
-		marks = append(marks, own)
+		marks, op.lostMark = append(marks, own), op.expected != nil
 	}
 	for _, surplus := range marks[1:] { // an older copy was put over the directory
 		if err := op.dir.Remove(surplus.Name()); err != nil {

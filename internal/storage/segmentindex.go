@@ -90,9 +90,26 @@ func (s *Segment) checkLastTime(x *index.Set, f vfs.File) error {
 			return logfile.Malformed("%s: the last entry has the time %d, and its batch has %d",
 				s.name(logfile.TimeIndexSuffix), last.Timestamp, ms)
 		}
-		break
+		return c.Err
 	}
-	return c.Err
+	if c.Err != nil || s.Damaged() {
+		return c.Err
+	}
+	return s.blameIndexes(f)
+}
+
+// blameIndexes is for indexes that lead to no batch. They are another file's, unless the segment is damaged.
+func (s *Segment) blameIndexes(f vfs.File) error {
+	scan := batchfile.ScanHeaders(f, 0, s.Size(), logfile.ScanChunk)
+	defer scan.Close()
+	for scan.Next() {
+		s.observe(scan.Header.MaxTimestamp(), scan.Last)
+	}
+	if scan.Fault != nil || scan.Err != nil {
+		s.scrubRequested.Store(true)
+		return nil
+	}
+	return logfile.Malformed("%s: its last entry leads to no batch", s.name(logfile.TimeIndexSuffix))
 }
 
 // checkLargest raises the largest timestamp to that of the last batches. A time index that has lost its end is well-formed, and

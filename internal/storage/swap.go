@@ -45,6 +45,9 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 	case l.truncations.Load() != truncations:
 		return abortf("the log was truncated meanwhile")
 	}
+	if s := inputs[0]; s.Damaged() && len(outputs) > 0 && outputs[0].s.Size() > s.Size() { // its file lacked batches, and nobody knew
+		l.noteDamage(s, logfile.Skipped, errAwaitsRepair)
+	}
 	if err := l.replaceSegments(inputs, func() error { return l.swapFiles(at, inputs, outputs) }); err != nil {
 		return err
 	}

@@ -92,7 +92,7 @@ func txnChecksumsMatch(b []byte, segs []*Segment, end Offset) bool {
 // checkTxnIndexes rebuilds the transaction indexes that disagree with the batches, unless their checksums match. It
 // never changes a .log file.
 func (op *loader) checkTxnIndexes() error {
-	if !op.hasTxnChecksums && !op.hasTransactions() {
+	if !op.hasTxnChecksums && !op.hasTransactions() && (!op.lostMark || op.end == 0) {
 		return nil
 	}
 	segs := op.segments.Load()
