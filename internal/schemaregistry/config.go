@@ -98,8 +98,10 @@ func setConfig(c *call) (any, error) {
 		return nil, readOnlyError(name)
 	}
 	stored, exists := lookUp(c.state, c.state.configs, name)
-	if level := c.state.configOf(name).Level; !exists && level != defaultLevel {
-		stored.Level = level // the nearest config applies as a whole, so Confluent's registry falls back to BACKWARD here
+	// The nearest config applies as a whole. In Confluent's registry, asking for this policy therefore also lowers the level to BACKWARD.
+	inherited := c.state.configOf(name).Level
+	if !exists && strings.EqualFold(asked.Policy, lenient) && inherited != defaultLevel && inherited != "NONE" {
+		stored.Level = inherited
 	}
 	next, err := configRequest{stored, stored.Level}.with(changed)
 	if err != nil {

@@ -28,7 +28,7 @@ func TestALongHistoryTakesAVersionAfterARestart(t *testing.T) {
 	m.expect("POST", "/subjects/s/versions", recordSchema(strings.Repeat("y", size)), `"id"`)
 }
 
-func TestANewConfigKeepsTheLevelThatApplied(t *testing.T) {
+func TestTheLenientPolicyKeepsTheLevelThatApplied(t *testing.T) {
 	m := newMemoryTopic(t)
 	m.expect("PUT", "/config", `{"compatibility":"FULL"}`, "FULL")
 	m.expect("PUT", "/config/s", `{"compatibilityPolicy":"LENIENT"}`, "LENIENT")

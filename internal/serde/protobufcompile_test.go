@@ -14,6 +14,8 @@ import (
 
 	"github.com/quire-log/quire/internal/serde/protoschema"
 	"github.com/quire-log/quire/internal/testing/must"
+
+	"github.com/quire-log/quire/internal/serde/schema"
 )
 
 const (

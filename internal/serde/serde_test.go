@@ -140,7 +140,7 @@ func TestEncodeAndDecode(t *testing.T) {
 	f.register("json", sr.TypeJSON, `{"type":"object","properties":{"city":{"$ref":"city.json"}},"required":["city"]}`, "city.json=city")
 	f.register("outside", sr.TypeJSON, `{"$ref":"file:///etc/passwd"}`)
 	f.register("itself", sr.TypeJSON, `{"anyOf":[{"$ref":"#/definitions/a"}],"definitions":{"a":{"not":{"$ref":"#"}}}}`)
-	f.register("tree", sr.TypeJSON, `{"oneOf":[{"type":"array","items":{"$ref":"#"}},{"type":"array","minItems":2,"items":{"$ref":"#"}}]}`)
+	f.register("tree", sr.TypeJSON, `{"allOf":[{"type":"array","items":{"$ref":"#"}},{"type":"array","items":{"$ref":"#"}}]}`)
 	const order = `{"id":9007199254740993,"status":"paid","note":"<b>\n","to":{"city":"Zürich"},"at":"2020-01-02T03:04:05.006Z","total":-12.5,"tags":{"a":"text","b":{"base64":"AP8="}},"parts":[]}`
 	for _, c := range []struct{ subject, message, text, want string }{
 		{"avro", "", order, "avro " + order},

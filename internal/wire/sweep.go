@@ -1,6 +1,10 @@
 package wire
 
-import "time"
+import (
+	"errors"
+	"net"
+	"time"
+)
 
 const (
 	// sweepMax and sweepMin bound the sweep interval, which is otherwise a fraction of IdleMax.
@@ -50,7 +54,9 @@ func (c *Conn) inspect() {
 		c.server.faults.report("closed a connection: the client was slow with a large request or response while others lacked memory",
 			"client", c.nc.RemoteAddr())
 		c.cancel()
-		c.nc.Close()
+		if err := c.nc.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
+			c.server.faults.report("failed to close a connection", "client", c.nc.RemoteAddr(), "error", err)
+		}
 	case phase == queued, phase == handling, phase == waiting:
 		if stalledFor > hangupCheckAfter && c.socket != nil && hungUp(c.socket) {
 			c.cancel()

@@ -18,6 +18,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/timing"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
@@ -332,6 +333,7 @@ func TestTheRegistryDoesNotWriteBesideAnother(t *testing.T) {
 func TestTheRegistryDoesNotWriteToATopicWithRetention(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
 		c.launchRegistries(3)
+		c.must(c.configure(kmsg.ConfigResourceTypeBroker, "", config.ProtectSchemasKey, "false"))
 		c.must(c.create(schemasTopic, nil))
 		c.expectOfRegistry(1, "POST", "/subjects/s/versions", numberedSchema(1), http.StatusInternalServerError, "cleanup.policy=compact")
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, schemasTopic, "cleanup.policy", "compact"))
@@ -396,6 +398,7 @@ func TestNoIDIsGivenAfterTheEndOfTheLogIsLost(t *testing.T) {
 func TestTheIDOfASchemaThatRetentionDeletedIsNotGivenAgain(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
 		c.launchRegistries(3)
+		c.must(c.configure(kmsg.ConfigResourceTypeBroker, "", config.ProtectSchemasKey, "false"))
 		c.must(c.create(schemasTopic, []int32{1}, "cleanup.policy=compact", "min.insync.replicas=1", "retention.ms=1000"))
 		c.expectOfRegistry(1, "POST", "/subjects/s/versions", numberedSchema(1), http.StatusOK, `"id":1`)
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, schemasTopic, "cleanup.policy", "delete"))

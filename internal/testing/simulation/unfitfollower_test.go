@@ -27,7 +27,7 @@ func TestABrokerOnProbationKeepsTheSecondCopy(t *testing.T) {
 		c.await("it returns", func() bool { return len(c.partition("pair").ISR) == 2 })
 		time.Sleep(2 * time.Second)
 		if !c.image().IsUnfit(sick) || len(c.partition("pair").ISR) != 2 || slices.Contains(c.partition(stallTopics[0]).ISR, sick) {
-			t.Fatal("during its probation, it must be in the ISRs that need it, and in no other")
+			c.t.Fatal("during its probation, it must be in the ISRs that need it, and in no other")
 		}
 
 		defer c.slowDown(hung, sick)()
@@ -46,7 +46,7 @@ func TestAFetchThatWaitsForMoreBytesIsNoSymptom(t *testing.T) {
 		for range 100 {
 			c.must(errorOf(c.produce(1, "t", acksOne, "x")))
 			if time.Sleep(100 * time.Millisecond); slices.ContainsFunc(c.ids(), c.image().IsUnfit) {
-				t.Fatal("a healthy broker is unfit")
+				c.t.Fatal("a healthy broker is unfit")
 			}
 		}
 	})
@@ -86,7 +86,7 @@ func TestNewPartitionsAvoidAnUnfitBroker(t *testing.T) {
 		c.await("the verdict", func() bool { return c.image().IsUnfit(sick) })
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 3, ReplicationFactor: 2}}
-		c.must(errorOf(req.RequestWith(t.Context(), route{c, healthy})))
+		c.must(errorOf(req.RequestWith(c.t.Context(), route{c, healthy})))
 		for _, p := range c.image().Topic("new").Partitions {
 			if slices.Contains(p.Replicas, sick) {
 				t.Errorf("the replicas are %v", p.Replicas)
