@@ -176,6 +176,12 @@ func (p *Partition) truncate(log *storage.Log, offset Offset) error {
 	if offset >= log.EndOffset() {
 		return errors.New("the leader reports a diverging log, but nothing is left to truncate")
 	}
+	if log.StartOffset() < offset && offset < p.m.o.Logs.CleanedTo(p.tp) {
+		cause := errors.New("it was compacted by records that its leader lacks, so it may lack the values that those replaced")
+		if err := log.WithLock(func(h storage.Locked) error { return h.MarkUnproven(h.Segments[0], cause) }); err != nil {
+			return err
+		}
+	}
 	p.highWatermark.Store(int64(min(p.HighWatermark(), offset)))
 	err := p.m.o.Logs.Truncate(p.tp, offset)
 	p.highWatermark.Store(int64(min(p.HighWatermark(), log.EndOffset())))

@@ -31,6 +31,11 @@ func (l *Log) BeginCompaction(limit Offset) (_ *Compaction, err error) {
 	if err != nil {
 		return nil, errors.Join(ErrCleaningAborted, err)
 	}
+	for _, s := range v.Segments {
+		if err := l.WithLock(func(h Locked) error { return h.CheckIdentity(s) }); err != nil {
+			return nil, err
+		}
+	}
 	c := &Compaction{Rewrite{v}, l.ReplicatedOffset()}
 	if l.filesUnsynced() {
 		return c, l.syncs.Do(false, l.sync)

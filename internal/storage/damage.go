@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -59,7 +60,45 @@ func (l *Log) MarkDamaged(s *Segment, cause error) error {
 	return l.WithLock(func(Locked) error { return l.markDamaged(s, cause) })
 }
 
-// CheckFiles finds the segments whose files were removed or shortened while the log was open. It reads none of them.
+// MarkUnproven records that even the valid batches of a segment may be the wrong ones.
+func (h Locked) MarkUnproven(s *Segment, cause error) error { return h.log.markUnproven(s, cause) }
+
+func (l *Log) markUnproven(s *Segment, cause error) error {
+	l.noteDamage(s, logfile.Unproven, cause)
+	l.notifyChange()
+	return l.saveCatalog()
+}
+
+var errOverwritten = errors.New("the file was overwritten while the node ran")
+
+// CheckIdentity returns a *CorruptError if the file of a listed segment no longer has its size or its first batch.
+// A compaction or an upload would make such a file permanent.
+func (h Locked) CheckIdentity(s *Segment) error {
+	known, unproven := s.firstCRC.Load(), &CorruptError{h.log.partition, s.FileName(), 0, s.base - 1, errAwaitsRepair}
+	if s.Unproven() {
+		return unproven
+	}
+	if known == 0 || s.Gone() || s.Damaged() {
+		return nil
+	}
+	f, err := s.Acquire()
+	if err != nil {
+		return err
+	}
+	defer s.Release()
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	crc, err := firstCRC(f, size, known)
+	uncompacted := size > s.Size() && h.log.config.Load().Compact
+	if err != nil || (!uncompacted && (crc == known || crc == 0)) { // a read finds a short or corrupt file
+		return err
+	}
+	return cmp.Or[error](h.MarkUnproven(s, errOverwritten), unproven)
+}
+
+// CheckFiles finds the segments whose files were removed or have changed their size while the log was open.
 func (l *Log) CheckFiles() error {
 	for _, s := range l.list() {
 		if err := l.checkSize(s); err != nil {
@@ -86,6 +125,8 @@ func (l *Log) checkFile(s *Segment) (fault, err error) {
 		return errors.New("the file was removed while the node ran"), nil
 	case err == nil && info.Size() < want:
 		return fmt.Errorf("the file was shortened from %d to %d bytes while the node ran", want, info.Size()), nil
+	case err == nil && info.Size() > want && s.firstCRC.Load() != 0 && !s.Damaged() && l.config.Load().Compact:
+		return errOverwritten, nil
 	}
 	return nil, err
 }
@@ -99,6 +140,9 @@ func (l *Log) restoreSize(s *Segment) error {
 	fault, err := l.checkFile(s)
 	if fault == nil {
 		return l.diskError(err)
+	}
+	if fault == errOverwritten {
+		return l.markUnproven(s, fault)
 	}
 	if _, err := l.dir.FS.Stat(l.Dir()); err != nil { // the directory or its volume is gone, which its owner handles
 		return l.fail(err)

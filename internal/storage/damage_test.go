@@ -452,3 +452,17 @@ func TestAppendAfterTruncationIntoAMissingSegment(t *testing.T) {
 		l.Abandon()
 	}
 }
+
+func TestAFileThatIsOverwrittenWhileTheLogIsOpenIsNotCompacted(t *testing.T) {
+	o := testOptions(newMem(t), testConfig())
+	l := fourSegments(t, o)
+	defer l.Abandon()
+	must.Succeed(t, errors.Join(l.Flush(), l.ListSegments()))
+	editFile(t, o.FS, segmentPath(o, 0), func(b []byte) []byte {
+		must.Get(record.FirstBatch(b)).SetMaxTimestamp(1, false)
+		return b
+	})
+	if _, err := l.BeginCompaction(6); !errors.As(err, new(*CorruptError)) || !l.list()[0].Unproven() {
+		t.Errorf("got %v", err)
+	}
+}

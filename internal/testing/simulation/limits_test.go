@@ -348,3 +348,25 @@ func TestRemoteRecordsThatAnElectionDropsAreSetAside(t *testing.T) {
 		})
 	}, shrinkingSettings[tieredTopic]...)
 }
+
+func TestALogThatDroppedRecordsHaveCompactedIsCopiedAnew(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		set := func(key, value string) { c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", key, value)) }
+		set("cleanup.policy", "compact")
+		set("min.cleanable.dirty.ratio", "0")
+		set("min.insync.replicas", "1")
+		c.must(c.reassign("t", A, B))
+		c.putSegments("a=old", "b=1")
+		c.stop(B)
+		c.putSegments("a=dropped", "c=1", "d=1")
+		c.kill(A)
+		c.start(B)
+		set("unclean.leader.election.enable", "true")
+		c.awaitWithin(10*time.Minute, "B leads", func() bool { return c.leader("t") == B })
+		c.heal()
+		c.stop(B)
+		if got := fmt.Sprint(table(c.converged("t"))); got != "map[a:old b:1]" {
+			t.Errorf("the table is %s", got)
+		}
+	}, "log.cleaner.enable=true", "log.cleaner.backoff.ms=1000")
+}

@@ -77,6 +77,9 @@ func (l *Log) pastCopyLag(segs []*storage.Segment) (bool, error) {
 }
 
 func newUpload(log *storage.Log, locked storage.Locked, s *storage.Segment) (_ *Upload, err error) {
+	if err := locked.CheckIdentity(s); err != nil {
+		return nil, err
+	}
 	u := &Upload{Segment: Segment{Base: s.BaseOffset()}, log: log, outdated: s.Gone}
 	u.Bytes, u.End = locked.Extent(s)
 	u.History = log.Epochs().Below(u.End)
