@@ -126,6 +126,14 @@ groups:
           summary: The schema registry of {{ $labels.job }} cannot read its topic, or some of its records
           description: quire cluster status names the cause.
           runbook_url: docs/how-to/schemas.md#watch-the-registry
+      - alert: QuireMemoryLow
+        expr: max by (job, node) (quire_finding{kind="memory"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} of {{ $labels.job }} is running out of memory
+          description: Raise its limit, or look for clients that keep making new producers or groups.
+          runbook_url: docs/how-to/cluster.md#sizing
       - alert: QuireDeletionsWait
         expr: max by (job, node) (quire_finding{kind="deletions_wait"})
         for: 15m

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
@@ -107,6 +108,7 @@ func (sc *selfCheck) immediateFindings() []Finding {
 		all = append(all, findings.NoCommit(sc.id, stall.Partition, time.Since(stall.Since), stall.Awaited)...)
 	}
 	all = append(all, findings.OpenFiles(sc.id, vfs.CheckDescriptors(sc.connections()))...)
+	all = append(all, findings.LiveHeap(sc.id, memory.Live(), memory.Process().Limit)...)
 	all = append(all, findings.UnreportedLosses(sc.id, sc.unreportedLosses())...)
 	return append(all, slices.Concat(sc.diskFindings(), sc.certificateFindings(), sc.schemaFindings())...)
 }

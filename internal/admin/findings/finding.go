@@ -40,6 +40,7 @@ const (
 	DeletionsWait      Kind = "deletions_wait"
 	NoCommits          Kind = "no_commits"
 	Descriptors        Kind = "descriptors"
+	Memory             Kind = "memory"
 	SchemaRegistry     Kind = "schema_registry"
 
 	// Pending is a placeholder for findings that are not computed yet, or that could not be requested.
@@ -51,7 +52,7 @@ var Kinds = []Kind{
 	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, TooManyGroups,
 	FutureTimestamps, GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage,
 	InternalReplicas, Backup, DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate, Clock, Restarting,
-	DeletionsWait, NoCommits, Descriptors, SchemaRegistry,
+	DeletionsWait, NoCommits, Descriptors, Memory, SchemaRegistry,
 }
 
 // A Finding is something that is wrong, with its cause and its fix.

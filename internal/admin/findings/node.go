@@ -67,3 +67,14 @@ func OpenFiles(node int32, exhausted error) []Finding {
 	const fix = "raise its limit with ulimit -n or LimitNOFILE, and look for a client that leaks connections"
 	return []Finding{New(true, Descriptors, text, fix).OnNode(node)}
 }
+
+// LiveHeap reports a node whose stored state leaves too little of its memory limit for requests.
+func LiveHeap(node int32, live, limit int64) []Finding {
+	if live <= limit/4*3 {
+		return nil
+	}
+	text := fmt.Sprintf("node %d keeps %s in memory, and its limit is %s", node, units.FormatSize(live), units.FormatSize(limit))
+	const fix = "raise the limit, or look for clients that keep making new producers or groups; " +
+		"producer.id.expiration.ms says how long a producer is remembered"
+	return []Finding{New(false, Memory, text, fix).OnNode(node)}
+}

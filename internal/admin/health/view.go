@@ -53,10 +53,25 @@ func (v *View) Silent(node int32) bool {
 	return v.Answers[node] != nil && !v.behindBrokenLink(node) && !v.Runs(node)
 }
 
-// behindBrokenLink reports whether the controllers still count on a broker, and have found it or this node unfit.
+// behindBrokenLink reports whether the controllers still count on a broker that does not answer, and the link is the likely fault.
 func (v *View) behindBrokenLink(node int32) bool {
-	oneEndIsUnfit := v.Removed || (v.Outdated == nil && (v.Image.IsUnfit(node) || v.Image.IsUnfit(v.Node)))
-	return oneEndIsUnfit && v.Image.Broker(node).Active() && !errors.Is(v.Answers[node], syscall.ECONNREFUSED)
+	blamesLink := v.Removed || (v.Outdated == nil && (v.Image.IsUnfit(node) || v.Image.IsUnfit(v.Node) || v.reachesNobody()))
+	return blamesLink && v.Image.Broker(node).Active() && !errors.Is(v.Answers[node], syscall.ECONNREFUSED)
+}
+
+// reachesNobody reports whether several brokers in service were asked, and none has answered. This node is then the odd one out.
+func (v *View) reachesNobody() bool {
+	silent := 0
+	for id, failure := range v.Answers {
+		switch {
+		case !v.Image.Broker(id).Active():
+		case failure == nil:
+			return false
+		case !errors.Is(failure, syscall.ECONNREFUSED):
+			silent++
+		}
+	}
+	return silent > 1
 }
 
 // Unfit returns the running brokers that the controller has taken out of service.

@@ -24,6 +24,7 @@ const kinds = {
   records_lost: ['Acknowledged records may be lost', ''],
   disk_unavailable: ['A disk takes no writes'],
   no_commits: ['A partition commits no records', ''],
+  memory: ['A node is running out of memory'],
   descriptors: ['A node is running out of file descriptors'],
   disk_slow: ['A disk is slow'],
   certificate: ['A certificate expires'],
