@@ -133,6 +133,7 @@ func (r *report) check(ctx context.Context, file *serverconfig.File) {
 	r.checkDefaults(valid.Resolved)
 	r.checkDynamic(l)
 	r.checkTLS(l)
+	r.noteOAuth(l)
 	r.checkData(found, l)
 	r.next = "Stop Kafka on this node"
 	if l.HasRole("controller") && l.Clustered() {
@@ -250,6 +251,15 @@ func (r *report) checkTLS(l config.Layers) {
 	}
 	for _, text := range differences {
 		r.differ("TLS on %s", text)
+	}
+}
+
+func (r *report) noteOAuth(l config.Layers) {
+	for key, value := range l.Static {
+		if strings.HasSuffix(key, "sasl.oauthbearer.jwks.endpoint.url") && value != "" {
+			r.differ("OAuth tokens that are signed with Ed448, or whose header has a malformed x5c or jwk, are refused.")
+			return
+		}
 	}
 }
 

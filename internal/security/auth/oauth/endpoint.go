@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/textfile"
+	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
 
@@ -37,7 +38,9 @@ func (s *settings) endpoint(key string) *endpoint {
 		return &endpoint{url: &url.URL{}}
 	}
 	connect, read := s.duration("sasl.login.connect.timeout.ms", 0, time.Millisecond), s.duration("sasl.login.read.timeout.ms", 0, time.Millisecond)
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSHandshakeTimeout: httpTimeout, MaxResponseHeaderBytes: responseMax}
+	transport := &http.Transport{
+		Proxy: auth.Proxy, DisableKeepAlives: true, TLSHandshakeTimeout: httpTimeout, MaxResponseHeaderBytes: responseMax,
+	}
 	transport.DialContext, transport.ResponseHeaderTimeout = (&net.Dialer{Timeout: connect}).DialContext, read
 	if u.Scheme == "https" {
 		if config, err := tlsconfig.Load(s.jaas); err != nil {

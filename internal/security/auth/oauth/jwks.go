@@ -2,7 +2,6 @@ package oauth
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -74,43 +73,9 @@ func (k *keySet) run(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// parseKeys returns the public signing keys of a JWKS. As RFC 7517 says, keys of unknown kinds are ignored.
-func parseKeys(body []byte) (keys []jose.JSONWebKey, err error) {
-	var set struct {
-		Keys []struct { // without the certificate fields, which providers encode in many ways
-			Kty string  `json:"kty"`
-			Kid string  `json:"kid"`
-			Use string  `json:"use"`
-			Alg string  `json:"alg"`
-			Crv string  `json:"crv"`
-			N   keyPart `json:"n,omitempty"`
-			E   keyPart `json:"e,omitempty"`
-			X   keyPart `json:"x,omitempty"`
-			Y   keyPart `json:"y,omitempty"`
-		}
-	}
-	if json.Unmarshal(body, &set) != nil || set.Keys == nil {
-		return nil, errors.New("the response is not a JSON Web Key Set")
-	}
-	for _, fields := range set.Keys {
-		var key jose.JSONWebKey
-		if b, err := json.Marshal(fields); err == nil && key.UnmarshalJSON(b) == nil && key.IsPublic() && key.Use != "enc" {
-			keys = append(keys, key)
-		}
-	}
-	return keys, nil
-}
-
-// A keyPart is a number in base64. Like Kafka, it may have padding or the standard alphabet.
-type keyPart string
-
-func (p keyPart) MarshalText() ([]byte, error) {
-	return []byte(strings.NewReplacer("=", "", "+", "-", "/", "_").Replace(string(p))), nil
-}
-
 func (s keyState) matching(h jose.Header) (keys []jose.JSONWebKey) {
 	for _, key := range s.keys {
-		if (h.KeyID == "" || h.KeyID == key.KeyID) && (key.Algorithm == "" || key.Algorithm == h.Algorithm) {
+		if h.KeyID == "" || h.KeyID == key.KeyID {
 			keys = append(keys, key)
 		}
 	}
@@ -143,6 +108,7 @@ func (k *keySet) find(h jose.Header) ([]jose.JSONWebKey, error) {
 
 // verify returns the payload of a signed token. keeps I1
 func (k *keySet) verify(token string) ([]byte, error) {
+	token = strings.TrimRight(token, "=") // Kafka accepts a padded signature
 	if strings.HasSuffix(token, ".") {
 		return nil, errors.New("the token is not signed")
 	}
