@@ -169,9 +169,16 @@ func (sc *selfCheck) writeFindings() (all []Finding) {
 }
 
 func (sc *selfCheck) certificateFindings() (all []Finding) {
+	refused := map[string][]string{} // the listeners by cause
 	for _, listener := range slices.Sorted(maps.Keys(sc.tls)) {
 		own, trusted := sc.tls[listener].Config().FirstToExpire()
 		all = append(all, findings.Certificates(sc.id, listener, own, trusted, time.Now())...)
+		if err := sc.tls[listener].Refusal(); err != nil {
+			refused[err.Error()] = append(refused[err.Error()], listener)
+		}
+	}
+	for _, cause := range slices.Sorted(maps.Keys(refused)) {
+		all = append(all, findings.RefusedStores(sc.id, refused[cause], cause))
 	}
 	return all
 }

@@ -171,8 +171,8 @@ func TestSecuredListenerRefusals(t *testing.T) {
 	s.ca, err = certgen.NewAuthority("ca", time.Hour)
 	must.Succeed(s, err)
 	for _, c := range []struct{ properties, tool, log string }{
-		{expired, "expired certificate", "certificate has expired"},
-		{s.as("forged", time.Hour), "unknown certificate authority", "unknown authority"},
+		{expired, "bad certificate", "certificate has expired"},
+		{s.as("forged", time.Hour), "bad certificate", "unknown authority"},
 		{s.trust(), "certificate required", "didn't provide a certificate"},
 		{unmapped, "bad certificate", "no rule of ssl.principal.mapping.rules"},
 		{"", "security.protocol", "plaintext to a TLS listener"},

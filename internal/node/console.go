@@ -57,7 +57,7 @@ func (w *network) ownLoginListeners() (all []httpserver.Listener) {
 			demands := httpserver.Listener{Name: l.name, Login: l.login}
 			if secure := w.tls[l.name]; secure != nil {
 				current := secure.Config()
-				demands.TLS, demands.Certificate = true, current.Server().ClientAuth == tls.RequireAndVerifyClientCert
+				demands.TLS, demands.Certificate = true, current.RequiresCertificate()
 				if current.Server().ClientAuth != tls.NoClientCert {
 					demands.Clients = current
 				}

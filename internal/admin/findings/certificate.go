@@ -3,6 +3,7 @@ package findings
 import (
 	"crypto/x509"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/units"
@@ -33,4 +34,12 @@ func Certificates(node int32, listener string, own, trusted *x509.Certificate, n
 		check("truststore", trusted)
 	}
 	return all
+}
+
+// RefusedStores reports the listeners that have refused a changed keystore, truststore or revocation list for one cause.
+func RefusedStores(node int32, listeners []string, cause string) Finding {
+	text := fmt.Sprintf("the certificates on disk are not the ones in use on node %d (%s): %.2000s",
+		node, strings.Join(listeners, ", "), cause)
+	const fix = "correct the files, or put the old ones back; a restart loads them without comparing them with the old ones"
+	return New(false, Certificate, text, fix).OnNode(node)
 }

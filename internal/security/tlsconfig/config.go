@@ -20,6 +20,7 @@ type Settings map[string]string
 type Config struct {
 	base       *tls.Config
 	trusted    []*x509.Certificate // nil: the system's
+	roots      *x509.CertPool      // trusted, as verifyChain needs them
 	verifyHost bool
 	rules      namerules.SSL
 	revocation *revocation // nil: none is checked
@@ -58,9 +59,9 @@ func Load(s Settings) (_ *Config, err error) {
 	}
 	switch strings.ToLower(s["ssl.client.auth"]) {
 	case "required":
-		base.ClientAuth = tls.RequireAndVerifyClientCert
+		base.ClientAuth, base.VerifyPeerCertificate = tls.RequireAnyClientCert, c.verifyClient
 	case "requested":
-		base.ClientAuth = tls.VerifyClientCertIfGiven
+		base.ClientAuth, base.VerifyPeerCertificate = tls.RequestClientCert, c.verifyClient
 	}
 	if c.trusted, err = s.orJVMTruststore().truststore(); err != nil {
 		return nil, err
@@ -68,11 +69,11 @@ func Load(s Settings) (_ *Config, err error) {
 	if c.trusted != nil {
 		base.RootCAs = pool(c.trusted)
 		base.ClientCAs = base.RootCAs
+		c.roots = issuerPool(c.trusted)
 	}
 	if c.revocation, err = s.revocation(); err != nil {
 		return nil, err
 	}
-	base.VerifyPeerCertificate = func(_ [][]byte, chains [][]*x509.Certificate) error { return c.revocation.check(chains) }
 	if base.Certificates, err = s.keystore(); err != nil {
 		return nil, err
 	}
@@ -82,6 +83,9 @@ func Load(s Settings) (_ *Config, err error) {
 // Server returns the configuration of a listener. The caller must not change it.
 func (c *Config) Server() *tls.Config { return c.base }
 
+// RequiresCertificate reports whether a listener admits only clients with a trusted certificate.
+func (c *Config) RequiresCertificate() bool { return c.base.ClientAuth == tls.RequireAnyClientCert }
+
 // Client returns the configuration for a connection to a host, with or without a port.
 func (c *Config) Client(host string) *tls.Config {
 	if name, _, err := net.SplitHostPort(host); err == nil {
@@ -90,6 +94,7 @@ func (c *Config) Client(host string) *tls.Config {
 	own := c.base.Clone()
 	// Go's own verification has neither a check of the chain alone nor Java's fallback to the common name. keeps I1
 	own.ServerName, own.InsecureSkipVerify = host, true
+	own.VerifyPeerCertificate = nil // it verifies clients
 	own.VerifyConnection = func(s tls.ConnectionState) error {
 		chains, err := c.verifyChain(s.PeerCertificates, x509.ExtKeyUsageServerAuth)
 		if err = cmp.Or(err, c.revocation.check(chains)); err != nil || !c.verifyHost {
@@ -102,10 +107,6 @@ func (c *Config) Client(host string) *tls.Config {
 		return leaf.VerifyHostname(host)
 	}
 	return own
-}
-
-func (c *Config) verifyChain(chain []*x509.Certificate, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
-	return chain[0].Verify(x509.VerifyOptions{Roots: c.base.RootCAs, Intermediates: pool(chain[1:]), KeyUsages: []x509.ExtKeyUsage{usage}})
 }
 
 // Trusted returns the certificates of the truststore. The caller must not change them.

@@ -19,6 +19,7 @@ import (
 type Reloader struct {
 	peers   bool
 	current atomic.Pointer[Config]
+	refusal atomic.Pointer[error] // the outcome of the last reload
 
 	mu      sync.Mutex        // serializes reloads, and guards the fields below
 	loaded  [sha256.Size]byte // the fingerprint of current
@@ -38,6 +39,14 @@ func NewReloader(s Settings, peers bool) (*Reloader, error) {
 
 // Config is for the next connection.
 func (r *Reloader) Config() *Config { return r.current.Load() }
+
+// Refusal returns why the settings and files are not the ones in use, or nil if they are.
+func (r *Reloader) Refusal() error {
+	if err := r.refusal.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
 
 // fingerprint covers the settings and the content of their files. Modification times would miss a swapped symbolic link.
 func (s Settings) fingerprint() [sha256.Size]byte {
@@ -61,12 +70,14 @@ func (r *Reloader) Reload(settings func() Settings, checked bool) (changed bool,
 	sum := s.fingerprint()
 	if sum == r.loaded {
 		clear(r.refused[:])
+		r.refusal.Store(nil)
 		return false, nil
 	}
 	next, err := Load(s)
 	if err == nil && checked {
 		err = r.checkSuccessor(next, s)
 	}
+	r.refusal.Store(new(err))
 	switch {
 	case err == nil:
 		r.loaded = sum

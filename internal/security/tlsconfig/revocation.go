@@ -207,7 +207,7 @@ func (p *distributionPoint) get(url string) ([]*crl, error) {
 }
 
 func fetchCRLs(url string) ([]*crl, error) {
-	client := http.Client{Timeout: crlFetchTimeout, Transport: &http.Transport{DisableKeepAlives: true, Proxy: http.ProxyFromEnvironment}}
+	client := http.Client{Timeout: crlFetchTimeout, Transport: &http.Transport{DisableKeepAlives: true, Proxy: auth.Proxy}}
 	resp, err := client.Get(url)
 	if err != nil {
 		return nil, err

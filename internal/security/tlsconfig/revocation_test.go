@@ -43,15 +43,17 @@ func TestRevocation(t *testing.T) {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(q.list) }))
 		defer server.Close()
 		client.Cert.CRLDistributionPoints = []string{server.URL}
+		der := must.Get(x509.CreateCertificate(rand.Reader, client.Cert, ca.Cert, client.Key.Public(), ca.Key))
 		file := filepath.Join(t.TempDir(), "crl")
 		if err := os.WriteFile(file, q.list, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		for options, s := range map[string]Settings{"": {crlKey: file}, "-Dcom.sun.net.ssl.checkRevocation=true -Dcom.sun.security.enableCRLDP=true": {}} {
 			t.Setenv("JDK_JAVA_OPTIONS", options)
+			s["ssl.client.auth"], s["ssl.truststore.type"], s["ssl.truststore.certificates"] = "required", "PEM", ca.CertPEM
 			c, err := Load(s)
 			if err == nil {
-				err = c.Server().VerifyPeerCertificate(nil, [][]*x509.Certificate{{client.Cert, ca.Cert}})
+				err = c.Server().VerifyPeerCertificate([][]byte{der}, nil)
 			}
 			if !strings.Contains(fmt.Sprint(err), q.want) {
 				t.Errorf("%q: got %v, want %s", options, err, q.want)

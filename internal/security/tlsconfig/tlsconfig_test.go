@@ -106,6 +106,7 @@ func TestReload(t *testing.T) {
 		if changed, err := r.Reload(settings, true); changed || err != nil {
 			t.Errorf("%q again: %v, %v", cause, changed, err)
 		}
+		expect(t, r.Refusal(), cause)
 	}
 }
 

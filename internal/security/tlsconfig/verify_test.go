@@ -1,0 +1,44 @@
+package tlsconfig
+
+import (
+	"encoding/pem"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/must"
+)
+
+// stillRefused has the kinds of certificate that only Kafka admits, each with the words by which quire migrate check names it.
+var stillRefused = map[string]string{
+	"outside the root's constraints":  "has name constraints",
+	"URI with an empty label":         "malformed URI",
+	"underscore in a PrintableString": "PrintableString",
+	"RSA-PSS with the longest salt":   "salt",
+	"SHA-1":                           "SHA-1",
+	"expired root":                    "has expired",
+}
+
+func TestClientCertificatesGetKafkasVerdicts(t *testing.T) {
+	verdicts := golden.ReadVerdicts(t, "certificates")
+	synctest.Test(t, func(t *testing.T) {
+		for _, mode := range []string{"required", "requested"} {
+			s := Settings{"ssl.client.auth": mode, "ssl.truststore.type": "PEM", "ssl.truststore.certificates": verdicts.Trusted}
+			server, differences := must.Get(Load(s)).Server(), strings.Join(must.Get(s.Differences()), "\n")
+			for _, c := range verdicts.Cases {
+				var chain [][]byte
+				for block, rest := pem.Decode([]byte(c.Text)); block != nil; block, rest = pem.Decode(rest) {
+					chain = append(chain, block.Bytes)
+				}
+				words, listed := stillRefused[c.Name]
+				if err := server.VerifyPeerCertificate(chain, nil); (err == nil) != (c.Accepted && !listed) {
+					t.Errorf("%s: %v; Kafka admits it: %v", c.Name, err, c.Accepted)
+				}
+				if listed && (!c.Accepted || !strings.Contains(differences, words)) {
+					t.Errorf("%s: Kafka refuses it too, or the differences lack %q", c.Name, words)
+				}
+			}
+		}
+	})
+}
