@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/security/certgen"
+	"github.com/quire-log/quire/internal/security/keystore"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
@@ -86,6 +87,7 @@ type member struct {
 	controller                   string            // its address; "" for a node that is only a broker
 	secure                       bool              // of a node that was read from its file
 	flush                        string            // its lines for log.flush.interval.messages, or ""
+	needsCertificate             bool              // of an added node, in a cluster with certificates of its own
 	settings                     map[string]string // of a node that was read from its file
 }
 
@@ -164,16 +166,18 @@ func clientAddresses(all []member) string {
 	return strings.Join(servers, ",")
 }
 
-// memberFiles adds the directory of one node to files. ca is nil without --secure.
+// memberFiles adds the directory of one node to files. If ca is nil, the node gets no certificate.
 func (p plan) memberFiles(files map[string]string, ca *certgen.Identity, m member, all []member, password string) error {
 	template := plainMemberProperties
 	if p.secure {
+		template = secureMemberProperties
+	}
+	if ca != nil {
 		server, err := issue(ca, m.host)
 		if err != nil {
 			return err
 		}
 		files[m.name()+"/ca.pem"], files[m.name()+"/server.pem"] = ca.CertPEM, server
-		template = secureMemberProperties
 	}
 	var controllers []string
 	for _, o := range all {
@@ -269,8 +273,9 @@ func (p plan) addNode(given func(flag string) bool) (member, error) {
 		return m, err
 	}
 	var ca *certgen.Identity
+	var trusted []byte
 	if p.secure {
-		if ca, err = p.loadAuthority(); err != nil {
+		if ca, trusted, err = p.loadAuthority(); err != nil {
 			return m, err
 		}
 	}
@@ -278,22 +283,32 @@ func (p plan) addNode(given func(flag string) bool) (member, error) {
 	if err := p.memberFiles(files, ca, m, append(all, m), password); err != nil {
 		return m, err
 	}
+	if p.secure {
+		files[m.name()+"/ca.pem"] = string(trusted) // it has two CAs while one replaces the other
+		m.needsCertificate = ca == nil
+	}
 	properties := m.name() + "/server.properties"
 	files[properties] = withSettings(files[properties], sharedSettings(all))
 	return m, p.create([]string{m.name()}, files, func() error { return nil })
 }
 
-func (p plan) loadAuthority() (*certgen.Identity, error) {
-	cert, certErr := os.ReadFile(p.path("ca.pem"))
+// loadAuthority returns the CA and the content of ca.pem. The CA is nil if the user's own has replaced that of quire init.
+func (p plan) loadAuthority() (ca *certgen.Identity, trusted []byte, _ error) {
+	trusted, certErr := os.ReadFile(p.path("ca.pem"))
 	key, keyErr := os.ReadFile(p.path("ca-key.pem"))
+	ca, err := certgen.LoadAuthority(trusted, key)
+	if err == nil || isUsersAuthority(trusted) {
+		return ca, trusted, nil
+	}
 	if err := errors.Join(certErr, keyErr); err != nil {
-		return nil, fmt.Errorf("%w: the new node's certificate needs ca.pem and ca-key.pem, so put them back", err)
+		return nil, nil, fmt.Errorf("%w: the new node's certificate needs ca.pem and ca-key.pem, so put them back", err)
 	}
-	ca, err := certgen.LoadAuthority(cert, key)
-	if err != nil {
-		return nil, fmt.Errorf("ca.pem and ca-key.pem in %s: %w", p.dir, err)
-	}
-	return ca, nil
+	return nil, nil, fmt.Errorf("ca.pem and ca-key.pem in %s: %w", p.dir, err)
+}
+
+func isUsersAuthority(trusted []byte) bool {
+	certs, err := keystore.PEMCertificates(trusted)
+	return err == nil && len(certs) > 0 && !strings.HasPrefix(certs[0].Subject.CommonName, authorityPrefix)
 }
 
 // readCluster returns the nodes in p.dir by id, and the super user's password. It sets p.user.

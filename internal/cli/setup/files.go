@@ -84,8 +84,10 @@ sasl.password={password}
 
 func address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
+const authorityPrefix = "Quire CA "
+
 func newAuthority() (*certgen.Identity, error) {
-	return certgen.NewAuthority("Quire CA "+rand.Text()[:8], authorityDays*day)
+	return certgen.NewAuthority(authorityPrefix+rand.Text()[:8], authorityDays*day)
 }
 
 // issue returns the content of a node's server.pem.

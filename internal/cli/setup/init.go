@@ -184,6 +184,12 @@ func (p plan) initMember(c *cobra.Command) error {
 %s
   quire cluster add-voter %[1]d --command-config %[3]s
 `, m.id, p.startLine(m), textfile.ShellQuote(p.path("client.properties")))
+	if m.needsCertificate {
+		fmt.Fprintf(c.OutOrStdout(), `
+The cluster uses your own CA. Before you start the node, put its key and its certificate chain for %s into
+%s. The certificate's subject must be in super.users on every node.
+`, m.host, p.path(m.name()+"/server.pem"))
+	}
 	p.nameRegistry(c.OutOrStdout(), m)
 	return nil
 }
