@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -47,6 +48,9 @@ func CheckDynamic(stored map[string]string, own bool, now Layers) error {
 			if err := o.Validate(stored[key]); err != nil {
 				return err
 			}
+			if stored[key] != before[key] && ClosesListeners(key, stored[key]) {
+				return &InvalidError{key, stored[key], "Invalid " + o.Key + " 0"}
+			}
 			if err := checkProtection(o, key, stored[key]); err != nil && stored[key] != before[key] {
 				return err
 			}
@@ -65,6 +69,13 @@ func CheckDynamic(stored map[string]string, own bool, now Layers) error {
 		next.DynamicDefault = stored
 	}
 	return checkEffect(now, next)
+}
+
+// ClosesListeners reports whether a value would refuse every connection, including the one that could undo it.
+func ClosesListeners(key, value string) bool {
+	base, _ := Base(key)
+	n, err := strconv.Atoi(trim(value))
+	return err == nil && n == 0 && (base == "max.connections" || base == "max.connection.creation.rate")
 }
 
 // clusterListenerKeys may have a listener's prefix in the cluster default.
@@ -122,6 +133,12 @@ func checkEffect(now, next Layers) error {
 	if err := checkCopyLag(topicValues(nil, next), "log."); err != nil {
 		return err
 	}
+	// A node starts with values that break these rules, and must still take other changes then.
+	for _, check := range []func(Layers) error{checkAssignmentIntervals, checkLocalRetention} {
+		if err := check(next); err != nil && check(now) == nil {
+			return err
+		}
+	}
 	for _, key := range resized {
 		is, will := now.Of(key), next.Of(key)
 		if m := resize(is.Int64(), will.Int64()); m != "" {
@@ -148,6 +165,27 @@ func checkEffect(now, next Layers) error {
 		if was, stored := before[key]; !stored || was != after[key] {
 			o, _ := BrokerOption(key)
 			return refuseAtStart(o, key, after[key])
+		}
+	}
+	return nil
+}
+
+func checkAssignmentIntervals(l Layers) error {
+	for _, protocol := range []string{"consumer", "share", "streams"} {
+		key := protocol + ".assignment.interval.ms"
+		v := l.Of("group." + key)
+		if rule := outOfBounds(key, v, l); rule != "" {
+			return refuse(v, "Value must be "+rule)
+		}
+	}
+	return nil
+}
+
+func checkLocalRetention(l Layers) error {
+	for _, key := range []string{"retention.bytes", "retention.ms"} {
+		total, local := topicValues(nil, l)(key).Int64(), l.Of("log.local."+key)
+		if total >= 0 && (local.Int64() == -1 || local.Int64() > total) {
+			return refuse(local, fmt.Sprintf("Value must not be -1 or more than log.%s, which is %d", key, total))
 		}
 	}
 	return nil

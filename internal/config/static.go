@@ -343,7 +343,7 @@ func checkTimes(static map[string]string, l Layers) error {
 	o, _ := Lookup(Topic(), "retention.ms")
 	// 0 in any unit would delete every record as soon as it is written.
 	if twin, unit, ok := supplier(o, l); ok {
-		if v := BrokerValue(twin, l); v.Int64()*unit == 0 || unit == 1 && v.Int64() < -1 {
+		if v := BrokerValue(twin, l); v.Int64()*unit == 0 {
 			return refuse(v, "log.retention.ms must be unlimited (-1) or, greater than or equal to 1")
 		}
 	}

@@ -100,6 +100,9 @@ func inherited(o *Option, overrides map[string]string, source Source, l Layers) 
 	if twin, n, ok := supplier(o, l); ok {
 		if b := BrokerValue(twin, l); !b.Null {
 			v.Text, v.Null = inUnit(b, n), false
+			if o.Key == "retention.ms" && b.Int64() < 0 { // as in Kafka, any negative time means no limit
+				v.Text = "-1"
+			}
 		}
 	}
 	if len(o.Broker) > 0 {

@@ -47,6 +47,7 @@ func TestDynamicOptionsAct(t *testing.T) {
 		"compression.type": "zstd", "log.cleanup.policy": "compact", "log.message.timestamp.type": "LogAppendTime",
 		"log.cleaner.min.cleanable.ratio": "0.25", "log.cleaner.io.buffer.load.factor": "0.75", "log.cleaner.io.max.bytes.per.second": "1000000",
 		"log.cleaner.threads": "2", "num.replica.fetchers": "2", "retention.disk.percent": "50", "log.cleaner.dedupe.buffer.size": "67108864",
+		"group.share.assignment.interval.ms": "5000", "group.streams.assignment.interval.ms": "5000",
 		"group.consumer.assignment.interval.ms": "5000", "log.segment.bytes": "2097152", "log.index.size.max.bytes": "4096",
 		"compression.gzip.level": "5", "compression.lz4.level": "5", "compression.zstd.level": "5", "min.insync.replicas": "2",
 		"max.connections.per.ip.overrides": "127.0.0.1:7", "remote.log.manager.copier.thread.pool.size": "12", "balancer.disk.percent": "50",
@@ -57,7 +58,8 @@ func TestDynamicOptionsAct(t *testing.T) {
 	// the configs that hold the state of operations.
 	elsewhere := map[string]bool{"unclean.leader.election.enable": true, "unsafe.internal.topic.changes.enable": true, "remote.log.storage.adopt": true, "backup.max.age.ms": true,
 		"errors.deadletterqueue.auto.create.topics.enable": true, "errors.deadletterqueue.topic.name.prefix": true,
-		"unclean.recovery.timeout.ms": true, "metrics.partitions.max": true, "metrics.groups.max": true}
+		"unclean.recovery.timeout.ms": true, "metrics.partitions.max": true, "metrics.groups.max": true,
+		"schema.registry.topic.protection.enable": true}
 	alter := func(op kmsg.IncrementalAlterConfigOp, key, value string) {
 		t.Helper()
 		r := kmsg.NewPtrIncrementalAlterConfigsRequest()

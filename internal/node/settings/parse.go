@@ -2,6 +2,7 @@ package settings
 
 import (
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -74,8 +75,12 @@ func set(field reflect.Value, v config.Value) {
 // ConnectionLimits resolves the limits of a node and of its listeners. A limit that no layer sets is wire.Unlimited.
 func ConnectionLimits(l config.Layers, listeners []string) wire.ConnectionLimits {
 	limit := func(key string) int {
-		for _, layer := range []map[string]string{l.DynamicBroker, l.DynamicDefault, l.Static} {
-			if v, err := strconv.Atoi(strings.TrimSpace(layer[key])); err == nil { // values were validated when they were set
+		// Releases before 0.6.0 stored dynamic values that lock the node.
+		dynamic := slices.DeleteFunc([]string{l.DynamicBroker[key], l.DynamicDefault[key]}, func(value string) bool {
+			return config.ClosesListeners(key, value)
+		})
+		for _, value := range append(dynamic, l.Static[key]) {
+			if v, err := strconv.Atoi(strings.TrimSpace(value)); err == nil { // values were validated when they were set
 				return v
 			}
 		}

@@ -111,3 +111,10 @@ func TestParse(t *testing.T) {
 		}
 	}
 }
+
+func TestAStoredLimitOfZeroConnectionsIsIgnored(t *testing.T) {
+	l := config.Layers{DynamicBroker: map[string]string{"max.connections": "0"}, Static: map[string]string{"max.connections": "7"}}
+	if got := ConnectionLimits(l, nil).Max; got != 7 {
+		t.Errorf("the limit is %d", got)
+	}
+}
