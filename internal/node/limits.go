@@ -1,14 +1,11 @@
 package node
 
 import (
-	"context"
-	"errors"
-	"net"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -53,7 +50,7 @@ func (w *network) limitConnections(img *metadata.Image, quotas *quota.Manager) {
 		names = append(names, l.name)
 	}
 	limits := settings.ConnectionLimits(cfg.layers, names)
-	limits.ThrottleIP, limits.PerIPOverrides = quotas.Connect, w.resolveOverrides(cfg.PerIPOverrides)
+	limits.ThrottleIP = quotas.Connect
 	for _, l := range w.listeners {
 		if l.controller {
 			limits.Exempt = append(limits.Exempt, l.name)
@@ -62,30 +59,33 @@ func (w *network) limitConnections(img *metadata.Image, quotas *quota.Manager) {
 	if len(w.listeners)-len(limits.Exempt) > 1 { // as in Kafka, the inter-broker listener is exempt unless it is the only one
 		limits.Exempt = append(limits.Exempt, cfg.layers.InterBrokerListener())
 	}
-	for _, server := range w.servers {
-		server.SetConnectionLimits(limits)
-	}
+	overridden, counts := w.parseOverrides(cfg.PerIPOverrides)
+	throttled, servers := quota.Hosts(img), slices.Clone(w.servers)
+	w.hosts.follow(w.process, slices.Concat(overridden, throttled), func(addresses map[string][]netip.Addr) {
+		quotas.SetHosts(throttled, addresses)
+		limits.PerIPOverrides = map[netip.Addr]int{}
+		for i, host := range overridden {
+			for _, a := range addresses[host] {
+				limits.PerIPOverrides[a.Unmap()] = counts[i]
+			}
+		}
+		for _, server := range servers {
+			server.SetConnectionLimits(limits)
+		}
+	})
 }
 
-// resolveTimeout limits the name lookups for max.connections.per.ip.overrides.
-const resolveTimeout = 2 * time.Second
-
-// resolveOverrides parses a validated list of host:count.
-func (w *network) resolveOverrides(list string) map[netip.Addr]int {
-	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
-	defer cancel()
-	overrides := map[netip.Addr]int{}
+// parseOverrides parses a validated list of host:count.
+func (w *network) parseOverrides(list string) (hosts []string, counts []int) {
 	for _, item := range splitList(list) {
 		colon := strings.LastIndexByte(item, ':')
-		count, badCount := strconv.Atoi(strings.TrimSpace(item[colon+1:]))
-		addresses, badHost := net.DefaultResolver.LookupNetIP(ctx, "ip", strings.Trim(item[:max(colon, 0)], "[] "))
-		if err := errors.Join(badCount, badHost); err != nil {
+		count, err := strconv.Atoi(strings.TrimSpace(item[colon+1:]))
+		if err != nil {
 			w.log.Error("ignoring an entry of max.connections.per.ip.overrides", "entry", item, "error", err)
 			continue
 		}
-		for _, a := range addresses {
-			overrides[a.Unmap()] = count
-		}
+		hosts = append(hosts, strings.Trim(item[:max(colon, 0)], "[] "))
+		counts = append(counts, count)
 	}
-	return overrides
+	return hosts, counts
 }

@@ -31,6 +31,7 @@ type network struct {
 	adminAccess admin.Access
 	loopback    loopbackWarnings
 	servers     []*wire.Server // share the connection limits
+	hosts       hostResolver
 	serving     sync.WaitGroup
 
 	controllerDialer peer.Dialer

@@ -10,6 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/quota"
 )
 
 // runPublisher applies committed metadata to replicas and coordinators, and then shows it to clients.
@@ -51,6 +52,9 @@ func (b *brokerRole) followConfigs(img *metadata.Image, d *metadata.Delta) {
 			b.net.reloadTLS()
 			return
 		}
+	}
+	if d.Quotas && !slices.Equal(quota.Hosts(d.Before), quota.Hosts(img)) {
+		b.net.limitConnections(img, b.access.quotas)
 	}
 }
 

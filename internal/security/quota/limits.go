@@ -76,12 +76,6 @@ func (l *limits) find(kind Kind, c Client) (limit float64, shared Client, ok boo
 	if len(values) == 0 {
 		return 0, c, false
 	}
-	if kind == Connections {
-		if limit, ok = values[entity{ip: named(c.IP)}]; !ok {
-			limit, ok = values[entity{ip: byDefault}]
-		}
-		return limit, c, ok
-	}
 	for _, user := range []part{named(c.User), byDefault, absent} {
 		for _, id := range []part{named(c.ID), byDefault, absent} {
 			if limit, ok = values[entity{user: user, id: id}]; !ok || id.present && c.ID == "" { // as in Kafka
@@ -97,4 +91,14 @@ func (l *limits) find(kind Kind, c Client) (limit float64, shared Client, ok boo
 		}
 	}
 	return 0, c, false
+}
+
+// findAddress returns the connection rate of an address. host is a name of that address, or the address again. keeps I2
+func (l *limits) findAddress(ip, host string) (float64, bool) {
+	for _, p := range []part{named(ip), named(host), byDefault} {
+		if limit, ok := l.byKind[Connections][entity{ip: p}]; ok {
+			return limit, true
+		}
+	}
+	return 0, false
 }

@@ -27,6 +27,7 @@ type Manager struct {
 	image                    func() *metadata.Image
 	windows, mutationWindows Windows
 	limits                   atomic.Pointer[limits]
+	hosts                    atomic.Pointer[map[string]string] // the host name of an ip entity, by address
 
 	mu      sync.Mutex
 	sensors map[Subject]*sensor
@@ -55,6 +56,10 @@ func (m *Manager) find(kind Kind, c Client) (float64, Client, bool) {
 	if l == nil || l.version != img.QuotasVersion() {
 		l = newLimits(img)
 		m.limits.Store(l)
+	}
+	if kind == Connections {
+		limit, ok := l.findAddress(c.IP, m.hostOf(c.IP))
+		return limit, c, ok
 	}
 	return l.find(kind, c)
 }
@@ -106,24 +111,7 @@ func (m *Manager) Produced(c Client, bytes int64, now time.Time) time.Duration {
 // Fetch counts the bytes of a fetch response. If it returns a throttle time, they are not counted and must not be sent.
 func (m *Manager) Fetch(c Client, bytes int64, now time.Time) time.Duration {
 	return m.measure(Fetch, c, now, func(s *sensor, limit float64) time.Duration {
-		if now.Before(s.paidAt) {
-			return throttleTime(max(s.paidAt.Sub(now), time.Millisecond).Seconds())
-		}
-		if cost := float64(bytes) / limit; cost > m.windows.seconds(1) {
-			// The windows would admit too few responses of this size, or none. It is sent now and paid for afterwards.
-			if wait := s.record(m.windows, limit, 0, now); wait > 0 {
-				return wait
-			}
-			s.record(m.windows, limit, float64(bytes), now)
-			s.paidAt = now.Add(throttleTime(cost))
-			return 0
-		}
-		wait := s.record(m.windows, limit, float64(bytes), now)
-		if wait == 0 {
-			return 0
-		}
-		s.record(m.windows, limit, -float64(bytes), now)
-		return wait
+		return s.fetch(m.windows, limit, float64(bytes), now)
 	})
 }
 
@@ -161,11 +149,7 @@ func (m *Manager) Mutate(c Client, partitions int, strict bool, now time.Time) t
 // Connect counts a new connection. If it returns a time, the connection is not counted and must be closed after it.
 func (m *Manager) Connect(ip netip.Addr, now time.Time) time.Duration {
 	return m.measure(Connections, Client{IP: ip.String()}, now, func(s *sensor, limit float64) time.Duration {
-		wait := s.record(m.windows, limit, 1, now)
-		if wait > 0 {
-			s.record(m.windows, limit, -1, now)
-		}
-		return min(wait, m.windows.Size)
+		return min(s.admit(m.windows, limit, 1, now), m.windows.Size)
 	})
 }
 

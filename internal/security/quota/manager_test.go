@@ -2,6 +2,7 @@ package quota
 
 import (
 	"math"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -100,5 +101,41 @@ func TestSensorsAreBounded(t *testing.T) {
 	}
 	if m.Throttled(start.Add(2 * sensorIdleMax)); len(m.sensors) != 0 {
 		t.Errorf("%d idle sensors are kept", len(m.sensors))
+	}
+}
+
+// Two consumers share a quota. One has a backlog, and the other fetches ten times a second.
+func TestABacklogStarvesNoOtherConsumer(t *testing.T) {
+	const limit, seconds, quiet = 200_000, 1200, 100
+	for _, sizes := range [][2]int64{{2 * limit, quiet}, {5 * limit, quiet}, {30 * limit, quiet}, {5 * limit, limit / 2}} {
+		m := managerOf(t, set(Fetch, limit, "user"))
+		var due [2]time.Duration
+		var got [2]int64
+		for due[0] < seconds*time.Second {
+			i := slices.Index(due[:], min(due[0], due[1]))
+			wait := m.Fetch(Client{User: "u"}, sizes[i], start.Add(due[i]))
+			if wait == 0 {
+				got[i] += sizes[i]
+				wait = 100 * time.Millisecond
+			}
+			due[i] += wait
+		}
+		if share := float64(got[0]+got[1]) / seconds / limit; math.Abs(share-1) > 0.1 {
+			t.Errorf("responses of %d bytes: %.2f times the quota", sizes, share)
+		}
+		wanted := min(9*sizes[1], limit/4) * seconds
+		if got[0] < limit/4*seconds || got[1] < wanted {
+			t.Errorf("responses of %d bytes: the consumers got %d bytes", sizes, got)
+		}
+	}
+}
+
+func TestAHostNameLimitsItsAddresses(t *testing.T) {
+	m := managerOf(t, set(Connections, 1, "ip=app"), set(Connections, 2, "ip=10.0.0.2"), set(Connections, 3, "ip"))
+	m.SetHosts(Hosts(m.image()), map[string][]netip.Addr{"app": {netip.MustParseAddr("::ffff:10.0.0.1"), netip.MustParseAddr("10.0.0.2")}})
+	for ip, want := range map[string]float64{"10.0.0.1": 1, "10.0.0.2": 2, "10.0.0.3": 3} {
+		if limit, _, _ := m.find(Connections, Client{IP: ip}); limit != want {
+			t.Errorf("%s has the limit %v, want %v", ip, limit, want)
+		}
 	}
 }

@@ -16,11 +16,16 @@ func (w Windows) seconds(count int) float64 { return float64(count) * w.Size.Sec
 
 // A sensor is one client's usage of one quota.
 type sensor struct {
-	samples   []sample  // oldest first
+	rate
 	tokens    float64   // for Mutations, as of used
-	paidAt    time.Time // for Fetch, when a large response is paid for
+	debt      fetchDebt // for Fetch
 	used      time.Time
 	throttled time.Duration // in total
+}
+
+// A rate is usage that is measured over Windows.
+type rate struct {
+	samples []sample // oldest first
 }
 
 type sample struct {
@@ -29,20 +34,29 @@ type sample struct {
 }
 
 // record adds to the usage, and returns how long the client must pause for its rate to fall to the limit.
-func (s *sensor) record(w Windows, limit, value float64, now time.Time) time.Duration {
-	s.samples = slices.DeleteFunc(s.samples, func(x sample) bool { return now.Sub(x.last).Seconds() >= w.seconds(w.Count) })
-	if n := len(s.samples); n == 0 || now.Sub(s.samples[n-1].start) >= w.Size {
-		s.samples = append(s.samples, sample{start: now})
+func (r *rate) record(w Windows, limit, value float64, now time.Time) time.Duration {
+	r.samples = slices.DeleteFunc(r.samples, func(x sample) bool { return now.Sub(x.last).Seconds() >= w.seconds(w.Count) })
+	if n := len(r.samples); n == 0 || now.Sub(r.samples[n-1].start) >= w.Size {
+		r.samples = append(r.samples, sample{start: now})
 	}
-	current := &s.samples[len(s.samples)-1]
+	current := &r.samples[len(r.samples)-1]
 	current.sum, current.last = current.sum+value, now
 
-	sum, elapsed := 0.0, now.Sub(s.samples[0].start)
-	for _, x := range s.samples {
+	sum, elapsed := 0.0, now.Sub(r.samples[0].start)
+	for _, x := range r.samples {
 		sum += x.sum
 	}
 	missing := max(0, w.Count-1-int(elapsed/w.Size)) // a new client is measured as if it had been idle before
 	return throttleTime(sum/limit - elapsed.Seconds() - w.seconds(missing))
+}
+
+// admit is record for usage that is refused, and so not counted, if the client must pause.
+func (r *rate) admit(w Windows, limit, value float64, now time.Time) time.Duration {
+	wait := r.record(w, limit, value, now)
+	if wait > 0 {
+		r.record(w, limit, -value, now)
+	}
+	return wait
 }
 
 // take removes tokens from the bucket, and returns the time until it is out of debt. If strict, a bucket that is already
