@@ -2,13 +2,18 @@ package quorum
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/timing"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/private"
 )
 
 // publishAddress updates this voter's endpoints in the voters record whenever they are outdated.
@@ -45,6 +50,11 @@ func (q *Quorum) addressOutdated(s Status) bool {
 }
 
 func (q *Quorum) updateOwnVoter(s Status) error {
+	if s.Active && !q.soleIn(s.Voters) {
+		if err := q.checkOwnAddress(s.Voters.Address(q.o.NodeID)); err != nil {
+			return err
+		}
+	}
 	ctx, cancel := context.WithTimeout(q.ctx, 2*q.liveWithin())
 	defer cancel()
 	if s.Active {
@@ -65,4 +75,48 @@ func (q *Quorum) updateOwnVoter(s Status) error {
 		return err
 	}
 	return kerr.ErrorForCode(resp.(*kmsg.UpdateRaftVoterResponse).ErrorCode)
+}
+
+// checkOwnAddress keeps a leader, whose address no other voter checks, from replacing an address that works by one that does not.
+// If it reaches itself at neither, as it may behind NAT, the configured address is the better guess.
+func (q *Quorum) checkOwnAddress(listed string) error {
+	err := errors.New("other machines cannot reach a loopback address")
+	if own := q.ownAddress(); !isLoopback(own) || isLoopback(listed) {
+		err = q.greetSelf(own)
+	}
+	if err != nil && routable(listed) && q.greetSelf(listed) == nil {
+		return fmt.Errorf("only the listed address works, so check advertised.listeners: %w", err)
+	}
+	return nil
+}
+
+func isLoopback(address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	return err == nil && config.IsLoopback(host)
+}
+
+// greetSelf checks that a message to address arrives at this node.
+func (q *Quorum) greetSelf(address string) error {
+	ctx, cancel := context.WithTimeout(q.ctx, q.liveWithin())
+	defer cancel()
+	greeting := message{kind: kindGreeting, clusterID: q.o.ClusterID, from: q.self(), to: q.self(), address: address}
+	body, err := greeting.encode()
+	if err != nil {
+		return err
+	}
+	stream, err := q.openStream(ctx, address)
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	before := q.ownGreetings.Load()
+	if err := stream.Send(ctx, &private.Message{APIKey: private.RaftKey, Body: body}); err != nil {
+		return err
+	}
+	for q.ownGreetings.Load() == before {
+		if !timing.Sleep(ctx, pollInterval/5) {
+			return errors.New("another node answers there")
+		}
+	}
+	return nil
 }

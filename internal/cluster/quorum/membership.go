@@ -145,11 +145,22 @@ func (q *Quorum) probe(ctx context.Context, address string, key replicaKey) erro
 	for began := time.Now(); err == nil && ctx.Err() == nil; {
 		err = stream.Send(ctx, &private.Message{APIKey: private.RaftKey, Body: body})
 		timing.Sleep(ctx, pollInterval/5)
-		if heard, at := q.lastHeard(key.id); heard == key && !at.Before(began) {
+		if q.answeredGreeting(key, began) {
 			return nil
 		}
 	}
 	return errors.New("no controller with this node id and directory id answers there")
+}
+
+// answeredGreeting does not count a voter's other messages, which arrive whatever address was greeted.
+func (q *Quorum) answeredGreeting(key replicaKey, since time.Time) bool {
+	if key.id == q.o.NodeID {
+		return key == q.self()
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	p := q.peer(key.id)
+	return p.directory == key.directory && !p.greetedAt.Before(since)
 }
 
 func (q *Quorum) lastHeard(id int32) (replicaKey, time.Time) {

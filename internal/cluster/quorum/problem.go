@@ -67,16 +67,28 @@ type NoLeaderError struct {
 }
 
 func (e *NoLeaderError) Error() string {
-	const effect = noLeader + ", so topics, configs and partition leaders cannot change"
-	fix := fmt.Sprintf("start a majority of the controllers if they have stopped, and check that this node reaches %s",
-		strings.Join(e.seeds, ", "))
-	switch {
-	case len(e.Silent) > 0:
-		return fmt.Sprintf("%s: there is no answer from %s; %s", effect, units.Nodes("voter", e.Silent), fix)
-	case e.lastTry != nil:
-		return fmt.Sprintf("%s: %s (last try: %s)", effect, fix, peer.Explain(e.lastTry))
+	if len(e.Silent) > 0 {
+		return e.Effect() + "; " + e.Fix()
 	}
-	return effect + ": " + fix
+	return e.Effect() + ": " + e.Fix()
+}
+
+// Effect is the part of the message that says what is wrong.
+func (e *NoLeaderError) Effect() string {
+	const effect = noLeader + ", so topics, configs and partition leaders cannot change"
+	if len(e.Silent) > 0 {
+		return effect + ": there is no answer from " + units.Nodes("voter", e.Silent)
+	}
+	return effect
+}
+
+// Fix is the part of the message that says what to do.
+func (e *NoLeaderError) Fix() string {
+	fix := "start a majority of the controllers if they have stopped, and check that this node reaches " + strings.Join(e.seeds, ", ")
+	if cause := e.Unwrap(); cause != nil {
+		return fmt.Sprintf("%s (last try: %s)", fix, peer.Explain(cause))
+	}
+	return fix
 }
 
 // Unwrap returns why the last search for the leader failed, if the message names that.

@@ -96,7 +96,8 @@ type Quorum struct {
 	answers    atomic.Uint64       // counts the voters' answers to heartbeats
 	refusals   rate.Sometimes
 
-	unreachable atomic.Bool // see SetUnreachable
+	unreachable  atomic.Bool  // see SetUnreachable
+	ownGreetings atomic.Int64 // how many messages of greetSelf have arrived
 
 	ctx        context.Context
 	cancel     context.CancelFunc

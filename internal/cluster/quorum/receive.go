@@ -68,6 +68,9 @@ func (q *Quorum) decodeForSelf(body []byte) (*message, error) {
 		return nil, fmt.Errorf("node %d has cluster id %q, but this node has %q: format all nodes with the same cluster id",
 			m.from.id, m.clusterID, q.o.ClusterID)
 	case m.kind == kindSuperseded: // the new voter may have this node's id
+	case m.kind == kindGreeting && m.from == q.self() && m.to == q.self():
+		q.ownGreetings.Add(1)
+		return nil, nil
 	case m.from.id == q.o.NodeID:
 		return nil, fmt.Errorf("the node at %q has node.id %d too: give each node its own", m.address, q.o.NodeID)
 	case m.to.id != q.o.NodeID:
@@ -115,6 +118,8 @@ func (q *Quorum) receive(conn context.Context, m *message) error {
 	switch m.kind {
 	case kindGreeting:
 		q.send(m.from.id, &message{kind: kindPosition})
+	case kindPosition:
+		p.greetedAt = p.heardAt
 	case kindNeedSnapshot:
 		q.needSnapshot = true
 	case kindLostLog:

@@ -29,7 +29,8 @@ type peerState struct {
 	address             string // from the peer's own messages
 	position            logPosition
 	heardAt, caughtUpAt time.Time
-	granted             Epoch // the epoch in which the peer last voted for this node
+	greetedAt           time.Time // when the peer last answered a greeting
+	granted             Epoch     // the epoch in which the peer last voted for this node
 	// healthyAt is when the peer last answered a heartbeat. It is zero if that answer reported a slow disk, or that brokers do not
 	// reach the peer.
 	healthyAt time.Time
@@ -165,7 +166,7 @@ type link struct {
 	address string
 	queue   chan []byte
 	stop    context.CancelFunc
-	failed  atomic.Bool // an attempt to connect has failed
+	failed  atomic.Bool // an attempt to connect has failed, or the connection has ended
 }
 
 func (l *link) put(body []byte) { offer(l.queue, body) }
@@ -179,6 +180,7 @@ func (q *Quorum) startLink(address string) *link {
 
 func (q *Quorum) runLink(ctx context.Context, l *link) {
 	var stream *peer.Stream
+	var successor <-chan *peer.Stream
 	defer func() {
 		if stream != nil {
 			stream.Close()
@@ -190,14 +192,21 @@ func (q *Quorum) runLink(ctx context.Context, l *link) {
 		case <-ctx.Done():
 			return
 		case req.Body = <-l.queue:
+		case stream = <-successor:
+			successor = q.successorOf(ctx, stream, l.address)
+			continue
 		}
 		if stream != nil && stream.Send(ctx, req) == nil {
 			continue
+		}
+		if stream != nil {
+			l.failed.Store(true) // another node may have that address, and refuse the messages
 		}
 		var err error
 		if stream, err = q.openStream(ctx, l.address); err == nil {
 			err = stream.Send(ctx, req)
 		}
+		successor = q.successorOf(ctx, stream, l.address)
 		if errors.Is(err, ErrKafkaVoter) {
 			q.o.Logger.Error("cannot use a voter", "address", l.address, "error", err)
 			timing.Sleep(ctx, 2*q.o.Dialer.Timeout())

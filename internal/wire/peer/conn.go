@@ -61,6 +61,7 @@ type Conn struct {
 	out, in     []byte
 	mechanism   sasl.Mechanism
 	renewAt     time.Time // when the SASL session is about to expire; zero: never
+	expiresAt   time.Time // when it expires, if renewAt is set
 }
 
 // Connect dials address, negotiates versions and logs in.

@@ -32,7 +32,8 @@ func (c *Conn) login(ctx context.Context) error {
 		return fmt.Errorf("%s login at %s: %w", c.mechanism.Name(), c.address, err)
 	}
 	if lifetimeMs > 0 {
-		c.renewAt = time.Now().Add(time.Duration(min(lifetimeMs, math.MaxInt32)) * time.Millisecond * renewPercent / 100)
+		now, lifetime := time.Now(), time.Duration(min(lifetimeMs, math.MaxInt32))*time.Millisecond
+		c.renewAt, c.expiresAt = now.Add(lifetime*renewPercent/100), now.Add(lifetime)
 	}
 	return nil
 }

@@ -21,10 +21,22 @@ type Stream struct {
 	conn     *Conn
 	writing  lock.Mutex
 	unprobed atomic.Int64 // bytes sent since the last probe
+	retired  atomic.Bool
+	done     chan struct{}
 }
 
 // Stream takes over the connection. The caller must run Monitor.
-func (c *Conn) Stream() *Stream { return &Stream{conn: c} }
+func (c *Conn) Stream() *Stream { return &Stream{conn: c, done: make(chan struct{})} }
+
+// RenewAt is when the stream should be replaced, because its SASL session is about to expire. Zero means never.
+// A stream cannot log in again: Monitor would take the responses, and no request could be sent meanwhile.
+func (s *Stream) RenewAt() time.Time { return s.conn.renewAt }
+
+// Retire ends the probes of a replaced stream, so that it can stay open beyond its session. The caller must still close it.
+func (s *Stream) Retire() { s.retired.Store(true) }
+
+// Done is closed when Monitor returns.
+func (s *Stream) Done() <-chan struct{} { return s.done }
 
 // Send writes one request. After an error the stream is closed.
 func (s *Stream) Send(ctx context.Context, req *private.Message) error {
@@ -36,8 +48,8 @@ func (s *Stream) Send(ctx context.Context, req *private.Message) error {
 func (s *Stream) write(req kmsg.Request) (err error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	if s.conn.expiring() { // Monitor would take the responses of a new login
-		err = errors.New("the SASL session is about to expire")
+	if s.conn.expiring() && time.Now().After(s.conn.expiresAt) {
+		err = errors.New("the SASL session has expired")
 	} else {
 		err = s.conn.write(req)
 	}
@@ -50,6 +62,7 @@ func (s *Stream) write(req kmsg.Request) (err error) {
 // Monitor probes the connection until it is dead or closed, and returns the cause.
 func (s *Stream) Monitor() error {
 	c := s.conn
+	defer close(s.done)
 	defer c.Close()
 	kind := requestKind{c.address, private.RaftKey}
 	err := c.silence.setLimit(0)
@@ -66,6 +79,9 @@ func (s *Stream) Monitor() error {
 }
 
 func (s *Stream) probe(kind requestKind) {
+	if s.retired.Load() {
+		return
+	}
 	c := s.conn
 	limit := c.slow.limit(kind, c.timeout) + time.Duration(s.unprobed.Swap(0))*time.Second/slowestRate
 	// The deadline comes first, because the write may wait behind a Send that is stuck.
