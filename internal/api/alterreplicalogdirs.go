@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,7 +44,7 @@ func (h *Data) alterReplicaLogDirs(_ context.Context, r *kmsg.AlterReplicaLogDir
 	for _, topic := range slices.Sorted(maps.Keys(targets)) {
 		t := kmsg.AlterReplicaLogDirsResponseTopic{Topic: topic}
 		for _, p := range slices.Sorted(maps.Keys(targets[topic])) {
-			code := h.moveReplica(storage.TopicPartition{Topic: topic, Partition: p}, targets[topic][p])
+			code := h.moveReplica(storage.TopicPartition{Topic: strings.Clone(topic), Partition: p}, targets[topic][p])
 			t.Partitions = append(t.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: p, ErrorCode: code})
 		}
 		resp.Topics = append(resp.Topics, t)
@@ -67,8 +68,10 @@ func (h *Data) moveReplica(tp storage.TopicPartition, dir *logdir.DirInfo) int16
 	case self != nil && slices.Contains(self.CordonedDirectories, kmeta.UUID(dir.ID)):
 		return kerr.InvalidReplicaAssignment.Code
 	case topic == nil || tp.Partition < 0 || int(tp.Partition) >= len(topic.Partitions):
+		h.Mover.Prefer(tp, dir.Path)
 		return codeUnknownTopicOrPartition
 	case p == nil:
+		h.Mover.Prefer(tp, dir.Path)
 		return kerr.ReplicaNotAvailable.Code
 	}
 	log := p.Log()

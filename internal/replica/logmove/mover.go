@@ -70,6 +70,9 @@ func (m *Mover) Move(log *storage.Log, dir string) {
 	}
 }
 
+// Prefer names the directory of a replica that this broker does not have yet (KIP-113).
+func (m *Mover) Prefer(tp storage.TopicPartition, dir string) { m.o.Logs.Prefer(tp, dir) }
+
 func (m *Mover) wake() {
 	select {
 	case m.queued <- struct{}{}:

@@ -119,3 +119,17 @@ func TestMovedPartitionKeepsItsLogStart(t *testing.T) {
 		m.Abort()
 	}
 }
+
+func TestANewLogGoesToItsPreferredDirectory(t *testing.T) {
+	w := newWorld(t, "/a", "/b")
+	m := w.start()
+	for i, want := range []string{"/b", "/b", "/a"} {
+		m.Prefer(TopicPartition{Topic: "t", Partition: int32(i)}, "/b")
+		if want == "/a" {
+			m.Cordon([]string{"/b"})
+		}
+		if l := w.create(m, "t", int32(i)); path.Dir(l.Dir()) != want {
+			t.Errorf("the log is %s, want it in %s", l.Dir(), want)
+		}
+	}
+}

@@ -31,6 +31,8 @@ type Manager struct {
 	mayDefer    func(TopicPartition) (kmeta.UUID, bool) // see Defer
 	deleteDelay atomic.Int64                            // ms
 
+	preferred map[TopicPartition]*dataDir // see Prefer; guarded by mu
+
 	stop  context.CancelFunc // of the background loops; nil until Start, and guarded by mu
 	loops sync.WaitGroup
 }

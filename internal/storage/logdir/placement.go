@@ -22,6 +22,23 @@ func (m *Manager) Cordon(paths []string) (ids [][16]byte) {
 	return ids
 }
 
+// preferredMax bounds the partitions for which Prefer remembers a directory. Beyond it, all earlier ones are forgotten.
+const preferredMax = 100_000
+
+// Prefer has the next log of a partition created in dir, one of log.dirs, unless that is offline or cordoned by then.
+func (m *Manager) Prefer(tp TopicPartition, dir string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.preferred == nil || len(m.preferred) >= preferredMax {
+		m.preferred = map[TopicPartition]*dataDir{}
+	}
+	for _, d := range m.dirs[:len(m.o.Dirs)] {
+		if d.path == path.Clean(dir) {
+			m.preferred[tp] = d
+		}
+	}
+}
+
 // pickDir chooses the directory for a new log, and counts the log in its creating field. It returns nil if every
 // directory outside avoid is offline.
 func (m *Manager) pickDir(tp TopicPartition, avoid []*dataDir) *dataDir {
@@ -31,6 +48,10 @@ func (m *Manager) pickDir(tp TopicPartition, avoid []*dataDir) *dataDir {
 	closed := slices.Concat(avoid, m.cordoned)
 	// A replica that was assigned just before the last directory was cordoned still needs one.
 	d := cmp.Or(m.fewestPartitions(slices.Concat(closed, fuller(free, closed))), m.fewestPartitions(closed), m.fewestPartitions(avoid))
+	if named := m.preferred[tp]; named != nil && named.offline() == nil && !slices.Contains(closed, named) {
+		d = named
+	}
+	delete(m.preferred, tp)
 	if d != nil {
 		d.creating = append(d.creating, tp)
 	}
