@@ -76,9 +76,13 @@ func (c *Cluster) MoveTransactionCoordinator(id string, to int) int {
 
 // Rebalance makes the members of a consumer group revoke their partitions, as if another member joined and left. They can commit
 // while they revoke. It returns at once; [Cluster.WaitForGroup] waits for the end.
+// A group of Kafka Streams or Kafka Connect would keep its tasks, so one of its members is expired instead.
 func (c *Cluster) Rebalance(group string) {
 	c.t.Helper()
-	c.do(actionTimeout, func(ctx context.Context) error { return c.nodes.Rebalance(ctx, group) })
+	c.do(actionTimeout, func(ctx context.Context) error {
+		_, err := c.nodes.Rebalance(ctx, group)
+		return err
+	})
 }
 
 // ExpireMember removes a member from a group, as the end of its session would, and returns its id. The member loses its partitions

@@ -48,11 +48,12 @@ func TestAStaticMemberRestartsDuringAForcedRebalance(t *testing.T) {
 	}
 }
 
-func TestARebalanceThatWouldRevokeNothingIsRefused(t *testing.T) {
+func TestARebalanceThatWouldRevokeNothingRemovesAMember(t *testing.T) {
 	for protocolType, protocol := range map[string]string{"consumer": "stream", "connect": "sessioned"} {
 		withRig(t, 1, func(t *testing.T, r *rig) {
 			joinAlone(r, "", protocolType, protocol)
-			fails(t, "Kafka Streams or Kafka Connect", func(t testing.TB) { r.Share(t).Rebalance("g") })
+			r.Rebalance("g")
+			r.WaitForGroup("g", 0)
 		})
 	}
 }

@@ -56,7 +56,7 @@ type (
 	warnings struct {
 		Warnings []string `json:"warnings"`
 	}
-	// A rebalance removes no member, but its response has always had this field.
+	// A rebalance removes a member only from a group of Kafka Streams or Kafka Connect.
 	groupChange struct {
 		RemovedMember string `json:"removedMember"`
 	}
@@ -152,7 +152,8 @@ func (c *control) moveCoordinator(ctx context.Context, m coordinatorMove) (any, 
 }
 
 func (c *control) rebalance(ctx context.Context, choice groupChoice) (any, error) {
-	return groupChange{}, c.cluster.Rebalance(ctx, choice.Group)
+	member, err := c.cluster.Rebalance(ctx, choice.Group)
+	return groupChange{member}, err
 }
 
 func (c *control) expireMember(ctx context.Context, choice memberChoice) (any, error) {

@@ -31,9 +31,10 @@ func (c *Cluster) withGroup(ctx context.Context, name string, act func(*group) e
 }
 
 // Rebalance makes the members of a group revoke their partitions, and then assigns these again. It does not wait for that,
-// since the caller may be the one that polls.
-func (c *Cluster) Rebalance(ctx context.Context, name string) error {
-	return c.withGroup(ctx, name, func(g *group) error {
+// since the caller may be the one that polls. Kafka Streams and Kafka Connect would keep their tasks, so one of their members is
+// removed instead, and its id is returned.
+func (c *Cluster) Rebalance(ctx context.Context, name string) (removed string, _ error) {
+	err := c.withGroup(ctx, name, func(g *group) error {
 		switch g.kind {
 		case shareGroup:
 			return fmt.Errorf("%s is a share group, whose members own no partitions and so revoke none: expire a member instead", name)
@@ -42,14 +43,15 @@ func (c *Cluster) Rebalance(ctx context.Context, name string) error {
 		}
 		switch err := g.coordinator.ForceRebalance(name); {
 		case errors.Is(err, kerr.InconsistentGroupProtocol):
-			return fmt.Errorf("%s is a group of Kafka Streams or Kafka Connect, whose members cannot be made to revoke their tasks: "+
-				"start another instance, or expire a member", name)
+			removed = g.members[0].id
+			return g.remove(ctx, g.members[0])
 		case err != nil:
 			return fmt.Errorf("group %s cannot rebalance: %w", name, err)
 		}
 		c.log.Info("the test forced a rebalance", "group", name)
 		return nil
 	})
+	return removed, err
 }
 
 // ExpireMember removes a member from a group, as the end of its session would, and returns its id. The member loses its partitions
