@@ -42,10 +42,22 @@ func Start(address string, registry *serde.Registry, log *slog.Logger) (*Demo, e
 	return d, nil
 }
 
+// stopTimeout bounds the wait for the clients, which hold nothing of value.
+const stopTimeout = 5 * time.Second
+
 // Close ends the traffic.
 func (d *Demo) Close() {
 	d.stop()
-	d.running.Wait()
+	ended := make(chan struct{})
+	go func() {
+		d.running.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+	case <-time.After(stopTimeout):
+		d.log.Warn("a demo client did not stop in time")
+	}
 }
 
 func (d *Demo) connect(id string, options ...kgo.Opt) (*kgo.Client, error) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -40,14 +41,21 @@ func (d *Demo) keepRunning(id string, work func(context.Context, *kgo.Client) er
 		for again := true; again; again = timing.Sleep(d.ctx, restartPause) {
 			client, err := d.connect(id, options...)
 			if err == nil {
-				err = work(d.ctx, client)
-				client.Close()
+				err = d.use(client, work)
 			}
 			if err != nil && d.ctx.Err() == nil {
 				d.log.Warn("a demo client failed and will restart", "client", id, "error", err)
 			}
 		}
 	})
+}
+
+// use runs work, and closes the client. Only closing it ends the wait for a record that may have reached a broker.
+func (d *Demo) use(client *kgo.Client, work func(context.Context, *kgo.Client) error) error {
+	closeClient := sync.OnceFunc(client.Close)
+	defer closeClient()
+	defer context.AfterFunc(d.ctx, closeClient)()
+	return work(d.ctx, client)
 }
 
 func (t topic) produce(ctx context.Context, client *kgo.Client) (err error) {
