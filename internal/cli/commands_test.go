@@ -113,6 +113,8 @@ func TestCompletions(t *testing.T) {
 		{"produce orders -z g", "gzip"},
 		{"topic config orders segment.ms=1h cleanup.p", "cleanup.policy"},
 		{"topic config --json orders --reset cleanup.p", "cleanup.policy"},
+		{"topic config orders cleanup.policy=", "cleanup.policy=delete cleanup.policy=compact"},
+		{"cluster config balancer.auto.enable=t", "balancer.auto.enable=true"},
 		{"cluster config min.insync.r", "min.insync.replicas"},
 		{"erase status --to", "--topic"},
 		{"serve --ov", "--override"},
@@ -174,6 +176,9 @@ func TestEveryCommandIsDeclared(t *testing.T) {
 		path := c.CommandPath()
 		if c.Short == "" || c.Args == nil {
 			t.Errorf("%s lacks Short or Args", path)
+		}
+		if c.Flags().Lookup("yes") != nil && c.Flags().Lookup("dry-run") == nil {
+			t.Errorf("%s has --yes, but no --dry-run", path)
 		}
 		words := strings.Fields(path)[1:]
 		code, help, _ := clitest.Run(Run, "", append(words, "--help")...)
@@ -296,13 +301,13 @@ func TestCompletionScripts(t *testing.T) {
 			} {
 				// A function stands for the program: it says what it was asked, and knows one word.
 				script := `source "$0"
-quire() { echo "quire $*" >&3; echo --describe; }
-/opt/quire() { echo "/opt/quire $*" >&3; echo --describe; }
+quire() { echo "quire $*" >&3; echo key,value; }
+/opt/quire() { echo "/opt/quire $*" >&3; echo key,value; }
 COMP_WORDS=(` + c.line + `) COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
 _quire "${COMP_WORDS[0]}" "${COMP_WORDS[COMP_CWORD]}" 3>&1
 echo "${COMPREPLY[*]}"`
 				out, err := exec.Command(path, "-c", script, file).CombinedOutput()
-				if want := c.asked + "\n--describe\n"; err != nil || string(out) != want {
+				if want := c.asked + "\nkey,value\n"; err != nil || string(out) != want {
 					t.Errorf("%s: %v\n%s, want\n%s", c.line, err, out, want)
 				}
 			}

@@ -23,6 +23,7 @@ _quire() {
 	[[ $found ]] || return 0
 	while IFS= read -r word; do
 		printf -v word %q "${word#"$kept"}"
+		[[ $word == *{* ]] || word=${word//\\,/,} # a comma is special only within braces
 		COMPREPLY+=("$word")
 	done <<<"$found"
 }

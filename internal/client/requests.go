@@ -73,7 +73,8 @@ func ByTopic(partitions []TopicPartition) iter.Seq2[string, []int32] {
 
 // ConfigChanges are configs to set. A nil value deletes the config.
 type ConfigChanges struct {
-	resources []kmsg.IncrementalAlterConfigsRequestResource
+	ValidateOnly bool
+	resources    []kmsg.IncrementalAlterConfigsRequestResource
 }
 
 func (c *ConfigChanges) Add(typ kmsg.ConfigResourceType, name, key string, value *string) {
@@ -100,7 +101,7 @@ func (r Requests) AlterConfigs(ctx context.Context, c ConfigChanges) error {
 		return nil
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources = c.resources
+	req.Resources, req.ValidateOnly = c.resources, c.ValidateOnly
 	resp, err := Call[*kmsg.IncrementalAlterConfigsResponse](ctx, r, "incrementalAlterConfigs", req)
 	if err != nil {
 		return err

@@ -66,3 +66,12 @@ func readAnswer(r io.Reader) (string, error) {
 	}
 	return string(line), nil
 }
+
+// PrintPlan ends a command that was given --dry-run. plan has whole sentences.
+func PrintPlan(env Env, plan string, asJSON bool) error {
+	if asJSON {
+		return WriteJSON(env.Stdout, map[string]any{"dryRun": true, "plan": plan})
+	}
+	fmt.Fprintf(env.Stdout, "%s\nNothing was changed.\n", PrintableExcept(plan, "\n"))
+	return nil
+}

@@ -2,6 +2,7 @@ package command
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,12 +34,22 @@ func FlagError(c *cobra.Command, err error) error {
 	if name, _, _ := strings.Cut(meant, " "); c.Flags().Lookup(name) != nil {
 		return Usagef("%v; did you mean --%s?", err, meant)
 	}
+	if name := unknown.GetSpecifiedName(); takesArgument(c, name) {
+		return Usagef("%v; the %s is an argument, so leave out --%[2]s", err, name)
+	}
 	var names []string
 	c.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 	if near := Nearest(names, unknown.GetSpecifiedName()); near != "" {
 		return Usagef("%v; did you mean --%s?", err, near)
 	}
 	return Usagef("%v", err)
+}
+
+// takesArgument reports whether a command's usage has an argument of that name before its flags.
+func takesArgument(c *cobra.Command, name string) bool {
+	arguments, _, _ := strings.Cut(c.Use, "--")
+	words := strings.FieldsFunc(arguments, func(r rune) bool { return r < 'A' || r > 'Z' })
+	return len(name) > 1 && slices.Contains(words, strings.ToUpper(name))
 }
 
 // Suggestion returns the subcommands that are similar to a word, or "".

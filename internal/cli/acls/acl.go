@@ -119,6 +119,7 @@ func aclRemove(env command.Env) *cobra.Command {
 		ValidArgsFunction: command.ByPosition(connect.CompleteUsers),
 	}
 	conn, f, yes := connect.FlagsWithTimeout(c), newRuleFlags(c), command.YesFlag(c)
+	dryRun := command.DryRunFlag(c)
 	everything := c.Flags().Bool("all", false, "remove every ACL of the user, denials too")
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		principal, named := manage.PrincipalOf(words[0]), f.named()
@@ -149,6 +150,9 @@ func aclRemove(env command.Env) *cobra.Command {
 			count := command.Count(int64(len(found)), "ACL")
 			if err := writeACLs(env.Stdout, found, false); err != nil {
 				return err
+			}
+			if *dryRun {
+				return command.PrintPlan(env, fmt.Sprintf("Would remove %s from %s.", count, a.Address()), false)
 			}
 			if err := command.Confirm(ctx, env, fmt.Sprintf("Remove %s from %s?", count, a.Address()), *yes); err != nil {
 				return err

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 // An AdminTarget is where a command sends its queries of admin routes: to an admin listener, or to a broker.
@@ -42,6 +44,25 @@ func (t *AdminTarget) Diagnose(ctx context.Context, began time.Time, failure err
 		return failure
 	}
 	return Diagnose(ctx, props, failure)
+}
+
+// LikeTopic returns the end of the error about an unknown topic, as command.DidYouMean does. It needs a broker.
+func (t *AdminTarget) LikeTopic(ctx context.Context, name string) string {
+	if t.conn.flags.Changed("admin-url") {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, longWait)
+	defer cancel()
+	a, err := t.conn.Admin(ctx)
+	if err != nil {
+		return ""
+	}
+	defer a.Close()
+	names, err := a.TopicNames(ctx)
+	if err != nil || slices.Contains(names, name) {
+		return ""
+	}
+	return command.DidYouMean(names, name)
 }
 
 // Get returns the body and the HTTP status of a route. If nothing names a cluster, it tries the default admin listener

@@ -2,6 +2,7 @@ package connect
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -36,7 +37,7 @@ func (c *Connection) Admin(ctx context.Context) (*client.Admin, error) {
 		return nil, t.unreachable(err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the client's settings cannot be used: %w", err)
+		return nil, fmt.Errorf("the client's settings cannot be used: %w%s", err, ignoredKeys(t.props))
 	}
 	a.Properties = t.props
 	timeout := client.ConnectTimeout
@@ -69,6 +70,12 @@ func (t target) unreachable(cause error) error {
 	_, closed := errors.AsType[*kgo.ErrFirstReadEOF](cause)
 	if closed || client.IsHandshakeFailure(cause) || errors.Is(cause, io.EOF) {
 		advice = "Give the settings for TLS and the login with --command-config FILE, or save them with quire profile save"
+		if len(t.props) > 1 { // more than the address
+			advice = "Check security.protocol, and the ssl.* and sasl.* settings, in the profile or in --command-config"
+		}
+		if _, untrusted := errors.AsType[x509.UnknownAuthorityError](cause); untrusted {
+			advice = "Add the certificate of the brokers' CA to the truststore in the profile or in --command-config"
+		}
 		if errors.Is(cause, kerr.SaslAuthenticationFailed) {
 			advice = "Check the user and the password in the profile or in --command-config"
 		}
@@ -76,7 +83,7 @@ func (t target) unreachable(cause error) error {
 			advice += ". Profile " + t.skipped + " was not used, because it is for other addresses"
 		}
 	}
-	return fmt.Errorf("cannot connect to %s (%s): %s\n%s", t.props[bootstrapKey], origin, dialCause(cause), advice)
+	return fmt.Errorf("cannot connect to %s (%s): %s\n%s", t.props[bootstrapKey], origin, dialCause(cause), advice+ignoredKeys(t.props))
 }
 
 // dialCause is why a connection failed, without the address.

@@ -198,5 +198,8 @@ func Check(props client.Properties) error {
 	if err := checkAddresses(props[bootstrapKey], ""); err != nil {
 		return err
 	}
-	return props.CheckSecurity()
+	if err := props.CheckSecurity(); err != nil {
+		return fmt.Errorf("%w%s", err, ignoredKeys(props))
+	}
+	return nil
 }

@@ -121,6 +121,7 @@ func forget(env command.Env) *cobra.Command {
 		Args:    command.Args(1, -1, "the id of a request"),
 	})
 	yes := command.YesFlag(v.Command)
+	dryRun := command.DryRunFlag(v.Command)
 	v.RunE = func(_ *cobra.Command, ids []string) error {
 		return v.run(func(ctx context.Context, c *cluster) error {
 			requests, err := c.List(ctx)
@@ -140,6 +141,9 @@ func forget(env command.Env) *cobra.Command {
 				return cmp.Or(printReports(env, reports, false), errors.New("a request can be removed only when no copy is left"))
 			}
 			what := command.Count(int64(len(requests)), "erase request")
+			if *dryRun {
+				return command.PrintPlan(env, "Would remove "+what+".", false)
+			}
 			question := "Remove " + what + "? A restore from an older backup would then bring the records back."
 			if err := command.Confirm(ctx, env, question, *yes); err != nil {
 				return err

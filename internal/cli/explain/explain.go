@@ -98,7 +98,11 @@ func (e *explainer) explain(c *cobra.Command, path string, query url.Values, sho
 		}
 	}
 	if err == nil && status != http.StatusOK {
-		err = errors.New(strings.TrimSpace(string(body)) + likeKey(string(body), query.Get("key")))
+		hint := likeKey(string(body), query.Get("key"))
+		if hint == "" && status == http.StatusNotFound && query.Has("topic") {
+			hint = e.target.LikeTopic(ctx, query.Get("topic"))
+		}
+		err = errors.New(strings.TrimSpace(string(body)) + hint)
 	}
 	if err == nil && *e.asJSON {
 		_, err = e.env.Stdout.Write(body)

@@ -28,6 +28,7 @@ func groupDelete(env command.Env) *cobra.Command {
 		ValidArgsFunction: Complete,
 	}
 	conn, yes := connect.FlagsWithTimeout(c), command.YesFlag(c)
+	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, ids []string) error {
 		ids = slices.Compact(slices.Sorted(slices.Values(ids)))
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
@@ -35,6 +36,10 @@ func groupDelete(env command.Env) *cobra.Command {
 				if _, err := findGroup(ctx, a, id); err != nil {
 					return client.Needs(err, "Delete on group "+id)
 				}
+			}
+			if *dryRun {
+				plan := fmt.Sprintf("Would delete %s, with the committed offsets, from %s.", strings.Join(ids, ", "), a.Address())
+				return command.PrintPlan(env, plan, false)
 			}
 			question := fmt.Sprintf("Delete %s, with the committed offsets, from %s?",
 				command.Printable(strings.Join(ids, ", ")), a.Address())

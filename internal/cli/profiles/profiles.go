@@ -206,6 +206,7 @@ func remove(env command.Env) *cobra.Command {
 		ValidArgsFunction: command.ByPosition(connect.CompleteProfiles),
 	}
 	yes := command.YesFlag(c)
+	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		ctx := context.Background()
 		name := words[0]
@@ -217,6 +218,9 @@ func remove(env command.Env) *cobra.Command {
 			if _, err := os.Lstat(path); err != nil { // an unreadable profile can still be deleted
 				_, why := p.Load(name)
 				return cmp.Or(why, err)
+			}
+			if *dryRun {
+				return command.PrintPlan(env, "Would delete profile "+name+" with its credentials.", false)
 			}
 			if err := command.Confirm(ctx, env, "Delete profile "+name+" with its credentials?", *yes); err != nil {
 				return err

@@ -53,6 +53,7 @@ func save(env command.Env) *cobra.Command {
 	command.Offer(c.Flags(), "mechanism", "SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN")
 	registry := c.Flags().String("schema-registry", "", "the `URL` of a schema registry, for quire consume and quire produce")
 	fromStdin, yes := command.PasswordStdinFlag(c), command.YesFlag(c)
+	dryRun := command.DryRunFlag(c)
 	current := c.Flags().Bool("use", false, "also make it the profile in use")
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		ctx := context.Background()
@@ -91,7 +92,7 @@ func save(env command.Env) *cobra.Command {
 				}
 			}
 			if _, err := os.Stat(path); err == nil {
-				if err := command.Confirm(ctx, env, "Replace profile "+name+"?", *yes); err != nil {
+				if err := command.Confirm(ctx, env, "Replace profile "+name+"?", *yes || *dryRun); err != nil {
 					return err
 				}
 			}
@@ -107,6 +108,9 @@ func save(env command.Env) *cobra.Command {
 			}
 			if err := errors.Join(makeAbsolute(props), connect.Check(props)); err != nil {
 				return err
+			}
+			if *dryRun {
+				return command.PrintPlan(env, fmt.Sprintf("Would write profile %s to %s.", name, path), false)
 			}
 			var text strings.Builder
 			for _, key := range slices.Sorted(maps.Keys(props)) {

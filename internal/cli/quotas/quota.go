@@ -207,6 +207,7 @@ func quotaDelete(env command.Env) *cobra.Command {
 		Args:    command.NoArgs,
 	}
 	conn, parseEntity, yes := connect.FlagsWithTimeout(c), entityFlags(c), command.YesFlag(c)
+	dryRun := command.DryRunFlag(c)
 	chosen := map[string]*bool{}
 	for _, l := range limits {
 		chosen[string(l.kind)] = c.Flags().Bool(l.flag, false, "delete the limit "+string(l.kind))
@@ -239,6 +240,9 @@ func quotaDelete(env command.Env) *cobra.Command {
 			}
 			fmt.Fprintln(env.Stdout, command.Printable(change.Preview()))
 			count := command.Count(int64(len(removed)), "quota")
+			if *dryRun {
+				return command.PrintPlan(env, fmt.Sprintf("Would delete %s from %s.", count, a.Address()), false)
+			}
 			if err := command.Confirm(ctx, env, fmt.Sprintf("Delete %s from %s?", count, a.Address()), *yes); err != nil {
 				return err
 			}

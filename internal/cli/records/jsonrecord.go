@@ -60,9 +60,9 @@ func toJSON(r *kgo.Record) jsonRecord {
 	return j
 }
 
-// fromJSON reads a record. Its topic, partition and offset are ignored.
+// fromJSON reads a record. Its topic and offset are ignored. Its partition is the one that it came from, or -1.
 func fromJSON(line []byte) (*kgo.Record, error) {
-	var j jsonRecord
+	j := jsonRecord{Partition: -1}
 	var fields map[string]json.RawMessage
 	d := json.NewDecoder(bytes.NewReader(line))
 	d.DisallowUnknownFields()
@@ -87,7 +87,7 @@ func fromJSON(line []byte) (*kgo.Record, error) {
 		return nil, fmt.Errorf(`the record is of an %s transaction, and would now be committed: export with "Committed records only", `+
 			`or remove its "transaction" field`, j.Transaction)
 	}
-	r := &kgo.Record{Key: bytesOf(j.Key, j.KeyBase64), Value: bytesOf(j.Value, j.ValueBase64)}
+	r := &kgo.Record{Key: bytesOf(j.Key, j.KeyBase64), Value: bytesOf(j.Value, j.ValueBase64), Partition: j.Partition}
 	if j.Timestamp != nil && *j.Timestamp >= 0 {
 		r.Timestamp = time.UnixMilli(*j.Timestamp)
 	}

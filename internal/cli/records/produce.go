@@ -59,6 +59,9 @@ type feed struct {
 	stderr                      io.Writer
 	warnedOfCR, warnedOfSeconds bool
 
+	partitions int          // of the topic
+	moved      atomic.Int64 // copies that their key has sent to another partition than the original's
+
 	written atomic.Int64
 	ctx     context.Context // ends with the input, the first failure or a signal
 	stop    context.CancelFunc
@@ -146,6 +149,7 @@ func (f *feed) open(ctx context.Context, a *client.Admin, codec string) (*client
 	if err != nil {
 		return nil, err
 	}
+	f.partitions = len(t.Partitions)
 	if err := checkPartition(t, f.partition); err != nil {
 		return nil, err
 	}
@@ -214,6 +218,10 @@ func (f *feed) run(ctx context.Context, env command.Env, p *client.Producer) err
 		stopped = cmp.Or(f.await(flushing.Done(), signals, p), stopped)
 	}
 	fmt.Fprintf(env.Stderr, "Wrote %s to %s.\n", command.Count(f.written.Load(), "record"), f.topic)
+	if moved := f.moved.Load(); moved > 0 && f.partitions > 1 {
+		fmt.Fprintf(env.Stderr, "Warning: %s with a key changed partition, so other records of those keys may be elsewhere. "+
+			"To keep the partitions, copy each with -p on both commands.\n", command.Count(moved, "record"))
+	}
 	if failure := f.failure.Load(); failure != nil {
 		return *failure
 	}
@@ -285,7 +293,7 @@ func (f *feed) read(in io.Reader, p *client.Producer) error {
 		return bufio.ScanLines(data, atEOF)
 	})
 	for ; lines.Scan(); line++ {
-		if len(lines.Bytes()) == 0 {
+		if f.skips(lines.Bytes()) {
 			continue
 		}
 		r, err := f.record(bytes.Clone(lines.Bytes()))
@@ -303,6 +311,15 @@ func (f *feed) read(in io.Reader, p *client.Producer) error {
 		return fmt.Errorf("cannot read the input: %w", err)
 	}
 	return nil
+}
+
+// skips reports whether a line is empty, or is blank where that cannot be a record.
+func (f *feed) skips(line []byte) bool {
+	if len(bytes.TrimSpace(line)) > 0 {
+		return false
+	}
+	lacksSeparator := !bytes.Contains(line, []byte(f.separator))
+	return len(line) == 0 || f.asJSON || f.encoder.valueSubject != "" || lacksSeparator
 }
 
 // warnOfCR warns once if the first line of the input has a carriage return inside it, as a file with CR line endings does.
@@ -344,6 +361,8 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 	if err := f.encoder.encode(r); err != nil {
 		return fmt.Errorf("line %d: %s", line, command.Printable(err.Error()))
 	}
+	origin := r.Partition
+	copiedByKey := f.asJSON && origin >= 0 && r.Key != nil && f.partition < 0
 	f.sending.Lock()
 	defer f.sending.Unlock()
 	if f.ctx.Err() != nil {
@@ -356,6 +375,9 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 		switch {
 		case err == nil:
 			f.written.Add(1)
+			if copiedByKey && r.Partition != origin {
+				f.moved.Add(1)
+			}
 		case client.Is(err, kerr.MessageTooLarge):
 			f.fail(tooLarge(p, line))
 		case client.IsDenied(err):

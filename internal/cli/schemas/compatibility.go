@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -30,6 +31,7 @@ func compatibility(env command.Env) *cobra.Command {
 	wanted := c.Flags().String("set", "", "set the `LEVEL`")
 	command.Offer(c.Flags(), "set", levels...)
 	yes, asJSON := command.YesFlag(c), command.JSONFlag(c)
+	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		subject, sets := strings.Join(words, ""), c.Flags().Changed("set")
 		var level sr.CompatibilityLevel
@@ -37,6 +39,10 @@ func compatibility(env command.Env) *cobra.Command {
 			return command.Usagef("no level %q: expected one of %s", *wanted, strings.Join(levels, ", "))
 		}
 		return t.run(func(ctx context.Context, r registry) error {
+			if sets && *dryRun {
+				plan := fmt.Sprintf("Would set the level of %s to %v.", cmp.Or(subject, "all subjects without their own"), level)
+				return command.PrintPlan(env, plan, *asJSON)
+			}
 			if sets && subject == "" {
 				question := fmt.Sprintf("Set the level of all subjects without their own to %v, in %s?", level, r.name)
 				if err := command.Confirm(ctx, env, question, *yes); err != nil {

@@ -40,6 +40,7 @@ func remove(env command.Env) *cobra.Command {
 	version := c.Flags().Int32("version", 0, "delete only version `N`")
 	permanent := c.Flags().Bool("permanent", false, "delete permanently, so that the ids no longer work")
 	yes, asJSON := command.YesFlag(c), command.JSONFlag(c)
+	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		if c.Flags().Changed("version") && *version < 1 {
 			return command.Usagef("--version must be at least 1")
@@ -48,6 +49,13 @@ func remove(env command.Env) *cobra.Command {
 		return t.run(func(ctx context.Context, r registry) error {
 			if err := d.findVersions(ctx, r); err != nil {
 				return err
+			}
+			if *dryRun {
+				verb := "soft-delete"
+				if d.Permanent {
+					verb = "permanently delete"
+				}
+				return command.PrintPlan(env, fmt.Sprintf("Would %s %v from %s.", verb, d, r.name), *asJSON)
 			}
 			question, done := fmt.Sprintf("Delete %v from %s?", d, r.name), fmt.Sprintf("Soft-deleted %v.", d)
 			if d.Permanent {

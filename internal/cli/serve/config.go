@@ -77,8 +77,8 @@ func showFile(env command.Env, path string, effective bool) error {
 	return nil
 }
 
-// printProblems prints the errors and warnings of a file, and counts the errors.
-func printProblems(out io.Writer, p *serverconfig.File) int {
+// printProblems prints the errors and warnings of a file, and counts them.
+func printProblems(out io.Writer, p *serverconfig.File) (errorCount, warningCount int) {
 	r := p.Validate()
 	for _, err := range r.Errors {
 		if e, ok := errors.AsType[*config.InvalidError](err); ok {
@@ -89,20 +89,26 @@ func printProblems(out io.Writer, p *serverconfig.File) int {
 			fmt.Fprintf(out, "%s: error: %v\n", p.Name, err)
 		}
 	}
-	for _, w := range slices.Concat(p.Warnings, r.Warnings, r.Unmet) {
+	warnings := slices.Concat(p.Warnings, r.Warnings, r.Unmet)
+	for _, w := range warnings {
 		key, _, _ := strings.Cut(w, ":")
 		fmt.Fprintf(out, "%s: warning: %s\n", p.Position(key), w)
 	}
-	return len(r.Errors)
+	return len(r.Errors), len(warnings)
 }
 
 // printCheck prints the problems of a file, and reports whether a node starts with it.
 func printCheck(env command.Env, p *serverconfig.File) bool {
-	if count := printProblems(env.Stdout, p); count > 0 {
+	count, warnings := printProblems(env.Stdout, p)
+	if count > 0 {
 		fmt.Fprintf(env.Stdout, "%s: the configuration is invalid: %s\n", p.Name, command.Count(int64(count), "error"))
 		return false
 	}
-	fmt.Fprintf(env.Stdout, "%s: %s, the configuration is valid\n", p.Name, command.Count(int64(len(p.Values)), "setting"))
+	verdict := "the configuration is valid"
+	if warnings > 0 {
+		verdict += ", with " + command.Count(int64(warnings), "warning")
+	}
+	fmt.Fprintf(env.Stdout, "%s: %s, %s\n", p.Name, command.Count(int64(len(p.Values)), "setting"), verdict)
 	return true
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
@@ -97,12 +98,22 @@ func InvalidValues(properties map[string]string) (all []error) {
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
 		if o, ok := config.BrokerOption(key); ok {
 			if err := o.Validate(properties[key]); err != nil {
-				all = append(all, err)
+				all = append(all, withPlainNumber(o, err))
 				delete(properties, key)
 			}
 		}
 	}
 	return all
+}
+
+// withPlainNumber adds what to write to the refusal of a value with a unit, which only the commands take.
+func withPlainNumber(o *config.Option, refusal error) error {
+	if invalid, ok := errors.AsType[*config.InvalidError](refusal); ok && !o.Sensitive() {
+		if plain, err := manage.WithoutUnit(o.Key, strings.TrimSpace(invalid.Value)); err == nil && o.Validate(plain) == nil {
+			invalid.Message += "; write " + plain
+		}
+	}
+	return refusal
 }
 
 // Validate makes every check that needs no port and changes no file. serve, config check and doctor all decide by it.

@@ -29,6 +29,7 @@ func AddPartitions(env command.Env) *cobra.Command {
 	}
 	conn := connect.FlagsWithTimeout(c)
 	total, yes := c.Flags().Int32("total", 0, "the topic has `N` partitions afterwards"), command.YesFlag(c)
+	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		if *total < 1 {
 			return command.Usagef(addPartitionsMisuse)
@@ -48,6 +49,10 @@ func AddPartitions(env command.Env) *cobra.Command {
 			case now == int(*total):
 				fmt.Fprintf(env.Stdout, "Topic %s has %s already.\n", name, wanted)
 				return nil
+			}
+			if *dryRun {
+				plan := fmt.Sprintf("Would take %s from %d to %s, which changes the partition of keys.", name, now, wanted)
+				return command.PrintPlan(env, plan, false)
 			}
 			question := fmt.Sprintf("Going from %d to %s cannot be undone, and changes the partition of keys in %s on %s. Continue?",
 				now, wanted, name, a.Address())

@@ -33,12 +33,13 @@ func ClusterConfig(env command.Env) *cobra.Command {
 		Long:              clusterConfigAbout,
 		Example:           clusterConfigExample,
 		Args:              cobra.ArbitraryArgs,
-		ValidArgsFunction: command.CompleteWords(ClusterConfigKeys),
+		ValidArgsFunction: completeConfigs(config.Broker, ClusterConfigKeys),
 	}
 	conn := connect.FlagsWithTimeout(c)
 	resets := c.Flags().StringSlice("reset", nil, "remove the cluster's value of `KEY`, so that each node's file applies")
 	command.Offer(c.Flags(), "reset", ClusterConfigKeys()...)
 	asJSON, yes := command.JSONFlag(c), command.YesFlag(c)
+	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		values, err := parsePairs(words, clusterOption)
 		if err != nil {
@@ -67,13 +68,12 @@ func ClusterConfig(env command.Env) *cobra.Command {
 			if len(keys) == 0 {
 				return showClusterConfig(ctx, env, a, *asJSON)
 			}
-			question := fmt.Sprintf("Changing %s can delete records of every topic on %s. Continue?",
-				strings.Join(risks, " and "), a.Address())
-			if err := command.Confirm(ctx, env, question, *yes || len(risks) == 0); err != nil {
-				return err
+			change := configChange{request: request, keys: keys, risks: risks, resource: "the cluster", victims: "every topic"}
+			if *dryRun {
+				return change.preview(ctx, env, a, *asJSON)
 			}
-			if err := a.AlterConfigs(ctx, request); err != nil {
-				return client.Needs(err, "AlterConfigs on the cluster")
+			if err := change.apply(ctx, env, a, *yes); err != nil {
+				return err
 			}
 			if *asJSON {
 				return showClusterConfig(ctx, env, a, true)

@@ -42,6 +42,7 @@ func Config(env command.Env) *cobra.Command {
 	resets := c.Flags().StringSlice("reset", nil, "remove the topic's own value of `KEY`, so that the cluster's applies")
 	command.Offer(c.Flags(), "reset", connect.TopicConfigKeys()...)
 	asJSON, yes := command.JSONFlag(c), command.YesFlag(c)
+	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		topic, keys := words[0], words[1:]
 		changes := map[string]*string{} // nil resets
@@ -74,7 +75,11 @@ func Config(env command.Env) *cobra.Command {
 			}
 			settings, err := settingsOf(ctx, a, topic)
 			if len(changes) > 0 && (err == nil || client.IsDenied(err)) {
-				if err = change(ctx, env, a, topic, settings, changes, *yes); err != nil {
+				change := planChange(topic, settings, changes)
+				if *dryRun {
+					return change.preview(ctx, env, a, *asJSON)
+				}
+				if err = change.apply(ctx, env, a, *yes); err != nil {
 					return err
 				}
 				// Another broker may not show the change yet, and the user may not be allowed to look.
@@ -145,13 +150,12 @@ func writeSettings(w io.Writer, settings []setting) {
 	command.WriteTable(w, []string{"KEY", "VALUE", "SOURCE"}, rows)
 }
 
-// change applies changes to a topic. now holds its current settings, and is empty if the user may not see them.
-func change(
-	ctx context.Context, env command.Env, a *client.Admin, topic string, now []setting, changes map[string]*string, yes bool,
-) error {
+// planChange prepares changes of a topic. now holds its current settings, and is empty if the user may not see them.
+func planChange(topic string, now []setting, changes map[string]*string) configChange {
 	var request client.ConfigChanges
 	var risks []string
-	for _, key := range slices.Sorted(maps.Keys(changes)) {
+	keys := slices.Sorted(maps.Keys(changes))
+	for _, key := range keys {
 		request.Add(kmsg.ConfigResourceTypeTopic, topic, key, changes[key])
 		var old *manage.Setting
 		if i := slices.IndexFunc(now, func(s setting) bool { return s.Key == key }); i >= 0 {
@@ -169,18 +173,37 @@ func change(
 		}
 		risks = append(risks, risk+" to "+to)
 	}
-	question := fmt.Sprintf("Changing %s can delete records of %s on %s. Continue?", strings.Join(risks, " and "), topic, a.Address())
-	if err := command.Confirm(ctx, env, question, yes || len(risks) == 0); err != nil {
-		return err
-	}
-	return client.Needs(a.AlterConfigs(ctx, request), "AlterConfigs on topic "+topic)
+	return configChange{request: request, keys: keys, risks: risks, resource: "topic " + topic, victims: topic}
 }
 
 func completeTopicAndKeys(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 	if len(args) == 0 {
 		return connect.CompleteTopics(c, args, typed)
 	}
-	return command.CompleteWords(connect.TopicConfigKeys)(c, args, typed)
+	return completeConfigs(config.Topic, connect.TopicConfigKeys)(c, args, typed)
+}
+
+// configWords are the values of all configs that take one of a few words. Each config's own check picks among them.
+var configWords = []string{
+	"true", "false", "delete", "compact", "CreateTime", "LogAppendTime", "producer", "uncompressed", "gzip", "snappy", "lz4", "zstd",
+}
+
+// completeConfigs completes a key, and after KEY= its value.
+func completeConfigs(table func() []config.Option, keys func() []string) cobra.CompletionFunc {
+	return func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		key, value, hasValue := strings.Cut(typed, "=")
+		o, known := config.Lookup(table(), key)
+		if !hasValue || !known || o.Validate("any text") == nil {
+			return command.CompleteWords(keys)(c, args, typed)
+		}
+		var pairs []string
+		for _, word := range command.Matching(configWords, value) {
+			if o.Validate(word) == nil {
+				pairs = append(pairs, key+"="+word)
+			}
+		}
+		return pairs, cobra.ShellCompDirectiveNoFileComp
+	}
 }
 
 func topicOption(key string) (*config.Option, error) {

@@ -33,6 +33,7 @@ func Delete(env command.Env) *cobra.Command {
 	}
 	conn := connect.FlagsWithTimeout(c)
 	yes := command.YesFlag(c)
+	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, names []string) error {
 		names = slices.Compact(slices.Sorted(slices.Values(names)))
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
@@ -47,7 +48,7 @@ func Delete(env command.Env) *cobra.Command {
 						"it cannot be deleted here", name)
 				}
 				// The count only informs the question. Compaction and transaction markers make it an upper bound.
-				if !*yes {
+				if !*yes || *dryRun {
 					if starts, ends, err := a.Offsets(ctx, t); err == nil && len(ends) == len(t.Partitions) {
 						var records int64
 						for p, end := range ends {
@@ -57,6 +58,9 @@ func Delete(env command.Env) *cobra.Command {
 					}
 				}
 				victims = append(victims, name)
+			}
+			if *dryRun {
+				return command.PrintPlan(env, fmt.Sprintf("Would delete %s from %s.", strings.Join(victims, ", "), a.Address()), false)
 			}
 			question := fmt.Sprintf("Delete %s from %s?", strings.Join(victims, ", "), a.Address())
 			if slices.Contains(names, schemaregistry.Topic) {

@@ -1,0 +1,57 @@
+package cli_test
+
+import (
+	"testing"
+
+	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/quiretest"
+)
+
+func TestDryRunsChangeNothing(t *testing.T) {
+	u, _ := newUser(t, quiretest.WithTopic("t", 1))
+	u.pipe("a\n", "produce t", 0, "")
+	u.run("consume t --group g --count 1", 0, "a")
+	u.run("quota set --user ann --produce 1MiB", 0, "")
+	state := func() (all string) {
+		for _, line := range []string{"topic list", "topic config t", "cluster config", "quota list"} {
+			all += u.run(line, 0, "")
+		}
+		return all
+	}
+	before := state()
+	for line, plan := range map[string]string{
+		"topic delete t":                     "Would delete t (up to 1 record)",
+		"topic add-partitions t --total 2":   "from 1 to 2 partitions",
+		"topic config t retention.ms=1d":     "to 86400000 (1d) can delete records",
+		"topic config t segment.ms=1d":       "Would change segment.ms",
+		"cluster config log.retention.ms=1d": "can delete records",
+		"group delete g":                     "Would delete g",
+		"quota delete --user ann":            "Would delete 1 quota",
+	} {
+		u.run(line+" --dry-run --yes", 0, plan+"...Nothing was changed.")
+	}
+	u.run("topic config t retention.ms=1d --dry-run --json", 0, `"dryRun": true`)
+	u.run("cluster config num.io.threads=1000 --dry-run", 1, "num.io.threads")
+	u.run("group list", 0, "\ng ")
+	if after := state(); after != before {
+		t.Errorf("before:\n%s\nafter:\n%s", before, after)
+	}
+}
+
+func TestMistakesGetAHint(t *testing.T) {
+	u, _ := newUser(t, quiretest.WithTopic("orders", 3))
+	u.run("consume --topic orders", 2, "the topic is an argument")
+	u.run("group describe --group g", 2, "the group is an argument")
+	u.run("explain retention ordrs", 1, "did you mean orders?")
+	u.pipe("a:1\n \t\nb:2\n", "produce orders -K :", 0, "Wrote 2 records")
+	u.pipe(" \n", "produce orders", 0, "Wrote 1 record")
+	u.pipe(`{"partition":0,"key":"ann","value":"v"}`, "produce orders --json", 0, "Warning: 1 record with a key changed partition")
+	for text, hint := range map[string]string{
+		"security.protocol=SASL_PLAINTEXT\nsasl.jas.config=x": "did you mean sasl.jaas.config?",
+		"security.protocol=SASL_PLAINTEXT\nsasl.username=a":   "sasl.username is a property of librdkafka",
+	} {
+		u.run("topic list --command-config "+clitest.File(t, "client.properties", text), 1, hint)
+	}
+	expect(t, 1, "write 604800000", "config", "check", clitest.File(t, "file", "log.retention.ms=7d"))
+	expect(t, 0, "is valid, with 1 warning", "config", "check", clitest.File(t, "file", "min.insync.replica=2"))
+}
