@@ -23,7 +23,10 @@ func TestVoterWithReplacedDisk(t *testing.T) {
 		CurrentVoters: states{{ReplicaID: 1, LastFetchTimestamp: 9000}, {ReplicaID: 2, ReplicaDirectoryID: [16]byte{4}}, {ReplicaID: 3}},
 		Observers:     states{{ReplicaID: 2, ReplicaDirectoryID: [16]byte{8}, LastFetchTimestamp: 9000}},
 	}
-	got := quorumFindings(view)
+	if got := quorumFindings(view, []Finding{quorumProblem(2, errors.New("it only observes"))}); len(got) != 1 {
+		t.Errorf("the new disk of voter 2 is reported twice: %+v", got)
+	}
+	got := quorumFindings(view, nil)
 	if len(got) != 2 || !strings.Contains(got[0].Fix, "add-voter 2") || !strings.HasPrefix(got[1].Fix, "start voter 3") {
 		t.Errorf("%+v", got)
 	}
@@ -45,6 +48,9 @@ func TestObserverWithTwoDisksIsNamedOnce(t *testing.T) {
 // A view waits for a controller that hangs. The nodes have checked themselves before they give up on it.
 func TestLeaderLostDuringTheCheckIsReportedOnce(t *testing.T) {
 	view := &health.View{Outdated: errNoLeader}
+	if f := quorumProblem(1, &quorum.NoLeaderError{}); f.Fix == "" {
+		t.Errorf("no fix in %+v", f)
+	}
 	if got := voterFindings(view, nil); len(got) != 1 || got[0].Kind != findings.Quorum || !got[0].Problem {
 		t.Errorf("no node has reported it: got %+v", got)
 	}
@@ -61,7 +67,7 @@ func TestFindingsWithoutALeaderAreMerged(t *testing.T) {
 		quorumProblem(2, &quorum.NoLeaderError{Silent: []int32{3}}),
 		quorumProblem(5, &quorum.NoLeaderError{}),
 	})
-	if len(got) != 2 || !strings.Contains(got[0].Text, "no answer from voter 3;") || got[0].NoLeader != 0 || got[1] != other {
+	if len(got) != 2 || !strings.HasSuffix(got[0].Text, "no answer from voter 3") || got[0].NoLeader != 0 || got[1] != other {
 		t.Errorf("%+v", got)
 	}
 }

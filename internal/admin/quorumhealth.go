@@ -35,10 +35,11 @@ func mergeNoLeaderFindings(all []Finding) []Finding {
 	return slices.Insert(others, 0, kept)
 }
 
-// quorumProblem returns the finding of a quorum.Problem, whose text includes the fix.
+// quorumProblem returns the finding of a quorum.Problem. Its text includes the fix, unless the quorum has no leader.
 func quorumProblem(node int32, err error) Finding {
 	f := findings.New(true, findings.Quorum, fmt.Sprintf("node %d: %v", node, err), "")
 	if noLeader, ok := errors.AsType[*quorum.NoLeaderError](err); ok {
+		f.Text, f.Fix = fmt.Sprintf("node %d: %s", node, noLeader.Effect()), noLeader.Fix()
 		f.NoLeader = findings.NoLeaderOnly
 		if len(noLeader.Silent) > 0 {
 			f.NoLeader = findings.NoLeaderWithSilentVoters
@@ -61,7 +62,7 @@ func voterFindings(view *health.View, ofNodes []Finding) []Finding {
 		return []Finding{findings.New(true, findings.Quorum, describeOutdated(view),
 			"start a majority of the controllers if they have stopped, and check their disks and the network to their listeners")}
 	}
-	return append(quorumFindings(view), toleranceFindings(view.Image, view.Quorum)...)
+	return append(quorumFindings(view, ofNodes), toleranceFindings(view.Image, view.Quorum)...)
 }
 
 func describeOutdated(view *health.View) string {
@@ -97,7 +98,7 @@ func toleranceFindings(img *metadata.Image, q *kmsg.DescribeQuorumResponseTopicP
 }
 
 // quorumFindings reports the voters that are down, silent, behind, or have a new metadata directory.
-func quorumFindings(view *health.View) (all []Finding) {
+func quorumFindings(view *health.View, ofNodes []Finding) (all []Finding) {
 	q := view.Quorum
 	maintenance := view.Image.Operations().Maintenance
 	var now int64 // by the active controller's clock
@@ -110,7 +111,11 @@ func quorumFindings(view *health.View) (all []Finding) {
 			all = append(all, findings.New(problem, findings.Quorum, fmt.Sprint("voter ", v.ReplicaID, " ", text), fix).OnNode(v.ReplicaID))
 		}
 		silent := now-v.LastFetchTimestamp > voterPatience.Milliseconds()
+		reportsItself := slices.ContainsFunc(ofNodes, func(f Finding) bool {
+			return f.Kind == findings.Quorum && f.Problem && f.Node != nil && *f.Node == v.ReplicaID
+		})
 		switch {
+		case balancer.Replaced(q, v) && reportsItself:
 		case balancer.Replaced(q, v):
 			add(true, "runs with a new metadata directory, so it is an observer and cannot vote",
 				fmt.Sprint("run quire cluster add-voter ", v.ReplicaID))

@@ -34,7 +34,8 @@ func (p Position) Check() []Finding {
 	case p.Committed < p.LogStart:
 		cause = fmt.Sprintf("%d offsets were deleted before it read them", p.LogStart-p.Committed)
 	case p.RetentionMs >= 0 && float64(p.LagMs) > nearRetention*float64(p.RetentionMs):
-		cause = fmt.Sprintf("its next record is %s old, and retention.ms is %s", units.FormatAge(p.LagMs), units.FormatAge(p.RetentionMs))
+		cause = fmt.Sprintf("its next record is %s old by its timestamp, and retention.ms is %s",
+			units.FormatAge(p.LagMs), units.FormatAge(p.RetentionMs))
 	case p.RetentionBytes >= 0 && unreadBytes > nearRetention*float64(p.RetentionBytes):
 		cause = fmt.Sprintf("about %.0f bytes are unread, and retention.bytes is %d", unreadBytes, p.RetentionBytes)
 	default:

@@ -174,6 +174,14 @@ test('invisible characters are escapes, and sending again warns on a compacted t
   await api('DELETE', '/topics/files');
 });
 
+test('a comparison in the search field is offered as a filter', async () => {
+  await open('/topics/shipments');
+  await fill('Search keys, values and headers', 'status = shipped');
+  await press('Search');
+  await press('Compare the field instead');
+  await see('{"status":"shipped"', rows('Records').first());
+});
+
 test('values are decoded, filtered by field, exported and sent again', async () => {
   await open('/topics/shipments');
   await see('MessagePack', rows('Records').first());

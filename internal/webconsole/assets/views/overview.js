@@ -49,9 +49,16 @@ const kinds = {
   remote_storage: ['Remote storage fails', '/retention'],
 };
 
-/** Joins what several brokers report of one topic, and puts problems first. @param {Api.Finding[]} findings */
-const bySubject = (findings) => [...Map.groupBy(findings, (f) => f.topic ? `${f.kind}/${f.topic}/${f.group}` : f).values()]
-  .sort(([a], [b]) => Number(b.problem) - Number(a.problem));
+/**
+ * Joins what several brokers report of one topic. Problems come first, and the first of each kind precedes the further ones,
+ * so that one kind does not hide the others. @param {Api.Finding[]} findings
+ */
+function bySubject(findings) {
+  const all = [...Map.groupBy(findings, (f) => f.topic ? `${f.kind}/${f.topic}/${f.group}` : f).values()];
+  /** @param {Api.Finding} f */
+  const repeats = (f) => Number(f.problem && findings.find((other) => other.problem && other.kind === f.kind) !== f);
+  return all.sort(([a], [b]) => Number(b.problem) - Number(a.problem) || repeats(a) - repeats(b));
+}
 
 /** @param {Api.Finding} f */
 function levelBadge(f) {

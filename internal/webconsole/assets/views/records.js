@@ -69,6 +69,16 @@ function summary({ records, scanned, remaining }, live) {
   return `${part} ${count(records.length)} of ${count(scanned + remaining)}`;
 }
 
+/** Offers to apply a search such as `total > 200` to the fields of the values. */
+function filterOffer() {
+  const text = param('text');
+  if (param('where') || !/^\s*[\w.]+\s*([<>]=?|!?=)\s*\S/.test(text)) return null;
+  return html`<div class="progress">
+    <span>The search looks for this exact text.</span>
+    <div class="actions">${button('Compare the field instead', () => setParams({ text: '', where: text }))}</div>
+  </div>`;
+}
+
 /** @param {{topic: string, path: string, live: boolean, knownGaps?: string[]}} props */
 function Results({ topic, path, live, knownGaps }) {
   const found = useSearch(path, live);
@@ -87,11 +97,11 @@ function Results({ topic, path, live, knownGaps }) {
       </div>
     </div>
     ${exported.note}${error && error !== nodeDown && notice(sentence(error), 'bad')}${gaps(missing, knownGaps)}
-    ${hint && notice(hint, 'warn')}
+    ${hint && notice(hint, 'warn')}${!running && records.length === 0 && filterOffer()}
     ${undecoded && notice(sentence(`${param('where') ? 'The filter passes over records that are not decoded' : 'Records that are not decoded were searched only as bytes'}, such as ${undecoded}`), 'warn')}
     ${table('Records', records, [
     ['Offset', (r) => link(here({ record: `${r.partition}:${r.offset}` }), count(r.offset)), 'num'],
-    ['Partition', (r) => link(partitionPath(topic, r.partition), r.partition), 'num'], ['Timestamp', (r) => muted(time(r.timestamp)), 'minor'],
+    ['Partition', (r) => link(partitionPath(topic, r.partition), r.partition), 'num'], ['Timestamp', (r) => muted(time(r.timestamp))],
     ['Key', (r) => !r.marker && (r.decodedKey?.json ? code(r.decodedKey.json) : decodedPreview(r.key, r.keyBytes, r.decodedKey)), 'key'],
     ['Value', (r) => link(here({ record: `${r.partition}:${r.offset}` }), r.marker ? badge(`${r.marker} marker`, 'info') : [transactionBadge(r), decodedPreview(r.value, r.valueBytes, r.decodedValue)]), 'value'],
     ['Size', (r) => muted(size(r.keyBytes + r.valueBytes)), 'num minor'],
