@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"math"
+	"slices"
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -19,7 +20,25 @@ type catalog struct {
 	cleanedTo Offset        // see Log.LimitCleanedTo
 	stored    *logfile.List // nil if there is no file
 	// unknown means that the file may differ from stored: it is damaged, or a write of it failed.
-	unknown bool
+	unknown  bool
+	hasSpare bool // the logfile.SpareList exists, and is not older than the list
+}
+
+// checkSpareList puts the logfile.SpareList in the place of a lost list, or removes it if it may be outdated.
+func (op *loader) checkSpareList() error {
+	exists := slices.ContainsFunc(op.files.Entries, func(e fs.DirEntry) bool { return e.Name() == logfile.SpareList })
+	op.catalog.hasSpare = exists && op.expected != nil && op.files.HasList
+	switch {
+	case !exists || op.catalog.hasSpare:
+		return nil
+	case op.expected == nil:
+		return errors.Join(op.dir.Remove(logfile.SpareList), op.dir.Sync())
+	}
+	op.event(EventRecover, -1, "the list of segments is missing or damaged, so its copy is used")
+	if err := op.dir.FS.Rename(op.dir.Path(logfile.SpareList), op.dir.Path(logfile.SegmentList)); err != nil {
+		return err
+	}
+	return op.listDir()
 }
 
 // load takes over what a start has found. expectsList means that a compacted log would have one.
@@ -65,7 +84,23 @@ func (c *catalog) save(l *Log) error {
 	}
 	// An empty list shows that a tiered log has lost no segment before its active one.
 	evenIfEmpty := l.Tiered() && (c.stored != nil || (segs[0].base > 0 && !segs[0].Damaged()))
-	return c.write(l.dir, entries, evenIfEmpty)
+	if err := c.write(l.dir, entries, evenIfEmpty); err != nil {
+		return err
+	}
+	return c.saveSpare(l)
+}
+
+// saveSpare is for the logs that cannot show without their list that they are whole. mu is held.
+func (c *catalog) saveSpare(l *Log) error {
+	wasCompacted := 0 < c.cleanedTo && c.cleanedTo < math.MaxInt64
+	if c.hasSpare || c.stored == nil || l.limits == nil || (!wasCompacted && !l.Tiered() && !l.config.Load().Compact) {
+		return nil
+	}
+	c.hasSpare = true // also after a failure, so that the next change removes what there is
+	if err := logfile.WriteSpareList(l.dir, c.stored); !vfs.Exhausted(err) {
+		return err
+	}
+	return nil
 }
 
 // write is called with mu held.
@@ -76,6 +111,12 @@ func (c *catalog) write(dir *logfile.Dir, entries []logfile.ListedSegment, evenI
 	}
 	if !c.unknown && list.Equal(c.stored) {
 		return nil
+	}
+	if c.hasSpare {
+		if err := dir.Remove(logfile.SpareList); err != nil {
+			return err
+		}
+		c.hasSpare = false
 	}
 	err := logfile.WriteSegmentList(dir, list)
 	c.stored, c.unknown = list, err != nil

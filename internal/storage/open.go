@@ -92,6 +92,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 
 // A loader opens a log, in these steps:
 //
+//	checkSpareList       replaces a lost list of segments by its copy
 //	checkPartitionMark   refuses the directory of another partition
 //	setAsideOverlapping  renames the files that would hide a part of a listed segment
 //	resolveLeftovers     completes or undoes an interrupted deletion or compaction
@@ -144,6 +145,9 @@ type listedSegment struct {
 
 func (op *loader) run() error {
 	if err := op.listDir(); err != nil {
+		return err
+	}
+	if err := op.checkSpareList(); err != nil {
 		return err
 	}
 	if err := op.checkPartitionMark(); err != nil {

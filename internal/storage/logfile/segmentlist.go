@@ -20,6 +20,10 @@ import (
 // 0.5.0 wrote no header, and entries without the CRC. It takes a list of this format for a damaged one, and replaces it.
 const SegmentList = "09223372036854775807.segments" + CleanedSuffix
 
+// SpareList is a copy of the SegmentList, under a name that a cleanup of temporary files leaves alone. It counts only while the partition
+// has limits in the metadata, which show that neither Kafka nor an older release has run since.
+const SpareList = ".quire-segments"
+
 // A List is the content of a SegmentList.
 type List struct {
 	Partition int32  // -1 if unknown
@@ -77,14 +81,28 @@ func WriteSegmentList(d *Dir, list *List) error {
 		}
 		return d.Sync()
 	}
-	b, err := binary.Append(nil, binary.BigEndian, listHeader{listVersion, list.Partition, list.CleanedTo})
-	if err == nil {
-		b, err = binary.Append(b, binary.BigEndian, list.Segments)
-	}
+	b, err := list.encode()
 	if err != nil {
 		return err
 	}
-	return vfs.WriteFile(d.FS, d.Path(SegmentList), binary.BigEndian.AppendUint32(b, ^crc32.ChecksumIEEE(b)))
+	return vfs.WriteFile(d.FS, d.Path(SegmentList), b)
+}
+
+// WriteSpareList does not fsync: a crash may cost the copy, but not the list.
+func WriteSpareList(d *Dir, list *List) error {
+	b, err := list.encode()
+	if err != nil {
+		return err
+	}
+	return d.Write(SpareList, b, false)
+}
+
+func (l *List) encode() ([]byte, error) {
+	b, err := binary.Append(nil, binary.BigEndian, listHeader{listVersion, l.Partition, l.CleanedTo})
+	if err == nil {
+		b, err = binary.Append(b, binary.BigEndian, l.Segments)
+	}
+	return binary.BigEndian.AppendUint32(b, ^crc32.ChecksumIEEE(b)), err
 }
 
 // parseSegmentList returns an error for which NeedsRebuild is true if the list is damaged.

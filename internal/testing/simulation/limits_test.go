@@ -95,7 +95,18 @@ func TestCompactedLogsThatAllLoseTheirListsServeAgain(t *testing.T) {
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "delete.retention.ms", "1000"))
 		c.putSegments("a=1", "gone=", "b=1", "a=2", "c=1", "a=3", "d=1", "a=4")
 		c.stop(C, B, A)
+		for _, id := range []int32{A, B} { // as a cleanup of temporary files does
+			c.must(c.hosts[id].fs.Remove("data/t-0/" + logfile.SegmentList))
+		}
+		c.start(A, B)
+		c.awaitWithin(5*time.Second, "two replicas serve", func() bool { return len(c.partition("t").ISR) == 2 })
+		if c.heal(); len(c.image().Losses()) > 0 {
+			t.Errorf("with the copies of the lists, the losses are %+v", c.image().Losses())
+		}
+
+		c.stop(C, B, A)
 		for _, id := range []int32{A, B, C} {
+			c.must(c.hosts[id].fs.RemoveAll("data/t-0/" + logfile.SpareList))
 			c.must(c.hosts[id].fs.Remove("data/t-0/" + logfile.SegmentList))
 		}
 		c.heal()
