@@ -53,6 +53,7 @@ func TestRecordsThatOnlyAPluginCanReadAreRefused(t *testing.T) {
 	must(t, run("true", idle)) // the plug-in's segment is still local too
 	must(t, os.Remove(dir+"/orders-0/00000000000000000000.log"))
 	must(t, os.Remove(dir+"/orders-0/"+logfile.SegmentList)) // as Kafka's local retention leaves it
+	must(t, os.RemoveAll(dir+"/orders-0/"+logfile.SpareList))
 	for _, enable := range []string{"true", "false", "true"} {
 		if err := run(enable, idle); err == nil || !strings.Contains(err.Error(), ": orders.") {
 			t.Errorf("with remote.log.storage.system.enable=%s: %v", enable, err)

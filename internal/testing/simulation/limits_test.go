@@ -376,6 +376,7 @@ func TestALogThatDroppedRecordsHaveCompactedIsCopiedAnew(t *testing.T) {
 		c.awaitWithin(10*time.Minute, "B leads", func() bool { return c.leader("t") == B })
 		c.heal()
 		c.stop(B)
+		c.heal()
 		if got := fmt.Sprint(table(c.converged("t"))); got != "map[a:old b:1]" {
 			t.Errorf("the table is %s", got)
 		}
