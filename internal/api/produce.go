@@ -308,14 +308,18 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 		Origin: storage.FromClient, Verification: check.verification,
 		VerifyUnknownProducer: check.verification != nil && w.version >= produceAddsMin,
 	})
+	log := p.Log()
 	if err != nil {
-		return appendFailed(p, err)
+		r := appendFailed(p, err)
+		if _, full := errors.AsType[*storage.DiskFullError](err); log != nil && (full || r.code == codeNotEnoughReplicas) {
+			log.Producers().ExpectRetry(batch) // the cause may pass before the producer's next batch, which is already sent
+		}
+		return r
 	}
 	if !a.Duplicate {
 		h.Observer.Produced(t, int64(len(batch)))
 	}
 	r := produced{partition: p, epoch: epoch, base: int64(a.BaseOffset), time: a.LogAppendTime, logStart: int64(a.LogStart)}
-	log := p.Log()
 	durable := log != nil && log.Durable()
 	if w.acks == -1 || durable {
 		r.await = a.LastOffset + 1
