@@ -27,10 +27,7 @@ func (l *Logins) Identify(r *http.Request, listeners []Listener) (user string, _
 	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 		return "", nil
 	}
-	for _, kafka := range listeners {
-		if !kafka.takesCertificate() {
-			continue
-		}
+	for _, kafka := range certificateListeners(listeners) {
 		// A browser may send a certificate that is meant for something else. Its user can still sign in.
 		if user, err := kafka.Clients.Authenticate(r.TLS.PeerCertificates); err == nil {
 			return user, nil
@@ -48,7 +45,7 @@ func Ways(listeners []Listener) string {
 	if len(tokenListeners(listeners)) > 0 {
 		ways = append(ways, "an OAuth token in the header Authorization: Bearer")
 	}
-	if slices.ContainsFunc(listeners, Listener.takesCertificate) {
+	if len(certificateListeners(listeners)) > 0 {
 		ways = append(ways, "a client certificate that the Kafka listeners trust")
 	}
 	return strings.Join(ways, ", or ")
@@ -57,22 +54,30 @@ func Ways(listeners []Listener) string {
 // AskingForCertificates returns a server's TLS config, changed so that it asks for a client certificate if a listener can identify its
 // user by one. Identify verifies the certificate.
 func AskingForCertificates(own *tls.Config, listeners []Listener) *tls.Config {
-	if own.ClientAuth != tls.NoClientCert || !slices.ContainsFunc(listeners, Listener.takesCertificate) {
+	if own.ClientAuth != tls.NoClientCert || len(certificateListeners(listeners)) == 0 {
 		return own
 	}
 	asking := own.Clone()
 	asking.ClientAuth, asking.ClientCAs = tls.RequestClientCert, x509.NewCertPool()
-	for _, l := range listeners {
-		if l.takesCertificate() {
-			for _, authority := range l.Clients.Trusted() { // clients choose their certificate by these names
-				asking.ClientCAs.AddCert(authority)
-			}
+	for _, l := range certificateListeners(listeners) {
+		for _, authority := range l.Clients.Trusted() { // clients choose their certificate by these names
+			asking.ClientCAs.AddCert(authority)
 		}
 	}
 	return asking
 }
 
-func (l Listener) takesCertificate() bool { return l.Clients != nil && l.Login == nil }
+// forClients leaves out the inter-broker listener if another one needs a login. Clients may be unable to reach it, so what it
+// accepts must not stand in for what they are asked. keeps I4
+func forClients(all []Listener) []Listener {
+	another := slices.ContainsFunc(all, func(l Listener) bool { return l.needsLogin() && !l.InterBroker })
+	return slices.DeleteFunc(slices.Clone(all), func(l Listener) bool { return another && l.InterBroker })
+}
+
+// certificateListeners returns the listeners on which a certificate alone identifies a client.
+func certificateListeners(all []Listener) []Listener {
+	return slices.DeleteFunc(forClients(all), func(l Listener) bool { return l.Clients == nil || l.Login != nil })
+}
 
 func (l Listener) oauth() *oauth.Server {
 	if l.Login == nil || l.Certificate || l.Foreign {
@@ -91,7 +96,7 @@ func (l Listener) oauth() *oauth.Server {
 func tokenListeners(all []Listener) []Listener {
 	takesUnsigned := func(l Listener) bool { return l.oauth() != nil && !l.oauth().ChecksSignatures() }
 	someDemandMore := slices.ContainsFunc(all, func(l Listener) bool { return l.needsLogin() && !takesUnsigned(l) })
-	return slices.DeleteFunc(slices.Clone(all), func(l Listener) bool { return l.oauth() == nil || (someDemandMore && takesUnsigned(l)) })
+	return slices.DeleteFunc(forClients(all), func(l Listener) bool { return l.oauth() == nil || (someDemandMore && takesUnsigned(l)) })
 }
 
 // checkToken runs a listener's own SASL exchange for each request, so that a token ends with its expiry or its key.

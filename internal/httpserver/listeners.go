@@ -21,6 +21,8 @@ type Listener struct {
 	Clients *tlsconfig.Config
 	// Foreign marks a secured listener whose users this node cannot check, such as one that only other brokers have.
 	Foreign bool
+	// InterBroker marks the listener that brokers use.
+	InterBroker bool
 }
 
 func (l Listener) needsLogin() bool { return l.Login != nil || l.Certificate || l.Foreign }
@@ -78,11 +80,11 @@ func (e Exposure) checkLogin(listeners []Listener) error {
 	switch {
 	case i < 0 || slices.ContainsFunc(listeners, Listener.takesPassword) || len(tokenListeners(listeners)) > 0:
 		return nil
-	case e.TLS && slices.ContainsFunc(listeners, Listener.takesCertificate):
+	case e.TLS && len(certificateListeners(listeners)) > 0:
 		return nil
-	case listeners[i].takesCertificate():
+	case len(certificateListeners(listeners)) > 0:
 		return fmt.Errorf("listener %s needs a client certificate, for which the %s needs TLS: set %s.ssl.enable=true",
-			listeners[i].Name, e.name(), e.Prefix)
+			certificateListeners(listeners)[0].Name, e.name(), e.Prefix)
 	case listeners[i].Foreign:
 		return fmt.Errorf("listener %s is secured, and this node cannot check its users: "+
 			"use the %s of a broker with a PLAIN or SCRAM listener", listeners[i].Name, e.name())

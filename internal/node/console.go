@@ -54,7 +54,7 @@ func (h *httpServers) newConsoleAPI() *rest.API {
 func (w *network) ownLoginListeners() (all []httpserver.Listener) {
 	for _, l := range w.listeners {
 		if !l.controller {
-			demands := httpserver.Listener{Name: l.name, Login: l.login}
+			demands := httpserver.Listener{Name: l.name, Login: l.login, InterBroker: l.name == w.cfg.fileLayers().InterBrokerListener()}
 			if secure := w.tls[l.name]; secure != nil {
 				current := secure.Config()
 				demands.TLS, demands.Certificate = true, current.RequiresCertificate()
