@@ -97,3 +97,6 @@ var topicOptions = []Option{
 	{Key: "unclean.leader.election.enable", Type: Boolean, Default: "false", Broker: []string{"unclean.leader.election.enable"},
 		Doc: "Whether a replica that may lack acknowledged records can become leader when no other is left. It keeps the topic available and may lose data."},
 }
+
+// ValidationKeys are the topic settings that turn the validation of schema ids on.
+var ValidationKeys = []string{"confluent.key.schema.validation", "confluent.value.schema.validation"}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -50,6 +51,9 @@ func (j *job) finalConfigs() map[string]string {
 func (j *job) heldConfigs() map[string]string {
 	configs := j.finalConfigs()
 	maps.DeleteFunc(configs, func(key, _ string) bool { return strings.HasPrefix(key, "retention.") })
+	for _, key := range config.ValidationKeys { // the target's subjects may not exist yet, and old records may have no schema
+		delete(configs, key)
+	}
 	maps.Copy(configs, j.holds())
 	if spanMs := j.exactSpanMs(); spanMs > 0 {
 		configs["segment.ms"] = strconv.FormatInt(min(spanMs, j.finalNumber("segment.ms")), 10)
@@ -157,6 +161,17 @@ func (j *job) retentionWarnings() (warnings []string) {
 	if bytes, err := strconv.ParseInt(value("retention.bytes"), 10, 64); err == nil && bytes >= 0 && largest > bytes {
 		warnings = append(warnings, fmt.Sprintf("A partition has up to %d bytes, more than retention.bytes=%d. After the finish, retention may delete its oldest records, read or not; "+
 			"--config retention.bytes=%[1]d keeps them.", largest, bytes))
+	}
+	return warnings
+}
+
+// validationWarnings say which subjects the target needs once it has its final configs.
+func (j *job) validationWarnings() (warnings []string) {
+	for _, key := range config.ValidationKeys {
+		if strings.EqualFold(j.finalValue(key), "true") {
+			warnings = append(warnings, fmt.Sprintf("After the finish, %s has %s=true. If subjects are named after the topic, register "+
+				"the schemas under those of %[1]s before you start producers or use --copy-late.", j.Target, key))
+		}
 	}
 	return warnings
 }

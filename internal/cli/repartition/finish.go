@@ -125,7 +125,7 @@ func (j *job) showResult(groups []*group, aborted int64) {
 	if len(rows) > 0 {
 		command.WriteTable(j.out, []string{"GROUP", "UNREAD", "READS AGAIN"}, rows)
 	}
-	warnings := j.retentionWarnings()
+	warnings := append(j.retentionWarnings(), j.validationWarnings()...)
 	if aborted > 0 {
 		warnings = append(warnings, fmt.Sprintf("Failed runs left %s of aborted transactions in %s. Consumers need isolation.level=read_committed, or they also get those, out of order.", count(aborted, "record"), j.Target))
 	}

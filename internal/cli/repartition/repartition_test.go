@@ -356,3 +356,16 @@ func BenchmarkRepartition(b *testing.B) {
 		})
 	}
 }
+
+func TestValidationBeginsAtTheFinish(t *testing.T) {
+	t.Setenv("QUIRE_PROFILE_DIR", t.TempDir())
+	w := newWorld(t, quiretest.StartCluster(t, 1, quiretest.With("transaction.state.log.num.partitions", "1")).Addrs(), 1, 1)
+	w.produce(&kgo.Record{Topic: w.source, Value: []byte("without a schema")})
+	const key = "confluent.value.schema.validation"
+	w.run("-p 2 --finish --yes --config "+key+"=true", 0, "register the schemas")
+	j := w.newJob(options{}, io.Discard)
+	defer j.close()
+	if _, own, err := j.configs(t.Context(), w.target); err != nil || own[key] != "true" {
+		t.Errorf("the target has the configs %v, %v", own, err)
+	}
+}
