@@ -254,6 +254,14 @@ groups:
           summary: Topic {{ $labels.topic }} refused records as too large
           description: Raise the topic's max.message.bytes, or send smaller batches.
           runbook_url: docs/how-to/troubleshoot.md
+      - alert: QuireSchemaValidation
+        expr: max by (job, topic) (quire_finding{kind="schema_validation"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Topic {{ $labels.topic }} refused records without a registered schema
+          description: Run quire cluster status for the reason.
+          runbook_url: docs/how-to/schemas.md#refuse-records-without-a-schema
       - alert: QuireKeysMoved
         expr: max by (job, topic) (quire_finding{kind="keys_moved"})
         for: 5m

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/schemaregistry"
 )
 
@@ -29,6 +30,12 @@ func (sc *selfCheck) schemaFindings() (all []Finding) {
 			sc.id, len(s.Damaged), first.Offset, first.Problem)
 		fix := "quire schema list names them all; import a missing schema again under its id"
 		all = append(all, findings.New(false, findings.SchemaRegistry, text, fix).OnNode(sc.id))
+	}
+	if r := s.LastRefusal; r != nil && time.Since(r.At) < time.Hour { // only Java's producer shows the reason
+		text := fmt.Sprintf("a batch for %s was refused %s ago. %s", r.Topic, units.FormatAge(time.Since(r.At).Milliseconds()), r.Reason)
+		f := findings.New(false, findings.SchemaValidation, text, "correct the producer, or register its schema").OnNode(sc.id)
+		f.Topic = r.Topic
+		all = append(all, f)
 	}
 	return all
 }

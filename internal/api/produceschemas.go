@@ -24,16 +24,16 @@ func (h *Data) appendValidated(
 	validation := h.Schemas.Validation(unchecked.Topic, unchecked.Subjects.Key, unchecked.Subjects.Value)
 	o.Schemas = validation
 	a, err = p.Append(batch, w.acks, o)
-	if validation.InDoubt() {
+	for validation.InDoubt() {
 		if w.registryDeadline.IsZero() {
 			w.registryDeadline = time.Now().Add(schemaregistry.ValidationPatience)
 		}
 		ctx, cancel := context.WithDeadline(ctx, w.registryDeadline)
-		defer cancel()
 		req.Waits()
-		if validation.CatchUp(ctx) {
+		if validation.Learn(ctx) {
 			a, err = p.Append(batch, w.acks, o)
 		}
+		cancel()
 	}
 	if unavailable := validation.Finish(); unavailable != nil && err != nil {
 		return a, unavailable

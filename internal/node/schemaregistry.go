@@ -11,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/httpserver"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/wire"
@@ -32,6 +33,12 @@ func (h *httpServers) newRegistry() *schemaregistry.Registry {
 		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(), Authorizer: h.access.authorizer, Audit: h.access.audit, Log: h.log,
 		Memory:     h.memory,
 		BatchBytes: func() int { return int(h.cfg.logConfig(b.image(), schemaregistry.Topic).MaxMessageBytes) },
+		Compacted: func() bool {
+			var declared configDraft
+			img := b.image()
+			declared.set("cleanup.policy", img.Configs(metadata.TopicResource, schemaregistry.Topic), h.cfg.layers(img))
+			return declared.Compact && !declared.Delete
+		},
 	})
 }
 

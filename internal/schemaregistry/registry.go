@@ -56,6 +56,9 @@ type Options struct {
 	ReplicationFactor func() int16
 	// BatchBytes is the max.message.bytes of the topic.
 	BatchBytes func() int
+	// Compacted reports whether the topic's cleanup.policy is compact alone. The log's own config does not tell, because the
+	// protection overrides it, and that ends when the registry is turned off.
+	Compacted func() bool
 
 	InterBrokerListener string
 	Authorizer          *acl.Authorizer

@@ -24,11 +24,19 @@ type Status struct {
 	// Requests counts the responses of the API by their class: "2xx", "4xx" and "5xx".
 	Requests                        map[string]int64
 	RefusedBatches, DeferredBatches int64
+	LastRefusal                     *Refusal // nil if there was none
+}
+
+// A Refusal says why validation has refused a batch for good.
+type Refusal struct {
+	Topic, Reason string
+	At            time.Time
 }
 
 type counts struct {
 	succeeded, refused, failed      atomic.Int64 // requests
 	refusedBatches, deferredBatches atomic.Int64
+	lastRefusal                     atomic.Pointer[Refusal]
 }
 
 func (c *counts) request(r Response) {
@@ -64,7 +72,7 @@ func (r *Registry) Status() *Status {
 	c := &r.counts
 	status := &Status{
 		Requests:       map[string]int64{"2xx": c.succeeded.Load(), "4xx": c.refused.Load(), "5xx": c.failed.Load()},
-		RefusedBatches: c.refusedBatches.Load(), DeferredBatches: c.deferredBatches.Load(),
+		RefusedBatches: c.refusedBatches.Load(), DeferredBatches: c.deferredBatches.Load(), LastRefusal: c.lastRefusal.Load(),
 	}
 	s := r.copy.current.Load()
 	if !r.options.Enabled && s == nil && status.RefusedBatches+status.DeferredBatches == 0 {
@@ -80,7 +88,7 @@ func (r *Registry) Status() *Status {
 	return status
 }
 
-// IsEmpty reports whether the topic is known to have no schemas, and no damaged records that may have been schemas.
+// IsEmpty reports whether the topic is known to have never given an id, and has no damaged records that may have been schemas.
 func (r *Registry) IsEmpty(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -88,8 +96,13 @@ func (r *Registry) IsEmpty(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	_, schemas := s.size()
-	return schemas == 0 && len(s.damage()) == 0 && r.confirmLeader(ctx, s.position()) == nil
+	return !s.gaveID() && len(s.damage()) == 0 && r.confirmLeader(ctx, s.position()) == nil
+}
+
+func (s *state) gaveID() bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return len(s.lastIDs) > 0
 }
 
 // size counts softly deleted versions too.

@@ -29,17 +29,20 @@ func (e *UnavailableError) Error() string {
 
 // A Validation checks the schema ids of one batch. It is a record.SchemaCheck. keeps I10
 //
-// It begins with the node's copy of the topic, so a registered id costs no request. If that refuses the batch and InDoubt is true,
-// the caller calls CatchUp and checks the batch again.
+// It begins with the node's copy of the topic, so a registered id costs no request. While InDoubt is true after a check, the caller
+// calls Learn and checks the batch again.
 type Validation struct {
 	registry   *Registry
 	topic      string
 	key, value validatedField
 	state      *state
-	caughtUp   context.Context // nil before CatchUp. It bounds the parsing of schemas
+	unparsed   []*version        // those whose record names Check has missed
+	tried      map[*version]bool // those that were ever in unparsed
 
-	refused, inDoubt bool
-	err              error // why the verdict after CatchUp is not final
+	refusal  string // the first reason of the last check
+	inDoubt  bool   // a newer copy of the topic may admit a record that was refused
+	caughtUp bool
+	err      error // why the refusal is not final
 }
 
 type validatedField struct {
@@ -50,8 +53,12 @@ type validatedField struct {
 
 // Validation returns the check for a batch of a topic. A strategy is a short name, or "" if that field is not validated.
 func (r *Registry) Validation(topic, keyStrategy, valueStrategy string) *Validation {
+	s := r.copy.current.Load()
+	if s != nil && r.options.Image.Load().TopicByID(s.position().Topic) == nil {
+		s = nil // the topic was deleted, and its ids may name other schemas now
+	}
 	return &Validation{
-		registry: r, topic: topic, state: r.copy.current.Load(),
+		registry: r, topic: topic, state: s,
 		key: validatedField{name: "key", strategy: keyStrategy}, value: validatedField{name: "value", strategy: valueStrategy},
 	}
 }
@@ -59,24 +66,33 @@ func (r *Registry) Validation(topic, keyStrategy, valueStrategy string) *Validat
 // InDoubt reports whether a record was refused that a newer copy of the topic may admit.
 func (v *Validation) InDoubt() bool { return v.inDoubt }
 
-// CatchUp reads the topic to its end. If it reports false, Finish has the error.
-func (v *Validation) CatchUp(ctx context.Context) bool {
-	v.registry.startRefreshing()
-	v.caughtUp, v.refused, v.inDoubt = ctx, false, false
-	v.state, v.err = v.registry.catchUp(ctx)
+// Learn takes the cheapest step that can end the doubt: it parses the schemas whose record names are needed, or else reads the topic to
+// its end, or else makes sure of the topic's leader. It reports whether the batch must be checked again. keeps I3
+func (v *Validation) Learn(ctx context.Context) (again bool) {
+	v.inDoubt = false
+	switch {
+	case len(v.unparsed) > 0:
+		v.err = v.parse(ctx)
+	case !v.caughtUp:
+		v.registry.startRefreshing()
+		v.state, v.err = v.registry.catchUp(ctx)
+		v.caughtUp = true
+	default:
+		v.err = v.registry.confirmLeader(ctx, v.state.position())
+		return false
+	}
+	v.refusal = ""
 	return v.err == nil
 }
 
-// Finish counts the outcome. It returns an *UnavailableError if a refusal is not final. keeps I3
+// Finish counts the outcome. It returns an *UnavailableError if a refusal is not final.
 func (v *Validation) Finish() error {
-	if v.inDoubt && v.err == nil {
-		v.err = v.registry.confirmLeader(v.caughtUp, v.state.position())
-	}
 	switch {
 	case v.err != nil:
 		v.registry.counts.deferredBatches.Add(1)
 		return &UnavailableError{v.err}
-	case v.refused:
+	case v.refusal != "":
+		v.registry.counts.lastRefusal.Store(&Refusal{Topic: v.topic, Reason: v.refusal, At: time.Now()})
 		v.registry.counts.refusedBatches.Add(1)
 	}
 	return nil
@@ -89,6 +105,9 @@ func (v *Validation) Check(key, value []byte) (problem string) {
 	}
 	if problem == "" && !v.value.passesAgain(value) {
 		problem = v.check(&v.value, value)
+	}
+	if problem != "" && v.refusal == "" {
+		v.refusal = problem
 	}
 	return problem
 }
@@ -104,7 +123,6 @@ func (v *Validation) check(f *validatedField, data []byte) (problem string) {
 	case len(data) >= record.SchemaIDBytesMax && data[0] == 1:
 		data = data[:record.SchemaIDBytesMax]
 	default:
-		v.refused = true
 		return fmt.Sprintf("The %s has no schema id, and topic %s has confluent.%[1]s.schema.validation=true. "+
 			"Write it with a serializer that uses the schema registry.", f.name, v.topic)
 	}
@@ -112,7 +130,7 @@ func (v *Validation) check(f *validatedField, data []byte) (problem string) {
 		f.passed = append(f.passed[:0], data...)
 		return ""
 	}
-	v.refused, v.inDoubt = true, true
+	v.inDoubt = true
 	name := fmt.Sprint("id ", int32(binary.BigEndian.Uint32(data[1:])))
 	if len(data) > idBytes {
 		name = guid(data[1:]).String()
@@ -147,20 +165,30 @@ func (v *Validation) admits(f *validatedField, reference []byte) bool {
 	})
 }
 
-// recordNames parses a version only after CatchUp, and only once.
+// recordNames returns nil for a version that is not parsed yet, since Check must not wait for memory.
 func (v *Validation) recordNames(of *version) []string {
 	if sums := of.texts.Load(); sums != nil {
 		return sums.recordNames
 	}
-	if v.caughtUp == nil || v.err != nil {
-		return nil
+	if !v.tried[of] {
+		if v.tried == nil {
+			v.tried = map[*version]bool{}
+		}
+		v.tried[of], v.unparsed = true, append(v.unparsed, of)
 	}
-	c := &call{space: workspace{ctx: v.caughtUp, claim: v.registry.options.Memory.Schemas.Claim()}}
-	defer c.space.claim.Release()
-	c.begin(v.state, stepsMax)
-	sums, err := c.textsOf(of)
-	if v.err = cmp.Or(c.space.err, err); v.err != nil {
-		return nil
+	return nil
+}
+
+func (v *Validation) parse(ctx context.Context) error {
+	for _, of := range v.unparsed {
+		c := &call{space: workspace{ctx: ctx, claim: v.registry.options.Memory.Schemas.Claim()}}
+		c.begin(v.state, stepsMax)
+		_, err := c.textsOf(of)
+		c.space.claim.Release()
+		if err := cmp.Or(c.space.err, err); err != nil {
+			return err
+		}
 	}
-	return sums.recordNames
+	v.unparsed = nil
+	return nil
 }

@@ -107,12 +107,14 @@ func TestSubjectsThatAreNamedAfterRecords(t *testing.T) {
 	}
 }
 
-func TestTheTopicIsProtectedWhileItHasSchemas(t *testing.T) {
+func TestTheTopicIsProtectedOnceItHasGivenAnID(t *testing.T) {
 	n, ctx := startOpen(t), t.Context()
 	n.create("_schemas")
 	must.Get(n.admin.DeleteTopic(ctx, "_schemas"))
-	n.create("_schemas", "cleanup.policy=delete")
+	n.create("_schemas", "cleanup.policy=compact")
 	n.expect("", `POST /subjects/s/versions {"schema":"\"int\""}`, 200, `"id":1`)
+	n.expect("", "DELETE /subjects/s", 200, "[1]")
+	n.expect("", "DELETE /subjects/s?permanent=true", 200, "[1]") // records may still have its id
 
 	if resp, err := n.admin.DeleteTopic(ctx, "_schemas"); err == nil || !strings.Contains(resp.ErrMessage, config.ProtectSchemasKey) {
 		t.Errorf("deleting it: %+v", resp)
@@ -131,4 +133,13 @@ func TestTheTopicIsProtectedWhileItHasSchemas(t *testing.T) {
 	}
 	must.Get(n.admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: config.ProtectSchemasKey, Value: new("false")}}))
 	must.Get(n.admin.DeleteTopic(ctx, "_schemas"))
+}
+
+func TestADeadLetterQueueCannotBeValidated(t *testing.T) {
+	n := startOpen(t)
+	n.create("dlq.t", "confluent.value.schema.validation=true")
+	enable := []kadm.AlterConfig{{Name: "errors.deadletterqueue.group.enable", Value: new("true")}}
+	if r := must.Get(n.admin.AlterTopicConfigs(t.Context(), enable, "dlq.t"))[0]; !strings.Contains(r.ErrMessage, "cannot both") {
+		t.Errorf("got %+v", r)
+	}
 }

@@ -63,7 +63,7 @@ func (r *Registry) append(ctx context.Context, d decision) (written bool, _ erro
 	if err != nil {
 		return false, err
 	}
-	if config := log.Config(); config.Delete || !config.Compact {
+	if !r.options.Compacted() {
 		return false, errorf(codeStoreFailed, "Retention would delete schemas from the topic %s: "+
 			"run quire topic config %[1]s cleanup.policy=compact", Topic)
 	}

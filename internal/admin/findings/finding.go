@@ -42,6 +42,7 @@ const (
 	Descriptors        Kind = "descriptors"
 	Memory             Kind = "memory"
 	SchemaRegistry     Kind = "schema_registry"
+	SchemaValidation   Kind = "schema_validation"
 
 	// Pending is a placeholder for findings that are not computed yet, or that could not be requested.
 	Pending Kind = "pending"
@@ -52,7 +53,7 @@ var Kinds = []Kind{
 	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, TooManyGroups,
 	FutureTimestamps, GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage,
 	InternalReplicas, Backup, DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate, Clock, Restarting,
-	DeletionsWait, NoCommits, Descriptors, Memory, SchemaRegistry,
+	DeletionsWait, NoCommits, Descriptors, Memory, SchemaRegistry, SchemaValidation,
 }
 
 // A Finding is something that is wrong, with its cause and its fix.

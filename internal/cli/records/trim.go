@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/metadata"
 )
 
 const trimAbout = `Shows what it would delete in each partition, asks, and deletes the records before POSITION. That cannot be undone.
@@ -180,7 +181,9 @@ func (p *trimPlan) apply(ctx context.Context, a *client.Admin) error {
 	for _, answer := range resp.Topics {
 		for _, part := range answer.Partitions {
 			err := client.Needs(client.BrokerError(part.ErrorCode, nil), "Delete on topic "+p.Topic)
-			if client.Is(err, kerr.PolicyViolation) {
+			if client.Is(err, kerr.PolicyViolation) && p.Topic == metadata.SchemasTopic {
+				err = errors.New("the topic holds the schemas of the schema registry; quire schema delete removes one")
+			} else if client.Is(err, kerr.PolicyViolation) {
 				err = errors.New("the topic's cleanup.policy must include delete; quire erase removes single keys")
 			}
 			if err != nil {

@@ -38,7 +38,12 @@ func (c *Controller) checkSchemaConfigs(img *metadata.Image, topic string, befor
 			return err
 		}
 	}
-	for _, key := range []string{"confluent.key.schema.validation", "confluent.value.schema.validation"} {
+	for _, key := range config.ValidationKeys {
+		const deadLetters = "errors.deadletterqueue.group.enable"
+		if metadata.IsTrue(after[key]) && metadata.IsTrue(after[deadLetters]) {
+			return refuse(kerr.InvalidConfig, fmt.Sprintf("%s and %s cannot both be true: a dead-letter queue must take every record.",
+				key, deadLetters))
+		}
 		if !metadata.IsTrue(after[key]) || metadata.IsTrue(before[key]) {
 			continue
 		}

@@ -333,7 +333,6 @@ func TestTheRegistryDoesNotWriteBesideAnother(t *testing.T) {
 func TestTheRegistryDoesNotWriteToATopicWithRetention(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
 		c.launchRegistries(3)
-		c.must(c.configure(kmsg.ConfigResourceTypeBroker, "", config.ProtectSchemasKey, "false"))
 		c.must(c.create(schemasTopic, nil))
 		c.expectOfRegistry(1, "POST", "/subjects/s/versions", numberedSchema(1), http.StatusInternalServerError, "cleanup.policy=compact")
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, schemasTopic, "cleanup.policy", "compact"))
