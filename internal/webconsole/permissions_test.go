@@ -148,12 +148,12 @@ func TestPermissionsOfConsoleRoutes(t *testing.T) {
 		{"POST /topics/t/partitions/0/cleaner", "topic.alter_configs " + explainLog},
 		{"GET /topics/t/partitions/0/cleaner/preview", explainLog},
 		{"GET /subjects", ""},
-		{"GET /subject?name=t-value", ""}, // either of two permissions is enough; see TestSubjectsAreShownByTheCallersACLs
-		{"GET /subject/diff?name=t-value", ""},
-		{"POST /subject?name=t-value {}", ""},
-		{"POST /subject/check?name=t-value {}", ""},
-		{"DELETE /subject?name=t-value", ""},
-		{"PUT /subject/compatibility?name=t-value {}", ""},
+		{"GET /subject?name=t-value", "topic.describe"}, // a Deny wins; for the rest see TestSubjectsAreShownByTheCallersACLs
+		{"GET /subject/diff?name=t-value", "topic.describe"},
+		{"POST /subject?name=t-value {}", "topic.describe"},
+		{"POST /subject/check?name=t-value {}", "topic.describe"},
+		{"DELETE /subject?name=t-value", "topic.describe"},
+		{"PUT /subject/compatibility?name=t-value {}", "topic.describe"},
 		{"GET /topics/t/own-subjects", "topic.describe"},
 		{"GET /groups", ""},
 		{"GET /group-summaries?id=g", ""},

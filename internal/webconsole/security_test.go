@@ -178,6 +178,7 @@ func TestEveryRouteChecksACLs(t *testing.T) {
 	maps.Copy(allowed, map[string]string{
 		"GET /topics": `"bytes":-1`, "GET /topics/{topic}": `"replicationFactor":1,"id"`, "GET /topics/{topic}/offsets": "", "GET /topics/{topic}/groups": "secret",
 		"POST /topics/{topic}/partitioner": "", "GET /group-summaries": `"lagRecords":1`, "GET /groups/{group}": `"lagRecords":1`, "GET /groups/{group}/reset": "secret",
+		"GET /topics/{topic}/own-subjects": "",
 	})
 	check("secret")
 
@@ -215,7 +216,7 @@ func TestClosedWhereListenersNeedCertificates(t *testing.T) {
 	must.Succeed(t, err)
 	roots := x509.NewCertPool()
 	roots.AddCert(ca.Cert)
-	for clientAuth, status := range map[string]int{"none": 200, "required": 403} {
+	for clientAuth, status := range map[string]int{"none": 200, "required": 401} {
 		_, c := start(t, func(o *quire.Options) {
 			maps.Copy(o.Properties, map[string]string{
 				"listeners": "SSL://127.0.0.1:0", "inter.broker.listener.name": "SSL", "ssl.client.auth": clientAuth, "console.ssl.enable": "true",
@@ -227,6 +228,6 @@ func TestClosedWhereListenersNeedCertificates(t *testing.T) {
 			t.Fatalf("the console is at %s", c.url)
 		}
 		c.client = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
-		c.want("GET /topics", status, map[int]string{403: "listener SSL needs a client certificate"}[status])
+		c.want("GET /topics", status, map[int]string{401: "a client certificate"}[status])
 	}
 }
