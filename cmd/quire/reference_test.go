@@ -153,7 +153,7 @@ func monitoringPage(t *testing.T) string {
 		page += fmt.Sprintf("| `%s` | %s | %s |\n", route, routes[route][0], routes[route][1])
 	}
 	return page + "\n## Metrics\n\nThe standard `go_*` and `process_*` metrics are also served.\n" +
-		"[Limits](../contributors/limits.md) lists the bounds on the number of series.\n\n" +
+		"[Limits](limits.md) lists the bounds on the number of series.\n\n" +
 		"| Metric | Labels | Meaning |\n|---|---|---|\n" + strings.Join(metrics, "")
 }
 

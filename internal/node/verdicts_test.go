@@ -13,7 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
-// docs/contributors/kafka-differences.md lists these.
+// docs/reference/all-differences.md lists these.
 var (
 	readOnlyAtStart = []string{
 		"config.providers", "num.recovery.threads.per.data.dir", "sasl.enabled.mechanisms", "sasl.kerberos.principal.to.local.rules",

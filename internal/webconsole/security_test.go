@@ -123,7 +123,7 @@ func TestGroupEventsNameOnlyVisibleTopics(t *testing.T) {
 
 // documentedRequests has a request for every route but /session. A test of package rest keeps the page complete.
 func documentedRequests(t *testing.T, name string) map[string]string {
-	page, err := os.ReadFile("../../docs/contributors/console-api.md")
+	page, err := os.ReadFile("../../docs/reference/console-api.md")
 	must.Succeed(t, err)
 	all, fill := map[string]string{}, strings.NewReplacer("{topic}", name, "{group}", name, "{partition}", "0", "{offset}", "0")
 	for _, m := range regexp.MustCompile("(?m)^\\| `([A-Z]+ /[^`]*)`").FindAllStringSubmatch(string(page), -1) {

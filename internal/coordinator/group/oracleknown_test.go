@@ -16,7 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
-// This file has the differences from Kafka that the oracle allows. Each is a line in docs/contributors/kafka-differences.md.
+// This file has the differences from Kafka that the oracle allows. Each is a line in docs/reference/all-differences.md.
 // Mostly, a client does not send the request that would show one. Where a timer or a downgrade shows one, the sequence ends.
 
 const metLongSequence = "30 equal steps"

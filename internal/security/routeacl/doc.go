@@ -1,5 +1,5 @@
 // Package routeacl lists what operators can ask of a broker by Quire's private APIs, and the ACLs that each route needs: the admin
-// queries, the console's JSON API, backups and erase requests. docs/contributors/private-protocol.md is generated from the table.
+// queries, the console's JSON API, backups and erase requests. docs/reference/route-permissions.md is generated from the table.
 //
 //	I1  a route's handler runs only after Check has passed the route's permission
 //	I2  a route that the table lacks needs Alter on the cluster

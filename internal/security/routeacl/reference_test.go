@@ -14,7 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
-var update = flag.Bool("update", false, "rewrite docs/contributors/private-protocol.md")
+var update = flag.Bool("update", false, "rewrite docs/reference/route-permissions.md")
 
 const pageHead = `# The private protocol
 
@@ -42,7 +42,7 @@ var sections = []struct {
 }
 
 func TestReferencePage(t *testing.T) {
-	const path = "../../../docs/contributors/private-protocol.md"
+	const path = "../../../docs/reference/route-permissions.md"
 	var page strings.Builder
 	page.WriteString(pageHead)
 	writeDeclarations(t, &page)
@@ -61,7 +61,7 @@ func TestReferencePage(t *testing.T) {
 	stored, err := os.ReadFile(path)
 	must.Succeed(t, err)
 	if string(stored) != page.String() {
-		t.Error("docs/contributors/private-protocol.md is out of date: run make docs")
+		t.Error("docs/reference/route-permissions.md is out of date: run make docs")
 	}
 }
 

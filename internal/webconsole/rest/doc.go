@@ -1,4 +1,4 @@
-// Package rest implements the console's JSON API under /api/v1. docs/contributors/console-api.md describes the routes.
+// Package rest implements the console's JSON API under /api/v1. docs/reference/console-api.md describes the routes.
 //
 //	I1  a route runs on the broker that owns its subject; other nodes relay the request with the caller's identity
 //	I2  a handler runs only for a caller with the route's permission in package routeacl; for more, it sends Kafka requests as the caller

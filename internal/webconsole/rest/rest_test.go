@@ -12,13 +12,13 @@ import (
 )
 
 func TestRoutesAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/contributors/console-api.md")
+	page, err := os.ReadFile("../../../docs/reference/console-api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range endpoints() {
 		if !strings.Contains(string(page), "\n| `"+r.method+" "+r.path+"` |") {
-			t.Errorf("docs/contributors/console-api.md lacks %s %s", r.method, r.path)
+			t.Errorf("docs/reference/console-api.md lacks %s %s", r.method, r.path)
 		}
 	}
 }

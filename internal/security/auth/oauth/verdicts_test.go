@@ -10,7 +10,7 @@ import (
 )
 
 func TestTokensAndKeysGetKafkasVerdicts(t *testing.T) {
-	// docs/contributors/kafka-differences.md lists these.
+	// docs/reference/all-differences.md lists these.
 	differs := []string{"Ed448", "unreadable certificate in the header", "unreadable key in the header", "expiry in milliseconds"}
 	verdicts := golden.ReadVerdicts(t, "tokens")
 	synctest.Test(t, func(t *testing.T) {
