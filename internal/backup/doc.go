@@ -36,4 +36,9 @@
 //	I12 no default of the target makes a restored topic delete or refuse more records than it did at the source
 //
 // Goroutines live only during a call: one per broker that is asked, and a bounded number that read, write or delete packs.
+//
+// How much a run reads for I5 depends on the source. If the revision is the same, it reads nothing. If the revision has changed, or a
+// Quire broker gives none, it compares the batches up to the first difference. On Kafka, or a Quire that cannot pause, it compares only
+// the last extent if no gap follows that extent, and otherwise all batches. Before Kafka 2.8 topics have no ids, so a run recognises a
+// recreated topic by the last batch that it copied. docs/reference/backups.md has the behaviour that users see.
 package backup

@@ -1,5 +1,5 @@
 // Package private declares what Quire adds to Kafka's protocol: API keys, tagged fields and features. It also has the messages of
-// admin queries and of backups. docs/reference/route-permissions.md is generated from the comments in protocol.go.
+// admin queries and of backups. The keys of controller listeners need ClusterAction on the cluster.
 //
 //	I1  no other package declares an API key, a tag or a feature that Kafka lacks
 //	I2  a number or a name keeps its meaning, and a message its encoding, so that a cluster upgrades node by node

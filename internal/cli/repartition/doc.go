@@ -11,4 +11,9 @@
 //	    every wait ends after the job's patience
 //	I8  a target that is to have retention.exact is written in segments that keep its bound, or the finish warns
 //	I9  a source that was truncated below a position ends the copy, even if it has grown beyond that position again
+//
+// Partition 0 of the progress topic has JSON objects with "format":1, whose fields and map keys replace those of earlier ones: the topics'
+// ids, the positions in the source, and counts. Partition 1 has one record for each transaction, with four unsigned varints for each
+// copied record: source partition, source offset, target partition, target offset. An offset is stored as the difference from the one
+// before in that partition and record. docs/reference/repartitioning.md has the behaviour that users see.
 package repartition

@@ -10,4 +10,6 @@
 //	I5  replaying the log from FirstNeeded gives the same state as replaying all of it
 //
 // Members and acquisition locks are not known here.
+//
+// Every five minutes the coordinator snapshots idle share partitions, and deletes the records that snapshots have replaced.
 package share

@@ -5,4 +5,6 @@
 //	I2  a process has a task at most once, whether active or standby
 //	I3  an active task moves only if its member has more than an even share
 //	I4  results depend only on the arguments, which are not changed
+//
+// A task stays with its member if the balance allows, and otherwise prefers a member that has its standby.
 package topology
