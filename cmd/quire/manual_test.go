@@ -40,6 +40,9 @@ func TestManual(t *testing.T) {
 			if regexp.MustCompile("(?m)^ +```").MatchString(page) {
 				t.Error("an indented block would not be run")
 			}
+			if strings.Contains(page, "\n$ sudo ") {
+				t.Fatal("a command that is run must not use sudo; cluster.md defines start_node, stop_node and kill_node")
+			}
 			if strings.Count(page, "```sh\n") != len(notRunBlock.FindAllString(page, -1)) {
 				t.Error("each sh block needs the comment <!-- not run: REASON --> on the line before it")
 			}
@@ -105,23 +108,6 @@ func parseSteps(t *testing.T, pages map[string]string, name, text string) (steps
 	return steps
 }
 
-// serviceCommand matches what an operator types on the machine of one node of the example cluster.
-var serviceCommand = regexp.MustCompile(`^sudo systemctl (stop|start|restart|kill -s KILL) quire +# on node (\d)$`)
-
-// serviceSteps stand in for systemd.
-func serviceSteps(verb, id string) (steps []step) {
-	if verb == "kill -s KILL" { // some shells report the signal
-		return []step{{command: fmt.Sprintf(`kill -KILL "$(cat node-%s.pid)" && ! wait "$(cat node-%[1]s.pid)"`, id), want: "..."}}
-	}
-	if verb != "start" {
-		steps = append(steps, step{command: fmt.Sprintf(`kill "$(cat node-%s.pid)" && wait "$(cat node-%[1]s.pid)"`, id)})
-	}
-	if verb != "stop" {
-		steps = append(steps, step{command: fmt.Sprintf("quire serve cluster/node-%s/server.properties >>node-%[1]s.log 2>&1 & echo $! >node-%[1]s.pid", id)})
-	}
-	return steps
-}
-
 // stopServing stands in for Ctrl-C in the terminal of a node, if one runs.
 var stopServing = step{command: `if [ -n "$serving" ]; then kill $serving && wait $serving && rm serve.out && serving=; fi`}
 
@@ -130,9 +116,9 @@ var stopServing = step{command: `if [ -n "$serving" ]; then kill $serving && wai
 func adapt(s step) []step {
 	hasPrefix := func(prefix string) bool { return strings.HasPrefix(s.command, prefix) }
 	has := func(text string) bool { return strings.Contains(s.command, text) }
-	switch service := serviceCommand.FindStringSubmatch(s.command); {
-	case service != nil:
-		return serviceSteps(service[1], service[2])
+	switch {
+	case hasPrefix("kill_node "): // some shells report the signal
+		s.want = "..."
 	case hasPrefix("for n in 1 2 3; do quire serve "): // QUIRE_PREVIOUS is replaced when a node restarts
 		s.command = strings.NewReplacer("do quire", `do "${QUIRE_PREVIOUS:-quire}"`, "& done", "& echo $! >node-$n.pid; done").Replace(s.command)
 	case hasPrefix("quire init ") && has("--nodes") && has("--secure"): // nine ports in a row
