@@ -68,7 +68,7 @@ const failsComment = "# fails"
 var (
 	notRunBlock = regexp.MustCompile("<!-- not run: .+ -->\n```sh\n")
 	// testedBlock matches the repeat comment, if there is one, and then the kind and body of a block or of a comment.
-	testedBlock = regexp.MustCompile("(?s)(<!-- repeat -->\n)?(?:```|<!-- )(console|hidden|properties|after|needs)(\\s.*?)(?:```|-->)")
+	testedBlock = regexp.MustCompile("(?s)(<!-- repeat -->\n)?(?:```|<!-- )(console|hidden|properties|python|after|needs)(\\s.*?)(?:```|-->)")
 	// stepStart matches a command with its continuation lines.
 	stepStart = regexp.MustCompile(`(?m)^\$ ((?:.*[\\|]\n)*.*)\n`)
 )
@@ -86,7 +86,7 @@ func parseSteps(t *testing.T, pages map[string]string, name, text string) (steps
 				}
 				steps = append(steps, adapt(s)...)
 			}
-		case "properties":
+		case "properties", "python":
 			if first := strings.Fields(body); first[0] == "#" {
 				steps = append(steps, step{command: fmt.Sprintf("cat >%s <<'EOF'%sEOF", first[1], body)})
 			}
