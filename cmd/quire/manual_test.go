@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -174,6 +175,9 @@ func startShell(t *testing.T, program string) *shell {
 	ports := freePorts(t)
 	// The variable stands in for the default address, whose port is replaced too.
 	cmd.Env = append(cmd.Env, ports.Replace("QUIRE_BOOTSTRAP_SERVER=localhost:9092"), "QUIRE_PROFILE=", "QUIRE_PROFILE_DIR="+dir+"/.config/quire/profiles")
+	docs, err := filepath.Abs("../../docs")
+	must(err)
+	cmd.Env = append(cmd.Env, "DOCS="+docs) // for hidden commands that copy a file of the manual
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	// Every descendant inherits the extra file, so the pipe ends only when all of them have exited.
 	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = writeEnd, writeEnd, []*os.File{writeEnd}
