@@ -69,7 +69,8 @@ const failsComment = "# fails"
 var (
 	notRunBlock = regexp.MustCompile("<!-- not run: .+ -->\n```sh\n")
 	// testedBlock matches the repeat comment, if there is one, and then the kind and body of a block or of a comment.
-	testedBlock = regexp.MustCompile("(?s)(<!-- repeat -->\n)?(?:```|<!-- )(console|hidden|properties|python|after|needs)(\\s.*?)(?:```|-->)")
+	testedBlock = regexp.MustCompile("(?s)(<!-- repeat -->\n)?(?:```|<!-- )" +
+		"(console|hidden|properties|python|after|needs)(\\s.*?)(?:```|-->)")
 	// stepStart matches a command with its continuation lines.
 	stepStart = regexp.MustCompile(`(?m)^\$ ((?:.*[\\|]\n)*.*)\n`)
 )
