@@ -25,6 +25,7 @@ type network struct {
 	dial   func(ctx context.Context, network, address string) (net.Conn, error)
 	// committed returns the committed metadata, which has the SCRAM users and the dynamic TLS settings.
 	committed func() *metadata.Image
+	access    *access
 
 	listeners   []*listener
 	tls         map[string]*tlsconfig.Reloader // by listener name

@@ -24,7 +24,7 @@ func newShared(o Options) *shared {
 	cfg := newConfiguration(self, o.Properties)
 	s := &shared{process: self, cfg: cfg, access: &access{process: self}}
 	s.memory = budgetOf(o, cfg.Network.QueuedBytesMax)
-	s.net = &network{process: self, cfg: cfg, listen: o.Listen, dial: o.Dial}
+	s.net = &network{process: self, cfg: cfg, access: s.access, listen: o.Listen, dial: o.Dial}
 	s.quorum = &metadataQuorum{process: self, cfg: cfg, net: s.net}
 	s.net.committed = s.quorum.committed
 	return s

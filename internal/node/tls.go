@@ -12,6 +12,8 @@ import (
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/httpserver"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
 
@@ -59,10 +61,17 @@ func (w *network) prepareTLS() error {
 		if served[name] && len(r.Config().Server().Certificates) == 0 {
 			return fmt.Errorf("listener %s uses TLS but has no certificate: set ssl.keystore.location, or start from `quire init --secure DIR`", name)
 		}
+		if slices.Contains(peers, name) && s.Protocol(name) == "SSL" && s.Clustered() {
+			r.IsNode = w.isNode
+		}
 		w.tls[name] = r
 	}
 	w.controllerDialer.TLS, w.brokerDialer.TLS = w.tls[s.ControllerListener()], w.tls[s.InterBrokerListener()]
 	return nil
+}
+
+func (w *network) isNode(user string) bool {
+	return acl.Session{Authorizer: w.access.authorizer, Principal: auth.User(user)}.Has(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }
 
 // httpTLS returns the TLS config of an HTTP listener, which follows reloads, or nil for plain HTTP.

@@ -17,6 +17,9 @@ import (
 
 // A Reloader holds the current Config of a listener.
 type Reloader struct {
+	// IsNode reports whether a user has the permissions of a node. Set it before the first reload if nodes log in by these certificates.
+	IsNode func(user string) bool
+
 	peers   bool
 	current atomic.Pointer[Config]
 	refusal atomic.Pointer[error] // the outcome of the last reload
@@ -126,7 +129,23 @@ func (r *Reloader) checkSuccessor(next *Config, s Settings) error {
 			return fmt.Errorf("nodes with this truststore would refuse this keystore: %w", err)
 		}
 	}
+	if r.IsNode != nil && r.checkUser(old) == nil {
+		return r.checkUser(next)
+	}
 	return nil
+}
+
+// checkUser fails if other nodes would deny the requests of a node that logs in with c.
+func (r *Reloader) checkUser(c *Config) error {
+	if c.base.ClientAuth == tls.NoClientCert {
+		return nil
+	}
+	user, err := c.User(c.base.Certificates[0].Leaf)
+	if err == nil && !r.IsNode(user) {
+		return fmt.Errorf("the new certificate makes this node User:%s, which lacks ClusterAction: "+
+			"add that user to super.users on every node, and restart them with their old certificates first", user)
+	}
+	return err
 }
 
 func (c *Config) trustsItself() error {

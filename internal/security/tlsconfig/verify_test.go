@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/quire-log/quire/internal/security/certgen"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/must"
 )
@@ -41,4 +43,22 @@ func TestClientCertificatesGetKafkasVerdicts(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestANodeTakesNoCertificateThatCostsItsPermissions(t *testing.T) {
+	ca := must.Get(certgen.NewAuthority("ca", time.Hour))
+	as := func(name string) Settings {
+		own := must.Get(ca.Issue(name, time.Hour, "localhost"))
+		return Settings{
+			"ssl.keystore.type": "PEM", "ssl.keystore.key": own.KeyPEM, "ssl.keystore.certificate.chain": own.CertPEM,
+			"ssl.truststore.type": "PEM", "ssl.truststore.certificates": ca.CertPEM,
+			"ssl.client.auth": "required", "ssl.allow.dn.changes": "true",
+		}
+	}
+	r := must.Get(NewReloader(as("old"), true))
+	r.IsNode = func(user string) bool { return user == "CN=old" || user == "CN=new" }
+	must.Succeed(t, r.Check(as("new")))
+	if err := r.Check(as("other")); err == nil || !strings.Contains(err.Error(), "super.users") {
+		t.Errorf("got %v", err)
+	}
 }
