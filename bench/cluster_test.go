@@ -27,6 +27,9 @@ import (
 // If KAFKA_BIN names the bin directory of Apache Kafka, each case runs on Kafka too.
 
 type cluster struct {
+	// defaults are the topic configs that give what the broker does by default. The nodes themselves have Kafka's settings.
+	defaults []string
+
 	b         *testing.B
 	bin, dir  string
 	port      int    // of controller 0. Broker 0 listens 10 above it
@@ -56,6 +59,7 @@ func newCluster(b *testing.B, name string, size int) *cluster {
 		c.must(err)
 		c.bin, c.port = filepath.Join(c.dir, "bin"), basePort
 		c.must(exec.Command(quire, "link", c.bin).Run())
+		c.defaults = []string{"flush.messages=1"}
 	} else if c.bin == "" {
 		b.Skip("KAFKA_BIN is not set")
 	}
@@ -236,7 +240,7 @@ func BenchmarkClusterFailover(b *testing.B) {
 				for shift, role := range []string{"controller", "broker"} {
 					topics++
 					id, topic, unit := (c.controller()+shift)%3, fmt.Sprint("t", topics), fault+"-"+role+"-s"
-					c.create(topic, 1, int32(id))
+					c.create(topic, 1, int32(id), c.defaults...)
 					time.Sleep(time.Second)
 					began := time.Now()
 					c.must(syscall.Kill(c.nodes[id].pid, signal))
