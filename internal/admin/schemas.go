@@ -32,7 +32,8 @@ func (sc *selfCheck) schemaFindings() (all []Finding) {
 		all = append(all, findings.New(false, findings.SchemaRegistry, text, fix).OnNode(sc.id))
 	}
 	if r := s.LastRefusal; r != nil && time.Since(r.At) < time.Hour { // only Java's producer shows the reason
-		text := fmt.Sprintf("a batch for %s was refused %s ago. %s", r.Topic, units.FormatAge(time.Since(r.At).Milliseconds()), r.Reason)
+		text := fmt.Sprintf("a batch for %s from the client %.100q at %s was refused %s ago. %s",
+			r.Topic, r.Producer.ClientID, r.Producer.Host, units.FormatAge(time.Since(r.At).Milliseconds()), r.Reason)
 		f := findings.New(false, findings.SchemaValidation, text, "correct the producer, or register its schema").OnNode(sc.id)
 		f.Topic = r.Topic
 		all = append(all, f)

@@ -35,7 +35,7 @@ func (h *Data) appendValidated(
 		}
 		cancel()
 	}
-	if unavailable := validation.Finish(); unavailable != nil && err != nil {
+	if unavailable := validation.Finish(req.Session()); unavailable != nil && err != nil {
 		return a, unavailable
 	}
 	return a, err

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/quire-log/quire/internal/security/acl"
 )
 
 // A Status describes a node's registry, for metrics and findings.
@@ -30,6 +32,7 @@ type Status struct {
 // A Refusal says why validation has refused a batch for good.
 type Refusal struct {
 	Topic, Reason string
+	Producer      acl.Session
 	At            time.Time
 }
 

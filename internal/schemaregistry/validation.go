@@ -12,6 +12,7 @@ import (
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/security/acl"
 )
 
 // ValidationPatience is how long a produce request waits for the registry.
@@ -86,13 +87,14 @@ func (v *Validation) Learn(ctx context.Context) (again bool) {
 }
 
 // Finish counts the outcome. It returns an *UnavailableError if a refusal is not final.
-func (v *Validation) Finish() error {
+func (v *Validation) Finish(producer acl.Session) error {
 	switch {
 	case v.err != nil:
 		v.registry.counts.deferredBatches.Add(1)
 		return &UnavailableError{v.err}
 	case v.refusal != "":
-		v.registry.counts.lastRefusal.Store(&Refusal{Topic: v.topic, Reason: v.refusal, At: time.Now()})
+		producer.ClientID = strings.Clone(producer.ClientID) // it points into the request
+		v.registry.counts.lastRefusal.Store(&Refusal{Topic: v.topic, Reason: v.refusal, Producer: producer, At: time.Now()})
 		v.registry.counts.refusedBatches.Add(1)
 	}
 	return nil

@@ -384,7 +384,7 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 			f.fail(client.Needs(err, "Write on topic "+f.topic))
 		case client.Is(err, kerr.InvalidRecord) && f.validates:
 			f.fail(fmt.Errorf("line %d, or one that was sent with it, was refused. The topic validates schema ids: "+
-				"name its subjects with --subject and --key-subject", line))
+				"name its own subjects with --subject and --key-subject. quire cluster status has the reason", line))
 		case client.Is(err, kerr.InvalidRecord) && keyless:
 			f.fail(fmt.Errorf("line %d was refused; a compacted topic needs --key or --key-separator", line))
 		default:
