@@ -156,7 +156,8 @@ func (m *merger) batchAt(next storage.Offset) (first record.Entry, skips bool, _
 			}
 		}
 	}
-	if unanswered != nil && !m.gapPermitted() {
+	// A permitted gap may stay if a source is silent, but not if one that is in sync shows that this log is wrong.
+	if errors.Is(unanswered, errReplicaDiffers) || (unanswered != nil && !m.gapPermitted()) {
 		return nil, false, unanswered
 	}
 	if skips && found && (first == nil || own.First < first.BaseOffset()) {

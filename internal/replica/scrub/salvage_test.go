@@ -9,6 +9,7 @@ import (
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -175,5 +176,29 @@ func TestSalvageMixesStagesOfCompactionOnlyAsALastResort(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: %s, want %s: %v", name, got, c.want, err)
 		}
+	}
+}
+
+// The log's epochs were derived without the missing batch, so they do not fit it.
+func TestAGapIsNotKeptIfAnInSyncReplicaHasRecordsThere(t *testing.T) {
+	leader := storagetest.Open(t, storagetest.NewMem(t), storagetest.Config())
+	follower := storagetest.Open(t, storagetest.NewMem(t), storagetest.Config())
+	for offset, epoch := range []storage.Epoch{0, 1, 1} {
+		builder := record.NewBuilder()
+		builder.Add(record.Record{})
+		b := record.Batch(must.Get(builder.Batch(nil)))
+		b.SetBaseOffset(storage.Offset(offset))
+		b.SetLeaderEpoch(epoch)
+		must.Get(leader.AppendAsFollower(b))
+		if offset != 1 {
+			must.Get(follower.AppendAsFollower(b))
+		}
+	}
+	storagetest.Must(t, follower.MarkDamaged(follower.LogSegments()[0], io.ErrUnexpectedEOF))
+
+	sources := []Source{{Fetch: fetchFrom(leader), InSync: true}}
+	err := Salvage(t.Context(), follower, 0, sources, func(Loss) error { return errLeaderDecides })
+	if !errors.Is(err, errReplicaDiffers) || follower.Whole() {
+		t.Errorf("got %v; whole: %v", err, follower.Whole())
 	}
 }
