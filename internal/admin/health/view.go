@@ -254,6 +254,7 @@ func (v *View) quorum() balancer.Quorum {
 		}
 	}
 	for i, voter := range q.Voters {
+		q.Voters[i].Up = voter.Up && !v.Silent(voter.ID) // a leader whose disk hangs reports what it knew before
 		q.Voters[i].Stalled = v.hasFinding(voter.ID, func(f findings.Finding) bool { return f.StopsMetadata })
 	}
 	return q
