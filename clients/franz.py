@@ -5,6 +5,8 @@ KGO_TEST_RECORDS bounds how much its pipelines of groups and transactions carry.
 import json, os, re, subprocess
 
 import node
+from confluent_kafka import ConsumerGroupTopicPartitions
+from confluent_kafka.admin import AdminClient
 from node import Failed
 
 # The tests that talk to a node; the module's others need none, or take too long.
@@ -14,6 +16,14 @@ PauseIssueOct2023 IssueFetchLargerThanBrokerMaxReadBytes Pooling HookPollStart P
 Client_Produce Issue769 Issue831 Client_ProduceLargeMessages ShareGroup ShareGroupOffsetsAdmin""".split()
 MODULE = "github.com/twmb/franz-go/pkg/kgo"
 RECORDS = os.environ.get("KGO_TEST_RECORDS", "20000")
+
+
+def load_coordinators(bootstrap: str) -> None:
+    """Waits for all group coordinators. TestShareGroupOffsetsAdmin does not retry COORDINATOR_LOAD_IN_PROGRESS."""
+    admin = AdminClient({"bootstrap.servers": bootstrap})
+    node.wait("the offsets topic exists",
+              lambda: admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions("none")])["none"].result())
+    node.wait("the coordinators have loaded", lambda: not admin.list_consumer_groups().result().errors)
 
 
 def part(checks, work):
@@ -26,6 +36,7 @@ def part(checks, work):
     with open(n.properties, "w") as f:
         f.write(text)
     n.start()
+    load_coordinators(n.bootstrap)
     added = subprocess.run(node.java("kafka.admin.ConfigCommand", "--bootstrap-server", n.bootstrap, "--alter", "--entity-type", "users",
                                      "--entity-name", "franz", "--add-config", "SCRAM-SHA-256=[password=secret]"), capture_output=True, text=True, timeout=node.PATIENCE)
     if added.returncode:
@@ -52,7 +63,7 @@ def part(checks, work):
 
     ends, said = run(TESTS)
     for name in sorted(ends):
-        with checks.check("franz-go's " + name) if name and ends[name] != "skip" else node.nothing():
+        with checks.check("franz-go's " + (name or "test package")) if ends[name] != "skip" else node.nothing():
             if ends[name] == "fail":
                 raise Failed("".join(said.get(name, ["it failed"]))[-2000:])
     with checks.check("franz-go's tests all ran"):
