@@ -311,7 +311,7 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 	log := p.Log()
 	if err != nil {
 		r := appendFailed(p, err)
-		if _, full := errors.AsType[*storage.DiskFullError](err); log != nil && (full || r.code == codeNotEnoughReplicas) {
+		if log != nil && (r.code == codeNotEnoughReplicas || errors.As(err, new(*storage.DiskFullError))) {
 			log.Producers().ExpectRetry(batch) // the cause may pass before the producer's next batch, which is already sent
 		}
 		return r

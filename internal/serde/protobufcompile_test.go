@@ -114,7 +114,7 @@ func TestDecodingByLenientSchemas(t *testing.T) {
 		{`message M { option message_set_wire_format = true; extensions 4 to max; } extend M { optional M m = 4; }`,
 			"\x00\x0b\x10\x04\x0c", `{"@unknown":{"base64":"CxAEDA=="}}`},
 	} {
-		s := must.Get(compileProtobuf(t.Context(), []source{{"m.proto", c.schema}}))
+		s := must.Get(compileProtobuf(t.Context(), []source{{Name: "m.proto", Text: c.schema}}))
 		if got, _, err := s.decode([]byte(c.payload)); string(got) != c.want {
 			t.Errorf("%s: got %s, %v; want %s", c.schema, got, err, c.want)
 		}
@@ -182,7 +182,7 @@ func FuzzProtobufSchema(f *testing.F) {
 			if protoschema.CheckCost(text) != nil {
 				continue
 			}
-			c, err := compileProtobuf(t.Context(), []source{{"m.proto", text}})
+			c, err := compileProtobuf(t.Context(), []source{{Name: "m.proto", Text: text}})
 			if err != nil {
 				continue
 			}
@@ -210,7 +210,8 @@ func TestEncodingByASchemaThatRedefinesAWellKnownType(t *testing.T) {
 		{`message Any { int32 n = 1; }`, `{"@type":"x/google.protobuf.Any","value":{}}`, "its own google.protobuf.Any"},
 		{`message Timestamp { int64 seconds = 1; int32 nanos = 2; }`, `"1970-01-01T00:00:01Z"`, "\x00\x08\x01"},
 	} {
-		s := must.Get(compileProtobuf(t.Context(), []source{{"m.proto", proto3 + "package google.protobuf; " + c.declaration}}))
+		text := proto3 + "package google.protobuf; " + c.declaration
+		s := must.Get(compileProtobuf(t.Context(), []source{{Name: "m.proto", Text: text}}))
 		got, err := s.encode(nil, []byte(c.value), "")
 		if string(got) != c.want && !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %q, %v; want %q", c.declaration, got, err, c.want)

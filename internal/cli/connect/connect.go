@@ -73,7 +73,7 @@ func (t target) unreachable(cause error) error {
 		if len(t.props) > 1 { // more than the address
 			advice = "Check security.protocol, and the ssl.* and sasl.* settings, in the profile or in --command-config"
 		}
-		if _, untrusted := errors.AsType[x509.UnknownAuthorityError](cause); untrusted {
+		if errors.As(cause, new(x509.UnknownAuthorityError)) {
 			advice = "Add the certificate of the brokers' CA to the truststore in the profile or in --command-config"
 		}
 		if errors.Is(cause, kerr.SaslAuthenticationFailed) {
