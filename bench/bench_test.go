@@ -26,6 +26,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // built is the folder with the broker's program; nothing is built when no benchmark runs.
@@ -70,12 +72,7 @@ type node struct {
 
 func start(tb testing.TB) node {
 	tb.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		tb.Fatal(err)
-	}
-	addr := l.Addr().String()
-	l.Close()
+	addr := must.ReservePort(tb)
 	broker, err := program()
 	if err != nil {
 		tb.Fatal(err)

@@ -17,19 +17,20 @@ def java(main, *args, heap="128M", properties=()):
     return ["java", "-Xmx" + heap, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", *properties, "-cp", class_path, main, *args]
 
 
-def free_port():
-    # Below the ports that the kernel hands out, so that no client's connection takes it while the node is away.
+def free_port() -> int:
+    """Returns a port that an open connection holds until this process ends, so that no other script chooses it. A server can listen on it."""
+    # Below the ports that the kernel hands out, for the callers whose server outlives them.
     for port in range(20000 + os.getpid() % 10000, 32000):
-        with contextlib.closing(socket.socket()) as s:
-            with contextlib.suppress(OSError):
-                s.bind(("127.0.0.1", port))
-                if port not in free_port.given:
-                    free_port.given.add(port)
-                    return port
+        with socket.socket() as listener, contextlib.suppress(OSError):
+            listener.bind(("127.0.0.1", port))
+            listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            listener.listen()
+            held_ports.append((socket.create_connection(("127.0.0.1", port)), listener.accept()[0]))
+            return port
     raise Failed("no free port")
 
 
-free_port.given = set()
+held_ports: list[tuple[socket.socket, socket.socket]] = []
 
 
 def wait(what, ready, patience=PATIENCE):

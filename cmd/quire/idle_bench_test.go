@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // An idleMember is a member of a group, by a connection of its own.
@@ -62,12 +64,7 @@ func BenchmarkIdleMembers(b *testing.B) {
 	const groups, size = 1000, 10
 	dir := b.TempDir()
 	program := builtProgram(b)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	addr := l.Addr().String()
-	l.Close()
+	addr := must.ReservePort(b)
 	cmd := exec.Command(program, "serve", "--override", "log.dirs="+filepath.Join(dir, "data"), "--override", "listeners=PLAINTEXT://"+addr,
 		"--override", "admin.listener=", "--override", "group.initial.rebalance.delay.ms=10000", "--override", "max.connections=20000", "--override", "max.connections.per.ip=20000")
 	if err := cmd.Start(); err != nil {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path"
@@ -20,6 +19,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/tcpport"
 )
 
 // stepTimeout bounds one command of the manual, including its repetitions.
@@ -255,11 +256,11 @@ var (
 )
 
 // freePorts moves the manual's ports to free ones. It replaces all but a port's last digit, which is often a node id.
-// The ports are from 10000 to 17999: below those of outgoing connections and of fixedAddr. No two pages share one.
+// The ports are from 10000 to 17999: below those of outgoing connections. No two pages share one.
 func freePorts(t *testing.T) *strings.Replacer {
 	isTaken := func(prefix string) bool {
 		for digit := range 10 {
-			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", prefix, digit))
+			l, err := tcpport.Listen("tcp", fmt.Sprint("127.0.0.1:", prefix, digit))
 			if err != nil {
 				return true
 			}

@@ -191,7 +191,7 @@ func TestFromOneNodeToFiveAndBackToThree(t *testing.T) {
 	c.program = builtProgram(t)
 	var addresses []string
 	for len(addresses) < 10 {
-		if address := fixedAddr(t); !slices.Contains(addresses, address) {
+		if address := must.ReservePort(t); !slices.Contains(addresses, address) {
 			addresses = append(addresses, address)
 		}
 	}

@@ -171,7 +171,7 @@ func podScale(quick, full int) int {
 }
 
 func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
-	p := pod{t, fixedAddr(t), fixedAddr(t), fixedAddr(t), podScale(1, 3)}
+	p := pod{t, must.ReservePort(t), must.ReservePort(t), must.ReservePort(t), podScale(1, 3)}
 	node := startBroker(t, limitedProgram(t), t.TempDir(), p.kafka, "--override", "admin.listener="+p.admin,
 		"--override", "schema.registry.listener="+p.registry, "--override", "console.listener=",
 		"--override", "log.flush.interval.messages=9223372036854775807", "--override", "log.segment.bytes=1073741824")

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/tcpport"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire"
@@ -85,7 +86,7 @@ func (l *listener) bind(listen func(network, address string) (net.Listener, erro
 	if err != nil {
 		return fmt.Errorf("listener %s: %w", l.name, err)
 	}
-	_, tcp := nl.(*net.TCPListener)
+	_, tcp := nl.(*tcpport.Listener)
 	l.bound, l.simulated = nl, !tcp
 	if _, port := splitAddr(nl.Addr()); port != 0 {
 		l.port = int(port)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/tcpport"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/cluster/quorum"
@@ -86,7 +87,7 @@ func (o Options) withDefaults() Options {
 		o.Listen, o.Dial = network.Listen, network.DialContext
 	}
 	if o.Listen == nil {
-		o.Listen = net.Listen
+		o.Listen = tcpport.Listen
 	}
 	if o.Joining == nil {
 		o.Joining = func() {}

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/tcpport"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/node"
@@ -38,7 +39,7 @@ func TestListenerSetting(t *testing.T) {
 			if strings.HasSuffix(address, ":8085") {
 				return nil, errors.New("taken")
 			}
-			return net.Listen(network, address)
+			return tcpport.Listen(network, address)
 		}
 		if tc.address != "" {
 			o.Properties["console.listener"] = tc.address

@@ -2,7 +2,6 @@ package connect
 
 import (
 	"net"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -66,9 +65,7 @@ func TestConnectionOrder(t *testing.T) {
 
 func TestConnectionSaysWhatItTried(t *testing.T) {
 	t.Setenv("QUIRE_PROFILE_DIR", t.TempDir())
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must.Succeed(t, err)
-	closed := l.Addr().(*net.TCPAddr)
+	closed := must.Get(net.ResolveTCPAddr("tcp", must.ReservePort(t)))
 	broker := func(port int) string {
 		return clitest.StartFakeBroker(t, func(b *clitest.FakeBroker, _ kmsg.Request, resp kmsg.Response) bool {
 			meta := resp.(*kmsg.MetadataResponse)
@@ -79,7 +76,6 @@ func TestConnectionSaysWhatItTried(t *testing.T) {
 		}, 3).Address
 	}
 	good, misadvertised, rude := broker(0), broker(closed.Port), broker(-1)
-	must.Succeed(t, l.Close())
 	for servers, want := range map[string]string{
 		closed.String() + "," + good: "",
 		closed.String():              "cannot connect to " + closed.String() + " (from QUIRE_BOOTSTRAP_SERVER): connection refused\nCheck that",
@@ -118,9 +114,7 @@ func TestConnectionNeedsOnlyOneBootstrapServer(t *testing.T) {
 		return true
 	}, 3).Address}
 	for range 12 {
-		l := must.Get(net.Listen("tcp", "127.0.0.1:0"))
-		servers = append(servers, l.Addr().String())
-		must.Succeed(t, l.Close())
+		servers = append(servers, must.ReservePort(t))
 	}
 	t.Setenv(ServerVariable, strings.Join(servers, ","))
 	for range 5 {
@@ -142,11 +136,10 @@ func TestAdminTargetDefaults(t *testing.T) {
 		return strings.TrimSpace(string(body))
 	}
 	admin := clitest.FakeAdminHTTP(t, map[string]string{"/groups/events?": "by HTTP"})
-	gone := httptest.NewServer(nil)
-	gone.Close()
-	got := []string{get(admin), get(gone.URL), get(admin, "--bootstrap-server", node.Addr())}
+	gone := "http://" + must.ReservePort(t)
+	got := []string{get(admin), get(gone), get(admin, "--bootstrap-server", node.Addr())}
 	t.Setenv(ServerVariable, node.Addr())
-	got = append(got, get(admin), get(gone.URL, "--admin-url", admin))
+	got = append(got, get(admin), get(gone, "--admin-url", admin))
 	if want := []string{"by HTTP", "[]", "[]", "[]", "by HTTP"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -5,12 +5,13 @@ import (
 	"net"
 	"testing"
 
+	"github.com/quire-log/quire/internal/base/tcpport"
 	"github.com/quire-log/quire/internal/node/localcluster"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
 func TestPreferredPort(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := tcpport.Listen("tcp", must.ReservePort(t))
 	must.Succeed(t, err)
 	port := uint16(l.Addr().(*net.TCPAddr).Port)
 	if first, second := preferredPort(port, 1), preferredPort(port-1, 2); first != 0 || second != 0 {

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"net"
 	"strings"
 	"testing"
 )
@@ -32,14 +31,4 @@ func TestApplyJoin(t *testing.T) {
 			t.Errorf("%+v: %v", c, values)
 		}
 	}
-}
-
-// closedAddress is that of a listener that has been closed.
-func closedAddress(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }

@@ -212,7 +212,7 @@ func (c *Cluster) Close() error {
 	}
 	stopping.Wait()
 	for _, p := range c.ports {
-		errs = append(errs, p.release())
+		errs = append(errs, p.Release())
 	}
 	return errors.Join(errs...)
 }

@@ -1,18 +1,17 @@
 package localcluster
 
 import (
-	"context"
-	"errors"
 	"net"
 	"strconv"
 	"strings"
+
+	"github.com/quire-log/quire/internal/base/tcpport"
 )
 
-// A port is a port that is held by an open connection instead of a listener. The system then
-// gives it to nobody who asks for a free port, refuses clients, and lets a node listen on it. keeps I1
+// A port stays reserved while no node listens on it. keeps I1
 type port struct {
-	host              string // that a node binds
-	accepted, dialled net.Conn
+	*tcpport.Reservation
+	host string // that a node binds
 }
 
 const (
@@ -21,8 +20,8 @@ const (
 )
 
 // bind reserves a port of a host, and any free one if number is 0.
-func (c *Cluster) bind(host string, number int) (_ *port, err error) {
-	listen, dial := net.Listen, new(net.Dialer).DialContext
+func (c *Cluster) bind(host string, number int) (*port, error) {
+	listen, dial := tcpport.Listen, new(net.Dialer).DialContext
 	if network := c.hooks.Network; network != nil {
 		listen, dial = network.Listen, network.DialContext
 	}
@@ -30,24 +29,13 @@ func (c *Cluster) bind(host string, number int) (_ *port, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, l.Close()) }()
-	p, address := &port{host: host}, l.Addr().String()
-	if host == allAddresses {
-		address = net.JoinHostPort(loopback, portOf(address))
-	}
-	if p.dialled, err = dial(context.Background(), "tcp", address); err != nil {
+	reservation, err := tcpport.Reserve(l, dial)
+	if err != nil {
 		return nil, err
 	}
-	for {
-		if p.accepted, err = l.Accept(); err != nil {
-			return nil, errors.Join(err, p.dialled.Close())
-		}
-		if p.accepted.RemoteAddr().String() == p.dialled.LocalAddr().String() {
-			c.ports = append(c.ports, p)
-			return p, nil
-		}
-		p.accepted.Close() // a client that came too early tries again
-	}
+	p := &port{Reservation: reservation, host: host}
+	c.ports = append(c.ports, p)
+	return p, nil
 }
 
 // String is the address to bind.
@@ -55,9 +43,7 @@ func (p *port) String() string { return p.at(p.host) }
 
 // at is the address of the port under another name of this machine.
 func (p *port) at(host string) string {
-	return net.JoinHostPort(host, portOf(p.accepted.LocalAddr().String()))
+	return net.JoinHostPort(host, portOf(p.Addr()))
 }
 
 func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }
-
-func (p *port) release() error { return errors.Join(p.dialled.Close(), p.accepted.Close()) }

@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { apiOf, audit, base64, binary, choose, confirm, dialog, fill, follow, page, press, rows, see, start } from './harness.js';
+import { reserveAddress } from './ports.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quire-console-'));
 const nodes = [];
@@ -24,10 +23,7 @@ const addBroker = (id) => serve(id, [`node.id=${id}`, 'process.roles=broker', 'l
 
 // The voters of quire dev cannot be decommissioned, so brokers join a node.
 before(async () => {
-  const probe = createServer().listen(0, '127.0.0.1');
-  await once(probe, 'listening');
-  controller = `127.0.0.1:${probe.address().port}`;
-  await once(probe.close(), 'close');
+  controller = await reserveAddress();
   cluster = await serve('1', [`listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://${controller}`, `controller.quorum.voters=1@${controller}`]);
   await addBroker('2');
 });

@@ -1,29 +1,16 @@
 // What the console says while nodes are down. The tests build on each other.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { apiOf, audit, binary, follow, page, rows, see, start } from './harness.js';
+import { reserveAddress } from './ports.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quire-outage-'));
 const nodes = new Map();
 let voters;
-
-/** The ports are below the ephemeral range, so no connection and no listener on port 0 takes one before its node starts. */
-async function freeAddresses(count) {
-  const addresses = [];
-  for (let port = 10_000 + process.pid % 5000; addresses.length < count; port++) {
-    const probe = createServer().listen(port, '127.0.0.1');
-    if (!await once(probe, 'listening').catch(() => false)) continue;
-    await once(probe.close(), 'close');
-    addresses.push(`127.0.0.1:${port}`);
-  }
-  return addresses;
-}
 
 /** Nodes 1 to 3 are voters. */
 async function serve(id) {
@@ -47,7 +34,7 @@ const headline = (tone) => page.locator(`.headline.${tone}`);
 const assertNoDialError = async () => assert.doesNotMatch(await page.getByRole('main').innerText(), /dial tcp|connection refused/);
 
 before(async () => {
-  voters = await freeAddresses(3);
+  voters = await Promise.all([1, 2, 3].map(reserveAddress));
   await Promise.all([1, 2, 3].map(serve));
   await api('POST', '/topics', { name: 'orders', partitions: 12, replicationFactor: 3 });
   const input = Array.from({ length: 6000 }, (_, i) => `${i}:${'x'.repeat(1000)}\n`).join('');
