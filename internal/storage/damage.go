@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -71,14 +72,35 @@ func (l *Log) markUnproven(s *Segment, cause error) error {
 
 var errOverwritten = errors.New("the file was overwritten while the node ran")
 
-// CheckIdentity returns a *CorruptError if the file of a listed segment no longer has its size or its first batch.
-// A compaction or an upload would make such a file permanent.
-func (h Locked) CheckIdentity(s *Segment) error {
-	known, unproven := s.firstCRC.Load(), &CorruptError{h.log.partition, s.FileName(), 0, s.base - 1, errAwaitsRepair}
-	if s.Unproven() {
-		return unproven
+// checkIdentity returns errOverwritten if the file of s begins with another valid batch than it did, or is a copy from before a
+// compaction. Only a read of its batches finds a short or corrupt file.
+func (l *Log) checkIdentity(s *Segment, f vfs.File) error {
+	known := s.firstCRC.Load()
+	if known == 0 || s.Damaged() {
+		return nil
 	}
-	if known == 0 || s.Gone() || s.Damaged() {
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	crc, err := firstCRC(f, size, known)
+	if err == nil && (l.isUncompacted(s, size) || (crc != known && crc != 0)) {
+		return &CorruptError{l.partition, s.FileName(), 0, s.base - 1, errOverwritten}
+	}
+	return err
+}
+
+// isUncompacted reports whether a file of this size is a copy of s from before a compaction.
+func (l *Log) isUncompacted(s *Segment, size int64) bool {
+	return size > s.Size() && s.listed.Load() && s.firstCRC.Load() != 0 && !s.Damaged() && l.config.Load().Compact
+}
+
+// CheckIdentity returns a *CorruptError if the file of a segment was overwritten. A compaction or an upload would make it permanent.
+func (h Locked) CheckIdentity(s *Segment) error {
+	if s.Unproven() {
+		return &CorruptError{h.log.partition, s.FileName(), 0, s.base - 1, errAwaitsRepair}
+	}
+	if s.Gone() || s.Damaged() {
 		return nil
 	}
 	f, err := s.Acquire()
@@ -86,16 +108,10 @@ func (h Locked) CheckIdentity(s *Segment) error {
 		return err
 	}
 	defer s.Release()
-	size, err := f.Size()
-	if err != nil {
-		return err
+	if err = h.log.checkIdentity(s, f); errors.Is(err, errOverwritten) {
+		return cmp.Or(h.MarkUnproven(s, errOverwritten), err)
 	}
-	crc, err := firstCRC(f, size, known)
-	uncompacted := size > s.Size() && h.log.config.Load().Compact
-	if err != nil || (!uncompacted && (crc == known || crc == 0)) { // a read finds a short or corrupt file
-		return err
-	}
-	return cmp.Or[error](h.MarkUnproven(s, errOverwritten), unproven)
+	return err
 }
 
 // CheckFiles finds the segments whose files were removed or have changed their size while the log was open.
@@ -125,7 +141,7 @@ func (l *Log) checkFile(s *Segment) (fault, err error) {
 		return errors.New("the file was removed while the node ran"), nil
 	case err == nil && info.Size() < want:
 		return fmt.Errorf("the file was shortened from %d to %d bytes while the node ran", want, info.Size()), nil
-	case err == nil && info.Size() > want && s.firstCRC.Load() != 0 && !s.Damaged() && l.config.Load().Compact:
+	case err == nil && l.isUncompacted(s, info.Size()):
 		return errOverwritten, nil
 	}
 	return nil, err

@@ -466,3 +466,27 @@ func TestAFileThatIsOverwrittenWhileTheLogIsOpenIsNotCompacted(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestAFileThatIsOverwrittenWhileTheLogIsOpenIsNotServed(t *testing.T) {
+	for _, name := range []string{"closed", "active"} {
+		synctest.Test(t, func(t *testing.T) {
+			o := testOptions(newMem(t), testConfig())
+			l := fourSegments(t, o)
+			defer l.Abandon()
+			must.Get(l.Append(batch(2, 20000), AppendOptions{}))
+			s := l.list()[0]
+			if name == "active" {
+				s = l.active.seg
+			}
+			editFile(t, o.FS, segmentPath(o, s.base), func(b []byte) []byte {
+				must.Get(record.FirstBatch(b)).SetMaxTimestamp(1, false)
+				return b
+			})
+			time.Sleep(4 * freshStepMs * time.Millisecond)
+			_, err := l.Read(s.base, ReadOptions{MaxBytes: 1 << 20, Limit: l.EndOffset()})
+			if !errors.As(err, new(*CorruptError)) || !s.Unproven() {
+				t.Errorf("%s: got %v", name, err)
+			}
+		})
+	}
+}

@@ -110,9 +110,9 @@ func (op *loader) adoptVerdict(s *Segment) {
 		return
 	}
 	v := op.plan[i]
+	s.firstCRC.Store(v.FirstCRC)
 	if v.Listed {
 		s.listed.Store(true)
-		s.firstCRC.Store(v.FirstCRC)
 		op.recoveryPoint = max(op.recoveryPoint, v.End) // the checkpoint may be older, or lost
 	}
 	if v.Fault != nil {

@@ -60,6 +60,9 @@ func (l *Log) markActive() error {
 	if l.limits == nil || s.Size() == 0 {
 		return nil
 	}
+	if known := s.firstCRC.Load(); known != 0 {
+		return l.markActiveAs(known)
+	}
 	crc, err := s.readFirstCRC()
 	if err != nil {
 		l.event(EventRecover, s.base, "the next start cannot check that %s is this file: %v", s.FileName(), err)
@@ -69,6 +72,7 @@ func (l *Log) markActive() error {
 
 func (l *Log) markActiveAs(crc uint32) error {
 	s := l.active.seg
+	s.firstCRC.Store(crc)
 	if l.limits == nil || s.Unproven() {
 		return nil
 	}

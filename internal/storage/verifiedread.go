@@ -75,6 +75,9 @@ type span struct {
 //
 // The base offset lies outside the CRC. It counts as right if the batch continues its predecessor, or fits before its successor.
 func (l *Log) verify(s *Segment, f vfs.File, want span) (sound int64, _ error) {
+	if err := l.checkIdentity(s, f); err != nil {
+		return 0, err
+	}
 	c := batchfile.NewChecker(f, want.size)
 	defer c.Close()
 	c.ReadAheadTo = want.to + record.HeaderSize
@@ -182,6 +185,9 @@ func (l *Log) readFailed(s *Segment, err error, read func(next Offset) error) er
 		return ErrSegmentGone
 	}
 	err = read(nextBase(segs, i))
+	if errors.Is(err, errOverwritten) {
+		return cmp.Or(l.markUnproven(s, errOverwritten), err)
+	}
 	if corrupt, ok := errors.AsType[*CorruptError](err); ok {
 		return cmp.Or(l.markDamaged(s, fmt.Errorf("corrupt at byte %d: %w", corrupt.Pos, corrupt.Err)), err)
 	}
