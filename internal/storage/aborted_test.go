@@ -1,6 +1,7 @@
 package storage_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -97,15 +98,48 @@ func TestQueuedReadsTakeTurnsAndOthersPass(t *testing.T) {
 func BenchmarkRollAmongSegments(b *testing.B) {
 	for _, size := range []struct{ segments, aborts int }{{100, 100}, {100, 1000}, {1000, 100}} {
 		b.Run(fmt.Sprintf("segments=%d/aborts=%d", size.segments, size.aborts), func(b *testing.B) {
-			l := must.Get(storage.OpenLog(storagetest.Options(storagetest.NewMem(b), storagetest.Config())))
+			o := storagetest.Options(vfs.OS(), storagetest.Config())
+			o.Dir = b.TempDir()
+			l := must.Get(storage.OpenLog(o))
 			defer l.Abandon()
 			for range size.segments {
 				abortAndRoll(b, l, size.aborts)
 			}
+			must.Succeed(b, l.Flush())
 			for b.Loop() {
 				abortAndRoll(b, l, 1)
+				must.Succeed(b, l.Flush())
 				must.Succeed(b, l.ListSegments())
 			}
 		})
+	}
+}
+
+// permitAll is a storage.LimitKeeper.
+type permitAll struct{}
+
+func (permitAll) Committed(*storage.Log) (storage.Limits, bool)                { return storage.Limits{}, true }
+func (permitAll) Permitted(_ *storage.Log, want storage.Limits) storage.Limits { return want }
+func (permitAll) CommitLimits(context.Context) error                           { return nil }
+
+func TestLostTransactionIndexesOfAnExpiredProducerAreRebuilt(t *testing.T) {
+	o := storagetest.Options(storagetest.NewMem(t), storagetest.Config())
+	o.Limits, o.Expected = permitAll{}, &logfile.Expected{}
+	o.Config.ProducerExpirationMs = 1000
+	l := must.Get(storage.OpenLog(o))
+	abortAndRoll(t, l, 5) // with the timestamp 0
+	l.ExpireProducers()
+	must.Get(l.Append(storagetest.Batch(t, 1), storage.AppendOptions{})) // so that the close takes a snapshot
+	must.Succeed(t, l.Close())
+	for _, e := range must.Get(o.FS.ReadDir(o.Dir)) {
+		if strings.HasPrefix(e.Name(), ".") || strings.HasSuffix(e.Name(), logfile.TxnIndexSuffix) {
+			must.Succeed(t, o.FS.Remove(o.Dir+"/"+e.Name()))
+		}
+	}
+	o.Clean, o.RecoveryPoint = true, l.EndOffset()
+	l = must.Get(storage.OpenLog(o))
+	defer l.Abandon()
+	if producers, aborted := l.Producers().All(), must.Get(l.AbortedTransactions(0, 10)); len(producers) != 0 || len(aborted) != 5 {
+		t.Errorf("the producers are %v, and the aborted transactions %v", producers, aborted)
 	}
 }

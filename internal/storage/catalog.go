@@ -69,8 +69,8 @@ func (c *catalog) savePlan(dir *logfile.Dir, plan []logfile.Verdict) error {
 func (c *catalog) save(l *Log) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var entries []logfile.ListedSegment
 	segs := l.list()
+	entries := make([]logfile.ListedSegment, 0, len(segs)-1)
 	for i := 0; i+1 < len(segs); i++ {
 		s := segs[i]
 		entry := logfile.ListedSegment{Base: s.base, End: segs[i+1].base, Health: logfile.Replacing}

@@ -98,9 +98,13 @@ func WriteSpareList(d *Dir, list *List) error {
 }
 
 func (l *List) encode() ([]byte, error) {
-	b, err := binary.Append(nil, binary.BigEndian, listHeader{listVersion, l.Partition, l.CleanedTo})
-	if err == nil {
-		b, err = binary.Append(b, binary.BigEndian, l.Segments)
+	b := make([]byte, 0, (len(l.Segments)+1)*binary.Size(ListedSegment{}))
+	b, err := binary.Append(b, binary.BigEndian, listHeader{listVersion, l.Partition, l.CleanedTo})
+	for _, s := range l.Segments { // each roll pays for this, so it avoids reflection
+		b = binary.BigEndian.AppendUint64(b, uint64(s.Base))
+		b = binary.BigEndian.AppendUint64(b, uint64(s.End))
+		b = binary.BigEndian.AppendUint64(b, uint64(s.Size))
+		b = binary.BigEndian.AppendUint32(append(b, byte(s.Health)), s.FirstCRC)
 	}
 	return binary.BigEndian.AppendUint32(b, ^crc32.ChecksumIEEE(b)), err
 }
