@@ -35,6 +35,8 @@ type AppendOptions struct {
 	Verification *Verification
 	// Schemas checks the schema ids of a client's records, unless it is nil.
 	Schemas record.SchemaCheck
+	// OnlyAt, if above 0, is the offset at which the log must end. Otherwise the error is an *UnexpectedOffsetError.
+	OnlyAt Offset
 }
 
 // AppendInfo says where a batch was appended.
@@ -45,7 +47,7 @@ type AppendInfo struct {
 	Duplicate              bool // nothing was written, and the offsets are the original's
 }
 
-// An UnexpectedOffsetError refuses a follower's batches: their offsets do not follow the log's end, or each other.
+// An UnexpectedOffsetError refuses batches whose offsets do not follow the log's end, or each other.
 type UnexpectedOffsetError struct {
 	Partition TopicPartition
 	Offset    Offset // of a batch
@@ -125,6 +127,9 @@ func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (AppendInfo, 
 		return AppendInfo{}, err
 	}
 	base := l.EndOffset()
+	if o.OnlyAt > 0 && o.OnlyAt != base {
+		return AppendInfo{}, &UnexpectedOffsetError{Partition: l.partition, Offset: o.OnlyAt, Want: base}
+	}
 	b.SetBaseOffset(base)
 	b.SetLeaderEpoch(o.LeaderEpoch)
 	last := b.LastOffset()

@@ -24,8 +24,8 @@ type remoteMetadata interface {
 	append(ctx context.Context, b record.Batch) (storage.Offset, error)
 	// read returns the committed batches from an offset on, and the high watermark. The last batch may be partial.
 	read(ctx context.Context, from storage.Offset) ([]byte, storage.Offset, error)
-	// start returns the log start offset.
-	start(ctx context.Context) (storage.Offset, error)
+	// bounds returns the log start offset, and a high watermark that is no older than it.
+	bounds(ctx context.Context) (start, end storage.Offset, _ error)
 }
 
 // metadataTimeout bounds one read or append.
@@ -36,13 +36,20 @@ type catalog struct {
 	remoteMetadata remoteMetadata
 	broker         int32
 	skipped        func(error) // is called for each record that cannot be decoded
+	batchBytes     int         // of a snapshot
 
 	// busy is the lock for the fields below. It is held while the topic is read, so it is a channel that a waiter can give up on.
-	busy       chan struct{}
-	start      storage.Offset // where the replay began
+	busy    chan struct{}
+	readAt  time.Time // when the last read began
+	readErr error
+	replayed
+}
+
+// replayed is what the records up to an offset say.
+type replayed struct {
+	start      storage.Offset // the records below it were deleted without a snapshot
 	next       storage.Offset // the next offset to replay
-	readAt     time.Time      // when the last read began
-	readErr    error
+	snapshotAt storage.Offset // of the last snapshot, finished or not
 	partitions map[namedPartition]*remotePartition
 	tokens     map[string]bool // the tokens of this cluster's claims on the store
 }
@@ -70,8 +77,8 @@ func (s segment) lastEpoch() storage.Epoch { return s.EpochAt(s.End - 1) }
 
 func newCatalog(source remoteMetadata, broker int32) *catalog {
 	return &catalog{
-		remoteMetadata: source, broker: broker, busy: make(chan struct{}, 1), skipped: func(error) {}, tokens: map[string]bool{},
-		partitions: map[namedPartition]*remotePartition{},
+		remoteMetadata: source, broker: broker, busy: make(chan struct{}, 1), skipped: func(error) {}, batchBytes: snapshotBatchBytes,
+		replayed: replayed{tokens: map[string]bool{}, partitions: map[namedPartition]*remotePartition{}},
 	}
 }
 
@@ -90,6 +97,9 @@ func (c *catalog) refresh(ctx context.Context) error {
 	if !c.readAt.After(called) {
 		c.readAt = time.Now()
 		c.readErr = c.catchUp(ctx)
+		if errors.Is(c.readErr, kerr.OffsetOutOfRange) || errors.As(c.readErr, new(*storage.OutOfRangeError)) {
+			c.readErr = c.reload(ctx)
+		}
 		if c.readErr != nil {
 			c.readErr = fmt.Errorf("reading %s at offset %d: %w", MetadataTopic, c.next, c.readErr)
 		}
@@ -102,17 +112,6 @@ func (c *catalog) catchUp(ctx context.Context) error {
 	for {
 		limited, cancel := context.WithTimeout(ctx, metadataTimeout)
 		batches, end, err := c.remoteMetadata.read(limited, c.next)
-		outOfRange := errors.Is(err, kerr.OffsetOutOfRange) || errors.As(err, new(*storage.OutOfRangeError))
-		if c.next == 0 && outOfRange {
-			// Kafka's retention has deleted the first records. A log that needs their segments reports the gap.
-			if start, startErr := c.remoteMetadata.start(limited); startErr != nil {
-				err = errors.Join(err, startErr)
-			} else if start > 0 {
-				c.start, c.next = start, start
-				cancel()
-				continue
-			}
-		}
 		cancel()
 		if err != nil {
 			return err
@@ -126,6 +125,32 @@ func (c *catalog) catchUp(ctx context.Context) error {
 		}
 	}
 }
+
+// reload replays the partition from its start, after the records that the catalog needs next were deleted. A snapshot replaces them,
+// unless Kafka's retention has deleted them: then a log that needs their segments reports the gap. keeps I10
+func (c *catalog) reload(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, metadataTimeout)
+	defer cancel()
+	start, end, err := c.remoteMetadata.bounds(limited)
+	if err != nil {
+		return err
+	}
+	if start <= c.next {
+		return fmt.Errorf("the partition has the offsets %d to %d: %w", start, end-1, kerr.OffsetOutOfRange)
+	}
+	fresh := newCatalog(c.remoteMetadata, c.broker)
+	fresh.skipped, fresh.start, fresh.next = c.skipped, start, start
+	if err := fresh.catchUp(ctx); err != nil {
+		return err
+	}
+	if fresh.next < end { // it may have only a part of the snapshot
+		return errNewLeader
+	}
+	c.replayed = fresh.replayed
+	return nil
+}
+
+var errNewLeader = errors.New("the new leader of " + MetadataTopic + " does not show all records yet")
 
 func (c *catalog) replay(batches []byte) error {
 	var records record.Reader
@@ -156,6 +181,12 @@ func (c *catalog) replayRecord(offset storage.Offset, key, value []byte) error {
 	}
 	if mark, ok := bytes.CutPrefix(key, []byte(erasedPrefix)); ok {
 		c.replayErasedMark(string(mark))
+	}
+	if start, ok := offsetInKey(key, snapshotPrefix); ok {
+		c.start, c.snapshotAt = min(c.start, start), offset
+	}
+	if original, ok := offsetInKey(key, recordedAtPrefix); ok {
+		offset = original
 	}
 	switch e, err := decodeEvent(value); {
 	case err == nil:
@@ -241,7 +272,7 @@ func (c *catalog) append(ctx context.Context, r record.Record) (storage.Offset, 
 	c.lock()
 	defer c.unlock()
 	if c.next < end {
-		return 0, errors.New("the new leader of " + MetadataTopic + " does not show the record yet")
+		return 0, errNewLeader
 	}
 	return end - 1, nil
 }

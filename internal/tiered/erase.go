@@ -41,6 +41,10 @@ type erasedMark struct {
 	below       storage.Offset // the mark applies to the segments that were recorded below this offset of __remote_log_metadata
 }
 
+func (m erasedMark) record(p namedPartition) record.Record {
+	return record.Record{Key: fmt.Appendf(nil, "%s%s:%s:%d:%s:%d", erasedPrefix, p.Topic, p.topicID, p.Partition, m.fingerprint, m.below)}
+}
+
 // replayErasedMark applies the key of an erasedMark's record, without its prefix. It ignores an invalid key.
 func (c *catalog) replayErasedMark(key string) {
 	fields := strings.Split(key, ":")
@@ -116,8 +120,7 @@ func (t *tier) erase(c *catalog, l leadership, progress *eraseProgress) (more bo
 	if failed != nil || !mayMark {
 		return false, failed
 	}
-	key := fmt.Sprintf("%s%s:%s:%d:%s:%d", erasedPrefix, l.Topic, l.topicID, l.Partition, mark.fingerprint, mark.below)
-	_, err := c.append(t.ctx, record.Record{Key: []byte(key)})
+	_, err := c.append(t.ctx, mark.record(l.namedPartition))
 	*progress = eraseProgress{}
 	return false, err
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
-// It measures what each segment that was ever uploaded and deleted adds to a start.
+// It measures what a deleted segment adds to a start, until the next snapshot.
 func BenchmarkReplayOfADeletedSegment(b *testing.B) {
 	var batches []byte
 	s := remotelog.Segment{End: 1, Epochs: storage.EpochHistory{{}}}

@@ -46,7 +46,7 @@ func (m *Manager) startTasks(img *metadata.Image) {
 			m.startIfDue(t, id, erasureVersion(p, log), func() error { return m.maintain(p, id, log, &t.erasure) })
 		case isMetadataPartition(img, id) && p.CheckLeader(-1) == nil:
 			mp := metadataPartition{&m.o, id.topicID, id.Partition}
-			m.startIfDue(keep(mp), id, "", func() error { return m.sweep(m.catalog(mp)) })
+			m.startIfDue(keep(mp), id, "", func() error { return m.sweep(m.catalog(mp), p) })
 		}
 	}
 }
@@ -135,11 +135,15 @@ func (m *Manager) maintain(p *replica.Partition, id namedPartition, log *storage
 	}
 }
 
-// sweep deletes the segments of a catalog's topics that were deleted or are no longer tiered.
+// sweep deletes the segments of a catalog's topics that were deleted or are no longer tiered, and then its outdated records.
 // The leader of the catalog's partition of MetadataTopic does that, since a deleted topic has no leader.
-func (m *Manager) sweep(c *catalog) error {
+func (m *Manager) sweep(c *catalog, p *replica.Partition) error {
 	if err := c.refresh(m.ctx); err != nil {
 		return err
 	}
-	return m.removeUntiered(c, m.o.Image.Load)
+	err := m.removeUntiered(c, m.o.Image.Load)
+	if _, known := p.Metadata().Limits(); !known { // a running broker of an older release cannot skip to a snapshot
+		return err
+	}
+	return errors.Join(err, c.trim(m.ctx, localLeader{p}))
 }

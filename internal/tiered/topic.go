@@ -74,12 +74,7 @@ var errNoPartition = errors.New("the response has no partition")
 
 func (mp metadataPartition) append(ctx context.Context, b record.Batch) (storage.Offset, error) {
 	if p := mp.local(); p != nil {
-		_, epoch := p.Leader()
-		a, err := p.AppendInEpoch(epoch, b, -1, storage.AppendOptions{Origin: storage.FromCoordinator})
-		if err != nil {
-			return 0, err
-		}
-		return a.LastOffset + 1, p.AwaitCommit(ctx, epoch, a.LastOffset+1)
+		return localLeader{p}.appendAt(ctx, 0, b)
 	}
 	partitions := []kmsg.ProduceRequestTopicPartition{{Partition: mp.partition, Records: b}}
 	req := &kmsg.ProduceRequest{
@@ -116,9 +111,16 @@ func (mp metadataPartition) read(ctx context.Context, from storage.Offset) ([]by
 	return p.RecordBatches, storage.Offset(p.HighWatermark), kerr.ErrorForCode(p.ErrorCode)
 }
 
-func (mp metadataPartition) start(ctx context.Context) (storage.Offset, error) {
-	const earliest = -2
-	partitions := []kmsg.ListOffsetsRequestTopicPartition{{Partition: mp.partition, CurrentLeaderEpoch: -1, Timestamp: earliest}}
+func (mp metadataPartition) bounds(ctx context.Context) (start, end storage.Offset, err error) {
+	const earliest, latest = -2, -1 // unlike a fetch, a request for the latest offset fails while a new leader's high watermark is behind
+	if start, err = mp.listOffset(ctx, earliest); err == nil {
+		end, err = mp.listOffset(ctx, latest)
+	}
+	return start, end, err
+}
+
+func (mp metadataPartition) listOffset(ctx context.Context, timestamp int64) (storage.Offset, error) {
+	partitions := []kmsg.ListOffsetsRequestTopicPartition{{Partition: mp.partition, CurrentLeaderEpoch: -1, Timestamp: timestamp}}
 	req := &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: MetadataTopic, Partitions: partitions}}}
 	resp, err := req.RequestWith(ctx, mp)
 	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
@@ -126,6 +128,24 @@ func (mp metadataPartition) start(ctx context.Context) (storage.Offset, error) {
 	}
 	p := resp.Topics[0].Partitions[0]
 	return storage.Offset(p.Offset), kerr.ErrorForCode(p.ErrorCode)
+}
+
+// A localLeader implements metadataLeader.
+type localLeader struct{ *replica.Partition }
+
+// appendAt takes the offset 0 for any.
+func (p localLeader) appendAt(ctx context.Context, offset storage.Offset, b record.Batch) (storage.Offset, error) {
+	_, epoch := p.Leader()
+	a, err := p.AppendInEpoch(epoch, b, -1, storage.AppendOptions{Origin: storage.FromCoordinator, OnlyAt: offset})
+	if err != nil {
+		return 0, err
+	}
+	return a.LastOffset + 1, p.AwaitCommit(ctx, epoch, a.LastOffset+1)
+}
+
+func (p localLeader) deleteBelow(ctx context.Context, offset storage.Offset) error {
+	_, err := p.DeleteRecords(ctx, offset)
+	return err
 }
 
 func readLog(log *storage.Log, from, end storage.Offset) ([]byte, error) {

@@ -73,7 +73,7 @@ func (w *world) read(_ context.Context, from storage.Offset) ([]byte, storage.Of
 	return bytes.Join(w.batches[from:], nil), storage.Offset(len(w.batches)), nil
 }
 
-func (*world) start(context.Context) (storage.Offset, error) { return 0, nil }
+func (*world) bounds(context.Context) (start, end storage.Offset, _ error) { return 0, 0, nil }
 
 func (w *world) Put(_ context.Context, key string, content *io.SectionReader, crc uint32) error {
 	p, err := io.ReadAll(content)

@@ -84,6 +84,13 @@ var cleanerMutations = []mutation{
 	{"a marker stays until its delete horizon", "storage/cleaner/pass.go", "v.orphanMarker && p.expired(b)", "v.orphanMarker"},
 }
 
+// snapshotMutations must be noticed by the histories of the remote metadata's snapshots.
+var snapshotMutations = []mutation{
+	{"no broker takes a part of a snapshot", "tiered/catalog.go", "if fresh.next < end {", "if false {"},
+	{"a snapshot says how far a log was deleted", "tiered/snapshot.go", "range p.deleted.Segments()", "range p.deleted.Segments()[:0]"},
+	{"a snapshot keeps the fence of sweepers", "tiered/snapshot.go", "locator{tieredAt: p.tieredAt}", "locator{}"},
+}
+
 // simulationMutations must be noticed by the random seeds of the cluster simulation.
 var simulationMutations = []mutation{
 	{"a dead raft connection is replaced", "wire/peer/stream.go", "func() { s.probe(kind) }", "func() {}"},
@@ -174,6 +181,7 @@ var suites = []suite{
 	{"", markerMutations, "500", "coordinator", "-test.run TestMarkerHistories"},
 	{"", quorumMutations, "5000", "cluster/quorum", "-test.run TestHistories$ -noshrink"},
 	{"", cleanerMutations, "2000", "storage/cleaner", "-test.run TestHistories$"},
+	{"", snapshotMutations, "2000", "tiered", "-test.run TestSnapshotHistories"},
 	{"", simulationMutations, "300", "testing/simulation", "-test.run Seeds"},
 	{"damage: ", damageMutations, "100", "testing/simulation", "-test.run TestDamageHistories"},
 	{"accident: ", accidentMutations, "100", "testing/simulation", "-test.run TestAccidentHistories"},

@@ -80,6 +80,15 @@ func (all Deletions) With(s *Segment) Deletions {
 	return append(slices.DeleteFunc(slices.Clone(all), covered), added)
 }
 
+// Segments returns segments whose deletion gives these deletions.
+func (all Deletions) Segments() (segments []Segment) {
+	for _, d := range all {
+		last := d.end - 1
+		segments = append(segments, Segment{Base: last, End: d.end, Epochs: storage.EpochHistory{{Epoch: d.epoch, StartOffset: last}}})
+	}
+	return segments
+}
+
 // End returns the offset below which a log with this history has had its records deleted. A deletion says nothing
 // about records of a later epoch, which an unclean election may have put at the same offsets.
 func (all Deletions) End(history storage.EpochHistory) (end Offset) {
