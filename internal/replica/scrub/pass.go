@@ -119,7 +119,11 @@ func (s *Scrubber) scanSegment(ctx context.Context, p *replica.Partition, log *s
 	// A follower that is catching up may have copied a gap before it learns the limit.
 	judgesGaps := slices.Contains(p.Metadata().ISR, s.o.NodeID)
 	for _, d := range found {
-		if !d.isGap() || (judgesGaps && d.To > log.Limits().CompactedTo) || (len(found) == 1 && s.onlyHere(ctx, p, d)) {
+		damaged := !d.isGap() || (judgesGaps && d.To > log.Limits().CompactedTo)
+		if !damaged && len(found) == 1 && err == nil {
+			damaged, err = s.onlyHere(ctx, p, d)
+		}
+		if damaged {
 			s.markDamaged(p, log, segment, errors.New(d.describe()))
 			break
 		}
@@ -128,17 +132,21 @@ func (s *Scrubber) scanSegment(ctx context.Context, p *replica.Partition, log *s
 }
 
 // onlyHere reports whether a gap is a lost file from before the partition had limits: this replica has not compacted those offsets, and
-// every other replica answers with records there.
-func (s *Scrubber) onlyHere(ctx context.Context, p *replica.Partition, gap CorruptRange) bool {
+// remote storage or every other replica answers with records there.
+func (s *Scrubber) onlyHere(ctx context.Context, p *replica.Partition, gap CorruptRange) (bool, error) {
 	sources := s.sources(p, p.Metadata())
 	if gap.Pos < gap.segment.Size() || gap.From < s.o.Logs.CleanedTo(p.TopicPartition()) || len(sources) == 0 {
-		return false
+		return false, nil
 	}
+	allHave := true
 	for _, source := range sources {
 		e, err := (&batchReader{fetch: source.Fetch}).at(ctx, max(gap.From, p.Log().StartOffset()))
-		if err != nil || e.BaseOffset() >= gap.To {
-			return false
+		has := err == nil && e.BaseOffset() < gap.To
+		if !source.Remote {
+			allHave = allHave && has
+		} else if !errors.Is(err, ErrLacks) {
+			return has, err
 		}
 	}
-	return true
+	return allHave && !sources[0].Remote, nil
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 func (c *cluster) expectStart(want record.Offset) {
@@ -381,4 +382,50 @@ func TestALogThatDroppedRecordsHaveCompactedIsCopiedAnew(t *testing.T) {
 			t.Errorf("the table is %s", got)
 		}
 	}, "log.cleaner.enable=true", "log.cleaner.backoff.ms=1000")
+}
+
+func TestTheListOfRemoteSegmentsDoesNotGrowWithDeletedOnes(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.remote.MkdirAll("/store", 0o755))
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "remote.storage.enable", "true"))
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "local.retention.ms", "1000"))
+		c.putSegments(append(slices.Repeat([]string{"old"}, 30), "a", "b", "c")...)
+		c.await("a and b are only remote", func() bool { return c.replica(A, "t").Log().FirstBaseOffset() >= 32 })
+		c.deleteRecords("t", 30)
+		c.await("a snapshot has replaced the list", func() bool {
+			log := c.replica(A, metadata.RemoteLogMetadataTopic).Log()
+			return log.EndOffset()-log.StartOffset() < 60
+		})
+		c.cutPower(c.ids()...)
+		c.heal()
+		time.Sleep(10 * time.Second)
+		for _, id := range []int32{A, B, C} {
+			if oldest := remotelog.Of(c.replica(id, "t").Log()).Oldest(); oldest == nil || oldest.Base != 30 {
+				t.Errorf("SAFETY: the first remote segment of broker %d is %v", id, oldest)
+			}
+		}
+	}, shrinkingSettings[tieredTopic]...)
+}
+
+func TestAGapInATieredLogDuringAnUpgradeIsFilledFromRemoteStorage(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.registerOlderBroker()
+		c.must(c.remote.MkdirAll("/store", 0o755))
+		for _, id := range []int32{B, C} {
+			c.must(c.configureVia(route{c, id}, kmsg.ConfigResourceTypeBroker, fmt.Sprint(id), "log.local.retention.ms", "1000"))
+		}
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "remote.storage.enable", "true"))
+		c.putSegments("a", "b", "c")
+		c.await("C has deleted b locally", func() bool { return c.replica(C, "t").Log().FirstBaseOffset() > 1 })
+		c.stop(A)
+		for _, name := range []string{logfile.SegmentList, logfile.Name(1, logfile.LogSuffix)} {
+			c.must(c.hosts[A].fs.Remove("data/t-0/" + name))
+		}
+		c.heal()
+		c.await("A serves b", func() bool {
+			d, err := c.replica(A, "t").Log().Read(1, storage.ReadOptions{Limit: 3, MinOneBatch: true})
+			defer d.Release()
+			return err == nil && d.First == 1
+		})
+	}, shrinkingSettings[tieredTopic]...)
 }
