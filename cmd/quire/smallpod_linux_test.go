@@ -31,17 +31,17 @@ const podBytes = 256 << 20
 
 // limitedProgram returns a script that runs the binary in a new cgroup below that of the test. If the machine does not allow one,
 // the script sets the limit that the binary would derive from it.
-func limitedProgram(t *testing.T) string {
+func limitedProgram(t *testing.T) (script string, inCgroup bool) {
 	limit := fmt.Sprint("export GOMEMLIMIT=", podBytes/10*9)
 	if dir, err := newMemoryCgroup(t); err == nil {
-		limit = fmt.Sprintf("echo $$ >'%s/cgroup.procs'", dir)
+		limit, inCgroup = fmt.Sprintf("echo $$ >'%s/cgroup.procs'", dir), true
 	} else {
 		t.Log("the node runs without a cgroup:", err)
 	}
-	script := filepath.Join(t.TempDir(), "quire")
+	script = filepath.Join(t.TempDir(), "quire")
 	text := fmt.Sprintf("#!/bin/sh -e\nunset GOGC GOMEMLIMIT\n%s\nexec '%s' \"$@\"\n", limit, builtProgram(t))
 	must.Succeed(t, os.WriteFile(script, []byte(text), 0o700))
-	return script
+	return script, inCgroup
 }
 
 func newMemoryCgroup(t *testing.T) (dir string, _ error) {
@@ -172,7 +172,8 @@ func podScale(quick, full int) int {
 
 func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
 	p := pod{t, must.ReservePort(t), must.ReservePort(t), must.ReservePort(t), podScale(1, 3)}
-	node := startBroker(t, limitedProgram(t), t.TempDir(), p.kafka, "--override", "admin.listener="+p.admin,
+	program, _ := limitedProgram(t)
+	node := startBroker(t, program, t.TempDir(), p.kafka, "--override", "admin.listener="+p.admin,
 		"--override", "schema.registry.listener="+p.registry, "--override", "console.listener=",
 		"--override", "log.flush.interval.messages=9223372036854775807", "--override", "log.segment.bytes=1073741824")
 	cl := kadm.NewClient(must.Get(kgo.NewClient(kgo.SeedBrokers(p.kafka))))
@@ -213,4 +214,36 @@ func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
 	if peak > podBytes {
 		t.Error("the node exceeded its limit")
 	}
+}
+
+func TestAFullPodRefusesNewClientsAndServesTheOthers(t *testing.T) {
+	program, inCgroup := limitedProgram(t)
+	if !inCgroup {
+		t.SkipNow()
+	}
+	p := pod{t: t, kafka: must.ReservePort(t), batches: 1}
+	startBroker(t, program, t.TempDir(), p.kafka, "--override", "console.listener=", "--override", "group.initial.rebalance.delay.ms=0")
+	cl := kadm.NewClient(must.Get(kgo.NewClient(kgo.SeedBrokers(p.kafka))))
+	defer cl.Close()
+	topic := must.Get(cl.CreateTopic(t.Context(), 1, 1, nil, "t"))
+	p.storeState(cl, topic, 1, 0)
+
+	refused := kerr.CoordinatorLoadInProgress.Code
+	join := kmsg.JoinGroupRequest{
+		InstanceID: new("static"), SessionTimeoutMillis: 600_000, RebalanceTimeoutMillis: 600_000, ProtocolType: "test",
+		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "large", Metadata: make([]byte, 1<<20)}},
+	}
+	joined := 0
+	for i := range 2 * podBytes >> 20 {
+		join.Group = fmt.Sprint("large-", i)
+		if code := must.Get(p.ask(&join))[0].(*kmsg.JoinGroupResponse).ErrorCode; code != refused {
+			must.Succeed(t, kerr.ErrorForCode(code))
+			joined++
+		}
+	}
+	if joined < 64 || joined > podBytes>>20 {
+		t.Errorf("%d members of 1 MiB have joined", joined)
+	}
+	p.storeState(cl, topic, 1, 0)
+	must.Succeed(t, p.produce(topic, 0, batchOfKilobytes(record.None, 1)))
 }

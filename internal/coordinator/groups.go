@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/coordinator/group"
 	"github.com/quire-log/quire/internal/coordinator/group/streams"
 	"github.com/quire-log/quire/internal/metadata"
@@ -30,7 +31,7 @@ func StartGroups(o Options, onEvent func(group.Event)) *Groups {
 		topic: OffsetsTopic, node: o.NodeID,
 		make: func(*shard[*groupMachine]) *groupMachine {
 			return &groupMachine{options: &g.options, Shard: group.NewShard(group.Options{
-				Config: o.groupConfig(o.Image()), Image: o.Image, OnEvent: onEvent,
+				Config: o.groupConfig(o.Image()), Image: o.Image, OnEvent: onEvent, NoMemory: memory.Exhausted,
 			})}
 		},
 		find:          func(partition int32) *replica.Partition { return o.Replicas.Partition(OffsetsTopic, partition) },
@@ -74,9 +75,20 @@ func submit[T any](g *Groups, name string, decide func(m *groupMachine, now time
 	return Pending[T]{q}
 }
 
+// submitForMember is submit for a member's request. A new member is refused while the node has no memory for it.
+func submitForMember[T any](g *Groups, name string, isNew bool, decide func(*groupMachine, time.Time, func(T)) effect) Pending[T] {
+	if isNew && memory.Exhausted() {
+		q := newOperation(decide)
+		q.finish(kerr.CoordinatorLoadInProgress)
+		return Pending[T]{q}
+	}
+	return submit(g, name, decide)
+}
+
 // JoinGroup adds a member to a classic group. r must stay valid until the response is ready.
 func (g *Groups) JoinGroup(c group.Client, r *kmsg.JoinGroupRequest) Pending[*kmsg.JoinGroupResponse] {
-	return submit(g, r.Group, func(m *groupMachine, now time.Time, reply func(*kmsg.JoinGroupResponse)) effect {
+	isNew := r.MemberID == ""
+	return submitForMember(g, r.Group, isNew, func(m *groupMachine, now time.Time, reply func(*kmsg.JoinGroupResponse)) effect {
 		return m.effect(m.JoinGroup(now, c, r, reply))
 	})
 }
@@ -114,14 +126,16 @@ func (g *Groups) ForceRebalance(name string) (int16, *kerr.Error) {
 func (g *Groups) ConsumerGroupHeartbeat(
 	c group.Client, r *kmsg.ConsumerGroupHeartbeatRequest,
 ) (*kmsg.ConsumerGroupHeartbeatResponse, *kerr.Error) {
-	return submit(g, r.Group, func(m *groupMachine, now time.Time, reply func(*kmsg.ConsumerGroupHeartbeatResponse)) effect {
+	decide := func(m *groupMachine, now time.Time, reply func(*kmsg.ConsumerGroupHeartbeatResponse)) effect {
 		return m.effect(m.ConsumerGroupHeartbeat(now, c, r, reply))
-	}).wait()
+	}
+	return submitForMember(g, r.Group, r.MemberEpoch == 0, decide).wait()
 }
 
 // StreamsGroupHeartbeat joins, reconciles or leaves a streams group.
 func (g *Groups) StreamsGroupHeartbeat(c group.Client, r *kmsg.StreamsGroupHeartbeatRequest) (streams.Heartbeat, *kerr.Error) {
-	return submit(g, r.Group, func(m *groupMachine, now time.Time, reply func(streams.Heartbeat)) effect {
+	isNew := r.MemberEpoch == 0
+	return submitForMember(g, r.Group, isNew, func(m *groupMachine, now time.Time, reply func(streams.Heartbeat)) effect {
 		return m.effect(m.Streams.Heartbeat(now, c, r, reply))
 	}).wait()
 }

@@ -93,7 +93,8 @@ func (g *ShareGroups) Heartbeat(c group.Client, r *kmsg.ShareGroupHeartbeatReque
 	if refused := sharegroup.CheckHeartbeat(r); refused.Code != 0 {
 		return &kmsg.ShareGroupHeartbeatResponse{ErrorCode: refused.Code, ErrorMessage: refused.Message}
 	}
-	h, err := submit(g.groups, r.GroupID, func(m *groupMachine, now time.Time, reply func(sharegroup.Heartbeat)) effect {
+	isNew := r.MemberEpoch == 0
+	h, err := submitForMember(g.groups, r.GroupID, isNew, func(m *groupMachine, now time.Time, reply func(sharegroup.Heartbeat)) effect {
 		return m.effect(m.Shares.Heartbeat(now, c, r, reply))
 	}).wait()
 	if err != nil {

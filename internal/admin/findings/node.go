@@ -69,12 +69,15 @@ func OpenFiles(node int32, exhausted error) []Finding {
 }
 
 // LiveHeap reports a node whose stored state leaves too little of its memory limit for requests.
-func LiveHeap(node int32, live, limit int64) []Finding {
+func LiveHeap(node int32, live, limit int64, exhausted bool) []Finding {
 	if live <= limit/4*3 {
 		return nil
 	}
 	text := fmt.Sprintf("node %d keeps %s in memory, and its limit is %s", node, units.FormatSize(live), units.FormatSize(limit))
+	if exhausted {
+		text += ", so it refuses new producers, groups and group members"
+	}
 	const fix = "raise the limit, or look for clients that keep making new producers or groups; " +
 		"producer.id.expiration.ms says how long a producer is remembered"
-	return []Finding{New(false, Memory, text, fix).OnNode(node)}
+	return []Finding{New(exhausted, Memory, text, fix).OnNode(node)}
 }

@@ -36,7 +36,7 @@ func TestAClockThatAgreesWithNoMajorityIsWrong(t *testing.T) {
 }
 
 func TestLiveHeap(t *testing.T) {
-	if below, above := LiveHeap(1, 700<<20, 1<<30), LiveHeap(1, 800<<20, 1<<30); len(below) != 0 || len(above) != 1 {
+	if below, above := LiveHeap(1, 700<<20, 1<<30, false), LiveHeap(1, 800<<20, 1<<30, false); len(below) != 0 || len(above) != 1 {
 		t.Error(below, above)
 	}
 }

@@ -9,6 +9,7 @@
 //	I5  a holder that waits for its client is interrupted after Patience without progress, or after HoldMax, if others lack memory
 //	I6  replication, the quorum and pings take no claim
 //	I7  a claim that need not wait allocates nothing, and an empty one takes no lock
+//	I8  while memory is Exhausted, new producers, groups and group members get a retriable refusal
 //
-// Callers keep I5, I6 and the order of I2. Stored state, such as partitions, groups and schemas, is outside the budget.
+// Callers keep I5, I6, I8 and the order of I2. Stored state, such as partitions, groups and schemas, takes no claim.
 package memory

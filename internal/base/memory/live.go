@@ -8,3 +8,6 @@ func Live() int64 {
 	metrics.Read(sample)
 	return int64(sample[0].Value.Uint64())
 }
+
+// Exhausted reports whether more stored state could get the process killed. keeps I8
+func Exhausted() bool { return Live() > hardLimit()/5*4 }

@@ -34,6 +34,8 @@ func (s *Shard) mayCommit(now time.Time, name string, by core.Committer) core.Pe
 	switch {
 	case len(name) > core.MaxName:
 		return core.Permission{Code: kerr.InvalidGroupID.Code}
+	case g == nil && s.noMemory != nil && s.noMemory():
+		return core.Permission{Code: kerr.CoordinatorLoadInProgress.Code}
 	case g == nil && by.Epoch < 0:
 		return core.Permission{}
 	case g == nil && by.Version >= 9 && !by.OldCodes:

@@ -41,6 +41,8 @@ type Options struct {
 	OnEvent func(Event)
 	// NewID returns the random part of a member id. Nil means kmeta.RandomUUID.
 	NewID func() kmeta.UUID
+	// NoMemory reports whether a commit may not create a group now. It may be nil.
+	NoMemory func() bool
 }
 
 // A Shard is the groups and offsets of one partition of __consumer_offsets.
@@ -53,12 +55,13 @@ type Shard struct {
 	consumers *consumer.Groups
 	offsets   *offsets.Store
 
-	env     core.Env
-	config  Config
-	loaded  bool
-	groups  map[string]*group
-	recent  *group // the group of the last replayed offset, or nil
-	watched watched
+	env      core.Env
+	config   Config
+	loaded   bool
+	noMemory func() bool
+	groups   map[string]*group
+	recent   *group // the group of the last replayed offset, or nil
+	watched  watched
 
 	shareGroups map[string]*share.Group // those among groups
 }
@@ -71,7 +74,7 @@ func NewShard(o Options) *Shard {
 	if o.OnEvent == nil {
 		o.OnEvent = func(Event) {}
 	}
-	s := &Shard{config: o.Config, groups: map[string]*group{}, shareGroups: map[string]*share.Group{}}
+	s := &Shard{noMemory: o.NoMemory, config: o.Config, groups: map[string]*group{}, shareGroups: map[string]*share.Group{}}
 	s.env = core.Env{Directory: directory{s}, Image: o.Image, NewID: o.NewID, OnEvent: o.OnEvent, TopicChanges: 1, NameChanges: 1}
 	s.classics = classic.NewGroups(&s.env, &s.config.Classic)
 	s.consumers = consumer.NewGroups(&s.env, &s.config.Consumer, &s.config.Classic)
