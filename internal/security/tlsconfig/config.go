@@ -95,6 +95,7 @@ func (c *Config) Client(host string) *tls.Config {
 	// Go's own verification has neither a check of the chain alone nor Java's fallback to the common name. keeps I1
 	own.ServerName, own.InsecureSkipVerify = host, true
 	own.VerifyPeerCertificate = nil // it verifies clients
+	own.GetClientCertificate = c.chooseCertificate
 	own.VerifyConnection = func(s tls.ConnectionState) error {
 		chains, err := c.verifyChain(s.PeerCertificates, x509.ExtKeyUsageServerAuth)
 		if err = cmp.Or(err, c.revocation.check(chains)); err != nil || !c.verifyHost {

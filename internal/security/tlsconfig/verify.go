@@ -1,6 +1,7 @@
 package tlsconfig
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/asn1"
@@ -59,13 +60,33 @@ func asJavaReads(original *x509.Certificate) *x509.Certificate {
 		return id.Equal(oidAlternativeNames) || id.Equal(oidNameConstraints)
 	}
 	cert.UnhandledCriticalExtensions = slices.DeleteFunc(slices.Clone(cert.UnhandledCriticalExtensions), isHandled)
-	// Go finds an issuer by the bytes of its name, and Java by the canonical form.
-	for _, name := range []*[]byte{&cert.RawSubject, &cert.RawIssuer} {
-		if canonical, err := canonicalName(*name); err == nil {
-			*name = []byte(canonical)
+	cert.RawSubject, cert.RawIssuer = comparableName(cert.RawSubject), comparableName(cert.RawIssuer)
+	return &cert
+}
+
+// chooseCertificate is the choice of crypto/tls, but compares the names of authorities as verifyChain does.
+func (c *Config) chooseCertificate(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+	ofAnyAuthority := *request
+	ofAnyAuthority.AcceptableCAs = nil
+	acceptable := func(cert *x509.Certificate) bool {
+		return len(request.AcceptableCAs) == 0 || slices.ContainsFunc(request.AcceptableCAs, func(name []byte) bool {
+			return bytes.Equal(comparableName(name), comparableName(cert.RawIssuer))
+		})
+	}
+	for _, identity := range c.base.Certificates {
+		if ofAnyAuthority.SupportsCertificate(&identity) == nil && slices.ContainsFunc(chainOf(identity), acceptable) {
+			return &identity, nil
 		}
 	}
-	return &cert
+	return &tls.Certificate{}, nil
+}
+
+// comparableName returns the canonical form of a name, by which Java finds an issuer. Go does so by its bytes.
+func comparableName(der []byte) []byte {
+	if canonical, err := canonicalName(der); err == nil {
+		return []byte(canonical)
+	}
+	return der
 }
 
 func issuerPool(certs []*x509.Certificate) *x509.CertPool {

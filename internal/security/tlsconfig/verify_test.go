@@ -1,6 +1,7 @@
 package tlsconfig
 
 import (
+	"crypto/tls"
 	"encoding/pem"
 	"strings"
 	"testing"
@@ -60,5 +61,20 @@ func TestANodeTakesNoCertificateThatCostsItsPermissions(t *testing.T) {
 	must.Succeed(t, r.Check(as("new")))
 	if err := r.Check(as("other")); err == nil || !strings.Contains(err.Error(), "super.users") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestAClientFindsItsAuthorityUnderAnotherSpelling(t *testing.T) {
+	own := must.Get(authority().Issue("node", time.Hour, "localhost"))
+	settings := Settings{"ssl.keystore.type": "PEM", "ssl.keystore.key": own.KeyPEM, "ssl.keystore.certificate.chain": own.CertPEM}
+	client := must.Get(NewReloader(settings, false)).Config().Client("localhost")
+	for name, want := range map[string]bool{"ca": true, "CA": true, "other": false} {
+		chosen := must.Get(client.GetClientCertificate(&tls.CertificateRequestInfo{
+			Version: tls.VersionTLS13, SignatureSchemes: []tls.SignatureScheme{tls.ECDSAWithP256AndSHA256},
+			AcceptableCAs: [][]byte{must.Get(certgen.NewAuthority(name, time.Hour)).Cert.RawSubject},
+		}))
+		if got := len(chosen.Certificate) > 0; got != want {
+			t.Errorf("a server that trusts %q gets a certificate: %t", name, got)
+		}
 	}
 }
