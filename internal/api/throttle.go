@@ -82,7 +82,11 @@ func (n *Node) throttleFetch(req *wire.Request, recordBytes int64) int32 {
 	client, now := quotaClient(req), time.Now()
 	wait := n.Quotas.Handled(client, req.Busy(now), now)
 	if wait == 0 {
-		wait = n.Quotas.Fetch(client, recordBytes, now)
+		var conn uint64
+		if req.Conn != nil {
+			conn = req.Conn.ID()
+		}
+		wait = n.Quotas.Fetch(client, conn, recordBytes, now)
 	}
 	return throttle(req, wait)
 }

@@ -108,10 +108,10 @@ func (m *Manager) Produced(c Client, bytes int64, now time.Time) time.Duration {
 	})
 }
 
-// Fetch counts the bytes of a fetch response. If it returns a throttle time, they are not counted and must not be sent.
-func (m *Manager) Fetch(c Client, bytes int64, now time.Time) time.Duration {
+// Fetch counts the bytes of a connection's fetch response. If it returns a throttle time, they are not counted and must not be sent.
+func (m *Manager) Fetch(c Client, conn uint64, bytes int64, now time.Time) time.Duration {
 	return m.measure(Fetch, c, now, func(s *sensor, limit float64) time.Duration {
-		return s.fetch(m.windows, limit, float64(bytes), now)
+		return s.fetch(m.windows, limit, float64(bytes), conn, now)
 	})
 }
 

@@ -77,7 +77,7 @@ func TestRatesHold(t *testing.T) {
 			for now := start; now.Sub(start) < seconds*time.Second; {
 				record := m.Produced
 				if kind == Fetch {
-					record = m.Fetch
+					record = func(c Client, bytes int64, now time.Time) time.Duration { return m.Fetch(c, 1, bytes, now) }
 				}
 				wait := record(Client{User: "u"}, size, now)
 				if now = now.Add(wait + time.Millisecond); kind == Produce || wait == 0 {
@@ -107,18 +107,20 @@ func TestSensorsAreBounded(t *testing.T) {
 // Two consumers share a quota. One has a backlog, and the other fetches ten times a second.
 func TestABacklogStarvesNoOtherConsumer(t *testing.T) {
 	const limit, seconds, quiet = 200_000, 1200, 100
-	for _, sizes := range [][2]int64{{2 * limit, quiet}, {5 * limit, quiet}, {30 * limit, quiet}, {5 * limit, limit / 2}} {
+	for _, sizes := range [][2]int64{
+		{2 * limit, quiet}, {5 * limit, quiet}, {30 * limit, quiet}, {5 * limit, limit / 2}, {5 * limit, 5 * limit}, {5 * limit, 2 * limit},
+	} {
 		m := managerOf(t, set(Fetch, limit, "user"))
 		var due [2]time.Duration
 		var got [2]int64
 		for due[0] < seconds*time.Second {
 			i := slices.Index(due[:], min(due[0], due[1]))
-			wait := m.Fetch(Client{User: "u"}, sizes[i], start.Add(due[i]))
+			wait := m.Fetch(Client{User: "u"}, uint64(i), sizes[i], start.Add(due[i]))
 			if wait == 0 {
 				got[i] += sizes[i]
 				wait = 100 * time.Millisecond
 			}
-			due[i] += wait
+			due[i] += wait + time.Duration(i)*5*time.Millisecond // the second consumer is farther away
 		}
 		if share := float64(got[0]+got[1]) / seconds / limit; math.Abs(share-1) > 0.1 {
 			t.Errorf("responses of %d bytes: %.2f times the quota", sizes, share)
