@@ -166,7 +166,7 @@ type link struct {
 	address string
 	queue   chan []byte
 	stop    context.CancelFunc
-	failed  atomic.Bool // an attempt to connect has failed, or the connection has ended
+	failed  atomic.Bool // an attempt to connect has failed, or a connection has ended without an answer
 }
 
 func (l *link) put(body []byte) { offer(l.queue, body) }
@@ -199,7 +199,7 @@ func (q *Quorum) runLink(ctx context.Context, l *link) {
 		if stream != nil && stream.Send(ctx, req) == nil {
 			continue
 		}
-		if stream != nil {
+		if stream != nil && !stream.Answered() {
 			l.failed.Store(true) // another node may have that address, and refuse the messages
 		}
 		var err error

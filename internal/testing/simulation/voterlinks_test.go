@@ -1,8 +1,11 @@
 package simulation
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 func TestRenewedLoginsCauseNoElection(t *testing.T) {
@@ -46,4 +49,30 @@ func TestALeaderKeepsItsWorkingAddress(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAResetMovesNoLinkFromAnAddressThatWorks(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launch(3)
+		var dialled atomic.Int32
+		for _, id := range c.ids() {
+			c.stop(id)
+			other := address(id, controllerPort+5)
+			c.hosts[id].properties["advertised.listeners"] = "PLAINTEXT://" + address(id, brokerPort) + ",CONTROLLER://" + other
+			c.start(id)
+		}
+		time.Sleep(time.Minute)
+		l := must.Get(c.net.listen("tcp", address(c.controller(), controllerPort+5)))
+		defer l.Close()
+		go func() {
+			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+				dialled.Add(1)
+				conn.Close()
+			}
+		}()
+		c.net.reset(c.controller())
+		if time.Sleep(5 * time.Second); dialled.Load() > 0 {
+			c.t.Errorf("the voters have tried the leader's other address %d times", dialled.Load())
+		}
+	})
 }

@@ -22,6 +22,7 @@ type Stream struct {
 	writing  lock.Mutex
 	unprobed atomic.Int64 // bytes sent since the last probe
 	retired  atomic.Bool
+	answered atomic.Bool
 	done     chan struct{}
 }
 
@@ -34,6 +35,9 @@ func (s *Stream) RenewAt() time.Time { return s.conn.renewAt }
 
 // Retire ends the probes of a replaced stream, so that it can stay open beyond its session. The caller must still close it.
 func (s *Stream) Retire() { s.retired.Store(true) }
+
+// Answered reports whether the peer has answered a probe, and so has accepted the requests before it.
+func (s *Stream) Answered() bool { return s.answered.Load() }
 
 // Done is closed when Monitor returns.
 func (s *Stream) Done() <-chan struct{} { return s.done }
@@ -72,6 +76,7 @@ func (s *Stream) Monitor() error {
 		err = c.readFrame()
 		probe.Stop()
 		if c.slow.note(kind, err, time.Since(began) < c.timeout); err == nil {
+			s.answered.Store(true)
 			err = c.conn.SetReadDeadline(time.Time{})
 		}
 	}
