@@ -7,6 +7,8 @@ import (
 	"encoding/asn1"
 	"errors"
 	"fmt"
+	"net"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -29,11 +31,11 @@ type nameConstraints struct {
 	Excluded  []subtree `asn1:"optional,tag:1"`
 }
 
-// checkNameConstraints applies the critical name constraints that crypto/x509 does not know. path begins with the peer.
+// checkNameConstraints applies the name constraints that crypto/x509 does not know. path begins with the peer.
 func checkNameConstraints(path []*x509.Certificate) error {
 	for i, authority := range path {
 		e := extension(authority, oidNameConstraints)
-		if !e.Critical {
+		if e.Value == nil || (!e.Critical && i == len(path)-1) { // Java ignores those of a trusted certificate
 			continue
 		}
 		var constraints nameConstraints
@@ -45,8 +47,26 @@ func checkNameConstraints(path []*x509.Certificate) error {
 				return fmt.Errorf("the name constraints of %q refuse %q: %w", authority.Subject, cert.Subject, err)
 			}
 		}
+		if 0 < i && i < len(path)-1 && !permitsCommonName(authority, path[0]) {
+			return fmt.Errorf("the name constraints of %q refuse the common name of %q", authority.Subject, path[0].Subject)
+		}
 	}
 	return nil
+}
+
+var hostName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]*(\.[a-z0-9][a-z0-9-]*)*$`)
+
+// permitsCommonName checks the common name of a certificate without host names as its host name, as Java does.
+func permitsCommonName(authority, cert *x509.Certificate) bool {
+	host := strings.ToLower(cert.Subject.CommonName)
+	if len(cert.DNSNames) > 0 || !hostName.MatchString(host) || net.ParseIP(host) != nil {
+		return true
+	}
+	within := func(domain string) bool {
+		return domain == "" || strings.HasSuffix("."+host, "."+strings.ToLower(strings.TrimPrefix(domain, ".")))
+	}
+	permitted := len(authority.PermittedDNSDomains) == 0 || slices.ContainsFunc(authority.PermittedDNSDomains, within)
+	return permitted && !slices.ContainsFunc(authority.ExcludedDNSDomains, within)
 }
 
 // extension returns the zero value if the certificate lacks the extension.

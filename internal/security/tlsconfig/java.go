@@ -72,12 +72,18 @@ func (s Settings) Differences() (all []string, _ error) {
 	note(true, "A client certificate is refused if it is signed by RSA-PSS with a salt of another length than its hash, "+
 		"or if its key is of the type Ed448 or RSASSA-PSS.")
 	note(true, "A client certificate is refused if it has a malformed URI, or a character such as _ or @ in a PrintableString.")
+	note(true, "A client certificate is refused if it has an e-mail address that is not ASCII, "+
+		"a CRL distribution point with a relative name, or a URN below an authority with name constraints.")
 	note(c.revocation == nil, "No revocation is checked: set ssl.crl.location if Kafka's JVM or a plug-in checks it.")
 	note(c.revocation != nil, "The revocation check uses complete lists from ssl.crl.location or over HTTP. A certificate that has only OCSP or LDAP is refused.")
 	for _, ca := range c.trusted {
 		note(time.Now().After(ca.NotAfter), "The trusted certificate %q has expired, so its clients are refused; Java admits them.", ca.Subject)
 		note(extension(ca, oidNameConstraints).Value != nil,
 			"The trusted certificate %q has name constraints, so clients outside them are refused; Java admits them.", ca.Subject)
+		note(ca.MaxPathLenZero || ca.MaxPathLen > 0,
+			"The trusted certificate %q limits the length of chains, so longer ones are refused; Java admits them.", ca.Subject)
+		note(len(asJavaReads(ca).UnhandledCriticalExtensions) > 0,
+			"The trusted certificate %q has an unknown critical extension, so its clients are refused; Java admits them.", ca.Subject)
 		note(ca.Version == 3 && !ca.IsCA, "The trusted certificate %q is not an authority, so certificates that it signed are refused.", ca.Subject)
 	}
 	return all, nil

@@ -19,6 +19,7 @@ var stillRefused = map[string]string{
 	"URI with an empty label":         "malformed URI",
 	"underscore in a PrintableString": "PrintableString",
 	"RSA-PSS with the longest salt":   "salt",
+	"URN below constraints":           "URN",
 	"SHA-1":                           "SHA-1",
 	"expired root":                    "has expired",
 }

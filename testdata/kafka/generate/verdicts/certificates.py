@@ -21,12 +21,15 @@ def name(text: str) -> x509.Name:
     return x509.Name.from_rfc4514_string(text if "=" in text else f"CN={text},O=acme")
 
 
-def issue(subject: str, *critical: x509.ExtensionType, by: str = "root", until: int = 2099, salt: int = 0) -> str:
+def issue(subject: str, *critical: x509.ExtensionType, by: str = "root", until: int = 2099, salt: int = 0,
+          optional: x509.ExtensionType | None = None) -> str:
     public = AUTHORITY_KEYS.get(subject, KEY).public_key()
     builder = x509.CertificateBuilder(name(by), name(subject), public, x509.random_serial_number(),
                                       datetime(1999, 1, 1), datetime(until, 2, 1))
     for extension in critical:
         builder = builder.add_extension(extension, True)
+    if optional:
+        builder = builder.add_extension(optional, False)
     scheme = padding.PSS(padding.MGF1(SHA256), salt) if salt else None
     return builder.sign(AUTHORITY_KEYS[by], SHA256, rsa_padding=scheme).public_bytes(Encoding.PEM).decode()
 
@@ -74,6 +77,13 @@ def cases() -> tuple[str, dict[str, str]]:
         "mixed constraints": below(mixed, "app", alternative([x509.DNSName("a.acme.test")])),
         "host not permitted": below(mixed, "app", alternative([x509.DNSName("a.other.test")])),
         "principal name not permitted": below(mixed, "app", principal),
+        "within constraints that are not critical": issue("app", by="issuing") + issue("issuing", CA, optional=only_acme),
+        "outside constraints that are not critical": issue("CN=app,O=other", by="issuing") + issue("issuing", CA, optional=only_acme),
+        "common name permitted": below(mixed, "A.acme.test"),
+        "common name not permitted": below(mixed, "a.other.test"),
+        "common name of one label": below(mixed, "app"),
+        "common name that is no host name": below(mixed, "my app"),
+        "URN below constraints": below(mixed, "a.acme.test", alternative([x509.UniformResourceIdentifier("urn:acme:app")])),
         "within the root's constraints": issue("app", by="constrained"),
         "outside the root's constraints": issue("CN=app,O=other", by="constrained"),
         "critical principal name": issue("app", principal),
