@@ -9,8 +9,8 @@ import (
 	"github.com/quire-log/quire/internal/base/units"
 )
 
-// expiresWithin is how soon a certificate must expire for a finding. Automatic renewals usually come earlier.
-const expiresWithin = 14 * 24 * time.Hour
+// expiresWithin is how soon a certificate must expire for a finding. The alert QuireCertificateExpires has the same limit.
+const expiresWithin = 30 * 24 * time.Hour
 
 // Certificates checks a listener's certificates. own and trusted are the first to expire in its keystore and its truststore, or nil.
 // An expired trusted certificate is not reported, because CA bundles often have one that nobody uses.

@@ -17,8 +17,8 @@ func TestCertificates(t *testing.T) {
 		problem      bool
 	}{
 		"no stores":            {},
-		"valid":                {own: expiresIn(15), trusted: expiresIn(15)},
-		"both expire":          {own: expiresIn(1), trusted: expiresIn(13), findings: 2},
+		"valid":                {own: expiresIn(31), trusted: expiresIn(31)},
+		"both expire":          {own: expiresIn(1), trusted: expiresIn(29), findings: 2},
 		"own has expired":      {own: expiresIn(-1), findings: 1, problem: true},
 		"an unused authority ": {own: expiresIn(90), trusted: expiresIn(-900)},
 	} {
