@@ -53,5 +53,5 @@ func TestMistakesGetAHint(t *testing.T) {
 		u.run("topic list --command-config "+clitest.File(t, "client.properties", text), 1, hint)
 	}
 	expect(t, 1, "write 604800000", "config", "check", clitest.File(t, "file", "log.retention.ms=7d"))
-	expect(t, 0, "is valid, with 1 warning", "config", "check", clitest.File(t, "file", "min.insync.replica=2"))
+	expect(t, 0, "is valid, with 1 warning", "config", "check", clitest.File(t, "file", "num.partition=2"))
 }

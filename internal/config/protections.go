@@ -24,6 +24,9 @@ func Protects(key string) bool {
 // openIfMisspelt are the settings without which a node works as usual, so that nobody notices their loss.
 var openIfMisspelt = []string{"authorizer.class.name", "ssl.client.auth", "ssl.crl.location", "admin.users", "sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.expected.audience", "sasl.oauthbearer.expected.issuer"}
 
+// lossyIfMisspelt are the settings whose defaults keep fewer durable copies of a record, which shows only after a failure.
+var lossyIfMisspelt = []string{"min.insync.replicas", "default.replication.factor", "log.flush.interval.messages", "log.flush.interval.ms"}
+
 // GuardMeant returns the setting that protects data or access of which a key is another spelling, or "".
 func GuardMeant(key string) string {
 	key = strings.Trim(strings.ToLower(key), `"'`)
@@ -37,6 +40,11 @@ func GuardMeant(key string) string {
 	for _, guard := range openIfMisspelt {
 		if distance(base, guard, typosMax+1) <= typosMax {
 			return strings.TrimSuffix(key, base) + guard
+		}
+	}
+	for _, guard := range lossyIfMisspelt {
+		if distance(key, guard, typosMax+1) <= typosMax {
+			return guard
 		}
 	}
 	return ""

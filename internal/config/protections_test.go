@@ -19,6 +19,10 @@ func TestIgnoredProtections(t *testing.T) {
 	const secured = "authorizer.class.name=" + StandardAuthorizer
 	for text, want := range map[string]string{
 		"KAFKA_SSL_CLIENT_AUTH=required":                                           "error: write it as ssl.client.auth",
+		"min.insync.replica=2":                                                     "error: write it as min.insync.replicas",
+		"log.flush.interval.message=1":                                             "error: write it as log.flush.interval.messages",
+		"default.replicaton.factor=3":                                              "error: write it as default.replication.factor",
+		"min.insync.replica=2 min.insync.replicas=1":                               "unknown",
 		"authorizer.classname=a":                                                   "error: write it as authorizer.class.name",
 		"listener.name.SSL.ssl.client.auth=required":                               "error: write it as listener.name.ssl.ssl.client.auth",
 		"rsm.config.encryption.enabled=true remote.log.storage.system.enable=true": "error: have the store encrypt",
