@@ -20,7 +20,7 @@ declare namespace Api {
   interface Disk { path: string; online: boolean; totalBytes: number; usableBytes: number; logBytes: number }
   interface Quorum { leader: number; epoch: number; highWatermark: number; replicas: { id: number; voter: boolean; logEndOffset: number; lastFetch: number }[] }
   interface Finding { kind: string; problem: boolean; text: string; fix?: string; topic?: string; partition?: number; group?: string; node?: number }
-  interface Voter { id: number; state: 'active' | 'up' | 'down' | 'unknown' | 'stalled' | 'behind' }
+  interface Voter { id: number; state: 'active' | 'up' | 'down' | 'unknown' | 'stalled' | 'behind'; observer?: boolean }
   /** findings is null without the permission. */
   interface Health {
     level: 'ok' | 'unknown' | 'warning' | 'problem'; headline: string; outages: string[]; unchecked: string[]; voters: Voter[]; behind?: boolean; tolerance: string;

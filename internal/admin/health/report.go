@@ -53,6 +53,8 @@ type Report struct {
 type Voter struct {
 	ID    int32      `json:"id"`
 	State VoterState `json:"state"`
+	// Observer means that the node runs with a new metadata directory, so it cannot vote until it is added again.
+	Observer bool `json:"observer,omitempty"`
 }
 
 // A VoterState is what is known of a voter.
@@ -127,9 +129,21 @@ func (r *Report) addOutage(level Level, sentence string) {
 func (v *View) VoterStates(q balancer.Quorum) []Voter {
 	all := []Voter{}
 	for _, voter := range q.Voters {
-		all = append(all, Voter{voter.ID, v.voterState(voter, q.Leader)})
+		all = append(all, Voter{ID: voter.ID, State: v.voterState(voter, q.Leader), Observer: v.onlyObserves(voter.ID)})
 	}
 	return all
+}
+
+func (v *View) onlyObserves(id int32) bool {
+	if v.Quorum == nil || !v.Runs(id) {
+		return false
+	}
+	for _, voter := range v.Quorum.CurrentVoters {
+		if voter.ReplicaID == id {
+			return balancer.Replaced(v.Quorum, voter)
+		}
+	}
+	return false
 }
 
 func (v *View) voterState(voter balancer.Voter, leader int32) VoterState {

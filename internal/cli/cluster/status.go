@@ -138,9 +138,12 @@ func (c *clusterCommand) showTolerance(st *admin.Status) {
 	c.say("%s", strings.Join(sentences, "\n"))
 	var voters []string
 	for _, v := range votersOf(st) {
-		if v.State == health.VoterUp {
+		switch {
+		case v.Observer:
+			voters = append(voters, fmt.Sprintf("%d (observer)", v.ID))
+		case v.State == health.VoterUp:
 			voters = append(voters, fmt.Sprint(v.ID))
-		} else {
+		default:
 			voters = append(voters, fmt.Sprintf("%d (%s)", v.ID, v.State))
 		}
 	}

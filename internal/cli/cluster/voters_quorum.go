@@ -142,7 +142,11 @@ func (q quorumState) voterList() string {
 	var names []string
 	for _, v := range q.voters {
 		name := fmt.Sprint(v.id)
-		if !v.up {
+		switch {
+		case v.up:
+		case slices.ContainsFunc(q.observers, func(o quorumMember) bool { return o.id == v.id && o.directory != v.directory && o.up }):
+			name += " (observer)"
+		default:
 			name += " (down)"
 		}
 		names = append(names, name)

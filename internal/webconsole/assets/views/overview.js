@@ -210,7 +210,7 @@ function quorumCard(health, q) {
   const withoutLeader = health?.behind ? badge('Unknown') : badge('No active controller', 'bad');
   const replicas = q?.replicas ?? [];
   const rows = [
-    ...voters.map(({ id, state }) => ({ id, role: 'voter', state: badge(state, voterTones[state]), replica: replicas.find((r) => r.voter && r.id === id) })),
+    ...voters.map(({ id, state, observer }) => ({ id, role: 'voter', state: badge(observer ? 'observer' : state, voterTones[state]), replica: replicas.find((r) => r.voter && r.id === id) })),
     ...replicas.filter((r) => !r.voter).map((replica) => ({ id: replica.id, role: 'observer', state: unknown, replica })),
   ];
   return card('Controller quorum', table('Controller quorum', rows, [
