@@ -32,7 +32,9 @@ groups:
           description: Nothing fails over until a majority of the voters runs. quire cluster status names those that are down.
           runbook_url: docs/how-to/troubleshoot.md#the-quorum-is-lost
       - alert: QuireQuorumDegraded
-        expr: max by (job, node) (quire_finding{kind="quorum", level="problem"})
+        expr: |
+          max by (job, node) (quire_finding{kind="quorum", level="problem"})
+          unless on (job, node) quire_finding{kind="broker", level="problem"}
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -53,7 +55,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Broker {{ $labels.node }} of {{ $labels.job }} is unavailable
-          description: Start it and read its log. If it will not return, run quire cluster decommission {{ $labels.node }}.
+          description: Start it, read its log, and stop no other node meanwhile. If it will not return, run quire cluster decommission {{ $labels.node }}.
           runbook_url: docs/how-to/troubleshoot.md#a-node-is-down
       - alert: QuirePartitionsRefuseWrites
         expr: max by (job) (quire_offline_partitions) + sum by (job) (quire_under_min_isr_partitions) > 0

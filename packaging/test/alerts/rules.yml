@@ -76,6 +76,19 @@ tests:
           - {labels: '{alertname="QuireJournalBehind", dir="/full"}', value: 1}
           - {labels: '{alertname="QuireJournalBehind", dir="/old"}', value: 1}
 
+  - name: a dead broker that is also a voter has one alert for both, and a dead controller has its own
+    interval: 1m
+    input_series:
+      - {series: 'quire_finding{job="q", instance="a", kind="broker", level="problem", node="3"}', values: 1+0x9}
+      - {series: 'quire_finding{job="q", instance="a", kind="quorum", level="problem", node="3"}', values: 1+0x9}
+      - {series: 'quire_finding{job="q", instance="a", kind="quorum", level="problem", node="9"}', values: 1+0x9}
+    promql_expr_test:
+      - expr: count by (alertname, node) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="QuireBrokerUnavailable", node="3"}', value: 1}
+          - {labels: '{alertname="QuireQuorumDegraded", node="9"}', value: 1}
+
   - name: maintenance is not critical
     interval: 1m
     input_series:
