@@ -343,6 +343,14 @@ test('the overview shows the cluster and what needs attention', async () => {
   await see('What goes next');
 });
 
+test('the lag of a backdated record has both its ages', async () => {
+  const group = { id: 'nightly-export', topics: [], memberCount: 0, lagComplete: true, lagRecords: 1, waitSeconds: 5, lagSeconds: 3000 };
+  await page.route(/group-summaries/, (route) => route.fulfill({ json: { groups: [group] } }));
+  await open('/groups');
+  await see(/^5 ?s \(50 ?m.* by timestamp\)$/, rows('Groups'));
+  await page.unrouteAll({ behavior: 'wait' });
+});
+
 test('groups show lag, members and history, and offsets are reset', async () => {
   await open('/groups');
   await see('page-views', rows('Groups').filter({ hasText: 'consumer' }));

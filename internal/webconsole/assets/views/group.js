@@ -2,11 +2,11 @@ import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { request, useApi } from '../lib/api.js';
 import { Chart, countSteps } from '../lib/chart.js';
-import { count, duration, plural, time } from '../lib/format.js';
+import { count, plural, time } from '../lib/format.js';
 import { ask } from '../lib/forms.js';
 import { groupPath, navigate, partitionPath, topicPath } from '../lib/router.js';
 import { badge, bar, card, code, heading, html, link, loaded, muted, notice, pageOf, pager, stats, table, tabs } from '../lib/widgets.js';
-import { lagInTime, stateBadge, totalLag } from './groups.js';
+import { lagInTime, stateBadge, totalLag, waitAndAge } from './groups.js';
 import { Reset } from './reset.js';
 import { countsOffsets } from './topics.js';
 
@@ -33,7 +33,7 @@ function Lag({ id, offsets, members, lagRecords, type, uncommittedPartitions, un
     card('Lag by partition', table('Lag by partition', offsets, [
       ['Partition', (l) => link(partitionPath(l.topic, l.partition), `${l.topic}-${l.partition}`), 'name', (l) => `${l.topic}-${l.partition}`],
       ['Lag in records', (l) => [!l.exact && atMost(), count(l.records), bar(l.records, largest, 'warn')], 'num', (l) => l.records],
-      ['Lag in time', (l) => duration((l.waitSeconds ?? l.seconds) * 1000), 'num', (l) => l.waitSeconds ?? l.seconds],
+      ['Lag in time', (l) => waitAndAge(l.waitSeconds ?? l.seconds, l.seconds), 'num', (l) => l.waitSeconds ?? l.seconds],
       [type === 'share' ? 'Start offset' : 'Committed', (l) => [l.committed >= 0 && l.committed < l.logStartOffset && badge('deleted', 'bad'), l.beyondEnd && badge('beyond the end', 'bad'), count(l.committed)], 'num', (l) => l.committed],
       ['Last stable offset', (l) => count(l.lastStableOffset), 'num minor', (l) => l.lastStableOffset], ['Assigned to', (l) => owners(l) || muted('–'), '', owners],
     ], { none: 'The group has no committed offsets.', paged: true })),

@@ -18,8 +18,11 @@ export function totalLag(g) {
   return g.uncommittedPartitions > 0 ? 'no committed offsets' : 'unknown';
 }
 
+/** Retention and its findings go by the timestamp, so a record that was old when it arrived gets both ages. @param {number} waited @param {number} age */
+export const waitAndAge = (waited, age) => duration(waited * 1000) + (age - waited >= 60 ? ` (${duration(age * 1000)} by timestamp)` : '');
+
 /** @param {Api.GroupSummary} g */
-export const lagInTime = (g) => g.lagComplete || g.lagRecords > 0 ? duration((g.waitSeconds || g.lagSeconds) * 1000) : unknown;
+export const lagInTime = (g) => g.lagComplete || g.lagRecords > 0 ? waitAndAge(g.waitSeconds || g.lagSeconds, g.lagSeconds) : unknown;
 
 export function Groups() {
   /** @type {Resource<Api.Groups>} */
