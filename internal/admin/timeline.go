@@ -3,9 +3,13 @@ package admin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"time"
 
+	"github.com/quire-log/quire/internal/admin/health"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A TimelineEvent is one event in the cluster. The same event on several brokers or partitions is listed once.
@@ -29,7 +33,25 @@ func (a *Server) Timeline(ctx context.Context, limit int) []TimelineEvent {
 		all = append(all, e)
 	}
 	slices.SortStableFunc(all, func(x, y TimelineEvent) int { return cmp.Compare(y.At, x.At) })
+	if a.node.Quorum.Status().Load().Leader < 0 {
+		all = append(outageEvents(a.views.view(ctx), time.Now().UnixMilli()), all...)
+	}
 	return all[:min(len(all), limit)]
+}
+
+// outageEvents describes the present state of a cluster without an active controller. The metadata log cannot record that state.
+func outageEvents(view *health.View, now int64) []TimelineEvent {
+	if view.Outdated == nil || view.Behind {
+		return nil
+	}
+	all := []TimelineEvent{{At: now, Kind: "no-controller", Brokers: []int32{}, Cause: view.Outdated.Error()}}
+	for b := range view.Image.Brokers() {
+		if !b.Fenced && view.Silent(b.ID) { // the history has the event of a fenced broker
+			cause := fmt.Sprintf("it does not answer node %d: %s", view.Node, peer.Explain(view.Answers[b.ID]))
+			all = append(all, TimelineEvent{At: now, Kind: "broker-silent", Brokers: []int32{b.ID}, Cause: cause})
+		}
+	}
+	return all
 }
 
 // summarize merges the events of the same kind and topic. It merges events of whole directories if they have the same cause.

@@ -90,6 +90,8 @@ test('without a quorum, nothing is green or zero', async () => {
   await see('The controller quorum is lost');
   await see('down', rows('Brokers').nth(1));
   assert.doesNotMatch(await page.getByRole('main').innerText(), /degraded|unreachable|fenced|\[2 3\]/);
+  await see('Quorum is lost', rows('Recent events').first());
+  await see(/Broker (is down|failed)/, rows('Recent events').filter({ hasText: 'broker 2' }));
   await audit('outage-quorum');
 
   await open('/topics');

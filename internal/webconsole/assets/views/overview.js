@@ -111,6 +111,8 @@ function headline({ data, error }) {
 const eventKinds = {
   'broker-up': ['Broker started', 'ok'],
   'broker-down': ['Broker failed', 'bad'],
+  'broker-silent': ['Broker is down', 'bad'],
+  'no-controller': ['Quorum is lost', 'bad'],
   'broker-stopped': ['Broker stopped', 'warn'],
   'broker-removed': ['Broker removed'],
   'leader-changed': ['Leader changed'],
@@ -136,6 +138,9 @@ const eventKinds = {
   'disk-freed': ['Disk has space', 'ok'],
 };
 
+/** These kinds are states that still last, and whose beginning is unknown. */
+const ongoingKinds = ['broker-silent', 'no-controller'];
+
 /** @param {Api.TimelineEvent} e */
 function eventSubject({ partition, partitions, brokers }) {
   const [, topic, number] = /^(.+)-(\d+)$/.exec(partition) ?? [];
@@ -149,7 +154,7 @@ function Events() {
   /** @type {Resource<{events: Api.TimelineEvent[]}>} */
   const resource = useApi('/timeline?limit=15', { every: 5000 });
   return card('Recent events', loaded(resource, ({ events }) => table('Recent events', events, [
-    ['When', (e) => muted(relative(e.at))], ['Event', (e) => badge(eventKinds[e.kind]?.[0] ?? e.kind.replaceAll('-', ' '), eventKinds[e.kind]?.[1])],
+    ['When', (e) => muted(ongoingKinds.includes(e.kind) ? 'ongoing' : relative(e.at))], ['Event', (e) => badge(eventKinds[e.kind]?.[0] ?? e.kind.replaceAll('-', ' '), eventKinds[e.kind]?.[1])],
     ['Where', eventSubject], ['Cause', (e) => e.cause, 'text'],
   ], { none: 'Nothing has happened yet.' })));
 }
