@@ -81,6 +81,14 @@ groups:
           summary: Node {{ $labels.node }} of {{ $labels.job }} is running out of file descriptors
           description: Raise its limit with ulimit -n or LimitNOFILE, and look for a client that leaks connections.
           runbook_url: docs/how-to/troubleshoot.md#clients-fail
+      - alert: QuireConnectionLimit
+        expr: max by (job, node) (quire_finding{kind="connection_limit"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.node }} of {{ $labels.job }} takes no more connections
+          description: Stop a client that leaks connections, or raise max.connections.
+          runbook_url: docs/how-to/troubleshoot.md#new-connections-hang
       - alert: QuireReplicasOutOfSync
         expr: max by (job, node) (quire_finding{kind="partitions"})
         for: 5m

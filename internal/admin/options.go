@@ -50,6 +50,7 @@ type Options struct {
 	StorageEvents *storage.EventRing
 	GroupEvents   *GroupEvents
 	Connections   func() int
+	Blocking      func() map[string]string // see wire.Server.BlockingLimits
 	Authorizer    *acl.Authorizer
 	Quotas        *quota.Manager
 	Quorum        *quorum.Quorum

@@ -48,6 +48,7 @@ type selfCheck struct {
 	tls              map[string]*tlsconfig.Reloader
 	schemas          *schemaregistry.Registry
 	connections      func() int
+	blocking         func() map[string]string
 	outdated         func() bool
 	isBroker         bool
 	unreportedLosses func() []metadata.Loss
@@ -60,7 +61,7 @@ func newSelfCheck(o Options, lag *LagMeter) *selfCheck {
 		id:  o.ID, image: o.Image, outdated: o.Outdated, config: o.Config, logs: o.Logs,
 		replicas: o.Replicas, deadLetters: o.DeadLetters, tiered: o.Tiered, quorum: o.Quorum,
 		history: o.History, scrub: o.Scrub, strays: o.Strays, tls: o.TLS, schemas: o.Schemas,
-		isBroker: o.IsBroker, unreportedLosses: o.UnreportedLosses, connections: o.Connections, log: o.Log,
+		isBroker: o.IsBroker, unreportedLosses: o.UnreportedLosses, connections: o.Connections, blocking: o.Blocking, log: o.Log,
 	}
 }
 
@@ -109,6 +110,7 @@ func (sc *selfCheck) immediateFindings() []Finding {
 	}
 	all = append(all, findings.OpenFiles(sc.id, vfs.CheckDescriptors(sc.connections()))...)
 	all = append(all, findings.LiveHeap(sc.id, memory.Live(), memory.Process().Limit, memory.Exhausted())...)
+	all = append(all, findings.WaitingConnections(sc.id, sc.blocking())...)
 	all = append(all, findings.UnreportedLosses(sc.id, sc.unreportedLosses())...)
 	return append(all, slices.Concat(sc.diskFindings(), sc.certificateFindings(), sc.schemaFindings())...)
 }

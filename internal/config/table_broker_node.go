@@ -62,7 +62,7 @@ var brokerNode = []Option{
 	{Key: "max.connection.creation.rate", Type: Int, Default: "2147483647", Check: atLeast(0), Mode: ClusterWide,
 		Doc: "New connections per second before accepting is slowed down."},
 	{Key: "max.connections", Type: Int, Default: "2147483647", Check: atLeast(0), Mode: ClusterWide,
-		Doc: "Maximum number of connections on all listeners together."},
+		Doc: "Maximum number of connections on all listeners together. Further ones wait. A dynamic value must be at least 1."},
 	{Key: "max.connections.per.ip", Type: Int, Default: "2147483647", Check: atLeast(0), Mode: ClusterWide,
 		Doc: "Maximum number of connections from one IP address."},
 	{Key: "max.connections.per.ip.overrides", Type: String, Check: perIPOverrides, Mode: ClusterWide,

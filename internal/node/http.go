@@ -101,6 +101,7 @@ func (h *httpServers) newAdmin() *admin.Server {
 		Controller: toController, Controllers: toController.RequestNode, Elections: toController.Elections,
 		Authorizer: h.access.authorizer, Quotas: h.access.quotas, TLS: h.net.tls, Access: login, Schemas: h.registry,
 		Connections: func() int { return b.server.Connections() }, Reaches: h.quorum.sensor.Reaches,
+		Blocking: func() map[string]string { return b.server.BlockingLimits() },
 	})
 }
 

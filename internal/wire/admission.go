@@ -1,10 +1,12 @@
 package wire
 
 import (
+	"fmt"
 	"math"
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -39,13 +41,14 @@ type admission struct {
 	quotas      ConnectionLimits
 	perIP       map[netip.Addr]int
 	perListener map[string]int
+	waiting     map[string]int           // the accepted connections that wait for a slot, by listener name
 	rates       map[string]*rate.Limiter // by listener name; "" is the server's
 }
 
 func newAdmission() admission {
 	return admission{
 		quotas: ConnectionLimits{ConnectionQuota: ConnectionQuota{Unlimited, Unlimited}, PerIP: Unlimited},
-		perIP:  map[netip.Addr]int{}, perListener: map[string]int{},
+		perIP:  map[netip.Addr]int{}, perListener: map[string]int{}, waiting: map[string]int{},
 	}
 }
 
@@ -92,16 +95,40 @@ func (s *Server) throttle(listener string) {
 	}
 }
 
+// reachedLimit returns the setting that allows a listener no further connection, as KEY=VALUE, or "". mu is held.
+func (s *Server) reachedLimit(listener string) string {
+	if q, ok := s.quotas.Listeners[listener]; ok && s.perListener[listener] >= q.Max {
+		return fmt.Sprintf("listener.name.%s.max.connections=%d", strings.ToLower(listener), q.Max)
+	}
+	if len(s.conns) >= s.quotas.Max && !slices.Contains(s.quotas.Exempt, listener) {
+		return fmt.Sprint("max.connections=", s.quotas.Max)
+	}
+	return ""
+}
+
+// BlockingLimits returns the settings for which new connections are waiting now, as KEY=VALUE by listener name.
+func (s *Server) BlockingLimits() map[string]string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	limits := map[string]string{}
+	for listener, n := range s.waiting {
+		if limit := s.reachedLimit(listener); n > 0 && limit != "" {
+			limits[listener] = limit
+		}
+	}
+	return limits
+}
+
 // hasSlot reports whether a listener may have one more connection. mu is held.
 func (s *Server) hasSlot(listener string) bool {
-	if q, ok := s.quotas.Listeners[listener]; ok && s.perListener[listener] >= q.Max {
+	if s.reachedLimit(listener) != "" {
 		return false
 	}
 	descriptors := vfs.ProcessBudget().Connections // prlimit can change it at any time
 	if slices.Contains(s.quotas.Exempt, listener) {
 		return len(s.conns) < descriptors
 	}
-	return len(s.conns) < min(s.quotas.Max, descriptors-descriptors/16) // the rest is for exempt listeners
+	return len(s.conns) < descriptors-descriptors/16 // the rest is for exempt listeners
 }
 
 func remoteIP(nc net.Conn) netip.Addr {
@@ -116,8 +143,13 @@ func (s *Server) admit(l Listener, nc net.Conn) {
 	ip := remoteIP(nc)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if limit := s.reachedLimit(l.Name); limit != "" {
+		s.faults.report("new connections wait until others close", "listener", l.Name, "limit", limit)
+	}
 	for !s.closed && !s.hasSlot(l.Name) {
+		s.waiting[l.Name]++
 		s.changed.Wait()
+		s.waiting[l.Name]--
 	}
 	limit, overridden := s.quotas.PerIPOverrides[ip]
 	if !overridden {

@@ -40,6 +40,7 @@ const (
 	DeletionsWait      Kind = "deletions_wait"
 	NoCommits          Kind = "no_commits"
 	Descriptors        Kind = "descriptors"
+	ConnectionLimit    Kind = "connection_limit"
 	Memory             Kind = "memory"
 	SchemaRegistry     Kind = "schema_registry"
 	SchemaValidation   Kind = "schema_validation"
@@ -53,7 +54,7 @@ var Kinds = []Kind{
 	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, TooManyGroups,
 	FutureTimestamps, GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage,
 	InternalReplicas, Backup, DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate, Clock, Restarting,
-	DeletionsWait, NoCommits, Descriptors, Memory, SchemaRegistry, SchemaValidation,
+	DeletionsWait, NoCommits, Descriptors, Memory, SchemaRegistry, SchemaValidation, ConnectionLimit,
 }
 
 // A Finding is something that is wrong, with its cause and its fix.

@@ -68,6 +68,16 @@ func OpenFiles(node int32, exhausted error) []Finding {
 	return []Finding{New(true, Descriptors, text, fix).OnNode(node)}
 }
 
+// WaitingConnections reports the listeners whose new connections wait. limits has the setting that each listener has reached.
+func WaitingConnections(node int32, limits map[string]string) (all []Finding) {
+	for _, listener := range slices.Sorted(maps.Keys(limits)) {
+		text := fmt.Sprintf("new connections to listener %s of node %d wait, because it has reached %s", listener, node, limits[listener])
+		const fix = "stop a client that leaks connections, or raise the limit; kafka-configs --bootstrap-controller can still connect"
+		all = append(all, New(true, ConnectionLimit, text, fix).OnNode(node))
+	}
+	return all
+}
+
 // LiveHeap reports a node whose stored state leaves too little of its memory limit for requests.
 func LiveHeap(node int32, live, limit int64, exhausted bool) []Finding {
 	if live <= limit/4*3 {

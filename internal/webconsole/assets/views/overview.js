@@ -26,6 +26,7 @@ const kinds = {
   no_commits: ['A partition commits no records', ''],
   memory: ['A node is running out of memory'],
   descriptors: ['A node is running out of file descriptors'],
+  connection_limit: ['A node takes no more connections'],
   disk_slow: ['A disk is slow'],
   certificate: ['A certificate expires'],
   clock: ['A clock is wrong'],
