@@ -180,6 +180,9 @@ func startShell(t *testing.T, program string) *shell {
 	docs, err := filepath.Abs("../../docs")
 	must(err)
 	cmd.Env = append(cmd.Env, "DOCS="+docs) // for hidden commands that copy a file of the manual
+	tests, err := os.Executable()
+	must(err)
+	cmd.Env = append(cmd.Env, "TEST_BINARY="+tests) // see faultyDiskCommand
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	// Every descendant inherits the extra file, so the pipe ends only when all of them have exited.
 	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = writeEnd, writeEnd, []*os.File{writeEnd}

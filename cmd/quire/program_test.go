@@ -15,6 +15,13 @@ import (
 var programDir string
 
 func TestMain(m *testing.M) {
+	if len(os.Args) == 3 && os.Args[1] == faultyDiskCommand {
+		if err := serveOnFaultyDisk(os.Args[2]); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
 	var err error
 	if programDir, err = os.MkdirTemp("", "quire-program"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
