@@ -141,7 +141,11 @@ func adapt(s step) []step {
 		s.command += " --override listeners=PLAINTEXT://127.0.0.1:9092"
 		fallthrough
 	case hasPrefix("quire serve") && !strings.Contains(s.command, "&"):
-		s.command += " --override admin.listener=127.0.0.1:9644 --override console.listener= >serve.out 2>>serve.log"
+		console := ""
+		if has("schema.registry.listener") || has("secure/") { // these pages call the console's API
+			console = "127.0.0.1:8085"
+		}
+		s.command += " --override admin.listener=127.0.0.1:9644 --override console.listener=" + console + " >serve.out 2>>serve.log"
 		return []step{
 			stopServing,
 			{command: s.command + " & serving=$!"},
