@@ -77,6 +77,7 @@ check: ## gofmt, vet, staticcheck and the rules for new lines; takes PACKAGES
 
 test-clients: build ## clients of other languages, and Apache Kafka's own tools, against this build
 	./clients/run
+	PATH="$(CURDIR)/clients/.cache/venv/bin:$$PATH" $(go_test) -count=1 ./cmd/quire -run TestManual/first-steps.md -whole-pages
 
 .PHONY: test-mutations
 test-mutations: ## check that the random tests notice the removal of each listed rule

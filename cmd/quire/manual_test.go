@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -25,6 +26,8 @@ import (
 
 // stepTimeout bounds one command of the manual, including its repetitions.
 const stepTimeout = 3 * time.Minute
+
+var wholePages = flag.Bool("whole-pages", false, "fail if a page of the manual needs a program that is missing")
 
 // TestManual runs each tutorial and how-to guide in a shell and a directory of its own, on free ports.
 // CONTRIBUTING.md describes the blocks and comments that it reads.
@@ -104,6 +107,9 @@ func parseSteps(t *testing.T, pages map[string]string, name, text string) (steps
 		case "needs":
 			if err := exec.Command("sh", "-c", body).Run(); err != nil {
 				t.Logf("the rest of the page is not run:%s: %v", body, err)
+				if *wholePages {
+					t.FailNow()
+				}
 				return steps
 			}
 		}
