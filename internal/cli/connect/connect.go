@@ -76,6 +76,10 @@ func (t target) unreachable(cause error) error {
 		if errors.As(cause, new(x509.UnknownAuthorityError)) {
 			advice = "Add the certificate of the brokers' CA to the truststore in the profile or in --command-config"
 		}
+		// The TLS client withholds a certificate of a CA that the server does not list. Package tls has no type for the alert.
+		if strings.Contains(cause.Error(), "tls: certificate required") {
+			advice = "Put a client certificate from a CA that the brokers trust into the keystore in the profile or in --command-config"
+		}
 		if errors.Is(cause, kerr.SaslAuthenticationFailed) {
 			advice = "Check the user and the password in the profile or in --command-config"
 		}
