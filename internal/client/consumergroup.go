@@ -48,15 +48,27 @@ func (g *ConsumerGroup) Rebalancing() bool {
 
 // DescribeConsumerGroup asks for one group: as a consumer group, then as a classic one.
 func (a *Admin) DescribeConsumerGroup(ctx context.Context, id string) (*ConsumerGroup, error) {
-	g, err := a.describeConsumerProtocolGroup(ctx, id)
-	if g == nil && err == nil {
-		g, err = a.describeClassicGroup(ctx, id)
-	}
+	g, err := a.DescribeMembers(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	g.Coordinator, err = a.FindCoordinator(ctx, "findCoordinator", id)
 	return g, err
+}
+
+// DescribeMembers is DescribeConsumerGroup without the coordinator's address.
+func (a *Admin) DescribeMembers(ctx context.Context, id string) (*ConsumerGroup, error) {
+	g, err := a.describeConsumerProtocolGroup(ctx, id)
+	if g == nil && err == nil {
+		return a.describeClassicGroup(ctx, id)
+	}
+	return g, err
+}
+
+// CoordinatorAdmin returns an Admin for a group coordinator in this process. It has no connections, so it serves only
+// DescribeMembers, CommittedOffsets, CommitGroupOffsets and the methods of Requests.
+func CoordinatorAdmin(r Requests) *Admin {
+	return &Admin{Requests: r, apis: map[kmsg.Key]int16{kmsg.ConsumerGroupDescribe: 0}}
 }
 
 // describeConsumerProtocolGroup returns nil if there is no such group.
@@ -80,7 +92,7 @@ func (a *Admin) describeConsumerProtocolGroup(ctx context.Context, id string) (*
 	case kerr.GroupIDNotFound.Code, kerr.UnsupportedVersion.Code:
 		return nil, nil
 	default:
-		if r.ErrorCode != kerr.GroupAuthorizationFailed.Code {
+		if r.ErrorCode != kerr.GroupAuthorizationFailed.Code && a.dial != nil {
 			a.dial.observer.DescribeFailed(kmsg.ConsumerGroupDescribe, id, r.ErrorCode)
 		}
 		return nil, BrokerError(r.ErrorCode, r.ErrorMessage)

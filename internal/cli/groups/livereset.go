@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -178,7 +179,7 @@ func (r *liveReset) run(ctx context.Context, timeout time.Duration) error {
 	}
 	r.show(g, commits, rows)
 	report := resetReport{Group: r.id}
-	committed := offsetsByPartition(commits)
+	committed := manage.OffsetsByPartition(commits)
 	for _, row := range rows {
 		one := resetRow{Topic: row.Topic, Partition: row.Partition, NewOffset: row.Offset}
 		if offset, ok := committed[row.TopicPartition]; ok {
@@ -209,7 +210,8 @@ func (r *liveReset) confirmAndApply(ctx context.Context, rows []client.Partition
 	if err := command.Confirm(ctx, r.env, fmt.Sprintf("Reset %s of group %s on %s?", partitions, r.id, r.Address()), r.yes); err != nil {
 		return 0, err
 	}
-	removed, err := r.apply(ctx, rows, timeout)
+	warn := func(text string) { fmt.Fprintln(r.env.Stderr, command.Printable("Warning: "+text)) }
+	removed, err := manage.LiveReset{Admin: r.Admin, Group: r.id, Describe: r.group, Warn: warn}.Apply(ctx, rows, timeout)
 	if err != nil {
 		return 0, err
 	}
@@ -219,14 +221,6 @@ func (r *liveReset) confirmAndApply(ctx context.Context, rows []client.Partition
 	}
 	fmt.Fprintln(r.out, ".")
 	return removed, nil
-}
-
-func offsetsByPartition(commits []client.CommittedOffset) map[client.TopicPartition]int64 {
-	offsets := map[client.TopicPartition]int64{}
-	for _, c := range commits {
-		offsets[c.TopicPartition] = c.Offset
-	}
-	return offsets
 }
 
 // group describes the group. A group that does not exist has no members; the commit creates it.
@@ -252,7 +246,7 @@ func (r *liveReset) show(g *client.ConsumerGroup, commits []client.CommittedOffs
 			holder[p] = m.ID
 		}
 	}
-	at := offsetsByPartition(commits)
+	at := manage.OffsetsByPartition(commits)
 	table := [][]string{{"TOPIC", "PARTITION", "CURRENT-OFFSET", "NEW-OFFSET", "MOVES-BY", "CONSUMER-ID"}}
 	for _, row := range rows {
 		line := []string{

@@ -2,6 +2,8 @@ package rest
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -38,7 +40,7 @@ func previewReset(c *call) (any, error) {
 	if to != "earliest" && to != "latest" && c.query.Get("value") == "" {
 		return nil, badRequest("to=%s needs the parameter value", to)
 	}
-	if !g.LagComplete {
+	if !g.LagComplete && g.Uncommitted == 0 { // a running group may not have committed on every partition yet
 		return nil, unavailable("the group's offsets are incomplete: %s", strings.Join(g.Missing, "; "))
 	}
 	if topic := c.query.Get("topic"); topic != "" {
@@ -134,8 +136,9 @@ func (c *call) offsetsOf(topic string, timed bool, ms int64) ([]partitionOffsets
 
 func setOffsets(c *call) (any, error) {
 	var body offsetChanges
+	removeMembers := c.flag("removeMembers")
 	g, err := c.askedGroup()
-	if err = cmp.Or(err, c.decode(&body)); err != nil {
+	if err = cmp.Or(err, c.invalid, c.decode(&body)); err != nil {
 		return nil, err
 	}
 	byTopic := map[*metadata.Topic][]offsetChange{}
@@ -152,7 +155,64 @@ func setOffsets(c *call) (any, error) {
 	if g.Type == "share" {
 		return done{}, c.alterShareOffsets(byTopic)
 	}
+	if removeMembers && g.Type != "streams" && len(body.Offsets) > 0 {
+		return c.resetRunning(body.Offsets)
+	}
 	return done{}, c.commitOffsets(byTopic)
+}
+
+// resetRunning resets a consumer group as quire group reset does. Its members rejoin at the new offsets.
+func (c *call) resetRunning(changes []offsetChange) (any, error) {
+	if err := c.require(acl.Read, acl.Group, c.group()); err != nil {
+		return nil, err
+	}
+	var rows []client.PartitionOffset
+	for _, o := range changes {
+		partition := client.TopicPartition{Topic: o.Topic, Partition: *o.Partition}
+		rows = append(rows, client.PartitionOffset{TopicPartition: partition, Offset: *o.Offset})
+	}
+	local, warnings := client.CoordinatorAdmin(c.askCoordinator), []string{}
+	reset := manage.LiveReset{
+		Admin: local, Group: c.group(),
+		Describe: func(ctx context.Context) (*client.ConsumerGroup, error) {
+			return local.DescribeMembers(ctx, c.group())
+		},
+		Warn: func(text string) { warnings = append(warnings, text) },
+	}
+	removed, err := reset.Apply(c.ctx, rows, requestTimeout)
+	if refusal, ok := errors.AsType[*kerr.Error](err); ok {
+		return nil, kafkaError(refusal.Code, new(err.Error()))
+	} else if err != nil {
+		return nil, conflict("%v", err)
+	}
+	return map[string]any{"removedMembers": removed, "warnings": warnings}, nil
+}
+
+// askCoordinator sends a request of a reset to this broker. It translates between the names and ids of topics by the call's image:
+// the handler of Metadata needs a connection, and an OffsetFetch response has only ids.
+func (c *call) askCoordinator(ctx context.Context, _ string, req kmsg.Request) (kmsg.Response, error) {
+	if asked, ok := req.(*kmsg.MetadataRequest); ok {
+		resp := kmsg.NewPtrMetadataResponse()
+		for _, topic := range asked.Topics {
+			t, err := c.topicNamed(*topic.Topic)
+			if err != nil {
+				return nil, err
+			}
+			resp.Topics = append(resp.Topics, kmsg.MetadataResponseTopic{Topic: topic.Topic, TopicID: t.ID})
+		}
+		return resp, nil
+	}
+	resp, err := c.client.Request(ctx, req)
+	if fetched, ok := resp.(*kmsg.OffsetFetchResponse); ok {
+		for _, g := range fetched.Groups {
+			for i := range g.Topics {
+				if t := c.img.TopicByID(g.Topics[i].TopicID); t != nil {
+					g.Topics[i].Topic = t.Name
+				}
+			}
+		}
+	}
+	return resp, err
 }
 
 func (c *call) commitOffsets(byTopic map[*metadata.Topic][]offsetChange) error {

@@ -1,10 +1,10 @@
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
 import { request, useApi } from '../lib/api.js';
-import { count, plural, sum } from '../lib/format.js';
+import { count, plural, sentence, sum } from '../lib/format.js';
 import { ask, field, positionField, positionOf, select, withValue, withValues } from '../lib/forms.js';
 import { groupPath, navigate, param, setParams, withParams } from '../lib/router.js';
-import { badge, code, html, loaded, muted, notice, table } from '../lib/widgets.js';
+import { badge, html, loaded, muted, notice, table } from '../lib/widgets.js';
 
 const targets = [['earliest', 'Earliest'], ['latest', 'Latest'], ['time', 'A time'], ['offset', 'An offset'], ['shift', 'Current, shifted']];
 
@@ -21,8 +21,18 @@ function effect(o) {
   return move(o) < 0 ? badge(`reads ${count(-move(o))} again`, 'info') : badge(`skips ${count(move(o))}`, 'warn');
 }
 
-/** The preview, with each offset editable. What it shows is what is committed. @param {{group: Api.Group, planned: Api.OffsetChange[]}} props */
-function Plan({ group, planned }) {
+/** Only the members of a consumer group can be made to rejoin. @param {Api.Group} group */
+const mustStop = (group) => group.memberCount > 0 && !['classic', 'consumer'].includes(group.type);
+
+/** Returns the warnings, or the error. @param {string} id @param {Api.OffsetChange[]} offsets @returns {Promise<string[]>} */
+const resetRunning = (id, offsets) => request('PUT', withParams(groupPath(id, '/offsets'), { removeMembers: 'true' }), { offsets })
+  .then(({ warnings }) => warnings.map((/** @type {string} */ text) => `The offsets were reset. Warning: ${text}`), (error) => [sentence(error.message)]);
+
+/**
+ * The preview, with each offset editable. What it shows is what is committed. It is replaced when the members leave, so its parent shows the warnings.
+ * @param {{group: Api.Group, planned: Api.OffsetChange[], warn: (texts: string[]) => void}} props
+ */
+function Plan({ group, planned, warn }) {
   const [texts, setTexts] = useState(planned.map((o) => String(o.offset)));
   const offsets = planned.map((o, i) => ({ ...o, offset: texts[i] === '' ? NaN : Number(texts[i]) }));
   return html`${table('Preview of the reset', [...offsets.entries()], [
@@ -32,14 +42,18 @@ function Plan({ group, planned }) {
   ], { none: 'The group has no committed offsets.' })}
     <footer>${muted('This is a preview. Nothing has changed.')}${ask('Reset offsets', {
   title: `Reset the offsets of ${group.id}?`, confirm: 'Reset', danger: true,
-  body: html`<p>On ${plural(offsets.length, 'partition')}, the group will read ${plural(sum(offsets, (o) => Math.max(0, -move(o))), 'offset')} again and skip ${count(sum(offsets, (o) => Math.max(0, move(o))))}.</p>`,
-  submit: () => request('PUT', groupPath(group.id, '/offsets'), { offsets }).then(() => navigate(groupPath(group.id))),
-}, 'primary', group.memberCount > 0 || offsets.length === 0 || !offsets.every(isValid))}</footer>`;
+  body: html`<p>On ${plural(offsets.length, 'partition')}, the group will read ${plural(sum(offsets, (o) => Math.max(0, -move(o))), 'offset')} again and skip ${count(sum(offsets, (o) => Math.max(0, move(o))))}.</p>
+    ${group.memberCount > 0 && notice('The group is running. All its members pause for a rebalance, and continue from the new offsets.', 'warn')}`,
+  submit: () => group.memberCount > 0
+    ? resetRunning(group.id, offsets).then((warnings) => warnings.length > 0 ? warn(warnings) : navigate(groupPath(group.id)))
+    : request('PUT', groupPath(group.id, '/offsets'), { offsets }).then(() => navigate(groupPath(group.id))),
+}, 'primary', mustStop(group) || offsets.length === 0 || !offsets.every(isValid))}</footer>`;
 }
 
 /** @param {Api.Group} group */
 export function Reset(group) {
   const [previews, setPreviews] = useState(0);
+  const [warnings, warn] = useState(/** @type {string[]} */ ([]));
   const [to, value, topic] = [param('to') || 'earliest', param('value'), param('topic')];
   /** @type {import('../lib/api.js').Resource<{offsets: Api.OffsetChange[]}>} */
   const plan = useApi(withParams(groupPath(group.id, '/reset'), { to, value, topic }), { every: 0, version: [previews, group.memberCount > 0] });
@@ -48,7 +62,7 @@ export function Reset(group) {
     setPreviews(previews + 1);
   });
   return html`
-    ${group.memberCount > 0 && notice(['Stop the group’s members before you reset it here. ', code('quire group reset'), ' resets a running consumer group.'], 'warn')}
+    ${mustStop(group) && notice('Stop the group’s members before you reset it.', 'warn')}${warnings.map((text) => notice(text, 'warn'))}
     <section class="card">
       <form class="toolbar" onSubmit=${submit}>
         ${select('Topic', topic, [['', 'All'], ...group.topics.map((t) => [t, t])], (name) => setParams({ topic: name }))}
@@ -57,6 +71,6 @@ export function Reset(group) {
         ${to === 'shift' && field('Shift by', { name: 'at', type: 'number', required: true, defaultValue: value })}
         <button>Preview</button>
       </form>
-      ${loaded(plan.current ? plan : { current: false }, ({ offsets }) => h(Plan, { group, planned: offsets }))}
+      ${loaded(plan.current ? plan : { current: false }, ({ offsets }) => h(Plan, { group, planned: offsets, warn }))}
     </section>`;
 }

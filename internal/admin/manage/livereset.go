@@ -1,4 +1,4 @@
-package groups
+package manage
 
 import (
 	"context"
@@ -13,8 +13,17 @@ import (
 
 	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/client"
-	"github.com/quire-log/quire/internal/command"
 )
+
+// A LiveReset sets the offsets of a consumer group whose members may be running.
+type LiveReset struct {
+	Admin *client.Admin
+	Group string
+	// Describe returns the group as it is now.
+	Describe func(context.Context) (*client.ConsumerGroup, error)
+	// Warn receives the reasons why a member may have kept its position.
+	Warn func(text string)
+}
 
 // errStillMembers is the error of a group whose members rejoin faster than the offsets can be committed.
 var errStillMembers = errors.New("members rejoined before the offsets could be committed, on every attempt; nothing was changed")
@@ -32,9 +41,9 @@ func (e *overwrittenError) Error() string {
 	return fmt.Sprintf("the reset did not hold: %s-%d is at offset %d, not %d", e.want.Topic, e.want.Partition, e.got, e.want.Offset)
 }
 
-// apply resets the offsets and checks that they hold. It returns how many members it removed at first.
+// Apply resets the offsets and checks that they hold. It returns how many members it removed at first.
 // Its waits end early enough for the last requests to be answered before the deadline.
-func (r *liveReset) apply(ctx context.Context, rows []client.PartitionOffset, timeout time.Duration) (int, error) {
+func (r LiveReset) Apply(ctx context.Context, rows []client.PartitionOffset, timeout time.Duration) (int, error) {
 	end := time.Now().Add(min(deadline.Left(ctx), timeout) / 6 * 5)
 	removed, err := r.move(ctx, rows, end, min(timeout/2, time.Until(end)))
 	if err != nil {
@@ -50,7 +59,7 @@ func (r *liveReset) apply(ctx context.Context, rows []client.PartitionOffset, ti
 		if attempt == resetAttemptsMax {
 			return 0, fmt.Errorf("%w. A consumer commits after it is removed; stop the consumers and reset again", err)
 		}
-		fmt.Fprintln(r.env.Stderr, command.Printable("Warning: "+err.Error()+". Resetting again."))
+		r.Warn(err.Error() + ". Resetting again.")
 		// A member that is rejoining has made its last commit, and has not fetched its offsets yet. So this does not wait.
 		if _, again := r.move(ctx, rows, end, 0); again != nil {
 			return 0, fmt.Errorf("%w, and the next attempt failed: %w", err, again)
@@ -61,12 +70,12 @@ func (r *liveReset) apply(ctx context.Context, rows []client.PartitionOffset, ti
 
 // watch checks the offsets until the group has a member again, or for at most wait. Until then the coordinator accepts commits
 // from non-members, and aiokafka sends one when it learns that it was removed.
-func (r *liveReset) watch(ctx context.Context, rows []client.PartitionOffset, wait time.Duration) error {
+func (r LiveReset) watch(ctx context.Context, rows []client.PartitionOffset, wait time.Duration) error {
 	err := client.Retry{Every: resetRetryAfter, Until: time.Now().Add(wait)}.Do(ctx, func() error {
-		g, err := r.group(ctx) // before the offsets: if they are intact while the group has a member, they stay intact
+		g, err := r.Describe(ctx) // before the offsets: if they are intact while the group has a member, they stay intact
 		var commits []client.CommittedOffset
 		if err == nil {
-			commits, err = r.CommittedOffsets(ctx, r.id)
+			commits, err = r.Admin.CommittedOffsets(ctx, r.Group)
 		}
 		if err != nil {
 			return fmt.Errorf("the offsets were reset, but checking that they held failed: %w", err)
@@ -77,15 +86,24 @@ func (r *liveReset) watch(ctx context.Context, rows []client.PartitionOffset, wa
 		return client.Transientf("no member has rejoined within %v", max(wait, 0).Round(time.Millisecond))
 	})
 	if client.IsTransient(err) {
-		fmt.Fprintf(r.env.Stderr, "Warning: %v. A late one may still commit its old position.\n", err)
+		r.Warn(err.Error() + ". A late one may still commit its old position.")
 		return nil
 	}
 	return err
 }
 
+// OffsetsByPartition indexes committed offsets.
+func OffsetsByPartition(commits []client.CommittedOffset) map[client.TopicPartition]int64 {
+	offsets := map[client.TopicPartition]int64{}
+	for _, c := range commits {
+		offsets[c.TopicPartition] = c.Offset
+	}
+	return offsets
+}
+
 // checkOffsets returns an *overwrittenError for the first row that is not committed.
 func checkOffsets(rows []client.PartitionOffset, commits []client.CommittedOffset) error {
-	at := offsetsByPartition(commits)
+	at := OffsetsByPartition(commits)
 	for _, row := range rows {
 		got, ok := at[row.TopicPartition]
 		if !ok {
@@ -104,13 +122,13 @@ func checkOffsets(rows []client.PartitionOffset, commits []client.CommittedOffse
 // A coordinator accepts a commit from a non-member only while the group is empty. So once the commit succeeds, the coordinator
 // rejects the commits of all earlier members, and later members fetch the new offsets. If members rejoin before the commit, move
 // removes them again, until end.
-func (r *liveReset) move(
+func (r LiveReset) move(
 	ctx context.Context, rows []client.PartitionOffset, end time.Time, settle time.Duration,
 ) ([]client.GroupMember, error) {
 	out := map[string]client.GroupMember{}
 	began := time.Now()
 	err := client.Retry{Every: resetRetryAfter, Until: end}.Do(ctx, func() error {
-		g, err := r.group(ctx)
+		g, err := r.Describe(ctx)
 		if err != nil {
 			return err
 		}
@@ -121,13 +139,13 @@ func (r *liveReset) move(
 		if err := r.fence(ctx, g, out); err != nil {
 			return err
 		}
-		err = r.CommitGroupOffsets(ctx, r.id, rows)
+		err = r.Admin.CommitGroupOffsets(ctx, r.Group, rows)
 		if client.Is(err, kerr.UnknownMemberID, kerr.NonEmptyGroup, kerr.RebalanceInProgress,
 			kerr.StaleMemberEpoch, kerr.IllegalGeneration) {
 			return client.Transient(errStillMembers)
 		}
 		if err == nil && g.Rebalancing() && settle > 0 {
-			fmt.Fprintln(r.env.Stderr, "Warning: the group was still rebalancing. "+
+			r.Warn("the group was still rebalancing. " +
 				"Restart consumers with a cooperative assignor, which may have kept their positions.")
 		}
 		return err
@@ -142,14 +160,14 @@ func (r *liveReset) move(
 const resetRetryAfter = 20 * time.Millisecond
 
 // fence removes the members of a group, and adds them to out. A member that has left meanwhile is no error.
-func (r *liveReset) fence(ctx context.Context, g *client.ConsumerGroup, out map[string]client.GroupMember) error {
+func (r LiveReset) fence(ctx context.Context, g *client.ConsumerGroup, out map[string]client.GroupMember) error {
 	leave := kmsg.NewPtrLeaveGroupRequest()
-	leave.Group = r.id
+	leave.Group = r.Group
 	for _, m := range g.Members {
 		out[m.ID] = m
 		if !m.IsClassic() {
 			beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-			beat.Group, beat.MemberID, beat.InstanceID, beat.MemberEpoch, beat.RebalanceTimeoutMillis = r.id, m.ID, m.Instance, -1, -1
+			beat.Group, beat.MemberID, beat.InstanceID, beat.MemberEpoch, beat.RebalanceTimeoutMillis = r.Group, m.ID, m.Instance, -1, -1
 			resp, err := client.Call[*kmsg.ConsumerGroupHeartbeatResponse](ctx, r.Admin, "removeMembersFromConsumerGroup", beat)
 			if err == nil {
 				err = client.BrokerError(resp.ErrorCode, resp.ErrorMessage)
