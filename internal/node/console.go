@@ -134,7 +134,7 @@ func (h *httpServers) listenConsole(byDefault bool) error {
 	}
 	h.console = webconsole.Start(l, o)
 	h.consoleURL.Store(new(h.console.URLOn(h.net.listeners[0].endpoint().Host)))
-	h.run(h.consoleAPI.SampleTraffic)
+	h.run(h.consoleAPI.KeepHistory)
 	h.log.Info("serving the web console", "url", h.console.URL())
 	return nil
 }

@@ -87,6 +87,7 @@ type API struct {
 	previewing chan struct{}
 	diskWait   *admin.DiskWait
 	history    trafficHistory
+	lags       lagHistory
 }
 
 // New returns an API. It builds nothing until the first request.
@@ -269,5 +270,6 @@ func (c *call) serve(e *endpoint) (any, error) {
 	if err := c.reserveAbout(0); err != nil {
 		return nil, err
 	}
+	c.lags.want()
 	return e.handle(c)
 }

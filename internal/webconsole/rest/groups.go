@@ -144,8 +144,9 @@ type groupDetail struct {
 	Members     []member         `json:"members"`
 	Offsets     []admin.GroupLag `json:"offsets"`
 	// DeadLetterTopic is that of a share group, if the caller may see it.
-	DeadLetterTopic string   `json:"deadLetterTopic,omitempty"`
-	Allowed         []string `json:"allowed"`
+	DeadLetterTopic string     `json:"deadLetterTopic,omitempty"`
+	Allowed         []string   `json:"allowed"`
+	LagHistory      []lagPoint `json:"lagHistory,omitempty"`
 }
 
 func (c *call) detail(row groupRow) *groupDetail {
@@ -226,6 +227,7 @@ func describeGroup(c *call) (any, error) {
 	g, err := c.askedGroup()
 	if err == nil {
 		g.Allowed = c.allowed(acl.Group, g.ID)
+		g.LagHistory = c.lags.of(g.ID, slices.DeleteFunc(slices.Clone(g.Topics), func(t string) bool { return !c.seesTopic(t) }))
 	}
 	return g, err
 }

@@ -50,9 +50,10 @@ func (a *API) traffic(img *metadata.Image) trafficSample {
 	return s
 }
 
-// SampleTraffic keeps the history of this broker's traffic, until ctx ends.
-func (a *API) SampleTraffic(ctx context.Context) {
+// KeepHistory samples this broker's traffic and the lag of its groups, until ctx ends.
+func (a *API) KeepHistory(ctx context.Context) {
 	for timing.Sleep(ctx, timing.UntilTick(a.node.ID, sampleInterval)) {
 		a.history.add(a.traffic(a.node.Image()))
+		a.lags.sample(a.node.Admin.Lag.GroupLags)
 	}
 }

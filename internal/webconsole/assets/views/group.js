@@ -14,16 +14,12 @@ import { countsOffsets } from './topics.js';
 
 const samplesMax = 300;
 
-/** The total lag of the last group that was open, so that its chart outlasts a look at another page. */
-const history = { id: '', points: /** @type {number[][]} */ ([]) };
-
 const atMost = () => [muted(countsOffsets('at most')), ' '];
 
 /** @param {Api.Group} group */
-function Lag({ id, offsets, members, lagRecords, type, uncommittedPartitions, uncommittedRecords }) {
-  const [points, setPoints] = useState(history.id === id ? history.points : []);
+function Lag({ offsets, members, lagRecords, lagHistory = [], type, uncommittedPartitions, uncommittedRecords }) {
+  const [points, setPoints] = useState(() => lagHistory.map((p) => [Date.now() - p.ageMs, p.records]));
   useEffect(() => setPoints((old) => [...old.slice(-samplesMax), [Date.now(), lagRecords]]), [offsets]);
-  Object.assign(history, { id, points });
   const largest = offsets.reduce((most, l) => Math.max(most, l.records), 0);
   /** @param {Api.Lag} l */
   const owners = (l) => members.filter((m) => Object.hasOwn(m.assignment, l.topic) && m.assignment[l.topic]?.includes(l.partition)).map((m) => m.clientId || m.id).join(', ');
@@ -37,7 +33,7 @@ function Lag({ id, offsets, members, lagRecords, type, uncommittedPartitions, un
       [type === 'share' ? 'Start offset' : 'Committed', (l) => [l.committed >= 0 && l.committed < l.logStartOffset && badge('deleted', 'bad'), l.beyondEnd && badge('beyond the end', 'bad'), count(l.committed)], 'num', (l) => l.committed],
       ['Last stable offset', (l) => count(l.lastStableOffset), 'num minor', (l) => l.lastStableOffset], ['Assigned to', (l) => owners(l) || muted('–'), '', owners],
     ], { none: 'The group has no committed offsets.', paged: true })),
-    card('Total lag', h(Chart, { label: 'Total lag in records over time', series: ['Records'], points, steps: countSteps, format: count }), muted('Since you opened this group')),
+    card('Total lag', h(Chart, { label: 'Total lag in records over time', series: ['Records'], points, steps: countSteps, format: count }), muted('The last minutes')),
   ];
 }
 
