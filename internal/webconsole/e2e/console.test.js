@@ -382,6 +382,12 @@ test('groups show lag, members and history, and offsets are reset', async () => 
   assert.deepEqual(await committed(), [3000, 2999, 3000]);
 });
 
+test('a topic shows its write rate', async () => {
+  await open('/topics/page-views/partitions');
+  await see(/^[1-9][\d,.]*\/s$/, page.locator('.figures'));
+  await page.getByRole('img', { name: 'Offsets written per second' }).waitFor();
+});
+
 test('the keyboard opens and closes a dialog', async () => {
   await open('/topics');
   await see('shop-orders');

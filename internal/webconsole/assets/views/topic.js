@@ -1,6 +1,8 @@
 import { h } from 'preact';
+import { useMemo, useRef } from 'preact/hooks';
 import { may } from '../lib/access.js';
 import { request, useApi } from '../lib/api.js';
+import { Chart, countSteps } from '../lib/chart.js';
 import { count, plural, size, sum, unknown } from '../lib/format.js';
 import { ask, checkTyped, field, typedField } from '../lib/forms.js';
 import { menu } from '../lib/menu.js';
@@ -67,6 +69,26 @@ function Consumers({ name, partitionList, missing }) {
   ], { none: 'No group has committed an offset on this topic.' }), missing));
 }
 
+const samplesMax = 300;
+
+/** Derives [time, offsets per second] from the high watermarks of successive answers. @param {Api.Topic | undefined} topic */
+function useWriteRates(topic) {
+  const last = useRef({ id: '', at: 0, end: 0, points: /** @type {number[][]} */ ([]) });
+  return useMemo(() => {
+    if (!topic || topic.partitionList.some((p) => p.highWatermark < 0)) return [];
+    const [before, at, end] = [last.current, Date.now(), sum(topic.partitionList, (p) => p.highWatermark)];
+    const rate = Math.max(0, end - before.end) * 1000 / Math.max(1, at - before.at);
+    last.current = { id: topic.id, at, end, points: before.id === topic.id ? [...before.points.slice(-samplesMax), [at, rate]] : [] };
+    return last.current.points;
+  }, [topic]);
+}
+
+/** @param {number | undefined} rate */
+const perSecond = (rate) => rate === undefined ? unknown : `${count(Number(rate.toFixed(rate < 10 ? 1 : 0)))}/s`;
+
+/** @param {number[][]} points */
+const rateCard = (points) => card('Write rate', h(Chart, { label: 'Offsets written per second', series: ['Offsets'], points, steps: countSteps, format: perSecond }), muted('Since you opened this topic'));
+
 /** Nothing that changes records or partitions is offered on an internal topic. @param {Api.Topic} topic @param {Api.Operation} operation */
 const mayChange = ({ internal, allowed }, operation) => !internal && allowed.includes(operation);
 
@@ -79,18 +101,19 @@ export function Topic({ name, tab }) {
   const resource = useApi(topicPath(name));
   /** @type {Resource<{subjects: string[]}>} */
   const subjects = useApi(resource.data ? `${topicPath(name)}/own-subjects` : null, { every: 0 });
+  const rates = useWriteRates(resource.data);
   const schemaLinks = (subjects.data?.subjects ?? []).map((subject) => [link(subjectPath(subject), subject), ' ']);
   return html`${heading(name, [['/topics', 'Topics']], resource.data && menu('Actions', actions(resource.data)))}
     ${loaded(resource, (topic) => [
     topic.wantedReplicationFactor && notice([`The replication factor is changing to ${topic.wantedReplicationFactor}. `, may('Describe') && link('/brokers', 'Follow or cancel it.')]),
     stats({
-      Partitions: count(topic.partitions), Replication: [topic.replicationFactor, health(topic)], Records: recordCount(topic),
+      Partitions: count(topic.partitions), Replication: [topic.replicationFactor, health(topic)], Records: recordCount(topic), 'Write rate': perSecond(rates.at(-1)?.[1]),
       'On disk': size(topic.bytes), Cleanup: topic.cleanupPolicy?.replace(',', ', ') ?? unknown, Retention: retentionOf(topic),
       ...schemaLinks.length > 0 && { Schemas: schemaLinks },
     }, 'figures'),
     topic.partitionList.some((p) => p.leader < 0) && topic.allowed.includes('DescribeConfigs') && h(Elections, { topic: name }),
     tabs((rest) => topicPath(name) + rest, tab, [
-      ['', 'Records', () => h(Records, { ...topic, key: topic.id }), topic.allowed.includes('Read')], ['partitions', 'Partitions', () => partitionCard(topic)],
+      ['', 'Records', () => h(Records, { ...topic, key: topic.id }), topic.allowed.includes('Read')], ['partitions', 'Partitions', () => [partitionCard(topic), rateCard(rates)]],
       ['groups', 'Groups', () => h(Consumers, topic)], ['configs', 'Configs', () => h(Configs, topic), topic.allowed.includes('DescribeConfigs')],
       ['produce', 'Produce', () => h(Produce, { topic, subjects }), mayChange(topic, 'Write')], ['delete', 'Delete data', () => h(DeleteData, topic), mayChange(topic, 'Delete')],
     ]),
