@@ -36,7 +36,6 @@ type catalog struct {
 	remoteMetadata remoteMetadata
 	broker         int32
 	skipped        func(error) // is called for each record that cannot be decoded
-	batchBytes     int         // of a snapshot
 
 	// busy is the lock for the fields below. It is held while the topic is read, so it is a channel that a waiter can give up on.
 	busy    chan struct{}
@@ -50,6 +49,7 @@ type replayed struct {
 	start      storage.Offset // the records below it were deleted without a snapshot
 	next       storage.Offset // the next offset to replay
 	snapshotAt storage.Offset // of the last snapshot, finished or not
+	hasGap     bool           // offsets were missing, which a repair may yet bring back
 	partitions map[namedPartition]*remotePartition
 	tokens     map[string]bool // the tokens of this cluster's claims on the store
 }
@@ -77,7 +77,7 @@ func (s segment) lastEpoch() storage.Epoch { return s.EpochAt(s.End - 1) }
 
 func newCatalog(source remoteMetadata, broker int32) *catalog {
 	return &catalog{
-		remoteMetadata: source, broker: broker, busy: make(chan struct{}, 1), skipped: func(error) {}, batchBytes: snapshotBatchBytes,
+		remoteMetadata: source, broker: broker, busy: make(chan struct{}, 1), skipped: func(error) {},
 		replayed: replayed{tokens: map[string]bool{}, partitions: map[namedPartition]*remotePartition{}},
 	}
 }
@@ -168,6 +168,7 @@ func (c *catalog) replay(batches []byte) error {
 		if err = cmp.Or(err, records.Err()); err != nil {
 			return err
 		}
+		c.hasGap = c.hasGap || e.BaseOffset() > c.next
 		c.next = e.LastOffset() + 1
 		batches = batches[len(e):]
 	}
@@ -253,10 +254,7 @@ func (c *catalog) appendEvent(ctx context.Context, e event) error {
 
 // append appends a record, and returns its offset once the catalog has replayed it.
 func (c *catalog) append(ctx context.Context, r record.Record) (storage.Offset, error) {
-	b := record.NewBuilder()
-	r.Timestamp = time.Now().UnixMilli()
-	b.Add(r)
-	batch, err := b.Batch(nil)
+	batch, err := batchOf(time.Now(), r)
 	if err != nil {
 		return 0, err
 	}

@@ -16,7 +16,7 @@
 //	I7  a local segment is deleted in favour of its copy only when no sweeper with outdated cluster metadata can delete that copy
 //	I8  only the cluster that owns the store uploads to it, and it deletes there only while one of its running brokers holds the claim
 //	I9  a segment with erased records is deleted only after a copy without them is recorded as finished
-//	I10 records of __remote_log_metadata are deleted only before a committed snapshot whose replay gives the same catalog.
+//	I10 records of __remote_log_metadata are deleted only before a snapshot that all replicas have, and that says the same.
 //	    No broker acts on a part of one
 //
 // Until the node stops, Manager.Run schedules the tasks, and a second goroutine maintains the claim on the store. Further goroutines

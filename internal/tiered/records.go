@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
@@ -77,6 +78,15 @@ func (e *event) encode(broker int32, now time.Time) []byte {
 	}
 	b = kbin.AppendCompactNullableBytes(b, s.Locator)
 	return append(b, byte(e.state), noTags)
+}
+
+func batchOf(now time.Time, records ...record.Record) (record.Batch, error) {
+	b := record.NewBuilder()
+	for _, r := range records {
+		r.Timestamp = now.UnixMilli()
+		b.Add(r)
+	}
+	return b.Batch(nil)
 }
 
 var errNewerRecord = errors.New("this broker needs an upgrade to read the record's version")

@@ -2,9 +2,11 @@ package tiered
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 	"time"
 
@@ -25,53 +27,81 @@ const (
 	recordedAtPrefix = "quire-recorded-at:"
 
 	// snapshotSlack is how many records a partition may have beyond twice those of its snapshot.
-	snapshotSlack      = 16
-	snapshotBatchBytes = metadataReadBytes / 2
+	snapshotSlack   = 16
+	snapshotTimeout = time.Minute
 )
 
-// A metadataLeader changes a partition of __remote_log_metadata that this broker leads.
+// A metadataLeader changes a partition of __remote_log_metadata that this broker leads, in one leader epoch.
 type metadataLeader interface {
-	// appendAt is like remoteMetadata.append. It returns a *storage.UnexpectedOffsetError unless the log ends at the offset.
-	appendAt(ctx context.Context, offset storage.Offset, b record.Batch) (storage.Offset, error)
+	// mayTrim reports whether every replica has all committed records, and every broker can skip to a snapshot.
+	mayTrim() bool
+	// appendAt is like remoteMetadata.append. It stops with a *storage.UnexpectedOffsetError if a record comes between the offset and
+	// the last batch.
+	appendAt(ctx context.Context, offset storage.Offset, batches ...record.Batch) (storage.Offset, error)
 	deleteBelow(ctx context.Context, offset storage.Offset) error
 }
 
 // trim replaces the partition's records by a snapshot, if one is due. keeps I10
 func (c *catalog) trim(ctx context.Context, leader metadataLeader) error {
-	batches, first, err := c.dueSnapshot()
-	if err != nil || len(batches) == 0 {
+	if !leader.mayTrim() || !c.snapshotDue() {
+		return nil
+	}
+	fresh, err := c.replayAgain(ctx)
+	if err != nil || !fresh.snapshotDue() {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(len(batches)+1)*metadataTimeout)
-	defer cancel()
-	next := first
-	for _, b := range batches {
-		next, err = leader.appendAt(ctx, next, b)
-		if errors.As(err, new(*storage.UnexpectedOffsetError)) { // another record has outdated the snapshot
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("writing a snapshot to %s: %w", MetadataTopic, err)
-		}
+	batches, err := fresh.snapshot()
+	if err != nil {
+		return err
 	}
-	if err := leader.deleteBelow(ctx, first); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, snapshotTimeout)
+	defer cancel()
+	_, err = leader.appendAt(ctx, fresh.next, batches...)
+	if errors.As(err, new(*storage.UnexpectedOffsetError)) { // another record has outdated the snapshot
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("writing a snapshot to %s: %w", MetadataTopic, err)
+	}
+	if !leader.mayTrim() {
+		return nil
+	}
+	if err := leader.deleteBelow(ctx, fresh.next); err != nil {
 		return fmt.Errorf("deleting the outdated records of %s: %w", MetadataTopic, err)
 	}
 	return nil
 }
 
-// dueSnapshot returns the batches of a snapshot, if one is due, and the offset at which they are true.
-func (c *catalog) dueSnapshot() ([]record.Batch, storage.Offset, error) {
+func (c *catalog) snapshotDue() bool {
 	c.lock()
 	defer c.unlock()
 	records := len(c.tokens)
 	for _, p := range c.partitions {
 		records += 2*len(p.segments) + 4*len(p.deleted) + 4
 	}
-	if int(c.next-c.snapshotAt) <= 2*records+snapshotSlack || c.hasPluginSegment() {
-		return nil, 0, nil
+	return int(c.next-c.snapshotAt) > 2*records+snapshotSlack && !c.hasGap && !c.hasPluginSegment()
+}
+
+// replayAgain returns what the log says now. That differs from c if an unclean election has replaced records that c had read.
+// It leaves out the empty partitions that c has dropped.
+func (c *catalog) replayAgain(ctx context.Context) (*catalog, error) {
+	fresh := newCatalog(c.remoteMetadata, c.broker)
+	if err := fresh.refresh(ctx); err != nil {
+		return nil, err
 	}
-	w := snapshotWriter{broker: c.broker, now: time.Now(), batchBytes: c.batchBytes}
+	c.lock()
+	defer c.unlock()
+	if c.next == fresh.next {
+		maps.DeleteFunc(fresh.partitions, func(id namedPartition, p *remotePartition) bool {
+			return len(p.segments) == 0 && c.partitions[id] == nil
+		})
+	}
+	return fresh, nil
+}
+
+// snapshot returns batches that are true at the offset c.next. Nobody else may use c.
+func (c *catalog) snapshot() ([]record.Batch, error) {
+	w := snapshotWriter{broker: c.broker, now: time.Now()}
 	for token := range c.tokens {
 		w.add(record.Record{Key: []byte(tokenPrefix + token)})
 	}
@@ -79,8 +109,7 @@ func (c *catalog) dueSnapshot() ([]record.Batch, storage.Offset, error) {
 	for id, p := range c.partitions {
 		w.addPartition(id, p)
 	}
-	batches, err := w.batches()
-	return batches, c.next, err
+	return w.batches, w.err
 }
 
 // hasPluginSegment reports whether a Kafka plug-in has a segment here. The catalog does not keep all fields of its records.
@@ -105,26 +134,18 @@ func offsetInKey(key []byte, prefix string) (storage.Offset, bool) {
 	return storage.Offset(offset), err == nil
 }
 
-// A snapshotWriter divides the records of a snapshot into batches.
+// A snapshotWriter gives each segment its own batch. So no broker sees an earlier state of it, and a damaged batch costs only that segment.
 type snapshotWriter struct {
-	broker     int32
-	now        time.Time
-	batchBytes int
+	broker int32
+	now    time.Time
 
-	builders []*record.Builder
-	room     int // in the last batch
+	batches []record.Batch
+	err     error
 }
 
-// add puts records into one batch, so that no broker acts on only some of them.
 func (w *snapshotWriter) add(records ...record.Record) {
-	if w.room <= 0 {
-		w.builders, w.room = append(w.builders, record.NewBuilder()), w.batchBytes
-	}
-	for _, r := range records {
-		r.Timestamp = w.now.UnixMilli()
-		w.builders[len(w.builders)-1].Add(r)
-		w.room -= len(r.Key) + len(r.Value)
-	}
+	b, err := batchOf(w.now, records...)
+	w.batches, w.err = append(w.batches, b), cmp.Or(w.err, err)
 }
 
 func (w *snapshotWriter) addPartition(id namedPartition, p *remotePartition) {
@@ -158,15 +179,4 @@ func (w *snapshotWriter) addSegment(id namedPartition, s segment) {
 		}
 	}
 	w.add(records...)
-}
-
-func (w *snapshotWriter) batches() (all []record.Batch, _ error) {
-	for _, builder := range w.builders {
-		b, err := builder.Batch(nil)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, b)
-	}
-	return all, nil
 }

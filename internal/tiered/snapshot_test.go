@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/seeds"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
@@ -48,18 +49,22 @@ func (l *trimmedLog) append(_ context.Context, b record.Batch) (storage.Offset, 
 	return l.commit(b, describe(l.model)), nil
 }
 
-func (l *trimmedLog) appendAt(_ context.Context, offset storage.Offset, b record.Batch) (storage.Offset, error) {
-	if l.chance("a snapshot is overtaken", 20) {
-		l.change()
-	}
-	if offset != l.end {
-		return 0, &storage.UnexpectedOffsetError{}
-	}
-	if l.commit(b, l.states[l.end]); l.chance("a snapshot is interrupted", 20) {
-		return 0, errCrashed
+func (l *trimmedLog) appendAt(_ context.Context, offset storage.Offset, batches ...record.Batch) (storage.Offset, error) {
+	for _, b := range batches {
+		if l.chance("a snapshot is overtaken", 60) {
+			l.change()
+		}
+		if offset != l.end {
+			return 0, &storage.UnexpectedOffsetError{}
+		}
+		if offset = l.commit(b, l.states[l.end]); l.chance("a snapshot is interrupted", 60) {
+			return 0, errCrashed
+		}
 	}
 	return l.end, nil
 }
+
+func (*trimmedLog) mayTrim() bool { return true }
 
 func (l *trimmedLog) deleteBelow(_ context.Context, offset storage.Offset) error {
 	l.batches = slices.DeleteFunc(l.batches, func(b record.Batch) bool { return b.LastOffset() < offset })
@@ -77,9 +82,9 @@ func (l *trimmedLog) read(_ context.Context, from storage.Offset) ([]byte, stora
 	switch {
 	case from < l.start:
 		return nil, 0, kerr.OffsetOutOfRange
-	case i < 0 || l.chance("the high watermark is old", 40):
+	case i < 0 || l.chance("the high watermark is old", 100):
 		return nil, from, nil
-	case l.chance("a read fails", 40):
+	case l.chance("a read fails", 100):
 		return nil, 0, errCrashed
 	}
 	return l.batches[i], l.end, nil
@@ -111,10 +116,7 @@ func (l *trimmedLog) change() {
 	default:
 		w.add(record.Record{Value: e.encode(1, w.now)})
 	}
-	batches, err := w.batches()
-	must(l, err)
-	_, err = l.append(l.Context(), batches[0])
-	must(l, err)
+	must(l, w.err, storagetest.ErrOf(l.append(l.Context(), w.batches[0])))
 }
 
 func describe(c *catalog) []string {
@@ -134,27 +136,35 @@ func TestSnapshotHistories(t *testing.T) {
 	often := seeds.AtLeast(0.2)
 	tally := seeds.NewTally(t, seeds.Bounds{
 		"a snapshot is overtaken": often, "a snapshot is interrupted": often, "the high watermark is old": often, "a read fails": often,
-		"a broker skips to a snapshot": seeds.AtLeast(0.5),
+		"a broker skips to a snapshot": seeds.AtLeast(0.4), "a catalog has missed records": often,
 	})
 	for _, seed := range (seeds.Plan{Default: 20, CI: 40, Long: 2000}).List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			l := &trimmedLog{T: t, r: rand.New(rand.NewPCG(seed, 0)), model: newCatalog(nil, 0), happened: map[string]bool{}}
 			l.states = map[storage.Offset][]string{0: describe(l.model)}
+			tolerate := func(err error) {
+				if !errors.Is(err, errCrashed) && !errors.Is(err, errNewLeader) {
+					must(t, err)
+				}
+			}
 			brokers := make([]*catalog, 3)
 			for range 300 {
 				l.change()
 				i := l.r.IntN(len(brokers))
 				if brokers[i] == nil || l.r.IntN(10) == 0 {
 					brokers[i] = newCatalog(l, int32(i))
-					brokers[i].batchBytes = 1 << l.r.IntN(12)
 				}
 				c := brokers[i]
-				for _, err := range []error{c.refresh(t.Context()), c.trim(t.Context(), l)} {
-					if !errors.Is(err, errCrashed) && !errors.Is(err, errNewLeader) {
-						must(t, err)
+				tolerate(c.refresh(t.Context()))
+				tolerate(c.trim(t.Context(), l))
+				if l.chance("a catalog has missed records", 30) {
+					clear(c.tokens)
+					for _, p := range c.partitions {
+						clear(p.segments)
 					}
-				}
-				if got, want := describe(c), l.states[c.next]; !slices.Equal(got, want) {
+					tolerate(c.trim(t.Context(), l))
+					brokers[i] = nil
+				} else if got, want := describe(c), l.states[c.next]; !slices.Equal(got, want) {
 					t.Fatalf("SAFETY: tiered I10: at offset %d a catalog has\n%q, want\n%q", c.next, got, want)
 				}
 			}

@@ -141,9 +141,5 @@ func (m *Manager) sweep(c *catalog, p *replica.Partition) error {
 	if err := c.refresh(m.ctx); err != nil {
 		return err
 	}
-	err := m.removeUntiered(c, m.o.Image.Load)
-	if _, known := p.Metadata().Limits(); !known { // a running broker of an older release cannot skip to a snapshot
-		return err
-	}
-	return errors.Join(err, c.trim(m.ctx, localLeader{p}))
+	return errors.Join(m.removeUntiered(c, m.o.Image.Load), c.trim(m.ctx, leaderOf(p)))
 }

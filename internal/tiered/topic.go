@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -74,7 +75,7 @@ var errNoPartition = errors.New("the response has no partition")
 
 func (mp metadataPartition) append(ctx context.Context, b record.Batch) (storage.Offset, error) {
 	if p := mp.local(); p != nil {
-		return localLeader{p}.appendAt(ctx, 0, b)
+		return leaderOf(p).appendAt(ctx, 0, b)
 	}
 	partitions := []kmsg.ProduceRequestTopicPartition{{Partition: mp.partition, Records: b}}
 	req := &kmsg.ProduceRequest{
@@ -131,16 +132,32 @@ func (mp metadataPartition) listOffset(ctx context.Context, timestamp int64) (st
 }
 
 // A localLeader implements metadataLeader.
-type localLeader struct{ *replica.Partition }
+type localLeader struct {
+	*replica.Partition
+	epoch storage.Epoch
+}
+
+func leaderOf(p *replica.Partition) localLeader {
+	_, epoch := p.Leader()
+	return localLeader{Partition: p, epoch: epoch}
+}
+
+func (p localLeader) mayTrim() bool {
+	_, upgraded := p.Metadata().Limits() // there are none while a broker runs an older release
+	lags := func(f replica.Follower) bool { return !f.InSync }
+	return upgraded && p.CheckLeader(p.epoch) == nil && !slices.ContainsFunc(p.Followers(), lags)
+}
 
 // appendAt takes the offset 0 for any.
-func (p localLeader) appendAt(ctx context.Context, offset storage.Offset, b record.Batch) (storage.Offset, error) {
-	_, epoch := p.Leader()
-	a, err := p.AppendInEpoch(epoch, b, -1, storage.AppendOptions{Origin: storage.FromCoordinator, OnlyAt: offset})
-	if err != nil {
-		return 0, err
+func (p localLeader) appendAt(ctx context.Context, offset storage.Offset, batches ...record.Batch) (storage.Offset, error) {
+	for _, b := range batches {
+		a, err := p.AppendInEpoch(p.epoch, b, -1, storage.AppendOptions{Origin: storage.FromCoordinator, OnlyAt: offset})
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return 0, err
+		}
+		offset = a.LastOffset + 1
 	}
-	return a.LastOffset + 1, p.AwaitCommit(ctx, epoch, a.LastOffset+1)
+	return offset, p.AwaitCommit(ctx, p.epoch, offset)
 }
 
 func (p localLeader) deleteBelow(ctx context.Context, offset storage.Offset) error {

@@ -87,6 +87,7 @@ var cleanerMutations = []mutation{
 // snapshotMutations must be noticed by the histories of the remote metadata's snapshots.
 var snapshotMutations = []mutation{
 	{"no broker takes a part of a snapshot", "tiered/catalog.go", "if fresh.next < end {", "if false {"},
+	{"a snapshot comes from the log", "tiered/snapshot.go", "c.replayAgain(ctx)", "c, error(nil)"},
 	{"a snapshot says how far a log was deleted", "tiered/snapshot.go", "range p.deleted.Segments()", "range p.deleted.Segments()[:0]"},
 	{"a snapshot keeps the fence of sweepers", "tiered/snapshot.go", "locator{tieredAt: p.tieredAt}", "locator{}"},
 }

@@ -391,7 +391,12 @@ func TestTheListOfRemoteSegmentsDoesNotGrowWithDeletedOnes(t *testing.T) {
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "local.retention.ms", "1000"))
 		c.putSegments(append(slices.Repeat([]string{"old"}, 30), "a", "b", "c")...)
 		c.await("a and b are only remote", func() bool { return c.replica(A, "t").Log().FirstBaseOffset() >= 32 })
+		c.stop(C)
 		c.deleteRecords("t", 30)
+		if time.Sleep(time.Minute); c.replica(A, metadata.RemoteLogMetadataTopic).Log().StartOffset() > 0 {
+			t.Error("SAFETY: the list was deleted while a replica lacked the snapshot")
+		}
+		c.heal()
 		c.await("a snapshot has replaced the list", func() bool {
 			log := c.replica(A, metadata.RemoteLogMetadataTopic).Log()
 			return log.EndOffset()-log.StartOffset() < 60
