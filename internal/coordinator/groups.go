@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/coordinator/group"
 	"github.com/quire-log/quire/internal/coordinator/group/streams"
 	"github.com/quire-log/quire/internal/metadata"
@@ -31,7 +30,7 @@ func StartGroups(o Options, onEvent func(group.Event)) *Groups {
 		topic: OffsetsTopic, node: o.NodeID,
 		make: func(*shard[*groupMachine]) *groupMachine {
 			return &groupMachine{options: &g.options, Shard: group.NewShard(group.Options{
-				Config: o.groupConfig(o.Image()), Image: o.Image, OnEvent: onEvent, NoMemory: memory.Exhausted,
+				Config: o.groupConfig(o.Image()), Image: o.Image, OnEvent: onEvent, NoMemory: g.options.noMemory,
 			})}
 		},
 		find:          func(partition int32) *replica.Partition { return o.Replicas.Partition(OffsetsTopic, partition) },
@@ -77,7 +76,7 @@ func submit[T any](g *Groups, name string, decide func(m *groupMachine, now time
 
 // submitForMember is submit for a member's request. A new member is refused while the node has no memory for it.
 func submitForMember[T any](g *Groups, name string, isNew bool, decide func(*groupMachine, time.Time, func(T)) effect) Pending[T] {
-	if isNew && memory.Exhausted() {
+	if isNew && g.options.noMemory() {
 		q := newOperation(decide)
 		q.finish(kerr.CoordinatorLoadInProgress)
 		return Pending[T]{q}

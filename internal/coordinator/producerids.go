@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/quire-log/quire/internal/base/memory"
 )
 
 // producerIDs hands out producer ids from a block that the controller has allocated to this node. No id is handed out twice,
@@ -47,9 +45,14 @@ func (p *producerIDs) take(ctx context.Context) (int64, error) {
 
 // NewProducerID returns a producer id that was never used, or -1 and a retriable code.
 func (t *Transactions) NewProducerID(ctx context.Context) (id int64, code int16) {
-	if memory.Exhausted() {
+	if t.options.noMemory() {
 		return -1, kerr.CoordinatorLoadInProgress.Code
 	}
+	return t.nextProducerID(ctx)
+}
+
+// nextProducerID is NewProducerID for a transaction that ends at its last epoch, which adds no producer.
+func (t *Transactions) nextProducerID(ctx context.Context) (id int64, code int16) {
 	id, err := t.ids.take(ctx)
 	if err != nil {
 		t.options.Log.Error("failed to allocate a block of producer ids", "error", err)

@@ -49,7 +49,7 @@ func StartTransactions(o Options, groups *Groups, allocate func(context.Context)
 			ExpiryInterval: ms("transaction.remove.expired.transaction.cleanup.interval.ms"),
 		},
 		Version:       func() int16 { return o.Image().Feature(metadata.TransactionVersion) },
-		NewProducerID: func() int64 { id, _ := t.NewProducerID(t.shards.ctx); return id },
+		NewProducerID: func() int64 { id, _ := t.nextProducerID(t.shards.ctx); return id },
 		HighestEpoch:  t.highestEpoch,
 		OnEvent: func(e txn.Event) {
 			log.Info("transaction "+string(e.Kind),
@@ -206,7 +206,7 @@ func (t *Transactions) EndTxn(ctx context.Context, r txn.End) txn.Ended {
 		})
 		code := codeOr(result.Code, err)
 		if code == 0 && result.NeedsID {
-			fresh, code = t.NewProducerID(ctx)
+			fresh, code = t.nextProducerID(ctx)
 		}
 		switch {
 		case code != 0:
