@@ -67,7 +67,7 @@ func TestAResetMovesNoLinkFromAnAddressThatWorks(t *testing.T) {
 		go func() {
 			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 				dialled.Add(1)
-				conn.Close()
+				c.must(conn.Close())
 			}
 		}()
 		c.net.reset(c.controller())
