@@ -278,8 +278,13 @@ func (c *cluster) checkKept(was, now *metadata.Partition, elected []batch) {
 	}
 	// A member vouches for the log that wins, so no other replica need have a record that is lost.
 	for b := range c.committedIn {
-		if c.isPromised(b) && !slices.Contains(elected, b) && !recordsLoss && c.reliesOnRollback(was, b) {
+		reports := func(l metadata.StoredLoss) bool { return l.Epoch == now.LeaderEpoch && l.From <= b.first }
+		switch {
+		case !c.isPromised(b) || slices.Contains(elected, b) || recordsLoss:
+		case c.reliesOnRollback(was, b):
 			c.excuse(exceptRolledBack)
+		case c.flushes && c.mayLose && slices.ContainsFunc(c.Image().Losses(), reports): // the faults have destroyed every copy
+			c.released[b] = true
 		}
 	}
 }

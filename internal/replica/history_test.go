@@ -193,7 +193,8 @@ var historyBounds = seeds.Bounds{
 }
 
 func TestHistories(t *testing.T) {
-	plan := seeds.Plan{Default: 300, CI: 4000, Long: 10_000, Failed: []uint64{5507, 14296, 89160, 99724, 106998, 111095, 118946, 120438}}
+	failed := []uint64{4290, 5507, 9054, 14296, 89160, 99724, 106998, 111095, 118946, 120438}
+	plan := seeds.Plan{Default: 300, CI: 4000, Long: 10_000, Failed: failed}
 	tally := seeds.NewTally(t, historyBounds)
 	eachSeed(t, plan.List(), func(t *testing.T, seed uint64, pool *actorPool) bool {
 		h := generate(seed)

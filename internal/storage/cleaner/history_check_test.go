@@ -36,7 +36,21 @@ func (h *history) check() {
 			w.gone = true
 		}
 	}
+	h.checkMarkers()
 	h.checkProducers()
+}
+
+// checkMarkers expects the marker of every batch of an ended transaction. Without it, even an empty batch opens that transaction
+// again when Kafka recovers the log.
+func (h *history) checkMarkers() {
+	for _, s := range h.log.LogSegments() {
+		storagetest.EachEntry(h.t, s, func(e record.Entry) error {
+			if w := h.written[e.LastOffset()]; w.txn != nil && !w.marker && w.txn.marker >= 0 && h.written[w.txn.marker].gone {
+				h.violation("the batch at offset %d remains, and its marker at %d is removed", e.LastOffset(), w.txn.marker)
+			}
+			return nil
+		})
+	}
 }
 
 // checkOutcome checks what a read_committed consumer is told when it starts at a record.

@@ -139,8 +139,7 @@ var simulationMutations = []mutation{
 var damageMutations = []mutation{
 	{"records that an election dropped are a finding", "admin/findings/loss.go", "if !l.Acknowledged {",
 		"if !l.Acknowledged && l.Cause != metadata.LossElection && l.Cause != metadata.LossTruncation {"},
-	{"a start compares the segments with their list", "storage/logfile/inventory.go", "inv.merge(inv.List.Segments)", ""},
-	{"a start compares the first segment with the metadata", "storage/logfile/plan.go", "if want == nil || want.Tiered ||", "if true ||"},
+	{"a missing first segment is damage", "storage/logfile/plan.go", "Size: 1, Health: Skipped}", "Health: Sound}"},
 	{"a stray outlives a corrupt original", "replica/stray/compare.go", "err := e.Check(); err != nil", "err := e.Check(); false"},
 	{"a read verifies older batches", "storage/verifiedread.go",
 		"return ring != nil && ring.fresh.includes(pos)", "return true || ring != nil"},
@@ -152,6 +151,7 @@ var damageMutations = []mutation{
 var accidentMutations = []mutation{
 	{"a log starts where the metadata says", "node/loglimits.go", "return replica.ExpectedLog(b.quorum.metadataLog.Image(), tp, id)",
 		"return replica.ExpectedLog(metadata.Empty(), tp, id)"},
+	{"a start compares the segments with their list", "storage/logfile/inventory.go", "inv.merge(inv.List.Segments)", ""},
 	{"a log from before a purge is copied anew", "replica/limits.go", "min(limits.PurgedTo, highWatermark)", "min(limits.PurgedTo, 0)"},
 }
 
