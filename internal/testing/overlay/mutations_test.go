@@ -20,7 +20,7 @@ var historyMutations = []mutation{
 	{"a compacted log of an earlier assignment is emptied", "replica/review.go", "return append(events, assignedAnew)", "return events"},
 	{"an added replica has no directory yet", "cluster/controller/partitionchange.go", "return kmeta.UnassignedDirectory",
 		"return defaultDirectory(ch.e.img.Broker(brokerID))"},
-	{"a replica that may be elected is not emptied", "metadata/directories.go", "!p.KnownComplete(brokerID) && ", ""},
+	{"a replica that may be elected is not emptied", "metadata/directories.go", "!p.KnownComplete(brokerID) && ", "true || "},
 	{"a left-over log reports no directory", "replica/completeness.go", "duties{directory: reportNothing}", "duties{}"},
 	{"a fetch from before a loss joins no ISR", "replica/review.go", "[]event{foundLossInUse}", "[]event{foundLoss}"},
 	{"a deposed leader acknowledges nothing more", "replica/leader.go", "hw = s.committed", ""},
