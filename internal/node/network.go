@@ -20,9 +20,10 @@ import (
 // A network has the node's Kafka listeners with their TLS and SASL settings, and the dialers with which it reaches other nodes.
 type network struct {
 	*process
-	cfg    *configuration
-	listen func(network, address string) (net.Listener, error)
-	dial   func(ctx context.Context, network, address string) (net.Conn, error)
+	cfg     *configuration
+	listen  func(network, address string) (net.Listener, error)
+	tryPort func(network, address string) (net.Listener, error) // see tcpport.Probe
+	dial    func(ctx context.Context, network, address string) (net.Conn, error)
 	// committed returns the committed metadata, which has the SCRAM users and the dynamic TLS settings.
 	committed func() *metadata.Image
 	access    *access
@@ -63,7 +64,11 @@ func (w *network) reservePorts() error {
 		if l.unopened {
 			continue
 		}
-		if err := l.bind(w.listen); err != nil {
+		listen := w.tryPort
+		if l.dynamic {
+			listen = w.listen
+		}
+		if err := l.bind(listen); err != nil {
 			return err
 		}
 		if l.dynamic {
@@ -81,7 +86,7 @@ func (w *network) tryHTTPPort(key, address string) error {
 	if address == "" {
 		return nil
 	}
-	l, err := w.listen("tcp", address)
+	l, err := w.tryPort("tcp", address)
 	if err == nil {
 		err = l.Close()
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/tcpport"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/cluster/quorum"
@@ -85,9 +84,6 @@ func (o Options) withDefaults() Options {
 	}
 	if network := o.Hooks.Network; network != nil {
 		o.Listen, o.Dial = network.Listen, network.DialContext
-	}
-	if o.Listen == nil {
-		o.Listen = tcpport.Listen
 	}
 	if o.Joining == nil {
 		o.Joining = func() {}

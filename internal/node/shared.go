@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/quire-log/quire/internal/api"
 	"github.com/quire-log/quire/internal/base/memory"
+	"github.com/quire-log/quire/internal/base/tcpport"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/wire"
@@ -24,7 +25,10 @@ func newShared(o Options) *shared {
 	cfg := newConfiguration(self, o.Properties)
 	s := &shared{process: self, cfg: cfg, access: &access{process: self}}
 	s.memory = budgetOf(o, cfg.Network.QueuedBytesMax)
-	s.net = &network{process: self, cfg: cfg, access: s.access, listen: o.Listen, dial: o.Dial}
+	s.net = &network{process: self, cfg: cfg, access: s.access, listen: o.Listen, tryPort: o.Listen, dial: o.Dial}
+	if o.Listen == nil {
+		s.net.listen, s.net.tryPort = tcpport.Listen, tcpport.Probe
+	}
 	s.quorum = &metadataQuorum{process: self, cfg: cfg, net: s.net}
 	s.net.committed = s.quorum.committed
 	return s

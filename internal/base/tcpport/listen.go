@@ -5,6 +5,7 @@
 package tcpport
 
 import (
+	"context"
 	"errors"
 	"net"
 	"sync/atomic"
@@ -19,7 +20,19 @@ type Listener struct {
 
 // Listen is like net.Listen. For TCP it returns a *Listener.
 func Listen(network, address string) (net.Listener, error) {
-	l, err := net.Listen(network, address)
+	return listen(net.ListenConfig{}, network, address)
+}
+
+// Probe is Listen for a caller that only finds out whether it could listen. On Linux no client gets a connection, from which it
+// would conclude that the server is ready.
+func Probe(network, address string) (net.Listener, error) {
+	config := net.ListenConfig{Control: dropAllPackets}
+	config.SetMultipathTCP(false) // it takes no packet filter
+	return listen(config, network, address)
+}
+
+func listen(config net.ListenConfig, network, address string) (net.Listener, error) {
+	l, err := config.Listen(context.Background(), network, address)
 	if tcp, ok := l.(*net.TCPListener); ok {
 		return &Listener{tcp: tcp}, nil
 	}

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/quire-log/quire/internal/base/tcpport"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -41,4 +42,15 @@ func TestCloseEndsAccept(t *testing.T) {
 	if _, err := net.Dial("tcp", l.Addr().String()); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("a client of the reserved port: %v", err)
 	}
+}
+
+func TestAProbeTakesNoConnection(t *testing.T) {
+	l := must.Get(tcpport.Probe("tcp", must.ReservePort(t)))
+	if conn, err := net.DialTimeout("tcp", l.Addr().String(), 100*time.Millisecond); err == nil {
+		t.Error("a client has connected", conn.Close())
+	}
+	if _, err := tcpport.Probe("tcp", l.Addr().String()); !errors.Is(err, syscall.EADDRINUSE) {
+		t.Errorf("a probe of a port that is in use: %v", err)
+	}
+	must.Succeed(t, l.Close())
 }

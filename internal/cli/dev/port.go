@@ -16,7 +16,7 @@ const defaultRegistryPort = 8081
 // preferredPort returns first if count ports from it on are free, and otherwise 0, which lets the system choose.
 func preferredPort(first uint16, count int) uint16 {
 	for i := range count {
-		l, err := tcpport.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(int(first)+i)))
+		l, err := tcpport.Probe("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(int(first)+i)))
 		if err != nil || l.Close() != nil {
 			return 0
 		}

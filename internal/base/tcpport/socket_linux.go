@@ -5,6 +5,8 @@ import (
 	"net"
 	"os"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // stopListening acts on the socket, and so on all its descriptors.
@@ -19,4 +21,11 @@ func stopListening(l *net.TCPListener) error {
 		return err
 	}
 	return errors.Join(err, os.NewSyscallError("shutdown", failure))
+}
+
+func dropAllPackets(_, _ string, raw syscall.RawConn) error {
+	filter := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+	return raw.Control(func(fd uintptr) {
+		unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, filter) //nolint:errcheck // a sandbox may refuse it
+	})
 }
