@@ -219,7 +219,7 @@ func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
 func TestAFullPodRefusesNewClientsAndServesTheOthers(t *testing.T) {
 	program, inCgroup := limitedProgram(t)
 	if !inCgroup {
-		t.SkipNow()
+		t.Skip("only the limit of a cgroup or machine makes a node refuse clients")
 	}
 	p := pod{t: t, kafka: must.ReservePort(t), batches: 1}
 	startBroker(t, program, t.TempDir(), p.kafka, "--override", "console.listener=", "--override", "group.initial.rebalance.delay.ms=0")

@@ -26,6 +26,6 @@ func stopListening(l *net.TCPListener) error {
 func dropAllPackets(_, _ string, raw syscall.RawConn) error {
 	filter := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
 	return raw.Control(func(fd uintptr) {
-		unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, filter) //nolint:errcheck // a sandbox may refuse it
+		unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, filter) //nolint:errcheck // the probe works without it
 	})
 }
