@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
@@ -24,12 +22,7 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-const (
-	// restoreTimeout bounds the wait for followers. It is below the client's timeout, so that it gets the cause.
-	restoreTimeout = 20 * time.Second
-	restoresAtOnce = 16
-	pauseNameMax   = 64
-)
+const pauseNameMax = 64
 
 // Backup handles private.BackupKey.
 type Backup struct {
@@ -66,7 +59,8 @@ func (h *Backup) handle(ctx context.Context, req *wire.Request) wire.Response {
 
 func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.BackupResponse) error {
 	if routeacl.Needs(private.BackupKey, routeacl.Any).Check(req.Session(), routeacl.Subject{}) != nil {
-		return fmt.Errorf("%s needs Alter on the cluster for a backup or a restore: %w", req.Session().Principal, kerr.ClusterAuthorizationFailed)
+		return fmt.Errorf("%s needs Alter on the cluster for a backup, a restore or a mirror: %w",
+			req.Session().Principal, kerr.ClusterAuthorizationFailed)
 	}
 	var r private.BackupRequest
 	batches, err := r.Decode(req.Body)
@@ -76,14 +70,7 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.Bac
 	img := h.Image()
 	switch {
 	case r.Op == private.BackupDescribe:
-		resp.RequestBytesMax = h.RequestBytesMax
-		for t := range img.Topics() {
-			topic := private.BackupTopic{Name: t.Name, ID: t.ID}
-			if origin, closed := img.Restoring(t); closed {
-				topic.Origin = &origin
-			}
-			resp.Topics = append(resp.Topics, topic)
-		}
+		h.describe(img, resp)
 	case r.Op == private.BackupUsers:
 		h.Audit.Backup(req.Session(), "read the SCRAM credentials")
 		for c := range img.ScramCredentials() {
@@ -111,6 +98,22 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.Bac
 		return fmt.Errorf("unknown backup operation %.64q: %w", r.Op, kerr.InvalidRequest)
 	}
 	return nil
+}
+
+func (h *Backup) describe(img *metadata.Image, resp *private.BackupResponse) {
+	resp.RequestBytesMax = h.RequestBytesMax
+	resp.Brokers = max(len(slices.Collect(img.Brokers())), 1)
+	erased := map[kmeta.UUID]int64{}
+	for _, r := range h.Erasures(img).Requests {
+		erased[r.TopicID] = max(erased[r.TopicID], r.Time)
+	}
+	for t := range img.Topics() {
+		topic := private.BackupTopic{Name: t.Name, ID: t.ID, Mirror: img.Mirror(t), Erased: erased[t.ID]}
+		if origin, closed := img.Restoring(t); closed {
+			topic.Origin = &origin
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
 }
 
 // listStrays also lists what it has found if some log directories cannot be searched.
@@ -170,80 +173,4 @@ func (h *Backup) revisions(logs []private.BackupLog) (all []private.LogRevision,
 		all = append(all, private.LogRevision{History: fmt.Sprintf("%s.%d", r.Opened, r.Truncations), Rewrites: r.Rewrites})
 	}
 	return all, nil
-}
-
-// restore appends to all partitions before it waits for the followers of any.
-func (h *Backup) restore(
-	ctx context.Context, req *wire.Request, img *metadata.Image, writes []private.RestoreWrite, batches [][]byte,
-) []private.BackupResult {
-	partitions, written, errs := make([]*replica.Partition, len(writes)), make([]replica.Restored, len(writes)), make([]error, len(writes))
-	var work errgroup.Group
-	work.SetLimit(restoresAtOnce)
-	erased := map[[16]byte]*erasedkeys.Set{}
-	for i, w := range writes {
-		if partitions[i], errs[i] = h.closedPartition(img, w); errs[i] != nil {
-			continue
-		}
-		if w.Seal && w.Partition == 0 {
-			h.Audit.Backup(req.Session(), fmt.Sprintf("complete the restore of topic %s from %s", partitions[i].TopicPartition().Topic, w.Origin))
-		}
-		set, known := erased[w.TopicID]
-		if !known && w.Size > 0 {
-			set = h.Erasures(img).ForRestore(w.Source.TopicID, w.Source.Time, w.Source.Topic, partitions[i].TopicPartition().Topic)
-			erased[w.TopicID] = set
-		}
-		work.Go(func() error {
-			batches[i], _ = set.Filter(w.Partition).Batches(batches[i]) // while they have the source's leader epochs
-			if w.Seal {
-				written[i], errs[i] = partitions[i].Seal(replica.Offset(w.Start), replica.Offset(w.After))
-			} else {
-				written[i], errs[i] = partitions[i].Restore(replica.Offset(w.After), batches[i])
-			}
-			return nil
-		})
-	}
-	_ = work.Wait() // the results are in errs
-	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
-	defer cancel()
-	for i, w := range writes {
-		// A question is answered at once: a truncated log can end inside a gap, which followers pass only with the next batch.
-		if errs[i] == nil && (w.Seal || len(batches[i]) > 0) {
-			errs[i] = partitions[i].AwaitCommit(ctx, written[i].Epoch, written[i].End)
-		}
-		if errs[i] == nil && w.Seal && w.Start > 0 {
-			_, errs[i] = partitions[i].RaiseLogStart(replica.Offset(w.Start))
-		}
-	}
-	results := make([]private.BackupResult, len(writes))
-	for i, w := range writes {
-		if errs[i] == nil && w.Seal {
-			errs[i] = partitions[i].PermitGaps(ctx, written[i].End)
-		}
-		if errs[i] == nil && w.Seal && w.Start > 0 {
-			errs[i] = partitions[i].AwaitLogStart(ctx, replica.Offset(w.Start))
-		}
-		results[i] = backupResult(errs[i])
-		results[i].End = int64(written[i].End)
-	}
-	return results
-}
-
-// closedPartition finds a partition that the restore with w's origin may write.
-func (h *Backup) closedPartition(img *metadata.Image, w private.RestoreWrite) (*replica.Partition, error) {
-	t := img.TopicByID(w.TopicID)
-	if t == nil {
-		return nil, kerr.UnknownTopicID
-	}
-	switch origin, closed := img.Restoring(t); {
-	case !closed:
-		return nil, fmt.Errorf("topic %s is open to clients: %w", t.Name, kerr.PolicyViolation)
-	case origin != w.Origin: // or this broker has not seen the change yet
-		return nil, fmt.Errorf("another restore has taken topic %s: %w", t.Name, kerr.FencedLeaderEpoch)
-	case w.Start < 0 || w.Start > 1<<62:
-		return nil, kerr.InvalidRequest
-	}
-	if p := h.Replicas.PartitionByID(t.ID, w.Partition); p != nil {
-		return p, nil
-	}
-	return nil, kerr.NotLeaderForPartition
 }

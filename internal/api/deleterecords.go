@@ -79,7 +79,7 @@ func (h *Data) deleteRecords(img *metadata.Image, topic string, partition int32,
 	if code != codeNone {
 		return invalidOffset, code
 	}
-	if c := log.Config(); (c.Compact && !c.Delete) || p.Restoring() {
+	if c := log.Config(); (c.Compact && !c.Delete) || p.Restoring() || p.Mirror().IsCopy() {
 		return invalidOffset, codePolicyViolation
 	}
 	low, err := p.RaiseLogStart(replica.Offset(offset))

@@ -75,7 +75,7 @@ func (h *Metadata) handleDescribeTopicPartitions(_ context.Context, req *wire.Re
 		rt := kmsg.NewDescribeTopicPartitionsResponseTopic()
 		rt.Topic = &t.Name
 		rt.TopicID = t.ID
-		rt.IsInternal = coordinator.IsInternalTopic(t.Name)
+		rt.IsInternal = listedAsInternal(t.Name)
 		rt.AuthorizedOperations = req.Session().Operations(acl.Topic, t.Name)
 		end := min(int(first)+room, len(t.Partitions))
 		for i := int(first); i < end; i++ {

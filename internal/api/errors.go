@@ -116,6 +116,8 @@ func errorCode(err error) (code int16, message string) {
 		return codeUnknownLeaderEpoch, ""
 	case errors.As(err, new(*schemaregistry.UnavailableError)): // as for a transaction's coordinator: every producer retries this code
 		return codeNotEnoughReplicas, err.Error()
+	case errors.As(err, new(*replica.ReadOnlyError)):
+		return codePolicyViolation, err.Error()
 	case errors.As(err, &few):
 		return codeNotEnoughReplicas, few.Error()
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

@@ -214,7 +214,7 @@ func (v *view) topic(req *wire.Request, t *metadata.Topic, r *kmsg.MetadataReque
 	rt := kmsg.NewMetadataResponseTopic()
 	rt.Topic = &t.Name
 	rt.TopicID = t.ID
-	rt.IsInternal = coordinator.IsInternalTopic(t.Name)
+	rt.IsInternal = listedAsInternal(t.Name)
 	if r.IncludeTopicAuthorizedOperations {
 		rt.AuthorizedOperations = req.Session().Operations(acl.Topic, t.Name)
 	}
@@ -267,4 +267,9 @@ func (v *view) offline(p *metadata.Partition) []int32 {
 		}
 	}
 	return ids
+}
+
+// listedAsInternal reports whether clients should leave a topic out of their lists and pattern subscriptions.
+func listedAsInternal(topic string) bool {
+	return coordinator.IsInternalTopic(topic) || topic == metadata.MirrorTopic
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -58,17 +59,34 @@ func (h *Groups) handleOffsetCommit(_ context.Context, req *wire.Request) wire.R
 	}
 	if denied := h.removeDenied(req, &c.Request); denied != nil {
 		if len(c.Request.Topics) > 0 {
-			h.Coordinator.OffsetCommit(&c.OffsetCommit)
+			h.commitOffsets(c)
 			denied.Topics = append(denied.Topics, c.Response.Topics...)
 		}
 		return wire.ReplyThen(denied, release)
 	}
-	h.Coordinator.OffsetCommit(&c.OffsetCommit)
+	h.commitOffsets(c)
 	c.Response.ThrottleMillis = 0
 	return wire.ReplyThen(&c.Response, release)
 }
 
-// walk decodes a request into views of its buffer. If it returns false, the caller lets kmsg decode it and report the error.
+// commitOffsets refuses the late commit of a mirror, which would move a group back after its topics were promoted.
+func (h *Groups) commitOffsets(c *commitCall) {
+	late := false
+	c.Request.UnknownTags.Each(func(tag uint32, state []byte) {
+		img := h.Image()
+		differs := func(t kmsg.OffsetCommitRequestTopic) bool {
+			return string(img.Mirror(img.Topic(t.Topic)).State) != string(state)
+		}
+		late = late || (tag == private.MirrorStateTag && slices.ContainsFunc(c.Request.Topics, differs))
+	})
+	if late {
+		c.Refuse(codeFencedLeaderEpoch)
+	} else {
+		h.Coordinator.OffsetCommit(&c.OffsetCommit)
+	}
+}
+
+// walk decodes a request into views of its buffer. If it returns false, the caller lets kmsg decode it or report the error.
 func (c *commitCall) walk(req *wire.Request) bool {
 	r, m := req.Reader(), &c.Request
 	nullable := func() *string {
@@ -125,8 +143,9 @@ func (c *commitCall) walk(req *wire.Request) bool {
 		}
 		r.Tags(nil)
 	}
-	r.Tags(nil)
-	return r.Err() == nil
+	tagged := false
+	r.Tags(func(uint32, []byte) { tagged = true })
+	return r.Err() == nil && !tagged
 }
 
 // removeDenied takes the topics that the client may not commit out of r, and returns the response for them. It is nil if all is allowed.

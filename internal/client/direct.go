@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -23,7 +24,8 @@ type Direct struct {
 	Seeds   []string
 	Timeout time.Duration // of one request; 0 leaves it to the pool
 
-	known      []string // the brokers' addresses, as last seen
+	mu         lock.Mutex // guards known
+	known      []string   // the brokers' addresses, as last seen
 	unanswered atomic.Int64
 }
 
@@ -53,12 +55,17 @@ func Ask[R kmsg.Response](ctx context.Context, d *Direct, address string, req km
 	return got.(R), nil
 }
 
-// AskAny asks the first broker that answers. Calls of it and of Remember must not overlap.
+// AskAny asks the first broker that answers.
 func AskAny[R kmsg.Response](ctx context.Context, d *Direct, req kmsg.Request) (resp R, err error) {
-	for i, address := range slices.Concat(d.known, d.Seeds) {
+	d.mu.Lock()
+	addresses := slices.Concat(d.known, d.Seeds)
+	d.mu.Unlock()
+	for i, address := range addresses {
 		if resp, err = Ask[R](ctx, d, address, req); err == nil {
 			if i > 0 { // so that a broker which hangs costs one wait
+				d.mu.Lock()
 				d.known = slices.Insert(slices.DeleteFunc(d.known, func(a string) bool { return a == address }), 0, address)
+				d.mu.Unlock()
 			}
 			break
 		}
@@ -68,6 +75,12 @@ func AskAny[R kmsg.Response](ctx context.Context, d *Direct, req kmsg.Request) (
 
 // Remember adds the brokers of a view to those that AskAny tries.
 func (d *Direct) Remember(v *View) {
+	const formerMax = 64 // brokers that are down, or have another address now
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.known) > len(v.Brokers)+formerMax {
+		d.known = nil
+	}
 	for _, address := range v.Addresses() {
 		if !slices.Contains(d.known, address) {
 			d.known = append(d.known, address)

@@ -119,7 +119,7 @@ func (t *Transactions) appendMarker(p *replica.Partition, m marker) (position, e
 	if err != nil || log == nil {
 		return position{}, cmp.Or[error](err, kerr.KafkaStorageError)
 	}
-	if found, err := hasMarker(log, m); found || err != nil {
+	if found, err := hasMarker(log, m); found || err != nil || refusedAllRecords(p, log, m) {
 		log.Producers().RevokeVerification(m.producer.id, m.producer.epoch, m.version >= txn.V2)
 		return position{p, epoch, log.EndOffset()}, err
 	}
@@ -136,6 +136,16 @@ func (t *Transactions) appendMarker(p *replica.Partition, m marker) (position, e
 		_, err = p.AppendInEpoch(epoch, batch, -1, o)
 	}
 	return position{p, epoch, batch.LastOffset() + 1}, err // the append set the batch's offset
+}
+
+// refusedAllRecords reports whether a marker is for a transaction that has written nothing to a read-only partition.
+// The marker would take an offset that belongs to the other cluster.
+func refusedAllRecords(p *replica.Partition, log *storage.Log, m marker) bool {
+	if !p.Mirror().ReadOnly() {
+		return false
+	}
+	producer, known := log.Producers().Get(m.producer.id)
+	return !known || producer.CurrentTxnStart < 0
 }
 
 // markerScanBytes is how much hasMarker maps of a log at once. It reads only batch headers.

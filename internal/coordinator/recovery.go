@@ -98,7 +98,7 @@ func (r *recovery) inspect(partitions []*replica.Partition) {
 	var found []*suspect
 	for _, p := range partitions {
 		log := p.Log()
-		if log == nil || p.CheckLeader(-1) != nil || p.Restoring() { // a restore ends its transactions itself
+		if log == nil || p.CheckLeader(-1) != nil || p.Restoring() || p.Mirror().IsCopy() { // those have foreign transactions
 			continue
 		}
 		for _, state := range log.Producers().All() {

@@ -29,6 +29,8 @@ const (
 
 	// RestorePrefix and a topic id make the key that keeps a topic closed. Its value, the origin, is the restore's own note.
 	RestorePrefix = "backup.state.restore."
+	// MirrorPrefix and a topic id make the key of the topic's private.Mirror.
+	MirrorPrefix = "backup.state.mirror."
 	// ErasePrefix begins the configs that hold the erase requests. They are opaque here: the package of erase requests has their format.
 	ErasePrefix = "erase.state."
 	// LossPrefix and the id of a Loss make the key that holds it, as JSON.
@@ -57,6 +59,7 @@ type clusterState struct {
 	losses       []StoredLoss
 	lastBackupMs int64
 	hasBackup    bool
+	hasMirrors   bool
 }
 
 // A storedMove is an item of MovesKey. Its topic may be gone.
@@ -80,6 +83,9 @@ func parseState(configs map[string]string) *clusterState {
 		s.recovery = Recovery{}
 	}
 	s.lastBackupMs, s.hasBackup = parseNumber(configs[LastBackupKey])
+	for key := range configs {
+		s.hasMirrors = s.hasMirrors || strings.HasPrefix(key, MirrorPrefix)
+	}
 	return s
 }
 

@@ -14,7 +14,7 @@ const (
 	BackupPause     = "pause"     // holds back commits of transactions, and waits for those that are decided
 	BackupResume    = "resume"    // ends a pause, and fails if it had expired
 	BackupRevisions = "revisions" // returns the revisions of logs that the broker leads; older releases answer INVALID_REQUEST
-	BackupWrite     = "write"     // changes partitions of closed topics
+	BackupWrite     = "write"     // changes partitions of closed or read-only topics
 	BackupStrays    = "strays"    // lists the -stray directories of its one log
 	BackupTail      = "tail"      // reads batches of such a directory, without the records that were erased
 	BackupFilter    = "filter"    // returns the batches of its one write without the records that were erased
@@ -59,15 +59,15 @@ func (r LogRevision) String() string {
 	return fmt.Sprintf("%s.%d", r.History, r.Rewrites)
 }
 
-// A RestoreWrite appends batches to a partition of a closed topic, or seals it. With neither it only asks for the end offset.
+// A RestoreWrite appends batches to a partition of a closed or read-only topic, or seals it. With neither it only asks for the offsets.
 type RestoreWrite struct {
 	TopicID   [16]byte      `json:"topic_id"`
 	Partition int32         `json:"partition"`
-	Origin    string        `json:"origin"`          // must be the topic's
+	Origin    string        `json:"origin"`          // must be the topic's origin, or its MirrorState
 	After     int64         `json:"after,omitempty"` // the log must end there; for a seal, there or later
 	Size      int           `json:"size,omitempty"`  // of its batches
-	Seal      bool          `json:"seal,omitempty"`  // aborts the open transactions, and sets the log start offset
-	Start     int64         `json:"start,omitempty"`
+	Seal      bool          `json:"seal,omitempty"`  // aborts the open transactions
+	Start     int64         `json:"start,omitempty"` // the records below it are deleted; older releases need Seal for that
 	Source    RestoreSource `json:"source,omitzero"` // of its batches
 }
 
@@ -87,6 +87,8 @@ type BackupResponse struct {
 	Revisions []LogRevision `json:"revisions,omitempty"`
 	// RequestBytesMax is the broker's socket.request.max.bytes, in the answer to BackupDescribe. Older releases leave it out.
 	RequestBytesMax int `json:"request_bytes_max,omitempty"`
+	// Brokers is the number of registered brokers, in the answer to BackupDescribe. Releases without mirrors leave it out.
+	Brokers int `json:"brokers,omitempty"`
 	// Batches answers BackupFilter and BackupTail, which ends when there are none. Next follows them.
 	Batches []byte       `json:"batches,omitempty"`
 	Next    TailPosition `json:"next,omitzero"`
@@ -99,13 +101,16 @@ type BackupResponse struct {
 type BackupResult struct {
 	Code    int16  `json:"code,omitempty"`
 	Message string `json:"message,omitempty"`
-	End     int64  `json:"end,omitempty"` // of the log after a write; all below it is committed
+	End     int64  `json:"end,omitempty"`   // of the log after a write; all below it is committed
+	Start   int64  `json:"start,omitempty"` // of the log after a write
 }
 
 type BackupTopic struct {
 	Name   string   `json:"name"`
 	ID     [16]byte `json:"id"`
-	Origin *string  `json:"origin,omitempty"` // nil if the topic is open
+	Origin *string  `json:"origin,omitempty"` // nil unless the topic is closed for a restore
+	Mirror Mirror   `json:"mirror,omitzero"`
+	Erased int64    `json:"erased,omitempty"` // the time of its newest erase request, in ms
 }
 
 type ScramCredential struct {

@@ -22,8 +22,8 @@ const (
 	AdminKey int16 = 30100
 	// ConsoleKey relays a request of the web console, with its caller, as JSON. The response is encoded like that of AdminKey.
 	ConsoleKey int16 = 30110
-	// BackupKey serves backups and restores. The request is a four-byte length, JSON of that length, and the batches of its writes.
-	// The response is JSON.
+	// BackupKey serves backups, restores and mirrors. The request is a four-byte length, JSON of that length, and the batches of its
+	// writes. The response is JSON.
 	BackupKey int16 = 30120
 	// EraseKey serves the counts, scans and reports of an erasure, and removes stray directories. Request and response are JSON.
 	EraseKey int16 = 30121
@@ -64,6 +64,8 @@ const (
 	// AllGroupsTag is on ListGroups, with one byte. The broker then ignores the filters, and fails unless each of its coordinators
 	// answers and every other one has a broker. Without it, as in Kafka, it leaves out those that cannot.
 	AllGroupsTag = 30120
+	// MirrorStateTag is on OffsetCommit: a MirrorState. The broker refuses the request unless all its topics are in that state.
+	MirrorStateTag = 30120
 )
 
 // A Feature is an ability that a node of a cluster announces in its registration, with the levels 0 to FeatureLevel.
@@ -96,6 +98,8 @@ const (
 	FitnessFeature Feature = "quire.fitness.version"
 	// ValidationFeature says that the broker validates schema ids.
 	ValidationFeature Feature = "quire.validation.version"
+	// MirrorFeature says that the broker keeps a topic read-only as its MirrorState demands.
+	MirrorFeature Feature = "quire.mirror.version"
 	// RegistryFeature says that the broker has schema.registry.listener. A single node announces it too.
 	RegistryFeature Feature = "quire.registry.version"
 )
@@ -104,7 +108,7 @@ const (
 var (
 	BrokerFeatures = []Feature{
 		PingFeature, BalancerFeature, RestoreFeature, RetentionFeature, EraseFeature, ElectionFeature, LastISRFeature, HealthFeature,
-		LimitsFeature, FitnessFeature, ValidationFeature,
+		LimitsFeature, FitnessFeature, ValidationFeature, MirrorFeature,
 	}
 	ControllerFeatures = []Feature{BalancerFeature, ElectionFeature, LastISRFeature, HealthFeature, LimitsFeature, FitnessFeature}
 )

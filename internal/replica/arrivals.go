@@ -80,7 +80,7 @@ func (a *arrivals) storedFor(offset Offset) (least, most time.Duration) {
 // StoredFor bounds how long the record at an offset has been in the log, whatever its timestamp says. Only the leader knows. Of a record
 // from before its leadership, it knows only that it is older.
 func (p *Partition) StoredFor(offset Offset) (least, most time.Duration) {
-	if s := p.state.Load(); s.leading && !s.restoring {
+	if s := p.state.Load(); s.leading && !s.restoring && !s.mirror.IsCopy() {
 		return s.arrivals.storedFor(offset)
 	}
 	return 0, math.MaxInt64

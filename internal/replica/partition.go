@@ -9,6 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -58,6 +59,7 @@ type state struct {
 	gone        bool // the replica was deleted or moved off this node
 	deferred    bool // see opened
 	restoring   bool // see Restoring
+	mirror      private.MirrorState
 	// reopen, if not nil, opens a log that could not be opened for lack of disk space or file descriptors.
 	// It is called with mu held.
 	reopen func() (*storage.Log, error)
@@ -283,7 +285,7 @@ func (p *Partition) takeLog(s *state, log *storage.Log) error {
 	p.forgetContinuity()
 	s.unsyncedTo = log.EndOffset()
 	s.reopen = nil
-	s.restoring = p.closedForRestore()
+	p.loadAccess(s)
 	s.committedTo = max(s.committedTo, p.m.o.Logs.Loss(p.tp).HighWatermark)
 	log.OnChange(p.wakeAll)
 	log.OnSafe(p.followSafeEnd)
@@ -375,7 +377,8 @@ func (p *Partition) leave() {
 
 func (p *Partition) configure(c storage.Config, minISR int) {
 	p.change(func(s *state) error {
-		s.minISR, s.restoring = minISR, p.closedForRestore()
+		s.minISR = minISR
+		p.loadAccess(s)
 		if log := p.m.o.Logs.Log(p.tp); log != nil { // s.log, or one that was reopened and will replace it
 			p.setConfig(s, log, c)
 		}

@@ -63,6 +63,9 @@ func (r *Registry) append(ctx context.Context, d decision) (written bool, _ erro
 	if err != nil {
 		return false, err
 	}
+	if state := p.Mirror(); state.ReadOnly() {
+		return false, errorf(codeNotPermitted, "%v", &replica.ReadOnlyError{Topic: Topic, State: state})
+	}
 	if !r.options.Compacted() {
 		return false, errorf(codeStoreFailed, "Retention would delete schemas from the topic %s: "+
 			"run quire topic config %[1]s cleanup.policy=compact", Topic)

@@ -152,7 +152,8 @@ func (c *Controller) decideChange(img *metadata.Image, ch *configChange) ([]kmet
 	}
 	if ch.resource == metadata.BrokerResource {
 		keepState(ch, before, after)
-		err := cmp.Or(checkOwnedState(before, after), checkLosses(before, after), c.checkRetentionChange(img, "", before, after))
+		err := cmp.Or(checkOwnedState(before, after), checkLosses(before, after), c.checkMirrors(img, before, after),
+			c.checkRetentionChange(img, "", before, after))
 		if err != nil {
 			return nil, err
 		}

@@ -138,7 +138,7 @@ func (c *Controller) createTopic(
 		return nil, none, refuse(kerr.InvalidTopicException, fmt.Sprintf("Topic '%s' collides with existing topic: %s", t.Topic, other))
 	}
 	t = new(*t)
-	origin, err := c.takeRestoreOrigin(img, m, t)
+	closed, err := c.takeClosure(img, m, t)
 	if err != nil {
 		return nil, none, err
 	}
@@ -161,7 +161,7 @@ func (c *Controller) createTopic(
 	for img.TopicByID(id) != nil {
 		id = kmeta.RandomUUID()
 	}
-	recs := append(closeTopic(id, origin), &kmeta.TopicRecord{Name: name, TopicID: id})
+	recs := append(closed.records(id), &kmeta.TopicRecord{Name: name, TopicID: id})
 	for _, kv := range t.Configs {
 		value := strings.Clone(*kv.Value)
 		recs = append(recs, &kmeta.ConfigRecord{

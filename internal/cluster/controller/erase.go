@@ -122,11 +122,8 @@ func (c *Controller) checkErasable(img *metadata.Image, r *erasedkeys.Request) e
 	if _, closed := img.Restoring(t); closed {
 		return refuse(kerr.PolicyViolation, "The topic '"+r.Topic+"' is being restored. Erase from it once it is open.")
 	}
-	for b := range img.Brokers() {
-		if b.ID != c.options.NodeID && !b.Has(private.EraseFeature) {
-			return refuse(kerr.InvalidRequest,
-				fmt.Sprintf("Broker %d runs Apache Kafka or an older Quire, which cannot erase. Upgrade or unregister it.", b.ID))
-		}
+	if err := c.checkBrokersCan(img, private.EraseFeature, "erase"); err != nil {
+		return err
 	}
 	// With an end offset from an earlier leader epoch, the records that were written since would not be erased.
 	sameEpoch := func(p *metadata.Partition, end erasedkeys.Position) bool {

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,46 +19,69 @@ import (
 // A restore creates its topics closed to clients, and opens each by deleting its metadata.RestoreKey. A topic can be closed only at its
 // creation.
 
-// takeRestoreOrigin removes metadata.RestoreConfig from a new topic's configs, and returns its value. It returns "" if the topic is not
-// being restored.
-func (c *Controller) takeRestoreOrigin(img *metadata.Image, m *mutator, t *kmsg.CreateTopicsRequestTopic) (string, error) {
-	at := slices.IndexFunc(t.Configs, func(kv kmsg.CreateTopicsRequestTopicConfig) bool {
-		return kv.Name == metadata.RestoreConfig && kv.Value != nil && *kv.Value != ""
-	})
-	if at < 0 {
-		return "", nil
+// A closure keeps producers from a new topic. It is requested among the topic's configs, and stored as a state config.
+type closure struct {
+	config  string
+	key     func(kmeta.UUID) string
+	feature private.Feature
+	verb    string
+	value   string // empty if the topic is open
+}
+
+var closures = []closure{
+	{config: metadata.RestoreConfig, key: metadata.RestoreKey, feature: private.RestoreFeature, verb: "restore"},
+	{config: metadata.MirrorConfig, key: metadata.MirrorKey, feature: private.MirrorFeature, verb: "mirror"},
+}
+
+// takeClosure removes the request for a closure from a new topic's configs, and returns the closure.
+func (c *Controller) takeClosure(img *metadata.Image, m *mutator, t *kmsg.CreateTopicsRequestTopic) (closure, error) {
+	for _, k := range closures {
+		at := slices.IndexFunc(t.Configs, func(kv kmsg.CreateTopicsRequestTopicConfig) bool {
+			return kv.Name == k.config && kv.Value != nil && *kv.Value != ""
+		})
+		if at < 0 {
+			continue
+		}
+		k.value = strings.Clone(*t.Configs[at].Value)
+		t.Configs = slices.Delete(slices.Clone(t.Configs), at, at+1)
+		if !m.Allowed(acl.Alter, acl.Cluster, acl.ClusterName) {
+			return k, refuse(kerr.ClusterAuthorizationFailed,
+				fmt.Sprintf("%s needs Alter on the cluster to %s a topic.", m.Principal, k.verb))
+		}
+		if _, internal := internalTopics[t.Topic]; internal {
+			return k, refuse(kerr.InvalidTopicException, "An internal topic cannot be restored or mirrored.")
+		}
+		return k, cmp.Or(c.checkBrokersCan(img, k.feature, k.verb), checkLength(k.value))
 	}
-	origin := strings.Clone(*t.Configs[at].Value)
-	t.Configs = slices.Delete(slices.Clone(t.Configs), at, at+1)
-	if !m.Allowed(acl.Alter, acl.Cluster, acl.ClusterName) {
-		return "", refuse(kerr.ClusterAuthorizationFailed, fmt.Sprintf("%s needs Alter on the cluster to restore a topic.", m.Principal))
-	}
-	if _, internal := internalTopics[t.Topic]; internal {
-		return "", refuse(kerr.InvalidTopicException, "An internal topic cannot be restored.")
-	}
+	return closure{}, nil
+}
+
+// checkBrokersCan refuses an action unless all brokers have its feature.
+func (c *Controller) checkBrokersCan(img *metadata.Image, feature private.Feature, action string) error {
 	for b := range img.Brokers() {
-		if b.ID != c.options.NodeID && !b.Has(private.RestoreFeature) {
-			return "", refuse(kerr.InvalidRequest,
-				fmt.Sprintf("Broker %d runs Apache Kafka or an older Quire, which cannot restore. Upgrade or unregister it.", b.ID))
+		if b.ID != c.options.NodeID && !b.Has(feature) {
+			return refuse(kerr.InvalidRequest,
+				fmt.Sprintf("Broker %d runs Apache Kafka or an older Quire, which cannot %s. Upgrade or unregister it.", b.ID, action))
 		}
 	}
-	return origin, checkLength(origin)
+	return nil
 }
 
-// closeTopic returns the record that closes a topic for its restore, or nil if origin is empty. The record must precede the topic's own
-// records, so that no image shows the topic as open.
-func closeTopic(id kmeta.UUID, origin string) []kmeta.Record {
-	if origin == "" {
+// records returns what must precede the topic's own records, so that no image shows the topic as open.
+func (k closure) records(id kmeta.UUID) []kmeta.Record {
+	if k.value == "" {
 		return nil
 	}
-	return []kmeta.Record{&kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, Name: metadata.RestoreKey(id), Value: &origin}}
+	return []kmeta.Record{metadata.StateConfig{Key: k.key(id), Value: k.value}.Record()}
 }
 
-// removeTopic returns the records that delete a topic and, if it is being restored, its metadata.RestoreKey.
+// removeTopic returns the records that delete a topic and its state configs.
 func removeTopic(img *metadata.Image, t *metadata.Topic) []kmeta.Record {
 	recs := []kmeta.Record{&kmeta.RemoveTopicRecord{TopicID: t.ID}}
-	if _, closed := img.Restoring(t); closed {
-		recs = append(recs, &kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, Name: metadata.RestoreKey(t.ID)})
+	for _, k := range closures {
+		if _, set := img.Config(metadata.BrokerResource, "", k.key(t.ID)); set {
+			recs = append(recs, metadata.StateConfig{Key: k.key(t.ID)}.Record())
+		}
 	}
 	return recs
 }

@@ -1,0 +1,44 @@
+package private
+
+import "encoding/json"
+
+// A MirrorState says who may write to a topic. It is empty for a topic that no mirror has touched.
+type MirrorState string
+
+// A copy passes through the first four states. The state is the Origin of its writes, so each change fences the writer before it.
+const (
+	Mirroring MirrorState = "mirroring" // quire mirror run appends
+	Promoting MirrorState = "promoting" // quire mirror promote appends
+	Opening   MirrorState = "opening"   // the open transactions are being aborted, so the copy cannot be continued
+	Promoted  MirrorState = "promoted"  // producers append
+	Moved     MirrorState = "moved"     // the source of a promoted copy: only its open transactions can still end
+)
+
+// ReadOnly reports whether the topic refuses producers.
+func (s MirrorState) ReadOnly() bool { return s != "" && s != Promoted }
+
+// IsCopy reports whether another cluster decides the topic's offsets and transactions.
+func (s MirrorState) IsCopy() bool { return s.ReadOnly() && s != Moved }
+
+// A Mirror is what the metadata stores about a topic's part in a mirror.
+type Mirror struct {
+	State MirrorState `json:"state"`
+	// Revision is 1 at first. The controller accepts a change only if it raises the revision by one.
+	Revision int64 `json:"revision"`
+	// Cluster is the id of the other cluster: the source of a copy, or the target of a moved topic.
+	Cluster string `json:"cluster,omitempty"`
+	// TopicID is the id of a copy's source topic. It is empty if the source has no topic ids.
+	TopicID string `json:"topic_id,omitempty"`
+	// Created is when the copy was created, in ms.
+	Created int64 `json:"created,omitempty"`
+	// Finding and Fix are what the brokers report about a copy. Stopped makes that a problem, and no warning.
+	Finding string `json:"finding,omitempty"`
+	Fix     string `json:"fix,omitempty"`
+	Stopped bool   `json:"stopped,omitempty"`
+}
+
+// Encode returns the text that the metadata stores.
+func (m Mirror) Encode() (string, error) {
+	text, err := json.Marshal(m)
+	return string(text), err
+}
