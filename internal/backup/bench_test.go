@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/transfer"
 	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -35,7 +36,7 @@ func BenchmarkBesidePlainCopy(b *testing.B) {
 	defer client.Close()
 	pool := peer.NewPool(&peer.Dialer{Silence: time.Minute})
 	defer pool.Close()
-	cluster, value := NewCluster(pool, seeds), make([]byte, valueBytes)
+	cluster, value := transfer.NewCluster(pool, seeds), make([]byte, valueBytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // it never fails
 	fill := func(n int) {
 		first := kgo.AbortingFirstErrPromise(client)

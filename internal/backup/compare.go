@@ -11,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 // A Verdict is the result of comparing a partition of a backup with the cluster.
@@ -37,8 +38,8 @@ type Comparison struct {
 // Compare compares the records of a backup with the logs of its source, or of a cluster that it was restored into.
 func (s Store) Compare(ctx context.Context, cluster *Cluster, m *Manifest, t Transfer) (all []Comparison, _ error) {
 	c := &comparer{store: s, cluster: cluster, backup: m, transfer: t, limit: t.limiter(), unresponsive: map[string]bool{}}
-	err := cluster.retry(ctx, nil, func() (err error) {
-		c.view, err = cluster.view(ctx)
+	err := cluster.Retry(ctx, nil, func() (err error) {
+		c.view, err = cluster.View(ctx)
 		return err
 	})
 	if err != nil {
@@ -60,7 +61,7 @@ func (s Store) Compare(ctx context.Context, cluster *Cluster, m *Manifest, t Tra
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.view.Topics)) {
-		if m.topic(name) == nil && !isInternal(name) && !c.view.Topics[name].IsInternal {
+		if m.topic(name) == nil && !transfer.IsInternal(name) && !c.view.Topics[name].IsInternal {
 			all = append(all, Comparison{Topic: name, Partition: -1, Verdict: Absent})
 		}
 	}
@@ -95,7 +96,7 @@ func (c *comparer) compareWithRetries(ctx context.Context, t *Topic, number int3
 	if c.gaveUp {
 		err = try()
 	} else {
-		err = c.cluster.retry(ctx, nil, try)
+		err = c.cluster.Retry(ctx, nil, try)
 	}
 	if err == nil {
 		return result
@@ -110,7 +111,7 @@ func (c *comparer) compareWithRetries(ctx context.Context, t *Topic, number int3
 
 // refreshIfPossible keeps the old metadata if no broker answers. The next attempt to compare then reports the failure.
 func (c *comparer) refreshIfPossible(ctx context.Context) {
-	if v, err := c.cluster.view(ctx); err == nil {
+	if v, err := c.cluster.View(ctx); err == nil {
 		c.view = v
 	}
 }
@@ -140,7 +141,7 @@ func (c *comparer) comparePartition(ctx context.Context, t *Topic, number int32)
 	case c.recreated(t):
 		return verdict(Removed, "the topic was deleted, and the one with its name has another id"), nil
 	case live.ErrorCode != 0:
-		return Comparison{}, responseError(live.ErrorCode, nil, "describing topic %s", t.Name)
+		return Comparison{}, transfer.ResponseError(live.ErrorCode, nil, "describing topic %s", t.Name)
 	case int(number) >= len(live.Partitions):
 		return verdict(Different, "the topic has no such partition"), nil
 	}
@@ -153,11 +154,11 @@ func (c *comparer) comparePartition(ctx context.Context, t *Topic, number int32)
 	if c.unresponsive[s.leader] {
 		return Comparison{}, fmt.Errorf("its leader %s did not answer", s.leader)
 	}
-	start, err := c.cluster.listOffset(ctx, s, client.LogStart)
+	start, err := c.cluster.ListOffset(ctx, s.log(), client.LogStart)
 	if err != nil {
 		return Comparison{}, err
 	}
-	end, err := c.cluster.listOffset(ctx, s, client.HighWatermark)
+	end, err := c.cluster.ListOffset(ctx, s.log(), client.HighWatermark)
 	if err != nil {
 		return Comparison{}, err
 	}
@@ -171,14 +172,14 @@ func (c *comparer) comparePartition(ctx context.Context, t *Topic, number int32)
 	case start < p.Start:
 		return verdict(Different, "the log starts at offset %d, and the backup at %d", start, p.Start), nil
 	}
-	backup := &recordReader{from: start, batches: c.batchesOf(p, start)}
-	log := c.cluster.readLog(s, start, end, c.transfer, c.limit)
+	backup := &transfer.RecordReader{From: start, Batches: c.batchesOf(p, start)}
+	log := c.cluster.ReadLog(s.log(), start, end, c.limit)
 	compacted := strings.Contains(t.Configs["cleanup.policy"], "compact")
 	extendLog := func() (_ int64, err error) {
-		log.end, err = c.cluster.listOffset(ctx, s, client.HighWatermark)
-		return log.end, err
+		log.End, err = c.cluster.ListOffset(ctx, s.log(), client.HighWatermark)
+		return log.End, err
 	}
-	result, err := compareRecords(ctx, backup, &recordReader{from: start, batches: log.next}, p.End, compacted, extendLog)
+	result, err := compareRecords(ctx, backup, &transfer.RecordReader{From: start, Batches: log.Next}, p.End, compacted, extendLog)
 	logDeletedPrefix := start > p.Start && p.End > p.Start
 	if logDeletedPrefix && result.Verdict != Different {
 		if result.Detail != "" {
@@ -193,9 +194,9 @@ func (c *comparer) comparePartition(ctx context.Context, t *Topic, number int32)
 // absentPartition returns the verdict on a partition that only the cluster has. A transaction marker's timestamp comes from a broker,
 // unlike a record's. So a marker from before the backup's point proves that the partition existed then.
 func (c *comparer) absentPartition(ctx context.Context, s *source, start, end int64) (Comparison, error) {
-	log := c.cluster.readLog(s, start, end, c.transfer, c.limit)
+	log := c.cluster.ReadLog(s.log(), start, end, c.limit)
 	for {
-		e, err := log.next(ctx)
+		e, err := log.Next(ctx)
 		if err != nil {
 			return Comparison{}, err
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 func (s *site) compare(store Store, id string) []Comparison {
@@ -105,7 +106,8 @@ func TestCompareDoesNotDoubtWhatCompactionReplaced(t *testing.T) {
 }
 
 func TestOnlyACommittedLaterRecordReplacesOne(t *testing.T) {
-	plain, transactional, marker := &recordReader{producer: -1}, &recordReader{producer: 7}, &recordReader{producer: 7, control: true}
+	plain, transactional := &transfer.RecordReader{Producer: -1}, &transfer.RecordReader{Producer: 7}
+	marker := &transfer.RecordReader{Producer: 7, Control: true}
 	r, p := &record.Record{Key: []byte("k")}, newReplacements()
 	p.addLogRecord(plain, r)
 	p.addBackupOnly(plain, r)

@@ -1,72 +1,28 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/transfer"
 )
-
-// A recordReader turns batches into records.
-type recordReader struct {
-	from    int64
-	batches func(context.Context) (record.Entry, error)
-	reader  record.Reader
-	started bool
-
-	control  bool  // the current record is a control record
-	producer int64 // the current record's producer id, or -1 if the record is not transactional
-}
-
-// next returns the next record, which is valid until the next call, or nil at the end.
-func (r *recordReader) next(ctx context.Context) (*record.Record, error) {
-	for {
-		for r.started && r.reader.Next() {
-			if int64(r.reader.Record().Offset) >= r.from {
-				return r.reader.Record(), nil
-			}
-		}
-		if err := r.reader.Err(); err != nil {
-			return nil, err
-		}
-		e, err := r.batches(ctx)
-		if err != nil || e == nil {
-			return nil, err
-		}
-		r.started = true
-		r.control = e.Magic() == 2 && e.Batch().IsControl()
-		r.producer = -1
-		if e.Magic() == 2 && e.Batch().IsTransactional() {
-			r.producer = e.Batch().ProducerID()
-		}
-		if err := r.reader.ResetEntry(e, record.DefaultDecompressMax); err != nil {
-			return nil, err
-		}
-	}
-}
-
-func sameRecord(a, b *record.Record) bool {
-	same := func(a, b []byte) bool { return bytes.Equal(a, b) && (a == nil) == (b == nil) }
-	sameHeader := func(a, b record.Header) bool { return a.Key == b.Key && same(a.Value, b.Value) }
-	return a.Timestamp == b.Timestamp && same(a.Key, b.Key) && same(a.Value, b.Value) && slices.EqualFunc(a.Headers, b.Headers, sameHeader)
-}
 
 // compareRecords compares the records of the backup and of the log below backupEnd. A record that only the backup has may have been
 // replaced by a later one. To find that one, compareRecords calls extend, which lets log read on to the current high watermark.
 func compareRecords(
-	ctx context.Context, backup, log *recordReader, backupEnd int64, compacted bool, extend func() (int64, error),
+	ctx context.Context, backup, log *transfer.RecordReader, backupEnd int64, compacted bool, extend func() (int64, error),
 ) (Comparison, error) {
 	result := Comparison{Verdict: Equal}
 	var removed int64
 	backupOnly := leftovers{offsets: map[string]record.Offset{}, open: map[int64][]leftover{}}
 	replaced := newReplacements()
-	live, err := log.next(ctx)
+	live, err := log.Next(ctx)
 	for err == nil {
 		var saved *record.Record
-		saved, err = backup.next(ctx)
+		saved, err = backup.Next(ctx)
 		if saved == nil {
 			break
 		}
@@ -82,13 +38,13 @@ func compareRecords(
 			}
 			continue
 		}
-		sameKind := backup.control == log.control && (backup.producer < 0) == (log.producer < 0)
-		if !sameKind || !sameRecord(saved, live) {
+		sameKind := backup.Control == log.Control && (backup.Producer < 0) == (log.Producer < 0)
+		if !sameKind || !transfer.SameRecord(saved, live) {
 			return verdict(Different, "the log has another record at offset %d", live.Offset), nil
 		}
 		result.Records++
 		replaced.addLogRecord(log, live)
-		live, err = log.next(ctx)
+		live, err = log.Next(ctx)
 	}
 	if err != nil {
 		return Comparison{}, err
@@ -99,7 +55,7 @@ func compareRecords(
 	backupOnly.abortOpen()
 	logEnd, err := extend()
 	if err == nil && live == nil {
-		live, err = log.next(ctx)
+		live, err = log.Next(ctx)
 	}
 	if err != nil {
 		return Comparison{}, err
@@ -108,12 +64,12 @@ func compareRecords(
 	// because that later record may have been removed too.
 	next := backupEnd
 	for len(backupOnly.offsets) > 0 && live != nil && int64(live.Offset) == next {
-		if !log.control {
+		if !log.Control {
 			delete(backupOnly.offsets, string(live.Key))
 		}
 		replaced.addLogRecord(log, live)
 		next++
-		live, err = log.next(ctx)
+		live, err = log.Next(ctx)
 		if err != nil {
 			return Comparison{}, err
 		}
@@ -126,7 +82,7 @@ func compareRecords(
 	}
 	for live != nil && replaced.undecided() {
 		replaced.addLogRecord(log, live)
-		live, err = log.next(ctx)
+		live, err = log.Next(ctx)
 		if err != nil {
 			return Comparison{}, err
 		}
@@ -157,17 +113,17 @@ type leftover struct {
 const leftoverOverhead = 64
 
 // add must be called for each record of the backup, in offset order. inLog says whether the log has the record too.
-func (l *leftovers) add(in *recordReader, r *record.Record, inLog bool) {
-	if in.control {
+func (l *leftovers) add(in *transfer.RecordReader, r *record.Record, inLog bool) {
+	if in.Control {
 		kind, err := record.ParseControlKey(r.Key)
 		committed := err == nil && kind == record.ControlCommit
-		for _, o := range l.open[in.producer] {
+		for _, o := range l.open[in.Producer] {
 			if at, current := l.offsets[o.key]; current && at == o.offset && !committed {
 				l.forget(o.key)
 			}
 			l.bytes -= leftoverOverhead
 		}
-		delete(l.open, in.producer)
+		delete(l.open, in.Producer)
 		return
 	}
 	l.forget(string(r.Key))
@@ -177,8 +133,8 @@ func (l *leftovers) add(in *recordReader, r *record.Record, inLog bool) {
 	key := string(r.Key)
 	l.offsets[key] = r.Offset
 	l.bytes += len(key) + leftoverOverhead
-	if in.producer >= 0 {
-		l.open[in.producer] = append(l.open[in.producer], leftover{key, r.Offset})
+	if in.Producer >= 0 {
+		l.open[in.Producer] = append(l.open[in.Producer], leftover{key, r.Offset})
 		l.bytes += leftoverOverhead
 	}
 }

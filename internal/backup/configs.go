@@ -11,9 +11,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 // This file backs up and restores the dynamic configs of everything but topics: brokers, groups and client metrics subscriptions.
@@ -51,7 +53,7 @@ func (r Resource) String() string {
 
 // describeResources returns those of the resources that have dynamic configs. It leaves out the configs that hold Quire's own state.
 // Of secrets and of the configs of a single broker it returns only the names, in Omitted.
-func (c *Cluster) describeResources(ctx context.Context, address string, resources []Resource) (all []Resource, _ error) {
+func describeResources(ctx context.Context, c *Cluster, address string, resources []Resource) (all []Resource, _ error) {
 	for resources := range slices.Chunk(resources, 100) {
 		req := &kmsg.DescribeConfigsRequest{}
 		for _, r := range resources {
@@ -67,7 +69,8 @@ func (c *Cluster) describeResources(ctx context.Context, address string, resourc
 		}
 		for _, result := range resp.Resources {
 			r := Resource{Type: int8(result.ResourceType), Name: result.ResourceName, Configs: map[string]string{}}
-			err := responseError(result.ErrorCode, result.ErrorMessage, "reading the configs of %s, which needs DescribeConfigs", r)
+			err := transfer.ResponseError(result.ErrorCode, result.ErrorMessage,
+				"reading the configs of %s, which needs DescribeConfigs", r)
 			if err != nil {
 				return nil, err
 			}
@@ -90,10 +93,10 @@ func (c *Cluster) describeResources(ctx context.Context, address string, resourc
 }
 
 // listResources returns the resources of one type that have configs. It returns none for Kafka before 4.1, which cannot list them.
-func (c *Cluster) listResources(ctx context.Context, address string, kind int8) (all []Resource, _ error) {
+func listResources(ctx context.Context, c *Cluster, address string, kind int8) (all []Resource, _ error) {
 	apis, err := c.At(address).APIs(ctx, "apiVersions")
 	if err != nil || apis[kmsg.ListConfigResources] < 1 { // version 0 lists only client metrics
-		return nil, requestError(err, "listing the APIs")
+		return nil, transfer.RequestError(err, "listing the APIs")
 	}
 	req := &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{kind}}
 	resp, err := client.Ask[*kmsg.ListConfigResourcesResponse](ctx, c.Direct, address, req)
@@ -103,7 +106,7 @@ func (c *Cluster) listResources(ctx context.Context, address string, kind int8) 
 	for _, r := range resp.ConfigResources {
 		all = append(all, Resource{Type: kind, Name: r.Name})
 	}
-	return all, responseError(resp.ErrorCode, nil, "listing them, which needs DescribeConfigs on the cluster")
+	return all, transfer.ResponseError(resp.ErrorCode, nil, "listing them, which needs DescribeConfigs on the cluster")
 }
 
 // readResources sets the manifest's Resources. It leaves out, with a warning, what the client is not allowed to read.
@@ -112,7 +115,7 @@ func (c *creation) readResources(ctx context.Context, v *client.View) error {
 	first := v.Addresses()[0]
 	add := func(what, address string, resources []Resource, err error) error {
 		if err == nil {
-			resources, err = c.cluster.describeResources(ctx, address, resources)
+			resources, err = describeResources(ctx, c.cluster, address, resources)
 		}
 		if err == nil {
 			c.Resources = append(c.Resources, resources...)
@@ -122,11 +125,11 @@ func (c *creation) readResources(ctx context.Context, v *client.View) error {
 		}
 		return err
 	}
-	groups, err := c.cluster.listResources(ctx, first, groupResource)
+	groups, err := listResources(ctx, c.cluster, first, groupResource)
 	if err := add("groups", first, groups, err); err != nil || len(c.CreateOptions.Topics) > 0 {
 		return err
 	}
-	subscriptions, err := c.cluster.listResources(ctx, first, metricsResource)
+	subscriptions, err := listResources(ctx, c.cluster, first, metricsResource)
 	errs := []error{add("client metrics", first, subscriptions, err), add("brokers", first, []Resource{{Type: brokerResource}}, nil)}
 	for _, id := range slices.Sorted(maps.Keys(v.Brokers)) {
 		broker := Resource{Type: brokerResource, Name: strconv.Itoa(int(id))}
@@ -167,7 +170,7 @@ func (p *Plan) planResources(ctx context.Context, v *client.View) error {
 	}
 	otherTopics := false
 	for name := range v.Topics {
-		if !restored[name] && !isInternal(name) {
+		if !restored[name] && !transfer.IsInternal(name) {
 			otherTopics = true
 		}
 	}
@@ -181,12 +184,12 @@ func (p *Plan) planResources(ctx context.Context, v *client.View) error {
 		}
 		if len(r.Omitted) > 0 {
 			p.warn("Set these configs of %s yourself, since a backup has no secrets and nothing of single brokers: %s.",
-				r, Some(r.Omitted))
+				r, units.Some(r.Omitted))
 		}
 		if len(r.Configs) == 0 {
 			continue
 		}
-		have, err := p.cluster.describeResources(ctx, v.Addresses()[0], []Resource{r})
+		have, err := describeResources(ctx, p.cluster, v.Addresses()[0], []Resource{r})
 		if client.IsTransient(err) {
 			return err
 		}
@@ -231,13 +234,13 @@ func (p *Plan) restoreResources(ctx context.Context) error {
 	p.Refused = nil
 	for _, r := range p.Resources {
 		keys := slices.Sorted(maps.Keys(r.Configs))
-		err := p.cluster.setConfigs(ctx, r, keys...) // together, since some are valid only with each other
+		err := setConfigs(ctx, p.cluster, r, keys...) // together, since some are valid only with each other
 		if err == nil {
 			continue
 		}
 		for _, key := range keys {
 			if !client.IsTransient(err) {
-				err = p.cluster.setConfigs(ctx, r, key)
+				err = setConfigs(ctx, p.cluster, r, key)
 			}
 			if client.IsTransient(err) {
 				return err
@@ -250,10 +253,10 @@ func (p *Plan) restoreResources(ctx context.Context) error {
 	return nil
 }
 
-func (c *Cluster) setConfigs(ctx context.Context, r Resource, keys ...string) error {
+func setConfigs(ctx context.Context, c *Cluster, r Resource, keys ...string) error {
 	var changes client.ConfigChanges
 	for _, key := range keys {
 		changes.Add(kmsg.ConfigResourceType(r.Type), r.Name, key, new(r.Configs[key]))
 	}
-	return requestError(c.AnyBroker().AlterConfigs(ctx, changes), "setting the configs of %s", r)
+	return transfer.RequestError(c.AnyBroker().AlterConfigs(ctx, changes), "setting the configs of %s", r)
 }

@@ -17,13 +17,14 @@ import (
 
 func (s *site) set(kind int8, name string, configs map[string]string) {
 	s.t.Helper()
-	ok(s.t, s.cluster().setConfigs(s.t.Context(), Resource{Type: kind, Name: name, Configs: configs}, slices.Collect(maps.Keys(configs))...))
+	resource := Resource{Type: kind, Name: name, Configs: configs}
+	ok(s.t, setConfigs(s.t.Context(), s.cluster(), resource, slices.Collect(maps.Keys(configs))...))
 	time.Sleep(100 * time.Millisecond)
 }
 
 func (s *site) configs(kind int8, name string) map[string]string {
 	s.t.Helper()
-	all, err := s.cluster().describeResources(s.t.Context(), s.Addr(1), []Resource{{Type: kind, Name: name}})
+	all, err := describeResources(s.t.Context(), s.cluster(), s.Addr(1), []Resource{{Type: kind, Name: name}})
 	ok(s.t, err)
 	if len(all) == 0 {
 		return nil

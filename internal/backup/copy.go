@@ -14,13 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
-)
-
-const (
-	// fetchWait is the maximum wait of a fetch. The records exist, so a fetch waits only for remote storage.
-	fetchWait = 500 * time.Millisecond
-	// emptyFetchesMax is the number of consecutive empty fetches after which a round gives up on a leader.
-	emptyFetchesMax = 20
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 // packBuffers reuses the buffers of packs. Zeroing new memory for each pack would cost a seventh of a backup's CPU time.
@@ -46,11 +40,11 @@ func (c *creation) copyAll(ctx context.Context, leaders []leader) (transientErr 
 				continue
 			}
 			f := &packFetch{creation: c, failed: map[*source]bool{}}
-			err := f.fetchAndStore(ctx, l.address, pending[i][:min(len(pending[i]), itemsPerRequest)])
+			err := f.fetchAndStore(ctx, l.address, pending[i][:min(len(pending[i]), transfer.ItemsPerRequest)])
 			emptyFetches[i]++
 			if f.progressed {
 				emptyFetches[i] = 0
-			} else if err == nil && emptyFetches[i] >= emptyFetchesMax {
+			} else if err == nil && emptyFetches[i] >= transfer.EmptyFetchesMax {
 				err = client.Transientf("%s sends nothing for %s at offset %d", l.address, pending[i][0], pending[i][0].End)
 			}
 			if err != nil && !client.IsTransient(err) {
@@ -126,7 +120,7 @@ func (f *packFetch) skipSource(s *source, err error) {
 
 // fetchAndStore fetches the next batches of the sources from their leader, and starts to store them as a pack.
 func (f *packFetch) fetchAndStore(ctx context.Context, address string, sources []*source) error {
-	bytesMax := f.fetchBytes(int32(cmp.Or(f.packBytes, defaultPackBytes)))
+	bytesMax := transfer.FetchBytes(f.limit, int32(cmp.Or(f.packBytes, defaultPackBytes)))
 	type key struct {
 		name      string
 		id        [16]byte
@@ -139,13 +133,13 @@ func (f *packFetch) fetchAndStore(ctx context.Context, address string, sources [
 		if s.recheckLast {
 			offset--
 		}
-		positions = append(positions, s.position(offset))
+		positions = append(positions, s.log().Position(offset))
 		// The response identifies a topic by name or by id, depending on its version.
 		asked[key{name: s.topic.Name, partition: s.number}] = s
 		asked[key{id: s.topic.id, partition: s.number}] = s
 	}
 	f.buffer = packBuffers.Get().(*[]byte)
-	resp, err := f.cluster.fetch(ctx, address, f.buffer, bytesMax, positions...)
+	resp, err := f.cluster.Fetch(ctx, address, f.buffer, client.NewFetch(bytesMax, transfer.FetchWait, positions...))
 	if err != nil {
 		return err
 	}
@@ -160,7 +154,7 @@ func (f *packFetch) fetchAndStore(ctx context.Context, address string, sources [
 				continue
 			}
 			if p.ErrorCode != 0 {
-				err = responseError(p.ErrorCode, nil, "reading %s at offset %d", s, s.End)
+				err = transfer.ResponseError(p.ErrorCode, nil, "reading %s at offset %d", s, s.End)
 			} else {
 				err = f.addExtent(s, p.RecordBatches)
 			}
@@ -176,9 +170,9 @@ func (f *packFetch) fetchAndStore(ctx context.Context, address string, sources [
 	if err := f.putPack(ctx); err != nil {
 		return err
 	}
-	if resp.ThrottleMillis > 0 { // a throttled response may be empty, and must not count against emptyFetchesMax
+	if resp.ThrottleMillis > 0 { // a throttled response may be empty, and must not count against transfer.EmptyFetchesMax
 		f.progressed = true
-		return obeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
+		return transfer.ObeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
 	}
 	return nil
 }
@@ -214,7 +208,7 @@ func (f *packFetch) addExtent(s *source, batches []byte) error {
 			s.reset(s.Start)
 			return client.Transientf("%s is no longer the log that was copied", s)
 		}
-		gap = gap || showsGap(e, extent.End, s.topic.compacted)
+		gap = gap || transfer.ShowsGap(e, extent.End, s.topic.compacted)
 		if base >= s.cut {
 			f.skipSource(s, client.Transientf("%s was compacted while it was copied", s))
 			break
@@ -243,16 +237,6 @@ func (f *packFetch) addExtent(s *source, batches []byte) error {
 	s.LastEpoch, s.LastCRC = int32(last.LeaderEpoch()), last.CRC()
 	s.recheckLast = !s.topic.hasID() && s.End < s.cut // a topic without an id can be recreated unnoticed between two fetches
 	return nil
-}
-
-// showsGap reports whether offsets are missing inside a batch, or between the expected offset and the batch.
-func showsGap(e record.Entry, expected int64, compacted bool) bool {
-	base, end := int64(e.BaseOffset()), int64(e.LastOffset())+1
-	if e.Magic() == 2 {
-		return base > expected || int64(e.Batch().Count()) != end-base
-	}
-	// The header of a compressed message of format 0 or 1 has only its last offset, so a gap is assumed only in a compacted topic.
-	return base > expected && (e.Codec() == record.None || compacted)
 }
 
 // add extends the extent by the batch that follows it. It does not update the checksum.
@@ -297,5 +281,5 @@ func (f *packFetch) putPack(ctx context.Context) error {
 	if putCtx.Err() != nil {
 		return cmp.Or(f.puts.Wait(), ctx.Err())
 	}
-	return pace(ctx, f.limit, int(f.size))
+	return transfer.Pace(ctx, f.limit, int(f.size))
 }

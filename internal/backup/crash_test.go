@@ -124,7 +124,7 @@ func TestRestoreCrashesAtEveryStep(t *testing.T) {
 			atEveryStep(t, func(ctx context.Context, h hook) func() {
 				_, err := restore(ctx, target.hooked(h), hooked(store, h), RestoreOptions{Backup: id})
 				return func() {
-					topics, describeErr := target.cluster().describe(t.Context(), target.Addr(1))
+					topics, describeErr := target.cluster().Describe(t.Context(), target.Addr(1))
 					ok(t, describeErr)
 					topic, exists := topics["t"]
 					opened := exists && topic.Origin == nil

@@ -85,14 +85,14 @@ func (c *creation) warn(format string, args ...any) {
 func Create(ctx context.Context, cluster *Cluster, store Store, o CreateOptions) (*Created, error) {
 	c := &creation{CreateOptions: o, store: store, cluster: cluster, limit: o.limiter(), seenLogs: map[*Partition]*seenLog{}}
 	var v *client.View
-	err := cluster.retry(ctx, nil, func() (err error) {
+	err := cluster.Retry(ctx, nil, func() (err error) {
 		v, err = c.inspectSource(ctx)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	if err := cluster.retry(ctx, nil, func() error { return c.begin(ctx, v.ClusterID) }); err != nil {
+	if err := cluster.Retry(ctx, nil, func() error { return c.begin(ctx, v.ClusterID) }); err != nil {
 		return nil, err
 	}
 	c.warnOfMissingSchemas(v)
@@ -109,11 +109,11 @@ func Create(ctx context.Context, cluster *Cluster, store Store, o CreateOptions)
 // inspectSource finds out whether all brokers are Quire's. It also checks the chosen topics before anything is stored,
 // so that a mistyped name leaves no unfinished run behind.
 func (c *creation) inspectSource(ctx context.Context) (*client.View, error) {
-	v, err := c.cluster.view(ctx)
+	v, err := c.cluster.View(ctx)
 	if err != nil {
 		return nil, err
 	}
-	unsupported, err := c.cluster.findUnsupportedBroker(ctx, v)
+	unsupported, err := c.cluster.FindUnsupportedBroker(ctx, v)
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +128,7 @@ func (c *creation) copyInRounds(ctx context.Context) error {
 	c.saved.at = time.Now()
 	rounds := 0
 	progress := func() int64 { return c.copied + c.Compared }
-	err := c.cluster.retry(ctx, progress, func() error {
+	err := c.cluster.Retry(ctx, progress, func() error {
 		before := progress()
 		unanswered := c.cluster.Unanswered()
 		err := c.round(ctx)
@@ -168,8 +168,8 @@ func (c *creation) reportOutcome(ctx context.Context) {
 		return
 	}
 	last := metadata.LastBackupConfig(c.Time)
-	storeTime := func() error { return c.cluster.setState(ctx, map[string]*string{last.Key: &last.Value}) }
-	if err := c.cluster.retry(ctx, nil, storeTime); err != nil {
+	storeTime := func() error { return c.cluster.SetState(ctx, map[string]*string{last.Key: &last.Value}) }
+	if err := c.cluster.Retry(ctx, nil, storeTime); err != nil {
 		c.warn("The backup is good, but the cluster's metric of its age is not updated: %v", err)
 	}
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/transfer"
 	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -54,7 +55,7 @@ func transact(ctx context.Context, c *kgo.Client, id string, n int, commit bool)
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "out", TopicID: topics["out"].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(n + 1), LeaderEpoch: -1}}}}
 	resp, err := req.RequestWith(ctx, c)
 	if err == nil {
-		err = responseError(resp.Topics[0].Partitions[0].ErrorCode, nil, "committing")
+		err = transfer.ResponseError(resp.Topics[0].Partitions[0].ErrorCode, nil, "committing")
 	}
 	return errors.Join(err, c.EndTransaction(ctx, kgo.TransactionEndTry(commit)))
 }
@@ -91,7 +92,7 @@ func TestBackupIsOnePoint(t *testing.T) {
 		for range 4 {
 			b, err := Create(t.Context(), slow, store, CreateOptions{})
 			ok(t, err)
-			same(t, "the point", b.Point, Paused)
+			same(t, "the point", b.Point, transfer.Paused)
 			ids = append(ids, b.ID)
 		}
 		close(stop)
@@ -123,7 +124,7 @@ func TestPauseHoldsCommitsUntilItExpires(t *testing.T) {
 		s.commit("a", "out", 0, 0)
 		ok(t, transact(t.Context(), c, "a", 0, true))
 		for _, address := range s.Addrs() {
-			_, err := s.cluster().askPrivate(t.Context(), address, private.BackupRequest{Op: private.BackupPause, Pause: "p"})
+			_, err := s.cluster().AskPrivate(t.Context(), address, private.BackupRequest{Op: private.BackupPause, Pause: "p"})
 			ok(t, err)
 		}
 		for _, p := range s.read("out") {
@@ -137,7 +138,7 @@ func TestPauseHoldsCommitsUntilItExpires(t *testing.T) {
 			t.Fatalf("a commit waited %v for a pause that nobody ended", waited)
 		}
 		time.Sleep(time.Second)
-		_, err := s.cluster().askPrivate(t.Context(), s.Addr(1), private.BackupRequest{Op: private.BackupResume, Pause: "p"})
+		_, err := s.cluster().AskPrivate(t.Context(), s.Addr(1), private.BackupRequest{Op: private.BackupResume, Pause: "p"})
 		fails(t, err, "did not last")
 	})
 }
@@ -215,7 +216,7 @@ func TestSourceChanges(t *testing.T) {
 // likeOldKafka hides topic ids and Quire's own API, and takes one group in an OffsetFetch.
 func likeOldKafka(c *Cluster) *Cluster {
 	pool := c.Pool
-	return NewCluster(poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+	return transfer.NewCluster(poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
 		switch req.Key() {
 		case private.BackupKey:
 			return nil, errors.New("EOF")
@@ -237,11 +238,14 @@ func TestSourceThatCannotPause(t *testing.T) {
 		s.commit("h", "t", 0, 99)
 		b, err := Create(t.Context(), likeOldKafka(s.cluster()), store, small)
 		ok(t, err)
-		same(t, "the point", b.Point, Idle)
-		same(t, "the groups", b.Groups, []Group{{"g", []GroupOffset{{"t", 0, 1, "note"}}, false}, {"h", []GroupOffset{{"t", 0, 3, "note"}}, false}})
+		same(t, "the point", b.Point, transfer.Idle)
+		same(t, "the groups", b.Groups, []Group{
+			{Name: "g", Offsets: []GroupOffset{{Topic: "t", Offset: 1, Metadata: "note"}}},
+			{Name: "h", Offsets: []GroupOffset{{Topic: "t", Offset: 3, Metadata: "note"}}},
+		})
 		b, err = Create(t.Context(), likeOldKafka(s.hooked(before("ListGroups", 2, func() { s.fill("t", 0, 1) }))), store, small)
 		ok(t, err)
-		same(t, "the point", b.Point, Live)
+		same(t, "the point", b.Point, transfer.Live)
 		fails(t, errors.New(strings.Join(b.Warnings, " ")), "in part")
 		_, err = NewPlan(t.Context(), likeOldKafka(s.cluster()), store, RestoreOptions{})
 		fails(t, err, "runs Apache Kafka or an older Quire")
@@ -255,7 +259,7 @@ func TestTruncatedLogIsCopiedAgain(t *testing.T) {
 			Topic: "t", NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}},
 			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("1")}, {Name: "unclean.leader.election.enable", Value: new("true")}},
 		}}}).RequestWith(t.Context(), s.client)
-		ok(t, errors.Join(err, responseError(resp.Topics[0].ErrorCode, nil, "creating")))
+		ok(t, errors.Join(err, transfer.ResponseError(resp.Topics[0].ErrorCode, nil, "creating")))
 		produce(t, s.client, "t", 0, "k=both")
 		s.Stop(2)
 		produce(t, s.client, "t", 0, "k=lost", "k=lost")
@@ -337,11 +341,11 @@ func TestRefusals(t *testing.T) {
 		fails(t, err, "internal topic")
 		_, err = NewPlan(t.Context(), s.cluster(), Store{m}, RestoreOptions{Topics: map[string]string{"t": "u"}, Configs: map[string]string{"retention.ms": "soon"}})
 		fails(t, err, "retention.ms")
-		v, err := s.cluster().view(t.Context())
+		v, err := s.cluster().View(t.Context())
 		ok(t, err)
 		restoreKey := "backup.state.restore." + kmeta.UUID(v.Topics["t"].TopicID).String()
-		fails(t, s.cluster().setState(t.Context(), map[string]*string{restoreKey: new("x")}), "cannot be added")
-		resp, err := s.cluster().askPrivate(t.Context(), s.Addr(1), private.BackupRequest{
+		fails(t, s.cluster().SetState(t.Context(), map[string]*string{restoreKey: new("x")}), "cannot be added")
+		resp, err := s.cluster().AskPrivate(t.Context(), s.Addr(1), private.BackupRequest{
 			Op: private.BackupWrite, Writes: []private.RestoreWrite{{TopicID: v.Topics["t"].TopicID, Seal: true, Start: 99}},
 		})
 		ok(t, err)
@@ -407,7 +411,7 @@ func TestMetricFindingsAndAudit(t *testing.T) {
 	same(t, "the metric before a backup", shows("/metrics", "quire_backup_age_seconds"), false)
 	s.backUp(store)
 	same(t, "the metric and the finding", []bool{shows("/metrics", "\nquire_backup_age_seconds "), shows("/health", "last good backup")}, []bool{true, false})
-	ok(t, s.cluster().setState(t.Context(), map[string]*string{metadata.LastBackupKey: new("0")}))
+	ok(t, s.cluster().SetState(t.Context(), map[string]*string{metadata.LastBackupKey: new("0")}))
 	o := RestoreOptions{Topics: map[string]string{"t": "u"}, KeepClosed: true}
 	s.restore(store, o)
 	same(t, "the findings", []bool{shows("/health", "last good backup"), shows("/health", "restore is complete: u")}, []bool{true, true})
@@ -467,7 +471,7 @@ func TestDeposedLeaderDoesNotSetThePoint(t *testing.T) {
 		s.Restart(1)
 		s.commit("a", "out", 0, 0)
 		ok(t, transact(t.Context(), s.newClient(kgo.TransactionalID("a")), "a", 0, true))
-		v, err := s.cluster().view(t.Context())
+		v, err := s.cluster().View(t.Context())
 		ok(t, err)
 		partitions := v.Topics["out"].Partitions
 		deposed := partitions[slices.IndexFunc(partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.LeaderEpoch > 0 })]

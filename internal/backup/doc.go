@@ -3,6 +3,7 @@
 // The package is a client: it runs in the command's process, not in a node. It reaches a broker by Kafka's requests and by
 // private.BackupKey. That key's handler, api.Backup, pauses transaction commits, returns the revisions of logs, and appends restored
 // batches. The controller creates a restored topic closed to clients, and the restore opens it when it is complete.
+// Package transfer has the reader and the writer, which a mirror shares.
 //
 // docs/contributors/formats/backups.md describes the stored objects. The code uses these terms:
 //
@@ -42,3 +43,13 @@
 // the last extent if no gap follows that extent, and otherwise all batches. Before Kafka 2.8 topics have no ids, so a run recognises a
 // recreated topic by the last batch that it copied. docs/reference/backups.md has the behaviour that users see.
 package backup
+
+import "github.com/quire-log/quire/internal/transfer"
+
+// Short names for types of the lower layer.
+type (
+	Cluster     = transfer.Cluster
+	Group       = transfer.Group
+	GroupOffset = transfer.GroupOffset
+	Point       = transfer.Point
+)

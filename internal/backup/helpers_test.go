@@ -25,6 +25,7 @@ import (
 	"github.com/quire-log/quire/internal/private"
 	_ "github.com/quire-log/quire/internal/testing/onethread"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/transfer"
 	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -176,7 +177,7 @@ func (s *site) newClient(options ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-func (s *site) cluster() *Cluster { return NewCluster(s.pool, s.Addrs()) }
+func (s *site) cluster() *Cluster { return transfer.NewCluster(s.pool, s.Addrs()) }
 
 // requestName names a request by its API, or by its operation if it is private.
 func requestName(req kmsg.Request) string {
@@ -193,7 +194,7 @@ func requestName(req kmsg.Request) string {
 
 // withoutRevisions answers as the brokers of release 0.3.0 do.
 func withoutRevisions(c *Cluster) *Cluster {
-	return NewCluster(poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+	return transfer.NewCluster(poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
 		if requestName(req) == private.BackupRevisions {
 			return &private.Message{Body: fmt.Appendf(nil, `{"code":%d}`, kerr.InvalidRequest.Code)}, nil
 		}
@@ -202,7 +203,7 @@ func withoutRevisions(c *Cluster) *Cluster {
 }
 
 func (s *site) hooked(h hook) *Cluster {
-	return NewCluster(poolFunc(func(ctx context.Context, address string, req kmsg.Request) (resp kmsg.Response, err error) {
+	return transfer.NewCluster(poolFunc(func(ctx context.Context, address string, req kmsg.Request) (resp kmsg.Response, err error) {
 		err = h(requestName(req), func() error { resp, err = s.pool.Request(ctx, address, req); return err })
 		return resp, err
 	}), s.Addrs())
@@ -294,8 +295,8 @@ type contents struct {
 func (s *site) read(topic string) (all []contents) {
 	s.t.Helper()
 	c := s.cluster()
-	ok(s.t, c.retry(s.t.Context(), nil, func() error {
-		v, err := c.view(s.t.Context())
+	ok(s.t, c.Retry(s.t.Context(), nil, func() error {
+		v, err := c.View(s.t.Context())
 		if err != nil || v.Topics[topic] == nil {
 			return errors.Join(err, client.Transientf("no topic %s", topic))
 		}
@@ -308,12 +309,12 @@ func (s *site) read(topic string) (all []contents) {
 			var p contents
 			for offset, first := int64(0), true; first || offset < p.Stable; first = false {
 				if first {
-					one := &source{topic: &sourceTopic{Topic: &Topic{Name: topic}}, number: n, epoch: -1}
-					starts, err := c.listOffsets(s.t.Context(), []leader{{address, []*source{one}}}, client.LogStart)
+					one := &source{topic: &sourceTopic{Topic: &Topic{Name: topic}}, number: n, leader: address, epoch: -1}
+					start, err := c.ListOffset(s.t.Context(), one.log(), client.LogStart)
 					if err != nil {
 						return err
 					}
-					offset, p.Start = starts[0][0], starts[0][0]
+					offset, p.Start = start, start
 				}
 				req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 				part.Partition, part.FetchOffset, part.PartitionMaxBytes = n, offset, 1<<20
@@ -327,7 +328,7 @@ func (s *site) read(topic string) (all []contents) {
 				}
 				got := &resp.Topics[0].Partitions[0]
 				if got.ErrorCode != 0 {
-					return responseError(got.ErrorCode, nil, "reading")
+					return transfer.ResponseError(got.ErrorCode, nil, "reading")
 				}
 				p.Stable, p.End = got.LastStableOffset, got.HighWatermark
 				fetched, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, IsolationLevel: kgo.ReadCommitted()}, got, kgo.DefaultDecompressor(), nil)
@@ -360,7 +361,7 @@ func values(partitions ...contents) (all []string) {
 func (s *site) checkClosed(topic string) {
 	s.t.Helper()
 	c, ctx := s.cluster(), s.t.Context()
-	v, err := c.view(ctx)
+	v, err := c.View(ctx)
 	ok(s.t, err)
 	address, _, err := v.Leader(topic, 0)
 	ok(s.t, err)
@@ -370,8 +371,8 @@ func (s *site) checkClosed(topic string) {
 	fetched, err := client.Ask[*kmsg.FetchResponse](ctx, c.Direct, address, fetch)
 	ok(s.t, err)
 	same(s.t, "the code of a fetch", fetched.Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition.Code)
-	first := &source{topic: &sourceTopic{Topic: &Topic{Name: topic}}, epoch: -1}
-	_, err = c.listOffsets(ctx, []leader{{address, []*source{first}}}, client.HighWatermark)
+	first := &source{topic: &sourceTopic{Topic: &Topic{Name: topic}}, leader: address, epoch: -1}
+	_, err = c.ListOffset(ctx, first.log(), client.HighWatermark)
 	fails(s.t, err, "NOT_LEADER")
 	writer := s.newClient(kgo.DisableIdempotentWrite(), kgo.RecordRetries(1))
 	defer writer.Close()

@@ -82,7 +82,7 @@ func (h *randomHistory) endTransaction() {
 // eraseKey erases a key from the records that t has now.
 func (s *site) eraseKey(id, key string) {
 	logs := s.read("t")
-	v, err := s.cluster().view(s.t.Context())
+	v, err := s.cluster().View(s.t.Context())
 	ok(s.t, err)
 	digest := erasedkeys.DigestOf(v.ClusterID, []byte(key))
 	r := erasedkeys.Request{ID: id, Topic: "t", TopicID: v.Topics["t"].TopicID, Salt: v.ClusterID, Digests: digest[:]}

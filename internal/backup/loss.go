@@ -4,7 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
+
+	"github.com/quire-log/quire/internal/base/units"
 )
 
 // A cluster that has lost its disks can restart with the same id, and its scheduled backups continue. Prune must not let those empty
@@ -20,16 +21,7 @@ type Loss struct {
 }
 
 func (l *Loss) String() string {
-	return fmt.Sprintf("topics of backup %s are gone or began again (%s)", l.Backup, Some(l.Topics))
-}
-
-// Some joins the first ten names, and says how many more there are.
-func Some(names []string) string {
-	const shown = 10
-	if len(names) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
-	}
-	return strings.Join(names, ", ")
+	return fmt.Sprintf("topics of backup %s are gone or began again (%s)", l.Backup, units.Some(l.Topics))
 }
 
 // offsets returns the sum of the topic's end offsets. Unlike its size, retention and compaction do not lower that sum.

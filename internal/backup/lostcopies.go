@@ -45,7 +45,7 @@ func (r *lossRestore) brokerCopies(ctx context.Context, v *client.View) (copies 
 	}
 	list := private.BackupRequest{Op: private.BackupStrays, Logs: []private.BackupLog{{TopicID: r.live.topic.id, Partition: r.live.number}}}
 	for _, broker := range slices.Sorted(maps.Keys(v.Brokers)) {
-		resp, err := r.cluster.askPrivate(ctx, v.Brokers[broker], list)
+		resp, err := r.cluster.AskPrivate(ctx, v.Brokers[broker], list)
 		if err != nil {
 			r.warn("Broker %d may have a stray directory with more: %v", broker, err)
 		}
@@ -82,7 +82,7 @@ func (r *lossRestore) readDirectory(ctx context.Context, v *client.View, kept me
 		return errors.New("the broker is not running; start it, or name a backup with --from URL")
 	}
 	for at := (private.TailPosition{Directory: kept.Directory}); ; {
-		resp, err := r.cluster.askPrivate(ctx, address, private.BackupRequest{Op: private.BackupTail, Tail: at})
+		resp, err := r.cluster.AskPrivate(ctx, address, private.BackupRequest{Op: private.BackupTail, Tail: at})
 		if errors.Is(err, kerr.LogDirNotFound) && at.Byte == 0 {
 			r.warn("Broker %d no longer has %s.", kept.Broker, kept.Directory)
 			return each(nil)
@@ -121,7 +121,7 @@ func (r *lossRestore) backupCopy() ([]lostCopy, error) {
 				return err
 			}
 			writes := []private.RestoreWrite{{TopicID: r.live.topic.id, Partition: r.live.number, Size: len(batches)}}
-			resp, err := r.cluster.askPrivate(ctx, r.live.leader, private.BackupRequest{Op: private.BackupFilter, Writes: writes}, batches)
+			resp, err := r.cluster.AskPrivate(ctx, r.live.leader, private.BackupRequest{Op: private.BackupFilter, Writes: writes}, batches)
 			if err != nil {
 				return err
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 // If a loss takes a commit marker, the partition aborts the records that the transaction wrote before the loss. So those are lost too,
@@ -16,7 +17,7 @@ import (
 // firstUncommitted returns an offset from which the partition has all transactions that were open at offset and are not committed.
 func (r *lossRestore) firstUncommitted(ctx context.Context, logStart, offset int64) (int64, error) {
 	const readCommitted = 1
-	stable, err := r.cluster.listOffset(ctx, r.live, client.LastStable)
+	stable, err := r.cluster.ListOffset(ctx, r.live.log(), client.LastStable)
 	if err != nil {
 		return 0, err
 	}
@@ -26,7 +27,7 @@ func (r *lossRestore) firstUncommitted(ctx context.Context, logStart, offset int
 	if offset < logStart {
 		return logStart, nil
 	}
-	req := client.NewFetch(1, fetchWait, r.live.position(offset))
+	req := client.NewFetch(1, transfer.FetchWait, r.live.log().Position(offset))
 	req.IsolationLevel = readCommitted
 	resp, err := client.Ask[*kmsg.FetchResponse](ctx, r.cluster.Direct, r.live.leader, req)
 	if err != nil {
@@ -42,7 +43,7 @@ func (r *lossRestore) firstUncommitted(ctx context.Context, logStart, offset int
 	for _, aborted := range p.AbortedTransactions {
 		offset = min(offset, aborted.FirstOffset)
 	}
-	return max(offset, logStart), responseError(p.ErrorCode, nil, "reading %s", r.live)
+	return max(offset, logStart), transfer.ResponseError(p.ErrorCode, nil, "reading %s", r.live)
 }
 
 // readCopy passes the partition's transactional batches from r.liveFrom up to a copy to each, and then the copy.
@@ -61,13 +62,13 @@ func (r *lossRestore) readCopy(ctx context.Context, c lostCopy, each func(record
 
 // readBefore ends with a gap if the partition does not continue up to the first batch of the copy.
 func (r *lossRestore) readBefore(ctx context.Context, first record.Batch, each func(record.Batch) error) error {
-	end, err := r.cluster.listOffset(ctx, r.live, client.HighWatermark)
+	end, err := r.cluster.ListOffset(ctx, r.live.log(), client.HighWatermark)
 	if err != nil {
 		return err
 	}
-	log := r.cluster.readLog(r.live, r.liveFrom, min(end, int64(first.BaseOffset())), Transfer{}, Transfer{}.limiter())
-	for log.offset < log.end {
-		e, err := log.next(ctx)
+	log := r.cluster.ReadLog(r.live.log(), r.liveFrom, min(end, int64(first.BaseOffset())), nil)
+	for log.Offset < log.End {
+		e, err := log.Next(ctx)
 		if err != nil {
 			return err
 		}

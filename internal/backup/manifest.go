@@ -31,15 +31,6 @@ var (
 	errNewer = errors.New("it was written by a newer release: upgrade quire")
 )
 
-// A Point says how a backup's offsets were read.
-type Point string
-
-const (
-	Paused Point = "paused" // while Quire's transaction coordinators held back commits
-	Idle   Point = "idle"   // the brokers cannot pause commits, but two readings were equal and no transaction was open
-	Live   Point = "live"   // the brokers cannot pause commits, and were busy: the backup may have only a part of a transaction
-)
-
 // A Manifest describes a backup, or the progress of one.
 type Manifest struct {
 	Format    int                       `json:"format"`
@@ -106,21 +97,6 @@ type Extent struct {
 	End     int64  `json:"end"`      // the offset after its last batch
 	MinTime int64  `json:"min_time"` // MinTime and MaxTime bound the batches' max timestamps, in ms; -1 if no batch has one
 	MaxTime int64  `json:"max_time"`
-}
-
-// A Group has the offsets of a consumer group or a share group.
-type Group struct {
-	Name    string        `json:"name"`
-	Offsets []GroupOffset `json:"offsets"`
-	Share   bool          `json:"share,omitempty"` // a share group, with its start offsets
-}
-
-// A GroupOffset is a group's position in one partition.
-type GroupOffset struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Offset    int64  `json:"offset"`
-	Metadata  string `json:"metadata,omitempty"`
 }
 
 // An ACL is an access control entry. Its types, operation and permission are the numbers of Kafka's protocol.

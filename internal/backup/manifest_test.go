@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 const sampleID = "20260102T030405Z-0123abcd"
@@ -18,7 +19,8 @@ const sampleID = "20260102T030405Z-0123abcd"
 func sampleManifest(pack []byte, offset int64) *Manifest {
 	extent := Extent{Size: int32(len(pack)), CRC: objectstore.Checksum(0, pack), End: offset + 1, MinTime: -1}
 	return &Manifest{
-		Format: 1, ID: sampleID, Point: Paused, Packs: []Pack{{sampleID + "/0", int64(len(pack))}}, Groups: []Group{{"g", []GroupOffset{{"t", 0, offset, ""}}, false}},
+		Format: 1, ID: sampleID, Point: transfer.Paused, Packs: []Pack{{sampleID + "/0", int64(len(pack))}},
+		Groups: []Group{{Name: "g", Offsets: []GroupOffset{{Topic: "t", Offset: offset}}}},
 		Topics: []*Topic{{Name: "t", ID: "id", Replicas: 3, Partitions: []*Partition{{Start: offset, End: offset + 1, Extents: []Extent{extent}}, {Start: offset, End: offset}}}},
 	}
 }

@@ -14,12 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 // RestoreOptions are the options of NewPlan.
@@ -60,7 +62,7 @@ type Plan struct {
 	options         RestoreOptions
 	store           Store
 	cluster         *Cluster
-	limit           requestLimit
+	limit           transfer.RequestLimit
 	progress        int64 // grows with each topic, group and byte that is restored, so that retries can tell progress
 	groupsCommitted int   // the number of Groups whose offsets are restored
 }
@@ -116,7 +118,7 @@ func NewPlan(ctx context.Context, cluster *Cluster, store Store, o RestoreOption
 		return nil, err
 	}
 	p.chooseGroups()
-	return p, cluster.retry(ctx, nil, func() error { return p.inspect(ctx) })
+	return p, cluster.Retry(ctx, nil, func() error { return p.inspect(ctx) })
 }
 
 func (p *Plan) chooseTopics(ctx context.Context) error {
@@ -257,29 +259,30 @@ func (p *Plan) chooseGroups() {
 		var offsets []GroupOffset
 		for _, o := range g.Offsets {
 			if t := targets[o.Topic]; t != nil {
-				offsets = append(offsets, GroupOffset{t.Name, o.Partition, min(o.Offset, t.From.Partitions[o.Partition].End), o.Metadata})
+				o.Topic, o.Offset = t.Name, min(o.Offset, t.From.Partitions[o.Partition].End)
+				offsets = append(offsets, o)
 			}
 		}
 		if len(offsets) > 0 {
-			p.Groups = append(p.Groups, Group{g.Name, offsets, g.Share})
+			p.Groups = append(p.Groups, Group{Name: g.Name, Offsets: offsets, Share: g.Share})
 		}
 	}
 }
 
 // inspect compares the plan with the target cluster. It decides each topic's Action, and which configs, ACLs, quotas and users to set.
 func (p *Plan) inspect(ctx context.Context) error {
-	v, err := p.cluster.view(ctx)
+	v, err := p.cluster.View(ctx)
 	if err != nil {
 		return err
 	}
-	unsupported, err := p.cluster.findUnsupportedBroker(ctx, v)
+	unsupported, err := p.cluster.FindUnsupportedBroker(ctx, v)
 	if err != nil {
 		return err
 	}
 	if unsupported != "" {
 		return fmt.Errorf("broker %s runs Apache Kafka or an older Quire: a restore needs this release on every node", unsupported)
 	}
-	p.limit, err = p.cluster.requestLimit(ctx, v)
+	p.limit, err = p.cluster.RequestLimit(ctx, v)
 	if err != nil {
 		return err
 	}
@@ -301,7 +304,7 @@ func (p *Plan) inspect(ctx context.Context) error {
 
 // chooseActions decides each topic's Action. It fails if a name belongs to a topic other than an unfinished restore of the same topic.
 func (p *Plan) chooseActions(ctx context.Context, v *client.View) error {
-	existing, err := p.cluster.describe(ctx, v.Addresses()[0])
+	existing, err := p.cluster.Describe(ctx, v.Addresses()[0])
 	if err != nil {
 		return err
 	}
@@ -342,7 +345,7 @@ func (p *Plan) chooseActions(ctx context.Context, v *client.View) error {
 	}
 	if len(taken) > 0 {
 		return fmt.Errorf("a restore never overwrites, and the cluster already has %d of its topics: %s. "+
-			"Choose others with --topic, or a new name with --topic OLD=NEW%s", len(taken), Some(taken), schemasTakenAdvice(taken))
+			"Choose others with --topic, or a new name with --topic OLD=NEW%s", len(taken), units.Some(taken), schemasTakenAdvice(taken))
 	}
 	_, hasSchemas := existing[schemasTopic]
 	p.warnOfMissingSchemas(hasSchemas && v.ClusterID == p.Backup.ClusterID)
@@ -391,39 +394,14 @@ func (p *Plan) canContinue(ctx context.Context, t *Target, was origin, earlier m
 }
 
 // forEachCreateRequest calls yield with requests that create the targets as closed topics.
-// Each request stays within the controller's limit of partitions, and within the brokers' limit of a request's size.
 func (p *Plan) forEachCreateRequest(targets []*Target, yield func(*kmsg.CreateTopicsRequest) error) error {
-	const partitionsPerRequest = 2000
-	for len(targets) > 0 {
-		req := &kmsg.CreateTopicsRequest{TimeoutMillis: 20000}
-		partitions := 0
-		freeBytes := p.limit.bytes - requestOverhead
-		for ; len(targets) > 0; targets = targets[1:] {
-			topic := targets[0].createRequestTopic()
-			partitions += int(topic.NumPartitions)
-			freeBytes -= len((&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}}).AppendTo(nil))
-			full := partitions > partitionsPerRequest || freeBytes < 0
-			if full && len(req.Topics) > 0 {
-				break
-			}
-			req.Topics = append(req.Topics, topic)
-		}
-		if err := yield(req); err != nil {
-			return err
-		}
+	var topics []kmsg.CreateTopicsRequestTopic
+	for _, t := range targets {
+		configs := maps.Clone(t.configs)
+		configs[metadata.RestoreConfig] = t.origin.String()
+		topics = append(topics, transfer.NewTopic(t.Name, len(t.From.Partitions), t.Replicas, configs))
 	}
-	return nil
-}
-
-func (t *Target) createRequestTopic() kmsg.CreateTopicsRequestTopic {
-	topic := kmsg.CreateTopicsRequestTopic{
-		Topic: t.Name, NumPartitions: int32(len(t.From.Partitions)), ReplicationFactor: int16(t.Replicas),
-		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: metadata.RestoreConfig, Value: new(t.origin.String())}},
-	}
-	for _, key := range slices.Sorted(maps.Keys(t.configs)) {
-		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(t.configs[key])})
-	}
-	return topic
+	return p.limit.ForEachCreateRequest(topics, yield)
 }
 
 // checkConfigs has the controller validate the creation of the topics. With the configs that the controller returns, it overrides
@@ -453,7 +431,7 @@ func (p *Plan) checkConfigs(ctx context.Context) error {
 			if t == nil {
 				continue
 			}
-			switch err := responseError(r.ErrorCode, r.ErrorMessage, "topic %s cannot be created", t.Name); {
+			switch err := transfer.ResponseError(r.ErrorCode, r.ErrorMessage, "topic %s cannot be created", t.Name); {
 			case refusedByOlderController(r):
 				return errors.New("the active controller runs Apache Kafka or an older Quire: a restore needs this release on every node")
 			case errors.Is(err, kerr.InvalidConfig):
@@ -469,7 +447,7 @@ func (p *Plan) checkConfigs(ctx context.Context) error {
 					values[c.Name] = *c.Value
 				}
 			}
-			t.overrideDefaults(values)
+			transfer.OverrideDefaults(t.configs, values) // keeps I12
 			maps.Copy(values, t.configs)
 			p.checkRetention(t, values)
 		}

@@ -1,6 +1,9 @@
 package backup
 
-import "github.com/quire-log/quire/internal/record"
+import (
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/transfer"
+)
 
 // replacementBytesMax bounds the memory of replacements. Beyond it, a record is not counted as replaced.
 const replacementBytesMax = 64 << 20
@@ -22,8 +25,8 @@ func newReplacements() *replacements {
 func (p *replacements) undecided() bool { return len(p.waiting) > 0 || len(p.open) > 0 }
 
 // addBackupOnly adds a record of the backup that the log no longer has.
-func (p *replacements) addBackupOnly(in *recordReader, r *record.Record) {
-	if in.control || r.Key == nil {
+func (p *replacements) addBackupOnly(in *transfer.RecordReader, r *record.Record) {
+	if in.Control || r.Key == nil {
 		return
 	}
 	if p.waiting[string(r.Key)] == 0 {
@@ -36,10 +39,10 @@ func (p *replacements) addBackupOnly(in *recordReader, r *record.Record) {
 }
 
 // addLogRecord adds a record or a transaction marker of the log.
-func (p *replacements) addLogRecord(in *recordReader, r *record.Record) {
-	if in.control {
+func (p *replacements) addLogRecord(in *transfer.RecordReader, r *record.Record) {
+	if in.Control {
 		kind, err := record.ParseControlKey(r.Key)
-		p.endTransaction(in.producer, err == nil && kind == record.ControlCommit)
+		p.endTransaction(in.Producer, err == nil && kind == record.ControlCommit)
 		return
 	}
 	records := p.waiting[string(r.Key)]
@@ -48,14 +51,14 @@ func (p *replacements) addLogRecord(in *recordReader, r *record.Record) {
 	}
 	key := string(r.Key)
 	delete(p.waiting, key)
-	if in.producer < 0 {
+	if in.Producer < 0 {
 		p.replace(key, records)
 		return
 	}
-	if p.open[in.producer] == nil {
-		p.open[in.producer] = map[string]int64{}
+	if p.open[in.Producer] == nil {
+		p.open[in.Producer] = map[string]int64{}
 	}
-	p.open[in.producer][key] += records
+	p.open[in.Producer][key] += records
 }
 
 func (p *replacements) endTransaction(producer int64, committed bool) {

@@ -14,11 +14,8 @@ import (
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/transfer"
 )
-
-// producerShift is added to the producer ids of restored batches. A cluster allocates ids from 0, a thousand at a time, and
-// never gets this far. So no producer of the target, present or future, has the id of a restored one. keeps I9
-const producerShift = 1 << 48
 
 // Run carries out the plan. Each step can be repeated, so after a failure a new plan continues where this one stopped.
 func (p *Plan) Run(ctx context.Context) error {
@@ -28,7 +25,7 @@ func (p *Plan) Run(ctx context.Context) error {
 		steps = append(steps, p.commitOffsets, p.seal, p.restoreResources, p.restoreSecurity, p.open)
 	}
 	for _, step := range steps {
-		if err := p.cluster.retry(ctx, func() int64 { return p.progress }, func() error { return step(ctx) }); err != nil {
+		if err := p.cluster.Retry(ctx, func() int64 { return p.progress }, func() error { return step(ctx) }); err != nil {
 			return err
 		}
 	}
@@ -55,7 +52,8 @@ func (p *Plan) deleteStale(ctx context.Context) error {
 		req := &kmsg.DeleteTopicsRequest{TimeoutMillis: 20000, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: t.staleID}}}
 		resp, err := client.AskAny[*kmsg.DeleteTopicsResponse](ctx, p.cluster.Direct, req)
 		for i := 0; err == nil && i < len(resp.Topics); i++ {
-			err = responseError(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage, "deleting the unfinished copy of topic %s", t.Name)
+			err = transfer.ResponseError(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage,
+				"deleting the unfinished copy of topic %s", t.Name)
 		}
 		if err != nil {
 			return err
@@ -66,12 +64,12 @@ func (p *Plan) deleteStale(ctx context.Context) error {
 
 // describe returns the cluster's topics. It fails unless all live brokers agree on the id and origin of each topic in the plan.
 func (p *Plan) describe(ctx context.Context) (topics map[string]private.BackupTopic, _ error) {
-	v, err := p.cluster.view(ctx)
+	v, err := p.cluster.View(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, address := range v.Addresses() {
-		described, err := p.cluster.describe(ctx, address)
+		described, err := p.cluster.Describe(ctx, address)
 		if err != nil {
 			return nil, err
 		}
@@ -107,7 +105,7 @@ func (p *Plan) createTopics(ctx context.Context) error {
 				delete(missing, r.Topic)
 				p.progress++
 			} else if r.ErrorCode != kerr.TopicAlreadyExists.Code {
-				err = cmp.Or(err, responseError(r.ErrorCode, r.ErrorMessage, "creating topic %s", r.Topic))
+				err = cmp.Or(err, transfer.ResponseError(r.ErrorCode, r.ErrorMessage, "creating topic %s", r.Topic))
 			}
 		}
 		return err
@@ -149,14 +147,14 @@ func (p *Plan) claim(ctx context.Context) error {
 		case *e.Origin == t.origin.String():
 		case *e.Origin != t.previousOrigin:
 			return fmt.Errorf("another restore has taken topic %s", t.Name)
-		case len(changes) < itemsPerRequest:
+		case len(changes) < transfer.ItemsPerRequest:
 			changes[metadata.RestoreKey(t.id)] = new(t.origin.String())
 		}
 	}
 	if len(changes) == 0 {
 		return nil
 	}
-	return cmp.Or(p.cluster.setState(ctx, changes), client.Transientf("the brokers have not seen the restore's claim yet"))
+	return cmp.Or(p.cluster.SetState(ctx, changes), client.Transientf("the brokers have not seen the restore's claim yet"))
 }
 
 // updateConfigs gives continued topics the configs of this plan.
@@ -174,7 +172,7 @@ func (p *Plan) updateConfigs(ctx context.Context) error {
 		resp, err := client.AskAny[*kmsg.AlterConfigsResponse](ctx, p.cluster.Direct, req)
 		for i := 0; err == nil && i < len(resp.Resources); i++ {
 			r := resp.Resources[i]
-			err = responseError(r.ErrorCode, r.ErrorMessage, "setting the configs of topic %s", r.ResourceName)
+			err = transfer.ResponseError(r.ErrorCode, r.ErrorMessage, "setting the configs of topic %s", r.ResourceName)
 		}
 		if err != nil {
 			return err
@@ -198,11 +196,15 @@ func (p *Plan) seal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var writes []write
+	var writes []transfer.Write
 	for _, s := range sinks {
-		writes = append(writes, write{sink: s, seal: true})
+		if len(s.Extents) > 0 {
+			s.to.End = s.End
+		}
+		writes = append(writes, transfer.Write{To: &s.to, Seal: true, Start: s.Start})
 	}
-	if err = p.send(ctx, writes); errors.Is(err, kerr.OffsetNotAvailable) { // an unclean election or a power cut has lost records
+	err = p.cluster.Send(ctx, p.limit, writes)
+	if errors.Is(err, kerr.OffsetNotAvailable) { // an unclean election or a power cut has lost records
 		return cmp.Or(p.copyRecords(ctx), err)
 	}
 	return err
@@ -211,57 +213,16 @@ func (p *Plan) seal(ctx context.Context) error {
 // commitOffsets restores the offsets of the groups. A retry continues with the group that failed.
 func (p *Plan) commitOffsets(ctx context.Context) error {
 	for ; p.groupsCommitted < len(p.Groups); p.groupsCommitted++ {
-		g := p.Groups[p.groupsCommitted]
-		coordinator, err := p.cluster.AnyBroker().FindCoordinator(ctx, "findCoordinator", g.Name)
+		err := p.cluster.SetOffsets(ctx, p.Groups[p.groupsCommitted], "")
+		if errors.Is(err, transfer.ErrHasMembers) {
+			return fmt.Errorf("%w: stop them and run the command again, or add --no-groups", err)
+		}
 		if err != nil {
-			return requestError(err, "finding the coordinator of group %q", g.Name)
-		}
-		setOffsets := p.cluster.setCommittedOffsets
-		if g.Share {
-			setOffsets = p.cluster.setStartOffsets
-		}
-		for offsets := range slices.Chunk(g.Offsets, itemsPerRequest) {
-			if err := setOffsets(ctx, coordinator.Address(), g.Name, offsets); err != nil {
-				return err
-			}
+			return err
 		}
 		p.progress++
 	}
 	return nil
-}
-
-// setCommittedOffsets commits the offsets of a consumer group. It sends no leader epochs, since the source's do not apply in the target.
-func (c *Cluster) setCommittedOffsets(ctx context.Context, address, group string, offsets []GroupOffset) error {
-	const topicNamesMax = 9 // the last version of OffsetCommit that identifies topics by name
-	req := &kmsg.OffsetCommitRequest{Group: group, Generation: -1}
-	for i, o := range offsets {
-		if i == 0 || o.Topic != offsets[i-1].Topic {
-			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: o.Topic})
-		}
-		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{
-			Partition: o.Partition, Offset: o.Offset, LeaderEpoch: -1, Metadata: &o.Metadata,
-		})
-	}
-	resp, err := client.Ask[*kmsg.OffsetCommitResponse](ctx, c.Direct, address, client.UpTo{Request: req, Version: topicNamesMax})
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		for _, r := range t.Partitions {
-			if r.ErrorCode == kerr.UnknownMemberID.Code || r.ErrorCode == kerr.RebalanceInProgress.Code {
-				return errHasMembers(group)
-			}
-			if r.ErrorCode != 0 {
-				return responseError(r.ErrorCode, nil, "committing the offset of group %q in %s-%d", group, t.Topic, r.Partition)
-			}
-		}
-	}
-	return nil
-}
-
-func errHasMembers(group string) error {
-	return fmt.Errorf("group %q has members, so its offsets cannot be set: stop them and run the command again, or add --no-groups", group)
 }
 
 // open opens the topics to clients by removing their origins. It returns a transient error until every live broker has seen that.
@@ -286,5 +247,5 @@ func (p *Plan) open(ctx context.Context) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	return cmp.Or(p.cluster.setState(ctx, changes), client.Transientf("the brokers have not opened the topics yet"))
+	return cmp.Or(p.cluster.SetState(ctx, changes), client.Transientf("the brokers have not opened the topics yet"))
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/transfer"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -135,7 +136,7 @@ func TestRestoreStartsOverOrRefuses(t *testing.T) {
 		corrupt[30]++
 		for _, bad := range [][]byte{record.AppendGap(nil, 0), corrupt, corrupt[:40]} {
 			r.Size = len(bad)
-			resp, err := s.cluster().askPrivate(t.Context(), s.Addr(1),
+			resp, err := s.cluster().AskPrivate(t.Context(), s.Addr(1),
 				private.BackupRequest{Op: private.BackupWrite, Writes: []private.RestoreWrite{r}}, bad)
 			ok(t, err)
 			fails(t, errors.New(resp.Writes[0].Message), "INVALID_RECORD")
@@ -256,7 +257,7 @@ func TestOldFormatsSurviveFailover(t *testing.T) {
 		s, store := newSite(t, 3), Store{storeOf(t, manifest, packs...)}
 		checkGood(t, store)
 		partition := func() kmsg.MetadataResponseTopicPartition {
-			v, err := s.cluster().view(t.Context())
+			v, err := s.cluster().View(t.Context())
 			ok(t, err)
 			return v.Topics["t"].Partitions[0]
 		}
@@ -390,13 +391,11 @@ func TestAShareGroupKeepsItsStartOffsets(t *testing.T) {
 		source.createTopic("t", 2)
 		source.fill("t", 1, 5)
 		source.commit("g", "t", 0, 0) // creates the coordinator
-		want, c := []GroupOffset{{Topic: "t", Partition: 1, Offset: 3}}, source.cluster()
-		ok(t, c.retry(t.Context(), nil, func() error { return c.setStartOffsets(t.Context(), source.Addrs()[0], "queue", want) }))
+		want, c := Group{Name: "queue", Offsets: []GroupOffset{{Topic: "t", Partition: 1, Offset: 3}}, Share: true}, source.cluster()
+		ok(t, c.Retry(t.Context(), nil, func() error { return c.SetOffsets(t.Context(), want, "") }))
 		source.backUp(store)
 		target.restore(store, RestoreOptions{})
-		got, err := target.cluster().fetchStartOffsets(t.Context(), target.Addrs()[0], []string{"queue"}, map[string]bool{"t": true})
-		ok(t, err)
-		same(t, "the share groups", got, []Group{{"queue", want, true}})
+		same(t, "the share groups", target.backUp(Store{newMemory()}).Groups[1:], []Group{want})
 	})
 }
 
@@ -410,11 +409,11 @@ func TestAShareGroupsOtherTopicMayBeOffline(t *testing.T) {
 		s.fill("t", 0, 5)
 		s.commit("g", "t", 0, 0) // creates the coordinator
 		offsets, c := []GroupOffset{{Topic: "other"}, {Topic: "other", Partition: 1}, {Topic: "other", Partition: 2}, {Topic: "t", Offset: 3}}, s.cluster()
-		coordinator := s.admin.FindGroupCoordinators(t.Context(), "queue")["queue"]
-		ok(t, c.retry(t.Context(), nil, func() error { return c.setStartOffsets(t.Context(), s.Addr(int(coordinator.NodeID)), "queue", offsets) }))
+		queue := Group{Name: "queue", Offsets: offsets, Share: true}
+		ok(t, c.Retry(t.Context(), nil, func() error { return c.SetOffsets(t.Context(), queue, "") }))
 		s.Stop(3)
 		// Another broker may look for the lag in any version of the request.
-		withLag := NewCluster(poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+		withLag := transfer.NewCluster(poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
 			if r, ok := req.(client.UpTo); ok && r.Key() == kmsg.DescribeShareGroupOffsets.Int16() {
 				req = r.Request
 			}
@@ -423,7 +422,7 @@ func TestAShareGroupsOtherTopicMayBeOffline(t *testing.T) {
 		for _, c := range []*Cluster{c, withLag} {
 			b, err := Create(t.Context(), c, Store{newMemory()}, CreateOptions{Topics: []string{"t"}})
 			ok(t, err)
-			same(t, "the share group", b.Groups[1:], []Group{{"queue", offsets[3:], true}})
+			same(t, "the share group", b.Groups[1:], []Group{{Name: "queue", Offsets: offsets[3:], Share: true}})
 		}
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 // LossOptions say where RestoreLoss finds the records.
@@ -61,7 +62,7 @@ func RestoreLoss(ctx context.Context, c *Cluster, loss metadata.Incident, o Loss
 		return result, errors.New("the loss is not of one partition")
 	}
 	var written int64
-	err = c.retry(ctx, func() int64 { return written }, func() error {
+	err = c.Retry(ctx, func() int64 { return written }, func() error {
 		r := &lossRestore{cluster: c, o: o, loss: loss, from: max(loss.FirstOffset(), 0), written: &written, result: &result}
 		r.copiedMs, result.Warnings = loss.TimeMs, nil
 		selection, copies, err := r.choose(ctx)
@@ -92,12 +93,12 @@ func (r *lossRestore) findPartition(ctx context.Context, v *client.View) (err er
 	if r.live.leader, r.live.epoch, err = v.Leader(name, r.live.number); err != nil {
 		return err
 	}
-	return r.cluster.readConfigs(ctx, map[string]*sourceTopic{name: r.live.topic})
+	return readConfigs(ctx, r.cluster, map[string]*sourceTopic{name: r.live.topic})
 }
 
 // choose reads the copies and the partition.
 func (r *lossRestore) choose(ctx context.Context) (_ *lostrecords.Selection, copies []lostCopy, _ error) {
-	v, err := r.cluster.view(ctx)
+	v, err := r.cluster.View(ctx)
 	if err == nil {
 		err = r.findPartition(ctx, v)
 	}
@@ -112,7 +113,7 @@ func (r *lossRestore) choose(ctx context.Context) (_ *lostrecords.Selection, cop
 	if err != nil {
 		return nil, nil, err
 	}
-	start, err := r.cluster.listOffset(ctx, r.live, client.LogStart)
+	start, err := r.cluster.ListOffset(ctx, r.live.log(), client.LogStart)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -167,14 +168,14 @@ func (r *lossRestore) selectionOptions(logStart record.Offset) lostrecords.Optio
 
 // readLive reads the partition up to its high watermark, and then what was written meanwhile.
 func (r *lossRestore) readLive(ctx context.Context, selection *lostrecords.Selection, from int64) (err error) {
-	log := r.cluster.readLog(r.live, from, from, Transfer{}, Transfer{}.limiter())
+	log := r.cluster.ReadLog(r.live.log(), from, from, nil)
 	var records int64
 	for range 2 {
-		if log.end, err = r.cluster.listOffset(ctx, r.live, client.HighWatermark); err != nil {
+		if log.End, err = r.cluster.ListOffset(ctx, r.live.log(), client.HighWatermark); err != nil {
 			return err
 		}
-		for log.offset < log.end {
-			e, err := log.next(ctx)
+		for log.Offset < log.End {
+			e, err := log.Next(ctx)
 			if err == nil {
 				err = eachBatch(e, selection.AddLive)
 			}
@@ -184,7 +185,7 @@ func (r *lossRestore) readLive(ctx context.Context, selection *lostrecords.Selec
 			records += int64(e.Batch().Count())
 		}
 	}
-	if r.live.topic.compacted && records < log.offset-from {
+	if r.live.topic.compacted && records < log.Offset-from {
 		return r.checkTombstones()
 	}
 	return nil
@@ -246,11 +247,11 @@ func (r *lossRestore) produce(ctx context.Context, b record.Batch) error {
 		return fmt.Errorf("%s has not answered for %s", r.live.leader, r.live)
 	}
 	answer := resp.Topics[0].Partitions[0]
-	if err := responseError(answer.ErrorCode, answer.ErrorMessage, "writing to %s", r.live); err != nil {
+	if err := transfer.ResponseError(answer.ErrorCode, answer.ErrorMessage, "writing to %s", r.live); err != nil {
 		return err
 	}
 	*r.written += int64(b.Count())
-	return obeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
+	return transfer.ObeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
 }
 
 // LoadBefore returns the manifest of the newest finished backup whose point is before a time.

@@ -10,17 +10,11 @@ import (
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 // A backup is made in rounds. Each round takes a cut and copies up to it. A leader change, retention or compaction can make a round
 // fail. Then another round follows, which keeps the copied extents if the log still has them.
-
-// isInternal reports whether a topic holds the state of brokers, which belongs to one cluster.
-func isInternal(name string) bool {
-	coordinatorTopics := []string{kmeta.OffsetsLog.String(), kmeta.TransactionsLog.String(), kmeta.SharesLog.String()}
-	return slices.Contains(coordinatorTopics, name) || name == metadata.RemoteLogMetadataTopic
-}
 
 // reset drops all extents, so that the partition is copied again from start.
 func (p *Partition) reset(start int64) { *p = Partition{Start: start, End: start, LastEpoch: -1} }
@@ -32,11 +26,11 @@ func (c *creation) chooseTopics(ctx context.Context, v *client.View, address str
 	all := len(names) == 0
 	if all {
 		names = slices.DeleteFunc(slices.Sorted(maps.Keys(v.Topics)), func(name string) bool {
-			return isInternal(name) || v.Topics[name].IsInternal
+			return transfer.IsInternal(name) || v.Topics[name].IsInternal
 		})
 	}
 	for _, name := range names {
-		if isInternal(name) {
+		if transfer.IsInternal(name) {
 			return nil, fmt.Errorf("topic %s is internal: a backup has the offsets of groups without it", name)
 		}
 		if v.Topics[name] == nil {
@@ -46,7 +40,7 @@ func (c *creation) chooseTopics(ctx context.Context, v *client.View, address str
 	if !c.allQuire {
 		return names, nil
 	}
-	described, err := c.cluster.describe(ctx, address)
+	described, err := c.cluster.Describe(ctx, address)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +55,7 @@ func (c *creation) chooseTopics(ctx context.Context, v *client.View, address str
 			if c.Manifest != nil { // it is nil until the run has begun
 				c.warn("Topic %s is not in the backup: its restore is not complete.", name)
 			}
-		case all && v.Topics[name] == nil && !isInternal(name):
+		case all && v.Topics[name] == nil && !transfer.IsInternal(name):
 			return nil, c.hiddenTopicError(ctx, name)
 		}
 	}
@@ -74,7 +68,7 @@ func (c *creation) hiddenTopicError(ctx context.Context, name string) error {
 	if err == nil && v.Topics[name] != nil {
 		err = client.BrokerError(v.Topics[name].ErrorCode, new(""))
 	}
-	err = requestError(err, "topic %s needs Read and DescribeConfigs, or choose others with --topic", name)
+	err = transfer.RequestError(err, "topic %s needs Read and DescribeConfigs, or choose others with --topic", name)
 	return cmp.Or(err, client.Transientf("the brokers disagree on whether topic %s exists", name))
 }
 
@@ -94,7 +88,7 @@ func (c *creation) refreshSources(ctx context.Context, v *client.View) ([]leader
 	for _, name := range names {
 		live := v.Topics[name]
 		if live.ErrorCode != 0 || len(live.Partitions) == 0 {
-			return nil, cmp.Or(responseError(live.ErrorCode, nil, "describing topic %s", name),
+			return nil, cmp.Or(transfer.ResponseError(live.ErrorCode, nil, "describing topic %s", name),
 				client.Transientf("topic %s has no partitions", name))
 		}
 		id := kmeta.UUID(live.TopicID).String()
@@ -123,12 +117,12 @@ func (c *creation) refreshSources(ctx context.Context, v *client.View) ([]leader
 	for _, address := range slices.Sorted(maps.Keys(byLeader)) {
 		leaders = append(leaders, leader{address, byLeader[address]})
 	}
-	return leaders, c.cluster.readConfigs(ctx, topics)
+	return leaders, readConfigs(ctx, c.cluster, topics)
 }
 
 // round takes a cut and copies up to it. If it returns nil, the manifest describes the cluster at that one point in time.
 func (c *creation) round(ctx context.Context) error {
-	v, err := c.cluster.view(ctx)
+	v, err := c.cluster.View(ctx)
 	if err != nil {
 		return err
 	}
@@ -139,28 +133,28 @@ func (c *creation) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := inParallel(leaders, func(_ int, l leader) error { return c.readRevisions(ctx, l) }); err != nil {
+	if err := transfer.InParallel(leaders, func(_ int, l leader) error { return c.readRevisions(ctx, l) }); err != nil {
 		return err
 	}
 	// The log start offsets are read before the cut, so that the backup has every record that a group had yet to read at the cut.
-	starts, err := c.cluster.listOffsets(ctx, leaders, client.LogStart)
+	starts, err := c.cluster.ListOffsets(ctx, logsOf(leaders), client.LogStart)
 	if err != nil {
 		return err
 	}
-	for i, l := range leaders {
-		for n, s := range l.sources {
-			s.trim(starts[i][n])
+	for _, l := range leaders {
+		for _, s := range l.sources {
+			s.trim(starts[s.log().TopicPartition])
 		}
 	}
 	if len(c.CreateOptions.Topics) == 0 {
-		if err := c.cluster.readSecurity(ctx, c.Manifest, v, c.allQuire, c.warn); err != nil {
+		if err := readSecurity(ctx, c.cluster, c.Manifest, v, c.allQuire, c.warn); err != nil {
 			return err
 		}
 	}
 	if err := c.readResources(ctx, v); err != nil {
 		return err
 	}
-	k, err := c.cluster.takeCut(ctx, v, leaders, c.ID, c.allQuire)
+	k, err := c.cluster.TakeCut(ctx, v, logsOf(leaders), c.ID, c.allQuire)
 	if err != nil {
 		return err
 	}
@@ -173,7 +167,7 @@ func (c *creation) round(ctx context.Context) error {
 	if err := c.copyAll(ctx, leaders); err != nil {
 		return err
 	}
-	if err := inParallel(leaders, func(_ int, l leader) error { return c.checkHistories(ctx, l) }); err != nil {
+	if err := transfer.InParallel(leaders, func(_ int, l leader) error { return c.checkHistories(ctx, l) }); err != nil {
 		return err
 	}
 	if err := c.checkTopicIDs(ctx, v); err != nil {
@@ -200,7 +194,7 @@ func (s *source) trim(start int64) {
 // but the coordinator that sent markers to the new leader knows the new epoch. keeps I4
 func (c *creation) checkMetadataAfterCut(ctx context.Context, before *client.View) error {
 	for _, address := range before.Addresses() { // one at a time, since each response may be large
-		now, err := c.cluster.viewBy(ctx, c.cluster.At(address))
+		now, err := c.cluster.ViewBy(ctx, c.cluster.At(address))
 		if err != nil {
 			return err
 		}
@@ -228,7 +222,7 @@ func (c *creation) checkMetadataAfterCut(ctx context.Context, before *client.Vie
 
 // checkTopicIDs fails if a topic was deleted or recreated during the round. Requests that identify topics by name would not notice.
 func (c *creation) checkTopicIDs(ctx context.Context, before *client.View) error {
-	now, err := c.cluster.view(ctx)
+	now, err := c.cluster.View(ctx)
 	if err != nil {
 		return err
 	}
@@ -241,15 +235,15 @@ func (c *creation) checkTopicIDs(ctx context.Context, before *client.View) error
 }
 
 // adoptCut stores the time and the group offsets of the last round's cut in the manifest.
-func (c *creation) adoptCut(k *cut) {
-	c.Time = k.time.UTC().Truncate(time.Millisecond)
-	c.Point = k.point
-	c.PauseMs = float64(k.pause.Microseconds()) / 1000
+func (c *creation) adoptCut(k *transfer.Cut) {
+	c.Time = k.Time.UTC().Truncate(time.Millisecond)
+	c.Point = k.Point
+	c.PauseMs = float64(k.Pause.Microseconds()) / 1000
 	topics := map[string]*Topic{}
 	for _, t := range c.Manifest.Topics {
 		topics[t.Name] = t
 	}
-	for _, g := range k.groups {
+	for _, g := range k.Groups {
 		var offsets []GroupOffset
 		for _, o := range g.Offsets {
 			if t := topics[o.Topic]; t.hasPartition(o.Partition) {
@@ -258,13 +252,13 @@ func (c *creation) adoptCut(k *cut) {
 			}
 		}
 		if len(offsets) > 0 {
-			c.Groups = append(c.Groups, Group{g.Name, offsets, g.Share})
+			c.Groups = append(c.Groups, Group{Name: g.Name, Offsets: offsets, Share: g.Share})
 		}
 	}
-	if k.coordinatorsHidden {
+	if k.CoordinatorsHidden {
 		c.warn("The client may not describe %s, so the backup lacks the groups of any coordinator that was down.", kmeta.OffsetsLog)
 	}
-	if k.point == Live {
+	if k.Point == transfer.Live {
 		c.warn("The source cannot pause commits and was not idle, so a transaction may be in the backup in part. " +
 			"For an exact copy, stop its clients and back up again.")
 	}

@@ -14,14 +14,15 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 // readSecurity adds the ACLs, the quotas and the SCRAM users to a manifest.
 // If a source other than Quire refuses to return one of them, the backup only gets a warning.
-func (c *Cluster) readSecurity(ctx context.Context, m *Manifest, v *client.View, quire bool, warn func(string, ...any)) error {
+func readSecurity(ctx context.Context, c *Cluster, m *Manifest, v *client.View, quire bool, warn func(string, ...any)) error {
 	apis, err := c.AnyBroker().APIs(ctx, "apiVersions")
 	if err != nil {
-		return requestError(err, "listing the APIs")
+		return transfer.RequestError(err, "listing the APIs")
 	}
 	read := func(what string, key kmsg.Key, read func() error) error {
 		if _, served := apis[key]; !served {
@@ -36,25 +37,25 @@ func (c *Cluster) readSecurity(ctx context.Context, m *Manifest, v *client.View,
 		return err
 	}
 	readACLs := func() (err error) {
-		m.ACLs, err = c.acls(ctx)
+		m.ACLs, err = listACLs(ctx, c)
 		if errors.Is(err, kerr.SecurityDisabled) {
 			return nil
 		}
 		return err
 	}
 	readQuotas := func() (err error) {
-		m.Quotas, err = c.quotas(ctx)
+		m.Quotas, err = listQuotas(ctx, c)
 		return err
 	}
 	readUsers := func() error {
 		if quire {
-			resp, err := c.askPrivate(ctx, v.Addresses()[0], private.BackupRequest{Op: private.BackupUsers})
+			resp, err := c.AskPrivate(ctx, v.Addresses()[0], private.BackupRequest{Op: private.BackupUsers})
 			if err == nil {
 				m.Users = resp.Users
 			}
 			return err
 		}
-		users, err := c.users(ctx)
+		users, err := c.Users(ctx)
 		if len(users) > 0 {
 			return fmt.Errorf("the source does not give out the keys of its %d credentials, so create the users again", len(users))
 		}
@@ -66,15 +67,15 @@ func (c *Cluster) readSecurity(ctx context.Context, m *Manifest, v *client.View,
 		read("SCRAM users", kmsg.DescribeUserSCRAMCredentials, readUsers))
 }
 
-func (c *Cluster) acls(ctx context.Context) (all []ACL, _ error) {
+func listACLs(ctx context.Context, c *Cluster) (all []ACL, _ error) {
 	rules, err := c.AnyBroker().DescribeACLs(ctx, nil)
 	for _, r := range rules {
 		all = append(all, ACL{int8(r.Type), r.Name, int8(r.Pattern), r.Principal, r.Host, int8(r.Operation), int8(r.Permission)})
 	}
-	return all, requestError(err, "reading the ACLs")
+	return all, transfer.RequestError(err, "reading the ACLs")
 }
 
-func (c *Cluster) quotas(ctx context.Context) (all []Quota, _ error) {
+func listQuotas(ctx context.Context, c *Cluster) (all []Quota, _ error) {
 	resp, err := client.AskAny[*kmsg.DescribeClientQuotasResponse](ctx, c.Direct, &kmsg.DescribeClientQuotasRequest{})
 	if err != nil {
 		return nil, err
@@ -89,26 +90,7 @@ func (c *Cluster) quotas(ctx context.Context) (all []Quota, _ error) {
 		}
 		all = append(all, q)
 	}
-	return all, responseError(resp.ErrorCode, nil, "reading the quotas, which needs DescribeConfigs on the cluster")
-}
-
-type credential struct {
-	user      string
-	mechanism int8
-}
-
-func (c *Cluster) users(ctx context.Context) (map[credential]bool, error) {
-	resp, err := client.AskAny[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, c.Direct, &kmsg.DescribeUserSCRAMCredentialsRequest{})
-	if err != nil {
-		return nil, err
-	}
-	all := map[credential]bool{}
-	for _, r := range resp.Results {
-		for _, info := range r.CredentialInfos {
-			all[credential{r.User, info.Mechanism}] = true
-		}
-	}
-	return all, responseError(resp.ErrorCode, resp.ErrorMessage, "listing the SCRAM users")
+	return all, transfer.ResponseError(resp.ErrorCode, nil, "reading the quotas, which needs DescribeConfigs on the cluster")
 }
 
 // planSecurity chooses the ACLs, quotas and users of the backup that the target lacks. Those that the target has are not changed.
@@ -121,7 +103,7 @@ func (p *Plan) planSecurity(ctx context.Context) error {
 		}
 	}
 	if len(m.Quotas) > 0 {
-		have, err := c.quotas(ctx)
+		have, err := listQuotas(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -130,12 +112,12 @@ func (p *Plan) planSecurity(ctx context.Context) error {
 		})
 	}
 	if len(m.Users) > 0 {
-		have, err := c.users(ctx)
+		have, err := c.Users(ctx)
 		if err != nil {
 			return err
 		}
 		p.Users = slices.DeleteFunc(slices.Clone(m.Users), func(u private.ScramCredential) bool {
-			return have[credential{u.User, u.Mechanism}]
+			return have[transfer.Credential{User: u.User, Mechanism: u.Mechanism}]
 		})
 	}
 	return nil
@@ -152,7 +134,7 @@ func (q Quota) sameEntity(other Quota) bool {
 }
 
 func (p *Plan) planACLs(ctx context.Context) error {
-	have, err := p.cluster.acls(ctx)
+	have, err := listACLs(ctx, p.cluster)
 	if errors.Is(err, kerr.SecurityDisabled) {
 		p.warn("The backup's %d ACLs are not restored: the cluster has no authorizer, so every client may do everything.",
 			len(p.Backup.ACLs))
@@ -186,7 +168,7 @@ func (p *Plan) checkHosts(ctx context.Context) error {
 	req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "quire-restore", ClientSoftwareVersion: "1", NodeID: -1}
 	resp, err := client.AskAny[*kmsg.ApiVersionsResponse](ctx, p.cluster.Direct, req)
 	if err == nil {
-		err = responseError(resp.ErrorCode, nil, "reading the feature levels")
+		err = transfer.ResponseError(resp.ErrorCode, nil, "reading the feature levels")
 	}
 	if err != nil {
 		return err
@@ -205,17 +187,10 @@ func (p *Plan) checkHosts(ctx context.Context) error {
 // restoreSecurity creates the users, the quotas and the ACLs. The ACLs come last, since they may take permissions from this client.
 // The step can be repeated.
 func (p *Plan) restoreSecurity(ctx context.Context) error {
-	for _, u := range p.Users { // a request may name a user only once
-		upsert := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
-			Name: u.User, Mechanism: u.Mechanism, Iterations: u.Iterations, Salt: u.Salt,
-		}
-		upsert.UnknownTags.Set(private.ScramKeysTag, slices.Concat(u.StoredKey, u.ServerKey))
-		req := &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{upsert}}
-		if err := p.cluster.AnyBroker().AlterCredentials(ctx, req); err != nil {
-			return requestError(err, "restoring user %q", u.User)
-		}
+	if err := p.cluster.AddUsers(ctx, p.Users); err != nil {
+		return err
 	}
-	for quotas := range slices.Chunk(p.Quotas, itemsPerRequest) {
+	for quotas := range slices.Chunk(p.Quotas, transfer.ItemsPerRequest) {
 		req := &kmsg.AlterClientQuotasRequest{}
 		for _, q := range quotas {
 			var entry kmsg.AlterClientQuotasRequestEntry
@@ -230,13 +205,13 @@ func (p *Plan) restoreSecurity(ctx context.Context) error {
 		resp, err := client.AskAny[*kmsg.AlterClientQuotasResponse](ctx, p.cluster.Direct, req)
 		for i := 0; err == nil && i < len(resp.Entries); i++ {
 			entry := resp.Entries[i]
-			err = responseError(entry.ErrorCode, entry.ErrorMessage, "restoring a quota (--no-security leaves them out)")
+			err = transfer.ResponseError(entry.ErrorCode, entry.ErrorMessage, "restoring a quota (--no-security leaves them out)")
 		}
 		if err != nil {
 			return err
 		}
 	}
-	for acls := range slices.Chunk(p.ACLs, itemsPerRequest) {
+	for acls := range slices.Chunk(p.ACLs, transfer.ItemsPerRequest) {
 		var rules []client.ACL
 		for _, a := range acls {
 			var r client.ACL
@@ -247,7 +222,7 @@ func (p *Plan) restoreSecurity(ctx context.Context) error {
 			rules = append(rules, r)
 		}
 		if err := p.cluster.AnyBroker().CreateACLs(ctx, rules); err != nil {
-			return requestError(err, "restoring an ACL (--no-security leaves them out)")
+			return transfer.RequestError(err, "restoring an ACL (--no-security leaves them out)")
 		}
 	}
 	return nil

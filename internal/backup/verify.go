@@ -11,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/base/ratelimit"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 // readsAhead bounds the packs that readPacks reads ahead of its caller.
@@ -23,27 +24,7 @@ type Transfer struct {
 	Progress func(done, total int64)
 }
 
-func (t Transfer) limiter() *ratelimit.Limiter {
-	if t.BytesPerSecond <= 0 {
-		return nil
-	}
-	return ratelimit.New(func() int64 { return t.BytesPerSecond })
-}
-
-// fetchBytes returns the size of a fetch: bytesMax, or under a rate limit about one second's worth of bytes.
-func (t Transfer) fetchBytes(bytesMax int32) int32 {
-	if t.BytesPerSecond <= 0 {
-		return bytesMax
-	}
-	return int32(min(int64(bytesMax), max(t.BytesPerSecond, 64<<10)))
-}
-
-func pace(ctx context.Context, l *ratelimit.Limiter, n int) error {
-	if l == nil {
-		return nil
-	}
-	return l.Wait(ctx, n)
-}
+func (t Transfer) limiter() *ratelimit.Limiter { return transfer.NewLimit(t.BytesPerSecond) }
 
 func (t Transfer) report(done, total int64) {
 	if t.Progress != nil {
@@ -102,7 +83,7 @@ func readPack[T any](ctx context.Context, s Store, pack Pack, pieces []piece[T],
 	for _, p := range pieces {
 		from, to = min(from, p.Pos), max(to, p.Pos+p.Size)
 	}
-	if err := pace(ctx, limit, int(to-from)); err != nil {
+	if err := transfer.Pace(ctx, limit, int(to-from)); err != nil {
 		return err
 	}
 	*buffer = slices.Grow((*buffer)[:0], int(to-from))

@@ -34,3 +34,12 @@ func Nodes(role string, ids []int32) string {
 	}
 	return fmt.Sprintf("%ss %s and %d", role, JoinIDs(ids[:last], ", "), ids[last])
 }
+
+// Some joins the first ten names, and says how many more there are.
+func Some(names []string) string {
+	const shown = 10
+	if len(names) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+	}
+	return strings.Join(names, ", ")
+}

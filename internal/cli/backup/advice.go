@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
@@ -44,7 +45,7 @@ func (c *storeCommand) checkChoice(ctx context.Context, a *client.Admin, topics 
 	left := without(topicNames(m), topics)
 	if left = without(left, without(left, existing)); len(left) > 0 {
 		return fmt.Errorf("the newest backup in this store also has %s, and prune would remove it in favour of one that has not. "+
-			"Give this choice of topics a URL of its own, or add --full to stop backing up the others", backup.Some(left))
+			"Give this choice of topics a URL of its own, or add --full to stop backing up the others", units.Some(left))
 	}
 	return nil
 }
@@ -107,14 +108,14 @@ func planWarnings(p *backup.Plan, until time.Time) (warnings []string) {
 	}
 	if len(emptied) > 0 {
 		warnings = append(warnings, fmt.Sprintf("--until %s leaves no record in %s. An older --backup may reach further back.",
-			formatTime(until), backup.Some(emptied)))
+			formatTime(until), units.Some(emptied)))
 	}
 	if until.After(p.Backup.Time) {
 		warnings = append(warnings, fmt.Sprintf("The backup ends at %s, before --until %s.", formatTime(p.Backup.Time), formatTime(until)))
 	}
 	if len(groups) > 0 {
 		warnings = append(warnings, fmt.Sprintf("These groups get offsets in a renamed topic, which count towards their lag: %s. "+
-			"For a copy to look at, add --no-groups.", backup.Some(groups)))
+			"For a copy to look at, add --no-groups.", units.Some(groups)))
 	}
 	return warnings
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 // Command is `quire backup`.
@@ -177,7 +178,7 @@ func Create(env command.Env) *cobra.Command {
 			c.say("Backup %s is good: %s, %s, %s.",
 				b.ID, count(len(b.Topics), "topic"), count(len(b.Groups), "group"), units.FormatSize(b.Bytes()))
 			switch b.Point {
-			case backup.Paused:
+			case transfer.Paused:
 				c.say("Wrote %s. Commits were paused for %.1f ms.", units.FormatSize(b.Written), b.PauseMs)
 			default:
 				c.say("Wrote %s. The source was %s.", units.FormatSize(b.Written), b.Point)

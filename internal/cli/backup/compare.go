@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/command"
 )
 
@@ -36,7 +37,7 @@ func (c *storeCommand) compare(ctx context.Context, cluster *backup.Cluster, m *
 		}
 	}
 	if len(absentTopics) > 0 {
-		c.say("These topics are not in the backup, and are not compared: %s.", backup.Some(absentTopics))
+		c.say("These topics are not in the backup, and are not compared: %s.", units.Some(absentTopics))
 	}
 	if replaced > 0 {
 		c.say("Compaction has replaced %s of the backup by later ones with the same key.", command.Count(replaced, "record"))

@@ -217,7 +217,7 @@ func Prune(env command.Env) *cobra.Command {
 				}
 				c.showBackups(expired)
 				if len(lost) > 0 {
-					c.warn([]string{"No good backup that is kept has these topics: " + backup.Some(lost) + "."})
+					c.warn([]string{"No good backup that is kept has these topics: " + units.Some(lost) + "."})
 				}
 			}
 			if loss := newestLoss(all); loss != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/storagetest"
+	"github.com/quire-log/quire/internal/transfer"
 	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -162,7 +163,7 @@ func TestRestoreLeavesErasedRecordsOut(t *testing.T) {
 	defer files.Close()
 	pool := peer.NewPool(&peer.Dialer{})
 	defer pool.Close()
-	c := backup.NewCluster(pool, s.Addrs())
+	c := transfer.NewCluster(pool, s.Addrs())
 	putAndBackUp := func(keys ...string) string {
 		for _, key := range keys {
 			storagetest.Must(t, cl.ProduceSync(s.ctx, &kgo.Record{Topic: "t", Key: []byte(key)}).FirstErr())

@@ -123,11 +123,11 @@ var simulationMutations = []mutation{
 	{"a snapshot has the next producer id", "metadata/records.go", "if i.nextProducerID > 0 {", "if false {"},
 	{"a heartbeat without owned partitions revokes none", "coordinator/group/consumer/draft.go",
 		"if !d.reported || d.owned.Touches(m.revoking) {", "if d.owned.Touches(m.revoking) {"},
-	{"a backup reads group offsets before end offsets", "backup/cut.go",
-		"k.groups, err = c.groupOffsets(ctx, brokers, leaders, false); err == nil {\n" +
-			"\t\t\tk.ends, err = c.listOffsets(ctx, leaders, client.HighWatermark)",
-		"k.ends, err = c.listOffsets(ctx, leaders, client.HighWatermark); err == nil {\n" +
-			"k.groups, err = c.groupOffsets(ctx, brokers, leaders, false)"},
+	{"a backup reads group offsets before end offsets", "transfer/cut.go",
+		"k.Groups, err = c.GroupOffsets(ctx, brokers, logs, false); err == nil {\n" +
+			"\t\t\tk.Ends, err = c.ListOffsets(ctx, logs, client.HighWatermark)",
+		"k.Ends, err = c.ListOffsets(ctx, logs, client.HighWatermark); err == nil {\n" +
+			"k.Groups, err = c.GroupOffsets(ctx, brokers, logs, false)"},
 	{"a pending offset is not stable", "coordinator/group/offsets/fetch.go", "if requireStable && g.unstable(", "if false && g.unstable("},
 	{"a transaction's offsets are checked against the group", "coordinator/group/offsets.go", "by.Epoch == -1 && anonymous &&", "(anonymous || true) &&"},
 	{"a heartbeat without tasks revokes none", "coordinator/group/streams/draft.go", "(d.owned == nil || d.owned.", "(d.owned."},

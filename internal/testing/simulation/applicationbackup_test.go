@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/transfer"
 )
 
 // topicNames returns the application's topics that exist.
@@ -19,7 +20,7 @@ func (a *application) topicNames() []string {
 func (a *application) checkBackups(b backups, all []*backup.Manifest) {
 	final := a.outputLogs(outputTopic)
 	for _, m := range all {
-		if m.Point != backup.Paused {
+		if m.Point != transfer.Paused {
 			a.violation("backup %s has the point %q, although every broker can pause commits", m.ID, m.Point)
 		}
 		logs := make([][]stored, outputPartitions)

@@ -20,7 +20,9 @@ import (
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/transfer"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -61,7 +63,7 @@ func (b backups) dial(ctx context.Context, network, address string) (net.Conn, e
 func (b backups) command(run func(*backup.Cluster) error) error {
 	pool := peer.NewPool(&peer.Dialer{Dial: b.dial, Silence: 2 * requestTimeout})
 	defer pool.Close()
-	c := backup.NewCluster(pool, nil)
+	c := transfer.NewCluster(pool, nil)
 	c.Patience = 20 * time.Second
 	for broker := range b.image().Brokers() {
 		c.Seeds = append(c.Seeds, peer.Address(broker.Endpoints[0].Host, broker.Endpoints[0].Port))
@@ -135,7 +137,8 @@ func (w *workload) backUp(shrinking string, a *application) func() {
 		committed = committed || w.commit(w.leader(coordinator.OffsetsTopic), group, topics[0], 0) == nil
 		m, err := create(w.ctx)
 		if err == nil {
-			if committed && m.Point == backup.Paused && !slices.ContainsFunc(m.Groups, func(g backup.Group) bool { return g.Name == group }) {
+			if committed && m.Point == transfer.Paused &&
+				!slices.ContainsFunc(m.Groups, func(g backup.Group) bool { return g.Name == group }) {
 				w.t.Errorf("SAFETY: backup %s lacks a group", m.ID)
 			}
 			err = errors.Join(b.restore(w.ctx, m, true), b.prune(w.ctx))
@@ -154,7 +157,7 @@ func (w *workload) backUp(shrinking string, a *application) func() {
 				}
 			}
 			for value, n := range commits {
-				if n != len(topics) && m.Point != backup.Live {
+				if n != len(topics) && m.Point != transfer.Live {
 					w.violation("backup %s has the commit of %s in %d of %d topics", m.ID, value, n, len(topics))
 				}
 			}
@@ -297,10 +300,11 @@ func TestRestoreContinuesFromInsideAGap(t *testing.T) {
 
 		release := c.starve(A, B, C)
 		leader := c.replica(A, restored)
-		c.must(errorOf(leader.Restore(0, record.AppendGap(nil, 0))))
+		c.must(errorOf(leader.Restore(replica.RestoreWrite{Batches: record.AppendGap(nil, 0)})))
 		batch := record.Batch(record.AppendGap(nil, time.Now().UnixMilli())) // so much later that segment.ms rolls the log
 		batch.SetBaseOffset(2)
-		c.must(errors.Join(errorOf(leader.Restore(1, batch)), leader.Log().Truncate(2)))
+		c.must(errorOf(leader.Restore(replica.RestoreWrite{After: 1, Batches: batch})))
+		c.must(errors.Join(leader.SyncRestored(), leader.Log().Truncate(2)))
 		if end := leader.Log().EndOffset(); end != 2 {
 			c.t.Fatalf("the log ends at %d, and not after a gap", end)
 		}

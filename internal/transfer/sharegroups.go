@@ -1,4 +1,4 @@
-package backup
+package transfer
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ import (
 func (c *Cluster) fetchStartOffsets(
 	ctx context.Context, address string, names []string, topics map[string]bool,
 ) (groups []Group, _ error) {
-	for names := range slices.Chunk(names, itemsPerRequest) {
+	for names := range slices.Chunk(names, ItemsPerRequest) {
 		req := &kmsg.DescribeShareGroupOffsetsRequest{}
 		for _, name := range names {
 			req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
@@ -48,7 +48,7 @@ func (c *Cluster) fetchStartOffsets(
 				}
 			}
 			if code != 0 && code != kerr.GroupIDNotFound.Code {
-				return nil, responseError(code, g.ErrorMessage, "reading the offsets of share group %q", g.GroupID)
+				return nil, ResponseError(code, g.ErrorMessage, "reading the offsets of share group %q", g.GroupID)
 			}
 			groups = append(groups, group)
 		}
@@ -79,5 +79,5 @@ func (c *Cluster) setStartOffsets(ctx context.Context, address, group string, of
 	if code == kerr.NonEmptyGroup.Code {
 		return errHasMembers(group)
 	}
-	return responseError(code, message, "setting the offsets of share group %q", group)
+	return ResponseError(code, message, "setting the offsets of share group %q", group)
 }

@@ -1,4 +1,4 @@
-package backup
+package transfer
 
 import (
 	"strconv"
@@ -6,8 +6,8 @@ import (
 	"github.com/quire-log/quire/internal/config"
 )
 
-// inheritedConfigs are the topic configs that decide which records a topic keeps and accepts. A backup stores them even if the topic
-// only inherits them from the source's brokers. So where a backup has none, the topic had Kafka's default.
+// inheritedConfigs are the topic configs that decide which records a topic keeps and accepts. A copy gets them even if the topic
+// only inherits them from the source's brokers. So where a copy has none, the topic had Kafka's default.
 // Each function reports whether the target's value is stricter than that default.
 var inheritedConfigs = map[string]func(target, source string) bool{
 	"cleanup.policy":                  func(target, source string) bool { return target != source && target != "" },
@@ -36,18 +36,18 @@ func lowerLimit(target, source string) bool {
 	return t >= 0 && (s < 0 || t < s)
 }
 
-// overrideDefaults sets a topic config to the source's value wherever the target's default would delete or refuse more records.
-// effective has the configs that the topic would get, and is updated. It is empty if the client may not describe them. keeps I12
-func (t *Target) overrideDefaults(effective map[string]string) {
+// OverrideDefaults sets a topic config to the source's value wherever the target's default would delete or refuse more records.
+// effective has the configs that the topic would get, and is updated. It is empty if the client may not describe them.
+func OverrideDefaults(configs, effective map[string]string) {
 	unknown := len(effective) == 0
 	for key, stricter := range inheritedConfigs {
-		if _, set := t.configs[key]; set {
+		if _, set := configs[key]; set {
 			continue
 		}
 		option, _ := config.Lookup(config.Topic(), key)
 		value, described := effective[key]
 		if unknown || (described && stricter(value, option.Default)) {
-			t.configs[key] = option.Default
+			configs[key] = option.Default
 			effective[key] = option.Default
 		}
 	}

@@ -1,4 +1,4 @@
-package backup
+package transfer
 
 import (
 	"context"
@@ -19,16 +19,17 @@ const (
 	assumedRequestBytes = 1 << 20
 )
 
-// A requestLimit is the lowest socket.request.max.bytes of the target. A broker closes the connection of a larger request.
-type requestLimit struct {
+// A RequestLimit is the lowest socket.request.max.bytes of the target. A broker closes the connection of a larger request.
+type RequestLimit struct {
 	bytes    int // the limit for requests that can be split
 	batchMax int // the limit for a request with a single batch; only reported limits count
 }
 
-func (c *Cluster) requestLimit(ctx context.Context, v *client.View) (requestLimit, error) {
-	l := requestLimit{math.MaxInt32, math.MaxInt32}
+// RequestLimit asks all brokers for their limit.
+func (c *Cluster) RequestLimit(ctx context.Context, v *client.View) (RequestLimit, error) {
+	l := RequestLimit{math.MaxInt32, math.MaxInt32}
 	for _, address := range v.Addresses() {
-		resp, err := c.askPrivate(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
+		resp, err := c.AskPrivate(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
 		if err != nil {
 			return l, err
 		}
@@ -43,37 +44,37 @@ func (c *Cluster) requestLimit(ctx context.Context, v *client.View) (requestLimi
 }
 
 // nextRequest returns the first writes that fit into one request, and the rest. It may split a write between two batches.
-func (l requestLimit) nextRequest(writes []write) (request, rest []write, _ error) {
+func (l RequestLimit) nextRequest(writes []Write) (request, rest []Write, _ error) {
 	freeBytes := l.bytes - requestOverhead
 	for len(writes) > 0 && len(request) < writesPerRequest {
 		w := writes[0]
 		freeBytes -= writeOverhead
-		firstAndEmpty := len(request) == 0 && len(w.batches) == 0 // it cannot be split, so it is sent whatever the limit
-		if len(w.batches) <= freeBytes || firstAndEmpty {
+		firstAndEmpty := len(request) == 0 && len(w.Batches) == 0 // it cannot be split, so it is sent whatever the limit
+		if len(w.Batches) <= freeBytes || firstAndEmpty {
 			request = append(request, w)
 			writes = writes[1:]
-			freeBytes -= len(w.batches)
+			freeBytes -= len(w.Batches)
 			continue
 		}
-		size := wholeBatches(w.batches, freeBytes)
+		size := wholeBatches(w.Batches, freeBytes)
 		if size == 0 && len(request) > 0 {
 			break
 		}
 		if size == 0 {
-			first, err := record.FirstEntry(w.batches)
+			first, err := record.FirstEntry(w.Batches)
 			if err != nil {
 				return nil, nil, err
 			}
 			size = len(first)
 			if needed := size + requestOverhead + writeOverhead; needed > l.batchMax {
-				return nil, nil, fmt.Errorf("the batch at offset %d of %s-%d does not fit into the cluster's socket.request.max.bytes=%d: "+
-					"raise that to %d or more", first.BaseOffset(), w.topic.Name, w.number, l.batchMax, needed)
+				return nil, nil, fmt.Errorf("the batch at offset %d of %s does not fit into the cluster's socket.request.max.bytes=%d: "+
+					"raise that to %d or more", first.BaseOffset(), w.To, l.batchMax, needed)
 			}
 		}
-		request = append(request, write{sink: w.sink, batches: w.batches[:size]})
+		request = append(request, w.head(size))
 		rest = writes[1:]
-		if size < len(w.batches) {
-			rest = slices.Concat([]write{{sink: w.sink, batches: w.batches[size:]}}, rest)
+		if size < len(w.Batches) {
+			rest = slices.Concat([]Write{{To: w.To, Batches: w.Batches[size:], Start: w.Start}}, rest)
 		}
 		return request, rest, nil
 	}

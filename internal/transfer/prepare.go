@@ -1,4 +1,4 @@
-package backup
+package transfer
 
 import (
 	"fmt"
@@ -8,9 +8,13 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// prepare rewrites batches of a backup for the target: it shifts producer ids, removes delete horizons and converts old message formats.
+// ProducerShift is added to the producer ids of restored batches. A cluster allocates ids from 0, a thousand at a time, and
+// never gets this far. So no producer of the target, present or future, has the id of a restored one. keeps I2
+const ProducerShift = 1 << 48
+
+// Prepare rewrites batches for the target: it shifts producer ids, removes delete horizons and converts old message formats.
 // It drops the batches that end below from, and may change its argument in place.
-func prepare(batches []byte, from record.Offset) ([]byte, error) {
+func Prepare(batches []byte, from record.Offset) ([]byte, error) {
 	var rebuilt []byte // nil until a batch changes its size; from then on a copy of all batches so far
 	var reader record.Reader
 	for rest := batches; len(rest) > 0; {
@@ -49,22 +53,22 @@ func prepare(batches []byte, from record.Offset) ([]byte, error) {
 	return batches, nil
 }
 
-// shiftProducer adds producerShift to a batch's producer id, in place. Recomputing the batch's CRC hides no corruption:
-// the CRC was checked during the backup, and the extent's checksum has covered the batch since. keeps I9
+// shiftProducer adds ProducerShift to a batch's producer id, in place. Recomputing the batch's CRC hides no corruption:
+// the caller has checked it, or a checksum that covers it. keeps I2
 func shiftProducer(e record.Entry) error {
 	b := e.Batch()
 	if e.Magic() < 2 || !b.HasProducer() {
 		return nil
 	}
-	if b.ProducerID() > math.MaxInt64-producerShift {
+	if b.ProducerID() > math.MaxInt64-ProducerShift {
 		return fmt.Errorf("the producer id %d at offset %d is too large to restore", b.ProducerID(), b.BaseOffset())
 	}
-	b.SetProducer(b.ProducerID()+producerShift, b.ProducerEpoch(), b.BaseSequence())
+	b.SetProducer(b.ProducerID()+ProducerShift, b.ProducerEpoch(), b.BaseSequence())
 	return nil
 }
 
 // appendWithoutHorizon appends a batch without its delete horizon, so that the target's log cleaner sets a new one. The old horizon may
-// have passed. Then one cleaning would remove a tombstone together with a value that a consumer has just read. keeps I10
+// have passed. Then one cleaning would remove a tombstone together with a value that a consumer has just read. keeps I3
 func appendWithoutHorizon(dst []byte, old record.Batch, r *record.Reader) ([]byte, error) {
 	if err := r.Reset(old, record.DefaultDecompressMax); err != nil {
 		return nil, err
