@@ -1,0 +1,72 @@
+package mirror
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// These are the records of metadata.MirrorTopic. Their values are JSON, and their times are in ms.
+
+const (
+	runKey      = "run"
+	topicPrefix = "topic/" // the running mirror deletes these with their topic
+	groupPrefix = "group/" // and these with their group
+)
+
+func progressKey(id [16]byte) string { return topicPrefix + idText(id) + "/progress" }
+func endingKey(id [16]byte) string   { return topicPrefix + idText(id) + "/ending" }
+
+func marksKey(id [16]byte, partition int32) string {
+	return fmt.Sprintf("%s%s/%d", topicPrefix, idText(id), partition)
+}
+
+// A run is the heartbeat of the process that mirrors, or did so last.
+type run struct {
+	ID        string    `json:"id"`
+	Process   string    `json:"process"`
+	From      string    `json:"from"`
+	Source    string    `json:"source"` // its cluster id
+	Selection Selection `json:"selection"`
+	Time      int64     `json:"time"`
+	Ended     bool      `json:"ended,omitempty"`
+	// Whole is I6. It holds while each topic has the Ends of its progress.
+	Whole    bool     `json:"whole,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// A progress describes a topic at the time of the run's heartbeat. That of an idle topic does not change.
+type progress struct {
+	Run  string `json:"run"`           // the id of the run that wrote it
+	Lag  *int64 `json:"lag,omitempty"` // in offsets; nil while some partition is not known
+	Ends int64  `json:"ends"`          // the sum of the end offsets
+	// Complete is the last time of which the copy has all records. 0 stands for the heartbeat's time.
+	Complete     int64  `json:"complete,omitempty"`
+	Waiting      string `json:"waiting,omitempty"` // why some partition is not being copied
+	Transactions bool   `json:"transactions,omitempty"`
+	Begun        int    `json:"begun,omitempty"` // the number of partitions that have reached the source's log start offset
+}
+
+// marks are what must be remembered about a partition. Most have none, and so no record.
+type marks struct {
+	// Diverged says why the source's log does not continue the copy. It ends if the source has the copy's last batch again.
+	Diverged  string `json:"diverged,omitempty"`
+	Unchecked bool   `json:"unchecked,omitempty"` // see I3
+	// Differs is what the comparison of an unchecked partition has found. Each new process compares once more.
+	Differs string `json:"differs,omitempty"`
+	Missed  missed `json:"missed,omitzero"`
+}
+
+func (m marks) stopped() string { return cmp.Or(m.Diverged, m.Differs) }
+
+// missed is the last range of offsets that the source deleted before they were copied.
+type missed struct {
+	From int64 `json:"from"`
+	To   int64 `json:"to"` // exclusive
+	Time int64 `json:"time"`
+}
+
+// An ending has the offsets at which the copied part of each partition of a topic ends, once the topic is being opened.
+type ending []int64
+
+// ownOffsets has, by partition, the offsets of a group that a mirror may have committed last. keeps I5
+type ownOffsets map[string][]int64
