@@ -1,0 +1,221 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/timing"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+const (
+	// cutFetchWait is how long the fetchers may take to reach a cut, and cutWriteWait how long the writers may take then.
+	cutFetchWait = time.Second
+	cutWriteWait = 10 * time.Second
+	// pauseSpacing is the time between two pauses of commits, as a multiple of the time that a cut takes.
+	pauseSpacing = 5
+)
+
+// A checkpointer copies group offsets, and releases the markers that are held. It sets a group's offsets only once the copy has all that
+// the source had then. Otherwise a failover could lose what the group's application had written about the records that it skips.
+type checkpointer struct {
+	*copier
+	groups    groupCopier
+	succeeded time.Time
+	pauseAt   time.Time // the next pause of commits is not before
+}
+
+func (c *checkpointer) checkpoint(ctx context.Context) error {
+	var view *client.View
+	var partitions []*partition
+	var needsCut bool
+	c.locked(func() {
+		view, needsCut = c.view, c.hold.bytes > 0 || (c.hold.possible && !c.hold.whole)
+		partitions = slices.DeleteFunc(slices.Collect(c.partitions), (*partition).stopped)
+	})
+	if view == nil || len(partitions) == 0 {
+		return nil
+	}
+	if !needsCut {
+		if due, err := c.groupsAreDue(ctx, view); !due {
+			c.succeeded = time.Now()
+			return err
+		}
+	}
+	err := c.reachCut(ctx, view, partitions)
+	if err == nil {
+		c.succeeded = time.Now()
+		return nil
+	}
+	signal(c.refreshDue)
+	if errors.Is(err, errBehind) {
+		return c.copyGroupsEarly(ctx, view)
+	}
+	if time.Since(c.succeeded) > holdMax {
+		return transfer.Worse(err, c.copyGroupsEarly(ctx, view))
+	}
+	return err
+}
+
+// readGroups returns the source's group offsets, and the ends of the copies that they may be applied to. keeps I4
+func (c *checkpointer) readGroups(ctx context.Context, view *client.View) ([]transfer.Group, transfer.Offsets, error) {
+	if c.NoGroups {
+		return nil, nil, nil
+	}
+	var topics []string
+	c.locked(func() { topics = slices.Collect(maps.Keys(c.topics)) })
+	groups, err := c.source.groups(ctx, view.Addresses(), topics)
+	ends := transfer.Offsets{}
+	c.locked(func() {
+		for _, g := range groups {
+			for _, o := range g.Offsets {
+				if p := c.partition(partitionOf(o)); p != nil && p.live() {
+					ends[p.TopicPartition] = p.end
+				}
+			}
+		}
+	})
+	return groups, ends, err
+}
+
+func (c *checkpointer) groupsAreDue(ctx context.Context, view *client.View) (bool, error) {
+	groups, ends, err := c.readGroups(ctx, view)
+	if err != nil {
+		return false, err
+	}
+	return c.groups.due(groups, ends), nil
+}
+
+// copyGroupsEarly is for a copy that cannot reach a cut. A group without any offsets would be worse off after a failover.
+func (c *checkpointer) copyGroupsEarly(ctx context.Context, view *client.View) error {
+	groups, ends, err := c.readGroups(ctx, view)
+	if err != nil || !c.groups.due(groups, ends) {
+		return err
+	}
+	c.locked(c.needCut)
+	return c.copyGroups(ctx, groups, ends)
+}
+
+func (c *checkpointer) copyGroups(ctx context.Context, groups []transfer.Group, ends transfer.Offsets) error {
+	if !c.groups.due(groups, ends) {
+		return nil
+	}
+	result, err := c.groups.copy(ctx, groups, ends)
+	c.warn("groups", result.warnings()...)
+	return err
+}
+
+var errBehind = client.Transientf("the copy is behind its source")
+
+func (c *checkpointer) reachCut(ctx context.Context, view *client.View, partitions []*partition) error {
+	cut, err := c.takeCut(ctx, view, partitions)
+	if err != nil {
+		return err
+	}
+	isFetched := func(p *partition) bool { return p.live() && p.stream.next >= cut.Ends[p.TopicPartition] }
+	c.awaitAll(ctx, cutFetchWait, partitions, isFetched)
+	c.locked(func() { err = c.releaseCut(cut, partitions, isFetched) })
+	if err != nil {
+		return err
+	}
+	if !c.awaitAll(ctx, cutWriteWait, partitions, func(p *partition) bool {
+		return p.end >= cut.Ends[p.TopicPartition] || p.stream == nil
+	}) {
+		return client.Transientf("the target is slow to take records")
+	}
+	c.locked(func() {
+		if i := slices.IndexFunc(partitions, func(p *partition) bool { return p.end < cut.Ends[p.TopicPartition] }); i >= 0 {
+			err = client.Transientf("%s is not being copied", partitions[i])
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if err := c.copyGroups(ctx, cut.Groups, cut.Ends); err != nil {
+		return err
+	}
+	c.locked(func() {
+		c.hold.whole = c.hold.on
+		for p := range c.partitions {
+			end, inCut := cut.Ends[p.TopicPartition]
+			c.hold.whole = c.hold.whole && (p.stopped() || (inCut && p.markersEnd <= end))
+		}
+	})
+	return nil
+}
+
+// releaseCut lets the markers below a cut be written, if all batches below it are in memory or in the target. mu is held.
+func (c *checkpointer) releaseCut(cut *transfer.Cut, partitions []*partition, isFetched func(*partition) bool) error {
+	missing := slices.DeleteFunc(slices.Clone(partitions), isFetched)
+	if slices.ContainsFunc(missing, func(p *partition) bool { return p.live() && p.stream.next < p.sourceEnd }) {
+		c.release(false)
+		return errBehind
+	}
+	if len(missing) > 0 {
+		return client.Transientf("%s is not being copied", missing[0])
+	}
+	for _, p := range partitions {
+		p.released = cut.Ends[p.TopicPartition]
+	}
+	c.release(c.hold.possible)
+	return nil
+}
+
+// awaitAll reports whether done has been true for each partition in time.
+func (c *checkpointer) awaitAll(ctx context.Context, limit time.Duration, partitions []*partition, done func(*partition) bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	waiting := slices.Clone(partitions)
+	return c.await(ctx, func() bool {
+		waiting = slices.DeleteFunc(waiting, done)
+		return len(waiting) == 0
+	})
+}
+
+func (c *checkpointer) takeCut(ctx context.Context, view *client.View, partitions []*partition) (cut *transfer.Cut, err error) {
+	logs := make([]transfer.Log, len(partitions))
+	for i, p := range partitions {
+		if logs[i], err = transfer.LogIn(view, p.TopicPartition); err != nil {
+			return nil, c.source.blame(err)
+		}
+	}
+	source := c.source.quick
+	if c.hold.possible {
+		timing.Sleep(ctx, time.Until(c.pauseAt))
+		began := time.Now()
+		cut, err = source.TakeCut(ctx, view, logs, "mirror", true)
+		c.pauseAt = time.Now().Add(min(pauseSpacing*time.Since(began), holdMax/3))
+	} else {
+		cut = &transfer.Cut{}
+		if cut.Groups, err = source.GroupOffsets(ctx, view.Addresses(), logs, false); err == nil {
+			cut.Ends, err = source.ListOffsets(ctx, logs, client.HighWatermark)
+		}
+	}
+	if err != nil {
+		return nil, c.source.blame(err)
+	}
+	return cut, c.checkUnchanged(ctx, view, logs)
+}
+
+// checkUnchanged fails if a cut may lack a partition, or may have offsets of a former leader or of a recreated topic.
+func (c *checkpointer) checkUnchanged(ctx context.Context, before *client.View, logs []transfer.Log) error {
+	now, err := c.source.view(ctx)
+	if err != nil {
+		return err
+	}
+	for name, t := range now.Topics {
+		if was := before.Topics[name]; (was == nil || len(was.Partitions) != len(t.Partitions)) && c.chooses(name) {
+			return client.Transientf("topic %s has new partitions", name)
+		}
+	}
+	for _, log := range logs {
+		if is, err := transfer.LogIn(now, log.TopicPartition); err != nil || is != log {
+			return client.Transientf("the leader of %s has changed", log)
+		}
+	}
+	return nil
+}

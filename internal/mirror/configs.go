@@ -1,0 +1,179 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+// trialName names a topic or a group in requests that only check something.
+const trialName = metadata.MirrorTopic + "_trial"
+
+// isCopied reports whether a topic config follows the source. Those of replication, fsync and remote storage belong to each cluster.
+func isCopied(key string) bool {
+	ownPrefixes := []string{"min.insync.", "unclean.", "leader.replication.", "follower.replication.", "flush.", "remote.", "local."}
+	_, known := config.Lookup(config.Topic(), key)
+	return known && !slices.ContainsFunc(ownPrefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+// A configFit turns the configs of a source's topics into those of their copies. It is valid for one pass over the topics.
+type configFit struct {
+	target   *site
+	defaults map[string]string
+	replicas int                          // the default
+	trials   map[string]map[string]string // the results of accepted
+}
+
+func (s *site) newConfigFit(ctx context.Context) (*configFit, error) {
+	trial, err := s.sendCreations(ctx, true, transfer.NewTopic(trialName, 1, -1, nil))
+	if errors.Is(err, kerr.InvalidReplicationFactor) {
+		trial, err = s.sendCreations(ctx, true, transfer.NewTopic(trialName, 1, 1, nil))
+	}
+	f := &configFit{target: s, defaults: map[string]string{}, trials: map[string]map[string]string{}}
+	f.replicas = int(trial.ReplicationFactor)
+	for _, c := range trial.Configs {
+		if c.Value != nil {
+			f.defaults[c.Name] = *c.Value
+		}
+	}
+	return f, err
+}
+
+// wanted returns configs with which a copy keeps at least the records that its source keeps.
+func (f *configFit) wanted(source transfer.TopicConfigs) map[string]string {
+	configs := maps.Clone(source.Defining)
+	for _, key := range []string{"cleanup.policy", "retention.ms", "retention.bytes"} { // a hosted service may have other defaults
+		option, _ := config.Lookup(config.Topic(), key)
+		if value, known := source.Effective[key]; known && value != option.Default {
+			configs[key] = value
+		}
+	}
+	maps.DeleteFunc(configs, func(key, _ string) bool { return !isCopied(key) })
+	transfer.OverrideDefaults(configs, maps.Clone(f.defaults))
+	return configs
+}
+
+// accepted returns those of the configs that the target allows. Older brokers allow more, such as small segments.
+func (f *configFit) accepted(ctx context.Context, configs map[string]string) (map[string]string, error) {
+	name := fmt.Sprintf("%q", configs)
+	if known, tried := f.trials[name]; tried {
+		return maps.Clone(known), nil
+	}
+	all, err := f.accepts(ctx, configs)
+	kept := map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		kept[key] = configs[key]
+		allowed := all
+		if !all && err == nil {
+			allowed, err = f.accepts(ctx, kept)
+		}
+		if !allowed {
+			delete(kept, key)
+		}
+	}
+	if err == nil {
+		f.trials[name] = maps.Clone(kept)
+	}
+	return kept, err
+}
+
+func (f *configFit) accepts(ctx context.Context, configs map[string]string) (bool, error) {
+	_, err := f.target.sendCreations(ctx, true, transfer.NewTopic(trialName, 1, 1, configs))
+	if errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.InvalidRequest) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// configChanges returns what makes a copy's configs the wanted ones. A nil value deletes. Configs that the source does not know stay.
+func configChanges(wanted map[string]string, source, copied transfer.TopicConfigs) map[string]*string {
+	changes := map[string]*string{}
+	for key, value := range wanted {
+		if was, set := copied.Own[key]; !set || was != value {
+			changes[key] = &value
+		}
+	}
+	for key := range copied.Own {
+		_, isWanted := wanted[key]
+		if _, sourceKnows := source.Effective[key]; !isWanted && sourceKnows && isCopied(key) {
+			changes[key] = nil
+		}
+	}
+	return changes
+}
+
+// copyConfigs gives the copies the present configs of their sources.
+func (c *copier) copyConfigs(ctx context.Context) error {
+	const topicsAtOnce = 200
+	var names []string
+	c.locked(func() {
+		for name, t := range c.topics {
+			if t.isSameAsSource() {
+				names = append(names, name)
+			}
+		}
+	})
+	fit, err := c.target.newConfigFit(ctx)
+	if err != nil {
+		return err
+	}
+	for names := range slices.Chunk(names, topicsAtOnce) {
+		originals, copies := map[string]transfer.TopicConfigs{}, map[string]transfer.TopicConfigs{}
+		sourceErr := c.source.quick.ReadConfigs(ctx, names, func(name string, t transfer.TopicConfigs) { originals[name] = t })
+		targetErr := c.target.quick.ReadConfigs(ctx, names, func(name string, t transfer.TopicConfigs) { copies[name] = t })
+		err = transfer.Worse(err, transfer.Worse(c.source.blame(sourceErr), c.target.blame(targetErr)))
+		for name, original := range originals {
+			if copied, read := copies[name]; read {
+				err = transfer.Worse(err, c.copyTopicConfigs(ctx, fit, name, original, copied))
+			}
+		}
+	}
+	return err
+}
+
+func (c *copier) copyTopicConfigs(ctx context.Context, fit *configFit, name string, original, copied transfer.TopicConfigs) (err error) {
+	wanted := fit.wanted(original)
+	changes, accepted := configChanges(wanted, original, copied), wanted
+	if len(changes) > 0 {
+		if accepted, err = fit.accepted(ctx, wanted); err != nil {
+			return err
+		}
+	}
+	var refused []string
+	for _, key := range slices.Sorted(maps.Keys(wanted)) {
+		if _, allowed := accepted[key]; !allowed {
+			refused = append(refused, key+"="+wanted[key])
+			delete(changes, key)
+		}
+	}
+	var m private.Mirror
+	c.locked(func() {
+		if t := c.topics[name]; t != nil {
+			t.refused, m = refused, t.Mirror
+		}
+	})
+	if len(changes) == 0 || m.State == "" {
+		return nil
+	}
+	// The configs of a topic that was just recreated could delete the copy's records.
+	if still, err := c.isStillSource(ctx, name, m); !still {
+		return err
+	}
+	var request client.ConfigChanges
+	for key, value := range changes {
+		request.Add(kmsg.ConfigResourceTypeTopic, name, key, value)
+	}
+	return c.target.blame(transfer.RequestError(c.target.quick.AnyBroker().AlterConfigs(ctx, request), "setting the configs of %s", name))
+}

@@ -1,0 +1,72 @@
+package mirror
+
+import (
+	"context"
+	"math"
+
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+// examine compares the partitions that have marks, and removes or confirms the marks.
+func (c *copier) examine(ctx context.Context) error {
+	var diverged, unchecked []*partition
+	c.locked(func() {
+		for p := range c.partitions {
+			switch caughtUp := p.live() && p.end >= p.gapsEnd; {
+			case p.topic.stopped() != "":
+			case p.marks.Diverged != "":
+				diverged = append(diverged, p)
+			case p.marks.Unchecked && (caughtUp || (p.marks.Differs != "" && !p.compared)):
+				unchecked = append(unchecked, p)
+			}
+		}
+	})
+	if len(diverged)+len(unchecked) == 0 {
+		return nil
+	}
+	source, target, err := c.survey(ctx)
+	if err != nil {
+		return err
+	}
+	for _, p := range diverged {
+		err = transfer.Worse(err, c.examineDiverged(ctx, p, source.View, target.View))
+	}
+	for _, p := range unchecked {
+		err = transfer.Worse(err, c.examineUnchecked(ctx, p, source.View, target.View))
+	}
+	return err
+}
+
+// examineDiverged continues a partition whose source has the copy's last batch again, as after the answer of a deposed leader.
+func (c *copier) examineDiverged(ctx context.Context, p *partition, source, target *client.View) error {
+	if v, err := c.judgePartition(ctx, p.TopicPartition, source, target); v != sameLog {
+		return err
+	}
+	c.locked(func() {
+		p.marks.Differs, p.marks.Diverged, p.compared = p.marks.Diverged, "", false // until all records are compared
+		p.markUnchecked(0)
+	})
+	signal(c.examineDue)
+	return c.saveMarks(ctx, p)
+}
+
+// examineUnchecked looks for records that the copy has kept because it missed a tombstone or a marker. keeps I3
+func (c *copier) examineUnchecked(ctx context.Context, p *partition, source, target *client.View) error {
+	var gaps int
+	c.locked(func() { gaps = p.gaps })
+	rules := comparisonRules{compacted: true, onlySurplus: true, end: math.MaxInt64, rate: c.rate}
+	result, err := c.compare(ctx, p.TopicPartition, source, target, rules)
+	if err != nil {
+		return err
+	}
+	c.locked(func() {
+		p.marks.Differs, p.compared = result.Difference, true
+		p.marks.Unchecked = result.Difference != "" || p.gaps != gaps
+		if p.stopped() {
+			c.discardStream(p.stream, nil)
+		}
+	})
+	signal(c.refreshDue)
+	return c.saveMarks(ctx, p)
+}

@@ -1,0 +1,174 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/scatter"
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+const (
+	groupsAtOnce = 16
+	// groupReviewInterval is how often the target's offsets are read although the source's have not changed. They can expire, and a
+	// group's members can leave.
+	groupReviewInterval = 15 * time.Second
+)
+
+func partitionOf(o transfer.GroupOffset) client.TopicPartition {
+	return client.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+}
+
+// groups returns the offsets of the chosen groups in some topics.
+func (s *site) groups(ctx context.Context, brokers, topics []string) ([]transfer.Group, error) {
+	logs := make([]transfer.Log, len(topics))
+	for i, topic := range topics {
+		logs[i].Topic = topic
+	}
+	groups, err := s.quick.GroupOffsets(ctx, brokers, logs, false)
+	return groups, s.blame(err)
+}
+
+// within returns the offsets in the partitions of ends, none of them beyond its end. keeps I5
+func within(groups []transfer.Group, ends transfer.Offsets) (all []transfer.Group) {
+	for _, g := range groups {
+		kept := transfer.Group{Name: g.Name, Share: g.Share}
+		for _, o := range g.Offsets {
+			if end, copied := ends[partitionOf(o)]; copied {
+				o.Offset = min(o.Offset, end)
+				kept.Offsets = append(kept.Offsets, o)
+			}
+		}
+		if len(kept.Offsets) > 0 {
+			all = append(all, kept)
+		}
+	}
+	return all
+}
+
+// A groupCopier sets the offsets of groups in the target.
+type groupCopier struct {
+	*link
+	origin   private.MirrorState
+	copied   []transfer.Group
+	copiedAt time.Time
+}
+
+// A groupsResult names the groups that do not have the source's offsets, and need not.
+type groupsResult struct {
+	active []string // they have members in the target
+	ahead  []string // they have read further in the target
+}
+
+func (r groupsResult) warnings() (all []string) {
+	if len(r.active) > 0 {
+		all = append(all, "These groups have members in the target, so their offsets are not set: "+units.Some(r.active)+".")
+	}
+	if len(r.ahead) > 0 {
+		all = append(all, "These groups have read further in the target, and keep those offsets: "+units.Some(r.ahead)+".")
+	}
+	return all
+}
+
+func (c *groupCopier) due(groups []transfer.Group, ends transfer.Offsets) bool {
+	wanted := within(groups, ends)
+	return len(wanted) > 0 && (time.Since(c.copiedAt) > groupReviewInterval || !reflect.DeepEqual(wanted, c.copied))
+}
+
+func (c *groupCopier) copy(ctx context.Context, groups []transfer.Group, ends transfer.Offsets) (result groupsResult, _ error) {
+	wanted := within(groups, ends)
+	if len(wanted) == 0 {
+		return result, nil
+	}
+	present, err := c.targetOffsets(ctx, wanted)
+	if err != nil {
+		return result, err
+	}
+	var changes []transfer.Group
+	err = c.state.update(ctx, func(t *table) {
+		changes, result.ahead = nil, nil
+		for _, g := range wanted {
+			change, ahead := planGroup(t, g, present[g.Name])
+			if len(change.Offsets) > 0 {
+				changes = append(changes, change)
+			}
+			if ahead {
+				result.ahead = append(result.ahead, g.Name)
+			}
+		}
+	})
+	if err != nil {
+		return result, err
+	}
+	commit := func(g transfer.Group) (struct{}, error) {
+		return struct{}{}, c.target.quick.SetOffsets(ctx, g, c.origin)
+	}
+	for _, answer := range scatter.Ask(changes, groupsAtOnce, commit).Gather() {
+		if errors.Is(answer.Err, transfer.ErrHasMembers) {
+			result.active = append(result.active, answer.From.Name)
+		} else {
+			err = transfer.Worse(err, answer.Err)
+		}
+	}
+	if err == nil {
+		c.copied, c.copiedAt = wanted, time.Now()
+	}
+	return result, c.target.blame(err)
+}
+
+type groupOffsets map[client.TopicPartition]transfer.GroupOffset
+
+func (c *groupCopier) targetOffsets(ctx context.Context, wanted []transfer.Group) (map[string]groupOffsets, error) {
+	topics := map[string]bool{}
+	for _, g := range wanted {
+		for _, o := range g.Offsets {
+			topics[o.Topic] = true
+		}
+	}
+	brokers, err := c.target.quick.AnyBroker().View(ctx, metadata.MirrorTopic)
+	if err != nil {
+		return nil, c.target.blame(err)
+	}
+	groups, err := c.target.groups(ctx, brokers.Addresses(), slices.Collect(maps.Keys(topics)))
+	present := map[string]groupOffsets{}
+	for _, g := range groups {
+		present[g.Name] = groupOffsets{}
+		for _, o := range g.Offsets {
+			present[g.Name][partitionOf(o)] = o
+		}
+	}
+	return present, err
+}
+
+// planGroup returns the offsets to commit, and notes in the table that they are a mirror's. keeps I5
+func planGroup(t *table, wanted transfer.Group, present groupOffsets) (change transfer.Group, ahead bool) {
+	change = transfer.Group{Name: wanted.Name, Share: wanted.Share}
+	own := ownOffsets{}
+	maps.Copy(own, get[ownOffsets](t, groupPrefix+wanted.Name))
+	for _, o := range wanted.Offsets {
+		key := partitionOf(o).String()
+		was, committed := present[partitionOf(o)]
+		switch isOwn := committed && slices.Contains(own[key], was.Offset); {
+		case committed && was == o:
+			continue
+		case isOwn:
+			own[key] = []int64{o.Offset, was.Offset} // the commit may fail
+		case !committed || was.Offset < o.Offset:
+			own[key] = []int64{o.Offset}
+		default:
+			ahead = ahead || was.Offset > o.Offset
+			continue
+		}
+		change.Offsets = append(change.Offsets, o)
+	}
+	t.set(groupPrefix+wanted.Name, own)
+	return change, ahead
+}

@@ -1,0 +1,256 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/seeds"
+)
+
+// A history changes two topics of a source, and kills the mirror and the nodes of both clusters. t has retention, and c is compacted.
+type history struct {
+	*pair
+	random     *rand.Rand
+	partitions map[string]int32
+	written    int
+	writer     *kgo.Client // of the open transaction
+	reached    map[string]bool
+}
+
+// delay makes requests slow, so that a kill finds some under way, and loses some responses.
+func (p *place) delay(seed uint64, lostOneIn int) {
+	var mu sync.Mutex
+	random := rand.New(rand.NewPCG(seed, 1))
+	p.setHook(func(_ kmsg.Request, send func() (kmsg.Response, error)) (kmsg.Response, error) {
+		mu.Lock()
+		pause, lost := time.Duration(random.IntN(10))*time.Millisecond, random.IntN(lostOneIn) == 0
+		mu.Unlock()
+		time.Sleep(pause)
+		resp, err := send()
+		time.Sleep(pause)
+		if lost {
+			return nil, io.ErrUnexpectedEOF
+		}
+		return resp, err
+	})
+}
+
+func (h *history) write(c *kgo.Client) {
+	for range 1 + h.random.IntN(6) {
+		h.written++
+		topic, text := []string{"t", "c"}[h.random.IntN(2)], fmt.Sprint(h.random.IntN(4))
+		if h.random.IntN(5) > 0 {
+			text += fmt.Sprintf("=%0200d", h.written)
+		}
+		produce(h.t, c, topic, h.random.Int32N(h.partitions[topic]), text)
+	}
+}
+
+func (h *history) endTransaction() {
+	if h.writer != nil {
+		h.from.end(h.writer, h.random.IntN(3) > 0)
+		h.writer = nil
+	}
+}
+
+func (h *history) killNode(p *place, situation string) {
+	id := 1 + h.random.IntN(3)
+	p.Kill(id)
+	h.write(h.from.client)
+	time.Sleep(time.Duration(h.random.IntN(5000)) * time.Millisecond)
+	p.Restart(id)
+	time.Sleep(3 * time.Second)
+	h.reached[situation] = h.reached[situation] || h.mirror != nil
+}
+
+func (h *history) step() {
+	switch roll := h.random.IntN(100); {
+	case roll < 25:
+		h.write(h.from.client)
+	case roll < 42:
+		if h.writer == nil {
+			h.writer = h.from.begin("writer")
+		}
+		h.write(h.writer)
+	case roll < 54:
+		h.endTransaction()
+	case roll < 64:
+		time.Sleep(3 * time.Second)
+	case roll < 68:
+		n := h.random.Int32N(h.partitions["t"])
+		must.Succeed(h.t, h.from.trim("t", n, h.random.Int64N(h.from.read("t")[n].Stable+1)))
+	case roll < 71:
+		h.endTransaction()
+		topic := []string{"t", "c"}[h.random.IntN(2)]
+		h.from.grow(topic)
+		h.partitions[topic]++
+		h.reached["a new partition"] = true
+	case roll < 78:
+		h.from.commit("g", h.random.Int64N(h.from.read("t")[0].End+1))
+	case roll < 83:
+		h.killNode(h.from, "a source node is killed")
+	case roll < 88:
+		h.killNode(h.to, "a target node is killed")
+	case h.mirror != nil:
+		h.noteGaps()
+		h.kill()
+		h.reached["the mirror is killed"] = true
+	default:
+		must.Succeed(h.t, h.tryStart())
+	}
+	time.Sleep(time.Duration(h.random.IntN(40)) * time.Millisecond)
+}
+
+func (h *history) noteGaps() {
+	h.mirror.c.locked(func() {
+		for p := range h.mirror.c.partitions {
+			h.reached["compaction passes the mirror"] = h.reached["compaction passes the mirror"] || p.gaps > 0
+			h.reached["retention passes the mirror"] = h.reached["retention passes the mirror"] || p.marks.Missed.To > 0
+		}
+	})
+}
+
+// latest leaves out the records that compaction may remove.
+func latest(partitions []contents) []contents {
+	for i, p := range partitions {
+		last := map[string]int64{}
+		for _, r := range p.Records {
+			last[r.Key] = r.Offset
+		}
+		partitions[i].Records = nil
+		for _, r := range p.Records {
+			if r.Offset == last[r.Key] {
+				partitions[i].Records = append(partitions[i].Records, r)
+			}
+		}
+	}
+	return partitions
+}
+
+// unexpired leaves out what retention may remove soon, and the log start offsets, which depend on the segments.
+func unexpired(partitions []contents, from time.Time) []contents {
+	for i, p := range partitions {
+		partitions[i].Start = 0
+		partitions[i].Records = append([]seen{}, slices.DeleteFunc(p.Records, func(r seen) bool { return r.Time < from.UnixMilli() })...)
+	}
+	return partitions
+}
+
+func (h *history) wantEqualReads(retention time.Duration) {
+	h.t.Helper()
+	from := time.Now().Add(time.Second - retention)
+	same(h.t, "topic t", unexpired(h.to.read("t"), from), unexpired(h.from.read("t"), from))
+	same(h.t, "topic c", latest(h.to.read("c")), latest(h.from.read("c")))
+	same(h.t, "the group's offset", h.to.committed("g").At, h.from.committed("g").At)
+	same(h.t, "the differences", h.verify(), "")
+}
+
+// keeps I1, I5, I7
+func TestRandomHistories(t *testing.T) {
+	tally := seeds.NewTally(t, seeds.Bounds{
+		"the mirror is killed":    seeds.AtLeast(0.8),
+		"a source node is killed": seeds.AtLeast(0.4), "a target node is killed": seeds.AtLeast(0.4),
+		"a new partition": seeds.AtLeast(0.5), "compaction passes the mirror": seeds.AtLeast(0.2),
+		"retention passes the mirror": seeds.AtLeast(0.1),
+	})
+	for _, seed := range (seeds.Plan{Default: 6, CI: 24, Long: 300}).List() {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := &history{
+					pair: newPair(newPlace(t, 3), newPlace(t, 3)), random: rand.New(rand.NewPCG(seed, 0)),
+					partitions: map[string]int32{"t": 2, "c": 1}, reached: map[string]bool{},
+				}
+				h.from.kind = kind(seed % 3)
+				retention := []time.Duration{time.Hour, 40 * time.Second}[seed%2]
+				h.from.CreateTopic("t", 2, "segment.ms=1000", fmt.Sprint("retention.ms=", retention.Milliseconds()))
+				h.from.CreateTopic("c", 1, "cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0")
+				h.start()
+				h.from.delay(seed, 200)
+				h.to.delay(seed, 200)
+				for range 80 {
+					h.step()
+				}
+				h.endTransaction()
+				h.from.setHook(nil)
+				h.to.setHook(nil)
+				if h.mirror != nil {
+					settle()
+					h.noteGaps()
+					h.wantEqualReads(retention)
+				}
+				same(t, "the late records", h.promote().Late, []Late(nil))
+				h.wantEqualReads(retention)
+				tally.Add(h.reached)
+			})
+		})
+	}
+}
+
+// copyExactlyOnce writes each record of t to all partitions of out, in one transaction with the group's offset, until it fails.
+func copyExactlyOnce(ctx context.Context, at *place) error {
+	session, err := kgo.NewGroupTransactSession(append(at.client.Opts(),
+		kgo.TransactionalID("copier"), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))...)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	for err == nil && ctx.Err() == nil {
+		for _, r := range session.PollRecords(ctx, 1).Records() {
+			err = session.Begin()
+			for n := range int32(3) {
+				session.Produce(ctx, &kgo.Record{Topic: "out", Partition: n, Value: r.Value}, nil)
+				time.Sleep(5 * time.Millisecond)
+			}
+			_, endErr := session.End(ctx, kgo.TryCommit)
+			err = errors.Join(err, endErr)
+		}
+	}
+	return err
+}
+
+// The source becomes unreachable at a random moment, under an exactly-once application. keeps I6
+func TestRandomFailoversTearNoTransaction(t *testing.T) {
+	tally := seeds.NewTally(t, seeds.Bounds{"an open transaction": seeds.AtLeast(0.5), "ten commits": seeds.AtLeast(0.8)})
+	for _, seed := range (seeds.Plan{Default: 5, CI: 20, Long: 200}).List() {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newPair(newPlace(t, 3), newPlace(t, 1))
+				p.from.CreateTopic("t", 1)
+				p.from.CreateTopic("out", 3)
+				p.from.write(slices.Repeat([]string{"k=v"}, 300)...)
+				p.start()
+				p.from.delay(seed, math.MaxInt)
+				p.to.delay(seed, math.MaxInt)
+				ctx, stop := context.WithCancel(t.Context())
+				var application sync.WaitGroup
+				application.Go(func() { t.Log("the application ended with", copyExactlyOnce(ctx, p.from)) })
+				time.Sleep(time.Duration(2000+rand.New(rand.NewPCG(seed, 0)).IntN(2000)) * time.Millisecond)
+				p.from.setHook(func(kmsg.Request, func() (kmsg.Response, error)) (kmsg.Response, error) { return nil, net.ErrClosed })
+				stop()
+				application.Wait()
+				time.Sleep(2 * holdMax)
+
+				result, consumed := p.to.failOver(), int(p.to.committed("g").At)
+				for _, partition := range p.to.read("out") {
+					same(t, "the committed output", len(partition.Records), consumed)
+				}
+				same(t, "whether the failover knows that", result.Whole, true)
+				tally.Add(map[string]bool{"an open transaction": result.Topics[0].Aborted > 0, "ten commits": consumed >= 10})
+			})
+		})
+	}
+}

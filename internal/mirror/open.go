@@ -1,0 +1,98 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+// This file has the last steps of a promotion and of a failover. Each can be repeated.
+
+// of returns 0 for a partition that was never copied.
+func (e ending) of(partition int32) int64 {
+	if int(partition) < len(e) {
+		return e[partition]
+	}
+	return 0
+}
+
+// setStates changes the state of those of the named topics that are in one of the states from.
+func (s *site) setStates(
+	ctx context.Context, names []string, to private.MirrorState, from ...private.MirrorState,
+) (map[string]private.BackupTopic, error) {
+	return s.changeMirrors(ctx, names, func(t *private.BackupTopic) {
+		if slices.Contains(from, t.Mirror.State) {
+			t.Mirror.State = to
+		}
+	})
+}
+
+// logEnds asks the leaders for the ends of their logs, committed or not. Each answer proves that the leader has the given state.
+func (s *site) logEnds(ctx context.Context, v *client.View, state private.MirrorState, topics []string) ([]transfer.Write, error) {
+	logs, err := logsOf(v, topics...)
+	if err != nil {
+		return nil, s.blame(err)
+	}
+	writes := make([]transfer.Write, len(logs))
+	for i, log := range logs {
+		writes[i].To = &transfer.Sink{Log: log, Origin: string(state)}
+	}
+	return writes, s.blame(s.quick.Send(ctx, s.limit, writes))
+}
+
+// open completes the topics that are in the state Opening. It returns, by topic, how many open transactions it has aborted, counting
+// each once for each of its partitions.
+func (l *link) open(ctx context.Context, names []string) (aborted map[string]int64, _ error) {
+	aborted = map[string]int64{}
+	if err := (client.Retry{}).Do(ctx, func() error { return l.seal(ctx, names, aborted) }); err != nil {
+		return nil, err
+	}
+	described, err := l.target.setStates(ctx, names, private.Promoted, private.Opening)
+	for _, name := range names {
+		if err == nil && described[name].Mirror.State != private.Promoted {
+			err = fmt.Errorf("topic %s was deleted, or another command has changed its state", name)
+		}
+	}
+	return aborted, err
+}
+
+// seal stores where the copies end, aborts their open transactions, and fsyncs them.
+func (l *link) seal(ctx context.Context, names []string, aborted map[string]int64) error {
+	target, err := l.target.survey(ctx)
+	if err != nil {
+		return err
+	}
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		t, exists := target.described[name]
+		return !exists || t.Mirror.State == private.Promoted
+	})
+	writes, err := l.target.logEnds(ctx, target.View, private.Opening, names)
+	if err != nil {
+		return err
+	}
+	endings := map[[16]byte]ending{}
+	for i, w := range writes {
+		endings[w.To.TopicID] = append(endings[w.To.TopicID], w.To.End)
+		writes[i].Seal = true
+	}
+	err = l.state.update(ctx, func(t *table) {
+		for id := range endings {
+			if stored := get[ending](t, endingKey(id)); stored != nil { // the logs may have markers of an earlier attempt
+				endings[id] = stored
+			}
+			t.set(endingKey(id), endings[id])
+		}
+	})
+	if err == nil {
+		err = l.target.blame(l.target.Send(ctx, l.target.limit, writes))
+	}
+	for i := 0; i < len(writes) && err == nil; i++ {
+		to := writes[i].To
+		aborted[to.Topic] += max(to.End-endings[to.TopicID].of(to.Partition), 0)
+	}
+	return err
+}

@@ -1,0 +1,356 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+const (
+	// standstill is how long a source that cannot be closed must get no records.
+	standstill = 2 * time.Second
+	// undoTimeout bounds the steps that follow a failed promotion.
+	undoTimeout = 5 * time.Second
+	pollPause   = 100 * time.Millisecond
+)
+
+// A Promotion opens topics once they have all that their source has. It has changed nothing until Run. It copies the last records
+// itself, so no mirror needs to run.
+type Promotion struct {
+	Topics   []TopicStatus
+	New      []string // topics of the source that have no copy yet
+	Open     []string // those that are open already
+	Closes   bool     // the source's topics become read-only
+	Warnings []string
+	// Waiting, which may be nil, is told what Run waits for.
+	Waiting func(reason string)
+
+	*link
+	all     bool
+	names   []string // sorted, with New and Open
+	copying []string // those in the state Promoting
+	closed  []string // those whose source is read-only
+}
+
+// A Late is offsets that the source has, and its promoted copy lacks.
+type Late struct {
+	client.TopicPartition
+	From, To int64 // To is exclusive
+}
+
+// A PromotionResult describes a promotion whose topics are open.
+type PromotionResult struct {
+	Topics, Groups int
+	Late           []Late
+	Warnings       []string
+}
+
+// NewPromotion plans to promote the named topics, or all that the last mirror has chosen.
+func NewPromotion(ctx context.Context, source, target *transfer.Cluster, topics []string) (*Promotion, error) {
+	l, err := openLink(ctx, source, target)
+	if err != nil {
+		return nil, err
+	}
+	p := &Promotion{link: l, all: len(topics) == 0}
+	return p, target.Retry(ctx, nil, func() error { return p.plan(ctx, topics) })
+}
+
+func (p *Promotion) plan(ctx context.Context, topics []string) error {
+	source, target, err := p.survey(ctx)
+	if err == nil {
+		p.names, err = p.copiesNamed(source, target, topics)
+	}
+	if err != nil {
+		return err
+	}
+	var copies []string
+	p.Open, copies = target.split(p.names, private.Promoted)
+	status, last, err := p.status(ctx, source, target, copies)
+	if err := cmp.Or(err, p.choose(last.Selection)); err != nil {
+		return err
+	}
+	p.Topics, p.Warnings = status.Topics, nil
+	p.all = p.all && len(copies) > 0 && last.ID != ""
+	if p.all {
+		p.New, p.Warnings = p.missingTopics(source, target, p.topic)
+	}
+	p.Closes = p.source.brokers > 0
+	for _, t := range p.Topics {
+		m := target.described[t.Topic].Mirror
+		if m.State != private.Opening && !isSourceOf(source.Topics[t.Topic], m) {
+			return errStopped(t.Topic, "the source's topic was deleted or recreated, or the client lacks Describe on it")
+		}
+		if t.State == Stopped {
+			return errStopped(t.Topic, t.Reason)
+		}
+		p.Closes = p.Closes && !source.described[t.Topic].Mirror.State.IsCopy()
+	}
+	if len(copies) == 0 {
+		return nil
+	}
+	if err := p.source.blame(cmp.Or(p.source.checkTopics(ctx, copies, false), p.checkGroupsVisible(ctx))); err != nil {
+		return err
+	}
+	return cmp.Or(p.checkTargetRights(ctx, source, copies), p.warnOfConsumers(ctx, source, copies))
+}
+
+func errStopped(topic, reason string) error {
+	return fmt.Errorf("the mirror of topic %s has stopped, so it cannot be promoted: %s. "+
+		"Open the copy as it is with quire mirror failover %[1]s, or delete it", topic, reason)
+}
+
+// warnOfConsumers names the groups that still have members at the source.
+func (p *Promotion) warnOfConsumers(ctx context.Context, source survey, topics []string) error {
+	groups, err := p.source.groups(ctx, source.Addresses(), topics)
+	if err != nil {
+		return err
+	}
+	var active []string
+	for _, address := range source.Addresses() {
+		listed, err := client.Ask[*kmsg.ListGroupsResponse](ctx, p.source.quick.Direct, address, kmsg.NewPtrListGroupsRequest())
+		if err != nil {
+			return p.source.blame(err)
+		}
+		for _, g := range listed.Groups {
+			hasOffsets := slices.ContainsFunc(groups, func(other transfer.Group) bool { return other.Name == g.Group })
+			if hasOffsets && !slices.Contains([]string{"", "Empty", "Dead"}, g.GroupState) {
+				active = append(active, g.Group)
+			}
+		}
+	}
+	if len(active) > 0 {
+		slices.Sort(active)
+		p.Warnings = append(p.Warnings, "These groups still have members at the source: "+units.Some(active)+". "+
+			"What they commit there after the promotion is read again. A stopped consumer can stay a member for a minute.")
+	}
+	return nil
+}
+
+// ErrNotPromoted is wrapped by the error of a promotion that has left the topics as they were.
+var ErrNotPromoted = errors.New("nothing was promoted")
+
+// Run carries out the promotion. It tries until ctx ends. keeps I7
+func (p *Promotion) Run(ctx context.Context) (result PromotionResult, _ error) {
+	if err := p.until(ctx, func() error { return p.copyRest(ctx, &result) }); err != nil {
+		if undoErr := p.undo(ctx); undoErr != nil {
+			return result, fmt.Errorf("%w\nThe promotion could not be undone: %w", err, undoErr)
+		}
+		return result, fmt.Errorf("%w: %w", ErrNotPromoted, err)
+	}
+	_, err := p.target.setStates(ctx, p.copying, private.Opening, private.Promoting)
+	if err == nil {
+		_, err = p.open(ctx, p.names)
+	}
+	if err != nil {
+		return result, err
+	}
+	result.Topics = len(p.names) - len(p.Open)
+	if err := p.until(ctx, func() error { return p.findLate(ctx, &result) }); err != nil {
+		return result, fmt.Errorf("the topics are open, but the source could not be checked for late records: %w", err)
+	}
+	return result, nil
+}
+
+// until repeats a step while it fails for a reason that may pass.
+func (p *Promotion) until(ctx context.Context, step func() error) error {
+	return client.Retry{Every: pollPause}.Do(ctx, func() error {
+		err := step()
+		if client.IsTransient(err) && p.Waiting != nil && ctx.Err() == nil {
+			p.Waiting(err.Error())
+		}
+		return err
+	})
+}
+
+// addNewTopics creates the copies that a promotion of all topics still lacks. It returns a transient error if there were any.
+func (p *Promotion) addNewTopics(ctx context.Context) error {
+	if !p.all {
+		return nil
+	}
+	source, target, err := p.survey(ctx)
+	if err != nil {
+		return err
+	}
+	missing, _ := p.missingTopics(source, target, p.topic)
+	before := len(p.names)
+	p.names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.names, target.names(private.MirrorState.IsCopy)))))
+	if len(missing) == 0 && len(p.names) == before {
+		return nil
+	}
+	return cmp.Or(p.createCopies(ctx, source, missing, private.Mirroring), client.Transientf("the source has new topics"))
+}
+
+// copyRest takes the topics over from the mirror, and makes them equal to their source.
+func (p *Promotion) copyRest(ctx context.Context, result *PromotionResult) error {
+	if err := p.addNewTopics(ctx); err != nil {
+		return err
+	}
+	described, err := p.target.setStates(ctx, p.names, private.Promoting, private.Mirroring)
+	if p.copying, _ = (survey{described: described}).split(p.names, private.Promoting); err != nil || len(p.copying) == 0 {
+		return err
+	}
+	copying := p.copying
+	c := newCopier(p.link, private.Promoting, func(name string) bool {
+		_, found := slices.BinarySearch(copying, name)
+		return found
+	})
+	running, stop := context.WithCancel(ctx)
+	c.start(running)
+	cut, err := p.awaitEquality(ctx, c)
+	stop()
+	c.work.Wait()
+	if err != nil {
+		return err
+	}
+	for copied := range c.partitions {
+		if copied.sentEnd > cut.Ends[copied.TopicPartition] {
+			return errStillWritten(copied.TopicPartition)
+		}
+	}
+	groups, err := (&groupCopier{link: p.link, origin: private.Promoting}).copy(ctx, cut.Groups, cut.Ends)
+	result.Groups = len(within(cut.Groups, cut.Ends)) - len(groups.active)
+	result.Warnings = slices.Concat(groups.warnings(), c.warnings["security"].texts)
+	for _, name := range copying {
+		if t := c.topics[name]; t != nil && t.withFinding().Finding != "" {
+			result.Warnings = append(result.Warnings, fmt.Sprintf("Topic %s: %s.", name, t.withFinding().Finding))
+		}
+	}
+	return cmp.Or(err, p.addNewTopics(ctx))
+}
+
+func errStillWritten(p client.TopicPartition) error {
+	return client.Transientf("%s still gets records at the source: stop its producers", p)
+}
+
+// awaitEquality returns a cut of the idle source that the copies have reached. It closes the source only when little is left to copy.
+func (p *Promotion) awaitEquality(ctx context.Context, c *copier) (*transfer.Cut, error) {
+	v, err := p.source.view(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ends, err := p.source.offsets(ctx, v, client.HighWatermark, p.copying...)
+	if err != nil {
+		return nil, err
+	}
+	watch := &idleWatch{Promotion: p}
+	steps := []func() error{
+		func() error { return c.checkReached(ends) },
+		func() error { return cmp.Or(c.copyConfigs(ctx), c.copySecurity(ctx)) },
+		func() error { return p.closeSource(ctx) },
+		func() error {
+			if err := watch.check(ctx); err != nil {
+				return err
+			}
+			return c.checkReached(watch.cut.Ends)
+		},
+	}
+	for _, step := range steps {
+		if err := p.until(ctx, step); err != nil {
+			return nil, errors.New(err.Error()) // no longer transient, so that it is the cause that Run reports
+		}
+	}
+	return watch.cut, nil
+}
+
+// checkReached returns a transient error until the copies have all batches below the ends, and are known to equal their source.
+func (c *copier) checkReached(ends transfer.Offsets) (err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, tp := range client.SortedPartitions(ends) {
+		switch p := c.partition(tp); {
+		case p != nil && p.stopped() && (p.marks.Differs == "" || p.compared):
+			return errStopped(tp.Topic, p.topic.withFinding().Finding)
+		case err != nil:
+		case p == nil:
+			signal(c.refreshDue)
+			err = client.Transientf("%s is not being copied yet. %s", tp, strings.Join(c.currentWarnings(), " "))
+		case p.failure != nil:
+			err = client.Transient(p.failure)
+		case !p.live() || p.end < ends[tp] || p.stream.startAfter(p.end) > 0:
+			err = client.Transientf("%s is %d offsets behind", tp, max(ends[tp]-p.end, 0))
+		case p.marks.Unchecked:
+			signal(c.examineDue)
+			err = client.Transientf("%s is being compared with its source. %s", tp, strings.Join(c.currentWarnings(), " "))
+		}
+	}
+	return err
+}
+
+// closeSource makes the source's topics read-only, if it can. A topic that is a copy itself belongs to its own mirror.
+func (p *Promotion) closeSource(ctx context.Context) error {
+	if p.source.brokers == 0 {
+		return nil
+	}
+	described, err := p.source.changeMirrors(ctx, p.copying, func(t *private.BackupTopic) {
+		if !t.Mirror.State.ReadOnly() {
+			t.Mirror = private.Mirror{State: private.Moved, Revision: t.Mirror.Revision, Cluster: p.target.id}
+		}
+	})
+	p.closed, _ = survey{described: described}.split(p.copying, private.Moved)
+	return err
+}
+
+// undo gives the topics back to the mirror, and then opens their sources again.
+func (p *Promotion) undo(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+	defer cancel()
+	described, err := p.target.setStates(ctx, p.names, private.Mirroring, private.Promoting)
+	if err != nil || p.source.brokers == 0 {
+		return err
+	}
+	mirrored, _ := survey{described: described}.split(p.names, private.Mirroring)
+	_, err = p.source.changeMirrors(ctx, mirrored, func(t *private.BackupTopic) {
+		if t.Mirror.State == private.Moved && t.Mirror.Cluster == p.target.id {
+			t.Mirror.State = ""
+		}
+	})
+	return err
+}
+
+// findLate compares the source's ends with those at which the topics were opened.
+func (p *Promotion) findLate(ctx context.Context, result *PromotionResult) error {
+	source, target, err := p.survey(ctx)
+	if err != nil {
+		return err
+	}
+	endings := map[string]ending{}
+	var unknown []string
+	err = p.state.read(ctx, func(t *table) {
+		for _, name := range p.names {
+			d := target.described[name]
+			if ends := get[ending](t, endingKey(d.ID)); ends != nil && isSourceOf(source.Topics[name], d.Mirror) {
+				endings[name] = ends
+			} else {
+				unknown = append(unknown, name)
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	ends, err := p.source.offsets(ctx, source.View, client.HighWatermark, slices.Collect(maps.Keys(endings))...)
+	if err != nil {
+		return err
+	}
+	for _, tp := range client.SortedPartitions(ends) {
+		if copied := endings[tp.Topic].of(tp.Partition); ends[tp] > copied {
+			result.Late = append(result.Late, Late{tp, copied, ends[tp]})
+		}
+	}
+	if len(unknown) > 0 {
+		result.Warnings = append(result.Warnings, "These topics can no longer be checked for late records: "+units.Some(unknown)+".")
+	}
+	return nil
+}

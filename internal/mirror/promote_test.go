@@ -1,0 +1,165 @@
+package mirror
+
+import (
+	"math"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+// Each cluster gives its first producer the same id, and each producer begins with the same sequence number.
+func TestProducerIDsDoNotCollideInAChainOrOnTheWayBack(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.write("a=first")
+		p.start()
+		chain := newPair(p.to, newPlace(t, 1))
+		chain.start()
+		p.promote()
+		p.to.write("a=second")
+		chain.promote()
+		chain.to.write("a=third")
+
+		p.kill()
+		back := newPair(chain.to, p.from)
+		contains(t, back.tryStart(), "already exist")
+		p.from.deleteTopic("t")
+		back.start()
+		back.promote()
+		p.from.write("a=back")
+		same(t, "the records", p.from.values(), "first second third back")
+	})
+}
+
+func TestAPromotionCopiesTheRestItself(t *testing.T) {
+	withEachKind(t, func(t *testing.T, p *pair) {
+		p.start()
+		p.kill()
+		p.from.write("a=1", "a=2")
+		p.from.grow("t")
+		p.from.CreateTopic("new", 1)
+		p.from.commit("g", 1)
+		same(t, "the result", p.promote(), PromotionResult{Topics: 2, Groups: 1})
+		p.wantEqual()
+		same(t, "the group's offset", p.to.committed("g").At, int64(1))
+		must.Succeed(t, p.to.tryWrite())
+		if p.from.kind == quire {
+			contains(t, p.from.tryWrite(), "POLICY_VIOLATION")
+			p.from.failOver("t")
+		}
+		p.from.write("a=late")
+		p.start()
+		same(t, "the late offsets", p.promote().Late, []Late{{client.TopicPartition{Topic: "t"}, 2, 3}})
+		contains(t, p.verify(), "opened at offset 2")
+		same(t, "the records", p.to.values(), "1 2 try")
+	})
+}
+
+func TestAPromotionThatTimesOutChangesNothing(t *testing.T) {
+	withEachKind(t, func(t *testing.T, p *pair) {
+		writer := p.from.begin("x")
+		produce(t, writer, "t", 0, "a=1")
+		p.start()
+		contains(t, p.tryPromote(), "nothing was promoted: t-0 has an open transaction")
+		produce(t, writer, "t", 0, "a=2")
+		settle()
+		p.wantEqual()
+		time.AfterFunc(5*time.Second, func() { p.from.end(writer, kgo.TryCommit) })
+		p.promote()
+		same(t, "the records", p.to.values(), "1 2")
+	})
+}
+
+func TestAPromotionUnderLoadLosesNothing(t *testing.T) {
+	withEachKind(t, func(t *testing.T, p *pair) {
+		p.start()
+		var producer sync.WaitGroup
+		producer.Go(func() {
+			for i := 0; i < 100 && p.from.tryWrite() == nil; i++ {
+				time.Sleep(200 * time.Millisecond)
+			}
+		})
+		time.Sleep(time.Second)
+		if p.from.kind != quire {
+			contains(t, p.tryPromote(), "t-0 still gets records")
+		}
+		p.promote()
+		producer.Wait()
+		p.wantEqual()
+	})
+}
+
+// The command dies after every few requests, until one run is complete.
+func TestPromotionAndFailoverCanBeRunAgain(t *testing.T) {
+	for _, failover := range []bool{false, true} {
+		for requests, died := int64(5), true; died && !t.Failed(); requests += 3 {
+			withPair(t, quire, func(t *testing.T, p *pair) {
+				p.from.write("a=1")
+				p.from.commit("g", 1)
+				run := func(pr *process) error { _, err := p.promoteAs(pr); return err }
+				if failover {
+					produce(t, p.from.begin("x"), "t", 0, "a=aborted")
+					run = func(pr *process) error { _, err := p.to.failOverAs(pr); return err }
+				}
+				p.start()
+				first := newProcess(requests)
+				died = run(first) != nil && first.dead()
+				must.Succeed(t, run(newProcess(math.MaxInt64)))
+				p.to.write("a=2")
+				same(t, "the records and the group's offset", []any{p.to.values(), p.to.committed("g").At}, []any{"1 2", int64(1)})
+				same(t, "the differences", p.verify(), "")
+			})
+		}
+	}
+}
+
+// keeps I8
+func TestASuspendedMirrorCannotChangeAPromotedTopic(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.write("a=1", "a=2")
+		p.from.commit("g", 2)
+		p.start()
+		target, ctx := p.mirror.c.target, t.Context()
+		before, err := target.survey(ctx)
+		must.Succeed(t, err)
+		writes, err := target.logEnds(ctx, before.View, private.Mirroring, []string{"t"})
+		must.Succeed(t, err)
+		p.promote()
+
+		contains(t, target.storeMirrors(ctx, []private.BackupTopic{before.described["t"]}), "Another command")
+		old := transfer.Group{Name: "g", Offsets: []transfer.GroupOffset{{Topic: "t", Offset: 1}}}
+		contains(t, target.SetOffsets(ctx, old, private.Mirroring), "FENCED")
+		writes[0].Start = 1
+		contains(t, target.Send(ctx, target.limit, writes), "FENCED")
+		same(t, "the records and the group's offset", []any{p.to.values(), p.to.committed("g").At}, []any{"1 2", int64(2)})
+	})
+}
+
+func TestOnlyAFailoverAbortsCopiedTransactions(t *testing.T) {
+	withEachKind(t, func(t *testing.T, p *pair) {
+		p.to.CreateTopic("own", 1)
+		produce(t, p.to.begin("own"), "own", 0, "a=1") // so that it has coordinators
+		committed, open := p.from.begin("committed"), p.from.begin("open")
+		produce(t, open, "t", 0, "a=open")
+		produce(t, committed, "t", 0, "a=committed")
+		p.start()
+		p.to.Kill(1)
+		p.to.Restart(1)
+		settle()
+		p.from.end(committed, kgo.TryCommit)
+		settle()
+		p.wantEqual()
+		p.from.Kill(1)
+		settle()
+		result := p.to.failOver()
+		same(t, "the result", []any{result.Topics[0].Ends, result.Topics[0].Aborted, result.Whole},
+			[]any{[]int64{3}, int64(1), p.from.kind == quire})
+		same(t, "the records", p.to.values(), "committed")
+	})
+}

@@ -1,0 +1,180 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+// refresh follows the topics and the leaders of both clusters.
+func (c *copier) refresh(ctx context.Context) error {
+	source, target, err := c.survey(ctx)
+	if err != nil {
+		return err
+	}
+	names := target.names(func(s private.MirrorState) bool { return s == c.origin })
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return !c.chooses(name) || target.described[name].Mirror.Cluster != c.source.id
+	})
+	var hasNew bool
+	c.locked(func() { hasNew = c.dropTopics(names, source, target) })
+	if hasNew {
+		err = c.state.read(ctx, func(t *table) {
+			c.locked(func() { c.addTopics(names, source, target, t) })
+		})
+	}
+	grown := map[string]int{}
+	c.locked(func() {
+		c.view = source.View
+		for name, t := range c.topics {
+			t.follow(source, target)
+			for _, p := range t.partitions {
+				c.connect(ctx, p, source.View, target.View)
+			}
+			if copied := target.Topics[name]; copied != nil && len(copied.Partitions) < len(t.partitions) && t.isSameAsSource() {
+				grown[name] = len(t.partitions)
+			}
+		}
+		stopWorkers(c.writers, target.View)
+		stopWorkers(c.fetchers, source.View)
+	})
+	missing, obstacles := c.missingTopics(source, target, c.chooses)
+	c.warn("obstacles", obstacles...)
+	if len(missing)+len(grown) > 0 {
+		created := errors.Join(c.createCopies(ctx, source, missing, c.origin), c.target.addPartitions(ctx, grown))
+		if created == nil {
+			signal(c.refreshDue)
+		}
+		c.noteOutcome("Creating topics and partitions", created)
+	} else {
+		c.noteOutcome("Creating topics and partitions", nil)
+	}
+	return err
+}
+
+// dropTopics forgets the topics that are not among the sorted names, and reports whether any topic or partition is new. mu is held.
+func (c *copier) dropTopics(names []string, source, target survey) (hasNew bool) {
+	for name, t := range c.topics {
+		now := target.described[name]
+		if _, kept := slices.BinarySearch(names, name); !kept || now.ID != t.ID {
+			for _, p := range t.partitions {
+				c.discardStream(p.stream, nil)
+			}
+			delete(c.topics, name)
+		}
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
+		return c.topics[name] == nil || len(c.topics[name].partitions) < partitionCount(name, source, target)
+	})
+}
+
+// partitionCount returns the number of partitions that a copy should have.
+func partitionCount(name string, source, target survey) (n int) {
+	if t := target.Topics[name]; t != nil {
+		n = len(t.Partitions)
+	}
+	if t := source.Topics[name]; isSourceOf(t, target.described[name].Mirror) {
+		n = max(n, len(t.Partitions))
+	}
+	return n
+}
+
+// addTopics adds the topics and partitions that are new, with their stored state. mu is held.
+func (c *copier) addTopics(names []string, source, target survey, stored *table) {
+	for _, name := range names {
+		t := c.topics[name]
+		if t == nil {
+			t = &topic{BackupTopic: target.described[name]}
+			t.stored = get[progress](stored, progressKey(t.ID))
+			c.topics[name] = t
+		}
+		complete := t.complete()
+		for n := int32(len(t.partitions)); int(n) < partitionCount(name, source, target); n++ {
+			p := &partition{TopicPartition: client.TopicPartition{Topic: name, Partition: n}, topic: t}
+			p.marks, p.complete = get[marks](stored, marksKey(t.ID, n)), complete
+			t.partitions = append(t.partitions, p)
+			c.needCut()
+		}
+	}
+}
+
+// follow notes what has become of a topic in both clusters. mu is held.
+func (t *topic) follow(source, target survey) {
+	if now := target.described[t.Name]; now.Mirror.Revision >= t.Mirror.Revision {
+		t.Mirror, t.Erased = now.Mirror, now.Erased
+	}
+	original := source.Topics[t.Name]
+	t.recreated = original != nil && !isSourceOf(original, t.Mirror)
+	t.sourceErased = source.described[t.Name].Erased
+	if original != nil {
+		t.missingSince = time.Time{}
+	} else if t.missingSince.IsZero() {
+		t.missingSince = time.Now()
+	}
+}
+
+// isSameAsSource reports whether the source's topic is known to be the one that was copied. Without ids, only the logs can tell.
+func (t *topic) isSameAsSource() bool {
+	diverged := func(p *partition) bool { return p.marks.Diverged != "" || (p.stream != nil && !p.live()) }
+	logsAgree := slices.ContainsFunc(t.partitions, (*partition).live) && !slices.ContainsFunc(t.partitions, diverged)
+	return !t.recreated && t.missingSince.IsZero() && (t.Mirror.TopicID != "" || logsAgree)
+}
+
+// connect gives a partition a stream between its present leaders. mu is held.
+func (c *copier) connect(ctx context.Context, p *partition, source, target *client.View) {
+	from, sourceErr := transfer.LogIn(source, p.TopicPartition)
+	to, targetErr := transfer.LogIn(target, p.TopicPartition)
+	to.TopicID = p.topic.ID
+	switch s := p.stream; {
+	case s == nil:
+	case s.to.Log != to || s.finished():
+		c.discardStream(s, nil)
+	case s.from != from || s.closed:
+		c.closeStream(s, nil)
+		signal(c.refreshDue)
+	}
+	if p.stream != nil || p.stopped() {
+		return
+	}
+	if err := cmp.Or(c.source.blame(sourceErr), c.target.blame(targetErr)); err != nil {
+		p.fail(err)
+	} else if !time.Now().Before(p.retryAt) {
+		p.stream = &stream{
+			p: p, from: from, to: transfer.Sink{Log: to, Origin: string(c.origin)},
+			fetcher: c.worker(ctx, c.fetchers, from.Leader, c.runFetcher), writer: c.worker(ctx, c.writers, to.Leader, c.runWriter),
+		}
+		p.stream.schedule()
+		return
+	}
+	if time.Since(p.failedSince) < 2*retryPauseMax { // an election is probably under way
+		signal(c.refreshDue)
+	}
+}
+
+// worker returns the worker for an address, and starts it if there is none. mu is held.
+func (c *copier) worker(ctx context.Context, all map[string]*worker, address string, run func(context.Context, *worker)) *worker {
+	if all[address] == nil {
+		ctx, stop := context.WithCancel(ctx)
+		w := &worker{address: address, wake: make(chan struct{}, 1), stop: stop}
+		all[address] = w
+		c.work.Go(func() { run(ctx, w) })
+	}
+	return all[address]
+}
+
+// stopWorkers ends the workers of brokers that are gone. connect has closed their streams.
+func stopWorkers(all map[string]*worker, v *client.View) {
+	live := v.Addresses()
+	for address, w := range all {
+		if !slices.Contains(live, address) {
+			w.stop()
+			delete(all, address)
+		}
+	}
+}

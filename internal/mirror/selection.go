@@ -1,0 +1,72 @@
+package mirror
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+// A Selection says what is copied. Its patterns are regular expressions for whole names. Without Topics or Groups, all are copied.
+type Selection struct {
+	Topics         []string `json:"topics,omitempty"`
+	ExcludedTopics []string `json:"excluded_topics,omitempty"`
+	Groups         []string `json:"groups,omitempty"`
+	ExcludedGroups []string `json:"excluded_groups,omitempty"`
+	NoGroups       bool     `json:"no_groups,omitempty"`
+	NoSecurity     bool     `json:"no_security,omitempty"`
+	// Replicas is the replication factor of new copies. 0 means the source's or the target's default, whichever is higher.
+	Replicas int `json:"replicas,omitempty"`
+}
+
+// Check fails if a pattern is invalid.
+func (s Selection) Check() error {
+	_, err := s.compile()
+	return err
+}
+
+// A selector is a Selection whose patterns are compiled.
+type selector struct {
+	Selection
+	topic, group func(name string) bool
+}
+
+func (s Selection) compile() (selector, error) {
+	topic, topicErr := matcher(s.Topics, s.ExcludedTopics)
+	group, groupErr := matcher(s.Groups, s.ExcludedGroups)
+	return selector{
+		Selection: s,
+		topic:     func(name string) bool { return topic(name) && !transfer.IsInternal(name) },
+		group:     func(name string) bool { return group(name) && !s.NoGroups },
+	}, errors.Join(topicErr, groupErr)
+}
+
+func matcher(included, excluded []string) (func(string) bool, error) {
+	in, inErr := compilePatterns(included)
+	out, outErr := compilePatterns(excluded)
+	return func(name string) bool {
+		matches := func(r *regexp.Regexp) bool { return r.MatchString(name) }
+		return (len(in) == 0 || slices.ContainsFunc(in, matches)) && !slices.ContainsFunc(out, matches)
+	}, errors.Join(inErr, outErr)
+}
+
+func compilePatterns(patterns []string) (all []*regexp.Regexp, _ error) {
+	for _, pattern := range patterns {
+		_, err := regexp.Compile(pattern)
+		whole, wholeErr := regexp.Compile(`^(?s:` + pattern + `)$`)
+		if err := cmp.Or(err, wholeErr); err != nil {
+			return nil, fmt.Errorf("%q is not a regular expression, such as 'orders.*': %w", pattern, err)
+		}
+		all = append(all, whole)
+	}
+	return all, nil
+}
+
+// plainNames returns the patterns that look like the name of one topic or group.
+func plainNames(patterns []string) []string {
+	return slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool { return strings.ContainsAny(pattern, `\+*?()|[]{}^$`) })
+}

@@ -1,0 +1,160 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+// silentAfter is the age of a heartbeat from which on its mirror is said not to run.
+const silentAfter = 5 * time.Second
+
+// A Status describes the mirror into a cluster.
+type Status struct {
+	Running  bool          `json:"running"`
+	Process  string        `json:"process,omitempty"`
+	From     string        `json:"from,omitempty"`
+	Source   string        `json:"source_cluster,omitempty"`
+	LastSeen time.Time     `json:"last_seen,omitzero"`
+	Topics   []TopicStatus `json:"topics"`
+	Warnings []string      `json:"warnings,omitempty"`
+}
+
+// The states of a TopicStatus besides those of private.MirrorState.
+const (
+	Waiting = "waiting" // it continues when its cause ends
+	Stopped = "stopped" // it needs an operator
+)
+
+// A TopicStatus describes a copy, or a topic that has moved away.
+type TopicStatus struct {
+	Topic      string `json:"topic"`
+	Partitions int    `json:"partitions"`
+	State      string `json:"state"`
+	// Cluster is the source of a copy, or where a topic has moved to.
+	Cluster string `json:"cluster"`
+	// LagRecords counts offsets, which include transaction markers. It is nil if it is not known.
+	LagRecords *int64 `json:"lag_records"`
+	// LagSeconds is the age of CompleteUntil.
+	LagSeconds *float64 `json:"lag_seconds"`
+	// CompleteUntil is the last time of which the copy has all records. It is zero during the first copy.
+	CompleteUntil time.Time `json:"complete_until,omitzero"`
+	Reason        string    `json:"reason,omitempty"`
+	Fix           string    `json:"fix,omitempty"`
+}
+
+func (r run) isRunning() bool {
+	return r.ID != "" && !r.Ended && time.Since(time.UnixMilli(r.Time)) < silentAfter
+}
+
+func newStatus(r run) Status {
+	s := Status{Running: r.isRunning(), Process: r.Process, From: r.From, Source: r.Source, Topics: []TopicStatus{}}
+	if r.ID != "" {
+		s.LastSeen = time.UnixMilli(r.Time).UTC()
+	}
+	if s.Running {
+		s.Warnings = r.Warnings
+	}
+	return s
+}
+
+func topicStatus(name string, partitions int, m private.Mirror, p progress, r run) TopicStatus {
+	s := TopicStatus{Topic: name, Partitions: partitions, State: string(m.State), Cluster: m.Cluster}
+	if m.State == private.Moved {
+		s.Reason = "read-only since its promotion in cluster " + m.Cluster
+	}
+	if !m.State.IsCopy() {
+		return s
+	}
+	complete, now := cmp.Or(p.Complete, r.Time), time.Now().UnixMilli()
+	if p == (progress{}) {
+		complete = m.Created
+	}
+	if complete != m.Created {
+		s.CompleteUntil = time.UnixMilli(complete).UTC()
+	}
+	if r.isRunning() && m.State == private.Mirroring {
+		s.LagRecords, now = p.Lag, r.Time
+	}
+	s.LagSeconds = new(float64(max(now-complete, 0)) / 1000)
+	s.Reason, s.Fix = m.Finding, m.Fix
+	switch {
+	case m.State != private.Mirroring:
+		s.Reason, s.Fix = "the topic is being opened", "if quire mirror promote or failover is not running, run it again"
+	case m.Stopped:
+		s.State = Stopped
+	case !r.isRunning():
+		s.State = Waiting
+	case p.Waiting != "":
+		s.State, s.Reason, s.Fix = Waiting, p.Waiting, ""
+	}
+	return s
+}
+
+// ReadStatus describes the mirror into target. If source is not nil, the lag in records is read from both clusters.
+func ReadStatus(ctx context.Context, source, target *transfer.Cluster) (s Status, _ error) {
+	l, err := openLink(ctx, source, target)
+	if err != nil {
+		return s, err
+	}
+	err = target.Retry(ctx, nil, func() error {
+		from, to, err := l.survey(ctx)
+		if err == nil {
+			s, _, err = l.status(ctx, from, to, to.names(func(s private.MirrorState) bool { return s != "" }))
+		}
+		return err
+	})
+	return s, err
+}
+
+func (l *link) status(ctx context.Context, source, target survey, names []string) (s Status, last run, _ error) {
+	err := l.state.read(ctx, func(t *table) {
+		last = get[run](t, runKey)
+		s = newStatus(last)
+		for _, name := range names {
+			d := target.described[name]
+			stored := get[progress](t, progressKey(d.ID))
+			s.Topics = append(s.Topics, topicStatus(name, len(partitionsOf(target.View, name)), d.Mirror, stored, last))
+		}
+	})
+	chosen, patternErr := last.Selection.compile()
+	if err := cmp.Or(err, patternErr); err != nil {
+		return s, last, err
+	}
+	for i := range s.Topics {
+		if t := &s.Topics[i]; t.State == string(private.Mirroring) && !chosen.topic(t.Topic) {
+			t.State, t.Reason, t.Fix = Waiting, "the running mirror's patterns leave it out", "add it with --topic, or promote or delete it"
+		}
+	}
+	if l.source != nil {
+		err = l.measureLag(ctx, source, target, s.Topics)
+	}
+	return s, last, err
+}
+
+func (l *link) measureLag(ctx context.Context, source, target survey, topics []TopicStatus) error {
+	if err := l.checkSource(source, target, target.names(private.MirrorState.IsCopy)); err != nil {
+		return err
+	}
+	lags := map[string]*int64{}
+	for i, t := range topics {
+		if m := target.described[t.Topic].Mirror; m.State.IsCopy() && !m.Stopped && isSourceOf(source.Topics[t.Topic], m) {
+			lags[t.Topic] = new(int64)
+			topics[i].LagRecords = lags[t.Topic]
+		}
+	}
+	names := slices.Collect(maps.Keys(lags))
+	copied, copiedErr := l.target.offsets(ctx, target.View, client.HighWatermark, names...)
+	starts, startsErr := l.source.offsets(ctx, source.View, client.LogStart, names...)
+	ends, endsErr := l.source.offsets(ctx, source.View, client.HighWatermark, names...)
+	for p, end := range ends {
+		*lags[p.Topic] += max(end-max(copied[p], starts[p]), 0)
+	}
+	return cmp.Or(copiedErr, startsErr, endsErr)
+}

@@ -1,0 +1,141 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+// missingTopics returns the chosen topics that the target lacks, and a sentence for each kind of topic that cannot be copied.
+func (l *link) missingTopics(source, target survey, chooses func(string) bool) (missing, obstacles []string) {
+	var taken, loops []string
+	for name, t := range source.Topics {
+		original := source.described[name]
+		existing, exists := target.described[name]
+		isCopy := existing.Mirror.Cluster == l.source.id && (existing.Mirror.State.IsCopy() || existing.Mirror.State == private.Promoted)
+		switch {
+		case isCopy || t.IsInternal || len(t.Partitions) == 0 || original.Origin != nil || !chooses(name):
+		case original.Mirror.State.IsCopy() && original.Mirror.Cluster == l.target.id && l.source.id != l.target.id:
+			loops = append(loops, name)
+		case exists:
+			taken = append(taken, name)
+		default:
+			missing = append(missing, name)
+		}
+	}
+	slices.Sort(missing)
+	slices.Sort(taken)
+	slices.Sort(loops)
+	if len(loops) > 0 {
+		obstacles = append(obstacles, "The source mirrors these topics from the target, so copying them back would be a loop: "+
+			units.Some(loops)+". Promote them there, or leave them out with --exclude-topic.")
+	}
+	if len(taken) > 0 {
+		obstacles = append(obstacles, "These topics already exist in the target, and a mirror never overwrites: "+
+			units.Some(taken)+". Delete them there, or leave them out with --exclude-topic.")
+	}
+	if slices.Contains(taken, metadata.SchemasTopic) {
+		obstacles = append(obstacles,
+			"The target's schema registry has been used, so its ids may stand for other schemas than the source's.")
+	}
+	return missing, obstacles
+}
+
+// createCopies creates read-only topics like those of the source.
+func (l *link) createCopies(ctx context.Context, source survey, names []string, state private.MirrorState) error {
+	topics, err := l.planCopies(ctx, source, names, state)
+	return transfer.Worse(err, l.target.createTopics(ctx, topics...))
+}
+
+// planCopies returns the topics that it could plan even if others fail.
+func (l *link) planCopies(
+	ctx context.Context, source survey, names []string, state private.MirrorState,
+) (topics []kmsg.CreateTopicsRequestTopic, _ error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	fit, err := l.target.newConfigFit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	wanted := map[string]map[string]string{}
+	unread := l.source.ReadConfigs(ctx, names, func(name string, c transfer.TopicConfigs) { wanted[name] = fit.wanted(c) })
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		configs, err := fit.accepted(ctx, wanted[name])
+		if err != nil {
+			return nil, err
+		}
+		t := source.Topics[name]
+		m := private.Mirror{State: state, Revision: 1, Cluster: l.source.id, TopicID: idText(t.TopicID), Created: time.Now().UnixMilli()}
+		if configs[metadata.MirrorConfig], err = m.Encode(); err != nil {
+			return nil, err
+		}
+		replicas := l.target.brokers
+		for _, p := range t.Partitions { // the minimum, since a reassignment adds replicas for a while
+			replicas = min(replicas, len(p.Replicas))
+		}
+		topics = append(topics, transfer.NewTopic(name, len(t.Partitions), cmp.Or(l.Replicas, max(replicas, fit.replicas, 1)), configs))
+	}
+	return topics, l.source.blame(unread)
+}
+
+// createTopics ignores those that exist.
+func (s *site) createTopics(ctx context.Context, topics ...kmsg.CreateTopicsRequestTopic) error {
+	_, err := s.sendCreations(ctx, false, topics...)
+	return err
+}
+
+func (s *site) sendCreations(
+	ctx context.Context, validateOnly bool, topics ...kmsg.CreateTopicsRequestTopic,
+) (last kmsg.CreateTopicsResponseTopic, failure error) {
+	err := s.limit.ForEachCreateRequest(topics, func(req *kmsg.CreateTopicsRequest) error {
+		req.ValidateOnly = validateOnly
+		resp, err := client.AskAny[*kmsg.CreateTopicsResponse](ctx, s.Direct, req)
+		if err != nil {
+			return err
+		}
+		for _, last = range resp.Topics {
+			what := "creating topic " + last.Topic
+			if last.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+				what = "creating topics, which needs Create on the cluster"
+			}
+			if last.ErrorCode != kerr.TopicAlreadyExists.Code {
+				failure = transfer.Worse(failure, transfer.ResponseError(last.ErrorCode, last.ErrorMessage, "%s", what))
+			}
+		}
+		return nil
+	})
+	return last, s.blame(transfer.Worse(err, failure))
+}
+
+// addPartitions raises the number of partitions of topics.
+func (s *site) addPartitions(ctx context.Context, counts map[string]int) (failure error) {
+	for name, count := range counts {
+		req := kmsg.NewPtrCreatePartitionsRequest()
+		req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: int32(count)}}
+		resp, err := client.AskAny[*kmsg.CreatePartitionsResponse](ctx, s.Direct, req)
+		if err != nil {
+			return s.blame(err)
+		}
+		for _, r := range resp.Topics {
+			err := transfer.ResponseError(r.ErrorCode, r.ErrorMessage, "adding partitions to topic %s", name)
+			if errors.Is(err, kerr.InvalidPartitions) { // the metadata may have been old
+				err = client.Transient(err)
+			}
+			failure = transfer.Worse(failure, err)
+		}
+	}
+	return s.blame(failure)
+}

@@ -1,0 +1,136 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/quire-log/quire/internal/base/ratelimit"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+// VerifyOptions are the options of Verify.
+type VerifyOptions struct {
+	Topics         []string // nil means all copies of the source, promoted or not
+	BytesPerSecond int64    // 0: no limit
+	// Each is called with the result for each partition. A result for a whole topic has the partition -1.
+	Each func(Comparison)
+}
+
+// Verify compares the records of copies with their source. It compares a promoted topic up to where it was opened.
+func Verify(ctx context.Context, source, target *transfer.Cluster, o VerifyOptions) error {
+	l, err := openLink(ctx, source, target)
+	if err != nil {
+		return err
+	}
+	v := &verification{link: l, rate: transfer.NewLimit(o.BytesPerSecond), each: o.Each}
+	var names []string
+	err = v.retry(ctx, func() (err error) {
+		names, err = l.copiesNamed(v.from, v.to, o.Topics)
+		return err
+	})
+	for i := 0; i < len(names) && err == nil; i++ {
+		err = v.compareTopic(ctx, names[i])
+	}
+	return err
+}
+
+type verification struct {
+	*link
+	rate     *ratelimit.Limiter
+	each     func(Comparison)
+	from, to survey
+	current  bool // the surveys have led to no failure
+}
+
+func (v *verification) retry(ctx context.Context, step func() error) error {
+	return v.target.Retry(ctx, nil, func() (err error) {
+		if !v.current {
+			v.from, v.to, err = v.survey(ctx)
+		}
+		if err == nil {
+			err = step()
+		}
+		v.current = err == nil
+		return err
+	})
+}
+
+func (v *verification) compareTopic(ctx context.Context, name string) error {
+	copied := v.to.described[name]
+	if !isSourceOf(v.from.Topics[name], copied.Mirror) {
+		v.each(Comparison{Topic: name, Partition: -1, Difference: "the source has deleted or recreated the topic"})
+		return nil
+	}
+	rules := comparisonRules{rate: v.rate}
+	var ends ending
+	noteCompaction := func(_ string, c transfer.TopicConfigs) { rules.compacted = rules.compacted || c.Compacted() }
+	err := v.retry(ctx, func() error {
+		return cmp.Or(
+			v.source.blame(v.source.ReadConfigs(ctx, []string{name}, noteCompaction)),
+			v.target.blame(v.target.ReadConfigs(ctx, []string{name}, noteCompaction)),
+			v.state.read(ctx, func(t *table) { ends = get[ending](t, endingKey(copied.ID)) }))
+	})
+	if err != nil {
+		return err
+	}
+	for _, p := range partitionsOf(v.from.View, name) {
+		rules.end = math.MaxInt64
+		if ends != nil {
+			rules.end = ends.of(p.Partition)
+		}
+		var result Comparison
+		err := v.retry(ctx, func() (err error) {
+			result, err = v.comparePartition(ctx, p, rules)
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("comparing %s: %w", p, err)
+		}
+		if ends != nil && result.Behind > 0 && result.Difference == "" {
+			result.Difference = fmt.Sprintf("the topic was opened at offset %d, and the source has %d more", rules.end, result.Behind)
+		}
+		v.each(result)
+	}
+	return nil
+}
+
+func (v *verification) comparePartition(ctx context.Context, p client.TopicPartition, rules comparisonRules) (Comparison, error) {
+	if t := v.to.Topics[p.Topic]; t != nil && int(p.Partition) >= len(t.Partitions) {
+		from, err := v.source.span(ctx, p, v.from.View)
+		return Comparison{Topic: p.Topic, Partition: p.Partition, Behind: from.end - from.start}, err
+	}
+	return v.compare(ctx, p, v.from.View, v.to.View, rules)
+}
+
+// copiesNamed checks that the names are those of copies from the link's source. Without names it returns all such copies.
+func (l *link) copiesNamed(source, target survey, names []string) ([]string, error) {
+	all := target.names(func(s private.MirrorState) bool { return s.IsCopy() || s == private.Promoted })
+	if len(names) == 0 {
+		names = slices.DeleteFunc(slices.Clone(all), func(name string) bool {
+			m := target.described[name].Mirror
+			return m.State == private.Promoted && l.source != nil && m.Cluster != l.source.id
+		})
+	}
+	if len(names) == 0 && len(all) > 0 {
+		names = all // checkSource names their cluster
+	}
+	if len(names) == 0 {
+		return nil, errors.New("the cluster of --bootstrap-server has no mirrored topics")
+	}
+	for _, name := range names {
+		if _, found := slices.BinarySearch(all, name); !found {
+			return nil, fmt.Errorf("the cluster of --bootstrap-server has no mirrored topic %q: quire mirror status lists them", name)
+		}
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	if l.source == nil {
+		return names, nil
+	}
+	return names, l.checkSource(source, target, names)
+}
