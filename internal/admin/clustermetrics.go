@@ -57,6 +57,14 @@ func (a clusterMetrics) Collect(ch chan<- prometheus.Metric) {
 			int64(max(time.Since(at), 0).Seconds()))
 	}
 
+	var copies int64
+	for _, m := range a.node.Image().ReadOnlyTopics {
+		copies += oneIf(m.State.IsCopy())
+	}
+	if copies > 0 {
+		gauge("quire_mirrored_topics", "Read-only copies of another cluster's topics. Absent if there are none.", copies)
+	}
+
 	s := a.node.Scrub()
 	counter("quire_scrub_bytes_total", "Bytes that the scrub has read.", s.Bytes)
 	counter("quire_scrub_passes_total", "Completed scrubs of all replicated partitions.", s.Passes)

@@ -118,7 +118,7 @@ func unreportedFinding(img *metadata.Image, node int32) Finding {
 func (a *Server) clusterFindings(ctx context.Context, view *health.View, ofNodes []Finding) []Finding {
 	img := view.Image
 	return slices.Concat(voterFindings(view, ofNodes), brokerFindings(view), a.partitionFindings(ctx, view), internalTopicFindings(img),
-		a.backupFindings(img), findings.DeadLetterTopics(img, a.node.Config(img)), findings.Losses(img.Losses()),
+		a.backupFindings(img), findings.Mirrors(img), findings.DeadLetterTopics(img, a.node.Config(img)), findings.Losses(img.Losses()),
 		clockFindings(view), a.restartFindings(view))
 }
 

@@ -24,6 +24,15 @@ type Status struct {
 	FindingsError string           `json:"findings_error,omitempty"`
 	Elections     *ElectionsReport `json:"elections,omitempty"`
 	PowerCut      PowerCutReport   `json:"powerCut"`
+	// Mirrored has the read-only topics that the caller may describe.
+	Mirrored []MirroredTopic `json:"mirrored,omitempty"`
+}
+
+// A MirroredTopic is a copy from another cluster, or a topic that has moved there.
+type MirroredTopic struct {
+	Topic   string              `json:"topic"`
+	State   private.MirrorState `json:"state"`
+	Cluster string              `json:"cluster"`
 }
 
 const (
@@ -59,6 +68,11 @@ func (a *Server) status(r *http.Request) (*Status, error) {
 		s.PowerCut = PowerCutReport{Loses: LosesUnknown, Unknown: []string{denial.String()}}
 	} else {
 		s.PowerCut = a.powerCut(r.WithContext(ctx), view)
+	}
+	for t, m := range view.Image.ReadOnlyTopics {
+		if acl.FromContext(r.Context()).Has(acl.Describe, acl.Topic, t.Name) {
+			s.Mirrored = append(s.Mirrored, MirroredTopic{t.Name, m.State, m.Cluster})
+		}
 	}
 	var err error
 	if s.ClusterReport, err = a.clusterReport(r, view); err == nil {

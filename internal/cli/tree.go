@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/kafka07"
 	"github.com/quire-log/quire/internal/cli/kubernetes"
 	"github.com/quire-log/quire/internal/cli/migrate"
+	"github.com/quire-log/quire/internal/cli/mirror"
 	"github.com/quire-log/quire/internal/cli/profiles"
 	"github.com/quire-log/quire/internal/cli/quotas"
 	"github.com/quire-log/quire/internal/cli/records"
@@ -51,7 +52,8 @@ func Root(env command.Env) *cobra.Command {
 		topicCommand(env), records.Produce(env), records.Consume(env), groups.Command(env), schemas.Command(env), erase.Command(env))
 	section("Connect and control access", profiles.Command(env), users.Command(env), acls.Command(env), quotas.Command(env))
 	section("Operate and diagnose",
-		clusterCommand(env), backup.Command(env), doctor.Command(env), explain.Command(env), serve.ConfigCommand(env),
+		clusterCommand(env), backup.Command(env), mirror.Command(env),
+		doctor.Command(env), explain.Command(env), serve.ConfigCommand(env),
 		repair.Command(env), verify.Command(env), migrate.Command(env))
 	section("Other commands", kafka07.Command(env), link(), completion(env), quireVersion(env))
 	root.SetHelpCommandGroupID("Other commands")

@@ -35,6 +35,7 @@ const (
 	RemoteStorage      Kind = "remote_storage"
 	InternalReplicas   Kind = "internal_replicas"
 	Backup             Kind = "backup"
+	Mirror             Kind = "mirror"
 	DeadLetters        Kind = "dead_letters"
 	StrayDirectories   Kind = "stray_directories"
 	DeletionsWait      Kind = "deletions_wait"
@@ -54,7 +55,7 @@ var Kinds = []Kind{
 	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, TooManyGroups,
 	FutureTimestamps, GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage,
 	InternalReplicas, Backup, DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate, Clock, Restarting,
-	DeletionsWait, NoCommits, Descriptors, Memory, SchemaRegistry, SchemaValidation, ConnectionLimit,
+	DeletionsWait, NoCommits, Descriptors, Memory, SchemaRegistry, SchemaValidation, ConnectionLimit, Mirror,
 }
 
 // A Finding is something that is wrong, with its cause and its fix.

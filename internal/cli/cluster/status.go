@@ -21,6 +21,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 )
 
 const statusAbout = `Shows the brokers and their load, the controller quorum, running operations, partitions without a leader, findings, how
@@ -159,6 +160,7 @@ func (c *clusterCommand) showTolerance(st *admin.Status) {
 func (c *clusterCommand) showStatus(st *admin.Status) {
 	c.showTolerance(st)
 	c.say("%s", command.Printable(describePowerCut(st.PowerCut)))
+	c.showMirrored(st.Mirrored)
 
 	var rows [][]string
 	for _, b := range st.Brokers {
@@ -254,5 +256,20 @@ func (c *clusterCommand) showOperations(r *admin.ClusterReport) {
 	if r.RunningCount > 0 {
 		c.say("\nRunning moves:")
 		c.showMoves(r.Running, r.RunningCount)
+	}
+}
+
+func (c *clusterCommand) showMirrored(topics []admin.MirroredTopic) {
+	names := map[string][]string{}
+	for _, t := range topics {
+		title := "Mirrored from cluster " + t.Cluster
+		if t.State == private.Moved {
+			title = "Moved to cluster " + t.Cluster
+		}
+		names[title] = append(names[title], t.Topic)
+	}
+	for _, title := range slices.Sorted(maps.Keys(names)) {
+		slices.Sort(names[title])
+		c.say("%s, and read-only: %s. See quire mirror status.", command.Printable(title), units.Some(names[title]))
 	}
 }

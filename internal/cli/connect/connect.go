@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -26,7 +27,12 @@ func (c *Connection) Admin(ctx context.Context) (*client.Admin, error) {
 	if err != nil {
 		return nil, err
 	}
-	limit := c.limit()
+	_, given := c.Timeout()
+	return t.admin(ctx, c.limit(), given)
+}
+
+// admin connects within a limit. If that was given by a flag, it replaces the timeouts of the client properties.
+func (t target) admin(ctx context.Context, limit time.Duration, given bool) (*client.Admin, error) {
 	props := defaultProperties(limit)
 	maps.Copy(props, t.props)
 	a, err := client.NewAdmin(client.Unobserved, props, "quire")
@@ -44,7 +50,7 @@ func (c *Connection) Admin(ctx context.Context) (*client.Admin, error) {
 	if t.props.Has("request.timeout.ms") {
 		timeout = a.RequestTimeout()
 	}
-	if _, given := c.Timeout(); given {
+	if given {
 		a.APITimeout, timeout = limit, limit
 	}
 	a.WatchSilence(limit)
@@ -65,23 +71,25 @@ func (t target) unreachable(cause error) error {
 	origin := "the default"
 	advice := "Start a node there, or name the cluster with --bootstrap-server, " + ServerVariable + " or quire profile save"
 	if t.origin != "" {
-		origin, advice = "from "+t.origin, "Check that a broker listens there, or name another with --bootstrap-server or --profile"
+		origin = "from " + t.origin
+		advice = "Check that a broker listens there, or name another with " + cmp.Or(t.addressFlags, "--bootstrap-server or --profile")
 	}
+	fileFlag := cmp.Or(t.fileFlag, "--command-config")
 	_, closed := errors.AsType[*kgo.ErrFirstReadEOF](cause)
 	if closed || client.IsHandshakeFailure(cause) || errors.Is(cause, io.EOF) {
-		advice = "Give the settings for TLS and the login with --command-config FILE, or save them with quire profile save"
+		advice = "Give the settings for TLS and the login with " + fileFlag + " FILE, or save them with quire profile save"
 		if len(t.props) > 1 { // more than the address
-			advice = "Check security.protocol, and the ssl.* and sasl.* settings, in the profile or in --command-config"
+			advice = "Check security.protocol, and the ssl.* and sasl.* settings, in the profile or in " + fileFlag
 		}
 		if errors.As(cause, new(x509.UnknownAuthorityError)) {
-			advice = "Add the certificate of the brokers' CA to the truststore in the profile or in --command-config"
+			advice = "Add the certificate of the brokers' CA to the truststore in the profile or in " + fileFlag
 		}
 		// The TLS client withholds a certificate of a CA that the server does not list. Package tls has no type for the alert.
 		if strings.Contains(cause.Error(), "tls: certificate required") {
-			advice = "Put a client certificate from a CA that the brokers trust into the keystore in the profile or in --command-config"
+			advice = "Put a client certificate from a CA that the brokers trust into the keystore in the profile or in " + fileFlag
 		}
 		if errors.Is(cause, kerr.SaslAuthenticationFailed) {
-			advice = "Check the user and the password in the profile or in --command-config"
+			advice = "Check the user and the password in the profile or in " + fileFlag
 		}
 		if t.skipped != "" {
 			advice += ". Profile " + t.skipped + " was not used, because it is for other addresses"

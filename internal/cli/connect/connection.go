@@ -61,6 +61,8 @@ type target struct {
 	props   client.Properties // resolved, with bootstrap.servers
 	origin  string            // "" if nothing named a cluster
 	skipped string            // the profile in use, if it was left out because it is for other addresses
+	// The flags that an error advises, if they are not those of Flags.
+	addressFlags, fileFlag string
 }
 
 // Properties returns the resolved client properties. bootstrap.servers is the first of: --bootstrap-server, the address of
@@ -95,12 +97,16 @@ func (c *Connection) fileProperties() (client.Properties, error) {
 	if *c.file == "" {
 		return client.Properties{}, nil
 	}
-	props, err := client.ReadProperties(*c.file)
+	return readProperties("--command-config", *c.file)
+}
+
+func readProperties(flag, path string) (client.Properties, error) {
+	props, err := client.ReadProperties(path)
 	if err == nil {
 		props, err = props.Resolved()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("--command-config: %w", err)
+		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
 	return props, nil
 }

@@ -40,6 +40,22 @@ func (p *pod) writeKeystore() (principal string, err error) {
 	return "User:" + principal, p.write(keystoreFile, store)
 }
 
+// renewKeystore is the liveness probe of a client that reads its keystore only once. It fails to have that client restarted.
+func (p *pod) renewKeystore() error {
+	before, err := os.ReadFile(p.path(keystoreFile))
+	if err != nil {
+		return err
+	}
+	if _, err := p.writeKeystore(); err != nil {
+		p.log.Warn("keeping the old certificate", "cause", err)
+	}
+	after, err := os.ReadFile(p.path(keystoreFile))
+	if err == nil && !bytes.Equal(before, after) {
+		return errors.New("the certificate was renewed, so the container must restart to use it")
+	}
+	return err
+}
+
 func (p *pod) readCertificate() (store []byte, leaf *x509.Certificate, err error) {
 	files := map[string][]byte{}
 	for _, key := range []string{"tls.key", "tls.crt", "ca.crt"} {

@@ -1,0 +1,26 @@
+package findings
+
+import (
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
+)
+
+// Mirrors reports what the mirror has stored about its copies, and the copies that are half open.
+func Mirrors(img *metadata.Image) (all []Finding) {
+	for t, m := range img.ReadOnlyTopics {
+		f := Finding{Kind: Mirror, Subject: t.Name, Topic: t.Name, Fix: m.Fix}
+		switch {
+		case m.State == private.Promoting || m.State == private.Opening:
+			f.Text = "its promotion or failover is not complete, and the mirror does not copy it meanwhile"
+			f.Fix = "if quire mirror promote or failover is not running, run it again"
+		case m.Stopped:
+			f.Text, f.Problem = "its mirror has stopped: "+m.Finding, true
+		case m.Finding != "":
+			f.Text = "its mirror reports: " + m.Finding
+		default:
+			continue
+		}
+		all = append(all, f)
+	}
+	return all
+}

@@ -1,0 +1,68 @@
+package mirror
+
+import (
+	"log/slog"
+	"net"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/quire-log/quire/internal/httpserver"
+	"github.com/quire-log/quire/internal/mirror"
+)
+
+const metricsConnectionsMax = 64
+
+func (c *mirrorCommand) serveMetrics(address string, metrics *collector) (stop func(), _ error) {
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(metrics, collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	routes := http.NewServeMux()
+	routes.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
+	log := slog.New(slog.NewTextHandler(c.env.Stderr, nil))
+	server := httpserver.Start(listener, httpserver.Options{Handler: routes, ConnectionsMax: metricsConnectionsMax, Log: log})
+	c.say("Serving metrics at http://%s/metrics", listener.Addr())
+	return server.Close, nil
+}
+
+// A collector has the metrics of a mirror, once that has started.
+type collector struct{ mirror atomic.Pointer[mirror.Mirror] }
+
+func (*collector) Describe(chan<- *prometheus.Desc) {}
+
+func (c *collector) Collect(ch chan<- prometheus.Metric) {
+	m := c.mirror.Load()
+	if m == nil {
+		return
+	}
+	desc := func(name, help string, labels ...string) *prometheus.Desc {
+		return prometheus.NewDesc(name, help, labels, nil)
+	}
+	var (
+		copied   = desc("quire_mirror_copied_bytes_total", "Bytes of batches that this process has written to the target.")
+		warnings = desc("quire_mirror_warnings", "Warnings that quire mirror status shows about the mirror as a whole.")
+		records  = desc("quire_mirror_lag_records", "Offsets that a copy lacks. Absent while that is not known.", "topic")
+		seconds  = desc("quire_mirror_lag_seconds", "Age of the last moment of which a copy has all records.", "topic")
+		stopped  = desc("quire_mirror_stopped", "1 if a partition of a copy has stopped and needs an operator.", "topic")
+	)
+	status, bytes := m.Status()
+	ch <- prometheus.MustNewConstMetric(copied, prometheus.CounterValue, float64(bytes))
+	ch <- prometheus.MustNewConstMetric(warnings, prometheus.GaugeValue, float64(len(status.Warnings)))
+	for _, t := range status.Topics {
+		if t.LagRecords != nil {
+			ch <- prometheus.MustNewConstMetric(records, prometheus.GaugeValue, float64(*t.LagRecords), t.Topic)
+		}
+		var isStopped float64
+		if t.State == mirror.Stopped {
+			isStopped = 1
+		}
+		ch <- prometheus.MustNewConstMetric(seconds, prometheus.GaugeValue, *t.LagSeconds, t.Topic)
+		ch <- prometheus.MustNewConstMetric(stopped, prometheus.GaugeValue, isStopped, t.Topic)
+	}
+}

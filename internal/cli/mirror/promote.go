@@ -1,0 +1,162 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quire-log/quire/internal/base/deadline"
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+const promoteAbout = `Waits until the copies have all that the source has, sets the group offsets, and opens the topics to producers.
+Stop the applications first. A source that runs Quire is made read-only. Any other must get no records for two seconds.
+If the source gets records afterwards, the command names their offsets and exits with 1. Run it again to repeat that check.
+It copies the last records itself, so no mirror needs to run. After a crash, run it again.`
+
+const promoteExample = `  quire mirror promote --from kafka:9092 --bootstrap-server quire:9092 --all
+  quire mirror promote --from production orders payments --dry-run`
+
+// An openCommand is what promote and failover share.
+type openCommand struct {
+	mirrorCommand
+	all, dryRun, yes *bool
+	timeout          *time.Duration
+}
+
+func newOpenCommand(env command.Env, cmd *cobra.Command) *openCommand {
+	cmd.Args = cobra.ArbitraryArgs
+	return &openCommand{
+		mirrorCommand: mirrorCommand{Command: cmd, env: env, target: connect.Flags(cmd.Flags())},
+		all:           cmd.Flags().Bool("all", false, "open all mirrored topics"),
+		dryRun:        command.DryRunFlag(cmd), yes: command.YesFlag(cmd),
+		timeout: command.DurationFlag(cmd.Flags(), "timeout", 5*time.Minute, "give up after this `DURATION`"),
+	}
+}
+
+func checkChoice(topics []string, all bool) error {
+	if all == (len(topics) > 0) {
+		return command.Usagef("expected either topics or --all")
+	}
+	return nil
+}
+
+func (c *openCommand) check(topics []string) error {
+	if *c.timeout <= 0 {
+		return command.Usagef("--timeout must be above 0")
+	}
+	c.target.WaitFor(*c.timeout)
+	return checkChoice(topics, *c.all)
+}
+
+// carryOut runs the changes until --timeout or a signal.
+func (c *openCommand) carryOut(ctx context.Context, run func(context.Context) error) error {
+	limited, cancel := context.WithDeadline(ctx, c.target.WaitEnd(ctx))
+	defer cancel()
+	deadline.Suspend(ctx)
+	running, end := command.UntilInterrupted(limited, c.env)
+	err := run(running)
+	sig := end()
+	if err == nil {
+		return nil
+	}
+	if limited.Err() != nil {
+		err = fmt.Errorf("timed out after %s: %w", units.FormatDuration(*c.timeout), err)
+	}
+	if !errors.Is(err, mirror.ErrNotPromoted) {
+		err = fmt.Errorf("%w\nRun the command again to complete it", err)
+	}
+	if sig != nil {
+		fmt.Fprintln(c.env.Stderr, "Interrupted:", printable(err))
+		return command.Exit(command.SignalCode(sig))
+	}
+	return err
+}
+
+// Promote is `quire mirror promote`.
+func Promote(env command.Env) *cobra.Command {
+	c := newOpenCommand(env, &cobra.Command{
+		Use:     "promote --from SOURCE (TOPIC... | --all) [--dry-run] [--yes] [--timeout DURATION]",
+		Short:   "open copies to producers, once nothing is missing",
+		Long:    promoteAbout,
+		Example: promoteExample,
+	})
+	c.source = connect.SourceFlags(c.Flags())
+	c.RunE = func(_ *cobra.Command, topics []string) error {
+		if err := cmp.Or(c.needSource(), c.check(topics)); err != nil {
+			return err
+		}
+		return c.connect(func(ctx context.Context, source, target *transfer.Cluster) error {
+			p, err := mirror.NewPromotion(ctx, source, target, topics)
+			if err != nil {
+				return err
+			}
+			c.showPromotion(p)
+			if *c.dryRun {
+				return nil
+			}
+			question := fmt.Sprintf("Promote %s in the cluster at %s?", count(len(p.Topics)+len(p.New), "topic"), target.Seeds[0])
+			if err := command.Confirm(ctx, env, question, *c.yes || len(p.Topics) == 0); err != nil {
+				return err
+			}
+			return c.promote(ctx, p)
+		})
+	}
+	return c.Command
+}
+
+func (c *openCommand) showPromotion(p *mirror.Promotion) {
+	c.showTopics(p.Topics)
+	if len(p.New) > 0 {
+		c.say("New at the source, and copied first: %s.", units.Some(p.New))
+	}
+	if len(p.Open) > 0 {
+		c.say("Already promoted: %s.", units.Some(p.Open))
+	}
+	switch {
+	case len(p.Topics) == 0:
+	case p.Closes:
+		c.say("The source's topics become read-only.")
+	default:
+		c.say("The source's topics stay open, so their producers must be stopped.")
+	}
+	c.warn(p.Warnings)
+}
+
+func (c *openCommand) promote(ctx context.Context, p *mirror.Promotion) error {
+	told := time.Now()
+	p.Waiting = func(reason string) {
+		if time.Since(told) >= behindInterval {
+			told = time.Now()
+			fmt.Fprintln(c.env.Stderr, "Waiting:", command.Printable(reason))
+		}
+	}
+	var result mirror.PromotionResult
+	err := c.carryOut(ctx, func(ctx context.Context) (err error) {
+		result, err = p.Run(ctx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	c.warn(result.Warnings)
+	if result.Topics > 0 {
+		c.say("Promoted %s, with the offsets of %s.", count(result.Topics, "topic"), count(result.Groups, "group"))
+	}
+	if len(result.Late) == 0 {
+		c.say("The source has no later records.")
+		return nil
+	}
+	for _, late := range result.Late {
+		c.say("%s: offsets %d to %d came late, and are only at the source.", late.TopicPartition, late.From, late.To-1)
+	}
+	return errors.New("the topics are open, but lack those records: stop their producers, and write the records to the target")
+}

@@ -1,0 +1,122 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quire-log/quire/internal/base/deadline"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+const runAbout = `Copies topics from another cluster until it is stopped, with their offsets, timestamps and transactions.
+The source may run Apache Kafka. The copies can be read, and refuse producers until they are promoted.
+It follows new topics and partitions, topic configs, group offsets, ACLs and schemas.
+All its state is in the target, so it can be killed and started again anywhere. Only one mirror can run into a cluster.
+A PATTERN is a regular expression for a whole name; repeat the flag or use commas.`
+
+const runExample = `  quire mirror run --from kafka:9092 --bootstrap-server quire:9092
+  quire mirror run --from production --topic 'orders.*' --throttle 50MiB --metrics-listener :9645`
+
+// Run is `quire mirror run`.
+func Run(env command.Env) *cobra.Command {
+	c := &mirrorCommand{env: env, Command: &cobra.Command{
+		Use:     "run --from SOURCE [--topic PATTERN]... [--group PATTERN]... [--throttle SIZE]",
+		Short:   "copy another cluster continuously",
+		Long:    runAbout,
+		Example: runExample,
+		Args:    command.Args(0, 0, ""),
+	}}
+	c.target, c.source = connect.FlagsWithStepTimeout(c.Command), connect.SourceFlags(c.Flags())
+	var o mirror.Options
+	patterns := map[string]*[]string{
+		"topic": &o.Topics, "exclude-topic": &o.ExcludedTopics, "group": &o.Groups, "exclude-group": &o.ExcludedGroups,
+	}
+	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "copy only the topics that match this `PATTERN`")
+	c.Flags().StringArrayVar(&o.ExcludedTopics, "exclude-topic", nil, "leave out the topics that match this `PATTERN`")
+	c.Flags().StringArrayVar(&o.Groups, "group", nil, "copy only the offsets of the groups that match this `PATTERN`")
+	c.Flags().StringArrayVar(&o.ExcludedGroups, "exclude-group", nil, "leave out the groups that match this `PATTERN`")
+	c.Flags().BoolVar(&o.NoGroups, "no-groups", false, "copy no group offsets")
+	c.Flags().BoolVar(&o.NoSecurity, "no-security", false, "copy no ACLs and SCRAM users")
+	c.Flags().IntVar(&o.Replicas, "replication-factor", 0,
+		"replicas of new copies (default: the source's or the target's, if that is higher)")
+	metrics := c.Flags().String("metrics-listener", "", "serve /metrics for Prometheus on this `HOST:PORT`")
+	throttle := c.throttleFlag()
+	c.RunE = func(*cobra.Command, []string) (err error) {
+		o.BytesPerSecond, err = throttle()
+		if err := cmp.Or(c.needSource(), err, splitPatterns(patterns)); err != nil {
+			return err
+		}
+		if err := o.Check(); err != nil {
+			return command.Usagef("%v", err)
+		}
+		if c.Flags().Changed("replication-factor") && (o.Replicas < 1 || o.Replicas > math.MaxInt16) {
+			return command.Usagef("--replication-factor must be from 1 to %d", math.MaxInt16)
+		}
+		o.Process = fmt.Sprint("process ", os.Getpid())
+		if host, err := os.Hostname(); err == nil {
+			o.Process += " on " + host
+		}
+		return c.connect(func(ctx context.Context, source, target *transfer.Cluster) error {
+			return c.run(ctx, source, target, o, *metrics)
+		})
+	}
+	return c.Command
+}
+
+// splitPatterns splits the values of flags at their commas, unless they have a repetition such as {1,3}.
+func splitPatterns(flags map[string]*[]string) error {
+	for name, values := range flags {
+		var all []string
+		for _, value := range *values {
+			parts := command.SplitList(value)
+			if strings.Contains(value, "{") {
+				parts = []string{value}
+			}
+			if len(parts) == 0 || slices.Contains(parts, "") { // a script's empty variable must not widen the command
+				return command.Usagef("--%s is empty", name)
+			}
+			all = append(all, parts...)
+		}
+		*values = all
+	}
+	return nil
+}
+
+func (c *mirrorCommand) run(ctx context.Context, source, target *transfer.Cluster, o mirror.Options, metricsAddress string) error {
+	deadline.Suspend(ctx)
+	ctx, end := command.UntilInterrupted(ctx, c.env)
+	defer end()
+	metrics := &collector{}
+	if metricsAddress != "" {
+		stop, err := c.serveMetrics(metricsAddress, metrics)
+		if err != nil {
+			return fmt.Errorf("--metrics-listener: %w", err)
+		}
+		defer stop()
+	}
+	m, err := mirror.Start(ctx, source, target, o)
+	if err != nil {
+		return err
+	}
+	metrics.mirror.Store(m)
+	c.say("Mirroring from %s into %s.", source.Seeds[0], target.Seeds[0])
+	c.showProgress(m)
+	if err := m.Close(); errors.As(err, new(*mirror.SecondError)) {
+		return err
+	} else if err != nil {
+		c.warn([]string{fmt.Sprint("The last progress was not stored: ", err)})
+	}
+	c.say("Stopped. The copies stay read-only; run the command again to continue.")
+	return nil
+}
