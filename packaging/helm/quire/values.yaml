@@ -70,6 +70,17 @@ backup:
   keepWithin: 30d
   resources: {}
 
+mirror:
+  from: "" # HOST:PORT of a cluster to copy into this one; separate several brokers with commas
+  secret: "" # has client.properties for the source, and the files that it names; mounted at /etc/quire/source
+  topics: [] # regular expressions for whole names; by default all
+  excludeTopics: []
+  groups: []
+  excludeGroups: []
+  throttle: "" # per second, such as 50MiB
+  extraArgs: [] # more flags of quire mirror run, such as --no-security
+  resources: {}
+
 console:
   service: false # false: only kubectl port-forward reaches it
   allowedHosts: []

@@ -14,6 +14,7 @@ from typing import Any
 CHART = Path(__file__).resolve().parents[1] / "quire"
 SECURE = {"tls": {"secret": "tls"}, "users": {"secret": "users"}}
 REGISTRY = {"schemaRegistry": {"enabled": True}}
+MIRROR = {"from": "kafka-0:9092,kafka-1:9092"}
 
 # Values, and some settings of some pods.
 GOOD = [
@@ -54,6 +55,10 @@ BAD = [
     ({"backup": {"url": "https://bucket"}}, "url"),
     ({"backup": {"url": "file:///backups"}}, "backup.claim"),
     ({"backup": {"schedule": "daily"}}, "schedule"),
+    ({"mirror": {"from": "kafka"}}, "from"),
+    ({"mirror": {**MIRROR, "topics": [""]}}, "topics"),
+    ({"mirror": {**MIRROR, "groups": [1e6]}}, "groups"),
+    ({"mirror": {**MIRROR, "throttle": "fast"}}, "throttle"),
     ({"fullnameOverride": "q" * 41}, "at most 40"),
 ]
 
@@ -179,6 +184,35 @@ def check_registry() -> None:
         assert not any(re.search("schema.registry", d) for d in documents(CHART, values).values())
 
 
+def check_mirror(quire: str, root: Path) -> None:
+    def arguments(found: dict[tuple[str, str], str]) -> list[str]:
+        """Returns them as Kubernetes passes them on."""
+        written = json.loads(re.search("args: (.*)", found["Deployment", "shop-mirror"])[1])
+        return [re.sub(r"\$(\$)|\$\(\w+\)", r"\1", argument) for argument in written]
+
+    patterns = [r"a\.b{1,3}", "$(NODE_IP)$$", "{{ .Release.Name }}", "x: \"y' #<z>", "-x", "007"]
+    values = {**SECURE, "serviceMonitor": {"enabled": True}, "podLabels": {"app.kubernetes.io/component": "broker"}}
+    on = documents(CHART, {**values, "mirror": {**MIRROR, "secret": "source", "topics": patterns, "excludeTopics": ["t"], "groups": ["g"],
+                                                "excludeGroups": ["h"], "throttle": "50MiB", "extraArgs": ["--no-security"]}})
+    least = ["--from=" + MIRROR["from"], "--metrics-listener=:9645"]
+    assert arguments(on) == [*least, "--from-config=/etc/quire/source/client.properties", "--exclude-group=h", "--exclude-topic=t", "--group=g",
+                             *("--topic=" + pattern for pattern in patterns), "--throttle=50MiB", "--no-security"], arguments(on)
+    usage = run(quire, "mirror", "run", "--help").split()
+    assert all(argument.split("=")[0] in usage for argument in arguments(on)), usage
+    for text in "replicas: 1\n", "type: Recreate", "component: mirror", 'secretName: "source"', 'secretName: "tls"':
+        assert text in on["Deployment", "shop-mirror"], text
+    assert 'targetLabel: job, replacement: "shop"' in on["ServiceMonitor", "shop"]
+    for key, without in documents(CHART, values).items():
+        assert "mirror" not in without, key
+        if key[0] in ("StatefulSet", "Service", "PodDisruptionBudget"):
+            assert on[key].strip() == without.strip() and '"app.kubernetes.io/component":"broker"' in without, key
+
+    earlier = shutil.copytree(CHART, root / "earlier")  # --reuse-values takes the defaults from the earlier chart
+    (earlier / "values.yaml").write_text(re.sub(r"(?m)^mirror:\n(  .*\n)+", "", (CHART / "values.yaml").read_text()))
+    assert not any("mirror" in d for d in documents(earlier, values).values())
+    assert arguments(documents(earlier, {"mirror": MIRROR})) == least
+
+
 def check_dependency(parent: Path) -> None:
     """A parent chart has the chart three times, with conditions, a tag and aliases."""
     shutil.copytree(CHART, parent / "charts/quire")
@@ -197,20 +231,40 @@ def check_dependency(parent: Path) -> None:
     assert selectors({"quire": off, "Audit_Log": off, "events": {"nameOverride": "quire"}}) == {"shop": "quire"}
 
 
+def write_certificate(tls: Path) -> None:
+    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=quire",
+        "-keyout", tls / "tls.key", "-out", tls / "tls.crt",
+        "-addext", "subjectAltName=DNS:*.quire.default.svc.cluster.local,DNS:*.quire-controller.default.svc.cluster.local")
+
+
+def check_renewal(quire: str, root: Path) -> None:
+    """The mirror's liveness probe fails once for a new certificate, and never for a broken one."""
+    check_pods(quire, root, {**SECURE, "mirror": MIRROR}, {"quire-0": []})
+    deployment = documents(CHART, {**SECURE, "mirror": MIRROR})["Deployment", "shop-mirror"]
+    probe = (quire, *re.search(r"exec: {command: \[quire, (.*)]}", deployment)[1].split(", "), "--root", root)
+    tls = root / "etc/quire/tls"
+    (tls / "tls.key").write_text("broken")
+    run(*probe)
+    write_certificate(tls)
+    assert "renewed" in run(*probe, fails=True)
+    assert (tls / "tls.crt").read_text() in (root / "run/quire/node/keystore.pem").read_text()
+    run(*probe)
+
+
 def main():
     with tempfile.TemporaryDirectory() as directory:
         root = Path(directory)
         tls = root / "etc/quire/tls"
         for made in tls, root / "etc/quire/cluster":
             made.mkdir(parents=True)
-        run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=quire",
-            "-keyout", tls / "tls.key", "-out", tls / "tls.crt",
-            "-addext", "subjectAltName=DNS:*.quire.default.svc.cluster.local,DNS:*.quire-controller.default.svc.cluster.local")
+        write_certificate(tls)
         (tls / "ca.crt").symlink_to("tls.crt")
         for values, pods in GOOD:
             check_pods(sys.argv[1], root, values, pods)
         check_dependency(root / "parent")
         check_lookups(root)
+        check_mirror(sys.argv[1], root)
+        check_renewal(sys.argv[1], root)
     check_without_helm()
     check_registry()
     for values, cause in BAD:

@@ -49,9 +49,13 @@ volumes:
   {{- end }}
 {{- end }}
 
-{{/* A Job runs where the brokers may. */}}
 {{- define "quire.jobPod" -}}
 restartPolicy: Never
+{{ include "quire.clientPod" . }}
+{{- end }}
+
+{{/* A Job or the mirror runs where the brokers may. */}}
+{{- define "quire.clientPod" -}}
 automountServiceAccountToken: false
 nodeSelector: {{ toJson .Values.brokers.nodeSelector }}
 tolerations: {{ toJson .Values.brokers.tolerations }}

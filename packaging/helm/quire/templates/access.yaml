@@ -63,4 +63,12 @@ spec:
       {{- include "quire.selector" . | nindent 6 }}
   endpoints:
     - {port: metrics, path: /metrics, interval: {{ .Values.serviceMonitor.interval }}}
+    {{- if (.Values.mirror).from }}
+    - port: mirror-metrics
+      path: /metrics
+      interval: {{ .Values.serviceMonitor.interval }}
+      relabelings: # docs/alerts.yml looks for the mirror in the brokers' job, and tells it from a node by its component
+        - {action: replace, targetLabel: job, replacement: {{ quote $name }}}
+        - {action: replace, targetLabel: component, replacement: mirror}
+    {{- end }}
 {{- end }}
