@@ -1,11 +1,12 @@
 # Prometheus alert rules for Quire. Scrape every node, with one job per cluster. Each runbook_url is a path in Quire's source tree.
 # A target counts as a Quire node if its job's name contains "quire", or if it has served Quire's metrics in the last week.
+# Give quire mirror run the job of the cluster that it writes to, and the label component="mirror", so that it does not count as a node.
 groups:
   - name: quire
     rules:
       - alert: QuireNodeDown
         expr: |
-          (up{job=~".*quire.*"} == 0 or (up == 0 and on (job, instance) present_over_time(quire_active_controller[7d])))
+          (up{job=~".*quire.*", component!="mirror"} == 0 or (up == 0 and on (job, instance) present_over_time(quire_active_controller[7d])))
           and on (job) quire_active_controller
         for: 2m
         labels: {severity: critical}
@@ -15,7 +16,7 @@ groups:
           runbook_url: docs/how-to/troubleshoot.md#a-node-is-down
       - alert: QuireClusterDown
         expr: |
-          (group by (job) (up{job=~".*quire.*"}) or group by (job) (present_over_time(quire_active_controller[7d])))
+          (group by (job) (up{job=~".*quire.*", component!="mirror"}) or group by (job) (present_over_time(quire_active_controller[7d])))
           unless group by (job) (quire_active_controller)
         for: 1m
         labels: {severity: critical}
@@ -216,6 +217,39 @@ groups:
           summary: The last backup of {{ $labels.job }} is too old, or a restore is not complete
           description: Run quire backup create, and check its schedule. quire doctor names the topics of an unfinished restore.
           runbook_url: docs/how-to/backup.md#make-backups
+      - alert: QuireMirrorDown
+        # Only brokers count, because separate controllers may have a job of their own.
+        expr: max by (job) (quire_mirrored_topics and quire_leader_partitions > 0) unless on (job) quire_mirror_copied_bytes_total
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The mirror into {{ $labels.job }} does not run, or is not scraped
+          description: Start quire mirror run with --metrics-listener, and scrape it in this job. Promote or delete copies that need no mirror.
+          runbook_url: docs/how-to/standby.md#watch-the-mirror
+      - alert: QuireMirrorLagging
+        expr: max by (job, topic) (quire_mirror_lag_seconds) > 60 unless on (job, topic) quire_finding{kind="mirror", level="problem"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The copy of topic {{ $labels.topic }} in {{ $labels.job }} is {{ $value | humanizeDuration }} behind
+          description: quire mirror status says what it waits for. Check the source, the network and --throttle.
+          runbook_url: docs/how-to/standby.md#watch-the-mirror
+      - alert: QuireMirrorStopped
+        expr: max by (job, topic) (quire_finding{kind="mirror", level="problem"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The mirror of topic {{ $labels.topic }} into {{ $labels.job }} has stopped
+          description: quire mirror status names the cause and the fix. The copy keeps its records.
+          runbook_url: docs/how-to/standby.md#when-a-topic-stops
+      - alert: QuireMirrorNeedsAttention
+        expr: max by (job, topic) (quire_finding{kind="mirror", level="warning"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The copy of topic {{ $labels.topic }} in {{ $labels.job }} needs attention
+          description: The mirror reports a finding, or a promotion or failover is not complete. quire mirror status says which.
+          runbook_url: docs/how-to/standby.md#watch-the-mirror
       - alert: QuireRetentionOverdue
         expr: max by (job, topic) (quire_finding{kind="retention_overdue"})
         for: 5m

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -19,9 +20,13 @@ func TestDashboardAndAlertsUseDeclaredMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	names := metric.FindAllString(string(dashboard)+string(alerts), -1)
-	declared := monitoringPage(t)
+	mirror, err := os.ReadFile("../../internal/cli/mirror/metrics.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	declared, ofMirror := monitoringPage(t), metric.FindAllString(string(mirror), -1)
 	for _, name := range names {
-		if !strings.Contains(declared, "| `"+strings.TrimSuffix(name, "_bucket")+"` |") {
+		if !strings.Contains(declared, "| `"+strings.TrimSuffix(name, "_bucket")+"` |") && !slices.Contains(ofMirror, name) {
 			t.Errorf("there is no metric %s", name)
 		}
 	}

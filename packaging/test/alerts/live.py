@@ -44,7 +44,7 @@ def free_addresses(count):
 class Scene:
     def __init__(self, directory):
         self.directory, self.processes = directory, {}
-        self.prometheus, *addresses = free_addresses(10)
+        self.prometheus, self.source, self.mirror, *addresses = free_addresses(12)
         self.brokers, self.controllers, self.admins = (dict(zip(NODES, addresses[i : i + 3])) for i in (0, 3, 6))
 
     def spawn(self, name, *command):
@@ -57,8 +57,8 @@ class Scene:
             process.kill()
             process.wait()
 
-    def quire(self, *arguments, text=None):
-        command = [QUIRE, *arguments, "--bootstrap-server", self.brokers[1]]
+    def quire(self, *arguments, text=None, server=None):
+        command = [QUIRE, *arguments, "--bootstrap-server", server or self.brokers[1]]
         subprocess.run(command, input=text, text=True, check=True, stdout=subprocess.DEVNULL, timeout=PATIENCE_SECONDS)
 
     def start_node(self, node):
@@ -90,12 +90,15 @@ class Scene:
         assert shell.returncode == 0, "the disk is still frozen"
 
     def start_prometheus(self):
-        rules = RULES.read_text().replace("lag_seconds) > 600", "lag_seconds) > 2")
+        rules = re.sub(r"lag_seconds\) > \d+", "lag_seconds) > 2", RULES.read_text())
         (self.directory / "alerts.yml").write_text(re.sub(r"(?m)^( +for:) .*", r"\1 0s", rules))
         config = {
             "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
             "rule_files": ["alerts.yml"],
-            "scrape_configs": [{"job_name": "events", "static_configs": [{"targets": list(self.admins.values())}]}],
+            "scrape_configs": [
+                {"job_name": "events", "static_configs": [{"targets": list(self.admins.values())}]},
+                {"job_name": "mirror", "static_configs": [{"targets": [self.mirror], "labels": {"job": "events", "component": "mirror"}}]},
+            ],
         }
         (self.directory / "prometheus.yml").write_text(json.dumps(config))
         self.spawn("prometheus", "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb",
@@ -126,9 +129,32 @@ class Scene:
     def expect_none(self, name):
         self.wait(f"end of {name}", lambda: all(alert != name for alert, _ in self.firing()))
 
-    def check_metric_names(self):
-        with web.open(f"http://{self.admins[1]}/metrics", timeout=PATIENCE_SECONDS) as response:
+    def check_metric_names(self, address):
+        with web.open(f"http://{address}/metrics", timeout=PATIENCE_SECONDS) as response:
             subprocess.run(["promtool", "check", "metrics"], input=response.read(), check=True)
+
+
+def break_mirror(scene):
+    scene.spawn("source", QUIRE, "dev", "--port", scene.source.split(":")[1], "--in-memory")
+    scene.quire("cluster", "status", "--wait", server=scene.source)
+    for topic in "clicks", "views":
+        scene.quire("topic", "create", topic, server=scene.source)
+    scene.spawn("mirror", QUIRE, "mirror", "run", "--from", scene.source, "--bootstrap-server", scene.brokers[1],
+                "--metrics-listener", scene.mirror)
+    scene.wait("scrape of the mirror", lambda: len(scene.ask("query?query=quire_mirror_lag_seconds")["result"]) == 2)
+    scene.check_metric_names(scene.mirror)
+    scene.wait("healthy mirror", lambda: not any("Mirror" in alert for alert, _ in scene.firing()))
+
+    scene.quire("topic", "delete", "views", "--yes", server=scene.source)
+    scene.quire("topic", "create", "views", server=scene.source)
+    scene.expect("QuireMirrorStopped", "views")
+    scene.kill("source")
+    scene.expect("QuireMirrorLagging", "clicks")
+    scene.kill("mirror")
+    scene.expect("QuireMirrorDown", "events")
+    scene.quire("mirror", "failover", "--all", "--yes")
+    scene.expect_none("QuireMirrorDown")
+    scene.expect_none("QuireMirrorStopped")
 
 
 def run(scene):
@@ -144,9 +170,11 @@ def run(scene):
     scene.quire("produce", "orders", "--json", text=json.dumps({"value": "unread", "timestamp": ahead}) + "\n")
     scene.quire("group", "reset", "--group", "billing", "--topic", "orders", "--to-earliest", "--execute")
     scene.expect("QuireGroupLagging", "billing")
-    scene.check_metric_names()
+    scene.check_metric_names(scene.admins[1])
     scene.quire("group", "reset", "--group", "billing", "--topic", "orders", "--to-latest", "--execute")
     scene.expect_none("QuireGroupLagging")
+
+    break_mirror(scene)
 
     (scene.directory / "backup").mkdir()
     scene.quire("backup", "create", (scene.directory / "backup").as_uri())

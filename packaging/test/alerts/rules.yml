@@ -89,6 +89,54 @@ tests:
           - {labels: '{alertname="QuireBrokerUnavailable", node="3"}', value: 1}
           - {labels: '{alertname="QuireQuorumDegraded", node="9"}', value: 1}
 
+  - name: a mirror that is dead, gone or never starts is missed while copies exist, and is not taken for a node
+    interval: 1m
+    input_series:
+      - {series: 'quire_active_controller{job="quire", instance="a"}', values: 1+0x10}
+      - {series: 'quire_mirrored_topics{job="quire", instance="a"}', values: 2+0x10}
+      - {series: 'quire_leader_partitions{job="quire", instance="a"}', values: 1+0x10}
+      - {series: 'quire_mirrored_topics{job="quire", instance="b"}', values: 2+0x10}
+      - {series: 'quire_leader_partitions{job="quire", instance="b"}', values: 1+0x10}
+      - {series: 'up{job="quire", instance="m", component="mirror"}', values: 1 0+0x9}
+      - {series: 'quire_mirror_copied_bytes_total{job="quire", instance="m", component="mirror"}', values: 5 stale}
+      - {series: 'quire_mirrored_topics{job="quire-controller", instance="c"}', values: 2+0x10}
+      - {series: 'quire_leader_partitions{job="quire-controller", instance="c"}', values: 0+0x10}
+      - {series: 'quire_mirrored_topics{job="gone", instance="a"}', values: 2+0x10}
+      - {series: 'quire_leader_partitions{job="gone", instance="a"}', values: 1+0x10}
+      - {series: 'quire_mirrored_topics{job="starting", instance="a"}', values: 2+0x10}
+      - {series: 'quire_leader_partitions{job="starting", instance="a"}', values: 1+0x10}
+      - {series: 'up{job="starting", instance="m", component="mirror"}', values: 1+0x10}
+      - {series: 'quire_mirrored_topics{job="idle", instance="a"}', values: 2+0x10}
+      - {series: 'quire_leader_partitions{job="idle", instance="a"}', values: 1+0x10}
+      - {series: 'quire_mirror_copied_bytes_total{job="idle", instance="m", component="mirror"}', values: 0+0x10}
+      - {series: 'quire_mirrored_topics{job="quire-promoted", instance="a"}', values: 2 stale}
+      - {series: 'quire_leader_partitions{job="quire-promoted", instance="a"}', values: 1+0x10}
+      - {series: 'up{job="quire-promoted", instance="m", component="mirror"}', values: 1 0+0x9}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="QuireMirrorDown", job="quire"}', value: 1}
+          - {labels: '{alertname="QuireMirrorDown", job="gone"}', value: 1}
+          - {labels: '{alertname="QuireMirrorDown", job="starting"}', value: 1}
+
+  - name: a copy that lags, has stopped or has a warning raises one alert
+    interval: 1m
+    input_series:
+      - {series: 'quire_mirror_lag_seconds{job="q", instance="m", topic="current"}', values: 1+0x20}
+      - {series: 'quire_mirror_lag_seconds{job="q", instance="m", topic="slow"}', values: 0+30x20}
+      - {series: 'quire_mirror_lag_seconds{job="q", instance="m", topic="stopped"}', values: 0+60x20}
+      - {series: 'quire_finding{job="q", instance="a", kind="mirror", level="problem", topic="stopped"}', values: 1+0x20}
+      - {series: 'quire_finding{job="q", instance="b", kind="mirror", level="problem", topic="stopped"}', values: 1+0x20}
+      - {series: 'quire_finding{job="q", instance="a", kind="mirror", level="warning", topic="opening"}', values: 1+0x20}
+    promql_expr_test:
+      - expr: count by (alertname, topic) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="QuireMirrorLagging", topic="slow"}', value: 1}
+          - {labels: '{alertname="QuireMirrorStopped", topic="stopped"}', value: 1}
+          - {labels: '{alertname="QuireMirrorNeedsAttention", topic="opening"}', value: 1}
+
   - name: maintenance is not critical
     interval: 1m
     input_series:
