@@ -48,7 +48,9 @@ declare namespace Api {
   interface QuotaPreview { says: string; limitsEverybody: boolean }
 
   /** bytes is -1, and the configs are absent, if the user may not see them. */
-  interface TopicSummary extends Replication { name: string; partitions: number; replicationFactor: number; offsets: number; bytes: number; cleanupPolicy?: string; retentionMs?: number }
+  interface TopicSummary extends Replication { name: string; partitions: number; replicationFactor: number; offsets: number; bytes: number; cleanupPolicy?: string; retentionMs?: number; mirror?: Mirror }
+  /** Only a read-only topic has it. cluster is the id of a copy's source, or of the cluster that the topic has moved to. */
+  interface Mirror { state: 'mirroring' | 'promoting' | 'opening' | 'moved'; cluster: string; finding?: string; fix?: string; stopped?: boolean }
   interface Topics extends Gaps { total: number; topics: TopicSummary[] }
   interface Topic extends Gaps, TopicSummary, Allowed { id: string; internal: boolean; wantedReplicationFactor?: number; partitionList: PartitionRow[] }
   interface PartitionRow { partition: number; leader: number; replicas: number[]; isr: number[]; logStartOffset: number; highWatermark: number; bytes: number; remoteBytes?: number; silent?: number[] }

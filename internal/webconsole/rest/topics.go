@@ -11,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/admin/health"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
@@ -68,6 +69,16 @@ type topicSummary struct {
 	ReplicationFactor int    `json:"replicationFactor"`
 	CleanupPolicy     string `json:"cleanupPolicy,omitempty"`
 	RetentionMs       *int64 `json:"retentionMs,omitempty"`
+	// Mirror is nil unless a mirror keeps the topic read-only.
+	Mirror *topicMirror `json:"mirror,omitempty"`
+}
+
+type topicMirror struct {
+	State   private.MirrorState `json:"state"`
+	Cluster string              `json:"cluster"`
+	Finding string              `json:"finding,omitempty"`
+	Fix     string              `json:"fix,omitempty"`
+	Stopped bool                `json:"stopped,omitempty"`
 }
 
 // summarizer returns a function that completes a topic's row. It resolves the broker's defaults once.
@@ -92,6 +103,9 @@ func (c *call) summarizer() func(topicSize) topicSummary {
 		}
 		if c.session.Has(acl.DescribeConfigs, acl.Topic, t.Name) {
 			s.CleanupPolicy, s.RetentionMs = policy(t.Name).Text, new(retention(t.Name).Int64())
+		}
+		if m := c.img.Mirror(t); m.State.ReadOnly() && t.Name != metadata.MirrorTopic {
+			s.Mirror = &topicMirror{m.State, m.Cluster, m.Finding, m.Fix, m.Stopped}
 		}
 		return s
 	}
@@ -253,7 +267,8 @@ func describeTopic(c *call) (any, error) {
 				size = size.add(topicSize{Offsets: int64(row.HighWatermark - row.LogStart), Bytes: row.Bytes})
 			}
 		}
-		return topicDetail{gaps, c.summarizer()(size), t.ID.String(), admin.IsInternal(t.Name), rows, c.allowed(acl.Topic, t.Name), c.img.Operations().Factor(t.Name)}, nil
+		internal := admin.IsInternal(t.Name) || t.Name == metadata.MirrorTopic
+		return topicDetail{gaps, c.summarizer()(size), t.ID.String(), internal, rows, c.allowed(acl.Topic, t.Name), c.img.Operations().Factor(t.Name)}, nil
 	})
 }
 

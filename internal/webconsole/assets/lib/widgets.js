@@ -24,7 +24,7 @@ export const muted = (text) => html`<span class="muted">${text}</span>`;
 export const code = (text) => html`<code>${text}</code>`;
 
 // A command is in backticks, or is quire with its subcommand, and then flags, numbers, and names that these follow.
-const commands = /`((?:quire |kafka-)[^`]+)`|\b(quire (?:(?:backup|cluster|config|erase|explain|group|topic) )?[a-z][a-z-]*(?: (?:--[\w-]+|[\w.-]*\d\b|[\w.-]+(?= (?:\d|--))))*)/;
+const commands = /`((?:quire |kafka-)[^`]+)`|\b(quire (?:(?:backup|cluster|config|erase|explain|group|mirror|topic) )?[a-z][a-z-]*(?: (?:--[\w-]+|[\w.-]*\d\b|[\w.-]+(?= (?:\d|--))))*)/;
 
 /** Sets the commands of a message in code font. @param {string} text */
 export const withCommands = (text) => sentence(text).split(commands).map((part, i) => part && i % 3 ? code(part) : part);

@@ -6,6 +6,7 @@ import { count, plural, sentence, sum, time, unknown } from '../lib/format.js';
 import { ask, checkTyped, choice, DialogForm, field, Modal, positionField, positionOf, select, tick, typedField, withValues } from '../lib/forms.js';
 import { param, partitionPath, topicPath, withParams } from '../lib/router.js';
 import { button, card, code, gaps, html, loaded, muted, notice, table } from '../lib/widgets.js';
+import { isCopy } from './mirror.js';
 
 /** @import { Resource } from '../lib/api.js' */
 
@@ -99,7 +100,7 @@ const reportView = ({ erased, copies }) => [
 const noRecordHasIt = 'A key that Records shows as a number or as JSON has other bytes than that text. To erase one, open its record and choose Erase this key.';
 
 /** @param {Api.Topic} topic */
-function Erase({ name, cleanupPolicy, allowed }) {
+function Erase({ name, cleanupPolicy, mirror, allowed }) {
   const path = `${topicPath(name)}/erasures`;
   /** @type {Resource<{erasures: Api.Erasure[]}>} */
   const list = useApi(path);
@@ -126,7 +127,7 @@ function Erase({ name, cleanupPolicy, allowed }) {
     title: `Erase this key from ${name}?`, confirm: 'Erase', danger: true,
     body: html`<p>This removes ${missing && 'at least '}${plural(records, 'record')}, and any that get this key until you confirm, from all replicas and the remote store. It cannot be undone or cancelled. The brokers finish it even if you close this page.</p>
       ${records === 0 && notice(noRecordHasIt, 'warn')}
-      ${cleanupPolicy?.includes('compact') && allowed.includes('Write') && !missing && records > 0 && html`<div>${tick('Then write a tombstone', 'tombstone')}
+      ${cleanupPolicy?.includes('compact') && allowed.includes('Write') && !mirror && !missing && records > 0 && html`<div>${tick('Then write a tombstone', 'tombstone')}
         <small>It tells consumers to drop their copy, but holds the key until delete.retention.ms has passed.</small></div>`}
       ${typedField('topic’s name')}`,
     async submit(values) {
@@ -154,4 +155,4 @@ function Erase({ name, cleanupPolicy, allowed }) {
 }
 
 /** @param {Api.Topic} topic */
-export const DeleteData = (topic) => [h(DeleteRecords, topic), h(Erase, topic)];
+export const DeleteData = (topic) => [!isCopy(topic) && h(DeleteRecords, topic), h(Erase, topic)];

@@ -19,6 +19,7 @@ const kinds = {
   broker: ['A broker is out of service'],
   partitions: ['Replicas are out of sync'],
   backup: ['A backup is overdue, or a restore is not complete'],
+  mirror: ['A mirrored topic needs attention'],
   internal_replicas: ['An internal topic has too few replicas'],
   corruption: ['A segment is corrupt'],
   records_lost: ['Acknowledged records may be lost', ''],
@@ -72,6 +73,7 @@ function levelBadge(f) {
 function titleOf(f) {
   if (f.kind === 'quorum' && f.problem && f.node === undefined) return ['The controller quorum is lost'];
   if (f.kind === 'disk_unavailable' && f.topic) return ['A partition takes no writes', ''];
+  if (f.kind === 'mirror' && f.problem) return ['The mirror of a topic has stopped'];
   return kinds[f.kind] ?? [f.kind];
 }
 

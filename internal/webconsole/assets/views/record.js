@@ -108,8 +108,8 @@ const eraseSection = (path) => html`<div class="irreversible bad">
 
 /** @param {{topic: Api.Topic, position: string}} props position is partition:offset */
 export function RecordDetail({ topic: about, position }) {
-  const { name: topic, internal, allowed } = about;
-  const [writable, erasable] = [!internal && allowed.includes('Write'), !internal && allowed.includes('Delete')];
+  const { name: topic, internal, mirror, allowed } = about;
+  const [writable, erasable] = [!internal && !mirror && allowed.includes('Write'), !internal && allowed.includes('Delete')];
   const [partition, offset] = position.split(':').map(Number);
   const path = partitionPath(topic, partition);
   /** @type {import('../lib/api.js').Resource<Api.LogRecord>} */

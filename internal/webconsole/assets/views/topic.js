@@ -11,6 +11,7 @@ import { badge, bar, card, heading, html, link, loaded, muted, notice, stats, ta
 import { Configs } from './configs.js';
 import { DeleteData } from './deletedata.js';
 import { Elections } from './elections.js';
+import { isCopy, mirrorNotice } from './mirror.js';
 import { mayOperate, replicationButton } from './operations.js';
 import { Produce } from './produce.js';
 import { Records } from './records.js';
@@ -93,7 +94,7 @@ const rateCard = (points) => card('Write rate', h(Chart, { label: 'Offsets writt
 const mayChange = ({ internal, allowed }, operation) => !internal && allowed.includes(operation);
 
 /** @param {Api.Topic} topic */
-const actions = (topic) => [mayChange(topic, 'Alter') && growButton(topic), mayOperate() && replicationButton(topic), mayChange(topic, 'Delete') && deleteButton(topic)];
+const actions = (topic) => [mayChange(topic, 'Alter') && !isCopy(topic) && growButton(topic), mayOperate() && replicationButton(topic), mayChange(topic, 'Delete') && deleteButton(topic)];
 
 /** @param {{name: string, tab: string}} props */
 export function Topic({ name, tab }) {
@@ -105,6 +106,7 @@ export function Topic({ name, tab }) {
   const schemaLinks = (subjects.data?.subjects ?? []).map((subject) => [link(subjectPath(subject), subject), ' ']);
   return html`${heading(name, [['/topics', 'Topics']], resource.data && menu('Actions', actions(resource.data)))}
     ${loaded(resource, (topic) => [
+    topic.mirror && mirrorNotice(topic.mirror),
     topic.wantedReplicationFactor && notice([`The replication factor is changing to ${topic.wantedReplicationFactor}. `, may('Describe') && link('/brokers', 'Follow or cancel it.')]),
     stats({
       Partitions: count(topic.partitions), Replication: [topic.replicationFactor, health(topic)], Records: recordCount(topic), 'Write rate': perSecond(rates.at(-1)?.[1]),
@@ -115,7 +117,7 @@ export function Topic({ name, tab }) {
     tabs((rest) => topicPath(name) + rest, tab, [
       ['', 'Records', () => h(Records, { ...topic, key: topic.id }), topic.allowed.includes('Read')], ['partitions', 'Partitions', () => [partitionCard(topic), rateCard(rates)]],
       ['groups', 'Groups', () => h(Consumers, topic)], ['configs', 'Configs', () => h(Configs, topic), topic.allowed.includes('DescribeConfigs')],
-      ['produce', 'Produce', () => h(Produce, { topic, subjects }), mayChange(topic, 'Write')], ['delete', 'Delete data', () => h(DeleteData, topic), mayChange(topic, 'Delete')],
+      ['produce', 'Produce', () => h(Produce, { topic, subjects }), mayChange(topic, 'Write') && !topic.mirror], ['delete', 'Delete data', () => h(DeleteData, topic), mayChange(topic, 'Delete')],
     ]),
   ])}`;
 }

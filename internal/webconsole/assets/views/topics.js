@@ -4,6 +4,7 @@ import { count, duration, size, unknown } from '../lib/format.js';
 import { ask, checkbox, field, pairs, searchField } from '../lib/forms.js';
 import { navigate, param, setParams, topicPath, withParams } from '../lib/router.js';
 import { badge, explained, heading, html, link, loaded, pager, pageSize, pageStart, table } from '../lib/widgets.js';
+import { mirrorBadge } from './mirror.js';
 
 /** @param {Api.TopicSummary} t */
 export function health(t) {
@@ -50,7 +51,7 @@ export function Topics() {
         ${checkbox('Show internal topics', internal, (on) => setParams({ internal: on ? 'true' : '', skip: '' }))}
       </div>
       ${loaded(list, ({ topics, total }) => [table('Topics', topics, [
-    ['Name', (t) => link(topicPath(t.name), t.name), 'name', 'name'], ['Health', health, '', 'health'], ['Cleanup', (t) => t.cleanupPolicy ?? unknown, 'minor', 'cleanupPolicy'],
+    ['Name', (t) => link(topicPath(t.name), t.name), 'name', 'name'], ['Health', (t) => [health(t), t.mirror && mirrorBadge(t.mirror)], '', 'health'], ['Cleanup', (t) => t.cleanupPolicy ?? unknown, 'minor', 'cleanupPolicy'],
     ['Retention', retentionOf, 'num', 'retentionMs'], ['Partitions', (t) => count(t.partitions), 'num', 'partitions'], ['Replication', (t) => t.replicationFactor, 'num', 'replicationFactor'],
     ['Records', recordCount, 'num', 'offsets'], ['On disk', (t) => size(t.bytes), 'num', 'bytes'],
   ], { key: (t) => t.name, none: param('search') ? 'No topic matches.' : creates ? 'No topics yet. Create one, or run “quire dev --demo” for sample data.' : 'There is no topic that you may describe.' }), pager(total)])}
