@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -243,7 +244,14 @@ func TestTransactionGoesOnWhileItsCoordinatorCannotCommit(t *testing.T) {
 // A member keeps its generation when its coordinator fails.
 func TestGroupAcrossFailover(t *testing.T) {
 	c := startCluster(t)
-	member := c.newClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+	// franz-go joins again after a few refused heartbeats, so its connections wait until the failover is complete.
+	var failover sync.RWMutex
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		failover.RLock()
+		defer failover.RUnlock()
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	member := c.newClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(), kgo.Dialer(dial))
 	consume := func() string {
 		c.check(c.client.ProduceSync(c.ctx, kgo.StringRecord("v")).FirstErr())
 		c.until("a record is read", func() bool { return member.PollFetches(c.ctx).NumRecords() == 1 })
@@ -251,7 +259,11 @@ func TestGroupAcrossFailover(t *testing.T) {
 		return fmt.Sprint(member.GroupMetadata())
 	}
 	before := consume()
-	c.kill(groupBroker)
+	func() {
+		failover.Lock()
+		defer failover.Unlock()
+		c.kill(groupBroker)
+	}()
 	if after := consume(); after != before {
 		t.Errorf("member and generation changed from %s to %s", before, after)
 	}
