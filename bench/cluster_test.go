@@ -53,11 +53,15 @@ func eachClusterOf(b *testing.B, size int, run func(*cluster)) {
 
 // newCluster formats the nodes of "quire" or "kafka". The two can run at the same time.
 func newCluster(b *testing.B, name string, size int) *cluster {
-	c := &cluster{b: b, bin: os.Getenv("KAFKA_BIN"), dir: b.TempDir(), port: basePort + 50, nodes: make([]node, size)}
+	return newClusterAt(b, name, size, basePort)
+}
+
+func newClusterAt(b *testing.B, name string, size, port int) *cluster {
+	c := &cluster{b: b, bin: os.Getenv("KAFKA_BIN"), dir: b.TempDir(), port: port + 50, nodes: make([]node, size)}
 	if name == "quire" {
 		quire, err := program()
 		c.must(err)
-		c.bin, c.port = filepath.Join(c.dir, "bin"), basePort
+		c.bin, c.port = filepath.Join(c.dir, "bin"), port
 		c.must(exec.Command(quire, "link", c.bin).Run())
 		c.defaults = []string{"flush.messages=1"}
 	} else if c.bin == "" {
