@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
@@ -153,14 +154,15 @@ func unexpired(partitions []contents, from time.Time) []contents {
 func (h *history) wantEqualReads(retention time.Duration) {
 	h.t.Helper()
 	from := time.Now().Add(time.Second - retention)
-	same(h.t, "topic t", unexpired(h.to.read("t"), from), unexpired(h.from.read("t"), from))
-	same(h.t, "topic c", latest(h.to.read("c")), latest(h.from.read("c")))
-	same(h.t, "the group's offset", h.to.committed("g").At, h.from.committed("g").At)
-	same(h.t, "the differences", h.verify(), "")
+	same(h.t, "SAFETY: topic t", unexpired(h.to.read("t"), from), unexpired(h.from.read("t"), from))
+	same(h.t, "SAFETY: topic c", latest(h.to.read("c")), latest(h.from.read("c")))
+	same(h.t, "SAFETY: the group's offset", h.to.committed("g").At, h.from.committed("g").At)
+	same(h.t, "SAFETY: the differences", h.verify(), "")
 }
 
 // keeps I1, I5, I7
-func TestRandomHistories(t *testing.T) {
+func TestHistories(t *testing.T) {
+	golden.SkipIfShort(t)
 	tally := seeds.NewTally(t, seeds.Bounds{
 		"the mirror is killed":    seeds.AtLeast(0.8),
 		"a source node is killed": seeds.AtLeast(0.4), "a target node is killed": seeds.AtLeast(0.4),
@@ -168,7 +170,7 @@ func TestRandomHistories(t *testing.T) {
 		"retention passes the mirror": seeds.AtLeast(0.1),
 	})
 	for _, seed := range (seeds.Plan{Default: 6, CI: 24, Long: 300}).List() {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := &history{
 					pair: newPair(newPlace(t, 3), newPlace(t, 3)), random: rand.New(rand.NewPCG(seed, 0)),
@@ -223,10 +225,11 @@ func copyExactlyOnce(ctx context.Context, at *place) error {
 }
 
 // The source becomes unreachable at a random moment, under an exactly-once application. keeps I6
-func TestRandomFailoversTearNoTransaction(t *testing.T) {
+func TestFailoverHistories(t *testing.T) {
+	golden.SkipIfShort(t)
 	tally := seeds.NewTally(t, seeds.Bounds{"an open transaction": seeds.AtLeast(0.5), "ten commits": seeds.AtLeast(0.8)})
 	for _, seed := range (seeds.Plan{Default: 5, CI: 20, Long: 200}).List() {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := newPair(newPlace(t, 3), newPlace(t, 1))
 				p.from.CreateTopic("t", 1)
@@ -246,7 +249,7 @@ func TestRandomFailoversTearNoTransaction(t *testing.T) {
 
 				result, consumed := p.to.failOver(), int(p.to.committed("g").At)
 				for _, partition := range p.to.read("out") {
-					same(t, "the committed output", len(partition.Records), consumed)
+					same(t, "SAFETY: the committed output", len(partition.Records), consumed)
 				}
 				same(t, "whether the failover knows that", result.Whole, true)
 				tally.Add(map[string]bool{"an open transaction": result.Topics[0].Aborted > 0, "ten commits": consumed >= 10})

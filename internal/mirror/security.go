@@ -31,7 +31,7 @@ func (c *copier) copySecurity(ctx context.Context) error {
 	users, err := c.copyUsers(ctx)
 	if len(users) > 0 {
 		warnings = append(warnings, "The source does not give out SCRAM credentials. "+
-			"Create these users in the target with quire user add: "+units.Some(users)+".")
+			"Create these users in the target with quire user create: "+units.Some(users)+".")
 	}
 	c.warn("security", warnings...)
 	for rules := range slices.Chunk(rules, transfer.ItemsPerRequest) {

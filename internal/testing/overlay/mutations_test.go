@@ -162,6 +162,13 @@ var registryMutations = []mutation{
 	{"a replaced leader denies no schema", "schemaregistry/topic.go", "if !at.hasTopic() {", "if true {"},
 }
 
+// mirrorMutations must be noticed by the histories of mirrors.
+var mirrorMutations = []mutation{
+	{"a mirror holds markers until a cut", "mirror/hold.go", "isMarker && c.hold.on &&", "isMarker && false &&"},
+	{"a mirror follows the log start offset", "mirror/writer.go", "start := min(s.p.sourceStart, end)", "start := min(0, end)"},
+	{"a mirror follows the reset of a group", "mirror/groups.go", "case isOwn:", "case isOwn && false:"},
+}
+
 // clockMutations must be noticed by the cluster simulation when it steps wall clocks.
 var clockMutations = []mutation{
 	{"a follower's lag is measured on the monotonic clock", "replica/isr.go", "now.Sub(f.LastCaughtUp)", "now.Round(0).Sub(f.LastCaughtUp)"},
@@ -187,5 +194,6 @@ var suites = []suite{
 	{"damage: ", damageMutations, "100", "testing/simulation", "-test.run TestDamageHistories"},
 	{"accident: ", accidentMutations, "100", "testing/simulation", "-test.run TestAccidentHistories"},
 	{"", registryMutations, "100", "testing/simulation", "-test.run TestSchemaRegistryHistories"},
+	{"", mirrorMutations, "200", "mirror", "-test.run Histories"},
 	{"", clockMutations, "300", "testing/simulation", "-test.run Seeds -clock-steps"},
 }
