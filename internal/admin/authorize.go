@@ -3,9 +3,9 @@ package admin
 import (
 	"cmp"
 	"net/http"
-	"regexp"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/coordinator/group"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -52,15 +52,15 @@ func hiddenEvent(r *http.Request, e GroupEvent) bool {
 }
 
 var (
-	topicWord       = regexp.MustCompile(`[\w.-]*[\w-]`)
-	partitionSuffix = regexp.MustCompile(`-\d+$`)
+	topicWord       = lazy.Regexp(`[\w.-]*[\w-]`)
+	partitionSuffix = lazy.Regexp(`-\d+$`)
 )
 
 // withoutHiddenTopics masks the names of topics that the caller may not describe. It is for free text from clients,
 // such as their reasons to join or leave a group.
 func withoutHiddenTopics(r *http.Request, img *metadata.Image, text string) string {
-	return topicWord.ReplaceAllStringFunc(text, func(word string) string {
-		for _, name := range []string{word, partitionSuffix.ReplaceAllString(word, "")} {
+	return topicWord().ReplaceAllStringFunc(text, func(word string) string {
+		for _, name := range []string{word, partitionSuffix().ReplaceAllString(word, "")} {
 			if img.Topic(name) != nil && hidden(r, acl.Topic, name) {
 				return "[hidden]" + strings.TrimPrefix(word, name)
 			}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"regexp"
 	"runtime"
 	"runtime/debug"
 	"runtime/pprof"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/private"
@@ -45,13 +45,13 @@ type NodeInfo struct {
 }
 
 var (
-	urlUser  = regexp.MustCompile(`://[^\s"]*@`)
-	urlQuery = regexp.MustCompile(`(://[^\s"?]*)\?(?:[^\s"\\]|\\u)*`)
+	urlUser  = lazy.Regexp(`://[^\s"]*@`)
+	urlQuery = lazy.Regexp(`(://[^\s"?]*)\?(?:[^\s"\\]|\\u)*`)
 )
 
 // WithoutURLSecrets removes the users, passwords and queries of the URLs in a text, which may be JSON.
 func WithoutURLSecrets(text string) string {
-	return urlQuery.ReplaceAllString(urlUser.ReplaceAllString(text, "://"), "$1")
+	return urlQuery().ReplaceAllString(urlUser().ReplaceAllString(text, "://"), "$1")
 }
 
 func (a *Server) showNodeInfo(w http.ResponseWriter, _ *http.Request) {

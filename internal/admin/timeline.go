@@ -65,7 +65,7 @@ func summarize(events []StorageEvent) []TimelineEvent {
 	index := map[subject]int{} // into all
 	counted := map[subject]bool{}
 	for _, e := range events {
-		s := subject{e.Kind, partitionSuffix.ReplaceAllString(e.Partition, "")}
+		s := subject{e.Kind, partitionSuffix().ReplaceAllString(e.Partition, "")}
 		switch e.Kind {
 		case storage.EventRoll, storage.EventScan, storage.EventLogStart, eventUnreachable:
 			// These are routine, part of another event, or already a finding.

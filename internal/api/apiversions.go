@@ -2,13 +2,13 @@ package api
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -17,7 +17,7 @@ import (
 // software and the features. v4 allows a supported range to begin at 0. v5 may name the cluster and the node that the client
 // expects. Package wire answers an unknown version.
 
-var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
+var softwareName = lazy.Regexp(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
 type apiVersions struct {
 	served []wire.API
@@ -32,7 +32,7 @@ func (h *apiVersions) handle(_ context.Context, req *wire.Request) wire.Response
 	}
 	resp := r.ResponseKind().(*kmsg.ApiVersionsResponse)
 	if r.Version >= 3 {
-		if !softwareName.MatchString(r.ClientSoftwareName) || !softwareName.MatchString(r.ClientSoftwareVersion) {
+		if !softwareName().MatchString(r.ClientSoftwareName) || !softwareName().MatchString(r.ClientSoftwareVersion) {
 			resp.ErrorCode = kerr.InvalidRequest.Code
 			return wire.Reply(resp)
 		}

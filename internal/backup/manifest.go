@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/private"
 )
 
@@ -24,9 +24,9 @@ const (
 )
 
 var (
-	idPattern    = regexp.MustCompile(`^\d{8}T\d{6}Z-[0-9a-f]{8}$`)
-	packPattern  = regexp.MustCompile(`^\d{8}T\d{6}Z-[0-9a-f]{8}/\d{1,10}$`)
-	topicPattern = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
+	idPattern    = lazy.Regexp(`^\d{8}T\d{6}Z-[0-9a-f]{8}$`)
+	packPattern  = lazy.Regexp(`^\d{8}T\d{6}Z-[0-9a-f]{8}/\d{1,10}$`)
+	topicPattern = lazy.Regexp(`^[a-zA-Z0-9._-]+$`)
 
 	errNewer = errors.New("it was written by a newer release: upgrade quire")
 )
@@ -255,17 +255,17 @@ func parseLines(r io.Reader) (*Manifest, error) {
 
 // check validates the names, indexes and offsets in a manifest, so that other code can use them without further checks.
 func (m *Manifest) check() error {
-	if m.Format != FormatVersion || !idPattern.MatchString(m.ID) {
+	if m.Format != FormatVersion || !idPattern().MatchString(m.ID) {
 		return fmt.Errorf("format %d or id %q is invalid", m.Format, m.ID)
 	}
 	for _, p := range m.Packs {
-		if !packPattern.MatchString(p.Name) || p.Size < 1 || p.Size > packBytesMax {
+		if !packPattern().MatchString(p.Name) || p.Size < 1 || p.Size > packBytesMax {
 			return fmt.Errorf("pack %q of %d bytes is invalid", p.Name, p.Size)
 		}
 	}
 	topics := map[string]*Topic{}
 	for _, t := range m.Topics {
-		validName := len(t.Name) <= 249 && topicPattern.MatchString(t.Name)
+		validName := len(t.Name) <= 249 && topicPattern().MatchString(t.Name)
 		if !validName || topics[t.Name] != nil || t.Replicas < 1 || len(t.Partitions) == 0 {
 			return fmt.Errorf("topic %q is invalid or repeated", t.Name)
 		}

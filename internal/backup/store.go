@@ -76,7 +76,7 @@ func (s Store) runs(ctx context.Context, listings int) ([]*run, error) {
 		}
 		for _, o := range objects {
 			id, name, _ := strings.Cut(strings.TrimPrefix(o.Key, runsDir+"/"), "/")
-			if !idPattern.MatchString(id) { // the object does not belong to a backup
+			if !idPattern().MatchString(id) { // the object does not belong to a backup
 				continue
 			}
 			if byID[id] == nil {
@@ -93,7 +93,7 @@ func (s Store) packs(ctx context.Context) (map[string]objectstore.Object, error)
 	objects, err := s.List(ctx, packsDir)
 	packs := map[string]objectstore.Object{}
 	for _, o := range objects {
-		if name := strings.TrimPrefix(o.Key, packsDir+"/"); packPattern.MatchString(name) {
+		if name := strings.TrimPrefix(o.Key, packsDir+"/"); packPattern().MatchString(name) {
 			packs[name] = o
 		}
 	}

@@ -2,10 +2,11 @@ package config
 
 import (
 	"net"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // The checks that rows name. What they return are Kafka's words (I2).
@@ -78,24 +79,25 @@ func hostPortOrNothing(value string) string {
 	return ""
 }
 
-var overridePattern = regexp.MustCompile(`^\s*\[?[^\s,\[\]]+\]?:\d+\s*$`)
+var overridePattern = lazy.Regexp(`^\s*\[?[^\s,\[\]]+\]?:\d+\s*$`)
 
 func perIPOverrides(value string) string {
 	if value == "" {
 		return ""
 	}
 	for part := range strings.SplitSeq(value, ",") {
-		if !overridePattern.MatchString(part) {
+		if !overridePattern().MatchString(part) {
 			return "Value must be a list of host:n, separated by commas"
 		}
 	}
 	return ""
 }
 
-var offsetResetPattern = regexp.MustCompile(`^(?i:earliest|latest|by_duration:P(\d+D)?(T(\d+H)?(\d+M)?(\d+(\.\d{1,9})?S)?)?)$`)
+var offsetResetPattern = lazy.Regexp(`^(?i:earliest|latest|by_duration:P(\d+D)?(T(\d+H)?(\d+M)?(\d+(\.\d{1,9})?S)?)?)$`)
 
 func offsetReset(value string) string {
-	if v := strings.ToUpper(value); !offsetResetPattern.MatchString(value) || strings.HasSuffix(v, ":P") || strings.HasSuffix(v, "T") && strings.HasPrefix(v, "BY_") {
+	if v := strings.ToUpper(value); !offsetResetPattern().MatchString(value) ||
+		strings.HasSuffix(v, ":P") || strings.HasSuffix(v, "T") && strings.HasPrefix(v, "BY_") {
 		return "Invalid value `" + value + "` for configuration share.auto.offset.reset. " +
 			"The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'."
 	}
@@ -166,14 +168,14 @@ func noneTwice(key string, items []string) string {
 	return ""
 }
 
-var throttledPattern = regexp.MustCompile(`^([0-9]+:[0-9]+)$`)
+var throttledPattern = lazy.Regexp(`^([0-9]+:[0-9]+)$`)
 
 func throttledReplicas(key string, items []string) string {
 	if len(items) == 1 && items[0] == "*" {
 		return ""
 	}
 	for _, item := range items {
-		if !throttledPattern.MatchString(item) {
+		if !throttledPattern().MatchString(item) {
 			return head(key, "["+strings.Join(items, ", ")+"]") + key +
 				" must be the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],..."
 		}

@@ -39,7 +39,7 @@ func CheckDynamic(stored map[string]string, own bool, now Layers) error {
 	}
 	for _, key := range slices.Sorted(maps.Keys(stored)) {
 		if o, ok := BrokerOption(key); ok {
-			if text := variable.FindString(stored[key]); text != "" && stored[key] != before[key] {
+			if text := variable().FindString(stored[key]); text != "" && stored[key] != before[key] {
 				if o.Sensitive() {
 					text = "[hidden]"
 				}
@@ -270,7 +270,7 @@ func (l Layers) Unapplied() (keys []string) {
 	}
 	for _, values := range []map[string]string{l.DynamicDefault, l.DynamicBroker} {
 		for key, value := range values {
-			if variable.MatchString(value) || slices.Contains(atStart, key) && value != l.Static[key] {
+			if variable().MatchString(value) || slices.Contains(atStart, key) && value != l.Static[key] {
 				keys = append(keys, key)
 			}
 		}

@@ -40,7 +40,7 @@ func checkGuards(static map[string]string, l Layers) error {
 		if err := checkProtection(o, key, static[key]); err != nil {
 			return err
 		}
-		for _, m := range variable.FindAllStringSubmatch(static[key], -1) {
+		for _, m := range variable().FindAllStringSubmatch(static[key], -1) {
 			_, hasClass := static["config.providers."+m[1]+".class"]
 			named := hasClass || slices.Contains([]string{"env", "file", "dir", "directory"}, m[1])
 			if named && !slices.Contains(SplitList(static["config.providers"]), m[1]) {

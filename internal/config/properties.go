@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/textfile"
 )
 
@@ -51,10 +51,10 @@ func ParseProperties(r io.Reader) (Properties, error) {
 }
 
 var (
-	inlineComment = regexp.MustCompile(`[ \t]#`)
+	inlineComment = lazy.Regexp(`[ \t]#`)
 	// This matches a value from which the escaped backslashes were taken out. A path loses them even before t, n, r and f.
-	droppedBackslash = regexp.MustCompile(`\\[^tnrfu \t:=#!"']|(^|,\s*)([A-Za-z]\\?:|\.\.?)\\[tnrf]`)
-	homeDirectory    = regexp.MustCompile(`(^|,\s*|^file://)(~|\$HOME|%USERPROFILE%)([/\\,]|$)`)
+	droppedBackslash = lazy.Regexp(`\\[^tnrfu \t:=#!"']|(^|,\s*)([A-Za-z]\\?:|\.\.?)\\[tnrf]`)
+	homeDirectory    = lazy.Regexp(`(^|,\s*|^file://)(~|\$HOME|%USERPROFILE%)([/\\,]|$)`)
 )
 
 func parseProperties(text string, latin1 bool) (Properties, error) {
@@ -120,11 +120,12 @@ func (p *Properties) add(entry string, line int, latin1 bool) error {
 		}
 	}
 	warn(p.Lines[key] > 0, fmt.Sprintf("set on line %d and again on line %d; the last value wins", p.Lines[key], line))
-	warn(inlineComment.MatchString(raw), "the text after # is part of the value; put a comment on its own line")
+	warn(inlineComment().MatchString(raw), "the text after # is part of the value; put a comment on its own line")
 	warn(endsInEscape(strings.TrimRight(raw, blanks)), "a space follows the backslash, so the value does not continue on the next line")
 	warn(len(raw) > 1 && (raw[0] == '"' || raw[0] == '\'') && raw[len(raw)-1] == raw[0], "the quotes are part of the value")
-	warn(droppedBackslash.MatchString(strings.ReplaceAll(raw, `\\`, "_")), `a single backslash is an escape and is not part of the value; write \\, or / in a path`)
-	warn(homeDirectory.MatchString(raw), "the home directory is not expanded; write the absolute path")
+	warn(droppedBackslash().MatchString(strings.ReplaceAll(raw, `\\`, "_")),
+		`a single backslash is an escape and is not part of the value; write \\, or / in a path`)
+	warn(homeDirectory().MatchString(raw), "the home directory is not expanded; write the absolute path")
 	warn(latin1 && utf8.ValidString(raw) && utf8.RuneCountInString(raw) < len(raw),
 		`the value looks like UTF-8 but is read as ISO 8859-1, as in Kafka; use \uXXXX escapes`)
 	p.Lines[key] = line

@@ -4,13 +4,14 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // guardKeys matches the settings that decide who gets access, which cluster a node belongs to, or whether data is kept.
-var guardKeys = regexp.MustCompile(`^(ssl|sasl|security|authorizer|principal|super|allow|audit|admin|console|delegation|listener|listeners|` +
+var guardKeys = lazy.Regexp(`^(ssl|sasl|security|authorizer|principal|super|allow|audit|admin|console|delegation|listener|listeners|` +
 	`inter\.broker|controller\.(quorum\.(voters|bootstrap|auto)|listener)|process|connections\.max\.reauth|max\.connections?|` +
 	`log\.(dirs?|retention|flush|cleanup|local)|metadata\.log\.dir|min\.insync|unclean|delete\.topic|auto\.create|offsets\.retention|remote\.log\.storage)(\.|$)|` +
 	`\.(replication\.factor|min\.isr|policy\.class\.name)$`)
@@ -18,7 +19,7 @@ var guardKeys = regexp.MustCompile(`^(ssl|sasl|security|authorizer|principal|sup
 // Protects reports whether a key is a setting that protects data or access.
 func Protects(key string) bool {
 	o, ok := BrokerOption(key)
-	return ok && guardKeys.MatchString(o.Key)
+	return ok && guardKeys().MatchString(o.Key)
 }
 
 // openIfMisspelt are the settings without which a node works as usual, so that nobody notices their loss.
@@ -68,7 +69,7 @@ func NeedsJavaProvider(ssl map[string]string) string {
 	return ""
 }
 
-var pluginEncryption = regexp.MustCompile(`^rsm\.config\.(.*\.)?(encryption|sse|kms)(\.|$)`)
+var pluginEncryption = lazy.Regexp(`^rsm\.config\.(.*\.)?(encryption|sse|kms)(\.|$)`)
 
 // checkIgnoredGuard refuses a key without effect that was meant to protect data or access. Its value may be a secret.
 func checkIgnoredGuard(key string, l Layers) error {
@@ -80,7 +81,7 @@ func checkIgnoredGuard(key string, l Layers) error {
 	base, prefixed := Base(key)
 	switch meant := GuardMeant(key); {
 	case value == "":
-	case pluginEncryption.MatchString(key):
+	case pluginEncryption().MatchString(key):
 		if l.Of("remote.log.storage.system.enable").Bool() && !strings.EqualFold(value, "false") && l.Static["rsm.config.encryption.enabled"] != "false" {
 			return refused("Quire loads no storage plug-in; have the store encrypt, and remove the setting")
 		}
@@ -111,7 +112,7 @@ func exposedAdmin(l Layers) []string {
 }
 
 // numberedBroker matches a host name such as kafka-2.
-var numberedBroker = regexp.MustCompile(`(?i)^[a-z_-]*(?:kafka|broker)[a-z_-]*0*(\d+)(\.|$)`)
+var numberedBroker = lazy.Regexp(`(?i)^[a-z_-]*(?:kafka|broker)[a-z_-]*0*(\d+)(\.|$)`)
 
 // CheckZooKeeper refuses the properties of a ZooKeeper broker that seems to be one of several: each would form its own cluster.
 func CheckZooKeeper(static map[string]string) error {
@@ -123,7 +124,7 @@ func CheckZooKeeper(static map[string]string) error {
 	id := l.Of("node.id")
 	advertised, _ := Listeners(l.Static, "advertised.listeners") // validated by checkListeners
 	for _, a := range advertised {
-		if m := numberedBroker.FindStringSubmatch(a.Host); m != nil && (m[1] != "1" || id.Text == "0") {
+		if m := numberedBroker().FindStringSubmatch(a.Host); m != nil && (m[1] != "1" || id.Text == "0") {
 			sign = "the host name " + a.Host
 		}
 	}

@@ -10,13 +10,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/textfile"
 )
 
 const providerPackage = "org.apache.kafka.common.config.provider."
 
 // variable matches ${provider:key} and ${provider:path:key}.
-var variable = regexp.MustCompile(`\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}`)
+var variable = lazy.Regexp(`\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}`)
 
 // A provider looks up the value of a variable.
 type provider func(path, key string) (string, error)
@@ -37,8 +38,8 @@ func ResolveProviders(properties map[string]string) (map[string]string, error) {
 	resolved := make(map[string]string, len(properties))
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
 		var failed error
-		resolved[key] = variable.ReplaceAllStringFunc(properties[key], func(text string) string {
-			m := variable.FindStringSubmatch(text)
+		resolved[key] = variable().ReplaceAllStringFunc(properties[key], func(text string) string {
+			m := variable().FindStringSubmatch(text)
 			lookup := providers[m[1]]
 			if lookup == nil {
 				return text

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // An InvalidError is a refusal in Kafka's words, such as
@@ -88,10 +90,10 @@ func SplitList(text string) []string {
 }
 
 // doublePattern is what Java's Double.parseDouble takes of what this table needs: Go's hexadecimal, underscores and infinities are not among it.
-var doublePattern = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?[dDfF]?$`)
+var doublePattern = lazy.Regexp(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?[dDfF]?$`)
 
 func parseDouble(text string) (float64, error) {
-	if !doublePattern.MatchString(text) {
+	if !doublePattern().MatchString(text) {
 		return 0, strconv.ErrSyntax
 	}
 	n, err := strconv.ParseFloat(strings.TrimRight(text, "dDfF"), 64)

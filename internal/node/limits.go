@@ -2,13 +2,13 @@ package node
 
 import (
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node/settings"
@@ -32,13 +32,13 @@ func budgetOf(o Options, queuedBytesMax int64) *memory.Budget {
 }
 
 // kafkaFetcher matches the client id with which a Kafka broker replicates.
-var kafkaFetcher = regexp.MustCompile(`^broker-\d+-fetcher-\d+$`)
+var kafkaFetcher = lazy.Regexp(`^broker-\d+-fetcher-\d+$`)
 
 // isNode reports whether a request comes from a node of the cluster. Without an authorizer, its client id is believed.
 func (a *access) isNode(req *wire.Request) bool {
 	s := req.Session()
 	s.Authorizer = a.authorizer
-	named := peer.IsClientID(s.ClientID) || (req.Key == kmsg.Fetch.Int16() && kafkaFetcher.MatchString(s.ClientID))
+	named := peer.IsClientID(s.ClientID) || (req.Key == kmsg.Fetch.Int16() && kafkaFetcher().MatchString(s.ClientID))
 	return named && s.Has(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }
 

@@ -7,10 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // An avroTimeType is a logical type for dates or times. It counts units since 1970 or, if it has no layout, since midnight.
@@ -149,7 +150,7 @@ func uuidText(b []byte) string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:16])
 }
 
-var uuidPattern = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+var uuidPattern = lazy.Regexp(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 
 // fromLogical is the inverse of appendLogical. A value that already has the form of the underlying type is returned unchanged.
 func (t *avroType) fromLogical(v any) (any, error) {
@@ -166,7 +167,7 @@ func (t *avroType) fromLogical(v any) (any, error) {
 	case isDecimal && isNumber:
 		return t.decimalBytes(number)
 	case t.logical == "uuid" && isText:
-		if !uuidPattern.MatchString(text) {
+		if !uuidPattern().MatchString(text) {
 			return nil, fmt.Errorf("%.40q is not a UUID", text)
 		}
 		return hex.DecodeString(strings.ReplaceAll(text, "-", ""))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/units"
 )
 
@@ -50,9 +51,9 @@ var conditionPattern = sync.OnceValue(func() *regexp.Regexp {
 		pathPattern, operatorPattern, valuePattern, separatorPattern))
 })
 
-var curlyQuoted = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:` + curlyPattern + `)$`) })
+var curlyQuoted = lazy.Regexp(`^(?:` + curlyPattern + `)$`)
 
-var nameOfPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(namePattern) })
+var nameOfPath = lazy.Regexp(namePattern)
 
 // ParseFilter reads conditions such as `status = paid and items.price >= 20`. It returns nil for a blank text.
 func ParseFilter(text string, ignoreCase bool) (*Filter, error) {

@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"math"
 	"math/big"
-	"regexp"
 	"strconv"
 	"unicode/utf8"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // IsText reports whether bytes are UTF-8 without control characters other than white space.
@@ -89,14 +90,14 @@ func appendName(dst []byte, name string) []byte {
 }
 
 // looseToken matches a string, a comment, NaN or an infinity. It matches strings so that their content is left alone.
-var looseToken = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|//[^\n]*|(?s:/\*.*?\*/)|-?Infinity|NaN`)
+var looseToken = lazy.Regexp(`"(?:[^"\\]|\\.)*"|//[^\n]*|(?s:/\*.*?\*/)|-?Infinity|NaN`)
 
 // standardJSON drops comments, and turns NaN and the infinities into strings.
 func standardJSON(text []byte) []byte {
 	if json.Valid(text) {
 		return text
 	}
-	return looseToken.ReplaceAllFunc(text, func(token []byte) []byte {
+	return looseToken().ReplaceAllFunc(text, func(token []byte) []byte {
 		switch token[0] {
 		case '"':
 			return token
@@ -108,10 +109,10 @@ func standardJSON(text []byte) []byte {
 }
 
 // shortNumber matches a decimal number whose exponent is small enough to compute with.
-var shortNumber = regexp.MustCompile(`^-?\d+(\.\d+)?([eE][-+]?0*\d{1,3})?$`)
+var shortNumber = lazy.Regexp(`^-?\d+(\.\d+)?([eE][-+]?0*\d{1,3})?$`)
 
 func exactNumber(number json.Number) (*big.Rat, error) {
-	if len(number) <= digitsMax && shortNumber.MatchString(string(number)) {
+	if len(number) <= digitsMax && shortNumber().MatchString(string(number)) {
 		if exact, ok := new(big.Rat).SetString(string(number)); ok {
 			return exact, nil
 		}

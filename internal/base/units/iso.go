@@ -2,17 +2,19 @@ package units
 
 import (
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
-var durationPattern = regexp.MustCompile(`(?i)^([-+]?)P(?:([-+]?[0-9]+)D)?(T(?:([-+]?[0-9]+)H)?(?:([-+]?[0-9]+)M)?(?:([-+]?[0-9]+)(?:[.,]([0-9]{0,9}))?S)?)?$`)
+var durationPattern = lazy.Regexp(`(?i)^([-+]?)P(?:([-+]?[0-9]+)D)?` +
+	`(T(?:([-+]?[0-9]+)H)?(?:([-+]?[0-9]+)M)?(?:([-+]?[0-9]+)(?:[.,]([0-9]{0,9}))?S)?)?$`)
 
 // ParseISODuration reads an ISO 8601 duration such as PT1H or -P2DT3H, as Java's Duration.parse does.
 func ParseISODuration(text string) (time.Duration, bool) {
-	m := durationPattern.FindStringSubmatch(text)
+	m := durationPattern().FindStringSubmatch(text)
 	if m == nil || strings.EqualFold(m[3], "T") || m[2] == "" && m[3] == "" {
 		return 0, false
 	}

@@ -5,9 +5,10 @@ package units
 import (
 	"fmt"
 	"math/big"
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 const day = 24 * time.Hour
@@ -19,7 +20,7 @@ var (
 	sizeUnits = map[string]int64{
 		"": 1, "b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12, "pb": 1e15, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40, "pib": 1 << 50,
 	}
-	quantity = regexp.MustCompile(`^([0-9]{1,19}(?:\.[0-9]{1,19})?) ?([A-Za-z]*) ?`)
+	quantity = lazy.Regexp(`^([0-9]{1,19}(?:\.[0-9]{1,19})?) ?([A-Za-z]*) ?`)
 )
 
 // scale multiplies a decimal number that quantity matched by its unit, exactly, and drops the fraction.
@@ -42,7 +43,7 @@ func ParseDuration(text string) (time.Duration, error) {
 	}
 	sum := new(big.Int)
 	for first := true; first || rest != ""; first = false {
-		m := quantity.FindStringSubmatch(rest)
+		m := quantity().FindStringSubmatch(rest)
 		if m == nil || durationUnits[m[2]] == 0 {
 			return 0, refused
 		}
@@ -90,7 +91,7 @@ func FormatAge(ms int64) string {
 // ParseSize reads a number of bytes that is not negative: 10GiB, 500MB or 1024. A MB is 1,000,000 bytes.
 func ParseSize(text string) (int64, error) {
 	trimmed := strings.TrimSpace(text)
-	m := quantity.FindStringSubmatch(trimmed)
+	m := quantity().FindStringSubmatch(trimmed)
 	if m == nil || m[0] != trimmed {
 		m = []string{"", "", "?"}
 	}

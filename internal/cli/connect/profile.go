@@ -6,11 +6,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -22,8 +21,7 @@ type Profiles string
 
 const profileSuffix = ".properties"
 
-// profileName is compiled at its first use, because that takes a noticeable part of the start of every command.
-var profileName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`) })
+var profileName = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 // UserProfiles returns the profiles of this user: those in QUIRE_PROFILE_DIR, or in the system's place for configuration.
 func UserProfiles() (Profiles, error) {

@@ -9,11 +9,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
@@ -152,7 +152,7 @@ func list(env command.Env) *cobra.Command {
 }
 
 // public matches the keys whose values are shown.
-var public = regexp.MustCompile(`^(bootstrap\.servers|client\.id|acks|retries|config\.providers|admin\.username|sasl\.kerberos\.service\.name)$` +
+var public = lazy.Regexp(`^(bootstrap\.servers|client\.id|acks|retries|config\.providers|admin\.username|sasl\.kerberos\.service\.name)$` +
 	`|\.(protocol|protocols|mechanism|location|file|type|class|algorithm|ms|bytes|size|memory|idempotence)$`)
 
 func show(env command.Env) *cobra.Command {
@@ -179,7 +179,7 @@ func show(env command.Env) *cobra.Command {
 			}
 			var rows [][]string
 			for _, key := range slices.Sorted(maps.Keys(props)) {
-				if !public.MatchString(key) {
+				if !public().MatchString(key) {
 					props[key] = "(hidden)"
 				}
 				rows = append(rows, []string{key, props[key]})

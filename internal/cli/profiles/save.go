@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -185,9 +186,9 @@ func setProtocol(props client.Properties, encrypts, logsIn bool) {
 
 // Each pattern has three groups: what precedes a path, the path, and what follows.
 var (
-	wholePath    = regexp.MustCompile(`^(\s*)([^$\s].*?)(\s*)$`)
-	providerPath = regexp.MustCompile(`(\$\{[^}:]+:)([^}:]+)(:[^}]*\})`)
-	jaasPath     = regexp.MustCompile(`(\b(?:keyTab|ticketCache)\s*=\s*")([^"$][^"]*)(")`)
+	wholePath    = lazy.Regexp(`^(\s*)([^$\s].*?)(\s*)$`)
+	providerPath = lazy.Regexp(`(\$\{[^}:]+:)([^}:]+)(:[^}]*\})`)
+	jaasPath     = lazy.Regexp(`(\b(?:keyTab|ticketCache)\s*=\s*")([^"$][^"]*)(")`)
 )
 
 // makeAbsolute rewrites the relative paths in properties, resolving them against the working directory.
@@ -207,12 +208,12 @@ func makeAbsolute(props client.Properties) error {
 	}
 	for key, value := range props {
 		if props.Has("config.providers") {
-			value = rewrite(providerPath, value, dir)
+			value = rewrite(providerPath(), value, dir)
 		}
 		if strings.HasSuffix(key, ".location") || strings.HasSuffix(key, ".file") {
-			value = rewrite(wholePath, value, dir)
+			value = rewrite(wholePath(), value, dir)
 		} else if key == "sasl.jaas.config" {
-			value = rewrite(jaasPath, value, jaasEscapes.Replace(dir))
+			value = rewrite(jaasPath(), value, jaasEscapes.Replace(dir))
 		}
 		props[key] = value
 	}

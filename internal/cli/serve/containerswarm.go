@@ -8,12 +8,12 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/config"
 )
@@ -31,15 +31,15 @@ const (
 )
 
 var (
-	usesEngineNames = regexp.MustCompile(`(?m)^nameserver\s+127\.0\.0\.11\s*$`)
+	usesEngineNames = lazy.Regexp(`(?m)^nameserver\s+127\.0\.0\.11\s*$`)
 	// taskName matches SERVICE.SLOT.TASK_ID.NETWORK.
-	taskName = regexp.MustCompile(`^[^.]+\.[^.]+\.[0-9a-z]{25}\.`)
+	taskName = lazy.Regexp(`^[^.]+\.[^.]+\.[0-9a-z]{25}\.`)
 )
 
 // inSwarm reports whether the container is a task of Docker Swarm.
 func inSwarm(root string) bool {
 	resolvers, err := os.ReadFile(filepath.Join(root, "/etc/resolv.conf"))
-	if err != nil || !usesEngineNames.Match(resolvers) {
+	if err != nil || !usesEngineNames().Match(resolvers) {
 		return false
 	}
 	host, hostErr := os.Hostname()
@@ -66,7 +66,7 @@ func isTask(server, host string, own []netip.Addr) bool {
 		reverse := fmt.Sprintf("%d.%d.%d.%d.in-addr.arpa.", a.A[3], a.A[2], a.A[1], a.A[0])
 		return slices.ContainsFunc(askNameServer(server, reverse, dnsmessage.TypePTR), func(r dnsmessage.Resource) bool {
 			name, ok := r.Body.(*dnsmessage.PTRResource)
-			return ok && taskName.MatchString(name.PTR.String())
+			return ok && taskName().MatchString(name.PTR.String())
 		})
 	}
 	return true

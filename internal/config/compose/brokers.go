@@ -3,10 +3,10 @@ package compose
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/config/container"
 )
 
@@ -24,13 +24,13 @@ type Broker struct {
 const guess = "1"
 
 // substitution matches Compose's $$, $NAME and ${NAME}, the last with an operator and its argument, which may have one more of them.
-var substitution = regexp.MustCompile(`\$(?:\$|[A-Za-z_]\w*|\{\w+(?::?([-?+])((?:\$\{[^}]*}|[^}])*))?})`)
+var substitution = lazy.Regexp(`\$(?:\$|[A-Za-z_]\w*|\{\w+(?::?([-?+])((?:\$\{[^}]*}|[^}])*))?})`)
 
 // interpolate gives each of the shell's variables its default. known is false if one has none.
 func interpolate(text string) (value string, known bool) {
 	known = true
-	value = substitution.ReplaceAllStringFunc(text, func(match string) string {
-		switch m := substitution.FindStringSubmatch(match); {
+	value = substitution().ReplaceAllStringFunc(text, func(match string) string {
+		switch m := substitution().FindStringSubmatch(match); {
 		case match == "$$":
 			return "$"
 		case m[1] == "-":
@@ -70,14 +70,14 @@ func (s *service) describe() Broker {
 		if value, _ := interpolate(text); given {
 			b.Environ = append(b.Environ, e.name+"="+value)
 		}
-		_, known := interpolate(listenerHost.ReplaceAllString(text, "://:")) // no host makes a listener invalid
+		_, known := interpolate(listenerHost().ReplaceAllString(text, "://:")) // no host makes a listener invalid
 		if (!given || !known) && strings.HasPrefix(e.name, "KAFKA_") {
 			b.Guessed = append(b.Guessed, e.name)
 		}
 		b.Incomplete = b.Incomplete || strings.HasSuffix(e.name, "_COMMAND") || strings.HasSuffix(e.name, "_FILE")
 	}
 	for _, m := range slices.Concat(s.mounts("volumes", "/"), s.mounts("secrets", "/run/secrets"), s.mounts("configs", "/")) {
-		if b.Mounts = append(b.Mounts, m.target); !volumeName.MatchString(m.source) {
+		if b.Mounts = append(b.Mounts, m.target); !volumeName().MatchString(m.source) {
 			b.Writable = append(b.Writable, m.target)
 		}
 	}
@@ -114,4 +114,4 @@ func (s *service) mounts(field, dir string) (all []mount) {
 }
 
 // volumeName matches the source of a named volume, which has the owner of the image's directory, or else root.
-var volumeName = regexp.MustCompile(`^\w[\w.-]*$`)
+var volumeName = lazy.Regexp(`^\w[\w.-]*$`)

@@ -6,11 +6,11 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/config/container"
 )
@@ -24,7 +24,7 @@ const (
 )
 
 // listenerHost matches a listener's host, which may have Compose's ${NAME:-DEFAULT}.
-var listenerHost = regexp.MustCompile(`://(\$\{[^}]*}|\[[^]]*]|[^:,])*:`)
+var listenerHost = lazy.Regexp(`://(\$\{[^}]*}|\[[^]]*]|[^:,])*:`)
 
 // variable returns the variable of a setting: the one that is there, or else in the style of the service's image.
 func (s *service) variable(setting string) string {
@@ -149,7 +149,7 @@ func planCluster(cluster []*service, zooKeeper string) error {
 	for i, s := range cluster {
 		listeners := s.get("LISTENERS")
 		if listeners == "" && !s.isBitnami() {
-			listeners = listenerHost.ReplaceAllString(s.get("ADVERTISED_LISTENERS"), "://0.0.0.0:")
+			listeners = listenerHost().ReplaceAllString(s.get("ADVERTISED_LISTENERS"), "://0.0.0.0:")
 		}
 		listeners = cmp.Or(listeners, "PLAINTEXT://:9092")
 		if strings.Contains(listeners, controllerListener+"://") {

@@ -6,11 +6,12 @@ import (
 	"io"
 	"maps"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // BytesMax bounds a compose file.
@@ -19,10 +20,11 @@ const BytesMax = 1 << 20
 const flatten = "convert the output of docker compose config instead"
 
 var (
-	kafkaImage     = regexp.MustCompile(`(^|[/-])(cp-(kafka|server|enterprise-kafka)|confluent-local|(bitnami(legacy)?|apache)/kafka(-native)?|quire)([:@}]|$)`)
-	quireImage     = regexp.MustCompile(`(^|[/-])quire([:@}]|$)`)
-	zooKeeperImage = regexp.MustCompile(`(^|[/-])zookeeper([:@}]|$)`)
-	zooKeeperCall  = regexp.MustCompile(`\bzk-ready\b|\s--zookeeper\b|\bkafka-ready\b(\\\n|[^;&|\n])* -z`)
+	kafkaImage = lazy.Regexp(`(^|[/-])(cp-(kafka|server|enterprise-kafka)|confluent-local|` +
+		`(bitnami(legacy)?|apache)/kafka(-native)?|quire)([:@}]|$)`)
+	quireImage     = lazy.Regexp(`(^|[/-])quire([:@}]|$)`)
+	zooKeeperImage = lazy.Regexp(`(^|[/-])zookeeper([:@}]|$)`)
+	zooKeeperCall  = lazy.Regexp(`\bzk-ready\b|\s--zookeeper\b|\bkafka-ready\b(\\\n|[^;&|\n])* -z`)
 )
 
 // A service is an entry of services.
@@ -54,7 +56,7 @@ func (s *service) needs(name string) bool {
 	return slices.Contains(names, name) || s.dependsOn(name) && !slices.Contains(s.drop, name)
 }
 
-func (s *service) isBroker() bool { return kafkaImage.MatchString(s.field("image")) && s.runsNode() }
+func (s *service) isBroker() bool { return kafkaImage().MatchString(s.field("image")) && s.runsNode() }
 
 // runsNode tells a broker or controller from a container that only runs the image's tools.
 func (s *service) runsNode() bool {
@@ -79,7 +81,7 @@ func Convert(text, image string) (converted string, notes []string, err error) {
 	for _, s := range services {
 		if s.isBroker() {
 			brokers = append(brokers, s)
-		} else if zooKeeperImage.MatchString(s.field("image")) {
+		} else if zooKeeperImage().MatchString(s.field("image")) {
 			zooKeepers = append(zooKeepers, s)
 		}
 	}
@@ -106,7 +108,7 @@ func Convert(text, image string) (converted string, notes []string, err error) {
 		}
 	}
 	// One that runs Quire already may have data elsewhere.
-	runsQuire := func(s *service) bool { return s.field("image") == image || quireImage.MatchString(s.field("image")) }
+	runsQuire := func(s *service) bool { return s.field("image") == image || quireImage().MatchString(s.field("image")) }
 	notes = append(notes, d.addVolumes(root, slices.DeleteFunc(slices.Clone(brokers), runsQuire))...)
 	for _, s := range services {
 		if !slices.Contains(brokers, s) && !slices.Contains(zooKeepers, s) && slices.ContainsFunc(s.env, namesZooKeeper) {
@@ -114,7 +116,8 @@ func Convert(text, image string) (converted string, notes []string, err error) {
 		}
 		for _, field := range []string{"entrypoint", "command", "healthcheck"} {
 			var value any
-			if n := find(s.fields, field).value; n != nil && !slices.Contains(zooKeepers, s) && n.Decode(&value) == nil && zooKeeperCall.MatchString(fmt.Sprint(value)) {
+			if n := find(s.fields, field).value; n != nil && !slices.Contains(zooKeepers, s) &&
+				n.Decode(&value) == nil && zooKeeperCall().MatchString(fmt.Sprint(value)) {
 				notes = append(notes, fmt.Sprintf("%q asks ZooKeeper in its %s, but the brokers no longer use it. "+
 					"Wait with cub kafka-ready -b HOST:PORT, and give tools --bootstrap-server.", s.name, field))
 			}

@@ -3,18 +3,18 @@ package compose
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/config/container"
 )
 
 var (
 	// dataMount matches a mount that may hold a default log directory.
-	dataMount = regexp.MustCompile(`/var/lib/kafka|/bitnami(/kafka(/data)?)?/?([:",}\]]|$)|/tmp(/k[\w-]+-logs)?/?([:",}\]]|$)|\$`)
+	dataMount = lazy.Regexp(`/var/lib/kafka|/bitnami(/kafka(/data)?)?/?([:",}\]]|$)|/tmp(/k[\w-]+-logs)?/?([:",}\]]|$)|\$`)
 	// mountable are the log directories in which a new volume is writable.
 	mountable = []string{container.DataVolume, "/bitnami/kafka/data", "/tmp/kraft-combined-logs", "/tmp/kafka-logs"}
 )
@@ -34,7 +34,8 @@ func (d *document) addVolumes(root *yaml.Node, brokers []*service) (notes []stri
 		for _, e := range entries(mounts.value) {
 			items = append(items, oneLine(e.value))
 		}
-		if unclear || slices.ContainsFunc(items, dataMount.MatchString) || !slices.Contains(mountable, dir) || find(entries(declared.value), name).value != nil {
+		if unclear || slices.ContainsFunc(items, dataMount().MatchString) || !slices.Contains(mountable, dir) ||
+			find(entries(declared.value), name).value != nil {
 			continue
 		}
 		if item := quote(name + ":" + dir); isBlock(mounts.value) && !mounts.inherited && mounts.value.Anchor == "" {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -119,7 +120,7 @@ func names(listeners []config.ListenerAddress) (all []string) {
 	return all
 }
 
-var initialController = regexp.MustCompile(`^(\d{1,9})@(\[[^]]+]|[^:]+):(\d+):([\w-]{22})$`)
+var initialController = lazy.Regexp(`^(\d{1,9})@(\[[^]]+]|[^:]+):(\d+):([\w-]{22})$`)
 
 func (c *Config) readVoters(text string) error {
 	if text != "" && c.Properties["controller.quorum.voters"] != "" {
@@ -127,7 +128,7 @@ func (c *Config) readVoters(text string) error {
 	}
 	for i, item := range splitList(text) {
 		bad := fmt.Errorf("KAFKA_INITIAL_CONTROLLERS: entry %d must be ID@HOST:PORT:DIRECTORY_ID, with an id of its own", i+1)
-		m := initialController.FindStringSubmatch(item)
+		m := initialController().FindStringSubmatch(item)
 		if m == nil {
 			return bad
 		}

@@ -9,11 +9,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -61,7 +61,7 @@ type Config struct {
 	preview    *Preview          // nil in a container
 }
 
-var listenerHost = regexp.MustCompile(`://(\[[^]]*]|[^:]*):`)
+var listenerHost = lazy.Regexp(`://(\[[^]]*]|[^:]*):`)
 
 // Variables parses the form of os.Environ, and removes what a Windows env file adds: a byte order mark and carriage returns.
 func Variables(environ []string) map[string]string {
@@ -168,7 +168,7 @@ func (c *Config) readSettings() error {
 	case env["KAFKA_PROCESS_ROLES"] == "controller" && env["KAFKA_ADVERTISED_LISTENERS"] == "":
 		delete(env, "KAFKA_ADVERTISED_LISTENERS")
 	case env["KAFKA_ADVERTISED_LISTENERS"] != "" && env["KAFKA_LISTENERS"] == "" && c.image != bitnami:
-		env["KAFKA_LISTENERS"] = listenerHost.ReplaceAllString(env["KAFKA_ADVERTISED_LISTENERS"], "://0.0.0.0:")
+		env["KAFKA_LISTENERS"] = listenerHost().ReplaceAllString(env["KAFKA_ADVERTISED_LISTENERS"], "://0.0.0.0:")
 		c.origins["KAFKA_LISTENERS"] = c.spelling("KAFKA_ADVERTISED_LISTENERS")
 	}
 	c.advertiseHostName()

@@ -5,30 +5,30 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/config"
 )
 
 // otherImagesGuards are variables by which Bitnami's and Debezium's images secure a broker or join it to others.
 var otherImagesGuards = []struct {
-	names  *regexp.Regexp
+	names  func(string) bool
 	remedy string
 }{
-	{regexp.MustCompile(`^KAFKA_(CLIENT_(USERS|PASSWORDS)|(INTER_BROKER|CONTROLLER|BROKER)_(USER|PASSWORD))(_FILE)?$`),
+	{lazy.Matcher(`^KAFKA_(CLIENT_(USERS|PASSWORDS)|(INTER_BROKER|CONTROLLER|BROKER)_(USER|PASSWORD))(_FILE)?$`),
 		"no listener uses SASL; give one the protocol SASL_PLAINTEXT or SASL_SSL in KAFKA_LISTENER_SECURITY_PROTOCOL_MAP, or remove the variable"},
-	{regexp.MustCompile(`^KAFKA_(TLS_(\w+_)?(CLIENT_AUTH|AUTH|TYPE|TRUSTSTORE)|CERTIFICATE_PASSWORD)(_FILE)*$`),
+	{lazy.Matcher(`^KAFKA_(TLS_(\w+_)?(CLIENT_AUTH|AUTH|TYPE|TRUSTSTORE)|CERTIFICATE_PASSWORD)(_FILE)*$`),
 		"it applies to no listener that uses TLS; give one the protocol SSL or SASL_SSL in KAFKA_LISTENER_SECURITY_PROTOCOL_MAP, or remove the variable"},
-	{regexp.MustCompile(`^KAFKA_INITIAL_CONTROLLERS(_FILE)?$`), "write it as KAFKA_INITIAL_CONTROLLERS"},
-	{regexp.MustCompile(`^ZOOKEEPER_CONNECT$`), "Quire has no ZooKeeper, so several brokers need KAFKA_PROCESS_ROLES and KAFKA_CONTROLLER_QUORUM_VOTERS; then remove it"},
+	{lazy.Matcher(`^KAFKA_INITIAL_CONTROLLERS(_FILE)?$`), "write it as KAFKA_INITIAL_CONTROLLERS"},
+	{lazy.Matcher(`^ZOOKEEPER_CONNECT$`), "Quire has no ZooKeeper, so several brokers need KAFKA_PROCESS_ROLES and KAFKA_CONTROLLER_QUORUM_VOTERS; then remove it"},
 }
 
 // guardOfOtherImage returns what to do about one of otherImagesGuards that has no effect, or "" for another variable.
 func guardOfOtherImage(name string) string {
 	for _, g := range otherImagesGuards {
-		if g.names.MatchString(name) {
+		if g.names(name) {
 			return g.remedy
 		}
 	}

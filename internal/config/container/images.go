@@ -1,8 +1,9 @@
 package container
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // An image holds the rules of a Kafka image. The rules of all images apply at once, except for those below marked.
@@ -14,9 +15,9 @@ type image struct {
 	// aliases are other names of variables.
 	aliases map[string]string
 	// fromFile matches the variables whose value NAME_FILE can supply.
-	fromFile *regexp.Regexp
+	fromFile func(string) bool
 	// ignored matches variables without effect here. They get one warning, which ends with whyIgnored, or none if that is "".
-	ignored    *regexp.Regexp
+	ignored    func(string) bool
 	whyIgnored string
 	// storedID is a cluster id that the image formats with, and that a volume may have without CLUSTER_ID.
 	storedID string
@@ -30,20 +31,20 @@ var images = []*image{apache, confluent, confluentLocal, bitnami}
 
 var apache = &image{
 	settingsFile: MountedFile,
-	ignored:      regexp.MustCompile(`^(KAFKA_)?JMX_PORT$`),
+	ignored:      lazy.Matcher(`^(KAFKA_)?JMX_PORT$`),
 	whyIgnored:   "Quire has no JMX; set KAFKA_ADMIN_LISTENER=:9644 for Prometheus metrics",
 }
 
 // confluent is confluentinc/cp-kafka.
 var confluent = &image{
 	dataDirs:   []string{DataVolume},
-	ignored:    regexp.MustCompile(`^(KAFKA_)?CONFLUENT_|^KAFKA_SCHEMA_REGISTRY_URL$`),
+	ignored:    lazy.Matcher(`^(KAFKA_)?CONFLUENT_|^KAFKA_SCHEMA_REGISTRY_URL$`),
 	whyIgnored: "only Confluent Platform has such settings, and Apache Kafka ignores them too",
 }
 
 var confluentLocal = &image{
 	dataDirs:   []string{combinedLogs},
-	ignored:    regexp.MustCompile(`^KAFKA_REST_`),
+	ignored:    lazy.Matcher(`^KAFKA_REST_`),
 	whyIgnored: "the image has no REST proxy; run one in a container of its own",
 	storedID:   "4L6g3nShT-eMCtK--X86sw",
 	marked: func(env map[string]string) bool { // no other image knows this listener's protocol
@@ -65,10 +66,10 @@ var bitnami = &image{
 		"KAFKA_BROKER_PASSWORD":  "KAFKA_CLIENT_PASSWORDS",
 		"KAFKA_CLIENT_LISTENER":  "KAFKA_CLIENT_LISTENER_NAME",
 	},
-	fromFile: regexp.MustCompile(`^KAFKA_((KRAFT_)?CLUSTER_ID|INITIAL_CONTROLLERS|CFG_SASL_ENABLED_MECHANISMS|CLIENT_(USERS|PASSWORDS|LISTENER_NAME)|` +
+	fromFile: lazy.Matcher(`^KAFKA_((KRAFT_)?CLUSTER_ID|INITIAL_CONTROLLERS|CFG_SASL_ENABLED_MECHANISMS|CLIENT_(USERS|PASSWORDS|LISTENER_NAME)|` +
 		`(INTER_BROKER|CONTROLLER)_(USER|PASSWORD)|CERTIFICATE_PASSWORD|TLS_(TRUSTSTORE_FILE|TYPE|CLIENT_AUTH))$`),
 	// The start script evaluates the commands.
-	ignored: regexp.MustCompile(`^KAFKA_(ENABLE_KRAFT|CLIENT_(LISTENER_NAME|SASL_MECHANISM)|(NODE_ID|BROKER_ID|CONTROLLER_QUORUM_VOTERS)_COMMAND)$`),
+	ignored: lazy.Matcher(`^KAFKA_(ENABLE_KRAFT|CLIENT_(LISTENER_NAME|SASL_MECHANISM)|(NODE_ID|BROKER_ID|CONTROLLER_QUORUM_VOTERS)_COMMAND)$`),
 	marked: func(env map[string]string) bool {
 		return env["KAFKA_CFG_PROCESS_ROLES"]+env["KAFKA_CFG_ZOOKEEPER_CONNECT"]+env["KAFKA_CFG_LISTENERS"]+env["KAFKA_CFG_ADVERTISED_LISTENERS"] != "" &&
 			env["KAFKA_PROCESS_ROLES"] == ""
@@ -83,7 +84,7 @@ var bitnami = &image{
 // ignoredBy returns the image whose variable has no effect here, or nil.
 func ignoredBy(name string) *image {
 	for _, i := range images {
-		if i.ignored.MatchString(name) {
+		if i.ignored(name) {
 			return i
 		}
 	}

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/textfile"
 )
 
@@ -81,7 +81,7 @@ func (c *Config) readFile(name string, bytesMax int64) (raw []byte, err error) {
 }
 
 // plainPath matches a value that is safe to show, because it is a path and not a password given by mistake. keeps I2
-var plainPath = regexp.MustCompile(`^\.{0,2}(/[\w.-]+){2,}$`)
+var plainPath = lazy.Regexp(`^\.{0,2}(/[\w.-]+){2,}$`)
 
 func (c *Config) readSecret(name string) (string, error) {
 	raw, err := c.readFile(name, passwordBytesMax)

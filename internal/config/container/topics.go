@@ -3,11 +3,11 @@ package container
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -23,15 +23,15 @@ type Topic struct {
 }
 
 var (
-	topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
+	topicName = lazy.Regexp(`^[\w.-]{1,249}$`)
 	// bothPolicies matches the one value whose comma does not end a topic.
-	bothPolicies = regexp.MustCompile(`([:=])(compact,delete|delete,compact)([:,\s]|$)`)
+	bothPolicies = lazy.Regexp(`([:=])(compact,delete|delete,compact)([:,\s]|$)`)
 )
 
 func parseTopics(text string) ([]Topic, error) {
 	const both = "compact+delete"
 	var topics []Topic
-	for _, item := range splitList(bothPolicies.ReplaceAllString(text, "${1}"+both+"$3")) {
+	for _, item := range splitList(bothPolicies().ReplaceAllString(text, "${1}"+both+"$3")) {
 		t, err := parseTopic(strings.Split(strings.ReplaceAll(item, both, "compact,delete"), ":"))
 		if err == nil && slices.ContainsFunc(topics, func(other Topic) bool { return other.Name == t.Name }) {
 			err = errors.New("it is listed twice")
@@ -47,7 +47,7 @@ func parseTopics(text string) ([]Topic, error) {
 func parseTopic(fields []string) (Topic, error) {
 	fields = append(fields, "", "")
 	t := Topic{Name: fields[0], Configs: map[string]string{}}
-	if !topicName.MatchString(t.Name) || t.Name == "." || t.Name == ".." {
+	if !topicName().MatchString(t.Name) || t.Name == "." || t.Name == ".." {
 		return t, errors.New("a name has at most 249 letters, digits, dots, underscores and hyphens")
 	}
 	counts := [2]int64{-1, -1}

@@ -21,17 +21,17 @@ func (c *Config) translate(i *image) error {
 	}
 	var ignored []string
 	for _, name := range slices.Sorted(maps.Keys(c.env)) {
-		if target, ok := strings.CutSuffix(name, "_FILE"); ok && i.fromFile != nil && i.fromFile.MatchString(target) && c.env[name] != "" {
+		if target, ok := strings.CutSuffix(name, "_FILE"); ok && i.fromFile != nil && i.fromFile(target) && c.env[name] != "" {
 			file := c.take(name)
 			value, err := c.readSecret(file)
 			if err != nil {
-				if plainPath.MatchString(file) {
+				if plainPath().MatchString(file) {
 					err = fmt.Errorf("%q: %w", file, err)
 				}
 				return fmt.Errorf("%s must name a readable file: %w", name, err)
 			}
 			c.env[target], c.origins[target] = value, name
-		} else if i.ignored.MatchString(name) && !serviceLink.MatchString(name+"="+c.env[name]) {
+		} else if i.ignored(name) && !serviceLink().MatchString(name+"="+c.env[name]) {
 			ignored = append(ignored, name)
 		}
 	}

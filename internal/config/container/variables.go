@@ -3,10 +3,10 @@ package container
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -32,12 +32,12 @@ func Variable(key string) string {
 }
 
 // settingAdvice matches the advice to set a key, so that Explain can name its variable instead. It only rewords a message.
-var settingAdvice = regexp.MustCompile(`\b(set|or) ([a-z0-9.]+)=`)
+var settingAdvice = lazy.Regexp(`\b(set|or) ([a-z0-9.]+)=`)
 
 // Explain states an error in terms of the container's variables and files.
 func (c *Config) Explain(err error) string {
-	text := settingAdvice.ReplaceAllStringFunc(err.Error(), func(advice string) string {
-		if m := settingAdvice.FindStringSubmatch(advice); config.Recognized(m[2]) {
+	text := settingAdvice().ReplaceAllStringFunc(err.Error(), func(advice string) string {
+		if m := settingAdvice().FindStringSubmatch(advice); config.Recognized(m[2]) {
 			return m[1] + " " + Variable(m[2]) + "="
 		}
 		return advice
@@ -56,12 +56,12 @@ func (c *Config) Explain(err error) string {
 }
 
 // serviceLink matches the NAME=VALUE pairs that Kubernetes sets for a service whose name starts with kafka.
-var serviceLink = regexp.MustCompile(`^\w+_(SERVICE_(HOST|PORT\w*)=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
+var serviceLink = lazy.Regexp(`^\w+_(SERVICE_(HOST|PORT\w*)=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
 
 // isForImage reports whether a variable becomes a property that is not meant for the node.
 func isForImage(name, value string) bool {
 	key, _ := propertyOf(name)
-	return !config.Recognized(key) && (ignoredBy(name) != nil || serviceLink.MatchString(name+"="+value) ||
+	return !config.Recognized(key) && (ignoredBy(name) != nil || serviceLink().MatchString(name+"="+value) ||
 		slices.ContainsFunc(secrets, func(s secret) bool { return s.from == name }))
 }
 

@@ -8,10 +8,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -21,7 +21,7 @@ const debeziumDir = "/kafka/data"
 var perBrokerDirs = []string{debeziumDir + "/*", "/kafka/kafka-logs*"}
 
 // anonymousVolume matches the source of a volume that the container engine made for a VOLUME of the image.
-var anonymousVolume = regexp.MustCompile(`/volumes/[0-9a-f]{64}(/_data)?$`)
+var anonymousVolume = lazy.Regexp(`/volumes/[0-9a-f]{64}(/_data)?$`)
 
 // readMounts notes which mount points the user asked for, and can outlive the container.
 func (c *Config) readMounts() error {
@@ -35,7 +35,7 @@ func (c *Config) readMounts() error {
 		if fields := strings.Fields(mount); len(fields) > 4 {
 			const source, target = 3, 4
 			scratch := strings.HasPrefix(filesystem, "tmpfs ") && fields[target] == "/tmp"
-			c.mounts[fields[target]] = !scratch && !anonymousVolume.MatchString(fields[source])
+			c.mounts[fields[target]] = !scratch && !anonymousVolume().MatchString(fields[source])
 		}
 	}
 	return nil

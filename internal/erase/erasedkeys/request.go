@@ -6,10 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 const (
@@ -104,7 +105,7 @@ func StoredBytes(prefix string, configs map[string]string, topic string) (all, o
 	return all, ofTopic
 }
 
-var validID = regexp.MustCompile(`^[0-9a-z-]{1,40}$`)
+var validID = lazy.Regexp(`^[0-9a-z-]{1,40}$`)
 
 // Parse returns the requests among configs, oldest first. It skips invalid requests, and names them in the error.
 func Parse(prefix string, configs map[string]string) (requests []*Request, _ error) {
@@ -138,7 +139,7 @@ func decode(id string, text []byte) (*Request, error) {
 		return nil, err
 	case r.Version != version:
 		return nil, fmt.Errorf("it has version %d, and this release reads %d", r.Version, version)
-	case !validID.MatchString(id) || len(r.Ends) == 0:
+	case !validID().MatchString(id) || len(r.Ends) == 0:
 		return nil, errors.New("its id is invalid, or it names no partition")
 	}
 	return r, r.CheckKeys()

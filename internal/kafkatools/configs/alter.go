@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/kafkatools/javacompat"
 	"github.com/quire-log/quire/internal/kafkatools/toolclient"
@@ -400,7 +400,7 @@ func (c *configsCommand) describeQuotas(ctx context.Context) error {
 	return nil
 }
 
-var credentialPattern = regexp.MustCompile(`^(?:iterations=(-?[0-9]*),)?password=(.*)$`)
+var credentialPattern = lazy.Regexp(`^(?:iterations=(-?[0-9]*),)?password=(.*)$`)
 
 // alterCredentials changes a user's SCRAM credentials. It sends the salted password, never the password itself.
 func (c *configsCommand) alterCredentials(ctx context.Context, ch *configChange, set, remove []string) error {
@@ -413,7 +413,7 @@ func (c *configsCommand) alterCredentials(ctx context.Context, ch *configChange,
 		req.Deletions = append(req.Deletions, d)
 	}
 	for _, mechanism := range set {
-		m := credentialPattern.FindStringSubmatch(ch.set[mechanism])
+		m := credentialPattern().FindStringSubmatch(ch.set[mechanism])
 		if m == nil {
 			return javacompat.Throw(javacompat.IllegalArgument, fmt.Sprintf("Invalid credential property %s=%s", strings.ReplaceAll(mechanism, "-", "_"), ch.set[mechanism]))
 		}

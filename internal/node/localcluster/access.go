@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/security/auth"
 )
@@ -47,7 +47,7 @@ func (a Access) IsZero() bool {
 	return len(a.Users) == 0 && !a.TLS && a.ACLs == nil && a.ContainerHost == ""
 }
 
-var hostName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
+var hostName = lazy.Regexp(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
 
 // Check refuses options that no client could use, or that hold a misspelt name.
 func (a Access) Check() error {
@@ -80,7 +80,7 @@ func (a Access) Check() error {
 		}
 	}
 	ip := net.ParseIP(a.ContainerHost)
-	if a.ContainerHost != "" && (ip.IsUnspecified() || (ip == nil && !hostName.MatchString(a.ContainerHost))) {
+	if a.ContainerHost != "" && (ip.IsUnspecified() || (ip == nil && !hostName().MatchString(a.ContainerHost))) {
 		return fmt.Errorf("the container host is %q: expected a name for this machine, such as host.docker.internal", a.ContainerHost)
 	}
 	return nil

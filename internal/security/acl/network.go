@@ -3,9 +3,10 @@ package acl
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // IsNetwork reports whether the host of an ACL is meant as a network, in CIDR notation.
@@ -39,12 +40,12 @@ func addresses(host string) (_ netip.Prefix, problem string) {
 
 // Kafka accepts more than netip.ParsePrefix, such as leading zeros. A DENY that it has stored must apply here too.
 var (
-	network4     = regexp.MustCompile(`^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})/(\d{1,2})$`)
-	leadingZeros = regexp.MustCompile(`\b0+([[:xdigit:]])`)
+	network4     = lazy.Regexp(`^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})/(\d{1,2})$`)
+	leadingZeros = lazy.Regexp(`\b0+([[:xdigit:]])`)
 )
 
 func parseNetwork4(text string) (_ netip.Prefix, problem string) {
-	match := network4.FindStringSubmatch(text)
+	match := network4().FindStringSubmatch(text)
 	if match == nil {
 		return netip.Prefix{}, "Could not parse [" + text + "]"
 	}
@@ -71,7 +72,7 @@ func parseNetwork6(text string) (_ netip.Prefix, problem string) {
 	if strings.HasPrefix(bare, "[") && strings.HasSuffix(bare, "]") {
 		bare = bare[1 : len(bare)-1]
 	}
-	addr, err := netip.ParseAddr(leadingZeros.ReplaceAllString(bare, "$1"))
+	addr, err := netip.ParseAddr(leadingZeros().ReplaceAllString(bare, "$1"))
 	if err != nil {
 		return netip.Prefix{}, "Could not parse [" + address + "]"
 	} else if addr.Is4In6() {

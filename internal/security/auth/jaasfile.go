@@ -4,17 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/textfile"
 )
 
 // A JAASFile holds the login modules of a JAAS file by section, such as KafkaServer or KafkaClient.
 type JAASFile map[string][]LoginModule
 
-var systemProperty = regexp.MustCompile(`\$\{[^{}]+\}`)
+var systemProperty = lazy.Regexp(`\$\{[^{}]+\}`)
 
 // LoadJAASFile reads the file that -Djava.security.auth.login.config names in jvmOptions, the value of KAFKA_OPTS.
 // It returns nil if none is named. As in Java, ${name} in an option's value is the system property -Dname.
@@ -82,7 +82,7 @@ func parseJAASFile(text string, system map[string]string) (JAASFile, error) {
 func (m LoginModule) expand(system map[string]string) bool {
 	all := true
 	for key, value := range m.Options {
-		m.Options[key] = systemProperty.ReplaceAllStringFunc(value, func(text string) string {
+		m.Options[key] = systemProperty().ReplaceAllStringFunc(value, func(text string) string {
 			value, ok := system[text[2:len(text)-1]]
 			all = all && ok
 			return value

@@ -13,9 +13,9 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/textfile"
 )
 
@@ -38,7 +38,7 @@ func ReadFile(path string) ([]byte, error) {
 
 // pemBlock finds what pem.Decode finds, and also what stands in one line of a properties file, with blanks for the line breaks.
 // The second group are headers.
-var pemBlock = regexp.MustCompile(`-----BEGIN ([A-Z0-9 ]+)-----((?:\s*[^\r\n:]*:[^\r\n]*[\r\n]+)*)([A-Za-z0-9+/=\s]+)-----END ([A-Z0-9 ]+)-----`)
+var pemBlock = lazy.Regexp(`-----BEGIN ([A-Z0-9 ]+)-----((?:\s*[^\r\n:]*:[^\r\n]*[\r\n]+)*)([A-Za-z0-9+/=\s]+)-----END ([A-Z0-9 ]+)-----`)
 
 // pemBlocks calls each for the blocks in b whose label ends in suffix.
 func pemBlocks(b []byte, suffix string, each func(label string, der []byte) error) error {
@@ -46,7 +46,7 @@ func pemBlocks(b []byte, suffix string, each func(label string, der []byte) erro
 	if err != nil {
 		return err
 	}
-	for _, m := range pemBlock.FindAllSubmatch(b, -1) {
+	for _, m := range pemBlock().FindAllSubmatch(b, -1) {
 		label := string(m[1])
 		if !strings.HasSuffix(label, suffix) || label != string(m[4]) {
 			continue

@@ -8,11 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // The tags of a GeneralName (RFC 5280, 4.2.1.6).
@@ -54,12 +55,12 @@ func checkNameConstraints(path []*x509.Certificate) error {
 	return nil
 }
 
-var hostName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]*(\.[a-z0-9][a-z0-9-]*)*$`)
+var hostName = lazy.Regexp(`^[a-z0-9][a-z0-9-]*(\.[a-z0-9][a-z0-9-]*)*$`)
 
 // permitsCommonName checks the common name of a certificate without host names as its host name, as Java does.
 func permitsCommonName(authority, cert *x509.Certificate) bool {
 	host := strings.ToLower(cert.Subject.CommonName)
-	if len(cert.DNSNames) > 0 || !hostName.MatchString(host) || net.ParseIP(host) != nil {
+	if len(cert.DNSNames) > 0 || !hostName().MatchString(host) || net.ParseIP(host) != nil {
 		return true
 	}
 	within := func(domain string) bool {

@@ -4,18 +4,18 @@ import (
 	"crypto/tls"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
 // javaRestriction matches the system and security properties by which a JVM admits fewer peers.
-var javaRestriction = regexp.MustCompile(`^(jdk\.tls\.(disabledAlgorithms|namedGroups|server\.(protocols|cipherSuites|SignatureSchemes))|` +
+var javaRestriction = lazy.Regexp(`^(jdk\.tls\.(disabledAlgorithms|namedGroups|server\.(protocols|cipherSuites|SignatureSchemes))|` +
 	`jdk\.certpath\.disabledAlgorithms|jdk\.security\.caDistrustPolicies|ocsp\.enable|security\.provider\.\d+|com\.redhat\.fips)$`)
 
 // CheckJava refuses the settings and JVM options that restrict Java's TLS in a way that Go's cannot follow.
@@ -36,7 +36,7 @@ func (s Settings) CheckJava() error {
 		maps.Copy(properties, file.Values)
 	}
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
-		if value := strings.TrimSpace(properties[key]); javaRestriction.MatchString(key) && value != "" && value != "false" {
+		if value := strings.TrimSpace(properties[key]); javaRestriction().MatchString(key) && value != "" && value != "false" {
 			return fmt.Errorf("the JVM property %s restricts TLS, and would be ignored: use ssl.enabled.protocols, ssl.cipher.suites or ssl.crl.location, and remove it", key)
 		}
 	}

@@ -2,11 +2,11 @@ package avroschema
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/serde/orderedjson"
 )
 
@@ -16,13 +16,13 @@ func (f *Field) hasQuotedNumber() bool {
 	return isFloat && f.Default.Kind() == orderedjson.String
 }
 
-var javaDouble = regexp.MustCompile(
+var javaDouble = lazy.Regexp(
 	`^[-+]?(NaN|Infinity|((\d+\.?\d*|\.\d+)([eE][-+]?\d+)?|0[xX][[:xdigit:].]+[pP][-+]?\d+)[fFdD]?)$`)
 
 // parseJavaDouble accepts what Java's Double.parseDouble accepts.
 func parseJavaDouble(text string) (_ float64, ok bool) {
 	text = strings.TrimFunc(text, func(r rune) bool { return r <= ' ' })
-	if !javaDouble.MatchString(text) {
+	if !javaDouble().MatchString(text) {
 		return 0, false
 	}
 	if strings.HasSuffix(text, "NaN") {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -12,6 +11,7 @@ import (
 	"github.com/dlclark/regexp2/v2"
 	"github.com/dlclark/regexp2/v2/syntax"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/serde/schema"
 )
 
@@ -32,13 +32,13 @@ const (
 )
 
 // patternToken matches a quotation, an escape, a character class, a repetition or a stray brace.
-var patternToken = regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\\[pPxN]\{[^}]*\}|\\.|\[\^?\]?(?:\\.|[^\]\\])*\]|\{\d+(?:,\d*)?\}|\{`)
+var patternToken = lazy.Regexp(`(?s)\\Q.*?(?:\\E|$)|\\[pPxN]\{[^}]*\}|\\.|\[\^?\]?(?:\\.|[^\]\\])*\]|\{\d+(?:,\d*)?\}|\{`)
 
 // javaClass matches an escape, and with it the character classes that only Java has.
-var javaClass = regexp.MustCompile(`(?s)\\[pP]\{[^}]*\}|\\.`)
+var javaClass = lazy.Regexp(`(?s)\\[pP]\{[^}]*\}|\\.`)
 
 // inlineFlags matches the start of a group that sets flags.
-var inlineFlags = regexp.MustCompile(`\(\?[-a-zA-Z]+[:)]`)
+var inlineFlags = lazy.Regexp(`\(\?[-a-zA-Z]+[:)]`)
 
 // withoutCaseFlag replaces the flag i by one that hardly matters for a name.
 var withoutCaseFlag = strings.NewReplacer("i", "s", "I", "s")
@@ -53,7 +53,7 @@ var asciiClasses = map[string]string{`\p{Alnum}`: `a-zA-Z0-9`, `\p{ASCII}`: `\x0
 
 // compilePattern compiles a pattern for the names of properties in a comparison.
 func compilePattern(source string) (*pattern, error) {
-	exactCase := inlineFlags.ReplaceAllStringFunc(source, withoutCaseFlag.Replace)
+	exactCase := inlineFlags().ReplaceAllStringFunc(source, withoutCaseFlag.Replace)
 	p, err := compileExactly(exactCase)
 	if reason, ok := errors.AsType[*syntax.Error](err); ok {
 		reason.Expr = shortened(source)
@@ -69,12 +69,12 @@ func compileExactly(source string) (*pattern, error) {
 	if len(source) > PatternBytesMax {
 		return nil, fmt.Errorf("the pattern is longer than %d bytes", PatternBytesMax)
 	}
-	for _, token := range patternToken.FindAllString(source, -1) {
+	for _, token := range patternToken().FindAllString(source, -1) {
 		if token == "{" {
 			return nil, errors.New(`the pattern has a { that begins no repetition; write \{ for the character`)
 		}
 	}
-	compiled, err := regexp2.Compile(patternToken.ReplaceAllStringFunc(source, translateToken))
+	compiled, err := regexp2.Compile(patternToken().ReplaceAllStringFunc(source, translateToken))
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func translateToken(token string) string {
 	if ranges := asciiClasses[token]; ranges != "" {
 		return "[" + ranges + "]"
 	}
-	return javaClass.ReplaceAllStringFunc(token, func(escape string) string {
+	return javaClass().ReplaceAllStringFunc(token, func(escape string) string {
 		return cmp.Or(asciiClasses[escape], translateEscape(escape))
 	})
 }

@@ -5,10 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // The limits of Parse. They are those of Confluent's registry.
@@ -35,10 +36,10 @@ func Parse(text string, options Options) (*Value, error) {
 		return parser{&validTokens{text: text}, options}.parse(text)
 	}
 	if options.Comments && strings.Contains(text, "/") {
-		text = stringOrComment.ReplaceAllStringFunc(text, blankComment)
+		text = stringOrComment().ReplaceAllStringFunc(text, blankComment)
 	}
 	if options.NonFinite && (strings.Contains(text, "NaN") || strings.Contains(text, "Infinity")) {
-		text = stringOrNonFinite.ReplaceAllStringFunc(text, quoteNonFinite)
+		text = stringOrNonFinite().ReplaceAllStringFunc(text, quoteNonFinite)
 	}
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.UseNumber()
@@ -61,7 +62,7 @@ func (p parser) parse(text string) (*Value, error) {
 }
 
 // stringOrComment matches strings too, so that their content is left alone. A comment without an end reaches to the end of the text.
-var stringOrComment = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"?|//[^\r\n]*|/\*.*?(?:\*/|$)`)
+var stringOrComment = lazy.Regexp(`(?s)"(?:[^"\\]|\\.)*"?|//[^\r\n]*|/\*.*?(?:\*/|$)`)
 
 // blankComment turns a comment into spaces and keeps its line ends, so that an error names the right place.
 func blankComment(token string) string {
@@ -78,7 +79,7 @@ func blankComment(token string) string {
 }
 
 // stringOrNonFinite takes a colon along, so that a member's name stays invalid without its quotes.
-var stringOrNonFinite = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"?|(?:NaN|-?Infinity)(?:\s*:)?`)
+var stringOrNonFinite = lazy.Regexp(`(?s)"(?:[^"\\]|\\.)*"?|(?:NaN|-?Infinity)(?:\s*:)?`)
 
 func quoteNonFinite(token string) string {
 	if token[0] == '"' {

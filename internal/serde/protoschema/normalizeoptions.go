@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"math"
 	"math/big"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // normalOptions sorts options by name. An option whose extension is known gets its full name, and is merged with its repetitions
@@ -39,11 +40,11 @@ func normalOptions(scope *symbol, options []option) []option {
 	return mapped(normal, func(o option) option { return option{o.name, normalValue(scope, o.value)} })
 }
 
-var namePart = regexp.MustCompile(`\([^)]*\)|[^.]+`)
+var namePart = lazy.Regexp(`\([^)]*\)|[^.]+`)
 
 // nest turns the path a.b and the value v into the value {a: {b: v}}.
 func nest(path string, v value) value {
-	for _, name := range slices.Backward(namePart.FindAllString(path, -1)) {
+	for _, name := range slices.Backward(namePart().FindAllString(path, -1)) {
 		if name[0] == '(' {
 			name = "[" + name[1:len(name)-1] + "]"
 		}
@@ -120,8 +121,8 @@ func normalValue(scope *symbol, v value) value {
 
 // The patterns bound the digits and the exponent, and so the cost of a number. A longer one stays as it is.
 var (
-	isInteger = regexp.MustCompile(`^-?(0[xX][[:xdigit:]]{1,500}|\d{1,500})$`).MatchString
-	isDecimal = regexp.MustCompile(`^-?(\d{1,500}\.?\d{0,500}|\.\d{1,500})([eE][-+]?[0-4]?\d?\d)?$`).MatchString
+	isInteger = lazy.Matcher(`^-?(0[xX][[:xdigit:]]{1,500}|\d{1,500})$`)
+	isDecimal = lazy.Matcher(`^-?(\d{1,500}\.?\d{0,500}|\.\d{1,500})([eE][-+]?[0-4]?\d?\d)?$`)
 )
 
 // normalNumber writes a number in decimal and without an exponent. Like Confluent's registry, it rounds to three places.

@@ -1,12 +1,13 @@
 package protoschema
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/bufbuild/protocompile/ast"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 func (r *textReader) options(n *ast.CompactOptionsNode) []option {
@@ -61,9 +62,9 @@ func (r *textReader) value(node ast.ValueNode) value {
 }
 
 // isWord reports whether Confluent's registry can read a text that has no quotes.
-var isWord = regexp.MustCompile(`^[\w.-]+$`).MatchString
+var isWord = lazy.Matcher(`^[\w.-]+$`)
 
-var escapeSequence = regexp.MustCompile(`\\([0-7]{1,3}|[xX][[:xdigit:]]{1,2}|.)`)
+var escapeSequence = lazy.Regexp(`\\([0-7]{1,3}|[xX][[:xdigit:]]{1,2}|.)`)
 
 // string returns a string as Confluent's registry reads it: a numeric escape is a character and not a byte, and \u is just u.
 func (r *textReader) string(n ast.StringValueNode) string {
@@ -75,7 +76,7 @@ func (r *textReader) string(n ast.StringValueNode) string {
 
 func (r *textReader) literal(n ast.Node) string {
 	quoted := strings.ToValidUTF8(r.raw(n), "\uFFFD")
-	return escapeSequence.ReplaceAllStringFunc(quoted[1:len(quoted)-1], func(escape string) string {
+	return escapeSequence().ReplaceAllStringFunc(quoted[1:len(quoted)-1], func(escape string) string {
 		digits, base := escape[1:], 8
 		if digits[0] == 'x' || digits[0] == 'X' {
 			digits, base = digits[1:], 16

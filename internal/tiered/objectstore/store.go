@@ -12,11 +12,11 @@ import (
 	"net/url"
 	"path"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
@@ -38,8 +38,8 @@ var errStalled = fmt.Errorf("the store made no progress for %v", stallTimeout)
 
 // These patterns match typos in a URL that would otherwise become part of the prefix, or of a parameter's value.
 var (
-	misplacedSpace     = regexp.MustCompile(`^s3://[^/]*\s|\s/*(\?|$)|\?.*\s`)
-	misplacedParameter = regexp.MustCompile(`^s3://[^?]*([&;,\s](endpoint|region|path-style|sse|sse-kms-key-id)=|endpoint=http)`)
+	misplacedSpace     = lazy.Regexp(`^s3://[^/]*\s|\s/*(\?|$)|\?.*\s`)
+	misplacedParameter = lazy.Regexp(`^s3://[^?]*([&;,\s](endpoint|region|path-style|sse|sse-kms-key-id)=|endpoint=http)`)
 )
 
 // A DamagedError means that the store answers, but an object is missing or corrupt.
@@ -74,9 +74,9 @@ func Open(address string, files vfs.FS) (Store, error) {
 	switch {
 	case strings.Contains(address, "@"):
 		return nil, errors.New("the URL must not hold credentials: use AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile or a role")
-	case misplacedSpace.MatchString(address):
+	case misplacedSpace().MatchString(address):
 		return nil, errors.New("the URL has a space outside the prefix, or at its end")
-	case misplacedParameter.MatchString(address):
+	case misplacedParameter().MatchString(address):
 		return nil, errors.New(`the first parameter must follow a "?": s3://BUCKET/PREFIX?endpoint=URL&path-style=true`)
 	case strings.Count(address, "?") > 1:
 		return nil, errors.New(`the URL has a second "?": separate parameters with "&"`)

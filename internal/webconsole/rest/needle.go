@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/serde"
 )
@@ -20,14 +21,14 @@ type needle struct {
 	member *regexp.Regexp
 }
 
-var jsonViewLine = regexp.MustCompile(`^\s*("(?:[^"\\]|\\.)*")\s*:\s+("(?:[^"\\]|\\.)*"|[-+.\w]{1,100}|\{\}?|\[\]?),?\s*$`)
+var jsonViewLine = lazy.Regexp(`^\s*("(?:[^"\\]|\\.)*")\s*:\s+("(?:[^"\\]|\\.)*"|[-+.\w]{1,100}|\{\}?|\[\]?),?\s*$`)
 
 func newNeedle(text string, ignoreCase bool) needle {
 	if ignoreCase {
 		text = strings.ToLower(text)
 	}
 	n := needle{text: []byte(text), ignoreCase: ignoreCase}
-	if m := jsonViewLine.FindStringSubmatch(strings.ToValidUTF8(text, "\uFFFD")); m != nil {
+	if m := jsonViewLine().FindStringSubmatch(strings.ToValidUTF8(text, "\uFFFD")); m != nil {
 		end := `\s*[,}]`
 		if m[2] == "{" || m[2] == "[" {
 			end = ""
@@ -54,8 +55,8 @@ type textSearch struct {
 
 var (
 	// escapes are how the console shows invisible characters.
-	escapes  = regexp.MustCompile(`(\\u[0-9a-f]{4})+`)
-	hexBytes = regexp.MustCompile(`^[0-9a-f]{2}( [0-9a-f]{2})*$`)
+	escapes  = lazy.Regexp(`(\\u[0-9a-f]{4})+`)
+	hexBytes = lazy.Regexp(`^[0-9a-f]{2}( [0-9a-f]{2})*$`)
 )
 
 // newTextSearch returns nil for an empty text.
@@ -64,10 +65,10 @@ func newTextSearch(text string, ignoreCase bool) *textSearch {
 		return nil
 	}
 	s := &textSearch{needles: []needle{newNeedle(text, ignoreCase)}}
-	if plain := escapes.ReplaceAllStringFunc(text, unescape); plain != text {
+	if plain := escapes().ReplaceAllStringFunc(text, unescape); plain != text {
 		s.needles = append(s.needles, newNeedle(plain, ignoreCase))
 	}
-	if hexBytes.MatchString(text) {
+	if hexBytes().MatchString(text) {
 		s.hex = text
 	}
 	return s

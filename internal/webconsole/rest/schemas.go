@@ -3,9 +3,9 @@ package rest
 import (
 	"cmp"
 	"context"
-	"regexp"
 	"slices"
 
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -16,11 +16,11 @@ import (
 const subjectsMax = 5000
 
 // topicSubject matches the subject of a topic's keys or values, in any context of the registry.
-var topicSubject = regexp.MustCompile(`^(?::\.[^:]*:)?(.+)-(?:key|value)$`)
+var topicSubject = lazy.Regexp(`^(?::\.[^:]*:)?(.+)-(?:key|value)$`)
 
 // hidesSubject reports whether a subject is named after a topic that the caller may not describe. keeps I3
 func (c *call) hidesSubject(subject string) bool {
-	m := topicSubject.FindStringSubmatch(subject)
+	m := topicSubject().FindStringSubmatch(subject)
 	return m != nil && !c.seesTopic(m[1])
 }
 
@@ -50,7 +50,7 @@ func (c *call) registry() (*serde.Registry, error) {
 
 func (c *call) encoder(subject, message string) (*serde.Encoder, error) {
 	if c.hidesSubject(subject) {
-		return nil, c.forbidden(acl.Describe, acl.Topic, topicSubject.FindStringSubmatch(subject)[1])
+		return nil, c.forbidden(acl.Describe, acl.Topic, topicSubject().FindStringSubmatch(subject)[1])
 	}
 	registry, err := c.registry()
 	if err != nil {

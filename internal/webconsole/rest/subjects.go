@@ -90,7 +90,7 @@ func describeSubject(c *call) (any, error) {
 	if registry.IsBuiltIn() {
 		page.Allowed = append(page.Allowed, schemaregistry.MayChange(c.session, name)...)
 	}
-	if m := topicSubject.FindStringSubmatch(name); m != nil && c.node.Image().Topic(m[1]) != nil && c.seesTopic(m[1]) {
+	if m := topicSubject().FindStringSubmatch(name); m != nil && c.node.Image().Topic(m[1]) != nil && c.seesTopic(m[1]) {
 		page.Topic = m[1]
 	}
 	return page, nil

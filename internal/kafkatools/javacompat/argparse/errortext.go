@@ -1,22 +1,23 @@
 package argparse
 
 import (
-	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // Scripts match error messages, so these keep argparse4j's line breaks and justification.
 const errorWidth = 75
 
 // errorPiece matches what stays on one line: opening brackets, a number or word, hyphens or closing punctuation, then blanks.
-var errorPiece = regexp.MustCompile(`[(\[{"]*(?:'?-?\d+(?:[.,]\d+)*)?[^- \n()\[\]{}"!%.,:;?]*(?:-+|[)\]}"!%.,:;?']+)? *\n?`)
+var errorPiece = lazy.Regexp(`[(\[{"]*(?:'?-?\d+(?:[.,]\d+)*)?[^- \n()\[\]{}"!%.,:;?]*(?:-+|[)\]}"!%.,:;?']+)? *\n?`)
 
 // wrapError wraps a message, and justifies every line that it ends itself.
 func wrapError(message string) string {
 	var out strings.Builder
 	line := ""
-	for _, piece := range errorPiece.FindAllString(message, -1) {
+	for _, piece := range errorPiece().FindAllString(message, -1) {
 		width := utf8.RuneCountInString(line)
 		if width+utf8.RuneCountInString(piece) > errorWidth {
 			out.WriteString(justify(line, errorWidth-width) + "\n")

@@ -5,9 +5,10 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/dlclark/regexp2/v2"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // Kerberos is a value of sasl.kerberos.principal.to.local.rules.
@@ -25,7 +26,7 @@ type kerberosRule struct {
 	suffix     string
 }
 
-var parameter = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\d*`) })
+var parameter = lazy.Regexp(`\$\d*`)
 
 // ParseKerberos reads a comma-separated list of DEFAULT and RULE:[n:format](pattern)s/from/to/g/L.
 func ParseKerberos(text, defaultRealm string) (*Kerberos, error) {
