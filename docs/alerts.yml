@@ -243,11 +243,11 @@ groups:
           description: quire mirror status names the cause and the fix. The copy keeps its records.
           runbook_url: docs/how-to/standby.md#when-a-topic-stops
       - alert: QuireMirrorNeedsAttention
-        expr: max by (job, topic) (quire_finding{kind="mirror", level="warning"})
+        expr: max by (job, topic) (quire_finding{kind="mirror", level="warning"}) or max by (job) (quire_mirror_failures) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: The copy of topic {{ $labels.topic }} in {{ $labels.job }} needs attention
+          summary: The mirror {{ with $labels.topic }}of topic {{ . }} {{ end }}in {{ $labels.job }} needs attention
           description: The mirror reports a finding, or a promotion or failover is not complete. quire mirror status says which.
           runbook_url: docs/how-to/standby.md#watch-the-mirror
       - alert: QuireRetentionOverdue

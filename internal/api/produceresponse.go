@@ -164,6 +164,9 @@ func appendRecordErrors(b []byte, err error, flexible bool) []byte {
 	if unavailable, ok := errors.AsType[*schemaregistry.UnavailableError](err); ok {
 		return wire.AppendString(wire.AppendArrayLen(b, 0, flexible), unavailable.Error(), flexible)
 	}
+	if readOnly, ok := errors.AsType[*replica.ReadOnlyError](err); ok {
+		return wire.AppendString(wire.AppendArrayLen(b, 0, flexible), readOnly.Error(), flexible)
+	}
 	var invalid *record.InvalidError
 	if err == nil || !errors.As(err, &invalid) || len(invalid.Records) == 0 {
 		b = wire.AppendArrayLen(b, 0, flexible)

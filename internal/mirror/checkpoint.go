@@ -34,7 +34,7 @@ func (c *checkpointer) checkpoint(ctx context.Context) error {
 	var partitions []*partition
 	var needsCut bool
 	c.locked(func() {
-		view, needsCut = c.view, c.hold.bytes > 0 || (c.hold.possible && !c.hold.whole)
+		view, needsCut = c.view, c.hold.bytes > 0 || c.offsetsAhead || (c.hold.possible && !c.hold.whole)
 		partitions = slices.DeleteFunc(slices.Collect(c.partitions), (*partition).stopped)
 	})
 	if view == nil || len(partitions) == 0 {
@@ -96,7 +96,10 @@ func (c *checkpointer) copyGroupsEarly(ctx context.Context, view *client.View) e
 	if err != nil || !c.groups.due(groups, ends) {
 		return err
 	}
-	c.locked(c.needCut)
+	c.locked(func() {
+		c.offsetsAhead = true
+		c.needCut()
+	})
 	return c.copyGroups(ctx, groups, ends)
 }
 
@@ -139,7 +142,7 @@ func (c *checkpointer) reachCut(ctx context.Context, view *client.View, partitio
 		return err
 	}
 	c.locked(func() {
-		c.hold.whole = c.hold.on
+		c.hold.whole, c.offsetsAhead = c.hold.on, false
 		for p := range c.partitions {
 			end, inCut := cut.Ends[p.TopicPartition]
 			c.hold.whole = c.hold.whole && (p.stopped() || (inCut && p.markersEnd <= end))

@@ -85,7 +85,10 @@ func (l *link) compareOnce(
 	w.original.shift = transfer.ProducerShift
 	w.Topic, w.Partition = p.Topic, p.Partition
 	w.Behind, w.Expired = max(from.end-max(end, from.start), 0), max(min(to.start, end)-from.start, 0)
-	if err := w.run(ctx); err != nil {
+	if err = w.run(ctx); err == nil && w.Difference == "" {
+		w.Difference, err = w.unmatched.findAbortedTombstone(ctx, newCursor(l.source, from.log, start, w.end, rules.rate))
+	}
+	if err != nil {
 		return Comparison{}, err
 	}
 	if w.Difference == "" && from.end < end {

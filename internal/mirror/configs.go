@@ -171,6 +171,10 @@ func (c *copier) copyTopicConfigs(ctx context.Context, fit *configFit, name stri
 	if still, err := c.isStillSource(ctx, name, m); !still {
 		return err
 	}
+	// A process that was suspended may not know of a promotion.
+	if described, err := c.target.quick.Describe(ctx, ""); err != nil || described[name].Mirror.State != c.origin {
+		return c.target.blame(err)
+	}
 	var request client.ConfigChanges
 	for key, value := range changes {
 		request.Add(kmsg.ConfigResourceTypeTopic, name, key, value)

@@ -29,6 +29,7 @@ type copier struct {
 	fetchers, writers map[string]*worker // by address
 	warnings          map[string]warning // by subject
 	queuedBytes       int
+	offsetsAhead      bool // see run
 	copiedBytes       int64
 	hold              hold
 }

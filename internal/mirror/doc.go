@@ -11,7 +11,7 @@
 //	I5  a group's offset is never set beyond the copy's end, nor while the group has members. It is lowered only if a mirror had set it
 //	I6  run.Whole means that every transaction has all its markers in the copy or none, and that the group offsets match
 //	I7  a promotion opens a topic only after it had all that the source had at one idle moment. It reports what the source got later
-//	I8  safety does not depend on the lease: appends, changes of state and offset commits are conditional at the brokers
+//	I8  safety does not depend on the lease: appends, changes of state and consumers' offsets are conditional at the brokers
 //
 // A copier has one goroutine that fetches from each source broker, one that writes to each target broker, and a few periodic ones.
 // All end with its context. Batches wait between them in memory, which queuedBytesMax and heldBytesMax bound.

@@ -13,6 +13,8 @@ import (
 type Failover struct {
 	Status          // of its topics
 	Open   []string // those that are open already
+	// Expected is what Run would say about transactions and group offsets if the mirror wrote nothing more.
+	Expected FailoverResult
 
 	link          *link
 	copies, moved []string
@@ -31,6 +33,8 @@ type FailoverResult struct {
 	Topics []FailedOver
 	// Transactions means that the topics have any. Whole means that none is in them in part, and that the group offsets match.
 	Transactions, Whole bool
+	// OffsetsAhead means that a group may have passed records whose results are missing in other topics.
+	OffsetsAhead bool
 }
 
 // NewFailover plans to open the named topics, or all copies. A topic that has moved to another cluster is opened only if it is named.
@@ -56,7 +60,10 @@ func (f *Failover) plan(ctx context.Context, topics []string) error {
 		}
 	}
 	f.Open, f.copies = target.split(f.copies, private.Promoted)
-	f.Status, _, err = f.link.status(ctx, survey{}, target, slices.Concat(f.copies, f.moved))
+	var last run
+	f.Status, last, err = f.link.status(ctx, survey{}, target, slices.Concat(f.copies, f.moved))
+	f.Expected = FailoverResult{Whole: last.Whole, OffsetsAhead: last.OffsetsAhead}
+	f.Expected.Transactions = slices.ContainsFunc(f.Topics, func(t TopicStatus) bool { return t.transactions })
 	return err
 }
 
@@ -75,7 +82,7 @@ func (s survey) split(names []string, state private.MirrorState) (in, others []s
 // Run opens the topics. It tries until ctx ends.
 func (f *Failover) Run(ctx context.Context) (result FailoverResult, _ error) {
 	l := f.link
-	if _, err := l.target.setStates(ctx, f.moved, "", private.Moved); err != nil || len(f.copies) == 0 {
+	if _, err := l.target.changeMirrors(ctx, f.moved, reopen); err != nil || len(f.copies) == 0 {
 		return result, err
 	}
 	var last run
@@ -100,7 +107,7 @@ func (f *Failover) Run(ctx context.Context) (result FailoverResult, _ error) {
 		return result, err
 	}
 	describe := func(t *table) {
-		result = FailoverResult{Whole: last.Whole}
+		result = FailoverResult{Whole: last.Whole, OffsetsAhead: last.OffsetsAhead}
 		for _, status := range f.Topics[:len(f.copies)] {
 			d := f.described[status.Topic]
 			topic := FailedOver{status, get[ending](t, endingKey(d.ID)), aborted[status.Topic]}
@@ -112,6 +119,7 @@ func (f *Failover) Run(ctx context.Context) (result FailoverResult, _ error) {
 			result.Transactions = result.Transactions || stored.Transactions || topic.Aborted > 0
 			wasCopied := stored.Run == last.ID && d.Mirror.State == private.Mirroring && !d.Mirror.Stopped
 			result.Whole = result.Whole && wasCopied && stored.Ends == ends
+			result.OffsetsAhead = result.OffsetsAhead || (d.Mirror.Stopped && len(f.copies) > 1)
 			result.Topics = append(result.Topics, topic)
 		}
 	}

@@ -306,7 +306,7 @@ func (f *fetcher) moveIntoRange(ctx context.Context, streams []*stream) error {
 				f.closeStream(s, client.Transientf("the source has no offset %d in %s", s.next, s.from))
 			default:
 				if s.end > 0 || int(s.p.Partition) < s.p.topic.stored.Begun {
-					s.p.marks.Missed = missed{From: s.end, To: start, Time: time.Now().UnixMilli()}
+					s.p.marks.Missed = s.p.marks.Missed.add(s.end, start)
 				}
 				skips = append(skips, &fetched{s: s, start: start, end: end, confirmed: true})
 			}

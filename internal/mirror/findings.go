@@ -57,8 +57,8 @@ func (t *topic) withFinding() private.Mirror {
 		}
 	}
 	stopped := cmp.Or(t.stopped(), t.describe(func(p *partition) string { return p.marks.stopped() }))
-	add(stopped, fmt.Sprintf("the copy is kept: open it with quire mirror failover %s, "+
-		"or delete it with quire topic delete %[1]s to copy the source's topic anew", t.Name))
+	add(stopped, "the copy is kept. In the target, open it with `quire mirror failover "+t.Name+"`, "+
+		"or delete it: the mirror then copies what the source has now")
 	add(t.describe(func(p *partition) string {
 		if p.stopped() || p.failure == nil || time.Since(p.failedSince) < failureFindingAfter {
 			return ""
@@ -66,8 +66,9 @@ func (t *topic) withFinding() private.Mirror {
 		return "copying keeps failing"
 	}), "quire mirror status shows the cause")
 	add(t.describe(func(p *partition) string {
-		if m := p.marks.Missed; m.To > 0 && time.Since(time.UnixMilli(m.Time)) < missedReportedFor {
-			return fmt.Sprintf("the copy has a gap, because the source deleted offsets %d to %d before they were copied", m.From, m.To-1)
+		purged := strings.HasSuffix(t.Name, "-repartition") // Kafka Streams deletes what it has processed
+		if m := p.marks.Missed; m.To > 0 && !purged && time.Since(time.UnixMilli(m.Time)) < missedReportedFor {
+			return fmt.Sprintf("the copy has a gap, because the source deleted %s before they were copied", m)
 		}
 		return ""
 	}), "keep the mirror's lag below the source's retention")
@@ -110,8 +111,9 @@ func (c *copier) publishFindings(ctx context.Context) error {
 
 // A warning is about the mirror as a whole.
 type warning struct {
-	texts []string
-	from  time.Time // it is not shown before
+	texts   []string
+	failure bool
+	from    time.Time // it is not shown before
 }
 
 // warn replaces the warnings of a subject.
@@ -131,7 +133,7 @@ func (c *copier) noteOutcome(task string, err error) {
 	if !known && client.IsTransient(err) {
 		w.from = time.Now().Add(2 * reportAfter)
 	}
-	w.texts = []string{fmt.Sprintf("%s fails: %v", task, err)}
+	w.texts, w.failure = []string{fmt.Sprintf("%s fails: %v", task, err)}, true
 	c.warnings[task] = w
 }
 

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -14,8 +15,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -53,7 +57,18 @@ func TestACopyRefusesWrites(t *testing.T) {
 		p.start()
 		p.to.Restart(1)
 		contains(t, p.to.tryWrite(), "POLICY_VIOLATION")
+		b := record.NewBuilder()
+		b.Add(record.Record{Timestamp: time.Now().UnixMilli()})
+		batch, err := b.Batch(nil)
+		must.Succeed(t, err)
+		topic := kmsg.ProduceRequestTopic{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}
+		req := client.UpTo{Request: &kmsg.ProduceRequest{Acks: -1, Topics: []kmsg.ProduceRequestTopic{topic}}, Version: 9}
+		resp, err := client.AskAny[*kmsg.ProduceResponse](t.Context(), p.to.cluster().Direct, req)
+		must.Succeed(t, err)
+		contains(t, *cmp.Or(resp.Topics[0].Partitions[0].ErrorMessage, new("")), "quire mirror promote")
 		contains(t, p.to.trim("t", 0, 1), "POLICY_VIOLATION")
+		grown, err := p.to.admin.CreatePartitions(t.Context(), 1, "t")
+		contains(t, errors.Join(err, grown.Error()), "POLICY_VIOLATION")
 		for range 2 { // the second begins only if the first has ended
 			writer := p.to.begin("x")
 			contains(t, writer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr(), "POLICY_VIOLATION")
@@ -94,6 +109,7 @@ func TestTheRateIsLimited(t *testing.T) {
 		if end < 80 || end > 120 || offset < 1 || offset > end {
 			t.Fatalf("after ten seconds the copy ends at %d, and the group is at %d", end, offset)
 		}
+		same(t, "whether a failover warns of the offsets", p.to.failOver().OffsetsAhead, true)
 	})
 }
 

@@ -28,7 +28,21 @@ func (s *site) setStates(
 		if slices.Contains(from, t.Mirror.State) {
 			t.Mirror.State = to
 		}
+		if t.Mirror.State == private.Promoted {
+			t.Mirror.Finding, t.Mirror.Fix, t.Mirror.Stopped = "", "", false
+		}
 	})
+}
+
+// reopen gives a moved topic the state that it had before.
+func reopen(t *private.BackupTopic) {
+	switch m := &t.Mirror; {
+	case m.State != private.Moved:
+	case m.Created == 0:
+		m.State = ""
+	default:
+		m.State, m.Cluster, m.FormerSource = private.Promoted, m.FormerSource, ""
+	}
 }
 
 // logEnds asks the leaders for the ends of their logs, committed or not. Each answer proves that the leader has the given state.
@@ -81,8 +95,9 @@ func (l *link) seal(ctx context.Context, names []string, aborted map[string]int6
 	}
 	err = l.state.update(ctx, func(t *table) {
 		for id := range endings {
-			if stored := get[ending](t, endingKey(id)); stored != nil { // the logs may have markers of an earlier attempt
-				endings[id] = stored
+			stored := get[ending](t, endingKey(id)) // since an earlier attempt, the logs may have got markers or lost records
+			for n := range min(len(stored), len(endings[id])) {
+				endings[id][n] = min(endings[id][n], stored[n])
 			}
 			t.set(endingKey(id), endings[id])
 		}

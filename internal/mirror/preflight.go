@@ -138,7 +138,7 @@ func denial(code int16, right, resource string) error {
 	if code != kerr.TopicAuthorizationFailed.Code && code != kerr.GroupAuthorizationFailed.Code {
 		return nil
 	}
-	return fmt.Errorf("the client needs %s on %s: %w", right, resource, kerr.ErrorForCode(code))
+	return fmt.Errorf("the client needs %s on %s; quire mirror run --help lists all rights", right, resource)
 }
 
 // checkTopics tries requests that change nothing. A broker checks the ACLs first, so the topics need not exist.

@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/private"
@@ -57,87 +55,6 @@ type PromotionResult struct {
 	Warnings       []string
 }
 
-// NewPromotion plans to promote the named topics, or all that the last mirror has chosen.
-func NewPromotion(ctx context.Context, source, target *transfer.Cluster, topics []string) (*Promotion, error) {
-	l, err := openLink(ctx, source, target)
-	if err != nil {
-		return nil, err
-	}
-	p := &Promotion{link: l, all: len(topics) == 0}
-	return p, target.Retry(ctx, nil, func() error { return p.plan(ctx, topics) })
-}
-
-func (p *Promotion) plan(ctx context.Context, topics []string) error {
-	source, target, err := p.survey(ctx)
-	if err == nil {
-		p.names, err = p.copiesNamed(source, target, topics)
-	}
-	if err != nil {
-		return err
-	}
-	var copies []string
-	p.Open, copies = target.split(p.names, private.Promoted)
-	status, last, err := p.status(ctx, source, target, copies)
-	if err := cmp.Or(err, p.choose(last.Selection)); err != nil {
-		return err
-	}
-	p.Topics, p.Warnings = status.Topics, nil
-	p.all = p.all && len(copies) > 0 && last.ID != ""
-	if p.all {
-		p.New, p.Warnings = p.missingTopics(source, target, p.topic)
-	}
-	p.Closes = p.source.brokers > 0
-	for _, t := range p.Topics {
-		m := target.described[t.Topic].Mirror
-		if m.State != private.Opening && !isSourceOf(source.Topics[t.Topic], m) {
-			return errStopped(t.Topic, "the source's topic was deleted or recreated, or the client lacks Describe on it")
-		}
-		if t.State == Stopped {
-			return errStopped(t.Topic, t.Reason)
-		}
-		p.Closes = p.Closes && !source.described[t.Topic].Mirror.State.IsCopy()
-	}
-	if len(copies) == 0 {
-		return nil
-	}
-	if err := p.source.blame(cmp.Or(p.source.checkTopics(ctx, copies, false), p.checkGroupsVisible(ctx))); err != nil {
-		return err
-	}
-	return cmp.Or(p.checkTargetRights(ctx, source, copies), p.warnOfConsumers(ctx, source, copies))
-}
-
-func errStopped(topic, reason string) error {
-	return fmt.Errorf("the mirror of topic %s has stopped, so it cannot be promoted: %s. "+
-		"Open the copy as it is with quire mirror failover %[1]s, or delete it", topic, reason)
-}
-
-// warnOfConsumers names the groups that still have members at the source.
-func (p *Promotion) warnOfConsumers(ctx context.Context, source survey, topics []string) error {
-	groups, err := p.source.groups(ctx, source.Addresses(), topics)
-	if err != nil {
-		return err
-	}
-	var active []string
-	for _, address := range source.Addresses() {
-		listed, err := client.Ask[*kmsg.ListGroupsResponse](ctx, p.source.quick.Direct, address, kmsg.NewPtrListGroupsRequest())
-		if err != nil {
-			return p.source.blame(err)
-		}
-		for _, g := range listed.Groups {
-			hasOffsets := slices.ContainsFunc(groups, func(other transfer.Group) bool { return other.Name == g.Group })
-			if hasOffsets && !slices.Contains([]string{"", "Empty", "Dead"}, g.GroupState) {
-				active = append(active, g.Group)
-			}
-		}
-	}
-	if len(active) > 0 {
-		slices.Sort(active)
-		p.Warnings = append(p.Warnings, "These groups still have members at the source: "+units.Some(active)+". "+
-			"What they commit there after the promotion is read again. A stopped consumer can stay a member for a minute.")
-	}
-	return nil
-}
-
 // ErrNotPromoted is wrapped by the error of a promotion that has left the topics as they were.
 var ErrNotPromoted = errors.New("nothing was promoted")
 
@@ -145,7 +62,9 @@ var ErrNotPromoted = errors.New("nothing was promoted")
 func (p *Promotion) Run(ctx context.Context) (result PromotionResult, _ error) {
 	if err := p.until(ctx, func() error { return p.copyRest(ctx, &result) }); err != nil {
 		if undoErr := p.undo(ctx); undoErr != nil {
-			return result, fmt.Errorf("%w\nThe promotion could not be undone: %w", err, undoErr)
+			return result, fmt.Errorf("%w\nThe promotion could not be undone: %w\n"+
+				"If the target is lost and the source's topics are read-only, quire mirror failover TOPIC at the source opens them",
+				err, undoErr)
 		}
 		return result, fmt.Errorf("%w: %w", ErrNotPromoted, err)
 	}
@@ -253,15 +172,49 @@ func (p *Promotion) awaitEquality(ctx context.Context, c *copier) (*transfer.Cut
 			if err := watch.check(ctx); err != nil {
 				return err
 			}
-			return c.checkReached(watch.cut.Ends)
+			return cmp.Or(c.checkReached(watch.cut.Ends), p.checkCommitted(ctx, watch.cut.Ends))
 		},
 	}
 	for _, step := range steps {
-		if err := p.until(ctx, step); err != nil {
+		err := p.until(ctx, func() error {
+			if err := p.checkStillPromoting(ctx); err != nil {
+				return err
+			}
+			return step()
+		})
+		if errors.Is(err, errTakenOver) {
+			return nil, client.Transient(err)
+		}
+		if err != nil {
 			return nil, errors.New(err.Error()) // no longer transient, so that it is the cause that Run reports
 		}
 	}
 	return watch.cut, nil
+}
+
+var errTakenOver = errors.New("another command has changed the state of the topics")
+
+func (p *Promotion) checkStillPromoting(ctx context.Context) error {
+	described, err := p.target.quick.Describe(ctx, "")
+	if _, others := (survey{described: described}).split(p.copying, private.Promoting); err == nil && len(others) > 0 {
+		return errTakenOver
+	}
+	return p.target.blame(err)
+}
+
+// checkCommitted is for the batches that an earlier writer has appended, and that the followers may still lack.
+func (p *Promotion) checkCommitted(ctx context.Context, ends transfer.Offsets) error {
+	v, err := p.target.view(ctx)
+	if err != nil {
+		return err
+	}
+	committed, err := p.target.offsets(ctx, v, client.HighWatermark, p.copying...)
+	for tp, end := range ends {
+		if err == nil && committed[tp] < end {
+			err = client.Transientf("the target has not replicated the last records of %s yet", tp)
+		}
+	}
+	return err
 }
 
 // checkReached returns a transient error until the copies have all batches below the ends, and are known to equal their source.
@@ -295,7 +248,7 @@ func (p *Promotion) closeSource(ctx context.Context) error {
 	}
 	described, err := p.source.changeMirrors(ctx, p.copying, func(t *private.BackupTopic) {
 		if !t.Mirror.State.ReadOnly() {
-			t.Mirror = private.Mirror{State: private.Moved, Revision: t.Mirror.Revision, Cluster: p.target.id}
+			t.Mirror.State, t.Mirror.FormerSource, t.Mirror.Cluster = private.Moved, t.Mirror.Cluster, p.target.id
 		}
 	})
 	p.closed, _ = survey{described: described}.split(p.copying, private.Moved)
@@ -312,8 +265,8 @@ func (p *Promotion) undo(ctx context.Context) error {
 	}
 	mirrored, _ := survey{described: described}.split(p.names, private.Mirroring)
 	_, err = p.source.changeMirrors(ctx, mirrored, func(t *private.BackupTopic) {
-		if t.Mirror.State == private.Moved && t.Mirror.Cluster == p.target.id {
-			t.Mirror.State = ""
+		if t.Mirror.Cluster == p.target.id {
+			reopen(t)
 		}
 	})
 	return err

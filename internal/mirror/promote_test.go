@@ -163,3 +163,39 @@ func TestOnlyAFailoverAbortsCopiedTransactions(t *testing.T) {
 		same(t, "the records", p.to.values(), "committed")
 	})
 }
+
+func TestAMirrorLeavesTheConfigsOfAnOpenedTopicAlone(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.start()
+		resume := p.from.suspend()
+		settle()
+		p.to.failOver()
+		p.to.configure("retention.ms", new("-1"))
+		resume()
+		settle()
+		same(t, "the configs", p.to.configs(), map[string]string{"retention.ms": "-1"})
+	})
+}
+
+func TestAPromotionEndsWhenAnotherCommandOpensItsTopics(t *testing.T) {
+	withPair(t, kafka, func(t *testing.T, p *pair) {
+		produce(t, p.from.begin("x"), "t", 0, "a=1")
+		p.start()
+		time.AfterFunc(3*time.Second, func() { p.to.failOver() })
+		must.Succeed(t, p.tryPromote())
+	})
+}
+
+func TestAPromotionNamesWhatHasExpiredInTheCopy(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.configure("retention.ms", new("20000"))
+		p.from.write("a=1", "a=2")
+		p.start()
+		p.kill()
+		p.from.configure("retention.ms", new("-1"))
+		time.Sleep(time.Minute)
+		plan, err := NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), nil)
+		must.Succeed(t, err)
+		contains(t, plan.Warnings, "t-0 (offsets 0 to 1)")
+	})
+}

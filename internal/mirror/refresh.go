@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/client"
@@ -14,7 +15,7 @@ import (
 
 // refresh follows the topics and the leaders of both clusters.
 func (c *copier) refresh(ctx context.Context) error {
-	source, target, err := c.survey(ctx)
+	target, err := c.target.survey(ctx)
 	if err != nil {
 		return err
 	}
@@ -22,8 +23,17 @@ func (c *copier) refresh(ctx context.Context) error {
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return !c.chooses(name) || target.described[name].Mirror.Cluster != c.source.id
 	})
+	c.locked(func() { c.dropTopics(names, target) }) // also while the source is down, as after a failover
+	source, err := c.source.survey(ctx)
+	if err != nil {
+		return err
+	}
 	var hasNew bool
-	c.locked(func() { hasNew = c.dropTopics(names, source, target) })
+	c.locked(func() {
+		hasNew = slices.ContainsFunc(names, func(name string) bool {
+			return c.topics[name] == nil || len(c.topics[name].partitions) < partitionCount(name, source, target)
+		})
+	})
 	if hasNew {
 		err = c.state.read(ctx, func(t *table) {
 			c.locked(func() { c.addTopics(names, source, target, t) })
@@ -44,22 +54,27 @@ func (c *copier) refresh(ctx context.Context) error {
 		stopWorkers(c.writers, target.View)
 		stopWorkers(c.fetchers, source.View)
 	})
+	c.noteOutcome("Creating topics and partitions", c.createMissing(ctx, source, target, grown))
+	return err
+}
+
+// createMissing creates the copies of new topics, and gives the grown ones their partitions.
+func (c *copier) createMissing(ctx context.Context, source, target survey, grown map[string]int) (err error) {
 	missing, obstacles := c.missingTopics(source, target, c.chooses)
-	c.warn("obstacles", obstacles...)
 	if len(missing)+len(grown) > 0 {
-		created := errors.Join(c.createCopies(ctx, source, missing, c.origin), c.target.addPartitions(ctx, grown))
-		if created == nil {
+		err = errors.Join(c.createCopies(ctx, source, missing, c.origin), c.target.addPartitions(ctx, grown, c.origin))
+		if err == nil {
 			signal(c.refreshDue)
 		}
-		c.noteOutcome("Creating topics and partitions", created)
-	} else {
-		c.noteOutcome("Creating topics and partitions", nil)
+	}
+	if len(obstacles) > 0 {
+		err = transfer.Worse(err, errors.New(strings.Join(obstacles, " ")))
 	}
 	return err
 }
 
-// dropTopics forgets the topics that are not among the sorted names, and reports whether any topic or partition is new. mu is held.
-func (c *copier) dropTopics(names []string, source, target survey) (hasNew bool) {
+// dropTopics forgets the topics that are not among the sorted names. mu is held.
+func (c *copier) dropTopics(names []string, target survey) {
 	for name, t := range c.topics {
 		now := target.described[name]
 		if _, kept := slices.BinarySearch(names, name); !kept || now.ID != t.ID {
@@ -69,9 +84,6 @@ func (c *copier) dropTopics(names []string, source, target survey) (hasNew bool)
 			delete(c.topics, name)
 		}
 	}
-	return slices.ContainsFunc(names, func(name string) bool {
-		return c.topics[name] == nil || len(c.topics[name].partitions) < partitionCount(name, source, target)
-	})
 }
 
 // partitionCount returns the number of partitions that a copy should have.

@@ -142,7 +142,8 @@ func (m *Mirror) takeLease(ctx context.Context) error {
 			}
 		}
 		begun := m.run
-		begun.Time = time.Now().UnixMilli()
+		begun.Time, begun.OffsetsAhead = time.Now().UnixMilli(), last.OffsetsAhead
+		m.c.offsetsAhead = last.OffsetsAhead // no task runs yet
 		t.set(runKey, begun)
 	})
 }
@@ -172,6 +173,7 @@ func (m *Mirror) heartbeat(ctx context.Context, ended bool) error {
 func (m *Mirror) currentRun() run {
 	now := m.run
 	now.Time, now.Whole, now.Warnings = time.Now().UnixMilli(), m.c.hold.whole, m.c.currentWarnings()
+	now.OffsetsAhead = m.c.offsetsAhead
 	return now
 }
 
@@ -181,6 +183,11 @@ func (m *Mirror) Status() (_ Status, copiedBytes int64) {
 	defer m.c.mu.Unlock()
 	now := m.currentRun()
 	s := newStatus(now)
+	for _, w := range m.c.warnings {
+		if w.failure && time.Now().After(w.from) {
+			s.Failures++
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(m.c.topics)) {
 		t := m.c.topics[name]
 		s.Topics = append(s.Topics, topicStatus(name, len(t.partitions), t.withFinding(), t.progress(now.ID), now))

@@ -338,3 +338,23 @@ func TestOldMessageFormatsAreConverted(t *testing.T) {
 		same(t, "the differences", p.verify(), "")
 	})
 }
+
+func TestAnAbortedTombstoneWhoseMarkerWasMissedStopsItsPartition(t *testing.T) {
+	withPair(t, kafka, func(t *testing.T, p *pair) {
+		p.from.compact()
+		p.from.write("a=1")
+		writer := p.from.begin("x")
+		produce(t, writer, "t", 0, "a")
+		p.start()
+		p.kill()
+		p.from.end(writer, kgo.TryAbort)
+		writer = p.from.begin("x")
+		produce(t, writer, "t", 0, "b=1")
+		p.from.end(writer, kgo.TryCommit)
+		p.from.clean()
+		p.from.configure("delete.retention.ms", new("3600000"))
+		p.to.configure("delete.retention.ms", new("3600000"))
+		p.start()
+		p.wantState(Stopped, "record at offset 1")
+	})
+}

@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"fmt"
+	"time"
 )
 
 // These are the records of metadata.MirrorTopic. Their values are JSON, and their times are in ms.
@@ -30,8 +31,10 @@ type run struct {
 	Time      int64     `json:"time"`
 	Ended     bool      `json:"ended,omitempty"`
 	// Whole is I6. It holds while each topic has the Ends of its progress.
-	Whole    bool     `json:"whole,omitempty"`
-	Warnings []string `json:"warnings,omitempty"`
+	Whole bool `json:"whole,omitempty"`
+	// OffsetsAhead means that group offsets were set without waiting for all the records of their time.
+	OffsetsAhead bool     `json:"offsets_ahead,omitempty"`
+	Warnings     []string `json:"warnings,omitempty"`
 }
 
 // A progress describes a topic at the time of the run's heartbeat. That of an idle topic does not change.
@@ -60,9 +63,26 @@ func (m marks) stopped() string { return cmp.Or(m.Diverged, m.Differs) }
 
 // missed is the last range of offsets that the source deleted before they were copied.
 type missed struct {
-	From int64 `json:"from"`
-	To   int64 `json:"to"` // exclusive
-	Time int64 `json:"time"`
+	From    int64 `json:"from"`
+	To      int64 `json:"to"` // exclusive
+	Time    int64 `json:"time"`
+	Earlier int64 `json:"earlier,omitempty"` // the number of offsets in earlier ranges
+}
+
+// add returns m with a new last range, or a longer one.
+func (m missed) add(from, to int64) missed {
+	if from != m.From {
+		m.Earlier += m.To - m.From
+	}
+	return missed{From: from, To: to, Time: time.Now().UnixMilli(), Earlier: m.Earlier}
+}
+
+func (m missed) String() string {
+	text := fmt.Sprintf("offsets %d to %d", m.From, m.To-1)
+	if m.Earlier > 0 {
+		text += fmt.Sprintf(", and %d earlier ones,", m.Earlier)
+	}
+	return text
 }
 
 // An ending has the offsets at which the copied part of each partition of a topic ends, once the topic is being opened.

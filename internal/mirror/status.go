@@ -24,6 +24,8 @@ type Status struct {
 	LastSeen time.Time     `json:"last_seen,omitzero"`
 	Topics   []TopicStatus `json:"topics"`
 	Warnings []string      `json:"warnings,omitempty"`
+	// Failures counts the Warnings that are failures of periodic work. Only Mirror.Status sets it.
+	Failures int `json:"-"`
 }
 
 // The states of a TopicStatus besides those of private.MirrorState.
@@ -47,6 +49,8 @@ type TopicStatus struct {
 	CompleteUntil time.Time `json:"complete_until,omitzero"`
 	Reason        string    `json:"reason,omitempty"`
 	Fix           string    `json:"fix,omitempty"`
+
+	transactions bool
 }
 
 func (r run) isRunning() bool {
@@ -65,7 +69,7 @@ func newStatus(r run) Status {
 }
 
 func topicStatus(name string, partitions int, m private.Mirror, p progress, r run) TopicStatus {
-	s := TopicStatus{Topic: name, Partitions: partitions, State: string(m.State), Cluster: m.Cluster}
+	s := TopicStatus{Topic: name, Partitions: partitions, State: string(m.State), Cluster: m.Cluster, transactions: p.Transactions}
 	if m.State == private.Moved {
 		s.Reason = "read-only since its promotion in cluster " + m.Cluster
 	}
@@ -79,7 +83,7 @@ func topicStatus(name string, partitions int, m private.Mirror, p progress, r ru
 	if complete != m.Created {
 		s.CompleteUntil = time.UnixMilli(complete).UTC()
 	}
-	if r.isRunning() && m.State == private.Mirroring {
+	if fresh := now-r.Time < 2*heartbeatInterval.Milliseconds(); fresh && r.isRunning() && m.State == private.Mirroring {
 		s.LagRecords, now = p.Lag, r.Time
 	}
 	s.LagSeconds = new(float64(max(now-complete, 0)) / 1000)
@@ -93,6 +97,8 @@ func topicStatus(name string, partitions int, m private.Mirror, p progress, r ru
 		s.State = Waiting
 	case p.Waiting != "":
 		s.State, s.Reason, s.Fix = Waiting, p.Waiting, ""
+	case p.Lag == nil: // it has just begun
+		s.State = Waiting
 	}
 	return s
 }
@@ -128,7 +134,7 @@ func (l *link) status(ctx context.Context, source, target survey, names []string
 		return s, last, err
 	}
 	for i := range s.Topics {
-		if t := &s.Topics[i]; t.State == string(private.Mirroring) && !chosen.topic(t.Topic) {
+		if t := &s.Topics[i]; t.State == Waiting && s.Running && !chosen.topic(t.Topic) {
 			t.State, t.Reason, t.Fix = Waiting, "the running mirror's patterns leave it out", "add it with --topic, or promote or delete it"
 		}
 	}

@@ -24,7 +24,9 @@ func (l *link) missingTopics(source, target survey, chooses func(string) bool) (
 	for name, t := range source.Topics {
 		original := source.described[name]
 		existing, exists := target.described[name]
-		isCopy := existing.Mirror.Cluster == l.source.id && (existing.Mirror.State.IsCopy() || existing.Mirror.State == private.Promoted)
+		m := existing.Mirror
+		wasPromoted := m.Created > 0 && !m.State.IsCopy() && isSourceOf(t, m)
+		isCopy := cmp.Or(m.FormerSource, m.Cluster) == l.source.id && (m.State.IsCopy() || wasPromoted)
 		switch {
 		case isCopy || t.IsInternal || len(t.Partitions) == 0 || original.Origin != nil || !chooses(name):
 		case original.Mirror.State.IsCopy() && original.Mirror.Cluster == l.target.id && l.source.id != l.target.id:
@@ -121,10 +123,11 @@ func (s *site) sendCreations(
 }
 
 // addPartitions raises the number of partitions of topics.
-func (s *site) addPartitions(ctx context.Context, counts map[string]int) (failure error) {
+func (s *site) addPartitions(ctx context.Context, counts map[string]int, state private.MirrorState) (failure error) {
 	for name, count := range counts {
 		req := kmsg.NewPtrCreatePartitionsRequest()
 		req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: int32(count)}}
+		req.Topics[0].UnknownTags.Set(private.MirrorStateTag, []byte(state))
 		resp, err := client.AskAny[*kmsg.CreatePartitionsResponse](ctx, s.Direct, req)
 		if err != nil {
 			return s.blame(err)

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"hash/maphash"
 	"maps"
@@ -33,7 +34,10 @@ type unmatched struct {
 	values  map[uint64][]single     // by the hash of their key
 	open    map[int64][]keyedOffset // by producer: the records of its open transaction that concern values
 	unended map[int64]single        // by producer: the first single of its open transaction
-	entries int
+	// The copy's own tombstones in transactions: by producer while they are open, and by key once they are committed.
+	openTombstones map[int64][]keyedOffset
+	tombstones     map[uint64]int64
+	entries        int
 }
 
 type keyedOffset struct {
@@ -42,7 +46,10 @@ type keyedOffset struct {
 }
 
 func newUnmatched() *unmatched {
-	return &unmatched{seed: maphash.MakeSeed(), values: map[uint64][]single{}, open: map[int64][]keyedOffset{}, unended: map[int64]single{}}
+	return &unmatched{
+		seed: maphash.MakeSeed(), values: map[uint64][]single{}, open: map[int64][]keyedOffset{}, unended: map[int64]single{},
+		openTombstones: map[int64][]keyedOffset{}, tombstones: map[uint64]int64{},
+	}
 }
 
 func (u *unmatched) none() bool { return len(u.values)+len(u.unended) == 0 }
@@ -80,10 +87,14 @@ func (u *unmatched) add(c *cursor, s single) {
 	if _, known := u.unended[producer]; producer >= 0 && !known {
 		u.unended[producer] = s
 	}
+	key := maphash.Bytes(u.seed, c.record.Key)
+	if c.record.Value == nil && s.inCopy && producer >= 0 {
+		u.openTombstones[producer] = append(u.openTombstones[producer], keyedOffset{key, s.offset})
+		u.entries++
+	}
 	if c.record.Key == nil || c.record.Value == nil {
 		return
 	}
-	key := maphash.Bytes(u.seed, c.record.Key)
 	u.values[key] = append(u.values[key], s)
 	u.entries++
 	if producer >= 0 {
@@ -103,6 +114,12 @@ func (u *unmatched) endTransaction(producer int64, committed bool) {
 	u.entries -= len(u.open[producer])
 	delete(u.open, producer)
 	delete(u.unended, producer)
+	for _, r := range u.openTombstones[producer] {
+		if committed {
+			u.tombstones[r.key] = r.offset
+		}
+	}
+	delete(u.openTombstones, producer)
 }
 
 func (u *unmatched) remove(key uint64, explained func(single) bool) {
@@ -112,4 +129,19 @@ func (u *unmatched) remove(key uint64, explained func(single) bool) {
 	if len(kept) == 0 {
 		delete(u.values, key)
 	}
+}
+
+// findAbortedTombstone reads the source again. If that has removed a tombstone and kept an earlier value of its key, the tombstone was
+// aborted. The copy has then missed the marker, and taken the producer's next commit for it.
+func (u *unmatched) findAbortedTombstone(ctx context.Context, source *cursor) (difference string, err error) {
+	for len(u.tombstones) > 0 {
+		if err = source.advance(ctx); source.record == nil {
+			break
+		}
+		offset := u.tombstones[maphash.Bytes(u.seed, source.record.Key)]
+		if !source.Control && source.record.Value != nil && source.offset() < offset {
+			return single{offset: offset, inCopy: true}.String(), nil
+		}
+	}
+	return "", err
 }

@@ -27,6 +27,8 @@ type Mirror struct {
 	Revision int64 `json:"revision"`
 	// Cluster is the id of the other cluster: the source of a copy, or the target of a moved topic.
 	Cluster string `json:"cluster,omitempty"`
+	// FormerSource is the source of a moved topic that was once a copy itself.
+	FormerSource string `json:"former_source,omitempty"`
 	// TopicID is the id of a copy's source topic. It is empty if the source has no topic ids.
 	TopicID string `json:"topic_id,omitempty"`
 	// Created is when the copy was created, in ms.

@@ -64,7 +64,7 @@ const (
 	// AllGroupsTag is on ListGroups, with one byte. The broker then ignores the filters, and fails unless each of its coordinators
 	// answers and every other one has a broker. Without it, as in Kafka, it leaves out those that cannot.
 	AllGroupsTag = 30120
-	// MirrorStateTag is on OffsetCommit: a MirrorState. The broker refuses the request unless all its topics are in that state.
+	// MirrorStateTag is on OffsetCommit, and on a topic of CreatePartitions: the MirrorState that the topics must be in.
 	MirrorStateTag = 30120
 )
 

@@ -11,12 +11,12 @@ func Mirrors(img *metadata.Image) (all []Finding) {
 		f := Finding{Kind: Mirror, Subject: t.Name, Topic: t.Name, Fix: m.Fix}
 		switch {
 		case m.State == private.Promoting || m.State == private.Opening:
-			f.Text = "its promotion or failover is not complete, and the mirror does not copy it meanwhile"
+			f.Text = "the promotion or failover of topic " + t.Name + " is not complete, and the mirror does not copy it meanwhile"
 			f.Fix = "if quire mirror promote or failover is not running, run it again"
 		case m.Stopped:
-			f.Text, f.Problem = "its mirror has stopped: "+m.Finding, true
+			f.Text, f.Problem = "the mirror of topic "+t.Name+" has stopped: "+m.Finding, true
 		case m.Finding != "":
-			f.Text = "its mirror reports: " + m.Finding
+			f.Text = "the mirror of topic " + t.Name + " reports: " + m.Finding
 		default:
 			continue
 		}

@@ -85,6 +85,12 @@ func (c *openCommand) showFailover(f *mirror.Failover) {
 	if len(moved) > 0 {
 		c.say("What the other cluster has got since the promotion is missing in: %s.", units.Some(moved))
 	}
+	if *c.dryRun {
+		c.showConsistency(f.Expected)
+	}
+	if slices.ContainsFunc(f.Topics, func(t mirror.TopicStatus) bool { return t.LagRecords != nil }) {
+		c.warn([]string{"The source answered the mirror a moment ago. If it still does, quire mirror promote loses nothing."})
+	}
 }
 
 func (c *openCommand) showMissing(result mirror.FailoverResult) {
@@ -100,12 +106,19 @@ func (c *openCommand) showMissing(result mirror.FailoverResult) {
 		rows = append(rows, []string{t.Topic, fmt.Sprint(t.Aborted), strings.Join(ends, " ")})
 	}
 	command.WriteTable(c.env.Stdout, []string{"TOPIC", "ABORTED-TRANSACTIONS", "MISSING-FROM (PARTITION:OFFSET)"}, rows)
+	c.showConsistency(result)
+	c.say("If the source comes back, keep producers away from it. quire mirror verify then names what is missing.")
+}
+
+func (c *openCommand) showConsistency(result mirror.FailoverResult) {
 	switch {
 	case !result.Transactions:
 	case result.Whole:
-		c.say("Each transaction is in these topics in full or not at all, and the group offsets match.")
+		c.say("Each transaction is in these topics in full or not at all, and the offsets that the mirror has set match.")
 	default:
 		c.say("The last transactions may be committed in some partitions only, and groups may read their input again.")
 	}
-	c.say("If the source comes back, keep producers away from it. quire mirror verify then names what is missing.")
+	if result.OffsetsAhead {
+		c.say("The group offsets are newer than some topics. An application may skip input whose output is missing.")
+	}
 }

@@ -46,14 +46,14 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	var (
 		copied   = desc("quire_mirror_copied_bytes_total", "Bytes of batches that this process has written to the target.")
-		warnings = desc("quire_mirror_warnings", "Warnings that quire mirror status shows about the mirror as a whole.")
+		failures = desc("quire_mirror_failures", "Kinds of work that keep failing, such as creating topics or copying group offsets.")
 		records  = desc("quire_mirror_lag_records", "Offsets that a copy lacks. Absent while that is not known.", "topic")
 		seconds  = desc("quire_mirror_lag_seconds", "Age of the last moment of which a copy has all records.", "topic")
 		stopped  = desc("quire_mirror_stopped", "1 if a partition of a copy has stopped and needs an operator.", "topic")
 	)
 	status, bytes := m.Status()
 	ch <- prometheus.MustNewConstMetric(copied, prometheus.CounterValue, float64(bytes))
-	ch <- prometheus.MustNewConstMetric(warnings, prometheus.GaugeValue, float64(len(status.Warnings)))
+	ch <- prometheus.MustNewConstMetric(failures, prometheus.GaugeValue, float64(status.Failures))
 	for _, t := range status.Topics {
 		if t.LagRecords != nil {
 			ch <- prometheus.MustNewConstMetric(records, prometheus.GaugeValue, float64(*t.LagRecords), t.Topic)

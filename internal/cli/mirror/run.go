@@ -23,10 +23,14 @@ const runAbout = `Copies topics from another cluster until it is stopped, with t
 The source may run Apache Kafka. The copies can be read, and refuse producers until they are promoted.
 It follows new topics and partitions, topic configs, group offsets, ACLs and schemas.
 All its state is in the target, so it can be killed and started again anywhere. Only one mirror can run into a cluster.
-A PATTERN is a regular expression for a whole name; repeat the flag or use commas.`
+A PATTERN is a regular expression for a whole name; repeat the flag or use commas.
+
+At the source it needs Read and DescribeConfigs on the topics, and Describe on the groups and the cluster.
+In the target it needs Read, Alter and AlterConfigs on the topics, Read on the groups and on __quire_mirror,
+and Create, Alter and AlterConfigs on the cluster.`
 
 const runExample = `  quire mirror run --from kafka:9092 --bootstrap-server quire:9092
-  quire mirror run --from production --topic 'orders.*' --throttle 50MiB --metrics-listener :9645`
+  quire mirror run --from production --topic 'orders.*' --throttle 50MiB --metrics-listener :9640`
 
 // Run is `quire mirror run`.
 func Run(env command.Env) *cobra.Command {
@@ -117,6 +121,6 @@ func (c *mirrorCommand) run(ctx context.Context, source, target *transfer.Cluste
 	} else if err != nil {
 		c.warn([]string{fmt.Sprint("The last progress was not stored: ", err)})
 	}
-	c.say("Stopped. The copies stay read-only; run the command again to continue.")
+	c.say("Stopped. Topics that are not promoted stay read-only; run the command again to continue.")
 	return nil
 }

@@ -380,6 +380,9 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 			}
 		case client.Is(err, kerr.MessageTooLarge):
 			f.fail(tooLarge(p, line))
+		case client.Is(err, kerr.PolicyViolation): // franz-go drops the broker's message
+			f.fail(fmt.Errorf("topic %s is read-only (POLICY_VIOLATION). Write to the other cluster that quire mirror status names, "+
+				"or open a copy with quire mirror promote", f.topic))
 		case client.IsDenied(err):
 			f.fail(client.Needs(err, "Write on topic "+f.topic))
 		case client.Is(err, kerr.InvalidRecord) && f.validates:

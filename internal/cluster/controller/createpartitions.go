@@ -67,6 +67,9 @@ func (c *Controller) createPartitions(
 	if topic == nil {
 		return nil, refuse(kerr.UnknownTopicOrPartition, "This server does not host this topic-partition.")
 	}
+	if err := checkMayGrow(img, t); err != nil {
+		return nil, err
+	}
 	existing := len(topic.Partitions)
 	switch {
 	case t.Topic == metadata.RemoteLogMetadataTopic:

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
@@ -36,6 +37,20 @@ func (c *Controller) checkMirrors(img *metadata.Image, before, after map[string]
 				return err
 			}
 		}
+	}
+	return nil
+}
+
+// checkMayGrow lets only its mirror add partitions to a copy. Others would have no source, and would move keys after a promotion.
+func checkMayGrow(img *metadata.Image, t *kmsg.CreatePartitionsRequestTopic) error {
+	var asked private.MirrorState
+	t.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == private.MirrorStateTag {
+			asked = private.MirrorState(value)
+		}
+	})
+	if state := img.Mirror(img.Topic(t.Topic)).State; asked != state && (state.IsCopy() || asked != "") {
+		return refuse(kerr.PolicyViolation, fmt.Sprintf("Topic %s is a mirror. Add the partitions to its source.", t.Topic))
 	}
 	return nil
 }

@@ -22,7 +22,8 @@ var otherImagesGuards = []struct {
 	{lazy.Matcher(`^KAFKA_(TLS_(\w+_)?(CLIENT_AUTH|AUTH|TYPE|TRUSTSTORE)|CERTIFICATE_PASSWORD)(_FILE)*$`),
 		"it applies to no listener that uses TLS; give one the protocol SSL or SASL_SSL in KAFKA_LISTENER_SECURITY_PROTOCOL_MAP, or remove the variable"},
 	{lazy.Matcher(`^KAFKA_INITIAL_CONTROLLERS(_FILE)?$`), "write it as KAFKA_INITIAL_CONTROLLERS"},
-	{lazy.Matcher(`^ZOOKEEPER_CONNECT$`), "Quire has no ZooKeeper, so several brokers need KAFKA_PROCESS_ROLES and KAFKA_CONTROLLER_QUORUM_VOTERS; then remove it"},
+	{lazy.Matcher(`^ZOOKEEPER_CONNECT$`),
+		"Quire has no ZooKeeper, so several brokers need KAFKA_PROCESS_ROLES and KAFKA_CONTROLLER_QUORUM_VOTERS; then remove it"},
 }
 
 // guardOfOtherImage returns what to do about one of otherImagesGuards that has no effect, or "" for another variable.

@@ -129,6 +129,7 @@ tests:
       - {series: 'quire_finding{job="q", instance="a", kind="mirror", level="problem", topic="stopped"}', values: 1+0x20}
       - {series: 'quire_finding{job="q", instance="b", kind="mirror", level="problem", topic="stopped"}', values: 1+0x20}
       - {series: 'quire_finding{job="q", instance="a", kind="mirror", level="warning", topic="opening"}', values: 1+0x20}
+      - {series: 'quire_mirror_failures{job="q", instance="m"}', values: 1+0x20}
     promql_expr_test:
       - expr: count by (alertname, topic) (ALERTS{alertstate="firing"})
         eval_time: 20m
@@ -136,6 +137,7 @@ tests:
           - {labels: '{alertname="QuireMirrorLagging", topic="slow"}', value: 1}
           - {labels: '{alertname="QuireMirrorStopped", topic="stopped"}', value: 1}
           - {labels: '{alertname="QuireMirrorNeedsAttention", topic="opening"}', value: 1}
+          - {labels: '{alertname="QuireMirrorNeedsAttention"}', value: 1}
 
   - name: maintenance is not critical
     interval: 1m
