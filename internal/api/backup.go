@@ -71,6 +71,8 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.Bac
 	switch {
 	case r.Op == private.BackupDescribe:
 		h.describe(img, resp)
+	case r.Op == private.BackupMetadata:
+		resp.MetadataOffset, resp.OutOfService = int64(img.Offset()), brokersOutOfService(img)
 	case r.Op == private.BackupUsers:
 		h.Audit.Backup(req.Session(), "read the SCRAM credentials")
 		for c := range img.ScramCredentials() {
@@ -107,13 +109,34 @@ func (h *Backup) describe(img *metadata.Image, resp *private.BackupResponse) {
 	for _, r := range h.Erasures(img).Requests {
 		erased[r.TopicID] = max(erased[r.TopicID], r.Time)
 	}
+	losses := map[string]map[int32]string{}
+	for _, l := range img.Losses() {
+		if losses[l.TopicID] == nil {
+			losses[l.TopicID] = map[int32]string{}
+		}
+		losses[l.TopicID][l.Partition] = l.ID
+	}
 	for t := range img.Topics() {
-		topic := private.BackupTopic{Name: t.Name, ID: t.ID, Mirror: img.Mirror(t), Erased: erased[t.ID]}
+		topic := private.BackupTopic{Name: t.Name, ID: t.ID, Mirror: img.Mirror(t), Erased: erased[t.ID], Losses: losses[t.ID.String()]}
 		if origin, closed := img.Restoring(t); closed {
 			topic.Origin = &origin
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
+}
+
+func brokersOutOfService(img *metadata.Image) (ids []int32) {
+	for b := range img.Brokers() {
+		if img.IsUnfit(b.ID) {
+			ids = append(ids, b.ID)
+		}
+	}
+	for t := range img.Topics() {
+		ids = slices.DeleteFunc(ids, func(id int32) bool {
+			return slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Leader == id })
+		})
+	}
+	return ids
 }
 
 // listStrays also lists what it has found if some log directories cannot be searched.

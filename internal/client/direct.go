@@ -63,14 +63,19 @@ func AskAny[R kmsg.Response](ctx context.Context, d *Direct, req kmsg.Request) (
 	for i, address := range addresses {
 		if resp, err = Ask[R](ctx, d, address, req); err == nil {
 			if i > 0 { // so that a broker which hangs costs one wait
-				d.mu.Lock()
-				d.known = slices.Insert(slices.DeleteFunc(d.known, func(a string) bool { return a == address }), 0, address)
-				d.mu.Unlock()
+				d.Prefer(address)
 			}
 			break
 		}
 	}
 	return resp, err
+}
+
+// Prefer makes AskAny begin with an address.
+func (d *Direct) Prefer(address string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.known = slices.Insert(slices.DeleteFunc(d.known, func(a string) bool { return a == address }), 0, address)
 }
 
 // Remember adds the brokers of a view to those that AskAny tries.

@@ -24,9 +24,11 @@ const (
 // the source had then. Otherwise a failover could lose what the group's application had written about the records that it skips.
 type checkpointer struct {
 	*copier
-	groups    groupCopier
-	succeeded time.Time
-	pauseAt   time.Time // the next pause of commits is not before
+	groups       groupCopier
+	succeeded    time.Time
+	pauseAt      time.Time // the next pause of commits is not before
+	slowFailures int       // of pauses, in a row
+	pauseErr     error     // of the last one
 }
 
 func (c *checkpointer) checkpoint(ctx context.Context) error {
@@ -188,10 +190,7 @@ func (c *checkpointer) takeCut(ctx context.Context, view *client.View, partition
 	}
 	source := c.source.quick
 	if c.hold.possible {
-		timing.Sleep(ctx, time.Until(c.pauseAt))
-		began := time.Now()
-		cut, err = source.TakeCut(ctx, view, logs, "mirror", true)
-		c.pauseAt = time.Now().Add(min(pauseSpacing*time.Since(began), holdMax/3))
+		cut, err = c.takePausedCut(ctx, view, logs)
 	} else {
 		cut = &transfer.Cut{}
 		if cut.Groups, err = source.GroupOffsets(ctx, view.Addresses(), logs, false); err == nil {
@@ -202,6 +201,26 @@ func (c *checkpointer) takeCut(ctx context.Context, view *client.View, partition
 		return nil, c.source.blame(err)
 	}
 	return cut, c.checkUnchanged(ctx, view, logs)
+}
+
+// takePausedCut leaves the source's producers most of the time. A commit that is stuck makes each pause last a second, and fail.
+func (c *checkpointer) takePausedCut(ctx context.Context, view *client.View, logs []transfer.Log) (cut *transfer.Cut, _ error) {
+	const slow, doublingsMax = time.Second / 2, 7
+	if c.pauseErr != nil && time.Now().Before(c.pauseAt) {
+		return nil, c.pauseErr
+	}
+	timing.Sleep(ctx, time.Until(c.pauseAt))
+	began := time.Now()
+	cut, c.pauseErr = c.source.quick.TakeCut(ctx, view, logs, "mirror", true)
+	rest := min(pauseSpacing*time.Since(began), holdMax/3)
+	if c.pauseErr == nil {
+		c.slowFailures = 0
+	} else if time.Since(began) > slow {
+		c.slowFailures++
+		rest = slow << min(c.slowFailures, doublingsMax)
+	}
+	c.pauseAt = time.Now().Add(rest)
+	return cut, c.pauseErr
 }
 
 // checkUnchanged fails if a cut may lack a partition, or may have offsets of a former leader or of a recreated topic.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -54,9 +55,23 @@ func (s *site) newConfigFit(ctx context.Context) (*configFit, error) {
 // wanted returns configs with which a copy keeps at least the records that its source keeps.
 func (f *configFit) wanted(source transfer.TopicConfigs) map[string]string {
 	configs := maps.Clone(source.Defining)
-	for _, key := range []string{"cleanup.policy", "retention.ms", "retention.bytes"} { // a hosted service may have other defaults
+	const before, after = "message.timestamp.before.max.ms", "message.timestamp.after.max.ms"
+	const segmentBytesMin = 1 << 20 // since Kafka 4.0
+	effective := maps.Clone(source.Effective)
+	if both, old := effective["message.timestamp.difference.max.ms"]; old { // before Kafka 4.0; from 3.6 on as the others' default
+		for _, key := range []string{before, after} {
+			if _, set := source.Defining[key]; !set {
+				effective[key] = both
+			}
+		}
+	}
+	if size, err := strconv.Atoi(configs["segment.bytes"]); err == nil && size < segmentBytesMin {
+		configs["segment.bytes"] = strconv.Itoa(segmentBytesMin)
+	}
+	// Older releases and hosted services have other defaults.
+	for _, key := range []string{"cleanup.policy", "retention.ms", "retention.bytes", before, after} {
 		option, _ := config.Lookup(config.Topic(), key)
-		if value, known := source.Effective[key]; known && value != option.Default {
+		if value, known := effective[key]; known && value != option.Default {
 			configs[key] = value
 		}
 	}
@@ -65,7 +80,7 @@ func (f *configFit) wanted(source transfer.TopicConfigs) map[string]string {
 	return configs
 }
 
-// accepted returns those of the configs that the target allows. Older brokers allow more, such as small segments.
+// accepted returns those of the configs that the target allows.
 func (f *configFit) accepted(ctx context.Context, configs map[string]string) (map[string]string, error) {
 	name := fmt.Sprintf("%q", configs)
 	if known, tried := f.trials[name]; tried {

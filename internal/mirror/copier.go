@@ -41,6 +41,7 @@ type topic struct {
 	stored       progress  // as an earlier process has left it, but for Transactions and Begun
 	recreated    bool      // at the source
 	missingSince time.Time // at the source
+	deleted      bool      // each refresh has missed it for deletedAfter
 	sourceErased int64
 	refused      []string // the configs that the target does not accept
 }

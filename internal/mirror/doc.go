@@ -5,8 +5,8 @@
 //
 //	I1  a copy gets only batches from below the source's high watermark, at their offsets and in their order. Nothing truncates it
 //	I2  whenever the source's log could have been replaced, the copy's last batch is compared with it before the copy changes again
-//	I3  before batches that follow a gap are written, the partition is marked as unchecked. Only a comparison of all its records
-//	    removes the mark, and a promotion waits for that
+//	I3  before batches that follow a gap are written, the partition is marked as unchecked, and so it is after a loss in the target.
+//	    Only a comparison of all its records removes the mark, and a promotion waits for that
 //	I4  a stopped partition gets no batches, log start offsets or group offsets
 //	I5  a group's offset is never set beyond the copy's end, nor while the group has members. It is lowered only if a mirror had set it
 //	I6  run.Whole means that every transaction has all its markers in the copy or none, and that the group offsets match

@@ -51,11 +51,19 @@ func (c *copier) examineDiverged(ctx context.Context, p *partition, source, targ
 	return c.saveMarks(ctx, p)
 }
 
-// examineUnchecked looks for records that the copy has kept because it missed a tombstone or a marker. keeps I3
+// examineUnchecked looks for records that the copy has lost, or has kept because it missed a tombstone or a marker. keeps I3
 func (c *copier) examineUnchecked(ctx context.Context, p *partition, source, target *client.View) error {
 	var gaps int
-	c.locked(func() { gaps = p.gaps })
-	rules := comparisonRules{compacted: true, onlySurplus: true, end: math.MaxInt64, rate: c.rate}
+	rules := comparisonRules{end: math.MaxInt64, rate: c.rate}
+	c.locked(func() {
+		gaps = p.gaps
+		rules.compacted = p.marks.Loss == "" // a gap may be from an earlier cleanup.policy
+		rules.onlySurplus = p.marks.Loss == "" && p.topic.Erased > 0
+	})
+	noteCompaction := func(_ string, t transfer.TopicConfigs) { rules.compacted = rules.compacted || t.Compacted() }
+	if err := c.target.quick.ReadConfigs(ctx, []string{p.Topic}, noteCompaction); err != nil {
+		return c.target.blame(err)
+	}
 	result, err := c.compare(ctx, p.TopicPartition, source, target, rules)
 	if err != nil {
 		return err

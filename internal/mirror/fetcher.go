@@ -279,7 +279,7 @@ func (f *fetcher) accept(got *fetched) {
 	}
 	if s.startAfter(s.to.End) > 0 {
 		s.schedule()
-	} else if s.to.End == got.end {
+	} else if s.to.End == got.end || (len(s.held) > 0 && len(s.queue) == 0) {
 		s.p.failure = nil
 	}
 }

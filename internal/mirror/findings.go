@@ -22,12 +22,12 @@ const (
 	missedReportedFor = 7 * 24 * time.Hour
 )
 
-// stopped says why a whole topic is not copied. A cluster with ZooKeeper may leave a topic out of its metadata for a moment.
+// stopped says why a whole topic is not copied.
 func (t *topic) stopped() string {
 	switch {
 	case t.recreated:
 		return "the source's topic was deleted and recreated"
-	case !t.missingSince.IsZero() && time.Since(t.missingSince) > reportAfter:
+	case t.deleted:
 		return "the source's topic was deleted, or the client has lost Describe on it"
 	}
 	return ""

@@ -133,9 +133,9 @@ func (c *groupCopier) targetOffsets(ctx context.Context, wanted []transfer.Group
 			topics[o.Topic] = true
 		}
 	}
-	brokers, err := c.target.quick.AnyBroker().View(ctx, metadata.MirrorTopic)
+	brokers, err := c.target.view(ctx, metadata.MirrorTopic)
 	if err != nil {
-		return nil, c.target.blame(err)
+		return nil, err
 	}
 	groups, err := c.target.groups(ctx, brokers.Addresses(), slices.Collect(maps.Keys(topics)))
 	present := map[string]groupOffsets{}

@@ -21,6 +21,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/transfer"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -308,5 +309,14 @@ func TestTheTargetsRegistryServesTheCopiedSchemas(t *testing.T) {
 		contains(t, register(p.to, "string"), "quire mirror promote")
 		p.promote()
 		contains(t, register(p.to, "string"), `"id":3`)
+	})
+}
+
+func TestConfigsOfAnOldKafkaAreTranslated(t *testing.T) {
+	own := map[string]string{"segment.bytes": "2000", "message.timestamp.difference.max.ms": "5", "message.format.version": "0.10.2"}
+	fit := &configFit{defaults: map[string]string{"retention.ms": "1000"}}
+	same(t, "the configs", fit.wanted(transfer.TopicConfigs{Defining: own, Effective: own}), map[string]string{
+		"segment.bytes": "1048576", "message.timestamp.before.max.ms": "5", "message.timestamp.after.max.ms": "5",
+		"retention.ms": "604800000",
 	})
 }

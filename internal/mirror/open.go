@@ -20,31 +20,6 @@ func (e ending) of(partition int32) int64 {
 	return 0
 }
 
-// setStates changes the state of those of the named topics that are in one of the states from.
-func (s *site) setStates(
-	ctx context.Context, names []string, to private.MirrorState, from ...private.MirrorState,
-) (map[string]private.BackupTopic, error) {
-	return s.changeMirrors(ctx, names, func(t *private.BackupTopic) {
-		if slices.Contains(from, t.Mirror.State) {
-			t.Mirror.State = to
-		}
-		if t.Mirror.State == private.Promoted {
-			t.Mirror.Finding, t.Mirror.Fix, t.Mirror.Stopped = "", "", false
-		}
-	})
-}
-
-// reopen gives a moved topic the state that it had before.
-func reopen(t *private.BackupTopic) {
-	switch m := &t.Mirror; {
-	case m.State != private.Moved:
-	case m.Created == 0:
-		m.State = ""
-	default:
-		m.State, m.Cluster, m.FormerSource = private.Promoted, m.FormerSource, ""
-	}
-}
-
 // logEnds asks the leaders for the ends of their logs, committed or not. Each answer proves that the leader has the given state.
 func (s *site) logEnds(ctx context.Context, v *client.View, state private.MirrorState, topics []string) ([]transfer.Write, error) {
 	logs, err := logsOf(v, topics...)

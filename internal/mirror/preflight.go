@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"reflect"
 	"slices"
@@ -81,6 +82,15 @@ func (l *link) checkSourceRights(ctx context.Context, source survey, topics []st
 				kerr.TopicAuthorizationFailed)
 		}
 		warnings = append(warnings, "The client lacks Describe on some topics of the source. Those are not copied.")
+	}
+	patterns, err := compilePatterns(l.Topics)
+	if err != nil {
+		return nil, err
+	}
+	for i, pattern := range patterns {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(source.Topics)), pattern.MatchString) {
+			warnings = append(warnings, fmt.Sprintf("No topic matched the regular expression %q at the start.", l.Topics[i]))
+		}
 	}
 	if l.source.denial != nil {
 		warnings = append(warnings, "Without Alter on the source cluster, a promotion cannot close its topics, "+

@@ -95,7 +95,7 @@ func (p *Promotion) until(ctx context.Context, step func() error) error {
 
 // addNewTopics creates the copies that a promotion of all topics still lacks. It returns a transient error if there were any.
 func (p *Promotion) addNewTopics(ctx context.Context) error {
-	if !p.all {
+	if !p.all || len(p.Topics) == 0 {
 		return nil
 	}
 	source, target, err := p.survey(ctx)
@@ -279,6 +279,12 @@ func (p *Promotion) findLate(ctx context.Context, result *PromotionResult) error
 		return err
 	}
 	endings := map[string]ending{}
+	if p.all {
+		missing, _ := p.missingTopics(source, target, p.topic)
+		for _, name := range missing {
+			endings[name] = nil
+		}
+	}
 	var unknown []string
 	err = p.state.read(ctx, func(t *table) {
 		for _, name := range p.names {

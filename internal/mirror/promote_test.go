@@ -1,12 +1,19 @@
 package mirror
 
 import (
+	"bytes"
+	"context"
+	"errors"
 	"math"
+	"os"
+	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/private"
@@ -53,6 +60,9 @@ func TestAPromotionCopiesTheRestItself(t *testing.T) {
 			contains(t, p.from.tryWrite(), "POLICY_VIOLATION")
 			p.from.failOver("t")
 		}
+		p.from.CreateTopic("late", 1)
+		produce(t, p.from.client, "late", 0, "a=1")
+		same(t, "the late offsets", p.promote().Late, []Late{{client.TopicPartition{Topic: "late"}, 0, 1}})
 		p.from.write("a=late")
 		p.start()
 		same(t, "the late offsets", p.promote().Late, []Late{{client.TopicPartition{Topic: "t"}, 2, 3}})
@@ -197,5 +207,54 @@ func TestAPromotionNamesWhatHasExpiredInTheCopy(t *testing.T) {
 		plan, err := NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), nil)
 		must.Succeed(t, err)
 		contains(t, plan.Warnings, "t-0 (offsets 0 to 1)")
+	})
+}
+
+func TestABrokerWithOldMetadataHoldsUpNoFailover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(newPlace(t, 1), newPlace(t, 3))
+		p.from.CreateTopic("t", 1)
+		p.start()
+		var first sync.Map // node 1 repeats its first answer to each question
+		stale := poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+			resp, err := p.to.pool.Request(ctx, address, req)
+			if m, ok := req.(*private.Message); ok && err == nil && address == p.to.Addr(1) && !bytes.Contains(m.Body, []byte("writes")) {
+				old, _ := first.LoadOrStore(string(m.Body), resp)
+				return old.(kmsg.Response), nil
+			}
+			return resp, err
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		f, err := NewFailover(ctx, transfer.NewCluster(stale, p.to.Addrs()), nil)
+		must.Succeed(t, err)
+		_, err = f.Run(ctx)
+		must.Succeed(t, errors.Join(err, p.to.tryWrite()))
+	})
+}
+
+func TestTheLagGrowsDuringAnAbandonedPromotion(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.start()
+		_, err := p.mirror.c.target.setStates(t.Context(), []string{"t"}, private.Promoting, private.Mirroring)
+		must.Succeed(t, err)
+		time.Sleep(time.Minute)
+		same(t, "the lag in minutes", math.Round(*p.status().LagSeconds/60), 1.0)
+	})
+}
+
+func TestACopyThatHasLostRecordsIsNotPromoted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		p := newPair(newPlace(t, 1), onDisk(t, dir))
+		p.from.CreateTopic("t", 1, "segment.ms=1000")
+		p.start()
+		p.from.clean() // five segments
+		p.kill()
+		p.to.Stop(1)
+		must.Succeed(t, os.Remove(filepath.Join(dir, "1", "t-0", "00000000000000000001.log")))
+		p.to.Restart(1)
+		time.Sleep(time.Minute)
+		contains(t, p.tryPromote(), "the copy lacks the record at offset 1")
 	})
 }

@@ -39,8 +39,8 @@ func (p *Promotion) plan(ctx context.Context, topics []string) error {
 		return err
 	}
 	p.Topics, p.Warnings = status.Topics, nil
-	p.all = p.all && len(copies) > 0 && last.ID != ""
-	if p.all {
+	p.all = p.all && last.ID != ""
+	if p.all && len(copies) > 0 {
 		p.New, p.Warnings = p.missingTopics(source, target, p.topic)
 	}
 	p.Closes = p.source.brokers > 0
@@ -49,7 +49,7 @@ func (p *Promotion) plan(ctx context.Context, topics []string) error {
 		if m.State != private.Opening && !isSourceOf(source.Topics[t.Topic], m) {
 			return errStopped(t.Topic, "the source's topic was deleted or recreated, or the client lacks Describe on it")
 		}
-		if t.State == Stopped {
+		if t.State == Stopped && status.Running { // otherwise the cause may have ended, which Run finds out
 			return errStopped(t.Topic, t.Reason)
 		}
 		p.Closes = p.Closes && !source.described[t.Topic].Mirror.State.IsCopy()

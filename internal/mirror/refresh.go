@@ -13,6 +13,9 @@ import (
 	"github.com/quire-log/quire/internal/transfer"
 )
 
+// deletedAfter is how long a topic must be missing to count as deleted. A broker with ZooKeeper knows no topics just after its start.
+const deletedAfter = 5 * time.Second
+
 // refresh follows the topics and the leaders of both clusters.
 func (c *copier) refresh(ctx context.Context) error {
 	target, err := c.target.survey(ctx)
@@ -44,6 +47,9 @@ func (c *copier) refresh(ctx context.Context) error {
 		c.view = source.View
 		for name, t := range c.topics {
 			t.follow(source, target)
+			if !t.missingSince.IsZero() && !t.deleted {
+				signal(c.refreshDue)
+			}
 			for _, p := range t.partitions {
 				c.connect(ctx, p, source.View, target.View)
 			}
@@ -119,6 +125,13 @@ func (c *copier) addTopics(names []string, source, target survey, stored *table)
 // follow notes what has become of a topic in both clusters. mu is held.
 func (t *topic) follow(source, target survey) {
 	if now := target.described[t.Name]; now.Mirror.Revision >= t.Mirror.Revision {
+		for _, p := range t.partitions {
+			p.compared = p.compared && now.Erased == t.Erased // an erasure may have removed the difference
+			if loss := now.Losses[p.Partition]; loss != "" && loss != p.marks.Loss {
+				p.marks.Loss = loss
+				p.markUnchecked(0)
+			}
+		}
 		t.Mirror, t.Erased = now.Mirror, now.Erased
 	}
 	original := source.Topics[t.Name]
@@ -129,6 +142,7 @@ func (t *topic) follow(source, target survey) {
 	} else if t.missingSince.IsZero() {
 		t.missingSince = time.Now()
 	}
+	t.deleted = original == nil && time.Since(t.missingSince) >= deletedAfter
 }
 
 // isSameAsSource reports whether the source's topic is known to be the one that was copied. Without ids, only the logs can tell.

@@ -87,7 +87,7 @@ func (m *Mirror) startTasks(ctx context.Context) {
 	c.repeat(ctx, task{"Copying topic configs", 3 * time.Second, nil, c.copyConfigs})
 	c.repeat(ctx, task{"Copying ACLs and users", 3 * time.Second, nil, c.copySecurity})
 	c.repeat(ctx, task{"Reporting findings", time.Second / 2, nil, c.publishFindings})
-	c.repeat(ctx, task{"Checking the copies' ends", time.Minute, nil, c.checkEnds})
+	c.repeat(ctx, task{"Checking the copies' ends", time.Minute, c.state.failed, c.checkEnds})
 	c.repeat(ctx, task{"Removing old state", 10 * time.Minute, nil, (&sweeper{link: c.link}).sweep})
 	c.work.Go(func() {
 		for timing.Sleep(ctx, heartbeatInterval) {
@@ -134,13 +134,7 @@ func (m *Mirror) takeLease(ctx context.Context) error {
 		if last = get[run](t, runKey); beats() && last.ID != m.run.ID {
 			t.err = &SecondError{last.Process}
 		}
-		for key := range t.values {
-			if strings.HasPrefix(key, topicPrefix) && strings.HasSuffix(key, "/progress") {
-				p := get[progress](t, key)
-				p.Complete, p.Lag = cmp.Or(p.Complete, last.Time), nil
-				t.set(key, p)
-			}
-		}
+		freezeProgress(t, last, nil)
 		begun := m.run
 		begun.Time, begun.OffsetsAhead = time.Now().UnixMilli(), last.OffsetsAhead
 		m.c.offsetsAhead = last.OffsetsAhead // no task runs yet
@@ -150,7 +144,8 @@ func (m *Mirror) takeLease(ctx context.Context) error {
 
 func (m *Mirror) heartbeat(ctx context.Context, ended bool) error {
 	return m.c.state.update(ctx, func(t *table) {
-		if last := get[run](t, runKey); last.ID != m.run.ID && last.ID != "" {
+		last := get[run](t, runKey)
+		if last.ID != m.run.ID && last.ID != "" {
 			t.err = &SecondError{last.Process}
 		}
 		m.c.mu.Lock()
@@ -158,7 +153,9 @@ func (m *Mirror) heartbeat(ctx context.Context, ended bool) error {
 		now := m.currentRun()
 		now.Ended = ended
 		t.set(runKey, now)
+		current := map[string]bool{}
 		for _, copied := range m.c.topics {
+			current[progressKey(copied.ID)] = true
 			t.set(progressKey(copied.ID), copied.progress(now.ID))
 			for _, p := range copied.partitions {
 				if p.marks != (marks{}) {
@@ -166,7 +163,19 @@ func (m *Mirror) heartbeat(ctx context.Context, ended bool) error {
 				}
 			}
 		}
+		freezeProgress(t, last, current)
 	})
+}
+
+// freezeProgress keeps the next heartbeat from vouching for the topics that it does not cover.
+func freezeProgress(t *table, last run, covered map[string]bool) {
+	for key := range t.values {
+		if !covered[key] && strings.HasPrefix(key, topicPrefix) && strings.HasSuffix(key, "/progress") {
+			p := get[progress](t, key)
+			p.Complete, p.Lag = cmp.Or(p.Complete, last.Time), nil
+			t.set(key, p)
+		}
+	}
 }
 
 // currentRun is called with mu held.

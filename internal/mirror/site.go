@@ -5,13 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
@@ -33,6 +36,9 @@ type site struct {
 	denial  error // why they do not, although they run Quire
 	brokers int   // the registered ones; 0 unless all live ones know read-only topics
 	limit   transfer.RequestLimit
+
+	addresses    atomic.Pointer[[]string] // of the brokers in the last view
+	outOfService atomic.Pointer[[]int32]  // see findNewest
 }
 
 // openSite finds out what a cluster can do.
@@ -60,6 +66,8 @@ func (s *site) inspect(ctx context.Context) error {
 		return err
 	}
 	s.id = v.ClusterID
+	s.addresses.Store(new(v.Addresses()))
+	s.outOfService.Store(new([]int32))
 	unsupported, err := s.quick.FindUnsupportedBroker(ctx, v)
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		s.denial = err
@@ -94,8 +102,41 @@ type survey struct {
 	described map[string]private.BackupTopic // empty unless the site runs Quire
 }
 
-func (s *site) view(ctx context.Context) (*client.View, error) {
-	v, err := s.quick.AnyBroker().View(ctx)
+// findNewest directs further requests to the broker with the newest metadata, and returns the newest and the oldest offset.
+// A broker whose disk hangs keeps answering from old metadata. One that does not answer in time is passed over.
+func (s *site) findNewest(ctx context.Context) (newest, oldest int64) {
+	if s.brokers == 0 {
+		return 0, 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	addresses := *s.addresses.Load()
+	answers := scatter.Ask(addresses, len(addresses), func(address string) (*private.BackupResponse, error) {
+		return s.quick.AskPrivate(ctx, address, private.BackupRequest{Op: private.BackupMetadata})
+	}).Gather()
+	best, oldest := -1, math.MaxInt64
+	for i, a := range answers {
+		if a.Err != nil {
+			continue
+		}
+		if oldest = min(oldest, a.Value.MetadataOffset); a.Value.MetadataOffset > newest {
+			best, newest = i, a.Value.MetadataOffset
+		}
+	}
+	if best >= 0 {
+		s.quick.Prefer(answers[best].From)
+		s.Prefer(answers[best].From)
+		s.outOfService.Store(&answers[best].Value.OutOfService)
+	}
+	return newest, oldest
+}
+
+// view returns the metadata of some topics, or of all. It leaves out the brokers that are out of service.
+func (s *site) view(ctx context.Context, topics ...string) (*client.View, error) {
+	v, err := s.quick.AnyBroker().View(ctx, topics...)
+	if err == nil {
+		maps.DeleteFunc(v.Brokers, func(id int32, _ string) bool { return slices.Contains(*s.outOfService.Load(), id) })
+	}
 	switch {
 	case err != nil:
 		return nil, s.blame(transfer.RequestError(err, "reading the metadata"))
@@ -106,10 +147,12 @@ func (s *site) view(ctx context.Context) (*client.View, error) {
 	}
 	s.quick.Remember(v)
 	s.Remember(v)
+	s.addresses.Store(new(v.Addresses()))
 	return v, nil
 }
 
 func (s *site) survey(ctx context.Context) (survey, error) {
+	s.findNewest(ctx)
 	v, err := s.view(ctx)
 	if err != nil || !s.quire {
 		return survey{View: v}, err
@@ -179,115 +222,3 @@ func idText(id [16]byte) string {
 func isSourceOf(t *kmsg.MetadataResponseTopic, m private.Mirror) bool {
 	return t != nil && (m.TopicID == "" || idText(t.TopicID) == "" || idText(t.TopicID) == m.TopicID)
 }
-
-// storeMirrors stores the changed private.Mirror of each topic under the next revision. One without a state is deleted.
-func (s *site) storeMirrors(ctx context.Context, topics []private.BackupTopic) error {
-	for topics := range slices.Chunk(topics, transfer.ItemsPerRequest) {
-		changes := map[string]*string{}
-		for _, t := range topics {
-			t.Mirror.Revision++
-			text, err := t.Mirror.Encode()
-			if err != nil {
-				return err
-			}
-			changes[metadata.MirrorKey(t.ID)] = &text
-			if t.Mirror.State == "" {
-				changes[metadata.MirrorKey(t.ID)] = nil
-			}
-		}
-		err := s.quick.SetState(ctx, changes)
-		if errors.Is(err, kerr.InvalidUpdateVersion) {
-			err = client.Transient(err)
-		}
-		if err != nil {
-			return s.blame(err)
-		}
-	}
-	return nil
-}
-
-// changeMirrors applies change to the named topics until it changes nothing on any live broker. It returns the topics as they are then.
-func (s *site) changeMirrors(
-	ctx context.Context, names []string, change func(*private.BackupTopic),
-) (described map[string]private.BackupTopic, _ error) {
-	err := client.Retry{}.Do(ctx, func() error {
-		v, err := s.view(ctx)
-		if err != nil {
-			return err
-		}
-		for _, address := range v.Addresses() {
-			if described, err = s.quick.Describe(ctx, address); err != nil {
-				return s.blame(err)
-			}
-			var changed []private.BackupTopic
-			for _, name := range names {
-				t, exists := described[name]
-				change(&t)
-				if exists && t.Mirror != described[name].Mirror {
-					changed = append(changed, t)
-				}
-			}
-			if len(changed) > 0 {
-				unseen := client.Transientf("%s has not seen the new state of topic %s yet", address, changed[0].Name)
-				return cmp.Or(s.storeMirrors(ctx, changed), unseen)
-			}
-		}
-		return nil
-	})
-	return described, err
-}
-
-// A link is a source, a target, and what is copied between them.
-type link struct {
-	source, target *site
-	state          *stateLog
-	selector
-}
-
-func openLink(ctx context.Context, source, target *transfer.Cluster) (l *link, err error) {
-	l = &link{}
-	if l.target, err = openTarget(ctx, target); err != nil {
-		return nil, err
-	}
-	l.state = newStateLog(l.target)
-	if source != nil {
-		l.source, err = openSite(ctx, source, "source")
-	}
-	return l, err
-}
-
-// choose sets what is copied, before any goroutine starts.
-func (l *link) choose(s Selection) (err error) {
-	l.selector, err = s.compile()
-	l.source.quick.ChoosesGroup, l.target.quick.ChoosesGroup = l.group, l.group
-	return err
-}
-
-func (l *link) survey(ctx context.Context) (source, target survey, err error) {
-	if target, err = l.target.survey(ctx); err == nil && l.source != nil {
-		source, err = l.source.survey(ctx)
-	}
-	return source, target, err
-}
-
-// checkSource fails unless the named copies were made from the link's source.
-func (l *link) checkSource(source, target survey, copies []string) error {
-	for name, t := range target.described {
-		if source.described[name].ID == t.ID && t.Mirror.State.IsCopy() {
-			return errSameCluster
-		}
-	}
-	isTarget := func(address string) bool { return slices.Contains(target.Addresses(), address) }
-	if l.source.id == l.target.id && slices.ContainsFunc(source.Addresses(), isTarget) { // container images have a default id
-		return errSameCluster
-	}
-	for _, name := range copies {
-		if from := target.described[name].Mirror.Cluster; from != l.source.id {
-			return fmt.Errorf("--from is cluster %s, but topic %s is a copy from cluster %s, and a target has one source at a time. "+
-				"Correct --from, or promote or delete the copies that quire mirror status lists", l.source.id, name, from)
-		}
-	}
-	return nil
-}
-
-var errSameCluster = errors.New("--from and --bootstrap-server are the same cluster")

@@ -102,7 +102,7 @@ func TestATargetThatWasRolledBackIsFilledAgain(t *testing.T) {
 		p.from.write("a=2")
 		settle()
 		rollBack()
-		time.Sleep(time.Minute)
+		settle()
 		p.wantEqual()
 	})
 }
@@ -356,5 +356,39 @@ func TestAnAbortedTombstoneWhoseMarkerWasMissedStopsItsPartition(t *testing.T) {
 		p.to.configure("delete.retention.ms", new("3600000"))
 		p.start()
 		p.wantState(Stopped, "record at offset 1")
+	})
+}
+
+func TestAnErasureInTheTargetContinuesItsPartition(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.write("a=1")
+		p.start()
+		p.kill()
+		p.from.erase("a")
+		p.start()
+		p.wantState(Stopped, "keys were erased")
+		p.to.erase("a")
+		settle()
+		p.wantState("mirroring", "")
+	})
+}
+
+func TestVerifyFindsATransactionThatAGapLeftOpen(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		first, second := p.from.begin("first"), p.from.begin("second")
+		produce(t, first, "t", 0, "a=1")
+		produce(t, second, "t", 0, "a=2")
+		p.start()
+		p.kill()
+		for _, writer := range []*kgo.Client{second, first} {
+			p.from.end(writer, kgo.TryCommit)
+			settle()
+		}
+		p.from.write("a=3")
+		must.Succeed(t, p.from.trim("t", 0, 3))
+		p.start()
+		contains(t, p.verify(), "wait at offset 3")
+		p.promote()
+		same(t, "the records", p.to.values(), "3")
 	})
 }

@@ -56,7 +56,9 @@ type marks struct {
 	Unchecked bool   `json:"unchecked,omitempty"` // see I3
 	// Differs is what the comparison of an unchecked partition has found. Each new process compares once more.
 	Differs string `json:"differs,omitempty"`
-	Missed  missed `json:"missed,omitzero"`
+	// Loss is the id of the last loss in the target that has made the partition unchecked.
+	Loss   string `json:"loss,omitempty"`
+	Missed missed `json:"missed,omitzero"`
 }
 
 func (m marks) stopped() string { return cmp.Or(m.Diverged, m.Differs) }

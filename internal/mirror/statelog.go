@@ -27,6 +27,7 @@ var errNoStateLog = errors.New("the target has no topic " + metadata.MirrorTopic
 // A stateLog is a table in metadata.MirrorTopic. An append names the end that it expects, so each update has seen all earlier ones.
 type stateLog struct {
 	target *site
+	failed chan struct{} // gets a token when an append fails, as it does after the target has restarted
 	turn   chan struct{} // holds a token while the fields below are in use
 
 	sink    transfer.Sink // its End is the offset up to which values is read
@@ -35,7 +36,7 @@ type stateLog struct {
 }
 
 func newStateLog(target *site) *stateLog {
-	return &stateLog{target: target, turn: make(chan struct{}, 1)}
+	return &stateLog{target: target, failed: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 }
 
 // A table is the content of the state log during one read or update.
@@ -126,6 +127,7 @@ func (l *stateLog) updateOnce(ctx context.Context, change func(*table)) error {
 	sink := l.sink
 	if err := l.target.quick.Send(ctx, l.target.limit, []transfer.Write{{To: &sink, Batches: batches}}); err != nil {
 		l.current = false
+		signal(l.failed)
 		return l.target.blame(err)
 	}
 	l.sink = sink

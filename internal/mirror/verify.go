@@ -105,7 +105,29 @@ func (v *verification) comparePartition(ctx context.Context, p client.TopicParti
 		from, err := v.source.span(ctx, p, v.from.View)
 		return Comparison{Topic: p.Topic, Partition: p.Partition, Behind: from.end - from.start}, err
 	}
-	return v.compare(ctx, p, v.from.View, v.to.View, rules)
+	stable, err := v.source.lastStable(ctx, p, v.from.View)
+	if err != nil {
+		return Comparison{}, err
+	}
+	result, err := v.compare(ctx, p, v.from.View, v.to.View, rules)
+	if err != nil || result.Difference != "" || result.Behind > 0 {
+		return result, err
+	}
+	copied, err := v.target.span(ctx, p, v.to.View)
+	copyStable, stableErr := v.target.lastStable(ctx, p, v.to.View)
+	if copyStable < min(stable, copied.end, rules.end) && copyStable <= copied.start {
+		result.Difference = fmt.Sprintf("the source deleted the end of a transaction before it was copied, "+
+			"so read_committed consumers of the copy wait at offset %d until it is promoted", copyStable)
+	}
+	return result, cmp.Or(err, stableErr)
+}
+
+func (s *site) lastStable(ctx context.Context, p client.TopicPartition, v *client.View) (offset int64, _ error) {
+	log, err := transfer.LogIn(v, p)
+	if err == nil {
+		offset, err = s.quick.ListOffset(ctx, log, client.LastStable)
+	}
+	return offset, s.blame(err)
 }
 
 // copiesNamed checks that the names are those of copies from the link's source. Without names it returns all such copies.

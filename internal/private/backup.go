@@ -10,6 +10,7 @@ import (
 // The operations of a BackupRequest.
 const (
 	BackupDescribe  = "describe"  // lists the topics
+	BackupMetadata  = "metadata"  // says how new the broker's metadata is; releases without mirrors answer INVALID_REQUEST
 	BackupUsers     = "users"     // lists the SCRAM credentials
 	BackupPause     = "pause"     // holds back commits of transactions, and waits for those that are decided
 	BackupResume    = "resume"    // ends a pause, and fails if it had expired
@@ -89,6 +90,9 @@ type BackupResponse struct {
 	RequestBytesMax int `json:"request_bytes_max,omitempty"`
 	// Brokers is the number of registered brokers, in the answer to BackupDescribe. Releases without mirrors leave it out.
 	Brokers int `json:"brokers,omitempty"`
+	// MetadataOffset and OutOfService answer BackupMetadata. Those brokers are unfit, and lead nothing.
+	MetadataOffset int64   `json:"metadata_offset,omitempty"`
+	OutOfService   []int32 `json:"out_of_service,omitempty"`
 	// Batches answers BackupFilter and BackupTail, which ends when there are none. Next follows them.
 	Batches []byte       `json:"batches,omitempty"`
 	Next    TailPosition `json:"next,omitzero"`
@@ -106,11 +110,12 @@ type BackupResult struct {
 }
 
 type BackupTopic struct {
-	Name   string   `json:"name"`
-	ID     [16]byte `json:"id"`
-	Origin *string  `json:"origin,omitempty"` // nil unless the topic is closed for a restore
-	Mirror Mirror   `json:"mirror,omitzero"`
-	Erased int64    `json:"erased,omitempty"` // the time of its newest erase request, in ms
+	Name   string           `json:"name"`
+	ID     [16]byte         `json:"id"`
+	Origin *string          `json:"origin,omitempty"` // nil unless the topic is closed for a restore
+	Mirror Mirror           `json:"mirror,omitzero"`
+	Erased int64            `json:"erased,omitempty"` // the time of its newest erase request, in ms
+	Losses map[int32]string `json:"losses,omitempty"` // by partition, the id of its newest loss
 }
 
 type ScramCredential struct {

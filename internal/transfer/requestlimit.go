@@ -68,7 +68,8 @@ func (l RequestLimit) nextRequest(writes []Write) (request, rest []Write, _ erro
 			size = len(first)
 			if needed := size + requestOverhead + writeOverhead; needed > l.batchMax {
 				return nil, nil, fmt.Errorf("the batch at offset %d of %s does not fit into the cluster's socket.request.max.bytes=%d: "+
-					"raise that to %d or more", first.BaseOffset(), w.To, l.batchMax, needed)
+					"raise that to %d or more, and run the command again",
+					first.BaseOffset(), w.To, l.batchMax, needed)
 			}
 		}
 		request = append(request, w.head(size))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
@@ -39,8 +40,11 @@ func (c *Cluster) ReadConfigs(ctx context.Context, names []string, each func(str
 			return client.Transientf("a broker gave the configs of %d of %d topics", len(resp.Resources), len(names))
 		}
 		for _, r := range resp.Resources {
-			failure = Worse(failure, ResponseError(r.ErrorCode, r.ErrorMessage,
-				"reading the configs of topic %s, which needs DescribeConfigs on it", r.ResourceName))
+			what := "reading the configs of topic " + r.ResourceName
+			if r.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+				what += ", which needs DescribeConfigs on it"
+			}
+			failure = Worse(failure, ResponseError(r.ErrorCode, r.ErrorMessage, "%s", what))
 			if r.ErrorCode == 0 && slices.Contains(names, r.ResourceName) {
 				each(r.ResourceName, topicConfigs(r.Configs))
 			}

@@ -76,11 +76,14 @@ func (s summary) keepsUp() bool { return s.unknown == 0 && s.seconds <= steadyLa
 
 func (s summary) String() string {
 	if s.topics == 0 {
-		return "no topic to copy"
+		return "no topic to copy (promoted ones are left alone)"
 	}
 	text := count(s.topics, "topic")
 	if s.stopped > 0 {
 		text += fmt.Sprintf(", %d stopped", s.stopped)
+	}
+	if s.stopped == s.topics {
+		return text
 	}
 	if s.unknown > 0 {
 		return fmt.Sprintf("%s, %d waiting; lag %.1f s", text, s.unknown, s.seconds)

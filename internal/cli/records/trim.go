@@ -184,7 +184,8 @@ func (p *trimPlan) apply(ctx context.Context, a *client.Admin) error {
 			if client.Is(err, kerr.PolicyViolation) && p.Topic == metadata.SchemasTopic {
 				err = errors.New("the topic holds the schemas of the schema registry; quire schema delete removes one")
 			} else if client.Is(err, kerr.PolicyViolation) {
-				err = errors.New("the topic's cleanup.policy must include delete; quire erase removes single keys")
+				err = errors.New("the topic's cleanup.policy must include delete, and it must not be a mirror; " +
+					"quire erase removes single keys")
 			}
 			if err != nil {
 				failures = append(failures, fmt.Errorf("partition %d: %w", part.Partition, err))
