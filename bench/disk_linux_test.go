@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BenchmarkDurableDisk is the disk's own limit. A segment takes new blocks, and the journal overwrites old ones.
+// BenchmarkDurableDisk is the disk's own limit. Three nodes on one disk get at most a third of the rate of "both".
 func BenchmarkDurableDisk(b *testing.B) {
 	b.Run("append", appendThenSync)
 	b.Run("overwrite", overwriteAndSync)

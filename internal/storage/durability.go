@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"sync/atomic"
-	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/journal"
@@ -27,13 +26,7 @@ type durability struct {
 	// While inPlace is true, the log's appends are so many that they are left to fsyncs of its segment, and are written only once.
 	inPlace    bool
 	roundBytes int // appended since the last flush began
-
-	flushBegan   time.Time // of the last flush
-	flushedOften bool      // it followed the one before within shortCycle
 }
-
-// shortCycle is the time between two flushes below which the disk is busy with them. Small writes in between would only slow it down.
-const shortCycle = 3 * time.Second
 
 // inPlaceBytesMin is the size of a flush below which a log returns to the journal.
 const inPlaceBytesMin = journal.LargeRoundBytes / 2
@@ -54,7 +47,7 @@ func (d *durability) setSynced(end Offset) { d.synced.Store(int64(end)) }
 func (d *durability) journaled() bool { return d.stream.Load() != nil }
 
 // awaitsCheckpoint reports whether the log's appends stay unwritten for seconds, until the journal's checkpoint. It needs the log's lock.
-func (d *durability) awaitsCheckpoint() bool { return d.journaled() && !d.inPlace && !d.flushedOften }
+func (d *durability) awaitsCheckpoint() bool { return d.journaled() && !d.inPlace }
 
 // end is the offset below which no power cut loses a record.
 func (d *durability) end() Offset {
@@ -107,8 +100,6 @@ func (d *durability) add(j *journal.Journal, from, end Offset, batches []byte) (
 func (d *durability) beginFlush() {
 	d.inPlace = d.inPlace && d.roundBytes >= inPlaceBytesMin
 	d.roundBytes = 0
-	now := time.Now()
-	d.flushBegan, d.flushedOften = now, now.Sub(d.flushBegan) < shortCycle
 }
 
 // commit has the log's entries fsynced in the background.

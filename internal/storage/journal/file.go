@@ -14,14 +14,18 @@ import (
 // within these bounds.
 const growthMin, growthMax = 16 << 10, 1 << 20
 
+// smallGroupBytes is the mean size of a file's groups up to which it gets zeros. They double the bytes that are written.
+const smallGroupBytes = 16 << 10
+
 // A file is never reused: old bytes would make a torn group look like a damaged one (J10).
 // Only the holder of Journal.turn writes to it.
 type file struct {
 	vfs.File
-	id   fileID
-	path string
-	end  int // of the last group
-	size int
+	id     fileID
+	path   string
+	end    int // of the last group
+	size   int
+	groups int // that this run has appended
 	// parked means that it was complete before it got its name, so its last group cannot be torn.
 	parked bool
 
@@ -53,9 +57,10 @@ func (f *file) append(group []byte, limit int) error {
 		return err
 	}
 	f.end += len(group)
+	f.groups++
 	if f.end > f.size {
 		zeros := min(max(f.size, growthMin), growthMax, limit-f.end)
-		if len(group) > zeros/4 { // too few groups would gain
+		if len(group) > zeros/4 || f.end/f.groups > smallGroupBytes { // too few groups would gain
 			zeros = 0
 		}
 		if zeros > 0 {
