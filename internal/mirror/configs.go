@@ -187,7 +187,7 @@ func (c *copier) copyTopicConfigs(ctx context.Context, fit *configFit, name stri
 		return err
 	}
 	// A process that was suspended may not know of a promotion.
-	if described, err := c.target.quick.Describe(ctx, ""); err != nil || described[name].Mirror.State != c.origin {
+	if described, err := c.target.quick.Describe(ctx, transfer.AnyAddress); err != nil || described[name].Mirror.State != c.origin {
 		return c.target.blame(err)
 	}
 	var request client.ConfigChanges

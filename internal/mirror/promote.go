@@ -195,7 +195,7 @@ func (p *Promotion) awaitEquality(ctx context.Context, c *copier) (*transfer.Cut
 var errTakenOver = errors.New("another command has changed the state of the topics")
 
 func (p *Promotion) checkStillPromoting(ctx context.Context) error {
-	described, err := p.target.quick.Describe(ctx, "")
+	described, err := p.target.quick.Describe(ctx, transfer.AnyAddress)
 	if _, others := (survey{described: described}).split(p.copying, private.Promoting); err == nil && len(others) > 0 {
 		return errTakenOver
 	}

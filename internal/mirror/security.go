@@ -114,7 +114,7 @@ func (l *link) copyUsers(ctx context.Context) (left []string, _ error) {
 		slices.Sort(left)
 		return slices.Compact(left), nil
 	}
-	resp, err := l.source.quick.AskPrivate(ctx, "", private.BackupRequest{Op: private.BackupUsers})
+	resp, err := l.source.quick.AskPrivate(ctx, transfer.AnyAddress, private.BackupRequest{Op: private.BackupUsers})
 	if err != nil {
 		return nil, l.source.blame(err)
 	}

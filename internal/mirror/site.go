@@ -157,7 +157,7 @@ func (s *site) survey(ctx context.Context) (survey, error) {
 	if err != nil || !s.quire {
 		return survey{View: v}, err
 	}
-	described, err := s.quick.Describe(ctx, "")
+	described, err := s.quick.Describe(ctx, transfer.AnyAddress)
 	return survey{v, described}, s.blame(err)
 }
 

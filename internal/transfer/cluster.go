@@ -26,6 +26,8 @@ const (
 	ItemsPerRequest = 1000
 	// FetchByNameMax is the last version of Fetch that identifies topics by name.
 	FetchByNameMax = 12
+	// AnyAddress stands for the first broker that answers, in AskPrivate and Describe.
+	AnyAddress = "*"
 )
 
 // A Cluster is the source or the target of a copy. It never retries a single request, because a consistent point
@@ -71,7 +73,7 @@ func (c *Cluster) Retry(ctx context.Context, progress func() int64, try func() e
 	return err
 }
 
-// AskPrivate sends a private.BackupKey request to a broker, or to any if the address is empty.
+// AskPrivate sends a private.BackupKey request to a broker.
 func (c *Cluster) AskPrivate(
 	ctx context.Context, address string, r private.BackupRequest, batches ...[]byte,
 ) (*private.BackupResponse, error) {
@@ -80,7 +82,7 @@ func (c *Cluster) AskPrivate(
 		return nil, err
 	}
 	broker := c.At(address)
-	if address == "" {
+	if address == AnyAddress {
 		broker, address = c.AnyBroker(), "of "+strings.Join(c.Seeds, ",")
 	}
 	got, err := client.Call[*private.Message](ctx, broker, "backup", req)
