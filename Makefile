@@ -12,7 +12,7 @@ release_locks = $(CURDIR)/.ci/release-locks
 # The goroutines of these packages share memory. The tests of the first three run whole nodes, and so reach most other packages.
 concurrent = ./internal/testing/simulation ./quiretest ./internal/node ./internal/replica/... ./internal/wire/... ./internal/base/... \
 	./internal/storage ./internal/storage/logdir ./internal/storage/journal ./internal/coordinator ./internal/tiered \
-	./internal/client ./internal/cluster/quorum ./internal/cluster/liveness ./internal/security/tlsio
+	./internal/client ./internal/cluster/quorum ./internal/cluster/liveness ./internal/security/tlsio ./internal/mirror
 # go test starts packages in the order of its arguments. If these came last, a core would idle while they end.
 longest = ./internal/testing/simulation ./cmd/quire ./internal/node
 # The first seed of the random tests in test-seeds, test-long, test-clocks and test-oracle.
@@ -161,7 +161,7 @@ bench: ## the benchmarks beside the code
 bench-kafka: ## the tables of docs/performance.md; KAFKA_BIN is the bin directory of Apache Kafka
 	@test -x "$(KAFKA_BIN)/kafka-server-start.sh" || { echo "No kafka-server-start.sh in '$(KAFKA_BIN)'. Set KAFKA_BIN to the bin directory of Apache Kafka 4.3.1."; exit 1; }
 	KAFKA_BIN="$$(cd "$(KAFKA_BIN)" && pwd)" $(GO) test ./bench -run '^$$' -benchtime 3x -timeout 3h \
-	  -bench 'JavaClients|ClusterFailover|Scale/partitions/./^10000$$|DevStart|SchemaRegistry|SchemaValidation'
+	  -bench 'JavaClients|ClusterFailover|Scale/partitions/./^10000$$|DevStart|SchemaRegistry|SchemaValidation|Mirror|DurableSteady/keys=off|DurableBytes|DurableDisk|CommandStart'
 
 .PHONY: testdata
 testdata: ## write testdata/kafka again with Apache Kafka; takes NAMES and KAFKA_VERSION
