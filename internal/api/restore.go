@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"golang.org/x/sync/errgroup"
 
+	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -133,14 +134,10 @@ func (w *restoreWrite) permitGaps(ctx context.Context) error {
 
 // appendRestored appends to all logs, and then makes them durable.
 func appendRestored(writes []*restoreWrite) {
-	var work errgroup.Group
-	work.SetLimit(restoresAtOnce)
-	for _, w := range writes {
-		if w.err == nil {
-			work.Go(func() error { w.append(); return nil })
-		}
+	admitted := slices.DeleteFunc(slices.Clone(writes), func(w *restoreWrite) bool { return w.err != nil })
+	for _, got := range scatter.Ask(admitted, restoresAtOnce, (*restoreWrite).append).Gather() {
+		got.From.written, got.From.err = got.Value, got.Err
 	}
-	_ = work.Wait() // each write has its own error
 	for _, w := range writes {
 		if w.partition != nil {
 			w.err = cmp.Or(w.err, w.partition.SyncRestored())
@@ -148,16 +145,16 @@ func appendRestored(writes []*restoreWrite) {
 	}
 }
 
-func (w *restoreWrite) append() {
+func (w *restoreWrite) append() (replica.Restored, error) {
 	if w.seal {
-		w.written, w.err = w.partition.Seal(w.RestoreWrite)
-		return
+		return w.partition.Seal(w.RestoreWrite)
 	}
 	w.Batches, _ = w.erased.Filter(w.partition.TopicPartition().Partition).Batches(w.Batches) // while they have the source's leader epochs
-	w.written, w.err = w.partition.Restore(w.RestoreWrite)
+	written, err := w.partition.Restore(w.RestoreWrite)
 	if log := w.partition.Log(); log != nil {
 		log.AwaitJournal()
 	}
+	return written, err
 }
 
 // awaitCommit waits for the followers, and then proposes the log start offset.

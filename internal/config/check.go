@@ -97,7 +97,7 @@ var offsetResetPattern = lazy.Regexp(`^(?i:earliest|latest|by_duration:P(\d+D)?(
 
 func offsetReset(value string) string {
 	if v := strings.ToUpper(value); !offsetResetPattern().MatchString(value) ||
-		strings.HasSuffix(v, ":P") || strings.HasSuffix(v, "T") && strings.HasPrefix(v, "BY_") {
+		strings.HasSuffix(v, ":P") || (strings.HasSuffix(v, "T") && strings.HasPrefix(v, "BY_")) {
 		return "Invalid value `" + value + "` for configuration share.auto.offset.reset. " +
 			"The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'."
 	}

@@ -270,7 +270,7 @@ func (l Layers) Unapplied() (keys []string) {
 	}
 	for _, values := range []map[string]string{l.DynamicDefault, l.DynamicBroker} {
 		for key, value := range values {
-			if variable().MatchString(value) || slices.Contains(atStart, key) && value != l.Static[key] {
+			if variable().MatchString(value) || (slices.Contains(atStart, key) && value != l.Static[key]) {
 				keys = append(keys, key)
 			}
 		}

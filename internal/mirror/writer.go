@@ -27,7 +27,7 @@ func (c *copier) runWriter(ctx context.Context, w *worker) {
 			timing.SleepOrWake(ctx, time.Hour, w.wake)
 			continue
 		}
-		_ = c.target.Send(ctx, c.target.limit, writes) // each sink has its own error
+		c.target.SendEach(ctx, c.target.limit, writes)
 		c.locked(func() {
 			for i, s := range streams {
 				c.finishWrite(s, writes[i])

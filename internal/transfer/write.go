@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"sync"
 
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
@@ -54,32 +55,43 @@ func Entries(batches []byte) iter.Seq[record.Entry] {
 	}
 }
 
-// Send sends at most one write for each sink to its leader. A sink that fails does not hold up the others. Send returns one of their
-// errors, and prefers a permanent one. keeps I4
-func (c *Cluster) Send(ctx context.Context, limit RequestLimit, writes []Write) error {
-	return InParallel(ByLeader(writes, func(w Write) string { return w.To.Leader }), func(_ int, writes []Write) (failure error) {
-		for rest := writes; len(rest) > 0; {
-			if rest[0].To.Err != nil {
-				rest = rest[1:]
-				continue
-			}
-			request, left, err := limit.nextRequest(rest)
-			if err != nil {
-				rest[0].To.Err = err
-				continue
-			}
-			if err := c.sendRequest(ctx, request); err != nil {
-				for _, w := range rest {
-					w.To.Err = err
-				}
-			}
-			rest = left
+// Send is SendEach, and returns one of the errors. It prefers a permanent one.
+func (c *Cluster) Send(ctx context.Context, limit RequestLimit, writes []Write) (failure error) {
+	c.SendEach(ctx, limit, writes)
+	for _, w := range writes {
+		failure = Worse(failure, w.To.Err)
+	}
+	return failure
+}
+
+// SendEach sends at most one write for each sink to its leader, and leaves the results in the sinks.
+// A sink that fails does not hold up the others. keeps I4
+func (c *Cluster) SendEach(ctx context.Context, limit RequestLimit, writes []Write) {
+	var leaders sync.WaitGroup
+	for _, writes := range ByLeader(writes, func(w Write) string { return w.To.Leader }) {
+		leaders.Go(func() { c.sendToLeader(ctx, limit, writes) })
+	}
+	leaders.Wait()
+}
+
+func (c *Cluster) sendToLeader(ctx context.Context, limit RequestLimit, writes []Write) {
+	for len(writes) > 0 {
+		if writes[0].To.Err != nil {
+			writes = writes[1:]
+			continue
 		}
-		for _, w := range writes {
-			failure = Worse(failure, w.To.Err)
+		request, rest, err := limit.nextRequest(writes)
+		if err != nil {
+			writes[0].To.Err = err
+			continue
 		}
-		return failure
-	})
+		if err := c.sendRequest(ctx, request); err != nil {
+			for _, w := range writes {
+				w.To.Err = err
+			}
+		}
+		writes = rest
+	}
 }
 
 func (c *Cluster) sendRequest(ctx context.Context, writes []Write) error {

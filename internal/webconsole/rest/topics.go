@@ -268,7 +268,9 @@ func describeTopic(c *call) (any, error) {
 			}
 		}
 		internal := admin.IsInternal(t.Name) || t.Name == metadata.MirrorTopic
-		return topicDetail{gaps, c.summarizer()(size), t.ID.String(), internal, rows, c.allowed(acl.Topic, t.Name), c.img.Operations().Factor(t.Name)}, nil
+		return topicDetail{
+			gaps, c.summarizer()(size), t.ID.String(), internal, rows, c.allowed(acl.Topic, t.Name), c.img.Operations().Factor(t.Name),
+		}, nil
 	})
 }
 
