@@ -143,9 +143,9 @@ func (c *commitCall) walk(req *wire.Request) bool {
 		}
 		r.Tags(nil)
 	}
-	tagged := false
-	r.Tags(func(uint32, []byte) { tagged = true })
-	return r.Err() == nil && !tagged
+	fromMirror := false
+	r.Tags(func(tag uint32, _ []byte) { fromMirror = fromMirror || tag == private.MirrorStateTag })
+	return r.Err() == nil && !fromMirror
 }
 
 // removeDenied takes the topics that the client may not commit out of r, and returns the response for them. It is nil if all is allowed.

@@ -57,6 +57,7 @@ func TestACopyRefusesWrites(t *testing.T) {
 		p.from.write("a=1")
 		p.start()
 		p.to.Restart(1)
+		settle() // the pool replaces its dead connections
 		contains(t, p.to.tryWrite(), "POLICY_VIOLATION")
 		b := record.NewBuilder()
 		b.Add(record.Record{Timestamp: time.Now().UnixMilli()})
