@@ -3,14 +3,16 @@
 // It is a client of both clusters, and runs in the command's process. All its state is in the target: the state of each topic in the
 // metadata (private.Mirror), the end of each log, and the records of metadata.MirrorTopic. docs/decisions/0087 has the reasons.
 //
-//	I1  a copy gets only batches from below the source's high watermark, at their offsets and in their order. Nothing truncates it
+//	I1  a copy gets the batches below the source's high watermark, at their offsets and in their order. Nothing truncates it.
+//	    Its brokers add only abort markers and empty batches: at offsets that the source has deleted, and when it is opened
 //	I2  whenever the source's log could have been replaced, the copy's last batch is compared with it before the copy changes again
 //	I3  before batches that follow a gap are written, the partition is marked as unchecked, and so it is after a loss in the target.
 //	    Only a comparison of all its records removes the mark, and a promotion waits for that
 //	I4  a stopped partition gets no batches, log start offsets or group offsets
 //	I5  a group's offset is never set beyond the copy's end, nor while the group has members. It is lowered only if a mirror had set it
 //	I6  run.Whole means that every transaction has all its markers in the copy or none, and that the group offsets match
-//	I7  a promotion opens a topic only after it had all that the source had at one idle moment. It reports what the source got later
+//	I7  a promotion opens a topic only after it has reached the source's end of one idle moment. It reports what the source got
+//	    later, and warns of records that have expired only in the copy
 //	I8  safety does not depend on the lease: appends, changes of state and consumers' offsets are conditional at the brokers
 //
 // A copier has one goroutine that fetches from each source broker, one that writes to each target broker, and a few periodic ones.
