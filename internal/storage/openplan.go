@@ -23,8 +23,8 @@ func (op *loader) probeSegments() error {
 		s, closed := &segs[i], i+1 < len(segs)
 		if s.Listed != nil {
 			s.KnownCRC = s.Listed.FirstCRC
-		} else if !closed {
-			s.KnownCRC = op.mark.CRCOf(s.Base)
+		} else if crc := op.mark.CRCOf(s.Base); !closed && (crc != logfile.NoBatch || op.expected.Replicated) {
+			s.KnownCRC = crc // a copy of a running node can have an outdated NoBatch, which must not cost a single replica its records
 		}
 		needsEnd := closed && s.Listed == nil
 		s.Unsynced = op.hasRollMark(s.Base)

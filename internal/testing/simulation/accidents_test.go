@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -36,7 +37,7 @@ func TestAccidentHistories(t *testing.T) {
 	for name := range accidents {
 		bounds[name] = seeds.AtLeast(0.2)
 	}
-	simulateSeeds(t, seeds.Plan{Default: 2, CI: 12, Long: 100, Failed: []uint64{0, 1, 4, 5, 16}}, bounds, func(c *cluster) {
+	simulateSeeds(t, seeds.Plan{Default: 2, CI: 12, Long: 100, Failed: []uint64{0, 1, 4, 5, 16, 17}}, bounds, func(c *cluster) {
 		s := newDamageSchedule(c)
 		for range 5 {
 			s.causeAccident()
@@ -45,6 +46,43 @@ func TestAccidentHistories(t *testing.T) {
 			s.note(metPurge)
 		}
 	})
+}
+
+// An empty segment has no first batch by which a start could recognize its file.
+func TestAForeignFileInPlaceOfAnEmptySegment(t *testing.T) {
+	for name, end := range map[string]func(*cluster, ...int32){"stop": (*cluster).stop, "kill": (*cluster).kill} {
+		for _, sameEpoch := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, same epoch %t", name, sameEpoch), func(t *testing.T) {
+				simulate(t, 0, func(c *cluster) {
+					const follower, leader = 1, 2
+					a := &accident{damageSchedule: newDamageSchedule(c), disk: c.hosts[follower].fs}
+					a.writeSecondPartition()
+					if !sameEpoch {
+						c.stop(leader)
+						c.heal()
+					}
+					a.write()
+					bases := map[string]storage.Offset{}
+					for _, topic := range []string{plainTopic, compactedTopic} {
+						log := c.replica(follower, topic).Log()
+						c.must(log.Roll())
+						bases[topic] = log.EndOffset()
+					}
+					c.await("the segments are compacted into one", func() bool {
+						return len(c.replica(follower, compactedTopic).Log().LogSegments()) == 2
+					})
+					end(c, follower)
+					for topic, base := range bases {
+						a.putForeignSegment("data/"+topic+"-0", base)
+						a.want[topic] = append(a.want[topic], a.produceUntilAcknowledged(topic, plain, "last", "record"))
+					}
+					c.start(follower)
+					a.awaitRepair()
+					a.checkNoLoss()
+				})
+			})
+		}
+	}
 }
 
 // An accident happens to some partitions of one node.
@@ -202,18 +240,22 @@ func (a *accident) swapDirectories() {
 
 // copyForeignSegment overwrites the newest or another segment of each partition.
 func (a *accident) copyForeignSegment() {
-	foreign := a.read("data/" + plainTopic + "-1")["data/"+plainTopic+"-1/"+path.Base(firstSegment)]
 	for _, dir := range a.dirs {
 		inventory, err := logfile.TakeInventory(logfile.NewDir(a.disk, dir))
 		a.must(err)
 		segments := inventory.Segments
-		s := segments[len(segments)-1-a.random.IntN(2)*a.random.IntN(len(segments))]
-		batch, err := record.FirstBatch(foreign)
-		a.must(err)
-		batch.SetBaseOffset(s.Base)
-		name := path.Join(dir, logfile.Name(s.Base, logfile.LogSuffix))
-		a.copy(map[string][]byte{name: batch}, []string{name})
+		a.putForeignSegment(dir, segments[len(segments)-1-a.random.IntN(2)*a.random.IntN(len(segments))].Base)
 	}
+}
+
+// putForeignSegment replaces a segment by the first batch of plainTopic's second partition.
+func (a *accident) putForeignSegment(dir string, base storage.Offset) {
+	foreign := a.read("data/" + plainTopic + "-1")["data/"+plainTopic+"-1/"+path.Base(firstSegment)]
+	batch, err := record.FirstBatch(foreign)
+	a.must(err)
+	batch.SetBaseOffset(base)
+	name := path.Join(dir, logfile.Name(base, logfile.LogSuffix))
+	a.copy(map[string][]byte{name: batch}, []string{name})
 }
 
 func (a *accident) changeEpoch() {
