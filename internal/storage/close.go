@@ -38,7 +38,7 @@ func (l *Log) Close() error {
 }
 
 // extendEpochs saves new leader epochs the cheap way, if the batches could give them all again. Those of compacted or remote segments
-// cannot. It is for a start or a stop, where thousands of logs do so at once. mu is held.
+// cannot. It is for a start, a stop and the checkpoint, where thousands of logs do so at once. mu is held.
 func (l *Log) extendEpochs(end Offset) error {
 	if len(l.list()) > 1 || l.Tiered() {
 		return nil

@@ -57,7 +57,7 @@ func (l *Log) sync(all bool) error {
 	}
 	// The recovery point must not pass a leader epoch that a full disk keeps out of the checkpoint (I8).
 	proven := end
-	if err := l.epochs.save(end); vfs.Exhausted(err) {
+	if err := l.saveEpochs(end); vfs.Exhausted(err) {
 		proven = l.epochs.unsavedFrom(end)
 	} else if err != nil {
 		l.mu.Unlock()
@@ -124,6 +124,17 @@ func (l *Log) sync(all bool) error {
 		l.recoveryPoint.Store(int64(proven))
 	}
 	return nil
+}
+
+// saveEpochs is the part of a flush that saves the leader epochs. A power cut during extendEpochs can leave a file that Kafka refuses,
+// but a log with journal entries needs a start of Quire after a power cut in any case. mu is held.
+func (l *Log) saveEpochs(end Offset) error {
+	if l.durable.journaled() {
+		if err := l.extendEpochs(end); err != nil {
+			return err
+		}
+	}
+	return l.epochs.save(end)
 }
 
 // syncError classifies the error of a sync. Without a file descriptor nothing was synced, and the next sync starts
