@@ -52,11 +52,11 @@ func Run(env command.Env, args []string) int {
 	args = append([]string{name}, args[1:]...)
 	runsNode := slices.Contains([]string{"serve", "dev", "container", "kubernetes"}, name)
 	if strings.HasPrefix(name, kafkatools.Prefix) || runsNode {
-		return command.Execute(Root(env), env, args)
+		return command.Execute(rootFor(env, name), env, args)
 	}
 	out := &errorRecorder{Writer: env.Stdout}
 	env.Stdout = out
-	code := command.Execute(Root(env), env, args)
+	code := command.Execute(rootFor(env, name), env, args)
 	if err := out.failure(); code == command.ExitOK && err != nil && !errors.Is(err, syscall.EPIPE) {
 		fmt.Fprintf(env.Stderr, "quire %s: the output is not complete: %v\n", name, err)
 		return command.ExitFailure

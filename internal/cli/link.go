@@ -13,7 +13,7 @@ import (
 const linkAbout = `Creates symbolic links to this program in DIR: quire, and each of Kafka's scripts with and without .sh.`
 
 // link is `quire link`. It replaces existing links, and fails at a file that is not a link.
-func link() *cobra.Command {
+func link(command.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:               "link DIR",
 		Short:             "create links named quire, kafka-topics.sh, ... in a directory",

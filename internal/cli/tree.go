@@ -36,28 +36,82 @@ const about = `Quire is a Kafka broker and Kafka's command-line tools in one pro
 Quire's own commands find the cluster by --bootstrap-server, then QUIRE_BOOTSTRAP_SERVER, then the profile in use, and otherwise
 at localhost:9092.`
 
+// A section is a part of the help's list of commands.
+type section struct {
+	title    string
+	commands []declaration
+}
+
+// A declaration builds one command of the root, with its flags and subcommands.
+type declaration struct {
+	name  string
+	build func(command.Env) *cobra.Command
+}
+
+const otherSection, toolSection = "Other commands", "Kafka's tools, with the flags of its scripts"
+
+func sections() []section {
+	return []section{
+		{"Run a node", []declaration{
+			{"dev", dev.Command}, {"serve", serve.Command}, {"init", setup.Init},
+			{"container", serve.ContainerCommand}, {"kubernetes", kubernetes.Command},
+		}},
+		{"Work with topics and records", []declaration{
+			{"topic", topicCommand}, {"produce", records.Produce}, {"consume", records.Consume},
+			{"group", groups.Command}, {"schema", schemas.Command}, {"erase", erase.Command},
+		}},
+		{"Connect and control access", []declaration{
+			{"profile", profiles.Command}, {"user", users.Command}, {"acl", acls.Command}, {"quota", quotas.Command},
+		}},
+		{"Operate and diagnose", []declaration{
+			{"cluster", clusterCommand}, {"backup", backup.Command}, {"mirror", mirror.Command},
+			{"doctor", doctor.Command}, {"explain", explain.Command}, {"config", serve.ConfigCommand},
+			{"repair", repair.Command}, {"verify", verify.Command}, {"migrate", migrate.Command},
+		}},
+		{otherSection, []declaration{
+			{"classic", kafka07.Command}, {"link", link}, {"completion", completion}, {"version", quireVersion},
+		}},
+	}
+}
+
 // Root declares every command. The help, the completion and the reference page come from this tree.
 func Root(env command.Env) *cobra.Command {
+	root := emptyRoot()
+	add := func(title string, c *cobra.Command) {
+		if c.GroupID = title; !root.ContainsGroup(title) {
+			root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		}
+		root.AddCommand(c)
+	}
+	for _, s := range sections() {
+		for _, d := range s.commands {
+			add(s.title, d.build(env))
+		}
+	}
+	for _, tool := range toolCommands(env) {
+		add(toolSection, tool)
+	}
+	root.SetHelpCommandGroupID(otherSection)
+	return root
+}
+
+// rootFor is Root, but leaves out all other commands if a section declares name. Building them all would slow each start.
+func rootFor(env command.Env, name string) *cobra.Command {
+	for _, s := range sections() {
+		for _, d := range s.commands {
+			if d.name == name {
+				root := emptyRoot()
+				root.AddCommand(d.build(env))
+				return root
+			}
+		}
+	}
+	return Root(env)
+}
+
+func emptyRoot() *cobra.Command {
 	root := command.Group(&cobra.Command{Use: "quire", Long: about}, nil)
 	root.RunE = noSuchCommand
-	section := func(title string, commands ...*cobra.Command) {
-		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
-		for _, c := range commands {
-			c.GroupID = title
-		}
-		root.AddCommand(commands...)
-	}
-	section("Run a node", dev.Command(env), serve.Command(env), setup.Init(env), serve.ContainerCommand(env), kubernetes.Command(env))
-	section("Work with topics and records",
-		topicCommand(env), records.Produce(env), records.Consume(env), groups.Command(env), schemas.Command(env), erase.Command(env))
-	section("Connect and control access", profiles.Command(env), users.Command(env), acls.Command(env), quotas.Command(env))
-	section("Operate and diagnose",
-		clusterCommand(env), backup.Command(env), mirror.Command(env),
-		doctor.Command(env), explain.Command(env), serve.ConfigCommand(env),
-		repair.Command(env), verify.Command(env), migrate.Command(env))
-	section("Other commands", kafka07.Command(env), link(), completion(env), quireVersion(env))
-	root.SetHelpCommandGroupID("Other commands")
-	section("Kafka's tools, with the flags of its scripts", toolCommands(env)...)
 	return root
 }
 

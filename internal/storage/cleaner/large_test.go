@@ -76,7 +76,7 @@ func TestCleanLargeBatches(t *testing.T) {
 					if err := e.Check(); err != nil {
 						return err
 					}
-					if err := r.ResetEntry(e, decompressedBatchMax); err != nil {
+					if err := r.ResetEntry(e, decompressedBatchMax()); err != nil {
 						return err
 					}
 					for r.Next() {

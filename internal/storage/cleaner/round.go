@@ -243,7 +243,7 @@ func (c *cleanRound) addKeys(w *worker, keys []hashedKey, first Offset) (full bo
 // addLargeEntry is addKeys for an entry that was deferred to the commit step.
 func (c *cleanRound) addLargeEntry(w *worker, e record.Entry, first Offset) (full bool, err error) {
 	group := w.keys[:0]
-	err = w.eachKey(e, decompressedBatchMax, func(key []byte, o Offset, tombstone bool) bool {
+	err = w.eachKey(e, decompressedBatchMax(), func(key []byte, o Offset, tombstone bool) bool {
 		if group = append(group, c.m.hashed(key, o, tombstone)); len(group) == prefetchKeys {
 			full = c.addKeys(w, group, first)
 			group = group[:0]
@@ -413,4 +413,4 @@ func abortf(format string, args ...any) error {
 }
 
 // decompressedBatchMax bounds the decompressed size of one batch. Rewriting it takes three times as much.
-var decompressedBatchMax = int(min(256<<20, max(16<<20, memory.Limit()/8)))
+func decompressedBatchMax() int { return int(min(256<<20, max(16<<20, memory.Limit()/8))) }
