@@ -29,7 +29,7 @@ run: ## build, and start a node on ./data
 	@$(GO) build -o bin/quire ./cmd/quire
 	@./bin/quire serve
 
-quick: ## gofmt, vet, the layers, and the short tests of the changed packages and their importers; takes BASE
+quick: ## gofmt, vet, the layers, and the short tests of the changed packages and their direct importers; takes BASE
 	@$(test_env) .ci/quick $(test_flags)
 
 test: ## the Go tests; with QUIRE_TEST_LONG=ci, as CI runs them, they include test-seeds
