@@ -1,22 +1,25 @@
 package bench
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
-// BenchmarkCommandStart times quire version, which is what every command pays to start. If QUIRE_PREVIOUS names another build, the two
-// take turns.
+// BenchmarkCommandStart times quire version, which is what every command pays to start. It takes turns with a program that only
+// initializes the same libraries, and with the build that QUIRE_PREVIOUS names.
 func BenchmarkCommandStart(b *testing.B) {
 	const runs = 101
 	quire, err := program()
 	must.Succeed(b, err)
-	programs, units := []string{quire}, []string{"ms", "previous ms"}
+	programs, units := []string{quire, buildLibraries(b)}, []string{"ms", "libraries ms", "previous ms"}
 	if previous := os.Getenv("QUIRE_PREVIOUS"); previous != "" {
 		programs = append(programs, previous)
 	}
@@ -35,4 +38,22 @@ func BenchmarkCommandStart(b *testing.B) {
 		}
 		return figures
 	})
+}
+
+// buildLibraries returns a program that imports every library that Quire's packages do, and has an empty main function.
+func buildLibraries(b *testing.B) string {
+	const ownImports = `{{if and .Module .Module.Main}}{{join .Imports " "}}{{end}}`
+	imports := must.Get(exec.Command("go", "list", "-deps", "-f", ownImports, "../cmd/quire").Output())
+	source := []byte("package main\n")
+	for _, path := range slices.Compact(slices.Sorted(strings.FieldsSeq(string(imports)))) {
+		if !strings.HasPrefix(path, "github.com/quire-log/quire") {
+			source = fmt.Appendf(source, "import _ %q\n", path)
+		}
+	}
+	program := filepath.Join(b.TempDir(), "libraries")
+	must.Succeed(b, os.WriteFile(program+".go", append(source, "func main() {}\n"...), 0o600))
+	if out, err := exec.Command("go", "build", "-o", program, program+".go").CombinedOutput(); err != nil {
+		b.Fatalf("%v:\n%s", err, out)
+	}
+	return program
 }
