@@ -179,7 +179,7 @@ func (l *Log) rebuildEpochs() (sound bool, err error) {
 }
 
 // scanEpochChanges calls each with the batches of the log, but skips the rest of a segment if the next one begins in
-// the same epoch. parsed is false if a malformed header has hidden the rest of a segment.
+// the same epoch, and the cache agrees with that. parsed is false if a malformed header has hidden the rest of a segment.
 func (l *Log) scanEpochChanges(each func(b batchfile.Location, epoch Epoch)) (parsed bool, _ error) {
 	segs := slices.DeleteFunc(slices.Clone(l.list()), func(s *Segment) bool { return s.Size() == 0 })
 	firstEpochs := make([]Epoch, len(segs))
@@ -194,7 +194,7 @@ func (l *Log) scanEpochChanges(each func(b batchfile.Location, epoch Epoch)) (pa
 	}
 	parsed = true
 	for i, s := range segs {
-		changes := i == len(segs)-1 || firstEpochs[i] != firstEpochs[i+1]
+		changes := i == len(segs)-1 || firstEpochs[i] != firstEpochs[i+1] || l.Epochs().At(segs[i+1].base) > firstEpochs[i]
 		fault, err := eachHeader(s, logfile.ScanChunk, func(scan *batchfile.Scanner) bool {
 			each(scan.Location, scan.Header.LeaderEpoch())
 			return changes

@@ -210,3 +210,18 @@ func TestCloseReplacesAReadOnlyCheckpoint(t *testing.T) {
 	mem.FailEvery(syscall.EACCES, func(op, name string) bool { return op == "open" && strings.HasSuffix(name, "leader-epoch-checkpoint") })
 	must.Succeed(t, l.Close())
 }
+
+// Both segments begin in the same epoch, which must not hide the later epochs in the first.
+func TestAFallingEpochDoesNotReplaceTheCheckpoint(t *testing.T) {
+	mem := newMem(t)
+	l := openTest(t, mem, testConfig())
+	must.Succeed(t, errOf(l.AppendAsFollower(append(leaderBatches(0, 1, 0), leaderBatches(2, 1, 1)...))))
+	must.Succeed(t, l.Roll())
+	must.Succeed(t, l.Close())
+	o := testOptions(mem, testConfig())
+	must.Succeed(t, vfs.WriteFile(mem, o.Dir+"/00000000000000000004.log", leaderBatches(4, 1, 0)))
+	o.Clean, o.RecoveryPoint = true, 4
+	l = must.Get(OpenLog(o))
+	defer l.Abandon()
+	wantEpochs(t, l.Epochs(), "[{0 0} {1 2}]")
+}
