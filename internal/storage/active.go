@@ -355,14 +355,6 @@ func (l *Log) roll(base Offset, cause string) error {
 	return nil
 }
 
-// rollAtEnd is a roll that no append follows. mu is held.
-func (l *Log) rollAtEnd(cause string) error {
-	if err := l.roll(l.EndOffset(), cause); err != nil {
-		return err
-	}
-	return l.diskError(l.markActive())
-}
-
 // Roll closes the active segment, if it holds anything, and begins the next.
 func (l *Log) Roll() error {
 	l.mu.Lock()
@@ -373,5 +365,5 @@ func (l *Log) Roll() error {
 	if l.active.seg.size.Load() == 0 {
 		return nil
 	}
-	return l.rollAtEnd("requested")
+	return l.roll(l.EndOffset(), "requested")
 }

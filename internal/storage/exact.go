@@ -149,7 +149,7 @@ func (l *Log) ExpireRecords(hw Offset) error {
 	var rollErr error // a full disk must not keep expired records readable
 	if s := l.active.seg; first > s.base && s.size.Load() > 0 {
 		// This also takes a producer snapshot, so that recovery does not need the batches below the start.
-		rollErr = l.rollAtEnd(ExactKey + ": the active segment has expired records")
+		rollErr = l.roll(l.EndOffset(), ExactKey+": the active segment has expired records")
 	}
 	if err := l.Err(); err != nil {
 		return err

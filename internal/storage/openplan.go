@@ -23,8 +23,11 @@ func (op *loader) probeSegments() error {
 		s, closed := &segs[i], i+1 < len(segs)
 		if s.Listed != nil {
 			s.KnownCRC = s.Listed.FirstCRC
-		} else if crc := op.mark.CRCOf(s.Base); !closed && (crc != logfile.NoBatch || op.expected.Replicated) {
-			s.KnownCRC = crc // a copy of a running node can have an outdated NoBatch, which must not cost a single replica its records
+		} else if !closed {
+			s.KnownCRC = op.mark.CRCOf(s.Base)
+			if namesAnother := s.KnownCRC == 0 && op.mark.ActiveCRC != 0; namesAnother && s.Size > 0 && op.expected.Replicated {
+				op.RequestScrub() // only the other replicas can tell a foreign file from an outdated mark
+			}
 		}
 		needsEnd := closed && s.Listed == nil
 		s.Unsynced = op.hasRollMark(s.Base)

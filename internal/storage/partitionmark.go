@@ -54,15 +54,11 @@ func (l *Log) markFirstBatch(batches []byte) error {
 	return l.markActiveAs(record.Batch(batches).CRC())
 }
 
-// markActive is markFirstBatch for a segment that has its first batch already, or stays empty for now. A log that never had a record
-// gets no such mark, which would cost each new partition an fsync. mu is held.
+// markActive is markFirstBatch for a segment that has its first batch already. mu is held.
 func (l *Log) markActive() error {
 	s := l.active.seg
-	if l.limits == nil || (s.Size() == 0 && s.base == 0) {
+	if l.limits == nil || s.Size() == 0 {
 		return nil
-	}
-	if s.Size() == 0 {
-		return l.storeActiveMark(logfile.NoBatch)
 	}
 	if known := s.firstCRC.Load(); known != 0 {
 		return l.markActiveAs(known)
@@ -75,25 +71,19 @@ func (l *Log) markActive() error {
 }
 
 func (l *Log) markActiveAs(crc uint32) error {
-	l.active.seg.firstCRC.Store(crc)
-	return l.storeActiveMark(crc)
-}
-
-func (l *Log) storeActiveMark(crc uint32) error {
-	s, old := l.active.seg, l.mark
+	s := l.active.seg
+	s.firstCRC.Store(crc)
 	if l.limits == nil || s.Unproven() {
 		return nil
 	}
+	was := l.mark.CRCOf(s.base)
 	if err := l.renameMark(logfile.PartitionMark{Partition: l.partition.Partition, ActiveBase: s.base, ActiveCRC: crc}); err != nil {
 		return err
 	}
-	if was := old.CRCOf(s.base); was == 0 || was == crc {
+	if was == 0 || was == crc {
 		return nil
 	}
-	if err := l.dir.Sync(); err != nil { // after a crash, the old mark would take the segment for a foreign one
-		return errors.Join(err, l.renameMark(old)) // so that the next try fsyncs too
-	}
-	return nil
+	return l.dir.Sync() // after a crash, the old mark would take the segment for a foreign one
 }
 
 // renameMark removes the mark if the disk is full. The next start creates a missing one. mu is held.

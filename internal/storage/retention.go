@@ -183,7 +183,7 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		}
 		copied := SegmentAt(v.segments, l.RemoteConfirmedEnd()) // keeps I13
 		if len(causes) == len(v.segments) && copied == len(causes)-1 {
-			err := l.rollAtEnd(p.name + " is exceeded, and only a closed segment is uploaded")
+			err := l.roll(l.EndOffset(), p.name+" is exceeded, and only a closed segment is uploaded")
 			if err != nil && (copied == 0 || l.Err() != nil) {
 				return 0, err
 			}
@@ -195,7 +195,7 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		return 0, nil
 	}
 	if n == len(v.segments) {
-		if err := l.rollAtEnd("every segment is to be deleted, and one must remain"); err != nil {
+		if err := l.roll(l.EndOffset(), "every segment is to be deleted, and one must remain"); err != nil {
 			if n == 1 || l.Err() != nil {
 				return 0, err
 			}

@@ -47,7 +47,7 @@ func (r Rewrite) CloseSegment(s *Segment, cause string) error {
 		if l.active.seg != s {
 			return nil
 		}
-		return l.rollAtEnd(cause)
+		return l.roll(l.EndOffset(), cause)
 	})
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (r Rewrite) RenewEmpty(s *Segment) (renewed bool, _ error) {
 		segs := l.list()
 		l.segments.Store(append(segs[:len(segs)-1:len(segs)-1], next.seg))
 		l.notifyChange()
-		return l.diskError(l.markActive())
+		return nil
 	})
 	return renewed, err
 }

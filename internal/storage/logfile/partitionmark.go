@@ -12,13 +12,10 @@ const partitionMarkPrefix = ".quire-partition-"
 // shows that two directories of a topic have changed places. Kafka ignores the file.
 type PartitionMark struct {
 	Partition int32
-	// ActiveCRC is that of the first batch of the segment at ActiveBase, or NoBatch. It is 0 if unknown.
+	// ActiveCRC is that of the first batch of the segment at ActiveBase, the last one that was written to. It is 0 if unknown.
 	ActiveBase Offset
 	ActiveCRC  uint32
 }
-
-// NoBatch stands for the CRC of a segment that was left empty. The mark changes durably before that gets a batch.
-const NoBatch = 1
 
 // CRCOf returns that of the first batch of a segment, or 0 if the mark does not name it.
 func (m PartitionMark) CRCOf(base Offset) uint32 {

@@ -48,7 +48,7 @@ func TestAccidentHistories(t *testing.T) {
 	})
 }
 
-// An empty segment has no first batch by which a start could recognize its file.
+// An empty segment has no first batch by which a start could recognize its file. The scrub must find it, and no loss may be reported.
 func TestAForeignFileInPlaceOfAnEmptySegment(t *testing.T) {
 	for name, end := range map[string]func(*cluster, ...int32){"stop": (*cluster).stop, "kill": (*cluster).kill} {
 		for _, sameEpoch := range []bool{false, true} {
@@ -77,12 +77,24 @@ func TestAForeignFileInPlaceOfAnEmptySegment(t *testing.T) {
 						a.want[topic] = append(a.want[topic], a.produceUntilAcknowledged(topic, plain, "last", "record"))
 					}
 					c.start(follower)
+					c.awaitWithin(15*time.Second, "the follower has the leader's records", func() bool {
+						return a.endsWithKey(follower, plainTopic, "last") && a.endsWithKey(follower, compactedTopic, "last")
+					})
 					a.awaitRepair()
 					a.checkNoLoss()
 				})
 			})
 		}
 	}
+}
+
+func (a *accident) endsWithKey(id int32, topic, key string) bool {
+	if a.node(id) == nil || a.replica(id, topic) == nil || a.replica(id, topic).Log() == nil {
+		return false
+	}
+	log := a.replica(id, topic).Log()
+	records, err := readLog(log, log.StartOffset())
+	return err == nil && len(records) > 0 && records[len(records)-1].key == key
 }
 
 // An accident happens to some partitions of one node.
