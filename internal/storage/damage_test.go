@@ -437,6 +437,31 @@ func TestALogThatGrewWhileItWasClosedIsDamaged(t *testing.T) {
 	}
 }
 
+// zeroLimits is enough for a log that is only opened.
+type zeroLimits struct{ LimitKeeper }
+
+func (zeroLimits) Committed(*Log) (Limits, bool) { return Limits{}, true }
+
+func TestAnActiveSegmentThatItsMarkDoesNotNameIsScrubbed(t *testing.T) {
+	for _, filled := range []bool{false, true} {
+		mem := newMem(t)
+		o := testOptions(mem, testConfig())
+		l := fourSegments(t, o)
+		must.Succeed(t, errors.Join(l.Roll(), l.Close()))
+		mark := logfile.PartitionMark{Partition: o.Partition.Partition, ActiveBase: 18, ActiveCRC: 7}
+		must.Succeed(t, vfs.WriteFile(mem, o.Dir+"/"+mark.Name(), nil))
+		if filled {
+			must.Succeed(t, vfs.WriteFile(mem, o.Dir+"/"+logfile.Name(24, logfile.LogSuffix), leaderBatches(24, 1, 0)))
+		}
+		o.Clean, o.RecoveryPoint, o.Expected = true, 24, &logfile.Expected{Replicated: true}
+		o.Limits = zeroLimits{}
+		l = must.Get(OpenLog(o))
+		if l.Abandon(); !l.Whole() || l.TakeScrubRequest() != filled {
+			t.Errorf("filled %t: whole %t, or the wrong scrub request", filled, l.Whole())
+		}
+	}
+}
+
 func TestAppendAfterTruncationIntoAMissingSegment(t *testing.T) {
 	for _, offset := range []Offset{6, 8} {
 		mem := newMem(t)
