@@ -1,12 +1,9 @@
 package metadata
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
-
-	"github.com/tidwall/btree"
 
 	"github.com/quire-log/quire/internal/kmeta"
 )
@@ -18,7 +15,7 @@ const maxPartitions = 1 << 20
 // changes it for the first time: what is its own then, it changes in place.
 type draft struct {
 	img     Image
-	owned   tree                  // trees that are this draft's own
+	owned   treeSet               // trees that are this draft's own
 	topics  map[kmeta.UUID]*Topic // topics that are, with their lists of partitions
 	values  map[string]bool       // keys of configs whose map is
 	quotas  map[string]bool       // keys of quotas whose map is
@@ -28,11 +25,11 @@ type draft struct {
 	changes
 }
 
-// A tree is a set of an image's trees.
-type tree uint
+// A treeSet is a set of an image's trees.
+type treeSet uint
 
 const (
-	topicTrees tree = 1 << iota
+	topicTrees treeSet = 1 << iota
 	brokerTree
 	controllerTree
 	configTree
@@ -46,9 +43,9 @@ const (
 func newDraft(img *Image) *draft { return &draft{img: *img} }
 
 // own returns a tree that the draft may change.
-func own[K cmp.Ordered, V any](d *draft, which tree, t **btree.Map[K, V]) *btree.Map[K, V] {
+func own[V any](d *draft, which treeSet, t *tree[V]) tree[V] {
 	if d.owned&which == 0 {
-		*t = copyTree(*t)
+		*t = t.Copy()
 		d.owned |= which
 	}
 	return *t
@@ -83,7 +80,7 @@ func (d *draft) apply(rec kmeta.Record) error {
 		return d.forgetLimitsUnless(r.Features)
 	case *kmeta.UnregisterControllerRecord:
 		mark(&d.changes.controllers, r.ControllerID)
-		if _, ok := own(d, controllerTree, &d.img.controllers).Delete(r.ControllerID); !ok {
+		if !own(d, controllerTree, &d.img.controllers).Delete(nodeKey(r.ControllerID)) {
 			return fmt.Errorf("controller %d is not registered", r.ControllerID)
 		}
 	case *kmeta.FeatureLevelRecord:
@@ -144,7 +141,7 @@ func (d *draft) createTopic(r *kmeta.TopicRecord) error {
 // setTopic puts a topic of the draft's own into the trees.
 func (d *draft) setTopic(t *Topic) {
 	if d.owned&topicTrees == 0 {
-		d.img.topicsByName, d.img.topicsByID = copyTree(d.img.topicsByName), copyTree(d.img.topicsByID)
+		d.img.topicsByName, d.img.topicsByID = d.img.topicsByName.Copy(), d.img.topicsByID.Copy()
 		d.owned |= topicTrees
 	}
 	d.img.topicsByName.Set(t.Name, t)
@@ -315,7 +312,7 @@ func (d *draft) clearELR(r *kmeta.ClearELRRecord) error {
 		}
 		return d.clearTopicELR(t)
 	}
-	for _, t := range d.img.topicsByName.Values() {
+	for _, t := range slices.Collect(values(d.img.topicsByName)) {
 		if err := d.clearTopicELR(t); err != nil {
 			return err
 		}
@@ -353,7 +350,7 @@ func (d *draft) clearTopicELR(t *Topic) error {
 
 func (d *draft) registerBroker(r *kmeta.RegisterBrokerRecord) {
 	mark(&d.changes.brokers, r.BrokerID)
-	own(d, brokerTree, &d.img.brokers).Set(r.BrokerID, &Broker{
+	own(d, brokerTree, &d.img.brokers).Set(nodeKey(r.BrokerID), &Broker{
 		ID: r.BrokerID, Epoch: r.BrokerEpoch, IncarnationID: r.IncarnationID,
 		Endpoints: endpointsFromRecord(r.EndPoints), Rack: r.Rack,
 		Fenced: r.Fenced, InControlledShutdown: r.InControlledShutdown, Features: featuresFromRecord(r.Features),
@@ -366,7 +363,7 @@ func (d *draft) unregisterBroker(r *kmeta.UnregisterBrokerRecord) error {
 		return err
 	}
 	mark(&d.changes.brokers, r.BrokerID)
-	own(d, brokerTree, &d.img.brokers).Delete(r.BrokerID)
+	own(d, brokerTree, &d.img.brokers).Delete(nodeKey(r.BrokerID))
 	return nil
 }
 
@@ -387,7 +384,7 @@ func (d *draft) changeBroker(id int32, epoch int64, change func(*Broker)) error 
 	b := *d.img.Broker(id)
 	change(&b)
 	mark(&d.changes.brokers, id)
-	own(d, brokerTree, &d.img.brokers).Set(id, &b)
+	own(d, brokerTree, &d.img.brokers).Set(nodeKey(id), &b)
 	return nil
 }
 
@@ -414,7 +411,7 @@ func (d *draft) changeRegistration(r *kmeta.BrokerRegistrationChangeRecord) erro
 
 func (d *draft) registerController(r *kmeta.RegisterControllerRecord) {
 	mark(&d.changes.controllers, r.ControllerID)
-	own(d, controllerTree, &d.img.controllers).Set(r.ControllerID, &Controller{
+	own(d, controllerTree, &d.img.controllers).Set(nodeKey(r.ControllerID), &Controller{
 		ID: r.ControllerID, IncarnationID: r.IncarnationID, ZKMigrationReady: r.ZKMigrationReady,
 		Endpoints: endpointsFromRecord(r.EndPoints), Features: featuresFromRecord(r.Features),
 	})

@@ -6,9 +6,6 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"sync"
-
-	"github.com/tidwall/btree"
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
@@ -24,43 +21,28 @@ type Image struct {
 	offset Offset
 	epoch  Epoch
 
-	topicsByName *btree.Map[string, *Topic]
-	topicsByID   *btree.Map[string, *Topic] // by the id's bytes
-	partitions   int                        // of all topics
+	topicsByName tree[*Topic]
+	topicsByID   tree[*Topic] // by the id's bytes
+	partitions   int          // of all topics
 
-	brokers     *btree.Map[int32, *Broker]
-	controllers *btree.Map[int32, *Controller]
+	brokers     tree[*Broker]     // by nodeKey
+	controllers tree[*Controller] // by nodeKey
 
 	features        map[string]int16 // replaced as a whole
 	metadataVersion int16
 
-	configs *btree.Map[string, *resourceConfigs] // by configKey
-	quotas  *btree.Map[string, *Quota]           // by entityKey
-	acls    *btree.Map[string, *ACL]             // by the id's bytes
-	scram   *btree.Map[string, *ScramCredential] // by scramKey
-	tokens  *btree.Map[string, *DelegationToken] // by token id
+	configs tree[*resourceConfigs] // by configKey
+	quotas  tree[*Quota]           // by entityKey
+	acls    tree[*ACL]             // by the id's bytes
+	scram   tree[*ScramCredential] // by scramKey
+	tokens  tree[*DelegationToken] // by token id
 
-	aclsByName *btree.Map[string, *ACL] // by aclNameKey
-	aclChanges []*ACLChange             // the last ones, oldest first
+	aclsByName tree[*ACL]   // by aclNameKey
+	aclChanges []*ACLChange // the last ones, oldest first
 
 	state *clusterState // parsed from configs
 
 	nextProducerID int64
-}
-
-// Trees of 32 items a node: a change copies two or three of them at ten thousand topics.
-const treeDegree = 16
-
-func newTree[K cmp.Ordered, V any]() *btree.Map[K, V] { return btree.NewMap[K, V](treeDegree) }
-
-// copying is held while a tree is copied, which marks both copies: two Replayers may begin at one image.
-// Readers do not look at the mark.
-var copying sync.Mutex
-
-func copyTree[K cmp.Ordered, V any](t *btree.Map[K, V]) *btree.Map[K, V] {
-	copying.Lock()
-	defer copying.Unlock()
-	return t.Copy()
 }
 
 // Empty is the image before any record.
@@ -68,16 +50,16 @@ func Empty() *Image {
 	return &Image{
 		offset:       -1,
 		epoch:        -1,
-		topicsByName: newTree[string, *Topic](),
-		topicsByID:   newTree[string, *Topic](),
-		brokers:      newTree[int32, *Broker](),
-		controllers:  newTree[int32, *Controller](),
-		configs:      newTree[string, *resourceConfigs](),
-		quotas:       newTree[string, *Quota](),
-		acls:         newTree[string, *ACL](),
-		aclsByName:   newTree[string, *ACL](),
-		scram:        newTree[string, *ScramCredential](),
-		tokens:       newTree[string, *DelegationToken](),
+		topicsByName: newTree[*Topic](),
+		topicsByID:   newTree[*Topic](),
+		brokers:      newTree[*Broker](),
+		controllers:  newTree[*Controller](),
+		configs:      newTree[*resourceConfigs](),
+		quotas:       newTree[*Quota](),
+		acls:         newTree[*ACL](),
+		aclsByName:   newTree[*ACL](),
+		scram:        newTree[*ScramCredential](),
+		tokens:       newTree[*DelegationToken](),
 		state:        &clusterState{},
 	}
 }
@@ -100,13 +82,6 @@ func (i *Image) TopicByID(id kmeta.UUID) *Topic {
 func (i *Image) Topics() iter.Seq[*Topic] { return values(i.topicsByName) }
 func (i *Image) TopicCount() int          { return i.topicsByName.Len() }
 func (i *Image) PartitionCount() int      { return i.partitions }
-
-// values goes over a tree in the order of its keys.
-func values[K cmp.Ordered, V any](t *btree.Map[K, V]) iter.Seq[V] {
-	return func(yield func(V) bool) {
-		t.Scan(func(_ K, v V) bool { return yield(v) })
-	}
-}
 
 // A Topic is immutable, its partitions too. Partitions[n] is partition n.
 type Topic struct {
@@ -177,14 +152,14 @@ type Controller struct {
 
 // Broker returns a registration or nil; Brokers go by id. Controllers likewise.
 func (i *Image) Broker(id int32) *Broker {
-	b, _ := i.brokers.Get(id)
+	b, _ := i.brokers.Get(nodeKey(id))
 	return b
 }
 
 func (i *Image) Brokers() iter.Seq[*Broker] { return values(i.brokers) }
 
 func (i *Image) Controller(id int32) *Controller {
-	c, _ := i.controllers.Get(id)
+	c, _ := i.controllers.Get(nodeKey(id))
 	return c
 }
 

@@ -73,7 +73,7 @@ func (d *draft) forgetLimitsUnless(features []kmeta.Feature) error {
 	if slices.Contains(featuresFromRecord(features), RangeOf(private.LimitsFeature)) {
 		return nil
 	}
-	for _, t := range d.img.topicsByName.Values() {
+	for _, t := range slices.Collect(values(d.img.topicsByName)) {
 		for n, p := range t.Partitions {
 			if p == nil || p.limits == nil {
 				continue
