@@ -12,7 +12,8 @@ release_locks = $(CURDIR)/.ci/release-locks
 # The goroutines of these packages share memory. The tests of the first three run whole nodes, and so reach most other packages.
 concurrent = ./internal/testing/simulation ./quiretest ./internal/node ./internal/replica/... ./internal/wire/... ./internal/base/... \
 	./internal/storage ./internal/storage/logdir ./internal/storage/journal ./internal/coordinator ./internal/tiered \
-	./internal/client ./internal/cluster/quorum ./internal/cluster/liveness ./internal/security/tlsio ./internal/mirror
+	./internal/client ./internal/cluster/quorum ./internal/cluster/liveness ./internal/security/tlsio ./internal/mirror \
+	./internal/coordinator/nodetest ./internal/tiered/nodetest ./internal/client/nodetest
 # go test starts packages in the order of its arguments. If these came last, a core would idle while they end.
 longest = ./internal/testing/simulation ./cmd/quire ./internal/node
 # The first seed of the random tests in test-seeds, test-long, test-clocks and test-oracle.
@@ -36,6 +37,10 @@ test: ## the Go tests; with QUIRE_TEST_LONG=ci, as CI runs them, they include te
 	@status=0; \
 	$(go_test) $(longest) ./... || status=1; \
 	cd clients && $(go_test) ./... && exit $$status
+
+.PHONY: test-package
+test-package: ## the tests of PACKAGES, compiled as for make test; takes RUN
+	@$(go_test) -run '$(value RUN)' $(PACKAGES)
 
 .PHONY: test-race test-race-all test-seeds-all cross-build
 test-race: ## the short tests of the concurrent packages, under the race detector and with the locks of a release

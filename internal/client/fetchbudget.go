@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	fetchBudgetBytes = 24 << 20 // of decoded records per fetch response, exceeded by one batch at most
+	FetchBudgetBytes = 24 << 20 // of decoded records per fetch response, exceeded by one batch at most
 	firstFetchBytes  = 1 << 20
 	recordOverhead   = 256 // memory of a kgo.Record besides its key and value
 )
@@ -57,12 +57,12 @@ func (b *fetchBudget) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, 
 	if m.NumRecords > 0 {
 		fetched := b.fetched.Add(int64(m.CompressedBytes))
 		decoded := b.decoded.Add(int64(m.UncompressedBytes) + int64(m.NumRecords)*recordOverhead)
-		b.resize(fetchBudgetBytes / 2 * fetched / decoded)
+		b.resize(FetchBudgetBytes / 2 * fetched / decoded)
 	}
 }
 
 func (b *fetchBudget) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	if b.decoded.Load() >= fetchBudgetBytes {
+	if b.decoded.Load() >= FetchBudgetBytes {
 		return nil, errOverBudget
 	}
 	return b.Decompressor.Decompress(src, codec)

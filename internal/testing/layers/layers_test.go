@@ -98,6 +98,20 @@ func TestLayers(t *testing.T) {
 	}
 }
 
+// If a package has internal tests, and external ones that import a node, go test compiles most of the broker again for it.
+func TestNoTestCompilesTheNodeAgain(t *testing.T) {
+	const node = "github.com/quire-log/quire/internal/node"
+	out, err := exec.Command("go", "list", "-test", "-deps", "-tags", "invariants,synctests", "github.com/quire-log/quire/...").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(out)) {
+		if tested, ok := strings.CutPrefix(strings.TrimSuffix(line, ".test]\n"), node+" ["); ok && tested != node {
+			t.Errorf("move the tests of %s that start a node into its subpackage nodetest", tested)
+		}
+	}
+}
+
 // The diagram that opens ARCHITECTURE.md has the rows of subsystems, in their order.
 func TestLayersInArchitecture(t *testing.T) {
 	page, err := os.ReadFile(golden.Root(t, "ARCHITECTURE.md"))

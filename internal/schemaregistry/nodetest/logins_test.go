@@ -1,4 +1,4 @@
-package schemaregistry_test
+package nodetest
 
 import (
 	"crypto/tls"

@@ -1,10 +1,11 @@
-package tiered_test
+package nodetest
 
 import (
 	"bytes"
 	"context"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,11 +15,21 @@ import (
 
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/internal/tiered"
 )
+
+// pluginRecords are the records of a Kafka plug-in's upload of offset 0 of a topic's first partition. Their other numbers are 0 too.
+func pluginRecords(topic string, id kadm.TopicID) (started, finished []byte) {
+	const frameVersion, segmentRecord, updateRecord, version = 1, 0, 1, 0
+	const noTags, noEpochs, noCustomMetadata, copyStarted, copyFinished = 0, 1, 0, 0, 1
+	i32, i64, uuid := make([]byte, 4), make([]byte, 8), make([]byte, 16)
+	segment := slices.Concat([]byte{byte(len(topic) + 1)}, []byte(topic), id[:], i32, []byte{noTags}, uuid, []byte{noTags})
+	started = slices.Concat([]byte{frameVersion, segmentRecord, version}, segment, i64, i64, i32, i64, i64, []byte{noEpochs}, i32)
+	finished = slices.Concat([]byte{frameVersion, updateRecord, version}, segment, i32, i64)
+	return append(started, noCustomMetadata, copyStarted, noTags), append(finished, noCustomMetadata, copyFinished, noTags)
+}
 
 func TestRecordsThatOnlyAPluginCanReadAreRefused(t *testing.T) {
 	dir, must := t.TempDir(), storagetest.Must
@@ -44,7 +55,7 @@ func TestRecordsThatOnlyAPluginCanReadAreRefused(t *testing.T) {
 		must(t, storagetest.ErrOf(adm.CreateTopic(ctx, 1, 1, nil, tiered.MetadataTopic)))
 		topic, err := adm.CreateTopic(ctx, 1, 1, map[string]*string{"remote.storage.enable": new("true"), "remote.log.copy.disable": new("true")}, "orders")
 		must(t, err)
-		started, finished := tiered.PluginRecords("orders", kmeta.UUID(topic.ID))
+		started, finished := pluginRecords("orders", topic.ID)
 		for _, value := range [][]byte{started, finished} {
 			must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: make([]byte, 600_000)}, &kgo.Record{Topic: tiered.MetadataTopic, Value: value}).FirstErr())
 		}

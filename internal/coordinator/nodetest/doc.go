@@ -1,0 +1,2 @@
+// Package nodetest has the tests of package coordinator that start whole nodes.
+package nodetest
