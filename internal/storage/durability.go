@@ -46,8 +46,12 @@ func (d *durability) setSynced(end Offset) { d.synced.Store(int64(end)) }
 // journaled reports whether the journal may have entries of the log.
 func (d *durability) journaled() bool { return d.stream.Load() != nil }
 
-// awaitsCheckpoint reports whether the log's appends stay unwritten for seconds, until the journal's checkpoint. It needs the log's lock.
-func (d *durability) awaitsCheckpoint() bool { return d.journaled() && !d.inPlace }
+// wantsWriteback reports whether the log's appends stay unwritten until the journal's checkpoint, and the disk has time to write them
+// sooner. It needs the log's lock.
+func (d *durability) wantsWriteback() bool {
+	s := d.stream.Load()
+	return s != nil && !d.inPlace && !s.Busy()
+}
 
 // end is the offset below which no power cut loses a record.
 func (d *durability) end() Offset {

@@ -3,7 +3,8 @@ package storage
 import "github.com/quire-log/quire/internal/base/vfs"
 
 // A log that uses the journal has the kernel write its active segment in small steps, long before the checkpoint fsyncs it. Otherwise
-// a busy node has some 60 MB of dirty pages. Whatever writes those at once, such as another program's sync(2), stalls the journal.
+// a node under load has some 60 MB of dirty pages. Whatever writes those at once, such as another program's sync(2), stalls the journal.
+// The steps double the disk's requests, so they pause while the journal is busy.
 const (
 	writebackStep = 64 << 10
 	pageBytes     = 4 << 10
@@ -11,7 +12,7 @@ const (
 
 // startWriteback follows a write that made the active segment grow from one size to another. mu is held.
 func (l *Log) startWriteback(from, to int64) {
-	if !l.durable.awaitsCheckpoint() && !l.config.Load().EarlyWriteback {
+	if !l.durable.wantsWriteback() && !l.config.Load().EarlyWriteback {
 		return
 	}
 	begin, end := stepStart(l.partition.Partition, from), stepStart(l.partition.Partition, to)

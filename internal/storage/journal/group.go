@@ -103,6 +103,7 @@ func (j *Journal) write(g *group) error {
 		return err
 	}
 	j.number++
+	j.busy.Store(f.end/f.groups >= busyGroupBytes)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
@@ -53,6 +54,7 @@ type Journal struct {
 	gathering gathering
 
 	joined chan struct{} // holds a token after a group has got a waiter
+	busy   atomic.Bool   // see Stream.Busy
 
 	mu      lock.Mutex // guards the fields below, and those of streams
 	streams map[TopicPartition]*Stream

@@ -38,3 +38,9 @@ func (s *Stream) AwaitRoom() {
 	case <-timeUp.C:
 	}
 }
+
+// busyGroupBytes is the mean size of the current file's groups from which the journal is busy.
+const busyGroupBytes = 256 << 10
+
+// Busy reports whether so much arrives during each fsync that the disk should get no optional work.
+func (s *Stream) Busy() bool { return s.j.busy.Load() }

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,6 +46,25 @@ func TestHungFsyncHoldsUpAWriterOnlyOnce(t *testing.T) {
 		}
 		<-j.turn
 		must.Succeed(t, j.Close())
+	})
+}
+
+func TestBusyFollowsTheLoad(t *testing.T) {
+	const logs, groups = 4, 20
+	large := strings.Repeat("x", 2*busyGroupBytes/logs)
+	withRig(t, logs, FileBytesMax, func(t *testing.T, r *rig) {
+		for i, step := range []struct {
+			text   string
+			groups int
+			busy   bool
+		}{{"x", groups, false}, {large, 1, false}, {large, 2 * groups, true}, {"x", 1, true}, {"x", 2 * groups, false}} {
+			for range step.groups {
+				r.write(step.text)
+			}
+			if busy := r.streams[0].Busy(); busy != step.busy {
+				t.Errorf("busy after step %d: %v", i, busy)
+			}
+		}
 	})
 }
 
