@@ -9,25 +9,27 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // These are the sizes by which a broker writes.
 const (
-	diskNodes        = 3
-	journalFileBytes = 32 << 20
-	cycleFiles       = 4 // of the journal, in which the checkpoint fsyncs each segment once
-	writebackStep    = 64 << 10
-	groupBytesMax    = 4 << 20
+	diskNodes      = 3
+	cycleFiles     = 4 // of the journal, in which the checkpoint fsyncs each segment once
+	writebackStep  = 64 << 10
+	busyGroupBytes = 256 << 10 // from which those steps pause
+	groupBytesMax  = 4 << 20
 )
 
-// fullRateWriters makes the writes of a keyed round of BenchmarkJavaClients. No broker that makes them can be faster, and what fsync
-// adds to their CPU time is spent in the kernel.
+// fullRateWriters makes the writes of a keyed round of BenchmarkJavaClients. No writer waits for another, and each group is as large
+// as a broker lets it grow. What fsync adds to their CPU time is spent in the kernel.
 func fullRateWriters(b *testing.B) {
-	const batchBytes, groups = 16 << 10, roundBytes / diskNodes / groupBytesMax
+	const batchBytes = 15_640 // 15 records. Unlike batch.size, it is no multiple of a page, which costs the kernel more.
+	const groups = roundBytes / groupBytesMax
 	eachFlush(b, func(b *testing.B, configs []string) {
 		reportRounds(b, func() []figure {
-			o := runDiskNodes(b, len(configs) > 0, roundBytes, func(_ int, n *diskNode) (err error) {
+			o := runDiskNodes(b, len(configs) > 0, javaRoundCache, func(_ int, n *diskNode) (err error) {
 				for i := 0; i < groups && err == nil; i++ {
 					err = n.writeGroup(groupBytesMax, batchBytes)
 				}
@@ -128,7 +130,7 @@ func (n *diskNode) writeSteadily() (latencies []time.Duration, err error) {
 func (n *diskNode) writeGroup(bytes, turnBytes int) error {
 	for end := n.written + bytes; n.written < end; {
 		size := min(end-n.written, turnBytes-n.written%turnBytes)
-		if err := n.append(n.written/turnBytes%durablePartitions, size); err != nil {
+		if err := n.append(n.written/turnBytes%durablePartitions, size, n.durable && bytes < busyGroupBytes); err != nil {
 			return err
 		}
 		n.written += size
@@ -136,19 +138,19 @@ func (n *diskNode) writeGroup(bytes, turnBytes int) error {
 	if !n.durable {
 		return nil
 	}
-	for ; n.flushes < n.written/(cycleFiles*journalFileBytes/durablePartitions); n.flushes++ {
+	for ; n.flushes < n.written/(cycleFiles*journal.FileBytesMax/durablePartitions); n.flushes++ {
 		n.checkpoint.Go(n.segments[n.flushes%durablePartitions].Sync)
 	}
 	return n.commit(bytes)
 }
 
-func (n *diskNode) append(partition, bytes int) error {
+func (n *diskNode) append(partition, bytes int, writeback bool) error {
 	f, before := n.segments[partition], n.sizes[partition]
 	if _, err := f.Write(n.block[:bytes]); err != nil {
 		return err
 	}
 	n.sizes[partition] += int64(bytes)
-	if step := before / writebackStep; n.durable && step < n.sizes[partition]/writebackStep {
+	if step := before / writebackStep; writeback && step < n.sizes[partition]/writebackStep {
 		return unix.SyncFileRange(int(f.Fd()), step*writebackStep, writebackStep, unix.SYNC_FILE_RANGE_WRITE)
 	}
 	return nil
@@ -156,7 +158,7 @@ func (n *diskNode) append(partition, bytes int) error {
 
 // commit writes and fsyncs the journal. A file is removed a cycle after it was full.
 func (n *diskNode) commit(bytes int) error {
-	if n.written > n.files*journalFileBytes {
+	if n.written > n.files*journal.FileBytesMax {
 		f, err := os.CreateTemp(n.dir, "")
 		if err != nil {
 			return err

@@ -256,14 +256,24 @@ func BenchmarkDurableJava(b *testing.B) {
 	}
 }
 
+// javaRoundCache is the page cache that a round of produceRound takes: the segments of three nodes, and their journals.
+const javaRoundCache = 4 * roundBytes
+
+// produceRound gives each node roundBytes, which are four cycles of the journal's checkpoint. A very slow cluster gets only a part.
 func (j *javaClients) produceRound(c *cluster, keyed bool, configs []string) []figure {
+	const parts, enough = 2, 15 * time.Second
 	defer j.open(c, durablePartitions, configs...)()
-	command, records := "produce", roundBytes/valueBytes/len(c.nodes)
+	command, bytes := "produce", 0
 	if keyed {
 		command = "produce-keyed"
 	}
-	c.warmPageCache(roundBytes)
-	return c.measure(func() { j.do(c, command, records) }).perByte(records * valueBytes)
+	c.warmPageCache(javaRoundCache)
+	o := c.measure(func() {
+		for began := time.Now(); bytes < roundBytes && time.Since(began) < enough; bytes += roundBytes / parts {
+			j.do(c, command, roundBytes/parts/valueBytes)
+		}
+	})
+	return o.perByte(bytes)
 }
 
 // BenchmarkDurableTransactions has each producer commit one transaction of four keyed records after another, on three nodes.
