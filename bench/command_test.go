@@ -36,8 +36,32 @@ func BenchmarkCommandStart(b *testing.B) {
 			slices.Sort(times[i])
 			figures = append(figures, figure{units[i], times[i][runs/2].Seconds() * 1000})
 		}
-		return figures
+		return append(figures, initFigures(b, quire)...)
 	})
+}
+
+// initFigures divides the time of the packages' initialization between Quire's own and its libraries, as the runtime traces it.
+func initFigures(b *testing.B, quire string) []figure {
+	const runs = 21
+	own, libraries := figure{unit: "own init ms"}, figure{unit: "library init ms"}
+	for range runs {
+		version := exec.Command(quire, "version")
+		version.Env = append(os.Environ(), "GODEBUG=inittrace=1")
+		for line := range strings.Lines(string(must.Get(version.CombinedOutput()))) {
+			if !strings.HasPrefix(line, "init ") {
+				continue
+			}
+			var name string
+			var began, took float64
+			must.Get(fmt.Sscanf(line, "init %s @%f ms, %f ms", &name, &began, &took))
+			if name == "main" || strings.HasPrefix(name, "github.com/quire-log/quire") {
+				own.value += took / runs
+			} else {
+				libraries.value += took / runs
+			}
+		}
+	}
+	return []figure{own, libraries}
 }
 
 // buildLibraries returns a program that imports every library that Quire's packages do, and has an empty main function.
