@@ -22,8 +22,9 @@ const (
 	groupBytesMax  = 4 << 20
 )
 
-// fullRateWriters makes the writes of a keyed round of BenchmarkJavaClients. No writer waits for another, and each group is as large
-// as a broker lets it grow. What fsync adds to their CPU time is spent in the kernel.
+// fullRateWriters makes the writes of a keyed round of BenchmarkJavaClients. No node waits for another, and each group has the size at
+// which a broker's writers wait. Unlike a broker, a node does not append during its journal's fsync, and starts all due flushes at once.
+// What fsync adds to the CPU time is spent in the kernel.
 func fullRateWriters(b *testing.B) {
 	const batchBytes = 15_640 // 15 records. Unlike batch.size, it is no multiple of a page, which costs the kernel more.
 	const groups = roundBytes / groupBytesMax
