@@ -204,7 +204,9 @@ func (h *Data) handleProduce(ctx context.Context, req *wire.Request) wire.Respon
 				}
 				s.results = append(s.results, h.produce(ctx, req, &w, t, check))
 			}
-			s.results[len(s.results)-1].index = w.partition
+			result := &s.results[len(s.results)-1]
+			result.index = w.partition
+			updateRefusals(req.Conn, &w, result.code)
 		}
 	}
 	s.throttleMs = h.throttleProduce(req, w.acks)
@@ -303,23 +305,22 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 	if check.log != nil && check.log != p.Log() { // reopened, without the verification: the client retries
 		return failed(codeNotLeaderOrFollower)
 	}
+	if code := repeatedRefusal(req.Conn, w, batch, p.Log()); code != codeNone {
+		return failed(code)
+	}
 	_, epoch := p.Leader()
 	a, err := h.appendValidated(ctx, req, w, p, batch, storage.AppendOptions{
 		Origin: storage.FromClient, Verification: check.verification,
 		VerifyUnknownProducer: check.verification != nil && w.version >= produceAddsMin,
 	})
-	log := p.Log()
 	if err != nil {
-		r := appendFailed(p, err)
-		if log != nil && (r.code == codeNotEnoughReplicas || errors.As(err, new(*storage.DiskFullError))) {
-			log.Producers().ExpectRetry(batch) // the cause may pass before the producer's next batch, which is already sent
-		}
-		return r
+		return appendFailed(p, err)
 	}
 	if !a.Duplicate {
 		h.Observer.Produced(t, int64(len(batch)))
 	}
 	r := produced{partition: p, epoch: epoch, base: int64(a.BaseOffset), time: a.LogAppendTime, logStart: int64(a.LogStart)}
+	log := p.Log()
 	durable := log != nil && log.Durable()
 	if w.acks == -1 || durable {
 		r.await = a.LastOffset + 1

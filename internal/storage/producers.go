@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/quire-log/quire/internal/base/lock"
-	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/storage/producer"
 )
@@ -51,13 +50,6 @@ func (p Producers) BeginVerification(producerID int64, epoch int16, firstSequenc
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.state.BeginVerification(producerID, epoch, firstSequence)
-}
-
-// ExpectRetry makes the later batches of a refused batch's producer wait for it.
-func (p Producers) ExpectRetry(b record.Batch) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.state.ExpectRetry(b)
 }
 
 // Verified reports whether v still admits a transactional append. It is for appends with FromCoordinator.

@@ -34,6 +34,9 @@ const (
 
 // A Conn is one client connection.
 type Conn struct {
+	// HandlerState is what the handlers keep between requests. A deferred response must not use it.
+	HandlerState any
+
 	id       uint64
 	server   *Server
 	listener string

@@ -63,13 +63,6 @@ func (ps *State) Check(b record.Batch, rules Rules) (Verdict, error) {
 			return v, nil
 		}
 	}
-	if p == nil && rules.FromClient {
-		if earlier := ps.verifications[b.ProducerID()]; earlier != nil && earlier.epoch == b.ProducerEpoch() {
-			if v := earlier.checkOrder(b, base); v.Fault != 0 {
-				return v, nil
-			}
-		}
-	}
 	return checkData(p, b, base, rules), nil
 }
 

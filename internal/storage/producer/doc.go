@@ -4,7 +4,6 @@
 //	I2  a snapshot plus the later batches gives the state at any offset
 //	I3  a producer's last five batches are recognised as duplicates; a snapshot without its window has only the last one
 //	I4  a producer with an open transaction never expires
-//	I5  no batch of a producer overtakes one of its epoch that waits for a retry, even if that is its first
 //
 // The package never reads a .log file: the log passes it the batches.
 package producer

@@ -15,7 +15,7 @@ import (
 // State is what one log knows of its producers: Kafka's ProducerStateManager. The caller serialises all calls except
 // LastStableOffset, which has its own lock so that a fetch never waits for a write.
 type State struct {
-	verifications  map[int64]*Verification // by producer id: transactions about to open, and first batches to be retried
+	verifications  map[int64]*Verification // by producer id: transactions about to open
 	dir            *logfile.Dir
 	byID           map[int64]*entry
 	txns           txnSet

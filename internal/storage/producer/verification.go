@@ -85,19 +85,8 @@ func (ps *State) checkVerified(p *entry, b record.Batch, offset Offset, v *Verif
 			"the transaction of producer %d, epoch %d, ended before its batch was appended at offset %d",
 			b.ProducerID(), b.ProducerEpoch(), offset)
 	}
-	return v.checkOrder(b, offset)
-}
-
-// ExpectRetry records that a batch was refused, and that its producer will send it again. The record is a Verification, and ends as one
-// does. A known producer needs none, since its last sequence says which batch is next. keeps I5
-func (ps *State) ExpectRetry(b record.Batch) {
-	if b.HasProducer() && ps.byID[b.ProducerID()] == nil {
-		ps.BeginVerification(b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
-	}
-}
-
-// checkOrder refuses a batch that would overtake an earlier one. An unknown producer may otherwise begin at any sequence.
-func (v *Verification) checkOrder(b record.Batch, offset Offset) Verdict {
+	// An unknown producer may begin at any sequence, but must not overtake an earlier batch that is waiting for its
+	// retry.
 	if b.BaseSequence() > v.lowest {
 		return refuse(OutOfOrderSequence, "sequence %d of producer %d at offset %d came before %d",
 			b.BaseSequence(), b.ProducerID(), offset, v.lowest)

@@ -47,11 +47,7 @@ func (l *pipeline) write() func() {
 	}
 	for l.pause(500) {
 		for i, done := range l.acknowledged {
-			window := inFlightMax
-			if done == 0 {
-				window = 1 // as in Kafka, a partition takes any sequence number from a producer that it does not know
-			}
-			l.sent[i] = min(l.sent[i]+l.random.IntN(inFlightMax+1), done+window)
+			l.sent[i] = min(l.sent[i]+l.random.IntN(inFlightMax+1), done+inFlightMax)
 		}
 		l.flush()
 	}

@@ -35,7 +35,7 @@ func TestValidationWhileTheRegistryIsUnavailable(t *testing.T) {
 		c.must(write(1))
 		c.must(errorOf(c.produce(1, "r", plain, withID(2)))) // its schema is not parsed yet
 		c.expectError(errorOf(c.produce(1, "t", first, withID(3))), kerr.NotEnoughReplicas)
-		c.expectError(errorOf(c.produce(1, "t", second, withID(1))), kerr.OutOfOrderSequenceNumber) // keeps producer I5
+		c.expectError(errorOf(c.produce(1, "t", second, withID(1))), kerr.NotEnoughReplicas) // keeps api I6
 		c.must(errorOf(c.produce(1, "t", first, withID(1))))
 		c.must(errorOf(c.produce(1, "t", second, withID(1))))
 		c.expectError(errorOf(c.produce(1, "t", plain, "text")), kerr.InvalidRecord)

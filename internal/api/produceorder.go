@@ -1,0 +1,90 @@
+package api
+
+import (
+	"hash/maphash"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/wire"
+)
+
+// A log accepts any sequence from a producer that it does not know. If it accepted a batch that was in flight behind a refused one, the
+// retry of that one would be out of order. So a connection repeats a retriable error until the producer retries (decision 0088).
+
+// refusalsMax bounds the entries of a connection, which then take about 300 KB.
+const refusalsMax = 14_000
+
+// refusals has a connection's last retriable error for each refusalKey. An append frees its entry. All are freed with the connection,
+// and at refusalsMax.
+type refusals map[uint64]refusedBatch
+
+type refusedBatch struct {
+	sequence int32
+	code     int16
+}
+
+var refusalSeed = maphash.MakeSeed()
+
+// refusalKey identifies the producer, epoch and partition of a batch. It is a hash, because a client chooses the length of a name.
+func refusalKey(w *produceWalk, b record.Batch) uint64 {
+	type key struct {
+		topic     string
+		topicID   kmeta.UUID
+		partition int32
+		producer  int64
+		epoch     int16
+	}
+	return maphash.Comparable(refusalSeed, key{w.topic, w.id, w.partition, b.ProducerID(), b.ProducerEpoch()})
+}
+
+// refusalsOf returns nil if the connection has had none. conn is nil for a client in this process, which waits for each response.
+func refusalsOf(conn *wire.Conn) refusals {
+	if conn == nil {
+		return nil
+	}
+	r, _ := conn.HandlerState.(refusals)
+	return r
+}
+
+// repeatedRefusal returns the error of the refused batch that b would overtake, or codeNone. log may be nil. keeps I6
+func repeatedRefusal(conn *wire.Conn, w *produceWalk, b record.Batch, log *storage.Log) int16 {
+	r := refusalsOf(conn)
+	if len(r) == 0 {
+		return codeNone
+	}
+	last, found := r[refusalKey(w, b)]
+	if !found || b.BaseSequence() <= last.sequence {
+		return codeNone
+	}
+	if log != nil {
+		if _, known := log.Producers().Get(b.ProducerID()); known {
+			return codeNone // the log checks its sequence
+		}
+	}
+	return last.code
+}
+
+// updateRefusals records the result of the walk's current batch.
+func updateRefusals(conn *wire.Conn, w *produceWalk, code int16) {
+	r := refusalsOf(conn)
+	if conn == nil || (code == codeNone && len(r) == 0) {
+		return
+	}
+	b, malformed := onlyBatch(w.records, w.version)
+	if malformed != codeNone || !b.HasProducer() {
+		return
+	}
+	switch {
+	case code == codeNone:
+		delete(r, refusalKey(w, b))
+	case code != codeCorruptMessage && kerr.IsRetriable(kerr.ErrorForCode(code)): // not every client retries the former
+		if r == nil || len(r) >= refusalsMax {
+			r = refusals{}
+			conn.HandlerState = r
+		}
+		r[refusalKey(w, b)] = refusedBatch{b.BaseSequence(), code}
+	}
+}
