@@ -1,38 +1,69 @@
 package protoschema
 
 import (
+	"cmp"
 	"io/fs"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
-	"github.com/bufbuild/protocompile"
 	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/types/gofeaturespb"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/apipb"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+	"google.golang.org/protobuf/types/known/sourcecontextpb"
+	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/types/known/typepb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+	"google.golang.org/protobuf/types/pluginpb"
 )
 
-// standardImports finds the files that come with protoc.
-var standardImports = protocompile.WithStandardImports(protocompile.ResolverFunc(func(string) (protocompile.SearchResult, error) {
-	return protocompile.SearchResult{}, fs.ErrNotExist
-}))
+// wellKnownFiles come with protoc, and Confluent's registry knows their types. The root package of protocompile has them too, but its
+// initialization slows the start of every command.
+var wellKnownFiles = []protoreflect.FileDescriptor{
+	anypb.File_google_protobuf_any_proto,
+	apipb.File_google_protobuf_api_proto,
+	descriptorpb.File_google_protobuf_descriptor_proto,
+	durationpb.File_google_protobuf_duration_proto,
+	emptypb.File_google_protobuf_empty_proto,
+	fieldmaskpb.File_google_protobuf_field_mask_proto,
+	sourcecontextpb.File_google_protobuf_source_context_proto,
+	structpb.File_google_protobuf_struct_proto,
+	timestamppb.File_google_protobuf_timestamp_proto,
+	typepb.File_google_protobuf_type_proto,
+	wrapperspb.File_google_protobuf_wrappers_proto,
+}
+
+// generatorFiles come with protoc for its code generators.
+var generatorFiles = []protoreflect.FileDescriptor{
+	gofeaturespb.File_google_protobuf_go_features_proto,
+	pluginpb.File_google_protobuf_compiler_plugin_proto,
+}
 
 // ReadBuiltIn reads a file that a schema can import without a reference, or returns fs.ErrNotExist. keeps I3
 func ReadBuiltIn(path string) (File, error) {
-	if text, ok := builtInImports[path]; ok {
+	if text := cmp.Or(builtInImports[path], decoderImports[path]); text != "" {
 		return readText(path, text)
 	}
-	found, err := standardImports.FindFileByPath(path)
-	if err != nil {
-		return File{}, err
+	for _, f := range slices.Concat(wellKnownFiles, generatorFiles) {
+		if f.Path() == path {
+			return File{Source: protodesc.ToFileDescriptorProto(f)}, nil
+		}
 	}
-	return File{Source: protodesc.ToFileDescriptorProto(found.Desc)}, nil
+	return File{}, fs.ErrNotExist
 }
 
 // builtInFiles returns, by path, the files whose types Confluent's registry knows. They are fewer than ReadBuiltIn reads.
 var builtInFiles = sync.OnceValue(func() map[string]*file {
 	paths := slices.Collect(maps.Keys(builtInImports))
-	for name := range strings.FieldsSeq("any api descriptor duration empty field_mask source_context struct timestamp type wrappers") {
-		paths = append(paths, "google/protobuf/"+name+".proto")
+	for _, f := range wellKnownFiles {
+		paths = append(paths, f.Path())
 	}
 	files := map[string]*file{}
 	for _, path := range paths {
@@ -42,7 +73,6 @@ var builtInFiles = sync.OnceValue(func() map[string]*file {
 		}
 		files[path] = f
 	}
-	delete(files, "google/type/localized_text.proto")
 	return files
 })
 
@@ -87,9 +117,8 @@ var builtInImports = map[string]string{
 	"google/type/fraction.proto": googleType + `message Fraction { int64 numerator = 1; int64 denominator = 2; }`,
 	"google/type/interval.proto": googleType + `import "google/protobuf/timestamp.proto";
 		message Interval { google.protobuf.Timestamp start_time = 1; google.protobuf.Timestamp end_time = 2; }`,
-	"google/type/latlng.proto":         googleType + `message LatLng { double latitude = 1; double longitude = 2; }`,
-	"google/type/localized_text.proto": googleType + `message LocalizedText { string text = 1; string language_code = 2; }`,
-	"google/type/money.proto":          googleType + `message Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }`,
+	"google/type/latlng.proto": googleType + `message LatLng { double latitude = 1; double longitude = 2; }`,
+	"google/type/money.proto":  googleType + `message Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }`,
 	"google/type/month.proto": googleType + `enum Month { MONTH_UNSPECIFIED = 0; JANUARY = 1; FEBRUARY = 2; MARCH = 3; APRIL = 4; MAY = 5;
 		JUNE = 6; JULY = 7; AUGUST = 8; SEPTEMBER = 9; OCTOBER = 10; NOVEMBER = 11; DECEMBER = 12; }`,
 	"google/type/phone_number.proto": googleType + `message PhoneNumber { message ShortCode { string region_code = 1; string number = 2; }
@@ -102,7 +131,19 @@ var builtInImports = map[string]string{
 		int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }`,
 }
 
+// decoderImports are like builtInImports, but Confluent's registry does not know their types.
+var decoderImports = map[string]string{
+	"google/type/localized_text.proto": googleType + `message LocalizedText { string text = 1; string language_code = 2; }`,
+	"google/protobuf/cpp_features.proto": languageFeatures + `extend google.protobuf.FeatureSet { optional CppFeatures cpp = 1000; }
+		message CppFeatures { optional bool legacy_closed_enum = 1; optional StringType string_type = 2;
+			enum StringType { STRING_TYPE_UNKNOWN = 0; VIEW = 1; CORD = 2; STRING = 3; } }`,
+	"google/protobuf/java_features.proto": languageFeatures + `extend google.protobuf.FeatureSet { optional JavaFeatures java = 1001; }
+		message JavaFeatures { optional bool legacy_closed_enum = 1; optional Utf8Validation utf8_validation = 2;
+			enum Utf8Validation { UTF8_VALIDATION_UNKNOWN = 0; DEFAULT = 1; VERIFY = 2; } }`,
+}
+
 const (
+	languageFeatures = `syntax = "proto2"; package pb; import "google/protobuf/descriptor.proto"; `
 	confluentType    = `syntax = "proto3"; package confluent.type; `
 	confluentDecimal = confluentType + `message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`
 	googleType       = `syntax = "proto3"; package google.type; `
