@@ -79,6 +79,16 @@ func (osFS) Chtimes(name string, mtime time.Time) error {
 // StartWriteback asks the kernel to begin writing n bytes of f to disk, so that a later Sync has less to wait for. It
 // is only a hint, and some systems ignore it. It makes nothing durable, and a disk error is reported by Sync.
 func StartWriteback(f File, pos, n int64) {
+	hintKernel(f, func(f *osFile) { startWriteback(f, pos, n) })
+}
+
+// DropCache asks the kernel to free the cached pages of f below end, which should be fsynced. Like StartWriteback, it is only a hint.
+func DropCache(f File, end int64) {
+	hintKernel(f, func(f *osFile) { dropCache(f, end) })
+}
+
+// hintKernel calls hint with the operating system's file behind f, if there is one and its disk has a free slot.
+func hintKernel(f File, hint func(*osFile)) {
 	f, disk := unwatch(f)
 	if c, ok := f.(*cachedFile); ok {
 		var err error
@@ -88,7 +98,7 @@ func StartWriteback(f File, pos, n int64) {
 		defer c.release(reading)
 	}
 	if f, ok := f.(*osFile); ok {
-		disk.hint(func() { startWriteback(f, pos, n) })
+		disk.hint(func() { hint(f) })
 	}
 }
 

@@ -58,6 +58,8 @@ func OpenFilesLimit() (int, error) { return 1 << 24, nil }
 
 func startWriteback(*osFile, int64, int64) {}
 
+func dropCache(*osFile, int64) {}
+
 func fallocate(*osFile, int64) (bool, error) { return false, nil }
 
 func sendfile(*net.TCPConn, *osFile, Region) (int64, bool, error) { return 0, false, nil }

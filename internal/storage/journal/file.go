@@ -17,13 +17,16 @@ const growthMin, growthMax = 16 << 10, 1 << 20
 // smallGroupBytes is the mean size of a file's groups up to which it gets zeros. They double the bytes that are written.
 const smallGroupBytes = 16 << 10
 
+// cachedBytes is the step in which a file leaves the page cache. It is read only after a failure, so its pages can serve the next writes.
+const cachedBytes = 1 << 20
+
 // A file is never reused: old bytes would make a torn group look like a damaged one (J10).
 // Only the holder of Journal.turn writes to it.
 type file struct {
 	vfs.File
 	id     fileID
 	path   string
-	end    int // of the last group
+	end    int // of the last group that this run has fsynced
 	size   int
 	groups int // that this run has appended
 	// parked means that it was complete before it got its name, so its last group cannot be torn.
@@ -56,21 +59,28 @@ func (f *file) append(group []byte, limit int) error {
 	if _, err := f.WriteAt(group, int64(f.end)); err != nil {
 		return err
 	}
-	f.end += len(group)
+	end := f.end + len(group)
 	f.groups++
-	if f.end > f.size {
-		zeros := min(max(f.size, growthMin), growthMax, limit-f.end)
-		if len(group) > zeros/4 || f.end/f.groups > smallGroupBytes { // too few groups would gain
+	if end > f.size {
+		zeros := min(max(f.size, growthMin), growthMax, limit-end)
+		if len(group) > zeros/4 || end/f.groups > smallGroupBytes { // too few groups would gain
 			zeros = 0
 		}
 		if zeros > 0 {
-			if _, err := f.WriteAt(make([]byte, zeros), int64(f.end)); err != nil {
+			if _, err := f.WriteAt(make([]byte, zeros), int64(end)); err != nil {
 				return err
 			}
 		}
-		f.size = f.end + zeros
+		f.size = end + zeros
 	}
-	return vfs.SyncData(f.File)
+	if err := vfs.SyncData(f.File); err != nil {
+		return err
+	}
+	if step := end - end%cachedBytes; step > f.end {
+		vfs.DropCache(f.File, int64(step))
+	}
+	f.end = end
+	return nil
 }
 
 // fileFor returns a file with room for a group. The caller has the turn.

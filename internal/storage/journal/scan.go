@@ -26,7 +26,8 @@ type scanner struct {
 }
 
 // scan reads one file. Invalid bytes at its end are a torn group, zeros or the remains of an earlier use. Invalid bytes before an
-// intact group are damage (J4), and so are unreadable bytes after the last one, and any invalid bytes of a parked file.
+// intact group are damage (J4), and so are unreadable bytes after the last one, and any invalid bytes of a parked file or of a group
+// that this run has fsynced.
 func (s *scanner) scan(f *file) error {
 	size, err := f.Size()
 	if err != nil {
@@ -63,7 +64,7 @@ func (s *scanner) scan(f *file) error {
 	switch {
 	case disk.unreadableEnd > expected:
 		s.damaged("%s cannot be read after byte %d: %w", f.path, expected, disk.err)
-	case f.parked && size > expected:
+	case f.parked && size > expected, int64(f.end) > expected:
 		s.damaged("%s is damaged after byte %d", f.path, expected)
 	default:
 		return s.examineEnd(disk, f.id.salt, expected, size)

@@ -139,3 +139,25 @@ func TestDamagedEndOfAParkedFileIsALoss(t *testing.T) {
 		}
 	})
 }
+
+// A running node knows which groups it has fsynced, so it takes none of them for a torn write when it parks entries.
+func TestDamageBeforeParkingIsALoss(t *testing.T) {
+	for name, damage := range map[string]func([]byte) []byte{
+		"changed": func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("spoiled"), []byte("XXXXXXX")) },
+		"blank":   func(b []byte) []byte { return make([]byte, len(b)) },
+		"cut":     func(b []byte) []byte { return b[:bytes.Index(b, []byte("spoiled"))] },
+	} {
+		t.Run(name, func(t *testing.T) {
+			durable(t, func(t *testing.T, w *world, l *storage.Log) {
+				w.produce(l, "first", "second", "spoiled")
+				w.change(w.journalFiles("/a")[0], damage)
+				l.Fail(syscall.EIO)
+				time.Sleep(journal.AgeMax)
+				w.cutPower(l)
+				if loss := w.start().Loss(l.Partition()); loss.Kind != LostFlushed {
+					t.Errorf("the loss is %+v", loss)
+				}
+			})
+		})
+	}
+}

@@ -42,7 +42,7 @@ var historyMutations = []mutation{
 	{"the high watermark waits for the leader's journal", "replica/leader.go", "appended = min(appended, s.log.SafeEnd())", ""},
 	{"a follower syncs before it fetches", "replica/follower.go", "log != nil && log.SafeEnd() < log.EndOffset() {", "false {"},
 	{"a log is synced before it is described", "replica/logreport.go", "if s.log.SafeEnd() < s.log.EndOffset() {", "if false {"},
-	{"the journal is fsynced", "storage/journal/file.go", "return vfs.SyncData(f.File)", "return nil"},
+	{"the journal is fsynced", "storage/journal/file.go", "vfs.SyncData(f.File)", "error(nil)"},
 	{"a truncation ends the log's journal entries", "storage/truncate.go",
 		"l.leaveJournal(); err != nil {\n\t\treturn err\n\t}\n\tdefer", "error(nil); err != nil {\nreturn err\n}\ndefer"},
 	{"a checkpoint of the journal flushes its logs", "storage/journal/checkpoint.go", "err := s.owner.Flush()", "var err error"},
