@@ -2,6 +2,7 @@ package bench
 
 import (
 	"errors"
+	"io"
 	"os"
 	"testing"
 	"time"
@@ -20,6 +21,7 @@ const (
 	writebackStep  = 64 << 10
 	busyGroupBytes = 256 << 10 // from which those steps pause
 	groupBytesMax  = 4 << 20
+	cachedBytes    = 1 << 20
 )
 
 // fullRateWriters makes the writes of a keyed round of BenchmarkJavaClients. No node waits for another, and each group has the size at
@@ -41,20 +43,35 @@ func fullRateWriters(b *testing.B) {
 	})
 }
 
-// steadyWriters makes the writes of BenchmarkDurableSteady without keys. A record waits for one fsync on each node, and for no fetch.
-func steadyWriters(b *testing.B) {
-	reportRounds(b, func() []figure {
-		var each [diskNodes][]time.Duration
-		runDiskNodes(b, true, 0, func(i int, n *diskNode) (err error) {
-			each[i], err = n.writeSteadily()
-			return err
-		})
-		latencies := each[0]
-		for n := range latencies {
-			latencies[n] = max(each[0][n], each[1][n], each[2][n])
-		}
-		return steadyFigures(latencies)
+// steadyDiskRound makes the writes of BenchmarkDurableSteady without keys. A record waits for one fsync on each node, and for no fetch.
+func steadyDiskRound(b *testing.B) []figure {
+	var each [diskNodes][]time.Duration
+	runDiskNodes(b, true, 0, func(i int, n *diskNode) (err error) {
+		each[i], err = n.writeSteadily()
+		return err
 	})
+	latencies := each[0]
+	for n := range latencies {
+		latencies[n] = max(each[0][n], each[1][n], each[2][n])
+	}
+	return steadyFigures(latencies)
+}
+
+// sequentialRound is the disk's best case for the bytes of fullRateWriters. Each node writes its journal and a single segment side by
+// side, and fsyncs them after each group of the largest size.
+func sequentialRound(b *testing.B) []figure {
+	return runDiskNodes(b, true, javaRoundCache, func(_ int, n *diskNode) error {
+		var writers errgroup.Group
+		for _, f := range n.segments[:2] {
+			writers.Go(func() (err error) {
+				for written := 0; written < roundBytes && err == nil; written += len(n.block) {
+					err = appendDurably(f, n.block)
+				}
+				return err
+			})
+		}
+		return writers.Wait()
+	}).perByte(roundBytes)
 }
 
 // runDiskNodes measures work on all nodes at once, after it has warmed some bytes of the page cache.
@@ -170,9 +187,20 @@ func (n *diskNode) commit(bytes int) error {
 		n.journal = n.journal[1:]
 		n.checkpoint.Go(func() error { return errors.Join(os.Remove(oldest.Name()), oldest.Close()) })
 	}
-	f := n.journal[len(n.journal)-1]
-	if _, err := f.Write(n.block[:bytes]); err != nil {
+	return appendDurably(n.journal[len(n.journal)-1], n.block[:bytes])
+}
+
+// appendDurably writes and fsyncs a group, and frees the cached pages as the journal does.
+func appendDurably(f *os.File, group []byte) error {
+	if _, err := f.Write(group); err != nil {
 		return err
 	}
-	return unix.Fdatasync(int(f.Fd()))
+	if err := unix.Fdatasync(int(f.Fd())); err != nil {
+		return err
+	}
+	end, err := f.Seek(0, io.SeekCurrent)
+	if step := end - end%cachedBytes; err == nil && step > end-int64(len(group)) {
+		err = unix.Fadvise(int(f.Fd()), 0, step, unix.FADV_DONTNEED)
+	}
+	return err
 }

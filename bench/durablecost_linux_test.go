@@ -1,0 +1,52 @@
+package bench
+
+import (
+	"slices"
+	"testing"
+)
+
+// BenchmarkDurableCost compares three nodes with fsync to the same nodes without it, and to the disk alone. Each round measures all
+// three, because a machine's speed can drift by more than they differ.
+func BenchmarkDurableCost(b *testing.B) {
+	b.Run("rate", costAtFullRate)
+	b.Run("steady", costAtSteadyRate)
+}
+
+func costAtFullRate(b *testing.B) {
+	java := newJavaClients(b)
+	java.skipWithoutJars(b)
+	c := startCluster(b, "quire", diskNodes)
+	produce := func(configs ...string) []figure {
+		awaitQuietDisk(b)
+		return java.produceRound(c, true, configs)
+	}
+	for range *warmUps {
+		java.produceRound(c, true, nil)
+	}
+	reportRounds(b, func() []figure {
+		off, on, disk := produce(), produce("flush.messages=1"), sequentialRound(b)
+		return []figure{
+			{"MB/s", valueOf(on, "MB/s")},
+			{"MB/s without fsync", valueOf(off, "MB/s")},
+			{"MB/s of the disk", valueOf(disk, "MB/s")},
+			{"rate over the disk's", valueOf(on, "MB/s") / valueOf(disk, "MB/s")},
+			{"CPU s/GiB", valueOf(on, "CPU s/GiB")},
+			{"CPU s/GiB without fsync", valueOf(off, "CPU s/GiB")},
+			{"CPU ratio", valueOf(on, "CPU s/GiB") / valueOf(off, "CPU s/GiB")},
+		}
+	})
+}
+
+func costAtSteadyRate(b *testing.B) {
+	c := startCluster(b, "quire", diskNodes)
+	reportRounds(b, func() []figure {
+		off := valueOf(c.steadyRound(false, nil), "p95 ms")
+		on := valueOf(c.steadyRound(false, []string{"flush.messages=1"}), "p95 ms")
+		disk := valueOf(steadyDiskRound(b), "p95 ms")
+		return []figure{{"p95 ms", on}, {"p95 ms without fsync", off}, {"p95 ms added", on - off}, {"p95 ms of the disk", disk}}
+	})
+}
+
+func valueOf(figures []figure, unit string) float64 {
+	return figures[slices.IndexFunc(figures, func(f figure) bool { return f.unit == unit })].value
+}
