@@ -7,7 +7,8 @@
 //	I4  every API declares its authorization in access.go; a handler authorizes a resource before it looks for it
 //	I5  an incremental fetch gets the answer that a read of all its session's partitions would give, except that an
 //	    idle partition's new preferred read replica may show only after reviewInterval
-//	I6  no idempotent batch overtakes one that got a retriable error on its connection, even if the log does not know the producer
+//	I6  an idempotent batch does not overtake one that got a retriable error ahead of it on its connection, even if the log does
+//	    not know the producer. Decision 0088 has the limits
 //
 // Listeners, start-up and shutdown are not known here.
 package api

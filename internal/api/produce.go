@@ -206,7 +206,7 @@ func (h *Data) handleProduce(ctx context.Context, req *wire.Request) wire.Respon
 			}
 			result := &s.results[len(s.results)-1]
 			result.index = w.partition
-			updateRefusals(req.Conn, &w, result.code)
+			updateRefusals(req.Conn, &w, result)
 		}
 	}
 	s.throttleMs = h.throttleProduce(req, w.acks)
@@ -306,7 +306,9 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 		return failed(codeNotLeaderOrFollower)
 	}
 	if code := repeatedRefusal(req.Conn, w, batch, p.Log()); code != codeNone {
-		return failed(code)
+		r := failed(code)
+		r.err = errRepeated
+		return r
 	}
 	_, epoch := p.Leader()
 	a, err := h.appendValidated(ctx, req, w, p, batch, storage.AppendOptions{

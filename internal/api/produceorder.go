@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"hash/maphash"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,7 +25,13 @@ type refusals map[uint64]refusedBatch
 type refusedBatch struct {
 	sequence int32
 	code     int16
+	repeats  int16 // since the batch that had a cause for the error
 }
+
+// repeatsMax is how many batches an idempotent producer can have in flight behind another. One that sends more has given that one up.
+const repeatsMax = 4
+
+var errRepeated = errors.New("an earlier batch of the producer was refused")
 
 var refusalSeed = maphash.MakeSeed()
 
@@ -56,7 +63,7 @@ func repeatedRefusal(conn *wire.Conn, w *produceWalk, b record.Batch, log *stora
 		return codeNone
 	}
 	last, found := r[refusalKey(w, b)]
-	if !found || b.BaseSequence() <= last.sequence {
+	if !found || b.BaseSequence() <= last.sequence || last.repeats >= repeatsMax {
 		return codeNone
 	}
 	if log != nil {
@@ -68,8 +75,8 @@ func repeatedRefusal(conn *wire.Conn, w *produceWalk, b record.Batch, log *stora
 }
 
 // updateRefusals records the result of the walk's current batch.
-func updateRefusals(conn *wire.Conn, w *produceWalk, code int16) {
-	r := refusalsOf(conn)
+func updateRefusals(conn *wire.Conn, w *produceWalk, result *produced) {
+	r, code := refusalsOf(conn), result.code
 	if conn == nil || (code == codeNone && len(r) == 0) {
 		return
 	}
@@ -77,14 +84,16 @@ func updateRefusals(conn *wire.Conn, w *produceWalk, code int16) {
 	if malformed != codeNone || !b.HasProducer() {
 		return
 	}
-	switch {
+	switch key := refusalKey(w, b); {
 	case code == codeNone:
-		delete(r, refusalKey(w, b))
+		delete(r, key)
+	case errors.Is(result.err, errRepeated):
+		r[key] = refusedBatch{sequence: b.BaseSequence(), code: code, repeats: r[key].repeats + 1}
 	case code != codeCorruptMessage && kerr.IsRetriable(kerr.ErrorForCode(code)): // not every client retries the former
 		if r == nil || len(r) >= refusalsMax {
 			r = refusals{}
 			conn.HandlerState = r
 		}
-		r[refusalKey(w, b)] = refusedBatch{b.BaseSequence(), code}
+		r[key] = refusedBatch{sequence: b.BaseSequence(), code: code}
 	}
 }

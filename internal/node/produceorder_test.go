@@ -33,9 +33,10 @@ func TestNoBatchOvertakesOneThatCameBeforeItsTopic(t *testing.T) {
 	c.topic("other", 1)
 	c.expectProduce("t", 2, 7, nil)
 	c.expectProduce("other", 1, 7, nil)
-	c.expectProduce("t", 1, 1, kerr.UnknownTopicOrPartition)
-	c.expectProduce("t", 1, 2, kerr.UnknownTopicOrPartition)
-	for sequence := range int32(4) {
+	for behind := range int32(4) {
+		c.expectProduce("t", 1, 1+behind, kerr.UnknownTopicOrPartition)
+	}
+	for sequence := range int32(6) {
 		c.expectProduce("t", 1, sequence, nil)
 	}
 }
@@ -47,6 +48,16 @@ func TestAProducerNeedNotRetryARefusedBatch(t *testing.T) {
 	c.topic("t", 1)
 	c.expectProduce("t", 1, 50, kerr.UnknownTopicOrPartition)
 	c.expectProduce("t", 1, 50, nil)
+}
+
+func TestAProducerThatNeverRetriesLosesOnlyItsBatchesInFlight(t *testing.T) {
+	c := dialNode(t, startNode(t))
+	c.expectProduce("t", 1, 0, kerr.UnknownTopicOrPartition)
+	c.topic("t", 1)
+	for behind := range int32(4) {
+		c.expectProduce("t", 1, 1+behind, kerr.UnknownTopicOrPartition)
+	}
+	c.expectProduce("t", 1, 5, nil)
 }
 
 // keeps api I6
