@@ -57,21 +57,35 @@ func steadyDiskRound(b *testing.B) []figure {
 	return steadyFigures(latencies)
 }
 
-// sequentialRound is the disk's best case for the bytes of fullRateWriters. Each node writes its journal and a single segment side by
-// side, and fsyncs them after each group of the largest size.
+// sequentialRound writes the bytes of fullRateWriters in the way that suits a disk. Each node fsyncs its journal in groups of the largest
+// size, and beside that writes a single segment, which it fsyncs once.
 func sequentialRound(b *testing.B) []figure {
+	const unflushed = cycleFiles * journal.FileBytesMax / 2 // what a broker's checkpoint has not reached when a round ends
 	return runDiskNodes(b, true, javaRoundCache, func(_ int, n *diskNode) error {
 		var writers errgroup.Group
-		for _, f := range n.segments[:2] {
-			writers.Go(func() (err error) {
-				for written := 0; written < roundBytes && err == nil; written += len(n.block) {
-					err = appendDurably(f, n.block)
-				}
-				return err
-			})
-		}
+		writers.Go(func() error { return writeThenSync(n.segments[0], n.block, roundBytes-unflushed) })
+		writers.Go(func() (err error) {
+			for n.written < roundBytes && err == nil {
+				n.written += groupBytesMax
+				err = n.commit(groupBytesMax)
+			}
+			return err
+		})
 		return writers.Wait()
 	}).perByte(roundBytes)
+}
+
+// writeThenSync repeats a block, and has the kernel start to write each at once.
+func writeThenSync(f *os.File, block []byte, bytes int) error {
+	for pos := 0; pos < bytes; pos += len(block) {
+		if _, err := f.Write(block); err != nil {
+			return err
+		}
+		if err := unix.SyncFileRange(int(f.Fd()), int64(pos), int64(len(block)), unix.SYNC_FILE_RANGE_WRITE); err != nil {
+			return err
+		}
+	}
+	return f.Sync()
 }
 
 // runDiskNodes measures work on all nodes at once, after it has warmed some bytes of the page cache.

@@ -16,15 +16,16 @@ func costAtFullRate(b *testing.B) {
 	java := newJavaClients(b)
 	java.skipWithoutJars(b)
 	c := startCluster(b, "quire", diskNodes)
-	produce := func(configs ...string) []figure {
+	produce := inTurns(func(configs []string) []figure {
 		awaitQuietDisk(b)
 		return java.produceRound(c, true, configs)
-	}
-	for range *warmUps {
-		java.produceRound(c, true, nil)
+	})
+	for range (*warmUps + 1) / 2 {
+		produce()
 	}
 	reportRounds(b, func() []figure {
-		off, on, disk := produce(), produce("flush.messages=1"), sequentialRound(b)
+		off, on := produce()
+		disk := sequentialRound(b)
 		return []figure{
 			{"MB/s", valueOf(on, "MB/s")},
 			{"MB/s without fsync", valueOf(off, "MB/s")},
@@ -39,12 +40,24 @@ func costAtFullRate(b *testing.B) {
 
 func costAtSteadyRate(b *testing.B) {
 	c := startCluster(b, "quire", diskNodes)
+	produce := inTurns(func(configs []string) float64 { return valueOf(c.steadyRound(false, configs), "p95 ms") })
 	reportRounds(b, func() []figure {
-		off := valueOf(c.steadyRound(false, nil), "p95 ms")
-		on := valueOf(c.steadyRound(false, []string{"flush.messages=1"}), "p95 ms")
+		off, on := produce()
 		disk := valueOf(steadyDiskRound(b), "p95 ms")
 		return []figure{{"p95 ms", on}, {"p95 ms without fsync", off}, {"p95 ms added", on - off}, {"p95 ms of the disk", disk}}
 	})
+}
+
+// inTurns returns a function that measures without and with fsync. Each call reverses the order.
+func inTurns[T any](measure func(configs []string) T) func() (off, on T) {
+	durable, offFirst := []string{"flush.messages=1"}, false
+	return func() (off, on T) {
+		if offFirst = !offFirst; offFirst {
+			return measure(nil), measure(durable)
+		}
+		on = measure(durable)
+		return measure(nil), on
+	}
 }
 
 func valueOf(figures []figure, unit string) float64 {
