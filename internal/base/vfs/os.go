@@ -83,8 +83,9 @@ func StartWriteback(f File, pos, n int64) {
 }
 
 // DropCache asks the kernel to free the cached pages of f below end, which should be fsynced. Like StartWriteback, it is only a hint.
-func DropCache(f File, end int64) {
-	hintKernel(f, func(f *osFile) { dropCache(f, end) })
+func DropCache(f File, end int64) (err error) {
+	hintKernel(f, func(f *osFile) { err = dropCache(f, end) })
+	return err
 }
 
 // hintKernel calls hint with the operating system's file behind f, if there is one and its disk has a free slot.

@@ -70,7 +70,7 @@ func (osFS) Usage(name string) (Usage, error) {
 // startWriteback, dropCache, fallocate and sendfile are implemented only on Linux. Here, regions are copied.
 func startWriteback(*osFile, int64, int64) {}
 
-func dropCache(*osFile, int64) {}
+func dropCache(*osFile, int64) error { return nil }
 
 func fallocate(*osFile, int64) (bool, error) { return false, nil }
 

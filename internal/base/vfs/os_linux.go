@@ -67,9 +67,8 @@ func startWriteback(f *osFile, pos, n int64) {
 	_ = c.Control(func(fd uintptr) { _ = unix.SyncFileRange(int(fd), pos, n, unix.SYNC_FILE_RANGE_WRITE) })
 }
 
-func dropCache(f *osFile, end int64) {
-	//nolint:errcheck // a hint: after a failure, the pages stay cached
-	_ = f.call("fadvise", func(fd int) error { return unix.Fadvise(fd, 0, end, unix.FADV_DONTNEED) })
+func dropCache(f *osFile, end int64) error {
+	return f.call("fadvise", func(fd int) error { return unix.Fadvise(fd, 0, end, unix.FADV_DONTNEED) })
 }
 
 func fallocate(f *osFile, size int64) (done bool, _ error) {

@@ -58,7 +58,7 @@ func OpenFilesLimit() (int, error) { return 1 << 24, nil }
 
 func startWriteback(*osFile, int64, int64) {}
 
-func dropCache(*osFile, int64) {}
+func dropCache(*osFile, int64) error { return nil }
 
 func fallocate(*osFile, int64) (bool, error) { return false, nil }
 

@@ -76,10 +76,15 @@ func (f *file) append(group []byte, limit int) error {
 	if err := vfs.SyncData(f.File); err != nil {
 		return err
 	}
-	if step := end - end%cachedBytes; step > f.end {
-		vfs.DropCache(f.File, int64(step))
-	}
 	f.end = end
+	return nil
+}
+
+// dropCache follows the append of a group of some bytes.
+func (f *file) dropCache(bytes int) error {
+	if rest := f.end % cachedBytes; rest < bytes {
+		return vfs.DropCache(f.File, int64(f.end-rest))
+	}
 	return nil
 }
 

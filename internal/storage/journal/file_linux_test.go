@@ -2,6 +2,7 @@ package journal
 
 import (
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -13,10 +14,16 @@ import (
 )
 
 func TestFsyncedGroupsLeaveThePageCache(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "journal")
-	f := &file{File: must.Get(vfs.OS().OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644))}
-	probe := must.Get(os.Open(name))
-	defer func() { must.Succeed(t, f.Close(), probe.Close()) }()
+	j := must.Get(Open(Options{FS: vfs.OS(), Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler)}))
+	s := j.Stream(TopicPartition{Topic: "t"}, NewToken(), Owner{Flush: func() error { return nil }, Changed: func() {}})
+	const written = 8 * cachedBytes
+	for offset := range Offset(written / LargeRoundBytes) {
+		s.Add(offset, offset+1, make([]byte, LargeRoundBytes))
+		s.Sync()
+	}
+	must.Succeed(t, j.Abandon())
+	probe := must.Get(os.Open(must.Get(filepath.Glob(filepath.Join(j.o.Dir, "*")))[0]))
+	defer func() { must.Succeed(t, probe.Close()) }()
 	cached := func() int {
 		var stat unix.Cachestat_t
 		err := unix.Cachestat(uint(probe.Fd()), &unix.CachestatRange{}, &stat, 0)
@@ -26,15 +33,12 @@ func TestFsyncedGroupsLeaveThePageCache(t *testing.T) {
 		must.Succeed(t, err)
 		return int(stat.Cache) * os.Getpagesize()
 	}
-	for f.end < 8*cachedBytes {
-		must.Succeed(t, f.append(make([]byte, 1001*sectorBytes), FileBytesMax))
-	}
 	got := cached()
 	must.Succeed(t, unix.Fadvise(int(probe.Fd()), 0, 0, unix.FADV_DONTNEED))
-	if cached() > f.end/2 {
+	if cached() > written/2 {
 		t.Skip("this file system keeps its pages")
 	}
-	if got > f.end/2 {
-		t.Errorf("%d of %d bytes are cached", got, f.end)
+	if got > written/2 {
+		t.Errorf("%d of %d bytes are cached", got, written)
 	}
 }

@@ -102,6 +102,9 @@ func (j *Journal) write(g *group) error {
 		j.sealEarly() // keeps J2
 		return err
 	}
+	if err := f.dropCache(len(*g.bytes)); err != nil {
+		j.o.Log.Debug("cannot free the journal's cached pages", "error", err)
+	}
 	j.number++
 	j.busy.Store(f.end/f.groups >= busyGroupBytes)
 	return nil
