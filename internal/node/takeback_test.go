@@ -78,9 +78,13 @@ func TestAFailedDirectoryServesAgain(t *testing.T) {
 		t.Errorf("produce: %v", codes)
 	}
 	kinds := map[string]int{}
-	for _, e := range n.broker.events.Last(100, nil) {
-		kinds[string(e.Kind)]++
-	}
+	must.Eventually(t, "the directory is reported online", func() bool { // a metadata change can make a recovered log serve earlier
+		clear(kinds)
+		for _, e := range n.broker.events.Last(100, nil) {
+			kinds[string(e.Kind)]++
+		}
+		return kinds["dir-online"] > 0
+	})
 	if kinds["dir-offline"] != 1 || kinds["dir-online"] != 1 {
 		t.Errorf("events: %v", kinds)
 	}
@@ -240,6 +244,7 @@ func TestTheOnlyDirectoryServesAgain(t *testing.T) {
 		if got := committed(); got != round+2 {
 			t.Errorf("committed %d, want %d", got, round+2)
 		}
+		must.Eventually(t, "it is online", func() bool { return n.logs.Dirs()[0].Err == nil })
 		c.topic("topic-"+itoa(int(round)), 1)
 	}
 }
