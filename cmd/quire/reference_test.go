@@ -19,6 +19,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kafkatools"
 )
 
@@ -27,7 +28,8 @@ var update = flag.Bool("update", false, "regenerate the reference pages")
 const generated = "Generated from the code by `make docs`; do not edit.\n\n"
 
 func TestReferencePages(t *testing.T) {
-	for name, want := range map[string]string{"commands.md": commandsPage(t), "monitoring.md": monitoringPage(t)} {
+	pages := map[string]string{"commands.md": commandsPage(t), "monitoring.md": monitoringPage(t), "guards.md": guardsPage()}
+	for name, want := range pages {
 		path := filepath.Join("../../docs/reference", name)
 		if *update {
 			if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
@@ -39,6 +41,18 @@ func TestReferencePages(t *testing.T) {
 			t.Errorf("docs/reference/%s is out of date; run make docs (%v)\n%s", name, err, diff)
 		}
 	}
+}
+
+func guardsPage() string {
+	page := "# Guards\n\n" + generated +
+		"A guard is something that a node does by itself against a node, a replica or a client, or reports as a loss.\n" +
+		"The node that acts counts it in `quire_guard_actions_total`, and logs a line with `guard=NAME` at the level INFO or above.\n" +
+		"A guard that can fire for each request may be logged only once a minute.\n\n" +
+		"| Guard | Trigger | Action |\n|---|---|---|\n"
+	for _, d := range guard.List {
+		page += fmt.Sprintf("| `%s` | %s | %s |\n", d.Guard, d.Trigger, d.Action)
+	}
+	return page
 }
 
 func commandsPage(t *testing.T) string {

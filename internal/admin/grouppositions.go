@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/coordinator/group"
+	"github.com/quire-log/quire/internal/guard"
 )
 
 const (
@@ -79,7 +80,7 @@ func (lm *LagMeter) groupPositions(scope lagScope, claim *memory.Claim) groupPos
 	})
 	chosen, rows := scope.choose(all.groups)
 	omitted, counted := len(all.groups)-len(chosen), all.complete
-	if err != nil || (rows > freeLagRows && reserve(context.Background(), claim, int64(rows)*lagRowBytes) != nil) {
+	if err != nil || (rows > freeLagRows && lm.reserve(context.Background(), claim, int64(rows)*lagRowBytes) != nil) {
 		return groupPositions{}
 	}
 
@@ -97,8 +98,10 @@ func (lm *LagMeter) groupPositions(scope lagScope, claim *memory.Claim) groupPos
 // rowsMax is the most partitions whose lag this node has the memory to measure at once.
 func (lm *LagMeter) rowsMax() int { return int(lm.memory.ClaimMax() / lagRowBytes) }
 
-func reserve(ctx context.Context, claim *memory.Claim, bytes int64) error {
+func (lm *LagMeter) reserve(ctx context.Context, claim *memory.Claim, bytes int64) error {
 	ctx, cancel := context.WithTimeout(ctx, memoryPatience)
 	defer cancel()
-	return claim.GrowTo(ctx, bytes)
+	err := claim.GrowTo(ctx, bytes)
+	guard.NoteMemoryRefusal(ctx, lm.log, err)
+	return err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quire-log/quire/internal/base/memory"
+	"github.com/quire-log/quire/internal/guard"
 )
 
 // seriesBytes is about what one series takes during a scrape.
@@ -24,6 +25,7 @@ func (a *Server) reserving(size func(*http.Request) int, handle http.HandlerFunc
 		ctx, cancel := context.WithTimeout(r.Context(), readTimeout)
 		defer cancel()
 		if err := claim.GrowTo(ctx, min(int64(size(r)), a.node.Memory.ClaimMax())); err != nil {
+			guard.NoteMemoryRefusal(r.Context(), a.node.Log, err)
 			w.Header().Set("Retry-After", "1")
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return

@@ -59,6 +59,7 @@ func newMetrics(a *Server) *metrics {
 		"Replicas that have no series of their own because of metrics.partitions.max. The totals by topic include them.")
 	m.registry.MustRegister(m, storageMetrics{a, newStorageDescs()}, newLagMetrics(a), clusterMetrics{a})
 	m.registry.MustRegister(shareMetrics{a}, tieredMetrics{a}, quotaMetrics{a.node.Quotas}, memoryMetrics{a.node.Memory})
+	m.registry.MustRegister(guardMetrics{a.node.Guards})
 	return m
 }
 

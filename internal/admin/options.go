@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/coordinator/group"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/history"
 	"github.com/quire-log/quire/internal/metadata/logelection"
@@ -66,6 +67,7 @@ type Options struct {
 	Access        Access
 	Schemas       *schemaregistry.Registry
 	Memory        *memory.Budget
+	Guards        *guard.Counter
 	// Controllers sends a request to the controller with the given id, whether or not it is the active one.
 	Controllers func(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error)
 	IsBroker    bool

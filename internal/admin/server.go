@@ -92,8 +92,8 @@ func (a *Server) routes() http.Handler {
 	}
 	root := http.NewServeMux()
 	// Requests that wait for other brokers have their own slots. Otherwise they could block scrapes, and the requests of those brokers.
-	local := limitConcurrency(requestsMax, a.node.Memory, mux)
-	cluster := limitConcurrency(requestsMax, a.node.Memory, mux)
+	local := limitConcurrency(requestsMax, a.node.Memory, a.node.Log, mux)
+	cluster := limitConcurrency(requestsMax, a.node.Memory, a.node.Log, mux)
 	root.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Method == http.MethodGet && r.URL.RequestURI() == nodeReportTarget: // it waits for nothing, so it needs no slot
@@ -105,7 +105,7 @@ func (a *Server) routes() http.Handler {
 		}
 	})
 	// Both local and cluster requests of other brokers wait for this route, so it has its own slots too.
-	root.Handle("GET "+unreadPath, limitConcurrency(peersAtOnce, a.node.Memory, mux))
+	root.Handle("GET "+unreadPath, limitConcurrency(peersAtOnce, a.node.Memory, a.node.Log, mux))
 	root.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	root.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if err := a.node.Ready(); err != nil {

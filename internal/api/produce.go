@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
@@ -306,6 +308,8 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 		return failed(codeNotLeaderOrFollower)
 	}
 	if code := repeatedRefusal(req.Conn, w, batch, p.Log()); code != codeNone {
+		guard.RepeatedRefusal.LogSometimes(h.Log, slog.LevelInfo, "refused a batch, because an earlier one of its producer was refused",
+			"partition", p.TopicPartition().String(), "code", code)
 		r := failed(code)
 		r.err = errRepeated
 		return r
@@ -316,6 +320,10 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 		VerifyUnknownProducer: check.verification != nil && w.version >= produceAddsMin,
 	})
 	if err != nil {
+		if invalid, ok := errors.AsType[*record.InvalidError](err); ok && invalid.ForMemory {
+			guard.MemoryRefusal.WarnSometimes(h.Log, "refused a zstd batch whose window is too large for the memory limit",
+				"partition", p.TopicPartition().String())
+		}
 		return appendFailed(p, err)
 	}
 	if !a.Duplicate {

@@ -8,6 +8,7 @@ import (
 	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/coordinator/group/offsets"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -89,7 +90,8 @@ func (s *shard[M]) read() error {
 	begin := time.Now()
 	m := c.make(s)
 	l := loader{m: m, damaged: func(offset storage.Offset, err error) {
-		c.log.Error("skipped a corrupt record in a coordinator partition", "partition", s.name(), "offset", int64(offset), "error", err)
+		guard.SkipRecord.Error(c.log, "skipped a corrupt record in a coordinator partition",
+			"partition", s.name(), "offset", int64(offset), "error", err)
 	}}
 	r := readLog(log, c.loadBuffer, func() bool { return s.ctx.Err() != nil }, l.damaged)
 	if pm, ok := any(m).(preparedMachine); ok && log.Size() >= preparedMin {

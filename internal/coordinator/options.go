@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/time/rate"
 
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 )
@@ -49,15 +49,11 @@ func (o *Options) duration(key string) time.Duration {
 	return o.setting(key).Duration(time.Millisecond)
 }
 
-var noMemoryWarnings = rate.Sometimes{Interval: time.Minute}
-
 // noMemory reports whether a new producer, group or member must be refused.
 func (o *Options) noMemory() bool {
 	exhausted := memory.Exhausted()
 	if exhausted {
-		noMemoryWarnings.Do(func() {
-			o.Log.Warn("memory is nearly exhausted, so new producers, groups and group members are refused")
-		})
+		guard.MemoryExhausted.WarnSometimes(o.Log, "memory is nearly exhausted, so new producers, groups and group members are refused")
 	}
 	return exhausted
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/coordinator/txn"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
@@ -206,7 +207,7 @@ func (r *recovery) settle(s *suspect, d txn.Description) bool {
 		log.Warn("failed to abort a hanging transaction: retrying", "error", err)
 		return false
 	}
-	log.Warn("aborted a hanging transaction: its coordinator does not know it")
+	guard.HangingTransaction.Warn(log, "aborted a hanging transaction: its coordinator does not know it")
 	return true
 }
 

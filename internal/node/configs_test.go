@@ -257,7 +257,7 @@ func TestLevelsOfLoggers(t *testing.T) {
 			return slog.Attr{}
 		}
 		return a
-	}})))
+	}})), n.loggers.guards)
 	n.served = n.apiTable()
 	storage, server := n.loggers.named(loggerStorage).With("a", 1), n.loggers.named(loggerServer)
 	change := func(changes ...string) string {

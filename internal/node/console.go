@@ -43,7 +43,7 @@ func (h *httpServers) newConsoleAPI() *rest.API {
 	}
 	return rest.New(rest.Node{
 		ID: h.id, ClusterID: h.clusterID, IsBroker: h.broker.registered(), Image: h.broker.image, Config: h.cfg.layers,
-		Server: func() *wire.Server { return h.broker.server }, Authorizer: h.access.authorizer, Memory: h.memory,
+		Server: func() *wire.Server { return h.broker.server }, Authorizer: h.access.authorizer, Memory: h.memory, Log: h.log,
 		NeedsLogin:          func() bool { return httpserver.NeedsLogin(h.loginListeners()) },
 		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(),
 		Admin:               h.admin, Logs: h.logs, Replicas: h.broker.replicas, Brokers: h.broker.peers, Schemas: h.schemaRegistry,

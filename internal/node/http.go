@@ -94,7 +94,7 @@ func (h *httpServers) newAdmin() *admin.Server {
 		ID: h.id, IsBroker: b.registered(), Image: b.image, Ready: h.readiness, Outdated: b.outdated, Log: h.log, Memory: h.memory,
 		Config: h.cfg.layers, MinISR: h.cfg.minISR, Balancer: h.cfg.balancerSettings, Durable: h.cfg.fsyncsBeforeAck,
 		Logs: h.logs, Replicas: b.replicas, Tiered: b.tiered, StorageEvents: &b.events, UnreportedLosses: b.losses.Waiting,
-		Scrub: b.scrubber.Stats, Load: b.balancer.Load, Strays: b.strays.List,
+		Scrub: b.scrubber.Stats, Load: b.balancer.Load, Strays: b.strays.List, Guards: h.loggers.guards,
 		Groups: b.coordinators.groups, GroupEvents: &b.coordinators.groupEvents,
 		ShareProgress: shares.groups.AllProgress, ShareStats: shares.fetches.Stats, DeadLetters: shares.letters.Stats,
 		Quorum: h.quorum.Quorum, History: h.quorum.history, Brokers: b.peers,

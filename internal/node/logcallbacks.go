@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/replica/logmove"
@@ -53,7 +54,8 @@ func (b *brokerRole) retentionTime(tp storage.TopicPartition) (nowMs int64, deci
 	isAhead := ahead > worthAWarning
 	wasAhead := b.clockAhead.Swap(isAhead)
 	if isAhead && !wasAhead {
-		b.log.Warn("this node's clock is ahead of those of all other nodes, so retention goes by theirs", "ahead", ahead.Round(time.Second))
+		guard.ClockAhead.Warn(b.log, "this node's clock is ahead of those of all other nodes, so retention goes by theirs",
+			"ahead", ahead.Round(time.Second))
 	}
 	return now.UnixMilli(), b.replicas != nil && b.replicas.Leads(tp)
 }
@@ -66,6 +68,19 @@ func (b *brokerRole) ledElsewhere(tp storage.TopicPartition) bool {
 	}
 	p := t.Partitions[tp.Partition]
 	return p.Leader >= 0 && !slices.Contains(p.ISR, b.id)
+}
+
+// eventGuards are the events of a partition that show a guard's action.
+var eventGuards = map[storage.EventKind]guard.Guard{
+	storage.EventCorrupt:        guard.LogCorrupt,
+	storage.EventLogShorter:     guard.LogIncomplete,
+	storage.EventLogMissing:     guard.LogIncomplete,
+	storage.EventJournalDamaged: guard.LogIncomplete,
+	storage.EventLogFailed:      guard.LogOffline,
+	storage.EventStray:          guard.Stray,
+	storage.EventHoldOverridden: guard.HoldOverride,
+	replica.EventSetAside:       guard.SetAside,
+	scrub.EventDiverged:         guard.LogDiverged,
 }
 
 // event records and logs a storage event.
@@ -90,7 +105,12 @@ func (b *brokerRole) event(e storage.Event) {
 		}
 	}
 	log := b.loggers.named(loggerStorage)
-	log.Log(context.Background(), level, string(e.Kind), "partition", e.Partition.String(), "offset", e.Offset, "cause", e.Cause)
+	args := []any{"partition", e.Partition.String(), "offset", e.Offset, "cause", e.Cause}
+	if g, fires := eventGuards[e.Kind]; fires {
+		g.Log(log, level, string(e.Kind), args...)
+		return
+	}
+	log.Log(context.Background(), level, string(e.Kind), args...)
 }
 
 func (b *brokerRole) usableDirectories() (ids [][16]byte) {

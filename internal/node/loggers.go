@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/guard"
 )
 
 // The node's loggers, whose levels kafka-configs --broker-logger changes while it runs. There are few, one for each part of the node
@@ -51,11 +52,12 @@ type loggers struct {
 	levels map[string]*slog.LevelVar // never changes; root's too
 	silent bool                      // the handler takes nothing at all: levels change nothing
 	inner  slog.Handler
+	guards *guard.Counter
 }
 
 // newLoggers wraps the logger that the node was given. The root's level begins where that one's does.
-func newLoggers(base *slog.Logger) *loggers {
-	l := &loggers{own: map[string]slog.Level{}, levels: map[string]*slog.LevelVar{}, inner: base.Handler(), silent: true}
+func newLoggers(base *slog.Logger, guards *guard.Counter) *loggers {
+	l := &loggers{own: map[string]slog.Level{}, levels: map[string]*slog.LevelVar{}, inner: base.Handler(), silent: true, guards: guards}
 	for _, name := range []string{"FATAL", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"} {
 		if !base.Enabled(context.Background(), logLevels[name]) {
 			break
@@ -72,9 +74,9 @@ func newLoggers(base *slog.Logger) *loggers {
 // named returns one of the loggers.
 func (l *loggers) named(name string) *slog.Logger {
 	if l.silent {
-		return slog.New(l.inner)
+		return l.guards.Logger(l.inner)
 	}
-	return slog.New(levelHandler{l.inner, l.levels[name]})
+	return l.guards.Logger(levelHandler{l.inner, l.levels[name]})
 }
 
 func (l *loggers) Has(name string) bool { return l.levels[name] != nil }

@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
@@ -68,12 +69,13 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	if runtime.GOOS == "windows" && o.FS == vfs.OS() { // logs rename open files, and fsync directories
 		return nil, errors.New("a node cannot keep its logs on a Windows file system: use WSL, a container or an in-memory node")
 	}
-	n, err := start(ctx, o)
+	guards := guard.NewCounter(guard.ObserverOf(ctx))
+	n, err := start(ctx, o, guards)
 	if damage, ok := errors.AsType[*metadataDamage](err); ok {
 		if err := damage.setAside(ctx); err != nil {
 			return nil, err
 		}
-		return start(ctx, o)
+		return start(ctx, o, guards)
 	}
 	return n, err
 }
@@ -92,8 +94,8 @@ func (o Options) withDefaults() Options {
 }
 
 // start makes one attempt, and leaves nothing running if that fails.
-func start(ctx context.Context, o Options) (*Node, error) {
-	n := &Node{shared: newShared(o), options: o, stopped: make(chan struct{})}
+func start(ctx context.Context, o Options, guards *guard.Counter) (*Node, error) {
+	n := &Node{shared: newShared(o, guards), options: o, stopped: make(chan struct{})}
 	n.dirs = &dataDirs{process: n.process, cfg: n.cfg, net: n.net, options: o}
 	n.broker = newBroker(n.shared, o.Hooks)
 	n.http = &httpServers{shared: n.shared, broker: n.broker}

@@ -10,6 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/cluster/recovery"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
@@ -56,7 +57,7 @@ type Inspection struct {
 
 // inspectOnly returns the parts of a node that only read its settings and directories. They start nothing, and log nothing.
 func inspectOnly(o Options) *dataDirs {
-	self := newProcess(o.FS, nil)
+	self := newProcess(o.FS, nil, guard.NewCounter(nil))
 	cfg := newConfiguration(self, o.Properties)
 	return &dataDirs{process: self, cfg: cfg, net: &network{process: self, cfg: cfg, dial: o.Dial}, options: o}
 }

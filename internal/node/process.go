@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
@@ -29,11 +30,11 @@ type process struct {
 }
 
 // newProcess discards the log output if log is nil.
-func newProcess(fsys vfs.FS, log *slog.Logger) *process {
+func newProcess(fsys vfs.FS, log *slog.Logger, guards *guard.Counter) *process {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	loggers := newLoggers(log)
+	loggers := newLoggers(log, guards)
 	p := &process{incarnation: kmeta.RandomUUID(), fs: fsys, log: loggers.named(loggerServer), loggers: loggers}
 	p.running, p.fail = context.WithCancelCause(context.Background())
 	return p

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 )
@@ -33,7 +34,8 @@ func (b *brokerRole) releaseClients(ctx context.Context) {
 		if b.replicas.WakeReplaced() && ctx.Err() == nil {
 			// A request that waits inside a system call cannot be answered. Reports never wait for a disk.
 			count := b.server.Disconnect(private.AdminKey, private.ConsoleKey, private.LinkKey)
-			b.log.Warn("disconnected the clients: this broker is fenced or unfit, and behind with its metadata", "connections", count)
+			guard.DisconnectClients.Warn(b.log, "disconnected the clients: this broker is fenced or unfit, and behind with its metadata",
+				"connections", count)
 		}
 		if _, err := b.published.Await(ctx, published); err != nil {
 			return

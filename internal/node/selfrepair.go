@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
@@ -99,7 +100,8 @@ func (damage *metadataDamage) setAside(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("%w; setting it aside: %w", damage.cause, err)
 	}
-	d.log.Warn("the damaged metadata log is set aside, and copied from the active controller", "kept", kept, "controller", leader)
+	guard.MetadataDamage.Warn(d.log, "the damaged metadata log is set aside, and copied from the active controller",
+		"kept", kept, "controller", leader)
 	return nil
 }
 

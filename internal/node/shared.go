@@ -4,6 +4,7 @@ import (
 	"github.com/quire-log/quire/internal/api"
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/tcpport"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/wire"
@@ -20,8 +21,8 @@ type shared struct {
 	logs   *logdir.Manager // nil until the data directories are open
 }
 
-func newShared(o Options) *shared {
-	self := newProcess(o.FS, o.Log)
+func newShared(o Options, guards *guard.Counter) *shared {
+	self := newProcess(o.FS, o.Log, guards)
 	cfg := newConfiguration(self, o.Properties)
 	s := &shared{process: self, cfg: cfg, access: &access{process: self}}
 	s.memory = budgetOf(o, cfg.Network.QueuedBytesMax)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/guard"
 )
 
 // Close hands leaderships to other brokers, ends the requests, flushes the logs and marks the stop as clean.
@@ -53,13 +54,13 @@ func (n *Node) stopIfFailed() {
 	switch cause := context.Cause(n.running); {
 	case cause == context.Canceled:
 	case errors.Is(cause, quorum.ErrSuperseded): // nothing is wrong with its logs, which may be the only complete ones
-		n.log.Error("stopping, because the controller quorum was replaced", "error", cause)
+		guard.SelfStop.Error(n.log, "stopping, because the controller quorum was replaced", "error", cause)
 		n.stopOnce(func() {
 			n.stopParts()
 			n.stopErr = errors.Join(cause, n.logs.Close(n.broker.cleanEpoch()))
 		})
 	default:
-		n.log.Error("stopping after a fatal error", "error", cause)
+		guard.SelfStop.Error(n.log, "stopping after a fatal error", "error", cause)
 		n.abort(cause)
 	}
 }

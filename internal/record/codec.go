@@ -39,6 +39,9 @@ const DefaultLevel = -1 << 31
 // A TooLargeError means that a payload decompresses to more than the limit.
 type TooLargeError struct{ Limit int }
 
+// errWindowTooLarge is the TooLargeError of a zstd payload whose window does not fit the memory limit.
+var errWindowTooLarge error = &TooLargeError{zstdWindow}
+
 func (e *TooLargeError) Error() string {
 	return fmt.Sprintf("records decompress to more than %d bytes", e.Limit)
 }

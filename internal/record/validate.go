@@ -350,7 +350,8 @@ func (v *validation) refuse(err error) error {
 	case errors.As(err, &structure):
 		return &InvalidError{Fault: FaultInvalid, Message: string(structure)}
 	case errors.As(err, &large):
-		return invalid(FaultTooLarge, "The records in topic partition %s decompress to more than %d bytes", v.rules.Partition, large.Limit)
+		message := fmt.Sprintf("The records in topic partition %s decompress to more than %d bytes", v.rules.Partition, large.Limit)
+		return &InvalidError{Fault: FaultTooLarge, Message: message, ForMemory: errors.Is(err, errWindowTooLarge)}
 	}
 	return invalid(FaultInvalid, "The records in topic partition %s cannot be inflated: %v", v.rules.Partition, err)
 }
@@ -403,6 +404,8 @@ type InvalidError struct {
 	Fault   Fault
 	Message string // Kafka's, where it has one
 	Records []RecordError
+	// ForMemory means that a node with a higher memory limit might accept the batch.
+	ForMemory bool
 }
 
 // A RecordError names one record of a refused batch.

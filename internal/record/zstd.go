@@ -76,7 +76,7 @@ func (z *zstdDecompressor) reset(src []byte) error {
 		}
 	}
 	if wide && zstdWideWindow > memory.Limit()/2 {
-		return &TooLargeError{zstdWindow}
+		return errWindowTooLarge
 	}
 	z.wide = wide
 	if wide {

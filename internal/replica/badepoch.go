@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -45,7 +46,7 @@ func (f *fetcher) replaceImpossibleEpoch(ctx context.Context, item *fetchItem, l
 		if err := log.SetFsyncMark(false); err != nil {
 			return err
 		}
-		p.m.o.Log.Warn("a batch has a leader epoch that the partition never had, and is copied again from the leader",
+		guard.LogCorrupt.Warn(p.m.o.Log, "a batch has a leader epoch that the partition never had, and is copied again from the leader",
 			"partition", p.tp.String(), "offset", start)
 		return p.truncate(log, start)
 	})

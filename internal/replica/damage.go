@@ -3,6 +3,8 @@ package replica
 import (
 	"errors"
 	"slices"
+
+	"github.com/quire-log/quire/internal/guard"
 )
 
 // A log with a damaged segment shows nothing wrong, because reads of the damage fail. But it cannot serve everything, so its replica
@@ -76,6 +78,7 @@ func (p *Partition) CopyAgain(epoch Epoch) error {
 		if err := s.log.SetLossMark(true); err != nil {
 			return err
 		}
+		guard.CopyAgain.Warn(p.m.o.Log, "emptying a replica to copy it from its leader", "partition", p.tp.String())
 		start := s.log.StartOffset()
 		p.forgetContinuity()
 		p.highWatermark.Store(int64(start))

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -46,7 +47,7 @@ func (p *Partition) opened() *Partition {
 		s.leaderEpoch = s.meta.LeaderEpoch
 		p.open(s, open)
 		if s.err != nil {
-			m.o.Log.Error("a partition is offline: its log cannot be opened", "partition", p.tp.String(), "error", s.err)
+			guard.LogOffline.Error(m.o.Log, "a partition is offline: its log cannot be opened", "partition", p.tp.String(), "error", s.err)
 			if storage.IsTemporary(s.err) {
 				s.reopen = open
 			}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -255,7 +256,7 @@ func (p *Partition) checkISR(now time.Time) (settled bool) {
 		}
 	}
 	if len(lagging) > 0 && t.mayPropose(now) {
-		p.m.o.Log.Warn("shrinking the ISR: followers have not caught up within replica.lag.time.max.ms",
+		guard.ISRShrink.Warn(p.m.o.Log, "shrinking the ISR: followers have not caught up within replica.lag.time.max.ms",
 			"partition", p.tp.String(), "isr", t.members, "lagging", lagging)
 		p.propose(s, slices.DeleteFunc(slices.Clone(t.members), func(id int32) bool { return slices.Contains(lagging, id) }), -1)
 	}

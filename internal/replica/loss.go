@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
@@ -77,7 +78,8 @@ func (p *Partition) review(s *state, log *storage.Log) {
 	wasOffline := s.duties.offline
 	s.duties = s.completeness.duties(place)
 	if s.duties.offline && !wasOffline {
-		p.m.o.Log.Error("a partition is offline", "partition", p.tp.String(), "epoch", s.meta.LeaderEpoch, "error", errLossUnrecorded)
+		guard.LogIncomplete.Error(p.m.o.Log, "a partition is offline",
+			"partition", p.tp.String(), "epoch", s.meta.LeaderEpoch, "error", errLossUnrecorded)
 	}
 }
 
@@ -122,7 +124,8 @@ func (p *Partition) emptyLeftOver(s *state, log *storage.Log) error {
 		if err := p.setAsideBeforeEmptying(s, log); err != nil {
 			return err
 		}
-		p.m.o.Log.Info("copying a compacted partition again: it was assigned to this broker anew, and the old log may lack tombstones",
+		guard.CopyAgain.Info(p.m.o.Log,
+			"copying a compacted partition again: it was assigned to this broker anew, and the old log may lack tombstones",
 			"partition", p.tp.String(), "end", end)
 		if err := log.SetFsyncMark(false); err != nil {
 			return err

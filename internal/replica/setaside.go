@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -109,7 +110,8 @@ func (p *Partition) setAside(t tail) error {
 		if !p.mayGiveUp(t, err) {
 			return fmt.Errorf("setting aside the offsets %d to %d, which an election dropped: %w", t.first, t.end-1, err)
 		}
-		p.m.o.Log.Warn("records that an election dropped are truncated without a copy", "partition", p.tp.String(), "error", err)
+		guard.SetAside.Warn(p.m.o.Log, "records that an election dropped are truncated without a copy",
+			"partition", p.tp.String(), "error", err)
 		return nil
 	}
 	p.m.o.Events(storage.Event{

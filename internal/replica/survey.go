@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -43,8 +44,9 @@ func (m *Manager) withoutRecordsElsewhere(ctx context.Context, held []directoryC
 			}
 			if p.warnedIn != c.meta {
 				p.warnedIn = c.meta
-				m.o.Log.Warn("a partition has no leader, and this broker's copy is empty or has lost records: it is not elected while "+
-					"another broker may have more; see `quire explain leader`",
+				guard.LogIncomplete.Warn(m.o.Log,
+					"a partition has no leader, and this broker's copy is empty or has lost records: it is not elected while "+
+						"another broker may have more; see `quire explain leader`",
 					"partition", p.tp.String(), "broker", b.ID)
 			}
 			return true

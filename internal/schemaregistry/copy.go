@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/timing"
+	"github.com/quire-log/quire/internal/guard"
 )
 
 // refreshInterval is how often a node reads the topic without a request.
@@ -140,5 +141,6 @@ func (r *Registry) readOnce(ctx context.Context, l leader, s *state, gapsAllowed
 }
 
 func (r *Registry) reportDamage(d Damage) {
-	r.options.Log.Warn("the schema registry skips a damaged record", "topic", Topic, "offset", d.Offset, "key", d.Key, "error", d.Problem)
+	guard.SkipRecord.Warn(r.options.Log, "the schema registry skips a damaged record",
+		"topic", Topic, "offset", d.Offset, "key", d.Key, "error", d.Problem)
 }

@@ -61,7 +61,7 @@ func (r *Registry) Listen(l net.Listener, o ListenerOptions) *httpserver.Server 
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	response := h.answer(w, r)
-	done, err := httpserver.HoldResponse(w, response.heldBytes(), h.registry.options.Memory)
+	done, err := httpserver.HoldResponse(w, response.heldBytes(), h.registry.options.Memory, h.registry.options.Log)
 	defer done()
 	if err != nil && r.Method != http.MethodDelete { // a deletion must not be repeated
 		response = failure(err)
@@ -144,7 +144,7 @@ func (h *handler) session(r *http.Request) (acl.Session, error) {
 
 // serveWithBody reads the body of a request, and serves it. A large body waits for its turn before it is read to its end.
 func (h *handler) serveWithBody(w http.ResponseWriter, r *http.Request, session acl.Session, request Request) Response {
-	body, claim, err := httpserver.ReadBody(w, r, bodyBytesMax, h.registry.options.Memory)
+	body, claim, err := httpserver.ReadBody(w, r, bodyBytesMax, h.registry.options.Memory, h.registry.options.Log)
 	defer claim.Release()
 	if errors.Is(err, memory.ErrBusy) || errors.Is(err, memory.ErrTooLarge) {
 		return failure(err)

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/quire-log/quire/internal/base/memory"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/serde/schema"
 )
 
@@ -79,6 +80,7 @@ func (r *Registry) whole(ctx context.Context, response Response) Response {
 	claim := r.options.Memory.Schemas.Claim()
 	defer claim.Release()
 	if err := claim.GrowTo(ctx, 3*int64(size)); err != nil { // a Kafka response copies it twice
+		guard.NoteMemoryRefusal(ctx, r.options.Log, err)
 		return failure(err)
 	}
 	body := bytes.NewBuffer(make([]byte, 0, size))

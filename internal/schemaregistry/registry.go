@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
@@ -250,6 +251,7 @@ func (r *Registry) run(ctx context.Context, c *call, s *state, steps int) (decis
 	c.space = workspace{ctx: ctx, claim: r.options.Memory.Schemas.Claim()}
 	defer c.space.claim.Release()
 	result, err := c.route.handle(c)
+	guard.NoteMemoryRefusal(ctx, r.options.Log, c.space.err)
 	if err = cmp.Or(c.space.err, err); err != nil {
 		return d, asError(err)
 	}

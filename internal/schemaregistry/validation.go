@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/security/acl"
 )
@@ -187,6 +188,7 @@ func (v *Validation) parse(ctx context.Context) error {
 		c.begin(v.state, stepsMax)
 		_, err := c.textsOf(of)
 		c.space.claim.Release()
+		guard.NoteMemoryRefusal(ctx, v.registry.options.Log, c.space.err)
 		if err := cmp.Or(c.space.err, err); err != nil {
 			return err
 		}

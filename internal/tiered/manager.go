@@ -20,6 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
@@ -88,14 +89,13 @@ func NewManager(ctx context.Context, o Options) *Manager {
 
 // keepOwnership maintains this cluster's claim on the store, until the Manager's context ends.
 func (m *Manager) keepOwnership() {
-	warnings := rate.Sometimes{Interval: time.Minute}
 	for {
 		img, err := m.o.Image.Await(m.ctx, func(img *metadata.Image) bool { return img.Broker(m.o.NodeID).Active() })
 		if err != nil {
 			return
 		}
 		if err := m.owner.maintain(); isForeign(err) {
-			warnings.Do(func() { m.o.Log.Error("remote storage is refused", "error", err) })
+			guard.ForeignStore.LogSometimes(m.o.Log, slog.LevelError, "remote storage is refused", "error", err)
 		} else if img.Topic(MetadataTopic) != nil {
 			m.reportFailure(namedPartition{}, err)
 		}
@@ -165,10 +165,9 @@ func (m *Manager) catalog(mp metadataPartition) *catalog {
 	defer m.mu.Unlock()
 	if m.catalogs[mp] == nil {
 		m.catalogs[mp] = newCatalog(mp, m.o.NodeID)
-		warnings := rate.Sometimes{First: 10, Interval: time.Minute}
 		m.catalogs[mp].skipped = func(err error) {
 			m.failures.Add(1)
-			warnings.Do(func() { m.o.Log.Warn("invalid record in "+MetadataTopic, "partition", mp.partition, "error", err) })
+			guard.SkipRecord.WarnSometimes(m.o.Log, "invalid record in "+MetadataTopic, "partition", mp.partition, "error", err)
 		}
 	}
 	return m.catalogs[mp]

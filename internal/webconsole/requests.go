@@ -34,7 +34,7 @@ func (s *handler) serveAPI(w http.ResponseWriter, r *http.Request) error {
 	status, response := s.run(r, rest.Request{Caller: caller, Method: r.Method, URL: r.URL.RequestURI(), Body: body})
 	claim.Release()
 
-	done, err := httpserver.HoldResponse(w, len(response), s.options.Memory)
+	done, err := httpserver.HoldResponse(w, len(response), s.options.Memory, s.options.Log)
 	defer done()
 	if err != nil && r.Method == http.MethodGet { // a change that was made must be reported
 		return err
@@ -105,7 +105,7 @@ func (s *handler) serveSession(w http.ResponseWriter, r *http.Request, listeners
 }
 
 func (s *handler) readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, memory.Claim, error) {
-	body, claim, err := httpserver.ReadBody(w, r, limit, s.options.Memory)
+	body, claim, err := httpserver.ReadBody(w, r, limit, s.options.Memory, s.options.Log)
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
 		return nil, claim, rest.Errorf(http.StatusRequestEntityTooLarge, "the request body exceeds %d bytes", limit)
 	}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 )
 
 // Unlimited is the default of every connection limit. A limit of zero admits no connection.
@@ -144,7 +145,9 @@ func (s *Server) admit(l Listener, nc net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if limit := s.reachedLimit(l.Name); limit != "" {
-		s.faults.report("new connections wait until others close", "listener", l.Name, "limit", limit)
+		s.faults.fire(guard.ConnectionLimit, "new connections wait until others close", "listener", l.Name, "limit", limit)
+	} else if !s.hasSlot(l.Name) {
+		s.faults.fire(guard.ConnectionLimit, "new connections wait until others close", "listener", l.Name, "limit", "file descriptors")
 	}
 	for !s.closed && !s.hasSlot(l.Name) {
 		s.waiting[l.Name]++
@@ -158,7 +161,8 @@ func (s *Server) admit(l Listener, nc net.Conn) {
 	if s.closed || s.perIP[ip] >= limit {
 		nc.Close()
 		if !s.closed {
-			s.faults.report("refused a connection: too many from this address", "address", ip, "max.connections.per.ip", limit)
+			s.faults.fire(guard.ConnectionLimit, "refused a connection: too many from this address",
+				"address", ip, "max.connections.per.ip", limit)
 		}
 		return
 	}

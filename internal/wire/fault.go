@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/guard"
 )
 
 // faultsPerSecond bounds the log lines that clients can cause.
@@ -26,6 +27,15 @@ func (f *faultLog) report(message string, args ...any) {
 		return
 	}
 	f.log.Warn(message, args...)
+}
+
+// fire is report for the action of a guard, which other faults must not crowd out of the log.
+func (f *faultLog) fire(g guard.Guard, message string, args ...any) {
+	if f.allow(&args) {
+		g.Warn(f.log, message, args...)
+	} else {
+		g.WarnSometimes(f.log, message, args...)
+	}
 }
 
 func (f *faultLog) allow(args *[]any) bool {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/panics"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/security/tlsio"
 )
 
@@ -52,6 +53,7 @@ func (c *Conn) hold(h *holding, pool *memory.Pool, bytes int64) error {
 	phase := c.phase.Swap(queued)
 	h.use(pool)
 	err := h.claim.GrowTo(c.ctx, bytes)
+	guard.NoteMemoryRefusal(c.ctx, c.server.faults.log, err)
 	c.heldSince.Store(int64(c.server.clock()))
 	c.enter(phase)
 	return err

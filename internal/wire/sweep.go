@@ -4,6 +4,8 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"github.com/quire-log/quire/internal/guard"
 )
 
 const (
@@ -51,7 +53,8 @@ func (c *Conn) inspect() {
 	stalledFor := c.server.clock() - time.Duration(c.since.Load())
 	switch {
 	case c.starvesOthers(phase, stalledFor):
-		c.server.faults.report("closed a connection: the client was slow with a large request or response while others lacked memory",
+		c.server.faults.fire(guard.SlowClient,
+			"closed a connection: the client was slow with a large request or response while others lacked memory",
 			"client", c.nc.RemoteAddr())
 		c.cancel()
 		if err := c.nc.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
@@ -63,7 +66,8 @@ func (c *Conn) inspect() {
 		}
 	case stalledFor > c.server.limits.IdleMax:
 		if phase == writing {
-			c.server.faults.report("closed a connection: the client does not read its responses", "client", c.nc.RemoteAddr(), "connections.max.idle.ms", c.server.limits.IdleMax.Milliseconds())
+			c.server.faults.fire(guard.SlowClient, "closed a connection: the client does not read its responses",
+				"client", c.nc.RemoteAddr(), "connections.max.idle.ms", c.server.limits.IdleMax.Milliseconds())
 		}
 		c.nc.Close()
 	}

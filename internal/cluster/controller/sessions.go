@@ -9,6 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/metalog"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -156,7 +157,7 @@ func (c *Controller) fenceDeadBrokers(timeout time.Duration, reach *reachability
 			return
 		}
 		if dead != nil {
-			c.logger.Warn("fenced a broker", "broker", dead.ID, "cause", why)
+			guard.Fence.Warn(c.logger, "fenced a broker", "broker", dead.ID, "cause", why)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cluster/fitness"
 	"github.com/quire-log/quire/internal/cluster/liveness"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -42,7 +43,7 @@ func (c *Controller) storeVerdict(v fitness.Verdict, reach *reachability) bool {
 	case !holdsUpAll:
 		c.logger.Info("an unfit broker may follow where a partition has no second copy", "broker", v.Broker)
 	default:
-		c.logger.Warn("a broker is unfit", "broker", v.Broker, "cause", v.String(), "partitions", len(recs))
+		guard.Unfit.Warn(c.logger, "a broker is unfit", "broker", v.Broker, "cause", v.String(), "partitions", len(recs))
 	}
 	return err == nil
 }
@@ -60,7 +61,7 @@ func (c *Controller) relieveUnfit() {
 	if err != nil {
 		c.logger.Warn("cannot move partitions away from a broker that is unfit or has a stalled disk", "error", err)
 	} else if len(recs) > 0 {
-		c.logger.Warn("moved partitions away from a broker that is unfit or has a stalled disk", "partitions", len(recs))
+		guard.Handover.Warn(c.logger, "moved partitions away from a broker that is unfit or has a stalled disk", "partitions", len(recs))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/cluster/liveness"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 )
@@ -78,7 +79,7 @@ func (r *reachability) yield(cause string) bool {
 	switch {
 	case tookOver:
 		r.yieldedAt = time.Now()
-		r.c.logger.Warn("this node gave up the leadership of the quorum", "cause", cause)
+		guard.ControllerYield.Warn(r.c.logger, "this node gave up the leadership of the quorum", "cause", cause)
 	case asked:
 		r.failedAt = time.Now()
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
@@ -42,7 +43,7 @@ func (c *Controller) write(ctx context.Context, decide func(draft) ([]kmeta.Reco
 	if c.refusal != nil {
 		return c.refusal
 	}
-	decide = withLosses(decide)
+	decide = c.withLosses(decide)
 	if c.direct != nil {
 		return c.writeDirect(decide)
 	}
@@ -59,12 +60,16 @@ func (c *Controller) write(ctx context.Context, decide func(draft) ([]kmeta.Reco
 }
 
 // withLosses wraps a decision, so that the losses of its unclean elections are stored with its records. keeps I13
-func withLosses(decide func(draft) ([]kmeta.Record, error)) func(draft) ([]kmeta.Record, error) {
+func (c *Controller) withLosses(decide func(draft) ([]kmeta.Record, error)) func(draft) ([]kmeta.Record, error) {
 	return func(d draft) ([]kmeta.Record, error) {
 		recs, err := decide(d)
 		if losses := electionLosses(d.img, recs); len(losses) > 0 {
 			// The losses go first, in case a crash interrupts a change of several batches.
 			recs = slices.Concat(lossRecords(d.img, losses), recs)
+			if err == nil {
+				guard.UncleanElection.Warn(c.logger, "electing leaders that may lack acknowledged records", "partitions", len(losses),
+					"first", fmt.Sprintf("%s-%d", losses[0].Topic, losses[0].Partition))
+			}
 		}
 		return recs, err
 	}

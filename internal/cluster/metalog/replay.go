@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/watch"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
@@ -47,7 +48,8 @@ func (l *Log) Fail(err error) {
 	l.deltaMu.Lock()
 	defer l.deltaMu.Unlock()
 	if s := l.state.Load(); s.Err == nil {
-		l.o.Logger.Error("the metadata log failed: this node cannot change or follow metadata until it is restarted", "error", err)
+		guard.LogOffline.Error(l.o.Logger, "the metadata log failed: this node cannot change or follow metadata until it is restarted",
+			"error", err)
 		s.Err = fmt.Errorf("metadata log: %w", err)
 		l.state.Store(s)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -110,7 +111,8 @@ func (l *Log) loadSnapshot() (*metadata.Image, error) {
 			s, err = ParseSnapshot(id, data)
 		}
 		if err != nil {
-			l.o.Logger.Error("cannot read a metadata snapshot; using an older one or the log", "file", id.Name(), "error", err)
+			guard.MetadataDamage.Error(l.o.Logger, "cannot read a metadata snapshot; using an older one or the log",
+				"file", id.Name(), "error", err)
 			continue
 		}
 		l.rebase(s)

@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/metalog"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -50,8 +51,9 @@ func (q *Quorum) runNotices() {
 			}
 			notLost = r.Start
 			reports.Do(func() {
-				q.o.Logger.Error("two quorums run with this cluster's id: the one that `quire cluster recover` replaced has a leader. "+
-					"Stop its voters, or this node if the recovery was a rehearsal", "address", leader.address)
+				guard.SecondQuorum.Error(q.o.Logger,
+					"two quorums run with this cluster's id: the one that `quire cluster recover` replaced has a leader. "+
+						"Stop its voters, or this node if the recovery was a rehearsal", "address", leader.address)
 			})
 		}
 		if notLost == r.Start || len(former) == 0 || q.markedNotLost(r) {

@@ -8,6 +8,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
@@ -200,7 +201,7 @@ func (q *Quorum) checkLeaderMessage(m *message) error {
 	lostRecords := r.GetType() == pb.MsgHeartbeat && Offset(r.GetCommit()) > q.stable
 	if lostRecords {
 		if q.rejoin == nil {
-			q.o.Logger.Warn("the metadata log has lost records that it acknowledged; it is copied from the leader",
+			guard.MetadataDamage.Warn(q.o.Logger, "the metadata log has lost records that it acknowledged; it is copied from the leader",
 				"end", q.stable, "acknowledged", r.GetCommit())
 			if err := q.beginRejoin(); err != nil {
 				return q.diskFailed(err)

@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quire-log/quire/internal/base/timing"
+	"github.com/quire-log/quire/internal/guard"
 )
 
 // slowDiskMax is how long a leader waits for its disk if a voter with a healthy disk can take over.
@@ -89,6 +90,8 @@ func (q *Quorum) disk() (slow, stalled bool) {
 func (q *Quorum) yieldIfStalled() {
 	if _, stalled := q.disk(); stalled && q.leads() {
 		if id, ok := q.healthySuccessor(); ok {
+			guard.ControllerYield.WarnSometimes(q.o.Logger, "asking another voter to lead the quorum, because the metadata disk is stalled",
+				"voter", id)
 			q.raft.TransferLeader(raftID(id))
 		}
 	}
@@ -116,7 +119,8 @@ func (q *Quorum) withKeepAlive(work func() error) error {
 	timer := time.AfterFunc(q.o.Timers.tick(), func() { // work usually returns before the timer fires
 		defer close(ended)
 		if q.repeatHeartbeats(ctx, heartbeats, leads) && q.withdrawLeadership() {
-			q.o.Logger.Warn("giving up the leadership of the quorum, because the metadata disk is stalled", "dir", q.log.Dir())
+			guard.ControllerYield.Warn(q.o.Logger, "giving up the leadership of the quorum, because the metadata disk is stalled",
+				"dir", q.log.Dir())
 		}
 	})
 	defer func() {

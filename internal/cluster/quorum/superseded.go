@@ -13,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/metalog"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -139,7 +140,8 @@ func (q *Quorum) handleNotices() {
 		case !q.votesIn(s.Voters) || !r.Precedes(q.log.End()):
 		case s.Leader >= 0 || isCopy:
 			warnings.Do(func() {
-				q.o.Logger.Warn("ignoring a node that `quire cluster recover` made the only voter of this cluster: stop that node",
+				guard.SecondQuorum.Warn(q.o.Logger,
+					"ignoring a node that `quire cluster recover` made the only voter of this cluster: stop that node",
 					"node", m.from.id, "address", m.address)
 			})
 		case q.ownQuorumLost(r):

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/base/timing"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/node/faults"
 )
@@ -58,6 +59,9 @@ type Cluster struct {
 	startTopics map[string]startTopic
 	// disturbed is set when a node stops, and cleared when Reset has seen the cluster recover.
 	disturbed atomic.Bool
+
+	observer guard.Observer // of the context of Start; it also gets the firings after a restart
+	closing  atomic.Bool
 }
 
 type member struct {
@@ -73,7 +77,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if o.Nodes < 1 {
 		return nil, fmt.Errorf("a cluster needs at least one node, not %d", o.Nodes)
 	}
-	c := &Cluster{hooks: o.Hooks, log: o.Log}
+	c := &Cluster{hooks: o.Hooks, log: o.Log, observer: guard.ObserverOf(ctx)}
 	err := c.prepare(o)
 	if err == nil {
 		err = c.start(ctx, c.IDs())
@@ -133,7 +137,7 @@ func (c *Cluster) Restart(ctx context.Context, ids ...int) error {
 }
 
 func (c *Cluster) start(ctx context.Context, ids []int) error {
-	group, starting := errgroup.WithContext(ctx)
+	group, starting := errgroup.WithContext(guard.WithObserver(ctx, c.observe))
 	for _, id := range ids {
 		group.Go(func() error {
 			if err := c.Stop(starting, id); err != nil {
@@ -156,6 +160,13 @@ func (c *Cluster) start(ctx context.Context, ids []int) error {
 		}
 	}
 	return nil
+}
+
+// observe leaves out what the nodes do to each other while Close stops them all.
+func (c *Cluster) observe(f guard.Firing) {
+	if c.observer != nil && !c.closing.Load() {
+		c.observer(f)
+	}
 }
 
 // Running returns the ids of the nodes that have been started, and not stopped or killed since.
@@ -200,6 +211,7 @@ func (c *Cluster) settled() bool {
 
 // Close stops all nodes cleanly, and frees the ports.
 func (c *Cluster) Close() error {
+	c.closing.Store(true)
 	// No broker stays to take over, so no node waits for a controlled shutdown.
 	now, cancel := context.WithCancel(context.Background())
 	cancel()

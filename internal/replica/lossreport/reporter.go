@@ -15,6 +15,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -92,7 +93,7 @@ func (r *Reporter) Report(l metadata.Loss) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, waits := r.onDisk[l.ID()]; !waits {
-		r.o.Log.Error("acknowledged records may be lost", "partition", fmt.Sprintf("%s-%d", l.Topic, l.Partition),
+		guard.LossReport.Error(r.o.Log, "acknowledged records may be lost", "partition", fmt.Sprintf("%s-%d", l.Topic, l.Partition),
 			"from", l.From, "to", l.To, "cause", l.Cause, "certain", l.Certain, "detail", l.Detail)
 	}
 	l = r.add(l.Shortened())

@@ -14,6 +14,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/timing"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
@@ -125,7 +126,7 @@ func (s *Sweeper) sweep(ctx context.Context, l logdir.Leftover) error {
 	if err := s.whyKept(ctx, img, l, d); err != nil {
 		return err
 	}
-	return s.remove(l, "it has no record that its partition lacks")
+	return s.removeUnasked(l, "it has no record that its partition lacks")
 }
 
 // leaving reports whether this broker is being decommissioned, or has been.
@@ -176,12 +177,31 @@ func (s *Sweeper) unexpiredContent(ctx context.Context, img *metadata.Image, l l
 	return d, nil
 }
 
+const removedMessage = "removed a directory that is no replica"
+
+// remove completes a deletion that an operator has asked for.
 func (s *Sweeper) remove(l logdir.Leftover, cause string) error {
+	if err := s.removeFiles(l); err != nil {
+		return err
+	}
+	s.o.Log.Info(removedMessage, "directory", l.Dir.Name(), "bytes", l.Bytes, "cause", cause)
+	return nil
+}
+
+// removeUnasked removes a directory on this broker's own evidence.
+func (s *Sweeper) removeUnasked(l logdir.Leftover, cause string) error {
+	if err := s.removeFiles(l); err != nil {
+		return err
+	}
+	guard.StrayRemoval.Info(s.o.Log, removedMessage, "directory", l.Dir.Name(), "bytes", l.Bytes, "cause", cause)
+	return nil
+}
+
+func (s *Sweeper) removeFiles(l logdir.Leftover) error {
 	err := s.o.Logs.RemoveLeftover(l)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("it cannot be removed: %w", err)
 	}
-	s.o.Log.Info("removed a directory that is no replica", "directory", l.Dir.Name(), "bytes", l.Bytes, "cause", cause)
 	return nil
 }
 

@@ -25,7 +25,7 @@ func (s *Sweeper) sweepTail(ctx context.Context, img *metadata.Image, l logdir.L
 		return err
 	}
 	if time.Since(info.ModTime()) >= tailAgeMin && !isHeld(img, l) {
-		return s.remove(l, "an election dropped its records more than 7 days ago")
+		return s.removeUnasked(l, "an election dropped its records more than 7 days ago")
 	}
 	if err := s.eraseFromTail(ctx, img, l, d); err != nil {
 		return fmt.Errorf("erased keys cannot be removed from it: %w", err)

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/quire-log/quire/internal/guard"
 )
 
 // groupsMax bounds the groups with Stats of their own. Further ones share those of the group "".
@@ -98,7 +100,8 @@ func (x *write) lose(message string, kind func(*Stats) *Loss, first, last int64,
 	if refusal, ok := errors.AsType[*Refusal](cause); ok {
 		fix = refusal.Fix
 	}
-	x.options.Log.Error(message, "group", x.group, "partition", source, "first_offset", first, "last_offset", last, "error", cause, "fix", fix)
+	guard.DeadLetterLoss.Error(x.options.Log, message,
+		"group", x.group, "partition", source, "first_offset", first, "last_offset", last, "error", cause, "fix", fix)
 	x.count(func(s *Stats) {
 		l := kind(s)
 		*l = Loss{l.Records + last - first + 1, time.Now(), fmt.Sprintf("offset %d of %s", last, source), cause.Error(), fix}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/segments"
 )
@@ -391,7 +392,8 @@ func (c *Cleaner) failed(h Partition, err error, stats Stats, took time.Duration
 		wait = min(retryMin<<min(s.Failures, 20), retryMax)
 		s.RetryAt = time.Now().Add(wait)
 	})
-	c.log.Error("compaction failed and will be retried", "partition", h.Log().Partition().String(), "error", err, "again_in", wait)
+	guard.Uncleanable.Error(c.log, "compaction failed and will be retried",
+		"partition", h.Log().Partition().String(), "error", err, "again_in", wait)
 	c.events(storage.Event{Partition: h.Log().Partition(), Kind: storage.EventCleanFailed, Offset: -1, Cause: err.Error()})
 }
 

@@ -3,9 +3,12 @@ package logdir
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"maps"
 	"math"
 	"slices"
+
+	"github.com/quire-log/quire/internal/guard"
 )
 
 // When the logs of a directory exceed retention.disk.percent of its volume, their oldest closed segments are deleted,
@@ -52,6 +55,10 @@ func (r *retention) enforceDiskPercent(ctx context.Context) {
 			continue
 		}
 		chosen := r.chooseOldest(held, over)
+		if len(chosen) > 0 {
+			guard.DiskPercent.LogSometimes(r.log, slog.LevelInfo, "retention.disk.percent is exceeded: deleting the oldest segments",
+				"directory", d.path, "partitions", len(chosen))
+		}
 		r.withLimits(ctx, slices.Collect(maps.Keys(chosen)), func(h *managedLog) {
 			hw, _ := watermark(h)
 			if _, err := h.log.DeleteOldestSegments(hw, chosen[h]); err != nil {

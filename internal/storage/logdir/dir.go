@@ -13,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/journal"
@@ -256,7 +257,7 @@ func (d *dataDir) offline() error {
 // fail takes the directory offline, until the prober brings it online.
 func (d *dataDir) fail(err error) {
 	if d.failure.CompareAndSwap(nil, &err) {
-		d.log.Error("log directory is offline; its partitions are unavailable until it recovers",
+		guard.DirOffline.Error(d.log, "log directory is offline; its partitions are unavailable until it recovers",
 			"directory", d.path, "error", err)
 		if d.onFailure != nil {
 			d.onFailure()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -116,7 +117,7 @@ func (ds *dirSet) watchDisk(d *dataDir, makeReserve bool) {
 	switch {
 	case !wasFull && usage.Usable < watermark:
 		w.full.Store(true)
-		ds.log.Error("a log directory is full: produce and replication to its partitions are refused until space is freed",
+		guard.DiskFull.Error(ds.log, "a log directory is full: produce and replication to its partitions are refused until space is freed",
 			"directory", d.path, "usable", usage.Usable, "watermark", watermark)
 		ds.event(TopicPartition{}, storage.EventDiskFull, "%s has %d bytes left, less than disk.watermark.bytes allows (%d)",
 			d.path, usage.Usable, watermark)

@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/journal"
 )
@@ -40,7 +41,8 @@ func (m *Manager) openJournal(d *dataDir) error {
 		return err
 	}
 	if damage := j.Damage(); damage != nil {
-		m.log.Error("the journal is damaged: durable partitions may have lost acknowledged records", "directory", d.path, "error", damage)
+		guard.LogIncomplete.Error(m.log, "the journal is damaged: durable partitions may have lost acknowledged records",
+			"directory", d.path, "error", damage)
 	}
 	d.journal.Store(j)
 	return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -184,7 +185,7 @@ func ReplaceMeta(fsys vfs.FS, dir string, meta Meta) error { return writeMeta(fs
 // no proof, since the topic may have been deleted and created again. If no other broker leads, it may be the best copy, and stays.
 func (m *Manager) replaceUnidentified(d *dataDir, f foundDir, damage error) error {
 	if m.o.LedElsewhere != nil && m.o.LedElsewhere(f.tp) {
-		m.log.Warn("a partition's directory has no topic id, so the partition is copied from its leader", "error", damage)
+		guard.LogCorrupt.Warn(m.log, "a partition's directory has no topic id, so the partition is copied from its leader", "error", damage)
 		return m.makeStray(d, f, kmeta.UUID{})
 	}
 	command := RepairCommand(slices.Compact([]string{d.path, m.metadataDir.path})...)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logcopy"
@@ -267,7 +268,7 @@ func (m *Manager) recoverMove(d *dataDir, f foundDir) error {
 	})
 	switch {
 	case has(copyingMark) && !live:
-		m.log.Warn("keeping an interrupted log move as a stray, because its source was not found", "directory", dir)
+		guard.Stray.Warn(m.log, "keeping an interrupted log move as a stray, because its source was not found", "directory", dir)
 		return m.rename(d, f.name, logfile.FormatDirName(f.tp, logfile.DirStray))
 	case has(copyingMark), has(copiedMark) && live:
 		name := logfile.FormatDirName(f.tp, logfile.DirDeleted)

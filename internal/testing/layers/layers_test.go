@@ -31,6 +31,7 @@ var subsystems = [][]string{
 	{"storage", "metadata"},
 	{"private"},
 	{"record", "kmeta", "config"},
+	{"guard"},
 	{"base"},
 }
 

@@ -42,7 +42,7 @@ var electionMutations = []mutation{
 	{"election: a longer log leaves a possible loss standing", lossFile, " && l.End == last.Unclean.LostFrom", ""},
 	{"election: only an intact log withdraws a loss", lossFile, "l.intact() && l.End ==", "l.End =="},
 	{"election: an unheard replica answers before it follows", "replica/follower.go", " || p.owesAnswer(s)", ""},
-	{"election: a loss is stored", "cluster/controller/write.go", "decide = withLosses(decide)", ""},
+	{"election: a loss is stored", "cluster/controller/write.go", "decide = c.withLosses(decide)", ""},
 	{"election: a lower min.insync.replicas shrinks the last ISR", "metadata/draft.go", "cleared.derivedLastISR(p)", "p.LastISR()"},
 	{"election: a missed DeleteRecords is remembered", "replica/deletion.go", "missed && offset > 0", "missed && false"},
 	{"election: only a durable log has the fsync mark", "replica/fsyncmark.go", " && s.log.Durable()", ""},

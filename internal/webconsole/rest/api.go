@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"log/slog"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -17,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -56,6 +58,7 @@ type Node struct {
 	InterBrokerListener string
 	Admin               *admin.Server
 	Memory              *memory.Budget
+	Log                 *slog.Logger
 	Logs                *logdir.Manager
 	Replicas            admin.Replicas
 	Brokers             coordinator.Brokers
@@ -205,6 +208,7 @@ func (a *API) Serve(ctx context.Context, r Request) (status int, body []byte) {
 	}
 	defer claim.Release()
 	result, err := a.run(ctx, r, &claim)
+	guard.NoteMemoryRefusal(ctx, a.node.Log, err)
 	if err == nil {
 		body, err = json.Marshal(result)
 	}

@@ -1,0 +1,92 @@
+package guardtest
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/quire-log/quire/internal/guard"
+)
+
+// A watcher collects the firings of one test.
+type watcher struct {
+	running context.Context // ends before the test's cleanups run
+	stop    context.CancelFunc
+
+	mu     sync.Mutex // guards the fields below
+	counts map[guard.Guard]int
+	first  map[guard.Guard]string
+}
+
+// watchers has the *watcher of each running test, by the test's context, which the wrappers of a testing.TB share.
+var watchers sync.Map
+
+func watcherOf(t testing.TB) *watcher {
+	key := t.Context()
+	w := &watcher{counts: map[guard.Guard]int{}, first: map[guard.Guard]string{}}
+	w.running, w.stop = context.WithCancel(key)
+	if earlier, found := watchers.LoadOrStore(key, w); found {
+		w.stop()
+		return earlier.(*watcher)
+	}
+	stall := measureStalls()
+	t.Cleanup(func() {
+		watchers.Delete(key)
+		w.judge(t, stall())
+	})
+	return w
+}
+
+func (w *watcher) observe(f guard.Firing) {
+	if w.running.Err() != nil { // keeps I3
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.counts[f.Guard] == 0 {
+		w.first[f.Guard] = f.Line
+	}
+	w.counts[f.Guard]++
+}
+
+func (w *watcher) judge(t testing.TB, stall string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, g := range slices.Sorted(maps.Keys(w.counts)) {
+		switch {
+		case expected(t, g):
+		case stall != "" && slices.Contains(Unresponsive, g):
+			t.Logf("the guard %s is excused in %s, because %s: %s", g, t.Name(), stall, w.first[g])
+		default:
+			t.Errorf("the guard %s fired in %s, which does not name it in guardtest.Expect. First of %d: %s",
+				g, t.Name(), w.counts[g], w.first[g])
+		}
+	}
+}
+
+// Context returns t's context, for the start of a node or a cluster whose guards t watches.
+func Context(t testing.TB) context.Context { return Watch(t.Context(), t) }
+
+// Watch is Context for a start with a context of its own.
+func Watch(ctx context.Context, t testing.TB) context.Context {
+	return guard.WithObserver(ctx, watcherOf(t).observe)
+}
+
+// Logger returns a logger without output, for a part of a node whose guards t watches.
+func Logger(t testing.TB) *slog.Logger {
+	return guard.NewCounter(watcherOf(t).observe).Logger(slog.DiscardHandler)
+}
+
+// Stop ends the watch, for a test that tears its nodes down before it returns. Earlier firings are still judged.
+func Stop(t testing.TB) { watcherOf(t).stop() }
+
+// Fired returns how often a guard has fired in what t watches.
+func Fired(t testing.TB, g guard.Guard) int {
+	w := watcherOf(t)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.counts[g]
+}
