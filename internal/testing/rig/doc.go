@@ -1,0 +1,12 @@
+// Package rig puts real processes on hosts, links and disks with real limits, and watches real clients.
+// The ordinary suite and the sick-node benchmark use it. It needs Linux and root.
+//
+// A test calls [StartSandbox], which runs a copy of the test program. That copy calls [Enter], and gets a [Rig].
+// The methods of a Rig fail the copy's test if the machine does not do what they ask.
+//
+// Invariants:
+//
+//	I1. A sandbox has its own network, mounts and process ids. It reaches no other host, and all that it has started ends with it.
+//	I2. Cgroups lie outside the sandbox, so the cleanup of its test removes them, also after an interrupt.
+//	I3. Each limit can show that it had an effect.
+package rig
