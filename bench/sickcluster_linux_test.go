@@ -2,12 +2,9 @@ package bench
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -15,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/testing/rig"
 )
 
 // faultDuration is longer for Kafka, so that it includes replica.lag.time.max.ms.
@@ -23,11 +22,13 @@ var faultDuration = map[string]time.Duration{"quire": 15 * time.Second, "kafka":
 // A sickCluster is the cluster of one row of BenchmarkSickNode.
 type sickCluster struct {
 	*cluster
+	*rig.Rig
+	disks               []rig.Disk
 	active, sick, other int // the active controller, the node with the fault, and the third one
-	writers             map[string]*writeHistory
+	writers             map[string]*rig.History
 }
 
-// measureSickRow runs in the process of a sickRow.
+// measureSickRow runs in a sandbox. It reports that it is ready, waits for the order to begin, and then reports the cells of its row.
 func measureSickRow(b *testing.B, broker string, fault nodeFault) {
 	c := startSickCluster(b, broker)
 	c.assignRoles()
@@ -41,10 +42,8 @@ func measureSickRow(b *testing.B, broker string, fault nodeFault) {
 	c.startWriters(partitions)
 	c.awaitWrites()
 
-	reports := json.NewEncoder(os.NewFile(3, "reports"))
-	c.must(reports.Encode("ready"))
-	_, err := fmt.Scanln()
-	c.must(err)
+	c.Send("ready")
+	c.Receive(new(string))
 	if !fault.leadsNothing {
 		c.assignRoles() // there may have been an election meanwhile
 	}
@@ -52,25 +51,22 @@ func measureSickRow(b *testing.B, broker string, fault nodeFault) {
 		b.Fatal("a leader or an ISR changed before the fault: use an idle machine, or lower -sick-parallel")
 	}
 	c.awaitWrites()
-	c.must(reports.Encode(c.gapsDuring(fault, faultDuration[broker])))
+	c.Send(c.gapsDuring(fault, faultDuration[broker]))
 }
 
 func (c *sickCluster) gapsDuring(fault nodeFault, duration time.Duration) (cells []string) {
-	// An interrupt must let the cleanups run, because no signal ends a process that waits for a frozen file system.
-	running, stop := signal.NotifyContext(c.b.Context(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
-	c.b.Cleanup(stop)
-	held, cancel := context.WithTimeout(running, duration)
+	held, cancel := context.WithTimeout(c.Context(), duration)
 	defer cancel()
 
 	began := time.Now()
 	c.b.Logf("%s: the fault of node %d begins; node %d is the active controller", began.Format(time.StampMilli), c.sick, c.active)
 	fault.hold(c, held)
 	<-held.Done()
-	c.must(running.Err())
+	c.must(c.Context().Err())
 	ended := time.Now()
 	for _, name := range writerNames {
-		cells = append(cells, c.writers[name].describe(began, ended))
-		if failures := c.writers[name].failed(); len(failures) > 0 {
+		cells = append(cells, describeGap(c.writers[name], began, ended))
+		if failures := c.writers[name].Failures(); len(failures) > 0 {
 			c.b.Logf("the first failure of %s: %s", name, failures[0])
 		}
 	}
@@ -78,21 +74,15 @@ func (c *sickCluster) gapsDuring(fault nodeFault, duration time.Duration) (cells
 }
 
 func startSickCluster(b *testing.B, broker string) *sickCluster {
-	if os.Getpid() != 1 {
-		b.Fatalf("%s is set outside the namespaces of a row", sickRowVariable)
-	}
-	if err := errors.Join(syscall.Mount("proc", "/proc", "proc", 0, ""), syscall.Mount("tmpfs", os.TempDir(), "tmpfs", 0, "")); err != nil {
-		b.Fatal(err)
-	}
-	c := &sickCluster{cluster: newCluster(b, broker, 3)}
-	c.run("ip", "link", "set", "lo", "up")
+	c := &sickCluster{Rig: rig.Enter(b)}
+	c.cluster = newCluster(b, broker, 3)
 	var logs []*os.File
 	for id := range c.nodes {
-		c.mountDisk(id)
+		c.disks = append(c.disks, c.MountDisk(filepath.Join(c.dir, fmt.Sprint(id))))
 		properties, err := os.ReadFile(c.properties(id))
 		c.must(err)
 		c.must(os.WriteFile(c.properties(id), append(properties, "log.flush.interval.messages=1\n"...), 0o600))
-		logs = append(logs, c.createLog(fmt.Sprint("node-", id)))
+		logs = append(logs, c.CreateLog(fmt.Sprint("node-", id)))
 	}
 	c.beforeLaunch = func(id int, process *exec.Cmd) {
 		process.Stdout, process.Stderr = logs[id], logs[id]
@@ -104,44 +94,6 @@ func startSickCluster(b *testing.B, broker string) *sickCluster {
 
 // groupOf is the group of a node's process, by which the firewall knows its packets.
 func groupOf(id int) uint32 { return uint32(5000 + id) }
-
-func (c *sickCluster) logDir(id int) string { return filepath.Join(c.dir, fmt.Sprint(id)) }
-
-// mountDisk moves a formatted log directory to a file system of its own.
-func (c *sickCluster) mountDisk(id int) {
-	dir := c.logDir(id)
-	image, formatted := dir+".img", dir+".formatted"
-	c.must(os.Rename(dir, formatted))
-	c.must(os.Mkdir(dir, 0o700))
-	c.run("mkfs.ext4", "-q", "-m", "0", "-d", formatted, image, "2G")
-	c.run("mount", "-o", "loop", image, dir)
-	c.b.Cleanup(func() { c.must(syscall.Unmount(dir, syscall.MNT_DETACH)) })
-	c.must(os.Remove(filepath.Join(dir, "lost+found")))
-}
-
-func (c *sickCluster) createLog(name string) *os.File {
-	file, err := os.Create(filepath.Join(*sickLogs, name+".log"))
-	c.must(err)
-	c.b.Cleanup(func() { c.must(file.Close()) })
-	return file
-}
-
-func (c *sickCluster) run(name string, args ...string) string {
-	c.b.Helper()
-	output, err := exec.Command(name, args...).CombinedOutput()
-	if err != nil {
-		c.b.Fatalf("%s: %v\n%s", name, err, output)
-	}
-	return string(output)
-}
-
-// awaitExit waits for a process that was sent a signal, and so may end with any status.
-func (c *sickCluster) awaitExit(process *exec.Cmd) {
-	var exit *exec.ExitError
-	if err := process.Wait(); !errors.As(err, &exit) {
-		c.must(err)
-	}
-}
 
 func (c *sickCluster) assignRoles() {
 	c.active = c.controller()
@@ -166,14 +118,4 @@ func (c *sickCluster) everyPartition(ctx context.Context, id int, holds func(par
 		}
 	}
 	return len(resp.Topics) > 0
-}
-
-// sleepWithin sleeps, and reports whether ctx has outlasted that.
-func sleepWithin(ctx context.Context, duration time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(duration):
-		return true
-	}
 }

@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/quire-log/quire/internal/testing/rig"
 )
 
 // A nodeFault is a row of BenchmarkSickNode.
@@ -38,16 +39,9 @@ var nodeFaults = []nodeFault{
 	{name: "none", title: "No fault", hold: func(*sickCluster, context.Context) {}},
 }
 
-func (c *sickCluster) confirm(happened bool, otherwise string) {
-	c.b.Helper()
-	if !happened {
-		c.b.Fatal("the fault did not take effect: ", otherwise)
-	}
-}
-
 func (c *sickCluster) confirmDown(id int) {
 	_, err := new(net.Dialer).DialContext(c.b.Context(), "tcp", c.nodes[id].addr)
-	c.confirm(errors.Is(err, syscall.ECONNREFUSED), "the node still listens")
+	c.Confirm(errors.Is(err, syscall.ECONNREFUSED), "the node still listens")
 }
 
 func (c *sickCluster) killSick(context.Context) {
@@ -59,7 +53,7 @@ func (c *sickCluster) killSick(context.Context) {
 func (c *sickCluster) restartEach(context.Context) {
 	for id := range c.nodes {
 		c.must(c.processes[id].Process.Signal(syscall.SIGTERM))
-		c.awaitExit(c.processes[id])
+		c.AwaitExit(c.processes[id])
 		c.processes[id] = nil
 		c.confirmDown(id)
 		c.start(id)
@@ -72,49 +66,32 @@ func (c *sickCluster) restartEach(context.Context) {
 
 // fillDisk also takes the space that the node frees later.
 func (c *sickCluster) fillDisk(ctx context.Context) {
-	filler, err := os.Create(filepath.Join(c.logDir(c.sick), "filler"))
-	c.must(err)
-	defer filler.Close()
 	for ctx.Err() == nil {
-		// This is more than the disk has. ext4 keeps what it could allocate.
-		err := syscall.Fallocate(int(filler.Fd()), 0, 0, 4<<30)
-		c.confirm(errors.Is(err, syscall.ENOSPC), fmt.Sprint("filling the disk returned ", err))
-		sleepWithin(ctx, writeInterval)
+		c.disks[c.sick].Fill()
+		rig.Sleep(ctx, writeInterval)
 	}
-	var disk syscall.Statfs_t
-	c.must(syscall.Statfs(filler.Name(), &disk))
-	c.confirm(disk.Bavail == 0, "the disk has free blocks")
+	c.Confirm(c.disks[c.sick].FreeBytes() == 0, "the disk has free blocks")
 }
 
 func delayFsync(delay time.Duration) func(*sickCluster, context.Context) {
 	return func(c *sickCluster, ctx context.Context) {
-		trace := c.createLog("strace")
-		strace := exec.Command("strace", "-f", "-tt", "-p", fmt.Sprint(c.nodes[c.sick].pid), "-e", "signal=none",
-			"-e", "trace=fsync,fdatasync", "-e", fmt.Sprintf("inject=fsync,fdatasync:delay_enter=%dms", delay.Milliseconds()))
-		strace.Stderr = trace
-		c.must(strace.Start())
-		c.b.Cleanup(func() {
-			c.must(strace.Process.Kill())
-			c.awaitExit(strace)
-		})
+		delayed := c.DelayFsync(c.nodes[c.sick].pid, delay)
 		<-ctx.Done()
-		calls, err := os.ReadFile(trace.Name())
-		c.must(err)
-		c.confirm(strings.Contains(string(calls), "sync("), "strace caught no fsync: "+string(calls))
+		c.Confirm(delayed.Caught(), "strace caught no fsync")
 	}
 }
 
 func (c *sickCluster) freezeDisk(ctx context.Context) {
-	dir := c.logDir(c.sick)
-	c.run("fsfreeze", "--freeze", dir)
+	dir := c.disks[c.sick].Dir
+	c.Run("fsfreeze", "--freeze", dir)
 	probe := make(chan error, 1)
 	go func() { probe <- os.WriteFile(filepath.Join(dir, "probe"), nil, 0o600) }()
 	c.b.Cleanup(func() {
-		c.run("fsfreeze", "--unfreeze", dir)
+		c.Run("fsfreeze", "--unfreeze", dir)
 		c.must(<-probe)
 	})
 	<-ctx.Done()
-	c.confirm(len(probe) == 0, "a write to the frozen file system returned")
+	c.Confirm(len(probe) == 0, "a write to the frozen file system returned")
 }
 
 func (c *sickCluster) brokerPort(id int) int { return c.port + 10 + id }
@@ -135,10 +112,10 @@ func (c *sickCluster) drop(ctx context.Context, matches ...string) {
 	for _, match := range matches {
 		rules += match + " counter drop;"
 	}
-	c.run("nft", "table inet fault { chain out { "+rules+" }; }")
+	c.Run("nft", "table inet fault { chain out { "+rules+" }; }")
 	<-ctx.Done()
-	counters := c.run("nft", "list", "ruleset")
-	c.confirm(!strings.Contains(counters, "packets 0 "), "a rule dropped nothing: "+counters)
+	counters := c.Run("nft", "list", "ruleset")
+	c.Confirm(!strings.Contains(counters, "packets 0 "), "a rule dropped nothing: "+counters)
 }
 
 func (c *sickCluster) cutLink(ctx context.Context, peer int) {
@@ -162,9 +139,9 @@ func (c *sickCluster) silence(ctx context.Context) {
 func (c *sickCluster) pauseRepeatedly(ctx context.Context) {
 	for ctx.Err() == nil {
 		c.stopSick()
-		sleepWithin(ctx, 2600*time.Millisecond)
+		rig.Sleep(ctx, 2600*time.Millisecond)
 		c.resumeSick()
-		sleepWithin(ctx, time.Second)
+		rig.Sleep(ctx, time.Second)
 	}
 }
 
@@ -175,7 +152,7 @@ func (c *sickCluster) stopSick() {
 	var status syscall.WaitStatus
 	_, err := syscall.Wait4(pid, &status, syscall.WUNTRACED, nil)
 	c.must(err)
-	c.confirm(status.Stopped(), "the node has exited")
+	c.Confirm(status.Stopped(), "the node has exited")
 }
 
 func (c *sickCluster) resumeSick() { c.must(syscall.Kill(c.nodes[c.sick].pid, syscall.SIGCONT)) }
@@ -185,6 +162,6 @@ func (c *sickCluster) setClockBack(ctx context.Context) {
 	c.must(shiftWallClock(c.nodes[c.sick].pid, -90*time.Minute))
 	c.resumeSick()
 	<-ctx.Done()
-	failures := strings.Join(c.writers["franz-go"].failed(), "\n")
-	c.confirm(strings.Contains(failures, "INVALID_TIMESTAMP"), "the node refused no timestamp")
+	failures := strings.Join(c.writers["franz-go"].Failures(), "\n")
+	c.Confirm(strings.Contains(failures, "INVALID_TIMESTAMP"), "the node refused no timestamp")
 }

@@ -2,19 +2,18 @@ package bench
 
 import (
 	"cmp"
-	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
+
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/rig"
 )
 
 var (
@@ -73,88 +72,29 @@ func skipWithoutFaultTools(b *testing.B) {
 
 // printSickRows starts all clusters before the first fault, so that no start takes CPU time from a measurement.
 func printSickRows(b *testing.B, broker string, faults []nodeFault) {
-	var rows []*sickRow
+	quire, err := program()
+	must.Succeed(b, err)
+	classPath, err := rig.CompileJava(b, javaClassPath())
+	must.Succeed(b, err)
+	var rows []*rig.Sandbox
 	for _, fault := range faults {
-		row, err := startSickRow(b, broker+"/"+fault.name)
-		if err != nil {
-			b.Fatal(err)
-		}
-		row.err = row.reports.Decode(new(string))
+		name := broker + "/" + fault.name
+		env := []string{sickRowVariable + "=" + name, "QUIRE=" + quire, "KAFKA_HEAP_OPTS=-Xmx512M", classPath}
+		logs := filepath.Join(cmp.Or(*sickLogs, b.TempDir()), name)
+		row := rig.StartSandbox(b, logs, env, "-test.run=^$", "-test.bench=^BenchmarkSickNode$", "-test.benchtime=1x")
+		row.Receive(new(string))
 		rows = append(rows, row)
 	}
 	for _, row := range rows {
-		_, err := fmt.Fprintln(row.begin)
-		row.err = cmp.Or(row.err, err)
+		row.Send("begin")
 	}
 	for i, row := range rows {
-		cells, err := row.finish()
-		if err != nil {
+		var cells []string
+		row.Receive(&cells)
+		if err := row.Wait(); err != nil {
 			b.Errorf("%s: %v", faults[i].name, err)
 			cells = slices.Repeat([]string{"Not measured"}, len(writerNames))
 		}
 		fmt.Printf("| %s | %s |\n", faults[i].title, strings.Join(cells, " | "))
 	}
-}
-
-// A sickRow is a copy of this program with its own network, mounts and process ids. All that it has started ends with it.
-// It reports that it is ready, waits for a line of input, and then reports the cells of its row.
-type sickRow struct {
-	process *exec.Cmd
-	begin   io.Writer
-	reports *json.Decoder
-	logName string
-	err     error
-}
-
-func startSickRow(b *testing.B, name string) (*sickRow, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	quire, err := program()
-	if err != nil {
-		return nil, err
-	}
-	logs := filepath.Join(cmp.Or(*sickLogs, b.TempDir()), name)
-	if err := os.MkdirAll(logs, 0o755); err != nil {
-		return nil, err
-	}
-	output, err := os.Create(filepath.Join(logs, "row.log"))
-	if err != nil {
-		return nil, err
-	}
-	defer output.Close()
-
-	process := exec.Command(self, "-test.run=^$", "-test.bench=^BenchmarkSickNode$", "-test.benchtime=1x", "-test.v", "-sick-logs", logs)
-	process.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNET, Unshareflags: syscall.CLONE_NEWNS}
-	process.Env = append(os.Environ(), sickRowVariable+"="+name, "QUIRE="+quire, "TMPDIR="+b.TempDir(), "GOTMPDIR=",
-		// At this rate, a JVM's optimizing compiler would take more CPU time than it saves.
-		"JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1 -XX:-UsePerfData", "KAFKA_HEAP_OPTS=-Xmx512M")
-	begin, err := process.StdinPipe()
-	if err != nil {
-		return nil, err
-	}
-	reports, reporter, err := os.Pipe()
-	if err != nil {
-		return nil, err
-	}
-	defer reporter.Close()
-	b.Cleanup(func() {
-		if err := reports.Close(); err != nil {
-			b.Error(err)
-		}
-	})
-	process.Stdout, process.Stderr, process.ExtraFiles = output, output, []*os.File{reporter}
-	return &sickRow{process: process, begin: begin, reports: json.NewDecoder(reports), logName: output.Name()}, process.Start()
-}
-
-func (r *sickRow) finish() (cells []string, _ error) {
-	if r.err == nil {
-		r.err = r.reports.Decode(&cells)
-	}
-	if err := cmp.Or(r.process.Wait(), r.err); err != nil {
-		output, readErr := os.ReadFile(r.logName)
-		return nil, errors.Join(fmt.Errorf("%w\n%s", err, output), readErr)
-	}
-	return cells, nil
 }

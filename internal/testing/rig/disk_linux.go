@@ -1,0 +1,76 @@
+package rig
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// A Disk is a file system of its own, with 2 GiB.
+type Disk struct {
+	Dir string
+	rig *Rig
+}
+
+// MountDisk moves a directory, with its content, to a new disk.
+func (r *Rig) MountDisk(dir string) Disk {
+	image, content := dir+".img", dir+".content"
+	r.Must(os.Rename(dir, content), os.Mkdir(dir, 0o700))
+	r.Run("mkfs.ext4", "-q", "-m", "0", "-d", content, image, "2G")
+	r.Run("mount", "-o", "loop", image, dir)
+	r.tb.Cleanup(func() { r.Must(syscall.Unmount(dir, syscall.MNT_DETACH)) })
+	r.Must(os.Remove(filepath.Join(dir, "lost+found")))
+	return Disk{Dir: dir, rig: r}
+}
+
+// FreeBytes returns the space that is left.
+func (d Disk) FreeBytes() int64 {
+	var disk syscall.Statfs_t
+	d.rig.Must(syscall.Statfs(d.Dir, &disk))
+	return int64(disk.Bavail) * int64(disk.Bsize)
+}
+
+func (d Disk) filler() string { return filepath.Join(d.Dir, "filler") }
+
+// Fill lets a foreign file take all free blocks. Another call takes those that were freed since.
+func (d Disk) Fill() {
+	// This is more than the disk has. ext4 keeps what it could allocate.
+	err := d.allocate(4 << 30)
+	d.rig.Confirm(errors.Is(err, syscall.ENOSPC), fmt.Sprint("filling the disk returned ", err))
+}
+
+// Shrink lets a new foreign file take all free space but freeBytes.
+func (d Disk) Shrink(freeBytes int64) { d.rig.Must(d.allocate(d.FreeBytes() - freeBytes)) }
+
+func (d Disk) allocate(size int64) error {
+	filler, err := os.OpenFile(d.filler(), os.O_WRONLY|os.O_CREATE, 0o600)
+	d.rig.Must(err)
+	return errors.Join(syscall.Fallocate(int(filler.Fd()), 0, 0, size), filler.Close())
+}
+
+// RemoveFiller removes the foreign file of Fill or Shrink.
+func (d Disk) RemoveFiller() { d.rig.Must(os.Remove(d.filler())) }
+
+// An FsyncDelay makes each fsync of a process slower.
+type FsyncDelay struct {
+	End   func()
+	rig   *Rig
+	trace string
+}
+
+// DelayFsync begins a delay, which lasts until its End or that of the process.
+func (r *Rig) DelayFsync(pid int, delay time.Duration) FsyncDelay {
+	trace := r.CreateLog(fmt.Sprint("strace-", pid))
+	strace := exec.Command("strace", "-f", "-tt", "-p", fmt.Sprint(pid), "-e", "signal=none",
+		"-e", "trace=fsync,fdatasync", "-e", fmt.Sprintf("inject=fsync,fdatasync:delay_enter=%dms", delay.Milliseconds()))
+	strace.Stderr = trace
+	return FsyncDelay{End: r.Start(strace), rig: r, trace: trace.Name()}
+}
+
+// Caught reports whether an fsync was delayed.
+func (d FsyncDelay) Caught() bool { return strings.Contains(d.rig.ReadFile(d.trace), "sync(") }
