@@ -16,7 +16,7 @@ concurrent = ./internal/testing/simulation ./quiretest ./internal/node ./interna
 	./internal/coordinator/nodetest ./internal/tiered/nodetest ./internal/client/nodetest
 # go test starts packages in the order of its arguments. If these came last, a core would idle while they end.
 longest = ./internal/testing/simulation ./cmd/quire ./internal/node
-# The first seed of the random tests in test-seeds, test-long, test-clocks and test-oracle.
+# The first seed of the random tests in test-seeds, test-long, test-clocks, test-ordinary and test-oracle.
 FIRST ?= 0
 # The seed of the property tests; 0 draws a new one.
 export RAPID_SEED ?= 1
@@ -62,7 +62,7 @@ cross-build: ## compile and link for Windows and macOS
 	$(test_env) GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/quire
 	$(test_env) GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/quire
 
-test-long: test-seeds-all test-race-all cross-build ## what takes too long for each push
+test-long: test-seeds-all test-race-all test-ordinary-all cross-build ## what takes too long for each push
 
 lint: ## shell, Python and JavaScript files, the workflows, and whether the notices are current
 	.ci/lint
@@ -97,6 +97,14 @@ SEEDS ?= 0
 test-clocks: ## the cluster simulation with steps of each node's wall clock; takes FIRST and SEEDS
 	QUIRE_TEST_LONG=ci $(go_test) -count=1 -timeout 0 -overlay "$$(GO=$(GO) .ci/clock-overlay)" ./internal/testing/simulation \
 		-run 'Seeds|DamageHistories|LastingFaults|ClockRefusesWrites' -clock-steps -first $(FIRST) -seeds $(SEEDS)
+
+.PHONY: test-ordinary test-ordinary-all
+test-ordinary-all: export QUIRE_TEST_LONG = 1
+test-ordinary test-ordinary-all: $(if $(TESTED),,build) ## real processes in situations where nothing is broken; see docs/contributors/ordinary.md
+	internal/testing/ordinary/install
+	@$(go_test) -count=1 -timeout 0 -v ./internal/testing/ordinary -run TestSituations -first $(FIRST) -seeds $(SEEDS) \
+		-tested '$(or $(TESTED),bin/quire)' -control '$(CONTROL)' -situation '$(SITUATION)' -skips '$(SKIPS)' \
+		$(if $(KNOWN),-known=$(KNOWN)) $(if $(JOBS),-jobs $(JOBS))
 
 .PHONY: test-oracle
 SEQUENCES ?= 300

@@ -26,12 +26,14 @@ jobs:
           - test-migration compare-kafka
           - test-packaging QUIRE_TEST_LONG=1
           - test-chart
+          - test-ordinary-all SKIPS=memory-cgroups,cpu-cgroups FIRST=${{ github.run_number }}000
           - fuzz
           - vulncheck
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+          fetch-depth: 0 # the ordinary suite builds the last release
       - uses: ./.github/actions/make
         with:
           targets: ${{ matrix.targets }}

@@ -47,7 +47,7 @@ jobs:
             --limit 1 --json conclusion --jq '.[].conclusion')
           [ "$result" = success ] || { echo "::error::The test workflow has not passed on this commit: ${result:-no result}."; exit 1; }
       - name: Run the long tests
-        run: make test-long
+        run: make test-long SKIPS=sandboxes # this job has no root; the nightly workflow runs the ordinary suite
       - name: Build the archives and the packages
         run: make dist
       - name: Build the chart

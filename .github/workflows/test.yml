@@ -28,6 +28,7 @@ jobs:
           - test-console test-alerts lint check-chart
           - test-testkits
           - test-packaging
+          - test-ordinary SKIPS=memory-cgroups,cpu-cgroups # a container's own cgroup passes no controllers on
           - vulncheck
     steps:
       - uses: actions/checkout@v7

@@ -1,0 +1,231 @@
+package ordinary
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/testing/rig"
+)
+
+// A flow is an application: a steady producer and a consumer group, on a topic of their own.
+type flow struct {
+	rig.Stream
+	written, read *rig.History
+	mayLose       bool // in a change of leader
+	mayRepeat     bool
+}
+
+// applications are the flows beside that of franz-go, which each situation has.
+func applications() []part {
+	return []part{
+		{name: "java", needs: []feature{java}, prepare: (*run).startJava},
+		{name: "librdkafka", needs: []feature{librdkafka}, prepare: (*run).startLibrdkafka},
+		{name: "acks-1", prepare: (*run).startLeaderAcks},
+		{name: "transactions", prepare: (*run).startTransactions},
+	}
+}
+
+// newStream creates a topic of which each node leads a partition. It gets 15 records a second.
+func (r *run) newStream(topic string) rig.Stream {
+	partitions := max(r.nodes, 3)
+	r.createTopic(topic, partitions)
+	return rig.Stream{Brokers: r.brokers(), Topic: topic, Partitions: partitions, Interval: time.Duration(partitions) * time.Second / 15}
+}
+
+func (r *run) addFlow(f flow) {
+	r.flows = append(r.flows, f)
+	maps.Copy(r.clients, f.clients())
+}
+
+func (f flow) clients() map[string]*rig.History {
+	return map[string]*rig.History{f.Topic + " producer": f.written, f.Topic + " consumer": f.read}
+}
+
+func (r *run) flowTopics() (topics []string) {
+	for _, f := range r.flows {
+		topics = append(topics, f.Topic)
+	}
+	return topics
+}
+
+func (r *run) startFranzGo() {
+	s := r.newStream("franz-go")
+	r.addFlow(flow{Stream: s, written: r.StartFranzWriter(s), read: r.StartFranzReader(s)})
+}
+
+func (r *run) startJava() {
+	s := r.newStream("java")
+	r.addFlow(flow{Stream: s, written: r.StartClient(rig.JavaWriter, s), read: r.StartClient(rig.JavaReader, s)})
+}
+
+// librdkafka's producer is not idempotent by default.
+func (r *run) startLibrdkafka() {
+	s := r.newStream("librdkafka")
+	written, read := r.StartClient(rig.LibrdkafkaWriter, s), r.StartClient(rig.LibrdkafkaReader, s)
+	r.addFlow(flow{Stream: s, written: written, read: read, mayRepeat: true})
+}
+
+func (r *run) startLeaderAcks() {
+	s := r.newStream("acks-1")
+	written := r.StartFranzWriter(s, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	r.addFlow(flow{Stream: s, written: written, read: r.StartFranzReader(s), mayLose: true, mayRepeat: true})
+}
+
+var readCommitted = kgo.FetchIsolationLevel(kgo.ReadCommitted())
+
+// abortedNumber is the number of each record that is aborted on purpose.
+const abortedNumber = -1
+
+// startTransactions aborts every fourth transaction. After an error, the application starts a new producer.
+func (r *run) startTransactions() {
+	s := r.newStream("transactions")
+	written := rig.NewHistory(s.Partitions)
+	r.background(func(ctx context.Context) {
+		for count := 0; rig.Sleep(ctx, s.Interval); {
+			err := r.withClient(ctx, func(client *kgo.Client) (err error) {
+				for ; err == nil && rig.Sleep(ctx, s.Interval); count++ {
+					number := count
+					if count%4 == 3 {
+						number = abortedNumber
+					}
+					err = transact(ctx, client, s, number, written)
+				}
+				return err
+			}, kgo.TransactionalID(s.Topic))
+			if err != nil {
+				written.Fail(err.Error())
+			}
+		}
+	})
+	r.addFlow(flow{Stream: s, written: written, read: r.StartFranzReader(s, readCommitted)})
+}
+
+// transact writes one record to each partition.
+func transact(ctx context.Context, client *kgo.Client, s rig.Stream, number int, written *rig.History) error {
+	if err := client.BeginTransaction(); err != nil {
+		return err
+	}
+	var records []*kgo.Record
+	for partition := range int32(s.Partitions) {
+		records = append(records, s.NewRecord(rig.Record{Partition: partition, Number: number}))
+	}
+	if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		return err
+	}
+	if number == abortedNumber {
+		return client.EndTransaction(ctx, kgo.TryAbort)
+	}
+	if err := client.EndTransaction(ctx, kgo.TryCommit); err != nil {
+		return err
+	}
+	for _, record := range records {
+		written.Succeed(rig.Record{Partition: record.Partition, Number: number})
+	}
+	return nil
+}
+
+const clientsAreServed = "all clients are served"
+
+// awaitService returns when each flow has written and read a new record of each partition.
+func (r *run) awaitService() {
+	now := time.Now()
+	for _, f := range r.flows {
+		for name, history := range f.clients() {
+			r.await(clientsAreServed, func(context.Context) error { return unless(history.SucceededSince(now), "the %s waits", name) })
+		}
+	}
+}
+
+// nodeIsDown matches the errors of a client that happens to ask a stopped node. No broker can prevent them.
+var nodeIsDown = regexp.MustCompile(`(?i)connection refused|connection reset|unknown broker|broker struct chosen .* has died`)
+
+func (r *run) judgeClients() {
+	r.available[len(r.available)-1].ended = time.Now()
+	for _, f := range r.flows {
+		for name, history := range f.clients() {
+			r.judgeGaps(name, history)
+		}
+		r.judgeRecords(f)
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.clients)) {
+		failures := r.clients[name].Failures()
+		if r.hasStoppedNodes {
+			failures = slices.DeleteFunc(failures, nodeIsDown.MatchString)
+		}
+		if len(failures) > 0 {
+			r.note(finding{Kind: clientErrors, Subject: name, Amount: len(failures), Detail: failures[0]})
+		}
+	}
+}
+
+func (r *run) judgeGaps(name string, history *rig.History) {
+	var longest time.Duration
+	for _, p := range r.available {
+		gap, _ := history.LongestGap(p.began, p.ended)
+		longest = max(longest, gap)
+	}
+	r.note(finding{Kind: gapSeconds, Subject: name, Amount: int(longest.Seconds())})
+}
+
+// judgeRecords compares what was acknowledged with what the topic has, and with what its group has read.
+func (r *run) judgeRecords(f flow) {
+	acknowledged, stored := f.written.Records(), map[rig.Record]int{}
+	r.await("a topic is read", func(ctx context.Context) error {
+		clear(stored)
+		return r.readAll(ctx, f.Topic, func(fetched *kgo.Record) {
+			record, err := rig.ParseRecord(fetched)
+			r.Must(err)
+			stored[record]++
+		}, impatient, readCommitted)
+	})
+	if f.mayLose { // what is acknowledged need not be readable yet, but what lies before a readable record must be
+		last := map[int32]int{}
+		for record := range stored {
+			last[record.Partition] = max(last[record.Partition], record.Number)
+		}
+		maps.DeleteFunc(acknowledged, func(record rig.Record, _ bool) bool { return record.Number > last[record.Partition] })
+	}
+	for _, found := range f.compare(acknowledged, stored) {
+		r.note(found)
+	}
+	r.await("a group reads all records", func(context.Context) error {
+		read := f.read.Records()
+		for record := range stored {
+			if !read[record] {
+				return fmt.Errorf("the %s consumer lacks %+v", f.Topic, record)
+			}
+		}
+		return nil
+	})
+}
+
+// compare returns a finding for each wrong record.
+func (f flow) compare(acknowledged map[rig.Record]bool, stored map[rig.Record]int) (all []finding) {
+	add := func(kind kind, record rig.Record, fate string) {
+		all = append(all, finding{Kind: kind, Subject: f.Topic, Amount: 1, Detail: fmt.Sprintf("%+v is %s", record, fate)})
+	}
+	for record := range acknowledged {
+		switch {
+		case stored[record] > 0:
+		case f.mayLose:
+			add(unreplicatedLost, record, "lost")
+		default:
+			add(wrongRecords, record, "lost")
+		}
+	}
+	for record, copies := range stored {
+		switch {
+		case record.Number == abortedNumber:
+			add(wrongRecords, record, "aborted, but visible")
+		case copies > 1 && !f.mayRepeat:
+			add(wrongRecords, record, "repeated")
+		}
+	}
+	return all
+}

@@ -1,0 +1,114 @@
+package ordinary
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/testing/rig"
+)
+
+// fillingBytes is what each full disk has of the topic whose deletion frees it.
+const fillingBytes = 64 << 20
+
+// fitsFullDisk leaves out what would fill the disks again, or make filling them take minutes.
+func fitsFullDisk(s situation) bool {
+	return isSmall(s) && !s.has("large-records", "full-cards", "distant-zone", "slow-link")
+}
+
+// fillWithForeignFile lets another program take the last byte of one disk or of all. Its file stays until the nodes serve again.
+func (r *run) fillWithForeignFile() {
+	const topic = "expiring"
+	r.createTopic(topic, r.nodes, smallSegments)
+	created := time.Now()
+	r.write(topic, r.nodes, fillingBytes*r.nodes/r.replicas)
+	full := pick(r.random, r.cluster, []*node{pick(r.random, r.cluster...)})
+	// The program keeps writing until shortly before retention is due, so it also takes what a node releases.
+	const writing = 8 * time.Second
+	free := func() {}
+	if pick(r.random, true, false) {
+		r.alterTopic(topic, fmt.Sprint("retention.ms=", (time.Since(created)+writing).Milliseconds()))
+	} else {
+		free = func() { r.freeByOperator(topic) }
+	}
+	r.withFullDisks(topic, full, func() {
+		wasFull := map[*node]bool{}
+		for began := time.Now(); time.Since(began) < writing-2*time.Second; r.hold(100 * time.Millisecond) {
+			for _, n := range full {
+				n.disk.Fill()
+				wasFull[n] = wasFull[n] || n.disk.FreeBytes() == 0
+			}
+		}
+		for _, n := range full {
+			r.Confirm(wasFull[n], "the disk of "+n.name()+" kept free blocks")
+		}
+		free()
+	})
+}
+
+// fillWithLogs lets a producer fill small disks.
+func (r *run) fillWithLogs() {
+	const topic = "growing"
+	r.createTopic(topic, r.nodes, smallSegments)
+	r.write(topic, r.nodes, fillingBytes*r.nodes/r.replicas)
+	r.withFullDisks(topic, r.cluster, func() {
+		for _, n := range r.cluster {
+			n.disk.Shrink(fillingBytes / 4)
+		}
+		stop := r.background(func(ctx context.Context) {
+			for rig.Sleep(ctx, 100*time.Millisecond) {
+				r.logf("the producer that fills the disks has ended: %v", r.produceBulk(ctx, topic, r.nodes, fillingBytes))
+			}
+		})
+		r.await("a disk fills", func(ctx context.Context) error {
+			saysFull := func(n *node) bool {
+				series, err := n.scrape(ctx)
+				return err == nil && series[fmt.Sprintf("quire_dir_full{dir=%q}", n.disk.Dir)] == 1
+			}
+			return unless(slices.ContainsFunc(r.cluster, saysFull), "no node says so")
+		})
+		r.hold(3 * time.Second)
+		stop()
+		r.freeByOperator(topic)
+	})
+}
+
+// withFullDisks runs a step that fills disks, and makes the records of a topic due for deletion. That alone must bring the service back.
+func (r *run) withFullDisks(topic string, full []*node, step func()) {
+	r.logf("%d of %d disks fill, the first on %s", len(full), r.nodes, full[0].name())
+	r.explain(excuse{guards: ofFullDisk, against: full}, func() {
+		r.outage(func() {
+			step()
+			r.awaitStoredAtMost(diskIsFreed, topic, fillingBytes/8)
+		})
+		r.awaitInSync()
+		r.awaitService()
+	})
+	for _, n := range full {
+		n.disk.RemoveFiller()
+	}
+}
+
+const diskIsFreed = "a full disk is freed"
+
+func (r *run) freeByOperator(topic string) {
+	way := pick(r.random, "retention.ms", "DeleteRecords", "DeleteTopics")
+	r.logf("the operator uses %s", way)
+	r.administer(diskIsFreed, func(ctx context.Context, admin *kadm.Client) error {
+		ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+		defer cancel()
+		switch way {
+		case "DeleteRecords":
+			return deleteAllRecords(ctx, admin, topic)
+		case "DeleteTopics":
+			_, err := admin.DeleteTopic(ctx, topic)
+			return ignore(err, kerr.UnknownTopicOrPartition)
+		default:
+			return alterationError(admin.AlterTopicConfigs(ctx, alterations("retention.ms=1"), topic))
+		}
+	})
+}

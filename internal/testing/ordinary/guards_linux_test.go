@@ -1,0 +1,140 @@
+package ordinary
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/quire-log/quire/internal/guard"
+)
+
+// These are the guards that a step explains. None of them explains damage, a loss, or a refusal for memory.
+var (
+	// A change of leader refuses a batch, and so those behind it.
+	ofLeaderChange = []guard.Guard{guard.RepeatedRefusal}
+	ofKill         = []guard.Guard{guard.RepeatedRefusal, guard.Fence}
+	// Voters that stop together cannot hand anything over, and leave the brokers without metadata.
+	ofMissingQuorum = []guard.Guard{guard.RepeatedRefusal, guard.Fence, guard.SelfDemotion, guard.DisconnectClients, guard.ISRShrink}
+	// Writes really wait for a full disk, so its node may lose its roles.
+	ofFullDisk = append([]guard.Guard{guard.DiskFull, guard.Unfit, guard.Handover, guard.ControllerYield}, ofMissingQuorum...)
+)
+
+// An excuse says which guards a step explains.
+type excuse struct {
+	guards  []guard.Guard
+	against []*node // nil is all
+}
+
+// namedBroker finds the broker against which a guard of the controller acts.
+var namedBroker = regexp.MustCompile(` broker=(\d+) `)
+
+func (e excuse) covers(f guard.Firing) bool {
+	if named := namedBroker.FindStringSubmatch(f.Line); named != nil && e.against != nil {
+		if !slices.ContainsFunc(e.against, func(n *node) bool { return fmt.Sprint(n.id) == named[1] }) {
+			return false
+		}
+	}
+	return slices.Contains(e.guards, f.Guard)
+}
+
+// explain runs a step, during which some guards may fire.
+func (r *run) explain(e excuse, step func()) {
+	r.judgeGuards()
+	r.excused = e
+	step()
+	r.judgeGuards()
+	r.excused = excuse{}
+}
+
+// evidence is how much of a node's log and counters has been judged.
+type evidence struct {
+	logBytes int
+	counts   map[guard.Guard]int // of the current process
+}
+
+// judgeGuards notes the guards that have fired since the last call. During an upgrade, it judges only the binary under test.
+func (r *run) judgeGuards() (unexplained int) {
+	for _, n := range r.all {
+		for _, f := range r.newFirings(n) {
+			if n.binary == r.order.Nodes && !r.excused.covers(f) {
+				r.note(finding{Kind: guardFired, Subject: string(f.Guard), Amount: 1, Detail: n.name() + ": " + f.Line})
+				unexplained++
+			}
+		}
+	}
+	return unexplained
+}
+
+// newFirings reads the log, which outlasts a kill and names the cause, and the counters, which have no rate limit.
+func (r *run) newFirings(n *node) []guard.Firing {
+	counts := r.countGuards(n) // first, so that the log has the line of each counted firing
+	text := r.ReadFile(n.log.Name())[n.judged.logBytes:]
+	text = text[:strings.LastIndexByte(text, '\n')+1]
+	n.judged.logBytes += len(text)
+	firings := firingsIn(text)
+	for _, f := range firings {
+		n.judged.counts[f.Guard]++
+	}
+	for g, count := range counts {
+		if unlogged := count - n.judged.counts[g]; unlogged > 0 {
+			firings = append(firings, guard.Firing{Guard: g, Line: fmt.Sprintf("its metrics count %d that its log lacks", unlogged)})
+			n.judged.counts[g] = count
+		}
+	}
+	return firings
+}
+
+// countGuards returns nil for a node that is down, or has not finished its start.
+func (r *run) countGuards(n *node) map[guard.Guard]int {
+	if n.process == nil || n.hasExited() {
+		return nil
+	}
+	series, err := n.scrape(r.Context())
+	if err != nil {
+		r.note(finding{Kind: clientErrors, Subject: "scrapes", Amount: 1, Detail: err.Error()})
+		return nil
+	}
+	counts := map[guard.Guard]int{}
+	for _, d := range guard.List {
+		count, ok := series[fmt.Sprintf("quire_guard_actions_total{guard=%q}", d.Guard)]
+		if !ok {
+			count = countInOlderRelease(d.Guard, series)
+		}
+		counts[d.Guard] = int(count)
+	}
+	return counts
+}
+
+// scrape returns the value of each series, by its name with its labels.
+func (n *node) scrape(ctx context.Context) (map[string]float64, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.host.IP+":9644/metrics", nil)
+	if err != nil {
+		return nil, err
+	}
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 30 * time.Second}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err := errors.Join(err, unless(resp.StatusCode == http.StatusOK, "%s answers %s", n.name(), resp.Status)); err != nil {
+		return nil, err
+	}
+	series := map[string]float64{}
+	for line := range strings.Lines(string(text)) {
+		if space := strings.LastIndexByte(line, ' '); space > 0 && line[0] != '#' {
+			if series[line[:space]], err = strconv.ParseFloat(strings.TrimSpace(line[space:]), 64); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return series, nil
+}

@@ -1,0 +1,180 @@
+package ordinary
+
+import (
+	"errors"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/rig"
+)
+
+// The tests of this file check the suite itself, and start no process.
+
+func TestSeedsReachEachPartAndShape(t *testing.T) {
+	var short, long []string
+	for seed := range uint64(longSeeds) {
+		s := draw(seed)
+		if parsed, err := parseSituation(s.String()); err != nil || !reflect.DeepEqual(parsed, s) {
+			t.Errorf("%q reads back as %q, with the error %v", s, parsed, err)
+		}
+		if long = append(long, strings.Fields(s.String())...); seed < shortSeeds {
+			short = long
+			t.Log(s)
+		}
+	}
+	for _, p := range allParts() {
+		if !slices.Contains(short, p.name) {
+			t.Errorf("no seed of CI has %s", p.name)
+		}
+	}
+	for _, shape := range strings.Fields("nodes=1 nodes=3 nodes=6 nodes=20 replicas=1 replicas=2 replicas=3 fsync=true fsync=false") {
+		if !slices.Contains(long, shape) {
+			t.Errorf("no seed has %s", shape)
+		}
+	}
+}
+
+func TestAWrongSituationNamesItsMistake(t *testing.T) {
+	for text, want := range map[string]string{
+		"kill-two":           `"kill-two": use seed=`,
+		"nodes=many":         `"nodes=many"`,
+		"nodes=1 replicas=3": "can have 1 to 1",
+		"nodes=1 catch-up":   "catch-up does not fit",
+	} {
+		if _, err := parseSituation(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestTheManualHasEachPartAndFeature(t *testing.T) {
+	page, err := os.ReadFile(golden.Root(t, "docs", "contributors", "ordinary.md"))
+	must.Succeed(t, err)
+	for _, p := range allParts() {
+		for _, name := range append(p.needs, feature(p.name)) {
+			if !strings.Contains(string(page), "`"+string(name)+"`") {
+				t.Errorf("the page lacks %s", name)
+			}
+		}
+	}
+}
+
+func TestJudge(t *testing.T) {
+	run := func(gap int, more ...finding) outcome {
+		return outcome{Findings: append(more, finding{Kind: gapSeconds, Subject: "client", Amount: gap})}
+	}
+	fired := finding{Kind: guardFired, Subject: "unfit", Amount: 1}
+	known := finding{Kind: guardFired, Subject: "known", Amount: 1}
+	failed := run(0, finding{Kind: clientErrors, Subject: "client", Amount: 1})
+	thrice := func(o outcome) []outcome { return []outcome{o, o, o} }
+	for name, c := range map[string]struct {
+		tested, control []outcome
+		want            string
+	}{
+		"a good run needs no control": {[]outcome{run(5)}, nil, ""},
+		"nor does a guard":            {[]outcome{run(30, fired)}, nil, "guard: unfit"},
+		"a gap as in the control":     {[]outcome{run(30)}, []outcome{run(25)}, ""},
+		"an error as in the control":  {[]outcome{failed}, []outcome{failed}, ""},
+		"a gap by chance":             {[]outcome{run(30), run(2)}, []outcome{run(1)}, ""},
+		"a lucky control":             {[]outcome{run(30), run(30)}, []outcome{run(1), run(30)}, ""},
+		"a control that does not end": {[]outcome{run(30)}, []outcome{{}}, ""},
+		"a longer gap":                {thrice(run(30)), thrice(run(1)), "gap in seconds: client"},
+		"a new error":                 {thrice(failed), thrice(run(0)), "errors: client"},
+		"a guard in a later run":      {[]outcome{run(30), run(0, fired)}, []outcome{run(1)}, "guard: unfit"},
+		"a known failure alone":       {[]outcome{run(0, known)}, nil, "guard: known"},
+		"which hides no other":        {thrice(run(30, known)), thrice(run(1)), "guard: known, gap in seconds: client"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			next := func(runs *[]outcome) func() outcome {
+				return func() (o outcome) {
+					if len(*runs) == 0 {
+						t.Fatal("one run too many")
+					}
+					o, *runs = (*runs)[0], (*runs)[1:]
+					return o
+				}
+			}
+			var got []string
+			for _, f := range judge(next(&c.tested), next(&c.control), known.sameAs) {
+				got = append(got, f.name())
+			}
+			if left := len(c.tested) + len(c.control); strings.Join(got, ", ") != c.want || left > 0 {
+				t.Errorf("got %q with %d runs left, want %q", got, left, c.want)
+			}
+		})
+	}
+}
+
+func TestAKillExplainsOnlyTheFencingOfThatNode(t *testing.T) {
+	killed := excuse{guards: ofKill, against: []*node{{id: 2}}}
+	for line, want := range map[string]bool{
+		`level=WARN msg="fenced a broker" broker=2 cause=silent guard=fence`:  true,
+		`level=WARN msg="fenced a broker" broker=20 cause=silent guard=fence`: false,
+		`level=WARN msg="a broker is unfit" broker=2 cause=slow guard=unfit`:  false,
+		`level=WARN msg="fenced a broker" broker=2 cause=silent`:              true,
+		`level=WARN msg=corrupt partition=t-0`:                                false,
+	} {
+		if firings := firingsIn(line + "\n"); len(firings) != 1 || killed.covers(firings[0]) != want {
+			t.Errorf("%s: got %v, want one firing for which the excuse says %t", line, firings, want)
+		}
+	}
+	if (excuse{}).covers(guard.Firing{Guard: guard.Fence}) {
+		t.Error("a fencing is excused outside any step")
+	}
+}
+
+func TestWrongRecordsAreFound(t *testing.T) {
+	one := rig.Record{Number: 1}
+	for name, c := range map[string]struct {
+		flow   flow
+		stored map[rig.Record]int
+		want   []kind
+	}{
+		"kept, beside one in flight": {flow{}, map[rig.Record]int{one: 1, {Number: 2}: 1}, nil},
+		"lost":                       {flow{}, nil, []kind{wrongRecords}},
+		"lost with acks=1":           {flow{mayLose: true}, nil, []kind{unreplicatedLost}},
+		"repeated":                   {flow{}, map[rig.Record]int{one: 2}, []kind{wrongRecords}},
+		"retried":                    {flow{mayRepeat: true}, map[rig.Record]int{one: 2}, nil},
+		"aborted":                    {flow{}, map[rig.Record]int{one: 1, {Number: abortedNumber}: 1}, []kind{wrongRecords}},
+	} {
+		var got []kind
+		for _, f := range c.flow.compare(map[rig.Record]bool{one: true}, c.stored) {
+			got = append(got, f.Kind)
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestASkipIsListedOnlyWithAllItsCauses(t *testing.T) {
+	h := host{lacks: map[feature]error{java: errors.ErrUnsupported, delays: errors.ErrUnsupported}}
+	for list, want := range map[string]bool{"": false, "java": false, "java,tun": true} {
+		if listed, err := h.missing(must.Get(parseSituation("java distant-zone")), list); listed != want || err == nil {
+			t.Errorf("%q: got %t and %v", list, listed, err)
+		}
+	}
+	if _, err := h.missing(must.Get(parseSituation("kill-one")), ""); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestKnownFailuresAreNarrow(t *testing.T) {
+	for _, k := range knownFailures {
+		if example, err := parseSituation(k.example); err != nil || !k.appliesTo(example) {
+			t.Errorf("%s: its example is no such situation (error: %v)", k.cause, err)
+		}
+		if k.appliesTo(must.Get(parseSituation(""))) {
+			t.Errorf("%s: it applies to a plain cluster", k.cause)
+		}
+		if slices.ContainsFunc(k.findings, func(name string) bool { return strings.HasPrefix(name, string(wrongRecords)) }) {
+			t.Errorf("%s: it excuses a loss", k.cause)
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package ordinary
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/quire-log/quire/internal/config"
+)
+
+// topicSettings have values with which the topics of a run keep and take all records. The settings of a row change together.
+var topicSettings = []string{
+	"cleanup.policy=compact min.cleanable.dirty.ratio=0.01 segment.ms=200",
+	"cleanup.policy=compact,delete delete.retention.ms=0 min.compaction.lag.ms=1 max.compaction.lag.ms=200",
+	"compression.type=gzip compression.gzip.level=1",
+	"compression.type=lz4 compression.lz4.level=3",
+	"compression.type=zstd compression.zstd.level=9",
+	"errors.deadletterqueue.group.enable=true",
+	"file.delete.delay.ms=0",
+	"flush.messages=1",
+	"flush.messages=1000 flush.ms=100",
+	"follower.replication.throttled.replicas=* leader.replication.throttled.replicas=*",
+	"index.interval.bytes=1 segment.index.bytes=1024",
+	"max.message.bytes=5000000 max.decompressed.message.bytes=5000000",
+	"message.timestamp.after.max.ms=60000 message.timestamp.before.max.ms=3600000",
+	"message.timestamp.type=LogAppendTime",
+	"min.insync.replicas=1",
+	"preallocate=true segment.bytes=1048576 segment.ms=200 segment.jitter.ms=50",
+	"retention.bytes=1000000000 retention.ms=3600000 retention.exact=true",
+	"retention.hold.groups=audit retention.hold.max.bytes=1000000000 retention.hold.max.ms=1209600000",
+	"unclean.leader.election.enable=true",
+}
+
+// validationSettings would refuse the records of the flows, so only the backlog gets them.
+const validationSettings = "confluent.key.schema.validation=true confluent.value.schema.validation=true " +
+	"confluent.key.subject.name.strategy=RecordNameStrategy confluent.value.subject.name.strategy=RecordNameStrategy"
+
+const (
+	tieringOn = "remote.storage.enable=true remote.log.copy.disable=false local.retention.bytes=-2 local.retention.ms=-2 " +
+		"remote.copy.lag.bytes=0 remote.copy.lag.ms=0"
+	tieringPaused = "remote.log.copy.disable=true local.retention.bytes=-2"
+	tieringOff    = "remote.storage.enable=false remote.log.delete.on.disable=true"
+)
+
+func keysOf(settings string) (keys []string) {
+	for _, setting := range strings.Fields(settings) {
+		key, _, _ := strings.Cut(setting, "=")
+		keys = append(keys, key)
+	}
+	return keys
+}
+
+func TestEachTopicSettingIsChanged(t *testing.T) {
+	changed := keysOf(strings.Join(append([]string{validationSettings, tieringOn, tieringOff}, topicSettings...), " "))
+	for _, option := range config.Topic() {
+		if !option.Internal && !slices.Contains(changed, option.Key) {
+			t.Errorf("add %s to topicSettings", option.Key)
+		}
+	}
+}
+
+// toggleSettings turns about half of the rows on and off again, each for long enough that the cleaner and retention meet it.
+func (r *run) toggleSettings() {
+	for _, row := range r.random.Perm(len(topicSettings))[:len(topicSettings)/2] {
+		r.toggle(topicSettings[row], append(r.flowTopics(), backlog)...)
+	}
+	var validates bool // the control may be too old
+	r.administer("a setting is described", func(ctx context.Context, admin *kadm.Client) error {
+		described, err := admin.DescribeTopicConfigs(ctx, backlog)
+		if err != nil {
+			return err
+		}
+		validates = slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool { return c.Key == keysOf(validationSettings)[0] })
+		return described[0].Err
+	})
+	if validates {
+		r.toggle(validationSettings, backlog)
+	}
+}
+
+func (r *run) toggle(settings string, topics ...string) {
+	for _, topic := range topics {
+		r.alterTopic(topic, strings.Fields(settings)...)
+	}
+	r.hold(time.Second)
+	r.awaitService()
+	for _, topic := range topics {
+		r.alterTopic(topic, keysOf(settings)...)
+	}
+}
+
+func (r *run) addRemoteStore() {
+	r.settings = append(r.settings,
+		"remote.log.storage.system.enable=true",
+		"remote.log.storage.url=file://"+r.t.TempDir(),
+		"remote.log.manager.task.interval.ms=500",
+		"rlmm.config.remote.log.metadata.topic.num.partitions=3",
+		fmt.Sprint("rlmm.config.remote.log.metadata.topic.replication.factor=", r.replicas),
+	)
+}
+
+// toggleTiering writes in each state that a tiered topic can have. It pauses tiering when all nodes have applied
+// the local retention, and turns it off when only the first has.
+func (r *run) toggleTiering() {
+	const topic, what, bytesEach = "archive", "segments move to the remote store", 4 << 20
+	partitions := min(r.nodes, 3)
+	r.createTopic(topic, partitions, smallSegments)
+	for _, next := range []string{tieringPaused, tieringOff, tieringOff} {
+		r.write(topic, partitions, partitions*bytesEach)
+		r.alterTopic(topic, strings.Fields(tieringOn)...)
+		r.hold(2 * time.Second)
+		before := r.storedBytes(topic, r.cluster...)
+		r.alterTopic(topic, "local.retention.bytes=1")
+		r.await(what, func(context.Context) error {
+			return unless(r.storedBytes(topic, r.cluster...) <= before-partitions*bytesEach/2, "no node has removed its copies")
+		})
+		if next == tieringPaused {
+			r.awaitStoredAtMost(what, topic, partitions*bytesEach/2)
+			r.expectKeys(topic, partitions*bytesEach/bulkRecordBytes)
+		}
+		r.alterTopic(topic, strings.Fields(next)...)
+	}
+	r.write(topic, partitions, partitions*bulkRecordBytes)
+}

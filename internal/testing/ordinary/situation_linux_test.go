@@ -1,0 +1,141 @@
+package ordinary
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A part is a condition, an operation or a kind of client. A run calls those of its functions that are set, in their order here.
+type part struct {
+	name  string
+	needs []feature
+	// fits reports whether the part is possible and ordinary in a situation.
+	fits func(situation) bool
+
+	configure func(*run) // before the nodes start
+	prepare   func(*run) // on an idle cluster
+	begin     func(*run) // starts what lasts for the whole run, and calls run.atEnd for its proof
+	act       func(*run) // one part after the other, beside all that has begun
+}
+
+// allParts has the order in which parts begin and act.
+func allParts() []part { return slices.Concat(operations(), conditions(), applications(), loads()) }
+
+type situation struct {
+	seed            uint64 // for what its parts choose, such as a node or a setting
+	nodes, replicas int
+	fsync           bool
+	names           []string // of its parts
+}
+
+// draw returns the situation of a seed. Consecutive seeds take the rows of each table in turn, so that a few seeds have nearly all.
+// The shape of the cluster and up to four more parts are random.
+func draw(seed uint64) situation {
+	random := rand.New(rand.NewPCG(seed, 0))
+	s := situation{seed: seed}
+	tables := [][]part{conditions(), operations(), loads(), applications()}
+	for i, table := range tables {
+		// Each round through a table begins at another row, so that rows meet in new pairs.
+		size := uint64(len(table))
+		row := seed + seed/size*uint64(i)
+		for !s.addInAnyShape(table[row%size].name, random) {
+			row++
+		}
+	}
+	for _, table := range tables {
+		if larger := s.with(pick(random, table...).name); random.IntN(3) == 0 && larger.check() == nil {
+			s = larger
+		}
+	}
+	return s
+}
+
+// addInAnyShape adds a part, if it can draw a cluster that all parts fit.
+func (s *situation) addInAnyShape(name string, random *rand.Rand) bool {
+	larger := s.with(name)
+	for range 100 {
+		larger.nodes = pick(random, 1, 1, 3, 3, 3, 3, 3, 3, 3, 6, 6, 20)
+		larger.replicas = min(larger.nodes, pick(random, 1, 2, 3, 3, 3))
+		larger.fsync = pick(random, true, false)
+		if larger.check() == nil {
+			*s = larger
+			return true
+		}
+	}
+	return false
+}
+
+func pick[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
+
+func (s situation) with(name string) situation {
+	if !s.has(name) {
+		s.names = append(slices.Clone(s.names), name)
+	}
+	return s
+}
+
+// has reports whether the situation has any of these words of its text.
+func (s situation) has(words ...string) bool {
+	return slices.ContainsFunc(strings.Fields(s.String()), func(word string) bool { return slices.Contains(words, word) })
+}
+
+func (s situation) parts() []part {
+	return slices.DeleteFunc(allParts(), func(p part) bool { return !s.has(p.name) })
+}
+
+// heavy reports whether the situation counts as two jobs.
+func (s situation) heavy() bool { return s.nodes > 6 || s.has("many-topics") }
+
+func (s situation) check() error {
+	if s.nodes < 1 || s.nodes == 2 || s.nodes > 50 {
+		return fmt.Errorf("nodes=%d: a cluster has 1 node, or 3 to 50", s.nodes)
+	}
+	if most := min(s.nodes, 3); s.replicas < 1 || s.replicas > most {
+		return fmt.Errorf("replicas=%d: this cluster can have 1 to %d", s.replicas, most)
+	}
+	for _, p := range s.parts() {
+		if p.fits != nil && !p.fits(s) {
+			return fmt.Errorf("%s does not fit %q; docs/contributors/ordinary.md says what it needs", p.name, s)
+		}
+	}
+	return nil
+}
+
+func (s situation) String() string {
+	return fmt.Sprintf("seed=%d nodes=%d replicas=%d fsync=%t %s", s.seed, s.nodes, s.replicas, s.fsync, strings.Join(s.names, " "))
+}
+
+// parseSituation is the reverse of String. What the text leaves out is as in the cluster of quire init --nodes 3.
+func parseSituation(text string) (s situation, err error) {
+	s = situation{nodes: 3, fsync: true}
+	var known []string
+	for _, p := range allParts() {
+		known = append(known, p.name)
+	}
+	for _, word := range strings.Fields(strings.ReplaceAll(text, ",", " ")) {
+		switch key, value, _ := strings.Cut(word, "="); {
+		case key == "seed":
+			s.seed, err = strconv.ParseUint(value, 10, 64)
+		case key == "nodes":
+			s.nodes, err = strconv.Atoi(value)
+		case key == "replicas":
+			s.replicas, err = strconv.Atoi(value)
+		case key == "fsync":
+			s.fsync, err = strconv.ParseBool(value)
+		case slices.Contains(known, word):
+			s = s.with(word)
+		default:
+			err = fmt.Errorf("use seed=, nodes=, replicas=, fsync= and these parts: %s", strings.Join(known, " "))
+		}
+		if err != nil {
+			return s, fmt.Errorf("%q: %w", word, err)
+		}
+	}
+	if !strings.Contains(text, "replicas=") {
+		s.replicas = min(s.nodes, 3)
+	}
+	return s, s.check()
+}
