@@ -79,6 +79,23 @@ func TestAcceptBacksOff(t *testing.T) {
 	}
 }
 
+func TestShutdownEndsWithoutAPausedClient(t *testing.T) {
+	handled := make(chan struct{})
+	s, address, _ := serve(t, []API{{Key: 1, Min: 4, Max: 18, Handle: func(_ context.Context, req *Request) Response {
+		close(handled)
+		return Stream(req, &Body{Buf: make([]byte, 64<<20)}, nil)
+	}}}, Limits{})
+	if _, err := dial(t, address).Write(frame(at(kmsg.NewPtrFetchRequest(), 4), 1)); err != nil {
+		t.Fatal(err)
+	}
+	<-handled
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := s.Shutdown(ctx); err != nil {
+		t.Error("the shutdown waited for the client until its own deadline:", err)
+	}
+}
+
 // TestShutdown has one idle connection, one whose handler waits, and one whose client takes nothing. keeps I6
 func TestShutdown(t *testing.T) {
 	big := make([]byte, 64<<20)

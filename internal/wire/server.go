@@ -195,8 +195,8 @@ func (s *Server) Connections() int {
 }
 
 // Shutdown closes the listeners, cancels waiting handlers, and returns when all connections have ended. Responses that
-// are being written may finish until ctx ends; then it returns ctx's error. Requests whose handler has not started get
-// no response.
+// are being written may finish while their clients read them, until ctx ends; then it returns ctx's error. Requests whose
+// handler has not started get no response.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.draining.Store(true)
 	s.mu.Lock()
@@ -219,7 +219,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 			c.nc.Close()
 		}
 	})
-	s.goroutines.Wait()
+	s.awaitConnections()
 	if err := s.rounds.poller.close(); stop() {
 		return err
 	}

@@ -14,6 +14,8 @@ const (
 	sweepMin = 10 * time.Millisecond
 	// hangupCheckAfter is how long a handler may run before the sweeper checks that its client is still connected.
 	hangupCheckAfter = time.Second
+	// unreadAtShutdownMax is how long Shutdown waits for a client that reads nothing, as a consumer does between two polls.
+	unreadAtShutdownMax = 5 * time.Second
 )
 
 // sweep checks the connections periodically until the server ends. Deadlines on reads and writes would cost a timer per
@@ -70,5 +72,37 @@ func (c *Conn) inspect() {
 				"client", c.nc.RemoteAddr(), "connections.max.idle.ms", c.server.limits.IdleMax.Milliseconds())
 		}
 		c.nc.Close()
+	}
+}
+
+// awaitConnections returns when the server's goroutines have ended. It ends the writes that make no progress.
+func (s *Server) awaitConnections() {
+	ended := make(chan struct{})
+	go func() {
+		s.goroutines.Wait()
+		close(ended)
+	}()
+	tick := time.NewTicker(unreadAtShutdownMax / 20)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ended:
+			return
+		case <-tick.C:
+			s.endStalledWrites()
+		}
+	}
+}
+
+func (s *Server) endStalledWrites() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		if c.phase.Load() != writing || s.clock()-time.Duration(c.since.Load()) < unreadAtShutdownMax {
+			continue
+		}
+		if err := c.nc.SetWriteDeadline(time.Unix(1, 0)); err != nil && !errors.Is(err, net.ErrClosed) {
+			s.faults.report("failed to close a connection", "client", c.nc.RemoteAddr(), "error", err)
+		}
 	}
 }
