@@ -78,7 +78,7 @@ func startSickCluster(b *testing.B, broker string) *sickCluster {
 	c.cluster = newCluster(b, broker, 3)
 	var logs []*os.File
 	for id := range c.nodes {
-		c.disks = append(c.disks, c.MountDisk(filepath.Join(c.dir, fmt.Sprint(id))))
+		c.disks = append(c.disks, c.MountDisk(filepath.Join(c.dir, fmt.Sprint(id)), 2<<30))
 		properties, err := os.ReadFile(c.properties(id))
 		c.must(err)
 		c.must(os.WriteFile(c.properties(id), append(properties, "log.flush.interval.messages=1\n"...), 0o600))

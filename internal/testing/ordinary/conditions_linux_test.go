@@ -21,12 +21,12 @@ func conditions() []part {
 		{name: "full-cards", needs: []feature{rateLimits}, prepare: (*run).prepareBacklog, begin: (*run).fillCards},
 		memoryLimit("memory-256m", 256<<20, nil),
 		{name: "slow-disk", needs: []feature{fsyncDelays}, fits: without("slow-disks"), begin: (*run).slowOneDisk},
-		{name: "foreign-file", fits: fitsFullDisk, act: (*run).fillWithForeignFile},
+		{name: "foreign-file", fits: fitsFullDisk, configure: (*run).useSmallDisks, act: (*run).fillWithForeignFile},
 		{name: "distant-zone", needs: []feature{delays}, fits: without("new-addresses"), begin: (*run).moveToDistantZone},
 		{name: "cpu-limit", needs: []feature{cpuCgroups}, configure: (*run).limitCPU},
 		{name: "many-fetchers", fits: isReplicated, configure: (*run).useManyFetchers, prepare: (*run).spreadOverFetchers},
 		{name: "slow-link", needs: []feature{rateLimits, kcat}, prepare: (*run).prepareBacklog, begin: (*run).slowRemoteLink},
-		{name: "logs-fill-disks", fits: fitsFullDisk, act: (*run).fillWithLogs},
+		{name: "logs-fill-disks", fits: fitsFullDisk, configure: (*run).useSmallDisks, act: (*run).fillWithLogs},
 		{name: "slow-disks", needs: []feature{fsyncDelays}, fits: isSmall, begin: (*run).slowAllDisks},
 		memoryLimit("memory-1g", 1<<30, without("memory-256m")),
 		{name: "new-addresses", fits: isCluster, act: (*run).swapAddresses},
@@ -42,7 +42,8 @@ func without(names ...string) func(situation) bool {
 	return func(s situation) bool { return !s.has(names...) }
 }
 
-// fillCards limits the cards of all nodes, so that another leader is no better off. Consumers that replay one partition fill its leader's.
+// fillCards limits the cards of all nodes, so that another leader is no better off. Consumers that replay one partition
+// fill its leader's card for about half a minute. If they went on, a follower's share would never let it catch up.
 func (r *run) fillCards() {
 	const megabits = 50
 	queue := pick(r.random, 30*time.Millisecond, 300*time.Millisecond)
@@ -56,7 +57,7 @@ func (r *run) fillCards() {
 		}
 		r.Confirm(waits > 1000, fmt.Sprint("packets waited for the busiest card only ", waits, " times"))
 	})
-	r.startReplays("full-cards", 1, 0)
+	r.startReplays("full-cards", 1, time.Hour)
 	r.startLoad("busy-producer", 1, time.Second, func(ctx context.Context) error { return r.produceBulk(ctx, backlog, 1, 1<<20) })
 }
 

@@ -8,24 +8,50 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/testing/rig"
 )
 
-// fillingBytes is what each full disk has of the topic whose deletion frees it.
-const fillingBytes = 64 << 20
+// fillingBytes is what each small disk has of the topic whose deletion frees it. That covers the watermark, the reserve and the journal.
+const fillingBytes = 72 << 20
+
+func (r *run) useSmallDisks() { r.diskBytes = 512 << 20 }
+
+// createOnAllDisks creates a topic of which each node has fillingBytes.
+func (r *run) createOnAllDisks(topic string) {
+	r.createTopic(topic, r.nodes, smallSegments)
+	var first int
+	r.changeReplicas([]string{topic}, func([]int32) (replicas []int32) {
+		first++
+		for i := range r.replicas {
+			replicas = append(replicas, r.cluster[(first+i)%r.nodes].id)
+		}
+		return replicas
+	})
+	r.write(topic, r.nodes, fillingBytes*r.nodes/r.replicas)
+}
+
+// changeMetadata keeps changing a setting, so that the metadata log needs new blocks, as it does in a longer incident.
+func (r *run) changeMetadata(ctx context.Context, topic string) error {
+	return r.withClient(ctx, func(client *kgo.Client) (err error) {
+		for i := 0; rig.Sleep(ctx, 40*time.Millisecond); i++ {
+			err = alterationError(kadm.NewClient(client).AlterTopicConfigs(ctx, alterations(fmt.Sprint("segment.jitter.ms=", i)), topic))
+		}
+		return err
+	})
+}
 
 // fitsFullDisk leaves out what would fill the disks again, or make filling them take minutes.
 func fitsFullDisk(s situation) bool {
-	return isSmall(s) && !s.has("large-records", "full-cards", "distant-zone", "slow-link")
+	return isSmall(s) && !s.has("large-records", "many-topics", "full-cards", "distant-zone", "slow-link")
 }
 
 // fillWithForeignFile lets another program take the last byte of one disk or of all. Its file stays until the nodes serve again.
 func (r *run) fillWithForeignFile() {
 	const topic = "expiring"
-	r.createTopic(topic, r.nodes, smallSegments)
 	created := time.Now()
-	r.write(topic, r.nodes, fillingBytes*r.nodes/r.replicas)
+	r.createOnAllDisks(topic)
 	full := pick(r.random, r.cluster, []*node{pick(r.random, r.cluster...)})
 	// The program keeps writing until shortly before retention is due, so it also takes what a node releases.
 	const writing = 8 * time.Second
@@ -36,6 +62,7 @@ func (r *run) fillWithForeignFile() {
 		free = func() { r.freeByOperator(topic) }
 	}
 	r.withFullDisks(topic, full, func() {
+		stop := r.background(func(ctx context.Context) { r.logf("the last change of metadata: %v", r.changeMetadata(ctx, topic)) })
 		wasFull := map[*node]bool{}
 		for began := time.Now(); time.Since(began) < writing-2*time.Second; r.hold(100 * time.Millisecond) {
 			for _, n := range full {
@@ -46,6 +73,7 @@ func (r *run) fillWithForeignFile() {
 		for _, n := range full {
 			r.Confirm(wasFull[n], "the disk of "+n.name()+" kept free blocks")
 		}
+		stop()
 		free()
 	})
 }
@@ -53,11 +81,10 @@ func (r *run) fillWithForeignFile() {
 // fillWithLogs lets a producer fill small disks.
 func (r *run) fillWithLogs() {
 	const topic = "growing"
-	r.createTopic(topic, r.nodes, smallSegments)
-	r.write(topic, r.nodes, fillingBytes*r.nodes/r.replicas)
+	r.createOnAllDisks(topic)
 	r.withFullDisks(topic, r.cluster, func() {
 		for _, n := range r.cluster {
-			n.disk.Shrink(fillingBytes / 4)
+			n.disk.Shrink(fillingBytes * 2 / 3)
 		}
 		stop := r.background(func(ctx context.Context) {
 			for rig.Sleep(ctx, 100*time.Millisecond) {

@@ -35,7 +35,7 @@ const (
 // probes use each feature once, in a sandbox.
 var probes = map[feature]func(*rig.Rig){
 	sandboxes: func(r *rig.Rig) {
-		r.MountDisk(must.Get(os.MkdirTemp("", "")))
+		r.MountDisk(must.Get(os.MkdirTemp("", "")), 64<<20)
 		r.Must(finish(r.NewNetwork().AddHost().Command(r.Context(), "true")))
 	},
 	rateLimits:    func(r *rig.Rig) { r.NewNetwork().AddHost().LimitRate(1, time.Second) },

@@ -97,7 +97,7 @@ func (r *run) startCluster(cluster []*node) {
 		n.properties = filepath.Join(dir, "server.properties")
 		r.Must(os.WriteFile(n.properties, []byte(r.propertiesOf(n, cluster)+"\nlog.dirs="+data+"\n"), 0o600))
 		r.Run(n.binary, "kafka-storage", "format", "--cluster-id="+clusterID, "--config", n.properties)
-		n.disk = r.MountDisk(data)
+		n.disk = r.MountDisk(data, r.diskBytes)
 		n.cgroup = r.NewCgroup(r.memoryBytes, r.millicores)
 	}
 	r.start(cluster...)

@@ -16,27 +16,44 @@ import (
 
 // The tests of this file check the suite itself, and start no process.
 
+// wantedInCI has each shape, and the shapes without which some parts test little.
+var wantedInCI = []string{
+	"nodes=1", "nodes=3", "nodes=6", "nodes=20", "replicas=1", "replicas=2", "replicas=3", "fsync=true", "fsync=false",
+	"full-cards replicas=3", "tiering replicas=2|replicas=3", "kill-all fsync=false replicas=2|replicas=3", "memory-256m large-records",
+}
+
 func TestSeedsReachEachPartAndShape(t *testing.T) {
-	var short, long []string
+	var all []situation
 	for seed := range uint64(longSeeds) {
 		s := draw(seed)
+		t.Log(s)
 		if parsed, err := parseSituation(s.String()); err != nil || !reflect.DeepEqual(parsed, s) {
 			t.Errorf("%q reads back as %q, with the error %v", s, parsed, err)
 		}
-		if long = append(long, strings.Fields(s.String())...); seed < shortSeeds {
-			short = long
-			t.Log(s)
-		}
+		all = append(all, s)
 	}
+	reach := func(some []situation, pattern string) bool {
+		return slices.ContainsFunc(some, func(s situation) bool { return s.matches(pattern) })
+	}
+	wanted := slices.Clone(wantedInCI)
 	for _, p := range allParts() {
-		if !slices.Contains(short, p.name) {
-			t.Errorf("no seed of CI has %s", p.name)
+		wanted = append(wanted, p.name)
+	}
+	for _, pattern := range wanted {
+		if !reach(all[:shortSeeds], pattern) || !reach(all[shortSeeds:], pattern) {
+			t.Errorf("the seeds of CI, or the later ones, lack %q", pattern)
 		}
 	}
-	for _, shape := range strings.Fields("nodes=1 nodes=3 nodes=6 nodes=20 replicas=1 replicas=2 replicas=3 fsync=true fsync=false") {
-		if !slices.Contains(long, shape) {
-			t.Errorf("no seed has %s", shape)
+	var pairs int
+	for _, condition := range conditions() {
+		for _, operation := range operations() {
+			if reach(all, condition.name+" "+operation.name) {
+				pairs++
+			}
 		}
+	}
+	if possible := len(conditions()) * len(operations()); pairs < possible/2 {
+		t.Errorf("the seeds have only %d of %d pairs of a condition and an operation", pairs, possible)
 	}
 }
 
@@ -167,10 +184,10 @@ func TestASkipIsListedOnlyWithAllItsCauses(t *testing.T) {
 
 func TestKnownFailuresAreNarrow(t *testing.T) {
 	for _, k := range knownFailures {
-		if example, err := parseSituation(k.example); err != nil || !k.appliesTo(example) {
+		if example, err := parseSituation(k.example); err != nil || !example.matches(k.in) {
 			t.Errorf("%s: its example is no such situation (error: %v)", k.cause, err)
 		}
-		if k.appliesTo(must.Get(parseSituation(""))) {
+		if must.Get(parseSituation("")).matches(k.in) {
 			t.Errorf("%s: it applies to a plain cluster", k.cause)
 		}
 		if slices.ContainsFunc(k.findings, func(name string) bool { return strings.HasPrefix(name, string(wrongRecords)) }) {

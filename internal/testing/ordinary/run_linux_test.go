@@ -18,8 +18,8 @@ const (
 	leadIn = 2 * time.Second
 	// leadOut is how long they last after the last one. Some guards act only after ten seconds.
 	leadOut = 12 * time.Second
-	// patience is how long a step may take. It is above the 45 s for which a group waits for a member.
-	patience = 75 * time.Second
+	// patience is how long a step may take. It is twice the 45 s for which a group waits for a member.
+	patience = 90 * time.Second
 )
 
 // An order tells a sandbox what to run.
@@ -44,6 +44,7 @@ type run struct {
 	all     []*node // the cluster, and nodes that parts have started beside it
 	// settings are lines for the file of each node.
 	settings    []string
+	diskBytes   int64
 	memoryBytes int64
 	millicores  int
 	// remote is the host of the clients that use kcat.
@@ -64,7 +65,7 @@ type period struct{ began, ended time.Time }
 
 // play runs in a sandbox.
 func play(t *testing.T) {
-	r := &run{Rig: rig.Enter(t), t: t, clients: map[string]*rig.History{}}
+	r := &run{Rig: rig.Enter(t), t: t, diskBytes: 2 << 30, clients: map[string]*rig.History{}}
 	r.Receive(&r.order)
 	var err error
 	r.situation, err = parseSituation(r.order.Situation)
@@ -152,11 +153,7 @@ func (r *run) hold(duration time.Duration) {
 
 // await repeats a step until it succeeds. If that takes too long, the run ends with a finding.
 func (r *run) await(what string, step func(context.Context) error) {
-	limit := patience
-	if r.heavy() || r.has("cpu-limit", "full-cards") {
-		limit *= 3
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), limit)
+	ctx, cancel := context.WithTimeout(r.Context(), patience)
 	defer cancel()
 	var cause error
 	for nextLook := time.Now().Add(patience / 4); ; {
@@ -170,7 +167,7 @@ func (r *run) await(what string, step func(context.Context) error) {
 		}
 		r.hold(min(100*time.Millisecond+2*time.Since(began), time.Second)) // a costly check must not become the load
 		if ctx.Err() != nil {
-			r.giveUp(finding{Kind: unfinished, Subject: what, Amount: 1, Detail: fmt.Sprintf("after %v: %v", limit, cause)})
+			r.giveUp(finding{Kind: unfinished, Subject: what, Amount: 1, Detail: fmt.Sprintf("after %v: %v", patience, cause)})
 		}
 		if time.Now().After(nextLook) {
 			nextLook = time.Now().Add(patience / 4)

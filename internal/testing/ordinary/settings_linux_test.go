@@ -1,8 +1,11 @@
 package ordinary
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -41,7 +44,7 @@ const validationSettings = "confluent.key.schema.validation=true confluent.value
 	"confluent.key.subject.name.strategy=RecordNameStrategy confluent.value.subject.name.strategy=RecordNameStrategy"
 
 const (
-	tieringOn = "remote.storage.enable=true remote.log.copy.disable=false local.retention.bytes=-2 local.retention.ms=-2 " +
+	tieringOn = "remote.storage.enable=true remote.log.copy.disable=false local.retention.bytes=1 local.retention.ms=-2 " +
 		"remote.copy.lag.bytes=0 remote.copy.lag.ms=0"
 	tieringPaused = "remote.log.copy.disable=true local.retention.bytes=-2"
 	tieringOff    = "remote.storage.enable=false remote.log.delete.on.disable=true"
@@ -104,26 +107,44 @@ func (r *run) addRemoteStore() {
 	)
 }
 
-// toggleTiering writes in each state that a tiered topic can have. It pauses tiering when all nodes have applied
-// the local retention, and turns it off when only the first has.
+// toggleTiering takes a topic through each state of tiering, while it gets records.
 func (r *run) toggleTiering() {
 	const topic, what, bytesEach = "archive", "segments move to the remote store", 4 << 20
-	partitions := min(r.nodes, 3)
-	r.createTopic(topic, partitions, smallSegments)
+	r.createTopic(topic, r.nodes, smallSegments)
+	r.write(topic, r.nodes, r.nodes*bytesEach)
+	r.alterTopic(topic, strings.Fields(tieringOn)...)
+	r.await(what, func(context.Context) error {
+		stored := r.storedBytes(topic, r.cluster...)
+		return unless(stored < r.nodes*r.replicas*bytesEach/2, "the disks still have %d bytes", stored)
+	})
+	r.expectKeys(topic, r.nodes*bytesEach/bulkRecordBytes)
+
 	for _, next := range []string{tieringPaused, tieringOff, tieringOff} {
-		r.write(topic, partitions, partitions*bytesEach)
 		r.alterTopic(topic, strings.Fields(tieringOn)...)
-		r.hold(2 * time.Second)
-		before := r.storedBytes(topic, r.cluster...)
-		r.alterTopic(topic, "local.retention.bytes=1")
-		r.await(what, func(context.Context) error {
-			return unless(r.storedBytes(topic, r.cluster...) <= before-partitions*bytesEach/2, "no node has removed its copies")
+		// Each node applies the local retention at its own check, so this is the usual state of a topic that gets records.
+		r.await(what, func(ctx context.Context) error {
+			r.write(topic, r.nodes, r.nodes*bytesEach/4)
+			r.hold(time.Second)
+			return unless(r.replicas == 1 || r.followerStartsLater(ctx, topic), "no follower has removed a segment before its leader")
 		})
-		if next == tieringPaused {
-			r.awaitStoredAtMost(what, topic, partitions*bytesEach/2)
-			r.expectKeys(topic, partitions*bytesEach/bulkRecordBytes)
-		}
 		r.alterTopic(topic, strings.Fields(next)...)
+		r.write(topic, r.nodes, r.nodes*bulkRecordBytes)
 	}
-	r.write(topic, partitions, partitions*bulkRecordBytes)
+}
+
+// followerStartsLater reports whether a follower is known to lack the oldest local segment of its leader.
+func (r *run) followerStartsLater(ctx context.Context, topic string) (later bool) {
+	oldest := func(id, partition int32) string {
+		names, err := fs.Glob(os.DirFS(r.cluster[id-1].disk.Dir), fmt.Sprintf("%s-%d/*.log", topic, partition))
+		r.Must(err)
+		return cmp.Or(names...)
+	}
+	err := r.cluster[0].checkPartitions(ctx, func(name string, p partitionMetadata) error {
+		if name == topic && p.Leader > 0 {
+			startsLater := func(id int32) bool { return oldest(id, p.Partition) > oldest(p.Leader, p.Partition) }
+			later = later || slices.ContainsFunc(p.Replicas, startsLater)
+		}
+		return nil
+	})
+	return later && err == nil
 }

@@ -31,18 +31,21 @@ type situation struct {
 	names           []string // of its parts
 }
 
+// shuffle selects the order of the rows. After a change of the tables, take one with which TestSeedsReachEachPartAndShape passes.
+const shuffle = 974
+
 // draw returns the situation of a seed. Consecutive seeds take the rows of each table in turn, so that a few seeds have nearly all.
-// The shape of the cluster and up to four more parts are random.
+// Each round through a table has another order. The shape of the cluster and up to four more parts are random.
 func draw(seed uint64) situation {
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(seed, shuffle))
 	s := situation{seed: seed}
 	tables := [][]part{conditions(), operations(), loads(), applications()}
-	for i, table := range tables {
-		// Each round through a table begins at another row, so that rows meet in new pairs.
+	for _, table := range tables {
 		size := uint64(len(table))
-		row := seed + seed/size*uint64(i)
-		for !s.addInAnyShape(table[row%size].name, random) {
-			row++
+		order := rand.New(rand.NewPCG(seed/size, shuffle+size)).Perm(len(table))
+		turn := seed
+		for !s.addInAnyShape(table[order[turn%size]].name, random) {
+			turn++
 		}
 	}
 	for _, table := range tables {
@@ -77,9 +80,20 @@ func (s situation) with(name string) situation {
 	return s
 }
 
-// has reports whether the situation has any of these words of its text.
-func (s situation) has(words ...string) bool {
-	return slices.ContainsFunc(strings.Fields(s.String()), func(word string) bool { return slices.Contains(words, word) })
+// has reports whether the situation has any of these parts.
+func (s situation) has(names ...string) bool {
+	return slices.ContainsFunc(s.names, func(name string) bool { return slices.Contains(names, name) })
+}
+
+// matches reports whether the situation's text has each word of a pattern. A word such as "nodes=3|nodes=6" has alternatives.
+func (s situation) matches(pattern string) bool {
+	words := strings.Fields(s.String())
+	for _, wanted := range strings.Fields(pattern) {
+		if !slices.ContainsFunc(strings.Split(wanted, "|"), func(word string) bool { return slices.Contains(words, word) }) {
+			return false
+		}
+	}
+	return true
 }
 
 func (s situation) parts() []part {

@@ -11,17 +11,17 @@ import (
 	"time"
 )
 
-// A Disk is a file system of its own, with 2 GiB.
+// A Disk is a file system of its own.
 type Disk struct {
 	Dir string
 	rig *Rig
 }
 
-// MountDisk moves a directory, with its content, to a new disk.
-func (r *Rig) MountDisk(dir string) Disk {
+// MountDisk moves a directory, with its content, to a new disk of at most 4 GiB.
+func (r *Rig) MountDisk(dir string, bytes int64) Disk {
 	image, content := dir+".img", dir+".content"
 	r.Must(os.Rename(dir, content), os.Mkdir(dir, 0o700))
-	r.Run("mkfs.ext4", "-q", "-m", "0", "-d", content, image, "2G")
+	r.Run("mkfs.ext4", "-q", "-m", "0", "-b", "4096", "-d", content, image, fmt.Sprint(bytes>>10, "K"))
 	r.Run("mount", "-o", "loop", image, dir)
 	r.tb.Cleanup(func() { r.Must(syscall.Unmount(dir, syscall.MNT_DETACH)) })
 	r.Must(os.Remove(filepath.Join(dir, "lost+found")))
