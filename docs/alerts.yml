@@ -209,6 +209,14 @@ groups:
           summary: The internal topic {{ $labels.topic }} has too few replicas
           description: Run quire topic set-replication {{ $labels.topic }} 3.
           runbook_url: docs/how-to/nodes.md#rebalance
+      - alert: QuireMigrationUnfinished
+        expr: max by (job) (quire_finding{kind="no_log_limits"})
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: Files that one broker of {{ $labels.job }} loses can delete records on all replicas
+          description: Run quire cluster status. It names the node to upgrade, or the metadata.version to raise.
+          runbook_url: docs/how-to/migrating.md#4-raise-the-metadata-version
       - alert: QuireBackupNeedsAttention
         expr: max by (job) (quire_finding{kind="backup"})
         for: 30m

@@ -62,7 +62,11 @@ func voterFindings(view *health.View, ofNodes []Finding) []Finding {
 		return []Finding{findings.New(true, findings.Quorum, describeOutdated(view),
 			"start a majority of the controllers if they have stopped, and check their disks and the network to their listeners")}
 	}
-	return append(quorumFindings(view, ofNodes), toleranceFindings(view.Image, view.Quorum)...)
+	var voters []int32
+	for _, v := range view.Quorum.CurrentVoters {
+		voters = append(voters, v.ReplicaID)
+	}
+	return slices.Concat(quorumFindings(view, ofNodes), toleranceFindings(view.Image, view.Quorum), findings.Limits(view.Image, voters))
 }
 
 func describeOutdated(view *health.View) string {

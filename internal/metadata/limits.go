@@ -23,13 +23,23 @@ var nothingRemoved = &storedLimits{}
 
 // KeepsLimits reports whether all brokers and those voters keep to the limits in the metadata.
 func (i *Image) KeepsLimits(voters []int32) bool {
+	return i.MetadataVersion() >= DirectoriesLevel && len(i.NodesWithoutLimits(voters)) == 0
+}
+
+// NodesWithoutLimits returns the registered brokers and those voters that delete without limits, ascending.
+func (i *Image) NodesWithoutLimits(voters []int32) (ids []int32) {
 	for b := range i.Brokers() {
 		if !b.Has(private.LimitsFeature) {
-			return false
+			ids = append(ids, b.ID)
 		}
 	}
-	lacks := func(id int32) bool { return !i.NodeHas(id, private.LimitsFeature) }
-	return i.MetadataVersion() >= DirectoriesLevel && !slices.ContainsFunc(voters, lacks)
+	for _, id := range voters {
+		if !i.NodeHas(id, private.LimitsFeature) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // Limits returns the partition's limits, if it has any.

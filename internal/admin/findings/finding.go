@@ -34,6 +34,7 @@ const (
 	HangingTransaction Kind = "hanging_transaction"
 	RemoteStorage      Kind = "remote_storage"
 	InternalReplicas   Kind = "internal_replicas"
+	NoLogLimits        Kind = "no_log_limits"
 	Backup             Kind = "backup"
 	Mirror             Kind = "mirror"
 	DeadLetters        Kind = "dead_letters"
@@ -53,7 +54,7 @@ const (
 // Kinds lists every Kind but Pending.
 var Kinds = []Kind{
 	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, TooManyGroups,
-	FutureTimestamps, GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage,
+	FutureTimestamps, GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage, NoLogLimits,
 	InternalReplicas, Backup, DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate, Clock, Restarting,
 	DeletionsWait, NoCommits, Descriptors, Memory, SchemaRegistry, SchemaValidation, ConnectionLimit, Mirror,
 }

@@ -2,9 +2,11 @@ package findings
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/metadata"
 )
 
 // InternalTopic reports an internal topic with fewer replicas than the cluster could give it. replicas is the minimum of its partitions.
@@ -44,4 +46,22 @@ func Voters(voters int, observers []int32, hosts map[string]int) []Finding {
 		}
 	}
 	return nil
+}
+
+// Limits reports what keeps a cluster from storing the limits of its logs in the metadata. A single broker has no other replica to protect.
+func Limits(img *metadata.Image, voters []int32) []Finding {
+	if img.KeepsLimits(voters) || len(slices.Collect(img.Brokers())) < 2 {
+		return nil
+	}
+	needed := metadata.MetadataVersionName(metadata.DirectoriesLevel)
+	cause := fmt.Sprintf("metadata.version is %s, below %s", metadata.MetadataVersionName(img.MetadataVersion()), needed)
+	fix := fmt.Sprintf("run quire kafka-features --bootstrap-server HOST:PORT upgrade --feature metadata.version=%d, which cannot be undone",
+		metadata.DirectoriesLevel)
+	if nodes := img.NodesWithoutLimits(voters); len(nodes) > 0 {
+		cause = "Kafka or a release of Quire before 0.6.0 is registered as " + units.Nodes("node", nodes)
+		fix = "finish the migration or the upgrade, and unregister the brokers that are gone"
+	}
+	f := New(false, NoLogLimits, "files that one broker loses can delete records on all replicas, because "+cause, fix)
+	f.Subject = "replicas"
+	return []Finding{f}
 }

@@ -268,6 +268,10 @@ func (r *report) checkData(found node.Inspection, l config.Layers) {
 		r.block("Quire cannot read the remote segments that a Kafka plug-in wrote for these topics: %s. Copy their records to other topics, or give up "+
 			"the remote ones with remote.storage.enable=false and remote.log.delete.on.disable=true", strings.Join(topics, ", "))
 	}
+	if level := found.Image.MetadataVersion(); 0 < level && level < metadata.DirectoriesLevel {
+		r.differ("Raise metadata.version to %s or later once all nodes have switched. Until then, quire cluster status warns that files "+
+			"which one broker loses can delete records on all replicas.", metadata.MetadataVersionName(metadata.DirectoriesLevel))
+	}
 	for a := range found.Image.ACLs() {
 		if found.Image.MetadataVersion() < metadata.CIDRLevel && acl.IsNetwork(a.Host) && acl.HostProblem(a.Host) == "" {
 			r.differ("The ACL of %q on %q has the host %q. It matches no client in Kafka 4.3, and that network in Quire, as in Kafka 4.4.", a.Principal, a.ResourceName, a.Host)

@@ -36,6 +36,7 @@ func TestCheck(t *testing.T) {
 		{record: &kmeta.FeatureLevelRecord{Name: metadata.MetadataVersion, FeatureLevel: 33}, want: "metadata.version 4.4-IV2"},
 		{record: &kmeta.FeatureLevelRecord{Name: metadata.ShareVersion, FeatureLevel: 3}, code: 1, want: "supports up to 2"},
 		{record: &metadata.ACL{ResourceName: "t", Principal: "User:a", Host: "10.0.0.0/8"}, want: "It matches no client in Kafka 4.3"},
+		{record: &kmeta.FeatureLevelRecord{Name: metadata.MetadataVersion, FeatureLevel: 14}, want: "Raise metadata.version to 3.7-IV2"},
 		{settings: "acme.license=x", want: "acme.license: unknown"},
 		{record: dynamic("num.io.threads", "9"), want: "dynamic config: num.io.threads"},
 		{settings: "create.topic.policy.class.name=com.example.P", code: 1, want: `Java plug-in "com.example.P"`},

@@ -21,6 +21,7 @@ const kinds = {
   backup: ['A backup is overdue, or a restore is not complete'],
   mirror: ['A mirrored topic needs attention'],
   internal_replicas: ['An internal topic has too few replicas'],
+  no_log_limits: ['A migration or an upgrade is not finished'],
   corruption: ['A segment is corrupt'],
   records_lost: ['Acknowledged records may be lost', ''],
   disk_unavailable: ['A disk takes no writes'],
