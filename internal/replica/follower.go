@@ -101,7 +101,7 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 				return err
 			}
 		}
-		if !p.mayContinue(p.state.Load(), Offset(r.HighWatermark)) {
+		if !p.mayContinue(p.state.Load(), Offset(r.HighWatermark), len(batches) > 0) {
 			return errOutdated
 		}
 		if len(batches) > 0 {

@@ -9,13 +9,10 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"testing/synctest"
 
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/cleaner"
 )
 
 // These steps change what an election finds: the log start, the records in a log, min.insync.replicas, and the age of a disk.
@@ -71,44 +68,6 @@ func (c *cluster) missDeletion(h *host, arg uint32) {
 	}
 	c.cutAllPower(h, r.Uint32())
 	c.describeLogs()
-}
-
-// supersededKey is the key of the records that the cleaner may remove. The model leaves their batches out.
-const supersededKey = "superseded"
-
-// cleanLog runs the production cleaner once over h's log.
-func (c *cluster) cleanLog(h *host, _ uint32) {
-	if !c.cleans || !h.serves() || h.failing.Load() || h.cutAhead || h.slowJournal.Load() {
-		return
-	}
-	settings := cleaner.Settings{Threads: 1, DedupeBytes: 4096, LoadFactor: 0.9, BackoffMs: 1000}
-	log := &cleanable{part: h.process.partition(), cleanedTo: -1}
-	size := log.part.Log().Size()
-	running := cleaner.New(settings, func() []cleaner.Partition { return []cleaner.Partition{log} }, func(storage.Event) {}, discard)
-	ctx, cancel := context.WithCancel(ctx)
-	running.Start(ctx)
-	synctest.Wait()
-	cancel()
-	running.Wait()
-	c.tally[metCleaning] = c.tally[metCleaning] || log.part.Log().Size() < size
-	h.log = nil // so that it is read again
-}
-
-type cleanable struct {
-	part      *replica.Partition
-	cleanedTo storage.Offset
-}
-
-func (c *cleanable) Log() cleaner.Log                 { return c.part.Log() }
-func (c *cleanable) FirstDirtyOffset() storage.Offset { return c.cleanedTo }
-func (c *cleanable) HighWatermark() storage.Offset    { return c.part.HighWatermark() }
-func (c *cleanable) Removed() bool                    { return false }
-func (c *cleanable) ApplyRetention(context.Context)   {}
-func (c *cleanable) FailDir(err error)                { panic(err) }
-
-func (c *cleanable) SetCleanedTo(o storage.Offset) error {
-	c.cleanedTo = o
-	return nil
 }
 
 const minISRKey = "min.insync.replicas"

@@ -24,6 +24,7 @@ type model struct {
 	forced    bool // an operator has asked for an unclean election
 	// everCommittedTo is the highest offset that a high watermark has reached, in any history of the partition.
 	everCommittedTo storage.Offset
+	deletedKeys     []deletedKey
 	promise
 	startModel
 }
@@ -258,6 +259,7 @@ func (c *cluster) observe(h *host) {
 		}
 		c.checkDurable(h, h.batches)
 		c.checkWritten(h)
+		c.checkDeletedKeys(h, log)
 		c.checkProducers(h, log)
 	}
 	for _, b := range h.batches {

@@ -188,7 +188,8 @@ func (c *cluster) logConfig() storage.Config {
 	cfg.IndexInterval, cfg.FileDeleteDelayMs, cfg.RetentionMs = 100, 0, -1
 	cfg.Compact = c.compacted
 	if c.cleans {
-		cfg.MinCleanableDirtyRatio = 0
+		cfg.MinCleanableDirtyRatio, cfg.DeleteRetentionMs = 0, 1
+		cfg.ProducerExpirationMs *= 1000 // purgeKey lets days pass
 	}
 	if c.smallSegments {
 		cfg.SegmentBytes = 300

@@ -261,6 +261,7 @@ func (c *cluster) catchUp(h *host) {
 		if c.afterStep(); h.process == nil {
 			return
 		}
+		c.copyIfOutdated(h)
 	}
 	if leader != nil && !leader.ended {
 		c.round(leader, changingISR)
@@ -480,6 +481,7 @@ func (c *cluster) settle() {
 				c.finish(p, fetching)
 				c.finish(p, fetchingToo)
 				c.round(p, fetching)
+				c.copyIfOutdated(h)
 			default:
 				p.replicas.StepChecks()
 				c.round(p, loop)

@@ -85,11 +85,14 @@ func generate(seed uint64) history {
 	if !h.compacted && h.comparison == allCompare {
 		h.oldMetadata, h.rollsBack = !h.elr && r.IntN(2) == 0, r.IntN(2) == 0
 	}
-	h.keepsLimits = h.comparison == allCompare && !h.oldMetadata && !h.cleans && seed%4 > 0
+	h.keepsLimits = h.comparison == allCompare && !h.oldMetadata && seed%4 > 0 && (!h.cleans || seed%2 == 1)
 	// Each history leaves out some kinds of steps and favours others, which reaches states that an even mix rarely does.
 	var kinds []*stepKind
 	for _, kind := range stepKinds {
 		weight := kind.weight * []int{0, 1, 1, 3}[r.IntN(4)]
+		if kind.name == "clean" && h.cleans && h.keepsLimits { // few histories have both, so each of them should clean
+			weight = 4 * kind.weight
+		}
 		if kind.weight >= commonWeight {
 			weight = max(weight, kind.weight)
 		}
@@ -178,6 +181,9 @@ var historyBounds = seeds.Bounds{
 	metOneMember:       seeds.AtLeast(0.02),
 	metWithdrawal:      seeds.AtLeast(0.004),
 	metCleaning:        seeds.AtLeast(0.005),
+	metLimitedCleaning: seeds.AtLeast(0.018),
+	metPurge:           seeds.AtLeast(0.014),
+	metWholeCopy:       seeds.AtLeast(0.007),
 	metFlippedEpoch:    seeds.AtLeast(0.0025),
 	metDoubt:           seeds.AtLeast(0.005),
 	metSetAside:        seeds.AtLeast(0.005),

@@ -78,8 +78,13 @@ func ExpectedLog(img *metadata.Image, tp TopicPartition, id kmeta.UUID) *logfile
 	if _, restoring := img.Restoring(t); restoring { // its gaps are permitted when it is complete
 		limits.CompactedTo = math.MaxInt64
 	}
-	mayLeave, _ := img.Config(metadata.TopicResource, t.Name, "remote.log.delete.on.disable")
-	return &logfile.Expected{LogLimits: limits, Replicated: len(p.Replicas) > 1, LeftRemote: metadata.IsTrue(mayLeave)}
+	return &logfile.Expected{LogLimits: limits, Replicated: len(p.Replicas) > 1, LeftRemote: mayHaveLeftRemote(img, t.Name)}
+}
+
+// mayHaveLeftRemote reports whether a topic has the setting without which tiering cannot be turned off.
+func mayHaveLeftRemote(img *metadata.Image, topic string) bool {
+	value, _ := img.Config(metadata.TopicResource, topic, "remote.log.delete.on.disable")
+	return metadata.IsTrue(value)
 }
 
 // Committed implements storage.LimitKeeper.
@@ -224,13 +229,22 @@ func (p *Partition) reviewTombstoneHold(now time.Time) {
 
 // mayContinue reports whether a follower may append to its log. One that ends below PurgedTo may have values whose tombstones it would
 // never get, unless it has copied them all in this leader epoch. mu is read-locked. keeps I25
-func (p *Partition) mayContinue(s *state, highWatermark Offset) bool {
+//
+// After an unclean election the leader may end below PurgedTo too, so only a follower that is behind is refused. The high watermark
+// alone does not show that, because it is too low after a crash of the leader.
+func (p *Partition) mayContinue(s *state, highWatermark Offset, gotBatches bool) bool {
 	limits, _ := s.meta.Limits()
 	end := s.log.EndOffset()
-	if Epoch(p.continuedIn.Load()) != s.leaderEpoch && s.log.StartOffset() < end && end < min(limits.PurgedTo, highWatermark) {
-		p.staleIn.Store(int32(s.leaderEpoch))
-		p.announceDamage()
-		return false
+	if Epoch(p.continuedIn.Load()) != s.leaderEpoch && s.log.StartOffset() < end && end < limits.PurgedTo {
+		complete := s.meta.KnownComplete(p.nodeID)
+		if end < highWatermark || (gotBatches && !complete) {
+			p.staleIn.Store(int32(s.leaderEpoch))
+			p.announceDamage()
+			return false
+		}
+		if !complete { // the response may be empty because of a throttle, so the next one is judged too
+			return true
+		}
 	}
 	p.continuedIn.Store(int32(s.leaderEpoch))
 	return true

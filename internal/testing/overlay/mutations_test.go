@@ -23,6 +23,7 @@ var historyMutations = []mutation{
 	{"a replica that may be elected is not emptied", "metadata/directories.go", "!p.KnownComplete(brokerID) && ", "true || "},
 	{"a left-over log reports no directory", "replica/completeness.go", "duties{directory: reportNothing}", "duties{}"},
 	{"a fetch from before a loss joins no ISR", "replica/review.go", "[]event{foundLossInUse}", "[]event{foundLoss}"},
+	{"a low high watermark hides no missed tombstone", "replica/limits.go", "(gotBatches && !complete)", "false"},
 	{"a deposed leader acknowledges nothing more", "replica/leader.go", "hw = s.committed", ""},
 	{"a leader notices an epoch that it lacks", "api/fetchread.go", "int32(epoch) < ask.lastEpoch ||", ""},
 	{"a truncation rewinds the producer state", "storage/truncate.go", "ps.LoadSnapshot(l.StartOffset(), end, l.expiryCutoff())", "0, error(nil)"},
@@ -152,7 +153,7 @@ var accidentMutations = []mutation{
 	{"a log starts where the metadata says", "node/loglimits.go", "return replica.ExpectedLog(b.quorum.metadataLog.Image(), tp, id)",
 		"return replica.ExpectedLog(metadata.Empty(), tp, id)"},
 	{"a start compares the segments with their list", "storage/logfile/inventory.go", "inv.merge(inv.List.Segments)", ""},
-	{"a log from before a purge is copied anew", "replica/limits.go", "min(limits.PurgedTo, highWatermark)", "min(limits.PurgedTo, 0)"},
+	{"a log from before a purge is copied anew", "replica/limits.go", "end < limits.PurgedTo", "end < min(limits.PurgedTo, 0)"},
 }
 
 // registryMutations must be noticed by the histories of the schema registry.
