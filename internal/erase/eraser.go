@@ -70,14 +70,17 @@ func New(ctx context.Context, o Options) *Eraser {
 
 // Run erases from each log that has a pending erasure, one log at a time. It returns once the context and all scans have ended.
 func (e *Eraser) Run() {
+	if len(e.o.Requests(e.o.Image.Load()).Requests) > 0 {
+		e.erasePendingLogs((*storage.Log).FilterMissed)
+	}
+	e.firstRoundDone.Store(true)
 	for e.ctx.Err() == nil {
 		img, changed := e.o.Image.Watch()
 		pause := time.Hour
 		if len(e.o.Requests(img).Requests) > 0 {
-			e.erasePendingLogs()
+			e.erasePendingLogs((*storage.Log).FilterPending)
 			pause = time.Second // a log can come online without a change of the metadata
 		}
-		e.firstRoundDone.Store(true)
 		timing.SleepOrWake(e.ctx, pause, changed)
 	}
 	e.mu.Lock() // waits for a startScan that is under way; later ones see that the context has ended
@@ -85,18 +88,18 @@ func (e *Eraser) Run() {
 	e.mu.Unlock()
 }
 
-// AwaitFirstRound waits until the Eraser has tried once to erase from each log that the broker had at its start.
+// AwaitFirstRound waits until the Eraser has tried once to carry out each request that the broker had missed at its start.
 func (e *Eraser) AwaitFirstRound(ctx context.Context) error {
 	_, err := e.firstRoundDone.Await(ctx, func(done bool) bool { return done })
 	return err
 }
 
 // erasePendingLogs makes one attempt for each log that has a pending erasure, unless the log is backing off after a failure. keeps I2
-func (e *Eraser) erasePendingLogs() {
+func (e *Eraser) erasePendingLogs(isPending func(*storage.Log) bool) {
 	pending := map[*storage.Log]bool{}
 	for _, p := range e.o.Replicas.Partitions() {
 		log := p.Log()
-		needsErasure := log != nil && log.Err() == nil && log.FilterPending()
+		needsErasure := log != nil && log.Err() == nil && isPending(log)
 		if !needsErasure || e.ctx.Err() != nil {
 			continue
 		}

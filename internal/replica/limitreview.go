@@ -13,8 +13,8 @@ import (
 // This file brings the starts of the replicas together where no deletion does: when a partition gets its first limits, when it leaves
 // remote storage, and when a follower returns to a partition without limits.
 
-// leaveRemoteWait is how long a follower waits for its leader's new start, before it copies the records that only the leader has locally.
-const leaveRemoteWait = commitTimeout
+// BackfillDue has a value about once a second while the log of a follower has LeftRemote. It serves one receiver.
+func (m *Manager) BackfillDue() <-chan struct{} { return m.backfillDue }
 
 // runLimitReviews calls reviewLimits whenever it may have work.
 func (m *Manager) runLimitReviews() {
@@ -68,19 +68,17 @@ func (p *Partition) lacksLimits(s *state) bool {
 	if !s.healthy() {
 		return false
 	}
-	_, leftRemote := s.log.LeftRemote()
-	return leftRemote || (!s.hasLimits && s.leading && len(s.meta.ISR) == len(s.meta.Replicas))
+	return s.log.LeftRemote() || (!s.hasLimits && s.leading && len(s.meta.ISR) == len(s.meta.Replicas))
 }
 
 // reviewLimits is for a partition that lacksLimits.
 func (p *Partition) reviewLimits(s *state) error {
 	var want storage.Limits
-	switch ago, leftRemote := s.log.LeftRemote(); {
-	case !s.leading && ago >= leaveRemoteWait:
-		return s.log.ExtendTo(s.log.StartOffset())
+	switch {
 	case !s.leading:
+		signal(p.m.backfillDue)
 		return nil
-	case leftRemote:
+	case s.log.LeftRemote():
 		want.Start, want.Cause = s.log.FirstBaseOffset(), storage.CauseLeftRemote
 	case !s.hasLimits:
 		want.PurgedTo = max(min(p.m.o.Logs.CleanedTo(p.tp), p.HighWatermark()), 0)
@@ -98,7 +96,7 @@ func (p *Partition) reviewLimits(s *state) error {
 }
 
 // checkStart compares the start that a follower has found in its files with its leader's. A later one would delete records on all
-// replicas once this one leads. It stands only if retention explains it, which Kafka applies on each replica.
+// replicas once this one leads. It stands only if retention or local retention explains it, which Kafka applies on each replica.
 func (f *fetcher) checkStart(ctx context.Context, item *fetchItem) error {
 	p := item.p
 	s := p.state.Load()
@@ -107,6 +105,7 @@ func (f *fetcher) checkStart(ctx context.Context, item *fetchItem) error {
 	}
 	start, config := s.log.StartOffset(), s.log.Config()
 	explained := start <= item.leaderStart || (config.Delete && 0 <= config.RetentionBytes && config.RetentionBytes <= s.log.Size())
+	explained = explained || (!config.Tiered && mayHaveLeftRemote(p.m.image.Load(), p.tp.Topic))
 	if !explained && config.Delete && config.RetentionMs >= 0 {
 		firstKept, err := f.listOffset(ctx, item, max(time.Now().UnixMilli()-config.RetentionMs, 0))
 		if err != nil && !errors.Is(err, errNoOffset) {

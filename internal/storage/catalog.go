@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -16,7 +17,9 @@ import (
 type catalog struct {
 	// mu guards the fields below, and is held while the file is written. It may be taken under the log's mu.
 	mu        lock.Mutex
+	topic     logfile.TopicHash
 	partition int32
+	tiered    bool          // see logfile.List
 	cleanedTo Offset        // see Log.LimitCleanedTo
 	stored    *logfile.List // nil if there is no file
 	// unknown means that the file may differ from stored: it is damaged, or a write of it failed.
@@ -41,8 +44,10 @@ func (op *loader) checkSpareList() error {
 	return op.listDir()
 }
 
-// load takes over what a start has found. expectsList means that a compacted log would have one.
-func (c *catalog) load(partition int32, inv *logfile.Inventory, expectsList bool) {
+// load takes over what a start has found. want may be nil.
+func (c *catalog) load(topic kmeta.UUID, partition int32, inv *logfile.Inventory, want *logfile.Expected) {
+	expectsList := want != nil && want.Replicated // a compacted log would have one
+	c.topic, c.tiered = logfile.HashTopic(topic), inv.WasTiered(want)
 	c.partition, c.unknown = partition, inv.ListFault != nil
 	switch {
 	case inv.HasList:
@@ -62,7 +67,7 @@ func (c *catalog) savePlan(dir *logfile.Dir, plan []logfile.Verdict) error {
 			entries = append(entries, v.ListedSegment)
 		}
 	}
-	return c.write(dir, entries, false)
+	return c.write(dir, entries, c.tiered)
 }
 
 // save writes the file if the listed segments or their health have changed.
@@ -82,18 +87,18 @@ func (c *catalog) save(l *Log) error {
 		}
 		entries = append(entries, entry)
 	}
+	c.tiered = l.Tiered() || (c.tiered && segs[0].base > l.StartOffset())
 	// An empty list shows that a tiered log has lost no segment before its active one.
-	evenIfEmpty := l.Tiered() && (c.stored != nil || (segs[0].base > 0 && !segs[0].Damaged()))
+	evenIfEmpty := c.tiered && (c.stored != nil || (segs[0].base > 0 && !segs[0].Damaged()))
 	if err := c.write(l.dir, entries, evenIfEmpty); err != nil {
 		return err
 	}
 	return c.saveSpare(l)
 }
 
-// saveSpare is for the logs that cannot show without their list that they are whole. mu is held.
+// saveSpare writes the copy of the list, if there is none. mu is held.
 func (c *catalog) saveSpare(l *Log) error {
-	wasCompacted := 0 < c.cleanedTo && c.cleanedTo < math.MaxInt64
-	if c.hasSpare || c.stored == nil || l.limits == nil || (!wasCompacted && !l.Tiered() && !l.config.Load().Compact) {
+	if c.hasSpare || c.stored == nil || l.limits == nil {
 		return nil
 	}
 	c.hasSpare = true // also after a failure, so that the next change removes what there is
@@ -107,7 +112,7 @@ func (c *catalog) saveSpare(l *Log) error {
 func (c *catalog) write(dir *logfile.Dir, entries []logfile.ListedSegment, evenIfEmpty bool) error {
 	var list *logfile.List
 	if len(entries) > 0 || evenIfEmpty {
-		list = &logfile.List{Partition: c.partition, CleanedTo: c.cleanedTo, Segments: entries}
+		list = &logfile.List{Partition: c.partition, CleanedTo: c.cleanedTo, Segments: entries, Topic: c.topic, Tiered: c.tiered}
 	}
 	if !c.unknown && list.Equal(c.stored) {
 		return nil
@@ -146,6 +151,15 @@ func (c *catalog) checkFile(dir *logfile.Dir) error {
 		return nil
 	}
 	return err
+}
+
+// upgrade makes the next save replace a list that names no topic. A start leaves that for later, because it would cost each log an fsync.
+func (c *catalog) upgrade() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stored != nil && c.stored.Topic != c.topic {
+		c.unknown = true
+	}
 }
 
 // LimitCleanedTo returns how much of the cleaner's checkpoint holds for these files, which may be older than the checkpoint.

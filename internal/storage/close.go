@@ -57,6 +57,9 @@ func (l *Log) finishClose() error {
 	if err := l.saveTxnChecksums(); err != nil {
 		return err
 	}
+	if err := l.refreshFilterMark(); err != nil {
+		return err
+	}
 	if l.mark.CRCOf(l.active.seg.base) == 0 {
 		if err := l.markActive(); err != nil {
 			return err

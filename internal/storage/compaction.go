@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/quire-log/quire/internal/storage/producer"
 )
@@ -69,6 +70,14 @@ func (c *Compaction) Replace(old []*Segment, cleaned []*CleanedSegment, cause st
 	}
 	c.Report(EventCompact, old[0].base, cause)
 	return nil
+}
+
+// ReplacedTo returns the base offset of the first of the round's segments that the log still has, or 0.
+func (c *Compaction) ReplacedTo() Offset {
+	if i := slices.IndexFunc(c.Segments, func(s *Segment) bool { return !s.Gone() }); i >= 0 {
+		return c.Segments[i].base
+	}
+	return 0
 }
 
 // ErrCleaningAborted means that a cleaning cannot go on: its segments were deleted or truncated, the topic is no longer

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"slices"
@@ -73,10 +74,10 @@ func (l *Log) markUnproven(s *Segment, cause error) error {
 var errOverwritten = errors.New("the file was overwritten while the node ran")
 
 // checkIdentity returns errOverwritten if the file of s begins with another valid batch than it did, or is a copy from before a
-// compaction. Only a read of its batches finds a short or corrupt file.
+// compaction or an erasure. Only a read of its batches finds a corrupt file.
 func (l *Log) checkIdentity(s *Segment, f vfs.File) error {
 	known := s.firstCRC.Load()
-	if known == 0 || s.Damaged() {
+	if known == 0 {
 		return nil
 	}
 	size, err := f.Size()
@@ -84,21 +85,38 @@ func (l *Log) checkIdentity(s *Segment, f vfs.File) error {
 		return err
 	}
 	crc, err := firstCRC(f, size, known)
-	if err == nil && (l.isUncompacted(s, size) || (crc != known && crc != 0)) {
+	switch {
+	case err == nil && (l.predatesRewrite(s, size) || (crc != known && crc != 0)):
 		return &CorruptError{l.partition, s.FileName(), 0, s.base - 1, errOverwritten}
+	case s.Damaged(): // an unreadable first batch may be that damage, and the other batches are still served
+		return nil
+	case err == nil && size < s.Size() && s.listed.Load() && l.config.Load().Filter != nil: // it may be from before the erasure too
+		return fmt.Errorf("%s: %w", s.FileName(), io.ErrUnexpectedEOF)
 	}
 	return err
 }
 
-// isUncompacted reports whether a file of this size is a copy of s from before a compaction.
-func (l *Log) isUncompacted(s *Segment, size int64) bool {
-	return size > s.Size() && s.listed.Load() && s.firstCRC.Load() != 0 && !s.Damaged() && l.config.Load().Compact
+// predatesRewrite reports whether a file of this size is a copy of s from before a compaction or an erasure.
+func (l *Log) predatesRewrite(s *Segment, size int64) bool {
+	rewrites := l.config.Load().Compact || wasFiltered(l)
+	return rewrites && s.listed.Load() && size > s.Size() && s.firstCRC.Load() != 0 && !s.Damaged()
 }
 
-// CheckIdentity returns a *CorruptError if the file of a segment was overwritten. A compaction or an upload would make it permanent.
-func (h Locked) CheckIdentity(s *Segment) error {
+// CheckIdentity returns a *CorruptError if the file of a segment was overwritten. A rewrite or an upload would make it permanent.
+func (h Locked) CheckIdentity(s *Segment) error { return h.log.identify(s) }
+
+// mayBeForeign reports whether the timestamps of a segment may be those of other records. mu is held. keeps I37
+func (l *Log) mayBeForeign(s *Segment) bool {
+	if l.identify(s) != nil && !s.Unproven() {
+		l.RequestScrub() // it reports the error; a file that cannot be read must still expire
+	}
+	return s.Unproven()
+}
+
+// identify is Locked.CheckIdentity. mu is held.
+func (l *Log) identify(s *Segment) error {
 	if s.Unproven() {
-		return &CorruptError{h.log.partition, s.FileName(), 0, s.base - 1, errAwaitsRepair}
+		return &CorruptError{l.partition, s.FileName(), 0, s.base - 1, errAwaitsRepair}
 	}
 	if s.Gone() || s.Damaged() {
 		return nil
@@ -108,8 +126,8 @@ func (h Locked) CheckIdentity(s *Segment) error {
 		return err
 	}
 	defer s.Release()
-	if err = h.log.checkIdentity(s, f); errors.Is(err, errOverwritten) {
-		return cmp.Or(h.MarkUnproven(s, errOverwritten), err)
+	if err = l.checkIdentity(s, f); errors.Is(err, errOverwritten) {
+		return cmp.Or(l.markUnproven(s, errOverwritten), err)
 	}
 	return err
 }
@@ -121,6 +139,7 @@ func (l *Log) CheckFiles() error {
 			return err
 		}
 	}
+	l.catalog.upgrade()
 	return l.ListSegments()
 }
 
@@ -141,7 +160,7 @@ func (l *Log) checkFile(s *Segment) (fault, err error) {
 		return errors.New("the file was removed while the node ran"), nil
 	case err == nil && info.Size() < want:
 		return fmt.Errorf("the file was shortened from %d to %d bytes while the node ran", want, info.Size()), nil
-	case err == nil && l.isUncompacted(s, info.Size()):
+	case err == nil && l.predatesRewrite(s, info.Size()):
 		return errOverwritten, nil
 	}
 	return nil, err

@@ -147,10 +147,20 @@ func TestTheTailIsNotRead(t *testing.T) {
 		}
 		must.Succeed(t, read(ReadOptions{}))
 		time.Sleep(2 * time.Second)
-		must.Succeed(t, read(ReadOptions{TrustWritten: true}))
 		if read(ReadOptions{}) == nil {
 			t.Error("older batches are returned without being read")
 		}
+		mem = newMem(t)
+		l = fourSegments(t, testOptions(mem, testConfig()))
+		time.Sleep(2 * time.Second)
+		reads := 0
+		mem.FailEvery(syscall.EACCES, func(op, _ string) bool {
+			if op == "read" {
+				reads++
+			}
+			return reads > 1 // the first header, which identifies the file
+		})
+		must.Succeed(t, read(ReadOptions{TrustWritten: true}))
 	})
 }
 

@@ -29,6 +29,7 @@
 //	I17 during WithLock nothing is appended, rolled, truncated, swapped or deleted
 //	I18 at most one Rewrite runs; its Replace changes nothing if an input was deleted or the log truncated since it began
 //	I19 Relocate switches directories with appends blocked, and only after the copy is complete and durable
+//	I38 a Backfill adds whole segments before the first one, last one first, so that no crash leaves a gap between segments
 //	I20 a tiered log sends reads below its first segment to its RemoteTier, and fails them while it has none
 //
 // # Exact retention and the floor
@@ -44,7 +45,7 @@
 // # The batch filter
 //
 //	I24 once Config.Filter is set, no read returns a record that it removes, and no such record is written
-//	I25 unless FilterPending, no file of the log has such a record, also after a crash
+//	I25 unless FilterPending, no file of the log has such a record, also after a crash, or a start with older copies of its files
 //	I26 ReadRecords returns every record that Read does; from a filtered log, a copy of one, or with NoEmptyBatch, it returns an
 //	    empty batch only if no record follows it below the limit
 //
@@ -68,6 +69,7 @@
 //	    and a log that cannot prove to have all the rest is not Whole
 //	I36 once a log is Whole again, its producers, transaction indexes and epochs are those of its batches; until then, it lists no
 //	    aborted transactions that damage may have made incomplete
+//	I37 a file that begins with another batch than its segment did is not read, rewritten, uploaded or expired by its timestamps
 //
 // A log that was closed cleanly keeps no file open: whatever changes its active segment calls openActive first.
 //

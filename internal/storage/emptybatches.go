@@ -124,7 +124,7 @@ func markEmptyBatches(l *Log) error {
 	if l.filter.marked() {
 		return nil
 	}
-	return l.filter.store("")
+	return l.filter.store(filterMark{})
 }
 
 // mayHaveEmptyBatches is false for what this process has written after a segment's last empty batch.

@@ -146,6 +146,11 @@ func (l *Log) ExpireRecords(hw Offset) error {
 	if err := l.usable(); err != nil || l.truncations.Load() != truncations {
 		return err
 	}
+	for _, s := range l.list() {
+		if from := max(s.base, l.StartOffset()); from < first && l.mayBeForeign(s) {
+			first = from
+		}
+	}
 	var rollErr error // a full disk must not keep expired records readable
 	if s := l.active.seg; first > s.base && s.size.Load() > 0 {
 		// This also takes a producer snapshot, so that recovery does not need the batches below the start.

@@ -53,6 +53,15 @@ const filteredReadMax = 1 << 20
 // FilterPending reports whether the log's files may still hold records that Config.Filter removes.
 func (l *Log) FilterPending() bool { return l.filter.pending(l.config.Load().Filter) }
 
+// FilterMissed is FilterPending, but false if the filter was applied, and only some segments have to be checked again.
+func (l *Log) FilterMissed() bool { return l.filter.missed(l.config.Load().Filter) }
+
+// IsFiltered reports whether a segment needs no scan although filter is pending, because an earlier scan has read it.
+func (r Rewrite) IsFiltered(s *Segment, filter BatchFilter) bool {
+	mark := r.log.filter.mark.Load()
+	return mark.isOf(filter) && mark.unchanged[s]
+}
+
 // DistrustFilterMark makes the filter pending again, because a scan has found one of its records.
 func (h Locked) DistrustFilterMark() error {
 	return h.log.diskError(h.log.filter.distrust())
@@ -89,7 +98,7 @@ func (r Rewrite) FinishFilter(filter BatchFilter) error {
 	if err != nil {
 		return err
 	}
-	return l.WithLock(func(Locked) error { return l.filter.store(filter.Fingerprint()) })
+	return l.WithLock(func(h Locked) error { return l.filter.store(markFor(h.View, filter)) })
 }
 
 // CheckRoom returns a *DiskFullError unless a temporary copy of size bytes leaves as much again for appends.

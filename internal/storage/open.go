@@ -8,7 +8,6 @@ import (
 	"path"
 	"sort"
 	"strings"
-	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -25,7 +24,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	dir := logfile.NewDir(o.FS, path.Clean(o.Dir))
 	if o.Expected != nil {
 		o.Expected = new(*o.Expected)
-		o.Expected.Partition, o.Expected.Tiered = o.Partition.Partition, o.Config.Tiered
+		o.Expected.TopicID, o.Expected.Partition, o.Expected.Tiered = o.TopicID, o.Partition.Partition, o.Config.Tiered
 		o.LogStart = o.Expected.Start
 	}
 	l := &Log{
@@ -70,6 +69,9 @@ func OpenLog(o LogOptions) (*Log, error) {
 	}
 	if err == nil {
 		err = op.settleDoubt()
+	}
+	if err == nil && o.Config.Filter != nil {
+		err = op.checkFilterMark(o.Config.Filter)
 	}
 	if err == nil && o.Journal != nil && o.Config.Durable() { // after a killed process, the last records may be only in memory
 		err = l.Flush()
@@ -472,9 +474,9 @@ func (op *loader) deriveState() error {
 	start := max(op.logStart, segs[0].base)
 	if cfg.Tiered {
 		start = op.logStart // the RemoteTier corrects an old checkpoint
-	} else if op.expected != nil && op.expected.LeftRemote && op.logStart < start {
+	} else if op.files.WasTiered(op.expected) && op.logStart < start {
 		start = op.logStart
-		op.remote.leftAt.Store(new(time.Now()))
+		op.remote.left.Store(true)
 	}
 	op.epochs.truncateFromEnd(op.end)
 	op.epochs.truncateFromStart(start)

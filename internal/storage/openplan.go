@@ -28,6 +28,8 @@ func (op *loader) probeSegments() error {
 			if namesAnother := s.KnownCRC == 0 && op.mark.ActiveCRC != 0; namesAnother && s.Size > 0 && op.expected.Replicated {
 				op.RequestScrub() // only the other replicas can tell a foreign file from an outdated mark
 			}
+		} else if !op.files.HasList && segs[len(segs)-1].Size > 0 { // the mark should name a later segment
+			s.KnownCRC = op.mark.CRCOf(s.Base)
 		}
 		needsEnd := closed && s.Listed == nil
 		s.Unsynced = op.hasRollMark(s.Base)
@@ -85,7 +87,7 @@ func (op *loader) applyPlan() error {
 	if inv.ListFault != nil {
 		op.event(EventRecover, -1, "the list of segments is not used: %v", inv.ListFault)
 	}
-	op.catalog.load(op.partition.Partition, inv, op.expected != nil && op.expected.Replicated)
+	op.catalog.load(op.topicID, op.partition.Partition, inv, op.expected)
 	op.plan = inv.Plan(op.expected)
 	_, op.lostActive = inv.MissingActive()
 	if !slices.ContainsFunc(op.plan, func(v logfile.Verdict) bool { return v.Fill || v.Fault != nil }) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -28,8 +29,12 @@ func (op *loader) checkPartitionMark() error {
 	if i := slices.IndexFunc(marks, func(m logfile.PartitionMark) bool { return m.Partition != own.Partition }); i >= 0 {
 		return &MisplacedError{TopicPartition{Topic: op.partition.Topic, Partition: marks[i].Partition}}
 	}
+	marks, err := op.checkTopicOfMarks(marks)
+	if err != nil {
+		return err
+	}
 	if len(marks) == 0 {
-		if _, err := logfile.Touch(op.dir.FS, op.dir.Path(own.Name())); err != nil && !vfs.Exhausted(err) { // else the next start does
+		if err := op.writeMark(own); err != nil {
 			return err
 		}
 		marks, op.lostMark = append(marks, own), op.expected != nil
@@ -44,6 +49,53 @@ func (op *loader) checkPartitionMark() error {
 	}
 	op.renamesUnsynced = op.mark.ActiveCRC != 0
 	return op.renameMark(own)
+}
+
+// checkTopicOfMarks removes the marks of other topics, and returns the rest. If the only mark is foreign, so is the segment that it
+// names. A mark with another CRC then takes its place, so that this start and every later one refuse that segment.
+func (op *loader) checkTopicOfMarks(marks []logfile.PartitionMark) (own []logfile.PartitionMark, _ error) {
+	if op.wantID == (kmeta.UUID{}) {
+		return marks, nil
+	}
+	for _, m := range marks {
+		content, err := logfile.ReadAtMost(op.dir.FS, op.dir.Path(m.Name()), partMetaBytesMax)
+		if err != nil {
+			op.event(EventRecover, -1, "the topic of %s is not checked: %v", m.Name(), err)
+			own = append(own, m)
+			continue
+		}
+		switch id, valid := parseMarkContent(content); {
+		case !valid:
+			own, err = append(own, m), op.writeMark(m)
+		case id == op.wantID:
+			own = append(own, m)
+		case len(marks) == 1 && m.ActiveCRC != 0:
+			refusing := logfile.PartitionMark{Partition: m.Partition, ActiveBase: m.ActiveBase, ActiveCRC: ^m.ActiveCRC}
+			own, err = append(own, refusing), errors.Join(op.writeMark(refusing), op.dir.Remove(m.Name()))
+		default:
+			err = op.dir.Remove(m.Name())
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return own, nil
+}
+
+// markContent is the topic id twice, so that a damaged mark does not pass for that of another topic.
+func markContent(id kmeta.UUID) []byte { return slices.Concat(id[:], id[:]) }
+
+func parseMarkContent(content []byte) (id kmeta.UUID, valid bool) {
+	copy(id[:], content)
+	return id, id != (kmeta.UUID{}) && slices.Equal(content, markContent(id))
+}
+
+// writeMark does not fsync, and accepts a full disk: the next start writes a mark that is missing or incomplete.
+func (op *loader) writeMark(m logfile.PartitionMark) error {
+	if err := op.dir.Write(m.Name(), markContent(op.wantID), false); !vfs.Exhausted(err) {
+		return err
+	}
+	return nil
 }
 
 // markFirstBatch must succeed before the first batch is written to the active segment. mu is held.

@@ -50,7 +50,7 @@ type ReadOptions struct {
 	RemoteDeadline time.Time
 	// NoEmptyBatch makes ReadRecords search for empty batches also in a log that is not known to have been erased.
 	NoEmptyBatch bool
-	// TrustWritten returns the batches that this process wrote without verifying them, however old they are.
+	// TrustWritten returns the batches that this process wrote without verifying them, however old they are. It does not trust their file.
 	TrustWritten bool
 	// Queued makes a read that is not at the end of the log take turns with the others of its disk. See vfs.View.Queued.
 	Queued bool
@@ -71,6 +71,9 @@ func (l *Log) Read(offset Offset, o ReadOptions) (d Data, err error) {
 		d, err = l.read(segs, offset, o)
 		return err
 	})
+	if filter != nil && d.held != nil && d.held.Damaged() { // it may be a copy from before the erasure
+		pending = true
+	}
 	if err == nil && d.Size > 0 && (pending || (filter != nil && d.Remote())) {
 		if err = l.hideFiltered(&d, filter); err != nil {
 			d.Release()
@@ -201,6 +204,10 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 		}
 		if sound < want.to {
 			n = sound - first.Pos
+		}
+	} else if !l.metadata && !s.isFresh(first.Pos) { // no CRC shows the reader that the file is another one; keeps I37
+		if err := l.checkIdentity(s, f); err != nil {
+			return d, false, err
 		}
 	}
 	return Data{

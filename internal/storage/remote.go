@@ -64,7 +64,7 @@ var ErrRemoteNotLoaded = errors.New("__remote_log_metadata is not loaded yet")
 type remoteLink struct {
 	partition TopicPartition
 	tier      atomic.Pointer[RemoteTier]
-	leftAt    atomic.Pointer[time.Time] // see LeftRemote
+	left      atomic.Bool // see LeftRemote
 }
 
 // attach returns the tier. The first call creates it.
@@ -126,13 +126,10 @@ func (l *Log) RemoteConfirmedEnd() Offset { return l.remote.confirmedEnd(l.Local
 // CauseLeftRemote is why a log that is no longer tiered starts at its local segments.
 const CauseLeftRemote = "remote.storage.enable was turned off"
 
-// LeftRemote reports whether the log is no longer tiered but starts before its local segments, and for how long.
-func (l *Log) LeftRemote() (ago time.Duration, left bool) {
-	at := l.remote.leftAt.Load()
-	if at == nil || l.Tiered() || l.FirstBaseOffset() <= l.StartOffset() {
-		return 0, false
-	}
-	return time.Since(*at), true
+// LeftRemote reports whether the log is no longer tiered but starts before its local segments. A leader then raises the start, and a
+// follower needs a Backfill.
+func (l *Log) LeftRemote() bool {
+	return l.remote.left.Load() && !l.Tiered() && l.StartOffset() < l.FirstBaseOffset()
 }
 
 // leaveRemote makes the log start at its local segments.
@@ -140,7 +137,7 @@ func (l *Log) leaveRemote() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.remote.forget()
-	l.remote.leftAt.Store(new(time.Now()))
+	l.remote.left.Store(true)
 	if l.usable() != nil || l.permitted(Limits{}).Start < l.FirstBaseOffset() { // only the leader proposes that
 		return
 	}

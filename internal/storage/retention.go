@@ -38,6 +38,8 @@ func (v *retentionView) end(i int) Offset {
 	return v.l.EndOffset()
 }
 
+const retentionMsKey = "retention.ms"
+
 var retentionPolicies = []retentionPolicy{
 	{
 		name:    "log start offset",
@@ -55,7 +57,7 @@ var retentionPolicies = []retentionPolicy{
 		},
 	},
 	sizePolicy("retention.bytes", false, func(c *Config) int64 { return c.RetentionBytes }),
-	agePolicy("retention.ms", false, func(c *Config) int64 { return c.RetentionMs }),
+	agePolicy(retentionMsKey, false, func(c *Config) int64 { return c.RetentionMs }),
 	sizePolicy("local.retention.bytes", true, func(c *Config) int64 { return c.LocalRetentionBytes }),
 	agePolicy("local.retention.ms", true, func(c *Config) int64 { return c.LocalRetentionMs }),
 	{
@@ -163,7 +165,7 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		if err != nil {
 			return 0, err
 		}
-		if cause == "" {
+		if cause == "" || (p.name == retentionMsKey && l.mayBeForeign(s)) {
 			break
 		}
 		causes = append(causes, cause)

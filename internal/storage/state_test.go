@@ -126,7 +126,7 @@ func TestFilterStateRemembersOneFilter(t *testing.T) {
 		t.Error("a new log must have every filter pending, and no mark")
 	}
 	reopened := &filterState{dir: dir}
-	if err := errors.Join(f.store(first.name), reopened.load()); err != nil {
+	if err := errors.Join(f.store(filterMark{fingerprint: first.name}), reopened.load()); err != nil {
 		t.Fatal(err)
 	}
 	if reopened.pending(first) || !reopened.pending(second) {

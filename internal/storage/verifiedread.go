@@ -54,9 +54,12 @@ func (l *Log) trusts(s *Segment, pos int64, o ReadOptions) bool {
 		return true
 	case s.Damaged(), pos < s.writtenFrom:
 		return false
-	case o.TrustWritten:
-		return true
 	}
+	return o.TrustWritten || s.isFresh(pos)
+}
+
+// isFresh reports whether the batches from pos on were appended a moment ago.
+func (s *Segment) isFresh(pos int64) bool {
 	ring := s.ring.Load()
 	return ring != nil && ring.fresh.includes(pos)
 }

@@ -1,4 +1,5 @@
 // Package scrub reads a broker's replicated partitions in the background, and repairs the damaged segments of all its logs.
+// It also copies back the records that a follower lacks because its topic has left remote storage.
 //
 //	I1  a repair takes a batch only from a copy that has it in the same leader epoch, and asks brokers in the current epoch
 //	I2  all scans share one rate limit; a suspect partition does not wait for the periodic pass

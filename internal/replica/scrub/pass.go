@@ -105,6 +105,9 @@ func (s *Scrubber) scan(ctx context.Context, p *replica.Partition, first, end st
 
 // scanSegment marks a segment as damaged if it cannot be opened, has an invalid batch, or has a gap that the metadata does not permit.
 func (s *Scrubber) scanSegment(ctx context.Context, p *replica.Partition, log *storage.Log, segment *storage.Segment) error {
+	if err := log.WithLock(func(h storage.Locked) error { return h.CheckIdentity(segment) }); err != nil && segment.Unproven() {
+		return nil // the scan below meets any other error again
+	}
 	found, err := verifySegment(ctx, log, segment, func(n int) error {
 		s.bytes.Add(int64(n))
 		return s.limiter.Wait(ctx, n)
@@ -135,7 +138,8 @@ func (s *Scrubber) scanSegment(ctx context.Context, p *replica.Partition, log *s
 // remote storage or every other replica answers with records there.
 func (s *Scrubber) onlyHere(ctx context.Context, p *replica.Partition, gap CorruptRange) (bool, error) {
 	sources := s.sources(p, p.Metadata())
-	if gap.Pos < gap.segment.Size() || gap.From < s.o.Logs.CleanedTo(p.TopicPartition()) || len(sources) == 0 {
+	mayBeCompacted := (p.Log().Config().Compact && p.Log().Rewriting()) || gap.From < s.o.Logs.CleanedTo(p.TopicPartition())
+	if gap.Pos < gap.segment.Size() || mayBeCompacted || len(sources) == 0 {
 		return false, nil
 	}
 	allHave := true

@@ -144,8 +144,11 @@ func (w *repairWriter) keep(from, to int64) error {
 	return errors.Join(fault, err)
 }
 
-// add verifies a batch and appends it to the copy.
+// add verifies a batch and appends it to the copy, without erased records: another replica may not have erased them yet, and the damaged
+// file may be an older one.
 func (w *repairWriter) add(e record.Entry) error {
+	cfg := w.l.Config()
+	e = cfg.Filtered(w.l.Partition().Partition, e)
 	if err := cmp.Or(w.ctx.Err(), e.Check()); err != nil {
 		return err
 	}
@@ -155,12 +158,6 @@ func (w *repairWriter) add(e record.Entry) error {
 	}
 	w.hasMarkers = w.hasMarkers || (e.Magic() == 2 && e.Batch().IsControl())
 	return w.out.Append(e)
-}
-
-// addFetched is add for a batch of another replica, which may not know of the log's filter yet.
-func (w *repairWriter) addFetched(e record.Entry) error {
-	cfg := w.l.Config()
-	return w.add(cfg.Filtered(w.l.Partition().Partition, e))
 }
 
 // checkFits returns an error unless another replica's batch can be one of those in d. Two logs that have an offset in the same
@@ -197,7 +194,7 @@ func (w *repairWriter) copyExactly(d CorruptRange, fetch Fetcher) error {
 		if err := w.checkFits(e, d); err != nil {
 			return err
 		}
-		if err := w.addFetched(e); err != nil {
+		if err := w.add(e); err != nil {
 			return err
 		}
 		gaps = gaps || e.BaseOffset() > next

@@ -118,7 +118,7 @@ func (m *merger) run() error {
 		}
 		switch {
 		case e != nil:
-			next, err = e.LastOffset()+1, m.addFetched(e)
+			next, err = e.LastOffset()+1, m.add(e)
 		case skips, m.gapPermitted(): // compaction or an earlier loss has removed the rest
 			return nil
 		default:

@@ -79,6 +79,7 @@ func (s *Scrubber) Run(ctx context.Context) {
 	loops.Go(func() { s.runSuspects(ctx) })
 	loops.Go(func() { s.runComparisons(ctx) })
 	loops.Go(func() { s.askAgain(ctx) })
+	loops.Go(func() { s.runBackfills(ctx) })
 	loops.Wait()
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -79,5 +80,27 @@ func TestABatchOutOfOrderStopsTheCleaning(t *testing.T) {
 	_, _, err = round.run(t.Context(), k.l, 0, segs[len(segs)-1].BaseOffset(), k.now)
 	if !errors.As(err, new(*storage.CorruptError)) || k.l.LogSegments()[0] != segs[0] || !k.l.TakeScrubRequest() {
 		t.Errorf("the cleaning ends with %v, and the segments %v", err, k.l.Segments())
+	}
+}
+
+// The scrub takes a gap beyond the cleaner's checkpoint for a lost file, if no other replica has it.
+func TestARoundThatCleanupPolicyEndsSaysHowFarItCame(t *testing.T) {
+	k := newKeyedLog(t, 2)
+	k.write(50)
+	storagetest.Must(t, k.l.Close())
+	o := storagetest.Options(k.mem, k.cfg)
+	o.Events = func(e storage.Event) {
+		if e.Kind == storage.EventCompact {
+			k.cfg.Compact = false
+			k.l.SetConfig(k.cfg)
+		}
+	}
+	k.l = must.Get(storage.OpenLog(o))
+	defer k.l.Abandon()
+	p := planClean(k.now, must.Get(viewOf(k.l, -1, k.l.EndOffset())))
+	round := cleanRound{memory: 1 << 20, loadFactor: 0.9}
+	end, _, err := round.run(t.Context(), k.l, p.First, p.Limit, k.now)
+	if want := k.l.LogSegments()[1].BaseOffset(); !errors.Is(err, storage.ErrCleaningAborted) || end != want {
+		t.Errorf("the log is clean up to %d, want %d: %v", end, want, err)
 	}
 }

@@ -373,6 +373,9 @@ func (c *Cleaner) clean(ctx context.Context, round *cleanRound, d candidate, wor
 		c.log.Info("cleaned a log", "partition", h.Log().Partition().String(), "thread", worker,
 			"because", d.plan.Why, "did", stats.String(), "took", took.Round(time.Millisecond))
 	case errors.Is(err, storage.ErrCleaningAborted) || ctx.Err() != nil:
+		if end > d.plan.First {
+			c.checkpoint(h, end)
+		}
 		c.log.Info("compaction was aborted", "partition", h.Log().Partition().String(), "cause", err)
 		c.updateStatus(h, func(s *Status) { s.RetryAt = time.Now().Add(retryMin) })
 	default:

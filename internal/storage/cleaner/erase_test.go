@@ -22,6 +22,7 @@ import (
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
@@ -99,11 +100,19 @@ func TestEraseModel(t *testing.T) {
 				if pending {
 					happened["a restart with a pending erasure"] = true
 				}
+				missed, closes := k.l.FilterMissed(), step%2 == 0
+				if closes {
+					storagetest.Must(t, k.l.Close())
+				}
 				k.l.Abandon()
 				k.l = storagetest.Open(t, k.mem, k.cfg)
+				// After a crash, the segments that have changed since the erasure are read again.
+				if k.l.FilterMissed() != missed || (closes && k.l.FilterPending() != pending) {
+					t.Fatalf("%s: a restart changed whether the erasure is pending", when)
+				}
 				for _, want := range producers {
-					if got, _ := k.l.Producers().Get(want.ProducerID); got.LastSequence != want.LastSequence || k.l.FilterPending() != pending {
-						t.Fatalf("%s: a restart changed %+v to %+v, or whether the erasure is pending", when, want, got)
+					if got, _ := k.l.Producers().Get(want.ProducerID); got.LastSequence != want.LastSequence {
+						t.Fatalf("%s: a restart changed %+v to %+v", when, want, got)
 					}
 				}
 			case 3:
@@ -210,6 +219,34 @@ func TestEraseGoesOnPastACorruptSegment(t *testing.T) {
 	if n, err := CountFiltered(k.l, erasedkeys.Of(k.l).Filter(k.l.Partition().Partition)); n != 0 || err == nil {
 		t.Fatalf("a scan finds %d records, and %v", n, err)
 	}
+}
+
+// keeps storage I25
+func TestAnErasureCountsOnlyForTheSegmentsThatItHasRead(t *testing.T) {
+	k := newKeyedLog(t, 3)
+	k.write(40)
+	storagetest.Must(t, k.l.Roll(), k.l.Close())
+	older := map[string][]byte{}
+	for _, name := range storagetest.FileNames(k.mem, k.l.Dir()) {
+		older[k.l.Dir()+"/"+name] = must.Get(vfs.ReadFile(k.mem, k.l.Dir()+"/"+name))
+	}
+	k.l = storagetest.Open(t, k.mem, k.cfg)
+	k.request(new([]*erasedkeys.Request), "k1")
+	storagetest.Must(t, ApplyFilter(t.Context(), k.l, nil), k.l.Close())
+	for name, content := range older {
+		storagetest.Must(t, vfs.WriteFile(k.mem, name, content))
+	}
+	for range 2 { // a clean stop does not vouch for them either
+		k.l = storagetest.Open(t, k.mem, k.cfg)
+		k.checkErased(k.l, "with the older files")
+		storagetest.Must(t, k.l.Close())
+	}
+	k.l = storagetest.Open(t, k.mem, k.cfg)
+	defer k.l.Abandon()
+	if storagetest.Must(t, ApplyFilter(t.Context(), k.l, nil)); k.l.FilterPending() {
+		t.Fatal("the erasure is still pending")
+	}
+	k.checkFiles(k.l, k.mem, "erased again")
 }
 
 // BenchmarkErase has the logs of BenchmarkClean. scan finds none of 10,000 keys, and rewrite some in every segment.

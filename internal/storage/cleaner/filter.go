@@ -36,6 +36,9 @@ func ApplyFilter(ctx context.Context, l *storage.Log, pace func(bytes int) error
 	f := filter.Files(l.Partition().Partition, pace)
 	var failed error
 	for _, s := range rewrite.Segments {
+		if rewrite.IsFiltered(s, filter) {
+			continue
+		}
 		n, err := countIn(l, rewrite.View, s, f)
 		if err == nil && n > 0 {
 			err = rewriteWithout(l, rewrite, s, f)
@@ -95,6 +98,12 @@ func segmentError(l *storage.Log, s *storage.Segment, err error) error {
 }
 
 func rewriteWithout(l *storage.Log, rewrite storage.Rewrite, s *storage.Segment, f storage.FileFilter) error {
+	if err := l.WithLock(func(h storage.Locked) error { return h.CheckIdentity(s) }); err != nil {
+		return err
+	}
+	if s.Damaged() { // its copy would count as sound
+		return fmt.Errorf("%s is damaged, and its repair will leave the erased records out", s.FileName())
+	}
 	if err := storage.CheckRoom(l, s.Size()); err != nil {
 		return err
 	}

@@ -62,7 +62,7 @@ const writeBufferBytes = 256 << 10
 
 // run cleans the dirty section [first, limit) of l, where limit is the base offset of the first uncleanable segment. It
 // returns the offset up to which the log is now clean. storage.ErrCleaningAborted means that the log changed meanwhile,
-// and is no failure.
+// and is no failure. With an error the offset is 0, unless cleanup.policy has ended the round.
 func (c *cleanRound) run(ctx context.Context, l Log, first, limit Offset, now int64) (Offset, Stats, error) {
 	compaction, err := l.BeginCompaction(limit)
 	if err != nil {
@@ -101,7 +101,11 @@ func (c *cleanRound) run(ctx context.Context, l Log, first, limit Offset, now in
 		return 0, c.stats, err
 	}
 	if err := c.rewriteAll(groups, txns, end, legacyHorizon); err != nil {
-		return 0, c.stats, err
+		if l.Config().Compact || compaction.Truncated() {
+			return 0, c.stats, err
+		}
+		// No later round will pass the gaps that this one has left, and the scrub would take them for lost files.
+		return min(compaction.ReplacedTo(), end), c.stats, err
 	}
 	compaction.SetCleanedTo(end)
 	return end, c.stats, nil

@@ -50,10 +50,10 @@ func (m *Manager) SetCleaner(cfg cleaner.Settings) { m.cleaner.Reconfigure(cfg) 
 // CleanerStatuses lists the partitions that the cleaner has tried, in no order.
 func (m *Manager) CleanerStatuses() []cleaner.Status { return m.cleaner.Statuses() }
 
-// compacted lists the idle and whole logs whose cleanup.policy includes compact.
+// compacted lists the idle and whole logs whose cleanup.policy includes compact. One that awaits a backfill must keep its tombstones.
 func (m *Manager) compacted() (all []cleaner.Partition) {
 	for _, h := range m.logsIn(nil, nil) {
-		if h.log.Config().Compact && !h.log.Rewriting() && h.log.Whole() {
+		if h.log.Config().Compact && !h.log.Rewriting() && h.log.Whole() && !h.log.LeftRemote() {
 			all = append(all, cleanable{m, h})
 		}
 	}

@@ -8,8 +8,8 @@ import (
 
 const partitionMarkPrefix = ".quire-partition-"
 
-// A PartitionMark is the name of an empty file in a partition's directory. partition.metadata has only the topic id, so nothing else
-// shows that two directories of a topic have changed places. Kafka ignores the file.
+// A PartitionMark is the name of a file in a partition's directory. partition.metadata has only the topic id, so nothing else
+// shows that two directories of a topic have changed places. The file holds the topic id, or nothing if 0.6.0 created it. Kafka ignores it.
 type PartitionMark struct {
 	Partition int32
 	// ActiveCRC is that of the first batch of the segment at ActiveBase, the last one that was written to. It is 0 if unknown.

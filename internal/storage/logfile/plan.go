@@ -4,16 +4,18 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/private"
 )
 
 // Expected is what the metadata says of a log.
 type Expected struct {
 	private.LogLimits
+	TopicID   kmeta.UUID
 	Partition int32
 	// Tiered means that the first records may be in remote storage only.
 	Tiered bool
-	// LeftRemote means that the topic may have been tiered until recently. The leader then raises the start to its first local offset.
+	// LeftRemote means that the topic may have been tiered until recently. It stands in for List.Tiered in a list of 0.6.0.
 	LeftRemote bool
 	// Replicated means that another replica can replace this one. A single replica is not doubted without proof of damage.
 	Replicated bool
@@ -36,7 +38,7 @@ const batchOffsetsMax = 1 << 20
 //	the segment                                              verdict
 //	--------------------------------------------------------------------------------------
 //	(*)  ends at or below the start                          sound, or forgotten if missing
-//	(*)  has the list of another partition                   unproven
+//	(*)  has the list of another topic or partition          unproven
 //	(*)  begins with another valid batch than it did         unproven
 //	     is listed, and missing or short                     damaged, filled with zeros
 //	(**) is listed with another size, below PurgedTo         unproven
@@ -63,10 +65,15 @@ func (inv *Inventory) Plan(want *Expected) (plan []Verdict) {
 	if base, missing := inv.MissingActive(); missing {
 		plan = append(plan, Verdict{ListedSegment: ListedSegment{Base: base}, Fill: true})
 	}
-	if want == nil || want.Tiered || (want.LeftRemote && inv.HasList) || len(plan) == 0 || plan[0].Base <= want.Start {
+	if want == nil || want.Tiered || inv.WasTiered(want) || len(plan) == 0 || plan[0].Base <= want.Start {
 		return plan
 	}
 	return append([]Verdict{MissingBeginning(want.Start, plan[0].Base)}, plan...)
+}
+
+// WasTiered reports whether local retention explains why the log begins after its start.
+func (inv *Inventory) WasTiered(want *Expected) bool {
+	return want != nil && inv.HasList && (inv.List.Tiered || (inv.List.Topic == 0 && want.LeftRemote))
 }
 
 // MissingBeginning returns the damaged segment that stands in for the offsets from start up to a log's first segment.
@@ -96,6 +103,8 @@ func (inv *Inventory) judge(i int, want *Expected) Verdict {
 	switch {
 	case want != nil && 0 < v.End && v.End <= want.Start:
 		v.Health, v.Fill = Sound, false
+	case want != nil && inv.List.OfAnotherTopic(want.TopicID):
+		return faulty(Unproven, errors.New("the list of segments is that of another topic"))
 	case want != nil && inv.HasList && inv.List.Partition >= 0 && inv.List.Partition != want.Partition:
 		return faulty(Unproven, fmt.Errorf("the list of segments is that of partition %d", inv.List.Partition))
 	case want != nil && s.KnownCRC != 0 && s.FirstCRC != 0 && s.FirstCRC != s.KnownCRC:

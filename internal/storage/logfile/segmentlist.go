@@ -7,16 +7,19 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 )
 
 // SegmentList is the file that lists a log's closed segments. Kafka and older releases do not maintain it, so it must not outlive
 // their start. They remove every file that ends in .cleaned, and with the highest offset in its name they remove no .swap file for it.
 //
-// It is big-endian: a header, an entry for each segment in ascending order, and the inverted CRC-32 of all that.
+// It is big-endian: a header, an entry for each segment in ascending order, a trailer, and the inverted CRC-32 of all that.
 //
-//	header  version int8 (-1), partition int32, cleaned to int64
-//	entry   base int64, end int64, size int64, health int8, CRC of the first batch uint32
+//	header   version int8 (-1), partition int32, cleaned to int64
+//	entry    base int64, end int64, size int64, health int8, CRC of the first batch uint32
+//	trailer  2^63-2 int64, 2^63-1 int64, topic hash int64, -1 int8, flags uint32 (1: tiered)
 //
+// 0.6.0 wrote no trailer. It reads one as a Replacing entry that covers no file, and so ignores it.
 // 0.5.0 wrote no header, and entries without the CRC. It takes a list of this format for a damaged one, and replaces it.
 const SegmentList = "09223372036854775807.segments" + CleanedSuffix
 
@@ -29,12 +32,31 @@ type List struct {
 	Partition int32  // -1 if unknown
 	CleanedTo Offset // the segments are compacted at most up to here
 	Segments  []ListedSegment
+	Topic     TopicHash // 0 if the list has no trailer
+	// Tiered means that local retention may have deleted the segments before these, whatever the topic's settings are now.
+	Tiered bool
 }
 
-// Equal takes nil for a list that does not exist.
+// A TopicHash is 63 bits of a topic id. It is 0 for an unknown topic.
+type TopicHash int64
+
+// HashTopic returns the hash of a topic id.
+func HashTopic(id kmeta.UUID) TopicHash {
+	return TopicHash((binary.BigEndian.Uint64(id[:8]) ^ binary.BigEndian.Uint64(id[8:])) & math.MaxInt64)
+}
+
+// OfAnotherTopic reports whether the list is known to belong to a topic with another id.
+func (l *List) OfAnotherTopic(id kmeta.UUID) bool {
+	return l.Topic != 0 && id != (kmeta.UUID{}) && l.Topic != HashTopic(id)
+}
+
+// Equal takes nil for a list that does not exist. It compares the trailers only if both lists have one.
 func (l *List) Equal(other *List) bool {
 	if l == nil || other == nil {
 		return l == other
+	}
+	if l.Topic != 0 && other.Topic != 0 && l.trailer() != other.trailer() {
+		return false
 	}
 	return l.Partition == other.Partition && l.CleanedTo == other.CleanedTo && slices.Equal(l.Segments, other.Segments)
 }
@@ -46,6 +68,20 @@ type listHeader struct {
 	Version   int8
 	Partition int32
 	CleanedTo Offset
+}
+
+const (
+	trailerBase = math.MaxInt64 - 1
+	tieredFlag  = 1
+)
+
+// trailer returns the entry that has the bytes of the list's trailer.
+func (l *List) trailer() ListedSegment {
+	t := ListedSegment{Base: trailerBase, End: trailerBase + 1, Size: int64(l.Topic), Health: Replacing}
+	if l.Tiered {
+		t.FirstCRC = tieredFlag
+	}
+	return t
 }
 
 // A ListedSegment is a closed segment whose bytes were fsynced.
@@ -98,9 +134,9 @@ func WriteSpareList(d *Dir, list *List) error {
 }
 
 func (l *List) encode() ([]byte, error) {
-	b := make([]byte, 0, (len(l.Segments)+1)*binary.Size(ListedSegment{}))
+	b := make([]byte, 0, (len(l.Segments)+2)*binary.Size(ListedSegment{}))
 	b, err := binary.Append(b, binary.BigEndian, listHeader{listVersion, l.Partition, l.CleanedTo})
-	for _, s := range l.Segments { // each roll pays for this, so it avoids reflection
+	for _, s := range append(slices.Clip(l.Segments), l.trailer()) { // each roll pays for this, so it avoids reflection
 		b = binary.BigEndian.AppendUint64(b, uint64(s.Base))
 		b = binary.BigEndian.AppendUint64(b, uint64(s.End))
 		b = binary.BigEndian.AppendUint64(b, uint64(s.Size))
@@ -132,7 +168,12 @@ func parseSegmentList(b []byte) (List, error) {
 		if s.Base < next || s.End <= s.Base || s.Size < 0 || s.Health < Replacing || s.Health > Unproven {
 			return List{}, Malformed("%s has the invalid entry %+v", SegmentList, s)
 		}
-		list.Segments, next = append(list.Segments, s), s.End
+		next = s.End
+		if s.Base == trailerBase {
+			list.Topic, list.Tiered = TopicHash(s.Size), s.FirstCRC&tieredFlag != 0
+		} else {
+			list.Segments = append(list.Segments, s)
+		}
 	}
 	return list, nil
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"hash/crc32"
 	"math"
+	"reflect"
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -14,16 +15,21 @@ import (
 func TestSegmentListBytes(t *testing.T) {
 	d := NewDir(vfs.NewMem(), "t-0")
 	must.Succeed(t, d.FS.MkdirAll(d.Name(), 0o755))
-	must.Succeed(t, WriteSegmentList(d, &List{3, 8, []ListedSegment{{Base: 7, End: 9, Size: 4096, Health: Damaged, FirstCRC: 5}}}))
+	written := List{3, 8, []ListedSegment{{Base: 7, End: 9, Size: 4096, Health: Damaged, FirstCRC: 5}}, 6, true}
+	must.Succeed(t, WriteSegmentList(d, &written))
 	b, err := vfs.ReadFile(d.FS, d.Path(SegmentList))
 	must.Succeed(t, err)
 	const entryOf050 = "0000000000000007" + "0000000000000009" + "0000000000001000" + "01"
 	old := must.Get(hex.DecodeString(entryOf050))
 	list := must.Get(parseSegmentList(binary.BigEndian.AppendUint32(old, ^crc32.ChecksumIEEE(old))))
-	if !list.Equal(&List{-1, math.MaxInt64, []ListedSegment{{Base: 7, End: 9, Size: 4096, Health: Damaged}}}) {
+	if !list.Equal(&List{-1, math.MaxInt64, []ListedSegment{{Base: 7, End: 9, Size: 4096, Health: Damaged}}, 0, false}) {
 		t.Errorf("a list of 0.5.0 is read as %+v", list)
 	}
-	if got, want := hex.EncodeToString(b[:len(b)-4]), "ff"+"00000003"+"0000000000000008"+entryOf050+"00000005"; got != want {
+	if read := must.Get(parseSegmentList(b)); !reflect.DeepEqual(read, written) {
+		t.Errorf("%+v is read as %+v", written, read)
+	}
+	const trailer = "7ffffffffffffffe" + "7fffffffffffffff" + "0000000000000006" + "ff" + "00000001"
+	if got, want := hex.EncodeToString(b[:len(b)-4]), "ff"+"00000003"+"0000000000000008"+entryOf050+"00000005"+trailer; got != want {
 		t.Errorf("entry = %s, want %s", got, want)
 	}
 	for bit := range 8 * len(b) {

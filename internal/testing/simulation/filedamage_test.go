@@ -247,6 +247,7 @@ func (s *damageSchedule) removeListAndFirstSegment(id int32, topic string) {
 	s.must(err)
 	if len(inventory.Segments) > 1 {
 		s.log.Info("SIMULATION: "+lostBeginning, "node", id, "topic", topic)
+		s.must(dir.Remove(logfile.SpareList))
 		s.must(errors.Join(dir.Remove(logfile.SegmentList), dir.Remove(logfile.Name(inventory.Segments[0].Base, logfile.LogSuffix))))
 	}
 }

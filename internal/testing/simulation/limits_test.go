@@ -205,19 +205,28 @@ func TestAReplicaThatCatchesUpKeepsToTheDiskPercent(t *testing.T) {
 }
 
 func TestLeavingRemoteStorageKeepsWhatTheLeaderHasLocally(t *testing.T) {
-	scenario(t, func(c *cluster) {
-		set := func(key, value string) { c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", key, value)) }
-		c.must(c.remote.MkdirAll("/store", 0o755))
-		c.must(c.configureVia(route{c, C}, kmsg.ConfigResourceTypeBroker, fmt.Sprint(C), "log.local.retention.ms", "1000"))
-		set("remote.storage.enable", "true")
-		c.putSegments("a", "b", "c")
-		c.await("C has deleted a local segment", func() bool { return c.replica(C, "t").Log().FirstBaseOffset() > 0 })
-		set("remote.log.delete.on.disable", "true")
-		set("remote.storage.enable", "false")
-		time.Sleep(30 * time.Second)
-		c.expectStart(0)
-		c.expect("a", "b", "c")
-	}, shrinkingSettings[tieredTopic]...)
+	for _, down := range [][]int32{nil, {C}} {
+		scenario(t, func(c *cluster) {
+			set := func(key, value string) { c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", key, value)) }
+			c.must(c.remote.MkdirAll("/store", 0o755))
+			c.must(c.configureVia(route{c, C}, kmsg.ConfigResourceTypeBroker, fmt.Sprint(C), "log.local.retention.ms", "1000"))
+			set("remote.storage.enable", "true")
+			c.putSegments("a", "b", "c")
+			c.await("C has deleted a local segment", func() bool { return c.replica(C, "t").Log().FirstBaseOffset() > 0 })
+			c.stop(down...)
+			before := c.partition("t").ISREpoch()
+			set("remote.log.delete.on.disable", "true")
+			set("remote.storage.enable", "false")
+			set("remote.log.delete.on.disable", "false")
+			c.heal()
+			c.await("C has copied the records back", func() bool { return c.replica(C, "t").Log().FirstBaseOffset() == 0 })
+			c.expectStart(0)
+			c.expect("a", "b", "c")
+			if c.shows(C, "/events?kind=corrupt", "[]"); down == nil && c.partition("t").ISREpoch() != before {
+				t.Error("the ISR has changed")
+			}
+		}, shrinkingSettings[tieredTopic]...)
+	}
 }
 
 func TestLeavingRemoteStorageWhileTheOnlyReplicaIsDownIsNoLoss(t *testing.T) {
@@ -232,6 +241,7 @@ func TestLeavingRemoteStorageWhileTheOnlyReplicaIsDownIsNoLoss(t *testing.T) {
 		c.stop(A)
 		set("remote.log.delete.on.disable", "true")
 		set("remote.storage.enable", "false")
+		set("remote.log.delete.on.disable", "false")
 		c.heal()
 		time.Sleep(30 * time.Second)
 		if limits, _ := c.partition("t").Limits(); limits.Cause != storage.CauseLeftRemote || len(c.image().Losses()) > 0 {

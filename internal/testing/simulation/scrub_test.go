@@ -171,6 +171,7 @@ func TestScrubFillsAHoleThatNoListShows(t *testing.T) {
 		c.putSegments("a", "b", "c", "d")
 		c.stop(C)
 		c.must(c.hosts[C].fs.Remove("data/t-0/" + logfile.SegmentList))
+		c.must(c.hosts[C].fs.RemoveAll("data/t-0/" + logfile.SpareList))
 		c.must(c.hosts[C].fs.Remove("data/t-0/" + logfile.Name(1, logfile.LogSuffix)))
 		c.start(C)
 		c.await("C has every record", func() bool { return len(c.logOf(C, "t")) == 4 })
@@ -210,6 +211,7 @@ func TestALostListAndFirstSegmentHideNothing(t *testing.T) {
 				c.stop(C, B)
 				end(c, A)
 				c.must(c.hosts[A].fs.RemoveAll("data/t-0/" + logfile.SegmentList))
+				c.must(c.hosts[A].fs.RemoveAll("data/t-0/" + logfile.SpareList))
 				for _, suffix := range logfile.SegmentSuffixes {
 					c.must(c.hosts[A].fs.RemoveAll("data/t-0/" + logfile.Name(0, suffix)))
 				}

@@ -108,6 +108,7 @@ func tierWithoutFirstMetadataSegment(t *testing.T, byKafka bool) {
 	must(t, os.Remove(dir+"/"+tiered.MetadataTopic+"-0/00000000000000000000.log"))
 	if byKafka {
 		must(t, os.Remove(dir+"/"+tiered.MetadataTopic+"-0/"+logfile.SegmentList))
+		must(t, os.RemoveAll(dir+"/"+tiered.MetadataTopic+"-0/"+logfile.SpareList))
 		storagetest.RegisterKafka(t, vfs.OS(), dir)
 	}
 	run(func(cl *kgo.Client, adm *kadm.Client) {
