@@ -29,6 +29,9 @@ func (b *brokerRole) logCallbacks() logdir.ManagerOptions {
 		Limits:        limitKeeper{b},
 		RetentionTime: b.retentionTime,
 		HighWatermark: b.highWatermark,
+
+		ReportLow:        b.reportLow,
+		OthersTakeWrites: b.othersTakeWrites,
 	}
 }
 

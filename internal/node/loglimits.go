@@ -42,18 +42,16 @@ const applyWaitMax = 2 * time.Second
 
 // proposeLimits is replica.Options.ProposeLimits.
 func (b *brokerRole) proposeLimits(ctx context.Context, req *private.LimitsRequest) error {
-	if room, err := b.logs.MakeRoomForMetadata(); err != nil {
-		b.log.Warn("cannot release the reserve of the metadata directory", "error", err)
-	} else if !room && len(req.Proposals) == 0 { // the controller would accept that, because it writes nothing
+	if len(req.Proposals) == 0 && b.logs.MetadataLacksSpace() { // the controller would accept that, because it writes nothing
 		return errors.New("the disk of the metadata log is full")
 	}
-	offset, err := b.quorum.toController.ProposeLimits(ctx, req)
+	resp, err := b.sendLimits(ctx, req)
 	if err != nil {
 		return err
 	}
-	hasResult := func(img *metadata.Image) bool { return img.Offset() >= offset }
+	hasResult := func(img *metadata.Image) bool { return img.Offset() >= resp.Offset }
 	if _, err := b.quorum.metadataLog.State().Await(ctx, func(s metalog.State) bool { return hasResult(s.Image) }); err != nil {
-		return fmt.Errorf("this broker's metadata has not reached offset %d: %w", offset, err)
+		return fmt.Errorf("this broker's metadata has not reached offset %d: %w", resp.Offset, err)
 	}
 	applying, cancel := context.WithTimeout(ctx, applyWaitMax)
 	defer cancel()
@@ -61,4 +59,34 @@ func (b *brokerRole) proposeLimits(ctx context.Context, req *private.LimitsReque
 		return ctx.Err() // the proposer's next attempt finds its deletion permitted
 	}
 	return nil
+}
+
+// sendLimits asks the controller, and once more if this node's full disk may have been in the way.
+func (b *brokerRole) sendLimits(ctx context.Context, req *private.LimitsRequest) (private.LimitsResponse, error) {
+	resp, err := b.quorum.toController.SendLimits(ctx, req)
+	if err != nil && b.logs.MakeRoomForMetadata() {
+		return b.quorum.toController.SendLimits(ctx, req)
+	}
+	return resp, err
+}
+
+// reportLow is logdir.ManagerOptions.ReportLow.
+func (b *brokerRole) reportLow(ctx context.Context, low []private.LowDirectory) {
+	if !b.registered() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, private.LowReportLifetime)
+	defer cancel()
+	req := &private.LimitsRequest{Broker: b.id, BrokerEpoch: b.lifecycle.Epoch(), Low: low, WantStarts: b.quorum.Status().Load().Stalled}
+	resp, err := b.sendLimits(ctx, req)
+	if err != nil {
+		b.log.Debug("cannot report a nearly full disk to the controller", "error", err)
+	} else if err := b.replicas.ApplyLowAnswer(&resp); err != nil {
+		b.log.Error("cannot apply the log start offsets from the controller", "error", err)
+	}
+}
+
+// othersTakeWrites is logdir.ManagerOptions.OthersTakeWrites.
+func (b *brokerRole) othersTakeWrites(tp storage.TopicPartition) bool {
+	return b.replicas == nil || b.replicas.OthersTakeWrites(tp, b.quorum.mayBeOutdated(b.image()))
 }

@@ -2,6 +2,7 @@ package private
 
 import (
 	"math"
+	"time"
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
@@ -47,6 +48,27 @@ type LimitsRequest struct {
 	Broker      int32            `json:"broker"`
 	BrokerEpoch int64            `json:"brokerEpoch"`
 	Proposals   []LimitsProposal `json:"proposals"`
+	// Low makes the request a report, which has no proposals. 0.6.0 ignores it and WantStarts.
+	Low []LowDirectory `json:"low,omitempty"`
+	// WantStarts is set in the report of a broker that cannot append to its metadata log.
+	WantStarts bool `json:"wantStarts,omitempty"`
+}
+
+// A LowDirectory is a log directory that is full or nearly full.
+type LowDirectory struct {
+	ID   kmeta.UUID `json:"id"`
+	Full bool       `json:"full,omitempty"`
+}
+
+// LowReportLifetime is how long a report of low directories counts, and also its answer.
+const LowReportLifetime = 5 * time.Second
+
+// A CommittedStart is the Start of a partition's limits, with its Cause.
+type CommittedStart struct {
+	TopicID   kmeta.UUID    `json:"topicId"`
+	Partition int32         `json:"partition"`
+	Start     record.Offset `json:"start"`
+	Cause     string        `json:"cause,omitempty"`
 }
 
 // A LimitsProposal asks the controller to raise the limits of a partition. It counts only in its leader epoch.
@@ -63,4 +85,8 @@ type LimitsProposal struct {
 type LimitsResponse struct {
 	ErrorCode int16         `json:"errorCode"`
 	Offset    record.Offset `json:"offset"`
+	// Low answers a report with the low directories of the other brokers.
+	Low map[int32][]LowDirectory `json:"low,omitempty"`
+	// Starts answers WantStarts for the broker's replicas.
+	Starts []CommittedStart `json:"starts,omitempty"`
 }

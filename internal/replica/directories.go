@@ -41,7 +41,7 @@ func (p *Partition) unusable(s *state, now time.Time) bool {
 		return true
 	}
 	// The last in-sync replica stays, so that clients can read and delete records. keeps I21
-	return (p.refusedLately(now) || !p.whole(s)) && slices.ContainsFunc(s.meta.ISR, func(id int32) bool { return id != p.nodeID })
+	return (p.yieldsForSpace(s, now) || !p.whole(s)) && slices.ContainsFunc(s.meta.ISR, func(id int32) bool { return id != p.nodeID })
 }
 
 func (p *Partition) refusedLately(now time.Time) bool {

@@ -70,7 +70,7 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 	now := nowMs()
 	appendTime, ahead, dated := int64(-1), int64(0), false
 	if o.Origin == FromClient {
-		if l.diskFull() {
+		if l.DiskFull() {
 			return AppendInfo{}, &DiskFullError{l.partition, ErrDiskWatermark}
 		}
 		if o.Schemas == nil && cfg.Subjects != (SubjectStrategies{}) {
@@ -186,6 +186,9 @@ func (l *Log) rollIfDue(first Offset, n, maxTime int64, last Offset, cfg *Config
 	if cause == "" {
 		return nil
 	}
+	if l.metadata && l.active.seg.size.Load()+n <= segmentBytesLimit {
+		return l.rollMetadata(first, cause)
+	}
 	return l.roll(first, cause)
 }
 
@@ -208,6 +211,7 @@ func (l *Log) write(b []byte, pos int64) error {
 	if err == nil {
 		err = fmt.Errorf("%s: %d of %d bytes were written", l.active.seg.FileName(), n, len(b))
 	}
+	l.active.allocatedTo = 0
 	cut := vfs.File.Truncate
 	if first, err := record.EntrySize(b); err == nil && int64(n) >= first { // a follower wrote whole batches
 		cut = cutDurably

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -66,6 +67,62 @@ func (l *Log) discard(gone []*Segment) error {
 	}
 	l.deleteLater(files.names)
 	return nil
+}
+
+// discardAll deletes all segments of a log that starts at its end, on a disk that has no space for a roll. mu is held. keeps I39
+func (l *Log) discardAll() error {
+	if invariants.Enabled {
+		invariants.Check(l.StartOffset() == l.EndOffset(), "storage I35: %s is emptied, but starts at %d", l.name, l.StartOffset())
+	}
+	if err := l.openActive(); err != nil {
+		return err
+	}
+	segs := l.list()
+	last := len(segs) - 1
+	l.segments.Store([]*Segment{segs[last]})
+	if err := l.discard(segs[:last]); err != nil {
+		return err
+	}
+	if err := l.reuseActive(); err != nil {
+		return l.fail(err)
+	}
+	return nil
+}
+
+// reuseActive turns the files of the only segment into those of an empty one at the end offset. A full XFS creates no file.
+// The new name is durable before the batches are cut, so that no crash loses the end offset. mu is held.
+func (l *Log) reuseActive() error {
+	old, end := l.active.seg, l.EndOffset()
+	if err := l.dir.Sync(); err != nil { // no earlier segment may come back
+		return err
+	}
+	l.truncations.Add(1)
+	old.view.Store(old.viewOf(l.active.file).Cut(0))
+	old.retire()
+	for _, suffix := range logfile.SegmentSuffixes {
+		err := l.dir.FS.Rename(l.dir.Path(old.name(suffix)), l.dir.Path(logfile.Name(end, suffix)))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	if err := l.dir.Sync(); err != nil {
+		return err
+	}
+	if err := cutDurably(l.active.file, 0); err != nil {
+		return err
+	}
+	next, err := l.createSegment(end, l.config.Load())
+	if err != nil {
+		return err
+	}
+	l.releaseActive()
+	l.becomeActive(next)
+	l.segments.Store([]*Segment{next.seg})
+	l.durable.setSynced(end)
+	if err := l.producers.RemoveSnapshots(func(o Offset) bool { return o < end }); err != nil {
+		return err
+	}
+	return l.producers.TakeSnapshot(false)
 }
 
 // deletedFiles collects the files that were renamed to .deleted, and the errors of renaming.

@@ -71,6 +71,10 @@
 //	    aborted transactions that damage may have made incomplete
 //	I37 a file that begins with another batch than its segment did is not read, rewritten, uploaded or expired by its timestamps
 //
+// # A full disk
+//
+//	I39 appends that fit a log's Headroom need no free block; nor does retention, which may cut the Regions of the active segment for that
+//
 // A log that was closed cleanly keeps no file open: whatever changes its active segment calls openActive first.
 //
 // One goroutine at a time appends or truncates; any number read. The package knows nothing of sockets or Kafka's

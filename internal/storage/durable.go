@@ -51,7 +51,7 @@ func (l *Log) journal() *journal.Journal { return l.placement.Load().Journal }
 // addToJournal follows an append that began at offset from. mu is held.
 func (l *Log) addToJournal(from Offset, batches []byte) {
 	j := l.journal()
-	if !l.Durable() || l.diskFull() {
+	if !l.Durable() || l.DiskFull() {
 		j = nil
 	}
 	if newMark := l.durable.add(j, from, l.EndOffset(), batches); newMark {

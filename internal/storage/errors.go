@@ -95,6 +95,12 @@ func (e *DiskFullError) NoDescriptor() bool { return vfs.NoDescriptor(e.Err) }
 
 func (e *DiskFullError) Unwrap() error { return e.Err }
 
+// lacksSpace reports whether err is a DiskFullError that a deletion would end.
+func lacksSpace(err error) bool {
+	full, ok := errors.AsType[*DiskFullError](err)
+	return ok && !full.NoDescriptor()
+}
+
 // IsTemporary reports whether err is only a lack of free space or file descriptors. The files are intact.
 func IsTemporary(err error) bool { return vfs.Exhausted(err) }
 

@@ -15,10 +15,10 @@ type Floor interface {
 	Overridden(end Offset, override string) string
 }
 
-// DiskFilling reports whether the log's disk needs the space of segments that a floor keeps.
+// DiskFilling reports whether the partition's writes need the space of segments that a floor keeps on this log's disk.
 func (l *Log) DiskFilling() bool {
 	filling := l.placement.Load().DiskFilling
-	return filling != nil && filling.Load()
+	return filling != nil && filling.Load() && (l.othersWrite == nil || !l.othersWrite(l.partition))
 }
 
 // floor returns nil if the log has none.

@@ -29,7 +29,7 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 		end := l.EndOffset()
 		return AppendInfo{BaseOffset: end, LastOffset: end - 1, LogAppendTime: -1, LogStart: l.StartOffset()}, l.Err()
 	}
-	if !l.metadata && l.diskFull() {
+	if !l.metadata && l.DiskFull() {
 		return AppendInfo{}, &DiskFullError{l.partition, ErrDiskWatermark}
 	}
 	l.mu.Lock()
@@ -122,7 +122,7 @@ func (l *Log) appendSet(set batchSet, cfg *Config) error {
 		}
 	}
 	pos := l.active.seg.size.Load()
-	if err := l.write(batches, pos); err != nil {
+	if err := l.writeWithHeadroom(batches, pos); err != nil {
 		return err
 	}
 	err := eachEntry(batches, func(at int64, e record.Entry) error {

@@ -29,7 +29,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	}
 	l := &Log{
 		partition: o.Partition, name: o.Partition.String(), metadata: o.Metadata, events: o.Events, onFailure: o.Failed,
-		onCompactionDue: o.CompactionDue, outdated: o.Outdated, retentionTime: o.RetentionTime,
+		onCompactionDue: o.CompactionDue, outdated: o.Outdated, retentionTime: o.RetentionTime, othersWrite: o.OthersTakeWrites,
 		rewriting: make(chan struct{}, 1), dir: dir, epochs: newEpochCache(dir), limits: o.Limits,
 	}
 	l.shared = segmentContext{dir: dir, config: &l.config, event: l.event}
@@ -37,6 +37,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	l.durable = durability{partition: o.Partition, dir: dir, owner: journal.Owner{Flush: l.flushForJournal, Changed: l.journalChanged}}
 	l.flushTimer = newFlushTimer(&l.config, &l.background, o.FlushSlots, l.flushOnTime)
 	l.filter.dir, l.remote.partition = dir, o.Partition
+	l.headroom.Headroom = o.Headroom
 	l.replicated.Store(math.MaxInt64)
 	l.config.Store(o.Config.shared())
 	l.segments.Store(nil)
@@ -80,6 +81,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		l.Abandon()
 		return nil, fmt.Errorf("%s: opening %s: %w", o.Partition, o.Dir, err)
 	}
+	l.RenewHeadroom()
 	if o.Expected == nil {
 		op.noteFoundStart(o.LogStart)
 	}

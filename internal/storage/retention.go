@@ -46,7 +46,8 @@ var retentionPolicies = []retentionPolicy{
 		applies: func(*retentionView) bool { return true },
 		begin: func(v *retentionView) func(int) (string, error) {
 			return func(i int) (string, error) {
-				if i+1 < len(v.segments) && v.segments[i+1].base <= v.start {
+				closed := i+1 < len(v.segments)
+				if v.end(i) <= v.start && (closed || v.l.DiskFull()) {
 					if expiry := v.segments[i].expiry; expiry != nil {
 						return *expiry, nil
 					}
@@ -196,29 +197,31 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 	if n == 0 {
 		return 0, nil
 	}
+	start := v.end(n - 1)
 	if n == len(v.segments) {
-		if err := l.roll(l.EndOffset(), "every segment is to be deleted, and one must remain"); err != nil {
+		err := l.roll(start, "every segment is to be deleted, and one must remain")
+		if err != nil && !lacksSpace(err) { // without space, the active segment is reused below
 			if n == 1 || l.Err() != nil {
 				return 0, err
 			}
-			n, causes = n-1, causes[:n-1] // deleting the closed segments frees the space that the roll needs
+			n, causes, start = n-1, causes[:n-1], v.end(n-2)
 		}
 	}
 	segs := l.list()
 	if onlyCopies {
 		// Recovery cannot read the epochs from batches that are gone.
-		if err := l.epochs.save(segs[n].base); err != nil {
+		if err := l.epochs.save(start); err != nil {
 			return 0, l.diskError(err)
 		}
 	} else {
 		for i := range causes {
 			segs[i].expiry = &causes[i]
 		}
-		l.noteOverride(floor, segs[n].base, override)
-		if err := l.requestStart(segs[n].base, p.name); err != nil || l.StartOffset() < segs[n].base {
+		l.noteOverride(floor, start, override)
+		if err := l.requestStart(start, p.name); err != nil || l.StartOffset() < start {
 			return 0, err
 		}
-		if err := l.epochs.saveUnlessFull(segs[n].base + 1); err != nil { // see FoundStart
+		if err := l.epochs.saveUnlessFull(start + 1); err != nil { // see FoundStart
 			return 0, l.diskError(err)
 		}
 	}
@@ -243,6 +246,9 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 			return err
 		}
 		deleted = n
+		if n == len(segs) {
+			return l.discardAll()
+		}
 		l.segments.Store(segs[n:len(segs):len(segs)])
 		return l.discard(segs[:n])
 	})

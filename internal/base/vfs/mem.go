@@ -32,6 +32,7 @@ type Mem struct {
 	pendingNames int       // how many of nameOps are still pending
 	used         int64     // bytes of all files that are linked or open
 	capacity     int64     // the limit of used
+	filled       bool      // see SetFilled
 	crashIn      int       // mutating operations until the crash; negative if no crash is scheduled
 	crashed      bool
 	rules        []*failRule
@@ -49,12 +50,13 @@ type node struct {
 	ops     []*nameOp        // those of Mem.nameOps that touch this directory
 
 	// These are set for a file.
-	visible pages
-	onDisk  pages
-	writes  []fileOp // pending: what visible has and onDisk lacks, in order
-	links   int      // 1, or 0 once the file is unlinked
-	opened  int      // open handles
-	locked  bool
+	visible      pages
+	onDisk       pages
+	writes       []fileOp // pending: what visible has and onDisk lacks, in order
+	preallocated int64    // bytes beyond the end that count as used
+	links        int      // 1, or 0 once the file is unlinked
+	opened       int      // open handles
+	locked       bool
 }
 
 // A nameOp is an atomic change of directory entries. A create or mkdir sets an entry, a remove clears one, and a rename
@@ -137,6 +139,28 @@ func (m *Mem) SetCapacity(bytes int64) {
 		bytes = math.MaxInt64
 	}
 	m.capacity = bytes
+}
+
+// SetFilled starts or ends the work of another program that takes every free block at once. A file can then grow only within its last
+// page and what it has preallocated.
+func (m *Mem) SetFilled(filled bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.filled = filled
+}
+
+// free returns the bytes that no file has. mu is held.
+func (m *Mem) free() int64 {
+	if m.filled {
+		return 0
+	}
+	return max(0, m.capacity-m.used)
+}
+
+// resize truncates the visible content of a file. mu is held.
+func (m *Mem) resize(n *node, size int64) {
+	m.used -= n.visible.truncate(size) + n.preallocated
+	n.preallocated = 0
 }
 
 // begin applies the injected faults to an operation. crashes means that the power fails during it: the caller carries
@@ -245,7 +269,7 @@ func (m *Mem) apply(op *nameOp) {
 // freeIfUnused frees a file's space once it is unlinked and closed.
 func (m *Mem) freeIfUnused(n *node) {
 	if !n.dir && n.links == 0 && n.opened == 0 {
-		m.used -= n.visible.truncate(0)
+		m.resize(n, 0)
 	}
 }
 
@@ -558,7 +582,7 @@ func (m *Mem) Usage(name string) (Usage, error) {
 		return Usage{}, pathError("statfs", name, err)
 	}
 	total := min(m.capacity, memTotal)
-	return Usage{Total: total, Usable: max(0, total-m.used)}, nil
+	return Usage{Total: total, Usable: min(m.free(), max(0, total-m.used))}, nil
 }
 
 // A memInfo is the fs.FileInfo of a node at one moment.

@@ -30,7 +30,7 @@ func (m *Mem) Synced() *Mem {
 func (m *Mem) survivor(c *crash) *Mem {
 	c.names, c.at = map[*node]map[string]*node{}, map[*node]dirEntry{}
 	after := NewMem()
-	after.capacity = m.capacity
+	after.capacity, after.filled = m.capacity, m.filled
 
 	mode := c.lossMode()
 	cut := c.rng.IntN(len(m.nameOps) + 1)
@@ -163,8 +163,8 @@ func (c *crash) file(n *node) *node {
 			}
 		}
 	}
-	survivor := &node{perm: n.perm, mtime: n.mtime, links: 1, visible: disk, onDisk: disk.clone()}
-	c.used += disk.bytes()
+	survivor := &node{perm: n.perm, mtime: n.mtime, links: 1, visible: disk, onDisk: disk.clone(), preallocated: n.preallocated}
+	c.used += disk.bytes() + n.preallocated
 	return survivor
 }
 

@@ -62,8 +62,14 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	if err != nil || len(p) == 0 {
 		return 0, err
 	}
-	n, grown := f.node.visible.writeAt(p, off, f.m.capacity-f.m.used)
-	f.m.used += grown
+	room := f.m.free() + f.node.preallocated
+	if page := f.node.visible.page[off/pageSize]; f.m.filled && len(page) > 0 {
+		room = max(room, int64(pageSize-len(page)))
+	}
+	n, grown := f.node.visible.writeAt(p, off, room)
+	owned := min(grown, f.node.preallocated)
+	f.node.preallocated -= owned
+	f.m.used += grown - owned
 	if n > 0 {
 		f.node.writes = append(f.node.writes, fileOp{off, slices.Clone(p[:n])})
 		f.node.mtime = time.Now()
@@ -75,6 +81,22 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 		return n, pathError("write", f.name, syscall.ENOSPC)
 	}
 	return n, nil
+}
+
+// Preallocate is durable at once, and meets no injected fault.
+func (f *memFile) Preallocate(pos, n int64) error {
+	f.m.mu.Lock()
+	defer f.m.mu.Unlock()
+	if err := f.usable("fallocate"); err != nil {
+		return err
+	}
+	more := max(0, pos+n-f.node.visible.size-f.node.preallocated)
+	if more > f.m.free() {
+		return pathError("fallocate", f.name, syscall.ENOSPC)
+	}
+	f.node.preallocated += more
+	f.m.used += more
+	return nil
 }
 
 func (f *memFile) Truncate(size int64) error {
@@ -94,7 +116,7 @@ func (m *Mem) truncate(n *node, name string, size int64) error {
 	if err != nil {
 		return err
 	}
-	m.used -= n.visible.truncate(size)
+	m.resize(n, size)
 	n.writes = append(n.writes, fileOp{off: size})
 	n.mtime = time.Now()
 	return crashedIf(crashes, "truncate", name)

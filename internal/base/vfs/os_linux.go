@@ -79,6 +79,10 @@ func fallocate(f *osFile, size int64) (done bool, _ error) {
 	return err == nil, err
 }
 
+func (f *osFile) Preallocate(pos, n int64) error {
+	return f.call("fallocate", func(fd int) error { return unix.Fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, pos, n) })
+}
+
 // sendfileChunk bounds one system call, so that deadlines and Close take effect between calls, however fast the peer
 // reads.
 const sendfileChunk = 1 << 20

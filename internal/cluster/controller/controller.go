@@ -51,6 +51,7 @@ type Controller struct {
 	sessions   sessions
 	balancing  balancing
 	ballots    ballots
+	lowDisks   lowDisks
 
 	ctx        context.Context
 	cancel     context.CancelFunc

@@ -26,6 +26,9 @@ func (c *Controller) HandleLimits(ctx context.Context, body []byte) ([]byte, err
 	if !c.active() {
 		return json.Marshal(private.LimitsResponse{ErrorCode: errorCode(quorum.ErrNotLeader)})
 	}
+	if len(req.Low) > 0 {
+		return json.Marshal(c.answerLowReport(&req))
+	}
 	var resp private.LimitsResponse
 	resp.ErrorCode = errorCode(c.write(ctx, func(d draft) (recs []kmeta.Record, _ error) {
 		if _, err := registeredBroker(d.img, req.Broker, req.BrokerEpoch); err != nil {
@@ -85,12 +88,11 @@ func (ch *partitionChange) raiseLimits(broker int32, proposal private.LimitsProp
 
 var errKeepsNoLimits = errors.New("the active controller runs Kafka or an earlier release of Quire: restart or upgrade it")
 
-// ProposeLimits sends proposals to the active controller once. It returns the offset of the metadata that has the result.
-func (c *Client) ProposeLimits(ctx context.Context, req *private.LimitsRequest) (metadata.Offset, error) {
-	var resp private.LimitsResponse
+// SendLimits sends proposals or a report to the active controller once.
+func (c *Client) SendLimits(ctx context.Context, req *private.LimitsRequest) (resp private.LimitsResponse, _ error) {
 	api := privateAPI{private.LimitsKey, private.LimitsFeature, errKeepsNoLimits, (*Controller).HandleLimits}
 	if err := c.ask(ctx, api, req, &resp); err != nil {
-		return 0, err
+		return resp, err
 	}
-	return resp.Offset, kerr.ErrorForCode(resp.ErrorCode)
+	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }

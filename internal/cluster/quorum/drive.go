@@ -104,6 +104,8 @@ func (q *Quorum) diskFailed(err error) error {
 				q.o.Logger.Error("cannot write to the metadata log; this node's metadata falls behind until it can", "error", err)
 			}
 			q.stalled = true
+			status := q.raft.BasicStatus()
+			q.stalledUnder = leaderHint{id: nodeID(status.Lead), epoch: Epoch(status.GetTerm())}
 			return errors.Join(err, q.restartRaft())
 		}
 		err = errors.Join(err, undo)
@@ -234,6 +236,16 @@ func (q *Quorum) changeVoters() {
 	}
 	change(pb.ConfChangeAddNode, after, before)
 	change(pb.ConfChangeRemoveNode, before, after)
+}
+
+// knownLeader returns the leader, or -1. Raft forgets it at each failed write, but a broker with a full disk must reach the controller.
+func (q *Quorum) knownLeader() int32 {
+	status, last := q.raft.BasicStatus(), q.stalledUnder
+	forgotten := q.stalled && status.Lead == raft.None && status.RaftState == raft.StateFollower
+	if forgotten && last.epoch == q.election.LeaderEpoch && last.id != q.o.NodeID {
+		return last.id
+	}
+	return nodeID(status.Lead)
 }
 
 func (q *Quorum) leads() bool { return q.raft.BasicStatus().RaftState == raft.StateLeader }

@@ -139,12 +139,14 @@ func (q *Quorum) writeElection(next electionState) error {
 	next.DynamicVoters, next.CurrentVoterIDs = q.voters.KRaftVersion > 0, q.voters.IDs()
 	voted, _ := q.voters.find(next.VotedID)
 	next.VotedDirectory = voted.VoterDirectoryID.String()
-	err := vfs.WriteFile(q.o.FS, path.Join(q.log.Dir(), quorumStateFile), next.encode())
-	q.electionDue = storage.IsTemporary(err) && q.sole()
-	if q.electionDue {
-		// A sole voter can postpone the write: no other node votes, and the LeaderChange batch records the epoch too.
-		q.o.Logger.Warn("no free space for quorum-state: the next metadata change writes it", "error", err)
-	} else if err != nil {
+	name := path.Join(q.log.Dir(), quorumStateFile)
+	err := vfs.WriteFile(q.o.FS, name, next.encode())
+	if storage.IsTemporary(err) { // only a leader can commit the deletion that frees the disk
+		if inPlace := vfs.OverwriteText(q.o.FS, name, next.encode()); !errors.Is(inPlace, fs.ErrNotExist) {
+			err = inPlace
+		}
+	}
+	if err != nil {
 		return err
 	}
 	q.election = next

@@ -110,7 +110,6 @@ type Quorum struct {
 	stable       Offset // the log end that raft knows to be stored
 	voters       *VoterSet
 	election     electionState     // as in quorum-state
-	electionDue  bool              // quorum-state still has to be written, because the disk was full
 	leaderChange record.Batch      // the first batch of this node's last epoch as leader
 	fetched      bool              // raft's current input comes from a Fetch response
 	snapshot     *metalog.Snapshot // the snapshot that came with that response, if any
@@ -123,7 +122,8 @@ type Quorum struct {
 	leaderlessSince time.Time
 	needSnapshot    bool
 	fetchedFrom     leaderHint
-	problem         error // why the last search for the leader failed
+	problem         error      // why the last search for the leader failed
+	stalledUnder    leaderHint // the leader when a write last failed; see knownLeader
 	stalled         bool
 	err             error
 }
@@ -226,7 +226,7 @@ func (q *Quorum) publish() {
 		Voters: q.voters, Stalled: q.stalled, Unheard: q.fetchedFrom.epoch == q.election.LeaderEpoch && q.unheard(), Err: q.err,
 	}
 	if q.err == nil {
-		s.Leader = nodeID(q.raft.BasicStatus().Lead)
+		s.Leader = q.knownLeader()
 		s.LeaderAddress = q.address(s.Leader)
 		s.Active = s.Leader == q.o.NodeID && q.log.EpochBefore(s.HighWatermark) == s.Epoch
 	}

@@ -87,11 +87,6 @@ func (q *Quorum) propose(epoch Epoch, batches []record.Batch) error {
 	if !q.leads() || q.election.LeaderEpoch != epoch || q.raft.BasicStatus().LeadTransferee != raft.None {
 		return ErrNotLeader
 	}
-	if q.electionDue {
-		if err := q.writeElection(q.election); err != nil {
-			return q.diskFailed(err)
-		}
-	}
 	for _, b := range batches {
 		b.SetBaseOffset(q.log.End())
 		b.SetLeaderEpoch(epoch)

@@ -110,6 +110,7 @@ type retentionState struct {
 	searchErr   error  // of that search
 	log         *storage.Log
 	diskFilling bool
+	diskFull    bool
 }
 
 // explainRetention says which rules keep each segment. It mirrors the retention policies of package storage. keeps I2
@@ -145,7 +146,7 @@ func explainRetention(s retentionState) RetentionReport {
 				v.DeletedBy = &RetentionReason{setting, value, fmt.Sprintf(says, args...)}
 			}
 		}
-		if !g.Active && next <= s.start {
+		if next <= s.start && (!g.Active || (s.diskFull && g.Bytes > 0)) {
 			deleteBy("", "", "it is below the log start offset %d", s.start)
 		}
 		if s.cfg.Exact() && next <= s.expired {
@@ -287,7 +288,7 @@ func AgeBoundsOf(c storage.Config, checkMs int64) AgeBounds { return ageBounds(&
 func Retention(l *storage.Log, tiers *Tiers, cfg storage.Config, hw Offset, checkMs int64) RetentionReport {
 	s := retentionState{
 		partition: l.Partition(), now: time.Now().UnixMilli(), cfg: cfg, start: l.StartOffset(), end: l.EndOffset(),
-		hw: hw, checkMs: checkMs, segments: l.Segments(), log: l, diskFilling: l.DiskFilling(),
+		hw: hw, checkMs: checkMs, segments: l.Segments(), log: l, diskFilling: l.DiskFilling(), diskFull: l.DiskFull(),
 	}
 	s.expired, s.searchErr = l.FirstUnexpired(&cfg, hw, s.now)
 	if tiers == nil {

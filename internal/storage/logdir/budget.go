@@ -38,9 +38,14 @@ func (r *retention) enforceDiskPercent(ctx context.Context) {
 		if d.offline() != nil || ctx.Err() != nil {
 			continue
 		}
-		usage, err := r.fs.Usage(d.path)
+		usage, err := d.usage()
+		if err == nil {
+			err = d.checkMounted() // not every system tells its volumes apart
+		}
 		if err != nil {
-			continue // Dirs logs the error
+			r.log.Warn("retention.disk.percent does not apply to a directory whose volume cannot be measured",
+				"directory", d.path, "error", err)
+			continue
 		}
 		if !usage.Known() {
 			r.log.Warn("retention.disk.percent does not apply to a directory whose volume reports no size", "directory", d.path)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 )
@@ -107,6 +108,40 @@ func TestTieredLogStartIsSavedBeforeSegmentsGo(t *testing.T) {
 		defer m.Abort()
 		if l = m.Log(l.Partition()); l.FirstBaseOffset() != 20 || l.StartOffset() != 20 {
 			t.Errorf("the log starts at %d, and its segments at %d", l.StartOffset(), l.FirstBaseOffset())
+		}
+	})
+}
+
+// A measuredFS reports the usage that a test gives it.
+type measuredFS struct {
+	vfs.FS
+	usage vfs.Usage
+}
+
+func (f *measuredFS) Usage(string) (vfs.Usage, error) { return f.usage, nil }
+
+func TestTheFileSystemBeneathAnUnmountedVolumeIsNotMeasured(t *testing.T) {
+	w := cleaning(t, func(c *storage.Config) { c.Delete, c.RetentionMs = true, -1 })
+	w.o.Disk.WatermarkBytes = 1000
+	w.bubble(func(t *testing.T) {
+		w.watermarks()
+		m := w.start()
+		defer m.Abort()
+		d := m.dirs[0]
+		disk := &measuredFS{d.fs, vfs.Usage{Total: 1 << 30, Usable: 1 << 29, Volume: 1}}
+		d.fs = disk
+		l := created(t, m, "a")
+		fill(t, l, 20)
+		m.fakeWatermarks()
+		m.SetDiskPercent(50)
+		m.watchDisks(t.Context())
+		for _, volume := range []uint64{2, 1} {
+			disk.usage = vfs.Usage{Total: 100, Volume: volume}
+			m.watchDisks(t.Context())
+			m.retention.enforceDiskPercent(t.Context())
+			if own := volume == 1; (l.StartOffset() > 0) != own || l.DiskFilling() != own {
+				t.Errorf("volume %d: the log starts at %d; the disk is filling: %v", volume, l.StartOffset(), l.DiskFilling())
+			}
 		}
 	})
 }

@@ -25,11 +25,12 @@ import (
 //
 // It is normal again once the free space covers 1.25 times the watermark, plus the reserve.
 //
-// Below lowFactor times the watermark, and while it is full, retention ignores retention.hold.groups.
+// Below lowFactor times the watermark, and while it is full, a directory is low. Retention then ignores retention.hold.groups, unless
+// other replicas can take the partition's writes.
 //
-// A second, smaller reserve is released only by a start or a deletion that finds neither free space nor the first reserve. A start
-// needs a few pages for the metadata log and the checkpoints. The running node recreates this start reserve, on a full
-// disk from half of the free space, and grows it when the disk is no longer full.
+// A second, smaller reserve is halved by a start that finds neither free space nor the first reserve. The metadata log takes parts of
+// it too: see headroom.go. The running node recreates this start reserve, on a full disk from half of the free space, and grows it when
+// the disk is no longer full.
 
 // DiskOptions say when a directory counts as full. With the zero value it never does.
 type DiskOptions struct {
@@ -53,13 +54,12 @@ const (
 	forecastWarnBelow = 24 * time.Hour
 )
 
-// reserveFiles are in the order in which a start releases them.
-var reserveFiles = [...]string{reserveFile, startReserveFile}
-
 // A diskWatch tracks the free space of a log directory.
 type diskWatch struct {
 	full atomic.Bool // clients' appends are refused
-	low  atomic.Bool // holds are overridden
+	low  atomic.Bool // holds may be overridden
+	// volume is the vfs.Usage.Volume on which the directory came online, or 0.
+	volume atomic.Uint64
 	// refusedAt is when a check last found the disk full, or could not write a file for lack of space.
 	refusedAt atomic.Pointer[time.Time]
 	// forecast is nil before the first check.
@@ -96,12 +96,28 @@ func (m *Manager) watchDisks(context.Context) {
 			m.retestRefusal(d)
 		}
 	}
+	if l := m.openedMetadataLog(); l != nil {
+		l.RenewHeadroom()
+	}
+}
+
+// usage measures the directory's volume. It fails once the path leads to another one, as it does after an unmount.
+func (d *dataDir) usage() (vfs.Usage, error) {
+	usage, err := d.fs.Usage(d.path)
+	if err != nil {
+		return usage, err
+	}
+	d.disk.volume.CompareAndSwap(0, usage.Volume)
+	if d.disk.volume.Load() != usage.Volume {
+		return vfs.Usage{}, errOtherVolume
+	}
+	return usage, nil
 }
 
 // watchDisk checks one directory. A start passes makeReserve=false, because writing the reserve takes time.
 func (ds *dirSet) watchDisk(d *dataDir, makeReserve bool) {
 	o := ds.o.Disk
-	usage, err := ds.o.FS.Usage(d.path)
+	usage, err := d.usage()
 	if err != nil || !usage.Known() || o.WatermarkBytes <= 0 {
 		return
 	}
@@ -155,28 +171,6 @@ func (ds *dirSet) watchDisk(d *dataDir, makeReserve bool) {
 	ds.forecast(d, usage.Usable-watermark)
 }
 
-// MakeRoomForMetadata releases the start reserve if the metadata log has hardly any space left, because a deletion must be written
-// there before it frees any. It reports whether there is room now.
-func (ds *dirSet) MakeRoomForMetadata() (room bool, _ error) {
-	const enoughBytes = 64 << 10
-	d := ds.metadataDir
-	if !d.disk.full.Load() {
-		return true, nil
-	}
-	d.disk.mu.Lock()
-	defer d.disk.mu.Unlock()
-	usage, err := d.fs.Usage(d.path)
-	if err != nil || usage.Usable >= enoughBytes {
-		return true, err
-	}
-	err = d.fs.Remove(path.Join(d.path, startReserveFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return usage.Usable > 0, nil
-	}
-	d.disk.startReserved = 0
-	return true, err
-}
-
 // writeStartReserve writes a start reserve of want bytes. On a full disk it keeps the file of an earlier run or takes
 // half of the free space, and grows later. disk.mu is held.
 func (ds *dirSet) writeStartReserve(d *dataDir, want, usable int64) {
@@ -185,11 +179,7 @@ func (ds *dirSet) writeStartReserve(d *dataDir, want, usable int64) {
 		return
 	}
 	if w.full.Load() {
-		var existing int64
-		if info, err := ds.o.FS.Stat(path.Join(d.path, startReserveFile)); err == nil {
-			existing = info.Size()
-		}
-		want = min(want, max(existing, usable/2))
+		want = min(want, max(d.startReserveSize(), usable/2))
 	}
 	if want > 0 && ds.writeReserve(d, startReserveFile, want) {
 		w.startReserved = want
@@ -202,7 +192,7 @@ func (ds *dirSet) writeStartReserve(d *dataDir, want, usable int64) {
 func (ds *dirSet) writeReserve(d *dataDir, file string, bytes int64) bool {
 	name := path.Join(d.path, file)
 	if info, err := ds.o.FS.Stat(name); err == nil && info.Size() >= bytes {
-		return info.Size() == bytes || ds.shrinkReserve(name, bytes)
+		return info.Size() == bytes || d.shrinkReserve(name, bytes)
 	}
 	f, err := ds.o.FS.OpenFile(name+unfinishedSuffix, logfile.CreateFlags|os.O_TRUNC, 0o644)
 	if err != nil {
@@ -221,20 +211,20 @@ func (ds *dirSet) writeReserve(d *dataDir, file string, bytes int64) bool {
 }
 
 // shrinkReserve makes a reserve smaller, which needs no space.
-func (ds *dirSet) shrinkReserve(name string, bytes int64) bool {
-	f, err := ds.o.FS.OpenFile(name, os.O_RDWR, 0o644)
+func (d *dataDir) shrinkReserve(name string, bytes int64) bool {
+	f, err := d.fs.OpenFile(name, os.O_RDWR, 0o644)
 	if err != nil {
 		return false
 	}
 	return errors.Join(f.Truncate(bytes), f.Close()) == nil
 }
 
-// releaseReserveAtStart removes one reserve file if the start would otherwise lack the space for a checkpoint.
+// releaseReserveAtStart removes the reserve, or else half of the start reserve, if the start would lack the space for a checkpoint.
 func (d *dataDir) releaseReserveAtStart(o DiskOptions) {
 	if o.WatermarkBytes <= 0 {
 		return
 	}
-	for _, file := range reserveFiles {
+	for _, file := range []string{reserveFile, startReserveFile} {
 		name := path.Join(d.path, file+unfinishedSuffix) // left by a run that was killed while writing it
 		if err := d.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			d.log.Warn("could not remove an incomplete reserve file", "file", name, "error", err)
@@ -244,16 +234,13 @@ func (d *dataDir) releaseReserveAtStart(o DiskOptions) {
 	if err != nil || usage.Usable >= min(o.WatermarkBytes, usage.Total/20)/4 {
 		return
 	}
-	for _, file := range reserveFiles {
-		name := path.Join(d.path, file)
-		err := d.fs.Remove(name)
-		if err == nil {
-			d.log.Warn("the disk is full: released a reserve file to start", "file", name)
-			return
-		}
-		if !errors.Is(err, fs.ErrNotExist) {
-			d.log.Warn("a reserve could not be released", "file", name, "error", err)
-		}
+	name := path.Join(d.path, reserveFile)
+	err = d.fs.Remove(name)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		d.log.Warn("a reserve could not be released", "file", name, "error", err)
+	}
+	if err == nil || d.takeFromStartReserve(d.startReserveSize()/2, 0) {
+		d.log.Warn("the disk is full: released a reserve file to start", "directory", d.path)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/private"
 )
 
 // A DiskState says whether a data directory takes writes, and when it will be full.
@@ -73,6 +74,19 @@ func (ds *dirSet) diskState(d *dataDir) DiskState {
 		s.RefusedUntil = at.Add(millis(ds.o.Disk.CheckMs)) // the next check found it working
 	}
 	return s
+}
+
+// reportLow calls ManagerOptions.ReportLow if a data directory is low.
+func (ds *dirSet) reportLow(ctx context.Context) {
+	var low []private.LowDirectory
+	for _, d := range ds.dirs[:len(ds.o.Dirs)] {
+		if d.offline() == nil && d.disk.low.Load() {
+			low = append(low, private.LowDirectory{ID: d.id(), Full: d.disk.full.Load()})
+		}
+	}
+	if len(low) > 0 && ds.o.ReportLow != nil {
+		ds.o.ReportLow(ctx, low)
+	}
 }
 
 // OfflineCauses returns why each data directory is offline, or nil for it, in the order of log.dirs. It never waits for a disk.

@@ -19,7 +19,7 @@ const journalFileMin = 32 << 10
 func (m *Manager) openJournal(d *dataDir) error {
 	m.abandonJournal(d)
 	fileBytes := int64(journal.FileBytesMax)
-	if usage, err := m.o.FS.Usage(d.path); err == nil && usage.Known() { // all files together take at most 4% of the volume
+	if usage, err := d.usage(); err == nil && usage.Known() { // all files together take at most 4% of the volume
 		fileBytes = min(fileBytes, max(usage.Total/200, journalFileMin))
 	}
 	if m.o.JournalFileBytes > 0 {

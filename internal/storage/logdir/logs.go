@@ -213,6 +213,8 @@ func (m *Manager) logOptions(d *dataDir, tp TopicPartition) storage.LogOptions {
 		CompactionDue: m.cleaner.Wake,
 		Outdated:      m.o.Outdated,
 		RetentionTime: m.o.RetentionTime,
+
+		OthersTakeWrites: m.o.OthersTakeWrites,
 	}
 }
 
@@ -444,7 +446,13 @@ func (m *Manager) release(tp TopicPartition, kind logfile.DirKind) error {
 			held.log.Abandon()
 			m.replayFailedStray(d, tp)
 		}
-		if err := held.log.MarkDeleted(path.Join(d.path, name)); err != nil {
+		err := held.log.MarkDeleted(path.Join(d.path, name))
+		if kind == logfile.DirDeleted && vfs.Exhausted(err) {
+			m.cleaner.Abort(tp, "the partition was deleted")
+			held.log.Abandon()
+			err = d.removeAtOnce(tp)
+		}
+		if err != nil {
 			return err
 		}
 	case failed.err != nil:
@@ -452,7 +460,11 @@ func (m *Manager) release(tp TopicPartition, kind logfile.DirKind) error {
 		if kind == logfile.DirStray {
 			m.replayFailedStray(d, tp)
 		}
-		if err := m.rename(d, failed.name, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err := m.rename(d, failed.name, name)
+		if kind == logfile.DirDeleted && vfs.Exhausted(err) {
+			err = d.removeAtOnce(tp)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err // a missing directory is no error: see markMissing
 		}
 		if j := d.journal.Load(); j != nil {

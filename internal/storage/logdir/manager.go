@@ -48,7 +48,7 @@ func OpenManager(o ManagerOptions) (*Manager, error) {
 	m := &Manager{dirSet: newDirSet(o), logTable: newLogTable(), prober: newProber(), flushSlots: make(chan struct{}, timedFlushesMax)}
 	m.cleaner = cleaner.New(o.Cleaner, m.compacted, o.Events, o.Log)
 	m.retention = &retention{
-		dirs: m.dirSet, logs: m.logTable, cleaner: m.cleaner, fs: m.o.FS, log: o.Log, refreshWatermark: m.refreshWatermark,
+		dirs: m.dirSet, logs: m.logTable, cleaner: m.cleaner, log: o.Log, refreshWatermark: m.refreshWatermark,
 		limits: o.Limits,
 	}
 	m.SetDiskPercent(o.DiskPercent)
@@ -130,6 +130,7 @@ func (m *Manager) MetadataLog(c storage.Config) (*storage.Log, error) {
 		TopicID:   kmeta.MetadataTopicID,
 		Config:    c,
 		Metadata:  true,
+		Headroom:  m.metadataHeadroom(),
 		Events:    m.o.Events,
 	})
 	if err != nil {

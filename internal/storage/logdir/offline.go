@@ -337,6 +337,7 @@ func (m *Manager) bringOnline(ctx context.Context, d *dataDir) error {
 	if err != nil {
 		return err
 	}
+	d.disk.volume.Store(0) // it may have come back as another device
 	if d.metadataOnly {
 		d.failure.Store(nil)
 		return nil

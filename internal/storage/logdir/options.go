@@ -1,10 +1,12 @@
 package logdir
 
 import (
+	"context"
 	"log/slog"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -63,6 +65,10 @@ type ManagerOptions struct {
 	TopicName func(kmeta.UUID) string
 	// Limits is storage.LogOptions.Limits.
 	Limits storage.LimitKeeper
+	// OthersTakeWrites is storage.LogOptions.OthersTakeWrites.
+	OthersTakeWrites func(TopicPartition) bool
+	// ReportLow is called at each check of the disks while a directory is low. Its wait is bounded. It may be nil.
+	ReportLow func(context.Context, []private.LowDirectory)
 	// RetentionTime is storage.LogOptions.RetentionTime.
 	RetentionTime func(TopicPartition) (nowMs int64, decides bool)
 	// HighWatermark returns a partition's high watermark, for retention and the checkpoint. If it is nil or returns

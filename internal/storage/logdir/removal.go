@@ -146,6 +146,17 @@ func (r *removals) remove(item removal) error {
 	return nil
 }
 
+// removeAtOnce removes the directory of a closed log, on a disk that has no space for its longer -delete name.
+func (d *dataDir) removeAtOnce(tp TopicPartition) error {
+	if err := errors.Join(d.fs.RemoveAll(path.Join(d.path, tp.String())), d.syncNames()); err != nil {
+		return err
+	}
+	if j := d.journal.Load(); j != nil {
+		j.Forget(tp)
+	}
+	return nil
+}
+
 func (r *removals) setFailure(dir string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

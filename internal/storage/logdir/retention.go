@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 )
@@ -17,7 +16,6 @@ type retention struct {
 	logs    *logTable
 	cleaner *cleaner.Cleaner    // a log that it is compacting keeps its segments
 	limits  storage.LimitKeeper // may be nil
-	fs      vfs.FS
 	log     *slog.Logger
 	// refreshWatermark updates a log's high watermark, above which nothing is deleted.
 	refreshWatermark func(*managedLog)
@@ -126,6 +124,7 @@ func (r *retention) deleteSegments(h *managedLog) {
 
 // overrideFloors applies retention to the logs with a floor if their disk is low, since the next check may come too late.
 func (r *retention) overrideFloors(ctx context.Context) {
+	r.dirs.reportLow(ctx) // the answer says whether other replicas have space
 	for _, d := range r.dirs.dirs {
 		if d.offline() == nil && d.disk.low.Load() {
 			hasNoFloor := func(h *managedLog) bool { return h.log.Config().Floor == nil }

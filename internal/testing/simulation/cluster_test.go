@@ -53,17 +53,18 @@ type cluster struct {
 }
 
 type host struct {
-	fs          *vfs.Mem
-	properties  map[string]string
-	node        atomic.Pointer[node.Node] // nil unless it serves
-	clients     atomic.Pointer[peer.Pool] // connections to its current process
-	started     chan error                // nil unless its process runs
-	cancel      context.CancelFunc
-	powerOn     func()
-	latency     atomic.Int64 // of an fsync
-	delayed     atomic.Int64 // counts the calls that waited for latency
-	starts      int          // of its process
-	clockOffset atomic.Int64 // how far its wall clock is ahead
+	fs              *vfs.Mem
+	properties      map[string]string
+	node            atomic.Pointer[node.Node] // nil unless it serves
+	clients         atomic.Pointer[peer.Pool] // connections to its current process
+	started         chan error                // nil unless its process runs
+	cancel          context.CancelFunc
+	powerOn         func()
+	latency         atomic.Int64 // of an fsync
+	delayed         atomic.Int64 // counts the calls that waited for latency
+	noPreallocation bool         // its file system cannot preallocate
+	starts          int          // of its process
+	clockOffset     atomic.Int64 // how far its wall clock is ahead
 }
 
 // frozenAfter is the real time after which a simulation counts as frozen. One takes about a second.
@@ -181,7 +182,7 @@ func (c *cluster) boot(ids ...int32) {
 		h.started, h.cancel = make(chan error, 1), cancel
 		h.starts++
 		o := node.Options{
-			Properties: h.properties, FS: slowDisk{h.fs, &h.latency, &h.delayed}, Log: c.log.With("node", id),
+			Properties: h.properties, FS: slowDisk{h.fs, &h.latency, &h.delayed, h.noPreallocation}, Log: c.log.With("node", id),
 			Listen: c.net.listen, Dial: c.net.dialer(id),
 		}
 		o.Hooks.OpenRemoteStore = c.openRemoteStore

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"errors"
 	"io/fs"
 	"slices"
 	"sync/atomic"
@@ -21,6 +22,7 @@ const latencyPoll = 250 * time.Millisecond
 type slowDisk struct {
 	vfs.FS
 	latency, delayed *atomic.Int64
+	noPreallocation  bool
 }
 
 // wait returns after the disk's latency, or soon after that was lowered.
@@ -56,6 +58,13 @@ func (f slowFile) WriteAt(p []byte, offset int64) (int, error) {
 		f.disk.wait()
 	}
 	return f.File.WriteAt(p, offset)
+}
+
+func (f slowFile) Preallocate(pos, n int64) error {
+	if f.disk.noPreallocation {
+		return errors.ErrUnsupported
+	}
+	return vfs.Preallocate(f.File, pos, n)
 }
 
 func (f slowFile) Sync() error {

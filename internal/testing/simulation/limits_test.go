@@ -196,6 +196,9 @@ func TestAReplicaThatCatchesUpKeepsToTheDiskPercent(t *testing.T) {
 	scenario(t, func(c *cluster) {
 		c.stop(C)
 		c.putSegments(slices.Repeat([]string{strings.Repeat("x", 500_000)}, 24)...)
+		// C moves to a small volume. A copy of the metadata log lacks what that has preallocated on the large one.
+		segment := path.Join("data", storage.MetadataPartition.String(), logfile.Name(0, logfile.LogSuffix))
+		c.must(vfs.WriteFile(c.hosts[C].fs, segment, must.Get(vfs.ReadFile(c.hosts[C].fs, segment))))
 		c.hosts[C].fs.SetCapacity(10_000_000)
 		c.heal()
 		if limits, _ := c.partition("t").Limits(); limits.Cause != "retention.disk.percent" {
@@ -320,28 +323,6 @@ func TestADirectoryOfAnotherTopicIsItsStray(t *testing.T) {
 		if len(left) != 1 || !strings.Contains(left[0], "other-0.") || len(losses) != 1 || losses[0].Topic != "other" {
 			t.Errorf("the strays are %v, and the losses %+v", left, losses)
 		}
-	})
-}
-
-func TestASingleNodeFreesADiskThatIsCompletelyFull(t *testing.T) {
-	simulate(t, 1, func(c *cluster) {
-		c.voters = 1
-		c.launch(1, "disk.reserve.bytes=100000", "disk.watermark.bytes=100000")
-		c.heal()
-		c.must(c.create("t", []int32{1}, "min.insync.replicas=1"))
-		c.putSegments("a", "b")
-		disk := c.hosts[1].fs
-		for range 2 { // the second time takes the released reserve
-			usage := must.Get(disk.Usage("data"))
-			disk.SetCapacity(usage.Total - usage.Usable)
-			time.Sleep(10 * time.Second)
-		}
-		for n := 0; c.configure(kmsg.ConfigResourceTypeTopic, "t", "segment.ms", fmt.Sprint(1000+n)) == nil; n++ {
-			if n > 1000 {
-				t.Fatal("the metadata log still has room")
-			}
-		}
-		c.deleteRecords("t", 1)
 	})
 }
 
