@@ -64,14 +64,7 @@ func (c *sickCluster) restartEach(context.Context) {
 	}
 }
 
-// fillDisk also takes the space that the node frees later.
-func (c *sickCluster) fillDisk(ctx context.Context) {
-	for ctx.Err() == nil {
-		c.disks[c.sick].Fill()
-		rig.Sleep(ctx, writeInterval)
-	}
-	c.Confirm(c.disks[c.sick].FreeBytes() == 0, "the disk has free blocks")
-}
+func (c *sickCluster) fillDisk(ctx context.Context) { c.must(c.disks[c.sick].KeepFull(ctx)) }
 
 func delayFsync(delay time.Duration) func(*sickCluster, context.Context) {
 	return func(c *sickCluster, ctx context.Context) {

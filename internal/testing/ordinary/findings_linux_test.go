@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/quire-log/quire/internal/guard"
 )
 
 type kind string
@@ -30,7 +32,10 @@ type finding struct {
 	Subject string // a guard, a step or a client
 	Amount  int
 	Detail  string // of the first time
+	known   string // the known failure that it is
 }
+
+func (f finding) isKnown() bool { return f.known != "" }
 
 func (f finding) name() string { return fmt.Sprintf("%s: %s", f.Kind, f.Subject) }
 
@@ -79,16 +84,26 @@ func (o outcome) wrong() []finding {
 	return slices.DeleteFunc(slices.Clone(o.Findings), finding.needsControl)
 }
 
+// stallMax is the shortest time that a guard takes for a symptom. A machine that stops for longer is broken.
+const stallMax = 500 * time.Millisecond
+
+// spoiledByStall reports whether the run would fail only for guards that a stall of the machine explains.
+func (o outcome) spoiledByStall() bool {
+	wrong := slices.DeleteFunc(o.wrong(), finding.isKnown)
+	hasOtherCause := func(f finding) bool { return f.Kind != guardFired || !slices.Contains(ofStall, guard.Guard(f.Subject)) }
+	return o.Stall > stallMax && len(wrong) > 0 && !slices.ContainsFunc(wrong, hasOtherCause)
+}
+
 // comparisons is how many runs of each binary it takes to call one worse. Fewer are enough to clear it.
 const comparisons = 3
 
 // judge returns what counts against a binary. Known failures come first, and hide nothing else.
-func judge(tested, control func() outcome, isKnown func(finding) bool) []finding {
+func judge(tested, control func() outcome) []finding {
 	var known []finding
 	withoutKnown := func() (rest outcome) {
 		for _, f := range tested().Findings {
 			switch {
-			case !isKnown(f):
+			case !f.isKnown():
 				rest.Findings = append(rest.Findings, f)
 			case f.exceeds(0) && !slices.ContainsFunc(known, f.sameAs):
 				known = append(known, f)

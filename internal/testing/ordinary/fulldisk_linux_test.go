@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/testing/rig"
 )
@@ -47,42 +48,46 @@ func fitsFullDisk(s situation) bool {
 	return isSmall(s) && !s.has("large-records", "many-topics", "full-cards", "distant-zone", "slow-link")
 }
 
-// fillWithForeignFile lets another program take the last byte of one disk or of all. Its file stays until the nodes serve again.
+// fillWithForeignFile lets another program take the last byte of one disk or of all, and whatever the nodes free.
+// It removes its file only when the topic's records are gone.
 func (r *run) fillWithForeignFile() {
-	const topic = "expiring"
+	const topic, untilDue = "expiring", 6 * time.Second
+	full := pick(r.random, r.cluster, []*node{pick(r.random, r.cluster...)})
+	expires := pick(r.random, true, false)
 	created := time.Now()
 	r.createOnAllDisks(topic)
-	full := pick(r.random, r.cluster, []*node{pick(r.random, r.cluster...)})
-	// The program keeps writing until shortly before retention is due, so it also takes what a node releases.
-	const writing = 8 * time.Second
-	free := func() {}
-	if pick(r.random, true, false) {
-		r.alterTopic(topic, fmt.Sprint("retention.ms=", (time.Since(created)+writing).Milliseconds()))
-	} else {
-		free = func() { r.freeByOperator(topic) }
+	if expires {
+		r.alterTopic(topic, fmt.Sprint("retention.ms=", (time.Since(created)+untilDue).Milliseconds()))
 	}
-	r.withFullDisks(topic, full, func() {
-		stop := r.background(func(ctx context.Context) { r.logf("the last change of metadata: %v", r.changeMetadata(ctx, topic)) })
-		wasFull := map[*node]bool{}
-		for began := time.Now(); time.Since(began) < writing-2*time.Second; r.hold(100 * time.Millisecond) {
+	r.withFullDisks(full, func() {
+		stopFilling := r.background(func(ctx context.Context) {
+			var programs errgroup.Group
 			for _, n := range full {
-				n.disk.Fill()
-				wasFull[n] = wasFull[n] || n.disk.FreeBytes() == 0
+				programs.Go(func() error { return n.disk.KeepFull(ctx) })
 			}
+			if err := programs.Wait(); err != nil {
+				r.t.Error(err)
+			}
+		})
+		meanwhile, cancel := context.WithTimeout(r.Context(), untilDue)
+		defer cancel()
+		r.logf("the last change of metadata: %v", r.changeMetadata(meanwhile, topic))
+		if !expires {
+			r.freeByOperator(topic)
 		}
+		r.awaitFreed(topic)
+		stopFilling()
 		for _, n := range full {
-			r.Confirm(wasFull[n], "the disk of "+n.name()+" kept free blocks")
+			n.disk.RemoveFiller()
 		}
-		stop()
-		free()
 	})
 }
 
-// fillWithLogs lets a producer fill small disks.
+// fillWithLogs lets a producer fill small disks. The deletion alone must bring the service back.
 func (r *run) fillWithLogs() {
 	const topic = "growing"
 	r.createOnAllDisks(topic)
-	r.withFullDisks(topic, r.cluster, func() {
+	r.withFullDisks(r.cluster, func() {
 		for _, n := range r.cluster {
 			n.disk.Shrink(fillingBytes * 2 / 3)
 		}
@@ -101,24 +106,28 @@ func (r *run) fillWithLogs() {
 		r.hold(3 * time.Second)
 		stop()
 		r.freeByOperator(topic)
+		r.awaitFreed(topic)
 	})
-}
-
-// withFullDisks runs a step that fills disks, and makes the records of a topic due for deletion. That alone must bring the service back.
-func (r *run) withFullDisks(topic string, full []*node, step func()) {
-	r.logf("%d of %d disks fill, the first on %s", len(full), r.nodes, full[0].name())
-	r.explain(excuse{guards: ofFullDisk, against: full}, func() {
-		r.outage(func() {
-			step()
-			r.awaitStoredAtMost(diskIsFreed, topic, fillingBytes/8)
-		})
-		r.awaitInSync()
-		r.awaitService()
-	})
-	for _, n := range full {
+	for _, n := range r.cluster {
 		n.disk.RemoveFiller()
 	}
 }
+
+// withFullDisks runs a step that fills disks and frees them, and returns when the service is back.
+func (r *run) withFullDisks(full []*node, step func()) {
+	r.logf("%d of %d disks fill, the first on %s", len(full), r.nodes, full[0].name())
+	r.explain(excuse{guards: ofFullDisk, against: full}, func() {
+		if len(full) == 1 && r.replicas > 1 { // the other nodes can take all writes
+			step()
+		} else {
+			r.outage(step)
+		}
+		r.awaitInSync()
+		r.awaitService()
+	})
+}
+
+func (r *run) awaitFreed(topic string) { r.awaitStoredAtMost(diskIsFreed, topic, fillingBytes/8) }
 
 const diskIsFreed = "a full disk is freed"
 

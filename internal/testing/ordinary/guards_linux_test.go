@@ -22,8 +22,9 @@ var (
 	ofKill         = []guard.Guard{guard.RepeatedRefusal, guard.Fence}
 	// Voters that stop together cannot hand anything over, and leave the brokers without metadata.
 	ofMissingQuorum = []guard.Guard{guard.RepeatedRefusal, guard.Fence, guard.SelfDemotion, guard.DisconnectClients, guard.ISRShrink}
+	ofStall         = append([]guard.Guard{guard.Unfit, guard.Handover, guard.ControllerYield}, ofMissingQuorum...)
 	// Writes really wait for a full disk, so its node may lose its roles.
-	ofFullDisk = append([]guard.Guard{guard.DiskFull, guard.Unfit, guard.Handover, guard.ControllerYield}, ofMissingQuorum...)
+	ofFullDisk = append([]guard.Guard{guard.DiskFull, guard.Uncleanable}, ofStall...)
 )
 
 // An excuse says which guards a step explains.

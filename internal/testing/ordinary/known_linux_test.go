@@ -1,6 +1,7 @@
 package ordinary
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -15,28 +16,32 @@ type knownFailure struct {
 	in string
 	// findings are the beginnings of their names.
 	findings []string
+	// effects are like findings, but pass only in a run that has one of those.
+	effects []string
 }
 
-// verdictFindings are a verdict, and what follows from it.
-var verdictFindings = []string{
-	"guard: unfit", "guard: handover", "guard: controller-yield", "guard: self-demotion", "guard: disconnect-clients", "guard: repeated-refusal",
-}
+var (
+	verdicts         = []string{"guard: unfit", "guard: controller-yield", "guard: self-demotion"}
+	effectsOfVerdict = []string{
+		"guard: handover", "guard: disconnect-clients", "guard: repeated-refusal", string(gapSeconds), string(unreplicatedLost),
+	}
+)
 
 var knownFailures = []knownFailure{
 	{
 		issue: 90, cause: "a fetch that takes long counts as stopped",
 		example: "full-cards", in: "full-cards|large-records|throttled-reassignment replicas=2|replicas=3",
-		findings: verdictFindings,
+		findings: verdicts, effects: effectsOfVerdict,
 	},
 	{
 		issue: 90, cause: "a slow fsync gets a verdict although nobody waits for it",
 		example: "fsync=false slow-disk", in: "fsync=false slow-disk",
-		findings: verdictFindings,
+		findings: verdicts, effects: effectsOfVerdict,
 	},
 	{
 		issue: 90, cause: "a node keeps its connection to the wrong peer",
 		example: "nodes=6 new-addresses", in: "new-addresses",
-		findings: append([]string{"unfinished: " + allInSync, "unfinished: " + clientsAreServed}, verdictFindings...),
+		findings: append([]string{"unfinished: " + allInSync, "unfinished: " + clientsAreServed}, verdicts...), effects: effectsOfVerdict,
 	},
 	{
 		issue: 91, cause: "the budget refuses or cuts a record that the settings permit",
@@ -55,11 +60,21 @@ var knownFailures = []knownFailure{
 	},
 }
 
-func findKnown(s situation, f finding) *knownFailure {
-	for _, k := range knownFailures {
-		if s.matches(k.in) && slices.ContainsFunc(k.findings, func(name string) bool { return strings.HasPrefix(f.name(), name) }) {
-			return &k
+func nameBeginsWith(prefixes []string) func(finding) bool {
+	return func(f finding) bool {
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(f.name(), prefix) })
+	}
+}
+
+// mark marks the findings of one run that are this failure.
+func (k knownFailure) mark(s situation, findings []finding) {
+	if !s.matches(k.in) || !slices.ContainsFunc(findings, nameBeginsWith(k.findings)) {
+		return
+	}
+	belongs := nameBeginsWith(slices.Concat(k.findings, k.effects))
+	for i, f := range findings {
+		if belongs(f) {
+			findings[i].known = fmt.Sprintf("issue %d: %s", k.issue, k.cause)
 		}
 	}
-	return nil
 }

@@ -87,7 +87,7 @@ func TestJudge(t *testing.T) {
 		return outcome{Findings: append(more, finding{Kind: gapSeconds, Subject: "client", Amount: gap})}
 	}
 	fired := finding{Kind: guardFired, Subject: "unfit", Amount: 1}
-	known := finding{Kind: guardFired, Subject: "known", Amount: 1}
+	known := finding{Kind: guardFired, Subject: "known", Amount: 1, known: "yes"}
 	failed := run(0, finding{Kind: clientErrors, Subject: "client", Amount: 1})
 	thrice := func(o outcome) []outcome { return []outcome{o, o, o} }
 	for name, c := range map[string]struct {
@@ -118,7 +118,7 @@ func TestJudge(t *testing.T) {
 				}
 			}
 			var got []string
-			for _, f := range judge(next(&c.tested), next(&c.control), known.sameAs) {
+			for _, f := range judge(next(&c.tested), next(&c.control)) {
 				got = append(got, f.name())
 			}
 			if left := len(c.tested) + len(c.control); strings.Join(got, ", ") != c.want || left > 0 {
@@ -190,8 +190,22 @@ func TestKnownFailuresAreNarrow(t *testing.T) {
 		if must.Get(parseSituation("")).matches(k.in) {
 			t.Errorf("%s: it applies to a plain cluster", k.cause)
 		}
-		if slices.ContainsFunc(k.findings, func(name string) bool { return strings.HasPrefix(name, string(wrongRecords)) }) {
+		if strings.Contains(strings.Join(slices.Concat(k.findings, k.effects), " "), string(wrongRecords)) {
 			t.Errorf("%s: it excuses a loss", k.cause)
+		}
+	}
+}
+
+func TestAnEffectIsKnownOnlyBesideItsCause(t *testing.T) {
+	failure := knownFailure{in: "full-cards", findings: verdicts, effects: effectsOfVerdict}
+	for _, c := range []struct {
+		situation, guard string
+		want             bool
+	}{{"full-cards", "unfit", true}, {"full-cards", "fence", false}, {"slow-disk", "unfit", false}} {
+		findings := []finding{{Kind: guardFired, Subject: c.guard}, {Kind: gapSeconds}}
+		failure.mark(must.Get(parseSituation(c.situation)), findings)
+		if findings[0].isKnown() != c.want || findings[1].isKnown() != c.want {
+			t.Errorf("%+v: got %#v", c, findings)
 		}
 	}
 }

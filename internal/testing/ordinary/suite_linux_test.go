@@ -36,9 +36,6 @@ const shortSeeds, longSeeds = 14, 120
 // onlyTheSuite selects the test of a sandbox.
 const onlyTheSuite = "-test.run=^TestSituations$"
 
-// stallMax is the shortest time that a guard takes for a symptom. A machine that stops for longer is broken.
-const stallMax = 500 * time.Millisecond
-
 // A suite runs situations, each in sandboxes.
 type suite struct {
 	host            host
@@ -141,11 +138,9 @@ func (s *suite) test(t *testing.T, index int, situation situation) {
 	t.Log("the logs are in", logs)
 	tested := s.player(t, situation, s.tested, filepath.Join(logs, "tested"))
 	control := s.player(t, situation, s.control, filepath.Join(logs, "control"))
-	isKnown := func(f finding) bool { return *knownFlag && findKnown(situation, f) != nil }
-	for _, f := range judge(tested, control, isKnown) {
-		if isKnown(f) {
-			known := findKnown(situation, f)
-			remarks = append(remarks, fmt.Sprintf("%s (issue %d: %s)", f.name(), known.issue, known.cause))
+	for _, f := range judge(tested, control) {
+		if f.isKnown() {
+			remarks = append(remarks, fmt.Sprintf("%s (%s)", f.name(), f.known))
 			continue
 		}
 		remarks = append(remarks, f.name())
@@ -166,6 +161,11 @@ func (s *suite) player(t *testing.T, situation situation, binary, logs string) f
 		sandbox.Send(order{Situation: situation.String(), Nodes: binary, Previous: s.control, Tools: s.tested})
 		sandbox.Receive(&o)
 		must.Succeed(t, sandbox.Wait())
+		if *knownFlag {
+			for _, known := range knownFailures {
+				known.mark(situation, o.Findings)
+			}
+		}
 		for _, f := range o.Findings {
 			if f.exceeds(0) {
 				t.Logf("%s: %s", filepath.Base(dir), f)
@@ -175,8 +175,7 @@ func (s *suite) player(t *testing.T, situation situation, binary, logs string) f
 	}
 	return func() outcome {
 		o := once()
-		onlyGuards := !slices.ContainsFunc(o.wrong(), func(f finding) bool { return f.Kind != guardFired })
-		if o.Stall > stallMax && len(o.wrong()) > 0 && onlyGuards {
+		if o.spoiledByStall() {
 			t.Logf("the machine stood still for %v, so the guards may be right, and the run is repeated once", o.Stall)
 			return once()
 		}

@@ -1,6 +1,7 @@
 package rig
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -28,32 +29,49 @@ func (r *Rig) MountDisk(dir string, bytes int64) Disk {
 	return Disk{Dir: dir, rig: r}
 }
 
-// FreeBytes returns the space that is left.
-func (d Disk) FreeBytes() int64 {
+func (d Disk) freeBytes() (int64, error) {
 	var disk syscall.Statfs_t
-	d.rig.Must(syscall.Statfs(d.Dir, &disk))
-	return int64(disk.Bavail) * int64(disk.Bsize)
+	err := syscall.Statfs(d.Dir, &disk)
+	return int64(disk.Bavail) * int64(disk.Bsize), err
 }
 
 func (d Disk) filler() string { return filepath.Join(d.Dir, "filler") }
 
-// Fill lets a foreign file take all free blocks. Another call takes those that were freed since.
-func (d Disk) Fill() {
-	// This is more than the disk has. ext4 keeps what it could allocate.
-	err := d.allocate(4 << 30)
-	d.rig.Confirm(errors.Is(err, syscall.ENOSPC), fmt.Sprint("filling the disk returned ", err))
+// KeepFull lets a foreign file take all free blocks, and those that are freed until ctx ends. Any goroutine may call it.
+func (d Disk) KeepFull(ctx context.Context) error {
+	var wasFull bool
+	for again := true; again; again = Sleep(ctx, 20*time.Millisecond) {
+		// This is more than the disk has. ext4 keeps what it could allocate.
+		if err := d.allocate(4 << 30); !errors.Is(err, syscall.ENOSPC) {
+			return fmt.Errorf("filling the disk returned %v", err)
+		}
+		free, err := d.freeBytes()
+		if err != nil {
+			return err
+		}
+		wasFull = wasFull || free == 0
+	}
+	if !wasFull {
+		return errors.New("the disk has kept free blocks")
+	}
+	return nil
 }
 
 // Shrink lets a new foreign file take all free space but freeBytes.
-func (d Disk) Shrink(freeBytes int64) { d.rig.Must(d.allocate(d.FreeBytes() - freeBytes)) }
+func (d Disk) Shrink(freeBytes int64) {
+	free, err := d.freeBytes()
+	d.rig.Must(err, d.allocate(free-freeBytes))
+}
 
 func (d Disk) allocate(size int64) error {
 	filler, err := os.OpenFile(d.filler(), os.O_WRONLY|os.O_CREATE, 0o600)
-	d.rig.Must(err)
+	if err != nil {
+		return err
+	}
 	return errors.Join(syscall.Fallocate(int(filler.Fd()), 0, 0, size), filler.Close())
 }
 
-// RemoveFiller removes the foreign file of Fill or Shrink.
+// RemoveFiller removes the foreign file of KeepFull or Shrink.
 func (d Disk) RemoveFiller() { d.rig.Must(os.Remove(d.filler())) }
 
 // An FsyncDelay makes each fsync of a process slower.
