@@ -105,12 +105,13 @@ func (l *Log) predatesRewrite(s *Segment, size int64) bool {
 // CheckIdentity returns a *CorruptError if the file of a segment was overwritten. A rewrite or an upload would make it permanent.
 func (h Locked) CheckIdentity(s *Segment) error { return h.log.identify(s) }
 
-// mayBeForeign reports whether the timestamps of a segment may be those of other records. mu is held. keeps I37
-func (l *Log) mayBeForeign(s *Segment) bool {
+// expiryAwaitsRepair reports whether a segment stays because its timestamps may be those of other records. It does not once the
+// partition's writes need its space, which a repair would need too. mu is held. keeps I37
+func (l *Log) expiryAwaitsRepair(s *Segment) bool {
 	if l.identify(s) != nil && !s.Unproven() {
 		l.RequestScrub() // it reports the error; a file that cannot be read must still expire
 	}
-	return s.Unproven()
+	return s.Unproven() && !l.DiskFilling()
 }
 
 // identify is Locked.CheckIdentity. mu is held.

@@ -69,7 +69,8 @@
 //	    and a log that cannot prove to have all the rest is not Whole
 //	I36 once a log is Whole again, its producers, transaction indexes and epochs are those of its batches; until then, it lists no
 //	    aborted transactions that damage may have made incomplete
-//	I37 a file that begins with another batch than its segment did is not read, rewritten, uploaded or expired by its timestamps
+//	I37 a file that begins with another batch than its segment did is not read, rewritten or uploaded; it expires by its timestamps
+//	    only while DiskFilling
 //
 // # A full disk
 //

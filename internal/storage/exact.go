@@ -147,7 +147,7 @@ func (l *Log) ExpireRecords(hw Offset) error {
 		return err
 	}
 	for _, s := range l.list() {
-		if from := max(s.base, l.StartOffset()); from < first && l.mayBeForeign(s) {
+		if from := max(s.base, l.StartOffset()); from < first && l.expiryAwaitsRepair(s) {
 			first = from
 		}
 	}

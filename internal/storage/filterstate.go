@@ -11,7 +11,7 @@ import (
 )
 
 // filterMarkName holds the fingerprint of the BatchFilter whose records the log's segments do not have, and then a line for each of
-// those segments: see segmentLine. 0.6.0 wrote no such lines, and scans the log again if it finds some.
+// those segments: see segmentLine. 0.6.0 wrote no such lines.
 // It is empty if the log has only copied empty batches from another; see markEmptyBatches.
 const filterMarkName = ".quire-erased"
 
@@ -31,10 +31,13 @@ type filterMark struct {
 	unchanged map[*Segment]bool
 }
 
+// asWhiteSpace hides binary numbers from 0.6.0, which trims the mark. Any other text would make it scan the log before it serves.
+var asWhiteSpace = strings.NewReplacer("0", " ", "1", "\t", ",", "\r")
+
 // segmentLine has a segment's base offset, end offset and size. A copy that still has an erased record differs in one of them.
 func segmentLine(v View, s *Segment) string {
 	size, end := v.Extent(s)
-	return fmt.Sprintf("%d %d %d\n", s.base, end, size)
+	return asWhiteSpace.Replace(fmt.Sprintf("%b,%b,%b\n", s.base, end, size))
 }
 
 // reachable returns the segments that have batches from before the filter's requests.

@@ -3,6 +3,9 @@ package storage
 import (
 	"errors"
 	"path"
+	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,6 +44,54 @@ func TestEveryUseOfAnOverwrittenFileNoticesIt(t *testing.T) {
 				t.Errorf("%s: the log starts at %d, and is whole: %t; error %v", name, l.StartOffset(), l.Whole(), err)
 			}
 		})
+	}
+}
+
+// A repair needs space too, so it would never end the wait.
+func TestAnOverwrittenFileExpiresIfWritesNeedItsSpace(t *testing.T) {
+	o := testOptions(newMem(t), testConfig())
+	o.DiskFilling, o.Config.RetentionMs = new(atomic.Bool), 1000
+	l := fourSegments(t, o)
+	must.Succeed(t, l.WithLock(func(h Locked) error { return h.MarkUnproven(h.Segments[0], errOverwritten) }))
+	for _, filling := range []bool{false, true} {
+		o.DiskFilling.Store(filling)
+		if deleted := must.Get(l.DeleteOldSegments(24)); (deleted > 0) != filling {
+			t.Errorf("filling %t: %d segments were deleted", filling, deleted)
+		}
+	}
+}
+
+type holdAll struct{}
+
+func (h holdAll) FloorOf(*Log, bool) Floor                { return h }
+func (holdAll) Keeps(Offset, int64, int64) (bool, string) { return true, "" }
+func (holdAll) Overridden(Offset, string) string          { return "" }
+
+// Appends wait while retention reads.
+func TestRetentionReadsNoHeldSegment(t *testing.T) {
+	mem := newMem(t)
+	o := testOptions(mem, testConfig())
+	o.Config.RetentionMs, o.Config.Floor = 1000, holdAll{}
+	l := fourSegments(t, o)
+	var reads atomic.Int32
+	mem.FailEvery(syscall.EIO, func(op, _ string) bool {
+		if op == "read" {
+			reads.Add(1)
+		}
+		return false
+	})
+	if deleted := must.Get(l.DeleteOldSegments(24)); deleted > 0 || reads.Load() > 0 {
+		t.Errorf("%d segments were deleted, with %d reads", deleted, reads.Load())
+	}
+}
+
+func TestTheErasureMarkStaysValidFor060(t *testing.T) {
+	o := testOptions(newMem(t), testConfig())
+	l := fourSegments(t, o)
+	v := must.Get(l.View())
+	must.Succeed(t, l.filter.store(filterMark{fingerprint: "done", lines: segmentLine(v, v.Segments[1])}))
+	if got := strings.TrimSpace(string(must.Get(vfs.ReadFile(o.FS, l.dir.Path(filterMarkName))))); got != "done" {
+		t.Errorf("0.6.0 reads the fingerprint %q", got)
 	}
 }
 

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/private"
@@ -166,7 +167,7 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		if err != nil {
 			return 0, err
 		}
-		if cause == "" || (p.name == retentionMsKey && l.mayBeForeign(s)) {
+		if cause == "" {
 			break
 		}
 		causes = append(causes, cause)
@@ -178,6 +179,11 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 			return 0, err
 		}
 		causes, override = causes[:n], why
+	}
+	if p.name == retentionMsKey { // after the floor, so that no held segment is read
+		if i := slices.IndexFunc(v.segments[:len(causes)], l.expiryAwaitsRepair); i >= 0 {
+			causes = causes[:i]
+		}
 	}
 	onlyCopies := p.local && v.cfg.Tiered
 	if onlyCopies && len(causes) > 0 {

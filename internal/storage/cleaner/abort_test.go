@@ -97,10 +97,17 @@ func TestARoundThatCleanupPolicyEndsSaysHowFarItCame(t *testing.T) {
 	}
 	k.l = must.Get(storage.OpenLog(o))
 	defer k.l.Abandon()
+	k.l.LimitCleanedTo(0)
 	p := planClean(k.now, must.Get(viewOf(k.l, -1, k.l.EndOffset())))
 	round := cleanRound{memory: 1 << 20, loadFactor: 0.9}
 	end, _, err := round.run(t.Context(), k.l, p.First, p.Limit, k.now)
 	if want := k.l.LogSegments()[1].BaseOffset(); !errors.Is(err, storage.ErrCleaningAborted) || end != want {
 		t.Errorf("the log is clean up to %d, want %d: %v", end, want, err)
+	}
+	storagetest.Must(t, k.l.Close())
+	reopened := storagetest.Open(t, k.mem, k.cfg)
+	defer reopened.Abandon()
+	if got := reopened.LimitCleanedTo(end); got != end {
+		t.Errorf("a restart lowers the checkpoint from %d to %d", end, got)
 	}
 }

@@ -105,7 +105,11 @@ func (c *cleanRound) run(ctx context.Context, l Log, first, limit Offset, now in
 			return 0, c.stats, err
 		}
 		// No later round will pass the gaps that this one has left, and the scrub would take them for lost files.
-		return min(compaction.ReplacedTo(), end), c.stats, err
+		end = min(compaction.ReplacedTo(), end)
+		if end > first {
+			compaction.SetCleanedTo(end)
+		}
+		return end, c.stats, err
 	}
 	compaction.SetCleanedTo(end)
 	return end, c.stats, nil

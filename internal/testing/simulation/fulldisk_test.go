@@ -243,6 +243,7 @@ func TestDisksOverrideAHoldOnlyIfWritesNeedThem(t *testing.T) {
 	for name, test := range map[string]struct {
 		free        int64
 		disks, down []int32
+		idle        bool
 		overridden  bool
 	}{
 		"a full follower":                     {disks: []int32{C}},
@@ -250,6 +251,8 @@ func TestDisksOverrideAHoldOnlyIfWritesNeedThem(t *testing.T) {
 		"a nearly full leader":                {free: nearlyFull, disks: []int32{A}},
 		"a nearly full disk beside a restart": {free: nearlyFull, disks: []int32{C}, down: []int32{B}},
 		"a full disk beside a stopped node":   {disks: []int32{C}, down: []int32{B}, overridden: true},
+		"the same with an idle topic":         {disks: []int32{C}, down: []int32{B}, idle: true, overridden: true},
+		"a full follower of an idle topic":    {disks: []int32{C}, idle: true},
 		"two full followers":                  {disks: []int32{B, C}, overridden: true},
 		"three nearly full disks":             {free: nearlyFull, disks: []int32{A, B, C}, overridden: true},
 	} {
@@ -265,7 +268,9 @@ func TestDisksOverrideAHoldOnlyIfWritesNeedThem(t *testing.T) {
 				c.leaveFree(test.free, test.disks...)
 				var err error
 				for range 10 {
-					_, err = c.produce(c.leader("held"), "held", plain, "more")
+					if !test.idle {
+						_, err = c.produce(c.leader("held"), "held", plain, "more")
+					}
 					time.Sleep(time.Second)
 				}
 				if limits, _ := c.partition("held").Limits(); (limits.Start > 0) != test.overridden {
