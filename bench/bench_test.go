@@ -27,6 +27,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -81,6 +82,7 @@ func start(tb testing.TB) node {
 		"--override", "log.flush.interval.messages=9223372036854775807", // Kafka's default
 		"--override", "admin.listener=", "--override", "log.retention.bytes=1000000000", "--override", "log.retention.check.interval.ms=500",
 		"--override", "log.initial.task.delay.ms=500", "--override", "log.segment.bytes=268435456", "--override", "log.segment.delete.delay.ms=100")
+	cmd.Stderr = guardtest.Output(tb)
 	if err := cmd.Start(); err != nil {
 		tb.Fatal(err)
 	}

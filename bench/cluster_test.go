@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -113,6 +114,7 @@ log.initial.task.delay.ms=500
 
 func (c *cluster) launch(id int) {
 	c.processes[id] = exec.Command(filepath.Join(c.bin, "kafka-server-start.sh"), c.properties(id))
+	c.processes[id].Stderr = guardtest.Output(c.b)
 	if c.beforeLaunch != nil {
 		c.beforeLaunch(id, c.processes[id])
 	}
@@ -140,6 +142,7 @@ func (c *cluster) awaitBrokers(ids ...int) {
 func (c *cluster) kill(ids ...int) {
 	for _, id := range ids {
 		if p := c.processes[id]; p != nil {
+			guardtest.Expect(c.b, guardtest.Kill...)
 			c.must(p.Process.Kill())
 			_ = p.Wait() // it reports the signal
 			c.processes[id] = nil

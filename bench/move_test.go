@@ -10,11 +10,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // BenchmarkProduceDuringMove is the p99 of acks=all writes of 1 KiB, a thousand a second, on an idle cluster and while their
 // leader sends another partition to both followers at the default throttle.
 func BenchmarkProduceDuringMove(b *testing.B) {
+	guardtest.Expect(b, guardtest.Reassignment...)
 	const backlog, window = 150 << 20, 5 * time.Second
 	c := newCluster(b, "quire", 3)
 	c.start(0, 1, 2)

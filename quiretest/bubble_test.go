@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	_ "github.com/quire-log/quire/internal/testing/onethread"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -161,7 +162,7 @@ func TestBadTopicFailsTheStart(t *testing.T) {
 		o := quire.Options{InMemory: true, Properties: map[string]string{}}
 		quiretest.OnNetwork(quiretest.NewNetwork())(&o)
 		topic(&o)
-		if _, err := quire.Start(t.Context(), o); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := quire.Start(guardtest.Context(t), o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quire-log/quire/internal/guard/testhook"
 	"github.com/quire-log/quire/internal/node/localcluster"
 )
 
@@ -46,7 +47,7 @@ func StartCluster(t testing.TB, n int, opts ...Option) *Cluster {
 	if !o.InMemory {
 		local.Dir = o.Properties["log.dirs"]
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
+	ctx, cancel := context.WithTimeout(testhook.Watch(t), startTimeout)
 	defer cancel()
 	nodes, err := localcluster.Start(ctx, local)
 	if err != nil {
@@ -132,8 +133,17 @@ func (c *Cluster) Stop(id int) {
 	c.requireNodes(id)
 	ctx, cancel := context.WithTimeout(c.t.Context(), stopTimeout)
 	defer cancel()
+	c.noteStop(id)
 	if err := c.nodes.Stop(ctx, id); err != nil {
 		c.t.Fatalf("stopping node %d: %v", id, err)
+	}
+}
+
+// noteStop is called before a clean stop of nodes.
+func (c *Cluster) noteStop(ids ...int) {
+	staying := slices.DeleteFunc(c.nodes.Running(), func(id int) bool { return slices.Contains(ids, id) })
+	if 2*len(staying) <= len(c.nodes.IDs()) {
+		testhook.StopsMajority(c.t)
 	}
 }
 
@@ -141,6 +151,7 @@ func (c *Cluster) Stop(id int) {
 func (c *Cluster) Kill(id int) {
 	c.t.Helper()
 	c.requireNodes(id)
+	testhook.Kills(c.t)
 	c.nodes.Kill(id)
 }
 
@@ -160,6 +171,7 @@ func (c *Cluster) Restart(ids ...int) {
 			cancel()
 		}
 	}).Stop()
+	c.noteStop(ids...)
 	if err := c.nodes.Restart(ctx, ids...); err != nil {
 		if !c.hasMajority() {
 			all := strings.ReplaceAll(strings.Trim(fmt.Sprint(c.nodes.IDs()), "[]"), " ", ", ")

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire"
+	"github.com/quire-log/quire/internal/guard/testhook"
 	"github.com/quire-log/quire/internal/node/faults"
 	"github.com/quire-log/quire/internal/node/localcluster"
 )
@@ -119,7 +120,7 @@ func Start(t testing.TB, opts ...Option) *quire.Node {
 	if !o.TestHooks.Access.IsZero() {
 		t.Fatal("users, TLS, ACLs and a container host need StartCluster(t, 1, ...), whose result has the client's options")
 	}
-	n, err := quire.Start(t.Context(), o)
+	n, err := quire.Start(testhook.Watch(t), o)
 	if err != nil {
 		t.Fatalf("starting a node: %v", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/quire-log/quire"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -155,7 +156,9 @@ func TestSeveralNodes(t *testing.T) {
 func TestDirectoryLock(t *testing.T) {
 	dir := t.TempDir()
 	n := quiretest.Start(t, quiretest.OnDisk(dir))
-	_, err := quire.Start(t.Context(), quire.Options{Properties: map[string]string{"log.dirs": dir, "listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": ""}})
+	_, err := quire.Start(guardtest.Context(t), quire.Options{
+		Properties: map[string]string{"log.dirs": dir, "listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": ""},
+	})
 	if err == nil {
 		t.Fatal("two nodes share a directory")
 	}

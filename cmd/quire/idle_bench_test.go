@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -67,6 +68,7 @@ func BenchmarkIdleMembers(b *testing.B) {
 	addr := must.ReservePort(b)
 	cmd := exec.Command(program, "serve", "--override", "log.dirs="+filepath.Join(dir, "data"), "--override", "listeners=PLAINTEXT://"+addr,
 		"--override", "admin.listener=", "--override", "group.initial.rebalance.delay.ms=10000", "--override", "max.connections=20000", "--override", "max.connections.per.ip=20000")
+	cmd.Stderr = guardtest.Output(b)
 	if err := cmd.Start(); err != nil {
 		b.Fatal(err)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -30,6 +31,7 @@ const (
 // offset that was named, and records of a partition are in the order in which they were written.
 func TestKill(t *testing.T) {
 	golden.SkipIfShort(t)
+	guardtest.Expect(t, guardtest.Kill...)
 	killRounds := golden.Scale(10, 50)
 	dir := t.TempDir()
 	program := builtProgram(t)
@@ -88,7 +90,8 @@ func startBroker(t *testing.T, program, data, addr string, flags ...string) proc
 	p := process{exec.Command(program, "serve", "--override", "log.dirs="+data, "--override", "listeners=PLAINTEXT://"+addr,
 		"--override", "admin.listener=", "--override", "log.segment.bytes=1048576"), new(bytes.Buffer)}
 	p.cmd.Args = append(p.cmd.Args, flags...)
-	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
+	output := guardtest.Output(t, p.log)
+	p.cmd.Stdout, p.cmd.Stderr = output, output
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -22,6 +22,8 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/tcpport"
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // stepTimeout bounds one command of the manual, including its repetitions.
@@ -53,6 +55,7 @@ func TestManual(t *testing.T) {
 			}
 			if steps := parseSteps(t, pages, name, page); len(steps) > 0 {
 				sh := startShell(t, program)
+				defer guardtest.WatchFiles(t, filepath.Join(sh.dir, "*.log"))()
 				for _, step := range steps {
 					sh.check(step)
 				}
@@ -164,6 +167,7 @@ func adapt(s step) []step {
 // A shell runs the steps of one page, so that its variables and background jobs last from step to step.
 type shell struct {
 	t      *testing.T
+	dir    string
 	ports  *strings.Replacer
 	input  io.Writer
 	output *os.File
@@ -211,15 +215,41 @@ func startShell(t *testing.T, program string) *shell {
 			t.Logf("%s", logs)
 		}
 	})
-	sh := &shell{t: t, ports: ports, input: input, output: output, lines: bufio.NewReader(output)}
+	sh := &shell{t: t, dir: dir, ports: ports, input: input, output: output, lines: bufio.NewReader(output)}
 	// The trap ends the nodes if the test process dies, which closes the shell's input.
 	sh.check(step{command: fmt.Sprintf("trap 'kill -KILL -$$' EXIT; '%s' link bin && ln -sf '%[1]s' bin/quire", program), want: "..."})
 	return sh
 }
 
+// faultCommands has the commands with which pages cause faults, and the guards that each explains.
+var faultCommands = map[string][]guard.Guard{
+	"kill_node ":                guardtest.Kill,
+	"kill $(cat node-":          guardtest.Unresponsive, // all nodes at once
+	"rm -r cluster/node-":       guardtest.LostWrites,
+	" of=cluster/node-":         guardtest.DamagedFiles,
+	faultyDiskCommand:           guardtest.FullDisk,
+	"quire cluster recover ":    {guard.SecondQuorum, guard.SelfStop},
+	"cluster rebalance":         guardtest.Reassignment,
+	"cluster decommission":      guardtest.Reassignment,
+	"topic set-replication":     guardtest.Reassignment,
+	"kafka-reassign-partitions": guardtest.Reassignment,
+	"stop_node ":                guardtest.Unresponsive, // possibly of a majority
+	" seek=12 count=4 ":         {guard.LogDiverged},    // the leader epoch of a batch
+	"max.connections":           {guard.ConnectionLimit},
+}
+
+func expectFaults(t *testing.T, command string) {
+	for text, guards := range faultCommands {
+		if strings.Contains(command, text) {
+			guardtest.Expect(t, guards...)
+		}
+	}
+}
+
 // check runs a step. It must succeed and print what the page shows, in which "..." matches anything.
 // <ID> matches one word, which takes its place in later commands.
 func (sh *shell) check(s step) {
+	expectFaults(sh.t, s.command)
 	command, want := strings.ReplaceAll(sh.ports.Replace(s.command), "<ID>", sh.id), sh.ports.Replace(s.want)
 	oneLine := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 	pattern := regexp.MustCompile(` ?(\\\.){3} ?`).ReplaceAllString(regexp.QuoteMeta(oneLine(want)), ".*")

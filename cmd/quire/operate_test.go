@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -49,6 +50,7 @@ func (c *operatedCluster) start(id int32) {
 }
 
 func (c *operatedCluster) kill(id int32) {
+	guardtest.Expect(c, guardtest.Kill...)
 	if cmd := c.nodes[id]; cmd.ProcessState == nil {
 		_ = cmd.Process.Kill() // it may have stopped by itself
 		_ = cmd.Wait()         // it reports the signal
@@ -187,7 +189,9 @@ func (c *operatedCluster) checkLedger(committed map[string]bool) {
 }
 
 func TestFromOneNodeToFiveAndBackToThree(t *testing.T) {
+	guardtest.Expect(t, guardtest.Reassignment...)
 	c := &operatedCluster{T: t, dir: t.TempDir(), nodes: map[int32]*exec.Cmd{}}
+	defer guardtest.WatchFiles(t, filepath.Join(c.dir, "*.log"))()
 	c.program = builtProgram(t)
 	var addresses []string
 	for len(addresses) < 10 {

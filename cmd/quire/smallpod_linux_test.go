@@ -22,7 +22,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -171,6 +173,7 @@ func podScale(quick, full int) int {
 }
 
 func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
+	guardtest.Expect(t, guard.MemoryRefusal, guard.SlowClient, guard.AdminBusy)
 	p := pod{t, must.ReservePort(t), must.ReservePort(t), must.ReservePort(t), podScale(1, 3)}
 	program, _ := limitedProgram(t)
 	node := startBroker(t, program, t.TempDir(), p.kafka, "--override", "admin.listener="+p.admin,
@@ -217,6 +220,7 @@ func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
 }
 
 func TestAFullPodRefusesNewClientsAndServesTheOthers(t *testing.T) {
+	guardtest.Require(t, guard.MemoryExhausted)
 	program, inCgroup := limitedProgram(t)
 	if !inCgroup {
 		t.Skip("only the limit of a cgroup or machine makes a node refuse clients")

@@ -9,13 +9,17 @@ import (
 	"testing/synctest"
 
 	"github.com/quire-log/quire/internal/base/memory"
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // Who comes while as many as may are answered is told to come again; afterwards there is room.
 func TestAtMost(t *testing.T) {
+	guardtest.Require(t, guard.AdminBusy)
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})
-		h := limitConcurrency(2, memory.Process(), nil, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-hold }))
+		log := guardtest.Logger(t)
+		h := limitConcurrency(2, memory.Process(), log, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-hold }))
 		get := func() *httptest.ResponseRecorder {
 			w := httptest.NewRecorder()
 			h.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -40,6 +41,7 @@ func (d disk) snapshot() (rollBack func()) {
 	d.Restart(1)
 	return func() {
 		d.Stop(1)
+		guardtest.Expect(d.t, guardtest.LostWrites...)
 		ok(d.t, os.RemoveAll(d.dir))
 		ok(d.t, os.CopyFS(d.dir, os.DirFS(saved)))
 		d.Restart(1)

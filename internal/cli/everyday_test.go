@@ -25,6 +25,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/topics"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -161,6 +162,7 @@ func TestEverydayWithABrokerDown(t *testing.T) {
 
 func TestEverydayWithAnOfflineLog(t *testing.T) {
 	t.Parallel()
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	dir := t.TempDir()
 	must.Succeed(t, quiretest.Start(t, quiretest.OnDisk(dir), quiretest.WithTopic("t", 2)).Close(t.Context()))
 	must.Succeed(t, os.WriteFile(filepath.Join(dir, "t-1", "partition.metadata"), []byte("junk"), 0o600))

@@ -15,9 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/node/localcluster"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -41,6 +43,7 @@ func TestDeletingTheRegistrysTopicAsksWithAWarning(t *testing.T) {
 }
 
 func TestSchemaCommands(t *testing.T) {
+	guardtest.Expect(t, guard.SkipRecord)
 	u, _ := newUser(t, withRegistry)
 	u.prints("schema list --json", "[]\n")
 	u.pipe(orderV1, "schema check orders-value -", 0, "orders-value has no versions yet")
@@ -221,7 +224,7 @@ func TestRecordsOfAClusterWithoutARegistry(t *testing.T) {
 
 func TestSchemaCommandsFindABrokerWithTheRegistry(t *testing.T) {
 	t.Parallel()
-	c, err := localcluster.Start(t.Context(), localcluster.Options{
+	c, err := localcluster.Start(guardtest.Context(t), localcluster.Options{
 		Nodes: 3, Log: slog.New(slog.DiscardHandler),
 		Properties: func(id int) map[string]string {
 			return map[string]string{"schema.registry.listener": map[int]string{3: "127.0.0.1:0"}[id]}

@@ -26,6 +26,7 @@ import (
 	"github.com/quire-log/quire/internal/node/localcluster"
 	"github.com/quire-log/quire/internal/security/certgen"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -80,7 +81,7 @@ func (s *secured) properties(text string) map[string]string {
 }
 
 func (s *secured) start(properties string) *quire.Node {
-	n, err := quire.Start(s.Context(), quire.Options{
+	n, err := quire.Start(guardtest.Context(s), quire.Options{
 		Log: slog.New(slog.NewTextHandler(&s.log, nil)), Properties: s.properties("admin.listener=127.0.0.1:0\nlog.dirs=" + s.dir + "/data\n" + properties),
 	})
 	must.Succeed(s, err)
@@ -138,11 +139,15 @@ func (s *secured) get(url, host string) (int, string) {
 const withACLs = "authorizer.class.name=" + config.StandardAuthorizer + "\nsuper.users=User:node\n"
 
 func TestSecuredCluster(t *testing.T) {
+	guardtest.Expect(t, guardtest.Kill...)
 	s := newSecured(t)
 	root, alice := s.as("Node", time.Hour), s.as("Alice", time.Hour)
-	c, err := localcluster.Start(t.Context(), localcluster.Options{Nodes: 3, Log: slog.New(slog.NewTextHandler(&s.log, nil)), Properties: func(int) map[string]string {
-		return s.properties(root + withACLs + "listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:SSL\nssl.client.auth=required\nssl.principal.mapping.rules=RULE:CN=(.*)/$1/L")
-	}})
+	c, err := localcluster.Start(guardtest.Context(t), localcluster.Options{
+		Nodes: 3, Log: slog.New(slog.NewTextHandler(&s.log, nil)), Properties: func(int) map[string]string {
+			return s.properties(root + withACLs + "listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:SSL\n" +
+				"ssl.client.auth=required\nssl.principal.mapping.rules=RULE:CN=(.*)/$1/L")
+		},
+	})
 	must.Succeed(s, err)
 	defer func() { must.Succeed(s, c.Close()) }()
 	at := func(id int) string { return " --bootstrap-server " + c.Addr(id) }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/transfer"
 )
@@ -252,6 +253,7 @@ func TestACopyThatHasLostRecordsIsNotPromoted(t *testing.T) {
 		p.from.clean() // five segments
 		p.kill()
 		p.to.Stop(1)
+		guardtest.Expect(t, guardtest.DamagedFiles...)
 		must.Succeed(t, os.Remove(filepath.Join(dir, "1", "t-0", "00000000000000000001.log")))
 		p.to.Restart(1)
 		time.Sleep(time.Minute)

@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/transfer"
 	"github.com/quire-log/quire/quiretest"
@@ -40,6 +41,7 @@ func (p *place) snapshot(dir string) (rollBack func()) {
 	p.Restart(1)
 	return func() {
 		p.Stop(1)
+		guardtest.Expect(p.t, guardtest.LostWrites...)
 		must.Succeed(p.t, errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(saved))))
 		p.Restart(1)
 		p.reconnect()

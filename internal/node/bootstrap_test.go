@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -42,7 +43,7 @@ func TestStartRefusesLevelsBeyondKafka44(t *testing.T) {
 	data, err := newer.AppendTo(nil, 0)
 	must.Succeed(t, err)
 	must.Succeed(t, vfs.WriteFile(o.FS, "d/__cluster_metadata-0/00000000000000000000-0000000000.checkpoint", data))
-	n, err := Start(t.Context(), o)
+	n, err := Start(guardtest.Context(t), o)
 	if err == nil {
 		n.Abort()
 	}

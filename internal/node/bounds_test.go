@@ -11,11 +11,13 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 )
 
 // A partition that is refused names the node to go to, and where Metadata says that it is: not how it was registered.
 func TestLeaderHints(t *testing.T) {
+	guardtest.Expect(t, guardtest.Reassignment...)
 	n := dataNode(t, "", "listeners", "PLAINTEXT://0.0.0.0:0")
 	c := dialNode(t, n)
 	c.topic("t", 1)
@@ -39,6 +41,7 @@ func TestLeaderHints(t *testing.T) {
 
 // What is meant for a topic never reaches another that has got its name meanwhile.
 func TestNameOfAYoungerTopic(t *testing.T) {
+	guardtest.Expect(t, guardtest.Reassignment...)
 	n := dataNode(t, "")
 	c := dialNode(t, n)
 	c.topic("t", 1)

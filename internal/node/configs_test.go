@@ -16,8 +16,10 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // startForConfigs starts a node in memory, and a topic "orders" on it.
@@ -219,6 +221,7 @@ func TestChangesActAtOnce(t *testing.T) {
 
 // Limits of connections act on the next one, whoever sets them.
 func TestConnectionsAreLimitedAtOnce(t *testing.T) {
+	guardtest.Expect(t, guard.ConnectionLimit)
 	n := startForConfigs(t)
 	served := func() bool {
 		c, err := net.Dial("tcp", n.Addr())
@@ -246,6 +249,11 @@ func TestConnectionsAreLimitedAtOnce(t *testing.T) {
 	alter(n, resourceBroker, "", false, "max.connections.per.ip")
 	if !served() {
 		t.Error("the limit stays after it was taken away")
+	}
+	for _, want := range []string{`{guard="connection-limit"} 1`, `{guard="fence"} 0`} {
+		if !strings.Contains(adminPage(n, "/metrics"), "quire_guard_actions_total"+want+"\n") {
+			t.Errorf("/metrics lacks %s", want)
+		}
 	}
 }
 

@@ -8,14 +8,16 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // A power cut at any file operation of the first start, or of a stop, leaves directories that the next start opens: formatting
 // is fsynced step by step, and nothing that matters rests on a file that may be missing.
 func TestCrashesOfFirstStart(t *testing.T) {
+	guardtest.Expect(t, guardtest.FailingDisk...)
 	properties := local("log.dirs", "d/a,d/b")
 	start := func(fs vfs.FS) (*Node, error) {
-		return Start(t.Context(), Options{FS: fs, Properties: properties})
+		return Start(guardtest.Context(t), Options{FS: fs, Properties: properties})
 	}
 	for seed := 0; ; seed += golden.Scale(9, 1) {
 		fs := vfs.NewMem()

@@ -9,9 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/share/sharepartition"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -89,6 +91,7 @@ func TestNoDeadLettersBeforeTheFeature(t *testing.T) {
 }
 
 func TestLostDeadLettersAreReported(t *testing.T) {
+	guardtest.Expect(t, guard.DeadLetterLoss)
 	const dropped = `outcome="dropped"} 3`
 	for name, c := range map[string]struct {
 		broker, topic           []string

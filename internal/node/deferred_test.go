@@ -15,11 +15,13 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
@@ -27,6 +29,7 @@ import (
 // Clients cannot tell a node that defers its logs from one that opens them at the start. keeps logdir M6, replica I13
 func TestDeferringLogsChangesNoAnswer(t *testing.T) {
 	golden.SkipIfShort(t)
+	guardtest.Expect(t, guardtest.FailingDisk...)
 	deferred := 0
 	for seed := range golden.Scale(uint64(4), 40) {
 		want, _ := restartHistory(t, seed, false)
@@ -50,7 +53,9 @@ func restartHistory(t *testing.T, seed uint64, deferLogs bool) (answers []string
 	var c *dataClient
 	start := func() {
 		var err error
-		n, err = Start(t.Context(), Options{FS: fs, Properties: local("log.dirs", "x,y"), Hooks: TestHooks{KeepLogsDeferred: deferLogs}})
+		n, err = Start(guardtest.Context(t), Options{
+			FS: fs, Properties: local("log.dirs", "x,y"), Hooks: TestHooks{KeepLogsDeferred: deferLogs},
+		})
 		must.Succeed(t, err)
 		c = dialNode(t, n)
 	}
@@ -153,6 +158,7 @@ func damageLog(t *testing.T, fs *vfs.Mem, topic string, how int) string {
 
 // A start with many logs reads none of them, and still reports a damaged one that no client asks for.
 func TestDeferredLogsAreCheckedInTheBackground(t *testing.T) {
+	guardtest.Expect(t, guard.LogOffline)
 	fs := vfs.NewMem()
 	o := Options{FS: fs, Properties: local("log.dirs", "x")}
 	n := mustStart(t, o)
@@ -171,7 +177,7 @@ func TestDeferredLogsAreCheckedInTheBackground(t *testing.T) {
 		t.Errorf("a start and a stop touched the logs %d times", reads.Load())
 	}
 
-	n, err := Start(t.Context(), o)
+	n, err := Start(guardtest.Context(t), o)
 	must.Succeed(t, err)
 	defer n.Abort()
 	must.Eventually(t, "all logs were tried", func() bool { return len(n.logs.Logs()) == deferLogsAbove && len(n.logs.Dirs()[0].Failed) == 1 })
@@ -184,6 +190,7 @@ func TestDeferredLogsAreCheckedInTheBackground(t *testing.T) {
 
 // A deferred log is not recreated while its directory is away, and comes back with it.
 func TestDeferredLogsOfAFailedDirectoryComeBack(t *testing.T) {
+	guardtest.Expect(t, guardtest.FailingDisk...)
 	fs := vfs.NewMem()
 	o := Options{FS: fs, Properties: local("log.dirs", "x,y", "disk.check.interval.ms", "5")}
 	n := mustStart(t, o)
@@ -260,6 +267,7 @@ func TestFetchThatCannotOpenAFileIsRetriable(t *testing.T) {
 		n := restartWithDeferredLog(t, fs)
 		must.Succeed(t, n.broker.replicas.Partition("t", 0).CheckLeader(-1))
 		var broken atomic.Bool
+		guardtest.Expect(t, guardtest.FailingDisk...)
 		fs.FailEvery(cause, func(_, name string) bool { return broken.Load() && strings.Contains(name, "t-0/") })
 		c := dialNode(t, n)
 		for _, want := range []int16{kerr.KafkaStorageError.Code, 0} {
@@ -274,6 +282,7 @@ func TestFetchThatCannotOpenAFileIsRetriable(t *testing.T) {
 
 // Neither an emptied log nor one that cannot be opened passes for a healthy partition.
 func TestDamageWhileStoppedIsReported(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	fs := vfs.NewMem()
 	o := Options{FS: fs, Properties: local("log.dirs", "x")}
 	n := mustStart(t, o)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
@@ -43,6 +44,7 @@ func fillVolume(t *testing.T, name string, until func() bool) {
 // A node on a volume without one free byte is killed, or stopped, and starts again: it serves all but produce, which begins by itself when
 // there is room.
 func TestStartWithoutAFreeByte(t *testing.T) {
+	guardtest.Expect(t, guardtest.FullDisk...)
 	for _, c := range []struct {
 		name string
 		end  func(*Node)
@@ -61,7 +63,9 @@ func TestStartWithoutAFreeByte(t *testing.T) {
 			data, filler := filepath.Join(root, "data"), filepath.Join(root, "filler")
 			start := func() *Node {
 				t.Helper()
-				n, err := Start(t.Context(), Options{Properties: local("log.dirs", data, "disk.check.interval.ms", "5", "file.delete.delay.ms", "0")})
+				n, err := Start(guardtest.Context(t), Options{
+					Properties: local("log.dirs", data, "disk.check.interval.ms", "5", "file.delete.delay.ms", "0"),
+				})
 				if err != nil {
 					entries, _ := os.ReadDir(data)
 					t.Fatalf("start: %v; there are %v", err, entries)

@@ -13,7 +13,9 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // startOn starts a node on a directory that Kafka left behind, with Kafka's own server.properties.
@@ -58,6 +60,8 @@ type partitionLine struct {
 // a clean stop and after a kill, two leader epochs later each time.
 func TestStartOnGoldens(t *testing.T) {
 	golden.SkipIfShort(t)
+	// The sample transactions-v0 has an open transaction.
+	guardtest.Require(t, guard.HangingTransaction)
 	for _, name := range golden.Names(t) {
 		if name == "three-nodes" || name == "plain-torn" || name == "plain-killed" {
 			continue // a quorum of three; and what recovery makes of the damaged ones is told elsewhere

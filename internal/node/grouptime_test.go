@@ -19,6 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -188,7 +189,7 @@ func TestTownOfMembers(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				n, err := Start(ctx, Options{
+				n, err := Start(guardtest.Watch(ctx, t), Options{
 					FS: vfs.NewMem(), Listen: func(string, string) (net.Listener, error) { return &silentListener{closed: make(chan struct{})}, nil },
 					Properties: map[string]string{
 						"listeners": "PLAINTEXT://127.0.0.1:9092", "admin.listener": "", "log.dirs": "data", "offsets.topic.num.partitions": "1",

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -23,7 +24,7 @@ func local(pairs ...string) map[string]string {
 func mustStart(t testing.TB, o Options) *Node {
 	t.Helper()
 	o.Hooks.KeepLogsDeferred = true
-	n, err := Start(t.Context(), o)
+	n, err := Start(guardtest.Context(t), o)
 	must.Succeed(t, err)
 	return n
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/certgen"
 	"github.com/quire-log/quire/internal/storage/logdir"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -45,7 +46,7 @@ func (s site) options(host int, disk vfs.FS, pairs ...string) Options {
 }
 
 func (s site) try(host int, disk vfs.FS, pairs ...string) (*Node, error) {
-	n, err := Start(context.Background(), s.options(host, disk, pairs...))
+	n, err := Start(guardtest.Watch(context.Background(), s), s.options(host, disk, pairs...))
 	if err == nil {
 		s.Cleanup(n.Abort)
 	}
@@ -111,7 +112,7 @@ func TestJoinDoesNotChooseTheIDOfADecommissionedBroker(t *testing.T) {
 		o := s.options(1, vfs.NewMem())
 		former := metadata.FormerBroker{ID: 7, Directories: []kmeta.UUID{kmeta.RandomUUID()}}
 		o.Bootstrap = []kmeta.Record{metadata.DecommissionedConfig(former).Record()}
-		first, err := Start(s.Context(), o)
+		first, err := Start(guardtest.Context(s), o)
 		must.Succeed(s, err)
 		s.Cleanup(first.Abort)
 		if n := s.start(2); n.id != 8 {
@@ -249,6 +250,7 @@ func TestJoinNeedsCertificates(t *testing.T) {
 
 // Empty directories may be a disk that is not mounted, so a node with replicas comes back only when they are given up.
 func TestWipedNodeJoinsOnlyWhenItsDisksAreGivenUp(t *testing.T) {
+	guardtest.Expect(t, guardtest.LostWrites...)
 	onSite(t, func(s site) {
 		first := s.start(1, "metadata.max.retention.bytes", "1")
 		second := s.start(2)

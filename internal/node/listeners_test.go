@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 func TestParseListeners(t *testing.T) {
@@ -65,7 +66,7 @@ func TestRefusedStarts(t *testing.T) {
 	} {
 		fs := vfs.NewMem()
 		properties := local("node.id", "1", q.key, q.value)
-		n, err := Start(t.Context(), Options{FS: fs, Properties: properties})
+		n, err := Start(guardtest.Context(t), Options{FS: fs, Properties: properties})
 		if err == nil {
 			n.Abort()
 			t.Errorf("%s=%s: started", q.key, q.value)
@@ -88,7 +89,9 @@ func TestTakenPort(t *testing.T) {
 	}
 	defer l.Close()
 	fs := vfs.NewMem()
-	_, err = Start(t.Context(), Options{FS: fs, Properties: map[string]string{"listeners": "PLAINTEXT://" + l.Addr().String(), "admin.listener": ""}})
+	_, err = Start(guardtest.Context(t), Options{
+		FS: fs, Properties: map[string]string{"listeners": "PLAINTEXT://" + l.Addr().String(), "admin.listener": ""},
+	})
 	if err == nil || !strings.Contains(err.Error(), "address already in use") {
 		t.Errorf("start on a taken port: %v", err)
 	}
@@ -103,7 +106,7 @@ func TestForeignDirectory(t *testing.T) {
 	if err := fs.MkdirAll("data/orders-0", 0o755); err != nil {
 		t.Fatal(err)
 	}
-	_, err := Start(t.Context(), Options{FS: fs, Properties: local()})
+	_, err := Start(guardtest.Context(t), Options{FS: fs, Properties: local()})
 	if err == nil || !strings.Contains(err.Error(), "meta.properties") {
 		t.Errorf("start on a directory without meta.properties: %v", err)
 	}
@@ -116,7 +119,9 @@ func TestTakenAdminPortLeavesDirectoriesUntouched(t *testing.T) {
 	}
 	defer taken.Close()
 	fsys := vfs.NewMem()
-	_, err = Start(t.Context(), Options{FS: fsys, Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": taken.Addr().String()}})
+	_, err = Start(guardtest.Context(t), Options{
+		FS: fsys, Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": taken.Addr().String()},
+	})
 	if _, missing := fsys.Stat("data"); err == nil || missing == nil {
 		t.Errorf("start: %v; log directory: %v", err, missing)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // withLogins are the properties of a node with a listener for everybody and one for those who log in, in pairs.
@@ -238,7 +239,7 @@ func TestRefusedLogins(t *testing.T) {
 		{"authorizer.class.name", "com.example.Authorizer", "cannot load Java classes"},
 	} {
 		o := Options{FS: vfs.NewMem(), Properties: local(withLogins(q.key, q.value)...)}
-		n, err := Start(t.Context(), o)
+		n, err := Start(guardtest.Context(t), o)
 		if err == nil {
 			n.Abort()
 			t.Errorf("%s=%s: started", q.key, q.value)

@@ -9,8 +9,10 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 const metadataSegment = "d/__cluster_metadata-0/00000000000000000000.log"
@@ -45,7 +47,7 @@ func refuses(t *testing.T, fsys *vfs.Mem, properties map[string]string, clean bo
 	t.Helper()
 	before, _ := vfs.ReadFile(fsys, metadataSegment)
 	for range 2 {
-		n, err := Start(t.Context(), Options{FS: fsys, Properties: properties})
+		n, err := Start(guardtest.Context(t), Options{FS: fsys, Properties: properties})
 		if err == nil {
 			n.Abort()
 			t.Fatal("the node starts")
@@ -86,7 +88,7 @@ func TestDamagedMetadataIsRefused(t *testing.T) {
 			}
 			refuses(t, fsys, properties, c.clean, "00000000000000000000.log: corrupt at byte", "after offset", "backup")
 			var corrupt *storage.CorruptError
-			if _, err := Start(t.Context(), Options{FS: fsys, Properties: properties}); !errors.As(err, &corrupt) {
+			if _, err := Start(guardtest.Context(t), Options{FS: fsys, Properties: properties}); !errors.As(err, &corrupt) {
 				t.Errorf("%T: %v", err, err)
 			}
 		})
@@ -95,6 +97,7 @@ func TestDamagedMetadataIsRefused(t *testing.T) {
 
 // What a kill in the middle of an append leaves is cut.
 func TestTornMetadataStarts(t *testing.T) {
+	guardtest.Expect(t, guardtest.LostWrites...)
 	fsys := vfs.NewMem()
 	properties := stopped(t, fsys, false)
 	b := content(t, fsys, metadataSegment)
@@ -134,6 +137,7 @@ func TestBareDirectoryIsRefused(t *testing.T) {
 
 // Files that a hand has spoilt: the start says which, and what to do, and changes nothing.
 func TestSpoiltDirectoriesAreRefused(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	replace := func(name, old, new string) func(*testing.T, *vfs.Mem) {
 		return func(t *testing.T, fsys *vfs.Mem) {
 			b := strings.ReplaceAll(string(content(t, fsys, name)), old, new)
@@ -171,6 +175,7 @@ func TestSpoiltDirectoriesAreRefused(t *testing.T) {
 
 // Directories of log.dirs that can be none.
 func TestImpossibleDirectoriesAreRefused(t *testing.T) {
+	guardtest.Expect(t, guard.DirOffline)
 	dir := t.TempDir()
 	at := func(name string) string { return path.Join(dir, name) }
 	if err := os.WriteFile(at("file"), nil, 0o600); err != nil {
@@ -185,7 +190,7 @@ func TestImpossibleDirectoriesAreRefused(t *testing.T) {
 		{at("file"), at("file") + ": the metadata directory cannot be used: open " + at("file/.lock") + ": not a directory"},
 		{at("link"), "a symbolic link to nothing"},
 	} {
-		n, err := Start(t.Context(), Options{Properties: local("log.dirs", c.dirs)})
+		n, err := Start(guardtest.Context(t), Options{Properties: local("log.dirs", c.dirs)})
 		if err == nil {
 			n.Abort()
 			t.Fatalf("log.dirs=%q: the node starts", c.dirs)

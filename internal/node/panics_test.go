@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -120,6 +121,7 @@ func TestAPanicInAWriteOfTheRegistryEndsTheProcess(t *testing.T) {
 	}
 	disk := vfs.NewMem()
 	n := mustStart(t, Options{FS: disk, Properties: local("schema.registry.listener", "127.0.0.1:0")})
+	guardtest.Expect(t, guardtest.FailingDisk...)
 	disk.FailEvery(os.ErrInvalid, func(op, name string) bool {
 		if op == "write" && strings.Contains(name, "_schemas-0") && strings.HasSuffix(name, ".log") {
 			panic(plantedBug)

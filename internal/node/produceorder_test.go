@@ -11,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 )
 
@@ -27,6 +29,7 @@ func (c *dataClient) expectProduce(topic string, producer int64, sequence int32,
 
 // keeps api I6
 func TestNoBatchOvertakesOneThatCameBeforeItsTopic(t *testing.T) {
+	guardtest.Require(t, guard.RepeatedRefusal)
 	c := dialNode(t, startNode(t))
 	c.expectProduce("t", 1, 0, kerr.UnknownTopicOrPartition)
 	c.topic("t", 1)
@@ -64,6 +67,7 @@ func TestAProducerThatNeverRetriesLosesOnlyItsBatchesInFlight(t *testing.T) {
 func TestOnlyAnUnknownProducerGetsARefusalRepeated(t *testing.T) {
 	var full atomic.Bool
 	fs := vfs.NewMem()
+	guardtest.Expect(t, guardtest.FullDisk...)
 	fs.FailEvery(syscall.ENOSPC, func(op, name string) bool {
 		return full.Load() && op == "write" && strings.Contains(name, "/t-0/") && strings.HasSuffix(name, ".log")
 	})

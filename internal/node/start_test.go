@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logdir"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // Of nodes that are started at once on one empty directory one serves, as the node that the directory says, and the others leave it alone.
@@ -18,7 +19,7 @@ func TestStartsAtOnce(t *testing.T) {
 		var errs [len(nodes)]error
 		var starts sync.WaitGroup
 		for i := range nodes {
-			starts.Go(func() { nodes[i], errs[i] = Start(t.Context(), Options{FS: fs, Properties: properties}) })
+			starts.Go(func() { nodes[i], errs[i] = Start(guardtest.Context(t), Options{FS: fs, Properties: properties}) })
 		}
 		starts.Wait()
 		var served *Node
@@ -49,7 +50,7 @@ func TestStartsAtOnce(t *testing.T) {
 func TestRefusedStartLeavesDirectoriesAlone(t *testing.T) {
 	fs := vfs.NewMem()
 	start := func(dirs string) error {
-		n, err := Start(t.Context(), Options{FS: fs, Properties: local("log.dirs", dirs)})
+		n, err := Start(guardtest.Context(t), Options{FS: fs, Properties: local("log.dirs", dirs)})
 		if err == nil {
 			n.Abort()
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 func TestPasswordThatKafkaReplacedStopsTheStart(t *testing.T) {
@@ -29,7 +30,7 @@ func TestPasswordThatKafkaReplacedStopsTheStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := n.options
-	if n, err = Start(t.Context(), o); err == nil {
+	if n, err = Start(guardtest.Context(t), o); err == nil {
 		n.Abort()
 		t.Fatal("the node started with the old password")
 	} else if !strings.Contains(err.Error(), key) || strings.Contains(err.Error(), "-secret") {
@@ -37,7 +38,7 @@ func TestPasswordThatKafkaReplacedStopsTheStart(t *testing.T) {
 	}
 	o.Properties = maps.Clone(o.Properties)
 	o.Properties[key] = replaced
-	if n, err = Start(t.Context(), o); err != nil {
+	if n, err = Start(guardtest.Context(t), o); err != nil {
 		t.Fatalf("with the same value in server.properties: %v", err)
 	}
 	n.Abort()

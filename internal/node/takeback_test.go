@@ -12,13 +12,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // When a directory fails its partitions refuse with an error that clients try again after, the others serve; when it works again all serve.
 func TestAFailedDirectoryServesAgain(t *testing.T) {
+	guardtest.Expect(t, guardtest.FailingDisk...)
 	n := dataNode(t, "", "log.dirs", "a,b", "disk.check.interval.ms", "5")
 	fs := n.options.FS.(*vfs.Mem)
 	c := dialNode(t, n)
@@ -92,6 +95,8 @@ func TestAFailedDirectoryServesAgain(t *testing.T) {
 
 // A directory that cannot be read when the node starts is registered once it can, and takes partitions then.
 func TestADirectoryThatWasAwayAtTheStartIsRegistered(t *testing.T) {
+	guardtest.Require(t, guard.DirOffline)
+	guardtest.Expect(t, guard.LogOffline)
 	fs := vfs.NewMem()
 	o := Options{FS: fs, Properties: local("log.dirs", "a,b", "disk.check.interval.ms", "5")}
 	n := mustStart(t, o)
@@ -129,6 +134,7 @@ func TestADirectoryThatWasAwayAtTheStartIsRegistered(t *testing.T) {
 
 // A partition whose log comes back without records that it had begins a new leader epoch with what takes their offsets; others do not.
 func TestALogThatComesBackShorterBeginsAnEpoch(t *testing.T) {
+	guardtest.Expect(t, guardtest.FailingDisk...)
 	n := dataNode(t, "", "log.dirs", "a,b", "disk.check.interval.ms", "5")
 	fs := n.options.FS.(*vfs.Mem)
 	c := dialNode(t, n)
@@ -195,6 +201,7 @@ func TestALogThatComesBackShorterBeginsAnEpoch(t *testing.T) {
 
 // The only directory of a node may fail and come back as well: clients wait meanwhile, and groups' offsets go on where they were.
 func TestTheOnlyDirectoryServesAgain(t *testing.T) {
+	guardtest.Expect(t, guardtest.FailingDisk...)
 	n := dataNode(t, "", "log.dirs", "a", "disk.check.interval.ms", "5", "offsets.topic.num.partitions", "1")
 	fs := n.options.FS.(*vfs.Mem)
 	c := dialNode(t, n)

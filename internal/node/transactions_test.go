@@ -24,6 +24,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -216,6 +217,7 @@ func TestDecisionOutlivesTheNode(t *testing.T) {
 		var markersFail atomic.Bool
 		var writes atomic.Int32
 		markersFail.Store(true)
+		guardtest.Expect(t, guardtest.FullDisk...)
 		fs.FailEvery(syscall.ENOSPC, func(op, name string) bool { // only the first batch reaches the partition
 			return op == "write" && strings.Contains(name, "/t-0/") && strings.HasSuffix(name, ".log") && writes.Add(1) > 1 && markersFail.Load()
 		})

@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/coordinator/txn"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/seeds"
@@ -132,6 +133,7 @@ func (c *dataClient) readCommitted(topic string) (values []string) {
 // A power loss cuts each log at a different point. Afterwards no transaction hangs, the producer can go on, and only committed
 // records are visible. With flush.messages=1 or flush.ms=0 on the data topics, all committed records and offsets are there.
 func TestTransactionsAfterPowerLoss(t *testing.T) {
+	guardtest.Expect(t, guardtest.FailingDisk...)
 	plan := seeds.Plan{Default: 18, CI: 240, Long: 1200}
 	for _, seed := range plan.List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { powerLoss(t, seed, seed%2 == 0, seed%3 == 0) })

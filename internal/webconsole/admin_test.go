@@ -9,15 +9,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/node/localcluster"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
 
 // startCluster returns the console of the last node.
 func startCluster(t *testing.T, nodes int) (*localcluster.Cluster, console) {
-	cluster, err := localcluster.Start(t.Context(), localcluster.Options{Nodes: nodes, Log: slog.New(slog.DiscardHandler), Properties: func(int) map[string]string {
-		return map[string]string{"console.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "2"}
-	}})
+	cluster, err := localcluster.Start(guardtest.Context(t), localcluster.Options{
+		Nodes: nodes, Log: slog.New(slog.DiscardHandler), Properties: func(int) map[string]string {
+			return map[string]string{
+				"console.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "2",
+			}
+		},
+	})
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, cluster.Close()) })
 	return cluster, console{t: t, url: cluster.Node(nodes).ConsoleURL()}
@@ -103,6 +108,7 @@ func TestDeleteRecordsAndEraseOnEveryBroker(t *testing.T) {
 }
 
 func TestOperationsAreTheSameInEveryConsole(t *testing.T) {
+	guardtest.Expect(t, guardtest.Reassignment...)
 	cluster, c := startCluster(t, 4)
 	other := console{t: t, url: cluster.Node(1).ConsoleURL()}
 	c.await(`POST /topics {"name":"t","partitions":4,"replicationFactor":1,"configs":{"min.insync.replicas":"1"}}`, 200, "")

@@ -23,6 +23,7 @@ import (
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/node/localcluster"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -44,7 +45,7 @@ func TestListenerSetting(t *testing.T) {
 		if tc.address != "" {
 			o.Properties["console.listener"] = tc.address
 		}
-		n, err := node.Start(t.Context(), o)
+		n, err := node.Start(guardtest.Context(t), o)
 		if err == nil {
 			n.Abort()
 		}
@@ -108,9 +109,11 @@ func searchAll(c console, path string) map[int32][]int64 {
 }
 
 func TestOneConsoleShowsTheCluster(t *testing.T) {
-	cluster, err := localcluster.Start(t.Context(), localcluster.Options{Nodes: 3, Log: slog.New(slog.DiscardHandler), Properties: func(id int) map[string]string {
-		return map[string]string{"console.listener": map[int]string{1: "127.0.0.1:0"}[id]}
-	}})
+	cluster, err := localcluster.Start(guardtest.Context(t), localcluster.Options{
+		Nodes: 3, Log: slog.New(slog.DiscardHandler), Properties: func(id int) map[string]string {
+			return map[string]string{"console.listener": map[int]string{1: "127.0.0.1:0"}[id]}
+		},
+	})
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, cluster.Close()) })
 	c := console{t: t, url: cluster.Node(1).ConsoleURL()}
@@ -150,12 +153,15 @@ func TestOneConsoleShowsTheCluster(t *testing.T) {
 }
 
 func TestALostQuorumIsOneFindingThatNamesTheVoters(t *testing.T) {
-	cluster, err := localcluster.Start(t.Context(), localcluster.Options{Nodes: 3, Log: slog.New(slog.DiscardHandler), Properties: func(id int) map[string]string {
-		return map[string]string{"console.listener": map[int]string{1: "127.0.0.1:0"}[id]}
-	}})
+	cluster, err := localcluster.Start(guardtest.Context(t), localcluster.Options{
+		Nodes: 3, Log: slog.New(slog.DiscardHandler), Properties: func(id int) map[string]string {
+			return map[string]string{"console.listener": map[int]string{1: "127.0.0.1:0"}[id]}
+		},
+	})
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, cluster.Close()) })
 	c := console{t: t, url: cluster.Node(1).ConsoleURL()}
+	guardtest.Expect(t, guardtest.Kill...)
 	cluster.Kill(3)
 	c.await("GET /timeline", 200, `"kind":"broker-down","partition":"","partitions":0,"brokers":[3]`)
 	cluster.Kill(2)

@@ -4,11 +4,14 @@ import (
 	"net"
 	"testing"
 
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
 
 func TestAWaitingConnectionIsAFinding(t *testing.T) {
+	guardtest.Require(t, guard.ConnectionLimit)
 	for _, key := range []string{"max.connections", "listener.name.plaintext.max.connections"} {
 		n, c := start(t, quiretest.With(key, "3"))
 		var conns []net.Conn

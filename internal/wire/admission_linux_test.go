@@ -3,9 +3,13 @@ package wire
 import (
 	"syscall"
 	"testing"
+
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 func TestAdmissionFollowsTheDescriptorLimit(t *testing.T) {
+	guardtest.Expect(t, guard.ConnectionLimit)
 	s := &Server{admission: newAdmission(), conns: map[*Conn]struct{}{}}
 	for range 200 {
 		s.conns[new(Conn)] = struct{}{}

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 func limit(s *Server, change func(*ConnectionLimits)) {
@@ -14,6 +17,7 @@ func limit(s *Server, change func(*ConnectionLimits)) {
 }
 
 func TestListenerQuotaAndOverrides(t *testing.T) {
+	guardtest.Expect(t, guard.ConnectionLimit)
 	s, address, _ := serve(t, echoAPIs, Limits{})
 	limit(s, func(l *ConnectionLimits) {
 		l.Max, l.Exempt = 0, []string{"PLAINTEXT"}

@@ -10,9 +10,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 func TestConnectionLimits(t *testing.T) {
+	guardtest.Expect(t, guard.ConnectionLimit)
 	s, address, _ := serve(t, echoAPIs, Limits{})
 	limit(s, func(l *ConnectionLimits) { l.Max = 2 })
 	a, b, c := dial(t, address), dial(t, address), dial(t, address)
@@ -143,6 +147,7 @@ func TestShutdown(t *testing.T) {
 }
 
 func TestSweeper(t *testing.T) {
+	guardtest.Expect(t, guard.SlowClient)
 	gone := make(chan struct{})
 	big := make([]byte, 64<<20)
 	apis := append([]API{

@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/memory"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/security/tlsio"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 func largeFrame() []byte {
@@ -68,6 +70,7 @@ func TestNodesDoNotWaitForMemory(t *testing.T) {
 }
 
 func TestASmallRequestWithTooManyEntriesIsRefused(t *testing.T) {
+	guardtest.Require(t, guard.MemoryRefusal)
 	budget := memory.NewBudget(4 << 20)
 	_, address, _ := serve(t, echoAPIs, Limits{Memory: budget})
 	nc := dial(t, address)
@@ -79,6 +82,7 @@ func TestASmallRequestWithTooManyEntriesIsRefused(t *testing.T) {
 
 // keeps I10
 func TestASlowClientGivesUpItsMemory(t *testing.T) {
+	guardtest.Require(t, guard.SlowClient)
 	for name, clock := range map[string]func(*Conn) *atomic.Int64{
 		"stalled":   func(c *Conn) *atomic.Int64 { return &c.since },
 		"trickling": func(c *Conn) *atomic.Int64 { return &c.heldSince },

@@ -18,6 +18,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
+
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -44,7 +46,7 @@ func (l *logBook) String() string {
 func serve(t testing.TB, apis []API, limits Limits) (s *Server, address string, log *logBook) {
 	t.Helper()
 	log = &logBook{}
-	s = NewServer(apis, limits, slog.New(slog.NewTextHandler(log, nil)))
+	s = NewServer(apis, limits, slog.New(slog.NewTextHandler(guardtest.Output(t, log), nil)))
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	_ "github.com/quire-log/quire/internal/testing/guardtest" // watches the nodes of quiretest
 	"github.com/quire-log/quire/quiretest"
 )
 

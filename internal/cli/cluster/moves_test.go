@@ -14,6 +14,7 @@ import (
 	kafkatopics "github.com/quire-log/quire/internal/kafkatools/topics"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -90,6 +91,7 @@ func TestMaintenanceTakesTurns(t *testing.T) {
 	c.expect(Maintenance, "1 --end", 0, "has ended")
 	must.Eventually(t, "node 1 leads again", func() bool { return leads(1) })
 	c.expect(Maintenance, "3", 0, "in maintenance already", "can stop now")
+	guardtest.Expect(c, guardtest.Kill...)
 	c.nodes[3].Abort()
 	must.Eventually(t, "node 3 is fenced", func() bool { return c.nodes[2].Image().Broker(3).Fenced })
 	c.expect(Maintenance, "3 --end --timeout 300ms", 1, "Node 3 stays in maintenance until you run this command again")
@@ -98,6 +100,7 @@ func TestMaintenanceTakesTurns(t *testing.T) {
 }
 
 func TestDecommissionAttachesAndIsCancelled(t *testing.T) {
+	guardtest.Expect(t, guardtest.Reassignment...)
 	c := growFromOne(t, 3, map[string]string{"replica.fetch.max.bytes": "60000"})
 	c.expectOf(kafkatopics.Run, "--create --topic orders --replica-assignment 3", 0, "Created")
 	c.produce("orders", 0, 3<<20)
@@ -124,6 +127,7 @@ func TestDecommissionAttachesAndIsCancelled(t *testing.T) {
 }
 
 func TestRebalanceFillsLogDirectories(t *testing.T) {
+	guardtest.Expect(t, guardtest.Reassignment...)
 	c := growFromOne(t, 1, nil)
 	must.Succeed(t, c.try(2, "log.dirs", "a,b"))
 	c.expectOf(kafkatopics.Run, "--create --topic orders --replica-assignment 2:1,1:2,2:1,1:2", 0, "Created")

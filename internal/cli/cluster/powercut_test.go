@@ -5,6 +5,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kafkatools/configs"
 	"github.com/quire-log/quire/internal/kafkatools/topics"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -38,6 +39,7 @@ func TestPowerCutIsUnknownWithoutABroker(t *testing.T) {
 	c := growFromOne(t, 3, map[string]string{"log.flush.interval.messages": "1"})
 	c.expectOf(topics.Run, "--create --topic orders --replica-assignment 1:2:3 --config flush.messages=1", 0, "Created")
 	c.expect(Status, "--wait --brokers 3", 0, losesNothing)
+	guardtest.Expect(c, guardtest.Kill...)
 	c.nodes[3].Abort()
 	c.expect(Status, "", 0, "What a power cut of all nodes loses is unknown: broker 3 did not report its flush settings.\n")
 	c.expectOf(topics.Run, "--create --topic fast --replica-assignment 1 --config flush.messages=9", 0, "Created")

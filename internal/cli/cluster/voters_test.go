@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/kafkatools/acls"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -62,7 +63,7 @@ func (c *growingCluster) try(id int, pairs ...string) error {
 	for i := 0; i < len(pairs); i += 2 {
 		p[pairs[i]] = pairs[i+1]
 	}
-	n, err := node.Start(c.Context(), node.Options{FS: vfs.NewMem(), Properties: p})
+	n, err := node.Start(guardtest.Context(c), node.Options{FS: vfs.NewMem(), Properties: p})
 	if err != nil {
 		return err
 	}
@@ -125,6 +126,7 @@ func TestVotersFromOneToThreeAndBack(t *testing.T) {
 func TestVoterWithANewDisk(t *testing.T) {
 	c := growFromOne(t, 3, nil)
 	c.expect(AddVoter, "2 3 --yes", 0, "The voters are 1, 2, 3.")
+	guardtest.Expect(c, guardtest.Kill...)
 	c.nodes[3].Abort()
 	c.expect(RemoveVoter, "2 --yes --force", 1, "no majority of the voters 1, 3 (down)")
 	c.expect(AddVoter, "3 --yes --timeout 0", 1, "it is down")
@@ -151,6 +153,7 @@ func (w *killOnPlan) Write(p []byte) (int, error) {
 }
 
 func TestVoterChangeSurvivesFailover(t *testing.T) {
+	guardtest.Expect(t, guardtest.Kill...)
 	c := growFromOne(t, 5, nil)
 	c.expect(AddVoter, "2 3 --yes", 0, "The voters are 1, 2, 3.")
 	leader := c.nodes[int(c.nodes[1].Quorum().Leader)]

@@ -23,6 +23,7 @@ import (
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -44,10 +45,11 @@ func start(t *testing.T, args string) running {
 	t.Parallel()
 	out, in := io.Pipe()
 	var stderr clitest.LockedBuffer
+	log := guardtest.Output(t, &stderr)
 	signals, ended := make(chan os.Signal, 1), make(chan int, 1)
 	go func() {
-		env := command.Env{Stdout: in, Stderr: &stderr, Interrupted: func() <-chan os.Signal { return signals }}
-		ended <- Run(env, strings.Fields("--json --in-memory "+args))
+		env := command.Env{Stdout: in, Stderr: log, Interrupted: func() <-chan os.Signal { return signals }}
+		ended <- Run(env, strings.Fields("--json --in-memory --verbose "+args))
 		in.CloseWithError(io.EOF)
 	}()
 	r := running{T: t}
@@ -63,9 +65,20 @@ func start(t *testing.T, args string) running {
 	return r
 }
 
+// expectGuardsOf takes an action as a command line or a route begins with it.
+func (r running) expectGuardsOf(action string) {
+	switch {
+	case strings.HasPrefix(action, "kill"):
+		guardtest.Expect(r, guardtest.Kill...)
+	case strings.HasPrefix(action, "stop"), strings.HasPrefix(action, "restart"): // possibly of a majority
+		guardtest.Expect(r, guardtest.Unresponsive...)
+	}
+}
+
 // fault runs quire dev fault, and expects an exit code and a text.
 func (r running) fault(line string, code int, want string) {
 	r.Helper()
+	r.expectGuardsOf(line)
 	var out strings.Builder
 	args := append(strings.Fields(line), "--control", r.Control, "--token", r.Token)
 	got := clitest.Func(faultCommands, "dev")(command.Env{Stdout: &out, Stderr: &out}, args)

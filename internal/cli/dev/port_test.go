@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/tcpport"
 	"github.com/quire-log/quire/internal/node/localcluster"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -26,7 +27,7 @@ func TestPreferredPort(t *testing.T) {
 func TestSchemaRegistryGivesWayIfItsPortIsTaken(t *testing.T) {
 	l := must.Get(net.Listen("tcp", "127.0.0.1:0"))
 	defer func() { must.Succeed(t, l.Close()) }()
-	c, err := localcluster.Start(t.Context(), localcluster.Options{
+	c, err := localcluster.Start(guardtest.Context(t), localcluster.Options{
 		Nodes: 1, Log: slog.New(slog.DiscardHandler), SchemaRegistry: true, SchemaRegistryPort: l.Addr().(*net.TCPAddr).Port,
 	})
 	must.Succeed(t, err)

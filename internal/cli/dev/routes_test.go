@@ -14,6 +14,7 @@ import (
 // route calls a control route, given as "METHOD /path BODY", and expects a text in the response.
 func (r running) route(call, want string) {
 	r.Helper()
+	r.expectGuardsOf(strings.TrimPrefix(call, "POST /"))
 	method, rest, _ := strings.Cut(call, " ")
 	path, body, _ := strings.Cut(rest, " ")
 	req := must.Get(http.NewRequest(method, r.Control+path, strings.NewReader(body)))

@@ -21,6 +21,7 @@ import (
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/internal/transfer"
@@ -279,6 +280,7 @@ func TestCommands(t *testing.T) {
 
 	// A scan does not trust the replica's mark, as after a restore of its disk.
 	s.Stop(1)
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	storagetest.Must(t, os.Rename(stray+"/00000000000000000000.log", segments[0]+"/00000000000000000000.log"), os.RemoveAll(stray))
 	s.Restart(1)
 	if s.run("status", "", 0, "No copy is left"); len(s.filesWith("", "value of bob")) > 0 {

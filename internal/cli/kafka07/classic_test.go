@@ -24,6 +24,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/kafka07"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	_ "github.com/quire-log/quire/internal/testing/guardtest" // watches the nodes of quiretest
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cli/records"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -21,6 +22,7 @@ func withStrayOrders(t *testing.T) *machine {
 }
 
 func TestAStrayIsPutBack(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	m := withStrayOrders(t)
 	m.stop()
 	m.expectText(m.repair(0, "--yes", "--put-back", strayOfOrders), "Keep ", "Rename ")
@@ -31,6 +33,7 @@ func TestAStrayIsPutBack(t *testing.T) {
 }
 
 func TestAStrayReplacesNoNewerRecord(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	m := withStrayOrders(t)
 	m.ask(clitest.Func(records.Produce), "newer\n", "orders")
 	m.stop()

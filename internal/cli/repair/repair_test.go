@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -37,7 +38,7 @@ func newStoppedMachine(t *testing.T) *machine {
 }
 
 func (m *machine) start() (err error) {
-	m.node, err = node.Start(m.Context(), node.Options{Properties: map[string]string{
+	m.node, err = node.Start(guardtest.Context(m), node.Options{Properties: map[string]string{
 		"log.dirs": m.dir, "listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "disk.reserve.bytes": "0",
 	}})
 	return err
@@ -135,6 +136,7 @@ func TestMetaPropertiesWithoutACopy(t *testing.T) {
 }
 
 func TestPartitionMetadataOfTheOnlyReplica(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	m := newStoppedMachine(t)
 	m.damage("orders-0/partition.metadata", halved)
 	must.Succeed(t, m.start())
@@ -149,6 +151,7 @@ func TestPartitionMetadataOfTheOnlyReplica(t *testing.T) {
 }
 
 func TestCutMetadataLogIsALossUntilItIsAcknowledged(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	m := newStoppedMachine(t)
 	must.Succeed(t, m.start())
 	m.ask(clitest.Func(records.Produce), "d\n", "orders") // in a leader epoch that the cut forgets

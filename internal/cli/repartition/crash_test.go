@@ -19,8 +19,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/record/partitioner"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -172,6 +174,8 @@ func TestReleaseIsAheadOfTheProgressTopic(t *testing.T) {
 }
 
 func TestSourceUsesOffsetsAgain(t *testing.T) {
+	guardtest.Expect(t, guard.UncleanElection, guard.SetAside, guard.LossReport)
+	guardtest.Expect(t, guardtest.Reassignment...)
 	c := startCluster(t, 3)
 	w, ctx := newWorld(t, c.Addrs(), 1, 1, "min.insync.replicas=1", "unclean.leader.election.enable=true"), t.Context()
 	await := func(what string, holds func(kadm.PartitionDetail) bool) {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/node/localcluster"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // The brokers that lead at first. Each partition's next replica takes over on a failure.
@@ -44,7 +45,7 @@ func startCluster(t *testing.T) *cluster {
 	t.Cleanup(cancel)
 	c := &cluster{t: t, ctx: ctx, proxies: map[int]*proxy{1: newProxy(t), 2: newProxy(t), 3: newProxy(t)}}
 	var err error
-	c.Cluster, err = localcluster.Start(ctx, localcluster.Options{
+	c.Cluster, err = localcluster.Start(guardtest.Watch(ctx, t), localcluster.Options{
 		Nodes: 3, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
 		Properties: func(id int) map[string]string {
 			return map[string]string{
@@ -95,6 +96,7 @@ func (c *cluster) newClient(opts ...kgo.Opt) *kgo.Client {
 // kill stops a node, closes its advertised port and waits for the failover. franz-go looks for a new coordinator only after a
 // refused connection, and gives up after a few.
 func (c *cluster) kill(id int) {
+	guardtest.Expect(c.t, guardtest.Kill...)
 	c.proxies[id].Close()
 	c.Kill(id)
 	for _, other := range c.IDs() {

@@ -20,7 +20,9 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 var transactionVersions = map[string]kgo.Opt{"v1": kgo.MaxVersions(kversion.V3_8_0()), "v2": kgo.MaxVersions(kversion.Stable())}
@@ -205,6 +207,7 @@ func TestTransactionAcrossFailover(t *testing.T) {
 
 // Partitions abort a transaction that a coordinator on another broker has lost.
 func TestHangingTransactionAcrossBrokers(t *testing.T) {
+	guardtest.Expect(t, guard.HangingTransaction)
 	c := startCluster(t)
 	c.begin(c.newClient(kgo.TransactionalID("x")), "hanging")
 	_, err := c.admin.DeleteTopic(c.ctx, coordinator.TransactionsTopic)

@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -24,7 +25,7 @@ func startNode(t *testing.T, settings map[string]string) (*node.Node, error) {
 		"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "schema.registry.listener": "127.0.0.1:0", "disk.reserve.bytes": "0",
 	}
 	maps.Copy(properties, settings)
-	n, err := node.Start(t.Context(), node.Options{Properties: properties, FS: vfs.NewMem()})
+	n, err := node.Start(guardtest.Context(t), node.Options{Properties: properties, FS: vfs.NewMem()})
 	if err == nil {
 		t.Cleanup(n.Abort)
 	}

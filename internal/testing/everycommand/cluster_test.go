@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/node"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -163,7 +164,7 @@ func startCluster(t *testing.T, fencing bool) *cluster {
 			return gatedConn{conn, frozen}, nil
 		}
 		must.Succeed(t, node.Format(o.FS, "data", clusterID, int32(id)))
-		starting.Go(func() { running[id], failures[id] = node.Start(t.Context(), o) })
+		starting.Go(func() { running[id], failures[id] = node.Start(guardtest.Context(t), o) })
 	}
 	starting.Wait()
 	must.Succeed(t, failures[:]...)

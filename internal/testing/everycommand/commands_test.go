@@ -24,6 +24,7 @@ import (
 	"github.com/quire-log/quire/internal/kafkatools"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	_ "github.com/quire-log/quire/internal/testing/onethread"
 )
@@ -121,7 +122,8 @@ type scenario struct {
 }
 
 func (s scenario) run(t *testing.T) {
-	t.Cleanup(func() { time.Sleep(time.Minute) }) // a client's late lookups end by their own timeouts
+	t.Cleanup(func() { time.Sleep(time.Minute) })  // a client's late lookups end by their own timeouts
+	guardtest.Expect(t, guardtest.Reassignment...) // some commands move replicas
 	c, dir := startCluster(t, s.fencing), t.TempDir()
 	defer client.UseNetwork(c.dial)()
 	faulty := prepare(t, dir)
@@ -136,6 +138,7 @@ func (s scenario) run(t *testing.T) {
 		"$BOOTSTRAP", "--bootstrap-server "+servers, "$SERVERS", servers, "$TIMEOUT", timeout.String())
 	namesNode := regexp.MustCompile(fmt.Sprintf(`(?i)\b(broker |node |voter |q-)%d\b|%s`, faulty, address(faulty))).MatchString
 	if s.fault != nil {
+		guardtest.Expect(t, guardtest.Unresponsive...)
 		s.fault(c, faulty).shut.Store(true)
 		time.Sleep(s.age)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // The only replica of a partition is frozen for long enough that commands call its broker silent.
@@ -39,6 +40,7 @@ func useReturningBroker(t *testing.T, fencing bool) {
 	}
 
 	const frozenFor = 6500 * time.Millisecond
+	guardtest.Expect(t, guardtest.Unresponsive...)
 	c.frozen[paused].shut.Store(true)
 	var running sync.WaitGroup
 	for _, line := range []string{"produce written", "consume read --count 1", "topic trim written --before 1 --yes"} {

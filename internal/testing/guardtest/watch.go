@@ -13,6 +13,7 @@ import (
 
 // A watcher collects the firings of one test.
 type watcher struct {
+	test    string
 	running context.Context // ends before the test's cleanups run
 	stop    context.CancelFunc
 
@@ -26,7 +27,7 @@ var watchers sync.Map
 
 func watcherOf(t testing.TB) *watcher {
 	key := t.Context()
-	w := &watcher{counts: map[guard.Guard]int{}, first: map[guard.Guard]string{}}
+	w := &watcher{test: t.Name(), counts: map[guard.Guard]int{}, first: map[guard.Guard]string{}}
 	w.running, w.stop = context.WithCancel(key)
 	if earlier, found := watchers.LoadOrStore(key, w); found {
 		w.stop()
@@ -48,6 +49,7 @@ func (w *watcher) observe(f guard.Firing) {
 	defer w.mu.Unlock()
 	if w.counts[f.Guard] == 0 {
 		w.first[f.Guard] = f.Line
+		firedIn.add(f.Guard, w.test)
 	}
 	w.counts[f.Guard]++
 }
@@ -58,6 +60,7 @@ func (w *watcher) judge(t testing.TB, stall string) {
 	for _, g := range slices.Sorted(maps.Keys(w.counts)) {
 		switch {
 		case expected(t, g):
+		case g == guard.RepeatedRefusal: // keeps I5
 		case stall != "" && slices.Contains(Unresponsive, g):
 			t.Logf("the guard %s is excused in %s, because %s: %s", g, t.Name(), stall, w.first[g])
 		default:

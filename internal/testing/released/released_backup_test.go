@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // Since 0.3.0 an archive also has what the commands leave: an erase request and a node in maintenance in its cluster, and beside
@@ -101,7 +102,7 @@ func (t releasedTest) checkPeople(addr string) {
 
 // restore restores the newest backup into a new node, and returns its address.
 func (t releasedTest) restore(url string) string {
-	n, err := quire.Start(t.ctx, quire.Options{Properties: releasedProperties(t.TempDir(), "127.0.0.1:0")})
+	n, err := quire.Start(guardtest.Watch(t.ctx, t), quire.Options{Properties: releasedProperties(t.TempDir(), "127.0.0.1:0")})
 	t.must(err)
 	t.Cleanup(func() { t.must(n.Close(context.Background())) })
 	t.command("Restored 5 topics and 1 group",

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/node/localcluster"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // releasedClusterProperties are for a directory that has the nodes' data in 1, 2 and 3, and the remote segments in store.
@@ -46,7 +47,8 @@ func (t releasedTest) count(dir, pattern string) int {
 }
 
 func (t releasedTest) checkCluster(dir string) {
-	c, err := localcluster.Start(t.ctx, localcluster.Options{
+	guardtest.Expect(t, guardtest.Kill...) // node 3 of the sample was killed
+	c, err := localcluster.Start(guardtest.Watch(t.ctx, t), localcluster.Options{
 		Nodes: 3, Dir: dir, Log: slog.New(slog.NewTextHandler(t.Output(), nil)), Properties: func(int) map[string]string { return releasedClusterProperties(dir) },
 	})
 	t.must(err)

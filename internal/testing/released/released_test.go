@@ -24,6 +24,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/kafka07"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // testdata/released has one archive for each release, with data directories that its binary wrote. To add one:
@@ -129,7 +130,7 @@ func TestReleasedData(t *testing.T) {
 }
 
 func (t releasedTest) checkNode(dir string) {
-	n, err := quire.Start(t.ctx, quire.Options{Properties: releasedProperties(dir, "127.0.0.1:0")})
+	n, err := quire.Start(guardtest.Watch(t.ctx, t), quire.Options{Properties: releasedProperties(dir, "127.0.0.1:0")})
 	t.must(err)
 	t.Cleanup(func() { t.must(n.Close(context.Background())) })
 	t.checkTopics(n.Addr())

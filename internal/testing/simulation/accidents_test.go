@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
@@ -50,6 +51,7 @@ func TestAccidentHistories(t *testing.T) {
 
 // An empty segment has no first batch by which a start could recognize its file. The scrub must find it, and no loss may be reported.
 func TestAForeignFileInPlaceOfAnEmptySegment(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	for name, end := range map[string]func(*cluster, ...int32){"stop": (*cluster).stop, "kill": (*cluster).kill} {
 		for _, sameEpoch := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, same epoch %t", name, sameEpoch), func(t *testing.T) {
@@ -106,6 +108,7 @@ type accident struct {
 }
 
 func (s *damageSchedule) causeAccident() {
+	guardtest.Expect(s.t, guardtest.DamagedFiles...)
 	id := s.anyBrokerID()
 	a := &accident{damageSchedule: s, disk: s.hosts[id].fs}
 	for _, topic := range s.topicsOn(id) {

@@ -48,7 +48,7 @@ func TestExplainLeaderNamesCauses(t *testing.T) {
 			c.shows(A, "/metrics", "quire_follower_lag_max_offsets 2", "quire_isr_shrinks_total 1", "quire_under_replicated_partitions 1")
 		},
 		history.Disk: func(c *cluster) {
-			c.hosts[A].fs.FailEvery(syscall.ENOSPC, func(op, name string) bool { return op == "write" && strings.Contains(name, "/t-0/") })
+			c.failEvery(A, syscall.ENOSPC, func(op, name string) bool { return op == "write" && strings.Contains(name, "/t-0/") })
 			c.expectError(errorOf(c.produce(A, "t", plain, "y")), kerr.KafkaStorageError)
 		},
 		"preferred leader election": func(c *cluster) { c.stop(A); c.heal(); c.awaitISR(A, A, B, C) },

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 const blackoutTopic = "blackout"
@@ -14,6 +16,7 @@ const blackoutTopic = "blackout"
 // blackout cuts the power of all nodes while a topic without flushes is written, and loses a different tail on each. The partition must
 // keep each acknowledged record that any disk still has. Other topics may lose records too, so this comes after their checks.
 func (s *schedule) blackout() {
+	guardtest.Expect(s.t, guard.LogCorrupt) // of a follower that was compacted by records which the election drops
 	replicas := s.threeBrokers()
 	s.must(s.create(blackoutTopic, replicas, "flush.messages=1000000", fmt.Sprint("min.insync.replicas=", 1+s.random.IntN(2))))
 	acknowledged := map[int64]string{}

@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logdir"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // These functions use partition 0 of a topic. They send single requests, so that each retry is the test's choice.
@@ -122,6 +123,7 @@ func (c *cluster) configureVia(via route, kind kmsg.ConfigResourceType, name, ke
 
 // reassign cancels the reassignment if there are no replicas.
 func (c *cluster) reassign(topic string, replicas ...int32) error {
+	guardtest.Expect(c.t, guardtest.Reassignment...)
 	resp, err := (&kmsg.AlterPartitionAssignmentsRequest{AllowReplicationFactorChange: true, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
 		{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: replicas}}},
 	}}).RequestWith(c.t.Context(), c.anyBroker())

@@ -11,7 +11,9 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // testing/synctest has one clock, without a monotonic reading. .ci/clock-overlay writes
@@ -55,6 +57,7 @@ func (c *cluster) useClockOf(h *host) {
 // stepClock sets the wall clock of a host wrong by 10 s to 27 min. Two clocks thus differ by less than an hour,
 // from which a broker refuses timestamps (message.timestamp.after.max.ms).
 func (s *schedule) stepClock(id int32) {
+	guardtest.Expect(s.t, guard.ClockAhead)
 	offset := []time.Duration{10 * time.Second, 100 * time.Second, 27 * time.Minute}[s.random.IntN(3)]
 	if s.random.IntN(2) == 0 {
 		offset = -offset

@@ -23,12 +23,14 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	_ "github.com/quire-log/quire/internal/testing/onethread"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -92,9 +94,11 @@ func runInBubble(t *testing.T, seed uint64, test func(*cluster)) string {
 	var log bytes.Buffer
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{t: t, random: rand.New(rand.NewPCG(seed, 0)), net: newNetwork(seed), hosts: map[int32]*host{}, voters: 3, remote: vfs.NewMem(), log: slog.New(slog.NewTextHandler(&log, nil))}
+		c.net.onFault = func() { guardtest.Expect(t, guardtest.Unresponsive...) }
 		c.dialer = &peer.Dialer{Dial: c.net.dialer(clientHost)}
 		defer func() {
-			c.kill(c.ids()...)
+			guardtest.Stop(t)
+			c.abort(c.ids()...)
 			skipped = t.Skipped()
 			if t.Failed() {
 				t.Log(log.String())
@@ -156,6 +160,9 @@ func (c *cluster) must(err error) {
 // wipe gives a stopped node a new, formatted disk.
 func (c *cluster) wipe(id int32) {
 	h := c.hosts[id]
+	if h.fs != nil {
+		guardtest.Expect(c.t, guardtest.LostWrites...)
+	}
 	h.fs = vfs.NewMem()
 	nodeID, err := strconv.Atoi(h.properties["node.id"])
 	c.must(err)
@@ -188,12 +195,12 @@ func (c *cluster) boot(ids ...int32) {
 		o.Hooks.OpenRemoteStore = c.openRemoteStore
 		go func(started chan error) {
 			c.useClockOf(h)
-			n, err := node.Start(ctx, o)
+			n, err := node.Start(guardtest.Watch(ctx, c.t), o)
 			// A controller cannot tell a hole that the power cut left from corruption. The operator does what its error says.
 			if afterPowerCut && id <= c.voters && err != nil && strings.Contains(err.Error(), "a valid batch follows") {
 				c.log.Info("SIMULATION: move the metadata log away", "node", id, "error", err)
 				if err = o.FS.RemoveAll("data/" + storage.MetadataPartition.String()); err == nil {
-					n, err = node.Start(ctx, o)
+					n, err = node.Start(guardtest.Watch(ctx, c.t), o)
 				}
 			}
 			h.node.Store(n)
@@ -223,7 +230,7 @@ func (c *cluster) refused(id int32, words ...string) {
 			c.t.Fatalf("the start of node %d: %v; want an error with %q", id, err, w)
 		}
 	}
-	c.kill(id)
+	c.abort(id)
 }
 
 // end takes the running node from a host, after interrupting its start.
@@ -246,12 +253,31 @@ func (c *cluster) stop(ids ...int32) {
 	c.t.Helper()
 	for _, id := range ids {
 		if n := c.end(id, "stop"); n != nil {
+			if !c.hasMajority(n.Quorum().Voters.IDs()) {
+				guardtest.Expect(c.t, guardtest.Unresponsive...)
+			}
 			c.must(n.Close(context.Background()))
 		}
 	}
 }
 
+// hasMajority reports whether most of the voters serve.
+func (c *cluster) hasMajority(voters []int32) bool {
+	serving := 0
+	for _, id := range voters {
+		if c.hosts[id] != nil && c.node(id) != nil {
+			serving++
+		}
+	}
+	return 2*serving > len(voters)
+}
+
 func (c *cluster) kill(ids ...int32) {
+	guardtest.Expect(c.t, guardtest.Kill...)
+	c.abort(ids...)
+}
+
+func (c *cluster) abort(ids ...int32) {
 	for _, id := range ids {
 		if n := c.end(id, "kill"); n != nil {
 			n.Abort()
@@ -261,6 +287,9 @@ func (c *cluster) kill(ids ...int32) {
 
 // cutPower makes hosts fall silent at the same moment, and lose writes that were not synced.
 func (c *cluster) cutPower(ids ...int32) {
+	guardtest.Expect(c.t, guardtest.LostWrites...)
+	// A simulated node outlives its disk for a moment.
+	guardtest.Expect(c.t, guard.DirOffline, guard.LogOffline, guard.Uncleanable, guard.SelfStop)
 	for _, id := range ids {
 		h := c.hosts[id]
 		if h.powerOn == nil {

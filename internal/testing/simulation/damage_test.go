@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // scrubOften also makes the scrub race with truncation, compaction, erasure and uploads.
@@ -39,6 +41,7 @@ func (s *schedule) damageSegment() {
 	for i := range damaged {
 		damaged[i] ^= 0x55 // 0xff could turn only a leader epoch from 0 into -1, which a batch may have
 	}
+	guardtest.Expect(s.t, guard.LogCorrupt, guard.CopyAgain)
 	s.log.Info("SIMULATION: damage a segment", "node", id, "file", name, "position", at, "bytes", len(damaged))
 	f, err := files.OpenFile(name, os.O_RDWR, 0)
 	s.must(err)

@@ -9,8 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/share/sharepartition"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 const deadLetterTopic = "dlq.t"
@@ -150,6 +152,7 @@ func TestWaitingDeadLettersDoNotMoveANewGroup(t *testing.T) {
 }
 
 func TestForbiddenDeadLettersAreReported(t *testing.T) {
+	guardtest.Require(t, guard.DeadLetterLoss)
 	for _, leader := range []int32{1, 2} { // 1 also leads the source
 		t.Run(fmt.Sprint("leader ", leader), func(t *testing.T) { forbidDeadLetters(t, leader) })
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // hung is the latency of a disk that does not answer. Its writes wait too, as they do once the page cache is full.
@@ -74,6 +75,7 @@ func (f slowFile) Sync() error {
 
 // slowDown makes fsyncs take latency, until restore is called.
 func (c *cluster) slowDown(latency time.Duration, ids ...int32) (restore func()) {
+	guardtest.Expect(c.t, guardtest.Unresponsive...)
 	if !invariants.Enabled {
 		c.t.Skip("a slow disk needs -tags invariants, or a goroutine that waits for a mutex stops the simulated clock")
 	}
@@ -86,11 +88,21 @@ func (c *cluster) slowDown(latency time.Duration, ids ...int32) (restore func())
 	}
 }
 
+// failEvery fails the operations of a host's disk that match.
+func (c *cluster) failEvery(id int32, errno syscall.Errno, match func(op, name string) bool) {
+	if vfs.Exhausted(errno) {
+		guardtest.Expect(c.t, guardtest.FullDisk...)
+	} else {
+		guardtest.Expect(c.t, guardtest.FailingDisk...)
+	}
+	c.hosts[id].fs.FailEvery(errno, match)
+}
+
 // breakDisk lets a number of the named operations of vfs.Mem pass, and fails the later ones until repair is called.
 func (c *cluster) breakDisk(id int32, errno syscall.Errno, pass int, ops ...string) (repair func()) {
 	c.log.Info("SIMULATION: failing disk", "node", id, "error", errno, "operations", ops, "after", pass)
 	var repaired atomic.Bool
-	c.hosts[id].fs.FailEvery(errno, func(op, _ string) bool {
+	c.failEvery(id, errno, func(op, _ string) bool {
 		if repaired.Load() || !slices.Contains(ops, op) {
 			return false
 		}

@@ -5,11 +5,14 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // A replica has a batch of an older leader epoch where the others have the acknowledged one.
 func TestDivergedReplicasAreReported(t *testing.T) {
+	guardtest.Require(t, guard.LogDiverged)
 	scenario(t, func(c *cluster) {
 		c.put("first")
 		c.stop(A)

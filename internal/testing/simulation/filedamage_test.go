@@ -19,10 +19,12 @@ import (
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
@@ -183,6 +185,7 @@ func (s *damageSchedule) transact() {
 
 // runClockAhead sets one clock beyond the retention of records and of committed offsets, for a while.
 func (s *damageSchedule) runClockAhead(id int32) {
+	guardtest.Require(s.t, guard.ClockAhead)
 	s.log.Info("SIMULATION: the wall clock is a month ahead", "node", id)
 	s.hosts[id].clockOffset.Store(int64(30 * 24 * time.Hour))
 	time.Sleep([]time.Duration{5 * time.Second, 11 * time.Minute}[s.random.IntN(8)/7])
@@ -193,6 +196,7 @@ func (s *damageSchedule) runClockAhead(id int32) {
 
 // damageOneNode damages files of a node that runs, was stopped or was killed.
 func (s *damageSchedule) damageOneNode() {
+	guardtest.Expect(s.t, guardtest.DamagedFiles...)
 	id := s.anyBrokerID()
 	topics := s.topicsOn(id)
 	switch s.random.IntN(3) {
@@ -388,6 +392,7 @@ func (s *damageSchedule) allowMoveWithinGap(id int32, name string, content []byt
 }
 
 func (s *damageSchedule) overwrite(id int32, name string, content []byte) {
+	guardtest.Expect(s.t, guardtest.DamagedFiles...)
 	f, err := s.hosts[id].fs.OpenFile(name, os.O_RDWR, 0)
 	s.must(err)
 	s.must(errors.Join(f.Truncate(int64(len(content))), errorOf(f.WriteAt(content, 0)), f.Close()))
@@ -556,6 +561,7 @@ func (s *damageSchedule) damageEveryReplica() {
 
 // cutEveryReplica removes the last committed record of a topic from all replicas, which the status must then say.
 func (s *damageSchedule) cutEveryReplica() {
+	guardtest.Expect(s.t, guardtest.DamagedFiles...)
 	s.produceUntilAcknowledged(tieredTopic, plain, "k", "the last")
 	time.Sleep(time.Second)
 	s.stop(s.ids()...)

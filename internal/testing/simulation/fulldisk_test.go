@@ -13,7 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
@@ -109,12 +111,14 @@ func (c *cluster) fillAndFree(topic string) {
 }
 
 func (c *cluster) setFilled(filled bool, ids ...int32) {
+	guardtest.Expect(c.t, guardtest.FullDisk...)
 	for _, id := range ids {
 		c.hosts[id].fs.SetFilled(filled)
 	}
 }
 
 func (c *cluster) dropTopic(topic string) {
+	guardtest.Expect(c.t, guard.Stray, guard.StrayRemoval) // on a broker that learns of it from a snapshot
 	req := &kmsg.DeleteTopicsRequest{TimeoutMillis: 5000, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &topic}}}
 	resp, err := req.RequestWith(c.t.Context(), c.anyBroker())
 	c.must(err)
@@ -147,6 +151,7 @@ func (c *cluster) awaitFreed(topic string, ids ...int32) {
 
 // leaveFree makes disks small, and gives a file of another program all but so many of their free bytes.
 func (c *cluster) leaveFree(bytes int64, ids ...int32) {
+	guardtest.Expect(c.t, guardtest.FullDisk...)
 	for _, id := range ids {
 		disk := c.hosts[id].fs
 		disk.SetCapacity(smallDiskBytes)
@@ -224,6 +229,7 @@ func TestATopicIsDeletedWithoutSpaceForTheNewNameOfItsDirectory(t *testing.T) {
 }
 
 func TestLeadershipStaysWhenAllDisksAreFull(t *testing.T) {
+	guardtest.Require(t, guard.DiskFull)
 	scenario(t, func(c *cluster) {
 		c.leaveFree(0, A, B, C)
 		before := c.image().Offset()

@@ -14,8 +14,10 @@ import (
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/admin/health"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
@@ -364,6 +366,7 @@ func TestEveryGroupHasATotalAndAMarkerIsNoLag(t *testing.T) {
 
 // A power cut leaves such a log if its topic has no fsync, or if the journal's files were removed.
 func TestLossOfAnOnlyReplicaInACrashIsReported(t *testing.T) {
+	guardtest.Require(t, guard.LogIncomplete)
 	scenario(t, func(c *cluster) {
 		c.must(c.create("lone", []int32{A}))
 		c.heal()

@@ -7,10 +7,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // The followers of an idle partition only name their fetch session. That must count as a fetch of the partition, and no more.
 func TestAnIdleFollowerLagsFromItsLastRequest(t *testing.T) {
+	guardtest.Require(t, guard.ISRShrink)
 	const lagMax = 3 * time.Second
 	scenario(t, func(c *cluster) {
 		c.put("a")

@@ -15,11 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
@@ -71,7 +73,7 @@ func TestASegmentThatCannotBeOpenedIsCopiedAnew(t *testing.T) {
 			c.stop(A)
 			var refused, replaced atomic.Bool
 			file := "data/t-0/" + logfile.Name(base, logfile.LogSuffix)
-			c.hosts[A].fs.FailEvery(syscall.EACCES, func(op, name string) bool {
+			c.failEvery(A, syscall.EACCES, func(op, name string) bool {
 				if op == "rename" && (strings.HasSuffix(name, file) || strings.HasSuffix(name, "data/t-0")) {
 					replaced.Store(true)
 				}
@@ -89,6 +91,7 @@ func TestASegmentThatCannotBeOpenedIsCopiedAnew(t *testing.T) {
 
 // Whichever replica leads, no other can show that it is whole.
 func TestCompactedLogsThatAllLoseTheirListsServeAgain(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	scenario(t, func(c *cluster) {
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.cleanable.dirty.ratio", "0.01"))
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", "compact,delete"))
@@ -123,6 +126,7 @@ func TestCompactedLogsThatAllLoseTheirListsServeAgain(t *testing.T) {
 
 // No run is long enough for a whole pass. keeps scrub I11
 func TestTheScrubGoesOnAfterARestart(t *testing.T) {
+	guardtest.Expect(t, guard.LogCorrupt, guard.CopyAgain)
 	scenario(t, func(c *cluster) {
 		c.putSegments(slices.Repeat([]string{strings.Repeat("x", 50_000)}, 8)...)
 		c.must(c.configure(kmsg.ConfigResourceTypeBroker, "", "log.scrub.io.max.bytes.per.second", "10000"))
@@ -161,6 +165,7 @@ func (c *cluster) registerOlderBroker() (unregister func()) {
 }
 
 func TestAnAccidentDuringAnUpgradeCostsNothing(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	removeWithList := func(base record.Offset) func(vfs.FS) error {
 		return func(disk vfs.FS) error {
 			return errors.Join(disk.Remove("data/t-0/"+logfile.SegmentList), disk.Remove("data/t-0/"+logfile.Name(base, logfile.LogSuffix)))
@@ -193,6 +198,8 @@ func TestAnAccidentDuringAnUpgradeCostsNothing(t *testing.T) {
 }
 
 func TestAReplicaThatCatchesUpKeepsToTheDiskPercent(t *testing.T) {
+	guardtest.Require(t, guard.DiskPercent)
+	guardtest.Expect(t, guardtest.FullDisk...)
 	scenario(t, func(c *cluster) {
 		c.stop(C)
 		c.putSegments(slices.Repeat([]string{strings.Repeat("x", 500_000)}, 24)...)
@@ -270,6 +277,7 @@ func TestAReplicaThatIsDownHoldsTombstones(t *testing.T) {
 
 // The scrub is off, and could not ask two replicas.
 func TestSwappedActiveSegmentsAreNoticed(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	for _, end := range []func(*cluster, ...int32){(*cluster).stop, (*cluster).kill} {
 		scenario(t, func(c *cluster) {
 			c.put("a")
@@ -310,6 +318,7 @@ func TestALogThatHangsStopsNoDeletionInAnother(t *testing.T) {
 }
 
 func TestADirectoryOfAnotherTopicIsItsStray(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	scenario(t, func(c *cluster) {
 		c.put("a")
 		c.must(c.create("other", []int32{A}, "min.insync.replicas=1"))
@@ -353,6 +362,7 @@ func TestRemoteRecordsThatAnElectionDropsAreSetAside(t *testing.T) {
 }
 
 func TestALogThatDroppedRecordsHaveCompactedIsCopiedAnew(t *testing.T) {
+	guardtest.Expect(t, guard.LogCorrupt, guard.CopyAgain)
 	scenario(t, func(c *cluster) {
 		set := func(key, value string) { c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", key, value)) }
 		set("cleanup.policy", "compact")
@@ -404,6 +414,7 @@ func TestTheListOfRemoteSegmentsDoesNotGrowWithDeletedOnes(t *testing.T) {
 }
 
 func TestAGapInATieredLogDuringAnUpgradeIsFilledFromRemoteStorage(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	scenario(t, func(c *cluster) {
 		c.registerOlderBroker()
 		c.must(c.remote.MkdirAll("/store", 0o755))

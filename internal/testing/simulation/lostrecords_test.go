@@ -15,9 +15,11 @@ import (
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/logelection"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // largeValue goes past the journal, to an fsync of its segment.
@@ -130,6 +132,7 @@ func TestPowerCutDuringACreationIsNoLoss(t *testing.T) {
 }
 
 func TestRollbackToBeforeACreationIsALoss(t *testing.T) {
+	guardtest.Expect(t, guardtest.LostWrites...)
 	scenario(t, func(c *cluster) {
 		c.put("x")
 		c.kill(A)
@@ -167,6 +170,8 @@ func TestPowerCutKeepsALaterPartOfAMetadataWrite(t *testing.T) {
 }
 
 func TestARemovedReplicaKeepsLostRecords(t *testing.T) {
+	guardtest.Expect(t, guardtest.Reassignment...)
+	guardtest.Expect(t, guard.UncleanElection, guard.SetAside, guard.LossReport)
 	scenario(t, func(c *cluster) {
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1"))
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", "true"))
@@ -215,6 +220,7 @@ func (c *cluster) awaitCopy() (dir string) {
 }
 
 func TestLostRecordsOutliveACopyOfTheWholeLog(t *testing.T) {
+	guardtest.Expect(t, guard.UncleanElection, guard.SetAside, guard.LossReport)
 	scenario(t, func(c *cluster) {
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", "compact"))
 		c.put("a=x")
@@ -230,6 +236,7 @@ func TestLostRecordsOutliveACopyOfTheWholeLog(t *testing.T) {
 }
 
 func TestLostRecordsOutliveTheRepairOfTheirReplica(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	scenario(t, func(c *cluster) {
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "segment.ms", "1000"))
 		c.put("x")
@@ -264,6 +271,7 @@ func TestLostRecordsAreRestoredAroundALargeAndACorruptOne(t *testing.T) {
 }
 
 func TestLostRecordsAreErasedAndOtherwiseKept(t *testing.T) {
+	guardtest.Require(t, guard.UncleanElection, guard.SetAside, guard.LossReport)
 	scenario(t, func(c *cluster) {
 		c.loseOnA(func() { c.put("alice="+erasedValueAt(0), "bob=y") })
 		dir := c.awaitCopy()

@@ -42,6 +42,8 @@ type packet struct {
 
 // A network delivers packets in order after a random delay. As in TCP, a partition holds packets back and loses none.
 type network struct {
+	onFault func() // is called when packets are held back or connections are broken
+
 	mu        sync.Mutex
 	seed      uint64
 	roundTrip time.Duration // between nodes, beside the random delay
@@ -56,6 +58,7 @@ func newNetwork(seed uint64) *network {
 
 // hold keeps back the packets that match, until release is called.
 func (n *network) hold(match func(packet) bool) (release func()) {
+	n.onFault()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.holds[&match] = true
@@ -87,6 +90,7 @@ func (n *network) reset(host int32) {
 }
 
 func (n *network) resetIf(match func(packet) bool) {
+	n.onFault()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for c := range n.conns {
@@ -99,6 +103,7 @@ func (n *network) resetIf(match func(packet) bool) {
 
 // silence makes the present connections that match lose all packets for good, in both directions or in a random one.
 func (n *network) silence(match func(packet) bool, both bool) {
+	n.onFault()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for c := range n.conns {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // Ways for the balancer's operations to lose data or to stall. The cluster is that of scenario.
@@ -69,7 +70,7 @@ func TestMoveLeavesATargetWhoseDirectoryFails(t *testing.T) {
 		time.Sleep(time.Second)
 		target := c.partition("t").Adding[0]
 		dir := path.Base(c.placement(target, "t").current)
-		c.hosts[target].fs.FailEvery(syscall.EIO, func(_, name string) bool { return strings.Contains(name, dir) })
+		c.failEvery(target, syscall.EIO, func(_, name string) bool { return strings.Contains(name, dir) })
 		began := time.Now()
 		if c.awaitDecommission(A); time.Since(began) > 45*time.Second || !c.image().Broker(target).Active() {
 			c.t.Errorf("the move took %v after %s failed on broker %d", time.Since(began), dir, target)
@@ -81,6 +82,7 @@ func TestMoveLeavesATargetWhoseDirectoryFails(t *testing.T) {
 }
 
 func TestDecommissionedBrokerCannotTakeItsIDBack(t *testing.T) {
+	guardtest.Expect(t, guardtest.Reassignment...)
 	scenario(t, func(c *cluster) {
 		values := c.leaveOnlyCopyOn(B)
 		old := c.hosts[A]

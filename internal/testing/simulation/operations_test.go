@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 func (c *cluster) setDefault(key string, value any) error {
@@ -150,6 +151,7 @@ func TestCancellingRevertsTheRunningMove(t *testing.T) {
 }
 
 func TestAutomaticBalancing(t *testing.T) {
+	guardtest.Expect(t, guardtest.Reassignment...)
 	scenario(t, func(c *cluster) {
 		for i := range 8 {
 			c.must(c.create(fmt.Sprint("u", i), []int32{A, B}))

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/invariants"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // A durability says how a seed makes its topics durable. Any number of nodes may then lose power at once.
@@ -47,6 +48,7 @@ func (s *schedule) cutAllPower() {
 	case 0: // in the middle of their work on the disks
 		for _, id := range s.ids() {
 			if s.node(id) != nil {
+				guardtest.Expect(s.t, guardtest.FailingDisk...)
 				s.hosts[id].fs.CrashAfter(1 + s.random.IntN(30))
 			}
 		}

@@ -17,10 +17,12 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/metalog"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // combined runs a test on three combined nodes whose topic t has one record.
@@ -211,6 +213,7 @@ func TestLostMajorityStillServesReads(t *testing.T) {
 }
 
 func TestIsolatedLeaderRefusesWrites(t *testing.T) {
+	guardtest.Require(t, guard.Fence, guard.SelfDemotion, guard.DisconnectClients)
 	combined(t, func(c *cluster) {
 		c.stop(1) // so that another node is the controller throughout
 		c.heal()
@@ -257,6 +260,7 @@ func TestMisconfiguredNodesAreRefused(t *testing.T) {
 }
 
 func TestNodeWithFailedMetadataLogStops(t *testing.T) {
+	guardtest.Require(t, guard.LogOffline, guard.SelfStop)
 	combined(t, func(c *cluster) {
 		c.hosts[1].fs.FailNth(1, syscall.EIO, func(op, name string) bool { return op == "sync" && strings.Contains(name, "__cluster_metadata") })
 		c.must(c.create("u", nil))

@@ -16,9 +16,11 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/cluster/recovery"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
@@ -29,6 +31,8 @@ func (c *cluster) planRecovery(id int32, from ...string) (*recovery.Plan, error)
 
 func (c *cluster) recoverOn(id int32, from ...string) {
 	c.t.Helper()
+	guardtest.Expect(c.t, guardtest.LostWrites...)
+	guardtest.Expect(c.t, guard.SecondQuorum, guard.SelfStop)
 	c.log.Info("SIMULATION: recover the quorum", "node", id)
 	plan, err := c.planRecovery(id, from...)
 	c.must(err)

@@ -12,13 +12,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 func (c *cluster) electUnclean() {
 	c.t.Helper()
+	guardtest.Expect(c.t, guard.UncleanElection, guard.SetAside, guard.LossReport)
 	resp, err := (&kmsg.ElectLeadersRequest{ElectionType: 1}).RequestWith(c.t.Context(), c.anyBroker())
 	c.must(err)
 	c.must(kerr.ErrorForCode(resp.ErrorCode))
@@ -67,10 +70,12 @@ func TestPartitionWithOnlyNewDisksCanGetALeader(t *testing.T) {
 }
 
 func TestLeaderlessPartitionRetriesOpeningItsLogs(t *testing.T) {
+	// No replica has opened its log, and yet the election stores a possible loss.
+	guardtest.Expect(t, guard.UncleanElection)
 	scenario(t, func(c *cluster) {
 		var repaired atomic.Bool
 		for _, id := range []int32{A, B, C} {
-			c.hosts[id].fs.FailEvery(syscall.EMFILE, func(_, name string) bool { return !repaired.Load() && strings.Contains(name, "/u-0") })
+			c.failEvery(id, syscall.EMFILE, func(_, name string) bool { return !repaired.Load() && strings.Contains(name, "/u-0") })
 		}
 		c.must(c.create("u", []int32{A, B, C}))
 		c.await("u has no leader", func() bool { return c.leader("u") < 0 })
@@ -103,6 +108,7 @@ func TestFollowerCopiesLogThatStartsInsideABatch(t *testing.T) {
 }
 
 func TestLastLeaderWithOneDiskReplacedErasesNoReplica(t *testing.T) {
+	guardtest.Expect(t, guardtest.FailingDisk...)
 	scenario(t, func(c *cluster) {
 		c.put("x")
 		dir := path.Dir(c.replica(A, "t").Log().Dir())
@@ -123,6 +129,7 @@ func TestLastLeaderWithOneDiskReplacedErasesNoReplica(t *testing.T) {
 }
 
 func TestLastLeaderThatLostFlushedRecordsErasesNoReplica(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	removeSegment := func(c *cluster) { c.must(c.hosts[A].fs.Remove("data/t-0/00000000000000000000.log")) }
 	for name, lose := range map[string]func(*cluster){
 		"segment cut after a clean stop": func(c *cluster) { c.stop(A); c.damage(A, "t-0", ".log", cutInHalf) },

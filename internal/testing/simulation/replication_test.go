@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 func TestLeaderWithBadDiskGivesUpLeadership(t *testing.T) {
@@ -21,7 +23,7 @@ func TestLeaderWithBadDiskGivesUpLeadership(t *testing.T) {
 			scenario(t, func(c *cluster) {
 				c.put("x")
 				var repaired atomic.Bool
-				c.hosts[A].fs.FailEvery(errno, func(op, name string) bool {
+				c.failEvery(A, errno, func(op, name string) bool {
 					return !repaired.Load() && op == "write" && strings.Contains(name, "/t-0/")
 				})
 				c.expectError(errorOf(c.produce(A, "t", plain, "refused")), kerr.KafkaStorageError)
@@ -132,6 +134,7 @@ func TestDeleteRecordsReachesFollowers(t *testing.T) {
 }
 
 func TestTopicRecreatedWhileABrokerIsAway(t *testing.T) {
+	guardtest.Expect(t, guard.Stray, guard.StrayRemoval)
 	scenario(t, func(c *cluster) {
 		c.put("old", "older")
 		c.stop(B)

@@ -134,7 +134,7 @@ func slowDownDisk(r reportedCluster, spared int32) lastingFault {
 // refuseWrites fails the writes to the files whose path has a part.
 func (r reportedCluster) refuseWrites(name string, id int32, errno syscall.Errno, part string) lastingFault {
 	var repaired, refused atomic.Bool
-	r.hosts[id].fs.FailEvery(errno, func(op, file string) bool {
+	r.failEvery(id, errno, func(op, file string) bool {
 		refuses := !repaired.Load() && op == "write" && strings.Contains(file, part)
 		if refuses {
 			refused.Store(true)

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // The topics with retention.exact and with a hold, and the retention.ms of both.
@@ -106,6 +108,7 @@ func (w *workload) holdForAGroup() func() {
 }
 
 func TestHoldAcrossFailovers(t *testing.T) {
+	guardtest.Require(t, guard.HoldOverride)
 	scenario(t, func(c *cluster) {
 		c.must(c.create(coordinator.OffsetsTopic, []int32{C}, "min.insync.replicas=1"))
 		for _, setting := range [][2]string{{"retention.hold.max.ms", "300000"}, {"retention.hold.groups", "g"}} {

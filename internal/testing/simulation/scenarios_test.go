@@ -15,6 +15,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // Known ways for a replicated log to lose data. Node 1 is the only controller, so that any brokers may
@@ -108,6 +109,7 @@ func (c *cluster) damage(id int32, dir, suffix string, edit func([]byte) []byte)
 	name := path.Join("data", dir, entries[len(entries)-1].Name())
 	data, err := vfs.ReadFile(fsys, name)
 	c.must(err)
+	guardtest.Expect(c.t, guardtest.DamagedFiles...)
 	c.must(vfs.WriteFile(fsys, name, edit(data)))
 }
 
@@ -209,6 +211,7 @@ func TestScenario04FencedJoiner(t *testing.T) {
 
 // KIP-903: an AlterPartition that adds a broker arrives after the broker has lost its disk.
 func TestScenario05LateExpansion(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	scenario(t, func(c *cluster) {
 		c.stop(B)
 		c.put("x")
@@ -302,6 +305,7 @@ func TestScenario08PowerCut(t *testing.T) {
 
 // One node's files are damaged, and that node starts first. No other node loses anything.
 func TestScenario09MinorityCorruption(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	for name, damage := range map[string]func(*cluster){
 		"segment cut":       func(c *cluster) { c.damage(A, "t-0", ".log", cutInHalf) },
 		"partition removed": func(c *cluster) { c.must(c.hosts[A].fs.RemoveAll("data/t-0")) },

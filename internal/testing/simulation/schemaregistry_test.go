@@ -19,7 +19,9 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/schemaregistry"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
@@ -94,6 +96,7 @@ func TestSchemaRegistryHistories(t *testing.T) {
 }
 
 func runRegistryHistory(c *cluster) {
+	guardtest.Expect(c.t, guard.SkipRecord) // the registry lists a possible loss after a crash as a damaged record
 	c.launchRegistries(4)
 	c.createCoordinators()
 	h := &registryHistory{cluster: c, schemas: map[int]string{}, kept: map[string]string{}}
@@ -343,6 +346,7 @@ func TestTheRegistryDoesNotWriteToATopicWithRetention(t *testing.T) {
 
 // The broker removes the damaged batch, so that the next start finds only a gap.
 func TestTheIDOfALostSchemaIsNotGivenAgain(t *testing.T) {
+	guardtest.Require(t, guard.SkipRecord)
 	simulate(t, 1, func(c *cluster) {
 		c.launchRegistries(3)
 		c.must(c.create(schemasTopic, []int32{1}, "cleanup.policy=compact", "min.insync.replicas=1", "segment.ms=3600000"))
@@ -366,6 +370,7 @@ func TestTheIDOfALostSchemaIsNotGivenAgain(t *testing.T) {
 }
 
 func TestNoIDIsGivenAfterALossOfUnknownSize(t *testing.T) {
+	guardtest.Expect(t, guard.LogIncomplete, guard.LossReport, guard.SkipRecord)
 	simulate(t, 1, func(c *cluster) {
 		c.launchRegistries(3)
 		c.must(c.create(schemasTopic, []int32{1}, "cleanup.policy=compact", "min.insync.replicas=1"))
@@ -379,6 +384,7 @@ func TestNoIDIsGivenAfterALossOfUnknownSize(t *testing.T) {
 
 // After a crash, the stored high watermark shows only the least that a log has lost.
 func TestNoIDIsGivenAfterTheEndOfTheLogIsLost(t *testing.T) {
+	guardtest.Expect(t, guard.SkipRecord)
 	simulate(t, 1, func(c *cluster) {
 		c.launchRegistries(3)
 		c.must(c.create(schemasTopic, []int32{1}, "cleanup.policy=compact", "min.insync.replicas=1", "segment.ms=3600000"))

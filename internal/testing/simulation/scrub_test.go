@@ -14,8 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 const firstSegment = "data/t-0/00000000000000000000.log"
@@ -27,6 +29,7 @@ func (c *cluster) segment(id int32) []byte {
 
 // rot flips a bit of t's first segment in place, also under a running node.
 func (c *cluster) rot(id int32, pos int) {
+	guardtest.Expect(c.t, guard.LogCorrupt, guard.CopyAgain)
 	f, err := c.hosts[id].fs.OpenFile(firstSegment, os.O_RDWR, 0)
 	c.must(err)
 	c.must(errorOf(f.WriteAt([]byte{c.segment(id)[pos] ^ 4}, int64(pos))))
@@ -102,7 +105,7 @@ func TestAFetchGetsABadSectorRepaired(t *testing.T) {
 				}
 				time.Sleep(10 * time.Second) // the first pass is over
 				replaced := false
-				c.hosts[A].fs.FailEvery(syscall.EIO, func(op, name string) bool {
+				c.failEvery(A, syscall.EIO, func(op, name string) bool {
 					replaced = replaced || op == "rename" && strings.Contains(name, firstSegment)
 					return !replaced && op == "read" && strings.HasSuffix(name, firstSegment)
 				})
@@ -167,6 +170,7 @@ func TestGapsOfAnEarlierCompactionAreNoDamage(t *testing.T) {
 }
 
 func TestScrubFillsAHoleThatNoListShows(t *testing.T) {
+	guardtest.Expect(t, guard.LogCorrupt, guard.CopyAgain)
 	scenario(t, func(c *cluster) {
 		c.putSegments("a", "b", "c", "d")
 		c.stop(C)
@@ -204,6 +208,7 @@ func TestGapsThatAFollowerHasCopiedAreNoDamage(t *testing.T) {
 }
 
 func TestALostListAndFirstSegmentHideNothing(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	for name, end := range map[string]func(*cluster, ...int32){"stopped": (*cluster).stop, "killed": (*cluster).kill} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(c *cluster) {
@@ -225,6 +230,8 @@ func TestALostListAndFirstSegmentHideNothing(t *testing.T) {
 }
 
 func TestCorruptionThatOnlyTheCleanerMeetsIsRepaired(t *testing.T) {
+	guardtest.Require(t, guard.Uncleanable)
+	guardtest.Expect(t, guard.LossReport)
 	scenario(t, func(c *cluster) {
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1"))
 		c.must(c.reassign("t", A))
@@ -243,6 +250,7 @@ func TestCorruptionThatOnlyTheCleanerMeetsIsRepaired(t *testing.T) {
 }
 
 func TestASingleReplicaReportsOneRepair(t *testing.T) {
+	guardtest.Require(t, guard.LogCorrupt, guard.LossReport)
 	simulate(t, 1, func(c *cluster) {
 		c.voters = 1
 		c.launch(1)
@@ -258,6 +266,7 @@ func TestASingleReplicaReportsOneRepair(t *testing.T) {
 }
 
 func TestAFileOfAnotherPartitionIsReplaced(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	for name, c := range map[string]struct {
 		base   record.Offset
 		values []string // of the other partition
@@ -287,6 +296,7 @@ func TestAFileOfAnotherPartitionIsReplaced(t *testing.T) {
 }
 
 func TestASegmentFromBeforeACompactionBringsBackNoKey(t *testing.T) {
+	guardtest.Require(t, guard.LogCorrupt, guard.CopyAgain)
 	scenario(t, func(c *cluster) {
 		c.put("gone=" + strings.Repeat("1", 1000))
 		older := c.segment(A)

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // copyHost is where a copy of node 1's disk runs.
@@ -40,6 +42,7 @@ func (c *cluster) copyDisk(id int32) *vfs.Mem {
 // roundBesideARehearsal runs a round of faults while a recovered copy of node 1 reaches the cluster. A node that yields to it
 // does not start again, which fails the next heal. The copy is not among the hosts, which the workload reads. keeps quorum I9
 func (s *schedule) roundBesideARehearsal() {
+	guardtest.Expect(s.t, guard.SecondQuorum, guard.SelfStop)
 	s.log.Info("SIMULATION: rehearse a recovery")
 	original := s.hosts[1]
 	s.stop(1)
@@ -56,7 +59,7 @@ func (s *schedule) roundBesideARehearsal() {
 	plan, err := node.PlanRecovery(s.t.Context(), o, nil)
 	s.must(err)
 	s.must(plan.Apply())
-	rehearsal, err := node.Start(s.t.Context(), o)
+	rehearsal, err := node.Start(guardtest.Context(s.t), o)
 	s.must(err)
 	defer rehearsal.Abort()
 	reconnect()
@@ -104,6 +107,7 @@ func TestRehearsedRecoveryDoesNotStartBesideItsCluster(t *testing.T) {
 
 // keeps quorum I9
 func TestRunningRehearsalStopsNoQuorum(t *testing.T) {
+	guardtest.Require(t, guard.SecondQuorum)
 	for name, meanwhile := range map[string]func(c *cluster, reconnect func()){
 		"all voters run": func(c *cluster, reconnect func()) { reconnect() },
 		"the original is down": func(c *cluster, reconnect func()) {
@@ -189,6 +193,7 @@ func TestRestartedRehearsalStopsNoVoter(t *testing.T) {
 
 // Its disk is from the time when it was the only voter, and its configuration names no other node. keeps quorum I11
 func TestRolledBackFirstVoterStopsWhenItHearsTheLeader(t *testing.T) {
+	guardtest.Require(t, guard.SelfStop)
 	simulate(t, 1, func(c *cluster) {
 		c.voters = 1
 		c.add(1)

@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
@@ -65,6 +66,7 @@ type schedule struct {
 }
 
 func runSchedule(c *cluster) {
+	guardtest.Expect(c.t, guardtest.Reassignment...) // every seed can move replicas, and deletes topics while brokers are away
 	s := &schedule{cluster: c, committedRecords: map[string][]stored{}}
 	s.durability = durabilities[c.random.IntN(len(durabilities))]
 	s.dynamic = c.random.IntN(2) == 0
@@ -222,6 +224,7 @@ func (s *schedule) fault() {
 		s.cutPower(crashes)
 	case 2: // in the middle of its work on the disk
 		if s.node(crashes) != nil {
+			guardtest.Expect(s.t, guardtest.FailingDisk...)
 			s.hosts[crashes].fs.CrashAfter(1 + s.random.IntN(30))
 			time.Sleep(300 * time.Millisecond)
 			s.cutPower(crashes)

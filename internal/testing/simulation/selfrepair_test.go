@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -47,6 +49,7 @@ func TestDamagedMetadataLogStaysWithoutAnActiveController(t *testing.T) {
 }
 
 func TestVoterCopiesItsDamagedMetadataLog(t *testing.T) {
+	guardtest.Require(t, guard.MetadataDamage)
 	simulate(t, 1, func(c *cluster) {
 		c.voters = 3
 		for id := int32(1); id <= 3; id++ {

@@ -125,7 +125,7 @@ func TestAPartitionThatTakesNoWritesIsReportedBesideAHealthyDirectory(t *testing
 			c.must(c.create("t", []int32{1}))
 			c.put("x")
 			var repaired atomic.Bool
-			c.hosts[1].fs.FailEvery(errno, func(op, name string) bool {
+			c.failEvery(1, errno, func(op, name string) bool {
 				return !repaired.Load() && op == "write" && strings.Contains(name, "/t-0/")
 			})
 			if _, err := c.produce(1, "t", plain, "y"); err == nil {

@@ -17,12 +17,14 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/erase"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica/stray"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -55,6 +57,7 @@ func (c *cluster) strays(id int32, remove ...string) []stray.Directory {
 
 // plantStray durably writes a directory of a topic with one segment for each batch.
 func (c *cluster) plantStray(id int32, topic string, batches ...record.Batch) (dir string) {
+	guardtest.Expect(c.t, guard.StrayRemoval)
 	files := c.hosts[id].fs
 	dir = "data/" + logfile.FormatDirName(logfile.TopicPartition{Topic: topic}, logfile.DirStray)
 	c.must(files.MkdirAll("planted", 0o755))
@@ -122,6 +125,7 @@ func (s *schedule) plantStrays() (check func()) {
 }
 
 func TestReplicaThatMovedWhileItsBrokerWasDownIsRemoved(t *testing.T) {
+	guardtest.Require(t, guard.Stray, guard.StrayRemoval)
 	scenario(t, func(c *cluster) {
 		c.put("a", "b")
 		c.stop(C)
@@ -133,6 +137,7 @@ func TestReplicaThatMovedWhileItsBrokerWasDownIsRemoved(t *testing.T) {
 }
 
 func TestTopicThatWasDeletedWhileItsBrokerWasDownIsRemoved(t *testing.T) {
+	guardtest.Expect(t, guard.Stray, guard.StrayRemoval)
 	scenario(t, func(c *cluster) {
 		c.put("a", "b")
 		c.stop(C)
@@ -290,6 +295,7 @@ func (c *cluster) deleteRecords(topic string, before int64) {
 
 // keeps erase I3
 func TestEraseScanReportsWhatItCannotSearch(t *testing.T) {
+	guardtest.Expect(t, guardtest.FailingDisk...)
 	for want, prepare := range map[string]func(c *cluster){
 		"is no replica, and cannot be opened": func(c *cluster) {
 			c.must(c.hosts[C].fs.MkdirAll("data/t-7", 0o755))
@@ -299,7 +305,7 @@ func TestEraseScanReportsWhatItCannotSearch(t *testing.T) {
 			c.hosts[C].properties["log.dirs"] = "data"
 		},
 		"is offline": func(c *cluster) {
-			c.hosts[C].fs.FailEvery(syscall.EIO, func(_, name string) bool { return strings.Contains(name, "second") })
+			c.failEvery(C, syscall.EIO, func(_, name string) bool { return strings.Contains(name, "second") })
 		},
 	} {
 		t.Run(want, func(t *testing.T) {
@@ -328,6 +334,7 @@ func TestEraseScanReportsWhatItCannotSearch(t *testing.T) {
 
 // The controller's disk is rolled back, and a running broker gets a snapshot that lacks its newest replicas.
 func TestSnapshotOfOlderMetadataDeletesNoReplica(t *testing.T) {
+	guardtest.Expect(t, guardtest.LostWrites...)
 	scenario(t, func(c *cluster) {
 		c.must(c.create("moved", []int32{A}))
 		c.stop(1)

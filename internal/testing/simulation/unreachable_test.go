@@ -9,8 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/certgen"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // severalSessions is long enough for each of three controllers to let a broker's session expire in turn.
@@ -67,6 +69,8 @@ func (c *cluster) expectUnfenced(brokers ...int32) {
 
 // The voters' connections outlive the certificate. A broker needs a new one when two of its requests overlap.
 func TestControllerWithAnExpiredCertificateYields(t *testing.T) {
+	guardtest.Require(t, guard.ControllerYield)
+	guardtest.Expect(t, guardtest.Unresponsive...)
 	simulate(t, 1, func(c *cluster) {
 		expiry := time.Now().Add(2 * time.Minute)
 		c.launchWithCertificates(time.Until(expiry), time.Hour, time.Hour)

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
@@ -61,6 +63,7 @@ func (c *cluster) cutBrokerPort(node int32) (repair func()) {
 }
 
 func TestAnUnfitBrokerKeepsWhatNeedsIt(t *testing.T) {
+	guardtest.Require(t, guard.Handover)
 	simulate(t, 1, func(c *cluster) {
 		c.launchForStalls()
 		c.must(c.create("alone", []int32{1}))
@@ -95,6 +98,7 @@ func TestAFollowerKeepsTheLagThatAnOperatorHasSet(t *testing.T) {
 
 // keeps fitness I3
 func TestABrokerThatRelapsesStaysOutForLonger(t *testing.T) {
+	guardtest.Require(t, guard.Unfit)
 	simulate(t, 1, func(c *cluster) {
 		c.launchForStalls()
 		for _, want := range []time.Duration{10 * time.Second, 20 * time.Second} {
@@ -119,6 +123,8 @@ func TestALeaderWhoseClockRefusesWritesHandsOver(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
 		c.launchForStalls()
 		c.checkSickness(func(c *cluster, node, _ int32) func() {
+			guardtest.Expect(t, guardtest.Unresponsive...)
+			guardtest.Expect(t, guard.ClockAhead)
 			c.hosts[node].clockOffset.Store(int64(-90 * time.Minute))
 			return func() { c.hosts[node].clockOffset.Store(0) }
 		}, 1, 2)

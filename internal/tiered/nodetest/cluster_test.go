@@ -11,11 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/quiretest"
 )
 
 func TestLifeOfATieredTopic(t *testing.T) {
+	guardtest.Expect(t, guardtest.Reassignment...)
 	const records = 20
 	store, must := t.TempDir(), storagetest.Must
 	c := quiretest.StartCluster(t, 3,

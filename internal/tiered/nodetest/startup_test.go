@@ -15,9 +15,12 @@ import (
 
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/internal/tiered"
+	"github.com/quire-log/quire/quiretest"
 )
 
 // pluginRecords are the records of a Kafka plug-in's upload of offset 0 of a topic's first partition. Their other numbers are 0 too.
@@ -32,11 +35,12 @@ func pluginRecords(topic string, id kadm.TopicID) (started, finished []byte) {
 }
 
 func TestRecordsThatOnlyAPluginCanReadAreRefused(t *testing.T) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
 	dir, must := t.TempDir(), storagetest.Must
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	run := func(enable string, use func(*quire.Node)) error {
-		n, err := quire.Start(ctx, quire.Options{Log: slog.New(slog.DiscardHandler), Properties: map[string]string{
+		n, err := quire.Start(guardtest.Watch(ctx, t), quire.Options{Log: slog.New(slog.DiscardHandler), Properties: map[string]string{
 			"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": dir, "log.segment.bytes": "1048576",
 			"remote.log.storage.system.enable": enable, "remote.log.storage.url": "file://" + t.TempDir(),
 		}})
@@ -80,11 +84,13 @@ func TestTieringGoesOnAfterALossInTheMetadataTopic(t *testing.T) {
 }
 
 func tierWithoutFirstMetadataSegment(t *testing.T, byKafka bool) {
+	guardtest.Expect(t, guardtest.DamagedFiles...)
+	guardtest.Expect(t, guard.SkipRecord)
 	dir, store, must := t.TempDir(), t.TempDir(), storagetest.Must
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	run := func(use func(*kgo.Client, *kadm.Client)) {
-		n, err := quire.Start(ctx, quire.Options{Log: slog.New(slog.DiscardHandler), Properties: map[string]string{
+		n, err := quire.Start(guardtest.Watch(ctx, t), quire.Options{Log: slog.New(slog.DiscardHandler), Properties: map[string]string{
 			"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": dir, "log.segment.bytes": "1048576",
 			"remote.log.storage.system.enable": "true", "remote.log.storage.url": "file://" + store, "remote.log.manager.task.interval.ms": "20",
 		}})
@@ -123,9 +129,30 @@ func tierWithoutFirstMetadataSegment(t *testing.T, byKafka bool) {
 	})
 }
 
+func TestASecondClusterRefusesTheStore(t *testing.T) {
+	guardtest.Require(t, guard.ForeignStore)
+	store := t.TempDir()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	for range 2 {
+		n := quiretest.Start(t, quiretest.With("remote.log.storage.system.enable", "true"),
+			quiretest.With("remote.log.storage.url", "file://"+store), quiretest.With("remote.log.manager.task.interval.ms", "20"),
+			quiretest.WithTopic("t", 1, "remote.storage.enable=true", "segment.bytes=1048576"))
+		cl, err := kgo.NewClient(kgo.SeedBrokers(n.Addr()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		storagetest.Must(t, err)
+		t.Cleanup(cl.Close)
+		for range 2 { // the upload of a closed segment claims the store
+			storagetest.Must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 600_000)}).FirstErr())
+		}
+	}
+	for guardtest.Fired(t, guard.ForeignStore) == 0 && ctx.Err() == nil {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
 func TestBrokenStoreIsLoggedAtTheStart(t *testing.T) {
 	var log bytes.Buffer
-	n, err := quire.Start(t.Context(), quire.Options{Log: slog.New(slog.NewTextHandler(&log, nil)), Properties: map[string]string{
+	n, err := quire.Start(guardtest.Context(t), quire.Options{Log: slog.New(slog.NewTextHandler(&log, nil)), Properties: map[string]string{
 		"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": t.TempDir(),
 		"remote.log.storage.system.enable": "true", "remote.log.storage.url": "file://" + t.TempDir() + "/unmounted",
 	}})
