@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/rig"
 )
 
@@ -60,6 +61,9 @@ func (c *sickCluster) gapsDuring(fault nodeFault, duration time.Duration) (cells
 
 	began := time.Now()
 	c.b.Logf("%s: the fault of node %d begins; node %d is the active controller", began.Format(time.StampMilli), c.sick, c.active)
+	if !fault.healthy {
+		guardtest.Expect(c.b, guardtest.Unresponsive...)
+	}
 	fault.hold(c, held)
 	<-held.Done()
 	c.must(c.Context().Err())
@@ -85,7 +89,7 @@ func startSickCluster(b *testing.B, broker string) *sickCluster {
 		logs = append(logs, c.CreateLog(fmt.Sprint("node-", id)))
 	}
 	c.beforeLaunch = func(id int, process *exec.Cmd) {
-		process.Stdout, process.Stderr = logs[id], logs[id]
+		process.Stdout, process.Stderr = logs[id], guardtest.Output(b, logs[id])
 		process.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Gid: groupOf(id)}}
 	}
 	c.start(0, 1, 2)

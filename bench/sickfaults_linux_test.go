@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/rig"
 )
 
@@ -18,6 +19,7 @@ import (
 type nodeFault struct {
 	name, title  string
 	leadsNothing bool
+	healthy      bool // no guard may fire
 	// hold causes the fault, which lasts at least until the context ends. It fails the row if the fault did not take effect.
 	hold func(*sickCluster, context.Context)
 }
@@ -35,8 +37,8 @@ var nodeFaults = []nodeFault{
 	{name: "pauses", title: "It stops for 2.6 s again and again", hold: (*sickCluster).pauseRepeatedly},
 	{name: "broker-port", title: "Its peers cannot reach its broker port", hold: (*sickCluster).blockBrokerPort},
 	{name: "clock", title: "Its clock is 90 minutes behind", hold: (*sickCluster).setClockBack},
-	{name: "restart", title: "Each node restarts in turn", hold: (*sickCluster).restartEach},
-	{name: "none", title: "No fault", hold: func(*sickCluster, context.Context) {}},
+	{name: "restart", title: "Each node restarts in turn", hold: (*sickCluster).restartEach, healthy: true},
+	{name: "none", title: "No fault", hold: func(*sickCluster, context.Context) {}, healthy: true},
 }
 
 func (c *sickCluster) confirmDown(id int) {
@@ -64,7 +66,10 @@ func (c *sickCluster) restartEach(context.Context) {
 	}
 }
 
-func (c *sickCluster) fillDisk(ctx context.Context) { c.must(c.disks[c.sick].KeepFull(ctx)) }
+func (c *sickCluster) fillDisk(ctx context.Context) {
+	guardtest.Expect(c.b, guardtest.FullDisk...)
+	c.must(c.disks[c.sick].KeepFull(ctx))
+}
 
 func delayFsync(delay time.Duration) func(*sickCluster, context.Context) {
 	return func(c *sickCluster, ctx context.Context) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -17,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/config"
 	quirenode "github.com/quire-log/quire/internal/node"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // slowNodeVariable names the properties file of the node that this program runs instead of benchmarks.
@@ -50,6 +52,7 @@ func (c *cluster) startSlowNodes() {
 		c.processes[id] = exec.Command(self)
 		// Unlike a real fsync, the delay keeps its goroutine's processor: see docs/decisions/0032.
 		c.processes[id].Env = append(os.Environ(), slowNodeVariable+"="+c.properties(id), "GOMAXPROCS=4")
+		c.processes[id].Stderr = guardtest.Output(c.b)
 		c.must(c.processes[id].Start())
 	}
 	c.awaitBrokers([]int{0, 1, 2}[:len(c.nodes)]...)
@@ -75,6 +78,7 @@ func runSlowNode(propertiesFile string) error {
 	signals, disk := make(chan os.Signal, 1), &slowFS{FS: vfs.OS()}
 	signal.Notify(signals, unix.SIGUSR1)
 	options := quirenode.Options{Properties: properties, FS: vfs.NewCache(disk, vfs.ProcessBudget().Files)}
+	options.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	if _, err := quirenode.Start(context.Background(), options); err != nil {
 		return err
 	}
