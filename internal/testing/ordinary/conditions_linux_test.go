@@ -147,7 +147,7 @@ func (r *run) slowDisks(delay time.Duration, nodes ...*node) {
 // swapAddresses replaces the last three pods. Each gets the address of another, and their names follow 30 s later.
 func (r *run) swapAddresses() {
 	pods := r.cluster[r.nodes-3:]
-	r.explain(excuse{guards: ofMissingQuorum}, func() {
+	r.explain(excuse{guards: ofMissingQuorum, stops: true}, func() {
 		r.outage(func() {
 			r.stop(syscall.SIGTERM, pods...)
 			pods[0].host, pods[1].host, pods[2].host = pods[1].host, pods[2].host, pods[0].host
@@ -164,6 +164,7 @@ func (r *run) swapAddresses() {
 			for _, n := range pods {
 				r.network.Name(n.name(), n.host)
 			}
+			r.hold(5 * time.Second) // Go caches the hosts file for so long
 		})
 		r.awaitInSync()
 	})

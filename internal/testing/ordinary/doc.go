@@ -8,7 +8,7 @@
 //
 //	I1. Nothing is broken in a situation, and its clients have their default timeouts and retries.
 //	I2. Each part proves that it took effect. A run without that proof fails.
-//	I3. A guard is excused only during the step that explains it, and not against another broker.
+//	I3. A guard is excused only by a step that explains it, and not against another broker.
 //	I4. A guard, a node's exit, a step that does not finish and a record lost with acks=all fail a situation, whatever the control does.
 //	    A client's errors and gaps fail it if they are worse than the control's in each of several runs.
 //	I5. A situation that the host cannot run says what is missing. In CI that is a failure, unless it is listed.

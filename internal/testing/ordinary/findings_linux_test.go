@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/quire-log/quire/internal/guard"
 )
@@ -63,8 +62,10 @@ func (f finding) exceeds(control int) bool {
 // An outcome is the result of a run.
 type outcome struct {
 	Findings []finding
-	// Stall is the longest time for which the machine did not run the test.
-	Stall time.Duration
+	// EndedEarly is whether the run ended before all errors and gaps were judged.
+	EndedEarly bool
+	// Overloaded is whether the machine stood still, or lacked CPU time.
+	Overloaded bool
 }
 
 func (o outcome) amountOf(f finding) int {
@@ -74,24 +75,16 @@ func (o outcome) amountOf(f finding) int {
 	return 0
 }
 
-// endedEarly reports whether the run ended before its clients were judged.
-func (o outcome) endedEarly() bool {
-	return !slices.ContainsFunc(o.Findings, func(f finding) bool { return f.Kind == gapSeconds })
-}
-
 // wrong returns the findings that need no control.
 func (o outcome) wrong() []finding {
 	return slices.DeleteFunc(slices.Clone(o.Findings), finding.needsControl)
 }
 
-// stallMax is the shortest time that a guard takes for a symptom. A machine that stops for longer is broken.
-const stallMax = 500 * time.Millisecond
-
-// spoiledByStall reports whether the run would fail only for guards that a stall of the machine explains.
-func (o outcome) spoiledByStall() bool {
+// spoiledByOverload reports whether the run would fail only for guards that an overload of the machine explains.
+func (o outcome) spoiledByOverload() bool {
 	wrong := slices.DeleteFunc(o.wrong(), finding.isKnown)
 	hasOtherCause := func(f finding) bool { return f.Kind != guardFired || !slices.Contains(ofStall, guard.Guard(f.Subject)) }
-	return o.Stall > stallMax && len(wrong) > 0 && !slices.ContainsFunc(wrong, hasOtherCause)
+	return o.Overloaded && len(wrong) > 0 && !slices.ContainsFunc(wrong, hasOtherCause)
 }
 
 // comparisons is how many runs of each binary it takes to call one worse. Fewer are enough to clear it.
@@ -101,7 +94,9 @@ const comparisons = 3
 func judge(tested, control func() outcome) []finding {
 	var known []finding
 	withoutKnown := func() (rest outcome) {
-		for _, f := range tested().Findings {
+		o := tested()
+		rest.EndedEarly = o.EndedEarly
+		for _, f := range o.Findings {
 			switch {
 			case !f.isKnown():
 				rest.Findings = append(rest.Findings, f)
@@ -122,6 +117,9 @@ func compareRuns(tested, control func() outcome) []finding {
 	if wrong := first.wrong(); len(wrong) > 0 {
 		return wrong
 	}
+	if first.EndedEarly { // for a known failure
+		return nil
+	}
 	suspects, worstControl := slices.Clone(first.Findings), map[string]int{}
 	anyRemains := func() bool {
 		suspects = slices.DeleteFunc(suspects, func(f finding) bool { return !f.exceeds(worstControl[f.name()]) })
@@ -129,7 +127,7 @@ func compareRuns(tested, control func() outcome) []finding {
 	}
 	for round := 1; round <= comparisons && anyRemains(); round++ {
 		theirs := control()
-		if theirs.endedEarly() {
+		if theirs.EndedEarly && round == 1 { // its clients have fared worse than any gap or error
 			return nil
 		}
 		for _, f := range suspects {
@@ -141,6 +139,9 @@ func compareRuns(tested, control func() outcome) []finding {
 		again := tested()
 		if wrong := again.wrong(); len(wrong) > 0 {
 			return wrong
+		}
+		if again.EndedEarly {
+			continue
 		}
 		for i, f := range suspects {
 			suspects[i].Amount = min(f.Amount, again.amountOf(f))

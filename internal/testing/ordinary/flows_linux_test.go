@@ -143,7 +143,7 @@ func (r *run) awaitService() {
 }
 
 // nodeIsDown matches the errors of a client that happens to ask a stopped node. No broker can prevent them.
-var nodeIsDown = regexp.MustCompile(`(?i)connection refused|connection reset|unknown broker|broker struct chosen .* has died`)
+var nodeIsDown = regexp.MustCompile(`(?i)connection refused|connection reset|closed the connection|unknown broker|has died`)
 
 func (r *run) judgeClients() {
 	r.available[len(r.available)-1].ended = time.Now()
@@ -153,9 +153,15 @@ func (r *run) judgeClients() {
 		}
 		r.judgeRecords(f)
 	}
+	r.judgeErrors()
+}
+
+// judgeErrors notes the errors since the last call.
+func (r *run) judgeErrors() {
 	for _, name := range slices.Sorted(maps.Keys(r.clients)) {
-		failures := r.clients[name].Failures()
-		if r.hasStoppedNodes {
+		failures := r.clients[name].Failures()[r.judgedErrors[name]:]
+		r.judgedErrors[name] += len(failures)
+		if r.excused.stops {
 			failures = slices.DeleteFunc(failures, nodeIsDown.MatchString)
 		}
 		if len(failures) > 0 {
@@ -173,27 +179,42 @@ func (r *run) judgeGaps(name string, history *rig.History) {
 	r.note(finding{Kind: gapSeconds, Subject: name, Amount: int(longest.Seconds())})
 }
 
-// judgeRecords compares what was acknowledged with what the topic has, and with what its group has read.
-func (r *run) judgeRecords(f flow) {
-	acknowledged, stored := f.written.Records(), map[rig.Record]int{}
-	r.await("a topic is read", func(ctx context.Context) error {
-		clear(stored)
-		return r.readAll(ctx, f.Topic, func(fetched *kgo.Record) {
-			record, err := rig.ParseRecord(fetched)
-			r.Must(err)
-			stored[record]++
-		}, impatient, readCommitted)
-	})
-	if f.mayLose { // what is acknowledged need not be readable yet, but what lies before a readable record must be
-		last := map[int32]int{}
-		for record := range stored {
-			last[record.Partition] = max(last[record.Partition], record.Number)
+// judgeStored compares what was acknowledged with what the topic has, and returns how often it has each record.
+func (r *run) judgeStored(ctx context.Context, f flow) (map[rig.Record]int, error) {
+	acknowledged, stored, last := f.written.Records(), map[rig.Record]int{}, map[int32]int{}
+	err := r.readAll(ctx, f.Topic, func(fetched *kgo.Record) {
+		record, err := rig.ParseRecord(fetched)
+		r.Must(err)
+		if record.Number < last[record.Partition] && !f.mayRepeat {
+			r.note(f.finding(wrongRecords, record, "out of order"))
 		}
+		stored[record]++
+		last[record.Partition] = max(last[record.Partition], record.Number)
+	}, impatient, readCommitted)
+	if err != nil {
+		return nil, err
+	}
+	if f.mayLose { // what is acknowledged need not be readable yet, but what lies before a readable record must be
 		maps.DeleteFunc(acknowledged, func(record rig.Record, _ bool) bool { return record.Number > last[record.Partition] })
 	}
 	for _, found := range f.compare(acknowledged, stored) {
 		r.note(found)
 	}
+	for record := range f.read.Records() {
+		if record.Number == abortedNumber {
+			r.note(f.finding(wrongRecords, record, "aborted, but its group has read it"))
+		}
+	}
+	return stored, nil
+}
+
+// judgeRecords also waits until the group has read what is stored.
+func (r *run) judgeRecords(f flow) {
+	var stored map[rig.Record]int
+	r.await("a topic is read", func(ctx context.Context) (err error) {
+		stored, err = r.judgeStored(ctx, f)
+		return err
+	})
 	r.await("a group reads all records", func(context.Context) error {
 		read := f.read.Records()
 		for record := range stored {
@@ -205,11 +226,13 @@ func (r *run) judgeRecords(f flow) {
 	})
 }
 
+func (f flow) finding(kind kind, record rig.Record, fate string) finding {
+	return finding{Kind: kind, Subject: f.Topic, Amount: 1, Detail: fmt.Sprintf("%+v is %s", record, fate)}
+}
+
 // compare returns a finding for each wrong record.
 func (f flow) compare(acknowledged map[rig.Record]bool, stored map[rig.Record]int) (all []finding) {
-	add := func(kind kind, record rig.Record, fate string) {
-		all = append(all, finding{Kind: kind, Subject: f.Topic, Amount: 1, Detail: fmt.Sprintf("%+v is %s", record, fate)})
-	}
+	add := func(kind kind, record rig.Record, fate string) { all = append(all, f.finding(kind, record, fate)) }
 	for record := range acknowledged {
 		switch {
 		case stored[record] > 0:

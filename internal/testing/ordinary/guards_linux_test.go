@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/quire-log/quire/internal/guard"
@@ -17,11 +18,13 @@ import (
 
 // These are the guards that a step explains. None of them explains damage, a loss, or a refusal for memory.
 var (
-	// A change of leader refuses a batch, and so those behind it.
-	ofLeaderChange = []guard.Guard{guard.RepeatedRefusal}
-	ofKill         = []guard.Guard{guard.RepeatedRefusal, guard.Fence}
+	// A new topic or leader refuses a batch, and so those behind it. Each situation has them.
+	ofAnySituation = []guard.Guard{guard.RepeatedRefusal}
+	// A broker keeps a replica that it has lost until it is sure that the others are whole. That may end long after the step.
+	ofRemovedReplica = []guard.Guard{guard.Stray, guard.StrayRemoval}
+	ofKill           = []guard.Guard{guard.Fence}
 	// Voters that stop together cannot hand anything over, and leave the brokers without metadata.
-	ofMissingQuorum = []guard.Guard{guard.RepeatedRefusal, guard.Fence, guard.SelfDemotion, guard.DisconnectClients, guard.ISRShrink}
+	ofMissingQuorum = []guard.Guard{guard.Fence, guard.SelfDemotion, guard.DisconnectClients, guard.ISRShrink}
 	ofStall         = append([]guard.Guard{guard.Unfit, guard.Handover, guard.ControllerYield}, ofMissingQuorum...)
 	// Writes really wait for a full disk, so its node may lose its roles.
 	ofFullDisk = append([]guard.Guard{guard.DiskFull, guard.Uncleanable}, ofStall...)
@@ -31,6 +34,8 @@ var (
 type excuse struct {
 	guards  []guard.Guard
 	against []*node // nil is all
+	// stops is whether the step stops nodes, which explains failed connections too.
+	stops bool
 }
 
 // namedBroker finds the broker against which a guard of the controller acts.
@@ -48,9 +53,11 @@ func (e excuse) covers(f guard.Firing) bool {
 // explain runs a step, during which some guards may fire.
 func (r *run) explain(e excuse, step func()) {
 	r.judgeGuards()
+	r.judgeErrors()
 	r.excused = e
 	step()
 	r.judgeGuards()
+	r.judgeErrors()
 	r.excused = excuse{}
 }
 
@@ -62,9 +69,16 @@ type evidence struct {
 
 // judgeGuards notes the guards that have fired since the last call. During an upgrade, it judges only the binary under test.
 func (r *run) judgeGuards() (unexplained int) {
-	for _, n := range r.all {
-		for _, f := range r.newFirings(n) {
-			if n.binary == r.order.Nodes && !r.excused.covers(f) {
+	// The counters come first, so that the log has the line of each counted firing. A scrape can take a second.
+	counts := make([]map[guard.Guard]int, len(r.all))
+	var scrapes sync.WaitGroup
+	for i, n := range r.all {
+		scrapes.Go(func() { counts[i] = r.countGuards(n) })
+	}
+	scrapes.Wait()
+	for i, n := range r.all {
+		for _, f := range r.newFirings(n, counts[i]) {
+			if n.binary == r.order.Nodes && !r.excused.covers(f) && !slices.Contains(r.excusedFromNow, f.Guard) {
 				r.note(finding{Kind: guardFired, Subject: string(f.Guard), Amount: 1, Detail: n.name() + ": " + f.Line})
 				unexplained++
 			}
@@ -74,8 +88,7 @@ func (r *run) judgeGuards() (unexplained int) {
 }
 
 // newFirings reads the log, which outlasts a kill and names the cause, and the counters, which have no rate limit.
-func (r *run) newFirings(n *node) []guard.Firing {
-	counts := r.countGuards(n) // first, so that the log has the line of each counted firing
+func (r *run) newFirings(n *node, counts map[guard.Guard]int) []guard.Firing {
 	text := r.ReadFile(n.log.Name())[n.judged.logBytes:]
 	text = text[:strings.LastIndexByte(text, '\n')+1]
 	n.judged.logBytes += len(text)
@@ -92,6 +105,9 @@ func (r *run) newFirings(n *node) []guard.Firing {
 	return firings
 }
 
+// scraper is the name of the client that reads the metrics.
+const scraper = "scrapes"
+
 // countGuards returns nil for a node that is down, or has not finished its start.
 func (r *run) countGuards(n *node) map[guard.Guard]int {
 	if n.process == nil || n.hasExited() {
@@ -99,7 +115,7 @@ func (r *run) countGuards(n *node) map[guard.Guard]int {
 	}
 	series, err := n.scrape(r.Context())
 	if err != nil {
-		r.note(finding{Kind: clientErrors, Subject: "scrapes", Amount: 1, Detail: err.Error()})
+		r.clients[scraper].Fail(err.Error())
 		return nil
 	}
 	counts := map[guard.Guard]int{}

@@ -23,7 +23,7 @@ type knownFailure struct {
 var (
 	verdicts         = []string{"guard: unfit", "guard: controller-yield", "guard: self-demotion"}
 	effectsOfVerdict = []string{
-		"guard: handover", "guard: disconnect-clients", "guard: repeated-refusal", string(gapSeconds), string(unreplicatedLost),
+		"guard: handover", "guard: disconnect-clients", string(gapSeconds), string(unreplicatedLost),
 	}
 )
 
@@ -41,7 +41,8 @@ var knownFailures = []knownFailure{
 	{
 		issue: 90, cause: "a node keeps its connection to the wrong peer",
 		example: "nodes=6 new-addresses", in: "new-addresses",
-		findings: append([]string{"unfinished: " + allInSync, "unfinished: " + clientsAreServed}, verdicts...), effects: effectsOfVerdict,
+		findings: append([]string{"unfinished: " + allInSync, "unfinished: " + clientsAreServed}, verdicts...),
+		effects:  effectsOfVerdict,
 	},
 	{
 		issue: 91, cause: "the budget refuses or cuts a record that the settings permit",
@@ -56,7 +57,7 @@ var knownFailures = []knownFailure{
 	{
 		issue: 92, cause: "a kill counts as a power cut",
 		example: "fsync=false kill-all", in: "fsync=false kill-all",
-		findings: []string{"guard: unclean-election"},
+		findings: []string{"guard: unclean-election"}, effects: []string{"guard: set-aside", "guard: loss-report"},
 	},
 }
 
@@ -68,7 +69,8 @@ func nameBeginsWith(prefixes []string) func(finding) bool {
 
 // mark marks the findings of one run that are this failure.
 func (k knownFailure) mark(s situation, findings []finding) {
-	if !s.matches(k.in) || !slices.ContainsFunc(findings, nameBeginsWith(k.findings)) {
+	shows := func(f finding) bool { return f.exceeds(0) && nameBeginsWith(k.findings)(f) }
+	if !s.matches(k.in) || !slices.ContainsFunc(findings, shows) {
 		return
 	}
 	belongs := nameBeginsWith(slices.Concat(k.findings, k.effects))

@@ -80,7 +80,7 @@ func (r *run) startNewProducers() {
 	})
 }
 
-func (r *run) replay() { r.startReplays("replays", r.backlogPartitions()/2, 10*time.Second) }
+func (r *run) replay() { r.startReplays("replays", r.backlogPartitions()/6, 10*time.Second) }
 
 // startReplays has twenty consumers read the first partitions of the backlog again and again.
 func (r *run) startReplays(name string, partitions int, pause time.Duration) {

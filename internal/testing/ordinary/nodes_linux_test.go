@@ -173,7 +173,6 @@ const gracePeriod = 30 * time.Second
 func (r *run) stop(signal syscall.Signal, nodes ...*node) {
 	r.judgeGuards() // their counters end with them
 	r.hold(0)
-	r.hasStoppedNodes = true
 	processes, began := map[*node]*exec.Cmd{}, time.Now()
 	for _, n := range nodes {
 		r.logf("%s is %v", n.name(), signal)

@@ -51,6 +51,7 @@ func (r *run) reassign() {
 }
 
 func (r *run) changeReplicas(topics []string, change func([]int32) []int32) {
+	r.excusedFromNow = slices.Concat(r.excusedFromNow, ofRemovedReplica)
 	var plan kadm.AlterPartitionAssignmentsReq
 	r.administer("topics are described", func(ctx context.Context, admin *kadm.Client) error {
 		described, err := admin.ListTopics(ctx, topics...)

@@ -89,6 +89,7 @@ func TestJudge(t *testing.T) {
 	fired := finding{Kind: guardFired, Subject: "unfit", Amount: 1}
 	known := finding{Kind: guardFired, Subject: "known", Amount: 1, known: "yes"}
 	failed := run(0, finding{Kind: clientErrors, Subject: "client", Amount: 1})
+	early := outcome{EndedEarly: true}
 	thrice := func(o outcome) []outcome { return []outcome{o, o, o} }
 	for name, c := range map[string]struct {
 		tested, control []outcome
@@ -100,7 +101,9 @@ func TestJudge(t *testing.T) {
 		"an error as in the control":  {[]outcome{failed}, []outcome{failed}, ""},
 		"a gap by chance":             {[]outcome{run(30), run(2)}, []outcome{run(1)}, ""},
 		"a lucky control":             {[]outcome{run(30), run(30)}, []outcome{run(1), run(30)}, ""},
-		"a control that does not end": {[]outcome{run(30)}, []outcome{{}}, ""},
+		"a control that does not end": {[]outcome{run(30)}, []outcome{early}, ""},
+		"a later one clears nothing":  {thrice(failed), []outcome{run(0), early, run(0)}, "errors: client"},
+		"nor does such a repetition":  {[]outcome{failed, early, failed}, thrice(run(0)), "errors: client"},
 		"a longer gap":                {thrice(run(30)), thrice(run(1)), "gap in seconds: client"},
 		"a new error":                 {thrice(failed), thrice(run(0)), "errors: client"},
 		"a guard in a later run":      {[]outcome{run(30), run(0, fired)}, []outcome{run(1)}, "guard: unfit"},
@@ -202,10 +205,27 @@ func TestAnEffectIsKnownOnlyBesideItsCause(t *testing.T) {
 		situation, guard string
 		want             bool
 	}{{"full-cards", "unfit", true}, {"full-cards", "fence", false}, {"slow-disk", "unfit", false}} {
-		findings := []finding{{Kind: guardFired, Subject: c.guard}, {Kind: gapSeconds}}
+		findings := []finding{{Kind: guardFired, Subject: c.guard, Amount: 1}, {Kind: gapSeconds}}
 		failure.mark(must.Get(parseSituation(c.situation)), findings)
 		if findings[0].isKnown() != c.want || findings[1].isKnown() != c.want {
 			t.Errorf("%+v: got %#v", c, findings)
+		}
+	}
+}
+
+func TestAnOverloadExplainsOnlyUnresponsiveNodes(t *testing.T) {
+	unfit, corrupt := finding{Kind: guardFired, Subject: "unfit"}, finding{Kind: guardFired, Subject: "log-corrupt"}
+	for _, c := range []struct {
+		outcome outcome
+		want    bool
+	}{
+		{outcome{Overloaded: true, Findings: []finding{unfit}}, true},
+		{outcome{Overloaded: true, Findings: []finding{unfit, corrupt}}, false},
+		{outcome{Overloaded: true}, false},
+		{outcome{Findings: []finding{unfit}}, false},
+	} {
+		if got := c.outcome.spoiledByOverload(); got != c.want {
+			t.Errorf("%+v: got %t", c.outcome, got)
 		}
 	}
 }

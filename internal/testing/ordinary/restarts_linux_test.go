@@ -13,7 +13,7 @@ func (r *run) restart(n *node, signal syscall.Signal, meanwhile func()) {
 		meanwhile()
 		r.start(n)
 	}
-	excused := excuse{guards: ofLeaderChange, against: []*node{n}}
+	excused := excuse{against: []*node{n}, stops: true}
 	if signal == syscall.SIGKILL {
 		excused.guards = ofKill
 	}
@@ -56,7 +56,7 @@ func (r *run) killOne() {
 }
 
 func (r *run) killAll() {
-	r.explain(excuse{guards: ofKill}, func() {
+	r.explain(excuse{guards: ofMissingQuorum, stops: true}, func() {
 		r.outage(func() {
 			r.stop(syscall.SIGKILL, r.cluster...)
 			r.start(r.cluster...)

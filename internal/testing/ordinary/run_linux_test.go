@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/testing/rig"
 )
 
@@ -50,29 +53,35 @@ type run struct {
 	// remote is the host of the clients that use kcat.
 	remote *rig.Host
 
-	hasBacklog, hasStoppedNodes bool
+	hasBacklog bool
 
 	flows   []flow
 	clients map[string]*rig.History // by name; those of flows and of loads
 	proofs  []func()
 	// available are the periods in which clients can expect service. The last one has no end yet.
-	available []period
-	excused   excuse // by the current step
-	findings  []finding
+	available      []period
+	excused        excuse // by the current step
+	excusedFromNow []guard.Guard
+	judgedErrors   map[string]int // by client
+	endsEarly      bool
+	findings       []finding
 }
 
 type period struct{ began, ended time.Time }
 
 // play runs in a sandbox.
 func play(t *testing.T) {
-	r := &run{Rig: rig.Enter(t), t: t, diskBytes: 2 << 30, clients: map[string]*rig.History{}}
+	r := &run{
+		Rig: rig.Enter(t), t: t, diskBytes: 2 << 30, excusedFromNow: ofAnySituation,
+		clients: map[string]*rig.History{scraper: rig.NewHistory(0)}, judgedErrors: map[string]int{},
+	}
 	r.Receive(&r.order)
 	var err error
 	r.situation, err = parseSituation(r.order.Situation)
 	r.Must(err)
 	r.random = rand.New(rand.NewPCG(r.seed, 1))
-	longestStall := r.watchMachine()
-	defer func() { r.Send(outcome{Findings: r.findings, Stall: longestStall()}) }()
+	wasOverloaded := r.watchMachine()
+	defer func() { r.Send(outcome{Findings: r.findings, EndedEarly: r.endsEarly, Overloaded: wasOverloaded()}) }()
 
 	r.network = r.NewNetwork()
 	r.remote = r.network.AddHost()
@@ -134,6 +143,19 @@ func (r *run) note(f finding) {
 func (r *run) giveUp(f finding) {
 	r.note(f)
 	r.judgeGuards()
+	r.endEarly()
+}
+
+// endEarly still judges the records that can be read, so that a known failure hides no loss.
+func (r *run) endEarly() {
+	r.endsEarly = true
+	ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second)
+	defer cancel()
+	for _, f := range r.flows {
+		if _, err := r.judgeStored(ctx, f); err != nil {
+			r.logf("the records of %s are not judged: %v", f.Topic, err)
+		}
+	}
 	r.t.SkipNow()
 }
 
@@ -180,7 +202,7 @@ func (r *run) await(what string, step func(context.Context) error) {
 func (r *run) endIfGuardFires(what string) {
 	if r.judgeGuards() > 0 {
 		r.logf("the run ends while it waits for this: %s", what)
-		r.t.SkipNow()
+		r.endEarly()
 	}
 }
 
@@ -212,18 +234,28 @@ func (r *run) background(work func(context.Context)) (stop func()) {
 	return stop
 }
 
-// watchMachine measures for how long the machine runs nothing of this process. The returned function ends that.
-func (r *run) watchMachine() (longestStall func() time.Duration) {
-	const tick = 20 * time.Millisecond
-	var longest time.Duration
+// watchMachine notices if the machine stands still for half a second, which is the shortest symptom of any guard,
+// or has no idle CPU time for two seconds. The returned function ends that.
+func (r *run) watchMachine() (wasOverloaded func() bool) {
+	var overloaded bool
 	stop := r.background(func(ctx context.Context) {
+		const tick = 100 * time.Millisecond
+		idleTime, lastIdle := "", time.Now()
 		for last := time.Now(); rig.Sleep(ctx, tick); last = time.Now() {
-			longest = max(longest, time.Since(last)-tick)
+			uptime, err := os.ReadFile("/proc/uptime")
+			if err != nil {
+				r.t.Error(err)
+				return
+			}
+			if _, idle, _ := strings.Cut(string(uptime), " "); idle != idleTime {
+				idleTime, lastIdle = idle, time.Now()
+			}
+			overloaded = overloaded || time.Since(last) > tick+500*time.Millisecond || time.Since(lastIdle) > 2*time.Second
 		}
 	})
-	return func() time.Duration {
+	return func() bool {
 		stop()
-		return longest
+		return overloaded
 	}
 }
 

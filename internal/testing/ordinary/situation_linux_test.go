@@ -100,8 +100,8 @@ func (s situation) parts() []part {
 	return slices.DeleteFunc(allParts(), func(p part) bool { return !s.has(p.name) })
 }
 
-// heavy reports whether the situation counts as two jobs.
-func (s situation) heavy() bool { return s.nodes > 6 || s.has("many-topics") }
+// heavy reports whether the situation counts as two jobs. Slow disks do, because strace stops each system call.
+func (s situation) heavy() bool { return s.nodes > 6 || s.has("many-topics", "slow-disks") }
 
 func (s situation) check() error {
 	if s.nodes < 1 || s.nodes == 2 || s.nodes > 50 {

@@ -40,6 +40,8 @@ const onlyTheSuite = "-test.run=^TestSituations$"
 type suite struct {
 	host            host
 	tested, control string // binaries
+	// running is held by each run, and exclusively by one that needs the whole machine.
+	running sync.RWMutex
 
 	mu      sync.Mutex
 	results map[int]string // for the summary, by the index of the situation
@@ -154,7 +156,9 @@ func (s *suite) test(t *testing.T, index int, situation situation) {
 // player returns a function that runs a situation once more with a binary.
 func (s *suite) player(t *testing.T, situation situation, binary, logs string) func() outcome {
 	var runs int
-	once := func() (o outcome) {
+	once := func(turn sync.Locker) (o outcome) {
+		turn.Lock()
+		defer turn.Unlock()
 		runs++
 		dir := fmt.Sprint(logs, "-", runs)
 		sandbox := rig.StartSandbox(t, dir, s.host.env, onlyTheSuite, "-test.timeout=20m")
@@ -174,10 +178,10 @@ func (s *suite) player(t *testing.T, situation situation, binary, logs string) f
 		return o
 	}
 	return func() outcome {
-		o := once()
-		if o.spoiledByStall() {
-			t.Logf("the machine stood still for %v, so the guards may be right, and the run is repeated once", o.Stall)
-			return once()
+		o := once(s.running.RLocker())
+		if binary == s.tested && o.spoiledByOverload() {
+			t.Log("the machine was overloaded, so the guards may be right, and the run is repeated alone")
+			return once(&s.running)
 		}
 		return o
 	}

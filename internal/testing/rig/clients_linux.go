@@ -75,7 +75,8 @@ func (r *Rig) StartClient(client Program, s Stream, settings ...string) *History
 	if filepath.Ext(name) == ".py" {
 		process = exec.Command("python3", program(r.tb, name))
 	}
-	process.Args = append(process.Args, strings.Join(s.Brokers, ","), s.Topic, fmt.Sprint(s.Partitions), fmt.Sprint(s.Interval.Milliseconds()))
+	process.Args = append(process.Args,
+		strings.Join(s.Brokers, ","), s.Topic, fmt.Sprint(s.Partitions), fmt.Sprint(s.Interval.Milliseconds()))
 	process.Args = append(process.Args, settings...)
 	output, printer, err := os.Pipe()
 	r.Must(err)
