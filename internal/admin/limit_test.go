@@ -56,7 +56,8 @@ func (w stalledWriter) Write([]byte) (int, error) { <-w.done; return 0, io.ErrCl
 
 func TestStalledClientsHoldNoSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := limitConcurrency(2, memory.Process(), nil, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "ok") }))
+		h := limitConcurrency(2, memory.Process(), nil,
+			http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "ok") }))
 		for range 4 {
 			go h.ServeHTTP(stalledWriter{httptest.NewRecorder(), t.Context().Done()}, httptest.NewRequest("GET", "/metrics", nil))
 			synctest.Wait()

@@ -55,7 +55,8 @@ func Limits(img *metadata.Image, voters []int32) []Finding {
 	}
 	needed := metadata.MetadataVersionName(metadata.DirectoriesLevel)
 	cause := fmt.Sprintf("metadata.version is %s, below %s", metadata.MetadataVersionName(img.MetadataVersion()), needed)
-	fix := fmt.Sprintf("run quire kafka-features --bootstrap-server HOST:PORT upgrade --feature metadata.version=%d, which cannot be undone",
+	fix := fmt.Sprintf(
+		"run quire kafka-features --bootstrap-server HOST:PORT upgrade --feature metadata.version=%d, which cannot be undone",
 		metadata.DirectoriesLevel)
 	if nodes := img.NodesWithoutLimits(voters); len(nodes) > 0 {
 		cause = "Kafka or a release of Quire before 0.6.0 is registered as " + units.Nodes("node", nodes)
