@@ -1,12 +1,17 @@
 """A node of Quire as a process, programs beside it, and checks that are counted: what the parts of `run` share."""
 import contextlib, os, signal, socket, subprocess, sys, tempfile, threading, time, traceback
 from contextlib import nullcontext as nothing
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "internal/testing/guardtest"))
+import guardlog
 
 here = os.path.dirname(os.path.abspath(__file__))
 cache = os.path.join(here, ".cache")
 quire = os.environ.get("QUIRE", os.path.join(here, "..", "bin", "quire"))
 class_path = ":".join(os.path.join(cache, "java", d) for d in ("libs/*", "classes"))
 PATIENCE = 180  # seconds that anything may take: a machine under load is slow, not wrong
+expected_guards: set[str] = set()  # any other that fires fails the part
 
 
 class Failed(Exception):
@@ -163,6 +168,7 @@ class Node:
             raise Failed(f"exit code {code}: " + self.process.tail())
 
     def kill(self):
+        expected_guards.update(guardlog.KILL)
         self.process.kill()
 
 
@@ -176,6 +182,10 @@ def main(part):
         try:
             with checks.check(os.path.basename(sys.argv[0]).removesuffix(".py") + " runs to its end"):
                 part(checks, work)
+            with checks.check("no unexpected guard fired"):
+                logs = {Path(p.log) for p in Process.all if p.name == os.path.basename(quire)}
+                if found := guardlog.unexpected_in_files(filter(Path.exists, logs), expected_guards):
+                    raise Failed(found)
         finally:
             for p in Process.all:
                 with contextlib.suppress(Exception):

@@ -17,6 +17,9 @@ import service
 from docker import IMAGE, Compose, Container, Stack, docker, made, network, stop, unique, volume_path
 from shell import PATIENCE, REPO, contains, directory, eventually, round_trip, run, selected
 
+sys.path.append(str(REPO / "internal/testing/guardtest"))
+import guardlog
+
 DATA = "/tmp/kraft-combined-logs"
 QUIRE = os.environ["QUIRE"]
 FILES = Path(__file__).with_name("compose")
@@ -327,6 +330,8 @@ def systemd():
 
 CHECKS = {f.__name__: f for f in (lab, tutorial, faults, defaults, tools_are_scripts, shared_network, testcontainers, bad_input,
                                   confluent, bitnami, swarm, kubernetes, systemd)}
+# These checks have several nodes, or kill one.
+EXPECTED_GUARDS = dict.fromkeys(("lab", "tutorial", "faults", "kubernetes", "systemd"), guardlog.KILL)
 
 
 def run_check(name):
@@ -334,6 +339,8 @@ def run_check(name):
         begin, made.things, failure = time.monotonic(), [], ""
         try:
             CHECKS[name]()
+            fired = guardlog.unexpected("\n".join(thing.log() for thing in made.things), EXPECTED_GUARDS.get(name, ()))
+            assert not fired, fired
         except Exception:
             failure = "".join(f"\n--- \n{thing.log()[-4000:]}" for thing in made.things) + f"\n{name} failed: {traceback.format_exc()}"
         for thing in reversed(made.things):

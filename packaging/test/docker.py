@@ -94,7 +94,7 @@ class Compose:
         return Container(self("ps", "--all", "--quiet", service).strip())
 
     def log(self):
-        return self("logs", "--tail=15")
+        return self("logs")
 
     def remove(self):
         self("down", "--volumes", "--timeout=0")

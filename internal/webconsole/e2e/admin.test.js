@@ -5,8 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { apiOf, audit, base64, binary, choose, confirm, dialog, fill, follow, page, press, rows, see, start } from './harness.js';
+import { apiOf, audit, base64, binary, choose, confirm, dialog, expectGuardsOf, fill, follow, page, press, rows, see, start } from './harness.js';
 import { reserveAddress } from './ports.js';
+
+expectGuardsOf('unresponsive', 'reassignment');
 
 const directory = mkdtempSync(join(tmpdir(), 'quire-console-'));
 const nodes = [];

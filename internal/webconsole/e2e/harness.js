@@ -17,6 +17,21 @@ const running = new Set();
 const complaints = [];
 let browser;
 
+/** Any other guard that fires fails the test. A new topic or leader explains this one. */
+const expectedGuards = new Set(['repeated-refusal']);
+
+/** What each kind of fault explains, as in internal/testing/guardtest. A busy machine can make any node of a cluster unresponsive. */
+const guardsOf = {
+  unresponsive: ['fence', 'unfit', 'handover', 'controller-yield', 'self-demotion', 'isr-shrink', 'disconnect-clients'],
+  kill: ['log-incomplete', 'unclean-election', 'set-aside', 'loss-report'],
+  reassignment: ['stray', 'stray-removal', 'copy-again'],
+};
+
+/** Permits the guards of these kinds of fault in all tests of a file. */
+export function expectGuardsOf(...faults) {
+  faults.flatMap((fault) => guardsOf[fault]).forEach((guard) => expectedGuards.add(guard));
+}
+
 /** The page that all tests drive. */
 export let page;
 
@@ -71,7 +86,11 @@ export function run(...args) {
 export async function start(...args) {
   const { child, stop } = run(...args);
   let [output, log] = ['', ''];
-  child.stderr.on('data', (chunk) => { log += chunk; });
+  createInterface(child.stderr).on('line', (line) => {
+    log += `${line}\n`;
+    const guard = / guard=([a-z-]+)$/.exec(line)?.[1];
+    if (guard && !expectedGuards.has(guard)) complaints.push(line);
+  });
   for await (const line of createInterface(child.stdout)) {
     output += `${line}\n`;
     const url = /console is at (\S+)/.exec(line)?.[1];

@@ -5,8 +5,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { apiOf, audit, binary, follow, page, rows, see, start } from './harness.js';
+import { apiOf, audit, binary, expectGuardsOf, follow, page, rows, see, start } from './harness.js';
 import { reserveAddress } from './ports.js';
+
+expectGuardsOf('unresponsive', 'kill');
 
 const directory = mkdtempSync(join(tmpdir(), 'quire-outage-'));
 const nodes = new Map();

@@ -13,6 +13,9 @@ import urllib.request
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[3] / "internal/testing/guardtest"))
+import guardlog
+
 QUIRE = Path(sys.argv[1]).resolve()
 RULES = Path(__file__).resolve().parents[3] / "docs" / "alerts.yml"
 NODES = (1, 2, 3)
@@ -211,5 +214,7 @@ with tempfile.TemporaryDirectory() as directory:
     scene = Scene(Path(directory))
     try:
         run(scene)
+        fired = guardlog.unexpected_in_files(scene.directory.glob("*.log"), guardlog.KILL | guardlog.FULL_DISK)
+        assert not fired, fired
     finally:
         scene.kill(*scene.processes)
