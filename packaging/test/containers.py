@@ -331,7 +331,7 @@ def systemd():
 CHECKS = {f.__name__: f for f in (lab, tutorial, faults, defaults, tools_are_scripts, shared_network, testcontainers, bad_input,
                                   confluent, bitnami, swarm, kubernetes, systemd)}
 # These checks have several nodes, or kill one.
-EXPECTED_GUARDS = dict.fromkeys(("lab", "tutorial", "faults", "kubernetes", "systemd"), guardlog.KILL)
+EXPECTED_GUARDS = dict.fromkeys(("lab", "tutorial", "faults", "bitnami", "kubernetes", "systemd"), guardlog.KILL)
 
 
 def run_check(name):

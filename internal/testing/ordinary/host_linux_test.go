@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -65,6 +66,9 @@ func (s situation) needs() []feature {
 	return needs
 }
 
+// testFraming matches what go test prints around the message of a failure.
+var testFraming = regexp.MustCompile(`(?m)^(exit status|=== |--- |FAIL).*|\S+\.go:\d+: `)
+
 // probeHost tries the features that the situations need.
 func probeHost(t *testing.T, situations []situation) host {
 	if err := finish(exec.Command("unshare", "--net", "--mount", "--pid", "--fork", "true")); err != nil {
@@ -76,7 +80,9 @@ func probeHost(t *testing.T, situations []situation) host {
 		if !slices.ContainsFunc(situations, func(s situation) bool { return slices.Contains(s.needs(), f) }) {
 			continue
 		}
-		h.lacks[f] = rig.StartSandbox(t, t.TempDir(), append(h.env, probeVariable+"="+string(f)), onlyTheSuite).Wait()
+		if err := rig.StartSandbox(t, t.TempDir(), append(h.env, probeVariable+"="+string(f)), onlyTheSuite).Wait(); err != nil {
+			h.lacks[f] = errors.New(strings.Join(strings.Fields(testFraming.ReplaceAllString(err.Error(), "")), " "))
+		}
 		if f == java && h.lacks[f] == nil {
 			classPath, err := rig.CompileJava(t, filepath.Join(cache, "java", "libs", "*"))
 			if h.lacks[f] = err; err == nil {

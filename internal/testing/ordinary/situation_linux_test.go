@@ -129,6 +129,7 @@ func parseSituation(text string) (s situation, err error) {
 	for _, p := range allParts() {
 		known = append(known, p.name)
 	}
+	slices.Sort(known)
 	for _, word := range strings.Fields(strings.ReplaceAll(text, ",", " ")) {
 		switch key, value, _ := strings.Cut(word, "="); {
 		case key == "seed":

@@ -58,6 +58,11 @@ func TestSituations(t *testing.T) {
 	case *testedFlag == "":
 		t.Skip("make test-ordinary runs the situations")
 	}
+	for name := range strings.SplitSeq(*skipsFlag, ",") {
+		if name != "" && probes[feature(name)] == nil {
+			t.Fatalf("SKIPS has %q, which is none of %s", name, slices.Sorted(maps.Keys(probes)))
+		}
+	}
 	situations := chosenSituations(t, seeds.Plan{Default: shortSeeds, CI: shortSeeds, Long: longSeeds})
 	s := &suite{host: probeHost(t, situations), results: map[int]string{}}
 	if s.host.lacks[sandboxes] == nil {
@@ -128,10 +133,10 @@ func (s *suite) test(t *testing.T, index int, situation situation) {
 	}()
 
 	if listed, err := s.host.missing(situation, *skipsFlag); err != nil {
-		firstLine, _, _ := strings.Cut(err.Error(), "\n")
-		remarks = append(remarks, firstLine)
+		remarks = strings.Split(err.Error(), "\n")
 		if os.Getenv("CI") != "" && !listed {
-			t.Fatalf("CI skips only for the features in SKIPS, and %v", err)
+			remarks = append(remarks, "CI skips only for the features in SKIPS")
+			t.Fatal(strings.Join(remarks, "\n"))
 		}
 		t.Skip(err)
 	}
