@@ -47,7 +47,8 @@ func TestEveryAlertNamesItsSubjectAndItsRemedy(t *testing.T) {
 		}
 		page, err := os.ReadFile("../../" + link[1])
 		heading := "# " + strings.ReplaceAll(link[2], "-", " ")
-		if err != nil || !strings.Contains(strings.ToLower(string(page)), heading) {
+		withoutDots := strings.ReplaceAll(string(page), ".", "") // an anchor has none
+		if err != nil || !strings.Contains(strings.ToLower(withoutDots), heading) {
 			t.Errorf("%s: no heading %q in %s (%v)", name, heading, link[1], err)
 		}
 	}

@@ -3,9 +3,13 @@ package backup
 import (
 	"testing"
 	"time"
+
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 func TestOptionsForAllTopicsLoseNoSchemas(t *testing.T) {
+	guardtest.Expect(t, guard.SkipRecord) // the records of fill are no schemas
 	bubble(t, func(t *testing.T) {
 		s, store := newSite(t, 1), Store{newMemory()}
 		s.createTopic("t", 1)

@@ -206,7 +206,7 @@ func TestAutomaticBalancingRelievesAFillingDisk(t *testing.T) {
 		c.must(c.setDefault("balancer.auto.enable", true))
 		c.await("a large replica has left", func() bool { return c.leader("u0") != A || c.leader("u3") != A })
 		c.await("the rebalance ends", func() bool { return !c.image().Balancing() })
-	})
+	}, "disk.watermark.bytes=50000") // the disk is filling, and not full
 }
 
 func TestMaintenanceKeepsLeadershipAway(t *testing.T) {
