@@ -8,6 +8,7 @@ from __future__ import annotations
 import signal
 import sys
 import threading
+import time
 from collections.abc import Generator, Iterator
 from typing import Any
 
@@ -70,7 +71,13 @@ class Watch:
         self.processes.append(process)
         if self._previous_handler is None and threading.current_thread() is threading.main_thread():
             self._previous_handler = signal.signal(WAKE, self.fail_if_dead) or signal.SIG_DFL
-        process.on_death = wake_main_thread
+        process.on_death = self.interrupt
+
+    def interrupt(self) -> None:
+        """Repeats the signal until the test has ended. One that arrives just before a blocking call does not end that call."""
+        while self._interrupting:
+            wake_main_thread()
+            time.sleep(0.1)
 
     def fail_if_dead(self, *_: object) -> None:
         for process in self.processes:

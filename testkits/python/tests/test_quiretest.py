@@ -201,6 +201,21 @@ def test_binaries_that_do_not_serve(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     assert len(str(raised.value)) < 2000
 
 
+@pytest.mark.skipif(os.name == "nt", reason="Windows cannot block a signal")
+def test_a_missed_signal_is_repeated(pytester: pytest.Pytester) -> None:
+    pytester.makepyfile("""
+        import os, signal, time
+
+        def test_dies(quire):
+            signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGWINCH])
+            os.kill(quire.pid, 9)
+            signal.sigwait([signal.SIGWINCH])
+            signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGWINCH])
+            time.sleep(600)
+    """)
+    pytester.runpytest_subprocess(timeout=120).stdout.fnmatch_lines(["the broker died (signal 9)"])
+
+
 def test_failed_tests_show_the_cause_and_the_log(pytester: pytest.Pytester) -> None:
     pytester.makepyfile("""
         import os, time, quiretest
