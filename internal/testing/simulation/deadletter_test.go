@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/share/sharepartition"
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
@@ -152,6 +153,7 @@ func TestWaitingDeadLettersDoNotMoveANewGroup(t *testing.T) {
 }
 
 func TestForbiddenDeadLettersAreReported(t *testing.T) {
+	golden.SkipIfShort(t)
 	guardtest.Require(t, guard.DeadLetterLoss)
 	for _, leader := range []int32{1, 2} { // 1 also leads the source
 		t.Run(fmt.Sprint("leader ", leader), func(t *testing.T) { forbidDeadLetters(t, leader) })

@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
@@ -107,6 +108,7 @@ func TestRehearsedRecoveryDoesNotStartBesideItsCluster(t *testing.T) {
 
 // keeps quorum I9
 func TestRunningRehearsalStopsNoQuorum(t *testing.T) {
+	golden.SkipIfShort(t)
 	guardtest.Require(t, guard.SecondQuorum)
 	for name, meanwhile := range map[string]func(c *cluster, reconnect func()){
 		"all voters run": func(c *cluster, reconnect func()) { reconnect() },
