@@ -332,6 +332,7 @@ CHECKS = {f.__name__: f for f in (lab, tutorial, faults, defaults, tools_are_scr
                                   confluent, bitnami, swarm, kubernetes, systemd)}
 # These checks have several nodes, or kill one.
 EXPECTED_GUARDS = dict.fromkeys(("lab", "tutorial", "faults", "bitnami", "kubernetes", "systemd"), guardlog.KILL)
+EXPECTED_GUARDS["bad_input"] = {"dir-offline"}  # one volume is not writable
 
 
 def run_check(name):
