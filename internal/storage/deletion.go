@@ -40,6 +40,15 @@ func (q *deletionQueue) first() (deletion, bool) {
 	return q.queue[0], true
 }
 
+func (q *deletionQueue) names() (all []string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, d := range q.queue {
+		all = append(all, d.names...)
+	}
+	return all
+}
+
 func (q *deletionQueue) pop() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -82,6 +91,12 @@ func (l *Log) discardAll() error {
 	l.segments.Store([]*Segment{segs[last]})
 	if err := l.discard(segs[:last]); err != nil {
 		return err
+	}
+	// The directory cannot grow either, so the new names of the active segment need the entries of these files.
+	for _, name := range l.deletions.names() {
+		if err := l.removeUnused(name); err != nil {
+			return l.fail(err)
+		}
 	}
 	if err := l.reuseActive(); err != nil {
 		return l.fail(err)

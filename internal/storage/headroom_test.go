@@ -1,8 +1,10 @@
 package storage
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -70,5 +72,25 @@ func TestACrashWhileAFullDiskIsFreedKeepsTheEndOffset(t *testing.T) {
 			after.Abandon()
 		}
 		l.Abandon()
+	}
+}
+
+func TestEmptyingALogOnAFullDiskFreesItsDirectoryEntries(t *testing.T) {
+	mem, cfg := newMem(t), testConfig()
+	cfg.RetentionMs, cfg.SegmentBytes, cfg.FileDeleteDelayMs = 1, 10_000, 3_600_000
+	l := openTest(t, mem, cfg)
+	defer l.Abandon()
+	for len(l.list()) < 4 {
+		must.Get(l.Append(batch(100, 1), AppendOptions{}))
+	}
+	must.Succeed(t, l.Flush())
+	mem.SetFilled(true)
+	if deleted := must.Get(l.DeleteOldSegments(l.EndOffset())); deleted != 4 {
+		t.Fatalf("%d of 4 segments are deleted", deleted)
+	}
+	for _, file := range must.Get(mem.ReadDir(l.Dir())) {
+		if strings.HasSuffix(file.Name(), logfile.DeletedSuffix) {
+			t.Errorf("%s is left", file.Name())
+		}
 	}
 }
