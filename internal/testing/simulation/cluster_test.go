@@ -100,10 +100,12 @@ func runInBubble(t *testing.T, seed uint64, test func(*cluster)) string {
 			guardtest.Stop(t)
 			c.abort(c.ids()...)
 			skipped = t.Skipped()
+		}()
+		t.Cleanup(func() { // it runs after the guards are judged
 			if t.Failed() {
 				t.Log(log.String())
 			}
-		}()
+		})
 		test(c)
 	})
 	if skipped {
