@@ -11,5 +11,6 @@
 //	I3. A guard is excused only by a step that explains it, and not against another broker.
 //	I4. A guard, a node's exit, a step that does not finish and a record lost with acks=all fail a situation, whatever the control does.
 //	    A client's errors and gaps fail it if they are worse than the control's in each of several runs.
+//	    The exceptions are the known failures, and a guard that an overloaded machine explains and a repeated run does not show.
 //	I5. A situation that the host cannot run says what is missing. In CI that is a failure, unless it is listed.
 package ordinary

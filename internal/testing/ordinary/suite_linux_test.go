@@ -30,7 +30,7 @@ var (
 	jobsFlag      = flag.Int64("jobs", 3, "how many situations run at a time")
 )
 
-// The short run takes about five minutes, and the long one an hour.
+// The short run aims at five minutes, and the long one at an hour.
 const shortSeeds, longSeeds = 14, 120
 
 // onlyTheSuite selects the test of a sandbox.
