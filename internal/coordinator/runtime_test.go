@@ -263,6 +263,18 @@ func TestShardLargeEffects(t *testing.T) {
 	}
 }
 
+// occupy makes a shard queue its events until the test runs its rounds. The goroutine that sent the last reply may still have the shard.
+func occupy(t *testing.T, s *shard[*counter]) {
+	t.Helper()
+	must.Eventually(t, "the shard is idle", func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		wasIdle := !s.busy
+		s.busy = true
+		return wasIdle
+	})
+}
+
 // A full disk: nobody is told of what was not written, the machine forgets it, and goes on once there is room.
 func TestShardFullDisk(t *testing.T) {
 	_, c, fs := counters(t)
@@ -274,9 +286,7 @@ func TestShardFullDisk(t *testing.T) {
 	fs.SetCapacity(1)
 	// Several at once share an append, which fails: each is refused, and the machine is loaded anew.
 	s, _ := c.shard(0)
-	s.mu.Lock()
-	s.busy = true
-	s.mu.Unlock()
+	occupy(t, s)
 	var wait sync.WaitGroup
 	for range 8 {
 		wait.Go(func() {
@@ -288,7 +298,8 @@ func TestShardFullDisk(t *testing.T) {
 	must.Eventually(t, "eight wait", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return len(s.queue) == 8
+		isTick := func(e *event[*counter]) bool { return e.ticks } // the one that follows the load may be late
+		return len(slices.DeleteFunc(slices.Clone(s.queue), isTick)) == 8
 	})
 	for s.round() {
 	}
@@ -426,13 +437,7 @@ func TestShardForgetsTheSyncOfAFailedAppend(t *testing.T) {
 		}
 		return false
 	})
-	must.Eventually(t, "the shard is idle", func() bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		wasIdle := !s.busy
-		s.busy = true
-		return wasIdle
-	})
+	occupy(t, s)
 	s.enqueue(tooLarge)
 	s.enqueue(&event[*counter]{decide: func(m *counter, _ time.Time) effect { return m.add(1) }})
 	for s.round() {
