@@ -39,12 +39,17 @@ func (m *Manager) runLimitReviews() {
 // awaitController ends a CommitFailure once the controller answers, because the next proposal may be far off.
 func (m *Manager) awaitController() {
 	for m.CommitFailure() != nil && timing.Sleep(m.ctx, limitsRetryPause) {
-		ctx, cancel := context.WithTimeout(m.ctx, commitTimeout)
-		if m.o.ProposeLimits(ctx, &private.LimitsRequest{Broker: m.o.NodeID, BrokerEpoch: m.o.BrokerEpoch()}) == nil {
+		if m.AwaitLimits(m.ctx) == nil {
 			m.limits.failure.Store(nil)
 		}
-		cancel()
 	}
+}
+
+// AwaitLimits returns once this broker has all limits that were committed before the call. Its wait is bounded.
+func (m *Manager) AwaitLimits(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	return m.o.ProposeLimits(ctx, &private.LimitsRequest{Broker: m.o.NodeID, BrokerEpoch: m.o.BrokerEpoch()})
 }
 
 // reviewLimits proposes the limits that no deletion asks for, and reports whether there were any.

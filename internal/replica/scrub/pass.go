@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"math"
 	"slices"
@@ -119,10 +120,18 @@ func (s *Scrubber) scanSegment(ctx context.Context, p *replica.Partition, log *s
 		s.markDamaged(p, log, segment, err)
 		return nil
 	}
-	// A follower that is catching up may have copied a gap before it learns the limit.
-	judgesGaps := slices.Contains(p.Metadata().ISR, s.o.NodeID)
+	if i := slices.IndexFunc(found, func(d CorruptRange) bool { return !d.isGap() }); i >= 0 {
+		s.markDamaged(p, log, segment, errors.New(found[i].describe()))
+		return err
+	}
+	forbidden := func(gap CorruptRange) bool { return gap.To > log.Limits().CompactedTo }
+	if slices.ContainsFunc(found, forbidden) { // a follower can copy a gap before it learns the limit that permits it
+		if err := s.o.Replicas.AwaitLimits(ctx); err != nil {
+			return fmt.Errorf("asking the controller whether compaction explains a gap: %w", err)
+		}
+	}
 	for _, d := range found {
-		damaged := !d.isGap() || (judgesGaps && d.To > log.Limits().CompactedTo)
+		damaged := forbidden(d)
 		if !damaged && len(found) == 1 && err == nil {
 			damaged, err = s.onlyHere(ctx, p, d)
 		}

@@ -97,9 +97,6 @@ func TestSchemaRegistryHistories(t *testing.T) {
 
 func runRegistryHistory(c *cluster) {
 	guardtest.Expect(c.t, guard.SkipRecord) // the registry lists a possible loss after a crash as a damaged record
-	// A known failure (issue 89): a follower that returns can copy compacted batches before it has the metadata that permits their gaps.
-	// A scrub at that moment calls them corrupt. Seed 3 shows it in about one of fifteen runs.
-	guardtest.Expect(c.t, guard.LogCorrupt, guard.CopyAgain)
 	c.launchRegistries(4)
 	c.createCoordinators()
 	h := &registryHistory{cluster: c, schemas: map[int]string{}, kept: map[string]string{}}

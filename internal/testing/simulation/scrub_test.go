@@ -207,6 +207,30 @@ func TestGapsThatAFollowerHasCopiedAreNoDamage(t *testing.T) {
 	}, scrubOften, "log.cleaner.enable=true", "log.cleaner.backoff.ms=3000")
 }
 
+// B's metadata is late: it shows B in the ISR, and permits no gap.
+func TestGapsThatArriveBeforeTheirLimitAreNoDamage(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", "compact"))
+		c.putSegments("key=0")
+		releaseMetadata, releaseRecords := c.starve(1, B), c.starve(A, B)
+		c.putAs(acksOne, "key=1")
+		c.awaitISR(A, A, C)
+		c.putSegments("key=2", "key=3", "key=4")
+		c.await("A has compacted", func() bool { return len(c.logOf(A, "t")) == 2 })
+		releaseRecords()
+		log := c.replica(B, "t").Log()
+		c.await("B has copied the gap", func() bool { return log.EndOffset() == 5 })
+		if limit := log.Limits().CompactedTo; limit > 1 {
+			c.t.Fatalf("B knows that the log is compacted to %d", limit)
+		}
+		time.Sleep(30 * time.Second)
+		releaseMetadata()
+		c.heal()
+		time.Sleep(30 * time.Second)
+		c.shows(B, "/events?kind=corrupt", "[]")
+	}, scrubOften, "log.cleaner.enable=true", "log.cleaner.backoff.ms=3000")
+}
+
 func TestALostListAndFirstSegmentHideNothing(t *testing.T) {
 	guardtest.Expect(t, guardtest.DamagedFiles...)
 	for name, end := range map[string]func(*cluster, ...int32){"stopped": (*cluster).stop, "killed": (*cluster).kill} {
