@@ -24,10 +24,7 @@ func (op *loader) probeSegments() error {
 		if s.Listed != nil {
 			s.KnownCRC = s.Listed.FirstCRC
 		} else if !closed {
-			s.KnownCRC = op.mark.CRCOf(s.Base)
-			if namesAnother := s.KnownCRC == 0 && op.mark.ActiveCRC != 0; namesAnother && s.Size > 0 && op.expected.Replicated {
-				op.RequestScrub() // only the other replicas can tell a foreign file from an outdated mark
-			}
+			s.KnownCRC = op.activeCRC(s)
 		} else if !op.files.HasList && segs[len(segs)-1].Size > 0 { // the mark should name a later segment
 			s.KnownCRC = op.mark.CRCOf(s.Base)
 		}
@@ -47,6 +44,18 @@ func (op *loader) probeSegments() error {
 		}
 	}
 	return nil
+}
+
+// activeCRC returns the CRC with which the partition mark lets the active segment begin, or 0 for any.
+func (op *loader) activeCRC(s *logfile.SegmentFile) uint32 {
+	if op.mark.ActiveBase == s.Base || op.mark.ActiveCRC == 0 || s.Size == 0 || !op.expected.Replicated {
+		return op.mark.CRCOf(s.Base)
+	}
+	if op.clean && op.mark.ActiveBase < s.Base { // a clean shutdown left the segment empty, so no first batch is right
+		return ^op.mark.ActiveCRC
+	}
+	op.RequestScrub() // only the other replicas can tell a foreign file from an outdated mark
+	return 0
 }
 
 func (op *loader) probeFirstBatch(s *logfile.SegmentFile) error {

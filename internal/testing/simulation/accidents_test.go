@@ -49,7 +49,7 @@ func TestAccidentHistories(t *testing.T) {
 	})
 }
 
-// An empty segment has no first batch by which a start could recognize its file. The scrub must find it, and no loss may be reported.
+// An empty segment has no first batch by which a start could recognize its file. After a kill, only the scrub can find it.
 func TestAForeignFileInPlaceOfAnEmptySegment(t *testing.T) {
 	guardtest.Expect(t, guardtest.DamagedFiles...)
 	for name, end := range map[string]func(*cluster, ...int32){"stop": (*cluster).stop, "kill": (*cluster).kill} {
@@ -73,6 +73,9 @@ func TestAForeignFileInPlaceOfAnEmptySegment(t *testing.T) {
 					c.await("the segments are compacted into one", func() bool {
 						return len(c.replica(follower, compactedTopic).Log().LogSegments()) == 2
 					})
+					if name == "stop" {
+						c.hosts[follower].properties["log.scrub.io.max.bytes.per.second"] = "0"
+					}
 					end(c, follower)
 					for topic, base := range bases {
 						a.putForeignSegment("data/"+topic+"-0", base)
