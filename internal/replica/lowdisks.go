@@ -65,17 +65,17 @@ func (p *Partition) peerDisk(s *state, broker int32, now time.Time) (low, full b
 	return false, false
 }
 
-// OthersTakeWrites reports whether min.insync.replicas other replicas have space. A replica that is out of sync counts until this one's
-// disk refuses writes, and also while this broker's metadata may be outdated. It takes no lock of the partition or the log.
+// OthersTakeWrites reports whether min.insync.replicas other replicas are in sync and have space. While this broker's metadata may be
+// outdated, all count as in sync. It takes no lock of the partition or the log.
 func (m *Manager) OthersTakeWrites(tp TopicPartition, outdated bool) bool {
 	p := m.topicByName(tp.Topic).partition(tp.Partition)
 	if p == nil || p.Metadata() == unassigned {
 		return true
 	}
 	s, now := p.state.Load(), time.Now()
-	candidates := s.meta.Replicas
-	if s.healthy() && s.log.DiskFull() && !outdated { // also if this partition is idle: the others on the disk need its space
-		candidates = s.meta.ISR
+	candidates := s.meta.ISR
+	if outdated {
+		candidates = s.meta.Replicas
 	}
 	withSpace := 0
 	for _, id := range candidates {

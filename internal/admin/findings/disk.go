@@ -36,12 +36,12 @@ func (d Disk) Check() []Finding {
 		StopsWrites:   d.Data && d.Offline == nil && !d.TakesWrites(),
 		StopsMetadata: d.Metadata && d.Stalled(),
 		Text:          fmt.Sprintf("%s on %s %d ", d.Path, role, d.Broker),
-		Fix:           "free disk space, lower retention.bytes or retention.ms, or set retention.disk.percent",
+		Fix:           "enlarge the volume, delete or trim a topic, or lower a topic's retention or end its hold",
 	}
 	switch {
 	case d.Offline != nil:
 		f.Text += "is offline: " + d.Offline.Error()
-		f.Fix = "repair or replace the disk"
+		f.Fix = "check that the right volume is mounted and writable, or else repair or replace the disk"
 	case d.Stalled():
 		f.Text += "is stalled: a write or an fsync has not returned for " + units.FormatAge(d.Waiting.Milliseconds())
 		f.Fix = checkDevice
@@ -49,7 +49,7 @@ func (d Disk) Check() []Finding {
 		f.Text += "is nearly full, and the metadata log needs space"
 		f.Fix = "free disk space"
 	case d.Full:
-		f.Text += "is full, so produce requests are refused"
+		f.Text += "is full, so its replicas take no records"
 	case d.Refused != nil:
 		f.Text += "refuses writes: " + d.Refused.Err.Error()
 		f.Fix = "check the volume's space with df, its inodes with df -i, and the quotas and limits of the broker's user"

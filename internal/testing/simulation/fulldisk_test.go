@@ -252,15 +252,15 @@ func TestDisksOverrideAHoldOnlyIfWritesNeedThem(t *testing.T) {
 		idle        bool
 		overridden  bool
 	}{
-		"a full follower":                     {disks: []int32{C}},
-		"a full leader":                       {disks: []int32{A}},
-		"a nearly full leader":                {free: nearlyFull, disks: []int32{A}},
-		"a nearly full disk beside a restart": {free: nearlyFull, disks: []int32{C}, down: []int32{B}},
-		"a full disk beside a stopped node":   {disks: []int32{C}, down: []int32{B}, overridden: true},
-		"the same with an idle topic":         {disks: []int32{C}, down: []int32{B}, idle: true, overridden: true},
-		"a full follower of an idle topic":    {disks: []int32{C}, idle: true},
-		"two full followers":                  {disks: []int32{B, C}, overridden: true},
-		"three nearly full disks":             {free: nearlyFull, disks: []int32{A, B, C}, overridden: true},
+		"a full follower":                   {disks: []int32{C}},
+		"a full leader":                     {disks: []int32{A}},
+		"a nearly full leader":              {free: nearlyFull, disks: []int32{A}},
+		"nearly full beside a stopped node": {free: nearlyFull, disks: []int32{C}, down: []int32{B}, overridden: true},
+		"a full disk beside a stopped node": {disks: []int32{C}, down: []int32{B}, overridden: true},
+		"the same with an idle topic":       {disks: []int32{C}, down: []int32{B}, idle: true, overridden: true},
+		"a full follower of an idle topic":  {disks: []int32{C}, idle: true},
+		"two full followers":                {disks: []int32{B, C}, overridden: true},
+		"three nearly full disks":           {free: nearlyFull, disks: []int32{A, B, C}, overridden: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(c *cluster) {
@@ -282,7 +282,7 @@ func TestDisksOverrideAHoldOnlyIfWritesNeedThem(t *testing.T) {
 				if limits, _ := c.partition("held").Limits(); (limits.Start > 0) != test.overridden {
 					c.t.Errorf("SAFETY: the partition starts at %d", limits.Start)
 				}
-				if !test.overridden {
+				if !test.overridden || test.free == nearlyFull {
 					c.must(err)
 				}
 			}, fullDiskSettings...)
