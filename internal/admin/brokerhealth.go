@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/admin/health"
@@ -30,6 +33,9 @@ func brokerFindings(view *health.View) (all []Finding) {
 			add(true, "runs, but is unfit for an earlier fault: "+verdict.String(), "wait: it returns by itself unless the fault does")
 		case unfit && !view.Down(b) && b.Active():
 			add(true, "runs, but is unfit: "+verdict.String(), unfitFix(b.ID, verdict)+"; the broker then returns by itself")
+		case slices.Contains(view.Heard, b.ID):
+			add(true, fmt.Sprintf("runs, but does not answer node %d: %s", view.Node, peer.Explain(view.Answers[b.ID])),
+				"read its log, and check its limits on open files and connections, and the network and the logins between these nodes")
 		case !view.Down(b) && (!b.Fenced || b.InControlledShutdown): // in service, or shutting down as planned
 		case !view.Down(b):
 			add(true, "runs, but is fenced", revive)
@@ -78,15 +84,17 @@ func reviveFix(view *health.View, role string, id int32) string {
 
 // fetchesMetadata reports whether a node has fetched from the active controller within voterPatience.
 func fetchesMetadata(view *health.View, id int32) bool {
-	if view.Quorum == nil {
-		return false
-	}
+	return view.Quorum != nil && silenceOf(view.Quorum, id) <= voterPatience
+}
+
+// silenceOf returns for how long the active controller had not heard from a node.
+func silenceOf(q *kmsg.DescribeQuorumResponseTopicPartition, id int32) time.Duration {
 	var now, heard int64 // by the active controller's clock
-	for _, r := range slices.Concat(view.Quorum.CurrentVoters, view.Quorum.Observers) {
+	for _, r := range slices.Concat(q.CurrentVoters, q.Observers) {
 		now = max(now, r.LastFetchTimestamp)
 		if r.ReplicaID == id {
 			heard = max(heard, r.LastFetchTimestamp)
 		}
 	}
-	return now-heard <= voterPatience.Milliseconds()
+	return time.Duration(now-heard) * time.Millisecond
 }

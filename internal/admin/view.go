@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -64,19 +66,41 @@ func (vw *viewer) view(ctx context.Context) *health.View {
 // metadata that was committed before the call. With local, it asks only the controller.
 func (vw *viewer) awaitView(ctx context.Context, local bool) *health.View {
 	answers := vw.askNodes(ctx, local)
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout+answerTimeout/5) // for both waits together
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout+answerTimeout/5) // for all waits together
 	defer cancel()
 	q, err := vw.describeQuorum(ctx)
+	describedAt := time.Now()
 	if err == nil {
 		err = vw.awaitMetadata(ctx, metadata.Offset(q.HighWatermark-1))
 	}
 	v := vw.newView(answers.Gather())
 	if err == nil {
 		v.Quorum = q
+		v.Heard = vw.heardSince(ctx, v, describedAt)
 	} else {
 		vw.markOutdated(v, err)
 	}
 	return v
+}
+
+// contactInterval is longer than a running node goes without a message to the active controller.
+const contactInterval = time.Second
+
+// heardSince returns health.View.Heard. A broker without a free file descriptor answers nobody new, but keeps its connections.
+func (vw *viewer) heardSince(ctx context.Context, v *health.View, describedAt time.Time) (heard []int32) {
+	for id, failure := range v.Answers {
+		if v.Silent(id) && v.Image.Broker(id).Active() && !errors.Is(failure, syscall.ECONNREFUSED) {
+			heard = append(heard, id)
+		}
+	}
+	if len(heard) == 0 || !timing.Sleep(ctx, contactInterval-time.Since(describedAt)) {
+		return nil
+	}
+	later, err := vw.describeQuorum(ctx)
+	if err != nil || later.LeaderEpoch != v.Quorum.LeaderEpoch {
+		return nil // they stay silent
+	}
+	return slices.DeleteFunc(heard, func(id int32) bool { return silenceOf(later, id) >= contactInterval })
 }
 
 // markOutdated sets the reason why a view is outdated. It blames the controllers only if this node is able to follow them:

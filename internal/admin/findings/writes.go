@@ -3,6 +3,7 @@ package findings
 import (
 	"fmt"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/units"
@@ -24,8 +25,7 @@ type Writes struct {
 	Dirs      []logdir.DirInfo
 }
 
-// Check reports a partition that takes no writes although its log directory does.
-// A partition without other replicas keeps its leader then, so no other finding would show the failure.
+// Check reports a partition that takes no writes. One without other replicas keeps its leader then, so the metadata does not show it.
 func (w Writes) Check(now time.Time) []Finding {
 	if (w.Offline == nil && w.Refused == nil) || w.explainedByDirectory() {
 		return nil
@@ -38,6 +38,9 @@ func (w Writes) Check(now time.Time) []Finding {
 	switch {
 	case w.Offline != nil:
 		f.Text = fmt.Sprintf("%s takes no writes on broker %d: %v", w.Partition, w.Broker, w.Offline)
+		if slices.ContainsFunc(w.Dirs, func(d logdir.DirInfo) bool { return d.Err != nil && w.mayBeIn(d) }) {
+			f.Fix = "bring its log directory back online"
+		}
 	case now.Sub(w.Refused.At) < refusalAgeMax:
 		ago := units.FormatAge(now.Sub(w.Refused.At).Milliseconds())
 		f.Text = fmt.Sprintf("%s refused its last write on broker %d, %s ago: %v", w.Partition, w.Broker, ago, w.Refused.Err)
@@ -47,13 +50,16 @@ func (w Writes) Check(now time.Time) []Finding {
 	return []Finding{f}
 }
 
-// explainedByDirectory reports whether Disk.Check or FailedLog reports the cause, or did so until the directory was repaired.
+func (w Writes) mayBeIn(d logdir.DirInfo) bool {
+	return w.LogDir == "" || path.Clean(d.Path) == w.LogDir
+}
+
+// explainedByDirectory reports whether Disk.Check or FailedLog says that writes stop, or did so until the directory was repaired.
 func (w Writes) explainedByDirectory() bool {
 	for _, d := range w.Dirs {
-		mayHoldLog := w.LogDir == "" || path.Clean(d.Path) == w.LogDir
 		refusedByDirectory := w.Offline == nil && (d.Disk.Full || w.Refused.At.Before(d.Disk.RefusedUntil))
-		directoryFailed := d.Err != nil || refusedByDirectory
-		if d.Failed[w.Partition] != nil || (mayHoldLog && directoryFailed) {
+		failedAlone := d.Err == nil && d.Failed[w.Partition] != nil
+		if failedAlone || (w.mayBeIn(d) && refusedByDirectory) {
 			return true
 		}
 	}

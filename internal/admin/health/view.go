@@ -27,6 +27,8 @@ type View struct {
 	Removed bool
 	// Answers has the result of each node that was asked: nil, or why it did not answer.
 	Answers map[int32]error
+	// Heard are the nodes that have not answered, but have talked to the active controller since they were asked.
+	Heard []int32
 	// Reports has this node's report, and that of each other node that has sent one.
 	Reports map[int32]NodeReport
 	// Quorum is the active controller's description of the quorum, or nil if it did not answer or was not asked.
@@ -92,7 +94,7 @@ func (v *View) Runs(node int32) bool {
 		}
 	}
 	failure, asked := v.Answers[node]
-	return node == v.Node || (asked && failure == nil)
+	return node == v.Node || (asked && failure == nil) || slices.Contains(v.Heard, node)
 }
 
 // Down reports whether a broker does not answer, or is fenced and not known to be running.
