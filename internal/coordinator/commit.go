@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -80,13 +81,24 @@ func (q *commitQueue) next() (heldReplies, bool) {
 
 // release waits and finishes the replies. After a timeout the records stay in the log and may still be committed.
 func (h heldReplies) release(ctx context.Context) {
-	ctx, cancel := context.WithDeadline(ctx, h.deadline)
-	defer cancel()
-	err := h.until.await(ctx)
+	err := h.awaitUntil(ctx, h.deadline)
+	if errors.Is(err, context.DeadlineExceeded) && h.until.partition.FsyncsSlowly() {
+		err = h.awaitUntil(ctx, h.deadline.Add(slowFsyncsWait))
+	}
 	if err != nil {
 		err = appendError(err)
 	}
 	finishAll(h.replies, err)
+}
+
+// slowFsyncsWait is added to the commit timeout, whose default does not allow for fsyncs. A retry would be just as slow, so no commit would
+// ever succeed. The sum is below the clients' default request timeout.
+const slowFsyncsWait = 20 * time.Second
+
+func (h heldReplies) awaitUntil(ctx context.Context, deadline time.Time) error {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	return h.until.await(ctx)
 }
 
 func finishAll(replies []finisher, err error) {

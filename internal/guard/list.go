@@ -75,7 +75,7 @@ var List = []Description{
 		"The controller moves those leaderships, or shrinks those ISRs."},
 	{ControllerYield, "The active controller's disk is stalled, brokers do not reach it, or its certificate has expired.",
 		"It leaves the leadership of the quorum to another voter."},
-	{SelfDemotion, "A leader is cut off from the voters or has a slow disk, and a follower in sync is silent.",
+	{SelfDemotion, "A leader is cut off from the voters or has a stalled disk, and a follower in sync is silent.",
 		"It answers as if it did not lead the partition."},
 	{ClockAhead, "A node's clock is more than a minute ahead of all others.",
 		"Retention uses the time of the other nodes."},

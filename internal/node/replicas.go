@@ -87,9 +87,9 @@ func (b *brokerRole) deferLogs(img *metadata.Image) {
 }
 
 // mayBeReplaced reports whether other brokers may have taken over without this broker's knowledge.
-// A stalled disk can keep it from applying the metadata that says so.
+// A stalled disk can keep it from applying the metadata that says so. A slow one only delays that.
 func (b *brokerRole) mayBeReplaced() bool {
-	return b.lifecycle.Isolated() || b.logs.DataSpeed() >= vfs.Slow
+	return b.lifecycle.Isolated() || b.logs.DataSpeed() == vfs.Stalled
 }
 
 // hosts reports whether img gives a broker a replica of the partition.
