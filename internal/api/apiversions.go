@@ -22,7 +22,7 @@ var softwareName = lazy.Regexp(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 type apiVersions struct {
 	served []wire.API
 	node   *Node
-	broker bool // as in Kafka, a controller does not compare the expected node
+	broker bool
 }
 
 func (h *apiVersions) handle(_ context.Context, req *wire.Request) wire.Response {
@@ -38,12 +38,13 @@ func (h *apiVersions) handle(_ context.Context, req *wire.Request) wire.Response
 		}
 		req.Conn.SetClientSoftware(r.ClientSoftwareName, r.ClientSoftwareVersion)
 	}
+	compares := h.broker || fromNode(req) // as in Kafka, a controller ignores what a client expects
 	switch {
 	case r.Version < 5:
 	case (r.ClusterID == nil) != (r.NodeID == -1):
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return wire.Reply(resp)
-	case h.broker && r.ClusterID != nil && (*r.ClusterID != h.node.ClusterID || r.NodeID != h.node.ID):
+	case compares && r.ClusterID != nil && (*r.ClusterID != h.node.ClusterID || r.NodeID != h.node.ID):
 		resp.ErrorCode = kerr.RebootstrapRequired.Code
 		return wire.Reply(resp)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // guard wraps the handlers of a table in the memory budget, authorization, auditing and the request time quota. keeps I4
@@ -112,6 +113,9 @@ func errorResponse(r kmsg.Request, e *kerr.Error) kmsg.Response {
 func fromBroker(req *wire.Request) bool {
 	return req.Has(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }
+
+// fromNode reports whether the client calls itself a Quire node. That proves nothing.
+func fromNode(req *wire.Request) bool { return req.ClientID != nil && peer.IsClientID(*req.ClientID) }
 
 // clusterOperations is the cluster's authorized-operations field.
 func clusterOperations(req *wire.Request) int32 {

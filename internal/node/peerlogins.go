@@ -60,7 +60,7 @@ func (w *network) peerLogin(listenerName, name, mechanismKey string) (sasl.Mecha
 // prepareDialers completes the dialers once the node knows its id.
 func (w *network) prepareDialers() {
 	for _, d := range []*peer.Dialer{&w.controllerDialer, &w.brokerDialer} {
-		d.Dial, d.ClientID = w.dial, peer.ClientID(w.id)
+		d.Dial, d.ClientID, d.ClusterID = w.dial, peer.ClientID(w.id), w.clusterID
 		d.Silence, d.ConnectTimeout = w.cfg.Quorum.RequestTimeout, w.cfg.Network.ConnectTimeout
 	}
 }

@@ -259,6 +259,9 @@ func (f *fetcher) disconnect() {
 
 // fetch sends one request and applies the response.
 func (f *fetcher) fetch(ctx context.Context) (err error) {
+	if f.conn != nil && f.conn.Misdirected() {
+		f.disconnect()
+	}
 	req := f.request()
 	if f.inSession == 0 {
 		f.sessionEpoch = 0

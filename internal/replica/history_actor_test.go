@@ -156,6 +156,8 @@ type connection struct {
 	to   *process // nil: the controller
 }
 
+func (connection) Misdirected() bool { return false }
+
 func (connection) Close() {}
 func (c connection) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
 	return c.pool.send(c.to, req)

@@ -16,6 +16,7 @@ type network interface {
 
 type connection interface {
 	kmsg.Requestor
+	Misdirected() bool
 	Close()
 }
 

@@ -73,7 +73,7 @@ func (c *Client) RequestNode(ctx context.Context, id int32, req kmsg.Request) (k
 	if address == "" {
 		return nil, fmt.Errorf("the address of controller %d is unknown", id)
 	}
-	return c.pool.Request(ctx, address, req)
+	return c.pool.RequestTo(ctx, peer.Target{Node: id, Address: address}, req)
 }
 
 // ReportLoad sends the body of a private.LoadKey request to the active controller once, and returns the body of the response.
@@ -156,6 +156,11 @@ func (c *Client) send(ctx context.Context, req, remote kmsg.Request) (kmsg.Respo
 	var last error
 	for {
 		s, changed := c.quorum.Status().Watch()
+		if ctx.Value(anyVoterKey{}) != nil {
+			if resp := c.sendToOtherVoters(ctx, s, remote); resp != nil {
+				return resp, nil
+			}
+		}
 		switch {
 		case s.Err != nil:
 			return nil, s.Err
@@ -180,6 +185,27 @@ func (c *Client) send(ctx context.Context, req, remote kmsg.Request) (kmsg.Respo
 	}
 }
 
+type anyVoterKey struct{}
+
+// WithAnyVoter makes a request try the other voters first. A node learns of no election while its metadata disk hangs.
+func WithAnyVoter(ctx context.Context) context.Context {
+	return context.WithValue(ctx, anyVoterKey{}, true)
+}
+
+// sendToOtherVoters returns nil if none of them answers as the active controller.
+func (c *Client) sendToOtherVoters(ctx context.Context, s quorum.Status, req kmsg.Request) kmsg.Response {
+	for _, id := range s.Voters.IDs() {
+		if c.local != nil && id == c.local.options.NodeID {
+			continue
+		}
+		s.Leader, s.LeaderAddress = id, s.Voters.Address(id)
+		if resp, err := c.sendTo(ctx, s, req); err == nil && !notController(resp) {
+			return resp
+		}
+	}
+	return nil
+}
+
 // attemptTimeout bounds one attempt, in case the connection is dead but was never closed.
 const attemptTimeout = 10 * time.Second
 
@@ -195,7 +221,7 @@ func (c *Client) sendTo(ctx context.Context, s quorum.Status, req kmsg.Request) 
 			cancel()
 		}
 	})
-	return c.pool.Request(ctx, s.LeaderAddress, req)
+	return c.pool.RequestTo(ctx, s.LeaderTarget(), req)
 }
 
 func notController(resp kmsg.Response) (found bool) {

@@ -20,6 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Options of a Broker.
@@ -199,10 +200,10 @@ func (b *Broker) followQuorum(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		var others []string
+		var others []peer.Target
 		for _, id := range s.Voters.IDs() {
 			if id != b.o.Registration.BrokerID {
-				others = append(others, s.Voters.Address(id))
+				others = append(others, peer.Target{Node: id, Address: s.Voters.Address(id)})
 			}
 		}
 		if len(s.Voters.Members) > 0 {
@@ -211,7 +212,10 @@ func (b *Broker) followQuorum(ctx context.Context) {
 			if s.LeaderAddress != "" && !slices.Contains(known, s.LeaderAddress) { // the setting need not list every voter
 				known = append(known, s.LeaderAddress)
 			}
-			b.pinger.SetVoters(known, len(known))
+			for _, address := range known {
+				others = append(others, peer.Target{Node: peer.AnyNode, Address: address})
+			}
+			b.pinger.SetVoters(others, len(others))
 		}
 		b.heartbeatNow()
 		last = s

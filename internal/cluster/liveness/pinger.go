@@ -47,7 +47,7 @@ type Pinger struct {
 	running  sync.WaitGroup
 
 	mu     lock.Mutex
-	voters map[string]*voter
+	voters map[peer.Target]*voter
 	needed int // how many voters must answer, so that the others are no majority
 }
 
@@ -59,27 +59,27 @@ type voter struct {
 
 // NewPinger returns a pinger without voters.
 func NewPinger(o PingerOptions) *Pinger {
-	p := &Pinger{o: o, start: time.Now(), voters: map[string]*voter{}}
+	p := &Pinger{o: o, start: time.Now(), voters: map[peer.Target]*voter{}}
 	p.leaseEnd.Store(math.MaxInt64)
 	return p
 }
 
-// SetVoters pings the addresses of others from now on. total is the size of the quorum.
-func (p *Pinger) SetVoters(others []string, total int) {
+// SetVoters pings others from now on. total is the size of the quorum.
+func (p *Pinger) SetVoters(others []peer.Target, total int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for address, v := range p.voters {
-		if !slices.Contains(others, address) {
+	for target, v := range p.voters {
+		if !slices.Contains(others, target) {
 			v.stop()
-			delete(p.voters, address)
+			delete(p.voters, target)
 		}
 	}
-	for _, address := range others {
-		if p.voters[address] == nil {
+	for _, target := range others {
+		if p.voters[target] == nil {
 			ctx, stop := context.WithCancel(context.Background())
 			v := &voter{stop: stop, safeAt: time.Since(p.start)}
-			p.voters[address] = v
-			p.running.Go(func() { p.pingVoter(ctx, address, v) })
+			p.voters[target] = v
+			p.running.Go(func() { p.pingVoter(ctx, target, v) })
 		}
 	}
 	// The voters that do not answer must be too few for a majority.
@@ -111,14 +111,14 @@ func (p *Pinger) Close() {
 }
 
 // pingVoter pings one voter until ctx ends.
-func (p *Pinger) pingVoter(ctx context.Context, address string, v *voter) {
+func (p *Pinger) pingVoter(ctx context.Context, target peer.Target, v *voter) {
 	var conn *peer.Conn
 	w := newWitness(p.o.Probe)
 	defer w.running.Wait()
 	for ctx.Err() == nil {
 		sent, connected := time.Since(p.start), conn != nil
 		var safe bool
-		conn, safe = p.ping(ctx, address, conn, w)
+		conn, safe = p.ping(ctx, target, conn, w)
 		p.mu.Lock()
 		switch wasKafka := v.safeAt == never; {
 		case conn == nil && wasKafka: // the address counts as a Kafka controller until Quire answers there
@@ -140,11 +140,11 @@ func (p *Pinger) pingVoter(ctx context.Context, address string, v *voter) {
 
 // ping sends one ping. It returns the connection to use next, or nil after a failure, and whether the voter is known not to fence this
 // broker.
-func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn, w *witness) (_ *peer.Conn, safe bool) {
+func (p *Pinger) ping(ctx context.Context, target peer.Target, conn *peer.Conn, w *witness) (_ *peer.Conn, safe bool) {
 	reports := w.takeReports()
 	if conn == nil {
 		var err error
-		if conn, err = p.o.Dialer.Connect(ctx, address); err != nil {
+		if conn, err = p.o.Dialer.ConnectTo(ctx, target); err != nil {
 			return nil, errors.Is(err, syscall.ECONNREFUSED) // a voter that does not run fences nobody
 		}
 	}
@@ -170,7 +170,7 @@ func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn, w *w
 		conn.Close()
 		return nil, false
 	}
-	p.o.Clocks.observe(address, answer.clockMs)
+	p.o.Clocks.observe(target.Address, answer.clockMs)
 	p.o.Sensor.NoteRemoved(metadata.Offset(answer.removedAt))
 	// After a failed probe, the next one waits for the next ping. Otherwise a refused connection would be retried without a pause.
 	if !slices.ContainsFunc(reports, func(r report) bool { return r.outcome != reached }) {

@@ -70,7 +70,7 @@ func (q *Quorum) updateOwnVoter(s Status) error {
 	for _, e := range q.o.Endpoints {
 		req.Listeners = append(req.Listeners, kmsg.UpdateRaftVoterRequestListener{Name: e.Name, Host: e.Host, Port: e.Port})
 	}
-	resp, err := q.pool.Request(ctx, s.LeaderAddress, req)
+	resp, err := q.pool.RequestTo(ctx, s.LeaderTarget(), req)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func (q *Quorum) AutoJoin(ctx context.Context) {
 func (q *Quorum) join(ctx context.Context, s Status) error {
 	if former, ok := s.Voters.find(q.o.NodeID); ok {
 		req := &kmsg.RemoveRaftVoterRequest{ClusterID: &q.o.ClusterID, VoterID: q.o.NodeID, VoterDirectoryID: former.VoterDirectoryID}
-		resp, err := q.pool.Request(ctx, s.LeaderAddress, req)
+		resp, err := q.pool.RequestTo(ctx, s.LeaderTarget(), req)
 		if err != nil {
 			return err
 		}
@@ -41,7 +41,7 @@ func (q *Quorum) join(ctx context.Context, s Status) error {
 	for _, e := range q.o.Endpoints {
 		req.Listeners = append(req.Listeners, kmsg.AddRaftVoterRequestListener{Name: e.Name, Host: e.Host, Port: e.Port})
 	}
-	resp, err := q.pool.Request(ctx, s.LeaderAddress, req)
+	resp, err := q.pool.RequestTo(ctx, s.LeaderTarget(), req)
 	if err != nil {
 		return err
 	}

@@ -156,7 +156,7 @@ func (o *observer) connect() (err error) {
 
 // request sends a request to the presumed leader. There is no deadline as long as bytes of the response keep arriving.
 func (o *observer) request(req kmsg.Request) (kmsg.Response, error) {
-	if o.conn == nil || o.conn.Address() != o.leader.address {
+	if o.conn == nil || o.conn.Address() != o.leader.address || o.conn.Misdirected() {
 		o.disconnect()
 		if err := o.connect(); err != nil {
 			return nil, err

@@ -72,6 +72,11 @@ type Status struct {
 	Err error
 }
 
+// LeaderTarget is the leader at LeaderAddress.
+func (s Status) LeaderTarget() peer.Target {
+	return peer.Target{Node: s.Leader, Address: s.LeaderAddress}
+}
+
 // A Quorum is one node's part in the quorum, as a voter or as an observer. It is safe for concurrent use.
 type Quorum struct {
 	o      Options

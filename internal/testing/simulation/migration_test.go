@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // kafkaController answers on a host's controller port as Kafka does: it lists Vote, and says that it leads epoch 100.
@@ -81,7 +82,7 @@ func TestSilentKafkaControllerDoesNotIsolate(t *testing.T) {
 		stop := c.kafkaController(1)
 		pinger := liveness.NewPinger(liveness.PingerOptions{Dialer: c.dialer, BrokerID: 4, Incarnation: kmeta.RandomUUID()})
 		defer pinger.Close()
-		pinger.SetVoters([]string{address(1, controllerPort)}, 1)
+		pinger.SetVoters([]peer.Target{{Node: 1, Address: address(1, controllerPort)}}, 1)
 		time.Sleep(time.Second)
 		silence := func(when string) {
 			defer c.net.freeze(1)()

@@ -43,6 +43,8 @@ type packet struct {
 // A network delivers packets in order after a random delay. As in TCP, a partition holds packets back and loses none.
 type network struct {
 	onFault func() // is called when packets are held back or connections are broken
+	// staleNames maps an address to the one that nodes reach when they dial it.
+	staleNames sync.Map
 
 	mu        sync.Mutex
 	seed      uint64
@@ -182,6 +184,9 @@ func (l *listener) Close() error {
 
 func (n *network) dialer(from int32) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, _, address string) (net.Conn, error) {
+		if other, stale := n.staleNames.Load(address); stale && from != clientHost {
+			address = other.(string)
+		}
 		target := netip.MustParseAddrPort(address)
 		there := packet{from: from, to: int32(target.Addr().As4()[3]), port: int(target.Port()), key: -1}
 		back := packet{from: there.to, to: from, port: there.port, key: -1, response: true}

@@ -42,7 +42,7 @@ func (b *Brokers) Request(ctx context.Context, brokerID int32, req kmsg.Request)
 		return nil, fmt.Errorf("broker %d runs Apache Kafka, which does not serve this query", brokerID)
 	}
 	if b.LinkBroken == nil {
-		return b.pool.Request(ctx, address, req)
+		return b.pool.RequestTo(ctx, Target{brokerID, address}, req)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -51,7 +51,7 @@ func (b *Brokers) Request(ctx context.Context, brokerID int32, req kmsg.Request)
 		}
 		cancel(errLinkBroken)
 	}).Stop()
-	resp, err := b.pool.Request(ctx, address, req)
+	resp, err := b.pool.RequestTo(ctx, Target{brokerID, address}, req)
 	if err != nil && context.Cause(ctx) == errLinkBroken {
 		err = errLinkBroken
 	}
@@ -78,7 +78,7 @@ func (b *Brokers) Connect(ctx context.Context, brokerID int32) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.pool.dialer.Connect(ctx, address)
+	return b.pool.dialer.ConnectTo(ctx, Target{brokerID, address})
 }
 
 func (b *Brokers) address(brokerID int32) (string, error) {

@@ -34,6 +34,8 @@ type Dialer struct {
 	ClientID string
 	SASL     sasl.Mechanism      // nil: no login
 	TLS      *tlsconfig.Reloader // nil: plaintext
+	// ClusterID is the cluster of every Target. Without it, no node is checked.
+	ClusterID string
 	// Silence is how long an expected response may bring no byte before its connection counts as dead; 0: defaultSilence.
 	Silence time.Duration
 	// ConnectTimeout bounds dialling, version negotiation and the login together; 0: two and a half times Silence.
@@ -62,10 +64,19 @@ type Conn struct {
 	mechanism   sasl.Mechanism
 	renewAt     time.Time // when the SASL session is about to expire; zero: never
 	expiresAt   time.Time // when it expires, if renewAt is set
+
+	unconfirmedSince time.Time // zero if the other node has confirmed its ids, or need not
+	misdirected      bool
 }
 
-// Connect dials address, negotiates versions and logs in.
+// Connect is ConnectTo for whichever node has the address.
 func (d *Dialer) Connect(ctx context.Context, address string) (*Conn, error) {
+	return d.ConnectTo(ctx, Target{AnyNode, address})
+}
+
+// ConnectTo dials a node, negotiates versions and logs in.
+func (d *Dialer) ConnectTo(ctx context.Context, to Target) (*Conn, error) {
+	address := to.Address
 	ctx, cancel := context.WithTimeout(ctx, d.SetupTimeout())
 	defer cancel()
 	dial := d.Dial
@@ -78,9 +89,9 @@ func (d *Dialer) Connect(ctx context.Context, address string) (*Conn, error) {
 	}
 	c := &Conn{address: address, conn: conn, image: d.Image, mechanism: d.SASL, format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(d.ClientID))}
 	c.timeout, c.slow = d.Timeout(), &d.slow
-	if err := c.open(ctx, d.TLS); err != nil {
+	if err := c.open(ctx, d, to.Node); err != nil {
 		c.Close()
-		if d.Refused != nil && (d.TLS != nil || d.SASL != nil) && ctx.Err() != context.Canceled {
+		if d.Refused != nil && (d.TLS != nil || d.SASL != nil) && ctx.Err() != context.Canceled && !errors.Is(err, ErrWrongNode) {
 			d.Refused(address, err)
 		}
 		return nil, err
@@ -88,9 +99,9 @@ func (d *Dialer) Connect(ctx context.Context, address string) (*Conn, error) {
 	return c, nil
 }
 
-func (c *Conn) open(ctx context.Context, config *tlsconfig.Reloader) error {
-	if config != nil {
-		secure, err := tlsio.Client(ctx, c.conn, config.Config().Client(c.address))
+func (c *Conn) open(ctx context.Context, d *Dialer, node int32) error {
+	if d.TLS != nil {
+		secure, err := tlsio.Client(ctx, c.conn, d.TLS.Config().Client(c.address))
 		if err != nil {
 			return fmt.Errorf("TLS handshake with %s: %w", c.address, err)
 		}
@@ -98,14 +109,18 @@ func (c *Conn) open(ctx context.Context, config *tlsconfig.Reloader) error {
 	}
 	c.silence.conn = c.conn
 	c.reader = bufio.NewReader(&c.silence)
-	if err := c.negotiate(ctx); err != nil || c.mechanism == nil {
+	if err := c.greet(ctx, d.ClusterID, node); err != nil || c.mechanism == nil {
 		return err
 	}
 	return c.login(ctx)
 }
 
 func (c *Conn) negotiate(ctx context.Context) error {
-	resp, err := c.exchange(ctx, kmsg.NewPtrApiVersionsRequest())
+	return c.learnVersions(ctx, kmsg.NewPtrApiVersionsRequest())
+}
+
+func (c *Conn) learnVersions(ctx context.Context, req *kmsg.ApiVersionsRequest) error {
+	resp, err := c.exchange(ctx, req)
 	if err != nil {
 		return err
 	}
@@ -164,6 +179,7 @@ func (c *Conn) exchange(ctx context.Context, req kmsg.Request) (resp kmsg.Respon
 		c.Close()
 		return nil, fmt.Errorf("request to %s: %w", c.address, err)
 	}
+	c.noteAnswer(resp)
 	return resp, nil
 }
 
@@ -244,6 +260,9 @@ func DecodeResponse(req kmsg.Request, correlation int32, frame []byte) (kmsg.Res
 		return nil, errors.New("response header is cut short")
 	}
 	resp := req.ResponseKind()
+	if body := r; req.Key() == kmsg.ApiVersions.Int16() && body.Int16() == kerr.UnsupportedVersion.Code {
+		resp.SetVersion(0)
+	}
 	return resp, resp.ReadFrom(r.Src)
 }
 

@@ -92,7 +92,7 @@ func TestPoolReplacesDeadIdleConnection(t *testing.T) {
 			if _, err := p.Request(t.Context(), "a", kmsg.NewPtrMetadataRequest()); err != nil {
 				t.Fatal(err)
 			}
-			p.hosts["a"].idle[0].Close()
+			p.hosts[Target{AnyNode, "a"}].idle[0].Close()
 			time.Sleep(time.Second)
 		}
 	})

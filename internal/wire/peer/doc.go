@@ -6,6 +6,7 @@
 //	I4  no request is repeated here: the caller knows whether that is safe
 //	I5  a connection that is dead in either direction fails within seconds of its use, and the next one resolves the name again;
 //	    for a request that must not be sent twice, only TCP keepalive and the caller's deadline notice that
+//	I6  no request reaches a node that says it is not the Target; one that cannot say so is dialled again when its answers suggest it
 //
 // A general client library does not fit: a node takes addresses from its metadata image, and must
 // control every retry.

@@ -21,12 +21,12 @@ const (
 	requestTimeout = 30 * time.Second
 )
 
-// A Pool reuses connections by address. It is safe for concurrent use.
+// A Pool reuses connections by Target. It is safe for concurrent use.
 type Pool struct {
 	dialer *Dialer
 
 	mu     lock.Mutex // guards the fields below and each host's idle list
-	hosts  map[string]*host
+	hosts  map[Target]*host
 	closed bool
 }
 
@@ -42,7 +42,7 @@ type idleConn struct {
 }
 
 // NewPool returns a pool without connections.
-func NewPool(d *Dialer) *Pool { return &Pool{dialer: d, hosts: map[string]*host{}} }
+func NewPool(d *Dialer) *Pool { return &Pool{dialer: d, hosts: map[Target]*host{}} }
 
 type bufferKey struct{}
 
@@ -51,14 +51,19 @@ func WithBuffer(ctx context.Context, buffer *[]byte) context.Context {
 	return context.WithValue(ctx, bufferKey{}, buffer)
 }
 
-// Request sends req to address once. The response belongs to the caller.
-func (p *Pool) Request(ctx context.Context, address string, req kmsg.Request) (resp kmsg.Response, err error) {
+// Request is RequestTo for whichever node has the address.
+func (p *Pool) Request(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+	return p.RequestTo(ctx, Target{AnyNode, address}, req)
+}
+
+// RequestTo sends req to a node once. The response belongs to the caller.
+func (p *Pool) RequestTo(ctx context.Context, to Target, req kmsg.Request) (resp kmsg.Response, err error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 	}
-	h := p.enter(address)
+	h := p.enter(to)
 	if h == nil {
 		return nil, net.ErrClosed
 	}
@@ -71,7 +76,7 @@ func (p *Pool) Request(ctx context.Context, address string, req kmsg.Request) (r
 		return nil, ctx.Err()
 	}
 	if c = p.takeLive(ctx, h); c == nil {
-		if c, err = p.dialer.Connect(ctx, address); err != nil {
+		if c, err = p.dialer.ConnectTo(ctx, to); err != nil {
 			return nil, err
 		}
 	}
@@ -86,8 +91,8 @@ func (p *Pool) Request(ctx context.Context, address string, req kmsg.Request) (r
 	return resp, err
 }
 
-// enter counts a request to address, and closes what has been idle for too long.
-func (p *Pool) enter(address string) *host {
+// enter counts a request to a node, and closes what has been idle for too long.
+func (p *Pool) enter(to Target) *host {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -103,10 +108,10 @@ func (p *Pool) enter(address string) *host {
 			delete(p.hosts, name)
 		}
 	}
-	h := p.hosts[address]
+	h := p.hosts[to]
 	if h == nil {
 		h = &host{slots: make(chan struct{}, connectionsMax)}
-		p.hosts[address] = h
+		p.hosts[to] = h
 	}
 	h.requests++
 	return h
@@ -145,7 +150,7 @@ func (p *Pool) leave(h *host, c *Conn, err error) {
 	if err == nil {
 		h.idle = append(h.idle, idleConn{c, time.Now()})
 	}
-	if err != nil || p.closed { // after a restart of the other node, all idle connections are dead
+	if err != nil || c.Misdirected() || p.closed { // after a restart of the other node, all idle connections are dead
 		h.closeIdle()
 	}
 }
