@@ -8,11 +8,16 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/wire"
 )
 
 // borrowLeaders brings an outdated view up to date for a request, with the leaders and ISRs that another broker has. The view stays
 // outdated if that broker does not answer, refuses a topic, or has other topics or partitions than the view.
-func (h *Metadata) borrowLeaders(ctx context.Context, v *view, r *kmsg.MetadataRequest) {
+func (h *Metadata) borrowLeaders(ctx context.Context, req *wire.Request, v *view, r *kmsg.MetadataRequest) {
+	if !v.outdated || fromNode(req) { // or two could ask each other
+		return
+	}
+	req.Waits()
 	relayed := &kmsg.MetadataRequest{Topics: r.Topics}
 	if r.Version == 0 && len(r.Topics) == 0 {
 		relayed.Topics = nil

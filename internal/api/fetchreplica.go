@@ -17,8 +17,11 @@ import (
 func (head *fetchRequest) fromFollower() bool { return head.replica >= 0 }
 
 func (head *fetchRequest) check(p *replica.Partition, epoch replica.Epoch) error {
-	if head.anyReplica {
+	switch {
+	case head.anyReplica:
 		return p.CheckReplica(epoch)
+	case head.fromFollower():
+		return p.CheckLeaderForFollower(epoch)
 	}
 	return p.CheckLeader(epoch)
 }

@@ -23,6 +23,12 @@ const (
 	coordinatorShare       = 2
 )
 
+var coordinatorTopics = map[int8]string{
+	coordinatorGroup:       coordinator.OffsetsTopic,
+	coordinatorTransaction: coordinator.TransactionsTopic,
+	coordinatorShare:       coordinator.ShareStateTopic,
+}
+
 func (h *Metadata) handleFindCoordinator(ctx context.Context, req *wire.Request) wire.Response {
 	var r kmsg.FindCoordinatorRequest
 	if err := req.Decode(&r); err != nil {
@@ -30,8 +36,11 @@ func (h *Metadata) handleFindCoordinator(ctx context.Context, req *wire.Request)
 	}
 	resp := r.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	v := h.view(h.Image(), req.Conn)
+	if topic, known := coordinatorTopics[r.CoordinatorType]; known {
+		h.borrowLeaders(ctx, req, &v, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}})
+	}
 	if r.Version < 4 {
-		c := h.findCoordinator(ctx, req, &r, r.CoordinatorKey)
+		c := h.findCoordinator(ctx, req, &v, &r, r.CoordinatorKey)
 		resp.ErrorCode = c.ErrorCode
 		resp.NodeID = c.NodeID
 		resp.Host = c.Host
@@ -43,14 +52,14 @@ func (h *Metadata) handleFindCoordinator(ctx context.Context, req *wire.Request)
 		return v.reply(req.Conn, resp)
 	}
 	for _, key := range r.CoordinatorKeys {
-		resp.Coordinators = append(resp.Coordinators, h.findCoordinator(ctx, req, &r, key))
+		resp.Coordinators = append(resp.Coordinators, h.findCoordinator(ctx, req, &v, &r, key))
 	}
 	return v.reply(req.Conn, resp)
 }
 
 // findCoordinator finds the coordinator of one key.
 func (h *Metadata) findCoordinator(
-	ctx context.Context, req *wire.Request, r *kmsg.FindCoordinatorRequest, key string,
+	ctx context.Context, req *wire.Request, v *view, r *kmsg.FindCoordinatorRequest, key string,
 ) kmsg.FindCoordinatorResponseCoordinator {
 	c := kmsg.NewFindCoordinatorResponseCoordinator()
 	c.Key = key
@@ -61,7 +70,6 @@ func (h *Metadata) findCoordinator(
 		c.ErrorCode = e.Code
 		return c
 	}
-	var topic string
 	switch {
 	case r.CoordinatorType == coordinatorGroup && !req.Allowed(acl.Describe, acl.Group, key):
 		return refuse(kerr.GroupAuthorizationFailed)
@@ -69,20 +77,17 @@ func (h *Metadata) findCoordinator(
 		return refuse(kerr.TransactionalIDAuthorizationFailed)
 	case r.CoordinatorType == coordinatorShare && r.Version >= 6 && !req.Allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName):
 		return refuse(kerr.ClusterAuthorizationFailed)
-	case r.CoordinatorType == coordinatorGroup:
-		topic = coordinator.OffsetsTopic
-	case r.CoordinatorType == coordinatorTransaction:
-		topic = coordinator.TransactionsTopic
+	case r.CoordinatorType == coordinatorGroup, r.CoordinatorType == coordinatorTransaction:
 	case r.CoordinatorType == coordinatorShare && r.Version >= 6:
 		k, ok := share.ParseKey(key)
 		if !ok {
 			return refuse(kerr.InvalidRequest)
 		}
-		topic, key = coordinator.ShareStateTopic, k.String()
+		key = k.String()
 	default:
 		return refuse(kerr.InvalidRequest)
 	}
-	img := h.Image()
+	img, topic := h.Image(), coordinatorTopics[r.CoordinatorType]
 	t := img.Topic(topic)
 	if t == nil {
 		req.Waits()
@@ -94,8 +99,7 @@ func (h *Metadata) findCoordinator(
 			return refuse(kerr.CoordinatorNotAvailable) // deleted again
 		}
 	}
-	leader := img.Broker(t.Partitions[coordinator.PartitionFor(t, key)].Leader)
-	v := h.view(img, req.Conn)
+	leader := img.Broker(v.partition(t, int(coordinator.PartitionFor(t, key))).Leader)
 	if !v.serves(leader) {
 		return refuse(kerr.CoordinatorNotAvailable)
 	}

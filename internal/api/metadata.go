@@ -15,7 +15,6 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/tiered"
 	"github.com/quire-log/quire/internal/wire"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Metadata, versions 0-13. An empty topic list means all topics in v0, and none from v1 on, where null means all. v4 lets a client
@@ -32,9 +31,7 @@ func (h *Metadata) handleMetadata(ctx context.Context, req *wire.Request) wire.R
 	resp := r.ResponseKind().(*kmsg.MetadataResponse)
 	img := h.Image()
 	view := h.view(img, req.Conn)
-	if fromBroker := req.ClientID != nil && peer.IsClientID(*req.ClientID); view.outdated && !fromBroker { // or two could ask each other
-		h.borrowLeaders(ctx, &view, &r)
-	}
+	h.borrowLeaders(ctx, req, &view, &r)
 	for b := range img.Brokers() {
 		if host, port, ok := view.address(b); ok && view.serves(b) {
 			rb := kmsg.NewMetadataResponseBroker()

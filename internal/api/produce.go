@@ -307,6 +307,9 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 	if check.log != nil && check.log != p.Log() { // reopened, without the verification: the client retries
 		return failed(codeNotLeaderOrFollower)
 	}
+	if err := p.CheckLeader(-1); err != nil {
+		return appendFailed(p, err)
+	}
 	if code := repeatedRefusal(req.Conn, w, batch, p.Log()); code != codeNone {
 		guard.RepeatedRefusal.LogSometimes(h.Log, slog.LevelInfo, "refused a batch, because an earlier one of its producer was refused",
 			"partition", p.TopicPartition().String(), "code", code)

@@ -67,13 +67,14 @@ func (v *view) address(b *metadata.Broker) (host string, port int32, ok bool) {
 	return "", 0, false
 }
 
-// adminBroker is the broker that clients take for the controller. Any live one will do, since all forward.
+// adminBroker is the broker that clients take for the controller. Any live one will do, since all forward, but one with late metadata
+// may not know the active controller.
 func (v *view) adminBroker() int32 {
-	if v.img.Broker(v.node.ID).Active() && !v.outdated {
+	if v.img.Broker(v.node.ID).Active() && !v.outdated && v.borrowed == nil {
 		return v.node.ID
 	}
 	for b := range v.img.Brokers() {
-		if b.Active() && v.serves(b) {
+		if b.Active() && b.ID != v.node.ID {
 			return b.ID
 		}
 	}

@@ -6,18 +6,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
-// forward sends an admin request to the active controller. It returns when this broker shows the result too.
+// forward sends an admin request to the active controller. It returns when this broker shows the result too, unless it is outdated.
 func (b *brokerRole) forward(ctx context.Context, req kmsg.Request, from acl.Session) kmsg.Response {
-	resp := b.quorum.toController.Forward(ctx, req, from)
+	resp := b.quorum.toController.Forward(b.forClient(ctx), req, from)
 	committed := b.quorum.metadataLog.Image().Offset()
-	if _, err := b.published.Await(ctx, func(img *metadata.Image) bool { return img.Offset() >= committed }); err != nil {
+	done := func(img *metadata.Image) bool { return img.Offset() >= committed || b.outdated() }
+	if _, err := b.published.Await(ctx, done); err != nil {
 		b.log.Debug("answering before this broker shows the change", "error", err) // the response holds anyway
 	}
 	return resp
+}
+
+// forClient returns the context of a request to the active controller for which a client waits.
+func (b *brokerRole) forClient(ctx context.Context) context.Context {
+	if b.outdated() && b.logs.MetadataSpeed() >= vfs.Delayed {
+		return controller.WithAnyVoter(ctx)
+	}
+	return ctx
 }
 
 func (b *brokerRole) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
@@ -31,7 +42,7 @@ func (b *brokerRole) createTopics(ctx context.Context, req *kmsg.CreateTopicsReq
 
 func (b *brokerRole) allocateProducerIDs(ctx context.Context) (first int64, count int32, err error) {
 	req := &kmsg.AllocateProducerIDsRequest{BrokerID: b.id, BrokerEpoch: b.lifecycle.Epoch()}
-	resp, err := req.RequestWith(ctx, b.quorum.toController)
+	resp, err := req.RequestWith(b.forClient(ctx), b.quorum.toController)
 	if err != nil {
 		return 0, 0, err
 	}

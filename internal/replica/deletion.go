@@ -34,6 +34,9 @@ func (p *Partition) storeLogStart() error {
 // RaiseLogStart begins to delete the records below offset, or below the high watermark if offset is -1. An offset above the high
 // watermark gives a *storage.OutOfRangeError. AwaitLogStart completes it, for many partitions at once.
 func (p *Partition) RaiseLogStart(offset Offset) (lowWatermark Offset, err error) {
+	if err := p.CheckLeader(-1); err != nil {
+		return -1, err
+	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	s := p.state.Load()

@@ -396,14 +396,25 @@ func (p *Partition) Leader() (leader int32, epoch Epoch) {
 func (p *Partition) Gone() bool { return p.state.Load().gone }
 
 // CheckLeader returns nil if this node leads and epoch is the current leader epoch or -1. Otherwise it returns a
-// *NotLeaderError, an *EpochError or an *OfflineError.
+// *NotLeaderError, an *EpochError or an *OfflineError. A request calls it before it takes any lock, which a write to a hung disk may hold.
 func (p *Partition) CheckLeader(epoch Epoch) error {
+	if s := p.state.Load(); p.replaced(s) {
+		return p.notLeader(s)
+	}
+	return p.CheckLeaderForFollower(epoch)
+}
+
+// CheckLeaderForFollower is CheckLeader, but lets a leader that is Replaced hand out its last records.
+func (p *Partition) CheckLeaderForFollower(epoch Epoch) error {
 	p.retry()
 	return p.check(p.state.Load(), epoch)
 }
 
 // CheckReplica is CheckLeader for a read that a follower may serve too.
 func (p *Partition) CheckReplica(epoch Epoch) error {
+	if s := p.state.Load(); p.replaced(s) {
+		return p.notLeader(s)
+	}
 	p.retry()
 	return p.checkReplica(p.state.Load(), epoch)
 }
