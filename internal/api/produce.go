@@ -335,7 +335,7 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 	r := produced{partition: p, epoch: epoch, base: int64(a.BaseOffset), time: a.LogAppendTime, logStart: int64(a.LogStart)}
 	log := p.Log()
 	durable := log != nil && log.Durable()
-	if w.acks == -1 || durable {
+	if w.acks == -1 || durable || (w.acks == 1 && p.HandingOver()) {
 		r.await = a.LastOffset + 1
 	}
 	if durable {

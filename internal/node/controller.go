@@ -20,6 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A controllerRole is the controller of a node that has that role, and the server of its controller listeners.
@@ -40,6 +41,7 @@ func (c *controllerRole) start(nodeReport wire.API, hasNoSchemas func(context.Co
 		NodeID: c.id, ClusterID: c.clusterID, Quorum: c.quorum.Quorum, Liveness: monitor, Quotas: c.access.quotas,
 		Bootstrap: c.bootstrapRecords(), Static: c.cfg.static, Certificate: c.net.controllerCertificate,
 		Logger: c.loggers.named(loggerController), HasNoSchemas: hasNoSchemas,
+		Connect: peer.NewBrokers(&c.net.brokerDialer, c.cfg.fileLayers().InterBrokerListener(), c.quorum.committed).Connect,
 	})
 	handlers := &api.Controller{
 		Metadata:   &api.Metadata{Node: c.apiNode(c.quorum.committed), Loggers: c.loggers},

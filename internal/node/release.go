@@ -50,6 +50,15 @@ func (b *brokerRole) outdated() bool {
 	return until > 0 && b.image().Offset() < until
 }
 
+// noteUnanswered reports a request that waits for another broker, if a client's write depends on it.
+func (b *brokerRole) noteUnanswered(other int32, req kmsg.Request) {
+	switch kmsg.Key(req.Key()) {
+	case kmsg.Produce, kmsg.AddPartitionsToTxn, kmsg.WriteTxnMarkers, kmsg.Key(private.SchemaLeaderKey),
+		kmsg.InitializeShareGroupState, kmsg.ReadShareGroupState, kmsg.WriteShareGroupState:
+		b.quorum.sensor.NoteUnanswered(other)
+	}
+}
+
 // linkBroken needs a verdict too, so that no request fails because all nodes are busy.
 func (b *brokerRole) linkBroken(other int32) bool {
 	img := b.newest.Load()

@@ -17,7 +17,7 @@ import (
 // A node that is only a controller gets an empty manager.
 func (b *brokerRole) loadReplicas(ctx context.Context, img *metadata.Image) error {
 	b.peers = peer.NewBrokers(&b.net.brokerDialer, b.cfg.fileLayers().InterBrokerListener(), b.newest.Load)
-	b.peers.LinkBroken = b.linkBroken
+	b.peers.LinkBroken, b.peers.Unanswered = b.linkBroken, b.noteUnanswered
 	if !b.registered() {
 		b.replicas = replica.NewManager(replica.Options{NodeID: b.id, Logs: b.logs})
 		if b.logs.HasPartitions() { // left from its time as a broker; retention must not touch them
@@ -34,7 +34,7 @@ func (b *brokerRole) loadReplicas(ctx context.Context, img *metadata.Image) erro
 		FollowDurability: []string{coordinator.OffsetsTopic, coordinator.TransactionsTopic, coordinator.ShareStateTopic},
 		Controller:       b.quorum.toController, Brokers: b.peers, BrokerEpoch: b.lifecycle.Epoch, Isolated: b.mayBeReplaced,
 		ReportLogs: b.quorum.toController.ReportLogs, ReportLoss: b.losses.Report, Events: b.event,
-		Outdated: b.outdated, Awaited: b.quorum.sensor.SetAwaited, RefusedTimestamp: b.quorum.clocks.NoteRefused,
+		Outdated: b.outdated, HandingOver: b.quorum.sensor.HandingOver, RefusedTimestamp: b.quorum.clocks.NoteRefused,
 		KeepsLag:       b.cfg.keepsLag(),
 		ImageOfLastRun: b.quorum.metadataLog.ImageAtOpen(),
 		RemoteStart:    b.remoteStart, KeepsLimits: b.keepsLimits, ProposeLimits: b.proposeLimits, Committed: b.quorum.metadataLog.Image,
@@ -48,6 +48,7 @@ func (b *brokerRole) loadReplicas(ctx context.Context, img *metadata.Image) erro
 			ResponseMaxBytes: b.cfg.Replica.ResponseBytesMax, ServesConsumers: b.cfg.Replica.Selector != "",
 		},
 	})
+	b.quorum.sensor.WatchReplication(b.replicas.Replication)
 	if store != nil {
 		b.tiered = b.newTiered(store)
 	}

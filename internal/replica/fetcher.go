@@ -62,6 +62,7 @@ type fetcher struct {
 	rareChanges             uint32                                // Manager.rareChanges at that time
 	inSession               int                                   // the number of items in the fetch session
 	startPause              time.Duration                         // see request
+	roundBegan              time.Time
 	forgotten               []kmeta.TopicIDPartition
 	sessionID, sessionEpoch int32
 }
@@ -262,6 +263,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 	if f.conn != nil && f.conn.Misdirected() {
 		f.disconnect()
 	}
+	f.roundBegan = time.Now()
 	req := f.request()
 	if f.inSession == 0 {
 		f.sessionEpoch = 0
@@ -269,7 +271,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 		return nil
 	}
 	if f.conn == nil {
-		if f.conn, err = f.m.network.Connect(ctx, f.key.leader); err != nil {
+		if f.conn, err = f.m.network.Connect(ctx, f.key.leader, f.noteProgress); err != nil {
 			return err
 		}
 	}
@@ -294,6 +296,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 			}
 			f.due[item.p.key()] = item
 			f.apply(ctx, item, r)
+			f.noteProgress()
 			if log := item.p.Log(); log != nil {
 				log.AwaitJournal()
 			}

@@ -135,7 +135,7 @@ func (p *actorPool) serve(to *process, req kmsg.Request) (kmsg.Response, error) 
 // brokerNetwork is how a replica manager reaches the other brokers.
 type brokerNetwork struct{ *cluster }
 
-func (n brokerNetwork) Connect(_ context.Context, id int32) (replica.Connection, error) {
+func (n brokerNetwork) Connect(_ context.Context, id int32, _ func()) (replica.Connection, error) {
 	to := n.hosts[id-1].process
 	if to == nil {
 		return nil, errLost
@@ -144,7 +144,7 @@ func (n brokerNetwork) Connect(_ context.Context, id int32) (replica.Connection,
 }
 
 func (n brokerNetwork) Request(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error) {
-	conn, err := n.Connect(ctx, id)
+	conn, err := n.Connect(ctx, id, nil)
 	if err != nil {
 		return nil, err
 	}

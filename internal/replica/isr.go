@@ -23,7 +23,8 @@ const (
 
 // An isrTracker is what a leader knows of its followers in one leader epoch.
 type isrTracker struct {
-	size atomic.Int32 // len(members)
+	size    atomic.Int32 // len(members)
+	demoted bool         // the last result of mayBeReplaced; belongs to checkISR
 
 	mu             lock.Mutex // guards the fields below
 	members        []int32    // the ISR that the controller has committed; replaced, never changed
@@ -128,6 +129,7 @@ func (p *Partition) advanceLocked(s *state) {
 	}
 	if p.raiseHighWatermark(hw) {
 		p.waiters.wake()
+		p.writers.wake() // see HandingOver
 	}
 }
 
@@ -234,9 +236,15 @@ func (p *Partition) checkISR(now time.Time) (settled bool) {
 	if t == nil || !s.healthy() {
 		return false
 	}
-	if p.inDoubt(s) {
+	wasDemoted := t.demoted
+	if t.demoted = p.mayBeReplaced(s); t.demoted && !wasDemoted {
+		guard.SelfDemotion.WarnSometimes(p.m.o.Log, "refusing requests for a partition, because another broker may lead it by now",
+			"partition", p.tp.String())
+	}
+	if t.demoted || p.replaced(s) {
 		p.waiters.wake()
 	}
+	p.writers.wake() // a handover may have been called off
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var lagging []int32
@@ -284,10 +292,10 @@ func (m *Manager) checkPartitions(now time.Time) {
 	if all {
 		m.checkedAll = now
 	}
-	found := &progress{stalls: map[*Partition]Stall{}}
+	found := &progress{stalls: map[*Partition]Stall{}, appends: map[*Partition]blockedAppend{}}
 	for _, p := range m.known() {
 		changes := p.Changes()
-		if changes == p.settled && !all {
+		if changes == p.settled && !all && p.appending.Load() == 0 {
 			continue
 		}
 		found.add(p, m.progress.Load(), now)
@@ -297,7 +305,7 @@ func (m *Manager) checkPartitions(now time.Time) {
 			p.reviewTombstoneHold(now)
 		}
 		settled := (s.isr == nil || p.checkISR(now)) && s.healthy() && s.completeness == complete && !p.refusedLately(now)
-		settled = p.retryFsyncMark() && settled && p.whole(s)
+		settled = p.retryFsyncMark() && settled && p.whole(s) && !s.awaitsFsync()
 		dir := s.meta.Directory(p.nodeID)
 		misreported := (dir == kmeta.LostDirectory) != p.unusable(s, now) || dir == kmeta.UnassignedDirectory
 		if misreported || s.duties.directory == reportRealAfterSurvey {
@@ -309,8 +317,6 @@ func (m *Manager) checkPartitions(now time.Time) {
 			p.settled-- // Changes only rises, so it cannot match
 		}
 	}
+	found.at = time.Now()
 	m.progress.Store(found)
-	if m.o.Awaited != nil {
-		m.o.Awaited(found.overdue)
-	}
 }

@@ -11,7 +11,8 @@ import (
 // A network reaches the other brokers. The deterministic test has its own.
 type network interface {
 	Request(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
-	Connect(ctx context.Context, broker int32) (connection, error)
+	// Connect opens a connection that calls onBytes whenever a part of a response arrives.
+	Connect(ctx context.Context, broker int32, onBytes func()) (connection, error)
 }
 
 type connection interface {
@@ -22,10 +23,11 @@ type connection interface {
 
 type peerNetwork struct{ *peer.Brokers }
 
-func (n peerNetwork) Connect(ctx context.Context, broker int32) (connection, error) {
+func (n peerNetwork) Connect(ctx context.Context, broker int32, onBytes func()) (connection, error) {
 	conn, err := n.Brokers.Connect(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
+	conn.OnBytes(onBytes)
 	return conn, nil
 }

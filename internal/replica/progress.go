@@ -2,15 +2,21 @@ package replica
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
-// This file says whom a leader's records wait for. The controller decides what follows from that.
+// This file says whom records wait for, and which fetches make progress. The controller decides what follows from that.
 
 // fetchOverdue is how long a follower that lacks records may go without a fetch. It is longer than isrCheckInterval, so that
 // a check notices every fetch.
 const fetchOverdue = 600 * time.Millisecond
+
+// stallHarms is how long records must stand still for that to be reported. It spans four checks.
+const stallHarms = 1400 * time.Millisecond
 
 // A Stall is a partition whose high watermark stands still, because in-sync followers lack its records.
 type Stall struct {
@@ -23,16 +29,57 @@ type Stall struct {
 
 // A progress is what one check of all partitions has found. It is immutable once that has ended.
 type progress struct {
-	stalls map[*Partition]Stall
+	at      time.Time
+	stalls  map[*Partition]Stall
+	appends map[*Partition]blockedAppend
+	// awaited are the brokers that records wait for, which can include this one.
+	awaited []int32
 	// overdue are the followers that lack records, and have stopped fetching in this leader epoch. One that goes on fetching is only
 	// busy, however far behind it is.
 	overdue []int32
 }
 
+// A blockedAppend is a log whose end has not moved since a check found an append in progress.
+type blockedAppend struct {
+	end   Offset
+	since time.Time
+}
+
+func (pr *progress) await(ids ...int32) {
+	for _, id := range ids {
+		if !slices.Contains(pr.awaited, id) {
+			pr.awaited = append(pr.awaited, id)
+		}
+	}
+}
+
+// awaitsFsync reports whether the leader of a replicated partition has records that it may not acknowledge yet.
+func (s *state) awaitsFsync() bool {
+	return s.isr != nil && s.healthy() && s.log.Durable() && s.log.SafeEnd() < s.log.EndOffset()
+}
+
+// addOwnDisk notes whether a leader's records wait for its own disk.
+func (pr *progress) addOwnDisk(p *Partition, s *state, before *progress, now time.Time) {
+	blocked := blockedAppend{s.log.EndOffset(), now}
+	if p.appending.Load() > 0 {
+		if earlier, known := before.appends[p]; known && earlier.end == blocked.end {
+			blocked = earlier
+		}
+		pr.appends[p] = blocked
+	}
+	if s.awaitsFsync() || now.Sub(blocked.since) >= stallHarms {
+		pr.await(p.nodeID)
+	}
+}
+
 // add looks at a partition. before is the result of the last check.
 func (pr *progress) add(p *Partition, before *progress, now time.Time) {
 	s, stall := p.state.Load(), Stall{Partition: p.tp, Since: now, highWatermark: p.HighWatermark()}
-	if s.isr == nil || stall.highWatermark >= s.log.EndOffset() {
+	if s.isr == nil {
+		return
+	}
+	pr.addOwnDisk(p, s, before, now)
+	if stall.highWatermark >= s.log.EndOffset() {
 		return
 	}
 	for _, f := range p.Followers() {
@@ -52,6 +99,53 @@ func (pr *progress) add(p *Partition, before *progress, now time.Time) {
 	if len(stall.Awaited) > 0 {
 		pr.stalls[p] = stall
 	}
+	if now.Sub(stall.Since) >= stallHarms {
+		pr.await(stall.Awaited...)
+	}
+}
+
+// transfers has, for each leader, when a long fetch last made progress. The leader cannot see that, because a response leaves it long
+// before it has arrived.
+type transfers struct {
+	mu      lock.Mutex
+	movedAt map[int32]time.Time
+}
+
+// noteProgress is called when a part of a response has arrived, or has been appended. Short rounds do not count, so that a fetcher that
+// works does not hide one that is stuck.
+func (f *fetcher) noteProgress() {
+	if time.Since(f.roundBegan) < fetchOverdue {
+		return
+	}
+	t := &f.m.transfers
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.movedAt == nil {
+		t.movedAt = map[int32]time.Time{}
+	}
+	t.movedAt[f.key.leader] = time.Now()
+}
+
+func (t *transfers) moving() (leaders []int32) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.movedAt, func(_ int32, at time.Time) bool { return time.Since(at) >= fetchOverdue })
+	return slices.Sorted(maps.Keys(t.movedAt))
+}
+
+// Replication returns the followers that have stopped fetching, the brokers that records wait for, and the leaders from which a long
+// response is arriving. It never waits for a disk.
+func (m *Manager) Replication() (overdue, awaited, receiving []int32) {
+	pr := m.progress.Load()
+	age := time.Since(pr.at)
+	if age < 2*isrCheckInterval {
+		overdue, awaited = pr.overdue, pr.awaited
+	}
+	checkBlocked := !pr.at.IsZero() && age >= isrCheckInterval+stallHarms // by a partition's lock, which its appends need too
+	if checkBlocked || m.fsyncWaits.Load() > 0 {
+		awaited = append([]int32{m.o.NodeID}, awaited...)
+	}
+	return overdue, awaited, m.transfers.moving()
 }
 
 // LongestStall returns the oldest Stall of the partitions that this broker leads. It never waits for a disk.

@@ -119,6 +119,11 @@ func (c *Controller) Balance(ctx context.Context) error {
 		s.rebalanced = c.rebalanceDone(img, s)
 	}
 	s.abandoned = c.abandonedMoves(cluster)
+	trial := *s
+	if handovers := handoversIn(img, trial.records(c, img)); len(handovers) > 0 && c.options.Connect != nil { // keeps I16
+		defer c.announce(handovers)()
+		c.awaitSuccessors(handovers) // one that stays behind leads all the same, so that the operation ends
+	}
 	var wrote bool
 	err := c.write(ctx, func(d draft) (recs []kmeta.Record, _ error) {
 		if reflect.DeepEqual(d.img.Operations(), img.Operations()) { // keeps I7

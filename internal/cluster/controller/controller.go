@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/quota"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Options of a controller.
@@ -32,6 +33,8 @@ type Options struct {
 	Certificate func() *x509.Certificate
 	// HasNoSchemas, if not nil, reports whether the topic of the schema registry is known to be empty.
 	HasNoSchemas func(context.Context) bool
+	// Connect, if not nil, opens a connection to the inter-broker listener of a broker.
+	Connect func(ctx context.Context, broker int32) (*peer.Conn, error)
 }
 
 // A Controller changes the cluster's metadata while its node leads the quorum. It is safe for concurrent use.
@@ -65,6 +68,7 @@ func Start(o Options) *Controller {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.background.Go(c.runWriter)
 	c.background.Go(c.runSessions)
+	c.background.Go(func() { c.whileActive(10*liveness.Tick, c.relieveUnfit) })
 	c.background.Go(c.runElections)
 	c.background.Go(c.runBalancer)
 	if c.tokenSecret() != "" {

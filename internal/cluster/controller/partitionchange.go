@@ -30,6 +30,7 @@ type partitionChange struct {
 	departure                       bool                 // a broker is fenced, or has restarted
 	incomplete                      []int32              // replicas that may have lost records
 	moved                           map[int32]kmeta.UUID // new directories, by broker
+	successors                      []int32              // if not nil, the order in which replicas replace the leader
 	preferred                       bool                 // the first replica leads if it can
 	balanced                        bool                 // the balancer starts its reassignment
 	handOver                        bool                 // the leader stays only if no other replica can lead
@@ -251,7 +252,7 @@ func (ch *partitionChange) lastLeader() int32 {
 // with all committed records. If there is none, clean is false and the leader may lack records.
 func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
 	complete := ch.complete(elr)
-	candidates := append([]int32{ch.before.Leader}, ch.replicas...)
+	candidates := slices.Concat([]int32{ch.before.Leader}, ch.successors, ch.replicas)
 	if ch.preferred && !slices.Contains(ch.e.avoided, candidates[1]) {
 		candidates[0], candidates[1] = candidates[1], candidates[0]
 	}

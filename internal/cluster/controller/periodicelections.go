@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/cluster/liveness"
@@ -9,18 +10,42 @@ import (
 	"github.com/quire-log/quire/internal/metadata/logelection"
 )
 
+const (
+	// recoveryInterval is how often leaderships return to brokers that were unfit.
+	recoveryInterval = 3 * time.Second
+	// handoversMax bounds the preferred elections of one write, so that brokers apply it while the handover is still announced.
+	handoversMax = 500
+)
+
 // runElections periodically returns leadership to preferred replicas. It also retries the partitions without a leader, because their
 // topics may allow unclean elections by now.
 func (c *Controller) runElections() {
 	if c.static("auto.leader.rebalance.enable").Bool() {
 		c.background.Go(func() {
-			interval := c.static("leader.imbalance.check.interval.seconds").Duration(time.Second)
-			preferFirstReplica := func(ch *partitionChange) { ch.preferred, ch.policy = true, logelection.Careful }
-			c.electEvery(interval, "preferred", c.preferredShouldLead, preferFirstReplica)
+			c.whileActive(c.static("leader.imbalance.check.interval.seconds").Duration(time.Second), func() {
+				c.electPreferred(func(int32) bool { return true })
+			})
+		})
+		c.background.Go(func() {
+			c.whileActive(recoveryInterval, func() {
+				if recovered := c.options.Liveness.Recovered(); len(recovered) > 0 {
+					c.electPreferred(func(id int32) bool { return slices.Contains(recovered, id) })
+				}
+			})
 		})
 	}
-	interval := c.static("unclean.leader.election.interval.ms").Duration(time.Millisecond)
-	c.electEvery(interval, "unclean", func(p *metadata.Partition) bool { return p.Leader < 0 }, nil)
+	c.whileActive(c.static("unclean.leader.election.interval.ms").Duration(time.Millisecond), func() {
+		c.electSelected("unclean", func(p *metadata.Partition) bool { return p.Leader < 0 }, nil)
+	})
+}
+
+// whileActive calls step at each interval at which this controller is active, until it closes.
+func (c *Controller) whileActive(interval time.Duration, step func()) {
+	for c.pause(interval) {
+		if c.active() {
+			step()
+		}
+	}
 }
 
 // preferredShouldLead reports whether another replica leads a partition, although its preferred replica has a healthy disk.
@@ -30,21 +55,34 @@ func (c *Controller) preferredShouldLead(p *metadata.Partition) bool {
 	return otherReplicaLeads && preferred != nil && c.options.Liveness.Disk(preferred) == liveness.DiskHealthy
 }
 
-// electEvery holds elections for the selected partitions at each interval, until the controller closes. kind is for the log.
-func (c *Controller) electEvery(interval time.Duration, kind string, selected func(*metadata.Partition) bool, edit func(*partitionChange)) {
-	for c.pause(interval) {
-		if !c.active() {
-			continue
-		}
-		var recs []kmeta.Record
-		err := c.write(c.ctx, func(d draft) ([]kmeta.Record, error) {
-			recs = c.election(d.img).changes(selected, edit)
-			return recs, nil
+// electPreferred returns their leaderships to some brokers. keeps I16
+func (c *Controller) electPreferred(broker func(int32) bool) {
+	prefer := func(ch *partitionChange) { ch.preferred, ch.policy = true, logelection.Careful }
+	due := func(p *metadata.Partition) bool { return broker(p.Replicas[0]) && c.preferredShouldLead(p) }
+	img := c.Image()
+	for handovers := range slices.Chunk(handoversIn(img, c.election(img).changes(due, prefer)), handoversMax) {
+		end := c.announce(handovers)
+		ready := c.awaitSuccessors(handovers)
+		c.electSelected("preferred", due, func(ch *partitionChange) {
+			if epoch, found := ready[ch.id()]; found && epoch == ch.before.LeaderEpoch {
+				prefer(ch)
+			}
 		})
-		if err != nil {
-			c.logger.Warn("a periodic leader election failed", "type", kind, "error", err)
-		} else if len(recs) > 0 {
-			c.logger.Info("elected leaders", "type", kind, "partitions", len(recs))
-		}
+		c.awaitBrokers(c.ctx)
+		end()
+	}
+}
+
+// electSelected holds elections for the selected partitions. kind is for the log.
+func (c *Controller) electSelected(kind string, selected func(*metadata.Partition) bool, edit func(*partitionChange)) {
+	var recs []kmeta.Record
+	err := c.write(c.ctx, func(d draft) ([]kmeta.Record, error) {
+		recs = c.election(d.img).changes(selected, edit)
+		return recs, nil
+	})
+	if err != nil {
+		c.logger.Warn("a periodic leader election failed", "type", kind, "error", err)
+	} else if len(recs) > 0 {
+		c.logger.Info("elected leaders", "type", kind, "partitions", len(recs))
 	}
 }

@@ -118,7 +118,6 @@ func (c *Controller) runSessions() {
 	for ticks, retryAt := 0, 0; c.pause(timing.UntilTick(c.options.NodeID, liveness.Tick)); ticks++ {
 		if ticks%10 == 0 {
 			reach.review()
-			c.relieveUnfit()
 			c.ballots.forgetDecided(c.Image())
 		}
 		c.options.Liveness.Tick(c.ctx)

@@ -1,10 +1,13 @@
 // Package fitness decides which running broker stops the others from committing records. Each broker reports what it sees with its pings.
 // A Judge on each voter compares those reports, and the active controller stores its verdict. See docs/decisions/0080.
 //
-//	I1  a broker is unfit only after a symptom that involves it has lasted for the whole patience, counted in ticks of the voter
-//	I2  a broker is unfit only if more than half of the other running brokers have had no symptom meanwhile, apart from those that
-//	    involve it; so nobody is unfit when all are slow, and at most one broker of three is
-//	I3  a verdict ends after a time without a lasting symptom, which doubles with each relapse; it ends sooner if another broker has one
+//	I1  a verdict begins only when a symptom has lasted for the whole patience, counted in ticks of the voter, and something waits for it;
+//	    two brokers between which a fetch is being transferred have no symptom of their link
+//	I2  a verdict begins only if the brokers that explain all recent symptoms, with those that are unfit, are at most half of all;
+//	    so nobody is unfit when all are slow, and at most one broker of three is
+//	I3  a verdict ends after a time without a lasting symptom, which doubles with each relapse; it ends sooner if it prevents another one
+//	I4  once the trouble has moved on after two verdicts, none begins until there has been no harm for loadMemory
+//	I5  the brokers that a verdict may replace as leaders are warned for the last fifth of the patience
 //
 // No record depends on a verdict: it causes only clean elections, and ISR changes that a leader could also have proposed.
 //

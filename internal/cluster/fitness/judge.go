@@ -1,7 +1,6 @@
 package fitness
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -15,16 +14,10 @@ const (
 	relapsesMax = 5
 	// forgetAfter is how long a broker must be fit for its next verdict to count as its first.
 	forgetAfter = 10 * time.Minute
+	// A symptom that ends within curedWithin of its verdict may have come from the load that the verdict has moved.
+	curedWithin = 5 * time.Second
+	loadMemory  = time.Minute
 )
-
-// A Report is what a broker says of itself and its peers.
-type Report struct {
-	SlowDisk, WrongClock bool
-	// Unreached are the brokers whose inter-broker listener does not answer it.
-	Unreached []int32
-	// Awaited are the followers that its records wait for, and that do not fetch.
-	Awaited []int32
-}
 
 // A Broker is one that is neither fenced nor shutting down.
 type Broker struct {
@@ -45,26 +38,19 @@ type Verdict struct {
 	metadata.Unfitness
 }
 
-// A symptom of a broker's own has that broker as its reporter and its subject.
-type symptom struct {
-	cause             metadata.UnfitCause
-	reporter, subject int32
+// A span is a symptom's latest unbroken series of reports.
+type span struct {
+	first, last time.Duration
+	harmsUntil  time.Duration // a wait is remembered for the patience, because brokers only sample them
+	warnedAt    time.Duration // since when it has justified a verdict, or 0
 }
-
-// silence is the cause of a symptom that justifies no verdict, because records are committed without pings. It still shows which end of a
-// broken link is worse off.
-const silence metadata.UnfitCause = -1
-
-func (s symptom) involves(id int32) bool { return s.reporter == id || s.subject == id }
-
-// A span is the first and the last time of a symptom's latest unbroken series of reports.
-type span struct{ first, last time.Duration }
 
 // A history belongs to a broker that was unfit within forgetAfter.
 type history struct {
-	unfit    bool
-	relapses int
-	since    time.Duration // its last lasting symptom, or the end of its verdict
+	unfit        bool
+	relapses     int
+	began, ended time.Duration // its latest verdict
+	lastSymptom  time.Duration // the last lasting one during that verdict
 }
 
 // A Judge is not safe for concurrent use.
@@ -72,14 +58,22 @@ type Judge struct {
 	patience  time.Duration
 	now       time.Duration
 	brokers   []Broker
-	symptoms  map[symptom]span // those reported within the patience
+	symptoms  map[symptom]*span // those reported within the patience
 	histories map[int32]*history
+	loadUntil time.Duration // see I4
+
+	// Observe derives these two.
+	accused []Verdict // the verdicts that can begin
+	blocked bool      // there is harm, but I2 or I4 forbids a verdict
 }
 
 // NewJudge returns a judge for whom a symptom is lasting once it has been reported for patience.
 func NewJudge(patience time.Duration) *Judge {
-	return &Judge{patience: patience, symptoms: map[symptom]span{}, histories: map[int32]*history{}}
+	return &Judge{patience: patience, symptoms: map[symptom]*span{}, histories: map[int32]*history{}}
 }
+
+// Notice is how long a broker is Warned before its verdict.
+func (j *Judge) Notice() time.Duration { return j.patience / 5 }
 
 // Observe advances the judge's clock, and takes the current reports.
 func (j *Judge) Observe(step time.Duration, brokers []Broker) {
@@ -87,43 +81,56 @@ func (j *Judge) Observe(step time.Duration, brokers []Broker) {
 	j.now, j.brokers = j.now+step, brokers
 	for _, b := range brokers {
 		for _, s := range b.symptoms() {
-			seen, known := j.symptoms[s]
-			if !known || seen.last < before {
-				seen.first = j.now
+			if j.bytesMove(s.reporter, s.subject) { // keeps I1
+				continue
 			}
-			j.symptoms[s] = span{seen.first, j.now}
+			seen := j.symptoms[s]
+			if seen == nil || seen.last < before {
+				seen = &span{first: j.now}
+				j.symptoms[s] = seen
+			}
+			seen.last = j.now
+			if j.harms(s) {
+				seen.harmsUntil = j.now + j.patience
+			}
 		}
 	}
-	maps.DeleteFunc(j.symptoms, func(s symptom, seen span) bool {
+	maps.DeleteFunc(j.symptoms, func(s symptom, seen *span) bool {
 		return j.now-seen.last > j.patience || !j.runs(s.reporter) || !j.runs(s.subject)
 	})
 	j.updateHistories()
-}
-
-func (b Broker) symptoms() (all []symptom) {
-	if b.Silent {
-		return []symptom{{silence, b.ID, b.ID}}
-	}
-	if b.Paused {
-		all = append(all, symptom{metadata.UnfitPause, b.ID, b.ID})
-	}
-	if b.SlowDisk {
-		all = append(all, symptom{metadata.UnfitDisk, b.ID, b.ID})
-	}
-	if b.WrongClock {
-		all = append(all, symptom{metadata.UnfitClock, b.ID, b.ID})
-	}
-	for _, id := range b.Unreached {
-		all = append(all, symptom{metadata.UnfitLink, b.ID, id})
-	}
-	for _, id := range b.Awaited {
-		all = append(all, symptom{metadata.UnfitFetches, b.ID, id})
-	}
-	return all
+	j.accuse()
 }
 
 func (j *Judge) runs(id int32) bool {
 	return slices.ContainsFunc(j.brokers, func(b Broker) bool { return b.ID == id })
+}
+
+func (j *Judge) report(id int32) Report {
+	if i := slices.IndexFunc(j.brokers, func(b Broker) bool { return b.ID == id && !b.Silent }); i >= 0 {
+		return j.brokers[i].Report
+	}
+	return Report{}
+}
+
+func (j *Judge) bytesMove(a, b int32) bool {
+	return slices.Contains(j.report(a).Receiving, b) || slices.Contains(j.report(b).Receiving, a)
+}
+
+func (j *Judge) awaits(waiter, id int32) bool {
+	return slices.Contains(j.report(waiter).Awaited, id) && !j.bytesMove(waiter, id)
+}
+
+// harms reports whether something waits because of a symptom. Refused writes, overdue fetches and a fencing are harm in themselves.
+func (j *Judge) harms(s symptom) bool {
+	switch s.cause {
+	case metadata.UnfitDisk:
+		return slices.ContainsFunc(j.brokers, func(b Broker) bool { return j.awaits(b.ID, s.subject) })
+	case metadata.UnfitLink: // a silent broker cannot say what it waits for
+		cutOff := j.symptoms[symptom{silence, s.subject, s.subject}] != nil
+		return cutOff || j.awaits(s.reporter, s.subject) || j.awaits(s.subject, s.reporter)
+	}
+	return true
 }
 
 func (j *Judge) unfit(id int32) bool { return j.histories[id] != nil && j.histories[id].unfit }
@@ -133,18 +140,18 @@ func (j *Judge) updateHistories() {
 		switch h := j.histories[b.ID]; {
 		case b.unfit() == j.unfit(b.ID):
 		case h == nil:
-			j.histories[b.ID] = &history{unfit: true, since: j.now}
+			j.histories[b.ID] = &history{unfit: true, began: j.now, lastSymptom: j.now}
 		case b.unfit():
-			*h = history{unfit: true, relapses: min(h.relapses+1, relapsesMax), since: j.now}
+			*h = history{unfit: true, relapses: min(h.relapses+1, relapsesMax), began: j.now, lastSymptom: j.now}
 		default:
-			h.unfit, h.since = false, j.now
+			h.unfit, h.ended = false, j.now
 		}
 	}
 	for id, h := range j.histories {
-		if h.unfit && slices.ContainsFunc(j.reportedFor(j.patience), func(s symptom) bool { return s.involves(id) }) {
-			h.since = j.now
+		if h.unfit && j.hasSymptom(id, j.patience) {
+			h.lastSymptom = j.now
 		}
-		if j.now-h.since > forgetAfter {
+		if j.now-max(h.lastSymptom, h.ended) > forgetAfter {
 			delete(j.histories, id)
 		}
 	}
@@ -157,44 +164,106 @@ func (j *Judge) reportedFor(age time.Duration) (all []symptom) {
 			all = append(all, s)
 		}
 	}
-	slices.SortFunc(all, func(a, b symptom) int {
-		return cmp.Or(cmp.Compare(a.cause, b.cause), cmp.Compare(b.subject, a.subject), cmp.Compare(b.reporter, a.reporter))
-	})
+	slices.SortFunc(all, compareSymptoms)
 	return all
+}
+
+func (j *Judge) hasSymptom(id int32, age time.Duration) bool {
+	return slices.ContainsFunc(j.reportedFor(age), func(s symptom) bool { return s.involves(id) })
 }
 
 // explained reports whether a symptom involves a broker that is unfit already.
 func (j *Judge) explained(s symptom) bool { return j.unfit(s.reporter) || j.unfit(s.subject) }
 
-// Next returns the verdict that is due, if any.
-func (j *Judge) Next() (_ Verdict, due bool) {
-	lasting := slices.DeleteFunc(j.reportedFor(j.patience), j.explained) // keeps I1
+// accuse finds the verdicts that can begin. keeps I1, I2, I4, I5
+func (j *Judge) accuse() {
+	harmful := slices.DeleteFunc(j.reportedFor(j.patience-j.Notice()), func(s symptom) bool {
+		return j.explained(s) || j.symptoms[s].harmsUntil < j.now
+	})
+	var blamed []int32
+	j.accused, j.blocked = nil, false
+	if len(harmful) > 0 {
+		if j.now < j.loadUntil || j.troubleHasMoved() {
+			j.loadUntil = j.now + loadMemory
+		}
+		blamed = culprits(slices.DeleteFunc(slices.Collect(maps.Keys(j.symptoms)), j.explained))
+		fit := len(slices.DeleteFunc(slices.Clone(j.brokers), Broker.unfit))
+		j.blocked = j.now < j.loadUntil || 2*(fit-len(blamed)) < len(j.brokers)
+	}
+	for s, seen := range j.symptoms {
+		if j.blocked || !slices.Contains(harmful, s) {
+			seen.warnedAt = 0
+		} else if seen.warnedAt == 0 {
+			seen.warnedAt = j.now
+		}
+	}
+	for _, s := range harmful {
+		leadsNothing := s.cause == metadata.UnfitPause
+		if !j.blocked && (leadsNothing || j.now-j.symptoms[s].warnedAt >= j.Notice()) {
+			id := blamed[slices.IndexFunc(blamed, s.involves)]
+			j.accused = append(j.accused, Verdict{id, j.diagnosis(id)})
+		}
+	}
+}
+
+// troubleHasMoved reports whether two brokers, one after the other, have lately lost their symptoms together with their partitions.
+func (j *Judge) troubleHasMoved() bool {
+	var cured []time.Duration
+	for _, h := range j.histories {
+		if j.now-h.began < loadMemory && h.lastSymptom-h.began < curedWithin && j.now-h.lastSymptom > j.Notice() {
+			cured = append(cured, h.began)
+		}
+	}
+	return len(cured) > 1 && slices.Max(cured)-slices.Min(cured) >= j.patience
+}
+
+// Warned reports whether a verdict is about to begin on a broker, or on the other end of one of its links. A warning expires, because
+// the active controller may see things differently.
+func (j *Judge) Warned(id int32) bool {
+	for s, seen := range j.symptoms {
+		if s.involves(id) && seen.warnedAt > 0 && j.now-seen.warnedAt < j.patience {
+			return true
+		}
+	}
+	return false
+}
+
+// Severed reports whether each of two brokers says that it does not reach the other.
+func (j *Judge) Severed(a, b int32) bool {
+	return slices.Contains(j.report(a).Unreached, b) && slices.Contains(j.report(b).Unreached, a)
+}
+
+// DiskHarms reports whether a broker's disk is slow, and something waits for it.
+func (j *Judge) DiskHarms(id int32) bool {
+	seen := j.symptoms[symptom{metadata.UnfitDisk, id, id}]
+	return seen != nil && seen.harmsUntil >= j.now
+}
+
+// Recovered returns the brokers whose verdict has ended lately, and that have had time to show a relapse as followers.
+func (j *Judge) Recovered() (ids []int32) {
+	for id, h := range j.histories {
+		if !h.unfit && j.now-h.ended >= 2*j.patience && j.now >= j.loadUntil && !j.hasSymptom(id, 0) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// Next returns the verdict that is due, if any. local is the broker that shares the voter's disk, or -1. If that disk is slow too, its
+// verdict comes first, because storing another one would wait for it.
+func (j *Judge) Next(local int32) (_ Verdict, due bool) {
+	localFirst := j.report(local).SlowDisk && j.DiskHarms(local) && !j.unfit(local)
+	for _, v := range j.accused {
+		if v.Broker == local || !localFirst {
+			return v, true
+		}
+	}
 	for _, b := range j.brokers {
-		if b.unfit() && j.mayReturn(b, len(lasting) > 0) {
+		if b.unfit() && j.mayReturn(b) {
 			return Verdict{Broker: b.ID}, true
 		}
 	}
-	var suspects []int32
-	for _, s := range lasting {
-		if !slices.Contains(suspects, s.subject) {
-			suspects = append(suspects, s.subject)
-		}
-	}
-	for _, s := range lasting {
-		if !slices.Contains(suspects, s.reporter) {
-			suspects = append(suspects, s.reporter)
-		}
-	}
-	verdict, most := Verdict{}, (len(j.brokers)-1)/2 // keeps I2
-	for _, id := range suspects {
-		if healthy := j.healthyWithout(id); healthy > most {
-			verdict, most, due = Verdict{id, j.diagnosis(id)}, healthy, true
-		}
-	}
-	if !due {
-		return j.nextScope()
-	}
-	return verdict, true
+	return j.nextScope()
 }
 
 // nextScope widens the scope of a verdict for a lasting symptom, and narrows it once a symptom is forgotten.
@@ -226,41 +295,22 @@ func scopeOf(v Verdict, symptoms []symptom) metadata.UnfitScope {
 	return scope
 }
 
-// mayReturn reports whether the verdict on a broker ends. If others have a lasting symptom, they may be the cause of its broken links, and
-// the cluster may need it in their place. keeps I3
-func (j *Judge) mayReturn(b Broker, othersSuffer bool) bool {
+// mayReturn reports whether the verdict on a broker ends. If others do harm and can get no verdict, they may be the cause of its broken
+// links, and the cluster may need it in their place. keeps I3
+func (j *Judge) mayReturn(b Broker) bool {
 	if b.Silent || b.Paused || b.SlowDisk || b.WrongClock {
 		return false
 	}
 	h := j.histories[b.ID]
-	served := h == nil || j.now-h.since >= probation<<h.relapses
-	return othersSuffer || (served && j.diagnosis(b.ID).Cause == metadata.Fit)
+	served := h == nil || j.now-h.lastSymptom >= probation<<h.relapses
+	return j.blocked || (served && !j.hasSymptom(b.ID, 0))
 }
 
-// healthyWithout counts the other fit brokers whose symptoms all involve the suspect, or an unfit broker.
-func (j *Judge) healthyWithout(suspect int32) (count int) {
-	troubled := map[int32]bool{suspect: true}
-	for s := range j.symptoms {
-		if !s.involves(suspect) && !j.explained(s) {
-			troubled[s.reporter], troubled[s.subject] = true, true
-		}
-	}
-	for _, b := range j.brokers {
-		if !b.unfit() && !troubled[b.ID] {
-			count++
-		}
-	}
-	return count
-}
-
-// diagnosis describes the first current symptom that involves a broker.
+// diagnosis describes the first current symptom that involves a broker, and no unfit one.
 func (j *Judge) diagnosis(id int32) metadata.Unfitness {
 	for _, s := range j.reportedFor(0) {
-		switch id {
-		case s.subject:
-			return metadata.Unfitness{Cause: s.cause, Peer: s.reporter}
-		case s.reporter:
-			return metadata.Unfitness{Cause: s.cause, Peer: s.subject}
+		if s.involves(id) && !j.explained(s) {
+			return s.unfitness(id)
 		}
 	}
 	return metadata.Unfitness{}

@@ -33,10 +33,13 @@ func (c *court) run(d time.Duration, reports map[int32]Broker) (unfit []int32) {
 		for id := int32(1); id <= c.size; id++ {
 			b := reports[id]
 			b.ID, b.Verdict = id, c.unfit[id]
+			if b.SlowDisk && b.Awaited == nil {
+				b.Awaited = []int32{id}
+			}
 			brokers = append(brokers, b)
 		}
 		c.judge.Observe(step, brokers)
-		if v, due := c.judge.Next(); due {
+		if v, due := c.judge.Next(-1); due {
 			c.unfit[v.Broker] = v.Unfitness
 		}
 	}
@@ -48,10 +51,14 @@ func (c *court) run(d time.Duration, reports map[int32]Broker) (unfit []int32) {
 	return unfit
 }
 
-var slow = Broker{Report: Report{SlowDisk: true}}
+var (
+	slow        = Broker{Report: Report{SlowDisk: true}} // the court lets its own records wait
+	slowButIdle = Broker{Report: Report{SlowDisk: true, Awaited: []int32{}}}
+)
 
-func misses(ids ...int32) Broker { return Broker{Report: Report{Unreached: ids}} }
-func awaits(ids ...int32) Broker { return Broker{Report: Report{Awaited: ids}} }
+func misses(ids ...int32) Broker   { return Broker{Report: Report{Unreached: ids, Awaited: ids}} }
+func awaits(ids ...int32) Broker   { return Broker{Report: Report{Overdue: ids, Awaited: ids}} }
+func receives(ids ...int32) Broker { return Broker{Report: Report{Receiving: ids}} }
 
 func TestVerdicts(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -63,6 +70,13 @@ func TestVerdicts(t *testing.T) {
 		"two slow disks of three":         {3, map[int32]Broker{1: slow, 2: slow}, "[]"},
 		"two slow disks of five":          {5, map[int32]Broker{1: slow, 2: slow}, "[1 2]"},
 		"three slow disks of five":        {5, map[int32]Broker{1: slow, 2: slow, 3: slow}, "[]"},
+		"a slow disk that nobody needs":   {3, map[int32]Broker{2: slowButIdle}, "[]"},
+		"a slow disk that a leader needs": {3, map[int32]Broker{1: {Report: Report{Awaited: []int32{2}}}, 2: slowButIdle}, "[2]"},
+		"a broken link that nobody needs": {3, map[int32]Broker{1: {Report: Report{Unreached: []int32{2}}}}, "[]"},
+		"long fetches":                    {3, map[int32]Broker{1: awaits(2, 3), 2: receives(1), 3: receives(1)}, "[]"},
+		"a long fetch and a stuck one":    {3, map[int32]Broker{1: awaits(2, 3), 2: receives(1)}, "[3]"},
+		"two awaited disks of five":       {5, map[int32]Broker{1: slow, 2: slow, 3: awaits(1, 2), 4: awaits(1, 2)}, "[1 2]"},
+		"two unreached brokers of five":   {5, map[int32]Broker{3: misses(1, 2), 4: misses(1, 2), 5: misses(1, 2)}, "[1 2]"},
 		"the only broker":                 {1, map[int32]Broker{1: slow}, "[]"},
 		"a follower that does not fetch":  {3, map[int32]Broker{3: awaits(1)}, "[1]"},
 		"a leader that waits for all":     {3, map[int32]Broker{1: awaits(2, 3)}, "[1]"},
@@ -100,11 +114,50 @@ func TestWhateverWasReported(t *testing.T) {
 			}
 		}
 		sick := anyID.Draw(t, "sick")
-		if c.run(patience+5*step, map[int32]Broker{sick: slow}); c.unfit[sick].Cause == metadata.Fit {
+		c.run(patience+c.judge.Notice()+5*step, map[int32]Broker{sick: slow})
+		if blamesLoad := c.judge.now < c.judge.loadUntil; !blamesLoad && c.unfit[sick].Cause == metadata.Fit {
 			t.Fatalf("earlier verdicts delay the one on broker %d", sick)
 		}
 		if unfit := c.run(probation<<relapsesMax+3*step, nil); len(unfit) > 0 {
 			t.Fatalf("I3: %v stay unfit", unfit)
 		}
 	})
+}
+
+// keeps I4
+func TestVerdictsStopWhenTheTroubleFollowsTheLeader(t *testing.T) {
+	for _, size := range []int32{3, 5, 20} {
+		c, leader, moves := newCourt(size), int32(1), 0
+		for range 5 * time.Minute / step {
+			if c.run(step, map[int32]Broker{leader: slow}); c.unfit[leader].Cause != metadata.Fit {
+				leader, moves = leader%3+1, moves+1
+			}
+		}
+		if unfit := c.run(step, nil); moves != 2 || len(unfit) > 0 || len(c.judge.Recovered()) > 0 {
+			t.Errorf("of %d brokers, %v are unfit and %v get leaderships back, after %d moves", size, unfit, c.judge.Recovered(), moves)
+		}
+		c.run(loadMemory, nil)
+		if unfit := c.run(patience+step, map[int32]Broker{1: slow}); len(unfit) != 1 {
+			t.Errorf("of %d brokers, %v are unfit for a fault after the load", size, unfit)
+		}
+	}
+}
+
+func TestFaultsThatOutlastTheirVerdictsAreNoLoad(t *testing.T) {
+	c := newCourt(3)
+	for i := range int32(9) {
+		sick := i%3 + 1
+		if unfit := c.run(8*time.Second, map[int32]Broker{sick: slow}); len(unfit) != 1 || unfit[0] != sick {
+			t.Fatalf("in round %d, %v are unfit", i, unfit)
+		}
+	}
+}
+
+// keeps I5
+func TestBothEndsOfALinkAreWarned(t *testing.T) {
+	c := newCourt(3)
+	unfit := c.run(patience-c.judge.Notice()+step, map[int32]Broker{1: misses(2)})
+	if got := fmt.Sprint(unfit, c.judge.Warned(1), c.judge.Warned(2), c.judge.Warned(3)); got != "[] true true false" {
+		t.Errorf("unfit and warned: %s", got)
+	}
 }

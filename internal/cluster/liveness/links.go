@@ -24,8 +24,9 @@ const (
 
 // A link leads to another broker's inter-broker listener.
 type link struct {
-	stop    context.CancelFunc
-	askedAt atomic.Pointer[time.Time] // the first check since the last answer, or nil
+	stop     context.CancelFunc
+	askedAt  atomic.Pointer[time.Time] // the first check since the last answer, or nil
+	neededAt time.Time                 // see NoteUnanswered; guarded by Sensor.mu
 }
 
 func (l *link) broken() bool {
@@ -53,6 +54,7 @@ func (s *Sensor) WatchLinks(ctx context.Context, self int32, images *watch.Value
 	defer checks.Wait()
 	for ctx.Err() == nil {
 		img, changed := images.Watch()
+		s.published.Store(int64(img.Offset()))
 		judged := img.JudgesFitness()
 		wanted := func(id int32) bool { return judged && id != self && (img.Broker(id).Active() || img.IsUnfit(id)) }
 		s.mu.Lock()

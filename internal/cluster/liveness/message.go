@@ -12,12 +12,13 @@ import (
 const suspectsMax = 32
 
 // A ping is the body of a private.PingKey request. The first release uses only the first line below, 0.5.0 has added
-// the third, and 0.6.0 the last:
+// the third, 0.6.0 the fourth, and 0.7.0 the last:
 //
 //	broker id int32 | incarnation id uuid |
 //	count int8 | count times: broker id int32, outcome int8 | disk state int8 |
 //	wall clock int64 |
-//	wrong clock bool | keeps lag bool | unreached brokers | awaited brokers
+//	wrong clock bool | keeps lag bool | unreached brokers | overdue brokers |
+//	awaited brokers | receiving brokers | published offset int64 | disk hangs bool
 //
 // A list of brokers is: count int8 | count times: broker id int32
 type ping struct {
@@ -30,15 +31,18 @@ type ping struct {
 	condition   condition
 }
 
-// A pong is the body of the response. The first release uses only the first field, 0.5.0 has added the third, and 0.6.0 the last:
+// A pong is the body of the response. The first release uses only the first field, and each release from 0.5.0 on has added one of the
+// last three:
 //
-//	fenced bool | suspected brokers | wall clock int64 | removed at int64
+//	fenced bool | suspected brokers | wall clock int64 | removed at int64 | handover bool
 type pong struct {
 	fenced   bool
 	suspects []int32 // the brokers that the receiver should probe
 	clockMs  int64   // 0 if it was not sent
-	// removedAt is the voter's metadata offset if the broker is fenced or unfit there, or else 0.
+	// removedAt is the voter's metadata offset if the broker is fenced or unfit there. Otherwise it is the offset at which the voter has
+	// moved leaderships from the broker's stalled disk, or 0.
 	removedAt int64
+	handover  bool // other brokers are about to take over leaderships of the receiver
 }
 
 func (p ping) encode() []byte {
@@ -48,7 +52,9 @@ func (p ping) encode() []byte {
 	}
 	b = kbin.AppendInt64(kbin.AppendInt8(b, int8(p.disk)), p.clockMs)
 	b = kbin.AppendBool(kbin.AppendBool(b, p.condition.WrongClock), p.condition.keepsLag)
-	return appendBrokers(appendBrokers(b, p.condition.Unreached), p.condition.Awaited)
+	b = appendBrokers(appendBrokers(b, p.condition.Unreached), p.condition.Overdue)
+	b = appendBrokers(appendBrokers(b, p.condition.Awaited), p.condition.Receiving)
+	return kbin.AppendBool(kbin.AppendInt64(b, p.condition.published), p.condition.diskHangs)
 }
 
 // appendBrokers leaves out all but the first suspectsMax.
@@ -83,7 +89,14 @@ func decodePing(body []byte) (ping, error) {
 	}
 	if len(r.Src) > 0 {
 		p.condition.WrongClock, p.condition.keepsLag = r.Bool(), r.Bool()
-		p.condition.Unreached, p.condition.Awaited = readBrokers(&r), readBrokers(&r)
+		p.condition.Unreached, p.condition.Overdue = readBrokers(&r), readBrokers(&r)
+	}
+	if len(r.Src) > 0 {
+		p.condition.Awaited, p.condition.Receiving = readBrokers(&r), readBrokers(&r)
+		p.condition.published, p.condition.diskHangs = r.Int64(), r.Bool()
+	} else { // an earlier release does not say what waits, so each of its symptoms counts
+		p.condition.Awaited = append([]int32{p.broker}, p.condition.Unreached[:min(len(p.condition.Unreached), suspectsMax-1)]...)
+		p.condition.diskHangs = p.disk == DiskStalled
 	}
 	if !r.Ok() {
 		return ping{}, errors.New("malformed ping")
@@ -93,7 +106,7 @@ func decodePing(body []byte) (ping, error) {
 
 func (p pong) encode() []byte {
 	b := appendBrokers(kbin.AppendBool(nil, p.fenced), p.suspects)
-	return kbin.AppendInt64(kbin.AppendInt64(b, p.clockMs), p.removedAt)
+	return kbin.AppendBool(kbin.AppendInt64(kbin.AppendInt64(b, p.clockMs), p.removedAt), p.handover)
 }
 
 func decodePong(body []byte) (pong, error) {
@@ -107,6 +120,9 @@ func decodePong(body []byte) (pong, error) {
 	}
 	if len(r.Src) > 0 {
 		p.removedAt = r.Int64()
+	}
+	if len(r.Src) > 0 {
+		p.handover = r.Bool()
 	}
 	if !r.Ok() {
 		return pong{}, errors.New("malformed answer to a ping")

@@ -76,7 +76,10 @@ type contact struct {
 	fenced      bool              // the broker was fenced on suspicion since it was last heard
 	ended       bool              // when it was fenced, a witness confirmed that its process is gone
 	falseAlarms int
-	trusted     time.Duration // time since the last false alarm
+	trusted     time.Duration   // time since the last false alarm
+	unpublished time.Duration   // time for which it has lacked metadata, and has published none
+	handovers   int             // see AnnounceHandover
+	relievedAt  metadata.Offset // see Relieved
 }
 
 // NewMonitor returns a monitor that has heard no broker.
@@ -105,10 +108,12 @@ func (m *Monitor) Ping(conn context.Context, body []byte) ([]byte, error) {
 		c = &contact{incarnation: p.incarnation}
 		m.brokers[b.ID] = c
 	}
-	c.conn, c.witness, c.disk, c.condition = conn, p.witness, p.disk, p.condition
+	c.conn, c.witness = conn, p.witness
+	c.update(p.disk, p.condition)
 	m.heard(c)
 	m.storeReports(b.ID, p.reports)
-	answer := pong{fenced: b.Fenced, clockMs: time.Now().UnixMilli()}
+	answer := m.handoverNews(b.ID, c)
+	answer.fenced, answer.clockMs = b.Fenced, time.Now().UnixMilli()
 	if b.Fenced || img.IsUnfit(b.ID) {
 		answer.removedAt = int64(img.Offset())
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -150,7 +149,7 @@ func (p *Pinger) ping(ctx context.Context, target peer.Target, conn *peer.Conn, 
 	}
 	body := ping{
 		broker: p.o.BrokerID, incarnation: p.o.Incarnation, reports: reports, disk: p.o.Disk.State(), clockMs: time.Now().UnixMilli(),
-		condition: p.o.Sensor.condition(),
+		condition: p.o.Sensor.condition(p.o.Disk),
 	}.encode()
 	var req kmsg.Request = &private.Message{APIKey: private.PingKey, Body: body}
 	if conn.Serves(kmsg.Vote) { // a Java controller does not know pings
@@ -171,7 +170,7 @@ func (p *Pinger) ping(ctx context.Context, target peer.Target, conn *peer.Conn, 
 		return nil, false
 	}
 	p.o.Clocks.observe(target.Address, answer.clockMs)
-	p.o.Sensor.NoteRemoved(metadata.Offset(answer.removedAt))
+	p.o.Sensor.hear(answer)
 	// After a failed probe, the next one waits for the next ping. Otherwise a refused connection would be retried without a pause.
 	if !slices.ContainsFunc(reports, func(r report) bool { return r.outcome != reached }) {
 		w.startProbes(ctx, answer.suspects, min(p.o.Timeout.probeWait()+connectRoundTrips*time.Since(sent), 2*p.o.Timeout.silence()))

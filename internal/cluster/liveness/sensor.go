@@ -6,13 +6,18 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/cluster/fitness"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// awaitedAgeMax ends a report of awaited followers that is not renewed, as when this broker's own disk hangs.
-const awaitedAgeMax = time.Second
+const (
+	// waitAgeMax ends a report of a wait that is not renewed.
+	waitAgeMax = time.Second
+	// handoverLinger is how long a handover lasts after its last announcement, so that its result can reach this broker.
+	handoverLinger = time.Second
+)
 
 // A Sensor collects what this node's broker reports with its pings, and what the voters make of it. It is safe for concurrent use.
 // A nil *Sensor reports nothing.
@@ -22,11 +27,12 @@ type Sensor struct {
 	keepsLag    bool
 	removed     *watch.Value[metadata.Offset]
 	diskAtFault atomic.Bool
+	published   atomic.Int64 // the metadata offset that clients see
+	handoverAt  atomic.Pointer[time.Time]
 
-	mu        lock.Mutex
-	links     map[int32]*link
-	awaited   []int32
-	awaitedAt time.Time
+	mu          lock.Mutex
+	links       map[int32]*link
+	replication func() (overdue, awaited, receiving []int32)
 }
 
 // NewSensor returns a sensor that watches no link yet.
@@ -34,39 +40,72 @@ func NewSensor(clocks *Clocks, keepsLag bool) *Sensor {
 	return &Sensor{clocks: clocks, keepsLag: keepsLag, removed: watch.New[metadata.Offset](0), links: map[int32]*link{}}
 }
 
-// SetAwaited names the followers for which this broker's records wait.
-func (s *Sensor) SetAwaited(followers []int32) {
+// WatchReplication sets the source of three lists of a fitness.Report. It must not wait for a disk.
+func (s *Sensor) WatchReplication(source func() (overdue, awaited, receiving []int32)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.awaited, s.awaitedAt = followers, time.Now()
+	s.replication = source
+}
+
+// NoteUnanswered is told that a request to a broker has failed, or still waits.
+func (s *Sensor) NoteUnanswered(broker int32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l := s.links[broker]; l != nil {
+		l.neededAt = time.Now()
+	}
 }
 
 // A condition is the part of a ping that a Sensor supplies.
 type condition struct {
 	fitness.Report // without SlowDisk
 	keepsLag       bool
+	diskHangs      bool
+	published      int64 // 0 if it is not known
 }
 
-func (s *Sensor) condition() (c condition) {
+func (s *Sensor) condition(disk DiskSpeed) (c condition) {
+	c.diskHangs = disk != nil && disk() == vfs.Stalled
 	if s == nil {
 		return c
 	}
-	c.WrongClock, c.keepsLag = s.clocks.Wrong(), s.keepsLag
+	c.WrongClock, c.keepsLag, c.published = s.clocks.Wrong(), s.keepsLag, s.published.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.keepsLag && time.Since(s.awaitedAt) < awaitedAgeMax {
-		c.Awaited = s.awaited
+	if s.replication != nil {
+		c.Overdue, c.Awaited, c.Receiving = s.replication()
+	}
+	if s.keepsLag {
+		c.Overdue = nil
 	}
 	for id, l := range s.links {
-		if l.broken() {
-			c.Unreached = append(c.Unreached, id)
+		if !l.broken() {
+			continue
+		}
+		c.Unreached = append(c.Unreached, id)
+		if time.Since(l.neededAt) < waitAgeMax {
+			c.Awaited = append(slices.Clip(c.Awaited), id)
 		}
 	}
 	slices.Sort(c.Unreached) // so that a ping always has the same ones, if it cannot have all
 	return c
 }
 
-// Removed has the newest metadata offset at which this broker is known to be fenced or unfit, or 0. It needs no disk of this node.
+// hear takes a voter's answer.
+func (s *Sensor) hear(answer pong) {
+	s.NoteRemoved(metadata.Offset(answer.removedAt))
+	if s != nil && answer.handover {
+		s.handoverAt.Store(new(time.Now()))
+	}
+}
+
+// HandingOver reports whether a voter has announced that other brokers take over leaderships of this one.
+func (s *Sensor) HandingOver() bool {
+	at := s.handoverAt.Load()
+	return at != nil && time.Since(*at) < handoverLinger
+}
+
+// Removed has the newest metadata offset at which this broker is known to be out of service, or 0. It needs no disk of this node.
 func (s *Sensor) Removed() *watch.Value[metadata.Offset] { return s.removed }
 
 // NoteRemoved raises Removed.

@@ -1,6 +1,9 @@
 package liveness
 
 import (
+	"slices"
+	"time"
+
 	"github.com/quire-log/quire/internal/cluster/fitness"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -13,14 +16,25 @@ func (m *Monitor) judgeFitness(img *metadata.Image) {
 	local, judged := int32(-1), img.JudgesFitness()
 	for b := range img.Brokers() {
 		c := m.contact(b)
-		if !judged || !b.Active() || c == nil {
+		if !b.Active() || c == nil {
 			continue
 		}
 		if m.Local(b) {
-			local, c.condition, c.disk = b.ID, m.o.Sensor.condition(), m.o.Disk.State()
+			local = b.ID
+			c.update(m.o.Disk.State(), m.o.Sensor.condition(m.o.Disk))
+			m.o.Sensor.hear(m.handoverNews(b.ID, c))
+		}
+		if !judged {
+			continue
+		}
+		if published := metadata.Offset(c.condition.published); published > 0 && published < img.Offset() {
+			c.unpublished += Tick
 		}
 		report := c.condition.Report
 		report.SlowDisk = c.disk != DiskHealthy
+		if c.unpublished >= 2*m.o.Timeout.silence() { // one change can take several fsyncs in a row
+			report.Awaited = append(slices.Clip(report.Awaited), b.ID)
+		}
 		verdict, _ := img.Unfit(b.ID)
 		brokers = append(brokers, fitness.Broker{
 			ID: b.ID, Verdict: verdict, Report: report,
@@ -28,7 +42,7 @@ func (m *Monitor) judgeFitness(img *metadata.Image) {
 		})
 	}
 	m.judge.Observe(Tick, brokers)
-	m.due, m.anyDue = m.judge.Next()
+	m.due, m.anyDue = m.judge.Next(local)
 	if m.o.Sensor != nil {
 		own, _ := img.Unfit(local)
 		if m.anyDue && m.due.Broker == local {
@@ -36,6 +50,69 @@ func (m *Monitor) judgeFitness(img *metadata.Image) {
 		}
 		m.o.Sensor.diskAtFault.Store(own.Cause == metadata.UnfitDisk)
 	}
+}
+
+func (c *contact) update(disk DiskState, now condition) {
+	if now.published != c.condition.published {
+		c.unpublished = 0
+	}
+	c.disk, c.condition = disk, now
+}
+
+// handoverNews returns what a broker must know of its leaderships before its metadata says so. mu is held.
+func (m *Monitor) handoverNews(id int32, c *contact) pong {
+	return pong{removedAt: int64(c.relievedAt), handover: c.handovers > 0 || m.judge.Warned(id)}
+}
+
+// AnnounceHandover tells a broker that it is about to lose leaderships, until end is called. It has heard that after Notice.
+func (m *Monitor) AnnounceHandover(id int32) (end func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := m.brokers[id]
+	if c == nil {
+		return func() {}
+	}
+	c.handovers++
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		c.handovers--
+	}
+}
+
+// Notice is the time of three pings.
+func (m *Monitor) Notice() time.Duration { return m.judge.Notice() }
+
+// Relieved tells a broker the metadata offset by which it has lost leaderships. Its disk may keep it from reading that.
+func (m *Monitor) Relieved(id int32, at metadata.Offset) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if c := m.brokers[id]; c != nil {
+		c.relievedAt = at
+	}
+}
+
+// DiskHarms reports whether a broker's disk hangs, or something waits for it. Without verdicts that is not known, and so assumed.
+func (m *Monitor) DiskHarms(b *metadata.Broker) bool {
+	judged := m.o.Image().JudgesFitness()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := m.contact(b)
+	return !judged || (c != nil && c.condition.diskHangs) || m.judge.DiskHarms(b.ID)
+}
+
+// Severed reports whether the link between two brokers is broken in both directions.
+func (m *Monitor) Severed(a, b int32) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.judge.Severed(a, b)
+}
+
+// Recovered returns the brokers that should get their leaderships back after a verdict.
+func (m *Monitor) Recovered() []int32 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.judge.Recovered()
 }
 
 // DueVerdict returns the change of a broker's fitness that the last Tick found due, if any.

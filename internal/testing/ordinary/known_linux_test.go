@@ -29,16 +29,6 @@ var (
 
 var knownFailures = []knownFailure{
 	{
-		issue: 90, cause: "a fetch that takes long counts as stopped",
-		example: "full-cards", in: "full-cards|large-records|throttled-reassignment replicas=2|replicas=3",
-		findings: verdicts, effects: effectsOfVerdict,
-	},
-	{
-		issue: 90, cause: "a slow fsync gets a verdict although nobody waits for it",
-		example: "fsync=false slow-disk", in: "fsync=false slow-disk",
-		findings: verdicts, effects: effectsOfVerdict,
-	},
-	{
 		issue: 90, cause: "a node keeps its connection to the wrong peer",
 		example: "nodes=6 new-addresses", in: "new-addresses",
 		findings: append([]string{"unfinished: " + allInSync, "unfinished: " + clientsAreServed}, verdicts...),

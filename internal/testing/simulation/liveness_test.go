@@ -114,11 +114,14 @@ func (s *schedule) stalledDisk(id int32) {
 	latency := []time.Duration{2 * time.Second, hung}[s.random.IntN(2)]
 	s.log.Info("SIMULATION: slow disk", "node", id, "fsync", latency)
 	defer s.slowDown(latency, id)()
-	leads := func() bool {
-		return s.node(id).Quorum().Active || slices.ContainsFunc(topics, func(t string) bool { return s.leader(t) == id })
+	took := s.await("a stalled node gives up the quorum", func() bool { return !s.node(id).Quorum().Active })
+	if took > yieldWithin {
+		s.t.Fatalf("LIVENESS: node %d led the quorum for more than %v with a stalled disk", id, yieldWithin)
 	}
-	if s.await("a stalled node leads nothing", func() bool { return !leads() }) > yieldWithin {
-		s.t.Fatalf("LIVENESS: node %d led for more than %v with a stalled disk", id, yieldWithin)
+	if latency == hung { // a disk that is only slow keeps the partitions that do not wait for it
+		s.awaitWithin(13*time.Second-took, "a hung node leads nothing", func() bool {
+			return !slices.ContainsFunc(topics, func(t string) bool { return s.leader(t) == id })
+		})
 	}
 	s.expectService(id)
 }

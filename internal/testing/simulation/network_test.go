@@ -38,6 +38,7 @@ type packet struct {
 
 	data []byte // nil: the connection is closed
 	due  time.Time
+	card *card // that it has yet to pass, or nil
 }
 
 // A network delivers packets in order after a random delay. As in TCP, a partition holds packets back and loses none.
@@ -48,7 +49,8 @@ type network struct {
 
 	mu        sync.Mutex
 	seed      uint64
-	roundTrip time.Duration // between nodes, beside the random delay
+	roundTrip time.Duration   // between nodes, beside the random delay
+	cards     map[int32]*card // of the hosts with a limited bandwidth
 	listeners map[string]*listener
 	conns     map[*conn]bool
 	holds     map[*func(packet) bool]bool
@@ -125,6 +127,30 @@ func (n *network) setRoundTrip(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.roundTrip = d
+}
+
+// A card sends the segments of its host's connections in turn, so that they share its bandwidth.
+type card struct {
+	bytesPerSecond int
+	busyUntil      time.Time
+}
+
+const segmentBytes = 4 << 10
+
+// limitBandwidth limits what each of the hosts sends, and lifts the limits of the others.
+func (n *network) limitBandwidth(bytesPerSecond int, hosts ...int32) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.cards = map[int32]*card{}
+	for _, host := range hosts {
+		n.cards[host] = &card{bytesPerSecond: bytesPerSecond}
+	}
+}
+
+// transmit queues a segment, and returns when it will have been sent.
+func (c *card) transmit(bytes int) time.Time {
+	c.busyUntil = time.Now().Add(max(time.Until(c.busyUntil), 0) + time.Duration(bytes)*time.Second/time.Duration(c.bytesPerSecond))
+	return c.busyUntil
 }
 
 func (n *network) roundTrips(count int64) time.Duration {
@@ -261,6 +287,10 @@ func (c *conn) take(b []byte) (n int, wait time.Duration, err error) {
 		return 0, min(wait, time.Until(c.inbox[0].due)), nil
 	case c.inbox[0].data == nil:
 		return 0, 0, io.EOF
+	case c.inbox[0].card != nil:
+		p := &c.inbox[0]
+		p.due, p.card = p.card.transmit(len(p.data)), nil
+		return 0, min(wait, time.Until(p.due)), nil
 	}
 	n = copy(b, c.inbox[0].data)
 	if c.inbox[0].data = c.inbox[0].data[n:]; len(c.inbox[0].data) == 0 {
@@ -293,6 +323,12 @@ func (c *conn) send(data []byte) {
 	p.data, p.due = data, time.Now().Add(100*time.Microsecond+time.Duration(c.net.draw(p)%uint64(3*time.Millisecond)))
 	if p.from != clientHost && p.to != clientHost {
 		p.due = p.due.Add(c.net.roundTrip / 2)
+	}
+	p.card = c.net.cards[p.from]
+	for p.card != nil && len(p.data) > segmentBytes {
+		segment := p
+		segment.data, p.data = p.data[:segmentBytes], p.data[segmentBytes:]
+		c.other.inbox = append(c.other.inbox, segment)
 	}
 	c.other.inbox = append(c.other.inbox, p)
 	c.other.wake()

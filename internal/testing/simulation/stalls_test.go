@@ -158,18 +158,23 @@ func (c *cluster) checkSickness(sicken sickness, node, peer int32) {
 	}
 	c.checkReportsOfVerdict()
 	repair()
+	load.finish(stallMax)
+}
+
+// finish stops the clients after a repair, and checks their gaps and records.
+func (l *stallLoad) finish(gapMax time.Duration) {
 	time.Sleep(time.Second)
-	load.stop()
-	c.heal()
-	c.t.Log("the longest gaps:", load.gaps)
-	for name, gap := range load.gaps {
-		if gap > stallMax {
-			c.t.Errorf("LIVENESS: %s stopped for %v", name, gap)
+	l.stop()
+	l.heal()
+	l.t.Log("the longest gaps:", l.gaps)
+	for name, gap := range l.gaps {
+		if gap > gapMax {
+			l.t.Errorf("LIVENESS: %s stopped for %v", name, gap)
 		} else if gap > time.Second {
-			c.note(metWait)
+			l.note(metWait)
 		}
 	}
-	load.checkRecords()
+	l.checkRecords()
 }
 
 // A stallLoad has a client for each partition, for a group, for transactions and for schemas.
@@ -182,7 +187,8 @@ type stallLoad struct {
 	acknowledged map[string]map[int64]string // by topic and offset
 }
 
-func (c *cluster) startStallLoad(registry int32) *stallLoad {
+// startKafkaLoad leaves out the schemas.
+func (c *cluster) startKafkaLoad() *stallLoad {
 	l := &stallLoad{cluster: c, gaps: map[string]time.Duration{}, acknowledged: map[string]map[int64]string{}}
 	for _, topic := range stallTopics {
 		l.acknowledged[topic] = map[int64]string{}
@@ -209,6 +215,11 @@ func (c *cluster) startStallLoad(registry int32) *stallLoad {
 		}
 		return c.endTransaction(find(coordinator.TransactionsTopic), &p, true)
 	})
+	return l
+}
+
+func (c *cluster) startStallLoad(registry int32) *stallLoad {
+	l := c.startKafkaLoad()
 	l.run("schemas", func(_ func(string) int32, n int) error {
 		if a := c.askRegistry(registry, "POST", fmt.Sprintf("/subjects/s%d/versions", n), `"string"`); a.status != http.StatusOK {
 			return fmt.Errorf("%+v", a)

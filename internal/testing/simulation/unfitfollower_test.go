@@ -22,6 +22,7 @@ func TestABrokerOnProbationKeepsTheSecondCopy(t *testing.T) {
 		c.must(c.create("pair", []int32{leader, sick}, "min.insync.replicas=1"))
 		c.heal()
 		repair := c.slowDown(hung, sick)
+		c.must(errorOf(c.produce(leader, "pair", acksOne, "waits")))
 		c.await("the follower leaves the ISR", func() bool { return len(c.partition("pair").ISR) == 1 })
 		repair()
 		c.await("it returns", func() bool { return len(c.partition("pair").ISR) == 2 })
@@ -59,6 +60,7 @@ func TestAnUnfitFollowerSendsItsConsumersBack(t *testing.T) {
 		topic := stallTopics[leader-1]
 		c.must(errorOf(c.fetch(sick, topic, 0, nil)))
 		defer sicknesses["it reaches no broker port"](c, sick, leader)()
+		c.must(errorOf(c.produce(leader, topic, acksOne, "waits")))
 		time.Sleep(stallMax)
 		c.expectError(errorOf(c.fetch(sick, topic, 0, nil)), kerr.NotLeaderForPartition)
 	})
@@ -83,6 +85,7 @@ func TestNewPartitionsAvoidAnUnfitBroker(t *testing.T) {
 		c.launchForStalls()
 		healthy, sick := othersThan(c.controller())
 		defer c.slowDown(hung, sick)()
+		c.must(errorOf(c.produce(healthy, stallTopics[healthy-1], acksOne, "waits")))
 		c.await("the verdict", func() bool { return c.image().IsUnfit(sick) })
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 3, ReplicationFactor: 2}}

@@ -46,6 +46,9 @@ func TestNoVerdictWhileAllAreSlowOrBusy(t *testing.T) {
 				if now := c.partition(before.Name); now.PartitionEpoch != before.Partitions[0].PartitionEpoch {
 					c.t.Errorf("the partition has changed to %+v", now)
 				}
+				if count := guardtest.Fired(c.t, guard.SelfDemotion); count > 0 {
+					c.t.Errorf("%d leaders have demoted themselves", count)
+				}
 				c.slowDown(0, c.ids()...)
 				if load.stop(); load.gaps["transactions"] > time.Second {
 					c.note(metWait)
@@ -58,6 +61,7 @@ func TestNoVerdictWhileAllAreSlowOrBusy(t *testing.T) {
 // cutBrokerPort keeps the other brokers from a node, and waits for the verdict.
 func (c *cluster) cutBrokerPort(node int32) (repair func()) {
 	repair = sicknesses["no peer reaches its broker port"](c, node, 0)
+	c.must(errorOf(c.produce(node, stallTopics[node-1], acksOne, "waits")))
 	c.awaitWithin(stallMax, "the node is unfit", func() bool { return c.image().IsUnfit(node) })
 	return repair
 }
@@ -106,6 +110,7 @@ func TestABrokerThatRelapsesStaysOutForLonger(t *testing.T) {
 			if out := c.await("it has returned", c.healthy); (out - want).Abs() > 2*time.Second {
 				t.Errorf("it stayed out for %v, want %v", out, want)
 			}
+			c.awaitWithin(10*time.Second, "it leads again", func() bool { return c.leader(stallTopics[0]) == 1 && c.healthy() })
 		}
 		c.cutBrokerPort(1)()
 		time.Sleep(2 * time.Second)

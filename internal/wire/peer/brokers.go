@@ -19,6 +19,8 @@ import (
 type Brokers struct {
 	// LinkBroken, if it is set before the first request, reports whether no answer can be expected from a broker.
 	LinkBroken func(brokerID int32) bool
+	// Unanswered must be set with LinkBroken. It is told of a request that has failed, and again and again of one that waits.
+	Unanswered func(brokerID int32, req kmsg.Request)
 
 	pool     *Pool
 	listener string
@@ -48,10 +50,14 @@ func (b *Brokers) Request(ctx context.Context, brokerID int32, req kmsg.Request)
 	defer cancel(nil)
 	defer time.AfterFunc(linkPatience, func() {
 		for !b.LinkBroken(brokerID) && timing.Sleep(ctx, linkPatience) {
+			b.Unanswered(brokerID, req)
 		}
 		cancel(errLinkBroken)
 	}).Stop()
 	resp, err := b.pool.RequestTo(ctx, Target{brokerID, address}, req)
+	if err != nil {
+		b.Unanswered(brokerID, req)
+	}
 	if err != nil && context.Cause(ctx) == errLinkBroken {
 		err = errLinkBroken
 	}

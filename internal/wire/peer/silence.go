@@ -93,8 +93,9 @@ func (s *slowPeers) note(kind requestKind, err error, quick bool) {
 
 // A silenceReader fails when no byte arrives for limit. A large response may take any time while it makes progress. keeps I5
 type silenceReader struct {
-	conn  net.Conn
-	limit time.Duration // 0: none
+	conn    net.Conn
+	limit   time.Duration // 0: none
+	onBytes func()        // may be nil
 }
 
 func (r *silenceReader) Read(p []byte) (int, error) {
@@ -103,7 +104,11 @@ func (r *silenceReader) Read(p []byte) (int, error) {
 			return 0, err
 		}
 	}
-	return r.conn.Read(p)
+	n, err := r.conn.Read(p)
+	if n > 0 && r.onBytes != nil {
+		r.onBytes()
+	}
+	return n, err
 }
 
 func (r *silenceReader) setLimit(limit time.Duration) error {
@@ -113,3 +118,6 @@ func (r *silenceReader) setLimit(limit time.Duration) error {
 	}
 	return nil
 }
+
+// OnBytes sets a function that Request calls whenever a part of its response arrives.
+func (c *Conn) OnBytes(f func()) { c.silence.onBytes = f }

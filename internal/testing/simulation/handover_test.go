@@ -1,0 +1,106 @@
+package simulation
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/seeds"
+)
+
+// Each end of the link is the next replica of the other's partition. The producers stay with a leader until it refuses them.
+// keeps controller I16
+func TestAVerdictAndItsEndLoseNoAcknowledgedRecord(t *testing.T) {
+	guardtest.Require(t, guard.Unfit)
+	simulateSeeds(t, seeds.Plan{Default: 1, CI: 4, Long: 30}, nil, func(c *cluster) {
+		c.launchForStalls("log.flush.interval.messages")
+		third := int32(c.net.seed%3) + 1
+		a, b := othersThan(third)
+		c.must(c.create("a", []int32{a, b, third}))
+		c.must(c.create("b", []int32{b, a, third}))
+		c.heal()
+		c.net.setRoundTrip(60 * time.Millisecond)
+		load := &stallLoad{cluster: c, acknowledged: map[string]map[int64]string{"a": {}, "b": {}}}
+		if third == c.controller() { // a leader that is cut from the active controller cannot stay
+			for topic, replicas := range map[string][]int32{"ab": {a, b}, "ba": {b, a}} {
+				c.must(c.create(topic, replicas, fmt.Sprint("min.insync.replicas=", 1+c.net.seed%2)))
+				load.acknowledged[topic] = map[int64]string{}
+			}
+		}
+		defer load.stop()
+		for topic, acknowledged := range load.acknowledged {
+			leader, n := c.leader(topic), 0
+			load.stops = append(load.stops, repeat(15*time.Millisecond, func() {
+				n++
+				offset, err := c.produce(leader, topic, acksOne, fmt.Sprint(n))
+				switch {
+				case err != nil:
+					leader = c.leader(topic)
+				case acknowledged[offset] != "":
+					c.t.Errorf("SAFETY: %s has acknowledged offset %d twice", topic, offset)
+				default:
+					acknowledged[offset] = fmt.Sprint(n)
+				}
+			}))
+		}
+		time.Sleep(time.Second + time.Duration(c.random.IntN(1000))*time.Millisecond)
+		repair := sicknesses["one link is cut"](c, a, b)
+		time.Sleep(4 * time.Second)
+		repair()
+		c.awaitWithin(20*time.Second, "the leaderships have returned", func() bool { return c.leader("a") == a && c.leader("b") == b })
+		time.Sleep(time.Second)
+		load.stop()
+		load.checkRecords()
+	})
+}
+
+func TestTheLongestLogSucceedsAnUnfitLeader(t *testing.T) {
+	for _, longest := range []int32{2, 3} {
+		simulate(t, 1, func(c *cluster) {
+			c.launchForStalls()
+			topic := stallTopics[0]
+			defer c.net.hold(func(p packet) bool { return p.from == 1 && p.to != longest && p.key == kmsg.Fetch && p.response })()
+			c.must(errorOf(c.produce(1, topic, acksOne, "one follower has this")))
+			c.await("it has the record", func() bool { return c.replica(longest, topic).Log().EndOffset() == 1 })
+			defer c.cutBrokerPort(1)()
+			if leader := c.leader(topic); leader != longest {
+				c.t.Errorf("broker %d leads, want %d", leader, longest)
+			}
+		})
+	}
+}
+
+// Consecutive seeds go through the sicknesses of the first node. The second has the same one, or any.
+func TestTwoSickNodesOfFiveDoNotStopTheCluster(t *testing.T) {
+	names := slices.Sorted(maps.Keys(sicknesses))
+	plan := seeds.Plan{Default: 1, CI: 6, Long: 4 * uint64(len(names))}
+	simulateSeeds(t, plan, seeds.Bounds{metWait: seeds.AtLeast(0.8)}, func(c *cluster) {
+		c.voters, c.patience = 5, 30*time.Second
+		c.launch(5, "log.flush.interval.messages=1", "replica.lag.time.max.ms",
+			"offsets.topic.replication.factor=5", "transaction.state.log.replication.factor=5")
+		c.heal()
+		for i, replicas := range [][]int32{{1, 2, 3, 4, 5}, {2, 4, 5}, {3, 1, 4}} {
+			c.must(c.create(stallTopics[i], replicas))
+		}
+		c.createCoordinators()
+		c.heal()
+		load := c.startKafkaLoad()
+		defer load.stop()
+		time.Sleep(time.Second + time.Duration(c.random.IntN(1000))*time.Millisecond)
+		first := names[c.net.seed%uint64(len(names))]
+		second := []string{first, names[c.random.IntN(len(names))]}[c.random.IntN(2)]
+		c.t.Logf("with controller %d, node 1: %s; node 2: %s", c.controller(), first, second)
+		repairs := []func(){sicknesses[first](c, 1, 5), sicknesses[second](c, 2, 3)}
+		time.Sleep(15 * time.Second)
+		for _, repair := range repairs {
+			repair()
+		}
+		load.finish(2 * stallMax)
+	})
+}
