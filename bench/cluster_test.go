@@ -35,7 +35,7 @@ type cluster struct {
 	bin, dir  string
 	port      int    // of controller 0. Broker 0 listens 10 above it
 	nodes     []node // node i has the id i
-	processes [3]*exec.Cmd
+	processes [5]*exec.Cmd
 
 	beforeLaunch func(id int, process *exec.Cmd) // may be nil
 }
@@ -68,7 +68,7 @@ func newClusterAt(b *testing.B, name string, size, port int) *cluster {
 	} else if c.bin == "" {
 		b.Skip("KAFKA_BIN is not set")
 	}
-	b.Cleanup(func() { c.kill(0, 1, 2) })
+	b.Cleanup(func() { c.kill(0, 1, 2, 3, 4) })
 	c.format()
 	return c
 }
@@ -186,8 +186,11 @@ func (c *cluster) createUnwritten(topic string, partitions, first int32, configs
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 	}
 	for p := range partitions {
-		n := first + p
-		t.ReplicaAssignment = append(t.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{n % size, (n + 1) % size, (n + 2) % size}[:size]})
+		var replicas []int32
+		for i := range size {
+			replicas = append(replicas, (first+p+i)%size)
+		}
+		t.ReplicaAssignment = append(t.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: replicas})
 	}
 	resp, err := (&kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{t}}).RequestWith(c.b.Context(), c.nodes[0])
 	c.must(err)

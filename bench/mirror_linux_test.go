@@ -41,7 +41,7 @@ func startMirrorPair(b *testing.B, command func(*mirrorPair) *exec.Cmd) *mirrorP
 	p.source.create("t", mirrorPartitions, 0, "max.message.bytes=2000000")
 	process := command(p)
 	p.source.must(process.Start())
-	p.copier = &cluster{b: b, nodes: []node{{pid: process.Process.Pid}}, processes: [3]*exec.Cmd{process}}
+	p.copier = &cluster{b: b, nodes: []node{{pid: process.Process.Pid}}, processes: [5]*exec.Cmd{process}}
 	b.Cleanup(func() { p.copier.kill(0) })
 	p.awaitCopy("t")
 	return p

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -25,15 +26,15 @@ type sickCluster struct {
 	*cluster
 	*rig.Rig
 	disks               []rig.Disk
-	active, sick, other int // the active controller, the node with the fault, and the third one
+	active, sick, other int // the active controller, the node with the fault, and the next one
 	writers             map[string]*rig.History
 }
 
 // measureSickRow runs in a sandbox. It reports that it is ready, waits for the order to begin, and then reports the cells of its row.
 func measureSickRow(b *testing.B, broker string, fault nodeFault) {
-	c := startSickCluster(b, broker)
+	c := startSickCluster(b, broker, cmp.Or(fault.nodes, 3))
 	c.assignRoles()
-	partitions := 3
+	partitions := len(c.nodes)
 	if fault.leadsNothing {
 		partitions = 2
 	}
@@ -41,6 +42,7 @@ func measureSickRow(b *testing.B, broker string, fault nodeFault) {
 		c.create(topic, int32(partitions), int32(c.sick+1))
 	}
 	c.startWriters(partitions)
+	c.startCoordinatorClients(partitions)
 	c.awaitWrites()
 
 	c.Send("ready")
@@ -77,22 +79,29 @@ func (c *sickCluster) gapsDuring(fault nodeFault, duration time.Duration) (cells
 	return cells
 }
 
-func startSickCluster(b *testing.B, broker string) *sickCluster {
+func startSickCluster(b *testing.B, broker string, size int) *sickCluster {
 	c := &sickCluster{Rig: rig.Enter(b)}
-	c.cluster = newCluster(b, broker, 3)
+	c.cluster = newCluster(b, broker, size)
 	var logs []*os.File
+	var ids []int
+	settings := fmt.Sprintf(`log.flush.interval.messages=1
+offsets.topic.num.partitions=%[1]d
+transaction.state.log.num.partitions=%[1]d
+transaction.state.log.replication.factor=%[1]d
+`, size)
 	for id := range c.nodes {
 		c.disks = append(c.disks, c.MountDisk(filepath.Join(c.dir, fmt.Sprint(id)), 2<<30))
 		properties, err := os.ReadFile(c.properties(id))
 		c.must(err)
-		c.must(os.WriteFile(c.properties(id), append(properties, "log.flush.interval.messages=1\n"...), 0o600))
+		c.must(os.WriteFile(c.properties(id), append(properties, settings...), 0o600))
+		ids = append(ids, id)
 		logs = append(logs, c.CreateLog(fmt.Sprint("node-", id)))
 	}
 	c.beforeLaunch = func(id int, process *exec.Cmd) {
 		process.Stdout, process.Stderr = logs[id], guardtest.Output(b, logs[id])
 		process.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Gid: groupOf(id)}}
 	}
-	c.start(0, 1, 2)
+	c.start(ids...)
 	return c
 }
 
@@ -101,7 +110,7 @@ func groupOf(id int) uint32 { return uint32(5000 + id) }
 
 func (c *sickCluster) assignRoles() {
 	c.active = c.controller()
-	c.sick, c.other = (c.active+1)%3, (c.active+2)%3
+	c.sick, c.other = (c.active+1)%len(c.nodes), (c.active+2)%len(c.nodes)
 }
 
 type partitionMetadata = kmsg.MetadataResponseTopicPartition

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 // A nodeFault is a row of BenchmarkSickNode.
 type nodeFault struct {
 	name, title  string
+	nodes        int // 0: three
 	leadsNothing bool
 	healthy      bool // no guard may fire
 	// hold causes the fault, which lasts at least until the context ends. It fails the row if the fault did not take effect.
@@ -37,8 +39,23 @@ var nodeFaults = []nodeFault{
 	{name: "pauses", title: "It stops for 2.6 s again and again", hold: (*sickCluster).pauseRepeatedly},
 	{name: "broker-port", title: "Its peers cannot reach its broker port", hold: (*sickCluster).blockBrokerPort},
 	{name: "clock", title: "Its clock is 90 minutes behind", hold: (*sickCluster).setClockBack},
+	{name: "two-fsync-3s", title: "Two of five: an fsync takes 3 s", hold: onTwoNodes(delayFsync(3 * time.Second)), nodes: 5},
+	{name: "two-frozen", title: "Two of five: the file system is frozen", hold: onTwoNodes((*sickCluster).freezeDisk), nodes: 5},
+	{name: "two-ports", title: "Two of five: peers cannot reach the broker port", hold: (*sickCluster).blockTwoBrokerPorts, nodes: 5},
 	{name: "restart", title: "Each node restarts in turn", hold: (*sickCluster).restartEach, healthy: true},
 	{name: "none", title: "No fault", hold: func(*sickCluster, context.Context) {}, healthy: true},
+}
+
+// onTwoNodes gives the next node the same fault.
+func onTwoNodes(hold func(*sickCluster, context.Context)) func(*sickCluster, context.Context) {
+	return func(c *sickCluster, ctx context.Context) {
+		second := *c
+		second.sick = c.other
+		var held sync.WaitGroup
+		defer held.Wait()
+		held.Go(func() { hold(&second, ctx) })
+		hold(c, ctx)
+	}
 }
 
 func (c *sickCluster) confirmDown(id int) {
@@ -126,6 +143,18 @@ func (c *sickCluster) cutControllerLink(ctx context.Context) { c.cutLink(ctx, c.
 
 func (c *sickCluster) blockBrokerPort(ctx context.Context) {
 	c.drop(ctx, packets(c.active, c.brokerPort(c.sick)), packets(c.other, c.brokerPort(c.sick)))
+}
+
+func (c *sickCluster) blockTwoBrokerPorts(ctx context.Context) {
+	var matches []string
+	for id := range c.nodes {
+		for _, sick := range []int{c.sick, c.other} {
+			if id != sick {
+				matches = append(matches, packets(id, c.brokerPort(sick)))
+			}
+		}
+	}
+	c.drop(ctx, matches...)
 }
 
 // silence needs the firewall too, because the kernel accepts connections and data for a stopped process.

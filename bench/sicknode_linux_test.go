@@ -45,7 +45,7 @@ func BenchmarkSickNode(b *testing.B) {
 				b.Skip("KAFKA_BIN is not set")
 			}
 			for b.Loop() {
-				fmt.Printf("\n| Fault of one node | %s |\n|---|---|---|---|\n", strings.Join(writerNames, " | "))
+				fmt.Printf("\n| Fault | %s |\n|---|%s\n", strings.Join(writerNames, " | "), strings.Repeat("---|", len(writerNames)))
 				for group := range slices.Chunk(faults, max(*sickParallel, 1)) {
 					printSickRows(b, broker, group)
 				}
