@@ -94,6 +94,8 @@ type Server struct {
 	admission
 	sweeping bool
 	closed   bool
+
+	signing sync.Map // by listener: see signingTurns
 }
 
 // NewServer returns a server for a table of APIs. It logs client errors to log, at a limited rate.

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// handshakeTimeout bounds a whole TLS handshake, however slowly the client sends it.
+	// handshakeTimeout bounds a TLS handshake, however slowly the client sends it. It starts again after an RSA signature.
 	handshakeTimeout = 10 * time.Second
 	// lingerTimeout and lingerBytes bound what is discarded after a failed handshake.
 	lingerTimeout = time.Second
@@ -57,9 +57,12 @@ func (c *Conn) secure(config *tlsconfig.Config) (ok bool) {
 }
 
 func (c *Conn) handshake(config *tlsconfig.Config) error {
-	ctx, cancel := context.WithTimeout(c.ctx, handshakeTimeout)
+	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
+	timeout := time.AfterFunc(handshakeTimeout, cancel)
+	defer timeout.Stop()
 	settings, principal := config.Server().Clone(), auth.Anonymous
+	settings.Certificates = c.queueSignatures(settings.Certificates, timeout)
 	// The name is mapped during the handshake, so that a client without one gets an alert. With SASL, the login names the user.
 	settings.VerifyConnection = func(s tls.ConnectionState) (err error) {
 		if len(s.PeerCertificates) > 0 && c.session == nil {
@@ -72,7 +75,7 @@ func (c *Conn) handshake(config *tlsconfig.Config) error {
 		_, err := io.WriteString(c.nc, plaintextAlert)
 		return errors.Join(errors.New("the client sent plaintext to a TLS listener: check its security.protocol"), err)
 	}
-	if errors.Is(err, context.DeadlineExceeded) {
+	if errors.Is(err, context.Canceled) {
 		return fmt.Errorf("the client did not finish the handshake within %v", handshakeTimeout)
 	}
 	if err != nil {

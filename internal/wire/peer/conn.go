@@ -2,12 +2,14 @@ package peer
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"time"
 
@@ -39,6 +41,7 @@ type Dialer struct {
 	// Silence is how long an expected response may bring no byte before its connection counts as dead; 0: defaultSilence.
 	Silence time.Duration
 	// ConnectTimeout bounds dialling, version negotiation and the login together; 0: two and a half times Silence.
+	// It doubles for a node that accepts connections and is too slow with the rest.
 	ConnectTimeout time.Duration
 	// Image, if not nil, gives the metadata.version that limits the versions of requests between brokers.
 	Image func() *metadata.Image
@@ -77,19 +80,24 @@ func (d *Dialer) Connect(ctx context.Context, address string) (*Conn, error) {
 // ConnectTo dials a node, negotiates versions and logs in.
 func (d *Dialer) ConnectTo(ctx context.Context, to Target) (*Conn, error) {
 	address := to.Address
-	ctx, cancel := context.WithTimeout(ctx, d.SetupTimeout())
+	setup, began := requestKind{address, setupKey}, time.Now()
+	ctx, cancel := context.WithTimeoutCause(ctx, d.slow.limit(setup, d.SetupTimeout()), os.ErrDeadlineExceeded)
 	defer cancel()
+	dialing, endDial := context.WithTimeout(ctx, d.SetupTimeout())
+	defer endDial()
 	dial := d.Dial
 	if dial == nil {
 		dial = d.netDialer().DialContext
 	}
-	conn, err := dial(ctx, "tcp", address)
+	conn, err := dial(dialing, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
 	c := &Conn{address: address, conn: conn, image: d.Image, mechanism: d.SASL, format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(d.ClientID))}
 	c.timeout, c.slow = d.Timeout(), &d.slow
-	if err := c.open(ctx, d, to.Node); err != nil {
+	err = c.open(ctx, d, to.Node)
+	d.slow.note(setup, cmp.Or(context.Cause(ctx), err), time.Since(began) < d.SetupTimeout()/2)
+	if err != nil {
 		c.Close()
 		if d.Refused != nil && (d.TLS != nil || d.SASL != nil) && ctx.Err() != context.Canceled && !errors.Is(err, ErrWrongNode) {
 			d.Refused(address, err)

@@ -66,6 +66,9 @@ type slowPeers struct {
 	doublings map[requestKind]int
 }
 
+// setupKey stands for the TLS handshake and the login of a new connection.
+const setupKey = -1
+
 type requestKind struct {
 	address string
 	key     int16

@@ -63,6 +63,25 @@ func TestConnectTimeout(t *testing.T) {
 	})
 }
 
+func TestANodeThatIsSlowToAcceptGetsMoreTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := Dialer{Silence: time.Minute, ConnectTimeout: time.Second, Dial: func(context.Context, string, string) (net.Conn, error) {
+			near, far := net.Pipe()
+			time.AfterFunc(3*time.Second, func() { serveAsBroker(far, 0, 0) })
+			return near, nil
+		}}
+		for attempt, succeeds := range []bool{false, false, true, true} {
+			conn, err := d.Connect(t.Context(), "a")
+			if (err == nil) != succeeds {
+				t.Fatalf("attempt %d: %v", attempt, err)
+			}
+			if err == nil {
+				conn.Close()
+			}
+		}
+	})
+}
+
 func TestOldFetchHasNoNewerTags(t *testing.T) {
 	encode := func(tagged bool) string {
 		req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
