@@ -43,7 +43,7 @@ func (f *fetcher) replaceImpossibleEpoch(ctx context.Context, item *fetchItem, l
 		}
 	}
 	return true, p.asFollower(item.sent, func(log *storage.Log) error {
-		if err := log.SetFsyncMark(false); err != nil {
+		if err := log.StopVouching(); err != nil {
 			return err
 		}
 		guard.LogCorrupt.Warn(p.m.o.Log, "a batch has a leader epoch that the partition never had, and is copied again from the leader",

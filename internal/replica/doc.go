@@ -24,7 +24,7 @@
 //	I16 a log is described to the controller only while it follows no leader, so that it does not change before the answer counts
 //	I17 a leader's high watermark, a follower's fetch offset and the end described in an election never pass the log's SafeEnd
 //	I18 a log with the fsync mark has on disk every record that it acknowledged since it was last in sync, and all before those,
-//	    unless it is in doubt
+//	    unless it is in doubt; a log with the cache mark has them too, though perhaps only in the page cache
 //	I19 once DeleteRecords is acknowledged, no replica leads with those records
 //	I20 a batch with a leader epoch that the partition never had is truncated only if the leader has deleted it or has a sound one
 //	I21 a replica whose log is damaged is in the LOST directory while the ISR has another member

@@ -103,7 +103,7 @@ func (p *Partition) describeLog(directories map[string]kmeta.UUID) (logelection.
 	}
 	start := s.log.StartOffset()
 	log := logelection.Describe(start, max(p.HighWatermark(), start), s.log.EndOffset(), epochs)
-	log.Lost, log.Fsynced = s.duties.marked, s.log.FsyncMarked()
+	log.Lost, log.Fsynced, log.Idle = s.duties.marked, vouches(s.log), s.log.IdleMarked()
 	log.InDoubt, log.Unused = s.log.InDoubt(), p.unused.Load() && log.End == 0
 	_, impossibleEpoch := impossibleEpochStart(s.log, s.leaderEpoch)
 	log.Damaged = impossibleEpoch || !s.log.Whole()

@@ -92,13 +92,13 @@ func (p *Partition) examine(s *state, log *storage.Log) openedLog {
 		shorter:     s.log != nil && log.EndOffset() < s.log.EndOffset(),
 		usedInEpoch: s.usedIn == s.meta.LeaderEpoch,
 		lostOnDisk:  loss == logdir.LostFlushed || loss == logdir.LostLog || (impossibleEpoch && len(s.meta.Replicas) > 1),
-		recreated:   s.log == nil && empty && loss == logdir.NoLoss && !log.FsyncMarked() && !p.m.directoryOnline(s.meta),
+		recreated:   s.log == nil && empty && loss == logdir.NoLoss && !vouches(log) && !p.m.directoryOnline(s.meta),
 	}
 }
 
-// keepsFsyncMark reports whether a log that was just opened may keep the mark. keeps I18
-func (p *Partition) keepsFsyncMark(s *state, log *storage.Log) bool {
-	return log.Durable() && p.m.o.Logs.Loss(p.tp).Kind == logdir.NoLoss && len(p.examine(s, log).events()) == 0
+// mayVouch reports whether a log that was just opened may keep its marks. keeps I18
+func (p *Partition) mayVouch(s *state, log *storage.Log) bool {
+	return p.m.o.Logs.Loss(p.tp).Kind == logdir.NoLoss && len(p.examine(s, log).events()) == 0
 }
 
 // storeLossMark sets or removes the mark by which a start knows that log, which may be nil, lost records.
@@ -127,7 +127,7 @@ func (p *Partition) emptyLeftOver(s *state, log *storage.Log) error {
 		guard.CopyAgain.Info(p.m.o.Log,
 			"copying a compacted partition again: it was assigned to this broker anew, and the old log may lack tombstones",
 			"partition", p.tp.String(), "end", end)
-		if err := log.SetFsyncMark(false); err != nil {
+		if err := log.StopVouching(); err != nil {
 			return err
 		}
 		p.highWatermark.Store(0)

@@ -265,7 +265,9 @@ func (p *Partition) resign(s *state) {
 // takeLog makes the partition serve from log, and clamps the high watermark to that log's range.
 func (p *Partition) takeLog(s *state, log *storage.Log) error {
 	var err error
-	if !p.keepsFsyncMark(s, log) {
+	if !p.mayVouch(s, log) {
+		err = log.StopVouching()
+	} else if !log.Durable() {
 		err = log.SetFsyncMark(false)
 	}
 	if err == nil {

@@ -159,6 +159,9 @@ func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (AppendInfo, 
 			}, nil
 		}
 	}
+	if err := l.endIdle(true); err != nil {
+		return AppendInfo{}, err
+	}
 	pos := l.active.seg.size.Load()
 	if err := l.write(b, pos); err != nil {
 		return AppendInfo{}, err
@@ -202,6 +205,7 @@ func (l *Log) write(b []byte, pos int64) error {
 	}
 	n, err := l.active.file.WriteAt(b, pos)
 	if err == nil && n == len(b) {
+		l.noteZeros(b, pos)
 		l.startWriteback(pos, pos+int64(n))
 		return nil
 	}

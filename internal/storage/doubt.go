@@ -31,7 +31,11 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
 		return nil
 	}
 	if wasFsynced := next < op.recoveryPoint; !wasFsynced {
-		if unfinished, err := unfinishedBatch(f, pos, size); unfinished || err != nil {
+		hasZeros, err := op.mayHaveZeros(next)
+		if err != nil {
+			return err
+		}
+		if unfinished, err := unfinishedBatch(f, pos, size, hasZeros); unfinished || err != nil {
 			return err
 		}
 	}
@@ -51,7 +55,8 @@ func (op *loader) settleDoubt() error {
 }
 
 // unfinishedBatch reports whether the disk lacks a part of the invalid batch at pos: the file ends within it, or a sector is blank.
-func unfinishedBatch(f io.ReaderAt, pos, size int64) (bool, error) {
+// If it may have zeros of its own, a blank sector shows nothing.
+func unfinishedBatch(f io.ReaderAt, pos, size int64, hasZeros bool) (bool, error) {
 	if size-pos < record.HeaderSize {
 		return true, nil
 	}
@@ -67,7 +72,7 @@ func unfinishedBatch(f io.ReaderAt, pos, size int64) (bool, error) {
 	if err := logfile.ReadFull(f, data, pos); err != nil {
 		return false, err
 	}
-	lacksBytes := length > size-pos || logfile.HasBlankSector(data, pos, length)
+	lacksBytes := length > size-pos || (!hasZeros && logfile.HasBlankSector(data, pos, length))
 	return lacksBytes && !beginsWithWholeBatch(data), nil
 }
 

@@ -51,6 +51,7 @@ func (l *Log) sync(all bool) error {
 	segs, end, cuts := l.list(), l.EndOffset(), l.truncations.Load()
 	renamed, marks := l.renamesUnsynced, l.rollMarks
 	newFiles, snapshots := !l.active.nameSynced || renamed, l.producers.Snapshots()
+	zeroWrites := l.zeros.written
 	l.renamesUnsynced = false
 	if all {
 		l.durable.beginFlush()
@@ -103,6 +104,9 @@ func (l *Log) sync(all bool) error {
 		if err := l.dir.Sync(); err != nil {
 			return l.syncError(err, renamed)
 		}
+	}
+	if err := l.zeros.cover(l.dir, max(end, synced), zeroWrites, all); err != nil {
+		return l.fail(err)
 	}
 
 	l.mu.Lock()

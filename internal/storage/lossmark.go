@@ -23,12 +23,25 @@ func (l *Log) LostFlushed() bool { return l.lostFlushed }
 // LossMarked returns what SetLossMark last stored, also in an earlier run.
 func (l *Log) LossMarked() bool { return l.lossMarked.Load() }
 
-// SetLossMark durably records that the log lost committed records, or that this no longer matters. A loss ends the fsync mark.
+// SetLossMark durably records that the log lost committed records, or that this no longer matters. A loss implies StopVouching.
 func (l *Log) SetLossMark(marked bool) error {
 	if err := l.setMark(lossMarkName, &l.lossMarked, marked); err != nil || !marked {
 		return err
 	}
-	return l.SetFsyncMark(false)
+	return l.StopVouching()
+}
+
+// StopVouching removes every mark which says that the log has all records that it acknowledged.
+func (l *Log) StopVouching() error {
+	if err := l.SetFsyncMark(false); err != nil || (!l.CacheMarked() && !l.IdleMarked()) {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil {
+		return err
+	}
+	return l.dropUnflushedMarks()
 }
 
 // FsyncMarked returns what SetFsyncMark last stored, also in an earlier run.

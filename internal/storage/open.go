@@ -44,7 +44,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	op := &loader{
 		Log: l, clean: o.Clean && !o.Metadata, logStart: max(o.LogStart, 0), recoveryPoint: o.RecoveryPoint,
 		wantID: o.TopicID, idRead: o.TopicIDRead, recoverySlots: o.RecoverySlots,
-		expected: o.Expected,
+		expected: o.Expected, afterFailure: o.AfterFailure,
 	}
 	if o.Metadata {
 		op.recoveryPoint = 0
@@ -107,6 +107,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 type loader struct {
 	*Log
 	clean         bool
+	afterFailure  bool
 	logStart      Offset
 	recoveryPoint Offset
 	wantID        kmeta.UUID
@@ -131,14 +132,16 @@ type loader struct {
 // A listing is the files of a partition's directory.
 type listing struct {
 	logfile.Inventory
-	segments  []listedSegment // ascending
-	snapshots []Offset        // ascending
-	windows   []Offset
-	leftovers []string // .deleted, .cleaned, .swap
-	orphans   []string // index files without their .log
-	epochs    bool
-	meta      bool
-	failed    bool // the failure mark exists
+	segments   []listedSegment // ascending
+	snapshots  []Offset        // ascending
+	windows    []Offset
+	leftovers  []string // .deleted, .cleaned, .swap
+	orphans    []string // index files without their .log
+	cacheMarks []string
+	epochs     bool
+	meta       bool
+	syncedEnd  bool
+	failed     bool // the failure mark exists
 }
 
 type listedSegment struct {
@@ -165,6 +168,9 @@ func (op *loader) run() error {
 		return err
 	}
 	if err := op.checkTopicID(); err != nil {
+		return err
+	}
+	if err := op.loadCacheMark(); err != nil {
 		return err
 	}
 	if err := op.applyPlan(); err != nil {
@@ -251,7 +257,12 @@ func (op *loader) listDir() error {
 			op.fsyncMarked.Store(true)
 		case name == doubtMarkName:
 			op.doubtMarked.Store(true)
-		case name == syncedEndName: // it is no leftover
+		case name == idleMarkName:
+			op.idle.marked.Store(true)
+		case strings.HasPrefix(name, cacheMarkPrefix):
+			op.files.cacheMarks = append(op.files.cacheMarks, name)
+		case name == syncedEndName:
+			op.files.syncedEnd = true
 		case name == filterMarkName:
 			if err := op.filter.load(); err != nil {
 				return err

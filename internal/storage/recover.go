@@ -64,6 +64,9 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 		}
 		expect = b.Last + 1
 		batches++
+		if unflushed && b.Last >= op.recoveryPoint {
+			op.noteZeros(e, pos)
+		}
 		builder.Add(b.Pos, b.Size, b.Last, e.MaxTimestamp())
 		// The entries for unflushed batches may be missing or outdated. Assigning drops all later entries, which is
 		// right only here, where all later segments are read too. An epoch that falls would drop those of flushed batches as well, so
@@ -103,6 +106,9 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 	if torn {
 		corrupt := &CorruptError{op.partition, s.FileName(), valid, expect - 1, fault}
 		op.event(EventRecover, expect, "%v: %d bytes cut", corrupt, size-valid)
+		if err := op.distrustCache(f, valid, size); err != nil {
+			return err
+		}
 		if !follows {
 			if err := op.noteCut(f, valid, size, expect); err != nil {
 				return err

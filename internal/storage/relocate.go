@@ -21,12 +21,13 @@ type LogDir struct {
 	Journal     *journal.Journal
 }
 
-// Files lists the files that a copy of the log needs. It leaves out deleted segments, and the marks of rolls, journal and fsync.
+// Files lists the files that a copy of the log needs. It leaves out deleted segments, and the marks that hold only for this directory.
 func (r Rewrite) Files() (names []string, _ error) {
 	entries, err := r.log.dir.FS.ReadDir(r.log.Dir())
 	for _, e := range entries {
 		name := e.Name()
-		isMark := strings.Contains(name, rollMarkInfix) || journal.ParseMark(name) != 0 || name == fsyncMarkName
+		isMark := strings.Contains(name, rollMarkInfix) || journal.ParseMark(name) != 0 || name == fsyncMarkName ||
+			name == idleMarkName || strings.HasPrefix(name, cacheMarkPrefix)
 		if !e.IsDir() && !strings.HasSuffix(name, logfile.DeletedSuffix) && !isMark {
 			names = append(names, name)
 		}
@@ -110,6 +111,8 @@ func (l *Log) switchDir(to Relocation) error {
 	l.dir.SetName(to.Dir)
 	l.durable.forget(l.journal()) // the copy has no mark
 	l.fsyncMarked.Store(false)
+	l.cacheMark.Store(nil)
+	l.idle.marked.Store(false)
 	l.placement.Store(&to.LogDir)
 	active := segs[len(segs)-1]
 	f, err := active.Acquire()

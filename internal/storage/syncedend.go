@@ -14,6 +14,7 @@ import (
 
 // syncedEndName is a file of the metadata log with the offset at which its last fsync ended: an int64 and its CRC-32, big-endian.
 // Nothing from there on was acknowledged. Kafka and older releases would not keep it current, so it has a name that they remove.
+// For the file of that name in other logs, see zeroWrites.
 const (
 	syncedEndName  = "09223372036854775807.synced-end" + logfile.CleanedSuffix
 	syncedEndBytes = 12
@@ -59,12 +60,16 @@ func (s *SyncedEnd) store(end Offset) error {
 			return err
 		}
 	}
+	return writeSyncedEnd(s.file, end)
+}
+
+func writeSyncedEnd(f vfs.File, end Offset) error {
 	content := binary.BigEndian.AppendUint64(nil, uint64(end))
 	content = binary.BigEndian.AppendUint32(content, crc32.ChecksumIEEE(content))
-	if _, err := s.file.WriteAt(content, 0); err != nil {
+	if _, err := f.WriteAt(content, 0); err != nil {
 		return err
 	}
-	return vfs.SyncData(s.file)
+	return vfs.SyncData(f)
 }
 
 // Close releases the file.

@@ -48,6 +48,7 @@ type node struct {
 	entries map[string]*node // visible
 	durable map[string]*node // what survives a crash
 	ops     []*nameOp        // those of Mem.nameOps that touch this directory
+	cacheID string           // empty until it is asked for
 
 	// These are set for a file.
 	visible      pages

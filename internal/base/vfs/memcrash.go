@@ -1,9 +1,11 @@
 package vfs
 
 import (
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 )
 
 // AfterCrash cuts the power, and returns the file system that the next start finds. Synced bytes and names survive.
@@ -207,4 +209,21 @@ func (c *crash) loseData(disk *pages, op fileOp) {
 		}
 		disk.apply(fileOp{from, garbage})
 	}
+}
+
+// cacheIDs numbers the directories of all Mems.
+var cacheIDs atomic.Uint64
+
+// CacheID differs for each outcome of a power cut, and for a directory that was created again.
+func (m *Mem) CacheID(dir string) (string, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	n, err := m.walk(split(dir))
+	if err != nil {
+		return "", pathError("stat", dir, err)
+	}
+	if n.cacheID == "" {
+		n.cacheID = fmt.Sprintf("%016x", cacheIDs.Add(1))
+	}
+	return n.cacheID, nil
 }

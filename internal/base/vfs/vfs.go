@@ -31,6 +31,9 @@ type FS interface {
 	Lock(name string) (io.Closer, error)
 	// Usage returns the size and free space of the volume that holds name.
 	Usage(name string) (Usage, error)
+	// CacheID names the page cache behind a directory. If two calls return the same id, no unsynced write between them was discarded
+	// by a reboot or an unmount, and the directory was not replaced by a copy. It is "" where the system cannot tell.
+	CacheID(dir string) (string, error)
 }
 
 // Usage is the size of a volume and the free space that this process may use, in bytes.

@@ -138,8 +138,7 @@ func electionLosses(img *metadata.Image, recs []kmeta.Record) (losses []metadata
 		case u.Epoch > epoch && u.PossibleFrom >= 0:
 			loss = electionLoss(t, r.PartitionID, metadata.UncleanElectionIn(u.Epoch))
 			loss.From = u.PossibleFrom
-			loss.Detail = "; every replica crashed without fsync or with a damaged last write; " +
-				"without fsync, nothing is lost if only the processes were killed, which a broker cannot tell from a power cut"
+			loss.Detail = "; every replica may have lost writes that were not fsynced, or has a damaged last write"
 		default:
 			continue
 		}

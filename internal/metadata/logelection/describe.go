@@ -93,7 +93,7 @@ func (e *Election) describeReplica(r Replica) string {
 	}
 	switch {
 	case r.intactMember():
-		facts = append(facts, "was in sync, and has fsynced what it acknowledged")
+		facts = append(facts, "was in sync, and still has what it acknowledged")
 	case r.witness() && r.Log.Unused:
 		facts = append(facts, "was in sync, and stopped before its log could take a record")
 	case r.witness():

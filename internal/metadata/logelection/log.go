@@ -25,7 +25,10 @@ type Log struct {
 	// Damaged means that it cannot serve all records between its start and its end.
 	Damaged bool `json:"damaged,omitempty"`
 	// Fsynced means that it has fsynced every record that it acknowledged, and has found no loss since it was last in sync.
+	// A page cache that has survived counts as an fsync.
 	Fsynced bool `json:"fsynced,omitempty"`
+	// Idle means that it has flushed every record that it acknowledged as a leader, and has found no loss since it was last in sync.
+	Idle bool `json:"idle,omitempty"`
 	// InDoubt means that it has cut a last write which it may have acknowledged, and has not been in sync since.
 	InDoubt bool `json:"inDoubt,omitempty"`
 	// Unused means that its broker stopped before the log could take a record, as far as the broker's files show.

@@ -1,18 +1,24 @@
 package journal
 
 import (
+	"bytes"
 	"encoding/binary"
 	"hash/crc32"
+	"math"
+	"slices"
 )
 
 // A file is a sequence of groups, each padded with zeros to a multiple of sectorBytes. Numbers are big-endian.
 //
 //	group  crc:4 salt:8 number:8 length:4, then length bytes of entries; the CRC-32C covers all that follows it
 //	entry  token:8 from:8 end:8 partition:4 topicLength:2 batchesLength:4 topic batches
+//
+// If a group has a sector of zeros, the last two bytes of its padding hold its blankTally. Older releases ignore them.
 const (
 	sectorBytes      = 512
 	groupHeaderBytes = 24
 	entryHeaderBytes = 34
+	tallyBytes       = 2
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -65,7 +71,34 @@ func sealGroup(b []byte, salt, number uint64) []byte {
 	binary.BigEndian.PutUint64(b[12:], number)
 	binary.BigEndian.PutUint32(b[20:], uint32(len(b)-groupHeaderBytes))
 	binary.BigEndian.PutUint32(b, crc32.Checksum(b[4:], castagnoli))
-	return append(b, make([]byte, padded(len(b))-len(b))...)
+	padding := padded(len(b)) - len(b)
+	b = append(b, make([]byte, padding)...)
+	if padding >= tallyBytes {
+		binary.BigEndian.PutUint16(b[len(b)-tallyBytes:], blankTally(b))
+	}
+	return b
+}
+
+// blankTally counts the sectors of a padded group that have only zeros, apart from the tally itself.
+func blankTally(group []byte) (n uint16) {
+	var blank [sectorBytes]byte
+	for sector := range slices.Chunk(group[:len(group)-tallyBytes], sectorBytes) {
+		if n < math.MaxUint16 && bytes.Equal(sector, blank[:len(sector)]) {
+			n++
+		}
+	}
+	return n
+}
+
+// lacksSector reports whether the group of that size at the start of b has more blank sectors than it was written with, or is cut short.
+// A group without room for its tally cannot show the former.
+func lacksSector(b []byte, size int64) bool {
+	if size > int64(len(b)) || padded(int(size)) > len(b) {
+		return true
+	}
+	group := b[:padded(int(size))]
+	hasTally := len(group)-int(size) >= tallyBytes
+	return hasTally && blankTally(group) > binary.BigEndian.Uint16(group[len(group)-tallyBytes:])
 }
 
 // A groupHeader is the first groupHeaderBytes of a group.

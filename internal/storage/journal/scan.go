@@ -89,15 +89,14 @@ func (s *scanner) examineEnd(f io.ReaderAt, salt uint64, pos, size int64) error 
 	if err := logfile.ReadFull(f, rest, pos); err != nil {
 		return err
 	}
-	lacksBytes := h.size() > size-pos || logfile.HasBlankSector(rest, pos, h.size())
-	s.inDoubt = s.inDoubt || !lacksBytes || intactButForLength(rest)
+	s.inDoubt = s.inDoubt || !lacksSector(rest, h.size()) || intactButForLength(rest)
 	return nil
 }
 
 // intactButForLength reports whether the group at the start of b is intact with the length of its entries. It changes b.
 func intactButForLength(b []byte) bool {
 	end := groupHeaderBytes
-	for e, ok := firstEntry(b[end:]); ok && e.token != 0; e, ok = firstEntry(b[end:]) {
+	for e, ok := firstEntry(b[end:]); ok && e.token != 0 && e.partition.Topic != ""; e, ok = firstEntry(b[end:]) {
 		end += e.size()
 	}
 	binary.BigEndian.PutUint32(b[20:], uint32(end-groupHeaderBytes))

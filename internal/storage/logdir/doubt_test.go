@@ -11,20 +11,28 @@ import (
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
-// lastWrite covers several sectors.
-var lastWrite = strings.Repeat("v", 2000)
+// lastWrite covers several sectors. lastWriteWithZeros fills some with zeros, also its last one.
+var (
+	lastWrite          = strings.Repeat("v", 2000)
+	lastWriteWithZeros = lastWrite + strings.Repeat("\x00", 2000)
+)
 
 // inDoubtAfter edits the only copy of a log's last write, which begins at byte pos of the segment or of the journal.
-func inDoubtAfter(t *testing.T, inJournal bool, edit func(b []byte, pos int) []byte) (inDoubt bool) {
+func inDoubtAfter(t *testing.T, inJournal bool, edit func(b []byte, pos int) []byte) bool {
+	return inDoubtAfterWriting(t, lastWrite, inJournal, edit)
+}
+
+func inDoubtAfterWriting(t *testing.T, value string, inJournal bool, edit func(b []byte, pos int) []byte) (inDoubt bool) {
 	durable(t, func(t *testing.T, w *world, l *storage.Log) {
 		storagetest.Must(t, l.SetFsyncMark(true))
 		w.produce(l, "first")
 		name, pos := l.Dir()+"/00000000000000000000.log", int(l.Size())
-		w.produce(l, lastWrite)
+		w.produce(l, value)
 		if inJournal {
 			w.cutPower(l)
 			name, pos = w.journalFiles("/a")[0], 512
 		} else {
+			storagetest.Must(t, l.Flush())
 			w.manager.Abort()
 			storagetest.Must(t, w.fs.Remove(w.journalFiles("/a")[0]))
 		}
@@ -48,6 +56,33 @@ func TestADamagedLastWritePutsALogInDoubt(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestZerosInARecordHideNoDamage(t *testing.T) {
+	for _, inJournal := range []bool{false, true} {
+		for _, at := range []int{10, 22, 500, 3000} {
+			if !inDoubtAfterWriting(t, lastWriteWithZeros, inJournal, func(b []byte, pos int) []byte { b[pos+at] ^= 0x10; return b }) {
+				t.Errorf("in the journal %v: a wrong byte %d leaves no doubt", inJournal, at)
+			}
+		}
+	}
+}
+
+func TestATornWriteWithZerosLeavesNoDoubt(t *testing.T) {
+	durable(t, func(t *testing.T, w *world, l *storage.Log) {
+		storagetest.Must(t, l.SetFsyncMark(true))
+		w.produce(l, lastWriteWithZeros)
+		storagetest.Must(t, l.Flush())
+		w.produce(l, strings.ToUpper(lastWriteWithZeros))
+		w.manager.Abort()
+		for _, name := range []string{l.Dir() + "/00000000000000000000.log", w.journalFiles("/a")[0]} {
+			w.change(name, func(b []byte) []byte { clear(b[bytes.Index(b, []byte("VVVVVV"))/512*512+512:][:512]); return b })
+		}
+		if w.start().Log(l.Partition()).InDoubt() {
+			t.Error("the log is in doubt")
+		}
+		w.wantValues(l, lastWriteWithZeros)
+	})
 }
 
 func TestAnUnfinishedWriteLeavesNoDoubt(t *testing.T) {

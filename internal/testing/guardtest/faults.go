@@ -14,11 +14,12 @@ var (
 	Unresponsive = []guard.Guard{
 		guard.Fence, guard.Unfit, guard.Handover, guard.ControllerYield, guard.SelfDemotion, guard.ISRShrink, guard.DisconnectClients,
 	}
-	// Kill leaves all files intact. But without fsync, an election among killed replicas cannot tell it from a power cut.
+	// Kill leaves all files intact, and explains no loss. Writes that were in flight can be set aside.
 	// A replica that was assigned meanwhile is empty, and counts as incomplete.
-	Kill = with(Unresponsive, guard.LogIncomplete, guard.UncleanElection, guard.SetAside, guard.LossReport)
+	Kill = with(Unresponsive, guard.LogIncomplete, guard.SetAside)
 	// LostWrites is a power cut, or a disk that comes back empty or outdated. What is left is not corrupt.
-	LostWrites = with(Kill, guard.MetadataDamage, guard.HangingTransaction, guard.CopyAgain, guard.Stray, guard.StrayRemoval)
+	LostWrites = with(Kill, guard.UncleanElection, guard.LossReport,
+		guard.MetadataDamage, guard.HangingTransaction, guard.CopyAgain, guard.Stray, guard.StrayRemoval)
 	// DamagedFiles are files that were changed or removed behind a node's back.
 	DamagedFiles = with(LostWrites, guard.LogCorrupt, guard.LogOffline, guard.Uncleanable)
 	// Reassignment is no fault. But a broker keeps a removed replica as a stray until it is sure of the remaining ones.

@@ -44,11 +44,6 @@ var knownFailures = []knownFailure{
 		example: "memory-256m compressed-records", in: "memory-256m compressed-records",
 		findings: []string{"guard: uncleanable", "unfinished: compressed records are compacted"},
 	},
-	{
-		issue: 92, cause: "a kill counts as a power cut",
-		example: "fsync=false kill-all", in: "fsync=false kill-all",
-		findings: []string{"guard: unclean-election"}, effects: []string{"guard: set-aside", "guard: loss-report"},
-	},
 }
 
 func nameBeginsWith(prefixes []string) func(finding) bool {

@@ -45,7 +45,7 @@ var electionMutations = []mutation{
 	{"election: a loss is stored", "cluster/controller/write.go", "decide = c.withLosses(decide)", ""},
 	{"election: a lower min.insync.replicas shrinks the last ISR", "metadata/draft.go", "cleared.derivedLastISR(p)", "p.LastISR()"},
 	{"election: a missed DeleteRecords is remembered", "replica/deletion.go", "missed && offset > 0", "missed && false"},
-	{"election: only a durable log has the fsync mark", "replica/fsyncmark.go", " && s.log.Durable()", ""},
+	{"election: only a durable log has the fsync mark", "replica/fsyncmark.go", "if s.log.Durable() {", "if true {"},
 	{"election: a leader's loss is recorded at an old metadata.version", "metadata/elections.go",
 		"if len(replicas) < 2 {", "if len(replicas) < 2 || i.MetadataVersion() < DirectoriesLevel {"},
 	{"election: a smaller ISR commits only under the metadata's min.insync.replicas", "replica/isr.go",

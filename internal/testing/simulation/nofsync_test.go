@@ -1,0 +1,73 @@
+package simulation
+
+import (
+	"testing"
+	"time"
+
+	"github.com/quire-log/quire/internal/testing/guardtest"
+)
+
+func TestAKillWithoutFsyncIsNoLoss(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("x")
+		c.kill(A, B, C)
+		c.start(B, C)
+		c.awaitISR(B, B, C)
+		c.expect("x")
+		c.expectIncidents(0)
+	})
+}
+
+// loseUnflushed is a power cut of all brokers that keeps no unsynced write.
+func (c *cluster) loseUnflushed() {
+	guardtest.Expect(c.t, guardtest.LostWrites...)
+	for _, id := range []int32{A, B, C} {
+		c.hosts[id].fs = c.hosts[id].fs.Synced()
+	}
+	c.kill(A, B, C)
+}
+
+func TestAKillAfterAPowerCutHidesNoLoss(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("x")
+		for _, id := range []int32{A, B, C} {
+			c.must(c.hosts[id].fs.SyncDir("data/t-0")) // the cache marks reach the disks
+		}
+		c.loseUnflushed()
+		c.start(A, B)
+		c.awaitLeaderless()
+		c.kill(A, B)
+		c.heal()
+		c.expectIncidents(1)
+	})
+}
+
+func TestAFailedWritebackIsNoSurvivingCache(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("x")
+		c.kill(A, B, C)
+		for _, id := range []int32{A, B, C} {
+			c.damage(id, "t-0", ".log", func(b []byte) []byte { clear(b); return b })
+		}
+		c.heal()
+		c.expectIncidents(1)
+	})
+}
+
+func TestAPowerCutWithoutFsyncReportsOnlyUnflushedPartitions(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.create("empty", []int32{A, B, C}))
+		c.must(c.create("quiet", []int32{A, B, C}))
+		c.must(errorOf(c.produce(A, "quiet", plain, "x")))
+		time.Sleep(5*time.Minute + 15*time.Second)
+		if !c.replica(A, "t").Log().IdleMarked() {
+			t.Fatal("t is not idle before its write")
+		}
+		c.put("y")
+		c.loseUnflushed()
+		c.heal()
+		if loss := c.expectIncidents(1)[0]; loss.Topic != "t" {
+			t.Errorf("the loss is %+v", loss)
+		}
+	})
+}
