@@ -52,6 +52,7 @@ type disk struct {
 	records                set // their offsets rise with their numbers
 	highWatermark          int8
 	fsynced, inDoubt, lost bool
+	unused                 bool // it has no sign that the log ever took a record
 }
 
 func (d disk) end() int8 { return d.records.count() }
@@ -87,7 +88,7 @@ type world struct {
 	lossIsReal        bool // that of the last unclean election
 	unreported        set  // a rolled-back disk has made an election drop them unnoticed
 
-	writes, outages, faults int8 // so far
+	writes, outages, faults, shrinks int8 // so far
 }
 
 func firstWorld(b bound) world {
@@ -118,6 +119,9 @@ var moves = []move{
 	{"finds its last write damaged, as do all others that are down", (*search).damageAll},
 	{"gets an empty disk", (*search).empty},
 	{"is rolled back", (*search).rollBack},
+	{"is rolled back to before the log's creation", (*search).rollBackToUnused},
+	{"finds that it has not created its log", (*search).startUnused},
+	{"falls out of the ISR", (*search).shrink},
 	{"starts", (*search).start},
 	{"is elected", func(s *search, w *world, r int8) bool { return s.elect(w, r, soon) }},
 	{"is elected after the time limit", func(s *search, w *world, r int8) bool { return s.elect(w, r, afterLimit) }},
@@ -143,6 +147,7 @@ func (s *search) fetch(w *world, r int8) bool {
 	}
 	s.answerLate(w, r)
 	d, leaders := &w.disks[r], w.disks[w.leader].records
+	d.unused = false
 	if tail := d.records &^ leaders; tail != 0 {
 		s.checkTruncation(w, r, tail)
 		d.records &= leaders
@@ -279,6 +284,29 @@ func (s *search) rollBack(w *world, r int8) bool {
 	return differs && s.startAfterFault(w, r)
 }
 
+func (s *search) rollBackToUnused(w *world, r int8) bool {
+	w.disks[r], w.rolledBack = disk{lost: true, unused: true}, w.rolledBack.with(r)
+	return s.startAfterFault(w, r)
+}
+
+// startUnused is no fault: the first outage has interrupted the partition's creation.
+func (s *search) startUnused(w *world, r int8) bool {
+	interrupted := w.outages == 1 && w.acknowledged == 0 && w.disks[r].end() == 0 && w.snapshotOf != r
+	w.disks[r] = disk{lost: true, unused: true}
+	return interrupted && s.start(w, r)
+}
+
+// shrink removes a follower that runs. It stops at min.insync.replicas, below which the follower would stay eligible.
+func (s *search) shrink(w *world, r int8) bool {
+	if w.shrinks == s.shrinks || r == w.leader || !w.isr.has(r) || w.isr.count() <= s.minISR || s.isLastEpoch(w) {
+		return false
+	}
+	w.shrinks++
+	w.isr = w.isr.without(r)
+	s.commit(w)
+	return true
+}
+
 // describe is a broker's answer.
 func (s *search) describe(w *world, r int8) *Log {
 	d := w.disks[r]
@@ -288,6 +316,10 @@ func (s *search) describe(w *world, r int8) *Log {
 	}
 	l := logOf(Offset(min(d.highWatermark, d.end())), epochs...)
 	l.Fsynced, l.InDoubt, l.Lost = d.fsynced, d.inDoubt && !s.hidesDoubt, d.lost
+	l.Unused = d.unused
+	if d.unused && s.unusedVouches {
+		l.Fsynced, l.Lost = true, false
+	}
 	if d.highWatermark > d.end() {
 		l.CommittedTo = Offset(d.highWatermark)
 	}
@@ -398,7 +430,11 @@ func (s *search) answerLate(w *world, r int8) {
 		return
 	}
 	w.unheard = w.unheard.without(r)
-	if !s.describe(w, r).RulesOutLoss(w.lastISR()) {
+	l := s.describe(w, r)
+	if s.shorterWithdraws {
+		l.End = max(l.End, Offset(w.lostFrom))
+	}
+	if !l.RulesOutLoss(w.lastISR()) {
 		w.unheard = 0
 	} else if w.unheard == 0 {
 		s.checkWithdrawal(w, r)

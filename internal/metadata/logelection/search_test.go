@@ -21,6 +21,7 @@ type bound struct {
 	writes  int8
 	outages int8 // crashes of one replica, and power cuts of all
 	faults  int8 // damaged last writes, emptied disks and rollbacks
+	shrinks int8 // of the ISR, without a crash
 }
 
 // What the search counts. Its promise excludes the last ones: their answers are those of a history without a loss.
@@ -38,7 +39,9 @@ const (
 
 type search struct {
 	bound
-	hidesDoubt bool // a replica that has cut its last write does not say so
+	hidesDoubt       bool // a replica that has cut its last write does not say so
+	unusedVouches    bool // an unused log passes for an intact one
+	shorterWithdraws bool // a log that ends before a possible loss passes for one that ends there
 
 	decision                     // of an election in the world that is being left
 	decisions map[world]decision // by what the controller knows
@@ -191,7 +194,10 @@ func (s *search) checkTruncation(w *world, r int8, tail set) {
 }
 
 func (s *search) checkWithdrawal(w *world, last int8) {
+	lacks := w.acknowledged &^ w.dropped &^ w.disks[last].records
 	switch {
+	case lacks != 0 && w.disks[last].end() < w.lostFrom:
+		s.violated("a loss is withdrawn on the word of a disk that lacks an earlier record")
 	case !w.lossIsReal:
 		s.met[metWithdrawal]++
 	case w.rolledBack.has(last):
@@ -204,15 +210,18 @@ func (s *search) checkWithdrawal(w *world, last int8) {
 // bounds returns the searches of this run. The largest has ten million states.
 func bounds() []bound {
 	all := []bound{
-		{fsync: true, minISR: 2, writes: 1, outages: 2, faults: 1},
+		{fsync: true, minISR: 2, writes: 1, outages: 2, faults: 1, shrinks: 1},
 		{fsync: true, minISR: 1, writes: 1, outages: 2, faults: 1},
 		{fsync: false, minISR: 2, writes: 1, outages: 2, faults: 1},
 	}
 	switch os.Getenv("QUIRE_TEST_LONG") {
 	case "1":
-		all[0].writes, all[1].writes, all[2].writes = 2, 2, 2
+		for _, b := range all {
+			b.writes, b.shrinks = 2, 0
+			all = append(all, b)
+		}
 	case "ci":
-		all[0].writes = 2
+		all = append(all, bound{fsync: true, minISR: 2, writes: 2, outages: 2, faults: 1})
 	default:
 		return all[:1]
 	}
@@ -242,5 +251,14 @@ func TestTheSearchFindsAReplicaThatHidesItsDoubt(t *testing.T) {
 	s := search{bound: bound{fsync: true, minISR: 2, writes: 1, outages: 2, faults: 1}, hidesDoubt: true}
 	if _, failure := s.run(); !strings.Contains(failure, "last write damaged") || !strings.Contains(failure, "lost silently") {
 		t.Errorf("the search finds %q", failure)
+	}
+}
+
+func TestTheSearchFindsALogThatIsBelievedWrongly(t *testing.T) {
+	for want, s := range map[string]search{"lost silently": {unusedVouches: true}, "withdrawn on the word": {shorterWithdraws: true}} {
+		s.bound = bounds()[0]
+		if _, failure := s.run(); !strings.Contains(failure, want) {
+			t.Errorf("the search finds %q, want %q", failure, want)
+		}
 	}
 }
