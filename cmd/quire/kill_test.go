@@ -152,7 +152,7 @@ func (a *ackedRecords) write(ctx context.Context, addr, writer string) {
 	for n := 0; ctx.Err() == nil; n++ {
 		value := fmt.Sprintf("%s/%06d", writer, n)
 		told.Add(1)
-		cl.Produce(ctx, &kgo.Record{Value: append([]byte(value), make([]byte, 500)...)}, func(r *kgo.Record, err error) {
+		cl.Produce(ctx, &kgo.Record{Value: append([]byte(value), make([]byte, 1024)...)}, func(r *kgo.Record, err error) {
 			defer told.Done()
 			if err != nil {
 				return

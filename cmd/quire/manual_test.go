@@ -225,6 +225,7 @@ func startShell(t *testing.T, program string) *shell {
 var faultCommands = map[string][]guard.Guard{
 	"kill_node ":                guardtest.Kill,
 	"kill $(cat node-":          guardtest.Unresponsive, // all nodes at once
+	"cluster elect":             guardtest.UncleanElection,
 	"rm -r cluster/node-":       guardtest.LostWrites,
 	" of=cluster/node-":         guardtest.DamagedFiles,
 	faultyDiskCommand:           guardtest.FullDisk,

@@ -1,10 +1,12 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 
@@ -16,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/replica/stray"
 	"github.com/quire-log/quire/internal/security/routeacl"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -92,6 +95,8 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.Bac
 		resp.Writes = h.restore(ctx, req, img, r.Writes, batches)
 	case r.Op == private.BackupStrays && len(r.Logs) == 1:
 		return h.listStrays(r.Logs[0], resp)
+	case r.Op == private.BackupStrays && len(r.Logs) == 0:
+		return h.describeStrays(ctx, img, resp)
 	case r.Op == private.BackupTail:
 		return h.readTail(req, img, r.Tail, resp)
 	case r.Op == private.BackupFilter && len(r.Writes) == 1 && r.Writes[0].Partition >= 0:
@@ -154,21 +159,37 @@ func (h *Backup) listStrays(of private.BackupLog, resp *private.BackupResponse) 
 	return unsearched
 }
 
+// describeStrays also lists what it has found if some directories cannot be read.
+func (h *Backup) describeStrays(ctx context.Context, img *metadata.Image, resp *private.BackupResponse) error {
+	all, failure := h.Logs.Leftovers()
+	for _, l := range all {
+		if l.Kind != logfile.DirStray {
+			continue
+		}
+		d := private.StrayDirectory{Path: l.Dir.Name(), TopicID: l.TopicID.String(), Partition: l.Partition.Partition}
+		if l.IsTail() {
+			loss, err := stray.DescribeTail(ctx, img, l)
+			if err == nil {
+				d.SetAside, err = json.Marshal(loss)
+			}
+			failure = cmp.Or(failure, err)
+		}
+		failure = cmp.Or(failure, l.Err)
+		resp.Directories = append(resp.Directories, d)
+	}
+	return failure
+}
+
 // readTail reads only from a directory that logdir lists as a stray.
 func (h *Backup) readTail(req *wire.Request, img *metadata.Image, at private.TailPosition, resp *private.BackupResponse) error {
-	all, unsearched := h.Logs.Leftovers()
-	i := slices.IndexFunc(all, func(l logdir.Leftover) bool {
-		return l.Kind == logfile.DirStray && path.Base(l.Dir.Name()) == path.Base(at.Directory)
-	})
-	if i < 0 && unsearched == nil {
+	tail, err := h.Logs.Stray(path.Base(at.Directory))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%.300q: %w", at.Directory, kerr.LogDirNotFound)
-	}
-	if i < 0 || at.Byte < 0 {
-		return errors.Join(fmt.Errorf("this broker has no records in %.300q: %w", at.Directory, kerr.InvalidRequest), unsearched)
-	}
-	tail := all[i]
-	if tail.Err != nil || img.TopicByID(tail.TopicID) == nil { // its erase requests are not known
-		return errors.Join(fmt.Errorf("the topic of %s is unknown: %w", tail.Dir.Name(), kerr.InvalidRequest), tail.Err)
+	case err != nil || at.Byte < 0:
+		return errors.Join(fmt.Errorf("this broker has no records in %.300q: %w", at.Directory, kerr.InvalidRequest), err)
+	case img.TopicByID(tail.TopicID) == nil: // its erase requests are not known
+		return fmt.Errorf("the topic of %s is unknown: %w", tail.Dir.Name(), kerr.InvalidRequest)
 	}
 	if at.Byte == 0 {
 		h.Audit.Backup(req.Session(), "read the records in "+tail.Dir.Name())

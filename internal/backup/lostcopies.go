@@ -32,37 +32,83 @@ var ErrNoCopy = errors.New("no running broker has a copy of these records")
 
 // brokerCopies returns the copies that replicas have set aside, oldest first, and then the partition's other stray directories.
 func (r *lossRestore) brokerCopies(ctx context.Context, v *client.View) (copies []lostCopy) {
-	reports := r.loss.Copies()
-	slices.SortFunc(reports, func(a, b metadata.StoredLoss) int {
-		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.From, b.From))
-	})
-	var parts []metadata.SetAside // a replica that truncates in several steps makes a directory for each
-	for i, report := range reports {
-		parts = append(parts, report.SetAside)
-		if i+1 == len(reports) || reports[i+1].From != report.To {
-			copies, parts = append(copies, lostCopy{read: r.directories(v, parts...), isTail: true}), nil
-		}
-	}
-	list := private.BackupRequest{Op: private.BackupStrays, Logs: []private.BackupLog{{TopicID: r.live.topic.id, Partition: r.live.number}}}
-	for _, broker := range slices.Sorted(maps.Keys(v.Brokers)) {
-		resp, err := r.cluster.AskPrivate(ctx, v.Brokers[broker], list)
-		if err != nil {
-			r.warn("Broker %d may have a stray directory with more: %v", broker, err)
-		}
-		if resp == nil {
-			continue
-		}
-		notOfThisLoss := func(dir string) bool { // a loss names only one of several equal copies
-			return !slices.ContainsFunc(reports, func(l metadata.StoredLoss) bool {
-				return l.SetAside.Broker != broker && path.Base(l.SetAside.Directory) == path.Base(dir)
+	tails := r.tails()
+	r.checkReplicas(tails)
+	for len(tails) > 0 {
+		var parts []metadata.SetAside // a replica that truncates in several steps makes a directory for each
+		for i := 0; i >= 0; {
+			part := tails[i]
+			parts, tails = append(parts, part.SetAside), slices.Delete(tails, i, i+1)
+			i = slices.IndexFunc(tails, func(next metadata.StoredLoss) bool {
+				return next.SetAside.Broker == part.SetAside.Broker && next.From == part.To
 			})
 		}
-		for _, dir := range slices.Concat(slices.DeleteFunc(resp.Tails, notOfThisLoss), resp.Strays) {
-			read := r.directories(v, metadata.SetAside{Broker: broker, Directory: dir})
-			copies = append(copies, lostCopy{read: read, isStray: slices.Contains(resp.Strays, dir)})
-		}
+		copies = append(copies, lostCopy{read: r.directories(v, parts...), isTail: true})
+	}
+	for _, dir := range r.strays(ctx) {
+		copies = append(copies, lostCopy{read: r.directories(v, dir), isStray: true})
 	}
 	return copies
+}
+
+// tails returns the directories of the loss that the brokers have listed, and those that only its reports name.
+func (r *lossRestore) tails() (tails []metadata.StoredLoss) {
+	for _, l := range r.inventory.tails[partitionOf(r.loss.Loss)] {
+		if r.loss.HasID(l.ID) {
+			tails = append(tails, l)
+		}
+	}
+	for _, report := range r.loss.Copies() {
+		if !slices.ContainsFunc(tails, func(l metadata.StoredLoss) bool { return l.ID == report.ID }) {
+			tails = append(tails, report)
+		}
+	}
+	slices.SortStableFunc(tails, func(a, b metadata.StoredLoss) int {
+		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.From, b.From))
+	})
+	return tails
+}
+
+// checkReplicas warns of each replica that may still set records aside.
+func (r *lossRestore) checkReplicas(tails []metadata.StoredLoss) {
+	t := r.inventory.view.Topics[r.loss.Topic]
+	if t == nil || int(r.loss.Partition) >= len(t.Partitions) {
+		return
+	}
+	p := t.Partitions[r.loss.Partition]
+	for _, broker := range p.Replicas {
+		hasCopy := slices.ContainsFunc(tails, func(l metadata.StoredLoss) bool { return l.SetAside.Broker == broker })
+		if !hasCopy && !slices.Contains(p.ISR, broker) {
+			r.warn("Broker %d is not in sync, and may have more.", broker)
+		}
+	}
+}
+
+// strays returns the partition's stray directories other than tails. A broker of 0.6.0 lists them only when it is asked for one partition.
+func (r *lossRestore) strays(ctx context.Context) []metadata.SetAside {
+	dirs := slices.Clone(r.inventory.strays[partitionOf(r.loss.Loss)])
+	list := private.BackupRequest{Op: private.BackupStrays, Logs: []private.BackupLog{{TopicID: r.live.topic.id, Partition: r.live.number}}}
+	for _, broker := range slices.Sorted(maps.Keys(r.inventory.Unsearched)) {
+		var resp *private.BackupResponse
+		err := r.inventory.Unsearched[broker]
+		if errors.Is(err, kerr.InvalidRequest) {
+			resp, err = r.cluster.AskPrivate(ctx, r.inventory.view.Brokers[broker], list)
+		}
+		if err != nil {
+			r.warn("Broker %d may have a stray directory with more: %v", broker, err)
+			continue
+		}
+		for _, dir := range resp.Strays {
+			dirs = append(dirs, metadata.SetAside{Broker: broker, Directory: dir})
+		}
+		for _, dir := range resp.Tails {
+			names := func(l metadata.StoredLoss) bool { return path.Base(l.SetAside.Directory) == path.Base(dir) }
+			if !slices.ContainsFunc(r.loss.Reports, names) {
+				r.warn("Broker %d may have more in %s, and describes that directory once it is upgraded.", broker, dir)
+			}
+		}
+	}
+	return dirs
 }
 
 func (r *lossRestore) directories(v *client.View, parts ...metadata.SetAside) func(context.Context, func(record.Batch) error) error {
@@ -110,7 +156,7 @@ func (r *lossRestore) backupCopy() ([]lostCopy, error) {
 		return nil, fmt.Errorf("the backup %s lacks %s", m.ID, r.live)
 	}
 	p := m.Topics[i].Partitions[r.loss.Partition]
-	r.from = max(r.from, record.Offset(p.Start))
+	r.from, r.reached = max(r.from, record.Offset(p.Start)), record.Offset(p.End)
 	read := func(ctx context.Context, each func(record.Batch) error) error {
 		for _, e := range p.Extents {
 			if e.End <= int64(r.from) {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/backup/lostrecords"
@@ -24,20 +25,26 @@ type LossOptions struct {
 	Store  Store
 	Backup *Manifest // nil: in the stray directories of the brokers
 	DryRun bool
+	// Uncertain decides on the transactions whose outcome no marker proves.
+	Uncertain lostrecords.Choice
+	// Show, unless it is nil, gets each batch of a dry run.
+	Show func(record.Batch) error
 }
 
 // A lossRestore is one attempt of RestoreLoss, in one leader epoch.
 type lossRestore struct {
-	cluster  *Cluster
-	o        LossOptions
-	loss     metadata.Incident
-	from     record.Offset
-	live     *source
-	written  *int64 // records, by all attempts
-	liveFrom int64  // where the reading of the partition begins
-	copiedMs int64  // the time of the oldest copy
-	found    bool   // a copy reaches the loss
-	result   *LossResult
+	cluster   *Cluster
+	inventory *Inventory
+	o         LossOptions
+	loss      metadata.Incident
+	from      record.Offset
+	live      *source
+	written   *int64        // records, by all attempts
+	liveFrom  int64         // where the reading of the partition begins
+	copiedMs  int64         // the time of the oldest copy
+	found     bool          // a copy reaches the loss
+	reached   record.Offset // the end of the longest copy
+	result    *LossResult
 }
 
 // A LossResult says what RestoreLoss has done with the records that it found.
@@ -46,8 +53,10 @@ type LossResult struct {
 	// TooLarge counts the records that are written only with a max.message.bytes of BytesNeeded. Counts lacks them.
 	TooLarge    int64
 	BytesNeeded int
-	// Warnings are sentences on what could not be read.
+	// Warnings are sentences on why records may still be missing.
 	Warnings []string
+	// Unavailable means that the cluster has failed for longer than its Patience.
+	Unavailable bool
 }
 
 func (r *lossRestore) warn(format string, args ...any) {
@@ -57,13 +66,19 @@ func (r *lossRestore) warn(format string, args ...any) {
 }
 
 // RestoreLoss appends the lost records to their partition. Package lostrecords chooses them, so a second call writes nothing.
-func RestoreLoss(ctx context.Context, c *Cluster, loss metadata.Incident, o LossOptions) (result LossResult, err error) {
+// loss is one of inv.Incidents. Only one call at a time may use inv.
+func RestoreLoss(ctx context.Context, c *Cluster, inv *Inventory, loss metadata.Incident, o LossOptions) (result LossResult, err error) {
 	if loss.Topic == "" {
 		return result, errors.New("the loss is not of one partition")
 	}
 	var written int64
-	err = c.Retry(ctx, func() int64 { return written }, func() error {
-		r := &lossRestore{cluster: c, o: o, loss: loss, from: max(loss.FirstOffset(), 0), written: &written, result: &result}
+	err = c.Retry(ctx, func() int64 { return written }, func() (err error) {
+		defer func() {
+			if client.IsTransient(err) {
+				inv.routes = nil
+			}
+		}()
+		r := &lossRestore{cluster: c, inventory: inv, o: o, loss: loss, from: max(loss.FirstOffset(), 0), written: &written, result: &result}
 		r.copiedMs, result.Warnings = loss.TimeMs, nil
 		selection, copies, err := r.choose(ctx)
 		if err != nil {
@@ -74,6 +89,7 @@ func RestoreLoss(ctx context.Context, c *Cluster, loss metadata.Incident, o Loss
 		}
 		return r.write(ctx, selection, copies)
 	})
+	result.Unavailable = err != nil && inv.routes == nil
 	result.Counts[lostrecords.Restored] -= result.TooLarge
 	return result, err
 }
@@ -97,8 +113,11 @@ func (r *lossRestore) findPartition(ctx context.Context, v *client.View) (err er
 }
 
 // choose reads the copies and the partition.
-func (r *lossRestore) choose(ctx context.Context) (_ *lostrecords.Selection, copies []lostCopy, _ error) {
-	v, err := r.cluster.View(ctx)
+func (r *lossRestore) choose(ctx context.Context) (_ *lostrecords.Selection, copies []lostCopy, err error) {
+	if r.inventory.routes == nil {
+		r.inventory.routes, err = r.cluster.View(ctx)
+	}
+	v := r.inventory.routes
 	if err == nil {
 		err = r.findPartition(ctx, v)
 	}
@@ -129,6 +148,9 @@ func (r *lossRestore) choose(ctx context.Context) (_ *lostrecords.Selection, cop
 	if !r.found && r.o.Backup == nil {
 		return nil, nil, ErrNoCopy
 	}
+	if missing := max(r.reached, r.loss.From, record.Offset(start)); r.loss.Certain && missing < r.loss.To {
+		r.warn("No copy has the offsets %d to %d of %s.", missing, r.loss.To-1, r.live)
+	}
 	return selection, copies, r.readLive(ctx, selection, r.liveFrom)
 }
 
@@ -142,6 +164,7 @@ func (r *lossRestore) addCopy(ctx context.Context, selection *lostrecords.Select
 		if b.LastOffset() >= r.from {
 			newestMs, r.found = max(newestMs, b.MaxTimestamp()), true
 		}
+		r.reached = max(r.reached, b.LastOffset()+1)
 		return selection.AddCopy(b)
 	})
 	selection.EndCopy(c.isTail)
@@ -155,7 +178,7 @@ func (r *lossRestore) addCopy(ctx context.Context, selection *lostrecords.Select
 func (r *lossRestore) selectionOptions(logStart record.Offset) lostrecords.Options {
 	o := lostrecords.Options{
 		LossID: r.loss.ID, From: r.from, To: math.MaxInt64, Before: math.MaxInt32, LogStart: logStart, Compacted: r.live.topic.compacted,
-		Lookback: max(r.from-record.Offset(r.liveFrom), 0),
+		Lookback: max(r.from-record.Offset(r.liveFrom), 0), Uncertain: r.o.Uncertain,
 	}
 	switch l := r.loss; {
 	case l.Cause == metadata.LossElection:
@@ -232,6 +255,9 @@ func (r *lossRestore) write(ctx context.Context, selection *lostrecords.Selectio
 
 func (r *lossRestore) produce(ctx context.Context, b record.Batch) error {
 	const timeoutMs = 20_000
+	if r.o.DryRun && r.o.Show != nil {
+		return r.o.Show(b)
+	}
 	if r.o.DryRun {
 		return nil
 	}
@@ -247,6 +273,9 @@ func (r *lossRestore) produce(ctx context.Context, b record.Batch) error {
 		return fmt.Errorf("%s has not answered for %s", r.live.leader, r.live)
 	}
 	answer := resp.Topics[0].Partitions[0]
+	if answer.ErrorCode == kerr.InvalidTimestamp.Code {
+		return fmt.Errorf("%s refuses the records' timestamps: raise its message.timestamp.before.max.ms above their age", r.loss.Topic)
+	}
 	if err := transfer.ResponseError(answer.ErrorCode, answer.ErrorMessage, "writing to %s", r.live); err != nil {
 		return err
 	}

@@ -65,6 +65,12 @@ func (l LastISR) MayHaveDropped(epoch Epoch) (election Epoch, may bool) {
 	return election, election > max(epoch, 0)
 }
 
+// RecordedLoss reports whether an election after a leader epoch has recorded a loss. The table of losses may have had no room for it.
+func (l LastISR) RecordedLoss(epoch Epoch) bool {
+	after := max(epoch, 0)
+	return l.Unclean.Epoch > after || (l.Unconfirmed.Epoch > after && l.Unconfirmed.PossibleFrom >= 0)
+}
+
 // UncleanElectionIn returns an election of which only the leader epoch is known.
 func UncleanElectionIn(epoch Epoch) UncleanElection {
 	return UncleanElection{Epoch: epoch, End: UnknownOffset, LostFrom: UnknownOffset, LostTo: UnknownOffset}

@@ -65,6 +65,8 @@ type Loss struct {
 type SetAside struct {
 	Broker    int32  `json:"broker"`
 	Directory string `json:"directory"`
+	// MaybeInFlight means that no loss was recorded for the records. Most likely nobody has acknowledged them.
+	MaybeInFlight bool `json:"maybe_in_flight,omitempty"`
 }
 
 // FirstOffset returns the lowest offset that may be lost.
@@ -112,6 +114,13 @@ func (i *Image) Losses() []StoredLoss { return i.state.losses }
 func (i *Image) HasLoss(id string) bool {
 	_, stored := i.Config(BrokerResource, "", LossPrefix+id)
 	return stored
+}
+
+// HasNewLoss reports whether a partition may have a loss that no operator has acknowledged. An unlisted one can be of any partition.
+func (i *Image) HasNewLoss(topicID string, partition int32) bool {
+	return slices.ContainsFunc(i.state.losses, func(l StoredLoss) bool {
+		return !l.Acknowledged && (l.Cause == LossUnlisted || (l.Partition == partition && l.TopicID == topicID))
+	})
 }
 
 // LossConfigs returns the changes that store those of the losses that are new. keeps I6

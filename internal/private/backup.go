@@ -16,7 +16,7 @@ const (
 	BackupResume    = "resume"    // ends a pause, and fails if it had expired
 	BackupRevisions = "revisions" // returns the revisions of logs that the broker leads; older releases answer INVALID_REQUEST
 	BackupWrite     = "write"     // changes partitions of closed or read-only topics
-	BackupStrays    = "strays"    // lists the -stray directories of its one log
+	BackupStrays    = "strays"    // lists the -stray directories of its one log; with none, describes all, which 0.6.0 refuses
 	BackupTail      = "tail"      // reads batches of such a directory, without the records that were erased
 	BackupFilter    = "filter"    // returns the batches of its one write without the records that were erased
 )
@@ -99,6 +99,17 @@ type BackupResponse struct {
 	// Tails and Strays answer BackupStrays: what replicas have set aside after elections, and the other directories.
 	Tails  []string `json:"tails,omitempty"`
 	Strays []string `json:"strays,omitempty"`
+	// Directories answers BackupStrays without a log.
+	Directories []StrayDirectory `json:"directories,omitempty"`
+}
+
+// A StrayDirectory may have lost records of a partition.
+type StrayDirectory struct {
+	Path      string `json:"path"`
+	TopicID   string `json:"topic_id"`
+	Partition int32  `json:"partition"`
+	// SetAside is a metadata.Loss, if a replica has set the records aside after an election.
+	SetAside json.RawMessage `json:"set_aside,omitempty"`
 }
 
 // A BackupResult has one of Kafka's error codes.

@@ -30,7 +30,7 @@ type Partition struct {
 
 	highWatermark  atomic.Int64
 	startUnstored  atomic.Bool                 // see storeFollowedStart
-	unused         atomic.Bool                 // logdir found the log unused at the start, and it has not served or fetched since
+	unused         atomic.Bool                 // the log was new or unused at the start, and has not served or fetched since
 	describedIn    atomic.Int32                // the last leader epoch in which the controller got a description of the log
 	startUnchecked atomic.Bool                 // see checkStart
 	continuedIn    atomic.Int32                // the last leader epoch in which mayContinue accepted the log

@@ -1,8 +1,9 @@
 package replica
 
 import (
+	"encoding/json"
 	"fmt"
-	"slices"
+	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/guard"
@@ -27,6 +28,7 @@ type tail struct {
 
 	mayBeAcknowledged bool
 	recorded          bool // the election has recorded a loss
+	unlisted          bool // it has, and the table of losses lacks that
 }
 
 func (t tail) isCertain() bool { return t.committed.To > t.committed.From }
@@ -95,7 +97,8 @@ func (p *Partition) tailFrom(s *state, log *storage.Log, from Offset) tail {
 	// With the epoch of the records, another copy of them reports the same loss.
 	t.committed = metadata.Loss{From: from, To: hw, Epoch: epochs.At(hw - 1), Election: t.election}
 	t.first, t.recorded = first, recorded
-	if recorded && log.Tiered() {
+	t.unlisted = !recorded && s.meta.LastISR().RecordedLoss(epochs.At(first))
+	if (recorded || t.unlisted) && log.Tiered() {
 		t.first = max(from, log.StartOffset())
 	}
 	t.mayBeAcknowledged = t.first < t.end && (t.isLoss() || unconfirmed)
@@ -105,7 +108,17 @@ func (p *Partition) tailFrom(s *state, log *storage.Log, from Offset) tail {
 // setAside copies a tail, and adds the copy to the loss. If the copy fails, as on a full disk, the records stay in the log for as
 // long as the loss is not acknowledged.
 func (p *Partition) setAside(t tail) error {
-	dir, err := p.m.o.Logs.SetTailAside(p.m.ctx, p.tp, t.first)
+	const cause = "the leader was elected without them"
+	l := metadata.Loss{
+		Topic: p.tp.Topic, TopicID: p.id.String(), Partition: p.tp.Partition, From: t.first, To: t.end, Epoch: t.lastEpoch,
+		Election: t.election, Cause: metadata.LossTruncation, Detail: cause, TimeMs: time.Now().UnixMilli(),
+		SetAside: metadata.SetAside{Broker: p.nodeID, MaybeInFlight: !t.isLoss() && !t.unlisted},
+	}
+	description, err := json.Marshal(l)
+	if err != nil {
+		return err
+	}
+	dir, err := p.m.o.Logs.SetTailAside(p.m.ctx, p.tp, t.first, description)
 	if err != nil {
 		if !p.mayGiveUp(t, err) {
 			return fmt.Errorf("setting aside the offsets %d to %d, which an election dropped: %w", t.first, t.end-1, err)
@@ -119,16 +132,15 @@ func (p *Partition) setAside(t tail) error {
 		Cause: fmt.Sprintf("the leader was elected without the offsets %d to %d, which are kept in %s", t.first, t.end-1, dir),
 	})
 	if t.isLoss() {
-		l := metadata.Loss{From: t.first, To: t.end, Epoch: t.lastEpoch, Election: t.election}
-		l.SetAside = metadata.SetAside{Broker: p.nodeID, Directory: dir}
-		p.reportTruncation(l, "the leader was elected without them")
+		l.SetAside.Directory = dir
+		p.reportTruncation(l, cause)
 	}
 	return nil
 }
 
 // mayGiveUp reports whether a tail may be truncated although its copy has failed with err.
 func (p *Partition) mayGiveUp(t tail, err error) bool {
-	if !t.isLoss() {
+	if !t.isLoss() && !t.unlisted {
 		return vfs.Exhausted(err) // a follower frees a full disk only by following its leader
 	}
 	img := p.m.image.Load()
@@ -137,9 +149,7 @@ func (p *Partition) mayGiveUp(t tail, err error) bool {
 	if p.m.ctx.Err() != nil || (t.isCertain() && !img.HasLoss(p.truncationID(certain))) {
 		return false
 	}
-	return !slices.ContainsFunc(img.Losses(), func(l metadata.StoredLoss) bool {
-		return !l.Acknowledged && l.TopicID == p.id.String() && l.Partition == p.tp.Partition
-	})
+	return !img.HasNewLoss(p.id.String(), p.tp.Partition)
 }
 
 // truncationID returns the id under which reportTruncation reports l.

@@ -137,7 +137,8 @@ func (w *workload) step() error {
 		if w.rng.IntN(5) == 0 {
 			change = append(change, func(b *record.Builder) { b.Codec = record.LZ4 })
 		}
-		a, err := w.l.Append(batch(n, w.time, change...), AppendOptions{LeaderEpoch: 1})
+		change = append(change, func(b *record.Builder) { b.Add(record.Record{Timestamp: w.time, Value: seeds.Payload(w.rng, 700)}) })
+		a, err := w.l.Append(batch(n-1, w.time, change...), AppendOptions{LeaderEpoch: 1})
 		if err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -30,6 +31,11 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
 	if !op.fsyncsRecords() || op.InDoubt() || pos == size {
 		return nil
 	}
+	if pos == 0 && op.mark.CRCOf(next) == 0 {
+		if deleted, err := endsBefore(f, size, next); deleted || err != nil {
+			return err
+		}
+	}
 	if wasFsynced := next < op.recoveryPoint; !wasFsynced {
 		hasZeros, err := op.mayHaveZeros(next)
 		if err != nil {
@@ -41,6 +47,16 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
 	}
 	op.bytesBeforeCut = op.Size()
 	return op.storeMark(doubtMarkName, &op.doubtMarked, true)
+}
+
+// endsBefore reports whether a file has only valid batches, which end at its own base offset. A crash during reuseActive leaves that.
+func endsBefore(f io.ReaderAt, size int64, base Offset) (bool, error) {
+	var end Offset
+	valid, fault, err := batchfile.Walk(f, size, func(_ int64, e record.Entry) error {
+		end = e.LastOffset() + 1
+		return e.Check()
+	})
+	return fault == nil && valid == size && end == base, err
 }
 
 // settleDoubt follows the replay of the journal, which may have restored what was cut, or may have cut a write of its own.

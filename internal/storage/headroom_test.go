@@ -56,6 +56,7 @@ func TestACrashWhileAFullDiskIsFreedKeepsTheEndOffset(t *testing.T) {
 		if err := l.Flush(); err != nil {
 			t.Fatal(err)
 		}
+		must.Succeed(t, l.SetFsyncMark(true))
 		mem.SetFilled(true)
 		mem.CrashAfter(step)
 		_, err := l.DeleteOldSegments(3)
@@ -66,7 +67,7 @@ func TestACrashWhileAFullDiskIsFreedKeepsTheEndOffset(t *testing.T) {
 			o := testOptions(mem.AfterCrash(seed), cfg)
 			o.RecoveryPoint = 3
 			after := must.Get(OpenLog(o))
-			if after.EndOffset() != 3 || after.LostFlushed() || !after.Whole() {
+			if after.EndOffset() != 3 || after.LostFlushed() || !after.Whole() || after.InDoubt() {
 				t.Errorf("step %d, seed %d: the log ends at %d, or counts as damaged", step, seed, after.EndOffset())
 			}
 			after.Abandon()

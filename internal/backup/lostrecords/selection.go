@@ -55,17 +55,44 @@ type Verdict int
 
 // The verdicts. All but the first leave the record out.
 const (
-	Restored   Verdict = iota
-	Present            // the partition has it
-	Aborted            // by its transaction
-	Undecided          // no marker of its transaction is left
-	Replaced           // by a later record with its key
-	Deleted            // it is below the log start offset
-	Unfinished         // its transaction is still open in the partition
+	Restored        Verdict = iota
+	Present                 // the partition has it
+	Aborted                 // by its transaction
+	Undecided               // no marker of its transaction is left
+	Replaced                // by a later record with its key
+	Deleted                 // it is below the log start offset
+	Unfinished              // its transaction is still open in the partition, or one that would replace it
+	LikelyCommitted         // its producer's next marker in the partition is a commit, which may be that of another transaction
+	LikelyAborted           // that marker is an abort
+	Skipped                 // its outcome is uncertain, and the operator has chosen to leave it out
+
+	verdicts
 )
 
+// A Choice says what becomes of the records that are Undecided, LikelyCommitted or LikelyAborted. The zero value leaves them so.
+type Choice string
+
+// The choices.
+const (
+	Infer   Choice = "infer" // follows the likely outcome, where there is one
+	Restore Choice = "restore"
+	Skip    Choice = "skip"
+)
+
+func (c Choice) apply(v Verdict) Verdict {
+	switch {
+	case v != Undecided && v != LikelyCommitted && v != LikelyAborted:
+		return v
+	case c == Restore, c == Infer && v == LikelyCommitted:
+		return Restored
+	case c == Skip, c == Infer && v == LikelyAborted:
+		return Skipped
+	}
+	return v
+}
+
 // Counts has the number of records with each verdict.
-type Counts [Unfinished + 1]int64
+type Counts [verdicts]int64
 
 type lostRecord struct {
 	at       position
@@ -83,9 +110,9 @@ type transaction struct {
 	last    position
 	records []*lostRecord // those that a copy has
 	present []*lostRecord // those that the partition has, unless it aborts them
-	// broken means that the copy lacks batches, which may have had its marker. continued means that the new leader took records.
-	broken, continued bool
-	keys              map[*position]position // what it replaces unless it is aborted
+	// broken means that the copy lacks batches, which may have had its marker.
+	broken bool
+	keys   map[*position]position // what it replaces if it commits
 }
 
 // Options describe a loss and its partition.
@@ -97,6 +124,7 @@ type Options struct {
 	Before    record.Epoch // no record of this or a later leader epoch is lost
 	LogStart  record.Offset
 	Compacted bool
+	Uncertain Choice
 }
 
 // A Selection gets each copy by AddCopy and EndCopy, and then the partition by AddLive. After Decide, Take gets the copies again.
@@ -177,6 +205,7 @@ func (s *Selection) addLost(b record.Batch, r *record.Record) {
 	if b.IsTransactional() {
 		t := s.transactionOf(b)
 		t.records, t.last = append(t.records, l), at
+		l.txn = cmp.Or(l.txn, t)
 	}
 }
 
@@ -205,17 +234,24 @@ func (s *Selection) noteKey(b record.Batch, r *record.Record) {
 func (s *Selection) endTransaction(b record.Batch, marker *record.Record) error {
 	t := s.transactionOf(b)
 	delete(s.open, b.ProducerID())
-	return t.end(marker)
-}
-
-func (t *transaction) end(marker *record.Record) error {
 	kind, err := record.ParseControlKey(marker.Key)
-	if err != nil || t.broken {
+	if err != nil {
 		return err
 	}
-	verdict := Aborted
 	if kind == record.ControlCommit {
-		verdict = Restored
+		t.end(Restored)
+	} else {
+		t.end(Aborted)
+	}
+	return nil
+}
+
+// end gives a verdict to the transaction's records that have none.
+func (t *transaction) end(verdict Verdict) {
+	if t.broken {
+		return
+	}
+	if verdict == Restored {
 		t.replaceKeys()
 		for _, l := range t.present {
 			l.verdict = Present
@@ -223,11 +259,9 @@ func (t *transaction) end(marker *record.Record) error {
 	}
 	for _, l := range t.records {
 		if l.verdict == Undecided {
-			l.verdict = verdict
+			l.verdict, l.txn = verdict, t
 		}
-		l.txn = t
 	}
-	return nil
 }
 
 func (t *transaction) replaceKeys() {
@@ -268,6 +302,9 @@ func (s *Selection) AddLive(b record.Batch) error {
 		if b.IsControl() {
 			return s.endTransaction(b, r)
 		}
+		if b.IsTransactional() {
+			s.transactionOf(b) // endCutOff must know of it, also if no copy has its records
+		}
 		for _, l := range []*lostRecord{s.lost[origin(b, r)], s.bySequence[sequenceOf(b, r)]} {
 			switch {
 			case l == nil:
@@ -283,21 +320,26 @@ func (s *Selection) AddLive(b record.Batch) error {
 	})
 }
 
-// endCutOff ends a copy's open transaction by its producer's next marker. If records come first, they may be of a later
-// transaction, unless the marker raises the producer's epoch, as that of every transaction then does.
+// endCutOff ends a copy's open transaction by its producer's next marker. Only a commit that raises the producer's epoch by one is
+// surely its own: before transaction version 2 all transactions share an epoch, and a leader aborts a hanging transaction whatever
+// its outcome was. keeps I2
 func (s *Selection) endCutOff(b record.Batch, r *record.Record) error {
 	for _, t := range s.cutOff[b.ProducerID()] {
-		if !t.last.before(origin(b, r)) {
+		raised, open := b.ProducerEpoch()-t.epoch, s.open[b.ProducerID()]
+		endsEarlier := open != nil && open.epoch < t.epoch
+		if !t.last.before(origin(b, r)) || raised < 0 || (raised == 0 && (!b.IsControl() || endsEarlier)) {
 			continue
 		}
-		raised := b.ProducerEpoch() - t.epoch
-		if !b.IsControl() && raised == 0 {
-			t.continued = true
-			continue
-		}
-		if b.IsControl() && (raised == 1 || (raised == 0 && !t.continued)) {
-			if err := t.end(r); err != nil {
+		if b.IsControl() && raised <= 1 {
+			switch kind, err := record.ParseControlKey(r.Key); {
+			case err != nil:
 				return err
+			case kind != record.ControlCommit:
+				t.end(LikelyAborted)
+			case raised == 0:
+				t.end(LikelyCommitted)
+			default:
+				t.end(Restored)
 			}
 		}
 		t.records, t.keys = nil, nil
@@ -307,18 +349,21 @@ func (s *Selection) endCutOff(b record.Batch, r *record.Record) error {
 
 // Decide follows the partition's last batch.
 func (s *Selection) Decide() (counts Counts) {
-	unfinished := map[*transaction]bool{}
+	unfinished, mayBeReplaced := map[*transaction]bool{}, map[*position]bool{}
 	for _, t := range s.open { // it may yet commit
-		t.replaceKeys()
+		for newest := range t.keys {
+			mayBeReplaced[newest] = true
+		}
 		for _, l := range t.present {
 			unfinished[l.txn] = l.txn != nil
 		}
 	}
 	for _, l := range s.lost {
+		l.verdict = s.o.Uncertain.apply(l.verdict)
 		if l.verdict == Restored && l.newest != nil && l.at.before(*l.newest) {
 			l.verdict = Replaced
 		}
-		if l.verdict == Restored && unfinished[l.txn] { // keeps I6
+		if l.verdict == Restored && (unfinished[l.txn] || mayBeReplaced[l.newest]) { // keeps I3, I6
 			l.verdict = Unfinished
 		}
 		if !l.precedes || l.verdict == Restored || l.verdict == Unfinished {

@@ -10,15 +10,18 @@ import (
 )
 
 // logOf makes a batch of each word: KEY=VALUE, that with the prefix "txn:" or "idem:", commit or abort. A gap is nil.
+// Each leading + raises the producer's epoch.
 func logOf(t *testing.T, epoch record.Epoch, words string) (log []record.Batch) {
 	for offset, word := range strings.Fields(words) {
 		if word == "gap" {
 			log = append(log, nil)
 			continue
 		}
+		producerEpoch := int16(strings.Count(word, "+"))
+		word = word[producerEpoch:]
 		b := record.NewBuilder()
 		if kind, rest, hasProducer := strings.Cut(word, ":"); hasProducer {
-			word, b.ProducerID, b.ProducerEpoch, b.BaseSequence = rest, 7, 0, int32(rest[len(rest)-1])
+			word, b.ProducerID, b.ProducerEpoch, b.BaseSequence = rest, 7, producerEpoch, int32(rest[len(rest)-1])
 			if kind == "txn" {
 				b.Attributes = record.AttrTransactional
 			}
@@ -28,7 +31,7 @@ func logOf(t *testing.T, epoch record.Epoch, words string) (log []record.Batch) 
 		batch, err := b.Batch(nil)
 		must.Succeed(t, err)
 		if !isData {
-			batch = record.AppendEndTxnMarker(nil, 7, 0, word == "commit", 0, 0)
+			batch = record.AppendEndTxnMarker(nil, 7, producerEpoch, word == "commit", 0, 0)
 		}
 		record.Batch(batch).SetBaseOffset(record.Offset(offset))
 		record.Batch(batch).SetLeaderEpoch(epoch)
@@ -81,12 +84,17 @@ func TestSelection(t *testing.T) {
 		backup           bool
 		shared           int // batches of the copy that the partition has too
 	}{
-		"all records":                  {lost: "a=1 a=2", live: "a=3", want: "12"},
-		"only those of the loss":       {lost: "a=1 a=2 a=3", want: "2", o: Options{From: 1, To: 2}},
-		"not deleted ones":             {lost: "a=1 a=2", want: "2", o: Options{LogStart: 1}},
-		"not those that were retried":  {lost: "idem:a=1 idem:a=2", live: "idem:a=2", want: "1"},
-		"only committed ones":          {lost: "txn:a=1 abort txn:a=2 commit txn:a=3", want: "2"},
-		"a commit at the new leader":   {lost: "txn:a=1", live: "commit", want: "1"},
+		"all records":                 {lost: "a=1 a=2", live: "a=3", want: "12"},
+		"only those of the loss":      {lost: "a=1 a=2 a=3", want: "2", o: Options{From: 1, To: 2}},
+		"not deleted ones":            {lost: "a=1 a=2", want: "2", o: Options{LogStart: 1}},
+		"not those that were retried": {lost: "idem:a=1 idem:a=2", live: "idem:a=2", want: "1"},
+		"only committed ones":         {lost: "txn:a=1 abort txn:a=2 commit txn:a=3", want: "2"},
+		"a commit at the new leader":  {lost: "txn:a=1", live: "+commit", want: "1"},
+		"an inferred commit":          {lost: "txn:a=1", live: "commit", want: "1", o: Options{Uncertain: Infer}},
+		"an open one, by choice":      {lost: "txn:a=1 abort txn:a=2", want: "2", o: Options{Uncertain: Restore}},
+		"a commit after the abort of a hanging transaction": {
+			lost: "txn:a=1 +commit +txn:a=2", shared: 1, live: "+abort ++commit", want: "12", o: Options{From: 1, Lookback: 1},
+		},
 		"an abort at the new leader":   {lost: "txn:a=1", live: "abort commit"},
 		"a later transaction's commit": {lost: "txn:a=1", live: "txn:a=2 commit"},
 		"a commit long after a backup": {lost: "txn:a=1", live: "commit", backup: true},
@@ -116,6 +124,32 @@ func TestSelection(t *testing.T) {
 			if rest := restore(t, c.o, !c.backup, lost, &live); rest != c.want[len(c.want)-1:] {
 				t.Errorf("%s: wrote %q after an interruption", name, rest)
 			}
+		}
+	}
+}
+
+func TestWhatIsUncertainIsCountedAsSuch(t *testing.T) {
+	for _, c := range []struct {
+		lost, live string
+		choice     Choice
+		want       Verdict
+	}{
+		{"txn:a=1", "", Infer, Undecided},
+		{"txn:a=1", "", Skip, Skipped},
+		{"txn:a=1", "commit", "", LikelyCommitted},
+		{"txn:a=1", "+abort", "", LikelyAborted},
+		{"txn:a=1", "+abort", Infer, Skipped},
+		{"a=1", "txn:a=2", Skip, Unfinished},
+		{"a=1", "txn:a=2 commit", "", Replaced},
+	} {
+		s := New(Options{To: 100, Before: 2, Compacted: true, Uncertain: c.choice})
+		must.Succeed(t, s.AddCopy(logOf(t, 1, c.lost)[0]))
+		s.EndCopy(true)
+		for _, b := range logOf(t, 2, c.live) {
+			must.Succeed(t, s.AddLive(b))
+		}
+		if counts := s.Decide(); counts[c.want] != 1 {
+			t.Errorf("%+v is counted as %v", c, counts)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/metadata"
@@ -20,6 +22,7 @@ import (
 const lossesAbout = `Lists the acknowledged records that the cluster has lost, or may have lost, with their partitions, offsets and causes.
 A loss stays a finding, also across restarts, until --acknowledge says that you have seen it. That changes no records.
 It applies to the losses that it lists: those with the given ids, or all.
+--all also lists the records that a replica has set aside without a stored loss. That needs Alter on the cluster.
 Exit code: 0 done, 1 failed, 2 usage error.`
 
 const lossesExample = `  quire cluster losses
@@ -36,7 +39,7 @@ func Losses(env command.Env) *cobra.Command {
 	}
 	c := &clusterCommand{Command: cmd, env: env, connection: connect.FlagsWithTimeout(cmd)}
 	acknowledge := cmd.Flags().Bool("acknowledge", false, "end the findings and alerts of the listed losses")
-	all := cmd.Flags().Bool("all", false, "also list the losses that were acknowledged")
+	all := cmd.Flags().Bool("all", false, "also list the losses that were acknowledged, and all records that were set aside")
 	asJSON := cmd.Flags().Bool("json", false, "print JSON")
 	cmd.RunE = func(_ *cobra.Command, ids []string) error {
 		return c.run(func(ctx context.Context) error {
@@ -44,7 +47,9 @@ func Losses(env command.Env) *cobra.Command {
 			if err := c.get(ctx, "/losses", nil, &report); err != nil {
 				return err
 			}
-			losses, err := selectLosses(metadata.Incidents(report.Losses), ids, *all)
+			stored := storedIDs(report.Losses)
+			incidents := c.withSetAside(ctx, report.Losses, *all)
+			losses, err := selectLosses(incidents, ids, *all)
 			if err != nil {
 				return err
 			}
@@ -54,13 +59,72 @@ func Losses(env command.Env) *cobra.Command {
 				}
 			}
 			if *asJSON {
-				return json.NewEncoder(env.Stdout).Encode(map[string]any{"losses": losses})
+				return json.NewEncoder(env.Stdout).Encode(lossesAsJSON(losses, stored))
 			}
-			c.showLosses(losses)
+			c.showLosses(losses, stored)
+			if len(ids) == 0 && !*all && slices.ContainsFunc(incidents, func(l metadata.Incident) bool { return !stored[l.ID] }) {
+				c.say("Replicas have set other records aside after elections. quire cluster losses --all lists them.")
+			}
 			return nil
 		})
 	}
 	return cmd
+}
+
+func storedIDs(losses []metadata.StoredLoss) map[string]bool {
+	ids := map[string]bool{}
+	for _, l := range losses {
+		ids[l.ID] = true
+	}
+	return ids
+}
+
+func lossesAsJSON(losses []metadata.Incident, stored map[string]bool) map[string][]metadata.Incident {
+	lists := map[string][]metadata.Incident{"losses": {}}
+	for _, l := range losses {
+		list := "set_aside"
+		if stored[l.ID] {
+			list = "losses"
+		}
+		lists[list] = append(lists[list], l)
+	}
+	return lists
+}
+
+func takeInventory(ctx context.Context, cluster *backup.Cluster, patience time.Duration) (*backup.Inventory, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return backup.TakeInventory(ctx, cluster)
+}
+
+// withSetAside returns the stored losses, with what the brokers have set aside. Unless the user has asked for all of that,
+// a broker that does not answer is neither awaited for long nor named.
+func (c *clusterCommand) withSetAside(ctx context.Context, stored []metadata.StoredLoss, all bool) []metadata.Incident {
+	patience := c.admin.APITimeout / 2
+	if !all {
+		patience = min(patience/2, 2*time.Second)
+	}
+	var inventory *backup.Inventory
+	direct, closePool, err := c.admin.Direct()
+	if err == nil {
+		defer closePool()
+		inventory, err = takeInventory(ctx, &backup.Cluster{Direct: direct}, patience)
+	}
+	if err != nil {
+		fmt.Fprintln(c.env.Stderr, "The records that were set aside are not listed:", command.Printable(err.Error()))
+		return metadata.Incidents(stored)
+	}
+	if all {
+		c.warnOfUnsearched(inventory)
+	}
+	return inventory.Incidents(stored)
+}
+
+func (c *clusterCommand) warnOfUnsearched(inventory *backup.Inventory) {
+	for _, broker := range slices.Sorted(maps.Keys(inventory.Unsearched)) {
+		cause := command.Printable(inventory.Unsearched[broker].Error())
+		fmt.Fprintf(c.env.Stderr, "Broker %d has not listed all that it has set aside: %s\n", broker, cause)
+	}
 }
 
 // selectLosses returns the losses with the ids. Without ids it returns those that are not acknowledged, or all.
@@ -70,7 +134,7 @@ func selectLosses(losses []metadata.Incident, ids []string, all bool) ([]metadat
 			return nil, fmt.Errorf("no loss has the id %q; quire cluster losses --all lists them", id)
 		}
 	}
-	return slices.DeleteFunc(losses, func(l metadata.Incident) bool {
+	return slices.DeleteFunc(slices.Clone(losses), func(l metadata.Incident) bool {
 		if len(ids) > 0 {
 			return !slices.ContainsFunc(ids, l.HasID)
 		}
@@ -95,7 +159,7 @@ func (c *clusterCommand) acknowledgeLosses(ctx context.Context, losses []metadat
 	return c.change(ctx, changes...)
 }
 
-func (c *clusterCommand) showLosses(losses []metadata.Incident) {
+func (c *clusterCommand) showLosses(losses []metadata.Incident, stored map[string]bool) {
 	if len(losses) == 0 {
 		c.say("No loss of records waits to be acknowledged.")
 		return
@@ -115,6 +179,12 @@ func (c *clusterCommand) showLosses(losses []metadata.Incident) {
 		}
 		if !l.Acknowledged {
 			state, waiting = "new", true
+		}
+		if !stored[l.ID] {
+			state = "set-aside"
+		}
+		if l.SetAside.MaybeInFlight {
+			loss = "unlikely"
 		}
 		found := time.UnixMilli(l.TimeMs).UTC().Format(time.RFC3339)
 		rows = append(rows, []string{l.ID, found, partition, offsets, loss, state, describeCause(l)})

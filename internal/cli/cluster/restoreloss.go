@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,34 +18,49 @@ import (
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/record"
 )
 
 const restoreLossAbout = `Writes the records of a loss to the end of their partition, with their keys, values, headers and timestamps.
 It reads them where a replica has set them aside, in the partition's stray directories, or from a backup.
-quire cluster losses lists the ids.
+quire cluster losses --all lists the ids. The id of an unlisted loss stands for all that replicas have set aside for it.
 
 Each record gets the header quire.restored, so the command writes it only once, however often it runs. It leaves out records that
 were aborted, erased or deleted, and those that a compacted topic has replaced. Stop the producers of a compacted topic first.
-Exit code: 0 done, 1 failed or must be run again, 2 usage error.`
+If a transaction's outcome is uncertain, it says so, and you choose with --uncertain.
+Exit code: 0 all is restored, 1 failed or records may still be missing, 2 usage error.`
 
 const restoreLossExample = `  quire cluster restore-loss 3f9a1c0b77de
+  quire cluster restore-loss --all
   quire cluster restore-loss 3f9a1c0b77de --from s3://backups/prod`
 
 // RestoreLoss is `quire cluster restore-loss`.
 func RestoreLoss(env command.Env) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "restore-loss ID [--from URL [--backup ID]] [--dry-run]",
+		Use:     "restore-loss ID... | --all [--from URL [--backup ID]] [--uncertain CHOICE] [--dry-run | --print]",
 		Short:   "write lost records to their partition again",
 		Long:    restoreLossAbout,
 		Example: restoreLossExample,
-		Args:    command.Args(1, 1, "the id of a loss"),
+		Args:    cobra.ArbitraryArgs,
 	}
 	c := &clusterCommand{Command: cmd, env: env, connection: connect.FlagsWithStepTimeout(cmd)}
 	from := cmd.Flags().String("from", "", "read the records from the backups at this `URL`")
 	backupID := cmd.Flags().String("backup", "", "use the backup with this `ID`, and not the newest from before the loss")
 	dryRun := cmd.Flags().Bool("dry-run", false, "count the records, and write nothing")
+	printRecords := cmd.Flags().Bool("print", false, "print the records, and write nothing")
+	all := cmd.Flags().Bool("all", false, "restore every loss that is not acknowledged")
+	uncertain := cmd.Flags().String("uncertain", "", "the `CHOICE` for transactions with an uncertain outcome: infer, restore or skip")
 	cmd.RunE = func(_ *cobra.Command, ids []string) error {
-		o := backup.LossOptions{DryRun: *dryRun}
+		o := backup.LossOptions{DryRun: *dryRun || *printRecords, Uncertain: lostrecords.Choice(*uncertain)}
+		if *all == (len(ids) > 0) {
+			return command.Usagef("name the id of a loss, or use --all")
+		}
+		if !slices.Contains([]lostrecords.Choice{"", lostrecords.Infer, lostrecords.Restore, lostrecords.Skip}, o.Uncertain) {
+			return command.Usagef("--uncertain must be infer, restore or skip")
+		}
+		if *printRecords {
+			o.Show = c.printRecords
+		}
 		if cmd.Flags().Changed("from") {
 			var err error
 			if o.Store, err = backup.Open(*from); err != nil {
@@ -52,28 +70,35 @@ func RestoreLoss(env command.Env) *cobra.Command {
 		} else if *backupID != "" {
 			return command.Usagef("--backup needs --from")
 		}
-		return c.run(func(ctx context.Context) error { return c.restoreLoss(ctx, ids[0], *backupID, o) })
+		return c.run(func(ctx context.Context) error { return c.restoreLosses(ctx, ids, *backupID, o) })
 	}
 	return cmd
 }
 
-func (c *clusterCommand) restoreLoss(ctx context.Context, id, backupID string, o backup.LossOptions) error {
+func (c *clusterCommand) printRecords(b record.Batch) error {
+	var reader record.Reader
+	if err := reader.Reset(b, record.DefaultDecompressMax); err != nil {
+		return err
+	}
+	for reader.Next() {
+		r := reader.Record()
+		c.say("%s key=%q value=%q", time.UnixMilli(r.Timestamp).UTC().Format(time.RFC3339Nano), r.Key, r.Value)
+	}
+	return reader.Err()
+}
+
+// A lossRestorer is one run of the command.
+type lossRestorer struct {
+	*clusterCommand
+	cluster     *backup.Cluster
+	inventory   *backup.Inventory
+	options     backup.LossOptions
+	unavailable bool // see backup.LossResult
+}
+
+func (c *clusterCommand) restoreLosses(ctx context.Context, ids []string, backupID string, o backup.LossOptions) error {
 	var report admin.LossReport
 	if err := c.get(ctx, "/losses", nil, &report); err != nil {
-		return err
-	}
-	losses, err := selectLosses(metadata.Incidents(report.Losses), []string{id}, true)
-	if err != nil {
-		return err
-	}
-	loss := losses[0]
-	deadline.Suspend(ctx) // the cluster bounds each request and each step
-	if backupID != "" {
-		o.Backup, err = o.Store.Load(ctx, backupID)
-	} else if o.Store.Lister != nil {
-		o.Backup, err = o.Store.LoadBefore(ctx, time.UnixMilli(loss.TimeMs))
-	}
-	if err != nil {
 		return err
 	}
 	direct, closePool, err := c.admin.Direct()
@@ -81,7 +106,88 @@ func (c *clusterCommand) restoreLoss(ctx context.Context, id, backupID string, o
 		return err
 	}
 	defer closePool()
-	result, err := backup.RestoreLoss(ctx, &backup.Cluster{Direct: direct, Patience: c.admin.APITimeout}, loss, o)
+	r := &lossRestorer{clusterCommand: c, cluster: &backup.Cluster{Direct: direct, Patience: c.admin.APITimeout}, options: o}
+	if r.inventory, err = takeInventory(ctx, r.cluster, c.admin.APITimeout/2); err != nil {
+		return err
+	}
+	all := r.inventory.Incidents(report.Losses)
+	losses, err := selectLosses(all, ids, false)
+	if err != nil {
+		c.warnOfUnsearched(r.inventory)
+		return err
+	}
+	deadline.Suspend(ctx) // the cluster bounds each request and each step
+	if backupID != "" {
+		if r.options.Backup, err = o.Store.Load(ctx, backupID); err != nil {
+			return err
+		}
+	}
+	if slices.ContainsFunc(losses, isUnlisted) {
+		err = errors.Join(r.restoreAll(ctx, withUnlisted(losses, all, storedIDs(report.Losses))), r.checkUnlisted())
+	} else {
+		err = r.restoreAll(ctx, losses)
+	}
+	if err == nil && !o.DryRun && slices.ContainsFunc(losses, func(l metadata.Incident) bool { return !l.Acknowledged }) {
+		c.say("To end the alert, run quire cluster losses %s.", strings.Join(append(ids, "--acknowledge"), " "))
+	}
+	return err
+}
+
+func isUnlisted(l metadata.Incident) bool { return l.Cause == metadata.LossUnlisted }
+
+// withUnlisted replaces an unlisted loss by the incidents with a directory whose report the table of losses lacks.
+func withUnlisted(chosen, all []metadata.Incident, stored map[string]bool) []metadata.Incident {
+	isChosen := map[string]bool{}
+	for _, l := range chosen {
+		isChosen[l.ID] = true
+	}
+	unreported := func(l metadata.StoredLoss) bool { return !stored[l.ID] && !l.SetAside.MaybeInFlight }
+	return slices.DeleteFunc(slices.Clone(all), func(l metadata.Incident) bool {
+		return isUnlisted(l) || (!isChosen[l.ID] && !slices.ContainsFunc(l.Reports, unreported))
+	})
+}
+
+// checkUnlisted fails unless every replica has shown what it has. Nothing else names the partitions of an unlisted loss.
+func (c *lossRestorer) checkUnlisted() error {
+	missing := slices.AppendSeq(c.inventory.OutOfSync(), maps.Keys(c.inventory.Unsearched))
+	if len(missing) > 0 {
+		return fmt.Errorf("broker %d may have records of the unlisted losses: run this command again once it is in sync", slices.Min(missing))
+	}
+	return nil
+}
+
+// restoreAll goes on after a failure, unless the cluster has stopped answering.
+func (c *lossRestorer) restoreAll(ctx context.Context, losses []metadata.Incident) error {
+	if len(losses) == 0 {
+		c.say("No loss has records to restore.")
+	}
+	failed := 0
+	for _, loss := range losses {
+		err := c.restore(ctx, loss)
+		if err == nil {
+			continue
+		}
+		if len(losses) == 1 || ctx.Err() != nil || c.unavailable {
+			return errors.New(command.PrintableExcept(err.Error(), "\n"))
+		}
+		failed++
+		c.say("The loss %s is not restored in full: %v.", loss.ID, err)
+	}
+	if failed > 0 {
+		return fmt.Errorf("%d of %d losses are not restored in full", failed, len(losses))
+	}
+	return nil
+}
+
+func (c *lossRestorer) restore(ctx context.Context, loss metadata.Incident) (err error) {
+	o := c.options
+	if o.Backup == nil && o.Store.Lister != nil {
+		if o.Backup, err = o.Store.LoadBefore(ctx, time.UnixMilli(loss.TimeMs)); err != nil {
+			return err
+		}
+	}
+	result, err := backup.RestoreLoss(ctx, c.cluster, c.inventory, loss, o)
+	c.unavailable = result.Unavailable
 	for _, warning := range result.Warnings {
 		c.say("%s", command.Printable(warning))
 	}
@@ -91,42 +197,46 @@ func (c *clusterCommand) restoreLoss(ctx context.Context, id, backupID string, o
 		return fmt.Errorf("%w: if a replica is down, start it and wait until it is in sync; otherwise name a backup with --from URL",
 			backup.ErrNoCopy)
 	case err != nil:
-		return errors.New(command.PrintableExcept(err.Error(), "\n"))
+		return err
 	case foundNothing && o.Backup == nil:
 		c.say("The copies have only transaction markers or erased records.")
 	case foundNothing:
 		return fmt.Errorf("the backup %s has none of the lost records", o.Backup.ID)
 	}
 	c.showRestored(loss, result.Counts, o)
-	if err := whyRunAgain(loss, result); err != nil {
-		return err
-	}
-	if !o.DryRun && !loss.Acknowledged {
-		c.say("To end the alert, run quire cluster losses %s --acknowledge.", loss.ID)
-	}
-	return nil
+	return whyIncomplete(loss, result)
 }
 
-// whyRunAgain returns an error if a later run can restore more.
-func whyRunAgain(loss metadata.Incident, result backup.LossResult) error {
+// whyIncomplete returns an error if records may still be missing.
+func whyIncomplete(loss metadata.Incident, result backup.LossResult) error {
 	if result.TooLarge > 0 {
 		return fmt.Errorf("left out %s above the size limit, which includes the header %s: "+
 			"run quire topic config %s max.message.bytes=%d, and then this command again",
 			command.Count(result.TooLarge, "record"), lostrecords.Header, loss.Topic, result.BytesNeeded)
 	}
 	if n := result.Counts[lostrecords.Unfinished]; n > 0 {
-		return fmt.Errorf("left out %s whose transaction is still open in the partition: run this command again once it has ended",
+		return fmt.Errorf("left out %s because of a transaction that is still open: run this command again once it has ended",
 			command.Count(n, "record"))
+	}
+	if n := result.Counts; n[lostrecords.Undecided]+n[lostrecords.LikelyCommitted]+n[lostrecords.LikelyAborted] > 0 {
+		return errors.New("the outcome of a transaction is uncertain: run this command again once it has ended, or add --uncertain " +
+			"with infer to follow the likely outcomes, restore to write all such records, or skip to write none")
+	}
+	if len(result.Warnings) > 0 {
+		return errors.New("records may still be missing: run this command again when every broker is in sync, or with --from URL")
 	}
 	return nil
 }
 
 var leftOutBecause = [...]string{
-	lostrecords.Present:   "that the partition already has",
-	lostrecords.Aborted:   "whose transaction was aborted",
-	lostrecords.Undecided: "whose transaction has no known outcome",
-	lostrecords.Replaced:  "whose key has a newer value",
-	lostrecords.Deleted:   "below the log start offset",
+	lostrecords.Present:         "that the partition already has",
+	lostrecords.Aborted:         "whose transaction was aborted",
+	lostrecords.Undecided:       "whose transaction is still open, or has lost its marker",
+	lostrecords.LikelyCommitted: "whose transaction was likely committed, as inferred from its producer's next marker",
+	lostrecords.LikelyAborted:   "whose transaction was likely aborted, as inferred from its producer's next marker",
+	lostrecords.Skipped:         "as --uncertain says",
+	lostrecords.Replaced:        "whose key has a newer value",
+	lostrecords.Deleted:         "below the log start offset",
 }
 
 func (c *clusterCommand) showRestored(loss metadata.Incident, counts lostrecords.Counts, o backup.LossOptions) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -172,11 +171,4 @@ func (c *comparison) skipTo(offset record.Offset) record.Entry {
 		}
 		c.fetched = c.fetched[len(e):]
 	}
-}
-
-// hasNewLoss reports whether the partition has a loss that no operator has acknowledged.
-func hasNewLoss(img *metadata.Image, t *metadata.Topic, partition int32) bool {
-	return slices.ContainsFunc(img.Losses(), func(l metadata.StoredLoss) bool {
-		return !l.Acknowledged && l.TopicID == t.ID.String() && l.Partition == partition
-	})
 }

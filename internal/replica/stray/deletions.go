@@ -59,7 +59,7 @@ func (d *Deletions) Replayed(node int32, delta *metadata.Delta) {
 		}
 		was, is := before.Partitions[c.Partition], c.Topic.Partitions[c.Partition]
 		if slices.Contains(was.Replicas, node) && !slices.Contains(is.Replicas, node) {
-			spare := isSpare(node, was, is, hasNewLoss(delta.After, c.Topic, c.Partition))
+			spare := isSpare(node, was, is, delta.After.HasNewLoss(c.Topic.ID.String(), c.Partition))
 			r := removal{epoch: was.LeaderEpoch, inSync: slices.Contains(was.ISR, node), spare: spare}
 			d.add(deletion{c.Topic.ID, c.Partition}, r)
 		}

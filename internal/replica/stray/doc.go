@@ -12,6 +12,7 @@
 //	I5  a copy is deleted only if two replicas in sync remain, or the remaining one was copied from it, or the leader has sent each of
 //	    its committed batches with a valid checksum; the last does not count while the partition has a loss that is not acknowledged,
 //	    and then neither does the removal of a replica that was out of sync
-//	I6  instead of I2, a copy of what an election dropped stays for tailAgeMin, and while its partition has an unacknowledged loss
+//	I6  instead of I2, a copy of what an election dropped stays for tailAgeMin and tailListedMin,
+//	    and while its partition has an unacknowledged loss
 //	I7  a sweep removes erased keys from such a copy; not even an operator removes a -stray directory during such a loss
 package stray

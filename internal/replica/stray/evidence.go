@@ -39,7 +39,7 @@ func (s *Sweeper) whyKept(ctx context.Context, img *metadata.Image, l logdir.Lef
 	if p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
 		return errors.New("not all replicas of its partition are in sync")
 	}
-	if hasNewLoss(img, t, partition) {
+	if img.HasNewLoss(t.ID.String(), partition) {
 		return errors.New("its partition has lost records, which it may have: see quire cluster losses")
 	}
 	epoch := epochOf(last)

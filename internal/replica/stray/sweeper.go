@@ -153,7 +153,7 @@ func (s *Sweeper) unexpiredContent(ctx context.Context, img *metadata.Image, l l
 		if err != nil {
 			return nil, err
 		}
-		d = &content{dir: l.Dir, segments: segments}
+		d = &content{dir: l.Dir, segments: segments, found: time.Now()}
 		s.contents[l.Dir.Name()] = d
 	}
 	if !s.exact(img, l) {

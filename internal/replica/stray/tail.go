@@ -15,6 +15,9 @@ import (
 // tailAgeMin is how long the records that a replica truncated after an election are kept at least.
 const tailAgeMin = 7 * 24 * time.Hour
 
+// tailListedMin is how long this process must have listed them. Their age also passes while the node is down, or its clock jumps.
+const tailListedMin = 24 * time.Hour
+
 var errTailKept = errors.New("it has records that an election dropped; it is removed after 7 days, " +
 	"unless its partition has a loss that is not acknowledged")
 
@@ -24,7 +27,7 @@ func (s *Sweeper) sweepTail(ctx context.Context, img *metadata.Image, l logdir.L
 	if err != nil {
 		return err
 	}
-	if time.Since(info.ModTime()) >= tailAgeMin && !isHeld(img, l) {
+	if time.Since(info.ModTime()) >= tailAgeMin && time.Since(d.found) >= tailListedMin && !isHeld(img, l) {
 		return s.removeUnasked(l, "an election dropped its records more than 7 days ago")
 	}
 	if err := s.eraseFromTail(ctx, img, l, d); err != nil {
@@ -36,7 +39,7 @@ func (s *Sweeper) sweepTail(ctx context.Context, img *metadata.Image, l logdir.L
 // isHeld reports whether a directory may have the records of a loss that is not acknowledged.
 func isHeld(img *metadata.Image, l logdir.Leftover) bool {
 	t := img.TopicByID(l.TopicID)
-	return l.Kind == logfile.DirStray && t != nil && hasNewLoss(img, t, l.Partition.Partition)
+	return l.Kind == logfile.DirStray && t != nil && img.HasNewLoss(t.ID.String(), l.Partition.Partition)
 }
 
 // eraseFromTail applies the topic's erasures, as a replica does. keeps I7

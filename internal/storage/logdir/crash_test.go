@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // A crash at any step of a node's life with its partitions, several times over: what was made is there with all that was flushed, what
@@ -119,7 +120,7 @@ func oneStep(m *Manager, rng *rand.Rand, known map[TopicPartition]knownLog, live
 		known[tp] = k
 	default:
 		b := record.NewBuilder()
-		b.Add(record.Record{Timestamp: 1, Value: make([]byte, rng.IntN(300))})
+		b.Add(record.Record{Timestamp: 1, Value: seeds.Payload(rng, 300)})
 		batch, err := b.Batch(nil)
 		if err != nil {
 			return err

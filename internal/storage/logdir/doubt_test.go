@@ -175,7 +175,7 @@ func TestATornGroupOfABusyJournalLeavesNoDoubt(t *testing.T) {
 func TestAWrongByteCostsATailOneBatch(t *testing.T) {
 	durable(t, func(t *testing.T, w *world, l *storage.Log) {
 		w.produce(l, "one", "two", "six")
-		dir, err := w.manager.SetTailAside(t.Context(), l.Partition(), 0)
+		dir, err := w.manager.SetTailAside(t.Context(), l.Partition(), 0, []byte("{}"))
 		storagetest.Must(t, err)
 		tails, err := w.manager.Leftovers()
 		storagetest.Must(t, err)

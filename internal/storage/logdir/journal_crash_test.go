@@ -205,7 +205,7 @@ func (d *durableLife) failAndReopen(l *storage.Log, known *durableLog) error {
 
 func (d *durableLife) nextBatch(known *durableLog) record.Batch {
 	d.values++
-	value := fmt.Sprint(d.values, strings.Repeat(".", d.random.IntN(500)))
+	value := fmt.Sprint(d.values, " ", string(seeds.Payload(d.random, 800)))
 	b := batchOf(value)
 	b.SetBaseOffset(Offset(len(known.values)))
 	known.values = append(known.values, value)

@@ -69,6 +69,25 @@ func (m *Manager) Leftovers() (all []Leftover, _ error) {
 	return all, errors.Join(errs...)
 }
 
+// Stray returns the -stray directory with a name, without listing the others. The error is
+// fs.ErrNotExist if no online log directory has it.
+func (m *Manager) Stray(name string) (Leftover, error) {
+	tp, kind, ok := logfile.ParseDirName(name)
+	if !ok || kind != logfile.DirStray || strings.ContainsAny(name, `/\`) {
+		return Leftover{}, fs.ErrNotExist
+	}
+	for _, d := range m.dirs[:len(m.o.Dirs)] {
+		if d.offline() != nil {
+			continue
+		}
+		l := Leftover{Partition: tp, Kind: kind, Dir: logfile.NewDir(m.o.FS, path.Join(d.path, name))}
+		if err := l.read(); !errors.Is(err, fs.ErrNotExist) {
+			return l, err
+		}
+	}
+	return Leftover{}, fs.ErrNotExist
+}
+
 // read sets Bytes and TopicID.
 func (l *Leftover) read() error {
 	files, err := l.Dir.FS.ReadDir(l.Dir.Name())

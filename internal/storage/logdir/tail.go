@@ -25,11 +25,20 @@ import (
 const (
 	tailIDPrefix = "0000000000000000"
 	dirIDDigits  = 32
+
+	// descriptionFile says what the records are. The tails of 0.6.0 have none.
+	descriptionFile     = "set-aside.json"
+	descriptionBytesMax = 4096
 )
 
 // IsTail reports whether SetTailAside has made the directory.
 func (l Leftover) IsTail() bool {
 	return l.Kind == logfile.DirStray && strings.HasPrefix(path.Ext(l.Dir.Name()), "."+tailIDPrefix)
+}
+
+// Description returns what SetTailAside was given.
+func (l Leftover) Description() ([]byte, error) {
+	return logfile.ReadAtMost(l.Dir.FS, l.Dir.Path(descriptionFile), descriptionBytesMax)
 }
 
 // tailName is the same for the same records, so that a second attempt makes no second copy.
@@ -42,7 +51,7 @@ func tailName(l *storage.Log, from Offset) string {
 }
 
 // SetTailAside durably copies a log's batches from an offset on, and returns the directory of the copy.
-func (m *Manager) SetTailAside(ctx context.Context, tp TopicPartition, from Offset) (string, error) {
+func (m *Manager) SetTailAside(ctx context.Context, tp TopicPartition, from Offset, description []byte) (string, error) {
 	h := m.managed(tp)
 	if h == nil {
 		return "", fmt.Errorf("%s: %w", tp, fs.ErrNotExist)
@@ -53,7 +62,7 @@ func (m *Manager) SetTailAside(ctx context.Context, tp TopicPartition, from Offs
 		draft := logfile.NewDir(m.o.FS, path.Join(h.dir.path, logfile.FormatDirName(tp, logfile.DirDeleted))) // a start removes it
 		m.tailDrafts.Store(draft.Name(), true)
 		defer m.tailDrafts.Delete(draft.Name())
-		if err = copyTail(ctx, h.log, from, draft); err == nil {
+		if err = copyTail(ctx, h.log, from, description, draft); err == nil {
 			err = m.o.FS.Rename(draft.Name(), tail)
 		}
 		if err != nil {
@@ -66,7 +75,7 @@ func (m *Manager) SetTailAside(ctx context.Context, tp TopicPartition, from Offs
 	return tail, h.dir.syncNames()
 }
 
-func copyTail(ctx context.Context, l *storage.Log, from Offset, to *logfile.Dir) error {
+func copyTail(ctx context.Context, l *storage.Log, from Offset, description []byte, to *logfile.Dir) error {
 	view, err := l.View()
 	if err != nil {
 		return err
@@ -75,6 +84,9 @@ func copyTail(ctx context.Context, l *storage.Log, from Offset, to *logfile.Dir)
 		return err
 	}
 	if err := storage.WritePartitionMetadata(to.FS, to.Path(logfile.PartitionMetadata), l.TopicID()); err != nil {
+		return err
+	}
+	if err := to.Write(descriptionFile, description, true); err != nil {
 		return err
 	}
 	if local := view.Segments[0].BaseOffset(); from < local && l.Tiered() {

@@ -17,6 +17,8 @@ var (
 	// Kill leaves all files intact, and explains no loss. Writes that were in flight can be set aside.
 	// A replica that was assigned meanwhile is empty, and counts as incomplete.
 	Kill = with(Unresponsive, guard.LogIncomplete, guard.SetAside)
+	// UncleanElection is one that an operator or a setting has asked for.
+	UncleanElection = []guard.Guard{guard.UncleanElection, guard.SetAside, guard.LossReport}
 	// LostWrites is a power cut, or a disk that comes back empty or outdated. What is left is not corrupt.
 	LostWrites = with(Kill, guard.UncleanElection, guard.LossReport,
 		guard.MetadataDamage, guard.HangingTransaction, guard.CopyAgain, guard.Stray, guard.StrayRemoval)

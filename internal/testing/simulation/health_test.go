@@ -366,7 +366,7 @@ func TestEveryGroupHasATotalAndAMarkerIsNoLag(t *testing.T) {
 
 // A power cut leaves such a log if its topic has no fsync, or if the journal's files were removed.
 func TestLossOfAnOnlyReplicaInACrashIsReported(t *testing.T) {
-	guardtest.Require(t, guard.LogIncomplete)
+	guardtest.Require(t, guard.LogIncomplete, guard.LossReport)
 	scenario(t, func(c *cluster) {
 		c.must(c.create("lone", []int32{A}))
 		c.heal()

@@ -94,7 +94,8 @@ func TestADurablePartitionDoesNotWaitForAReplicaThatLeft(t *testing.T) {
 func TestFsyncThatIsTurnedOnAfterThePowerCutCountsForNothing(t *testing.T) {
 	scenario(t, func(c *cluster) {
 		c.put("x")
-		c.kill(A, B, C)
+		c.must(c.replica(C, "t").Log().Flush())
+		c.loseUnflushed()
 		c.start(A, B)
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "flush.messages", "1"))
 		c.kill(A, B)

@@ -336,6 +336,7 @@ func TestADirectoryOfAnotherTopicIsItsStray(t *testing.T) {
 }
 
 func TestRemoteRecordsThatAnElectionDropsAreSetAside(t *testing.T) {
+	guardtest.Expect(t, guardtest.UncleanElection...)
 	scenario(t, func(c *cluster) {
 		c.must(c.remote.MkdirAll("/store", 0o755))
 		for _, pair := range []string{"remote.storage.enable=true", "local.retention.ms=1000", "min.insync.replicas=1"} {
@@ -362,6 +363,7 @@ func TestRemoteRecordsThatAnElectionDropsAreSetAside(t *testing.T) {
 }
 
 func TestALogThatDroppedRecordsHaveCompactedIsCopiedAnew(t *testing.T) {
+	guardtest.Expect(t, guardtest.UncleanElection...)
 	guardtest.Expect(t, guard.LogCorrupt, guard.CopyAgain)
 	scenario(t, func(c *cluster) {
 		set := func(key, value string) { c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", key, value)) }

@@ -23,7 +23,7 @@ import (
 )
 
 // largeValue goes past the journal, to an fsync of its segment.
-var largeValue = strings.Repeat("y", 600_000)
+var largeValue = strings.Repeat("y", 600_000) + strings.Repeat("\x00", 1024)
 
 const withFsync = "log.flush.interval.messages=1"
 
@@ -53,11 +53,9 @@ func (c *cluster) expectIncidents(n int) []metadata.Incident {
 // restoreLoss runs two commands at once, and then a third.
 func (b backups) restoreLoss(m *backup.Manifest) {
 	b.t.Helper()
-	loss := b.expectIncidents(1)[0]
+	b.expectIncidents(1)
 	restore := func() error {
-		return b.command(func(c *backup.Cluster) error {
-			return errorOf(backup.RestoreLoss(b.t.Context(), c, loss, backup.LossOptions{Store: b.store, Backup: m}))
-		})
+		return errorOf(b.restoreAll(b.image().Losses(), backup.LossOptions{Store: b.store, Backup: m}))
 	}
 	other := background(restore)
 	b.must(restore())
@@ -308,6 +306,15 @@ func TestLostRecordsOfARollbackAreSetAside(t *testing.T) {
 		c.awaitISR(B, B, C)
 		c.heal()
 		c.shows(A, "/events", "the leader was elected without the offsets 1 to 1, which are kept in")
+		c.expectIncidents(0)
+		dir := c.strays(A)[0].Path
+		c.stop(A)
+		c.must(c.hosts[A].fs.Chtimes(dir+"/partition.metadata", time.Now().AddDate(0, 0, -8))) // as if A had been down since
+		c.must(c.hosts[A].fs.Remove(dir + "/set-aside.json"))                                  // as 0.6.0 leaves it
+		c.heal()
+		time.Sleep(20 * time.Second)
+		c.must(errorOf(c.newBackups().restoreAll(nil, backup.LossOptions{})))
+		c.expect("x", "y")
 	}, withFsync)
 }
 

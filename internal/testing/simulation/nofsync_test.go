@@ -37,6 +37,7 @@ func TestAKillAfterAPowerCutHidesNoLoss(t *testing.T) {
 		c.start(A, B)
 		c.awaitLeaderless()
 		c.kill(A, B)
+		c.start(A, B)
 		c.heal()
 		c.expectIncidents(1)
 	})

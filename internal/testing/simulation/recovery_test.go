@@ -70,8 +70,6 @@ func TestPartitionWithOnlyNewDisksCanGetALeader(t *testing.T) {
 }
 
 func TestLeaderlessPartitionRetriesOpeningItsLogs(t *testing.T) {
-	// No replica has opened its log, and yet the election stores a possible loss.
-	guardtest.Expect(t, guard.UncleanElection)
 	scenario(t, func(c *cluster) {
 		var repaired atomic.Bool
 		for _, id := range []int32{A, B, C} {

@@ -25,15 +25,19 @@ const A, B, C int32 = 2, 3, 4
 
 func scenario(t *testing.T, test func(*cluster), settings ...string) {
 	simulate(t, 1, func(c *cluster) {
-		c.voters = 1
-		c.add(1, append(settings, "process.roles=controller")...)
-		for _, id := range []int32{A, B, C} {
-			c.add(id, append(settings, fmt.Sprint("broker.rack=r", id))...)
-		}
-		c.heal()
-		c.must(c.create("t", []int32{A, B, C}))
+		c.beginScenario(settings...)
 		test(c)
 	})
+}
+
+func (c *cluster) beginScenario(settings ...string) {
+	c.voters = 1
+	c.add(1, append(settings, "process.roles=controller")...)
+	for _, id := range []int32{A, B, C} {
+		c.add(id, append(settings, fmt.Sprint("broker.rack=r", id))...)
+	}
+	c.heal()
+	c.must(c.create("t", []int32{A, B, C}))
 }
 
 // put produces to t with acks=all.
@@ -156,6 +160,7 @@ func TestScenario02AlternatingLeaders(t *testing.T) {
 
 // KIP-320: a fetch response from before an election does not count, nor does a request. A consumer detects an unclean election.
 func TestScenario03OldFetches(t *testing.T) {
+	guardtest.Expect(t, guardtest.UncleanElection...)
 	scenario(t, func(c *cluster) {
 		c.put("x")
 		release := c.starve(A, B, C)

@@ -23,7 +23,7 @@ const expectedGuards = new Set(['repeated-refusal']);
 /** What each kind of fault explains, as in internal/testing/guardtest. A busy machine can make any node of a cluster unresponsive. */
 const guardsOf = {
   unresponsive: ['fence', 'unfit', 'handover', 'controller-yield', 'self-demotion', 'isr-shrink', 'disconnect-clients'],
-  kill: ['log-incomplete', 'unclean-election', 'set-aside', 'loss-report'],
+  kill: ['log-incomplete', 'set-aside'],
   reassignment: ['stray', 'stray-removal', 'copy-again'],
 };
 

@@ -1,0 +1,52 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/backup/lostrecords"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+func TestRestoreLossFailsWhileRecordsMayBeMissing(t *testing.T) {
+	for _, result := range []backup.LossResult{
+		{TooLarge: 1},
+		{Warnings: []string{"Broker 3 is not in sync, and may have more."}},
+		{Counts: lostrecords.Counts{lostrecords.Undecided: 1}},
+		{Counts: lostrecords.Counts{lostrecords.Unfinished: 1}},
+		{Counts: lostrecords.Counts{lostrecords.LikelyCommitted: 1}},
+		{Counts: lostrecords.Counts{lostrecords.LikelyAborted: 1}},
+	} {
+		if whyIncomplete(metadata.Incident{}, result) == nil {
+			t.Errorf("%+v counts as complete", result)
+		}
+	}
+	decided := lostrecords.Counts{lostrecords.Restored: 1, lostrecords.Aborted: 1, lostrecords.Replaced: 1, lostrecords.Skipped: 1}
+	if err := whyIncomplete(metadata.Incident{}, backup.LossResult{Counts: decided}); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestRestoreLossReachesThePartitionsOfAnUnlistedLoss(t *testing.T) {
+	const partitions = 10_000
+	stored := []metadata.StoredLoss{{Loss: metadata.UnlistedLoss(metadata.Loss{}), ID: "unlisted"}}
+	var inventory backup.Inventory
+	for p := range int32(partitions + 1) {
+		if election := (metadata.Loss{Topic: "t", Partition: p, Epoch: 2, Cause: metadata.LossElection}); p < metadata.LossesMax {
+			stored = append(stored, metadata.StoredLoss{Loss: election, ID: election.ID()})
+		}
+		l := metadata.Loss{Topic: "t", Partition: p, Election: 2, Cause: metadata.LossTruncation}
+		l.SetAside = metadata.SetAside{Directory: "copy", MaybeInFlight: p == partitions}
+		inventory.SetAside = append(inventory.SetAside, metadata.StoredLoss{Loss: l, ID: l.ID(), Acknowledged: true})
+	}
+	all := inventory.Incidents(stored)
+	chosen := withUnlisted(all[:1], all, storedIDs(stored))
+	if len(chosen) != partitions {
+		t.Errorf("%d losses are restored, want %d", len(chosen), partitions)
+	}
+	for _, l := range chosen {
+		if len(l.Copies()) != 1 {
+			t.Fatalf("%+v lacks its copy", l)
+		}
+	}
+}

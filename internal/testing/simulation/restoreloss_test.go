@@ -1,0 +1,256 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/backup/lostrecords"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/seeds"
+)
+
+// restoreAll restores the stored losses of t, and all that the brokers have set aside of it. It returns the sum of their counts.
+func (b backups) restoreAll(stored []metadata.StoredLoss, o backup.LossOptions) (counts lostrecords.Counts, err error) {
+	err = b.command(func(c *backup.Cluster) error {
+		inventory, err := backup.TakeInventory(b.t.Context(), c)
+		if err != nil {
+			return err
+		}
+		for _, loss := range inventory.Incidents(stored) {
+			result, err := backup.RestoreLoss(b.t.Context(), c, inventory, loss, o)
+			if err != nil {
+				return err
+			}
+			for verdict, n := range result.Counts {
+				counts[verdict] += n
+			}
+		}
+		return nil
+	})
+	return counts, err
+}
+
+// A lossHistory writes to t, which has replicas on A and B. C coordinates the transactions.
+type lossHistory struct {
+	*cluster
+	producers []producer
+	open      map[int][]string // the values of each producer's transaction
+	committed []string
+	values    int
+}
+
+func newLossHistory(c *cluster) *lossHistory {
+	h := &lossHistory{cluster: c, open: map[int][]string{}}
+	c.createCoordinators()
+	c.lead(C, coordinator.TransactionsTopic)
+	c.must(c.reassign("t", A, B))
+	c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1"))
+	c.awaitISR(A, A, B)
+	for i := range 2 {
+		req := kmsg.NewPtrInitProducerIDRequest()
+		req.TransactionalID, req.TransactionTimeoutMillis = new(fmt.Sprint("app-", i)), 600_000
+		c.await("a producer has its id", func() bool {
+			resp, err := req.RequestWith(c.t.Context(), route{c, C})
+			if err != nil || resp.ErrorCode != 0 {
+				return false
+			}
+			h.producers = append(h.producers, producer{id: resp.ProducerID, transaction: req.TransactionalID, acks: -1})
+			return true
+		})
+	}
+	return h
+}
+
+func (h *lossHistory) nextValue() string {
+	h.values++
+	return fmt.Sprint(h.values, " ", string(seeds.Payload(h.random, 2000)))
+}
+
+func (h *lossHistory) writePlain() {
+	value := h.nextValue()
+	h.put("k=" + value)
+	h.committed = append(h.committed, value)
+}
+
+func (h *lossHistory) write(i int) {
+	value := h.nextValue()
+	h.await("a transaction writes", func() bool { return errorOf(h.produce(h.leader("t"), "t", h.producers[i], "k="+value)) == nil })
+	h.producers[i].sequence++
+	h.open[i] = append(h.open[i], value)
+}
+
+func (h *lossHistory) end(i int) {
+	if len(h.open[i]) == 0 {
+		return
+	}
+	commit := h.random.IntN(3) > 0
+	h.must(h.endTransaction(C, &h.producers[i], commit))
+	if commit {
+		h.committed = append(h.committed, h.open[i]...)
+	}
+	h.open[i], h.producers[i].sequence = nil, 0
+}
+
+func (h *lossHistory) work() {
+	for range h.random.IntN(12) {
+		switch i := h.random.IntN(len(h.producers)); h.random.IntN(5) {
+		case 0:
+			h.writePlain()
+		case 1, 2:
+			h.write(i)
+		default:
+			h.end(i)
+		}
+	}
+}
+
+// lose lets only the leader take what write produces, and then forces the election of the other replica.
+func (h *lossHistory) lose(write func()) {
+	leader := h.leader("t")
+	other := A + B - leader
+	h.stop(other)
+	h.awaitISR(leader, leader)
+	write()
+	time.Sleep(time.Duration(h.random.IntN(7)) * time.Second) // a high watermark may be stored
+	h.kill(leader)
+	h.start(other)
+	h.awaitLeaderless()
+	h.electUnclean()
+	h.awaitISR(other, other)
+	h.heal()
+}
+
+// readCommitted returns the values that a consumer gets once no transaction is open.
+func (h *lossHistory) readCommitted() (values []string) {
+	all := h.converged("t")
+	r := must.Get(h.fetch(h.leader("t"), "t", 0, func(req *kmsg.FetchRequest) { req.IsolationLevel = 1 }))
+	for _, s := range withoutAborted(all, r.AbortedTransactions) {
+		values = append(values, s.value)
+	}
+	return values
+}
+
+func TestRestoreHistories(t *testing.T) {
+	const openAtElection, withoutTable = "a transaction is open at an election", "the restore has no table of losses"
+	bounds := seeds.Bounds{openAtElection: seeds.AtLeast(0.3), withoutTable: seeds.AtLeast(0.1)}
+	simulateSeeds(t, seeds.Plan{Default: 8, CI: 32, Long: 400}, bounds, func(c *cluster) {
+		guardtest.Expect(c.t, guardtest.LostWrites...)
+		c.beginScenario([]string{withFsync}[:c.random.IntN(2)]...)
+		h := newLossHistory(c)
+		for range 1 + c.random.IntN(2) {
+			h.work()
+			h.lose(func() { h.writePlain(); h.work() })
+			if len(h.open[0])+len(h.open[1]) > 0 {
+				c.note(openAtElection)
+			}
+			h.end(0) // its next record would be out of sequence
+			h.end(1)
+			time.Sleep(time.Second)
+		}
+		c.converged("t")
+		stored := c.image().Losses()
+		if c.random.IntN(2) == 0 {
+			c.note(withoutTable)
+			stored = nil
+		}
+		for range 2 {
+			c.must(errorOf(c.newBackups().restoreAll(stored, backup.LossOptions{})))
+			got, want := slices.Sorted(slices.Values(h.readCommitted())), slices.Sorted(slices.Values(h.committed))
+			if !slices.Equal(got, want) {
+				c.t.Fatalf("SAFETY: a consumer gets %.3q, want %.3q", got, want)
+			}
+		}
+	})
+}
+
+// writeAtVersion1 writes as a client whose transactions all have the same producer epoch.
+func (h *lossHistory) writeAtVersion1(value string) {
+	p := &h.producers[0]
+	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: *p.transaction, ProducerID: p.id}
+	add.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0}}}
+	h.await("the transaction has the partition", func() bool {
+		return h.askUpTo(C, add, 3).(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode == 0
+	})
+	b := record.NewBuilder()
+	b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Attributes = p.id, 0, p.sequence, record.AttrTransactional
+	b.Add(record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(value)})
+	req := &kmsg.ProduceRequest{Acks: -1, TransactionID: p.transaction, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: must.Get(b.Batch(nil))}}},
+	}}
+	h.must(kerr.ErrorForCode(h.askUpTo(h.leader("t"), req, 11).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode))
+	p.sequence++
+}
+
+func (h *lossHistory) endAtVersion1(commit bool) {
+	req := &kmsg.EndTxnRequest{TransactionalID: *h.producers[0].transaction, ProducerID: h.producers[0].id, Commit: commit}
+	h.must(kerr.ErrorForCode(h.askUpTo(C, req, 4).(*kmsg.EndTxnResponse).ErrorCode))
+}
+
+func (h *lossHistory) askUpTo(broker int32, req kmsg.Request, version int16) kmsg.Response {
+	return must.Get(route{h.cluster, broker}.Request(h.t.Context(), client.UpTo{Request: req, Version: version}))
+}
+
+// The new leader cannot tell the two transactions apart. Only the copy shows what has happened.
+func TestALostAbortMarkerExposesARecordBeforeTransactionVersion2(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		h := newLossHistory(c)
+		h.writeAtVersion1("aborted")
+		h.lose(func() { h.endAtVersion1(false); h.writeAtVersion1("committed") })
+		h.endAtVersion1(true)
+		c.converged("t")
+		if counts := must.Get(c.newBackups().restoreAll(nil, backup.LossOptions{})); counts[lostrecords.LikelyCommitted] != 1 {
+			t.Errorf("the records are counted as %v", counts)
+		}
+		c.must(errorOf(c.newBackups().restoreAll(nil, backup.LossOptions{Uncertain: lostrecords.Infer})))
+		if got := h.readCommitted(); !slices.Equal(got, []string{"aborted", "committed"}) {
+			t.Errorf("a consumer gets %q", got)
+		}
+	})
+}
+
+func TestAWriteThatADiskForgetsCanBeRestored(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("x")
+		c.kill(C)
+		c.awaitISR(A, A, B)
+		size := c.replica(B, "t").Log().Size()
+		c.put(largeValue)
+		c.kill(A, B)
+		c.awaitLeaderless()
+		c.damage(B, "t-0", ".log", func(b []byte) []byte { return b[:size] })
+		c.start(B, C)
+		c.awaitISR(B, B, C)
+		c.heal()
+		c.must(errorOf(c.newBackups().restoreAll(nil, backup.LossOptions{})))
+		c.expect("x", largeValue)
+	}, withFsync)
+}
+
+func TestASingleNodeSurvivesAPowerCutAndNoticesNoSnapshot(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.voters = 1
+		c.add(1, withFsync)
+		c.heal()
+		c.must(c.create("t", []int32{1}))
+		c.put("x")
+		c.cutPower(1)
+		snapshot := c.hosts[1].fs.Synced()
+		c.expect("x")
+		c.put("y")
+		c.kill(1)
+		c.hosts[1].fs = snapshot
+		c.expect("x")
+		c.expectIncidents(0)
+	})
+}
