@@ -26,6 +26,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 	"github.com/quire-log/quire/internal/transfer"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -253,6 +254,7 @@ func TestSourceThatCannotPause(t *testing.T) {
 }
 
 func TestTruncatedLogIsCopiedAgain(t *testing.T) {
+	guardtest.Expect(t, guardtest.UncleanElection...)
 	bubble(t, func(t *testing.T) {
 		s, store := newSite(t, 3), Store{newMemory()}
 		resp, err := (&kmsg.CreateTopicsRequest{TimeoutMillis: 10000, Topics: []kmsg.CreateTopicsRequestTopic{{

@@ -47,7 +47,9 @@ func (t releasedTest) count(dir, pattern string) int {
 }
 
 func (t releasedTest) checkCluster(dir string) {
-	guardtest.Expect(t, guardtest.Kill...) // node 3 of the sample was killed
+	// Node 3 of the sample was killed without fsync, and a copy of its files cannot show that they are complete.
+	guardtest.Expect(t, guardtest.Kill...)
+	guardtest.Expect(t, guardtest.UncleanElection...)
 	c, err := localcluster.Start(guardtest.Watch(t.ctx, t), localcluster.Options{
 		Nodes: 3, Dir: dir, Log: slog.New(slog.NewTextHandler(t.Output(), nil)), Properties: func(int) map[string]string { return releasedClusterProperties(dir) },
 	})
