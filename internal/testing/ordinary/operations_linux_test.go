@@ -76,6 +76,9 @@ func (r *run) changeReplicas(topics []string, change func([]int32) []int32) {
 // reassignWithThrottle sets what kafka-reassign-partitions --throttle does, for a move of about fifteen seconds.
 func (r *run) reassignWithThrottle() {
 	rate := backlogBytes / r.nodes / 15
+	if r.has("full-cards") { // what its producer writes counts towards the throttle, once for each follower
+		rate += r.replicas << 20
+	}
 	alterBrokers := func(settings ...string) {
 		for _, n := range r.cluster {
 			r.administer("a setting changes", func(ctx context.Context, admin *kadm.Client) error {

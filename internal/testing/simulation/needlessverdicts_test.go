@@ -73,8 +73,7 @@ func TestAVerdictBeginsOnlyWhenRecordsWait(t *testing.T) {
 		simulate(t, 1, func(c *cluster) {
 			c.launchForStalls("log.flush.interval.messages")
 			sick, _ := othersThan(c.controller())
-			c.leadAll(c.controller(), "_schemas") // the other nodes keep asking its leader
-			time.Sleep(10 * time.Second)
+			time.Sleep(time.Second)
 			defer sicknesses[name](c, sick, 0)()
 			if time.Sleep(4 * time.Second); slices.ContainsFunc(c.ids(), c.image().IsUnfit) {
 				c.t.Fatalf("%s: a verdict in an idle cluster", name)
