@@ -2,10 +2,12 @@ package main
 
 import (
 	"cmp"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -31,7 +33,7 @@ import (
 
 const podBytes = 256 << 20
 
-// limitedProgram returns a script that runs the binary in a new cgroup below that of the test. If the machine does not allow one,
+// limitedProgram returns a script that runs the binary in a new cgroup. If the machine does not allow one,
 // the script sets the limit that the binary would derive from it.
 func limitedProgram(t *testing.T) (script string, inCgroup bool) {
 	limit := fmt.Sprint("export GOMEMLIMIT=", podBytes/10*9)
@@ -54,12 +56,24 @@ func newMemoryCgroup(t *testing.T) (dir string, _ error) {
 	parent, file := "/sys/fs/cgroup"+strings.TrimSpace(strings.TrimPrefix(string(own), "0::")), "memory.max"
 	if v1 := regexp.MustCompile(`:memory:(.*)`).FindSubmatch(own); v1 != nil {
 		parent, file = "/sys/fs/cgroup/memory"+string(v1[1]), "memory.limit_in_bytes"
+	} else {
+		parent = nearestWithMemoryController(parent)
 	}
 	if dir, err = os.MkdirTemp(parent, "quire-test"); err != nil {
 		return "", err
 	}
 	t.Cleanup(func() { must.Succeed(t, os.Remove(dir)) })
 	return dir, os.WriteFile(filepath.Join(dir, file), fmt.Append(nil, podBytes), 0)
+}
+
+// nearestWithMemoryController finds the parent for a cgroup of version 2. One that has processes gives its children no controllers.
+func nearestWithMemoryController(dir string) string {
+	for dir = filepath.Clean(dir); strings.HasPrefix(dir, "/sys/fs/cgroup/"); dir = filepath.Dir(dir) {
+		if given, err := os.ReadFile(dir + "/cgroup.subtree_control"); err == nil && strings.Contains(string(given), "memory") {
+			break
+		}
+	}
+	return dir
 }
 
 // A pod is a node under test, with its addresses.
@@ -155,6 +169,48 @@ func (p pod) storeState(cl *kadm.Client, topic kadm.CreateTopicResponse, groups,
 	must.Succeed(p.t, writers.Wait())
 }
 
+// pauseConsumers writes rounds of 3.6 MB, and has 100 consumers fetch one each and read only the size of the response.
+// resume reads the rest.
+func (p pod) pauseConsumers(topic kadm.CreateTopicResponse, rounds int) (resume func()) {
+	const records = 900
+	p.batches = rounds + 1
+	for partition := range int32(4) {
+		must.Succeed(p.t, p.produce(topic, partition, batchOfKilobytes(record.None, records)))
+	}
+	unread := map[net.Conn]int32{}
+	for i := range 100 {
+		asked := kmsg.FetchRequestTopic{Topic: topic.Topic}
+		for partition := range int32(4) {
+			asked.Partitions = append(asked.Partitions,
+				kmsg.FetchRequestTopicPartition{Partition: partition, FetchOffset: int64(i % rounds * records), PartitionMaxBytes: 1 << 20})
+		}
+		req := &kmsg.FetchRequest{Version: 4, ReplicaID: -1, MaxBytes: 50 << 20, Topics: []kmsg.FetchRequestTopic{asked}}
+		conn := must.Get(net.Dial("tcp", p.kafka))
+		p.t.Cleanup(func() { must.Succeed(p.t, conn.Close()) })
+		must.Get(conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)))
+		var size int32
+		must.Succeed(p.t, conn.SetDeadline(time.Now().Add(30*time.Minute)), binary.Read(conn, binary.BigEndian, &size))
+		unread[conn] = size
+	}
+	return func() {
+		for conn, size := range unread {
+			must.Get(io.CopyN(io.Discard, conn, int64(size)))
+		}
+	}
+}
+
+// queuedBytes returns what the sockets of the Kafka listener have yet to deliver.
+func (p pod) queuedBytes() (bytes int64) {
+	port := must.Get(net.ResolveTCPAddr("tcp", p.kafka)).Port
+	sendQueue := regexp.MustCompile(fmt.Sprintf(`: \w+:%04X \S+ 01 (\w+):`, port))
+	for _, table := range must.Get(filepath.Glob("/proc/net/tcp*")) {
+		for _, match := range sendQueue.FindAllSubmatch(must.Get(os.ReadFile(table)), -1) {
+			bytes += must.Get(strconv.ParseInt(string(match[1]), 16, 64))
+		}
+	}
+	return bytes
+}
+
 func batchOfKilobytes(codec record.Codec, count int) record.Batch {
 	b := record.NewBuilder()
 	b.Codec = codec
@@ -173,7 +229,7 @@ func podScale(quick, full int) int {
 }
 
 func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
-	guardtest.Expect(t, guard.MemoryRefusal, guard.SlowClient, guard.AdminBusy)
+	guardtest.Expect(t, guard.MemoryRefusal) // of the schemas that can never fit
 	p := pod{t, must.ReservePort(t), must.ReservePort(t), must.ReservePort(t), podScale(1, 3)}
 	program, _ := limitedProgram(t)
 	node := startBroker(t, program, t.TempDir(), p.kafka, "--override", "admin.listener="+p.admin,
@@ -183,6 +239,7 @@ func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
 	defer cl.Close()
 	topic := must.Get(cl.CreateTopic(t.Context(), 12, 1, nil, "t"))
 	p.storeState(cl, topic, podScale(1000, 50_000), podScale(50, 1000))
+	resume := p.pauseConsumers(topic, podScale(2, 100))
 
 	began := time.Now()
 	var clients errgroup.Group
@@ -207,6 +264,10 @@ func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
 	})
 	must.Succeed(t, clients.Wait())
 	must.Succeed(t, p.call(http.MethodGet, p.admin+"/readyz", "", http.StatusOK))
+	if queued := p.queuedBytes(); queued == 0 || queued > podBytes/6 {
+		t.Errorf("the sockets of the paused consumers hold %d bytes", queued)
+	}
+	resume()
 
 	status := must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/status", node.cmd.Process.Pid)))
 	bytesOf := func(field string) int {
@@ -217,6 +278,24 @@ func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
 	if peak > podBytes {
 		t.Error("the node exceeded its limit")
 	}
+}
+
+func TestASmallPodStoresALargeBatchOrNamesTheCause(t *testing.T) {
+	guardtest.Require(t, guard.MemoryRefusal)
+	program, _ := limitedProgram(t)
+	p := pod{t: t, kafka: must.ReservePort(t), batches: 2} // the first request must not stay in memory beside the second
+	startBroker(t, program, t.TempDir(), p.kafka, "--override", "console.listener=", "--override", "log.segment.bytes=1073741824",
+		"--override", "message.max.bytes=200000000", "--override", "socket.request.max.bytes=200000000")
+	cl := kadm.NewClient(must.Get(kgo.NewClient(kgo.SeedBrokers(p.kafka))))
+	defer cl.Close()
+	topic := must.Get(cl.CreateTopic(t.Context(), 1, 1, nil, "t"))
+	for _, kilobytes := range []int{115_000, 125_000} { // the first fits as a request
+		if err := p.produce(topic, 0, batchOfKilobytes(record.None, kilobytes)); !errors.Is(err, kerr.MessageTooLarge) {
+			t.Errorf("a batch of %d KB: %v", kilobytes, err)
+		}
+	}
+	p.batches = 1
+	must.Succeed(t, p.produce(topic, 0, batchOfKilobytes(record.None, 64_000)))
 }
 
 func TestAFullPodRefusesNewClientsAndServesTheOthers(t *testing.T) {

@@ -56,7 +56,7 @@ func WithoutURLSecrets(text string) string {
 
 func (a *Server) showNodeInfo(w http.ResponseWriter, _ *http.Request) {
 	img := a.node.Image()
-	info := NodeInfo{Node: a.node.ID, Release: Release, CPUs: runtime.GOMAXPROCS(0), MemoryLimit: a.node.Memory.Limit}
+	info := NodeInfo{Node: a.node.ID, Release: Release, CPUs: runtime.GOMAXPROCS(0), MemoryLimit: a.node.Memory.Limit()}
 	if build, ok := debug.ReadBuildInfo(); ok {
 		mayHaveSecrets := func(s debug.BuildSetting) bool { return s.Key == "-ldflags" }
 		build.Settings = slices.DeleteFunc(build.Settings, mayHaveSecrets)

@@ -96,7 +96,7 @@ func (lm *LagMeter) groupPositions(scope lagScope, claim *memory.Claim) groupPos
 }
 
 // rowsMax is the most partitions whose lag this node has the memory to measure at once.
-func (lm *LagMeter) rowsMax() int { return int(lm.memory.ClaimMax() / lagRowBytes) }
+func (lm *LagMeter) rowsMax() int { return int(lm.memory.Limit() / 4 / lagRowBytes) }
 
 func (lm *LagMeter) reserve(ctx context.Context, claim *memory.Claim, bytes int64) error {
 	ctx, cancel := context.WithTimeout(ctx, memoryPatience)

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"bytes"
-	"fmt"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -10,16 +9,15 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/quire-log/quire/internal/base/memory"
-	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/httpserver"
 )
 
-// limitConcurrency runs a handler for at most the given number of requests at once, and refuses further ones. It buffers each response
+// limitConcurrency runs a handler for at most the given number of requests at once, and lets the others wait. It buffers each response
 // and sends it after the handler's slot is free again, so a client that stalls holds no slot. keeps I3
 func limitConcurrency(requests int64, budget *memory.Budget, log *slog.Logger, h http.Handler) http.Handler {
 	computing := semaphore.NewWeighted(requests)
 	compute := func(b *bufferedResponse, r *http.Request) bool {
-		if !computing.TryAcquire(1) {
+		if computing.Acquire(r.Context(), 1) != nil {
 			return false
 		}
 		defer computing.Release(1)
@@ -31,12 +29,10 @@ func limitConcurrency(requests int64, budget *memory.Budget, log *slog.Logger, h
 		r.Body = http.NoBody // no route takes a body, and FormValue would wait for a client that stalls while it sends one
 		b := &bufferedResponse{header: http.Header{}, status: http.StatusOK}
 		if !compute(b, r) {
-			guard.AdminBusy.WarnSometimes(log, "refused a request to an admin route: too many are in progress", "limit", requests)
-			w.Header().Set("Retry-After", "1")
-			http.Error(w, fmt.Sprintf("%d requests are in progress: retry in a second", requests), http.StatusServiceUnavailable)
+			http.Error(w, "the request was canceled while it waited for others", http.StatusServiceUnavailable)
 			return
 		}
-		done, err := httpserver.HoldResponse(w, b.Cap(), budget, log)
+		w, done, err := httpserver.HoldResponse(w, b.Cap(), budget, log)
 		defer done()
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)

@@ -5,38 +5,40 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"github.com/quire-log/quire/internal/base/memory"
-	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
-// Who comes while as many as may are answered is told to come again; afterwards there is room.
-func TestAtMost(t *testing.T) {
-	guardtest.Require(t, guard.AdminBusy)
+func TestRequestsBeyondTheLimitWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})
+		var started atomic.Int32
 		log := guardtest.Logger(t)
-		h := limitConcurrency(2, memory.Process(), log, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-hold }))
+		h := limitConcurrency(2, memory.Process(), log, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+			started.Add(1)
+			<-hold
+		}))
 		get := func() *httptest.ResponseRecorder {
 			w := httptest.NewRecorder()
 			h.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 			return w
 		}
-		codes := make(chan int, 2)
-		for range 2 {
+		codes := make(chan int, 5)
+		for range 5 {
 			go func() { codes <- get().Code }()
 		}
 		synctest.Wait()
-		if w := get(); w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") == "" {
-			t.Errorf("the third: %d, %v", w.Code, w.Header())
+		if n := started.Load(); n != 2 || len(codes) > 0 {
+			t.Errorf("%d requests run, and %d have ended", n, len(codes))
 		}
 		close(hold)
-		for range 2 {
+		for range 5 {
 			if code := <-codes; code != http.StatusOK {
-				t.Errorf("one of two: %d", code)
+				t.Errorf("one of five: %d", code)
 			}
 		}
 		synctest.Wait()

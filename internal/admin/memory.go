@@ -2,7 +2,6 @@ package admin
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -22,9 +21,7 @@ func (a *Server) reserving(size func(*http.Request) int, handle http.HandlerFunc
 	return func(w http.ResponseWriter, r *http.Request) {
 		claim := a.node.Memory.Reports.Claim()
 		defer claim.Release()
-		ctx, cancel := context.WithTimeout(r.Context(), readTimeout)
-		defer cancel()
-		if err := claim.GrowTo(ctx, min(int64(size(r)), a.node.Memory.ClaimMax())); err != nil {
+		if err := claim.GrowTo(r.Context(), min(int64(size(r)), a.node.Memory.ClaimMax())); err != nil {
 			guard.NoteMemoryRefusal(r.Context(), a.node.Log, err)
 			w.Header().Set("Retry-After", "1")
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -91,13 +88,13 @@ func (m memoryMetrics) Collect(ch chan<- prometheus.Metric) {
 		return prometheus.NewDesc(name, help, labels, nil)
 	}
 	limit := desc("quire_memory_limit_bytes", "Memory limit from which the pools of the memory budget are derived.")
-	capacity := desc("quire_memory_pool_capacity_bytes", "Size of a pool of the memory budget.", "pool")
+	capacity := desc("quire_memory_pool_capacity_bytes", "Share of the memory limit that a pool always has.", "pool")
 	used := desc("quire_memory_pool_used_bytes", "Memory in use of a pool, this scrape included. It can exceed the capacity.", "pool")
 	waiting := desc("quire_memory_pool_waiting", "Requests that wait for a pool.", "pool")
 	waits := desc("quire_memory_pool_waits_total", "Requests that had to wait for a pool.", "pool")
 	refusals := desc("quire_memory_pool_refusals_total", "Requests that were too large for a pool, or did not get it in time.", "pool")
 
-	ch <- constMetric(limit, prometheus.GaugeValue, float64(m.budget.Limit))
+	ch <- constMetric(limit, prometheus.GaugeValue, float64(m.budget.Limit()))
 	for _, pool := range m.budget.Pools() {
 		s := pool.Stats()
 		ch <- constMetric(capacity, prometheus.GaugeValue, float64(s.Capacity), s.Name)

@@ -109,7 +109,7 @@ func (sc *selfCheck) immediateFindings() []Finding {
 		all = append(all, findings.NoCommit(sc.id, stall.Partition, time.Since(stall.Since), stall.Awaited)...)
 	}
 	all = append(all, findings.OpenFiles(sc.id, vfs.CheckDescriptors(sc.connections()))...)
-	all = append(all, findings.LiveHeap(sc.id, memory.Live(), memory.Process().Limit, memory.Exhausted())...)
+	all = append(all, findings.LiveHeap(sc.id, memory.Live(), memory.Limit(), memory.Exhausted())...)
 	all = append(all, findings.WaitingConnections(sc.id, sc.blocking())...)
 	all = append(all, findings.UnreportedLosses(sc.id, sc.unreportedLosses())...)
 	return append(all, slices.Concat(sc.diskFindings(), sc.certificateFindings(), sc.schemaFindings())...)

@@ -37,7 +37,7 @@ func (h *Metadata) handleDescribeConfigs(_ context.Context, req *wire.Request) w
 	if err := req.Decode(&r); err != nil {
 		return wire.Close(err)
 	}
-	if err := req.Reserve(configsBytes(h.Image(), &r)); err != nil {
+	if err := reserveConfigs(req, h.Image(), &r); err != nil {
 		return wire.Close(err)
 	}
 	return wire.Reply(h.describeConfigs(req.Session(), h.Image(), &r, describedEntriesMax))

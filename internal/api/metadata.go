@@ -48,7 +48,7 @@ func (h *Metadata) handleMetadata(ctx context.Context, req *wire.Request) wire.R
 	}
 	allTopics := r.Topics == nil || (r.Version == 0 && len(r.Topics) == 0)
 	if allTopics {
-		if err := req.Reserve(clusterBytes(img)); err != nil {
+		if err := req.ReserveAbout(clusterBytes(img)); err != nil {
 			return wire.Close(err)
 		}
 		resp.Topics = make([]kmsg.MetadataResponseTopic, 0, img.TopicCount())
@@ -59,7 +59,7 @@ func (h *Metadata) handleMetadata(ctx context.Context, req *wire.Request) wire.R
 		}
 		return view.reply(req.Conn, resp)
 	}
-	if err := req.Reserve(metadataBytes(img, r.Topics)); err != nil {
+	if err := req.ReserveAbout(metadataBytes(img, r.Topics)); err != nil {
 		return wire.Close(err)
 	}
 	h.lookUp(ctx, req, &view, &r, resp)

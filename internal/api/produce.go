@@ -252,6 +252,8 @@ func surveyProduce(req *wire.Request) (code int16, transactional bool, err error
 		return 0, false, err
 	}
 	switch {
+	case req.TooLarge:
+		return codeMessageTooLarge, false, nil
 	case transactional && (!w.transactional || !req.Allowed(acl.Write, acl.TransactionalID, w.transactionalID)):
 		return codeTransactionalIDAuthorization, true, nil
 	case several:
@@ -324,8 +326,8 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 	})
 	if err != nil {
 		if invalid, ok := errors.AsType[*record.InvalidError](err); ok && invalid.ForMemory {
-			guard.MemoryRefusal.WarnSometimes(h.Log, "refused a zstd batch whose window is too large for the memory limit",
-				"partition", p.TopicPartition().String())
+			guard.MemoryRefusal.WarnSometimes(h.Log, "refused a batch that is too large for the memory limit",
+				"partition", p.TopicPartition().String(), "reason", invalid.Message)
 		}
 		return appendFailed(p, err)
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -34,12 +33,12 @@ var listSizes = map[kmsg.Key]func(*metadata.Image) int64{
 	kmsg.DescribeACLs:        func(img *metadata.Image) int64 { return int64(img.ACLCount()) * aclBytes },
 }
 
-func coordinatorListBytes(*metadata.Image) int64 { return min(listBytes, memory.Process().ClaimMax()) }
+func coordinatorListBytes(*metadata.Image) int64 { return listBytes }
 
 // reserving runs a handler once the node has memory for its response.
 func (n *Node) reserving(size func(*metadata.Image) int64, handle wire.Handler) wire.Handler {
 	return func(ctx context.Context, req *wire.Request) wire.Response {
-		if err := req.Reserve(size(n.Image())); err != nil {
+		if err := req.ReserveAbout(size(n.Image())); err != nil {
 			return wire.Close(err)
 		}
 		return handle(ctx, req)
@@ -58,6 +57,15 @@ func metadataBytes(img *metadata.Image, topics []kmsg.MetadataRequestTopic) (byt
 		}
 	}
 	return min(bytes, clusterBytes(img)) // each topic is described once
+}
+
+// reserveConfigs waits for the memory of a DescribeConfigs response. It refuses only a request with far more resources than exist.
+func reserveConfigs(req *wire.Request, img *metadata.Image, r *kmsg.DescribeConfigsRequest) error {
+	const otherResources = 100
+	if len(r.Resources) > 2*img.TopicCount()+otherResources {
+		return req.Reserve(configsBytes(img, r))
+	}
+	return req.ReserveAbout(configsBytes(img, r))
 }
 
 // configsBytes estimates the response to a DescribeConfigs request.

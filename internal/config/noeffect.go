@@ -15,7 +15,6 @@ const (
 	noReporters     = "Java reporters are not loaded. Prometheus metrics are served at admin.listener."
 	noSampling      = "All metrics are always recorded, and Prometheus computes rates from the counters."
 	noRemotePlugins = "Tiered storage is built in and loads no plug-ins; see remote.log.storage.url."
-	kernelBuffers   = "The kernel sizes each socket buffer as needed, which a fixed size would turn off."
 	noRefreshThread = "There is no refresh thread: a login replaces a credential after 80% of its lifetime, or 10 minutes."
 	noLoginRetries  = "The next login repeats a failed request, at most once a second."
 	noJSSE          = "It selects a part of Java's TLS implementation, and Quire uses Go's."

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/quire-log/quire/internal/base/memory"
 )
 
 // whole is what makes a node of nothing: both roles, one listener on the loopback, and files in ./data.
@@ -184,7 +186,7 @@ func CheckStatic(static map[string]string) (warnings []string, err error) {
 			return warnings, err
 		}
 	}
-	return slices.Concat(warnings, ignoredPlugins(static), ignoredPrefixes(l), exposedAdmin(l)), nil
+	return slices.Concat(warnings, ignoredPlugins(static), ignoredPrefixes(l), exposedAdmin(l), beyondMemory(static, memory.Process())), nil
 }
 
 // Recognized reports whether a key of server.properties is a setting, or belongs to a plug-in.

@@ -48,12 +48,12 @@ func TestRateLimitDropsLinesButNoCounts(t *testing.T) {
 		c := NewCounter(nil)
 		log := c.Logger(slog.NewTextHandler(&out, nil))
 		for range 90 {
-			AdminBusy.WarnSometimes(log, "busy")
+			ConnectionLimit.WarnSometimes(log, "busy")
 			time.Sleep(time.Second)
 		}
 		SlowClient.WarnSometimes(log, "slow")
-		if c.Count(AdminBusy) != 90 || len(InLog(out.String())) != 3 {
-			t.Errorf("counted %d, want 90 and three lines:\n%s", c.Count(AdminBusy), &out)
+		if c.Count(ConnectionLimit) != 90 || len(InLog(out.String())) != 3 {
+			t.Errorf("counted %d, want 90 and three lines:\n%s", c.Count(ConnectionLimit), &out)
 		}
 	})
 }

@@ -45,7 +45,6 @@ const (
 	MemoryRefusal      Guard = "memory-refusal"
 	SlowClient         Guard = "slow-client"
 	ConnectionLimit    Guard = "connection-limit"
-	AdminBusy          Guard = "admin-busy"
 	DisconnectClients  Guard = "disconnect-clients"
 	RepeatedRefusal    Guard = "repeated-refusal"
 	HangingTransaction Guard = "hanging-transaction"
@@ -120,14 +119,12 @@ var List = []Description{
 
 	{MemoryExhausted, "The live heap is close to the memory limit.",
 		"The broker refuses new producers, groups and group members."},
-	{MemoryRefusal, "A request is too large for the memory budget, or does not get its memory in time.",
+	{MemoryRefusal, "A request or a batch can never fit the memory limit, or does not get its memory in time.",
 		"The node refuses it, or closes its connection."},
-	{SlowClient, "A client holds memory that others lack, or does not read its responses.",
+	{SlowClient, "A client stalls while it holds memory that others lack, or reads no response for `connections.max.idle.ms`.",
 		"The node closes its connection."},
 	{ConnectionLimit, "Kafka connections reach `max.connections`, the limit of an address, or their share of the file descriptors.",
 		"New connections wait, or are closed."},
-	{AdminBusy, "The admin routes are computing as many responses as they may.",
-		"Further requests get status 503."},
 	{DisconnectClients, "A broker that was taken out of service is behind with its metadata.",
 		"It closes the connections of its clients."},
 	{RepeatedRefusal, "A batch of a new idempotent producer would overtake one that was refused.",

@@ -23,7 +23,7 @@ import (
 func budgetOf(o Options, queuedBytesMax int64) *memory.Budget {
 	budget := memory.Process()
 	if o.Dial != nil {
-		budget = memory.NewBudget(budget.Limit)
+		budget = memory.NewBudget(budget.Limit())
 	}
 	if queuedBytesMax > 0 {
 		return budget.WithRequests(queuedBytesMax)

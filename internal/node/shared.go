@@ -53,6 +53,9 @@ func (s *shared) newServer(apis []wire.API, requestBytesMax int32) *wire.Server 
 		Memory:          s.memory,
 		IsNode:          s.access.isNode,
 		IdleMax:         s.cfg.Network.IdleMax,
+
+		SendBufferBytes:    s.cfg.Network.SendBuffer,
+		ReceiveBufferBytes: s.cfg.Network.ReceiveBuffer,
 	}, s.loggers.named(loggerWire))
 	s.net.servers = append(s.net.servers, server)
 	return server

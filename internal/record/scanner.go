@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/quire-log/quire/internal/base/memory"
 )
 
 // A Scanner iterates over the records of a batch of magic 2 for compaction. It decodes only the offset, the key and
@@ -16,7 +18,7 @@ import (
 //	for s.Next() { use(s.Offset(), s.Key()) }
 //	if err := s.Err(); …
 //
-// Keys are valid until Reset or Close. The zero Scanner is ready for Reset. A Scanner is not safe for concurrent use.
+// A key is valid until the next call of Next. The zero Scanner is ready for Reset. A Scanner is not safe for concurrent use.
 type Scanner struct {
 	Level int // the compression level of Rewrite; 0 means DefaultLevel
 
@@ -26,6 +28,8 @@ type Scanner struct {
 	index   int32  // index of the next record
 	rec     scannedRecord
 	err     error
+
+	stream *recordStream // replaces records if they are too large to hold
 
 	decompressed []byte
 	plain        []byte // records of a rewritten batch, before they are compressed
@@ -61,7 +65,12 @@ func (s *Scanner) Reset(b Batch, limit int) error {
 		return nil
 	}
 	var err error
-	if s.decompressed, err = Decompress(s.decompressed[:0], s.records, b.Codec(), limit); err != nil {
+	s.decompressed, err = Decompress(s.decompressed[:0], s.records, b.Codec(), min(limit, scannedWholeMax))
+	if _, large := errors.AsType[*TooLargeError](err); large && limit > scannedWholeMax {
+		s.stream = &recordStream{window: window{limit: limit}}
+		return s.rewindStream()
+	}
+	if err != nil {
 		return s.fail(err)
 	}
 	s.records = s.decompressed
@@ -70,6 +79,10 @@ func (s *Scanner) Reset(b Batch, limit int) error {
 
 // Close releases the batch. The Scanner keeps its buffers, unless they are unusually large.
 func (s *Scanner) Close() {
+	if s.stream != nil {
+		s.stream.close()
+		s.stream = nil
+	}
 	if cap(s.decompressed) > pooledBufferMax {
 		s.decompressed = nil
 	}
@@ -103,6 +116,9 @@ func (s *Scanner) timestamp() int64 {
 func (s *Scanner) Next() bool {
 	if s.err != nil {
 		return false
+	}
+	if s.stream != nil {
+		return s.nextStreamed()
 	}
 	if s.index == s.batch.Count() {
 		if s.next < len(s.records) {
@@ -213,6 +229,8 @@ func (s *Scanner) failAsReader() bool {
 // ErrStrayOffset means that a record's offset lies outside its batch. Such a batch cannot be rewritten.
 var ErrStrayOffset = errors.New("record: a record's offset is not within its batch")
 
+var errNoneKept = errors.New("record: a batch without records")
+
 // Rewrite appends to dst a copy of the batch with only the records for which keep returns true. Offsets, producer and
 // codec stay. With setsHorizon, the copy gets the delete horizon.
 //
@@ -229,13 +247,16 @@ func (s *Scanner) Rewrite(dst []byte, setsHorizon bool, horizon int64, keep func
 		lastOffsetDelta: b.LastOffsetDelta(),
 		producerID:      b.ProducerID(), producerEpoch: b.ProducerEpoch(), baseSequence: b.BaseSequence(),
 	}
-	fixed := setsHorizon || b.HasDeleteHorizon()
 	if setsHorizon {
 		h.attributes |= AttrDeleteHorizon
 		h.baseTimestamp = horizon
-	} else if fixed {
+	} else if b.HasDeleteHorizon() {
 		h.baseTimestamp = b.BaseTimestamp()
 	}
+	if s.stream != nil {
+		return s.rewriteStreamed(dst, h, keep)
+	}
+	memory.MakeRoom(len(s.records))
 	start := len(dst)
 	dst = append(slices.Grow(dst, HeaderSize+len(s.records)), make([]byte, HeaderSize)...)
 	out := dst
@@ -247,16 +268,7 @@ func (s *Scanner) Rewrite(dst []byte, setsHorizon bool, horizon int64, keep func
 	last := int32(-1)
 	take := func(r *scannedRecord) {
 		last = r.offsetDelta
-		at := s.timestamp()
-		if h.count == 0 {
-			h.maxTimestamp = at
-			if !fixed {
-				h.baseTimestamp = at
-			}
-		}
-		h.maxTimestamp = max(h.maxTimestamp, at)
-		h.count++
-		delta := at - h.baseTimestamp
+		delta := h.addRecord(s.timestamp())
 		if r.canonical && delta == r.timeDelta {
 			if r.from != runTo {
 				out = append(out, s.records[runFrom:runTo]...)
@@ -293,21 +305,35 @@ func (s *Scanner) Rewrite(dst []byte, setsHorizon bool, horizon int64, keep func
 		return dst[:start], s.err
 	}
 	if h.count == 0 {
-		return dst[:start], errors.New("record: a batch without records")
+		return dst[:start], errNoneKept
 	}
 	if b.Codec() == None {
 		dst = out
 	} else {
 		s.plain = out
 		var err error
-		level := s.Level
-		if level == 0 {
-			level = DefaultLevel
-		}
-		if dst, err = Compress(dst, out, b.Codec(), level); err != nil {
+		if dst, err = Compress(dst, out, b.Codec(), cmp.Or(s.Level, DefaultLevel)); err != nil {
 			return dst[:start], err
 		}
 	}
+	return finishRewrite(dst, start, h)
+}
+
+// addRecord counts a record of a rewritten batch, and returns its timestamp delta.
+func (h *header) addRecord(timestamp int64) (delta int64) {
+	if h.count == 0 {
+		h.maxTimestamp = timestamp
+		if h.attributes&AttrDeleteHorizon == 0 {
+			h.baseTimestamp = timestamp
+		}
+	}
+	h.maxTimestamp = max(h.maxTimestamp, timestamp)
+	h.count++
+	return timestamp - h.baseTimestamp
+}
+
+// finishRewrite writes the header of the batch that begins at start.
+func finishRewrite(dst []byte, start int, h header) ([]byte, error) {
 	if int64(len(dst)-start) > math.MaxInt32 {
 		return dst[:start], fmt.Errorf("record: a batch of %d bytes", len(dst)-start)
 	}

@@ -104,6 +104,9 @@ func checkHeader(b Batch, rules *Rules) error {
 		return invalid(FaultInvalid, "The baseOffset of the record batch in the append to %s should be 0, but it is %d", rules.Partition, b.BaseOffset())
 	case len(b) > rules.MaxBytes:
 		return invalid(FaultTooLarge, "The record batch size in the append to %s is %d bytes which exceeds the maximum configured value of %d).", rules.Partition, len(b), rules.MaxBytes)
+	case len(b) > pooledBufferMax && int64(len(b)) > memory.Process().ClaimMax():
+		message := fmt.Sprintf("The batch of %d bytes for %s exceeds a third of the broker's memory limit", len(b), rules.Partition)
+		return &InvalidError{Fault: FaultTooLarge, Message: message, ForMemory: true}
 	case !b.ChecksumValid():
 		return invalid(FaultCorrupt, "Record is corrupt (stored crc = %d) in topic partition %s.", b.CRC(), rules.Partition)
 	case !b.Codec().known():
@@ -211,6 +214,9 @@ func (v *validation) run() error {
 		}
 		if fault != "" {
 			return structureError(fault)
+		}
+		if isKeyTooLarge(s.keySize) {
+			return errKeyTooLarge
 		}
 		if at := base + s.timestampDelta; at > v.maxTimestamp {
 			v.maxTimestamp, v.offsetOfMax = at, i
@@ -347,6 +353,8 @@ func (v *validation) refuse(err error) error {
 		return &InvalidError{Fault: FaultInvalid, Records: v.records, Message: fmt.Sprintf(
 			"One or more records have been rejected due to %d record errors in total, and only showing the first three errors at most: [%s]",
 			v.refused, strings.Join(first, ", "))}
+	case errors.Is(err, errKeyTooLarge):
+		return &InvalidError{Fault: FaultTooLarge, Message: err.Error(), ForMemory: true}
 	case errors.As(err, &structure):
 		return &InvalidError{Fault: FaultInvalid, Message: string(structure)}
 	case errors.As(err, &large):

@@ -20,7 +20,7 @@ import (
 //  3. if it declares a larger window: in one step up to zstdWindow, and beyond that as a stream with
 //     the large window, one payload at a time
 //
-// A process refuses the large window if that would take more than half of its memory.
+// A process refuses a window that would take more than half of its memory.
 const (
 	zstdOneStepBytes     = 1<<20 + zstdBlock // the library uses a slower copy when less than a block is free
 	zstdWindow           = hugeBufferBytes
@@ -75,13 +75,14 @@ func (z *zstdDecompressor) reset(src []byte) error {
 			return zstdError(err)
 		}
 	}
-	if wide && zstdWideWindow > memory.Limit()/2 {
+	affordable := uint64(min(zstdWideWindow, memory.Limit()/2))
+	if wide && head.WindowSize > affordable {
 		return errWindowTooLarge
 	}
 	z.wide = wide
 	if wide {
-		z.reserve(zstdWideWindow)
-		z.stream = newZstdDecoder(zstdWideWindow)
+		z.reserve(int(affordable))
+		z.stream = newZstdDecoder(affordable)
 	} else {
 		z.reserve(zstdWindow)
 		z.stream = zstdStreams.get()

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
@@ -29,6 +30,9 @@ type FetchOptions struct {
 	// ServesConsumers makes the leader answer whenever the high watermark moves (KIP-1166). That doubles
 	// the fetches, so it is set only when consumers are sent to followers.
 	ServesConsumers bool
+
+	ReceiveBufferBytes int            // replica.socket.receive.buffer.bytes, if it is set
+	Memory             *memory.Budget // nil: each connection keeps its own buffers
 }
 
 // warnAfter is how long fetches must fail before the failure is logged. Shorter failures are normal while leadership moves.
@@ -56,6 +60,7 @@ type fetcher struct {
 
 	// The rest belongs to run.
 	conn                    connection
+	response                responseBuffer
 	items                   map[kmeta.TopicIDPartition]*fetchItem
 	due                     map[kmeta.TopicIDPartition]*fetchItem // the items that the next request examines
 	reviewed                time.Time                             // when a request last examined all items
@@ -229,6 +234,8 @@ func (f *fetcher) leaveSession(item *fetchItem) {
 }
 
 func (f *fetcher) run(ctx context.Context) {
+	f.m.runningFetchers.Add(1)
+	defer f.m.runningFetchers.Add(-1)
 	defer f.disconnect()
 	var failed failures
 	for ctx.Err() == nil {
@@ -256,6 +263,7 @@ func (f *fetcher) disconnect() {
 		f.conn.Close()
 	}
 	f.conn, f.sessionEpoch = nil, 0
+	f.response.release()
 }
 
 // fetch sends one request and applies the response.
@@ -274,6 +282,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 		if f.conn, err = f.m.network.Connect(ctx, f.key.leader, f.noteProgress); err != nil {
 			return err
 		}
+		f.sizeBuffers()
 	}
 	resp, err := req.RequestWith(ctx, f.conn)
 	if err != nil {
@@ -302,6 +311,8 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 			}
 		}
 	}
+	empty := len(resp.Topics) == 0
+	f.response.release()
 	for _, item := range f.due { // the first fsync covers the rest of the response
 		err := item.p.syncAppends()
 		if log := item.p.Log(); err == nil && log != nil && log.StartOffset() > item.sent.start {
@@ -312,7 +323,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 		}
 	}
 	f.handOver()
-	if f.startPause > 0 && len(resp.Topics) == 0 {
+	if f.startPause > 0 && empty {
 		timing.Sleep(ctx, f.startPause)
 	}
 	return nil
@@ -330,7 +341,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	req.ReplicaID = self
 	req.ReplicaState.ID = self
 	req.ReplicaState.Epoch = f.m.o.BrokerEpoch()
-	req.MinBytes, req.MaxBytes = o.MinBytes, o.ResponseMaxBytes
+	req.MinBytes, req.MaxBytes = o.MinBytes, f.m.responseMaxBytes()
 	req.SessionID, req.SessionEpoch = f.sessionID, f.sessionEpoch
 	full := f.sessionEpoch == 0
 	now := time.Now()

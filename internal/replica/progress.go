@@ -109,6 +109,7 @@ func (pr *progress) add(p *Partition, before *progress, now time.Time) {
 type transfers struct {
 	mu      lock.Mutex
 	movedAt map[int32]time.Time
+	queued  []int32 // the leader of each fetcher that waits for the memory of its response
 }
 
 // noteProgress is called when a part of a response has arrived, or has been appended. Short rounds do not count, so that a fetcher that
@@ -130,7 +131,25 @@ func (t *transfers) moving() (leaders []int32) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.movedAt, func(_ int32, at time.Time) bool { return time.Since(at) >= fetchOverdue })
-	return slices.Sorted(maps.Keys(t.movedAt))
+	leaders = slices.Collect(maps.Keys(t.movedAt))
+	if len(leaders) > 0 { // a fetcher that waits its turn moves while those before it do
+		leaders = append(leaders, t.queued...)
+	}
+	slices.Sort(leaders)
+	return slices.Compact(leaders)
+}
+
+func (t *transfers) enqueue(leader int32) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.queued = append(t.queued, leader)
+}
+
+func (t *transfers) dequeue(leader int32) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	at := slices.Index(t.queued, leader)
+	t.queued = slices.Delete(t.queued, at, at+1)
 }
 
 // Replication returns the followers that have stopped fetching, the brokers that records wait for, and the leaders from which a long

@@ -61,7 +61,7 @@ func (r *Registry) Listen(l net.Listener, o ListenerOptions) *httpserver.Server 
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	response := h.answer(w, r)
-	done, err := httpserver.HoldResponse(w, response.heldBytes(), h.registry.options.Memory, h.registry.options.Log)
+	w, done, err := httpserver.HoldResponse(w, response.heldBytes(), h.registry.options.Memory, h.registry.options.Log)
 	defer done()
 	if err != nil && r.Method != http.MethodDelete { // a deletion must not be repeated
 		response = failure(err)

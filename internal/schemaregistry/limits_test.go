@@ -70,11 +70,14 @@ func TestOnlyAFewLargeBodiesAreReadAtOnce(t *testing.T) {
 			t.Errorf("a small request beside stalled large ones: %d %s", got.Code, got.Body)
 		}
 		waiting := strings.NewReader(large)
-		if got := post(waiting); got.Code != http.StatusServiceUnavailable || waiting.Len() == 0 {
-			t.Errorf("one more large request: %d %s, with %d bytes unread", got.Code, got.Body, waiting.Len())
+		answered := make(chan *httptest.ResponseRecorder, 1)
+		go func() { answered <- post(waiting) }()
+		synctest.Wait()
+		if len(answered) > 0 || waiting.Len() == 0 {
+			t.Errorf("one more large request did not wait, and has %d bytes unread", waiting.Len())
 		}
 		must.Succeed(t, resume.Close())
-		if got := post(strings.NewReader(large)); got.Code != http.StatusNotFound {
+		if got := <-answered; got.Code != http.StatusNotFound {
 			t.Errorf("a large request after the others have ended: %d %s", got.Code, got.Body)
 		}
 	})

@@ -12,3 +12,5 @@ var (
 	// Damage returns what a scrub finds.
 	Damage func(*Log) (found []string, _ error)
 )
+
+func (s *Segment) IndexesLoaded() bool { return s.idx.Load() != nil }

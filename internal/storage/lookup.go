@@ -42,6 +42,11 @@ func (l *Log) OffsetForTimeBy(deadline time.Time, ms int64) (TimestampOffset, er
 			if s.Damaged() { // it may have the record
 				return NoOffset, &CorruptError{l.partition, s.FileName(), 0, s.base - 1, errAwaitsRepair}
 			}
+			if e, err := s.largestForLookup(); err != nil {
+				return NoOffset, err
+			} else if e.Timestamp >= 0 && e.Timestamp < ms {
+				continue
+			}
 			t, err := s.LargestTimestamp()
 			if err != nil {
 				return NoOffset, err
@@ -65,7 +70,7 @@ func (l *Log) OffsetOfMaxTimestamp() (TimestampOffset, error) {
 		var newest *Segment
 		var largest index.TimeEntry
 		for _, s := range segs {
-			e, err := s.largestTime()
+			e, err := s.largestForLookup()
 			if err != nil {
 				return NoOffset, err
 			}

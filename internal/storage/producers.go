@@ -24,6 +24,13 @@ type Producers struct {
 // Producers returns the log's producer state.
 func (l *Log) Producers() Producers { return Producers{&l.mu, l.producers} }
 
+// Len counts the producers that have state.
+func (p Producers) Len() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.Len()
+}
+
 // All lists the producers that have state, in no order.
 func (p Producers) All() []ProducerInfo {
 	p.mu.Lock()

@@ -45,6 +45,8 @@ type Segment struct {
 	firstCRC  atomic.Uint32            // see logfile.ListedSegment
 	damage    atomic.Int32             // a logfile.Health; changed under the log's mu
 
+	confirmedLargest atomic.Pointer[index.TimeEntry] // see largestForLookup
+
 	// writtenFrom is a position from which on this process wrote every byte.
 	writtenFrom int64
 

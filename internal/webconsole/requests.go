@@ -34,7 +34,7 @@ func (s *handler) serveAPI(w http.ResponseWriter, r *http.Request) error {
 	status, response := s.run(r, rest.Request{Caller: caller, Method: r.Method, URL: r.URL.RequestURI(), Body: body})
 	claim.Release()
 
-	done, err := httpserver.HoldResponse(w, len(response), s.options.Memory, s.options.Log)
+	w, done, err := httpserver.HoldResponse(w, len(response), s.options.Memory, s.options.Log)
 	defer done()
 	if err != nil && r.Method == http.MethodGet { // a change that was made must be reported
 		return err

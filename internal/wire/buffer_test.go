@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+
+	"github.com/quire-log/quire/internal/base/memory"
 )
 
 // keeps I2
@@ -15,19 +17,19 @@ func TestGrowthIsBounded(t *testing.T) {
 	defer far.Close()
 	c := newConn(server, Listener{Name: "X"}, near, remoteIP(near))
 	const claimed = 64 << 20
-	c.in = getBuffer(classSize(0))
-	binary.BigEndian.PutUint32(c.in.b, claimed)
-	for c.w = 4; c.w < claimed/2; c.w = len(c.in.b) {
+	c.in = memory.GetBuffer(memory.ClassSize(0))
+	binary.BigEndian.PutUint32(c.in.B, claimed)
+	for c.w = 4; c.w < claimed/2; c.w = len(c.in.B) {
 		c.prepareRead(4 + claimed)
-		if limit := 2*max(4*c.w, growBytesMin) + classSlack; len(c.in.b) > limit {
-			t.Fatalf("after %d bytes the buffer has %d, want at most %d", c.w, len(c.in.b), limit)
+		if limit := 2*max(4*c.w, growBytesMin) + memory.ClassSlack; len(c.in.B) > limit {
+			t.Fatalf("after %d bytes the buffer has %d, want at most %d", c.w, len(c.in.B), limit)
 		}
 	}
 	c.largestFrame, c.w = preallocateBytesMax, 100
-	c.in = getBuffer(200)
+	c.in = memory.GetBuffer(200)
 	c.prepareRead(4 + claimed)
-	if len(c.in.b) < preallocateBytesMax || len(c.in.b) > 2*preallocateBytesMax+classSlack {
-		t.Errorf("a connection that has sent large frames gets %d bytes", len(c.in.b))
+	if len(c.in.B) < preallocateBytesMax || len(c.in.B) > 2*preallocateBytesMax+memory.ClassSlack {
+		t.Errorf("a connection that has sent large frames gets %d bytes", len(c.in.B))
 	}
 }
 

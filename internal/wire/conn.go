@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/tlsio"
@@ -54,9 +55,11 @@ type Conn struct {
 	phase atomic.Int32
 	since atomic.Int64 // the server's clock, in ns, when the phase began or bytes last moved
 
-	frame, work holding      // the memory of the request's bytes, and of its handling and response
-	optional    holding      // of the pool Fetches
-	heldSince   atomic.Int64 // the server's clock when either was last claimed
+	frame, work holding // the memory of the request's bytes, and of its handling and response
+	parked      holding // both of those, while the request waits for something else
+	sending     holding // what the socket holds of responses
+
+	acknowledged atomic.Uint64 // bytes that the client had received at the last sweep
 
 	// The rest belongs to the connection's goroutine.
 	request   Request
@@ -72,11 +75,11 @@ type Conn struct {
 	sendErr   error
 	first     [4]byte // receives the start of a request if raw is nil, so that waiting holds no buffer
 
-	in        *buffer // nil while no bytes are buffered
-	r, w      int     // in.b[r:w] is received and not yet handled
-	class     int8    // the size class of the next buffer
-	oversized int     // buffers in a row that were larger than needed
-	peak      int     // the most bytes that in has held
+	in        *memory.Buffer // nil while no bytes are buffered
+	r, w      int            // in.B[r:w] is received and not yet handled
+	class     int8           // the size class of the next buffer
+	oversized int            // buffers in a row that were larger than needed
+	peak      int            // the most bytes that in has held
 
 	reserved     int // size of the frame that reserveFrame has admitted, or 0
 	largestFrame int // the largest complete frame so far, up to preallocateBytesMax
@@ -85,9 +88,10 @@ type Conn struct {
 	staleAnswers int8
 	session      *session // nil unless the listener uses SASL
 
-	pipeline *pipeline // nil until a response is deferred
-	outBuf   *buffer   // the pooled buffer behind out
-	out      []byte    // buffered responses
+	pipeline *pipeline      // nil until a response is deferred
+	outBuf   *memory.Buffer // the pooled buffer behind out
+	out      []byte         // buffered responses
+	paced    bool           // see prepareSend
 }
 
 func newConn(s *Server, l Listener, nc net.Conn, ip netip.Addr) *Conn {
@@ -192,6 +196,7 @@ func (c *Conn) next(done bool) error {
 	if err != nil {
 		return err
 	}
+	c.releaseSent()
 	return c.handle(frame)
 }
 
@@ -206,12 +211,13 @@ func (c *Conn) end(handOver *bool) {
 		_ = secure.NotifyClose() // the client may be gone
 	}
 	c.nc.Close()
-	putBuffer(c.in)
-	putBuffer(c.outBuf)
+	memory.PutBuffer(c.in)
+	memory.PutBuffer(c.outBuf)
 	c.in, c.outBuf, c.out = nil, nil, nil
 	c.releaseFrame()
 	c.work.release()
-	c.optional.release()
+	c.parked.release()
+	c.sending.release()
 	c.server.forget(c)
 }
 
@@ -294,6 +300,9 @@ func (c *Conn) respond(resp Response) error {
 		c.finish(at, 0)
 		resp.message = nil // only its encoding waits for the client
 		c.holdResponse(int64(len(c.out)))
+		if err := c.prepareSend(int64(len(c.out)), nil); err != nil {
+			return err
+		}
 		if resp.kind == kindFail {
 			if err := c.flush(); err != nil {
 				return err

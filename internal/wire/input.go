@@ -2,8 +2,10 @@ package wire
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/security/tlsio"
 )
 
@@ -33,16 +35,17 @@ func (e *frameError) Error() string {
 // nextFrame returns the next request without its size prefix, valid until the next call. It sends buffered responses
 // before it reads.
 func (c *Conn) nextFrame() ([]byte, error) {
+	c.request.TooLarge = false
 	for {
 		need := 4
 		if have := c.w - c.r; have >= 4 {
-			size := int32(binary.BigEndian.Uint32(c.in.b[c.r:]))
+			size := int32(binary.BigEndian.Uint32(c.in.B[c.r:]))
 			if size < 0 || size > c.frameMax() {
-				return nil, &frameError{size, looksLike(c.in.b[c.r : c.r+4])}
+				return nil, &frameError{size, looksLike(c.in.B[c.r : c.r+4])}
 			}
 			need = 4 + int(size)
 			if have >= need {
-				frame := c.in.b[c.r+4 : c.r+need : c.r+need]
+				frame := c.in.B[c.r+4 : c.r+need : c.r+need]
 				c.r += need
 				c.largestFrame = min(max(c.largestFrame, need), preallocateBytesMax)
 				return frame, nil
@@ -55,6 +58,9 @@ func (c *Conn) nextFrame() ([]byte, error) {
 			return nil, errShuttingDown
 		}
 		allowed, err := c.reserveFrame(need)
+		if errors.Is(err, memory.ErrTooLarge) {
+			return c.skimProduce(need, err)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -75,18 +81,24 @@ func (c *Conn) prepareRead(need int) {
 		c.releaseInput()
 		return
 	}
-	if c.r+need <= len(c.in.b) {
+	if c.r+need <= len(c.in.B) {
 		return
 	}
 	grown := min(need, max(4*have, growBytesMin, c.largestFrame))
-	if grown <= len(c.in.b) {
-		copy(c.in.b, c.in.b[c.r:c.w])
+	if allowed := grown; allowed > preallocateBytesMax {
+		// Steps that are counted back from the whole frame leave the least garbage.
+		for grown = need; grown > allowed; {
+			grown = (grown + 3) / 4
+		}
+	}
+	if grown <= len(c.in.B) {
+		copy(c.in.B, c.in.B[c.r:c.w])
 	} else {
-		b := getBuffer(grown)
-		copy(b.b, c.in.b[c.r:c.w])
-		putBuffer(c.in)
+		b := memory.GetBuffer(grown)
+		copy(b.B, c.in.B[c.r:c.w])
+		memory.PutBuffer(c.in)
 		c.in, c.peak = b, 0
-		c.class = max(c.class, classFor(min(grown, preallocateBytesMax)))
+		c.class = max(c.class, memory.ClassFor(min(grown, preallocateBytesMax)))
 		c.oversized = 0
 	}
 	c.r, c.w = 0, have
@@ -99,7 +111,7 @@ func (c *Conn) releaseInput() {
 	}
 	c.adaptBufferClass()
 	c.releaseFrame()
-	putBuffer(c.in)
+	memory.PutBuffer(c.in)
 	c.in, c.r, c.w, c.peak = nil, 0, 0, 0
 }
 
@@ -108,9 +120,9 @@ func (c *Conn) releaseInput() {
 func (c *Conn) adaptBufferClass() {
 	const severalMax = 4 // 64 KiB
 	switch {
-	case c.peak == len(c.in.b) && c.class < severalMax:
+	case c.peak == len(c.in.B) && c.class < severalMax:
 		c.class, c.oversized = c.class+1, 0
-	case c.class > 0 && c.peak <= classSize(c.class-1):
+	case c.class > 0 && c.peak <= memory.ClassSize(c.class-1):
 		if c.oversized++; c.oversized >= shrinkAfterReads {
 			c.class, c.oversized = c.class-1, 0
 		}
@@ -136,8 +148,8 @@ func (c *Conn) fill() error {
 	if c.in == nil {
 		n, err := c.stream.Read(c.first[:])
 		if n > 0 {
-			c.in = getBuffer(classSize(c.class))
-			c.w = copy(c.in.b, c.first[:n])
+			c.in = memory.GetBuffer(memory.ClassSize(c.class))
+			c.w = copy(c.in.B, c.first[:n])
 			return nil
 		}
 		return err

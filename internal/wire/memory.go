@@ -7,13 +7,12 @@ import (
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/guard"
-	"github.com/quire-log/quire/internal/security/tlsio"
 )
 
 const (
 	// freeFrameBytes is how much of a frame a connection reads without a claim. Heartbeats and most fetches therefore never wait,
 	// and a client that only announces a frame holds nothing.
-	freeFrameBytes = 1<<classMin + classSlack
+	freeFrameBytes = memory.BufferBytesMin
 	// smallClass is the largest buffer class (64 KiB) of the frames that do not queue with the large ones.
 	smallClass = 4
 	// freeWorkBytes is what handling a request and sending its response may take without a claim.
@@ -54,7 +53,6 @@ func (c *Conn) hold(h *holding, pool *memory.Pool, bytes int64) error {
 	h.use(pool)
 	err := h.claim.GrowTo(c.ctx, bytes)
 	guard.NoteMemoryRefusal(c.ctx, c.server.faults.log, err)
-	c.heldSince.Store(int64(c.server.clock()))
 	c.enter(phase)
 	return err
 }
@@ -78,7 +76,7 @@ func (c *Conn) reserveFrame(size int) (allowed int, _ error) {
 
 	req := &c.request
 	req.Conn = c
-	if req.parseHeader(c.in.b[c.r+4:c.w], c.server.headerFlexibleFrom) == nil && c.fromNode(req) {
+	if req.parseHeader(c.in.B[c.r+4:c.w], c.server.headerFlexibleFrom) == nil && c.fromNode(req) {
 		return size, nil
 	}
 	budget := c.server.limits.Memory
@@ -86,11 +84,10 @@ func (c *Conn) reserveFrame(size int) (allowed int, _ error) {
 	if c.hasLargeFrame() {
 		pool = budget.Requests
 	}
-	buffered := min(int64(classSize(classFor(size))), budget.ClaimMax()) // rounding up is no reason to refuse it
-	return size, c.hold(&c.frame, pool, max(int64(size), buffered))
+	return size, c.hold(&c.frame, pool, memory.BufferBytes(size))
 }
 
-func (c *Conn) hasLargeFrame() bool { return c.reserved > classSize(smallClass) }
+func (c *Conn) hasLargeFrame() bool { return c.reserved > memory.ClassSize(smallClass) }
 
 // releaseFrame returns what reserveFrame took.
 func (c *Conn) releaseFrame() {
@@ -103,21 +100,24 @@ func (c *Conn) releaseFrame() {
 
 // releaseRequest returns the memory of a request that has been handled.
 func (c *Conn) releaseRequest() {
+	if req := &c.request; c.hasLargeFrame() && c.later == nil {
+		req.Body, req.clientID = nil, "" // they would keep the frame alive while the connection is idle
+	}
 	if c.reserved > 0 && c.r == c.w {
 		c.releaseInput()
 	}
 	c.releaseFrame()
 	c.work.release()
-	c.optional.release()
+	c.parked.release()
 }
 
 // readable is the part of b that the next read may fill. Reading stops at the end of a large frame, so that its buffer is
 // empty, and is released, once the frame is handled.
-func (c *Conn) readable(b *buffer) []byte {
+func (c *Conn) readable(b *memory.Buffer) []byte {
 	if c.hasLargeFrame() {
-		return b.b[c.w:min(len(b.b), c.r+c.reserved)]
+		return b.B[c.w:min(len(b.B), c.r+c.reserved)]
 	}
-	return b.b[c.w:]
+	return b.B[c.w:]
 }
 
 // Reserve waits until the request may use bytes in all, until its response is sent. A handler calls it before it builds a response
@@ -129,6 +129,14 @@ func (r *Request) Reserve(bytes int64) error {
 	}
 	c.flushBeforeWait() // keeps I5
 	return c.hold(&c.work, c.server.limits.Memory.Responses, bytes)
+}
+
+// ReserveAbout is Reserve for an estimate, which may delay a request but is no reason to refuse it.
+func (r *Request) ReserveAbout(bytes int64) error {
+	if r.Conn == nil {
+		return nil
+	}
+	return r.Reserve(min(bytes, r.Conn.server.limits.Memory.ClaimMax()))
 }
 
 // reserveEntries reserves the memory that decoding takes, which can be eighty times the size of the body.
@@ -150,49 +158,42 @@ func (c *Conn) holdResponse(bytes int64) {
 	}
 	c.work.use(c.server.limits.Memory.Responses)
 	c.work.claim.Set(bytes)
-	c.heldSince.Store(int64(c.server.clock()))
+	c.parked.release()
 }
 
-// holdOptional adds to the connection's claim on the pool Fetches, if that has room.
-func (c *Conn) holdOptional(bytes int64) bool {
-	c.optional.use(c.server.limits.Memory.Fetches)
-	return c.optional.claim.TryGrowTo(c.optional.claim.Bytes()+bytes) == nil
+// park moves the memory of a request out of the pools that others wait for, and reports whether there was room for that.
+func (c *Conn) park() bool {
+	if !c.holdsMemory() {
+		return true
+	}
+	c.parked.use(c.server.limits.Memory.Fetches)
+	if c.parked.claim.TryGrowTo(c.parked.claim.Bytes()+c.frame.claim.Bytes()+c.work.claim.Bytes()) != nil {
+		return false
+	}
+	c.frame.release()
+	c.work.release()
+	return true
 }
 
 // crowdedPollMax is how long a request may wait for records while it holds memory that others need.
 const crowdedPollMax = 100 * time.Millisecond
 
-// Poll moves the memory of a request out of the pools that others wait for, and returns how long it may then wait for records.
+// Poll returns how long a request may wait for records, whether from producers or from a remote store.
 func (r *Request) Poll(wanted time.Duration) time.Duration {
-	c := r.Conn
-	if c == nil || !c.holdsMemory() {
+	if r.Conn == nil || r.Conn.park() {
 		return wanted
 	}
-	if !c.holdOptional(c.frame.claim.Bytes() + c.work.claim.Bytes()) {
-		return min(wanted, crowdedPollMax)
-	}
-	c.frame.release()
-	c.work.release()
-	return wanted
+	return min(wanted, crowdedPollMax)
 }
 
-// tlsBatchBytes returns how much of a body is encrypted at once. A large batch needs two buffers until the client has read all.
-func (c *Conn) tlsBatchBytes(b *Body) int {
-	bytes := 2 * min(b.size, tlsio.BatchMax)
-	if c.stream == c.nc || bytes <= freeWorkBytes || c.fromNode(&c.request) || c.holdOptional(bytes) {
-		return tlsio.BatchMax
-	}
-	return tlsio.RecordMax
-}
-
-// starvesOthers reports whether the client has kept scarce memory for too long. keeps I10
+// starvesOthers reports whether a client has stalled with memory that others lack. keeps I10
 func (c *Conn) starvesOthers(phase int32, stalledFor time.Duration) bool {
-	if phase == queued || phase == handling { // the server is the one that takes time
+	clientsTurn := phase == reading || phase == writing
+	if !clientsTurn || stalledFor <= memory.Patience {
 		return false
 	}
-	heldFor := c.server.clock() - time.Duration(c.heldSince.Load())
-	tooLong := stalledFor > memory.Patience || heldFor > memory.HoldMax
-	return tooLong && (c.frame.scarce() || c.work.scarce())
+	sockets := c.sending.pool.Load()
+	return c.frame.scarce() || c.work.scarce() || (sockets != nil && sockets.Overdrawn() && hasQueuedBytes(c.socket))
 }
 
 func (c *Conn) holdsMemory() bool { return c.frame.pool.Load() != nil || c.work.pool.Load() != nil }

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/security/tlsio"
 )
 
 const (
@@ -22,8 +24,8 @@ const (
 // begin reserves a response's size prefix, and finish fills it in. more counts bytes that are not in c.out yet.
 func (c *Conn) begin() (at int) {
 	if c.outBuf == nil {
-		c.outBuf = getBuffer(classSize(0))
-		c.out = c.outBuf.b[:0]
+		c.outBuf = memory.GetBuffer(memory.ClassSize(0))
+		c.out = c.outBuf.B[:0]
 	}
 	at = len(c.out)
 	c.out = append(c.out, 0, 0, 0, 0)
@@ -39,15 +41,18 @@ func (c *Conn) appendBody(req *Request, b *Body) error {
 	at := c.begin()
 	c.out = appendResponseHeader(c.out, req.CorrelationID, req.Key, req.flexible)
 	c.finish(at, b.Len())
-	done, batchBytes := 0, c.tlsBatchBytes(b)
+	if err := c.prepareSend(b.Len(), b.regions); err != nil {
+		return err
+	}
+	done := 0
 	for _, p := range b.regions {
 		if err := c.appendBytes(b.Buf[done:p.at]); err != nil {
 			return err
 		}
 		done = p.at
 		var err error
-		if c.stream != c.nc {
-			err = c.encryptRegion(p.region, batchBytes)
+		if c.stream != c.nc || c.paced {
+			err = c.copyRegion(p.region)
 		} else if p.region.Len <= copyRegionBytesMax {
 			err = c.appendRegion(p.region)
 		} else {
@@ -87,9 +92,9 @@ func (c *Conn) flushAndExtend(n int) ([]byte, error) {
 func (c *Conn) extend(n int) []byte {
 	if c.outBuf == nil || cap(c.out)-len(c.out) < n {
 		// Unlike append, this takes the larger buffer from a pool.
-		b := getBuffer(len(c.out) + n)
-		out := append(b.b[:0], c.out...)
-		putBuffer(c.outBuf)
+		b := memory.GetBuffer(len(c.out) + n)
+		out := append(b.B[:0], c.out...)
+		memory.PutBuffer(c.outBuf)
 		c.outBuf, c.out = b, out
 	}
 	at := len(c.out)
@@ -103,6 +108,29 @@ func (c *Conn) appendRegion(r vfs.Region) error {
 		return err
 	}
 	return readRegion(r, space)
+}
+
+// copyRegion sends a region in full TLS batches, or in the steps of a paced response. Its last part is sent with what follows.
+func (c *Conn) copyRegion(r vfs.Region) error {
+	batchBytes := tlsio.BatchMax
+	if c.paced && c.stream != c.nc {
+		batchBytes = tlsio.RecordMax // encryption needs a second buffer
+	} else if c.paced {
+		batchBytes = pacedStepBytes
+	}
+	for r.Len > 0 {
+		if len(c.out) >= batchBytes {
+			if err := c.flush(); err != nil {
+				return err
+			}
+		}
+		n := min(r.Len, int64(batchBytes-len(c.out)))
+		if err := readRegion(r, c.extend(int(n))); err != nil {
+			return err
+		}
+		r.Pos, r.Len = r.Pos+n, r.Len-n
+	}
+	return nil
 }
 
 // readRegion fills p from the start of r.
@@ -141,7 +169,7 @@ func (c *Conn) flush() error {
 	if len(c.out) > 0 {
 		err = c.write(c.out)
 	}
-	putBuffer(c.outBuf) // if append outgrew it, the larger slice is left to the garbage collector
+	memory.PutBuffer(c.outBuf) // if append outgrew it, the larger slice is left to the garbage collector
 	c.outBuf, c.out = nil, nil
 	return err
 }

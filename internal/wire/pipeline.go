@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/memory"
 )
 
 // pipelineMax limits the deferred responses of a connection. At the limit it reads no more requests.
@@ -70,9 +72,9 @@ func (c *Conn) sendDeferred(d deferred) error {
 	if resp.kind != kindStream || len(resp.body.regions) > 0 {
 		return cmp.Or(resp.reason, errSend)
 	}
-	buf := getBuffer(len(resp.body.Buf) + 16)
-	defer putBuffer(buf)
-	out := append(appendResponseHeader(buf.b[:4], d.correlationID, d.key, d.flexible), resp.body.Buf...)
+	buf := memory.GetBuffer(len(resp.body.Buf) + 16)
+	defer memory.PutBuffer(buf)
+	out := append(appendResponseHeader(buf.B[:4], d.correlationID, d.key, d.flexible), resp.body.Buf...)
 	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
 	// The sweeper watches only the connection's own goroutine, so this write needs a deadline.
 	if err := c.nc.SetWriteDeadline(time.Now().Add(c.server.limits.IdleMax)); err != nil {

@@ -25,6 +25,9 @@ type Request struct {
 	Received      time.Time
 	Conn          *Conn
 
+	// TooLarge means that a Produce request did not fit in memory. Body has its partitions, without their records.
+	TooLarge bool
+
 	// Authorizer is set by the API table. nil allows everything.
 	Authorizer *acl.Authorizer
 
@@ -45,13 +48,14 @@ func NewRequest(key, version int16, clientID *string, body []byte) *Request {
 func (r *Request) Flexible() bool { return r.flexible }
 
 // Waits sends the buffered responses. The handler of a Quick API must call it before it waits for anything but a disk.
-// keeps I5
+// It also frees the pools that others wait for, if it can. keeps I5
 func (r *Request) Waits() {
 	if r.waitsSince.IsZero() {
 		r.waitsSince = time.Now()
 	}
 	if r.Conn != nil {
 		r.Conn.flushBeforeWait()
+		r.Conn.park()
 		r.Conn.phase.Store(waiting)
 	}
 }

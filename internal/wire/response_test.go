@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
@@ -83,7 +84,7 @@ func testManyAnswersAreOneWrite(t *testing.T) {
 	for i := range 20 {
 		msg = append(msg, frame(metadata("t"), int32(i))...)
 	}
-	if len(msg) > classSize(0) {
+	if len(msg) > memory.ClassSize(0) {
 		t.Fatal("the requests do not fit one buffer")
 	}
 	go func() {

@@ -3,6 +3,8 @@ package wire
 import (
 	"io"
 	"syscall"
+
+	"github.com/quire-log/quire/internal/base/memory"
 )
 
 // rawSyscallBytesMax bounds the reads and writes that bypass the Go scheduler. They cannot block, and take
@@ -15,7 +17,7 @@ const rawSyscallBytesMax = 16 << 10
 func (c *Conn) readSocket(fd uintptr) bool {
 	b := c.in
 	if b == nil {
-		b = getBuffer(classSize(c.class))
+		b = memory.GetBuffer(memory.ClassSize(c.class))
 	}
 	n, err := readSmall(int(fd), c.readable(b))
 	for err == syscall.EINTR {
@@ -28,7 +30,7 @@ func (c *Conn) readSocket(fd uintptr) bool {
 		return true
 	}
 	if c.in == nil {
-		putBuffer(b)
+		memory.PutBuffer(b)
 	}
 	if err == syscall.EAGAIN {
 		c.turn.over = true

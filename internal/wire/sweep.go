@@ -36,7 +36,7 @@ func (s *Server) sweep(sockets bool) {
 		}
 		s.mu.Lock()
 		for c := range s.conns {
-			if c.holdsMemory() || s.clock()-time.Duration(c.since.Load()) > min(s.limits.IdleMax, hangupCheckAfter) {
+			if s.clock()-time.Duration(c.since.Load()) > min(s.limits.IdleMax, hangupCheckAfter) {
 				suspects = append(suspects, c)
 			}
 		}
@@ -52,16 +52,15 @@ func (s *Server) sweep(sockets bool) {
 // inspect closes a connection that has made no progress for too long, and cancels a handler whose client is gone.
 func (c *Conn) inspect() {
 	phase := c.phase.Load() // before since, so that a new phase is not charged with the time of the last one
+	c.noteProgress(phase)
 	stalledFor := c.server.clock() - time.Duration(c.since.Load())
 	switch {
 	case c.starvesOthers(phase, stalledFor):
 		c.server.faults.fire(guard.SlowClient,
-			"closed a connection: the client was slow with a large request or response while others lacked memory",
+			"closed a connection: the client stalled with a large request or response while others lacked memory",
 			"client", c.nc.RemoteAddr())
 		c.cancel()
-		if err := c.nc.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
-			c.server.faults.report("failed to close a connection", "client", c.nc.RemoteAddr(), "error", err)
-		}
+		c.abort()
 	case phase == queued, phase == handling, phase == waiting:
 		if stalledFor > hangupCheckAfter && c.socket != nil && hungUp(c.socket) {
 			c.cancel()
@@ -71,7 +70,17 @@ func (c *Conn) inspect() {
 			c.server.faults.fire(guard.SlowClient, "closed a connection: the client does not read its responses",
 				"client", c.nc.RemoteAddr(), "connections.max.idle.ms", c.server.limits.IdleMax.Milliseconds())
 		}
-		c.nc.Close()
+		c.abort()
+	}
+}
+
+// noteProgress asks the kernel whether the client reads a large response. A write returns only when megabytes have been sent.
+func (c *Conn) noteProgress(phase int32) {
+	if c.sending.pool.Load() == nil || (phase != writing && phase != reading) {
+		return
+	}
+	if bytes, known := acknowledgedBytes(c.socket); known && c.acknowledged.Swap(bytes) != bytes {
+		c.since.Store(int64(c.server.clock()))
 	}
 }
 

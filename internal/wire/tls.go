@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/panics"
-	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 	"github.com/quire-log/quire/internal/security/tlsio"
@@ -91,21 +90,4 @@ func (c *Conn) linger() {
 	if ok && tcp.CloseWrite() == nil && tcp.SetReadDeadline(time.Now().Add(lingerTimeout)) == nil {
 		_, _ = io.CopyN(io.Discard, tcp, lingerBytes) // the connection has failed already
 	}
-}
-
-// encryptRegion sends a region in full TLS batches. Its last part stays buffered, and is sent with what follows.
-func (c *Conn) encryptRegion(r vfs.Region, batchBytes int) error {
-	for r.Len > 0 {
-		if len(c.out) >= batchBytes {
-			if err := c.flush(); err != nil {
-				return err
-			}
-		}
-		n := min(r.Len, int64(batchBytes-len(c.out)))
-		if err := readRegion(r, c.extend(int(n))); err != nil {
-			return err
-		}
-		r.Pos, r.Len = r.Pos+n, r.Len-n
-	}
-	return nil
 }

@@ -9,12 +9,13 @@ import (
 )
 
 const (
-	// WaitMax bounds a wait whose context does not end earlier.
-	WaitMax = time.Minute
-	// Patience is how long a client may make no progress, and HoldMax how long it may take in all, while it holds scarce memory.
-	// Both are well below the 30 s after which clients time a request out.
+	// WaitMax bounds a wait whose context does not end earlier. Clients give up long before.
+	WaitMax = 10 * time.Minute
+	// Patience is how long a client may make no progress while it holds scarce memory. It is well below the 30 s after which the
+	// waiting clients time a request out.
 	Patience = 5 * time.Second
-	HoldMax  = 15 * time.Second
+	// recheckInterval is how soon a waiter notices memory that was freed outside its pool.
+	recheckInterval = time.Second
 )
 
 var (
@@ -24,12 +25,21 @@ var (
 	ErrTooLarge = errors.New("the request is too large for the node's memory limit")
 )
 
-// A Claim is the share of a pool that one piece of work holds. It is not safe for concurrent use. The zero Claim can only be released.
+// A Claim is the part of a pool that one piece of work holds. It is not safe for concurrent use. The zero Claim can only be released.
 type Claim struct {
-	pool      *Pool
-	bytes     int64
-	oversized bool
+	pool   *Pool
+	bytes  int64
+	source source
 }
+
+// A source says where the bytes of a claim come from.
+type source int8
+
+const (
+	fromShare source = iota
+	runningLoan
+	waitingLoan // it waits to grow
+)
 
 // Claim returns an empty claim.
 func (p *Pool) Claim() Claim { return Claim{pool: p} }
@@ -45,7 +55,7 @@ func (c *Claim) GrowTo(ctx context.Context, bytes int64) error {
 	p := c.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if bytes > p.claimMax {
+	if bytes > p.claimMax() {
 		return p.refuseAsTooLarge(bytes)
 	}
 	queue := p.grow(c, bytes)
@@ -55,11 +65,24 @@ func (c *Claim) GrowTo(ctx context.Context, bytes int64) error {
 
 	waiting, wake := context.WithTimeout(ctx, WaitMax)
 	defer wake()
-	c.waitIn(queue, bytes, func() { <-waiting.Done() }, wake)
+	c.waitIn(queue, bytes, func() { p.recheckUntil(waiting.Done()) }, wake)
 	if c.bytes < bytes {
 		return p.refuseAsBusy()
 	}
 	return nil
+}
+
+func (p *Pool) recheckUntil(done <-chan struct{}) {
+	for {
+		select {
+		case <-done:
+			return
+		case <-time.After(recheckInterval):
+			p.mu.Lock()
+			p.admit()
+			p.mu.Unlock()
+		}
+	}
 }
 
 // Await is GrowTo for a pool whose holders only compute, so that the memory always comes.
@@ -80,12 +103,19 @@ func (c *Claim) Await(bytes int64) {
 func (c *Claim) waitIn(queue *list.List, bytes int64, sleep, wake func()) {
 	p, w := c.pool, &waiter{*c, bytes, wake}
 	place := queue.PushBack(w)
+	if c.source == runningLoan { // it goes first, or each new claim could become one more loan that waits. keeps I1
+		p.assign(&w.claim, c.bytes, waitingLoan)
+		queue.MoveToFront(place)
+	}
 	p.waits++
 	p.mu.Unlock()
 	sleep()
 	p.mu.Lock()
 	*c = w.claim
 	queue.Remove(place) // if it gave up
+	if c.source == waitingLoan {
+		p.assign(c, c.bytes, runningLoan)
+	}
 	p.admit()
 }
 
@@ -103,7 +133,22 @@ func (c *Claim) TryGrowTo(bytes int64) error {
 	return nil
 }
 
-// Set replaces an estimate by the bytes that are really held. It never waits. If it overdraws the pool, new claims wait.
+// GrowWithinShare is TryGrowTo without a loan. It is for memory that only saves CPU time, and may be held for long.
+func (c *Claim) GrowWithinShare(bytes int64) bool {
+	if bytes <= c.bytes {
+		return true
+	}
+	p := c.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.fits(c, bytes) {
+		return false
+	}
+	p.assign(c, bytes, fromShare)
+	return true
+}
+
+// Set replaces an estimate by the bytes that are really held. It never waits. It can take the pool beyond its share.
 func (c *Claim) Set(bytes int64) {
 	if bytes == c.bytes {
 		return
@@ -111,7 +156,13 @@ func (c *Claim) Set(bytes int64) {
 	p := c.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.assign(c, bytes, !p.isOrdinary(bytes) && (c.oversized || p.oversized == 0))
+	from := c.source
+	if large := p.isLarge(bytes); bytes == 0 || (!large && p.used+bytes <= p.share()) {
+		from = fromShare
+	} else if large && p.runningLoans == 0 {
+		from = runningLoan
+	}
+	p.assign(c, bytes, from)
 	p.admit()
 }
 

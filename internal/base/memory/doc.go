@@ -1,15 +1,17 @@
-// Package memory has the budget from which a process pays for the work of its clients. Work takes a Claim on one of the budget's
-// pools before it allocates, and releases it afterwards.
+// Package memory has the budget from which a process pays for its work. Work takes a Claim on one of the budget's pools before it
+// allocates, and releases it afterwards. A claim is part of its pool's share, or a loan from the memory that the process has free.
 //
-//	I1  the claims of a pool fit its capacity, except for one oversized claim and for bytes that Claim.Set reports afterwards
-//	I2  holders cannot deadlock. A claim that cannot grow within its pool waits to become the oversized one, which never waits in
-//	    that pool. Work that waits for several pools takes them in the order of Budget's fields
-//	I3  waiters are served in order, and an oversized claim delays no new claim of ordinary size
+//	I1  a claim fits its pool's share or the free memory, except for one running loan of each pool, and for bytes that Claim.Set
+//	    reports afterwards
+//	I2  holders cannot deadlock. A pool without a running loan grants one, whatever is free. Work that waits for several pools
+//	    takes them in the order of Budget's fields
+//	I3  new claims are served in order. A large one is always a loan, so it leaves the share to the others
 //	I4  a wait ends after WaitMax, unless all holders of the pool only compute
-//	I5  a holder that waits for its client is interrupted after Patience without progress, or after HoldMax, if others lack memory
-//	I6  replication, the quorum and pings take no claim
-//	I7  a claim that need not wait allocates nothing, and an empty one takes no lock
+//	I5  a holder that waits for its client is interrupted only after Patience without progress, and only if others lack memory
+//	I6  replication waits for no client, and the quorum and pings take no claim
+//	I7  a claim within the share allocates nothing, and an empty one takes no lock
 //	I8  while memory is Exhausted, new producers, groups and group members get a retriable refusal
 //
-// Callers keep I5, I6, I8 and the order of I2. Stored state, such as partitions, groups and schemas, takes no claim.
+// Callers keep I5, I6, I8 and the order of I2. Stored state, such as partitions, groups and schemas, takes no claim. It is measured,
+// and reduces the free memory.
 package memory

@@ -11,16 +11,18 @@ import (
 
 // A Pool is the memory for one kind of work. It is safe for concurrent use.
 type Pool struct {
-	name               string
-	capacity, claimMax int64
+	name            string
+	ledger          *ledger
+	share, claimMax func() int64
+	borrows         bool // from the free memory; otherwise it has only the loan of I2
 
-	mu        sync.Mutex // nothing waits under it
-	used      int64      // by ordinary claims
-	oversized int64      // by the oversized claim; 0 if there is none
-	// The queues hold the *waiter values for an ordinary claim, and for the oversized one.
-	queue, oversizedQueue list.List
-	waits, refusals       int64
-	refusedAt             time.Time // when work was last refused because others held the memory
+	mu           sync.Mutex // nothing waits under it
+	used, lent   int64      // of the share, and in loans
+	runningLoans int        // those that do not wait in this pool
+	// The queues hold the *waiter values of new claims that the share can take, and of all others.
+	queue, loanQueue list.List
+	waits, refusals  int64
+	refusedAt        time.Time // when work was last refused because others held the memory
 }
 
 // A waiter waits until its claim has grown to bytes.
@@ -30,15 +32,10 @@ type waiter struct {
 	wake  func()
 }
 
-// NewPool returns a pool that refuses claims above claimMax.
-func NewPool(name string, capacity, claimMax int64) *Pool {
-	return &Pool{name: name, capacity: capacity, claimMax: claimMax}
-}
-
 // Stats describe the use of a pool.
 type Stats struct {
 	Name            string
-	Capacity, Used  int64
+	Capacity, Used  int64 // the share, and all claims
 	Waiting         int
 	Waits, Refusals int64 // since the start
 }
@@ -47,71 +44,109 @@ type Stats struct {
 func (p *Pool) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return Stats{p.name, p.capacity, p.used + p.oversized, p.queue.Len() + p.oversizedQueue.Len(), p.waits, p.refusals}
+	return Stats{p.name, p.share(), p.used + p.lent, p.queue.Len() + p.loanQueue.Len(), p.waits, p.refusals}
 }
 
-// Scarce reports whether work waits for the pool, was just refused, or has overdrawn it.
+// Share returns the bytes that the pool has whatever the others use.
+func (p *Pool) Share() int64 { return p.share() }
+
+// Scarce reports whether work waits for the pool or was just refused, or whether the pool is Overdrawn.
 func (p *Pool) Scarce() bool {
 	p.mu.Lock()
+	lacking := p.queue.Len()+p.loanQueue.Len() > 0 || time.Since(p.refusedAt).Abs() < Patience
+	p.mu.Unlock()
+	return lacking || p.Overdrawn()
+}
+
+// Overdrawn reports whether Claim.Set has taken the pool so far beyond its share that the process is in danger.
+func (p *Pool) Overdrawn() bool {
+	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.queue.Len()+p.oversizedQueue.Len() > 0 || p.used > p.capacity || time.Since(p.refusedAt).Abs() < Patience
+	return p.used > p.share() && p.used > p.ledger.ClaimMax() && p.ledger.free() < 0
 }
 
-func (p *Pool) isOrdinary(bytes int64) bool { return bytes <= p.capacity/2 }
+// isLarge reports whether a claim of this size must be a loan. keeps I3
+func (p *Pool) isLarge(bytes int64) bool {
+	if p.borrows {
+		return bytes > p.share()/8
+	}
+	return bytes > p.share()/2
+}
 
-// fits reports whether c can become an ordinary claim of a size. mu is held, as in the methods below.
+// fits reports whether the share can take c at a size. mu is held, as in the methods below.
 func (p *Pool) fits(c *Claim, bytes int64) bool {
-	return !c.oversized && p.isOrdinary(bytes) && p.used-c.bytes+bytes <= p.capacity
+	return c.source == fromShare && p.used-c.bytes+bytes <= p.share()
 }
 
-// assign gives a claim its new size.
-func (p *Pool) assign(c *Claim, bytes int64, oversized bool) {
-	if c.oversized {
-		p.oversized = 0
-	} else {
-		p.used -= c.bytes
-	}
-	if oversized {
-		invariants.Check(p.oversized == 0, "memory I1: a pool has two oversized claims")
-		p.oversized = bytes
-	} else {
-		p.used += bytes
-	}
-	c.bytes, c.oversized = bytes, oversized
+// isFree reports whether the process can lend the pool more bytes.
+func (p *Pool) isFree(bytes int64) bool { return p.borrows && bytes <= p.ledger.free() }
+
+// assign gives a claim its new size and source.
+func (p *Pool) assign(c *Claim, bytes int64, from source) {
+	p.ledger.claimed.Add(bytes - c.bytes)
+	p.count(c, -1)
+	c.bytes, c.source = bytes, from
+	p.count(c, +1)
+	invariants.Check(p.used >= 0 && p.lent >= 0 && p.runningLoans >= 0, "memory I1: a claim was released twice")
 }
 
-// grow enlarges a claim, or returns the queue in which it has to wait. keeps I2, I3
+func (p *Pool) count(c *Claim, sign int) {
+	if c.source == fromShare {
+		p.used += int64(sign) * c.bytes
+	} else {
+		p.lent += int64(sign) * c.bytes
+	}
+	if c.source == runningLoan {
+		p.runningLoans += sign
+	}
+}
+
+// grow enlarges a claim, or returns the queue in which it has to wait. keeps I3
 func (p *Pool) grow(c *Claim, bytes int64) *list.List {
-	isNew := c.bytes == 0 && p.isOrdinary(bytes)
-	switch {
-	case isNew && (p.queue.Len() > 0 || !p.fits(c, bytes)):
-		return &p.queue
-	case p.fits(c, bytes):
-		p.assign(c, bytes, false)
-	case c.oversized || p.oversized == 0:
-		p.assign(c, bytes, true)
-		p.admit()
-	default:
-		return &p.oversizedQueue
+	isNew, queue := c.bytes == 0, &p.loanQueue
+	if isNew && !p.isLarge(bytes) {
+		queue = &p.queue
+	}
+	if (isNew && queue.Len() > 0) || !p.grant(c, bytes) {
+		return queue
+	}
+	if !isNew {
+		p.admit() // the claim may have left the share
 	}
 	return nil
 }
 
+// grant enlarges a claim whose turn it is, if there is memory for it. keeps I1, I2
+func (p *Pool) grant(c *Claim, bytes int64) bool {
+	small := !p.isLarge(bytes)
+	if small && p.fits(c, bytes) {
+		p.assign(c, bytes, fromShare)
+		return true
+	}
+	var lends bool
+	if small && c.bytes == 0 { // the share will have room for it, so it takes nothing that the other queue waits for
+		lends = p.loanQueue.Len() == 0 && p.isFree(bytes)
+	} else {
+		alone := p.runningLoans == 0 || (p.runningLoans == 1 && c.source == runningLoan)
+		lends = alone || p.isFree(bytes-c.bytes)
+	}
+	if lends {
+		p.assign(c, bytes, runningLoan)
+	}
+	return lends
+}
+
 // admit serves the waiters whose turn has come.
 func (p *Pool) admit() {
-	if p.oversized == 0 && p.oversizedQueue.Len() > 0 {
-		w := p.oversizedQueue.Remove(p.oversizedQueue.Front()).(*waiter)
-		p.assign(&w.claim, w.bytes, true)
-		w.wake()
-	}
-	for p.queue.Len() > 0 {
-		w := p.queue.Front().Value.(*waiter)
-		if !p.fits(&w.claim, w.bytes) {
-			return
+	for _, queue := range [...]*list.List{&p.loanQueue, &p.queue} {
+		for queue.Len() > 0 {
+			w := queue.Front().Value.(*waiter)
+			if !p.grant(&w.claim, w.bytes) {
+				break
+			}
+			queue.Remove(queue.Front())
+			w.wake()
 		}
-		p.queue.Remove(p.queue.Front())
-		p.assign(&w.claim, w.bytes, false)
-		w.wake()
 	}
 }
 
@@ -123,5 +158,5 @@ func (p *Pool) refuseAsBusy() error {
 
 func (p *Pool) refuseAsTooLarge(bytes int64) error {
 	p.refusals++
-	return fmt.Errorf("%w: it needs %d MiB, and one request may use %d MiB", ErrTooLarge, bytes>>20, p.claimMax>>20)
+	return fmt.Errorf("%w: it needs %d MiB, and one request may use %d MiB", ErrTooLarge, bytes>>20, p.claimMax()>>20)
 }

@@ -10,6 +10,9 @@ import (
 	"time"
 )
 
+// fixedPool has a share of 100 bytes, does not borrow, and refuses claims above 200.
+func fixedPool() *Pool { return NewBudget(400).WithRequests(100).Requests }
+
 func held(t *testing.T, p *Pool, bytes int64) *Claim {
 	c := p.Claim()
 	if err := c.GrowTo(t.Context(), bytes); err != nil {
@@ -20,8 +23,12 @@ func held(t *testing.T, p *Pool, bytes int64) *Claim {
 
 // keeps I1, I2
 func TestGrowingClaimsFinishWithinTheCapacity(t *testing.T) {
+	growAtRandom(t, fixedPool())
+	growAtRandom(t, NewBudget(1000).Requests)
+}
+
+func growAtRandom(t *testing.T, p *Pool) {
 	synctest.Test(t, func(t *testing.T) {
-		p := NewPool("p", 100, 200)
 		var workers sync.WaitGroup
 		for seed := range uint64(50) {
 			workers.Go(func() {
@@ -32,8 +39,8 @@ func TestGrowingClaimsFinishWithinTheCapacity(t *testing.T) {
 							t.Error(err)
 						}
 						p.mu.Lock()
-						if p.used > p.capacity {
-							t.Errorf("%d bytes are used", p.used)
+						if p.used > p.share() || p.lent > p.ledger.Limit() {
+							t.Errorf("%d bytes are used, and %d lent", p.used, p.lent)
 						}
 						p.mu.Unlock()
 						time.Sleep(time.Millisecond)
@@ -43,7 +50,7 @@ func TestGrowingClaimsFinishWithinTheCapacity(t *testing.T) {
 			})
 		}
 		workers.Wait()
-		if s := p.Stats(); s.Used != 0 || s.Waiting != 0 || s.Waits == 0 {
+		if s := p.Stats(); s.Used != 0 || s.Waiting != 0 || s.Waits == 0 || p.runningLoans != 0 || p.ledger.claimed.Load() != 0 {
 			t.Errorf("at the end: %+v", s)
 		}
 	})
@@ -52,7 +59,7 @@ func TestGrowingClaimsFinishWithinTheCapacity(t *testing.T) {
 // keeps I3, I4
 func TestWaitersKeepTheirOrderAndGiveUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, began := NewPool("p", 100, 200), time.Now()
+		p, began := fixedPool(), time.Now()
 		for _, bytes := range []int64{200, 50, 40} {
 			held(t, p, bytes)
 		}
@@ -74,7 +81,7 @@ func TestWaitersKeepTheirOrderAndGiveUp(t *testing.T) {
 
 // keeps I7
 func TestAClaimDoesNotAllocate(t *testing.T) {
-	p := NewPool("p", 100, 200)
+	p := fixedPool()
 	if n := testing.AllocsPerRun(10, func() {
 		c := p.Claim()
 		c.Await(10)
@@ -84,5 +91,42 @@ func TestAClaimDoesNotAllocate(t *testing.T) {
 		c.Release()
 	}); n > 0 {
 		t.Errorf("%v allocations", n)
+	}
+}
+
+// keeps I1, I3
+func TestAPoolBorrowsWhatIsFreeAndLeavesTheShares(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(2400)
+		report := held(t, b.Reports, 600)
+		for range 5 {
+			held(t, b.Requests, 200)
+		}
+		go held(t, b.Requests, 200)
+		synctest.Wait()
+		held(t, b.Requests, 30)
+		held(t, b.Responses, 10)
+		if s := b.Requests.Stats(); s.Used != 1030 || s.Waits != 1 {
+			t.Errorf("with nothing free: %+v", s)
+		}
+		report.Release()
+		time.Sleep(2 * recheckInterval)
+		if s := b.Requests.Stats(); s.Used != 1230 {
+			t.Errorf("after another pool has freed memory: %+v", s)
+		}
+	})
+}
+
+func TestLoansFollowTheLimitAndTheStoredState(t *testing.T) {
+	limit := int64(2400)
+	b := newBudget(&ledger{limit: func() int64 { return limit }, measured: func() int64 { return 1600 }})
+	held(t, b.Requests, 200)
+	second := b.Requests.Claim()
+	if err := second.TryGrowTo(200); !errors.Is(err, ErrBusy) {
+		t.Errorf("in a full process: %v", err)
+	}
+	limit *= 2
+	if err := second.TryGrowTo(200); err != nil || b.Requests.Share() != 600 {
+		t.Errorf("after a resize: %v, with %+v", err, b.Requests.Stats())
 	}
 }

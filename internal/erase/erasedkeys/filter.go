@@ -11,7 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/storage/batchfile"
 )
 
-// decompressMax bounds the decompressed size of one batch, as in compaction.
+// decompressMax bounds the decompressed size of a message of format 0 or 1. Batches are streamed.
 const decompressMax = 256 << 20
 
 // A Filter finds and removes the records that a Set erases from one partition. It is not safe for concurrent use.
@@ -86,7 +86,7 @@ func (f *Filter) Count(e record.Entry) (n int) {
 		return n
 	}
 	defer f.scanner.Close()
-	err := f.scanner.Reset(e.Batch(), decompressMax)
+	err := f.scanner.Reset(e.Batch(), record.DefaultDecompressMax)
 	for err == nil && f.scanner.Next() {
 		countRecord(f.scanner.Key(), f.scanner.Offset())
 	}
@@ -113,7 +113,7 @@ func (f *Filter) removeErased(e record.Entry) (rebuilt []byte, removed int) {
 		rebuilt = record.AppendEmpty(nil, e.Batch())
 	default:
 		defer f.scanner.Close()
-		if err = f.scanner.Reset(e.Batch(), decompressMax); err == nil {
+		if err = f.scanner.Reset(e.Batch(), record.DefaultDecompressMax); err == nil {
 			rebuilt, err = f.scanner.Rewrite(nil, false, 0, func(s *record.Scanner) bool { return keeps(s.Key()) })
 		}
 		// With retention.exact, the old header may hold the time of the append instead of the records' largest timestamp.

@@ -20,7 +20,7 @@ func TestCleanLargeBatches(t *testing.T) {
 	}{{workerCount, 7_000}, {0, 1 << 20}, {workerCount, 1 << 20}, {0, 7_000}}[:golden.Scale(1, 4)] {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			cfg := storagetest.Config()
-			cfg.Compact, cfg.Delete, cfg.SegmentBytes, cfg.MaxMessageBytes = true, false, 4<<20, 2<<20
+			cfg.Compact, cfg.Delete, cfg.SegmentBytes, cfg.MaxMessageBytes = true, false, 6<<20, 6<<20
 			l := storagetest.Open(t, storagetest.NewMem(t), cfg)
 			defer l.Abandon()
 			written, latest := map[Offset]string{}, map[string]Offset{}
@@ -49,6 +49,8 @@ func TestCleanLargeBatches(t *testing.T) {
 				put(record.Zstd, 100, parallelDecompressMax/90)
 				put(record.None, 10, chunkBytes/8)
 				put(record.LZ4, chunkRecords+1, 10)
+				put(record.Zstd, 100, 100_000)                // it is streamed
+				put(record.None, 10, parallelDecompressMax/9) // it is read alone
 				put(record.None, 3, 10)
 			}
 			if err := l.Roll(); err != nil {
@@ -76,7 +78,7 @@ func TestCleanLargeBatches(t *testing.T) {
 					if err := e.Check(); err != nil {
 						return err
 					}
-					if err := r.ResetEntry(e, decompressedBatchMax()); err != nil {
+					if err := r.ResetEntry(e, decompressedBatchMax); err != nil {
 						return err
 					}
 					for r.Next() {

@@ -97,7 +97,7 @@ func (p *copyPass) classify(e record.Entry, v *verdict) (bool, error) {
 
 // work filters an entry's records, and rebuilds the batch if it changes.
 func (p *copyPass) work(w *worker, u *chunk, e *chunkEntry, decompressMax int) {
-	if e.large && decompressMax < decompressedBatchMax() {
+	if e.large && decompressMax < decompressedBatchMax {
 		return
 	}
 	e.outcome = outcome{outAt: len(u.out)}
@@ -114,7 +114,7 @@ func (p *copyPass) work(w *worker, u *chunk, e *chunkEntry, decompressMax int) {
 		e.err = p.data(w, u, e, decompressMax)
 	}
 	e.outBytes = len(u.out) - e.outAt
-	if decompressMax < decompressedBatchMax() && isTooLarge(e.err) {
+	if decompressMax < decompressedBatchMax && isTooLarge(e.err) {
 		e.err, e.large = nil, true
 	}
 }
@@ -124,7 +124,7 @@ func (p *copyPass) write(w *worker, u *chunk) error {
 	for i := range u.entries {
 		e := &u.entries[i]
 		if e.large && e.err == nil {
-			p.work(w, u, e, decompressedBatchMax())
+			p.work(w, u, e, decompressedBatchMax)
 		}
 		if e.err != nil {
 			return p.entryError(u, e, e.err)
@@ -267,7 +267,7 @@ func (p *copyPass) lookUp(w *worker, b record.Batch) (ch batchFilter, err error)
 // control copies a control batch, and gives it a delete horizon if it needs one.
 func (p *copyPass) control(w *worker, u *chunk, e *chunkEntry) error {
 	b := u.entry(e).Batch()
-	if err := w.reader.Reset(b, decompressedBatchMax()); err != nil {
+	if err := w.reader.Reset(b, wholeEntryMax()); err != nil {
 		return err
 	}
 	setsHorizon := e.orphanMarker
@@ -350,7 +350,7 @@ func (w *worker) build(u *chunk, e *chunkEntry) (err error) {
 // legacy filters a message of format 0 or 1, or the messages that it wraps. The retained ones become a format 2 batch.
 func (p *copyPass) legacy(w *worker, u *chunk, e *chunkEntry, decompressMax int) error {
 	entry := u.entry(e)
-	if err := w.reader.ResetEntry(entry, decompressMax); err != nil {
+	if err := w.reader.ResetEntry(entry, min(decompressMax, wholeEntryMax())); err != nil {
 		return err
 	}
 	tombstones := false

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -28,7 +29,8 @@ import (
 //
 // Memory is bounded by chunksInFlight chunks. Each has up to twice chunkBytes and chunkRecords keys, or one larger
 // batch. A batch that decompresses to more than parallelDecompressMax is deferred to the commit step, so there is one
-// at a time. With usual batches, a cleaner thread needs about 10 MiB besides its map.
+// at a time. Nothing is read beyond a batch that is as large on disk.
+// With usual batches, a cleaner thread needs about 10 MiB besides its map.
 const (
 	// workerCount is the goroutines per cleaner thread. More are no faster on two cores, and on larger machines they
 	// would take CPU from produce and fetch requests.
@@ -47,6 +49,8 @@ const (
 
 // A chunk is a range of a segment that passes through the pipeline.
 type chunk struct {
+	reader *chunkReader // if the chunk is so large that no other is read before its commit
+
 	s           *storage.Segment
 	pos         int64    // of buf in the file
 	f           vfs.File // the file from which to read buf; nil once it is read
@@ -234,10 +238,13 @@ func (d *pipeline) work(w *worker) {
 			u.reset()
 			u.turn = r.chunks
 			r.chunks++
-			if r.next(u) {
-				d.reader <- r
-			} else {
+			switch more := r.next(u); {
+			case !more:
 				close(d.reader)
+			case len(u.buf) > parallelDecompressMax:
+				u.reader = r
+			default:
+				d.reader <- r
 			}
 		}
 		d.c.workOn(w, u, d.steps)
@@ -262,6 +269,8 @@ func (d *pipeline) finish(w *worker, u *chunk) {
 		if err == nil {
 			err = u.err
 		}
+		reader := u.reader
+		u.reset()
 		d.mu.Lock()
 		if err != nil {
 			d.failed = err
@@ -271,6 +280,9 @@ func (d *pipeline) finish(w *worker, u *chunk) {
 		}
 		d.turn++
 		d.committing = false
+		if reader != nil {
+			d.reader <- reader
+		}
 		d.free <- u
 	}
 }
@@ -324,8 +336,10 @@ func readClosed(f vfs.File, s *storage.Segment, b []byte, pos int64) error {
 // entryError adds the position of a corrupt entry to err, and requests a scrub.
 func (c *cleanRound) entryError(u *chunk, e *chunkEntry, err error) error {
 	var format *record.FormatError
-	var large *record.TooLargeError
-	if errors.As(err, &format) || errors.As(err, &large) {
+	if isTooLarge(err) {
+		return fmt.Errorf("%s: the batch after offset %d is too large for the memory limit: %w", u.s.FileName(), e.after, err)
+	}
+	if errors.As(err, &format) {
 		c.l.RequestScrub()
 		return &storage.CorruptError{Partition: c.l.Partition(), File: u.s.FileName(),
 			Pos: u.pos + int64(e.at), After: e.after, Err: err}
@@ -436,6 +450,7 @@ func (r *chunkReader) fill(u *chunk, size int64) error {
 			return r.corrupt(fmt.Errorf("an entry of %d bytes where %d are left", need, size-r.pos))
 		}
 		want = need
+		memory.MakeRoom(int(want))
 	}
 	return nil
 }
@@ -549,6 +564,7 @@ func (r *chunkReader) readHeaders(u *chunk, size int64) (at int, err error) {
 	if _, err := r.s.Acquire(); err != nil {
 		return at, r.gone(err)
 	}
+	memory.MakeRoom(at)
 	u.f, u.buf = r.f, slices.Grow(u.buf[:0], at)[:at]
 	return at, nil
 }

@@ -75,7 +75,7 @@ func (c *cleanRound) preview(l *storage.Log, first, limit, from, end Offset, cou
 			return nil, err
 		}
 		read += len(e)
-		err = c.buffers.workers[0].eachKey(e, decompressedBatchMax(), func(key []byte, o Offset, tombstone bool) bool {
+		err = c.buffers.workers[0].eachKey(e, decompressedBatchMax, func(key []byte, o Offset, tombstone bool) bool {
 			if len(v.Records) == count || read > previewReadBytes {
 				v.Next = o
 			} else if o >= from {

@@ -251,7 +251,7 @@ func (c *cleanRound) addKeys(w *worker, keys []hashedKey, first Offset) (full bo
 // addLargeEntry is addKeys for an entry that was deferred to the commit step.
 func (c *cleanRound) addLargeEntry(w *worker, e record.Entry, first Offset) (full bool, err error) {
 	group := w.keys[:0]
-	err = w.eachKey(e, decompressedBatchMax(), func(key []byte, o Offset, tombstone bool) bool {
+	err = w.eachKey(e, decompressedBatchMax, func(key []byte, o Offset, tombstone bool) bool {
 		if group = append(group, c.m.hashed(key, o, tombstone)); len(group) == prefetchKeys {
 			full = c.addKeys(w, group, first)
 			group = group[:0]
@@ -280,7 +280,7 @@ func (w *worker) eachKey(e record.Entry, decompressMax int, do func(key []byte, 
 		}
 		return w.scanner.Err()
 	}
-	if err := w.reader.ResetEntry(e, decompressMax); err != nil {
+	if err := w.reader.ResetEntry(e, min(decompressMax, wholeEntryMax())); err != nil {
 		return err
 	}
 	for w.reader.Next() {
@@ -420,5 +420,8 @@ func abortf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", storage.ErrCleaningAborted, fmt.Sprintf(format, args...))
 }
 
-// decompressedBatchMax bounds the decompressed size of one batch. Rewriting it takes three times as much.
-func decompressedBatchMax() int { return int(min(256<<20, max(16<<20, memory.Limit()/8))) }
+// decompressedBatchMax is what a leader accepts. Large batches are streamed, so it bounds time and not memory.
+const decompressedBatchMax = record.DefaultDecompressMax
+
+// wholeEntryMax bounds a message of format 0 or 1 and a control batch, which are decompressed whole. Rewriting takes three times as much.
+func wholeEntryMax() int { return int(min(256<<20, max(16<<20, memory.Limit()/8))) }

@@ -70,7 +70,7 @@ func (t *txnTracker) marker(b record.Batch, r *record.Reader) (idle bool, wanted
 	if b.Count() == 0 {
 		return true, nil, nil // it was cleaned before
 	}
-	if err := r.Reset(b, decompressedBatchMax()); err != nil {
+	if err := r.Reset(b, wholeEntryMax()); err != nil {
 		return false, nil, err
 	}
 	if !r.Next() {

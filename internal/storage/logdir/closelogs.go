@@ -1,11 +1,14 @@
 package logdir
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
@@ -20,6 +23,9 @@ const (
 	sharingLogsMax = 1024
 	// descriptorsPerLog is what a log holds while it waits: its segment and one more file.
 	descriptorsPerLog = 2
+	// closingLogBytes is about what a log takes while it closes, and closingProducerBytes what each producer adds for the snapshot.
+	closingLogBytes      = 32 << 10
+	closingProducerBytes = 256
 )
 
 // shareSyncs prepares a directory for this many logs that need fsyncs. It returns how many may work at once. The caller calls end.
@@ -55,16 +61,23 @@ func (ds *dirSet) closeLogs(d *dataDir, held []*managedLog) (err error) {
 	var group errgroup.Group
 	group.SetLimit(atOnce)
 	errs := make([]error, len(held))
+	affordable := memory.Limit() / 16
+	closing := semaphore.NewWeighted(affordable)
 	for i, h := range held {
 		group.Go(func() error {
+			bytes := min(closingLogBytes+closingProducerBytes*int64(h.log.Producers().Len()), affordable)
+			if err := closing.Acquire(context.Background(), bytes); err != nil {
+				return err
+			}
+			defer closing.Release(bytes)
 			if err := h.log.Close(); err != nil {
 				errs[i] = fmt.Errorf("%s: close: %w", h.tp, err)
 			}
 			return nil
 		})
 	}
-	_ = group.Wait()
-	return errors.Join(errs...)
+	err = group.Wait()
+	return errors.Join(append(errs, err)...)
 }
 
 // countWritten counts the logs that have files to make durable when they close.

@@ -1,6 +1,10 @@
 package logfile
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/quire-log/quire/internal/base/memory"
+)
 
 const (
 	// ScanChunk is the read size of a scan of batch headers.
@@ -29,6 +33,7 @@ func GetBuffer(n int) *[]byte {
 	if n > ScanChunk {
 		size = max(n, RecoveryChunk)
 	}
+	memory.MakeRoom(size)
 	b := make([]byte, size)
 	return &b
 }

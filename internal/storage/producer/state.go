@@ -132,6 +132,9 @@ func (ps *State) Expire(cutoff int64) {
 	maps.DeleteFunc(ps.verifications, func(_ int64, v *Verification) bool { return v.began <= cutoff })
 }
 
+// Len counts the producers.
+func (ps *State) Len() int { return len(ps.byID) }
+
 // All describes every producer, in no order.
 func (ps *State) All() []Info {
 	infos := make([]Info, 0, len(ps.byID))

@@ -21,7 +21,6 @@ import (
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
-	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kafkatools"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/golden"
@@ -125,7 +124,6 @@ type scenario struct {
 func (s scenario) run(t *testing.T) {
 	t.Cleanup(func() { time.Sleep(time.Minute) })  // a client's late lookups end by their own timeouts
 	guardtest.Expect(t, guardtest.Reassignment...) // some commands move replicas
-	guardtest.Expect(t, guard.AdminBusy)           // all commands run at once, and a node computes four reports at a time
 	c, dir := startCluster(t, s.fencing), t.TempDir()
 	defer client.UseNetwork(c.dial)()
 	faulty := prepare(t, dir)

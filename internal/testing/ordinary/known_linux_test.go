@@ -34,16 +34,6 @@ var knownFailures = []knownFailure{
 		findings: append([]string{"unfinished: " + allInSync, "unfinished: " + clientsAreServed}, verdicts...),
 		effects:  effectsOfVerdict,
 	},
-	{
-		issue: 91, cause: "the budget refuses or cuts a record that the settings permit",
-		example: "seed=2 memory-256m large-records", in: "memory-256m large-records",
-		findings: []string{"guard: memory-refusal", "guard: slow-client", "unfinished: large-records"},
-	},
-	{
-		issue: 91, cause: "the cleaner calls a batch corrupt that expands beyond its share of memory",
-		example: "memory-256m compressed-records", in: "memory-256m compressed-records",
-		findings: []string{"guard: uncleanable", "unfinished: compressed records are compacted"},
-	},
 }
 
 func nameBeginsWith(prefixes []string) func(finding) bool {

@@ -29,7 +29,7 @@ func loads() []part {
 		{name: "replays", fits: without("full-cards"), prepare: (*run).prepareBacklog, begin: (*run).replay},
 		{name: "stopped-consumers", needs: []feature{kcat}, fits: hasFastLinks, prepare: (*run).prepareBacklog, begin: (*run).stopReaders},
 		{name: "compressed-records", needs: []feature{kcat}, prepare: (*run).prepareCompressed, begin: (*run).sendCompressed},
-		{name: "paused-consumers", needs: []feature{java}, fits: hasFastLinks, prepare: (*run).prepareBacklog, begin: (*run).pauseReaders},
+		{name: "paused-consumers", needs: []feature{java}, fits: hasFastLinks, prepare: (*run).preparePaused, begin: (*run).pauseReaders},
 	}
 }
 
@@ -102,9 +102,29 @@ func (r *run) startReplays(name string, partitions int, pause time.Duration) {
 	})
 }
 
+// pausedTopic is the backlog, or a topic so large that the sockets of its consumers could pin more pages than the node may have.
+// Several nodes would need gigabytes for that.
+func (r *run) pausedTopic() string {
+	if r.nodes == 1 && r.has("memory-256m") && r.diskBytes > 1<<30 {
+		return "history"
+	}
+	return backlog
+}
+
+func (r *run) preparePaused() {
+	r.prepareBacklog()
+	if topic := r.pausedTopic(); topic != backlog {
+		r.createTopic(topic, r.backlogPartitions())
+		for range 12 {
+			r.write(topic, r.backlogPartitions(), backlogBytes)
+		}
+	}
+}
+
 func (r *run) pauseReaders() {
 	const name, consumers = "paused-consumers", 60 // as in the program
-	history := r.StartClient(rig.JavaPausedReaders, rig.Stream{Brokers: r.brokers(), Topic: backlog, Partitions: r.backlogPartitions()})
+	topic := r.pausedTopic()
+	history := r.StartClient(rig.JavaPausedReaders, rig.Stream{Brokers: r.brokers(), Topic: topic, Partitions: r.backlogPartitions()})
 	r.clients[name] = history
 	r.atEnd(func() {
 		r.await(name, func(context.Context) error {

@@ -55,6 +55,7 @@ type Dialer struct {
 type Conn struct {
 	address     string
 	conn        net.Conn
+	socket      *net.TCPConn  // under conn; nil on another network
 	reader      *bufio.Reader // over silence
 	silence     silenceReader
 	timeout     time.Duration
@@ -64,6 +65,7 @@ type Conn struct {
 	image       func() *metadata.Image // may be nil
 	correlation int32
 	out, in     []byte
+	takeBuffer  func(context.Context, int) ([]byte, error) // may be nil
 	mechanism   sasl.Mechanism
 	renewAt     time.Time // when the SASL session is about to expire; zero: never
 	expiresAt   time.Time // when it expires, if renewAt is set
@@ -94,6 +96,7 @@ func (d *Dialer) ConnectTo(ctx context.Context, to Target) (*Conn, error) {
 		return nil, err
 	}
 	c := &Conn{address: address, conn: conn, image: d.Image, mechanism: d.SASL, format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(d.ClientID))}
+	c.socket, _ = conn.(*net.TCPConn)
 	c.timeout, c.slow = d.Timeout(), &d.slow
 	err = c.open(ctx, d, to.Node)
 	d.slow.note(setup, cmp.Or(context.Cause(ctx), err), time.Since(began) < d.SetupTimeout()/2)
@@ -176,8 +179,9 @@ func (c *Conn) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 func (c *Conn) exchange(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
 	stop := context.AfterFunc(ctx, c.Close)
 	if err = c.write(req); err == nil {
-		if err = c.awaitResponse(req); err == nil {
-			resp, err = DecodeResponse(req, c.correlation, c.in)
+		var frame []byte
+		if frame, err = c.awaitResponse(ctx, req); err == nil {
+			resp, err = DecodeResponse(req, c.correlation, frame)
 		}
 	}
 	if !stop() {
@@ -209,7 +213,7 @@ func (c *Conn) write(req kmsg.Request) error {
 	return err
 }
 
-func (c *Conn) awaitResponse(req kmsg.Request) error {
+func (c *Conn) awaitResponse(ctx context.Context, req kmsg.Request) ([]byte, error) {
 	kind, began := requestKind{c.address, req.Key()}, time.Now()
 	var limit time.Duration
 	wait, known := expectedWait(req)
@@ -217,26 +221,29 @@ func (c *Conn) awaitResponse(req kmsg.Request) error {
 		limit = wait + c.slow.limit(kind, c.timeout)
 	}
 	if err := c.silence.setLimit(limit); err != nil {
-		return err
+		return nil, err
 	}
-	err := c.readFrame()
+	frame, err := c.readFrame(ctx)
 	c.slow.note(kind, err, time.Since(began) < wait+c.timeout/2)
-	return err
+	return frame, err
 }
 
-// readFrame reads one response into c.in. The buffer grows with the bytes that arrive, not with the
+// readFrame reads one response. The connection's own buffer grows with the bytes that arrive, not with the
 // length that the other node announces.
-func (c *Conn) readFrame() error {
+func (c *Conn) readFrame(ctx context.Context) ([]byte, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(c.reader, head[:]); err != nil {
-		return err
+		return nil, err
 	}
 	if string(head[:]) == "\x15\x03\x03\x00" { // a TLS alert
-		return errors.New("the listener uses TLS, but this connection does not")
+		return nil, errors.New("the listener uses TLS, but this connection does not")
 	}
 	size := int(int32(binary.BigEndian.Uint32(head[:])))
 	if size < 4 {
-		return fmt.Errorf("invalid response length %d", size)
+		return nil, fmt.Errorf("invalid response length %d", size)
+	}
+	if c.takeBuffer != nil && size > ownBufferMax {
+		return c.readIntoTaken(ctx, size)
 	}
 	if cap(c.in) > bufferKeptMax && size < cap(c.in)/4 {
 		c.in = nil
@@ -246,10 +253,10 @@ func (c *Conn) readFrame() error {
 		want := min(size, max(cap(c.in), 4*have, 64<<10))
 		c.in = slices.Grow(c.in, want-have)[:want]
 		if _, err := io.ReadFull(c.reader, c.in[have:]); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return c.in, nil
 }
 
 // DecodeResponse reads the header and body of the response to req.

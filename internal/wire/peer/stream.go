@@ -73,7 +73,7 @@ func (s *Stream) Monitor() error {
 	for err == nil {
 		began := time.Now()
 		probe := time.AfterFunc(c.timeout/2, func() { s.probe(kind) })
-		err = c.readFrame()
+		_, err = c.readFrame(context.Background())
 		probe.Stop()
 		if c.slow.note(kind, err, time.Since(began) < c.timeout); err == nil {
 			s.answered.Store(true)
