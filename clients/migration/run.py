@@ -20,6 +20,7 @@ MODES = {
 
 def run(checks, work):
     node.expected_guards.update(node.guardlog.KILL, node.guardlog.REASSIGNMENT, {"hanging-transaction"})  # one of Kafka's samples has that
+    node.expected_guards.update(node.guardlog.UNCLEAN_ELECTION)  # the files of a killed Kafka do not show that they are complete
     cluster.archive_classes(Path(work, "archive"))
     for mode in sys.argv[1:]:
         MODES[mode](checks, Path(work, mode))

@@ -11,6 +11,7 @@ from pathlib import Path
 # As in faults.go. These suites do not measure stalls, so each one with several nodes expects UNRESPONSIVE.
 UNRESPONSIVE = {"fence", "unfit", "handover", "controller-yield", "self-demotion", "isr-shrink", "disconnect-clients"}
 KILL = UNRESPONSIVE | {"log-incomplete", "set-aside"}
+UNCLEAN_ELECTION = {"unclean-election", "set-aside", "loss-report"}
 REASSIGNMENT = {"stray", "stray-removal", "copy-again"}
 FULL_DISK = UNRESPONSIVE | {"disk-full", "log-offline", "uncleanable", "hold-override"}
 
