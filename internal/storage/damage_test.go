@@ -463,7 +463,7 @@ func TestAnActiveSegmentThatItsMarkDoesNotNameIsScrubbed(t *testing.T) {
 		if filled {
 			must.Succeed(t, vfs.WriteFile(mem, o.Dir+"/"+logfile.Name(24, logfile.LogSuffix), leaderBatches(24, 1, 0)))
 		}
-		o.Clean, o.RecoveryPoint, o.Expected = true, 24, &logfile.Expected{Replicated: true}
+		o.Clean, o.RecoveryPoint, o.Expected = false, 24, &logfile.Expected{Replicated: true}
 		o.Limits = zeroLimits{}
 		l = must.Get(OpenLog(o))
 		if l.Abandon(); !l.Whole() || l.TakeScrubRequest() != filled {
