@@ -96,7 +96,12 @@ func (lm *LagMeter) groupPositions(scope lagScope, claim *memory.Claim) groupPos
 }
 
 // rowsMax is the most partitions whose lag this node has the memory to measure at once.
-func (lm *LagMeter) rowsMax() int { return int(lm.memory.Limit() / 4 / lagRowBytes) }
+// A measurement gets its loan even if nothing is free, so it shrinks as the heap fills.
+func (lm *LagMeter) rowsMax() int {
+	limit := lm.memory.Limit()
+	affordable := (limit/4*3 - memory.Live()) / 2
+	return int(min(max(affordable, limit/16), limit/4) / lagRowBytes)
+}
 
 func (lm *LagMeter) reserve(ctx context.Context, claim *memory.Claim, bytes int64) error {
 	ctx, cancel := context.WithTimeout(ctx, memoryPatience)
