@@ -106,9 +106,9 @@ var brokerNode = []Option{
 		Doc:      "Connections that may wait to be accepted.",
 		NoEffect: "The backlog is the kernel's maximum, net.core.somaxconn on Linux."},
 	{Key: "socket.receive.buffer.bytes", Type: Int, Default: "102400",
-		Doc: "SO_RCVBUF of accepted connections. If it is not set, or is -1, the kernel sizes the buffer as needed."},
+		Doc: "SO_RCVBUF of accepted connections. With the default value or -1, the kernel sizes the buffer as needed."},
 	{Key: "socket.request.max.bytes", Type: Int, Default: "104857600", Check: atLeast(1),
 		Doc: "Maximum request size. A larger one closes its connection before a byte of it is stored."},
 	{Key: "socket.send.buffer.bytes", Type: Int, Default: "102400",
-		Doc: "SO_SNDBUF of accepted connections. If it is not set, or is -1, the kernel sizes the buffer as needed."},
+		Doc: "SO_SNDBUF of accepted connections. With the default value or -1, the kernel sizes the buffer as needed."},
 }

@@ -49,7 +49,7 @@ var brokerReplication = []Option{
 	{Key: "replica.selector.class", Type: String, NoDefault: true,
 		Doc: "Selects the replica that a consumer fetches from; RackAwareReplicaSelector prefers one in the consumer's rack."},
 	{Key: "replica.socket.receive.buffer.bytes", Type: Int, Default: "65536",
-		Doc: "SO_RCVBUF of a follower's connection to its leader. If it is not set, or is -1, the kernel sizes the buffer as needed."},
+		Doc: "SO_RCVBUF of a follower's connection to its leader. With the default value or -1, the kernel sizes the buffer as needed."},
 	{Key: "replica.socket.timeout.ms", Type: Int, Default: "30000",
 		Doc: "How long a follower waits for a response; at least replica.fetch.wait.max.ms."},
 	{Key: "share.fetch.purgatory.purge.interval.requests", Type: Int, Default: "1000", NoEffect: noPurgatory,

@@ -31,7 +31,7 @@ type FetchOptions struct {
 	// the fetches, so it is set only when consumers are sent to followers.
 	ServesConsumers bool
 
-	ReceiveBufferBytes int            // replica.socket.receive.buffer.bytes, if it is set
+	ReceiveBufferBytes int            // replica.socket.receive.buffer.bytes, unless it is the default
 	Memory             *memory.Budget // nil: each connection keeps its own buffers
 }
 

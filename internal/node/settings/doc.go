@@ -3,6 +3,7 @@
 //	key:"K"       the setting. A pointer is nil if it is null. A time.Duration is in milliseconds, or in seconds if K ends so
 //	read:"raw"    the text in server.properties, or "". It is the only way to read a secret
 //	read:"ifset"  zero unless server.properties has K. Quire's default is then shorter than Kafka's
+//	read:"tuned"  zero if K has its default value, which Kafka's sample files spell out
 //
 // It holds that:
 //

@@ -40,6 +40,10 @@ func fill(s reflect.Value, static map[string]string, resolve func(key string) co
 			fill(value, static, resolve)
 		case read == "raw":
 			value.SetString(text)
+		case read == "tuned":
+			if v := resolve(key); strings.TrimSpace(v.Text) != v.Option.Default {
+				set(value, v)
+			}
 		case read != "ifset" || isSet:
 			set(value, resolve(key))
 		}

@@ -18,8 +18,8 @@ type Static struct {
 	Network struct {
 		RequestBytesMax int32         `key:"socket.request.max.bytes"`
 		QueuedBytesMax  int64         `key:"queued.max.request.bytes"`
-		SendBuffer      int           `key:"socket.send.buffer.bytes" read:"ifset"`
-		ReceiveBuffer   int           `key:"socket.receive.buffer.bytes" read:"ifset"`
+		SendBuffer      int           `key:"socket.send.buffer.bytes" read:"tuned"`
+		ReceiveBuffer   int           `key:"socket.receive.buffer.bytes" read:"tuned"`
 		IdleMax         time.Duration `key:"connections.max.idle.ms"`
 		ConnectTimeout  time.Duration `key:"socket.connection.setup.timeout.ms" read:"ifset"`
 	}
@@ -64,7 +64,7 @@ type Static struct {
 		FetchBytesMin    int32         `key:"replica.fetch.min.bytes"`
 		FetchBytesMax    int32         `key:"replica.fetch.max.bytes"`
 		ResponseBytesMax int32         `key:"replica.fetch.response.max.bytes"`
-		ReceiveBuffer    int           `key:"replica.socket.receive.buffer.bytes" read:"ifset"`
+		ReceiveBuffer    int           `key:"replica.socket.receive.buffer.bytes" read:"tuned"`
 		Selector         string        `key:"replica.selector.class"`
 	}
 	Remote struct {

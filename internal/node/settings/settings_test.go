@@ -118,3 +118,14 @@ func TestAStoredLimitOfZeroConnectionsIsIgnored(t *testing.T) {
 		t.Errorf("the limit is %d", got)
 	}
 }
+
+func TestOnlyAnotherValueThanTheDefaultFixesASocketBuffer(t *testing.T) {
+	for value, want := range map[string][3]int{"102400": {0, 0, 102400}, "65536 ": {65536, 65536, 0}, "-1": {-1, -1, -1}} {
+		s := Parse[Static](config.Layers{Static: map[string]string{
+			"socket.send.buffer.bytes": value, "socket.receive.buffer.bytes": value, "replica.socket.receive.buffer.bytes": value,
+		}})
+		if got := [3]int{s.Network.SendBuffer, s.Network.ReceiveBuffer, s.Replica.ReceiveBuffer}; got != want {
+			t.Errorf("%q gives the sizes %v, want %v", value, got, want)
+		}
+	}
+}
