@@ -107,6 +107,25 @@ func (c *catalog) refresh(ctx context.Context) error {
 	return c.readErr
 }
 
+// refreshFully is refresh for a caller that acts on the absence of a record. It fails while a new leader's high watermark is behind.
+func (c *catalog) refreshFully(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, metadataTimeout)
+	defer cancel()
+	_, end, err := c.remoteMetadata.bounds(limited)
+	if err != nil {
+		return fmt.Errorf("asking for the end of %s: %w", MetadataTopic, err)
+	}
+	if err := c.refresh(ctx); err != nil {
+		return err
+	}
+	c.lock()
+	defer c.unlock()
+	if c.next < end {
+		return errNewLeader
+	}
+	return nil
+}
+
 // catchUp reads and replays the partition up to its high watermark.
 func (c *catalog) catchUp(ctx context.Context) error {
 	for {

@@ -168,7 +168,7 @@ func (o *ownership) check(c claim, topic *metadata.Topic) error {
 	}
 	tokens := o.catalog(topic.ID)
 	if !tokens.hasToken(c.Token, c.Offset) {
-		if err := tokens.refresh(o.ctx); err != nil {
+		if err := tokens.refreshFully(o.ctx); err != nil {
 			return err
 		}
 	}

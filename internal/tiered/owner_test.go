@@ -1,6 +1,7 @@
 package tiered
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
@@ -39,6 +41,20 @@ func (c cluster) start(t *testing.T, store objectstore.Store) *cluster {
 		catalog: func(kmeta.UUID) *catalog { return replayed }, adopt: func() string { return c.adoptToken }, hasSegments: func() bool { return c.uploaded },
 	}
 	return &c
+}
+
+// A laggingLeader serves none of the records that its predecessor has committed.
+type laggingLeader struct{ *world }
+
+func (laggingLeader) bounds(context.Context) (start, end storage.Offset, _ error) { return 0, 1, nil }
+
+func TestALaggingHighWatermarkMakesNoStoreForeign(t *testing.T) {
+	c := cluster{id: "c", topicID: kmeta.RandomUUID()}.start(t, newWorld())
+	c.catalog = func(kmeta.UUID) *catalog { return newCatalog(laggingLeader{newWorld()}, 1) }
+	own := claim{ClusterID: c.id, TopicID: c.topicID.String(), Token: "token"}
+	if err := c.check(own, c.image().Topic(MetadataTopic)); !errors.Is(err, errNewLeader) {
+		t.Errorf("got %v", err)
+	}
 }
 
 func TestOwnership(t *testing.T) {
