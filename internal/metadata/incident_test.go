@@ -8,7 +8,7 @@ func TestTheReportsOfOneElectionAreOneIncident(t *testing.T) {
 		{ID: "gap", Loss: Loss{Cause: LossGap, From: 1, To: 2}},
 		{ID: "other gap", Loss: Loss{Cause: LossGap, From: 3, To: 4}},
 		{ID: "certain", Loss: Loss{Cause: LossTruncation, Election: 4, From: 20, To: 25, Certain: true}},
-		{ID: "copy", Loss: Loss{Cause: LossTruncation, Election: 4, From: 20, To: 30, SetAside: SetAside{3, "dir"}}},
+		{ID: "copy", Loss: Loss{Cause: LossTruncation, Election: 4, From: 20, To: 30, SetAside: SetAside{Broker: 3, Directory: "dir"}}},
 		{ID: "other partition", Loss: Loss{Cause: LossTruncation, Election: 4, Partition: 1}},
 	})
 	in := all[0]
