@@ -36,7 +36,7 @@ func (d Disk) Check() []Finding {
 		StopsWrites:   d.Data && d.Offline == nil && !d.TakesWrites(),
 		StopsMetadata: d.Metadata && d.Stalled(),
 		Text:          fmt.Sprintf("%s on %s %d ", d.Path, role, d.Broker),
-		Fix:           "enlarge the volume, delete or trim a topic, or lower a topic's retention or end its hold",
+		Fix:           "enlarge the volume, delete a topic, trim whole segments, or lower a topic's retention or end its hold",
 	}
 	switch {
 	case d.Offline != nil:

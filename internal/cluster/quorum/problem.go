@@ -33,7 +33,7 @@ func (q *Quorum) findProblem(s Status) error {
 	case s.Err != nil:
 		return s.Err
 	case s.Stalled:
-		return fmt.Errorf("%s cannot be written: free some disk space", q.log.Dir())
+		return fmt.Errorf("%s cannot be written: free some disk space, or raise the limit on open files", q.log.Dir())
 	case listed && q.o.Controller && !q.votesIn(q.voters):
 		return fmt.Errorf("voter %d has directory id %s, but this node's is %s, so it is an observer. If its disk was replaced, "+
 			"run `quire cluster add-voter %[1]d`",
