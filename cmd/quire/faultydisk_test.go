@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"path"
+	"strings"
 	"syscall"
 	"time"
 
@@ -56,9 +57,11 @@ func (d faultyDisk) Usage(name string) (vfs.Usage, error) {
 	return usage, err
 }
 
-// OpenFile stalls only the probe by which a node judges its disk. What a report says then does not depend on which write hangs first.
+// OpenFile stalls only the probe by which a node judges its disk, and the topic receipts.
+// What a report says then does not depend on which write hangs first.
 func (d faultyDisk) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
-	for path.Base(name) == "quire-disk-check" && d.has("disk-stalled") {
+	stalls := path.Base(name) == "quire-disk-check" || strings.Contains(name, "receipts-0")
+	for stalls && d.has("disk-stalled") {
 		time.Sleep(20 * time.Millisecond)
 	}
 	return d.FS.OpenFile(name, flag, perm)
