@@ -20,21 +20,7 @@ type knownFailure struct {
 	effects []string
 }
 
-var (
-	verdicts         = []string{"guard: unfit", "guard: controller-yield", "guard: self-demotion"}
-	effectsOfVerdict = []string{
-		"guard: handover", "guard: disconnect-clients", string(gapSeconds), string(unreplicatedLost),
-	}
-)
-
-var knownFailures = []knownFailure{
-	{
-		issue: 90, cause: "a node keeps its connection to the wrong peer",
-		example: "nodes=6 new-addresses", in: "new-addresses",
-		findings: append([]string{"unfinished: " + allInSync, "unfinished: " + clientsAreServed}, verdicts...),
-		effects:  effectsOfVerdict,
-	},
-}
+var knownFailures []knownFailure
 
 func nameBeginsWith(prefixes []string) func(finding) bool {
 	return func(f finding) bool {

@@ -200,7 +200,11 @@ func TestKnownFailuresAreNarrow(t *testing.T) {
 }
 
 func TestAnEffectIsKnownOnlyBesideItsCause(t *testing.T) {
-	failure := knownFailure{in: "full-cards", findings: verdicts, effects: effectsOfVerdict}
+	failure := knownFailure{
+		issue: 1, cause: "a needless verdict", example: "full-cards", in: "full-cards",
+		findings: []string{"guard: unfit", "guard: controller-yield", "guard: self-demotion"},
+		effects:  []string{"guard: handover", "guard: disconnect-clients", string(gapSeconds), string(unreplicatedLost)},
+	}
 	for _, c := range []struct {
 		situation, guard string
 		want             bool
