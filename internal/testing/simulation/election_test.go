@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/metadata/logelection"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
 // crashWithShortLastLeader writes x and y, and crashes all brokers. A is the last leader, and loses y.
@@ -40,6 +41,9 @@ func TestBestLogLeadsAfterACrashOfAll(t *testing.T) {
 					c.disableELR()
 				}
 				c.crashWithShortLastLeader()
+				for _, id := range []int32{B, C} { // as after a reboot, nothing shows that their unflushed writes have survived
+					c.hosts[id].fs = c.copyDisk(id)
+				}
 				c.start(A, C)
 				c.staysLeaderless(3 * time.Second)
 				c.shows(C, "/explain/leader?topic=t", "Broker 2: live; last epoch 0, log end offset 1", "waits for broker 3", "make broker 4 the leader")
@@ -83,7 +87,7 @@ func TestNewControllerStartsTheElectionOver(t *testing.T) {
 func TestUncleanElectionTakesTheBestLiveLog(t *testing.T) {
 	for name, elect := range map[string]func(*cluster){
 		"by an operator": func(c *cluster) { c.awaitLeaderless(); c.electUnclean() },
-		"by the setting": func(*cluster) {},
+		"by the setting": func(c *cluster) { guardtest.Expect(c.t, guardtest.UncleanElection...) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(c *cluster) {
