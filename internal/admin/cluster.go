@@ -122,7 +122,7 @@ func (a *Server) loads(r *http.Request, view *health.View) map[int32]*balancer.L
 
 // balancingPeers returns the peers that answer, and whose release has the balancer.
 func (ps *peerSet) balancingPeers(r *http.Request, view *health.View) []int32 {
-	return slices.DeleteFunc(ps.of(r), func(id int32) bool { return view.Silent(id) || !view.Image.Balances(id) })
+	return slices.DeleteFunc(ps.of(r), func(id int32) bool { return view.WontAnswer(id) || !view.Image.Balances(id) })
 }
 
 // addOperations adds the operations that a query names to the balancer's model of the cluster.

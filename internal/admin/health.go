@@ -84,9 +84,9 @@ func (a *Server) startNodeChecks(r *http.Request) func() nodeChecks {
 
 // allFindings adds the findings about the cluster to those of its nodes.
 func (a *Server) allFindings(ctx context.Context, view *health.View, checks nodeChecks) []Finding {
-	// brokerFindings reports a silent broker as down, so there is no need to say that it was not checked.
-	uncheckedBecauseDown := func(f Finding) bool { return f.Kind == findings.Pending && f.Node != nil && view.Silent(*f.Node) }
-	all := slices.DeleteFunc(checks.findings, uncheckedBecauseDown)
+	// brokerFindings reports a broker that does not answer, so there is no need to say that it was not checked.
+	alreadyReported := func(f Finding) bool { return f.Kind == findings.Pending && f.Node != nil && view.WontAnswer(*f.Node) }
+	all := slices.DeleteFunc(checks.findings, alreadyReported)
 	for _, id := range slices.Sorted(maps.Keys(view.Reports)) {
 		if !checks.complete[id] { // a fenced broker or a controller has only its brief report
 			all = append(all, view.Reports[id].Findings...)

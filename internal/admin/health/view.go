@@ -55,6 +55,9 @@ func (v *View) Silent(node int32) bool {
 	return v.Answers[node] != nil && !v.behindBrokenLink(node) && !v.Runs(node)
 }
 
+// WontAnswer reports whether another request to a node would only wait for its timeout.
+func (v *View) WontAnswer(node int32) bool { return v.Silent(node) || slices.Contains(v.Heard, node) }
+
 // behindBrokenLink reports whether the controllers still count on a broker that does not answer, and the link is the likely fault.
 func (v *View) behindBrokenLink(node int32) bool {
 	blamesLink := v.Removed || (v.Outdated == nil && (v.Image.IsUnfit(node) || v.Image.IsUnfit(v.Node) || v.reachesNobody()))

@@ -154,7 +154,7 @@ func gather[T any](c *call, t *metadata.Topic, share func() ([]T, error), join f
 	delete(brokers, c.node.ID)
 	others := slices.Sorted(maps.Keys(brokers))
 	pending := scatter.Ask(others, brokersAtOnce, func(id int32) ([]T, error) {
-		if view := c.view(); view.Silent(id) {
+		if view := c.view(); view.WontAnswer(id) {
 			return nil, silentBroker(id, view.Answers[id])
 		}
 		return shareOf[T](ctx, c, id)
