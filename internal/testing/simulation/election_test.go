@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -42,6 +43,7 @@ func TestBestLogLeadsAfterACrashOfAll(t *testing.T) {
 				}
 				c.crashWithShortLastLeader()
 				for _, id := range []int32{B, C} { // as after a reboot, nothing shows that their unflushed writes have survived
+					c.damage(id, "t-0", ".log", slices.Clone) // only fsyncs the file
 					c.hosts[id].fs = c.copyDisk(id)
 				}
 				c.start(A, C)
