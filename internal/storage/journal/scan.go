@@ -23,6 +23,7 @@ type scanner struct {
 	group   []byte
 	// inDoubt means that an invalid group which may have been fsynced follows the last intact one.
 	inDoubt bool
+	doubted uint64 // the number in the header of the last invalid group
 }
 
 // scan reads one file. Invalid bytes at its end are a torn group, zeros or the remains of an earlier use. Invalid bytes before an
@@ -90,6 +91,7 @@ func (s *scanner) examineEnd(f io.ReaderAt, salt uint64, pos, size int64) error 
 		return err
 	}
 	s.inDoubt = s.inDoubt || !lacksSector(rest, h.size()) || intactButForLength(rest)
+	s.doubted = h.number()
 	return nil
 }
 
@@ -120,6 +122,8 @@ func (s *scanner) take(f *file, pos, expected int64) {
 		s.damaged("%s is damaged between byte %d and byte %d", f.path, expected, pos)
 	case s.number > 0 && number > s.number+1: // a failed group's number is used again
 		s.damaged("groups %d to %d are missing before %s", s.number+1, number-1, f.path)
+	case s.number == 0 && s.inDoubt && number > 1 && number != s.doubted: // a start that found no intact group begins at 1
+		s.damaged("the only group before %s is damaged", f.path)
 	}
 	s.number, s.inDoubt = number, false
 	for at := groupHeaderBytes; at < len(s.group); {
