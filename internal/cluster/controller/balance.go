@@ -48,6 +48,7 @@ type balancing struct {
 	rebalanced time.Time                         // when a rebalance was last seen running
 	resigned   time.Time                         // when this node last gave up leadership for its maintenance
 	stuck      map[*metadata.Partition]time.Time // since when each move has waited for a disk
+	waited     time.Duration                     // for successors, in the current step
 
 	mu    lock.Mutex // guards the fields below
 	loads map[int32]*balancer.Load
@@ -87,6 +88,7 @@ func (c *Controller) runBalancer() {
 			return
 		}
 		began, pause := time.Now(), balanceIdle
+		c.balancing.waited = 0
 		_, changed := c.quorum.Log().State().Watch()
 		if c.active() {
 			err := c.Balance(c.ctx)
@@ -99,7 +101,7 @@ func (c *Controller) runBalancer() {
 			}
 		}
 		// Sleeping three times as long as the step took limits the balancer to a quarter of a core.
-		timing.Sleep(c.ctx, max(balanceBusy, 3*time.Since(began)))
+		timing.Sleep(c.ctx, max(balanceBusy, 3*(time.Since(began)-c.balancing.waited)))
 		timing.SleepOrWake(c.ctx, pause-balanceBusy, changed)
 	}
 }
@@ -122,7 +124,9 @@ func (c *Controller) Balance(ctx context.Context) error {
 	trial := *s
 	if handovers := handoversIn(img, trial.records(c, img)); len(handovers) > 0 && c.options.Connect != nil { // keeps I16
 		defer c.announce(handovers)()
+		began := time.Now()
 		c.awaitSuccessors(handovers) // one that stays behind leads all the same, so that the operation ends
+		c.balancing.waited = time.Since(began)
 	}
 	var wrote bool
 	err := c.write(ctx, func(d draft) (recs []kmeta.Record, _ error) {

@@ -19,6 +19,9 @@ import (
 // logEndsWait bounds the wait for the replicas' answers. Any member of the ISR can lead without them.
 const logEndsWait = 400 * time.Millisecond
 
+// noticeMax keeps a long broker.ping.timeout.ms from holding up the balancer. A leader that pings less often may miss the announcement.
+const noticeMax = time.Second
+
 // catchUpChecks is how often a chosen successor is asked whether it has the leader's records.
 const catchUpChecks = 5
 
@@ -60,7 +63,7 @@ func (c *Controller) announce(handovers []handover) (end func()) {
 // awaitSuccessors returns the partitions, with their leader epochs, whose successor is not known to lack a record from before
 // the announcement.
 func (c *Controller) awaitSuccessors(handovers []handover) map[kmeta.TopicIDPartition]metadata.Epoch {
-	notice := c.options.Liveness.Notice()
+	notice := min(c.options.Liveness.Notice(), noticeMax)
 	timing.Sleep(c.ctx, notice)
 	needed := c.askLogEnds(handovers, func(h handover) []int32 { return []int32{h.Leader} })
 	ready := map[kmeta.TopicIDPartition]metadata.Epoch{}
