@@ -78,7 +78,9 @@ func RestoreLoss(ctx context.Context, c *Cluster, inv *Inventory, loss metadata.
 				inv.routes = nil
 			}
 		}()
-		r := &lossRestore{cluster: c, inventory: inv, o: o, loss: loss, from: max(loss.FirstOffset(), 0), written: &written, result: &result}
+		r := &lossRestore{
+			cluster: c, inventory: inv, o: o, loss: loss, from: max(loss.FirstOffset(), 0), written: &written, result: &result,
+		}
 		r.copiedMs, result.Warnings = loss.TimeMs, nil
 		selection, copies, err := r.choose(ctx)
 		if err != nil {

@@ -66,7 +66,7 @@ func (s *Scanner) Reset(b Batch, limit int) error {
 	}
 	var err error
 	s.decompressed, err = Decompress(s.decompressed[:0], s.records, b.Codec(), min(limit, scannedWholeMax))
-	if _, large := errors.AsType[*TooLargeError](err); large && limit > scannedWholeMax {
+	if err != nil && limit > scannedWholeMax && errors.As(err, new(*TooLargeError)) {
 		s.stream = &recordStream{window: window{limit: limit}}
 		return s.rewindStream()
 	}

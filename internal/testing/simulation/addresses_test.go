@@ -10,7 +10,9 @@ import (
 
 // The nodes restart, and for a while the name of each leads to the next one. keeps peer I6
 func TestNodesThatGetEachOthersAddresses(t *testing.T) {
-	for name, ids := range map[string][]int32{"brokers": {4, 5, 6}, "two brokers": {4, 5}, "controllers": {1, 2, 3}, "two controllers": {1, 2}} {
+	for name, ids := range map[string][]int32{
+		"brokers": {4, 5, 6}, "two brokers": {4, 5}, "controllers": {1, 2, 3}, "two controllers": {1, 2},
+	} {
 		t.Run(name, func(t *testing.T) {
 			guardtest.Expect(t, guardtest.Unresponsive...)
 			simulate(t, 1, func(c *cluster) {
