@@ -13,7 +13,7 @@ func limitUnsent(raw syscall.RawConn, bytes int) error {
 	err := raw.Control(func(fd uintptr) {
 		setErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes)
 	})
-	if errors.Is(setErr, unix.ENOPROTOOPT) { // a sandbox may lack the option
+	if errors.Is(setErr, unix.ENOPROTOOPT) { // not every kernel has the option
 		return err
 	}
 	return errors.Join(err, setErr)

@@ -16,7 +16,7 @@ import (
 func (osFS) CacheID(dir string) (string, error) {
 	id, err := cacheID(dir)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) {
-		return "", nil // a sandbox can hide /proc and /sys, or forbid statx
+		return "", nil // a container runtime can hide /proc and /sys, or forbid statx
 	}
 	if err != nil {
 		return "", &fs.PathError{Op: "identify the mount of", Path: dir, Err: err}

@@ -156,7 +156,7 @@ func (r *run) endEarly() {
 			r.logf("the records of %s are not judged: %v", f.Topic, err)
 		}
 	}
-	r.t.SkipNow() // this ends only the sandbox; the suite still judges the findings that play sends
+	r.t.SkipNow() // this ends only the child process; the suite still judges the findings that play sends
 }
 
 // hold lets a situation last.
