@@ -16,6 +16,7 @@ import (
 
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -85,6 +86,24 @@ func TestCheckpointsExistSoon(t *testing.T) {
 		}
 		m.Abort()
 	})
+}
+
+// A flush or a cleaning makes its paths without the log's lock. keeps logfile I2
+func TestWorkInFlightFollowsADeletedLog(t *testing.T) {
+	w := newWorld(t, "/data")
+	m := w.start()
+	old := w.create(m, "t", 0)
+	dir := old.Files()
+	name, draft, final := dir.Name(), dir.Path("list.tmp"), dir.Path("list")
+	segment := dir.Path("00000000000000000000.log")
+	must.Succeed(t, dir.Write("list.tmp", []byte("segments"), true))
+	must.Succeed(t, m.DeleteLog(old.Partition()))
+	must.Succeed(t, errors.Join(dir.FS.Rename(draft, final), dir.FS.SyncDir(name)))
+	w.create(m, "t", 0)
+	must.Succeed(t, dir.FS.Remove(segment))
+	if !w.exists(dir.Path("list")) || w.exists(final) || !w.exists(segment) {
+		t.Error("work on the deleted log has changed the new log of that name")
+	}
 }
 
 func TestDeleteLog(t *testing.T) {

@@ -12,13 +12,15 @@ import (
 
 // A Dir is a partition's directory. It may be renamed while readers hold its segments.
 type Dir struct {
-	FS   vfs.FS
-	name atomic.Pointer[string]
+	FS        vfs.FS // points to following
+	following followingFS
+	name      atomic.Pointer[string]
 }
 
 // NewDir returns the directory name of fsys.
 func NewDir(fsys vfs.FS, name string) *Dir {
-	d := &Dir{FS: fsys}
+	d := &Dir{following: followingFS{FS: fsys}}
+	d.FS = &d.following
 	d.name.Store(&name)
 	return d
 }
@@ -59,7 +61,7 @@ func (d *Dir) Remove(file string) error {
 
 // MoveTo renames the directory. The caller syncs its parent.
 func (d *Dir) MoveTo(name string) error {
-	err := d.FS.Rename(d.Name(), name)
+	err := d.following.move(d.Name(), name)
 	if err == nil {
 		d.name.Store(&name)
 	}

@@ -2,7 +2,7 @@
 // packages share.
 //
 //	I1  a name that Kafka would not create is never parsed as a partition or a segment
-//	I2  a Dir follows its directory through MoveTo
+//	I2  a Dir follows its directory through MoveTo, and so does a path that was made before
 package logfile
 
 import (
