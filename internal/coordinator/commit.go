@@ -50,13 +50,15 @@ type commitQueue struct {
 }
 
 type heldReplies struct {
-	until    position
-	deadline time.Time
-	replies  []finisher
+	until        position
+	deadline     time.Time
+	slowDeadline time.Time // see slowFsyncsTimeout
+	replies      []finisher
 }
 
 func (q *commitQueue) add(ctx context.Context, until position, replies []finisher) {
-	held := heldReplies{until, time.Now().Add(q.timeout), replies}
+	now := time.Now()
+	held := heldReplies{until, now.Add(q.timeout), now.Add(slowFsyncsTimeout), replies}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.waiting = append(q.waiting, held); len(q.waiting) == 1 {
@@ -83,7 +85,7 @@ func (q *commitQueue) next() (heldReplies, bool) {
 func (h heldReplies) release(ctx context.Context) {
 	err := h.awaitUntil(ctx, h.deadline)
 	if errors.Is(err, context.DeadlineExceeded) && h.until.partition.FsyncsSlowly() {
-		err = h.awaitUntil(ctx, h.deadline.Add(slowFsyncsWait))
+		err = h.awaitUntil(ctx, h.slowDeadline)
 	}
 	if err != nil {
 		err = appendError(err)
@@ -91,9 +93,9 @@ func (h heldReplies) release(ctx context.Context) {
 	finishAll(h.replies, err)
 }
 
-// slowFsyncsWait is added to the commit timeout, whose default does not allow for fsyncs. A retry would be just as slow, so no commit would
-// ever succeed. The sum is below the clients' default request timeout.
-const slowFsyncsWait = 20 * time.Second
+// slowFsyncsTimeout is the least commit timeout while fsyncs are slow. The default does not allow for them, and a retry would be just as
+// slow, so no commit would ever succeed. It is below the clients' default request timeout.
+const slowFsyncsTimeout = 25 * time.Second
 
 func (h heldReplies) awaitUntil(ctx context.Context, deadline time.Time) error {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
