@@ -79,6 +79,8 @@ type Options struct {
 	Outdated func() bool
 	// Reaches reports whether the link to an unfit broker works.
 	Reaches func(broker int32) bool
+	// Hears reports whether this node is a controller that gets a broker's pings.
+	Hears func(*metadata.Broker) bool
 	// Ready returns why the node cannot serve clients, or nil.
 	Ready func() error
 	Log   *slog.Logger

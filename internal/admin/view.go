@@ -36,6 +36,7 @@ type viewer struct {
 	id          int32
 	image       func() *metadata.Image
 	outdated    func() bool
+	hears       func(*metadata.Broker) bool
 	logs        Logs
 	brokers     coordinator.Brokers
 	quorum      *quorum.Quorum
@@ -47,7 +48,7 @@ type viewer struct {
 func newViewer(o Options, peers *peerSet, checks *selfCheck) *viewer {
 	return &viewer{
 		peers: peers, checks: checks,
-		id: o.ID, image: o.Image, outdated: o.Outdated, logs: o.Logs, brokers: o.Brokers,
+		id: o.ID, image: o.Image, outdated: o.Outdated, hears: o.Hears, logs: o.Logs, brokers: o.Brokers,
 		quorum: o.Quorum, controller: o.Controller, minISR: o.MinISR, controllers: o.Controllers,
 	}
 }
@@ -76,7 +77,7 @@ func (vw *viewer) awaitView(ctx context.Context, local bool) *health.View {
 	v := vw.newView(answers.Gather())
 	if err == nil {
 		v.Quorum = q
-		v.Heard = vw.heardSince(ctx, v, describedAt)
+		v.Heard = append(vw.heardSince(ctx, v, describedAt), vw.fencedButHeard(v)...)
 	} else {
 		vw.markOutdated(v, err)
 	}
@@ -86,7 +87,8 @@ func (vw *viewer) awaitView(ctx context.Context, local bool) *health.View {
 // contactInterval is longer than a running node goes without a message to the active controller.
 const contactInterval = time.Second
 
-// heardSince returns health.View.Heard. A broker without a free file descriptor answers nobody new, but keeps its connections.
+// heardSince returns the active brokers of health.View.Heard.
+// A broker without a free file descriptor answers nobody new, but keeps its connections.
 func (vw *viewer) heardSince(ctx context.Context, v *health.View, describedAt time.Time) (heard []int32) {
 	for id, failure := range v.Answers {
 		if v.Silent(id) && v.Image.Broker(id).Active() && !errors.Is(failure, syscall.ECONNREFUSED) {
@@ -101,6 +103,16 @@ func (vw *viewer) heardSince(ctx context.Context, v *health.View, describedAt ti
 		return nil // they stay silent
 	}
 	return slices.DeleteFunc(heard, func(id int32) bool { return silenceOf(later, id) >= contactInterval })
+}
+
+// fencedButHeard returns the other brokers of health.View.Heard. One that cannot store its metadata only pings.
+func (vw *viewer) fencedButHeard(v *health.View) (heard []int32) {
+	for b := range v.Image.Brokers() {
+		if b.Fenced && !b.InControlledShutdown && v.Silent(b.ID) && !errors.Is(v.Answers[b.ID], syscall.ECONNREFUSED) && vw.hears(b) {
+			heard = append(heard, b.ID)
+		}
+	}
+	return heard
 }
 
 // markOutdated sets the reason why a view is outdated. It blames the controllers only if this node is able to follow them:

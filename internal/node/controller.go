@@ -37,6 +37,7 @@ func (c *controllerRole) start(nodeReport wire.API, hasNoSchemas func(context.Co
 		Image: c.quorum.committed, Local: c.incarnation, Timeout: c.cfg.pingTimeout(), Probe: c.net.probe(),
 		Disk: c.logs.DataSpeed, Clocks: &c.quorum.clocks, Sensor: c.quorum.sensor,
 	})
+	c.quorum.monitor.Store(monitor)
 	c.controller = controller.Start(controller.Options{
 		NodeID: c.id, ClusterID: c.clusterID, Quorum: c.quorum.Quorum, Liveness: monitor, Quotas: c.access.quotas,
 		Bootstrap: c.bootstrapRecords(), Static: c.cfg.static, Certificate: c.net.controllerCertificate,

@@ -10,6 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/httpserver"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/webconsole/rest"
@@ -101,6 +102,7 @@ func (h *httpServers) newAdmin() *admin.Server {
 		Controller: toController, Controllers: toController.RequestNode, Elections: toController.Elections,
 		Authorizer: h.access.authorizer, Quotas: h.access.quotas, TLS: h.net.tls, Access: login, Schemas: h.registry,
 		Connections: func() int { return b.server.Connections() }, Reaches: h.quorum.sensor.Reaches,
+		Hears:    func(b *metadata.Broker) bool { return h.quorum.monitor.Load().Hears(b) },
 		Blocking: func() map[string]string { return b.server.BlockingLimits() },
 	})
 }

@@ -36,6 +36,7 @@ type metadataQuorum struct {
 	deletions    stray.Deletions
 	clocks       liveness.Clocks
 	sensor       *liveness.Sensor
+	monitor      atomic.Pointer[liveness.Monitor] // nil unless a controller has started
 	toController *controller.Client
 	// leaderlessAt is when watchQuorum last found no leader.
 	leaderlessAt atomic.Pointer[time.Time]

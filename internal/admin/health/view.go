@@ -27,7 +27,7 @@ type View struct {
 	Removed bool
 	// Answers has the result of each node that was asked: nil, or why it did not answer.
 	Answers map[int32]error
-	// Heard are the nodes that have not answered, but have talked to the active controller since they were asked.
+	// Heard are the nodes that have not answered, but have talked to a controller since they were asked.
 	Heard []int32
 	// Reports has this node's report, and that of each other node that has sent one.
 	Reports map[int32]NodeReport

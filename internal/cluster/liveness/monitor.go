@@ -148,6 +148,17 @@ func (m *Monitor) missing(c *contact) bool {
 	return c.silent >= m.o.Timeout.silence()/2 || c.connClosed()
 }
 
+// Hears reports whether a broker's pings arrive. A nil Monitor hears none.
+func (m *Monitor) Hears(b *metadata.Broker) bool {
+	if m == nil {
+		return false
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := m.contact(b)
+	return c != nil && c.conn != nil && !m.missing(c)
+}
+
 // suspects returns the unfenced brokers that are missing.
 func (m *Monitor) suspects(img *metadata.Image) (ids []int32) {
 	for b := range img.Brokers() {

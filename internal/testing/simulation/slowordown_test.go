@@ -135,6 +135,27 @@ func TestAPartitionWhoseOnlyDiskHasFailedTakesNoWrites(t *testing.T) {
 	})
 }
 
+// Without a free file descriptor, a node cannot connect to a new active controller either.
+func TestAFencedNodeThatPingsIsNotDown(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launch(3)
+		c.heal()
+		asked, sick := othersThan(c.controller())
+		time.Sleep(5 * time.Second)
+		defer c.net.hold(func(p packet) bool {
+			return (p.to == sick && p.key == -1 && !p.response) || (p.from == sick && p.key == kmsg.BrokerHeartbeat)
+		})()
+		time.Sleep(time.Minute)
+		if !c.image().Broker(sick).Fenced {
+			c.t.Fatal("the broker is not fenced")
+		}
+		c.contains(fmt.Sprint(c.status(asked).Findings), fmt.Sprintf("broker %d runs, but does not answer", sick))
+		defer c.net.freeze(sick)()
+		time.Sleep(time.Second)
+		c.contains(fmt.Sprint(c.status(asked).Findings), fmt.Sprintf("broker %d is down", sick))
+	})
+}
+
 // A node without a free file descriptor keeps its connections, and accepts no others.
 func TestANodeThatTakesNoConnectionsIsNotDown(t *testing.T) {
 	scenario(t, func(c *cluster) {
