@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
@@ -137,6 +138,9 @@ func (h *Data) listOffset(
 	}
 	if m.ReplicaID == consumerReplica && p.Restoring() {
 		return noOffset, codeNotLeaderOrFollower
+	}
+	if private.HasTag(&m.UnknownTags, private.HandoverTag) && fromBroker(req) {
+		return storage.TimestampOffset{Offset: p.BeginHandover(), Timestamp: -1, LeaderEpoch: -1}, codeNone
 	}
 	// A consumer sees offsets up to the limit of its isolation level. Other clients see the whole log.
 	current := p.HighWatermarkCurrent()

@@ -309,6 +309,9 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 	if check.log != nil && check.log != p.Log() { // reopened, without the verification: the client retries
 		return failed(codeNotLeaderOrFollower)
 	}
+	if w.acks == 1 && p.AwaitHandover(ctx, req.Waits) != nil {
+		return failed(codeNotLeaderOrFollower)
+	}
 	if err := p.CheckLeader(-1); err != nil {
 		return appendFailed(p, err)
 	}
@@ -337,6 +340,9 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 	r := produced{partition: p, epoch: epoch, base: int64(a.BaseOffset), time: a.LogAppendTime, logStart: int64(a.LogStart)}
 	log := p.Log()
 	durable := log != nil && log.Durable()
+	if w.acks == 1 {
+		p.NoteAcksOne()
+	}
 	if w.acks == -1 || durable || (w.acks == 1 && p.HandingOver()) {
 		r.await = a.LastOffset + 1
 	}

@@ -50,6 +50,9 @@ const (
 	ReportEpochTag = 10000
 	// ForceTag is on an unclean ElectLeaders request, and is empty. It asks for a forced election.
 	ForceTag = 10000
+	// HandoverTag is on ListOffsets from a controller to a leader, and is empty. It says that other replicas are about to lead the
+	// partitions, and asks for the offsets that they must reach. A leader that ignores it answers with its log end offsets.
+	HandoverTag = 10000
 	// LastISRTag is on the metadata records PartitionRecord and PartitionChangeRecord: what the controller remembers for the
 	// partition's next election. Package metadata has the format.
 	LastISRTag = 10000

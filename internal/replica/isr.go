@@ -23,8 +23,9 @@ const (
 
 // An isrTracker is what a leader knows of its followers in one leader epoch.
 type isrTracker struct {
-	size    atomic.Int32 // len(members)
-	demoted bool         // the last result of mayBeReplaced; belongs to checkISR
+	size       atomic.Int32              // len(members)
+	demoted    bool                      // the last result of mayBeReplaced; belongs to checkISR
+	handoverAt atomic.Pointer[time.Time] // of the last BeginHandover
 
 	mu             lock.Mutex // guards the fields below
 	members        []int32    // the ISR that the controller has committed; replaced, never changed

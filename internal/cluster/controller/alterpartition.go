@@ -14,10 +14,11 @@ import (
 // AlterPartition changes ISRs as their leaders propose.
 func (c *Controller) AlterPartition(ctx context.Context, r *kmsg.AlterPartitionRequest) *kmsg.AlterPartitionResponse {
 	resp := r.ResponseKind().(*kmsg.AlterPartitionResponse)
-	err := c.write(ctx, func(d draft) (recs []kmeta.Record, err error) {
+	err := c.writeHandingOver(ctx, func(d draft) (recs []kmeta.Record, err error) {
 		if _, err := registeredBroker(d.img, r.BrokerID, r.BrokerEpoch); err != nil {
 			return nil, err
 		}
+		resp.Topics = nil
 		e, seen := c.election(d.img), map[*metadata.Partition]bool{}
 		for _, t := range r.Topics {
 			rt := kmsg.AlterPartitionResponseTopic{TopidID: t.TopicID}

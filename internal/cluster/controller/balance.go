@@ -122,10 +122,9 @@ func (c *Controller) Balance(ctx context.Context) error {
 	}
 	s.abandoned = c.abandonedMoves(cluster)
 	trial := *s
-	if handovers := handoversIn(img, trial.records(c, img)); len(handovers) > 0 && c.options.Connect != nil { // keeps I16
-		defer c.announce(handovers)()
+	if handovers := handoversIn(img, trial.records(c, img)); len(handovers) > 0 { // keeps I16
 		began := time.Now()
-		c.awaitSuccessors(handovers) // one that stays behind leads all the same, so that the operation ends
+		c.awaitSuccessors(ctx, handovers) // one that stays behind leads all the same, so that the operation ends
 		c.balancing.waited = time.Since(began)
 	}
 	var wrote bool

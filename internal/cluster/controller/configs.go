@@ -89,7 +89,7 @@ func (c *Controller) alterConfigs(ctx context.Context, changes []configChange, v
 	for i := range changes {
 		changes[i].err = changes[i].authorize(session)
 	}
-	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
+	err := c.writeHandingOver(ctx, func(d draft) ([]kmeta.Record, error) {
 		recs := c.decideChanges(d.img, changes)
 		if validateOnly {
 			return nil, nil

@@ -21,5 +21,5 @@
 //	I13 an election that may drop committed records stores that loss in its own batch; only the absent members' logs withdraw it
 //	I14 a controller that most brokers do not reach hands over before it ends a session, if they ping a voter that has not just yielded
 //	I15 a verdict elects only from the ISR, leaves no partition without a leader, and shrinks no ISR below min.insync.replicas
-//	I16 a verdict, the balancer and an automatic preferred election tell a leader before they replace it, and ask where the logs end
+//	I16 a leader that still serves is told before it is replaced, and its successor is asked where its log ends
 package controller

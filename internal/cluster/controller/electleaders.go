@@ -40,7 +40,7 @@ func (c *Controller) ElectLeaders(ctx context.Context, r *kmsg.ElectLeadersReque
 		policy = uncleanPolicy(r)
 		c.awaitAnswers(ctx)
 	}
-	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
+	err := c.writeHandingOver(ctx, func(d draft) ([]kmeta.Record, error) {
 		var recs []kmeta.Record
 		if r.Topics == nil {
 			recs, resp.Topics = c.election(d.img).electAll(policy)
@@ -114,13 +114,10 @@ func (e *election) electListed(
 }
 
 func uncleanPolicy(r *kmsg.ElectLeadersRequest) logelection.Policy {
-	policy := logelection.Unclean
-	r.UnknownTags.Each(func(tag uint32, _ []byte) {
-		if tag == private.ForceTag {
-			policy = logelection.Forced
-		}
-	})
-	return policy
+	if private.HasTag(&r.UnknownTags, private.ForceTag) {
+		return logelection.Forced
+	}
+	return logelection.Unclean
 }
 
 // awaitAnswers gives the running brokers time to describe their logs, because a new controller has no descriptions yet.

@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 )
 
 // A leader that still runs has acknowledged records with acks=1 that some followers lack. So the controller announces a handover, from
@@ -19,11 +21,11 @@ import (
 // logEndsWait bounds the wait for the replicas' answers. Any member of the ISR can lead without them.
 const logEndsWait = 400 * time.Millisecond
 
-// noticeMax keeps a long broker.ping.timeout.ms from holding up the balancer. A leader that pings less often may miss the announcement.
+// noticeMax keeps a long broker.ping.timeout.ms from holding up a handover. A leader that pings less often may miss the announcement.
 const noticeMax = time.Second
 
-// catchUpChecks is how often a chosen successor is asked whether it has the leader's records.
-const catchUpChecks = 5
+// catchUpWait bounds the wait for a chosen successor to fetch the leader's records.
+const catchUpWait = 1500 * time.Millisecond
 
 // A handover is a planned change of a partition's leader.
 type handover struct {
@@ -45,7 +47,7 @@ func handoversIn(img *metadata.Image, recs []kmeta.Record) (all []handover) {
 	return all
 }
 
-// announce tells the old leaders of the handovers, until end is called.
+// announce tells the old leaders of the handovers by their pings, until end is called.
 func (c *Controller) announce(handovers []handover) (end func()) {
 	ends := map[int32]func(){}
 	for _, h := range handovers {
@@ -60,28 +62,55 @@ func (c *Controller) announce(handovers []handover) (end func()) {
 	}
 }
 
-// awaitSuccessors returns the partitions, with their leader epochs, whose successor is not known to lack a record from before
-// the announcement.
-func (c *Controller) awaitSuccessors(handovers []handover) map[kmeta.TopicIDPartition]metadata.Epoch {
-	notice := min(c.options.Liveness.Notice(), noticeMax)
-	timing.Sleep(c.ctx, notice)
-	needed := c.askLogEnds(handovers, func(h handover) []int32 { return []int32{h.Leader} })
-	ready := map[kmeta.TopicIDPartition]metadata.Epoch{}
-	for range catchUpChecks {
-		ends := c.askLogEnds(handovers, func(h handover) []int32 { return []int32{h.successor} })
-		var behind []handover
-		for _, h := range handovers {
-			if end := ends.of(h.topic, h.number, h.successor); end >= 0 && end < needed.of(h.topic, h.number, h.Leader) {
-				behind = append(behind, h)
-			} else {
-				ready[kmeta.TopicIDPartition{TopicID: h.topic.ID, Partition: h.number}] = h.LeaderEpoch
-			}
+// writeHandingOver is write for a decision that may replace running leaders. If it does, it is made again after awaitSuccessors.
+// A successor that stays behind leads all the same.
+func (c *Controller) writeHandingOver(ctx context.Context, decide func(draft) ([]kmeta.Record, error)) error {
+	var handovers []handover
+	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
+		recs, err := decide(d)
+		if handovers = handoversIn(d.img, recs); len(handovers) > 0 {
+			return nil, err
 		}
-		if handovers = behind; len(behind) == 0 || !timing.Sleep(c.ctx, notice) {
-			break
+		return recs, err
+	})
+	if err != nil || len(handovers) == 0 {
+		return err
+	}
+	c.awaitSuccessors(ctx, handovers)
+	return c.write(ctx, decide)
+}
+
+// awaitSuccessors tells the old leaders, and waits for the successors to have all acknowledged records. It returns the handovers whose
+// successor is known to lack some.
+func (c *Controller) awaitSuccessors(ctx context.Context, handovers []handover) (behind []handover) {
+	if c.options.Connect == nil {
+		return nil
+	}
+	needed := c.askLogEnds(handovers, func(h handover) []int32 { return []int32{h.Leader} }, private.HandoverTag)
+	var untold []handover
+	for _, h := range handovers {
+		if end := needed.of(h.topic, h.number, h.Leader); end < 0 {
+			untold = append(untold, h)
+		} else if end > 0 {
+			behind = append(behind, h)
 		}
 	}
-	return ready
+	if len(untold) > 0 { // a controller may have no credentials for the inter-broker listener
+		defer c.announce(untold)()
+		timing.Sleep(ctx, min(c.options.Liveness.Notice(), noticeMax))
+	}
+	ctx, cancel := context.WithTimeout(ctx, catchUpWait)
+	defer cancel()
+	for pause := 20 * time.Millisecond; ; pause *= 2 {
+		ends := c.askLogEnds(behind, func(h handover) []int32 { return []int32{h.successor} })
+		behind = slices.DeleteFunc(behind, func(h handover) bool {
+			end := ends.of(h.topic, h.number, h.successor)
+			return end < 0 || end >= needed.of(h.topic, h.number, h.Leader)
+		})
+		if len(behind) == 0 || !timing.Sleep(ctx, pause) {
+			return behind
+		}
+	}
 }
 
 type replicaID struct {
@@ -100,8 +129,8 @@ func (ends logEnds) of(t *metadata.Topic, partition, broker int32) int64 {
 	return -1
 }
 
-// askLogEnds asks some replicas of each partition.
-func (c *Controller) askLogEnds(handovers []handover, replicas func(handover) []int32) logEnds {
+// askLogEnds asks some replicas of each partition. The requests get the empty tags.
+func (c *Controller) askLogEnds(handovers []handover, replicas func(handover) []int32, tags ...uint32) logEnds {
 	const latest = -1
 	questions := map[int32][]kmsg.ListOffsetsRequestTopic{}
 	for _, h := range handovers {
@@ -114,7 +143,7 @@ func (c *Controller) askLogEnds(handovers []handover, replicas func(handover) []
 	var asking sync.WaitGroup
 	for id, topics := range questions {
 		asking.Go(func() {
-			ends, err := c.logEndsOn(id, topics)
+			ends, err := c.logEndsOn(id, topics, tags)
 			if err != nil {
 				c.logger.Debug("cannot ask a broker where its logs end", "broker", id, "error", err)
 			}
@@ -129,7 +158,7 @@ func (c *Controller) askLogEnds(handovers []handover, replicas func(handover) []
 	return ends
 }
 
-func (c *Controller) logEndsOn(broker int32, topics []kmsg.ListOffsetsRequestTopic) (logEnds, error) {
+func (c *Controller) logEndsOn(broker int32, topics []kmsg.ListOffsetsRequestTopic, tags []uint32) (logEnds, error) {
 	const debuggingReplica = -2 // followers answer it too
 	ends := logEnds{}
 	if c.options.Connect == nil {
@@ -142,7 +171,11 @@ func (c *Controller) logEndsOn(broker int32, topics []kmsg.ListOffsetsRequestTop
 		return nil, err
 	}
 	defer conn.Close()
-	resp, err := (&kmsg.ListOffsetsRequest{ReplicaID: debuggingReplica, Topics: topics}).RequestWith(ctx, conn)
+	req := kmsg.ListOffsetsRequest{ReplicaID: debuggingReplica, Topics: topics}
+	for _, tag := range tags {
+		req.UnknownTags.Set(tag, nil)
+	}
+	resp, err := req.RequestWith(ctx, conn)
 	if err != nil {
 		return nil, err
 	}

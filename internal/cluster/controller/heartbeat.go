@@ -43,11 +43,15 @@ func (c *Controller) heartbeat(ctx context.Context, r *kmsg.BrokerHeartbeatReque
 	}
 	c.options.Liveness.Heard(b)
 	c.sessions.touch(b.ID, metadata.Offset(r.CurrentMetadataOffset))
+	write := c.write
+	if r.WantShutdown { // keeps I16
+		write = c.writeHandingOver
+	}
 	for _, step := range c.heartbeatSteps(r) {
 		if !step.due(b) {
 			continue
 		}
-		err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
+		err := write(ctx, func(d draft) ([]kmeta.Record, error) {
 			b, err := registeredBroker(d.img, r.BrokerID, r.BrokerEpoch)
 			if err != nil || !step.due(b) {
 				return nil, err

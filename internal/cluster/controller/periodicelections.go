@@ -61,15 +61,19 @@ func (c *Controller) electPreferred(broker func(int32) bool) {
 	due := func(p *metadata.Partition) bool { return broker(p.Replicas[0]) && c.preferredShouldLead(p) }
 	img := c.Image()
 	for handovers := range slices.Chunk(handoversIn(img, c.election(img).changes(due, prefer)), handoversMax) {
-		end := c.announce(handovers)
-		ready := c.awaitSuccessors(handovers)
+		behind := c.awaitSuccessors(c.ctx, handovers)
+		ready := map[kmeta.TopicIDPartition]metadata.Epoch{}
+		for _, h := range handovers {
+			if !slices.Contains(behind, h) {
+				ready[kmeta.TopicIDPartition{TopicID: h.topic.ID, Partition: h.number}] = h.LeaderEpoch
+			}
+		}
 		c.electSelected("preferred", due, func(ch *partitionChange) {
 			if epoch, found := ready[ch.id()]; found && epoch == ch.before.LeaderEpoch {
 				prefer(ch)
 			}
 		})
 		c.awaitBrokers(c.ctx)
-		end()
 	}
 }
 

@@ -20,7 +20,8 @@ func (c *Controller) AlterPartitionReassignments(
 	resp := r.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	mayChangeFactor := r.Version == 0 || r.AllowReplicationFactorChange
 	resp.AllowReplicationFactorChange = mayChangeFactor
-	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
+	err := c.writeHandingOver(ctx, func(d draft) ([]kmeta.Record, error) {
+		resp.Topics = nil
 		e := c.election(d.img)
 		var recs []kmeta.Record
 		seen := map[*metadata.Partition]bool{}

@@ -10,11 +10,94 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
-// Each end of the link is the next replica of the other's partition. The producers stay with a leader until it refuses them.
+// produceWithAcksOne starts a producer for each topic, which stays with a leader until it is refused.
+func (l *stallLoad) produceWithAcksOne(waitMax time.Duration) {
+	c := l.cluster
+	for topic, acknowledged := range l.acknowledged {
+		leader, n := c.leader(topic), 0
+		l.stops = append(l.stops, repeat(15*time.Millisecond, func() {
+			n++
+			began := time.Now()
+			offset, err := c.produce(leader, topic, acksOne, fmt.Sprint(n))
+			if waited := time.Since(began); waited > waitMax {
+				c.t.Errorf("a write to %s has waited for %v", topic, waited)
+			}
+			switch {
+			case err != nil:
+				leader = c.leader(topic)
+			case acknowledged[offset] != "":
+				c.t.Errorf("SAFETY: %s has acknowledged offset %d twice", topic, offset)
+			default:
+				acknowledged[offset] = fmt.Sprint(n)
+			}
+		}))
+	}
+}
+
+// The followers fetch only every 150 ms, so the leader always has records that they lack. keeps controller I16
+func TestAPlannedChangeOfLeaderLosesNoAcknowledgedRecord(t *testing.T) {
+	leads := func(c *cluster, id int32) {
+		c.await(fmt.Sprint(id, " leads"), func() bool { return c.leader("t") == id })
+	}
+	for name, change := range map[string]func(*cluster){
+		"controlled shutdown": func(c *cluster) {
+			c.stop(1)
+			c.start(1)
+		},
+		"requested election": func(c *cluster) {
+			c.must(c.reassign("t", 2, 1))
+			c.must(errorOf(kmsg.NewPtrElectLeadersRequest().RequestWith(c.t.Context(), c.anyBroker())))
+			leads(c, 2)
+		},
+		"reassignment to a follower": func(c *cluster) {
+			c.must(c.reassign("t", 2))
+			leads(c, 2)
+		},
+		"reassignment to a new replica": func(c *cluster) {
+			c.must(c.reassign("t", 3, 2))
+			leads(c, 3)
+		},
+		"maintenance and its end": func(c *cluster) {
+			c.request(metadata.MaintenanceKey, 1)
+			leads(c, 2)
+			time.Sleep(time.Second)
+			c.request(metadata.MaintenanceKey, "")
+			leads(c, 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateSeeds(t, seeds.Plan{Default: 1, CI: 2, Long: 30}, nil, func(c *cluster) {
+				c.launch(3)
+				c.heal()
+				c.must(c.create("t", []int32{1, 2}, "min.insync.replicas=1"))
+				c.heal()
+				c.net.setRoundTrip(4 * time.Millisecond)
+				load := &stallLoad{cluster: c, acknowledged: map[string]map[int64]string{"t": {}}}
+				defer load.stop()
+				load.produceWithAcksOne(time.Second)
+				load.stops = append(load.stops, repeat(time.Millisecond, func() {
+					defer c.net.hold(func(p packet) bool { return p.key == kmsg.Fetch && p.response })()
+					time.Sleep(150 * time.Millisecond)
+				}))
+				time.Sleep(time.Second + time.Duration(c.random.IntN(150))*time.Millisecond)
+				change(c)
+				time.Sleep(time.Second)
+				load.stop()
+				if stored, acknowledged := len(c.converged("t")), len(load.acknowledged["t"]); stored > acknowledged {
+					c.t.Errorf("%d writes have failed and are stored, so that a retry would repeat them", stored-acknowledged)
+				}
+				load.checkRecords()
+			})
+		})
+	}
+}
+
+// Each end of the link is the next replica of the other's partition.
 // keeps controller I16
 func TestAVerdictAndItsEndLoseNoAcknowledgedRecord(t *testing.T) {
 	guardtest.Require(t, guard.Unfit)
@@ -34,21 +117,7 @@ func TestAVerdictAndItsEndLoseNoAcknowledgedRecord(t *testing.T) {
 			}
 		}
 		defer load.stop()
-		for topic, acknowledged := range load.acknowledged {
-			leader, n := c.leader(topic), 0
-			load.stops = append(load.stops, repeat(15*time.Millisecond, func() {
-				n++
-				offset, err := c.produce(leader, topic, acksOne, fmt.Sprint(n))
-				switch {
-				case err != nil:
-					leader = c.leader(topic)
-				case acknowledged[offset] != "":
-					c.t.Errorf("SAFETY: %s has acknowledged offset %d twice", topic, offset)
-				default:
-					acknowledged[offset] = fmt.Sprint(n)
-				}
-			}))
-		}
+		load.produceWithAcksOne(2 * stallMax)
 		time.Sleep(time.Second + time.Duration(c.random.IntN(1000))*time.Millisecond)
 		repair := sicknesses["one link is cut"](c, a, b)
 		time.Sleep(4 * time.Second)
