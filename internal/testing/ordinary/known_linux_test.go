@@ -20,13 +20,7 @@ type knownFailure struct {
 	effects []string
 }
 
-var knownFailures = []knownFailure{
-	{
-		issue: 90, cause: "writes pause on a full card, from which 0.6.0 moves the leaders",
-		example: "seed=0 full-cards retention compressed-records transactions cpu-limit",
-		in:      "full-cards compressed-records replicas=2|replicas=3", findings: []string{string(gapSeconds)},
-	},
-}
+var knownFailures []knownFailure
 
 func nameBeginsWith(prefixes []string) func(finding) bool {
 	return func(f finding) bool {
