@@ -29,7 +29,7 @@ import (
 
 const consumeAbout = `Prints the values of a topic's committed records, up to its present end.
 A terminal is shown control characters as escapes.
-POSITION is start, end, an offset, -N for the last N offsets of each partition, a time such as 2026-01-31T12:00:00Z, or an
+POSITION is start, end, an offset, -N for the last N records of each partition, a time such as 2026-01-31T12:00:00Z, or an
 age such as 1h. With --group it continues at the group's offsets, commits what it printed, and follows; --from then applies
 only to partitions without a committed offset.
 
@@ -167,7 +167,7 @@ func (r *reading) run(ctx context.Context, env command.Env, a *client.Admin) err
 	if r.group != "" {
 		opts = append(append(opts, kgo.ConsumeTopics(r.topic), kgo.ConsumeStartOffset(r.from.offset())), config.GroupOptions(r.group)...)
 	} else {
-		spans, err := spansOf(ctx, a, t, r.partitions, r.from, r.until)
+		spans, err := spansOf(ctx, a, t, r.partitions, r.from, r.until, !r.uncommitted)
 		if err != nil {
 			return err
 		}

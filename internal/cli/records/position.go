@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -14,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 )
 
@@ -26,7 +26,7 @@ type position struct {
 
 const (
 	atOffset = iota
-	fromEnd  // n is 0 or negative
+	fromEnd  // n is 0 or negative, and counts records
 	atTime   // n is in ms since 1970
 )
 
@@ -79,8 +79,9 @@ type span struct {
 }
 
 // spansOf finds two positions in some partitions of a topic, or in all. A position outside a log moves to its nearest end.
+// If committed is set, a position does not count the records of open and aborted transactions.
 func spansOf(
-	ctx context.Context, a *client.Admin, t *kmsg.MetadataResponseTopic, only []int32, from, until position,
+	ctx context.Context, a *client.Admin, t *kmsg.MetadataResponseTopic, only []int32, from, until position, committed bool,
 ) (map[int32]*span, error) {
 	for _, p := range only {
 		if err := checkPartition(t, p); err != nil {
@@ -111,18 +112,20 @@ func spansOf(
 	var found [2]map[client.TopicPartition]int64
 	for i, at := range []position{from, until} {
 		found[i] = map[client.TopicPartition]int64{}
-		if at.kind == atTime {
-			if found[i], err = a.ListOffsets(ctx, client.SortedPartitions(ends), at.n); err != nil {
-				return nil, err
-			}
+		switch at.kind {
+		case atTime:
+			found[i], err = a.ListOffsets(ctx, client.SortedPartitions(ends), at.n)
+		case fromEnd:
+			found[i], err = scanner{a, t, committed}.countBackAll(ctx, starts, ends, -max(at.n, -math.MaxInt64))
+		}
+		if err != nil {
+			return nil, err
 		}
 		for p, end := range ends {
 			offset := found[i][p]
 			switch {
 			case at.kind == atOffset:
 				offset = at.n
-			case at.kind == fromEnd:
-				offset = end + at.n
 			case offset < 0: // no record is that late
 				offset = end
 			}
@@ -139,66 +142,23 @@ func spansOf(
 // dropExhausted deletes the spans that have no record left for a consumer. franz-go does not tell when it has passed aborted
 // records or emptied batches, waits behind an open transaction, or finds its records deleted.
 func dropExhausted(ctx context.Context, a *client.Admin, t *kmsg.MetadataResponseTopic, spans map[int32]*span, committed bool) error {
-	now, err := connect.Topic(ctx, a, *t.Topic)
-	if err != nil {
+	sc := scanner{a, t, committed}
+	if err := sc.refresh(ctx); err != nil {
 		return err
 	}
-	if now.TopicID != t.TopicID {
-		return fmt.Errorf("topic %s was deleted and created again", *t.Topic)
-	}
 	for _, p := range slices.Sorted(maps.Keys(spans)) {
-		exhausted, err := spans[p].exhausted(ctx, a, now, p, committed)
-		if err != nil || !exhausted {
+		rest, hasRecord := *spans[p], false
+		err := sc.scan(ctx, p, &rest, 64<<10, func(int64) bool {
+			hasRecord = true
+			return false
+		})
+		if errors.As(err, new(*unreadError)) {
+			return nil // the consumer gets the same answer, and retries or fails
+		}
+		if err != nil || hasRecord {
 			return err // one partition with records is reason enough to wait
 		}
 		delete(spans, p)
 	}
 	return nil
-}
-
-func (s span) exhausted(
-	ctx context.Context, a *client.Admin, t *kmsg.MetadataResponseTopic, partition int32, committed bool,
-) (bool, error) {
-	if int(partition) >= len(t.Partitions) || t.Partitions[partition].Leader < 0 {
-		return false, nil
-	}
-	req, isolation := kmsg.NewPtrFetchRequest(), kgo.ReadUncommitted()
-	if committed {
-		req.IsolationLevel, isolation = 1, kgo.ReadCommitted()
-	}
-	for s.next < s.end {
-		ask := kmsg.NewFetchRequestTopicPartition()
-		ask.Partition, ask.FetchOffset, ask.PartitionMaxBytes = partition, s.next, 64<<10
-		req.Topics = []kmsg.FetchRequestTopic{{Topic: *t.Topic, TopicID: t.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{ask}}}
-		resp, err := client.CallBroker[*kmsg.FetchResponse](ctx, a, "fetch", t.Partitions[partition].Leader, req)
-		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			return false, err
-		}
-		answer := &resp.Topics[0].Partitions[0]
-		if answer.ErrorCode == kerr.OffsetOutOfRange.Code {
-			p := client.TopicPartition{Topic: *t.Topic, Partition: partition}
-			starts, err := a.ListOffsets(ctx, []client.TopicPartition{p}, client.OffsetSpecs["earliest"])
-			if err != nil || starts[p] <= s.next {
-				return false, err
-			}
-			s.next = starts[p]
-			continue
-		}
-		if answer.ErrorCode != 0 {
-			return false, nil // the consumer gets the same error, and retries or fails
-		}
-		opts := kgo.ProcessFetchPartitionOpts{Offset: s.next, IsolationLevel: isolation}
-		read, next := kgo.ProcessFetchPartition(opts, answer, kgo.DefaultDecompressor(), nil)
-		switch {
-		case read.Err != nil:
-			return false, fmt.Errorf("%s at offset %d: %w", client.TopicPartition{Topic: *t.Topic, Partition: partition}, s.next, read.Err)
-		case len(read.Records) > 0:
-			return read.Records[0].Offset >= s.end, nil
-		case next <= s.next: // nothing more can be read, unless the broker throttles this client
-			behindOpenTransaction := committed && answer.LastStableOffset <= s.next
-			return resp.ThrottleMillis == 0 && (behindOpenTransaction || answer.HighWatermark >= s.end), nil
-		}
-		s.next = next
-	}
-	return true, nil
 }

@@ -19,8 +19,9 @@ import (
 )
 
 const trimAbout = `Shows what it would delete in each partition, asks, and deletes the records before POSITION. That cannot be undone.
-POSITION is an offset, a time such as 2026-01-31T12:00:00Z, an age such as 7d, -N to keep the last N offsets of each partition,
-or end to delete all records. With a time, each partition then starts at its first record that is not older.`
+POSITION is an offset, a time such as 2026-01-31T12:00:00Z, an age such as 7d, -N to keep the last N records of each partition,
+or end to delete all records. With a time, each partition then starts at its first record that is not older.
+-N counts only committed records. It reads them to do so, which needs Read on the topic.`
 
 const trimExample = `  quire topic trim orders --before 2026-01-31
   quire topic trim orders --before 7d --dry-run
@@ -53,7 +54,7 @@ func Trim(env command.Env) *cobra.Command {
 		Args:              command.Args(1, 1, "a topic"),
 		ValidArgsFunction: command.ByPosition(connect.CompleteTopics),
 	}
-	conn, yes, dryRun, asJSON := connect.FlagsWithTimeout(c), command.YesFlag(c), command.DryRunFlag(c), command.JSONFlag(c)
+	conn, yes, dryRun, asJSON := connect.FlagsWithStepTimeout(c), command.YesFlag(c), command.DryRunFlag(c), command.JSONFlag(c)
 	text := c.Flags().String("before", "", "delete the records before `POSITION`")
 	partitions := c.Flags().Int32SliceP("partition", "p", nil, "trim only partition `N`; may be repeated")
 	c.Flags().Lookup("partition").DefValue = "" // the help then shows no default
@@ -109,7 +110,7 @@ func planTrim(ctx context.Context, a *client.Admin, topic string, only []int32, 
 	if t.IsInternal {
 		return nil, fmt.Errorf("%s is an internal topic, which holds the state of groups or transactions; it cannot be trimmed", topic)
 	}
-	spans, err := spansOf(ctx, a, t, only, position{}, before)
+	spans, err := spansOf(ctx, a, t, only, position{}, before, true)
 	if err != nil {
 		return nil, err
 	}
