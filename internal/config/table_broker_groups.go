@@ -154,7 +154,7 @@ var brokerGroups = []Option{
 	{Key: "group.streams.topology.description.plugin.class", Type: Class, NoDefault: true, NoEffect: noPlugins,
 		Doc: "Java class that stores the descriptions of streams topologies."},
 	{Key: "offset.metadata.max.bytes", Type: Int, Default: "4096",
-		Doc: "Maximum size of the metadata of a committed offset."},
+		Doc: "Maximum length of the metadata of a committed offset, in UTF-16 code units."},
 	{Key: "offsets.commit.timeout.ms", Type: Int, Default: "5000", Check: atLeast(1),
 		Doc: "How long a commit waits for its replicas."},
 	{Key: "offsets.load.buffer.size", Type: Int, Default: "5242880", Check: atLeast(1),

@@ -322,3 +322,14 @@ func TestReplayAllocates(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+func TestCommitMetadataIsMeasuredAsAJavaString(t *testing.T) {
+	w := newWorld(t)
+	commit := func(note string) int16 {
+		return w.commit("g", "", -1, "orders", 0, 5, func(r *kmsg.OffsetCommitRequest) { r.Topics[0].Partitions[0].Metadata = &note })
+	}
+	for letter, most := range map[string]int{"é": 4096, "€": 4096, "😀": 2048} {
+		w.want(letter+" at the limit", commit(strings.Repeat(letter, most)), 0)
+		w.want(letter+" beyond it", commit(strings.Repeat(letter, most+1)), kerr.OffsetMetadataTooLarge.Code)
+	}
+}

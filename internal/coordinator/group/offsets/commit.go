@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"time"
+	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -205,10 +206,23 @@ func (s *Store) checkPartition(t *metadata.Topic, partition int32, note *string)
 	switch {
 	case partition < 0 || int(partition) >= len(t.Partitions):
 		return kerr.UnknownTopicOrPartition.Code
-	case note != nil && len(*note) > s.config.MaxMetadataBytes:
+	case note != nil && isLonger(*note, s.config.MaxMetadataBytes):
 		return kerr.OffsetMetadataTooLarge.Code
 	}
 	return 0
+}
+
+// isLonger reports whether a text has more than limit UTF-16 code units, which is how Kafka applies offset.metadata.max.bytes.
+func isLonger(text string, limit int) bool {
+	if len(text) <= limit {
+		return false
+	}
+	for _, r := range text {
+		if limit -= utf16.RuneLen(r); limit < 0 {
+			break
+		}
+	}
+	return limit < 0
 }
 
 // expireAt returns now plus ms in Unix milliseconds, capped at math.MaxInt64.
