@@ -28,7 +28,8 @@ func (sc *selfCheck) schemaFindings() (all []Finding) {
 		first := s.Damaged[0]
 		text := fmt.Sprintf("the schema registry on node %d cannot rely on %d of its records, such as that at offset %d: %s",
 			sc.id, len(s.Damaged), first.Offset, first.Problem)
-		fix := "quire schema list names them all; import a missing schema again under its id"
+		fix := "quire schema list names them all; import a missing schema again under its id, " +
+			"or remove a stray record with quire produce _schemas --key KEY --tombstone"
 		all = append(all, findings.New(false, findings.SchemaRegistry, text, fix).OnNode(sc.id))
 	}
 	if r := s.LastRefusal; r != nil && time.Since(r.At) < time.Hour { // only Java's producer shows the reason

@@ -103,6 +103,9 @@ func (s *state) reserveIDs(count int64) {
 // apply applies one record. It ignores the types of keys that it does not know, such as those of Confluent's associations.
 func (s *state) apply(r *entry) error {
 	if r.keyErr != nil {
+		if r.value == "" { // a tombstone is how an operator removes a stray record
+			return nil
+		}
 		return r.keyErr
 	}
 	s.noteSpelling(r)

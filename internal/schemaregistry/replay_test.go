@@ -179,3 +179,13 @@ func FuzzRecord(f *testing.F) {
 		}
 	})
 }
+
+func TestATombstoneEndsTheDamageOfAStrayRecord(t *testing.T) {
+	m := newMemoryTopic(t)
+	m.produce([]byte("oops"), []byte("hello"))
+	m.produce([]byte("other"), []byte("hello"))
+	m.produce([]byte("oops"), nil)
+	if damage := m.state.damage(); len(damage) != 1 || damage[0].Key != "other" {
+		t.Errorf("the damage is %+v", damage)
+	}
+}
