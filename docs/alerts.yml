@@ -217,6 +217,14 @@ groups:
           summary: Files that one broker of {{ $labels.job }} loses can delete records on all replicas
           description: Run quire cluster status. It names the node to upgrade, or the metadata.version to raise.
           runbook_url: docs/how-to/migrating.md#4-raise-the-metadata-version
+      - alert: QuireMisspeltSetting
+        expr: max by (job, node) (quire_finding{kind="misspelt_setting"})
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} of {{ $labels.job }} ignores a misspelt durability setting
+          description: Run quire cluster status. It names the setting to correct.
+          runbook_url: docs/how-to/upgrade.md#before-you-start
       - alert: QuireBackupNeedsAttention
         expr: max by (job) (quire_finding{kind="backup"})
         for: 30m

@@ -120,7 +120,8 @@ func (sc *selfCheck) dataFindings() []Finding {
 	all, ok := sc.cache.Get(diskDelayed(sc.logs), func() []Finding {
 		img := sc.image()
 		return findings.Merge(slices.Concat(sc.strayFindings(), sc.logFindings(img), sc.failedLogFindings(), sc.writeFindings(),
-			sc.holdFindings(), sc.groupFindings(img), findings.DeadLetterWrites(sc.deadLetters(), sc.id, time.Now())))
+			sc.holdFindings(), sc.groupFindings(img), findings.DeadLetterWrites(sc.deadLetters(), sc.id, time.Now()),
+			findings.Misspellings(sc.id, sc.config(img).Static)))
 	})
 	if !ok {
 		text := fmt.Sprintf("broker %d is still checking its logs and groups", sc.id)
@@ -171,14 +172,16 @@ func (sc *selfCheck) writeFindings() (all []Finding) {
 }
 
 func (sc *selfCheck) certificateFindings() (all []Finding) {
+	var stores []findings.Stores
 	refused := map[string][]string{} // the listeners by cause
 	for _, listener := range slices.Sorted(maps.Keys(sc.tls)) {
 		own, trusted := sc.tls[listener].Config().FirstToExpire()
-		all = append(all, findings.Certificates(sc.id, listener, own, trusted, time.Now())...)
+		stores = append(stores, findings.Stores{Listener: listener, Own: own, Trusted: trusted})
 		if err := sc.tls[listener].Refusal(); err != nil {
 			refused[err.Error()] = append(refused[err.Error()], listener)
 		}
 	}
+	all = findings.Certificates(sc.id, stores, time.Now())
 	for _, cause := range slices.Sorted(maps.Keys(refused)) {
 		all = append(all, findings.RefusedStores(sc.id, refused[cause], cause))
 	}

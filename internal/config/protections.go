@@ -28,6 +28,9 @@ var openIfMisspelt = []string{"authorizer.class.name", "ssl.client.auth", "ssl.c
 // lossyIfMisspelt are the settings whose defaults keep fewer durable copies of a record, which shows only after a failure.
 var lossyIfMisspelt = []string{"min.insync.replicas", "default.replication.factor", "log.flush.interval.messages", "log.flush.interval.ms"}
 
+// typosMax is how many wrong characters a misspelt key may have.
+const typosMax = 2
+
 // GuardMeant returns the setting that protects data or access of which a key is another spelling, or "".
 func GuardMeant(key string) string {
 	key = strings.Trim(strings.ToLower(key), `"'`)
@@ -36,19 +39,38 @@ func GuardMeant(key string) string {
 			return spelling
 		}
 	}
-	const typosMax = 2
 	base, _ := Base(key)
 	for _, guard := range openIfMisspelt {
 		if distance(base, guard, typosMax+1) <= typosMax {
 			return strings.TrimSuffix(key, base) + guard
 		}
 	}
-	for _, guard := range lossyIfMisspelt {
-		if distance(key, guard, typosMax+1) <= typosMax {
-			return guard
+	return ""
+}
+
+// A Misspelling is an unknown key that was probably meant as a durability setting.
+type Misspelling struct{ Key, Meant string }
+
+// Refusal is the error of a new node, and of quire config check. A node with data starts, so that an upgrade does not stop it.
+func (m Misspelling) Refusal() error { return refuseIgnored(m.Key, "write it as "+m.Meant) }
+
+// MisspeltDurability returns the keys that resemble a durability setting which static does not have.
+func MisspeltDurability(static map[string]string) (all []Misspelling) {
+	for _, key := range slices.Sorted(maps.Keys(static)) {
+		if _, known := BrokerOption(key); known || trim(static[key]) == "" {
+			continue
+		}
+		for _, meant := range lossyIfMisspelt {
+			if static[meant] == "" && distance(strings.Trim(strings.ToLower(key), `"'`), meant, typosMax+1) <= typosMax {
+				all = append(all, Misspelling{key, meant})
+			}
 		}
 	}
-	return ""
+	return all
+}
+
+func refuseIgnored(key, rule string) error {
+	return &InvalidError{key, "[hidden]", printable(key) + " protects data or access, and would be ignored: " + rule}
 }
 
 // checkProtection refuses a valid value that asks for a protection which this version lacks.
@@ -74,20 +96,17 @@ var pluginEncryption = lazy.Regexp(`^rsm\.config\.(.*\.)?(encryption|sse|kms)(\.
 // checkIgnoredGuard refuses a key without effect that was meant to protect data or access. Its value may be a secret.
 func checkIgnoredGuard(key string, l Layers) error {
 	value := trim(l.Static[key])
-	refused := func(rule string) error {
-		return &InvalidError{key, "[hidden]", printable(key) + " protects data or access, and would be ignored: " + rule}
-	}
 	_, known := BrokerOption(key)
 	base, prefixed := Base(key)
 	switch meant := GuardMeant(key); {
 	case value == "":
 	case pluginEncryption().MatchString(key):
 		if l.Of("remote.log.storage.system.enable").Bool() && !strings.EqualFold(value, "false") && l.Static["rsm.config.encryption.enabled"] != "false" {
-			return refused("Quire loads no storage plug-in; have the store encrypt, and remove the setting")
+			return refuseIgnored(key, "Quire loads no storage plug-in; have the store encrypt, and remove the setting")
 		}
 	case meant == "" || meant == key || l.Static[meant] != "":
 	case !known, prefixed && slices.Contains(openIfMisspelt, base) && value != "none":
-		return refused("write it as " + meant)
+		return refuseIgnored(key, "write it as "+meant)
 	}
 	return nil
 }

@@ -19,9 +19,6 @@ func TestIgnoredProtections(t *testing.T) {
 	const secured = "authorizer.class.name=" + StandardAuthorizer
 	for text, want := range map[string]string{
 		"KAFKA_SSL_CLIENT_AUTH=required":                                           "error: write it as ssl.client.auth",
-		"min.insync.replica=2":                                                     "error: write it as min.insync.replicas",
-		"log.flush.interval.message=1":                                             "error: write it as log.flush.interval.messages",
-		"default.replicaton.factor=3":                                              "error: write it as default.replication.factor",
 		"min.insync.replica=2 min.insync.replicas=1":                               "unknown",
 		"authorizer.classname=a":                                                   "error: write it as authorizer.class.name",
 		"listener.name.SSL.ssl.client.auth=required":                               "error: write it as listener.name.ssl.ssl.client.auth",
@@ -74,6 +71,20 @@ func TestInternalTopicDefaultsFollowTheBrokers(t *testing.T) {
 		if got := strings.Join([]string{p["offsets.topic.replication.factor"], p["transaction.state.log.min.isr"],
 			p["share.coordinator.state.topic.replication.factor"], p["share.coordinator.state.topic.min.isr"]}, " "); got != want {
 			t.Errorf("%d brokers: got %s, want %s", brokers, got, want)
+		}
+	}
+}
+
+func TestMisspeltDurability(t *testing.T) {
+	for text, want := range map[string]string{
+		"min.insync.replica=2":                       "[{min.insync.replica min.insync.replicas}]",
+		"log.flush.interval.message=1":               "[{log.flush.interval.message log.flush.interval.messages}]",
+		"default.replicaton.factor=3":                "[{default.replicaton.factor default.replication.factor}]",
+		"min.insync.replica=2 min.insync.replicas=1": "[]",
+		"log.flush.interval.ms=1 num.partition=2":    "[]",
+	} {
+		if got := fmt.Sprint(MisspeltDurability(pairsOf(text))); got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
 		}
 	}
 }

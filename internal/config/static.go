@@ -208,6 +208,8 @@ func unknown(key string) string {
 	switch o, ok := Lookup(Topic(), key); {
 	case strings.HasPrefix(key, "zookeeper."):
 		return key + ": unknown, since Kafka 4 has no ZooKeeper"
+	case key == "confluent.schema.registry.url":
+		return key + ": ignored; Quire validates records against its own schema registry, which schema.registry.listener turns on"
 	case ok && len(o.Broker) > 0:
 		return fmt.Sprintf("%s: this is a topic config; the broker config is %s", key, o.Broker[0])
 	}

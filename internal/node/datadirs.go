@@ -35,6 +35,9 @@ func (d *dataDirs) open(ctx context.Context, o logdir.ManagerOptions) (*logdir.M
 	if err := logdir.RestoreMetas(d.fs, all, d.log); err != nil {
 		return nil, err
 	}
+	if err := d.checkSpelling(all); err != nil {
+		return nil, err
+	}
 	joining, err := d.findCluster(ctx, all, nodeID)
 	if err == nil && joining == nil {
 		err = d.checkMissingDirs(all, nodeID)
@@ -65,6 +68,18 @@ func (d *dataDirs) open(ctx context.Context, o logdir.ManagerOptions) (*logdir.M
 		err = d.adviseOnMetadata(err)
 	}
 	return logs, err
+}
+
+// checkSpelling refuses a misspelt durability setting if none of the directories is formatted. Any other node has a finding instead.
+func (d *dataDirs) checkSpelling(dirs []string) error {
+	mayHaveData := func(dir string) bool {
+		_, formatted, err := logdir.Formatted(d.fs, dir)
+		return formatted || err != nil // format reports the error
+	}
+	if misspelt := config.MisspeltDurability(d.options.Properties); len(misspelt) > 0 && !slices.ContainsFunc(dirs, mayHaveData) {
+		return misspelt[0].Refusal()
+	}
+	return nil
 }
 
 // adopt gives the node the identity that its directories have.

@@ -12,26 +12,44 @@ import (
 // expiresWithin is how soon a certificate must expire for a finding. The alert QuireCertificateExpires has the same limit.
 const expiresWithin = 30 * 24 * time.Hour
 
-// Certificates checks a listener's certificates. own and trusted are the first to expire in its keystore and its truststore, or nil.
+// Stores has the certificates that expire first in a listener's keystore and truststore. Either may be nil.
+type Stores struct {
+	Listener     string
+	Own, Trusted *x509.Certificate
+}
+
+// Certificates checks the certificates of a node's listeners. Listeners that share a certificate share its finding.
 // An expired trusted certificate is not reported, because CA bundles often have one that nobody uses.
-func Certificates(node int32, listener string, own, trusted *x509.Certificate, now time.Time) (all []Finding) {
-	add := func(problem bool, store string, cert *x509.Certificate, state string) {
-		text := fmt.Sprintf("the certificate %q in the %s of listener %s on node %d %s", cert.Subject, store, listener, node, state)
-		all = append(all, New(problem, Certificate, text, "replace the file of the "+store+"; the node reloads it").OnNode(node))
+func Certificates(node int32, stores []Stores, now time.Time) (all []Finding) {
+	type expiry struct {
+		store, subject string
+		left           time.Duration
 	}
-	check := func(store string, cert *x509.Certificate) {
-		if left := cert.NotAfter.Sub(now); left >= 0 && left < expiresWithin {
-			add(false, store, cert, "expires in "+units.FormatAge(left.Milliseconds()))
+	var expiries []expiry
+	listeners := map[expiry][]string{}
+	check := func(listener, store string, cert *x509.Certificate) {
+		e := expiry{store, cert.Subject.String(), cert.NotAfter.Sub(now)}
+		if e.left < expiresWithin && listeners[e] == nil {
+			expiries = append(expiries, e)
+		}
+		listeners[e] = append(listeners[e], listener)
+	}
+	for _, s := range stores {
+		if s.Own != nil {
+			check(s.Listener, "keystore", s.Own)
+		}
+		if s.Trusted != nil && !now.After(s.Trusted.NotAfter) {
+			check(s.Listener, "truststore", s.Trusted)
 		}
 	}
-	if own != nil {
-		if now.After(own.NotAfter) {
-			add(true, "keystore", own, "has expired, so new connections fail")
+	for _, e := range expiries {
+		state := "has expired, so new connections fail"
+		if e.left >= 0 {
+			state = "expires in " + units.FormatAge(e.left.Milliseconds())
 		}
-		check("keystore", own)
-	}
-	if trusted != nil {
-		check("truststore", trusted)
+		text := fmt.Sprintf("the certificate %q in the %s of listener %s on node %d %s",
+			e.subject, e.store, strings.Join(listeners[e], ", "), node, state)
+		all = append(all, New(e.left < 0, Certificate, text, "replace the file of the "+e.store+"; the node reloads it").OnNode(node))
 	}
 	return all
 }

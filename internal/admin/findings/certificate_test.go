@@ -22,7 +22,7 @@ func TestCertificates(t *testing.T) {
 		"own has expired":      {own: expiresIn(-1), findings: 1, problem: true},
 		"an unused authority ": {own: expiresIn(90), trusted: expiresIn(-900)},
 	} {
-		got := Certificates(1, "SSL", c.own, c.trusted, now)
+		got := Certificates(1, []Stores{{"SSL", c.own, c.trusted}, {"CONTROLLER", c.own, c.trusted}}, now)
 		if len(got) != c.findings || (len(got) > 0 && got[0].Problem != c.problem) {
 			t.Errorf("%s: %+v", name, got)
 		}

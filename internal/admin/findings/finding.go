@@ -44,6 +44,7 @@ const (
 	Descriptors        Kind = "descriptors"
 	ConnectionLimit    Kind = "connection_limit"
 	Memory             Kind = "memory"
+	MisspeltSetting    Kind = "misspelt_setting"
 	SchemaRegistry     Kind = "schema_registry"
 	SchemaValidation   Kind = "schema_validation"
 
@@ -56,7 +57,7 @@ var Kinds = []Kind{
 	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, TooManyGroups,
 	FutureTimestamps, GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage, NoLogLimits,
 	InternalReplicas, Backup, DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate, Clock, Restarting,
-	DeletionsWait, NoCommits, Descriptors, Memory, SchemaRegistry, SchemaValidation, ConnectionLimit, Mirror,
+	DeletionsWait, NoCommits, Descriptors, Memory, SchemaRegistry, SchemaValidation, ConnectionLimit, Mirror, MisspeltSetting,
 }
 
 // A Finding is something that is wrong, with its cause and its fix.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata/history"
 )
 
@@ -90,4 +91,13 @@ func LiveHeap(node int32, live, limit int64, exhausted bool) []Finding {
 	const fix = "raise the limit, or look for clients that keep making new producers or groups; " +
 		"producer.id.expiration.ms says how long a producer is remembered"
 	return []Finding{New(exhausted, Memory, text, fix).OnNode(node)}
+}
+
+// Misspellings reports the durability settings that a node's static configuration misspells.
+func Misspellings(node int32, static map[string]string) (all []Finding) {
+	for _, m := range config.MisspeltDurability(static) {
+		text := fmt.Sprintf("node %d ignores %s, so records may have fewer durable copies than you meant", node, m.Key)
+		all = append(all, New(false, MisspeltSetting, text, "write it as "+m.Meant+", and restart the node").OnNode(node))
+	}
+	return all
 }

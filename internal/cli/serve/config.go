@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
@@ -80,7 +81,8 @@ func showFile(env command.Env, path string, effective bool) error {
 // printProblems prints the errors and warnings of a file, and counts them.
 func printProblems(out io.Writer, p *serverconfig.File) (errorCount, warningCount int) {
 	r := p.Validate()
-	for _, err := range r.Errors {
+	refusals := slices.Concat(r.Errors, r.Tolerated)
+	for _, err := range refusals {
 		if e, ok := errors.AsType[*config.InvalidError](err); ok {
 			fmt.Fprintf(out, "%s: error: %s=%s: %s\n", p.Position(e.Key), e.Key, e.Value, config.Rule(e))
 		} else if e, ok := errors.AsType[*config.InvisibleKeyError](err); ok {
@@ -89,15 +91,26 @@ func printProblems(out io.Writer, p *serverconfig.File) (errorCount, warningCoun
 			fmt.Fprintf(out, "%s: error: %v\n", p.Name, err)
 		}
 	}
-	warnings := slices.Concat(p.Warnings, r.Warnings, r.Unmet)
+	warnings := slices.Concat(p.Warnings, r.Warnings, r.Unmet, slowTakeover(r.Resolved))
 	for _, w := range warnings {
 		key, _, _ := strings.Cut(w, ":")
 		fmt.Fprintf(out, "%s: warning: %s\n", p.Position(key), w)
 	}
-	return len(r.Errors), len(warnings)
+	return len(refusals), len(warnings)
 }
 
-// printCheck prints the problems of a file, and reports whether a node starts with it.
+// slowTakeover warns of replica.lag.time.max.ms, which many files set only to repeat Kafka's default.
+func slowTakeover(properties map[string]string) []string {
+	const key, usualWaitMs = "replica.lag.time.max.ms", 5000
+	lag := config.Layers{Static: config.Complete(properties)}.Of(key)
+	if lag.Source == config.Default || lag.Int64() <= usualWaitMs {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s: writes wait %s for an unfit follower; without this setting, they wait only a few seconds",
+		key, manage.Meaning(key, lag.Text))}
+}
+
+// printCheck prints the problems of a file, and reports whether a new node starts with it.
 func printCheck(env command.Env, p *serverconfig.File) bool {
 	count, warnings := printProblems(env.Stdout, p)
 	if count > 0 {

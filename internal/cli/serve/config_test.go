@@ -106,3 +106,16 @@ func TestEffectiveTimeoutsAreThoseOfTheNode(t *testing.T) {
 		}
 	}
 }
+
+func TestConfigCheckAdvice(t *testing.T) {
+	for line, want := range map[string]string{
+		"replica.lag.time.max.ms=30000":          ":1: warning: replica.lag.time.max.ms: writes wait 30s",
+		"replica.lag.time.max.ms=3000":           "the configuration is valid\n",
+		"confluent.schema.registry.url=http://a": "against its own schema registry",
+	} {
+		code, out, _ := clitest.Run(Config, "", "check", clitest.File(t, "server.properties", line))
+		if code != command.ExitOK || !strings.Contains(out, want) {
+			t.Errorf("%s: code %d, printed %q", line, code, out)
+		}
+	}
+}

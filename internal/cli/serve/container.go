@@ -102,8 +102,11 @@ func runContainer(env command.Env, root string, environ []string, settings strin
 	}
 	env = withImpatientOutput(env)
 	log := slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: level}))
+	misspelt := config.MisspeltDurability(report.Properties) // the node needs these for its findings
 	for _, key := range c.Ignored {
-		delete(report.Properties, key) // or the node would warn again
+		if !slices.ContainsFunc(misspelt, func(m config.Misspelling) bool { return m.Key == key }) {
+			delete(report.Properties, key) // or the node would warn again
+		}
 	}
 	awaitListenerHosts(root, report.Resolved, log)
 	return launch{report: report, log: log, container: c, options: options, pending: pending}.run(env)

@@ -50,7 +50,9 @@ func TestContainerRun(t *testing.T) {
 		{"KAFKA_CREATE_TOPICS=a:1:2", 1, "cannot have 2 replicas"},
 		{"KAFKA_CFG_ZOOKEEPER_CONNECT=zookeeper KAFKA_SKIP_KRAFT_STORAGE_INIT=true", 1, "is not formatted"},
 		{"KAFKA_ZOOKEEPER_CONNECT=zookeeper KAFKA_BROKER_ID=2", 1, "quire container convert FILE"},
+		{"KAFKA_MIN_INSYNC_REPLICA=2", 1, "write it as min.insync.replicas"},
 		{"CLUSTER_ID=first", 0, "cluster=first"},
+		{"CLUSTER_ID=first KAFKA_MIN_INSYNC_REPLICA=2", 0, "did you mean KAFKA_MIN_INSYNC_REPLICAS?"},
 		{"CLUSTER_ID=second", 1, "Set CLUSTER_ID=first"},
 		{"CLUSTER_ID=first KAFKA_PROCESS_ROLES=broker,controller KAFKA_LOG4J_ROOT_LOGLEVEL=error KAFKA_NODEID=1", 0, "did you mean KAFKA_NODE_ID?"},
 	} {

@@ -84,7 +84,7 @@ func Node(env command.Env, path string, overrides []string) int {
 	return serveFile(env, log, file, command.ExitFailure)
 }
 
-// serveFile returns invalidCode if quire config check would refuse the file.
+// serveFile returns invalidCode if the file has an error that stops the start.
 func serveFile(env command.Env, log *slog.Logger, file *serverconfig.File, invalidCode int) int {
 	report := file.Validate()
 	for _, w := range slices.Concat(file.Warnings, report.Unmet) {

@@ -89,6 +89,7 @@ type Report struct {
 	Properties map[string]string // for quire.Start: the file's values and those of the JAAS file
 	Resolved   map[string]string // the same after config providers
 	Errors     []error           // each stops the start
+	Tolerated  []error           // each would stop the start of a new node, and this one has data
 	Warnings   []string          // about keys; a node logs these itself
 	Unmet      []string          // settings that need more than a single node
 }
@@ -133,6 +134,13 @@ func (p *File) Validate() (r Report) {
 		return r
 	}
 	layers := config.Layers{Static: config.Complete(r.Resolved)}
+	for _, m := range config.MisspeltDurability(r.Resolved) {
+		if IsNew(layers) {
+			fails(m.Refusal())
+		} else {
+			r.Tolerated = append(r.Tolerated, m.Refusal())
+		}
+	}
 	if err := config.CheckZooKeeper(r.Resolved); err != nil && IsNew(layers) {
 		fails(err)
 		return r

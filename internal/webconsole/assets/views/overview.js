@@ -22,6 +22,7 @@ const kinds = {
   mirror: ['A mirrored topic needs attention'],
   internal_replicas: ['An internal topic has too few replicas'],
   no_log_limits: ['A migration or an upgrade is not finished'],
+  misspelt_setting: ['A durability setting is misspelt'],
   corruption: ['A segment is corrupt'],
   records_lost: ['Acknowledged records may be lost', ''],
   disk_unavailable: ['A disk takes no writes'],
