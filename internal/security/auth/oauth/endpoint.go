@@ -42,19 +42,37 @@ func (s *settings) endpoint(key string) *endpoint {
 		Proxy: auth.Proxy, DisableKeepAlives: true, TLSHandshakeTimeout: httpTimeout, MaxResponseHeaderBytes: responseMax,
 	}
 	transport.DialContext, transport.ResponseHeaderTimeout = (&net.Dialer{Timeout: connect}).DialContext, read
+	client := &http.Client{Transport: transport, Timeout: max(httpTimeout, connect+read), CheckRedirect: checkRedirect}
 	if u.Scheme == "https" {
 		if config, err := tlsconfig.Load(s.jaas); err != nil {
 			s.fail("TLS settings of %s: %w", key, err)
 		} else {
-			transport.TLSClientConfig = config.Client(u.Hostname())
+			client.Transport = tlsTransport{transport, config}
 		}
 	}
-	return &endpoint{u, &http.Client{Transport: transport, Timeout: max(httpTimeout, connect+read), CheckRedirect: func(r *http.Request, via []*http.Request) error {
-		if r.URL.Scheme != u.Scheme || r.URL.Host != u.Host || len(via) > redirectsMax {
-			return errors.New("redirected to another server, or too often: configure the final URL")
-		}
-		return nil
-	}}}
+	return &endpoint{u, client}
+}
+
+// checkRedirect lets only a GET, which asks for public keys, go to another server. A request for a token holds credentials.
+func checkRedirect(next *http.Request, via []*http.Request) error {
+	first := via[0]
+	leaksCredentials := first.Method != http.MethodGet && next.URL.Host != first.URL.Host
+	if next.URL.Scheme != first.URL.Scheme || leaksCredentials || len(via) > redirectsMax {
+		return errors.New("redirected to another protocol or server, or too often: configure the final URL")
+	}
+	return nil
+}
+
+// A tlsTransport verifies each server by the host of its own request, which a redirect can change.
+type tlsTransport struct {
+	base   *http.Transport // keeps no connections
+	config *tlsconfig.Config
+}
+
+func (t tlsTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	transport := t.base.Clone()
+	transport.TLSClientConfig = t.config.Client(req.URL.Hostname())
+	return transport.RoundTrip(req)
 }
 
 func withPrefix(options map[string]string, prefix string) map[string]string {
