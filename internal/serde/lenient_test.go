@@ -203,7 +203,7 @@ func FuzzProtobufPrinter(f *testing.F) {
 	f.Add([]byte("\x0a\x02\x30\x00\x15\xcd\xcc\xcc\x3d\x1a\x04\x08\x01\x10\x07\x22\x01\xff\x29\xff\xff\xff\xff\xff\xff\xff\xff"))
 	f.Add([]byte("\x3a\x09\x0a\x03x/M\x12\x02\x30\x01\x42\x02\x08\x00\x4a\x02\x08\x01\x52\x01\x01"))
 	f.Fuzz(func(t *testing.T, payload []byte) {
-		p := protobufPrinter{types: s.types, anysLeft: 100}
+		p := protobufPrinter{types: s.types, anysLeft: 100, textMax: outputMax}
 		m, err := p.unmarshal(payload, s.file.Messages().Get(0))
 		if err != nil {
 			return

@@ -1,8 +1,10 @@
 package serde
 
 import (
+	"encoding/json"
 	"fmt"
 
+	"github.com/tidwall/gjson"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -14,8 +16,6 @@ import (
 type protobufSchema struct {
 	file  protoreflect.FileDescriptor // the file to which a record's message indexes refer
 	types *protoregistry.Types
-	// emptyJSONMax estimates the largest JSON that an empty message of the schema produces.
-	emptyJSONMax int
 	// implicit has the messages of file that its source does not spell out, but that stand for a map or a group.
 	implicit map[protoreflect.FullName]bool
 	// mapEntries has the messages of file that its source has as the entry of a map, implicitly or not.
@@ -25,42 +25,26 @@ type protobufSchema struct {
 	redefined protoreflect.FullName
 }
 
-// measureFile sets emptyJSONMax and redefined from the messages of a file and of its imports.
-func (s *protobufSchema) measureFile(file protoreflect.FileDescriptor, seen map[string]bool) {
+// findRedefined sets redefined from the messages of a file and of its imports.
+func (s *protobufSchema) findRedefined(file protoreflect.FileDescriptor, seen map[string]bool) {
 	if seen[file.Path()] {
 		return
 	}
 	seen[file.Path()] = true
-	s.measureMessages(file.Messages())
+	s.findRedefinedAmong(file.Messages())
 	for i := range file.Imports().Len() {
-		s.measureFile(file.Imports().Get(i), seen)
+		s.findRedefined(file.Imports().Get(i), seen)
 	}
 }
 
-func (s *protobufSchema) measureMessages(messages protoreflect.MessageDescriptors) {
+func (s *protobufSchema) findRedefinedAmong(messages protoreflect.MessageDescriptors) {
 	for i := range messages.Len() {
 		m := messages.Get(i)
 		if isRedefined(m) {
 			s.redefined = m.FullName()
 		}
-		jsonBytes := 0
-		for j := range m.Fields().Len() {
-			f := m.Fields().Get(j)
-			jsonBytes += len(f.Name()) + 8
-			if f.Enum() != nil {
-				jsonBytes += longestValueName(f.Enum())
-			}
-		}
-		s.emptyJSONMax = max(s.emptyJSONMax, jsonBytes)
-		s.measureMessages(m.Messages())
+		s.findRedefinedAmong(m.Messages())
 	}
-}
-
-func longestValueName(enum protoreflect.EnumDescriptor) (length int) {
-	for i := range enum.Values().Len() {
-		length = max(length, len(enum.Values().Get(i).Name()))
-	}
-	return length
 }
 
 func (*protobufSchema) format() Format { return Protobuf }
@@ -76,12 +60,13 @@ func (s *protobufSchema) decode(payload []byte) (text []byte, message string, er
 		return nil, "", err
 	}
 	messagesMax := len(payload) / 2 // a nested message takes at least two bytes
-	if messagesMax*(messageMemory+s.emptyJSONMax) > 2*outputMax {
+	memoryLeft := 2*outputMax - messagesMax*messageMemory
+	if memoryLeft < 0 {
 		return nil, "", errTooLarge
 	}
 	// The first candidate that knows all fields of the payload wins. If none does, the first that can parse the payload wins.
 	for _, descriptor := range candidates {
-		p := protobufPrinter{types: s.types, anysLeft: outputMax / max(len(payload), 1<<10)}
+		p := protobufPrinter{types: s.types, anysLeft: outputMax / max(len(payload), 1<<10), textMax: min(memoryLeft, outputMax)}
 		var m protoreflect.Message
 		m, p.err = p.unmarshal(payload, descriptor)
 		printed := p.appendMessage(nil, m, 0)
@@ -110,8 +95,27 @@ func (s *protobufSchema) encode(dst, text []byte, message string) ([]byte, error
 		return nil, fmt.Errorf("the schema declares its own %s, whose fields do not fit that type's JSON form", s.redefined)
 	}
 	m := dynamicpb.NewMessage(found.descriptor)
-	if err := (protojson.UnmarshalOptions{Resolver: s.types, RecursionLimit: nestingMax}).Unmarshal(text, m); err != nil {
+	parser := protojson.UnmarshalOptions{Resolver: s.types, RecursionLimit: nestingMax}
+	if err := parser.Unmarshal(text, m); err != nil {
+		if field := invalidField(parser, found.descriptor, text); field != "" {
+			return nil, fmt.Errorf("in the field %.200s: %w", field, err)
+		}
 		return nil, err
 	}
 	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(appendIndexes(dst, found.indexes), m)
+}
+
+// invalidField returns the first member of a JSON object that does not fit a message, or "". The parser often names only a column.
+func invalidField(parser protojson.UnmarshalOptions, message protoreflect.MessageDescriptor, text []byte) string {
+	object := gjson.ParseBytes(text)
+	if !json.Valid(text) || !object.IsObject() {
+		return ""
+	}
+	parser.AllowPartial = true
+	for name, value := range object.ForEach {
+		if parser.Unmarshal([]byte("{"+name.Raw+":"+value.Raw+"}"), dynamicpb.NewMessage(message)) != nil {
+			return name.Str
+		}
+	}
+	return ""
 }

@@ -37,7 +37,7 @@ func compileProtobuf(ctx context.Context, sources []source) (codec, error) {
 	if s.types, err = c.registerTypes(); err != nil {
 		return nil, err
 	}
-	s.measureFile(root.built, map[string]bool{})
+	s.findRedefined(root.built, map[string]bool{})
 	// For a file that has only one public import and no messages, Java's serializer counts the messages of the imported file.
 	for len(root.Source.MessageType) == 0 && len(root.Source.Dependency) == 1 && len(root.public) > 0 {
 		root = root.public[0]
@@ -234,6 +234,9 @@ func (c *protobufCompiler) resolve(f *protobufFile, scope protoreflect.FullName,
 			return nil, err
 		}
 		t, err := f.find(scope.Append(protoreflect.Name(relative)))
+		if err == nil && t == nil && scope == "" {
+			t, err = c.importBuiltIn(f, protoreflect.FullName(relative))
+		}
 		switch {
 		case err != nil:
 			return nil, err
@@ -247,6 +250,20 @@ func (c *protobufCompiler) resolve(f *protobufFile, scope protoreflect.FullName,
 			return nil, fmt.Errorf("the type %s is unknown", name)
 		}
 	}
+}
+
+// importBuiltIn returns a type that registries know without an import, or nil. It adds the import to f.
+func (c *protobufCompiler) importBuiltIn(f *protobufFile, name protoreflect.FullName) (*protobufType, error) {
+	path := protoschema.BuiltInPath(name)
+	if path == "" {
+		return nil, nil
+	}
+	imported, err := c.load(path)
+	if err != nil {
+		return nil, err
+	}
+	f.visible = appendWithPublicImports(f.visible, imported)
+	return imported.types[name], nil
 }
 
 // find returns the type with a full name from the file or else from its imports, or nil.

@@ -27,6 +27,7 @@ type protobufPrinter struct {
 	types *protoregistry.Types
 	// anysLeft bounds how many values of the type Any are unpacked. Unpacking one may copy everything nested in it. keeps I2
 	anysLeft   int
+	textMax    int  // no value begins after this many bytes of JSON. keeps I2
 	hasUnknown bool // some field is not in the schema
 	err        error
 }
@@ -211,6 +212,10 @@ func compareKeys(a, b protoreflect.MapKey) int {
 }
 
 func (p *protobufPrinter) appendSingle(dst []byte, f protoreflect.FieldDescriptor, value protoreflect.Value, depth int) []byte {
+	if len(dst) > p.textMax {
+		p.err = errTooLarge
+		return dst
+	}
 	switch v := value.Interface().(type) {
 	case protoreflect.Message:
 		return p.appendMessage(dst, v, depth+1)

@@ -112,7 +112,7 @@ func (t *template) writeProtobuf(message protoreflect.MessageDescriptor) {
 			t.writeProtobuf(f.Message())
 			t.write("]")
 		case f.IsList() || f.IsMap() || f.Message() == nil:
-			t.text = new(protobufPrinter).appendField(t.text, f, dynamicpb.NewMessage(message).Get(f), 0)
+			t.text = (&protobufPrinter{textMax: outputMax}).appendField(t.text, f, dynamicpb.NewMessage(message).Get(f), 0)
 		default:
 			t.writeProtobuf(f.Message())
 		}

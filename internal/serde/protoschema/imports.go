@@ -76,6 +76,34 @@ var builtInFiles = sync.OnceValue(func() map[string]*file {
 	return files
 })
 
+// BuiltInPath returns the built-in file that declares a type or a message around it, or "".
+func BuiltInPath(name protoreflect.FullName) string {
+	for ; name != ""; name = name.Parent() {
+		if path, ok := builtInPaths()[name]; ok {
+			return path
+		}
+	}
+	return ""
+}
+
+// builtInPaths returns the paths of builtInFiles by the names of their top-level types.
+var builtInPaths = sync.OnceValue(func() map[protoreflect.FullName]string {
+	paths := map[protoreflect.FullName]string{}
+	for _, path := range slices.Sorted(maps.Keys(builtInFiles())) {
+		f, err := ReadBuiltIn(path)
+		if err != nil {
+			panic(err) // the files are constants
+		}
+		for _, m := range f.Source.MessageType {
+			paths[protoreflect.FullName(f.Source.GetPackage()+"."+m.GetName())] = path
+		}
+		for _, e := range f.Source.EnumType {
+			paths[protoreflect.FullName(f.Source.GetPackage()+"."+e.GetName())] = path
+		}
+	}
+	return paths
+})
+
 func parseBuiltIn(path string) (*file, error) {
 	if text, ok := builtInImports[path]; ok {
 		return parseText(text)
