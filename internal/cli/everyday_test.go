@@ -96,6 +96,7 @@ func TestEverydayTopics(t *testing.T) {
 	u.run("topic config orders --reset retention.ms --yes", 0, "retention.ms 604800000 (7d) default")
 	for line, want := range map[string]string{
 		"topic create":                                      "expected a topic name",
+		"topic create --topic t":                            "leave out --topic",
 		"topic create t -p 0":                               "at least 1",
 		"topic create t --retention 7":                      "needs a unit, such as 7d",
 		"topic create t --retention 1d -c retention.ms=1h":  "retention.ms is set twice",

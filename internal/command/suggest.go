@@ -49,6 +49,9 @@ func FlagError(c *cobra.Command, err error) error {
 func takesArgument(c *cobra.Command, name string) bool {
 	arguments, _, _ := strings.Cut(c.Use, "--")
 	words := strings.FieldsFunc(arguments, func(r rune) bool { return r < 'A' || r > 'Z' })
+	if c.HasParent() && c.Parent().Name() == name && slices.Contains(words, "NAME") { // as in "topic create NAME"
+		return true
+	}
 	return len(name) > 1 && slices.Contains(words, strings.ToUpper(name))
 }
 
