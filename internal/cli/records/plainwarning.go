@@ -4,16 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
-	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/serde"
 )
 
@@ -36,7 +32,7 @@ func findSubjects(ctx context.Context, a *client.Admin, registryURL, topic strin
 	}
 	defer registry.Close()
 	if registry == nil {
-		if !mayHaveSchemas(ctx, a) { // a broker without the registry may log its requests as errors
+		if !connect.MayHaveSchemas(ctx, a) { // a broker without the registry may log its requests as errors
 			return w
 		}
 		builtIn := connect.NewBuiltInRegistry(a)
@@ -47,13 +43,6 @@ func findSubjects(ctx context.Context, a *client.Admin, registryURL, topic strin
 		registry = builtIn.Registry
 	}
 	return plainWarning{topic, registry.HasSubject(ctx, topic+"-key"), registry.HasSubject(ctx, topic+"-value")}
-}
-
-// mayHaveSchemas is false if the cluster says that the registry's topic does not exist.
-func mayHaveSchemas(ctx context.Context, a *client.Admin) bool {
-	meta, err := a.Metadata(ctx, "describeTopics", []string{schemaregistry.Topic})
-	isUnknown := func(t kmsg.MetadataResponseTopic) bool { return t.ErrorCode == kerr.UnknownTopicOrPartition.Code }
-	return err == nil && !slices.ContainsFunc(meta.Topics, isUnknown)
 }
 
 func (w *plainWarning) check(stderr io.Writer, r *kgo.Record, line int) {

@@ -49,6 +49,8 @@ var codecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 type feed struct {
 	plain                    plainWarning
 	validates                bool // the topic is known to validate schema ids
+	compacted                bool // the topic is known to be compacted
+	refusals                 client.Refusals
 	topic, separator         string
 	key                      []byte
 	headers                  []kgo.RecordHeader
@@ -159,6 +161,9 @@ func (f *feed) open(ctx context.Context, a *client.Admin, codec string) (*client
 		if strings.HasSuffix(c.Name, ".schema.validation") && c.Value != nil && strings.EqualFold(*c.Value, "true") {
 			f.validates = true
 		}
+		if c.Name == "cleanup.policy" && c.Value != nil {
+			f.compacted = strings.Contains(*c.Value, "compact")
+		}
 		if c.Name == "max.message.bytes" && c.Value != nil {
 			limit, _ = strconv.ParseInt(*c.Value, 10, 64)
 		}
@@ -181,7 +186,7 @@ func (f *feed) open(ctx context.Context, a *client.Admin, codec string) (*client
 	}
 	// franz-go's delivery timeout starts at a record's timestamp, which may be old, and spares a batch in flight; see await.
 	opts := []kgo.Opt{kgo.RecordDeliveryTimeout(0), kgo.ProducerBatchMaxBytes(int32(min(max(config.MaxRequest, 1024), recordBytesMax)))}
-	opts = append(opts, kgo.Dialer(a.Dial))
+	config.DialWith(f.refusals.Watch(a.Dial))
 	if f.partition >= 0 {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
@@ -370,7 +375,6 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 	}
 	r.Topic, r.Partition, r.Headers = f.topic, f.partition, append(r.Headers, f.headers...)
 	f.plain.check(f.stderr, r, line)
-	keyless := r.Key == nil
 	p.Send(p.Client.Context(), r, func(_ *kgo.Record, err error) {
 		switch {
 		case err == nil:
@@ -385,16 +389,28 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 				"or open a copy with quire mirror promote", f.topic))
 		case client.IsDenied(err):
 			f.fail(client.Needs(err, "Write on topic "+f.topic))
-		case client.Is(err, kerr.InvalidRecord) && f.validates:
-			f.fail(fmt.Errorf("line %d, or one that was sent with it, was refused. The topic validates schema ids: "+
-				"name its own subjects with --subject and --key-subject. quire cluster status has the reason", line))
-		case client.Is(err, kerr.InvalidRecord) && keyless:
-			f.fail(fmt.Errorf("line %d was refused; a compacted topic needs --key or --key-separator", line))
+		case client.Is(err, kerr.InvalidRecord), client.Is(err, kerr.InvalidTimestamp):
+			f.fail(f.invalid(r, line, err))
 		default:
 			f.fail(fmt.Errorf("line %d: %w", line, err))
 		}
 	})
 	return nil
+}
+
+// invalid explains why the broker has refused the batch of a record.
+func (f *feed) invalid(r *kgo.Record, line int, err error) error {
+	var advice string
+	switch {
+	case client.Is(err, kerr.InvalidTimestamp):
+		advice = "; see the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms"
+	case f.compacted && r.Key == nil:
+		advice = "; a compacted topic needs --key or --key-separator"
+	case f.validates && f.encoder.valueSubject == "" && f.encoder.keySubject == "":
+		advice = "; name the topic's subjects with --subject and --key-subject"
+	}
+	reason := strings.TrimSuffix(cmp.Or(f.refusals.Reason(r.Partition), err.Error()), ".")
+	return fmt.Errorf("line %d, or one that was sent with it, was refused: %s%s", line, command.Printable(reason), advice)
 }
 
 func tooLarge(p *client.Producer, line int) error {

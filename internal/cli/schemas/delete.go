@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/sr"
@@ -50,12 +51,16 @@ func remove(env command.Env) *cobra.Command {
 			if err := d.findVersions(ctx, r); err != nil {
 				return err
 			}
+			warning := d.warning(ctx, r)
 			if *dryRun {
 				verb := "soft-delete"
 				if d.Permanent {
 					verb = "permanently delete"
 				}
-				return command.PrintPlan(env, fmt.Sprintf("Would %s %v from %s.", verb, d, r.name), *asJSON)
+				return command.PrintPlan(env, strings.TrimSpace(fmt.Sprintf("Would %s %v from %s. %s", verb, d, r.name, warning)), *asJSON)
+			}
+			if warning != "" {
+				fmt.Fprintln(env.Stderr, "Warning:", command.Printable(warning))
 			}
 			question, done := fmt.Sprintf("Delete %v from %s?", d, r.name), fmt.Sprintf("Soft-deleted %v.", d)
 			if d.Permanent {
@@ -83,6 +88,20 @@ func (d *deletion) String() string {
 		return fmt.Sprintf("version %d of %s", d.version, command.Printable(d.Subject))
 	}
 	return fmt.Sprintf("subject %s (%s)", command.Printable(d.Subject), command.Count(int64(len(d.Versions)), "version"))
+}
+
+// warning names the topics whose producers the deletion can stop, or is "".
+func (d *deletion) warning(ctx context.Context, r registry) string {
+	if r.cluster == nil {
+		return ""
+	}
+	switch topics, err := connect.TopicsThatValidate(ctx, r.cluster, d.Subject); {
+	case err != nil:
+		return fmt.Sprintf("The topics that validate records by this subject could not be listed (%v).", err)
+	case len(topics) > 0:
+		return fmt.Sprintf("Validation will then refuse new records of the deleted versions in topic %s.", strings.Join(topics, ", "))
+	}
+	return ""
 }
 
 // findVersions sets the versions that would be deleted, and fails if there are none.

@@ -65,8 +65,9 @@ func (t target) subjects(ctx context.Context, a *client.Admin) ([]string, error)
 // A registry is an open connection to one.
 type registry struct {
 	*serde.Registry
-	api  *sr.Client
-	name string // for a question
+	api     *sr.Client
+	name    string        // for a question
+	cluster *client.Admin // nil unless this is a cluster's own registry
 }
 
 // run does a command's work within its deadline. With a configured registry, it needs no broker.
@@ -86,7 +87,7 @@ func (t target) run(work func(context.Context, registry) error) error {
 	ctx, stop := t.conn.Start(context.Background())
 	defer stop()
 	if configured != nil {
-		return use(ctx, configured, "", work)
+		return use(ctx, configured, nil, work)
 	}
 	return t.conn.Use(ctx, func(ctx context.Context, a *client.Admin) error {
 		builtIn := connect.NewBuiltInRegistry(a)
@@ -96,21 +97,23 @@ func (t target) run(work func(context.Context, registry) error) error {
 		} else if err != nil {
 			return err
 		}
-		return use(ctx, builtIn.Registry, a.Address(), work)
+		return use(ctx, builtIn.Registry, a, work)
 	})
 }
 
-// use runs work. cluster is the address of the cluster whose own registry r is, or "".
-func use(ctx context.Context, r *serde.Registry, cluster string, work func(context.Context, registry) error) error {
+// use runs work. cluster is the one whose own registry r is, or nil.
+func use(ctx context.Context, r *serde.Registry, cluster *client.Admin, work func(context.Context, registry) error) error {
 	api, err := r.Client()
 	if err != nil {
 		return err
 	}
-	name := cluster
-	if urls, ok := api.OptValue(sr.URLs).([]string); ok && cluster == "" {
+	var name string
+	if cluster != nil {
+		name = cluster.Address()
+	} else if urls, ok := api.OptValue(sr.URLs).([]string); ok {
 		name = strings.Join(urls, ",")
 	}
-	return explain(ctx, work(ctx, registry{r, api, name}), name)
+	return explain(ctx, work(ctx, registry{r, api, name, cluster}), name)
 }
 
 // explain rewords the errors of package sr, which quote whole requests and responses.

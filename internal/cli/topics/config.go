@@ -76,8 +76,14 @@ func Config(env command.Env) *cobra.Command {
 			settings, err := settingsOf(ctx, a, topic)
 			if len(changes) > 0 && (err == nil || client.IsDenied(err)) {
 				change := planChange(topic, settings, changes)
+				warned := warnOfValidations(ctx, env, a, newValidations(topic, settings, changes))
 				if *dryRun {
 					return change.preview(ctx, env, a, *asJSON)
+				}
+				if warned && env.Terminal { // a script may register its schemas next
+					if err := command.Confirm(ctx, env, "Continue?", *yes); err != nil {
+						return err
+					}
 				}
 				if err = change.apply(ctx, env, a, *yes); err != nil {
 					return err

@@ -115,6 +115,9 @@ func createOne(ctx context.Context, env command.Env, a *client.Admin, w *client.
 			fmt.Fprintf(env.Stdout, "Created topic %s with %s and replication factor %d.\n",
 				w.Name, command.Count(int64(t.NumPartitions), "partition"), t.ReplicationFactor)
 		}
+		if t.ErrorCode == 0 {
+			warnOfValidations(ctx, env, a, connect.Validations(w.Name, w.Configs))
+		}
 	}
 	return nil
 }

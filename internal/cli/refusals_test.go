@@ -1,0 +1,59 @@
+package cli_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/quiretest"
+)
+
+const validatesValues = "confluent.value.schema.validation=true"
+
+func TestProducePrintsTheBrokersReason(t *testing.T) {
+	u, _ := newUser(t, withRegistry, quiretest.WithTopic("users", 1, "cleanup.policy=compact", validatesValues))
+	u.pipe(orderV1, "schema register users-value -", 0, "")
+	u.pipe(`{"total":1}`, "produce users --subject users-value", 1, "cannot accept message without key...needs --key")
+	u.pipe("text", "produce users --key k -z gzip", 1, "was refused: The value has no schema id...--subject")
+}
+
+func TestProduceCompresses(t *testing.T) {
+	u, address := newUser(t, quiretest.WithTopic("t", 1))
+	u.pipe("text", "produce t -z gzip", 0, "Wrote 1 record")
+	cl := must.Get(kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumeTopics("t")))
+	defer cl.Close()
+	fetches := cl.PollRecords(t.Context(), 1)
+	must.Succeed(t, fetches.Err())
+	if codec := fetches.Records()[0].Attrs.CompressionType(); codec != uint8(kgo.CodecGzip) {
+		t.Errorf("the codec is %d", codec)
+	}
+}
+
+func TestValidationWithoutARegistryWarns(t *testing.T) {
+	u, _ := newUser(t, withoutRegistry, quiretest.WithTopic("t", 1))
+	const warning = "will refuse every value, because no broker serves a schema registry"
+	u.run("topic config t --dry-run "+validatesValues, 0, warning)
+	u.atTerminal("n\n", "topic config t "+validatesValues, 1, warning)
+	u.pipe("text", "produce t", 0, "Wrote 1 record")
+	u.run("topic config t "+validatesValues, 0, warning)
+	u.run("topic create new -c "+validatesValues, 0, warning)
+	u.atTerminal("", "topic config t segment.ms=1h", 0, "")
+	u.atTerminal("", "topic config t --reset confluent.value.schema.validation", 0, "")
+}
+
+func TestValidationWithoutASubjectWarns(t *testing.T) {
+	u, _ := newUser(t, withRegistry, quiretest.WithTopic("t", 1),
+		quiretest.WithTopic("named", 1, validatesValues, "confluent.value.subject.name.strategy=RecordNameStrategy"))
+	for _, subject := range []string{"t-value", "t-key", "O"} {
+		u.pipe(orderV1, "schema register "+subject+" -", 0, "")
+	}
+	u.run("topic config named --dry-run --reset confluent.value.subject.name.strategy", 0, "the subject named-value has no schema")
+	u.atTerminal("", "topic config t "+validatesValues, 0, "")
+	u.run("schema delete t-value --dry-run", 0, "Validation will then refuse...in topic t.")
+	u.run("schema delete O", 1, "Validation will then refuse...in topic named...--yes")
+	if plan := u.run("schema delete t-key --dry-run", 0, ""); strings.Contains(plan, "Validation") {
+		t.Errorf("no topic validates its keys: %s", plan)
+	}
+}
