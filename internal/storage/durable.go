@@ -91,6 +91,9 @@ func (l *Log) leaveJournal() error {
 			return l.dirSyncError(err)
 		}
 	}
+	if err := l.coverZeros(); err != nil {
+		return err
+	}
 	if err := l.durable.withdraw(l.journal()); err != nil {
 		return l.fail(err)
 	}

@@ -51,7 +51,7 @@ func (l *Log) sync(all bool) error {
 	segs, end, cuts := l.list(), l.EndOffset(), l.truncations.Load()
 	renamed, marks := l.renamesUnsynced, l.rollMarks
 	newFiles, snapshots := !l.active.nameSynced || renamed, l.producers.Snapshots()
-	zeroWrites := l.zeros.written
+	zeroWrites := l.zeros.count()
 	l.renamesUnsynced = false
 	if all {
 		l.durable.beginFlush()
@@ -106,7 +106,7 @@ func (l *Log) sync(all bool) error {
 		}
 	}
 	if err := l.zeros.cover(l.dir, max(end, synced), zeroWrites, all); err != nil {
-		return l.fail(err)
+		return l.syncError(err, renamed)
 	}
 
 	l.mu.Lock()

@@ -81,6 +81,9 @@ func (r Rewrite) Relocate(to Relocation) error {
 		if err != nil {
 			return l.diskError(err)
 		}
+		if err := l.coverZeros(); err != nil {
+			return err
+		}
 		if err := to.Prepare(h.View); err != nil {
 			return err
 		}

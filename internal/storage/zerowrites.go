@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -13,45 +14,78 @@ import (
 
 // zeroWrites tracks those records in a durable log.
 type zeroWrites struct {
-	written uint64 // writes with a sector of zeros; guarded by Log.mu
-	covered uint64 // those of them that the stored offset covers; guarded by Log.syncMu, as is named
-	named   bool   // the file's name is durable
+	// Log.mu guards these two.
+	written   uint64 // writes with a sector of zeros
+	endsBlank bool   // the last write has begun a sector with zeros, which the next write will fill
+
+	mu      lock.Mutex // taken after the log's locks, and held while the offset is stored
+	covered uint64     // the writes that the stored offset covers
+	named   bool       // the file's name is durable
 }
 
 // noteZeros takes batches that lie at pos in a segment, and are not flushed yet. mu is held.
 func (l *Log) noteZeros(batches []byte, pos int64) {
-	if !l.metadata && l.Durable() && logfile.HasBlankSector(batches, pos, int64(len(batches))) {
+	if l.metadata || !l.Durable() {
+		return
+	}
+	var hasBlank bool
+	if hasBlank, l.zeros.endsBlank = logfile.MayLookUnwritten(batches, pos); hasBlank {
 		l.zeros.written++
 	}
+}
+
+// count returns the writes that an fsync must cover if it begins now. Log.mu is held.
+func (z *zeroWrites) count() uint64 {
+	if z.endsBlank {
+		z.written++
+		z.endsBlank = false
+	}
+	return z.written
+}
+
+// coverZeros precedes the loss of the log's journal entries without a flush. mu is held.
+func (l *Log) coverZeros() error {
+	if err := l.zeros.cover(l.dir, l.EndOffset(), l.zeros.count(), true); err != nil {
+		return l.dirSyncError(err)
+	}
+	return nil
 }
 
 // cover follows an fsync up to end, which began after that many writes and covered all of them or some.
 // A full disk must not stop a flush, so the next one tries again.
 func (z *zeroWrites) cover(dir *logfile.Dir, end Offset, written uint64, all bool) error {
-	if written == z.covered {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	if written <= z.covered {
 		return nil
 	}
-	err := z.store(dir, end)
-	if vfs.Exhausted(err) {
+	stored, err := z.store(dir, end)
+	if vfs.Exhausted(err) && !vfs.NoDescriptor(err) {
 		return nil
 	}
-	if err == nil && all {
+	if err == nil && stored && all {
 		z.covered = written
 	}
 	return err
 }
 
-func (z *zeroWrites) store(dir *logfile.Dir, end Offset) error {
+// store leaves the file empty if the disk has no room for the offset. An empty file covers every offset.
+func (z *zeroWrites) store(dir *logfile.Dir, end Offset) (stored bool, _ error) {
 	f, err := dir.FS.OpenFile(dir.Path(syncedEndName), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
-		return err
+		return false, err
 	}
-	if err := errors.Join(writeSyncedEnd(f, end), f.Close()); err != nil || z.named {
-		return err
+	err = writeSyncedEnd(f, end)
+	stored = err == nil
+	if vfs.Exhausted(err) {
+		err = cutDurably(f, 0)
+	}
+	if err := errors.Join(err, f.Close()); err != nil || z.named {
+		return stored, err
 	}
 	err = dir.Sync()
 	z.named = err == nil
-	return err
+	return stored, err
 }
 
 // mayHaveZeros reports whether the batch of an offset may have been fsynced with a sector of zeros.

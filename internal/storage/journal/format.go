@@ -6,6 +6,8 @@ import (
 	"hash/crc32"
 	"math"
 	"slices"
+
+	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // A file is a sequence of groups, each padded with zeros to a multiple of sectorBytes. Numbers are big-endian.
@@ -13,7 +15,7 @@ import (
 //	group  crc:4 salt:8 number:8 length:4, then length bytes of entries; the CRC-32C covers all that follows it
 //	entry  token:8 from:8 end:8 partition:4 topicLength:2 batchesLength:4 topic batches
 //
-// If a group has a sector of zeros, the last two bytes of its padding hold its blankTally. Older releases ignore them.
+// The last two bytes of the padding hold a tally of the sectors that are nearly blank. Older releases ignore them.
 const (
 	sectorBytes      = 512
 	groupHeaderBytes = 24
@@ -74,16 +76,17 @@ func sealGroup(b []byte, salt, number uint64) []byte {
 	padding := padded(len(b)) - len(b)
 	b = append(b, make([]byte, padding)...)
 	if padding >= tallyBytes {
-		binary.BigEndian.PutUint16(b[len(b)-tallyBytes:], blankTally(b))
+		binary.BigEndian.PutUint16(b[len(b)-tallyBytes:], countSectors(b, logfile.NearlyBlank))
 	}
 	return b
 }
 
-// blankTally counts the sectors of a padded group that have only zeros, apart from the tally itself.
-func blankTally(group []byte) (n uint16) {
-	var blank [sectorBytes]byte
+func isBlank(sector []byte) bool { return bytes.Count(sector, []byte{0}) == len(sector) }
+
+// countSectors counts the sectors of a padded group that match, apart from the tally's own bytes.
+func countSectors(group []byte, matches func([]byte) bool) (n uint16) {
 	for sector := range slices.Chunk(group[:len(group)-tallyBytes], sectorBytes) {
-		if n < math.MaxUint16 && bytes.Equal(sector, blank[:len(sector)]) {
+		if n < math.MaxUint16 && matches(sector) {
 			n++
 		}
 	}
@@ -98,7 +101,7 @@ func lacksSector(b []byte, size int64) bool {
 	}
 	group := b[:padded(int(size))]
 	hasTally := len(group)-int(size) >= tallyBytes
-	return hasTally && blankTally(group) > binary.BigEndian.Uint16(group[len(group)-tallyBytes:])
+	return hasTally && countSectors(group, isBlank) > binary.BigEndian.Uint16(group[len(group)-tallyBytes:])
 }
 
 // A groupHeader is the first groupHeaderBytes of a group.

@@ -20,3 +20,25 @@ func HasBlankSector(data []byte, pos, n int64) bool {
 	}
 	return false
 }
+
+// NearlyBlank reports whether b has only zeros, or would with one wrong byte.
+func NearlyBlank(b []byte) bool {
+	if len(b) >= 2 && b[0] != 0 && b[1] != 0 { // spares most sectors the count
+		return false
+	}
+	return bytes.Count(b, []byte{0}) >= len(b)-1
+}
+
+// MayLookUnwritten reports whether HasBlankSector could hold for a complete write at pos that has one wrong byte: in any case, or
+// only while nothing but zeros follows the write.
+func MayLookUnwritten(write []byte, pos int64) (always, whileLast bool) {
+	for len(write) > 0 {
+		n := min(int(SectorBytes-pos%SectorBytes), len(write))
+		whileLast = NearlyBlank(write[:n])
+		if whileLast && n >= blankBytesMin {
+			return true, false
+		}
+		write, pos = write[n:], pos+int64(n)
+	}
+	return false, whileLast
+}

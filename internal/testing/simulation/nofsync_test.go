@@ -72,3 +72,17 @@ func TestAPowerCutWithoutFsyncReportsOnlyUnflushedPartitions(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyTheFirstWriteToAnIdlePartitionWaitsAndNotForLong(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		time.Sleep(15 * time.Second)
+		defer c.slowDown(time.Second, A, B, C)()
+		for _, wait := range []time.Duration{200 * time.Millisecond, 0} {
+			began := time.Now()
+			c.put("x")
+			if took := time.Since(began); took < wait || took > wait+100*time.Millisecond {
+				t.Errorf("a write took %v, want about %v", took, wait)
+			}
+		}
+	})
+}
