@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -131,17 +130,39 @@ func ReadOffsets(fsys vfs.FS, name string) (map[TopicPartition]Offset, error) {
 
 // AppendOffsets appends the bytes of a checkpoint of the data directory.
 func AppendOffsets(b []byte, offsets map[TopicPartition]Offset) []byte {
-	sorted := slices.AppendSeq(make([]TopicPartition, 0, len(offsets)), maps.Keys(offsets))
-	slices.SortFunc(sorted, func(a, b TopicPartition) int {
-		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	return AppendEntries(b, Entries(offsets))
+}
+
+// An Entry is one line of a checkpoint of the data directory.
+type Entry struct {
+	TopicPartition
+	Offset Offset
+}
+
+// Entries lists the offsets in any order.
+func Entries(offsets map[TopicPartition]Offset) []Entry {
+	entries := make([]Entry, 0, len(offsets))
+	for tp, offset := range offsets {
+		entries = append(entries, Entry{tp, offset})
+	}
+	return entries
+}
+
+// AppendEntries is AppendOffsets for entries of distinct partitions, which it sorts.
+func AppendEntries(b []byte, entries []Entry) []byte {
+	slices.SortFunc(entries, func(a, b Entry) int {
+		if a.Topic == b.Topic {
+			return cmp.Compare(a.Partition, b.Partition)
+		}
+		return strings.Compare(a.Topic, b.Topic)
 	})
-	b = appendCheckpointHead(b, len(sorted))
-	for _, tp := range sorted {
-		b = append(b, tp.Topic...)
+	b = appendCheckpointHead(b, len(entries))
+	for _, e := range entries {
+		b = append(b, e.Topic...)
 		b = append(b, ' ')
-		b = strconv.AppendInt(b, int64(tp.Partition), 10)
+		b = strconv.AppendInt(b, int64(e.Partition), 10)
 		b = append(b, ' ')
-		b = strconv.AppendInt(b, int64(offsets[tp]), 10)
+		b = strconv.AppendInt(b, int64(e.Offset), 10)
 		b = append(b, '\n')
 	}
 	return b

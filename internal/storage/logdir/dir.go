@@ -356,13 +356,15 @@ func (d *dataDir) write(kind checkpointKind, logs func([]*managedLog) []*managed
 	if !changed {
 		return nil
 	}
-	offsets := maps.Clone(c.entries)
+	// After a loss, each of thousands of truncations comes here, and a map of all logs would take most of that time.
+	open, others := make([]checkpoint.Entry, 0, len(d.scratch)), maps.Clone(c.entries)
 	for _, h := range d.scratch {
 		if h.next.ok {
-			offsets[h.tp] = h.next.offset
+			open = append(open, checkpoint.Entry{TopicPartition: h.tp, Offset: h.next.offset})
+			delete(others, h.tp)
 		}
 	}
-	if err := d.writeFile(checkpointFiles[kind], offsets); err != nil {
+	if err := d.writeFile(checkpointFiles[kind], append(open, checkpoint.Entries(others)...)); err != nil {
 		return err
 	}
 	for _, h := range d.scratch {
@@ -379,7 +381,7 @@ func (d *dataDir) writeCleaner() error {
 	if !d.cleaner.changed {
 		return nil
 	}
-	if err := d.writeFile(checkpoint.CleanerFile, d.cleaner.entries); err != nil {
+	if err := d.writeFile(checkpoint.CleanerFile, checkpoint.Entries(d.cleaner.entries)); err != nil {
 		return err
 	}
 	d.cleaner.changed = false
@@ -387,12 +389,12 @@ func (d *dataDir) writeCleaner() error {
 }
 
 // writeFile writes a checkpoint; d.mu is held.
-func (d *dataDir) writeFile(name string, offsets map[TopicPartition]Offset) error {
+func (d *dataDir) writeFile(name string, entries []checkpoint.Entry) error {
 	if err := d.checkMountedAs(d.meta.DirectoryID); err != nil {
 		d.fail(err)
 		return err
 	}
-	err := vfs.WriteFile(d.fs, path.Join(d.path, name), checkpoint.AppendOffsets(nil, offsets))
+	err := vfs.WriteFile(d.fs, path.Join(d.path, name), checkpoint.AppendEntries(nil, entries))
 	if err != nil && !vfs.Exhausted(err) {
 		d.fail(err)
 	}
