@@ -48,7 +48,10 @@ func Losses(env command.Env) *cobra.Command {
 				return err
 			}
 			stored := storedIDs(report.Losses)
-			incidents := c.withSetAside(ctx, report.Losses, *all)
+			incidents := metadata.Incidents(report.Losses)
+			if *all || slices.ContainsFunc(ids, func(id string) bool { return !stored[id] }) {
+				incidents = c.withSetAside(ctx, report.Losses)
+			}
 			losses, err := selectLosses(incidents, ids, *all)
 			if err != nil {
 				return err
@@ -62,9 +65,6 @@ func Losses(env command.Env) *cobra.Command {
 				return json.NewEncoder(env.Stdout).Encode(lossesAsJSON(losses, stored))
 			}
 			c.showLosses(losses, stored)
-			if len(ids) == 0 && !*all && slices.ContainsFunc(incidents, func(l metadata.Incident) bool { return !stored[l.ID] }) {
-				c.say("Replicas have set other records aside after elections. quire cluster losses --all lists them.")
-			}
 			return nil
 		})
 	}
@@ -97,26 +97,19 @@ func takeInventory(ctx context.Context, cluster *backup.Cluster, patience time.D
 	return backup.TakeInventory(ctx, cluster)
 }
 
-// withSetAside returns the stored losses, with what the brokers have set aside. Unless the user has asked for all of that,
-// a broker that does not answer is neither awaited for long nor named.
-func (c *clusterCommand) withSetAside(ctx context.Context, stored []metadata.StoredLoss, all bool) []metadata.Incident {
-	patience := c.admin.APITimeout / 2
-	if !all {
-		patience = min(patience/2, 2*time.Second)
-	}
+// withSetAside returns the stored losses, with what the brokers have set aside. It asks each broker, and needs Alter on the cluster.
+func (c *clusterCommand) withSetAside(ctx context.Context, stored []metadata.StoredLoss) []metadata.Incident {
 	var inventory *backup.Inventory
 	direct, closePool, err := c.admin.Direct()
 	if err == nil {
 		defer closePool()
-		inventory, err = takeInventory(ctx, &backup.Cluster{Direct: direct}, patience)
+		inventory, err = takeInventory(ctx, &backup.Cluster{Direct: direct}, c.admin.APITimeout/2)
 	}
 	if err != nil {
 		fmt.Fprintln(c.env.Stderr, "The records that were set aside are not listed:", command.Printable(err.Error()))
 		return metadata.Incidents(stored)
 	}
-	if all {
-		c.warnOfUnsearched(inventory)
-	}
+	c.warnOfUnsearched(inventory)
 	return inventory.Incidents(stored)
 }
 
