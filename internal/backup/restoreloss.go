@@ -50,6 +50,8 @@ type lossRestore struct {
 // A LossResult says what RestoreLoss has done with the records that it found.
 type LossResult struct {
 	Counts lostrecords.Counts
+	// AwaitsMarker means that a transaction with an uncertain outcome may still be open.
+	AwaitsMarker bool
 	// TooLarge counts the records that are written only with a max.message.bytes of BytesNeeded. Counts lacks them.
 	TooLarge    int64
 	BytesNeeded int
@@ -87,7 +89,7 @@ func RestoreLoss(ctx context.Context, c *Cluster, inv *Inventory, loss metadata.
 			return err
 		}
 		if decided := selection.Decide(); written == 0 { // a later attempt finds this call's own records
-			result.Counts = decided
+			result.Counts, result.AwaitsMarker = decided, selection.AwaitsMarker()
 		}
 		return r.write(ctx, selection, copies)
 	})

@@ -79,9 +79,13 @@ const (
 	Skip    Choice = "skip"
 )
 
+func (v Verdict) uncertain() bool {
+	return v == Undecided || v == LikelyCommitted || v == LikelyAborted
+}
+
 func (c Choice) apply(v Verdict) Verdict {
 	switch {
-	case v != Undecided && v != LikelyCommitted && v != LikelyAborted:
+	case !v.uncertain():
 		return v
 	case c == Restore, c == Infer && v == LikelyCommitted:
 		return Restored
@@ -101,7 +105,9 @@ type lostRecord struct {
 	wasTaken bool
 	// precedes means that it lies before the loss, and is lost only if the commit marker of its transaction was.
 	precedes bool
-	txn      *transaction // in a copy
+	// continued means that its transaction also has a record within the loss.
+	continued bool
+	txn       *transaction // in a copy
 }
 
 // A transaction is an open one.
@@ -204,6 +210,11 @@ func (s *Selection) addLost(b record.Batch, r *record.Record) {
 	}
 	if b.IsTransactional() {
 		t := s.transactionOf(b)
+		if n := len(t.records); n > 0 && t.records[n-1].precedes && !l.precedes {
+			for _, earlier := range t.records {
+				earlier.continued = true
+			}
+		}
 		t.records, t.last = append(t.records, l), at
 		l.txn = cmp.Or(l.txn, t)
 	}
@@ -347,6 +358,17 @@ func (s *Selection) endCutOff(b record.Batch, r *record.Record) error {
 	return nil
 }
 
+// AwaitsMarker reports whether an Undecided record's transaction can still get its marker in the partition. It follows Decide.
+func (s *Selection) AwaitsMarker() bool {
+	undecided := func(l *lostRecord) bool { return l.verdict == Undecided && !l.precedes }
+	for _, transactions := range s.cutOff {
+		if slices.ContainsFunc(transactions, func(t *transaction) bool { return !t.broken && slices.ContainsFunc(t.records, undecided) }) {
+			return true
+		}
+	}
+	return false
+}
+
 // Decide follows the partition's last batch.
 func (s *Selection) Decide() (counts Counts) {
 	unfinished, mayBeReplaced := map[*transaction]bool{}, map[*position]bool{}
@@ -359,6 +381,9 @@ func (s *Selection) Decide() (counts Counts) {
 		}
 	}
 	for _, l := range s.lost {
+		if l.verdict.uncertain() && l.precedes && !l.continued { // the loss took nothing of its transaction; keeps I6
+			continue
+		}
 		l.verdict = s.o.Uncertain.apply(l.verdict)
 		if l.verdict == Restored && l.newest != nil && l.at.before(*l.newest) {
 			l.verdict = Replaced
@@ -366,7 +391,7 @@ func (s *Selection) Decide() (counts Counts) {
 		if l.verdict == Restored && (unfinished[l.txn] || mayBeReplaced[l.newest]) { // keeps I3, I6
 			l.verdict = Unfinished
 		}
-		if !l.precedes || l.verdict == Restored || l.verdict == Unfinished {
+		if !l.precedes || l.verdict == Restored || l.verdict == Unfinished || l.verdict.uncertain() {
 			counts[l.verdict]++
 		}
 	}

@@ -101,6 +101,12 @@ func TestSelection(t *testing.T) {
 		"a transaction whose commit was lost": {
 			lost: "txn:a=1 b=2 txn:a=3 commit", shared: 2, live: "abort", want: "13", o: Options{From: 2, Lookback: 2},
 		},
+		"no transaction that wrote only before the loss, by any choice": {
+			lost: "txn:a=1 b=2", shared: 1, live: "abort", want: "2", o: Options{From: 1, Lookback: 1, Uncertain: Restore},
+		},
+		"all of one that reaches into the loss, by choice": {
+			lost: "txn:a=1 txn:a=2", shared: 1, live: "abort", want: "12", o: Options{From: 1, Lookback: 1, Uncertain: Restore},
+		},
 		"not while it is open":         {lost: "txn:a=1 txn:a=2 commit b=3", shared: 1, want: "3", o: Options{From: 1, Lookback: 1}},
 		"its rest, if it is committed": {lost: "txn:a=1 txn:a=2 commit", shared: 1, live: "commit", want: "2"},
 		"not across damage":            {lost: "txn:a=1 gap txn:a=2 commit txn:a=3 commit", want: "3"},
@@ -150,6 +156,20 @@ func TestWhatIsUncertainIsCountedAsSuch(t *testing.T) {
 		}
 		if counts := s.Decide(); counts[c.want] != 1 {
 			t.Errorf("%+v is counted as %v", c, counts)
+		}
+	}
+}
+
+func TestOnlyATransactionThatMayBeOpenAwaitsItsMarker(t *testing.T) {
+	for live, want := range map[string]bool{"": true, "txn:a=2": true, "abort": false, "+abort": false, "++abort": false, "+txn:a=2": false} {
+		s := New(Options{To: 100, Before: 2})
+		must.Succeed(t, s.AddCopy(logOf(t, 1, "txn:a=1")[0]))
+		s.EndCopy(true)
+		for _, b := range logOf(t, 2, live) {
+			must.Succeed(t, s.AddLive(b))
+		}
+		if counts := s.Decide(); s.AwaitsMarker() != want {
+			t.Errorf("after %q, the counts are %v, and a marker is awaited: %t", live, counts, !want)
 		}
 	}
 }

@@ -218,8 +218,12 @@ func whyIncomplete(loss metadata.Incident, result backup.LossResult) error {
 		return fmt.Errorf("left out %s because of a transaction that is still open: run this command again once it has ended",
 			command.Count(n, "record"))
 	}
+	if result.AwaitsMarker {
+		return errors.New("a transaction has no marker yet: if it is still open, run this command again once it has ended; " +
+			"otherwise add --uncertain with restore to write its records, or skip to write none")
+	}
 	if n := result.Counts; n[lostrecords.Undecided]+n[lostrecords.LikelyCommitted]+n[lostrecords.LikelyAborted] > 0 {
-		return errors.New("the outcome of a transaction is uncertain: run this command again once it has ended, or add --uncertain " +
+		return errors.New("no marker proves the outcome of a transaction: add --uncertain " +
 			"with infer to follow the likely outcomes, restore to write all such records, or skip to write none")
 	}
 	if len(result.Warnings) > 0 {
@@ -231,7 +235,7 @@ func whyIncomplete(loss metadata.Incident, result backup.LossResult) error {
 var leftOutBecause = [...]string{
 	lostrecords.Present:         "that the partition already has",
 	lostrecords.Aborted:         "whose transaction was aborted",
-	lostrecords.Undecided:       "whose transaction is still open, or has lost its marker",
+	lostrecords.Undecided:       "whose transaction has no marker",
 	lostrecords.LikelyCommitted: "whose transaction was likely committed, as inferred from its producer's next marker",
 	lostrecords.LikelyAborted:   "whose transaction was likely aborted, as inferred from its producer's next marker",
 	lostrecords.Skipped:         "as --uncertain says",

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/quire-log/quire/internal/backup"
@@ -47,6 +48,15 @@ func TestRestoreLossReachesThePartitionsOfAnUnlistedLoss(t *testing.T) {
 	for _, l := range chosen {
 		if len(l.Copies()) != 1 {
 			t.Fatalf("%+v lacks its copy", l)
+		}
+	}
+}
+
+func TestRestoreLossAsksToWaitOnlyForAnOpenTransaction(t *testing.T) {
+	for _, open := range []bool{false, true} {
+		result := backup.LossResult{Counts: lostrecords.Counts{lostrecords.Undecided: 1, lostrecords.LikelyAborted: 1}, AwaitsMarker: open}
+		if err := whyIncomplete(metadata.Incident{}, result); err == nil || strings.Contains(err.Error(), "once it has ended") != open {
+			t.Errorf("open %t: %v", open, err)
 		}
 	}
 }
