@@ -132,7 +132,7 @@ func (s *Status) describeDrops() string {
 	var drops []string
 	for _, d := range s.Drops {
 		if d.End < 0 {
-			drops = append(drops, fmt.Sprintf("whatever else broker %d has from offset %d on", d.Broker, d.From))
+			drops = append(drops, fmt.Sprintf("whatever else broker %d has", d.Broker))
 		} else {
 			drops = append(drops, fmt.Sprintf("the offsets %d to %d of broker %d", d.From, d.End-1, d.Broker))
 		}

@@ -335,7 +335,7 @@ func TestExplanation(t *testing.T) {
 		"Broker 3: down; has not described its log; was in sync.",
 		"The election waits for broker 3, for another 1m30s (unclean.recovery.timeout.ms).",
 		"Electing now would make broker 2 the leader, and drop the offsets 1 to 2 of broker 1 " +
-			"and whatever else broker 3 has from offset 1 on.",
+			"and whatever else broker 3 has.",
 		"Possible loss: broker 3 may have acknowledged records from offset 2 on, which would be lost.",
 	}
 	if got := e.Status().Explanation; !slices.Equal(got, want) {
