@@ -1,10 +1,42 @@
 package vfs
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
+
+// prepareToMount gives the test's thread a mount namespace, so that no other process keeps its file systems mounted.
+// It skips the test if a privilege or a feature of the kernel is missing.
+func prepareToMount(t *testing.T, kind, dir string) {
+	need := func(what string, err error) {
+		t.Helper()
+		for _, missing := range []error{os.ErrPermission, os.ErrNotExist, errors.ErrUnsupported, unix.ENODEV, unix.ENXIO} {
+			if errors.Is(err, missing) {
+				t.Skipf("needs %s: %v", what, err)
+			}
+		}
+		if err != nil {
+			t.Fatalf("%s: %v", what, err)
+		}
+	}
+	runtime.LockOSThread() // the thread ends with the test
+	need("a mount namespace", unix.Unshare(unix.CLONE_NEWNS))
+	need("private mounts", unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
+	if err := unix.Mount(os.DevNull, dir, kind, 0, ""); !errors.Is(err, unix.ENOTBLK) {
+		need("a kernel that mounts "+kind, err)
+	}
+	control, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
+	need("loop devices", err)
+	free, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
+	need("a free loop device", errors.Join(err, control.Close()))
+	need("access to a loop device", unix.Access(fmt.Sprint("/dev/loop", free), unix.W_OK))
+}
 
 func TestCacheIDFollowsTheMount(t *testing.T) {
 	for _, kind := range []string{"ext4", "xfs"} {
@@ -26,12 +58,8 @@ func TestCacheIDFollowsTheMount(t *testing.T) {
 				}
 				return id
 			}
-			if os.Geteuid() != 0 {
-				t.Skip("needs root")
-			}
-			if out, err := shell("mkdir host pod; truncate -s 600M disk; mkfs." + kind + " -q disk; mount -o loop disk host"); err != nil {
-				t.Skipf("cannot mount a file system: %v: %s", err, out)
-			}
+			prepareToMount(t, kind, root)
+			idAfter("mkdir host pod; truncate -s 600M disk; mkfs."+kind+" -q disk; mount -o loop disk host", "host")
 			defer idAfter("umount host", "host")
 			first := idAfter("mkdir host/log", "host/log")
 			inPod := idAfter("touch host/log/segment; mount --bind host pod", "pod/log")
