@@ -165,3 +165,19 @@ func (s *site) reportLog(id int32, log *logelection.Log) {
 		Broker: id, BrokerEpoch: s.Image().Broker(id).Epoch, Answers: []logelection.Answer{a},
 	}))
 }
+
+// A broker of Kafka does not describe its log, so Kafka's rule applies.
+func TestLastLeaderWinsAfterACrashBesideAKafkaBroker(t *testing.T) {
+	for _, besideKafka := range []bool{false, true} {
+		s := withPartition(t, 1, 1, 2)
+		s.must(s.shutDown(2))
+		s.must(s.shutDown(1))
+		if besideKafka {
+			s.register(registration(2, -1))
+		}
+		s.startUncleanly(1)
+		if p := s.partition(); (p.Leader == 1) != besideKafka {
+			t.Errorf("beside Kafka %t: %+v", besideKafka, p)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package simulation
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -164,14 +165,19 @@ func TestRestoreHistories(t *testing.T) {
 			c.note(withoutTable)
 			stored = nil
 		}
-		for range 2 {
-			c.must(errorOf(c.newBackups().restoreAll(stored, backup.LossOptions{})))
-			got, want := slices.Sorted(slices.Values(h.readCommitted())), slices.Sorted(slices.Values(h.committed))
-			if !slices.Equal(got, want) {
-				c.t.Fatalf("SAFETY: a consumer gets %.3q, want %.3q", got, want)
-			}
-		}
+		h.expectRestored(stored, backup.LossOptions{})
 	})
+}
+
+// expectRestored restores every loss twice. A consumer must then get exactly what was acknowledged and committed.
+func (h *lossHistory) expectRestored(stored []metadata.StoredLoss, o backup.LossOptions) {
+	for range 2 {
+		h.must(errorOf(h.newBackups().restoreAll(stored, o)))
+		got, want := slices.Sorted(slices.Values(h.readCommitted())), slices.Sorted(slices.Values(h.committed))
+		if !slices.Equal(got, want) {
+			h.t.Fatalf("SAFETY: a consumer gets %.3q, want %.3q", got, want)
+		}
+	}
 }
 
 // writeAtVersion1 writes as a client whose transactions all have the same producer epoch.
@@ -252,5 +258,18 @@ func TestASingleNodeSurvivesAPowerCutAndNoticesNoSnapshot(t *testing.T) {
 		c.hosts[1].fs = snapshot
 		c.expect("x")
 		c.expectIncidents(0)
+	})
+}
+
+func TestARestoreNamesTheSettingThatRefusesOldRecords(t *testing.T) {
+	const setting = "message.timestamp.before.max.ms"
+	scenario(t, func(c *cluster) {
+		h := newLossHistory(c)
+		h.lose(h.writePlain)
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", setting, "1000"))
+		time.Sleep(2 * time.Second)
+		if _, err := c.newBackups().restoreAll(nil, backup.LossOptions{}); err == nil || !strings.Contains(err.Error(), setting) {
+			t.Errorf("the restore ends with %v", err)
+		}
 	})
 }
