@@ -20,6 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 const (
@@ -152,7 +153,7 @@ func (a *ackedRecords) write(ctx context.Context, addr, writer string) {
 	for n := 0; ctx.Err() == nil; n++ {
 		value := fmt.Sprintf("%s/%06d", writer, n)
 		told.Add(1)
-		cl.Produce(ctx, &kgo.Record{Value: append([]byte(value), make([]byte, 1024)...)}, func(r *kgo.Record, err error) {
+		cl.Produce(ctx, &kgo.Record{Value: append([]byte(value+" "), seeds.NthPayload(n, 2048)...)}, func(r *kgo.Record, err error) {
 			defer told.Done()
 			if err != nil {
 				return
@@ -198,7 +199,7 @@ func (a *ackedRecords) check(t *testing.T, addr string) {
 			t.Fatalf("%d of %d acknowledged records did not come back: %v", len(left), len(a.at), err)
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
-			value := string(bytes.TrimRight(r.Value, "\x00"))
+			value := string(r.Value[:bytes.IndexByte(r.Value, ' ')])
 			at := place{r.Partition, r.Offset}
 			if want, ok := a.at[at]; ok && want != value {
 				t.Errorf("partition %d offset %d holds %s, acknowledged was %s", r.Partition, r.Offset, value, want)

@@ -161,7 +161,7 @@ func powerLoss(t *testing.T, seed uint64, v2, durable bool) {
 	offset := int64(-1)
 	for i, last := int64(0), random.Int64N(5); i <= last; i++ {
 		for _, topic := range topics {
-			p.write(topic, fmt.Sprint(i))
+			p.write(topic, fmt.Sprintf("%d %s", i, seeds.NthPayload(int(seed)+int(i), 2000)))
 		}
 		p.commitOffset("a", i)
 		if i == last && random.IntN(4) > 0 {
@@ -194,6 +194,9 @@ func powerLoss(t *testing.T, seed uint64, v2, durable bool) {
 	for _, topic := range topics {
 		stable(t, n, topic, 0)
 		got := p.readCommitted(topic)
+		for i, value := range got {
+			got[i], _, _ = strings.Cut(value, " ")
+		}
 		uncommitted := slices.ContainsFunc(got, func(v string) bool { return !slices.Contains(want, v) })
 		if uncommitted || !slices.Contains(got, "after") || durable && !slices.Equal(got, want) {
 			t.Errorf("%s shows %v, committed were %v", topic, got, want)

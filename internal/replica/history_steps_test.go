@@ -15,6 +15,7 @@ import (
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // A stepKind is something that can happen in a history, to broker h if it concerns one. arg makes its other choices.
@@ -228,7 +229,8 @@ func (c *cluster) produce(h *host, arg uint32) {
 		} else if c.cleans {
 			key = fmt.Appendf(nil, "%d.%d", c.counter, i)
 		}
-		b.Add(record.Record{Timestamp: now, Key: key, Value: fmt.Appendf(nil, "%04d", c.counter)})
+		value := fmt.Appendf(nil, "%04d%s", c.counter, seeds.NthPayload(int(c.counter), c.payloadBytesMax))
+		b.Add(record.Record{Timestamp: now, Key: key, Value: value})
 	}
 	batch, err := b.Batch(nil)
 	must(err)

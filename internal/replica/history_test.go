@@ -40,6 +40,7 @@ type settings struct {
 	noticesCrashes            bool // the controller misses the pings of a broker as soon as it ends
 	keepsLimits               bool // the metadata has the log start offset
 	rollsBack                 bool // a disk can return to an earlier state
+	payloadBytesMax           int  // of the zeros and false batches in a value
 	fetchBytes                int32
 	journalFileBytes          int64 // 0 is the default
 	comparison                comparisonMode
@@ -86,6 +87,9 @@ func generate(seed uint64) history {
 		h.oldMetadata, h.rollsBack = !h.elr && r.IntN(2) == 0, r.IntN(2) == 0
 	}
 	h.keepsLimits = h.comparison == allCompare && !h.oldMetadata && seed%4 > 0 && (!h.cleans || seed%2 == 1)
+	if seed%4 == 1 && !h.smallSegments {
+		h.payloadBytesMax = 1500
+	}
 	// Each history leaves out some kinds of steps and favours others, which reaches states that an even mix rarely does.
 	var kinds []*stepKind
 	for _, kind := range stepKinds {

@@ -161,7 +161,8 @@ func TestWhatIsUncertainIsCountedAsSuch(t *testing.T) {
 }
 
 func TestOnlyATransactionThatMayBeOpenAwaitsItsMarker(t *testing.T) {
-	for live, want := range map[string]bool{"": true, "txn:a=2": true, "abort": false, "+abort": false, "++abort": false, "+txn:a=2": false} {
+	awaited := map[string]bool{"": true, "txn:a=2": true, "abort": false, "+abort": false, "++abort": false, "+txn:a=2": false}
+	for live, want := range awaited {
 		s := New(Options{To: 100, Before: 2})
 		must.Succeed(t, s.AddCopy(logOf(t, 1, "txn:a=1")[0]))
 		s.EndCopy(true)

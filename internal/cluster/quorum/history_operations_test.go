@@ -11,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // An operation is a call that waits for later steps.
@@ -44,6 +45,9 @@ func (c *cluster) startOperation(h *host, name string, call func(context.Context
 func (c *cluster) startWrite(h *host, arg uint32) *operation {
 	c.writes++
 	value := fmt.Sprint("v", c.writes)
+	if c.writes%5 == 2 {
+		value += string(seeds.NthPayload(int(arg), 1200))
+	}
 	config := &kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, Name: fmt.Sprint("k", c.writes%5), Value: &value}
 	inTransaction, unfinished := (arg>>4)%8 >= 5, (arg>>4)%8 == 7
 	decide := func(s metalog.State) ([]record.Batch, error) {

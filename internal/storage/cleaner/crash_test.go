@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -78,6 +79,9 @@ func (k *keyedLog) write(batches int) {
 			value := "null"
 			if k.rng.IntN(4) > 0 {
 				value = fmt.Sprint("v", base+i, strings.Repeat("x", k.rng.IntN(k.value)))
+				if (base+i)%8 == 0 {
+					value += string(seeds.NthPayload(int(base+i), 200))
+				}
 				r.Value = []byte(value)
 				r.Headers = []record.Header{{Key: "h", Value: []byte(key)}}
 			}

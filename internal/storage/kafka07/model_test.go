@@ -233,7 +233,7 @@ func TestCrashAnywhere(t *testing.T) {
 				}
 				from = set.Next()
 			}
-			if from != end {
+			if from != end && end > deleted { // a hole of deleted segments can also precede an empty newest file
 				t.Fatalf("seed %d, life %d: read to %d of %d", seed, life, from, end)
 			}
 			m.entries = m.entries[:kept]
@@ -265,7 +265,8 @@ func TestCrashAnywhere(t *testing.T) {
 					var batch []Message
 					for range 1 + rng.IntN(2) {
 						n++
-						batch = append(batch, Message{Magic: byte(n % 2), Payload: fmt.Appendf(nil, "%d %s", n, strings.Repeat("x", rng.IntN(60)))})
+						payload := fmt.Appendf(nil, "%d %s", n, seeds.Payload(rng, 100))
+						batch = append(batch, Message{Magic: byte(n % 2), Payload: payload})
 					}
 					m.add(batch...)
 					if _, err = l.Append(batch...); err == nil {

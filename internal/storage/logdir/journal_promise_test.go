@@ -81,7 +81,7 @@ func (h *promiseHistory) step() {
 		}
 	case n == 4 && known != nil && h.config.SegmentBytes > 2*journal.LargeRoundBytes:
 		h.steps = append(h.steps, "copy a large batch "+tp.String())
-		value := strings.Repeat("x", journal.LargeRoundBytes)
+		value := strings.Repeat("x", journal.LargeRoundBytes) + string(seeds.NthPayload(len(h.steps), 2000))
 		batch := batchOf(value)
 		batch.SetBaseOffset(l.EndOffset())
 		known.values = append(known.values, value)

@@ -26,6 +26,11 @@ func Payload(random *rand.Rand, bytesMax int) []byte {
 	return value[:size]
 }
 
+// NthPayload is a Payload that depends only on n, so that it changes no other choice of a seed.
+func NthPayload(n, bytesMax int) []byte {
+	return Payload(rand.New(rand.NewPCG(uint64(n), 0)), bytesMax)
+}
+
 // emptyBatch returns a batch without records, whose length and checksum are valid.
 func emptyBatch(baseOffset uint64) []byte {
 	const length, magic, checksummedBytes = 49, 2, 40

@@ -51,6 +51,7 @@ func TestALeadersFilesSetTheLogStartAtAnOldMetadataVersion(t *testing.T) {
 		c.stop(C, B, A)
 		disk := c.hosts[A].fs
 		c.must(disk.Remove("data/t-0/" + logfile.SegmentList))
+		c.must(disk.Remove("data/t-0/leader-epoch-checkpoint"))
 		c.must(disk.RemoveAll("data/t-0/" + logfile.SpareList))
 		c.must(disk.Remove("data/t-0/" + logfile.Name(0, logfile.LogSuffix)))
 		c.must(vfs.WriteFile(disk, "data/"+checkpoint.LogStartFile, []byte("0\n1\nt 0 1\n")))
