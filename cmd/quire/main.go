@@ -2,6 +2,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 
 	"github.com/quire-log/quire/internal/base/memory"
@@ -9,6 +10,8 @@ import (
 )
 
 func main() {
-	memory.Follow()
+	if err := memory.Follow(); err != nil {
+		fmt.Fprintln(os.Stderr, "quire:", err)
+	}
 	os.Exit(cli.Main(os.Args, os.Stdin, os.Stdout, os.Stderr))
 }
