@@ -16,23 +16,20 @@ import (
 // and sends it after the handler's slot is free again, so a client that stalls holds no slot. keeps I3
 func limitConcurrency(requests int64, budget *memory.Budget, log *slog.Logger, h http.Handler) http.Handler {
 	computing := semaphore.NewWeighted(requests)
-	compute := func(b *bufferedResponse, r *http.Request) bool {
+	compute := func(r *http.Request) (_ *bufferedResponse, size int) {
+		b := &bufferedResponse{header: http.Header{}, status: http.StatusOK}
 		if computing.Acquire(r.Context(), 1) != nil {
-			return false
+			http.Error(b, "the request was canceled while it waited for others", http.StatusServiceUnavailable)
+			return b, 0
 		}
 		defer computing.Release(1)
 		h.ServeHTTP(b, r)
-		return true
+		return b, b.Cap()
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r = r.Clone(r.Context())
 		r.Body = http.NoBody // no route takes a body, and FormValue would wait for a client that stalls while it sends one
-		b := &bufferedResponse{header: http.Header{}, status: http.StatusOK}
-		if !compute(b, r) {
-			http.Error(w, "the request was canceled while it waited for others", http.StatusServiceUnavailable)
-			return
-		}
-		w, done, err := httpserver.HoldResponse(w, b.Cap(), budget, log)
+		b, w, done, err := httpserver.HoldResponse(w, r, budget, log, func() (*bufferedResponse, int) { return compute(r) })
 		defer done()
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)

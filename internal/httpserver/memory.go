@@ -35,22 +35,44 @@ func ReadBody(w http.ResponseWriter, r *http.Request, limit int64, budget *memor
 	return body, claim, err
 }
 
-// HoldResponse claims the bytes that a response keeps in memory until done is called. The caller sends the response to the returned
-// writer, or after an error a refusal instead.
-func HoldResponse(w http.ResponseWriter, size int, budget *memory.Budget, log *slog.Logger) (_ http.ResponseWriter, done func(), _ error) {
+// HoldResponse calls build, which returns the bytes that its response keeps in memory, and claims those until done is called.
+// If there is no room, the response to a GET is dropped, and is built again when there is. Another method cannot be repeated, so it
+// fails, but only if unread responses endanger the process. The caller sends the response to out, or after an error a refusal.
+func HoldResponse[T any](
+	w http.ResponseWriter, r *http.Request, budget *memory.Budget, log *slog.Logger, build func() (response T, bytes int),
+) (_ T, out http.ResponseWriter, done func(), _ error) {
 	t := &transfer{ResponseWriter: w, control: http.NewResponseController(w)}
+	response, size := build()
 	if size <= FreeBytes {
-		return t, func() {}, nil
+		return response, t, func() {}, nil
 	}
-	claim := budget.HTTPResponses.Claim()
-	if err := claim.TryGrowTo(int64(size)); err != nil {
-		guard.NoteMemoryRefusal(context.Background(), log, err)
+	pool := budget.HTTPResponses
+	claim := pool.Claim()
+	var err error
+	if r.Method != http.MethodGet && pool.Overdrawn() {
+		err = memory.ErrBusy
+	} else if r.Method == http.MethodGet && !claim.GrowAtOnce(int64(size)) {
+		response, size, err = buildInTurn(r.Context(), &claim, min(int64(size), budget.ClaimMax()), build)
+	}
+	if err != nil {
+		guard.NoteMemoryRefusal(r.Context(), log, err)
 		w.Header().Set("Retry-After", "1")
-		return t, func() {}, err
+		return response, t, func() {}, err
 	}
-	stop := t.interruptIfStalled(budget.HTTPResponses, t.control.SetWriteDeadline, log)
-	return t, func() {
+	claim.Set(int64(size))
+	stop := t.interruptIfStalled(pool, t.control.SetWriteDeadline, log)
+	return response, t, func() {
 		stop()
 		claim.Release()
 	}, nil
+}
+
+// buildInTurn calls build once the claim has the expected size of its response.
+func buildInTurn[T any](ctx context.Context, claim *memory.Claim, expected int64, build func() (T, int)) (response T, size int, _ error) {
+	if err := claim.GrowTo(ctx, expected); err != nil {
+		return response, 0, err
+	}
+	defer func() { claim.Set(int64(size)) }() // a panic leaves nothing claimed
+	response, size = build()
+	return response, size, nil
 }

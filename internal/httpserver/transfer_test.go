@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"fmt"
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
@@ -37,7 +38,8 @@ func TestOnlyAStalledClientLosesScarceMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for pause, want := range map[time.Duration]bool{memory.Patience / 2: false, 2 * memory.Patience: true} {
 			budget, client := memory.NewBudget(1<<20), &slowClient{ResponseRecorder: httptest.NewRecorder(), pause: pause}
-			w, done, err := HoldResponse(client, 1<<20, budget, guardtest.Logger(t))
+			build := func() (any, int) { return nil, 1 << 20 }
+			_, w, done, err := HoldResponse(client, httptest.NewRequest("GET", "/", nil), budget, guardtest.Logger(t), build)
 			must.Succeed(t, err)
 			others := budget.HTTPResponses.Claim()
 			others.Set(1 << 20)
@@ -46,6 +48,35 @@ func TestOnlyAStalledClientLosesScarceMemory(t *testing.T) {
 			if client.cut != want {
 				t.Errorf("with pauses of %v, cut is %v", pause, client.cut)
 			}
+		}
+	})
+}
+
+func TestALargeResponseWaitsForItsMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		budget, sent := memory.NewBudget(1<<20), make(chan string, 2)
+		others := budget.HTTPResponses.Claim()
+		others.Set(budget.Limit()) // a loan
+		for _, method := range []string{"GET", "POST"} {
+			go func() {
+				builds := 0
+				build := func() (string, int) {
+					builds++
+					return fmt.Sprint(method, builds), 1 << 19
+				}
+				r := httptest.NewRequest(method, "/", nil)
+				response, _, done, err := HoldResponse(httptest.NewRecorder(), r, budget, guardtest.Logger(t), build)
+				done()
+				sent <- fmt.Sprintf("%s %v", response, err)
+			}()
+		}
+		synctest.Wait()
+		if got := <-sent; got != "POST1 <nil>" || len(sent) > 0 {
+			t.Fatalf("without room: %s, and %d more", got, len(sent))
+		}
+		others.Release()
+		if got, stats := <-sent, budget.HTTPResponses.Stats(); got != "GET2 <nil>" || stats.Used != 0 || stats.Refusals != 0 {
+			t.Errorf("with room: %s, %+v", got, stats)
 		}
 	})
 }

@@ -60,8 +60,10 @@ func (r *Registry) Listen(l net.Listener, o ListenerOptions) *httpserver.Server 
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	response := h.answer(w, r)
-	w, done, err := httpserver.HoldResponse(w, response.heldBytes(), h.registry.options.Memory, h.registry.options.Log)
+	response, w, done, err := httpserver.HoldResponse(w, r, h.registry.options.Memory, h.registry.options.Log, func() (Response, int) {
+		response := h.answer(w, r)
+		return response, response.heldBytes()
+	})
 	defer done()
 	if err != nil && r.Method != http.MethodDelete { // a deletion must not be repeated
 		response = failure(err)

@@ -31,10 +31,13 @@ func (s *handler) serveAPI(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	status, response := s.run(r, rest.Request{Caller: caller, Method: r.Method, URL: r.URL.RequestURI(), Body: body})
-	claim.Release()
-
-	w, done, err := httpserver.HoldResponse(w, len(response), s.options.Memory, s.options.Log)
+	var status int
+	response, w, done, err := httpserver.HoldResponse(w, r, s.options.Memory, s.options.Log, func() (response []byte, size int) {
+		status, response = s.run(r, rest.Request{Caller: caller, Method: r.Method, URL: r.URL.RequestURI(), Body: body})
+		body = nil // only a GET runs again
+		claim.Release()
+		return response, len(response)
+	})
 	defer done()
 	if err != nil && r.Method == http.MethodGet { // a change that was made must be reported
 		return err

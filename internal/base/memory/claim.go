@@ -133,6 +133,16 @@ func (c *Claim) TryGrowTo(bytes int64) error {
 	return nil
 }
 
+// GrowAtOnce is TryGrowTo for a caller that refuses nothing if it fails.
+func (c *Claim) GrowAtOnce(bytes int64) bool {
+	if bytes <= c.bytes {
+		return true
+	}
+	c.pool.mu.Lock()
+	defer c.pool.mu.Unlock()
+	return c.pool.grow(c, bytes) == nil
+}
+
 // GrowWithinShare is TryGrowTo without a loan. It is for memory that only saves CPU time, and may be held for long.
 func (c *Claim) GrowWithinShare(bytes int64) bool {
 	if bytes <= c.bytes {
