@@ -153,6 +153,10 @@ func (p pod) storeState(cl *kadm.Client, topic kadm.CreateTopicResponse, groups,
 	}
 	var writers errgroup.Group
 	writers.SetLimit(16)
+	for i := range schemas { // first, because each registration lists all groups
+		text := fmt.Sprintf(`{"type":"record","name":"T%d","doc":"%s","fields":[]}`, i, strings.Repeat("x", 60_000))
+		writers.Go(func() error { return p.register(i, "AVRO", text, http.StatusOK) })
+	}
 	for some := range slices.Chunk(commits, 100) {
 		writers.Go(func() error {
 			responses, err := p.ask(some...)
@@ -161,10 +165,6 @@ func (p pod) storeState(cl *kadm.Client, topic kadm.CreateTopicResponse, groups,
 			}
 			return err
 		})
-	}
-	for i := range schemas {
-		text := fmt.Sprintf(`{"type":"record","name":"T%d","doc":"%s","fields":[]}`, i, strings.Repeat("x", 60_000))
-		writers.Go(func() error { return p.register(i, "AVRO", text, http.StatusOK) })
 	}
 	must.Succeed(p.t, writers.Wait())
 }

@@ -88,7 +88,7 @@ func (m memoryMetrics) Collect(ch chan<- prometheus.Metric) {
 		return prometheus.NewDesc(name, help, labels, nil)
 	}
 	limit := desc("quire_memory_limit_bytes", "Memory limit from which the pools of the memory budget are derived.")
-	capacity := desc("quire_memory_pool_capacity_bytes", "Share of the memory limit that a pool always has.", "pool")
+	capacity := desc("quire_memory_pool_capacity_bytes", "Share of the memory limit that a pool has without a loan.", "pool")
 	used := desc("quire_memory_pool_used_bytes", "Memory in use of a pool, this scrape included. It can exceed the capacity.", "pool")
 	waiting := desc("quire_memory_pool_waiting", "Requests that wait for a pool.", "pool")
 	waits := desc("quire_memory_pool_waits_total", "Requests that had to wait for a pool.", "pool")

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -56,12 +57,12 @@ func (p peek[M, T]) wait(ctx context.Context) (answer T, committed bool, err *ke
 func peekAll[M machine, T any](c *shards[M], read func(m M, now time.Time) []T) ([]T, *kerr.Error) {
 	ctx, cancel := context.WithTimeout(context.Background(), peekWait)
 	defer cancel()
-	var all []T
+	var all [][]T // joined at the end, because a growing list leaves four times its size in garbage
 	for _, s := range c.all() {
 		some, _, err := startPeek(c, s.partition, read).wait(ctx)
 		switch {
 		case err == nil:
-			all = append(all, some...)
+			all = append(all, some)
 		case err != kerr.NotCoordinator:
 			return nil, err
 		case s.hasFailed():
@@ -69,5 +70,5 @@ func peekAll[M machine, T any](c *shards[M], read func(m M, now time.Time) []T) 
 		default: // its new leader lists it
 		}
 	}
-	return all, nil
+	return slices.Concat(all...), nil
 }

@@ -47,7 +47,7 @@ func (p *Pool) Stats() Stats {
 	return Stats{p.name, p.share(), p.used + p.lent, p.queue.Len() + p.loanQueue.Len(), p.waits, p.refusals}
 }
 
-// Share returns the bytes that the pool has whatever the others use.
+// Share returns the bytes that the pool has without a loan. While nothing is free, it has a quarter of them.
 func (p *Pool) Share() int64 { return p.share() }
 
 // Scarce reports whether work waits for the pool or was just refused, or whether the pool is Overdrawn.
@@ -75,7 +75,12 @@ func (p *Pool) isLarge(bytes int64) bool {
 
 // fits reports whether the share can take c at a size. mu is held, as in the methods below.
 func (p *Pool) fits(c *Claim, bytes int64) bool {
-	return c.source == fromShare && p.used-c.bytes+bytes <= p.share()
+	used, share := p.used-c.bytes+bytes, p.share()
+	if c.source != fromShare || used > share {
+		return false
+	}
+	// Beside much stored state, the full shares and a loan of each pool would exceed the limit.
+	return !p.borrows || used <= share/4 || p.isFree(bytes-c.bytes)
 }
 
 // isFree reports whether the process can lend the pool more bytes.

@@ -130,3 +130,19 @@ func TestLoansFollowTheLimitAndTheStoredState(t *testing.T) {
 		t.Errorf("after a resize: %v, with %+v", err, b.Requests.Stats())
 	}
 }
+
+func TestAShareShrinksWhileNothingIsFree(t *testing.T) {
+	const limit = 256 << 20
+	for stored, want := range map[int64]int{limit / 2: 32, limit / 4 * 3: 8} {
+		pool := newBudget(&ledger{limit: func() int64 { return limit }, measured: func() int64 { return stored }}).Requests
+		granted := 0
+		for range 100 {
+			if c := pool.Claim(); c.GrowWithinShare(1 << 20) {
+				granted++
+			}
+		}
+		if granted != want {
+			t.Errorf("beside %d MiB, the share has %d MiB, want %d", stored>>20, granted, want)
+		}
+	}
+}
