@@ -15,11 +15,15 @@ import (
 // A log accepts any sequence from a producer that it does not know. If it accepted a batch that was in flight behind a refused one, the
 // retry of that one would be out of order. So a connection repeats a retriable error until the producer retries (decision 0088).
 
-// refusalsMax bounds the entries of a connection, which then take about 300 KB.
-const refusalsMax = 14_000
+const (
+	// refusalsMax bounds the entries of a connection.
+	refusalsMax = 14_000
+	// refusalBytes is about what an entry takes.
+	refusalBytes = 32
+)
 
 // refusals has a connection's last retriable error for each refusalKey. An append frees its entry. All are freed with the connection,
-// and at refusalsMax.
+// at refusalsMax, and when the node has no memory for another.
 type refusals map[uint64]refusedBatch
 
 type refusedBatch struct {
@@ -87,13 +91,22 @@ func updateRefusals(conn *wire.Conn, w *produceWalk, result *produced) {
 	switch key := refusalKey(w, b); {
 	case code == codeNone:
 		delete(r, key)
+		if len(r) == 0 { // a map does not shrink
+			resetRefusals(conn)
+		}
 	case errors.Is(result.err, errRepeated):
 		r[key] = refusedBatch{sequence: b.BaseSequence(), code: code, repeats: r[key].repeats + 1}
 	case code != codeCorruptMessage && kerr.IsRetriable(kerr.ErrorForCode(code)): // not every client retries the former
-		if r == nil || len(r) >= refusalsMax {
-			r = refusals{}
-			conn.HandlerState = r
+		if r == nil || len(r) >= refusalsMax || !conn.ClaimState(int64(len(r)+1)*refusalBytes) {
+			r = resetRefusals(conn)
 		}
 		r[key] = refusedBatch{sequence: b.BaseSequence(), code: code}
 	}
+}
+
+func resetRefusals(conn *wire.Conn) refusals {
+	r := refusals{}
+	conn.HandlerState = r
+	conn.ClaimState(0)
+	return r
 }

@@ -46,7 +46,7 @@ func (b *brokerRole) loadReplicas(ctx context.Context, img *metadata.Image) erro
 			MaxWait:  b.cfg.Replica.FetchWaitMax, Backoff: b.cfg.Replica.FetchBackoff, Timeout: b.cfg.Replica.SocketTimeout,
 			MinBytes: b.cfg.Replica.FetchBytesMin, PartitionMaxBytes: b.cfg.Replica.FetchBytesMax,
 			ResponseMaxBytes: b.cfg.Replica.ResponseBytesMax, ServesConsumers: b.cfg.Replica.Selector != "",
-			ReceiveBufferBytes: b.cfg.Replica.ReceiveBuffer, Memory: b.memory,
+			ReceiveBufferBytes: socketBuffer(b.cfg.Replica.ReceiveBuffer, receiveBuffer, b.log), Memory: b.memory,
 		},
 	})
 	b.quorum.sensor.WatchReplication(b.replicas.Replication)

@@ -54,8 +54,8 @@ func (s *shared) newServer(apis []wire.API, requestBytesMax int32) *wire.Server 
 		IsNode:          s.access.isNode,
 		IdleMax:         s.cfg.Network.IdleMax,
 
-		SendBufferBytes:    s.cfg.Network.SendBuffer,
-		ReceiveBufferBytes: s.cfg.Network.ReceiveBuffer,
+		SendBufferBytes:    socketBuffer(s.cfg.Network.SendBuffer, sendBuffer, s.log),
+		ReceiveBufferBytes: socketBuffer(s.cfg.Network.ReceiveBuffer, receiveBuffer, s.log),
 	}, s.loggers.named(loggerWire))
 	s.net.servers = append(s.net.servers, server)
 	return server

@@ -58,6 +58,7 @@ type Conn struct {
 	frame, work holding // the memory of the request's bytes, and of its handling and response
 	parked      holding // both of those, while the request waits for something else
 	sending     holding // what the socket holds of responses
+	state       holding // HandlerState
 
 	acknowledged atomic.Uint64 // bytes that the client had received at the last sweep
 
@@ -218,6 +219,7 @@ func (c *Conn) end(handOver *bool) {
 	c.work.release()
 	c.parked.release()
 	c.sending.release()
+	c.state.release()
 	c.server.forget(c)
 }
 

@@ -17,6 +17,8 @@ const (
 	smallClass = 4
 	// freeWorkBytes is what handling a request and sending its response may take without a claim.
 	freeWorkBytes = 2 * responseBufferBytes
+	// freeStateBytes is what HandlerState may take without a claim.
+	freeStateBytes = 4 << 10
 	// entryBytes is about what an array element of a request takes, decoded and with its part of the response.
 	entryBytes = 256
 )
@@ -172,6 +174,20 @@ func (c *Conn) park() bool {
 	}
 	c.frame.release()
 	c.work.release()
+	return true
+}
+
+// ClaimState reports whether HandlerState may have a size, and if so counts that until the next call or the end of the connection.
+func (c *Conn) ClaimState(bytes int64) bool {
+	if bytes <= freeStateBytes {
+		c.state.release()
+		return true
+	}
+	c.state.use(c.server.limits.Memory.Fetches)
+	if !c.state.claim.GrowAtOnce(bytes) {
+		return false
+	}
+	c.state.claim.Set(bytes)
 	return true
 }
 

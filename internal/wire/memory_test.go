@@ -200,3 +200,26 @@ func TestAProduceThatCannotFitReachesItsHandlerWithoutRecords(t *testing.T) {
 		}
 	}
 }
+
+func TestTheStateOfAllConnectionsIsBounded(t *testing.T) {
+	const each = 400 << 10
+	budget := memory.NewBudget(64 << 20)
+	server := &Server{limits: Limits{Memory: budget}}
+	var granted []*Conn
+	for range 1000 {
+		if c := (&Conn{server: server}); c.ClaimState(each) {
+			granted = append(granted, c)
+		} else if !c.ClaimState(freeStateBytes) {
+			t.Fatal("a small state was refused")
+		}
+	}
+	if bytes := int64(len(granted) * each); bytes < budget.Limit()/2 || bytes > budget.Limit() {
+		t.Errorf("%d bytes were granted", bytes)
+	}
+	for _, c := range granted {
+		c.ClaimState(0)
+	}
+	if used := budget.Fetches.Stats().Used; used != 0 {
+		t.Errorf("%d bytes stay claimed", used)
+	}
+}

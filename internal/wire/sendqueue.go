@@ -45,7 +45,11 @@ func (c *Conn) prepareSend(size int64, regions []placed) error {
 		return nil
 	}
 	c.sending.use(c.server.limits.Memory.Fetches)
-	paced := !c.sending.claim.GrowWithinShare(c.heldBytes(size, regions))
+	held := c.heldBytes(size, regions)
+	paced := !c.sending.claim.GrowWithinShare(held)
+	if paced && c.fromNode(&c.request) { // paused consumers must not slow replication while memory is free
+		paced = !c.sending.claim.GrowAtOnce(held)
+	}
 	if paced {
 		c.sending.claim.Set(max(c.sending.claim.Bytes(), pacedBytes))
 	}

@@ -77,3 +77,18 @@ func TestSocketBuffersHaveTheConfiguredSizes(t *testing.T) {
 		}
 	}
 }
+
+func TestAFullPoolPacesNoNodeWhileMemoryIsFree(t *testing.T) {
+	budget, large := memory.NewBudget(256<<20), largeFrame()
+	consumers := budget.Fetches.Claim()
+	consumers.GrowWithinShare(budget.Fetches.Share())
+	for _, isNode := range []bool{false, true} {
+		s, address, _ := serve(t, echoAPIs, Limits{Memory: budget, IsNode: func(*Request) bool { return isNode }})
+		nc := dial(t, address)
+		sendBytes(t, nc, large)
+		readFrame(t, nc)
+		if paced := socketOption(t, onlyConn(s), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT) == pacedUnsentBytes; paced == isNode {
+			t.Errorf("from a node: %v, paced: %v", isNode, paced)
+		}
+	}
+}

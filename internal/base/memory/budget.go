@@ -14,7 +14,7 @@ type Budget struct {
 	Requests      *Pool // larger requests and HTTP bodies
 	Replication   *Pool // responses to this node's fetchers
 	Responses     *Pool // decoded requests, and responses until they are sent
-	Fetches       *Pool // requests that wait for something else, and what sockets hold. Nobody waits for it
+	Fetches       *Pool // requests that wait for something else, and what connections hold. Nobody waits for it
 	HTTPResponses *Pool // until they are sent
 	Reports       *Pool // admin routes and the console
 	PeerReports   *Pool // this node's part of a page of another node's console
