@@ -34,7 +34,7 @@ type Backup struct {
 	Logs         *logdir.Manager
 	Transactions *coordinator.Transactions
 	Erasures     func(*metadata.Image) *erasedkeys.Registry
-	// RequestBytesMax is socket.request.max.bytes.
+	// RequestBytesMax is socket.request.max.bytes, or less if the memory limit requires that.
 	RequestBytesMax int
 }
 

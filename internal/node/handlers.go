@@ -29,7 +29,7 @@ func (b *brokerRole) kafkaAPIs(observer api.Observer, schemas *schemaregistry.Re
 func (b *brokerRole) backupAPI() wire.API {
 	h := &api.Backup{
 		Node: b.apiNode(b.image), Replicas: b.replicas, Transactions: b.coordinators.transactions, Erasures: b.cfg.eraseRequests,
-		RequestBytesMax: int(b.cfg.Network.RequestBytesMax), Logs: b.logs,
+		RequestBytesMax: int(min(int64(b.cfg.Network.RequestBytesMax), b.memory.RequestMax())), Logs: b.logs,
 	}
 	return h.API()
 }

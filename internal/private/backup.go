@@ -86,7 +86,7 @@ type BackupResponse struct {
 	Writes []BackupResult    `json:"writes,omitempty"`
 	// Revisions has one for each of the request's logs.
 	Revisions []LogRevision `json:"revisions,omitempty"`
-	// RequestBytesMax is the broker's socket.request.max.bytes, in the answer to BackupDescribe. Older releases leave it out.
+	// RequestBytesMax is the broker's largest request size, in the answer to BackupDescribe. Older releases leave it out.
 	RequestBytesMax int `json:"request_bytes_max,omitempty"`
 	// Brokers is the number of registered brokers, in the answer to BackupDescribe. Releases without mirrors leave it out.
 	Brokers int `json:"brokers,omitempty"`

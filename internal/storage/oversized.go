@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/record"
 )
 
@@ -10,7 +11,7 @@ import (
 type OversizedBatch struct {
 	At      int64 // ms
 	Bytes   int
-	Setting string // the topic config that refused it
+	Setting string // the topic config that refused it, or "" if the memory limit did
 	Limit   int64
 }
 
@@ -18,7 +19,9 @@ type OversizedBatch struct {
 func (l *Log) LastOversized() *OversizedBatch { return l.oversized.Load() }
 
 func (l *Log) noteOversized(err error, b record.Batch, cfg *Config, now int64) {
-	if invalid, ok := errors.AsType[*record.InvalidError](err); ok && invalid.Fault == record.FaultTooLarge {
+	if invalid, ok := errors.AsType[*record.InvalidError](err); ok && invalid.ForMemory {
+		l.oversized.Store(&OversizedBatch{now, len(b), "", memory.Limit()})
+	} else if ok && invalid.Fault == record.FaultTooLarge {
 		l.oversized.Store(&OversizedBatch{now, len(b), "max.message.bytes", int64(cfg.rules(now, l.name).MaxBytes)})
 	} else if _, ok := errors.AsType[*RecordListTooLargeError](err); ok {
 		l.oversized.Store(&OversizedBatch{now, len(b), "segment.bytes", int64(cfg.SegmentBytes)})

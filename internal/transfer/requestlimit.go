@@ -68,7 +68,7 @@ func (l RequestLimit) nextRequest(writes []Write) (request, rest []Write, _ erro
 			size = len(first)
 			if needed := size + requestOverhead + writeOverhead; needed > l.batchMax {
 				return nil, nil, fmt.Errorf("the batch at offset %d of %s does not fit into the cluster's socket.request.max.bytes=%d: "+
-					"raise that to %d or more, and run the command again",
+					"raise that to %d or more, and run the command again. A broker lowers that setting to half of its memory limit",
 					first.BaseOffset(), w.To, l.batchMax, needed)
 			}
 		}

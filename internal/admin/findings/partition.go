@@ -181,8 +181,12 @@ func recordsTooLarge(p *Partition, _ *storage.Config) (text, fix string, err err
 	if b == nil || p.Now-b.At > hourMs {
 		return "", "", nil
 	}
-	text = fmt.Sprintf("a batch of %d bytes was refused %s ago under %s=%d",
-		b.Bytes, units.FormatAge(max(p.Now-b.At, 0)), b.Setting, b.Limit)
+	text = fmt.Sprintf("a batch of %d bytes was refused %s ago under ", b.Bytes, units.FormatAge(max(p.Now-b.At, 0)))
+	if b.Setting == "" {
+		text += "the broker's memory limit of " + units.FormatSize(b.Limit)
+		return text, "give the brokers more memory, or send smaller batches; with zstd, a lower compression level needs less", nil
+	}
+	text += fmt.Sprintf("%s=%d", b.Setting, b.Limit)
 	return text, "raise the topic's " + b.Setting + ", or send smaller or compressed batches", nil
 }
 

@@ -414,6 +414,6 @@ func (f *feed) invalid(r *kgo.Record, line int, err error) error {
 }
 
 func tooLarge(p *client.Producer, line int) error {
-	return fmt.Errorf("line %d is too large: a record must fit the topic's max.message.bytes, "+
+	return fmt.Errorf("line %d is too large: a record must fit the topic's max.message.bytes, a third of the broker's memory limit, "+
 		"and max.request.size of --command-config, now %s", line, units.FormatSize(p.Config.MaxRequest))
 }
