@@ -68,8 +68,11 @@ func readAll(ctx context.Context, log *storage.Log, f *erasedkeys.Filter) error 
 		if err != nil || d.Size == 0 {
 			return err
 		}
-		r := d.Regions[0]
-		_, err = f.CountFile(io.NewSectionReader(r.File, r.Pos, r.Len), r.Len)
+		if r := d.Regions[0]; r.InMemory() != nil {
+			err = f.CountBatches(r.InMemory())
+		} else {
+			_, err = f.CountFile(io.NewSectionReader(r.File, r.Pos, r.Len), r.Len)
+		}
 		d.Release()
 		// A read may end inside a batch, which looks corrupt. If that batch really is corrupt, the next read makes no progress.
 		_, corrupt := errors.AsType[*batchfile.CorruptError](err)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 
@@ -21,6 +22,8 @@ import (
 // A key is valid until the next call of Next. The zero Scanner is ready for Reset. A Scanner is not safe for concurrent use.
 type Scanner struct {
 	Level int // the compression level of Rewrite; 0 means DefaultLevel
+	// LongKey, if not nil, is called for each key that is too long to hold. Next writes the whole key to its result.
+	LongKey func() io.Writer
 
 	batch   Batch
 	records []byte // decompressed
@@ -102,7 +105,7 @@ func (s *Scanner) Err() error { return s.err }
 
 func (s *Scanner) Index() int32    { return s.index - 1 } // of the current record
 func (s *Scanner) Offset() Offset  { return s.batch.BaseOffset() + Offset(s.rec.offsetDelta) }
-func (s *Scanner) Key() []byte     { return s.rec.key } // nil: null
+func (s *Scanner) Key() []byte     { return s.rec.key } // nil: null. See KeyIsCut
 func (s *Scanner) Tombstone() bool { return !s.rec.hasValue }
 
 func (s *Scanner) timestamp() int64 {

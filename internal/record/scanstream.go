@@ -3,41 +3,46 @@ package record
 import (
 	"cmp"
 	"encoding/binary"
-	"errors"
 	"io"
 	"slices"
-
-	"github.com/quire-log/quire/internal/base/memory"
 )
 
 // scannedWholeMax is the most that a Scanner decompresses into memory. It streams a larger batch, as Validate does, and so can scan
 // and rewrite every batch that Validate has accepted.
 const scannedWholeMax = hugeBufferBytes
 
-var errKeyTooLarge = errors.New("the key of a record exceeds a third of the broker's memory limit")
+// ScannerBytes is about the most that a Scanner takes to rewrite a compressed batch, with the garbage of its growing buffers.
+const ScannerBytes = 5 * scannedWholeMax
 
-// isKeyTooLarge reports whether a Scanner could not hold a key, which is the one part of a record that it does not stream.
-func isKeyTooLarge(size int32) bool {
-	return size > scannedWholeMax && int64(size) > memory.Process().ClaimMax()
-}
+// heldKeyMax is how much a Scanner that streams keeps of a key.
+const heldKeyMax = 1 << 20
 
 // A recordStream is the input of a Scanner that streams.
 type recordStream struct {
 	window
 	record recordSummary
-	key    prefixWriter // the key's length and the key
+	key    keyWriter
 }
 
-// A prefixWriter keeps the first size bytes that are written to it.
-type prefixWriter struct {
-	bytes []byte
-	size  int
+// A keyWriter receives a record from its key's length on, and picks out the key.
+type keyWriter struct {
+	skip, left int       // bytes still to come of the length, and of the key
+	held       []byte    // up to heldKeyMax
+	whole      io.Writer // receives all of the key
 }
 
-func (w *prefixWriter) Write(p []byte) (int, error) {
-	w.bytes = append(w.bytes, p[:min(len(p), w.size-len(w.bytes))]...)
-	return len(p), nil
+func (w *keyWriter) Write(p []byte) (int, error) {
+	skipped := min(w.skip, len(p))
+	part := p[skipped:min(len(p), skipped+w.left)]
+	w.skip -= skipped
+	w.left -= len(part)
+	w.held = append(w.held, part[:min(len(part), heldKeyMax-len(w.held))]...)
+	_, err := w.whole.Write(part)
+	return len(p), err
 }
+
+// KeyIsCut reports whether Key returns only the start of the current key. See Scanner.LongKey.
+func (s *Scanner) KeyIsCut() bool { return s.stream != nil && s.stream.record.keySize > heldKeyMax }
 
 func asFormatError(fault string, err error) error {
 	if err == nil && fault != "" {
@@ -70,16 +75,16 @@ func (s *Scanner) readRest() error {
 	in := s.stream
 	in.ensure(maxVarint32)
 	keySize, n := varint32(in.view)
-	if isKeyTooLarge(keySize) {
-		return errKeyTooLarge
+	held := slices.Grow(in.key.held[:0], 1) // an empty key is not nil
+	in.key = keyWriter{skip: n, left: int(max(keySize, 0)), held: held, whole: io.Discard}
+	if keySize > heldKeyMax && s.LongKey != nil {
+		in.key.whole = s.LongKey()
 	}
-	in.key.size = n + int(max(keySize, 0))
-	in.key.bytes = slices.Grow(in.key.bytes[:0], in.key.size)
 	if err := asFormatError(in.streamRecord(&in.record, &in.key, nil)); err != nil {
 		return err
 	}
 	if keySize >= 0 {
-		s.rec.key = in.key.bytes[n:]
+		s.rec.key = in.key.held
 	}
 	s.rec.hasValue = in.record.valueSize >= 0
 	return nil

@@ -215,9 +215,6 @@ func (v *validation) run() error {
 		if fault != "" {
 			return structureError(fault)
 		}
-		if isKeyTooLarge(s.keySize) {
-			return errKeyTooLarge
-		}
 		if at := base + s.timestampDelta; at > v.maxTimestamp {
 			v.maxTimestamp, v.offsetOfMax = at, i
 		}
@@ -353,8 +350,6 @@ func (v *validation) refuse(err error) error {
 		return &InvalidError{Fault: FaultInvalid, Records: v.records, Message: fmt.Sprintf(
 			"One or more records have been rejected due to %d record errors in total, and only showing the first three errors at most: [%s]",
 			v.refused, strings.Join(first, ", "))}
-	case errors.Is(err, errKeyTooLarge):
-		return &InvalidError{Fault: FaultTooLarge, Message: err.Error(), ForMemory: true}
 	case errors.As(err, &structure):
 		return &InvalidError{Fault: FaultInvalid, Message: string(structure)}
 	case errors.As(err, &large):

@@ -2,8 +2,11 @@ package storage
 
 import (
 	"iter"
+	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/memory"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -33,9 +36,22 @@ func (l *Log) entryAt(offset, limit Offset) (record.Entry, error) {
 		return nil, err
 	}
 	defer d.Release()
-	b := make([]byte, d.Size)
-	if err := logfile.ReadFull(d.Regions[0].File, b, d.Regions[0].Pos); err != nil {
+	b, err := contentOf(d.Regions[0], d.Size)
+	if d.Remote() { // Release reuses its buffer
+		memory.MakeRoom(len(b))
+		b = slices.Clone(b)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return record.FirstEntry(b)
+}
+
+// contentOf returns the first bytes of a region. It does not copy a region that is in memory.
+func contentOf(r vfs.Region, bytes int64) ([]byte, error) {
+	if content := r.InMemory(); content != nil {
+		return content[:bytes], nil
+	}
+	content := memory.ForBatch(int(bytes))
+	return content, logfile.ReadFull(r.File, content, r.Pos)
 }

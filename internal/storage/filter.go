@@ -115,7 +115,7 @@ func CheckRoom(l *Log, size int64) error {
 func (l *Log) Files() *logfile.Dir { return l.dir }
 
 // hideFiltered cuts the result of a read to whole batches, and takes the filtered records out of them. keeps I24
-func (l *Log) hideFiltered(d *Data, filter BatchFilter) error {
+func (l *Log) hideFiltered(d *Data, filter BatchFilter, o ReadOptions) error {
 	r := d.Regions[0]
 	var head [record.HeaderSize]byte
 	if err := logfile.ReadFull(r.File, head[:min(r.Len, record.HeaderSize)], r.Pos); err != nil {
@@ -128,8 +128,13 @@ func (l *Log) hideFiltered(d *Data, filter BatchFilter) error {
 	if err != nil || size > r.Len {
 		size = 0
 	}
-	content := make([]byte, min(r.Len, max(size, filteredReadMax)))
-	if err := logfile.ReadFull(r.File, content, r.Pos); err != nil {
+	size = min(r.Len, max(size, filteredReadMax))
+	needed := 2 * size // the batches, and their filtered copy
+	if err := o.reserve(needed); err != nil {
+		return err
+	}
+	content, err := contentOf(r, size)
+	if err != nil {
 		return err
 	}
 	d.Size, d.UpperBound = 0, d.First
@@ -142,6 +147,12 @@ func (l *Log) hideFiltered(d *Data, filter BatchFilter) error {
 			break
 		}
 		d.Size, d.UpperBound = d.Size+int64(len(e)), e.LastOffset()+1
+		if e.Codec() != record.None {
+			needed = 2*size + record.ScannerBytes
+		}
+	}
+	if err := o.reserve(needed); err != nil {
+		return err
 	}
 	d.Regions[0].Len = d.Size
 	if filtered, changed := filter.Apply(l.partition.Partition, content[:d.Size]); changed {

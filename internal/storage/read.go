@@ -54,8 +54,17 @@ type ReadOptions struct {
 	TrustWritten bool
 	// Queued makes a read that is not at the end of the log take turns with the others of its disk. See vfs.View.Queued.
 	Queued bool
+	// Reserve, if not nil, is told how much memory a remote or filtered read is about to take. It may wait, and its error ends the read.
+	Reserve func(bytes int64) error
 
 	unverified bool // the caller verifies what it uses
+}
+
+func (o *ReadOptions) reserve(bytes int64) error {
+	if o.Reserve == nil {
+		return nil
+	}
+	return o.Reserve(bytes)
 }
 
 // listRetries bounds how often a read restarts because its segment was deleted or replaced.
@@ -75,7 +84,7 @@ func (l *Log) Read(offset Offset, o ReadOptions) (d Data, err error) {
 		pending = true
 	}
 	if err == nil && d.Size > 0 && (pending || (filter != nil && d.Remote())) {
-		if err = l.hideFiltered(&d, filter); err != nil {
+		if err = l.hideFiltered(&d, filter, o); err != nil {
 			d.Release()
 		}
 	}

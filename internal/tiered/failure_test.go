@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/base/ratelimit"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
@@ -121,13 +122,13 @@ func TestCorruptLengthIsNotBuffered(t *testing.T) {
 	u, err := remotelog.Of(b.log).NextUpload(b.highWatermark)
 	must(t, err)
 	defer u.Release()
-	content := make([]byte, 3<<20)
+	content := make([]byte, 3*logfile.PooledMax)
 	binary.BigEndian.PutUint32(content[8:], 1<<30)
 	content[16] = 2
 	source := &farthest{ReaderAt: strings.NewReader(string(content))}
 	u.Bytes = int64(len(content))
 	u.Content = io.NewSectionReader(source, 0, u.Bytes)
-	if _, _, err := buildManifest(b.ctx, u); !errors.As(err, new(*storage.CorruptError)) || source.end > 1<<20 {
+	if _, _, err := buildManifest(b.ctx, u); !errors.As(err, new(*storage.CorruptError)) || source.end > logfile.PooledMax {
 		t.Errorf("%v after reading %d bytes", err, source.end)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
@@ -107,11 +108,16 @@ func (r reader) ReadAt(deadline time.Time, s *remotelog.Segment, p []byte, pos i
 	key := spanKey{s.ID, pos, len(p)}
 	cost := max(int64(len(p)), spanCacheBytes/spansMax)
 	load := func([]byte) ([]byte, error) {
+		memory.MakeRoom(key.bytes)
 		span := make([]byte, key.bytes)
 		return span, r.copyBlocks(time.Now().Add(time.Hour), s, span, pos)
 	}
 	if r.spans.has(key) {
-		return r.spans.use(deadline, key, cost, load, func(span []byte) { copy(p, span) })
+		err := r.spans.use(deadline, key, cost, load, func(span []byte) { copy(p, span) })
+		if err == nil && key.bytes > spanCacheBytes { // the cache counts only a part of it
+			r.spans.drop(func(other spanKey, _ time.Time) bool { return other == key })
+		}
+		return err
 	}
 	// Unpin only the blocks of this consumer's previous read. Earlier blocks of the segment may be pinned by another consumer.
 	r.blocks.unpin(func(key blockKey) bool {

@@ -3,6 +3,8 @@ package tiered
 import (
 	"context"
 	"slices"
+
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // A segmentStream reads a remote segment sequentially, without the caches. It buffers the blocks of its last read.
@@ -18,7 +20,19 @@ type segmentStream struct {
 
 func (r *segmentStream) bufferEnd() int64 { return r.bufferPos + int64(len(r.buffer)) }
 
-func (r *segmentStream) ReadAt(p []byte, pos int64) (int, error) {
+// ReadAt reads in steps, so that the buffer never holds a second copy of a huge batch.
+func (r *segmentStream) ReadAt(p []byte, pos int64) (read int, _ error) {
+	for step := range slices.Chunk(p, remotelog.ReadMax) {
+		n, err := r.readStep(step, pos+int64(read))
+		read += n
+		if err != nil {
+			return read, err
+		}
+	}
+	return read, nil
+}
+
+func (r *segmentStream) readStep(p []byte, pos int64) (int, error) {
 	firstBlockPos := pos - pos%blockBytes
 	if firstBlockPos < r.bufferPos || firstBlockPos > r.bufferEnd() {
 		r.bufferPos = firstBlockPos

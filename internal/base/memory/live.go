@@ -2,7 +2,6 @@ package memory
 
 import (
 	"runtime"
-	"runtime/debug"
 	"runtime/metrics"
 	"time"
 
@@ -26,18 +25,4 @@ func Exhausted() bool {
 		remeasure.Do(func() { go runtime.GC() })
 	}
 	return exhausted
-}
-
-// MakeRoom collects garbage if allocating a huge buffer could otherwise exceed the limit. Go starts a collection only after such an
-// allocation, and the kernel would not wait for its end.
-func MakeRoom(bytes int) {
-	limit := current().hardLimit
-	if int64(bytes) < limit/16 {
-		return
-	}
-	sample := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
-	metrics.Read(sample)
-	if held := int64(sample[0].Value.Uint64() - sample[1].Value.Uint64()); held+int64(bytes) > limit/4*3 {
-		debug.FreeOSMemory()
-	}
 }

@@ -22,10 +22,13 @@ func (*bytesFile) Sync() error                        { return nil }
 func (*bytesFile) Close() error                       { return nil }
 func (*bytesFile) ModTime() (time.Time, error)        { return time.Time{}, nil }
 
-// HeapBytes returns the length of a region that refers to memory, and 0 for one of a file.
-func (r Region) HeapBytes() int64 {
-	if _, inMemory := r.File.(*bytesFile); inMemory {
-		return r.Len
+// InMemory returns the bytes of a region that refers to memory, and nil for one of a file.
+func (r Region) InMemory() []byte {
+	if f, inMemory := r.File.(*bytesFile); inMemory {
+		return f.content[r.Pos:][:r.Len]
 	}
-	return 0
+	return nil
 }
+
+// HeapBytes returns the length of a region that refers to memory, and 0 for one of a file.
+func (r Region) HeapBytes() int64 { return int64(len(r.InMemory())) }

@@ -156,3 +156,15 @@ func FuzzFilter(f *testing.F) {
 		}
 	})
 }
+
+func TestAStreamedKeyIsErasedByAllOfItsBytes(t *testing.T) {
+	long := strings.Repeat("k", 5<<20)
+	b := batch(t, Position{}, long+"a", "short", long+"b")
+	if n := NewSet(request("1", Position{1, 0}, long+"b")).Filter(0).Count(b); n != 1 {
+		t.Errorf("%d records have the key", n)
+	}
+	got, _ := NewSet(request("1", Position{1, 0}, long+"a", long+"b")).Filter(0).Batches(b)
+	if left := describe(t, got); left != "0-2 1:short@7" {
+		t.Errorf("left: %s", left)
+	}
+}

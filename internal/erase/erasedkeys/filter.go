@@ -2,8 +2,10 @@ package erasedkeys
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"slices"
 
@@ -29,23 +31,45 @@ type Filter struct {
 	partition int32
 	scanner   record.Scanner
 	reader    record.Reader
+	longKey   []hash.Hash // of the scanner's last long key, with each salt
 }
 
 // Filter returns a Filter for a partition.
-func (s *Set) Filter(partition int32) *Filter { return &Filter{set: s, partition: partition} }
+func (s *Set) Filter(partition int32) *Filter {
+	f := &Filter{set: s, partition: partition}
+	f.scanner.LongKey = f.hashLongKey
+	return f
+}
+
+// hashLongKey is DigestOf for a key that is streamed.
+func (f *Filter) hashLongKey() io.Writer {
+	f.longKey = nil
+	var all []io.Writer
+	for _, salt := range f.set.index().salts {
+		h := sha256.New()
+		h.Write([]byte(salt))
+		f.longKey = append(f.longKey, h)
+		all = append(all, h)
+	}
+	return io.MultiWriter(all...)
+}
 
 func positionOf(e record.Entry) Position { return Position{e.LeaderEpoch(), e.BaseOffset()} }
 
 // pastEnd reports whether a batch lies beyond the end positions of all requests. Then so do all later batches.
 func (f *Filter) pastEnd(e record.Entry) bool { return !f.set.Covers(f.partition, positionOf(e)) }
 
-// erases reports whether a request erases a key from the batch at a position, and if so returns the key's digest.
+// erases reports whether a request erases the current key from the batch at a position, and if so returns the key's digest.
 func (f *Filter) erases(x *index, at Position, key []byte) (d Digest, _ bool) {
 	if key == nil {
 		return d, false
 	}
-	for _, salt := range x.salts {
-		d = DigestOf(salt, key)
+	for i, salt := range x.salts {
+		if f.scanner.KeyIsCut() {
+			d = Digest(f.longKey[i].Sum(nil)[:DigestSize])
+		} else {
+			d = DigestOf(salt, key)
+		}
 		for _, r := range x.keys[d] {
 			if r.covers(f.partition, at) {
 				return d, true
@@ -178,6 +202,9 @@ func (f *Filter) Batches(batches []byte) (_ []byte, changed bool) {
 		}
 		if e.Check() == nil {
 			if rebuilt, _ := f.removeErased(e); rebuilt != nil {
+				if len(e) == len(batches) { // a huge batch comes alone, and is not copied again
+					return rebuilt, true
+				}
 				out = append(out, batches[copied:pos]...)
 				out = append(out, rebuilt...)
 				copied = pos + len(e)
@@ -226,6 +253,26 @@ func (f *Filter) CountFile(file io.ReaderAt, size int64) (n int64, _ error) {
 		return !f.pastEnd(e), nil
 	})
 	return n, err
+}
+
+// CountBatches is CountFile for batches in memory, which it does not copy. Found gets the result.
+func (f *Filter) CountBatches(batches []byte) error {
+	for pos := 0; pos < len(batches); {
+		e, err := record.FirstEntry(batches[pos:])
+		if err == nil {
+			err = e.Check()
+		}
+		if err != nil {
+			return &batchfile.CorruptError{Pos: int64(pos), Err: err}
+		}
+		f.Count(e)
+		f.Next = e.LastOffset() + 1
+		pos += len(e)
+	}
+	if f.Pace == nil {
+		return nil
+	}
+	return f.Pace(len(batches))
 }
 
 // CopyFile passes each batch of a segment to write, without its erased records. It returns the number of records that it removed.

@@ -36,6 +36,9 @@ func Walk(f io.ReaderAt, size int64, each func(pos int64, e record.Entry) error)
 			rest = rest[len(e):]
 		}
 		if valid > before {
+			if len(*buf) > logfile.PooledMax { // other readers of huge batches may wait for its memory
+				buf = logfile.GetBuffer(logfile.RecoveryChunk)
+			}
 			continue
 		}
 		// The chunk held no whole batch: the next one is larger, or ends beyond the file.

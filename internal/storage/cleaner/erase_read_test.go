@@ -1,10 +1,12 @@
 package cleaner
 
 import (
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -96,4 +98,25 @@ func offsetsIn(t *testing.T, d storage.Data, from Offset) (offsets []Offset, emp
 		}
 	}
 	return offsets, empty
+}
+
+func TestAFilteredReadReservesItsWholeBatch(t *testing.T) {
+	cfg := storagetest.Config()
+	cfg.SegmentBytes, cfg.MaxMessageBytes = 6<<20, 6<<20
+	l, b := storagetest.Open(t, storagetest.NewMem(t), cfg), record.NewBuilder()
+	defer l.Abandon()
+	b.Add(record.Record{Key: []byte("x"), Timestamp: 1, Value: make([]byte, 5<<20)})
+	batch, err := b.Batch(nil)
+	storagetest.Must(t, err, storagetest.ErrOf(l.Append(batch, storage.AppendOptions{})))
+	cfg.Filter = erasedkeys.NewSet(storagetest.EraseRequest(l, "x")).BatchFilter()
+	l.SetConfig(cfg)
+
+	var reserved int64
+	_, err = l.Read(0, storage.ReadOptions{MaxBytes: 1, Limit: 1, MinOneBatch: true, Reserve: func(bytes int64) error {
+		reserved = bytes
+		return memory.ErrBusy
+	}})
+	if !errors.Is(err, memory.ErrBusy) || reserved < int64(len(batch)) {
+		t.Errorf("%d bytes were reserved: %v", reserved, err)
+	}
 }

@@ -3,11 +3,14 @@ package cleaner
 import (
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -95,5 +98,26 @@ func TestCleanLargeBatches(t *testing.T) {
 				t.Errorf("%d keys are left, want %d", len(got), len(latest))
 			}
 		})
+	}
+}
+
+func TestAStreamedKeyHasTheHashOfAWholeOne(t *testing.T) {
+	m, w, b := &offsetMap{key: sipKey{1, 2}}, newWorker(), record.NewBuilder()
+	b.Codec = record.LZ4
+	long := strings.Repeat("k", 5<<20)
+	var got, want []hashedKey
+	for i, key := range []string{long + "a", "short", long + "b", ""} {
+		b.Add(record.Record{Key: []byte(key)})
+		want = append(want, m.hashed([]byte(key), Offset(i), true))
+	}
+	must.Succeed(t, w.eachKey(m, record.Entry(must.Get(b.Batch(nil))), decompressedBatchMax, func(key []byte, k hashedKey) bool {
+		if len(key) >= len(long) {
+			t.Error("a long key was held whole")
+		}
+		got = append(got, k)
+		return true
+	}))
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

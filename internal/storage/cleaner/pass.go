@@ -195,7 +195,7 @@ func (p *copyPass) data(w *worker, u *chunk, e *chunkEntry, decompressMax int) (
 		}
 	} else {
 		defer w.scanner.Close()
-		if err := w.scanner.Reset(b, decompressMax); err != nil {
+		if err := w.scanKeys(&p.m, b, decompressMax); err != nil {
 			return err
 		}
 		if ch, err = p.lookUp(w, b); err != nil {
@@ -254,7 +254,7 @@ func (p *copyPass) lookUp(w *worker, b record.Batch) (ch batchFilter, err error)
 	}
 	keys := w.keys[:0]
 	for w.scanner.Next() {
-		if keys = append(keys, p.m.hashed(w.scanner.Key(), w.scanner.Offset(), w.scanner.Tombstone())); len(keys) == prefetchKeys {
+		if keys = append(keys, w.scannedKey(&p.m)); len(keys) == prefetchKeys {
 			decide(keys)
 			keys = keys[:0]
 		}

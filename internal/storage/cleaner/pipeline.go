@@ -108,6 +108,15 @@ func (u *chunk) entry(e *chunkEntry) record.Entry {
 	return record.Entry(u.buf[e.at : e.at+e.size : e.at+e.size])
 }
 
+// resize gives buf a length, and does not keep its content.
+func (u *chunk) resize(bytes int) {
+	if bytes > reusedBufferMax {
+		u.buf = memory.ForBatch(bytes)
+	} else {
+		u.buf = slices.Grow(u.buf[:0], bytes)[:bytes]
+	}
+}
+
 // reset empties a chunk, and drops buffers that have grown beyond reusedBufferMax.
 func (u *chunk) reset() {
 	if cap(u.buf) > reusedBufferMax {
@@ -123,6 +132,7 @@ func (u *chunk) reset() {
 // A worker holds the buffers of one goroutine.
 type worker struct {
 	scanner    record.Scanner
+	longKey    longKeyHash
 	reader     record.Reader // for markers, and messages of formats 0 and 1
 	builder    *record.Builder
 	records    []record.Record // the retained ones; they point into the chunk
@@ -132,7 +142,11 @@ type worker struct {
 	prefetched Offset   // receives the result of prefetch
 }
 
-func newWorker() *worker { return &worker{builder: record.NewBuilder()} }
+func newWorker() *worker {
+	w := &worker{builder: record.NewBuilder()}
+	w.scanner.LongKey = w.longKey.begin
+	return w
+}
 
 // passBuffers are the buffers of a cleaner thread, which each pass reuses.
 type passBuffers struct {
@@ -426,7 +440,7 @@ func (r *chunkReader) next(u *chunk) bool {
 func (r *chunkReader) fill(u *chunk, size int64) error {
 	want := min(size-r.pos, chunkBytes)
 	for r.pos < size {
-		u.buf = slices.Grow(u.buf[:0], int(want))[:want]
+		u.resize(int(want))
 		if err := readClosed(r.f, r.s, u.buf, r.pos); err != nil {
 			return err
 		}
@@ -450,7 +464,6 @@ func (r *chunkReader) fill(u *chunk, size int64) error {
 			return r.corrupt(fmt.Errorf("an entry of %d bytes where %d are left", need, size-r.pos))
 		}
 		want = need
-		memory.MakeRoom(int(want))
 	}
 	return nil
 }
@@ -564,8 +577,8 @@ func (r *chunkReader) readHeaders(u *chunk, size int64) (at int, err error) {
 	if _, err := r.s.Acquire(); err != nil {
 		return at, r.gone(err)
 	}
-	memory.MakeRoom(at)
-	u.f, u.buf = r.f, slices.Grow(u.buf[:0], at)[:at]
+	u.f = r.f
+	u.resize(at)
 	return at, nil
 }
 

@@ -75,11 +75,11 @@ func (c *cleanRound) preview(l *storage.Log, first, limit, from, end Offset, cou
 			return nil, err
 		}
 		read += len(e)
-		err = c.buffers.workers[0].eachKey(e, decompressedBatchMax, func(key []byte, o Offset, tombstone bool) bool {
+		err = c.buffers.workers[0].eachKey(&c.m, e, decompressedBatchMax, func(key []byte, k hashedKey) bool {
 			if len(v.Records) == count || read > previewReadBytes {
-				v.Next = o
-			} else if o >= from {
-				r := pass.previewRecord(e, batch.skip, c.m.hashed(key, o, tombstone))
+				v.Next = k.offset
+			} else if k.offset >= from {
+				r := pass.previewRecord(e, batch.skip, k)
 				r.Key = bytes.Clone(key[:min(len(key), previewKeyBytes)])
 				v.Records = append(v.Records, r)
 			}

@@ -177,8 +177,8 @@ func (c *cleanRound) fillMap(first, limit Offset) error {
 				return
 			}
 			e.keysAt = len(u.keys)
-			e.err = w.eachKey(u.entry(e), decompressMax, func(key []byte, o Offset, tombstone bool) bool {
-				u.keys = append(u.keys, c.m.hashed(key, o, tombstone))
+			e.err = w.eachKey(&c.m, u.entry(e), decompressMax, func(_ []byte, k hashedKey) bool {
+				u.keys = append(u.keys, k)
 				return true
 			})
 			if e.keys = len(u.keys) - e.keysAt; isTooLarge(e.err) {
@@ -251,8 +251,8 @@ func (c *cleanRound) addKeys(w *worker, keys []hashedKey, first Offset) (full bo
 // addLargeEntry is addKeys for an entry that was deferred to the commit step.
 func (c *cleanRound) addLargeEntry(w *worker, e record.Entry, first Offset) (full bool, err error) {
 	group := w.keys[:0]
-	err = w.eachKey(e, decompressedBatchMax, func(key []byte, o Offset, tombstone bool) bool {
-		if group = append(group, c.m.hashed(key, o, tombstone)); len(group) == prefetchKeys {
+	err = w.eachKey(&c.m, e, decompressedBatchMax, func(_ []byte, k hashedKey) bool {
+		if group = append(group, k); len(group) == prefetchKeys {
 			full = c.addKeys(w, group, first)
 			group = group[:0]
 		}
@@ -261,20 +261,20 @@ func (c *cleanRound) addLargeEntry(w *worker, e record.Entry, first Offset) (ful
 	return full || c.addKeys(w, group, first), err
 }
 
-// eachKey calls do with the key of each record until it returns false. A key is valid only during the call. A record
+// eachKey calls do with the key of each record until it returns false. A key may be cut, and is valid only during the call. A record
 // whose offset lies outside its batch could be mistaken for another. It is skipped, so it supersedes nothing and is
 // retained (record.ErrStrayOffset).
-func (w *worker) eachKey(e record.Entry, decompressMax int, do func(key []byte, o Offset, tombstone bool) bool) error {
+func (w *worker) eachKey(m *offsetMap, e record.Entry, decompressMax int, do func(key []byte, k hashedKey) bool) error {
 	if e.Magic() == 2 {
 		defer w.scanner.Close()
-		if err := w.scanner.Reset(e.Batch(), decompressMax); err != nil {
+		if err := w.scanKeys(m, e.Batch(), decompressMax); err != nil {
 			return err
 		}
 		for w.scanner.Next() {
 			if o := w.scanner.Offset(); o < e.BaseOffset() || o > e.LastOffset() {
 				continue
 			}
-			if !do(w.scanner.Key(), w.scanner.Offset(), w.scanner.Tombstone()) {
+			if !do(w.scanner.Key(), w.scannedKey(m)) {
 				return nil
 			}
 		}
@@ -285,7 +285,7 @@ func (w *worker) eachKey(e record.Entry, decompressMax int, do func(key []byte, 
 	}
 	for w.reader.Next() {
 		r := w.reader.Record()
-		if !do(r.Key, r.Offset, r.Value == nil) {
+		if !do(r.Key, m.hashed(r.Key, r.Offset, r.Value == nil)) {
 			return nil
 		}
 	}

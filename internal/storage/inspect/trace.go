@@ -7,6 +7,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/batchfile"
@@ -75,7 +76,7 @@ func firstLocalEntry(l *storage.Log, offset, limit Offset) (record.Entry, error)
 		return nil, err
 	}
 	defer d.Release()
-	batch := make([]byte, d.Regions[0].Len)
+	batch := memory.ForBatch(int(d.Regions[0].Len))
 	if _, err := d.Regions[0].File.ReadAt(batch, d.Regions[0].Pos); err != nil {
 		return nil, err
 	}

@@ -33,8 +33,7 @@ func GetBuffer(n int) *[]byte {
 	if n > ScanChunk {
 		size = max(n, RecoveryChunk)
 	}
-	memory.MakeRoom(size)
-	b := make([]byte, size)
+	b := memory.ForBatch(size)
 	return &b
 }
 

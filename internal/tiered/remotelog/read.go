@@ -122,6 +122,13 @@ func (f segmentFile) load(
 	}
 	// The consumer makes no progress without this batch. So it is read in a single call, which succeeds when it is retried.
 	span := max(to-from, min(indexInterval+size, ReadMax, f.Bytes-from))
+	if span > ReadMax && o.Reserve != nil {
+		left := time.Until(f.deadline)
+		if err := o.Reserve(span); err != nil {
+			return first, nil, nil, err
+		}
+		f.deadline = time.Now().Add(left)
+	}
 	if content, buf, err = batchfile.ReadEntry(f, batchfile.Location{Pos: from, Size: span}); err != nil {
 		return first, nil, nil, err
 	}

@@ -1,17 +1,16 @@
 package remotelog
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"io"
-	"math"
 	"time"
 
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -109,37 +108,26 @@ func newUpload(log *storage.Log, locked storage.Locked, s *storage.Segment) (_ *
 // Scan validates and indexes every batch, and passes it to each. It fails for a corrupt segment, which must stay local
 // so that it can be repaired from another replica.
 func (u *Upload) Scan(ctx context.Context, each func(batch []byte)) error {
-	in := bufio.NewScanner(io.NewSectionReader(u.Content, 0, u.Bytes))
-	in.Buffer(make([]byte, min(u.Bytes, 1<<20)), math.MaxInt32)
 	next := IndexEntry{Offset: u.Base, Time: -1}
 	var indexed int64 // the position of the last index entry
-	var fault error
-	in.Split(func(data []byte, _ bool) (int, []byte, error) {
-		e, err := record.FirstEntry(data)
-		// A corrupt length must not make the scanner buffer the rest of the segment.
-		if size, _ := record.EntrySize(data); errors.Is(err, io.ErrUnexpectedEOF) && size <= u.Bytes-next.Position {
-			return 0, nil, nil
+	_, fault, err := batchfile.Walk(u.Content, u.Bytes, func(_ int64, e record.Entry) error {
+		if err := cmp.Or(ctx.Err(), e.Check()); err != nil {
+			return err
 		}
-		fault = err
-		if fault == nil {
-			fault = e.Check()
+		if e.BaseOffset() < next.Offset || e.LastOffset() >= u.End {
+			return errors.New("the batch's offsets are out of order")
 		}
-		if fault == nil && (e.BaseOffset() < next.Offset || e.LastOffset() >= u.End) {
-			fault = errors.New("the batch's offsets are out of order")
-		}
-		return len(e), e, cmp.Or(fault, ctx.Err())
-	})
-	for in.Scan() {
 		if next.Position-indexed >= indexInterval {
 			u.Index.Entries = append(u.Index.Entries, next)
 			indexed = next.Position
 		}
-		e := record.Entry(in.Bytes())
 		each(e)
 		next = IndexEntry{next.Position + int64(len(e)), e.LastOffset() + 1, max(next.Time, e.MaxTimestamp())}
-	}
-	if fault == nil && (in.Err() != nil || next.Position == u.Bytes) {
-		return in.Err()
+		return nil
+	})
+	corrupt := fault != nil || errors.Is(err, io.ErrUnexpectedEOF)
+	if !corrupt || ctx.Err() != nil {
+		return cmp.Or(ctx.Err(), err)
 	}
 	u.log.RequestScrub()
 	return &storage.CorruptError{
