@@ -34,6 +34,7 @@ quick: ## gofmt, vet, the layers, and the short tests of the changed packages an
 	@$(test_env) .ci/quick $(test_flags)
 
 test: ## the Go tests; with QUIRE_TEST_LONG=ci, as CI runs them, they include test-seeds
+	@.ci/install-mkfs
 	@status=0; \
 	$(go_test) $(longest) ./... || status=1; \
 	cd clients && $(go_test) ./... && exit $$status
