@@ -116,24 +116,29 @@ func (f segmentFile) load(
 		first, err = f.seek(f, from, to, offset, math.MinInt64)
 		if err == nil && first.Size > 0 && first.Size <= o.MaxBytes {
 			size = min(max(size, first.Size), f.Bytes-first.Pos)
-			content, buf, err = batchfile.ReadEntry(f, batchfile.Location{Pos: first.Pos, Size: size})
+			content, buf, err = f.readSpan(first.Pos, size, o)
 		}
 		return first, content, buf, err
 	}
 	// The consumer makes no progress without this batch. So it is read in a single call, which succeeds when it is retried.
 	span := max(to-from, min(indexInterval+size, ReadMax, f.Bytes-from))
-	if span > ReadMax && o.Reserve != nil {
-		left := time.Until(f.deadline)
-		if err := o.Reserve(span); err != nil {
-			return first, nil, nil, err
-		}
-		f.deadline = time.Now().Add(left)
-	}
-	if content, buf, err = batchfile.ReadEntry(f, batchfile.Location{Pos: from, Size: span}); err != nil {
+	if content, buf, err = f.readSpan(from, span, o); err != nil {
 		return first, nil, nil, err
 	}
 	first, err = f.seek(bytes.NewReader(content), 0, to-from, offset, math.MinInt64)
 	return first, content[first.Pos:min(span, first.Pos+max(size, first.Size))], buf, err
+}
+
+// readSpan reserves the memory of an unusually long read first. That wait does not count towards the deadline.
+func (f segmentFile) readSpan(pos, size int64, o storage.ReadOptions) (content []byte, buf *[]byte, err error) {
+	if size > ReadMax && o.Reserve != nil {
+		left := time.Until(f.deadline)
+		if err := o.Reserve(size); err != nil {
+			return nil, nil, err
+		}
+		f.deadline = time.Now().Add(left)
+	}
+	return batchfile.ReadEntry(f, batchfile.Location{Pos: pos, Size: size})
 }
 
 // Read implements storage.RemoteTier.
