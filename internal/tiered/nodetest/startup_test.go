@@ -80,6 +80,8 @@ func TestRecordsThatOnlyAPluginCanReadAreRefused(t *testing.T) {
 func TestMetadataTopicThatStartsAboveZero(t *testing.T) { tierWithoutFirstMetadataSegment(t, true) }
 
 func TestTieringGoesOnAfterALossInTheMetadataTopic(t *testing.T) {
+	// The lost segment may have the token of the store's owner, and the loss reaches the metadata a moment after the repair.
+	guardtest.Expect(t, guard.ForeignStore)
 	tierWithoutFirstMetadataSegment(t, false)
 }
 
