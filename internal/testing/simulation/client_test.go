@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
 // These functions use partition 0 of a topic. They send single requests, so that each retry is the test's choice.
@@ -178,6 +179,8 @@ type producer struct {
 	transaction *string
 	acks        int16
 	partition   int32
+	// misleading gives every fourth record a header with zeros, and with bytes that look like batches.
+	misleading bool
 }
 
 var (
@@ -200,6 +203,9 @@ func (c *cluster) produce(broker int32, topic string, p producer, text string) (
 	r := record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(text)}
 	if key, value, ok := strings.Cut(text, "="); ok {
 		r.Key, r.Value = []byte(key), append([]byte(nil), value...)
+	}
+	if p.misleading && p.sequence%4 == 0 {
+		r.Headers = []record.Header{{Key: "payload", Value: seeds.NthPayload(int(p.sequence), 2000)}}
 	}
 	b := record.NewBuilder()
 	if b.ProducerID, b.ProducerEpoch, b.BaseSequence = p.id, p.epoch, p.sequence; p.transaction != nil {

@@ -97,7 +97,7 @@ func (w *workload) write(topic string, acks int16) func() {
 	p, err := w.initProducer(w.leader(topic), nil)
 	for ; err != nil && w.pause(100); p, err = w.initProducer(w.leader(topic), nil) {
 	}
-	p.acks = acks
+	p.acks, p.misleading = acks, true
 	for leader := w.leader(topic); w.pause(100); {
 		if offset, err := w.produceChecked(leader, topic, p, fmt.Sprint(p.sequence)); err != nil {
 			leader = w.leader(topic)
