@@ -4,7 +4,7 @@
 // metadata (private.Mirror), the end of each log, and the records of metadata.MirrorTopic. docs/decisions/0087 has the reasons.
 //
 //	I1  a copy gets the batches below the source's high watermark, at their offsets and in their order. Nothing truncates it.
-//	    Its brokers add only abort markers and empty batches: at offsets that the source has deleted, and when it is opened
+//	    It also gets abort markers and empty batches, at offsets that the source has deleted and when it is opened, and a skip of schema ids
 //	I2  whenever the source's log could have been replaced, the copy's last batch is compared with it before the copy changes again
 //	I3  before batches that follow a gap are written, the partition is marked as unchecked, and so it is after a loss in the target.
 //	    Only a comparison of all its records removes the mark, and a promotion waits for that
@@ -14,6 +14,12 @@
 //	I7  a promotion opens a topic only after it has reached the source's end of one idle moment. It reports what the source got
 //	    later, and warns of records that have expired only in the copy
 //	I8  safety does not depend on the lease: appends, changes of state and consumers' offsets are conditional at the brokers
+//	I9  a chosen topic of the source has a copy, is reserved for one, or is handed over. No check of all topics passes without the copy
+//	I10 what is handed over is not copied again. From then on, no ACL or user is added a second time, and a group that reads such a
+//	    topic keeps what others change in the target
+//	I11 a check reads each partition at the leader with the highest epoch that any broker of the source names
+//	I12 a reversal turns a topic into a copy only if its logs are prefixes of their successors. It deletes any other only after it has
+//	    exported each committed record that the successor has never had
 //
 // A copier has one goroutine that fetches from each source broker, one that writes to each target broker, and a few periodic ones.
 // All end with its context. Batches wait between them in memory, which queuedBytesMax and heldBytesMax bound.
