@@ -110,6 +110,7 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.Bac
 func (h *Backup) describe(img *metadata.Image, resp *private.BackupResponse) {
 	resp.RequestBytesMax = h.RequestBytesMax
 	resp.Brokers = max(len(slices.Collect(img.Brokers())), 1)
+	resp.Names = img.MirrorNames()
 	erased := map[kmeta.UUID]int64{}
 	for _, r := range h.Erasures(img).Requests {
 		erased[r.TopicID] = max(erased[r.TopicID], r.Time)

@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/tiered"
 	"github.com/quire-log/quire/internal/wire"
@@ -191,6 +192,9 @@ func (h *Metadata) createMissing(ctx context.Context, names []string, askAgain i
 		default:
 			codes[t.Topic] = t.ErrorCode
 		}
+		if h.Image().MirrorName(t.Topic).State.IsCopy() { // a mirror will create it
+			codes[t.Topic] = askAgain
+		}
 	}
 	return codes
 }
@@ -212,6 +216,11 @@ func (v *view) topic(req *wire.Request, t *metadata.Topic, r *kmsg.MetadataReque
 	rt.Topic = &t.Name
 	rt.TopicID = t.ID
 	rt.IsInternal = listedAsInternal(t.Name)
+	r.UnknownTags.Each(func(tag uint32, _ []byte) {
+		if tag == private.MirrorStateTag {
+			rt.UnknownTags.Set(tag, []byte(v.img.Mirror(t).State))
+		}
+	})
 	if r.IncludeTopicAuthorizedOperations {
 		rt.AuthorizedOperations = req.Session().Operations(acl.Topic, t.Name)
 	}

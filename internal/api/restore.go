@@ -27,6 +27,7 @@ const (
 type restoreWrite struct {
 	replica.RestoreWrite
 	seal      bool
+	newStart  replica.Offset // 0 if no records are deleted
 	partition *replica.Partition
 	erased    *erasedkeys.Set
 	gapsEnd   replica.Offset // 0 if no gaps need to be permitted
@@ -58,7 +59,7 @@ func (h *Backup) restore(
 	for i, w := range writes {
 		results[i] = backupResult(w.err)
 		results[i].End = int64(w.written.End)
-		results[i].Start = int64(max(w.written.Start, w.Start))
+		results[i].Start = int64(max(w.written.Start, w.newStart))
 	}
 	return results
 }
@@ -68,8 +69,8 @@ func (h *Backup) admitWrites(req *wire.Request, img *metadata.Image, asked []pri
 	writes := make([]*restoreWrite, len(asked))
 	erased := map[[16]byte]*erasedkeys.Set{}
 	for i, a := range asked {
-		w := &restoreWrite{seal: a.Seal}
-		w.After, w.Start, w.Batches = replica.Offset(a.After), replica.Offset(a.Start), batches[i]
+		w := &restoreWrite{seal: a.Seal, newStart: replica.Offset(a.Start)}
+		w.After, w.Start, w.Batches = replica.Offset(a.After), replica.Offset(max(a.Start, a.Reach)), batches[i]
 		writes[i] = w
 		if w.partition, w.Mirror, w.err = h.closedPartition(img, a); w.err != nil {
 			continue
@@ -104,9 +105,9 @@ func (h *Backup) closedPartition(img *metadata.Image, w private.RestoreWrite) (*
 	}
 	origin, closed := img.Restoring(t)
 	mirror := private.MirrorState(w.Origin)
-	onlyAsks := w.Size == 0 && w.Start == 0 && !w.Seal
+	onlyAsks := w.Size == 0 && w.Start == 0 && w.Reach == 0 && !w.Seal
 	switch {
-	case w.Start < 0 || w.Start > 1<<62 || (mirror == private.Moved && !onlyAsks):
+	case w.Start < 0 || max(w.Start, w.Reach) > 1<<62 || (mirror == private.Moved && !onlyAsks):
 		return nil, "", kerr.InvalidRequest
 	case closed && origin == w.Origin:
 		return p, "", nil
@@ -164,19 +165,19 @@ func (w *restoreWrite) awaitCommit(ctx context.Context) error {
 		return nil
 	}
 	err := w.partition.AwaitCommit(ctx, w.written.Epoch, w.written.End)
-	if err == nil && w.Start > 0 {
-		_, err = w.partition.RaiseLogStart(w.Start)
+	if err == nil && w.newStart > 0 {
+		_, err = w.partition.RaiseLogStart(w.newStart)
 	}
 	return err
 }
 
 func (w *restoreWrite) awaitStart(ctx context.Context) (err error) {
 	switch {
-	case w.Start == 0:
+	case w.newStart == 0:
 	case w.seal:
-		err = w.partition.AwaitLogStart(ctx, w.Start)
+		err = w.partition.AwaitLogStart(ctx, w.newStart)
 	default: // a mirror repeats it for a new leader, so it need not wait for the followers
-		_, err = w.partition.DeleteRecords(ctx, w.Start)
+		_, err = w.partition.DeleteRecords(ctx, w.newStart)
 	}
 	return err
 }

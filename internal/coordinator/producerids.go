@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/metadata"
 )
 
 // producerIDs hands out producer ids from a block that the controller has allocated to this node. No id is handed out twice,
@@ -22,7 +24,7 @@ type producerIDs struct {
 // producerIDTimeout bounds how long InitProducerId waits for an active controller.
 const producerIDTimeout = 5 * time.Second
 
-func (p *producerIDs) take(ctx context.Context) (int64, error) {
+func (p *producerIDs) take(ctx context.Context, img *metadata.Image) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, producerIDTimeout)
 	defer cancel()
 	select {
@@ -31,7 +33,8 @@ func (p *producerIDs) take(ctx context.Context) (int64, error) {
 	case <-ctx.Done():
 		return -1, ctx.Err()
 	}
-	if p.next == p.end {
+	fromBeforeMirror := p.next < metadata.OwnProducerIDs && img.NextProducerID() >= metadata.OwnProducerIDs
+	if p.next == p.end || fromBeforeMirror {
 		first, n, err := p.allocate(ctx)
 		if err != nil {
 			return -1, err
@@ -53,7 +56,7 @@ func (t *Transactions) NewProducerID(ctx context.Context) (id int64, code int16)
 
 // nextProducerID is NewProducerID for a transaction that ends at its last epoch, which adds no producer.
 func (t *Transactions) nextProducerID(ctx context.Context) (id int64, code int16) {
-	id, err := t.ids.take(ctx)
+	id, err := t.ids.take(ctx, t.options.Image())
 	if err != nil {
 		t.options.Log.Error("failed to allocate a block of producer ids", "error", err)
 		return -1, kerr.CoordinatorLoadInProgress.Code

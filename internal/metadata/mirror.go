@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"encoding/json"
+	"strings"
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/private"
@@ -12,6 +13,9 @@ const (
 	MirrorConfig = "quire.mirror"
 	// MirrorTopic holds the progress of the mirror into this cluster. Only package mirror reads it.
 	MirrorTopic = "__quire_mirror"
+	// OwnProducerIDs is an id that no cluster reaches by counting. The target of a mirror counts on from a random id between it and
+	// twice as much, so that a producer which comes over from another cluster shares its id with none of the target.
+	OwnProducerIDs = 1 << 46
 )
 
 // MirrorKey names the config that holds a topic's private.Mirror. It is deleted with the topic.
@@ -35,6 +39,23 @@ func (i *Image) Mirror(t *Topic) private.Mirror {
 		return private.Mirror{}
 	}
 	return ParseMirror(text)
+}
+
+// MirrorName returns what is stored about a name, or the zero value.
+func (i *Image) MirrorName(topic string) private.Mirror {
+	text, _ := i.Config(BrokerResource, "", NamePrefix+topic)
+	return ParseMirror(text)
+}
+
+// MirrorNames returns all names that are reserved or handed over. It is never nil.
+func (i *Image) MirrorNames() map[string]private.Mirror {
+	names := map[string]private.Mirror{}
+	for key, text := range i.Configs(BrokerResource, "") {
+		if name, found := strings.CutPrefix(key, NamePrefix); found {
+			names[name] = ParseMirror(text)
+		}
+	}
+	return names
 }
 
 // ReadOnlyTopics yields the copies, and the topics that have moved to another cluster.

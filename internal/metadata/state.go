@@ -31,6 +31,8 @@ const (
 	RestorePrefix = "backup.state.restore."
 	// MirrorPrefix and a topic id make the key of the topic's private.Mirror.
 	MirrorPrefix = "backup.state.mirror."
+	// NamePrefix and a topic name make the key of the name's private.Mirror.
+	NamePrefix = "backup.state.name."
 	// ErasePrefix begins the configs that hold the erase requests. They are opaque here: the package of erase requests has their format.
 	ErasePrefix = "erase.state."
 	// LossPrefix and the id of a Loss make the key that holds it, as JSON.

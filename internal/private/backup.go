@@ -69,6 +69,7 @@ type RestoreWrite struct {
 	Size      int           `json:"size,omitempty"`  // of its batches
 	Seal      bool          `json:"seal,omitempty"`  // aborts the open transactions
 	Start     int64         `json:"start,omitempty"` // the records below it are deleted; older releases need Seal for that
+	Reach     int64         `json:"reach,omitempty"` // the log skips to it as to Start, but keeps its records; 0.6.0 ignores it
 	Source    RestoreSource `json:"source,omitzero"` // of its batches
 }
 
@@ -90,6 +91,8 @@ type BackupResponse struct {
 	RequestBytesMax int `json:"request_bytes_max,omitempty"`
 	// Brokers is the number of registered brokers, in the answer to BackupDescribe. Releases without mirrors leave it out.
 	Brokers int `json:"brokers,omitempty"`
+	// Names has the names that are reserved for a mirror or handed over, in the answer to BackupDescribe. It is nil before 0.7.0.
+	Names map[string]Mirror `json:"names,omitzero"`
 	// MetadataOffset and OutOfService answer BackupMetadata. Those brokers are unfit, and lead nothing.
 	MetadataOffset int64   `json:"metadata_offset,omitempty"`
 	OutOfService   []int32 `json:"out_of_service,omitempty"`

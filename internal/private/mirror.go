@@ -20,7 +20,8 @@ func (s MirrorState) ReadOnly() bool { return s != "" && s != Promoted }
 // IsCopy reports whether another cluster decides the topic's offsets and transactions.
 func (s MirrorState) IsCopy() bool { return s.ReadOnly() && s != Moved }
 
-// A Mirror is what the metadata stores about a topic's part in a mirror.
+// A Mirror is what the metadata stores about a topic's part in a mirror. A name can have one too, which outlasts its topics:
+// Mirroring reserves the name for a copy, and Promoted says that Cluster has handed it over.
 type Mirror struct {
 	State MirrorState `json:"state"`
 	// Revision is 1 at first. The controller accepts a change only if it raises the revision by one.
@@ -31,12 +32,20 @@ type Mirror struct {
 	FormerSource string `json:"former_source,omitempty"`
 	// TopicID is the id of a copy's source topic. It is empty if the source has no topic ids.
 	TopicID string `json:"topic_id,omitempty"`
-	// Created is when the copy was created, in ms.
+	// Created is when the copy was created, in ms. A topic that was turned into a copy has one more than its source.
 	Created int64 `json:"created,omitempty"`
 	// Finding and Fix are what the brokers report about a copy. Stopped makes that a problem, and no warning.
 	Finding string `json:"finding,omitempty"`
 	Fix     string `json:"fix,omitempty"`
 	Stopped bool   `json:"stopped,omitempty"`
+}
+
+// TakenFrom returns the cluster that has handed the topic over for good, which it has not if the topic has moved back there.
+func (m Mirror) TakenFrom() (cluster string, taken bool) {
+	if m.State == Moved {
+		return m.FormerSource, m.Created > 0 && m.FormerSource != m.Cluster
+	}
+	return m.Cluster, m.State == Promoted
 }
 
 // Encode returns the text that the metadata stores.

@@ -68,6 +68,7 @@ const (
 	// answers and every other one has a broker. Without it, as in Kafka, it leaves out those that cannot.
 	AllGroupsTag = 30120
 	// MirrorStateTag is on OffsetCommit, and on a topic of CreatePartitions: the MirrorState that the topics must be in.
+	// On a Metadata request it asks for the states, which the response then has on its topics.
 	MirrorStateTag = 30120
 )
 

@@ -137,6 +137,9 @@ func (s *state) apply(r *entry) error {
 		}
 		return decodeValue(r, func(contextValue) { s.contexts[k.Context] = true })
 	case noopKey:
+		if k.Subject == skippedIDsSubject {
+			return decodeValue(r, func(v lastIDValue) { s.unknownIDs = max(s.unknownIDs, v.ID) })
+		}
 		if strings.HasSuffix(k.Subject, lastIDSubject) {
 			return decodeValue(r, func(v lastIDValue) { s.noteID(k.Subject, v.ID) })
 		}

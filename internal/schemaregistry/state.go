@@ -47,7 +47,7 @@ type state struct {
 
 	// lastIDs has the highest id that each context has ever had. keeps I4
 	lastIDs map[string]int32
-	// unknownIDs is how many ids the damaged batches may have given, in any context.
+	// unknownIDs is how many ids the damaged batches, or the source of a mirror, may have given, in any context.
 	unknownIDs int32
 	// damagedVersions has the highest version of a subject whose record is damaged. keeps I6
 	damagedVersions map[string]int32

@@ -8,8 +8,8 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// ProducerShift is added to the producer ids of restored batches. A cluster allocates ids from 0, a thousand at a time, and
-// never gets this far. So no producer of the target, present or future, has the id of a restored one. keeps I2
+// ProducerShift is added to the producer ids of restored batches. The ids that a cluster allocates stay below it.
+// So no producer of the target, present or future, has the id of a restored one. keeps I2
 const ProducerShift = 1 << 48
 
 // Prepare rewrites batches for the target: it shifts producer ids, removes delete horizons and converts old message formats.

@@ -75,7 +75,7 @@ func (l RequestLimit) nextRequest(writes []Write) (request, rest []Write, _ erro
 		request = append(request, w.head(size))
 		rest = writes[1:]
 		if size < len(w.Batches) {
-			rest = slices.Concat([]Write{{To: w.To, Batches: w.Batches[size:], Start: w.Start}}, rest)
+			rest = slices.Concat([]Write{{To: w.To, Batches: w.Batches[size:], Start: w.Start, Reach: w.Reach}}, rest)
 		}
 		return request, rest, nil
 	}

@@ -24,6 +24,7 @@ type Write struct {
 	To      *Sink
 	Batches []byte
 	Start   int64 // 0 leaves it as it is
+	Reach   int64 // like Start, but no records are deleted
 	Seal    bool
 }
 
@@ -31,6 +32,7 @@ type Write struct {
 func (w Write) head(size int) Write {
 	w.Batches = w.Batches[:size]
 	w.Start = min(w.Start, EndOf(w.Batches))
+	w.Reach = min(w.Reach, EndOf(w.Batches))
 	return w
 }
 
@@ -101,7 +103,7 @@ func (c *Cluster) sendRequest(ctx context.Context, writes []Write) error {
 	for _, w := range writes {
 		req.Writes = append(req.Writes, private.RestoreWrite{
 			TopicID: w.To.TopicID, Partition: w.To.Partition, Origin: w.To.Origin, Source: w.To.Source,
-			After: w.To.End, Size: len(w.Batches), Seal: w.Seal, Start: w.Start,
+			After: w.To.End, Size: len(w.Batches), Seal: w.Seal, Start: w.Start, Reach: w.Reach,
 		})
 		batches = append(batches, w.Batches)
 	}

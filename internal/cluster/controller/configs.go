@@ -133,7 +133,7 @@ func (c *Controller) decideChanges(img *metadata.Image, changes []configChange) 
 		}
 		recs = append(recs, own...)
 	}
-	return slices.Concat(c.endMaintenance(img, recs), recs, clearELR(img, recs))
+	return slices.Concat(c.endMaintenance(img, recs), recs, clearELR(img, recs), chooseOwnProducerIDs(img, recs))
 }
 
 // decideChange validates the change of one resource against img, and returns the records for the values that differ.
@@ -153,7 +153,7 @@ func (c *Controller) decideChange(img *metadata.Image, ch *configChange) ([]kmet
 	if ch.resource == metadata.BrokerResource {
 		keepState(ch, before, after)
 		err := cmp.Or(checkOwnedState(before, after), checkLosses(before, after), c.checkMirrors(img, before, after),
-			c.checkRetentionChange(img, "", before, after))
+			checkMirrorNames(before, after), c.checkRetentionChange(img, "", before, after))
 		if err != nil {
 			return nil, err
 		}

@@ -32,7 +32,7 @@ func (c *Controller) CreateTopics(ctx context.Context, r *kmsg.CreateTopicsReque
 		if r.ValidateOnly {
 			return nil, nil
 		}
-		return recs, nil
+		return append(recs, chooseOwnProducerIDs(d.img, recs)...), nil
 	})
 	if err != nil {
 		resp.Topics = resp.Topics[:0]
@@ -142,6 +142,10 @@ func (c *Controller) createTopic(
 	if err != nil {
 		return nil, none, err
 	}
+	freed, err := takeName(img, t.Topic, closed)
+	if err != nil {
+		return nil, none, err
+	}
 	t.Configs = withInternalConfigs(t)
 	overrides, err := c.checkOverrides(img, t)
 	if err != nil {
@@ -175,7 +179,7 @@ func (c *Controller) createTopic(
 		recs = append(recs, c.newPartition(img, id, int32(n), replicas))
 	}
 
-	return recs, c.createdTopic(img, m, t.Topic, id, assignments, overrides), nil
+	return append(recs, freed...), c.createdTopic(img, m, t.Topic, id, assignments, overrides), nil
 }
 
 // createdTopic returns the result for a new topic. It has the topic's size and configs only if the client may describe its configs.

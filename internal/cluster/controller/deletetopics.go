@@ -123,6 +123,12 @@ func (d *topicDeletion) admit(topic *metadata.Topic) error {
 }
 
 func (d *topicDeletion) remove(topic *metadata.Topic) {
+	name, err := keepName(d.img, topic)
+	if err != nil {
+		d.fail(&topic.Name, topic.ID, err)
+		return
+	}
+	d.recs = append(d.recs, name...)
 	d.recs = append(d.recs, removeTopic(d.img, topic)...)
 	d.results = append(d.results, deletionResult(&topic.Name, topic.ID, nil))
 }

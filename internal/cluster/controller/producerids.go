@@ -2,10 +2,14 @@ package controller
 
 import (
 	"context"
+	"encoding/binary"
+	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
 )
 
 const producerIDBlock = 1000
@@ -27,4 +31,18 @@ func (c *Controller) AllocateProducerIDs(ctx context.Context, r *kmsg.AllocatePr
 		resp.ProducerIDStart, resp.ProducerIDLen = first, producerIDBlock
 	}
 	return resp
+}
+
+// chooseOwnProducerIDs returns the record that moves the cluster to metadata.OwnProducerIDs, if recs create or change its first copy.
+func chooseOwnProducerIDs(img *metadata.Image, recs []kmeta.Record) []kmeta.Record {
+	storesCopy := func(r kmeta.Record) bool {
+		c, ok := r.(*kmeta.ConfigRecord)
+		return ok && c.Value != nil && strings.HasPrefix(c.Name, metadata.MirrorPrefix) && metadata.ParseMirror(*c.Value).State.IsCopy()
+	}
+	if img.NextProducerID() >= metadata.OwnProducerIDs || !slices.ContainsFunc(recs, storesCopy) {
+		return nil
+	}
+	random := kmeta.RandomUUID()
+	next := metadata.OwnProducerIDs + int64(binary.BigEndian.Uint64(random[8:])%metadata.OwnProducerIDs)
+	return []kmeta.Record{&kmeta.ProducerIDsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: next}}
 }
