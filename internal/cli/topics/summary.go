@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/private"
 )
 
 const describeAbout = `Shows each partition's leader, replicas, offsets and size on the leader's disk, and the configs that the topic sets.
@@ -33,6 +34,8 @@ type summary struct {
 	// SilentBrokers are in an ISR, but do not answer.
 	SilentBrokers []int32 `json:"silentBrokers,omitempty"`
 	NoController  bool    `json:"noController,omitempty"`
+	// Mirror is set if a mirror keeps the topic read-only.
+	Mirror private.MirrorState `json:"mirror,omitempty"`
 }
 
 type partitionSummary struct {
@@ -119,7 +122,23 @@ func summarize(ctx context.Context, a *client.Admin, name string) (*summary, err
 			Start: known(starts), End: known(ends), Bytes: known(sizes),
 		})
 	}
-	return s, nil
+	s.Mirror, err = readOnlyState(ctx, a, name)
+	return s, err
+}
+
+func readOnlyState(ctx context.Context, a *client.Admin, name string) (state private.MirrorState, _ error) {
+	req := client.NewMetadataRequest([]string{name})
+	req.UnknownTags.Set(private.MirrorStateTag, []byte{1})
+	resp, err := client.Call[*kmsg.MetadataResponse](ctx, a.Requests, "describeTopics", req)
+	if err != nil || len(resp.Topics) == 0 {
+		return "", err
+	}
+	resp.Topics[0].UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == private.MirrorStateTag && private.MirrorState(value).ReadOnly() {
+			state = private.MirrorState(value)
+		}
+	})
+	return state, nil
 }
 
 func membersOfISRs(t *kmsg.MetadataResponseTopic) (ids []int32) {
@@ -220,7 +239,11 @@ func (s *summary) write(w io.Writer) {
 		rows = append(rows, []string{strconv.Itoa(int(p.Partition)), leader, command.JoinIDs(p.Replicas, ","), command.JoinIDs(p.ISR, ","),
 			command.Cell(p.Start), command.Cell(p.End), size, s.stateOf(p)})
 	}
-	fmt.Fprintf(w, "Topic %s has %s. Its id is %s.\n\n", s.Name, command.Count(int64(len(rows)), "partition"), s.ID)
+	fmt.Fprintf(w, "Topic %s has %s. Its id is %s.\n", s.Name, command.Count(int64(len(rows)), "partition"), s.ID)
+	if s.Mirror != "" {
+		fmt.Fprintf(w, "It is read-only, in the state %q. See quire mirror status.\n", s.Mirror)
+	}
+	fmt.Fprintln(w)
 	command.WriteTable(w, []string{"PARTITION", "LEADER", "REPLICAS", "ISR", "START", "END", "SIZE", "STATE"}, rows)
 	if len(s.Configs) > 0 {
 		fmt.Fprintln(w)
