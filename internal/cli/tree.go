@@ -64,7 +64,7 @@ func sections() []section {
 			{"profile", profiles.Command}, {"user", users.Command}, {"acl", acls.Command}, {"quota", quotas.Command},
 		}},
 		{"Operate and diagnose", []declaration{
-			{"cluster", clusterCommand}, {"backup", backup.Command}, {"mirror", mirror.Command},
+			{"cluster", clusterCommand}, {"backup", backup.Command}, {"mirror", mirrorCommand},
 			{"doctor", doctor.Command}, {"explain", explain.Command}, {"config", serve.ConfigCommand},
 			{"repair", repair.Command}, {"verify", verify.Command}, {"migrate", migrate.Command},
 		}},
@@ -136,6 +136,8 @@ func clusterCommand(env command.Env) *cobra.Command {
 	}
 	return command.Group(c, elsewhere, append(cluster.Subcommands(env), topics.ClusterConfig(env))...)
 }
+
+func mirrorCommand(env command.Env) *cobra.Command { return mirror.Command(env, records.MarshalJSON) }
 
 // triedCommands maps words that people try as commands to the commands that do that work.
 var triedCommands = map[string]string{

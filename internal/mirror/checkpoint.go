@@ -42,16 +42,17 @@ func (c *checkpointer) checkpoint(ctx context.Context) error {
 	if view == nil || len(partitions) == 0 {
 		return nil
 	}
+	began := time.Now()
 	if !needsCut {
 		if due, err := c.groupsAreDue(ctx, view); !due {
 			c.succeeded = time.Now()
-			return err
+			return c.noteGroups(began, partitions, err)
 		}
 	}
 	err := c.reachCut(ctx, view, partitions)
 	if err == nil {
 		c.succeeded = time.Now()
-		return nil
+		return c.noteGroups(began, partitions, nil)
 	}
 	signal(c.refreshDue)
 	if errors.Is(err, errBehind) {
@@ -60,6 +61,16 @@ func (c *checkpointer) checkpoint(ctx context.Context) error {
 	if time.Since(c.succeeded) > holdMax {
 		return transfer.Worse(err, c.copyGroupsEarly(ctx, view))
 	}
+	return err
+}
+
+// noteGroups follows a step that has left no group offsets to copy in the partitions that are read, and returns its error.
+func (c *checkpointer) noteGroups(began time.Time, partitions []*partition, err error) error {
+	c.locked(func() {
+		if err == nil && !slices.ContainsFunc(partitions, func(p *partition) bool { return !p.live() }) {
+			c.groupsAt = began
+		}
+	})
 	return err
 }
 
@@ -117,13 +128,21 @@ func (c *checkpointer) copyGroups(ctx context.Context, groups []transfer.Group, 
 var errBehind = client.Transientf("the copy is behind its source")
 
 func (c *checkpointer) reachCut(ctx context.Context, view *client.View, partitions []*partition) error {
-	cut, err := c.takeCut(ctx, view, partitions)
+	var paused bool
+	c.locked(func() { paused = c.needsPause() })
+	cut, err := c.takeCut(ctx, view, partitions, paused)
 	if err != nil {
 		return err
 	}
 	isFetched := func(p *partition) bool { return p.live() && p.stream.next >= cut.Ends[p.TopicPartition] }
 	c.awaitAll(ctx, cutFetchWait, partitions, isFetched)
-	c.locked(func() { err = c.releaseCut(cut, partitions, isFetched) })
+	c.locked(func() {
+		if !paused && c.needsPause() {
+			err = client.Transientf("the source has begun its first transaction")
+		} else {
+			err = c.releaseCut(cut, partitions, isFetched)
+		}
+	})
 	if err != nil {
 		return err
 	}
@@ -151,6 +170,16 @@ func (c *checkpointer) reachCut(ctx context.Context, view *client.View, partitio
 		}
 	})
 	return nil
+}
+
+// needsPause reports whether a cut could divide a transaction. mu is held.
+func (c *checkpointer) needsPause() bool {
+	for _, t := range c.topics {
+		if t.stored.Transactions {
+			return c.hold.possible
+		}
+	}
+	return false
 }
 
 // releaseCut lets the markers below a cut be written, if all batches below it are in memory or in the target. mu is held.
@@ -181,7 +210,7 @@ func (c *checkpointer) awaitAll(ctx context.Context, limit time.Duration, partit
 	})
 }
 
-func (c *checkpointer) takeCut(ctx context.Context, view *client.View, partitions []*partition) (cut *transfer.Cut, err error) {
+func (c *checkpointer) takeCut(ctx context.Context, view *client.View, partitions []*partition, pause bool) (cut *transfer.Cut, err error) {
 	logs := make([]transfer.Log, len(partitions))
 	for i, p := range partitions {
 		if logs[i], err = transfer.LogIn(view, p.TopicPartition); err != nil {
@@ -189,7 +218,7 @@ func (c *checkpointer) takeCut(ctx context.Context, view *client.View, partition
 		}
 	}
 	source := c.source.quick
-	if c.hold.possible {
+	if pause {
 		cut, err = c.takePausedCut(ctx, view, logs)
 	} else {
 		cut = &transfer.Cut{}

@@ -82,7 +82,6 @@ func (l *link) compareOnce(
 		original: newCursor(l.source, from.log, start, from.end, rules.rate),
 		copied:   newCursor(l.target, to.log, start, to.end, rules.rate),
 	}
-	w.original.shift = transfer.ProducerShift
 	w.Topic, w.Partition = p.Topic, p.Partition
 	w.Behind, w.Expired = max(from.end-max(end, from.start), 0), max(min(to.start, end)-from.start, 0)
 	if err = w.run(ctx); err == nil && w.Difference == "" {
@@ -104,7 +103,6 @@ type cursor struct {
 	log    transfer.Log
 	reader *transfer.LogReader
 	record *record.Record // nil at the end
-	shift  int64          // makes its producer ids those of the target
 }
 
 func newCursor(s *site, log transfer.Log, from, to int64, rate *ratelimit.Limiter) *cursor {
@@ -133,11 +131,14 @@ func (c *cursor) offset() int64 {
 }
 
 // transaction returns the producer of the record's transaction, or -1.
-func (c *cursor) transaction() int64 {
-	if c.Producer < 0 {
-		return -1
-	}
-	return c.Producer + c.shift
+func (c *cursor) transaction() int64 { return unshifted(c.Producer) }
+
+// unshifted returns a producer's own id. After a reversal, either cluster can have the raised one.
+func unshifted(producer int64) int64 { return producer % transfer.ProducerShift }
+
+// equals reports whether two cursors at one offset have the same record.
+func (c *cursor) equals(other *cursor) bool {
+	return c.Control == other.Control && c.transaction() == other.transaction() && transfer.SameRecord(c.record, other.record)
 }
 
 // A walk goes through two logs in offset order.
@@ -182,7 +183,7 @@ func (w *walk) step(ctx context.Context) error {
 		return err
 	}
 	if a, b := w.original, w.copied; a.offset() == b.offset() {
-		if a.Control != b.Control || a.transaction() != b.transaction() || !transfer.SameRecord(a.record, b.record) {
+		if !a.equals(b) {
 			w.Difference = fmt.Sprintf("the source has another record at offset %d", a.offset())
 		} else if !a.Control {
 			w.Records++

@@ -31,18 +31,20 @@ func isCopied(key string) bool {
 
 // A configFit turns the configs of a source's topics into those of their copies. It is valid for one pass over the topics.
 type configFit struct {
+	Selection
 	target   *site
 	defaults map[string]string
 	replicas int                          // the default
 	trials   map[string]map[string]string // the results of accepted
 }
 
-func (s *site) newConfigFit(ctx context.Context) (*configFit, error) {
+func (l *link) newConfigFit(ctx context.Context) (*configFit, error) {
+	s := l.target
 	trial, err := s.sendCreations(ctx, true, transfer.NewTopic(trialName, 1, -1, nil))
 	if errors.Is(err, kerr.InvalidReplicationFactor) {
 		trial, err = s.sendCreations(ctx, true, transfer.NewTopic(trialName, 1, 1, nil))
 	}
-	f := &configFit{target: s, defaults: map[string]string{}, trials: map[string]map[string]string{}}
+	f := &configFit{Selection: l.Selection, target: s, defaults: map[string]string{}, trials: map[string]map[string]string{}}
 	f.replicas = int(trial.ReplicationFactor)
 	for _, c := range trial.Configs {
 		if c.Value != nil {
@@ -52,8 +54,22 @@ func (s *site) newConfigFit(ctx context.Context) (*configFit, error) {
 	return f, err
 }
 
-// wanted returns configs with which a copy keeps at least the records that its source keeps.
-func (f *configFit) wanted(source transfer.TopicConfigs) map[string]string {
+// wanted returns the configs of a copy.
+func (f *configFit) wanted(topic string, source transfer.TopicConfigs) map[string]string {
+	configs := map[string]string{}
+	if !f.NoConfigs {
+		configs = f.translate(source)
+	} else if topic == metadata.SchemasTopic {
+		configs["cleanup.policy"] = "compact"
+	}
+	if f.RetentionMs != 0 && topic != metadata.SchemasTopic {
+		configs["retention.ms"], configs["retention.bytes"] = strconv.FormatInt(f.RetentionMs, 10), "-1"
+	}
+	return configs
+}
+
+// translate returns configs with which a copy keeps at least the records that its source keeps.
+func (f *configFit) translate(source transfer.TopicConfigs) map[string]string {
 	configs := maps.Clone(source.Defining)
 	const before, after = "message.timestamp.before.max.ms", "message.timestamp.after.max.ms"
 	const segmentBytesMin = 1 << 20 // since Kafka 4.0
@@ -140,13 +156,13 @@ func (c *copier) copyConfigs(ctx context.Context) error {
 			}
 		}
 	})
-	fit, err := c.target.newConfigFit(ctx)
+	fit, err := c.newConfigFit(ctx)
 	if err != nil {
 		return err
 	}
 	for names := range slices.Chunk(names, topicsAtOnce) {
 		originals, copies := map[string]transfer.TopicConfigs{}, map[string]transfer.TopicConfigs{}
-		sourceErr := c.source.quick.ReadConfigs(ctx, names, func(name string, t transfer.TopicConfigs) { originals[name] = t })
+		sourceErr := c.source.readConfigs(ctx, names, func(name string, t transfer.TopicConfigs) { originals[name] = t })
 		targetErr := c.target.quick.ReadConfigs(ctx, names, func(name string, t transfer.TopicConfigs) { copies[name] = t })
 		err = transfer.Worse(err, transfer.Worse(c.source.blame(sourceErr), c.target.blame(targetErr)))
 		for name, original := range originals {
@@ -159,7 +175,7 @@ func (c *copier) copyConfigs(ctx context.Context) error {
 }
 
 func (c *copier) copyTopicConfigs(ctx context.Context, fit *configFit, name string, original, copied transfer.TopicConfigs) (err error) {
-	wanted := fit.wanted(original)
+	wanted := fit.wanted(name, original)
 	changes, accepted := configChanges(wanted, original, copied), wanted
 	if len(changes) > 0 {
 		if accepted, err = fit.accepted(ctx, wanted); err != nil {

@@ -17,6 +17,7 @@ type copier struct {
 	origin  private.MirrorState
 	chooses func(topic string) bool
 	rate    *ratelimit.Limiter
+	window  int // the bytes that all fetchers together may add to their fetches, for a distant source
 
 	work                           sync.WaitGroup
 	refreshDue, cutDue, examineDue chan struct{}
@@ -29,7 +30,8 @@ type copier struct {
 	fetchers, writers map[string]*worker // by address
 	warnings          map[string]warning // by subject
 	queuedBytes       int
-	offsetsAhead      bool // see run
+	offsetsAhead      bool      // see run
+	groupsAt          time.Time // the target has the group offsets that the source had then
 	copiedBytes       int64
 	hold              hold
 }

@@ -31,7 +31,7 @@ type digest struct {
 }
 
 func digestOf(e record.Entry) (*digest, error) {
-	d := &digest{end: int64(e.LastOffset()) + 1, producer: e.Batch().ProducerID(), records: map[record.Offset]uint32{}}
+	d := &digest{end: int64(e.LastOffset()) + 1, producer: unshifted(e.Batch().ProducerID()), records: map[record.Offset]uint32{}}
 	var reader record.Reader
 	if err := reader.ResetEntry(e, record.DefaultDecompressMax); err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/quire-log/quire/internal/client"
@@ -16,9 +17,9 @@ type Failover struct {
 	// Expected is what Run would say about transactions and group offsets if the mirror wrote nothing more.
 	Expected FailoverResult
 
-	link          *link
-	copies, moved []string
-	described     map[string]private.BackupTopic
+	link                    *link
+	copies, moved, reserved []string
+	described               map[string]private.BackupTopic
 }
 
 // A FailedOver says what a topic has, and so what may be missing.
@@ -54,15 +55,22 @@ func (f *Failover) plan(ctx context.Context, topics []string) error {
 	}
 	f.described = target.described
 	f.moved, f.copies = target.split(topics, private.Moved)
-	if len(f.copies) > 0 || len(f.moved) == 0 {
-		if f.copies, err = f.link.copiesNamed(survey{}, target, f.copies); err != nil {
+	f.reserved = target.keptNames(private.Mirroring)
+	if len(topics) > 0 {
+		f.reserved = without(f.reserved, without(f.reserved, topics))
+	}
+	f.copies = without(f.copies, slices.Concat(f.reserved, target.keptNames(private.Promoted)))
+	onlyNames := len(f.reserved) > 0 && len(target.names(private.MirrorState.IsCopy)) == 0
+	if len(f.copies) > 0 || (len(topics) == 0 && !onlyNames) {
+		if f.copies, err = f.link.copiesNamed(survey{}, target, Choice{Topics: f.copies}); err != nil {
 			return err
 		}
 	}
 	f.Open, f.copies = target.split(f.copies, private.Promoted)
+	f.Open = sorted(f.Open, without(topics, slices.Concat(f.copies, f.moved, f.reserved)))
 	var last run
-	f.Status, last, err = f.link.status(ctx, survey{}, target, slices.Concat(f.copies, f.moved))
-	f.Expected = FailoverResult{Whole: last.Whole, OffsetsAhead: last.OffsetsAhead}
+	f.Status, last, err = f.link.status(ctx, survey{}, target, slices.Concat(f.copies, f.moved, f.reserved))
+	f.Expected = FailoverResult{Whole: last.Whole && len(f.reserved) == 0, OffsetsAhead: last.OffsetsAhead}
 	f.Expected.Transactions = slices.ContainsFunc(f.Topics, func(t TopicStatus) bool { return t.transactions })
 	return err
 }
@@ -82,12 +90,19 @@ func (s survey) split(names []string, state private.MirrorState) (in, others []s
 // Run opens the topics. It tries until ctx ends.
 func (f *Failover) Run(ctx context.Context) (result FailoverResult, _ error) {
 	l := f.link
-	if _, err := l.target.changeMirrors(ctx, f.moved, reopen); err != nil || len(f.copies) == 0 {
+	if err := l.target.changeNames(ctx, f.reserved, private.Promoted, ""); err != nil {
+		return result, err
+	}
+	described, err := l.target.changeMirrors(ctx, f.moved, reopen)
+	if copied, _ := (survey{described: described}).split(f.reserved, private.Mirroring); err == nil && len(copied) > 0 {
+		err = fmt.Errorf("the mirror has just created topic %s", copied[0])
+	}
+	if err != nil || len(f.copies) == 0 {
 		return result, err
 	}
 	var last run
 	before := map[string]progress{}
-	err := client.Retry{}.Do(ctx, func() error {
+	err = client.Retry{}.Do(ctx, func() error {
 		return l.state.read(ctx, func(t *table) { // while the heartbeat still covers these topics
 			last = get[run](t, runKey)
 			for _, name := range f.copies {
@@ -102,12 +117,12 @@ func (f *Failover) Run(ctx context.Context) (result FailoverResult, _ error) {
 	if err != nil {
 		return result, err
 	}
-	aborted, err := l.open(ctx, f.copies)
+	aborted, err := l.open(ctx, f.copies, nil)
 	if err != nil {
 		return result, err
 	}
 	describe := func(t *table) {
-		result = FailoverResult{Whole: last.Whole, OffsetsAhead: last.OffsetsAhead}
+		result = FailoverResult{Whole: last.Whole && len(f.reserved) == 0, OffsetsAhead: last.OffsetsAhead}
 		for _, status := range f.Topics[:len(f.copies)] {
 			d := f.described[status.Topic]
 			topic := FailedOver{status, get[ending](t, endingKey(d.ID)), aborted[status.Topic]}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/scatter"
@@ -66,6 +67,7 @@ type groupCopier struct {
 type groupsResult struct {
 	active []string // they have members in the target
 	ahead  []string // they have read further in the target
+	taken  []string // they read a topic that was handed over, and were changed in the target
 }
 
 func (r groupsResult) warnings() (all []string) {
@@ -74,6 +76,9 @@ func (r groupsResult) warnings() (all []string) {
 	}
 	if len(r.ahead) > 0 {
 		all = append(all, "These groups have read further in the target, and keep those offsets: "+units.Some(r.ahead)+".")
+	}
+	if len(r.taken) > 0 {
+		all = append(all, "These groups read a promoted topic, and keep what was changed or deleted in the target: "+units.Some(r.taken)+".")
 	}
 	return all
 }
@@ -94,13 +99,15 @@ func (c *groupCopier) copy(ctx context.Context, groups []transfer.Group, ends tr
 	}
 	var changes []transfer.Group
 	err = c.state.update(ctx, func(t *table) {
-		changes, result.ahead = nil, nil
+		changes, result = nil, groupsResult{}
 		for _, g := range wanted {
-			change, ahead := planGroup(t, g, present[g.Name])
+			change, kept := planGroup(t, g, present[g.Name])
 			if len(change.Offsets) > 0 {
 				changes = append(changes, change)
 			}
-			if ahead {
+			if kept && isTaken(t, g.Name) {
+				result.taken = append(result.taken, g.Name)
+			} else if kept {
 				result.ahead = append(result.ahead, g.Name)
 			}
 		}
@@ -111,17 +118,25 @@ func (c *groupCopier) copy(ctx context.Context, groups []transfer.Group, ends tr
 	commit := func(g transfer.Group) (struct{}, error) {
 		return struct{}{}, c.target.quick.SetOffsets(ctx, g, c.origin)
 	}
-	for _, answer := range scatter.Ask(changes, groupsAtOnce, commit).Gather() {
+	answers := scatter.Ask(changes, groupsAtOnce, commit).Gather()
+	err = c.state.update(ctx, func(t *table) {
+		for _, a := range answers {
+			if a.Err == nil || (errors.Is(a.Err, transfer.ErrHasMembers) && isTaken(t, a.From.Name)) {
+				noteOwnOffsets(t, a.From)
+			}
+		}
+	})
+	for _, answer := range answers {
 		if errors.Is(answer.Err, transfer.ErrHasMembers) {
 			result.active = append(result.active, answer.From.Name)
 		} else {
-			err = transfer.Worse(err, answer.Err)
+			err = transfer.Worse(err, c.target.blame(answer.Err))
 		}
 	}
 	if err == nil {
 		c.copied, c.copiedAt = wanted, time.Now()
 	}
-	return result, c.target.blame(err)
+	return result, err
 }
 
 type groupOffsets map[client.TopicPartition]transfer.GroupOffset
@@ -148,27 +163,65 @@ func (c *groupCopier) targetOffsets(ctx context.Context, wanted []transfer.Group
 	return present, err
 }
 
-// planGroup returns the offsets to commit, and notes in the table that they are a mirror's. keeps I5
-func planGroup(t *table, wanted transfer.Group, present groupOffsets) (change transfer.Group, ahead bool) {
+func isTaken(t *table, group string) bool { return get[bool](t, takenPrefix+group) }
+
+// planGroup returns the offsets to commit, and notes in the table that they are a mirror's. kept means that the group keeps some
+// that differ. keeps I5, I10
+func planGroup(t *table, wanted transfer.Group, present groupOffsets) (change transfer.Group, kept bool) {
 	change = transfer.Group{Name: wanted.Name, Share: wanted.Share}
-	own := ownOffsets{}
+	own, taken := ownOffsets{}, isTaken(t, wanted.Name)
 	maps.Copy(own, get[ownOffsets](t, groupPrefix+wanted.Name))
 	for _, o := range wanted.Offsets {
 		key := partitionOf(o).String()
 		was, committed := present[partitionOf(o)]
 		switch isOwn := committed && slices.Contains(own[key], was.Offset); {
 		case committed && was == o:
+			if isOwn {
+				own[key] = []int64{o.Offset}
+			}
 			continue
 		case isOwn:
-			own[key] = []int64{o.Offset, was.Offset} // the commit may fail
+			own[key] = []int64{o.Offset, was.Offset}
+		case taken && (committed || slices.Equal(own[key], []int64{o.Offset})): // one that has expired returns when the source's moves
+			kept = kept || !committed || was.Offset != o.Offset
+			continue
 		case !committed || was.Offset < o.Offset:
-			own[key] = []int64{o.Offset}
+			own[key] = []int64{o.Offset, noOffset}
 		default:
-			ahead = ahead || was.Offset > o.Offset
+			kept = kept || was.Offset > o.Offset
 			continue
 		}
 		change.Offsets = append(change.Offsets, o)
 	}
 	t.set(groupPrefix+wanted.Name, own)
-	return change, ahead
+	return change, kept
+}
+
+// noteOwnOffsets notes that a mirror may replace these offsets of a group.
+func noteOwnOffsets(t *table, g transfer.Group) {
+	own := ownOffsets{}
+	maps.Copy(own, get[ownOffsets](t, groupPrefix+g.Name))
+	for _, o := range g.Offsets {
+		own[partitionOf(o).String()] = []int64{o.Offset}
+	}
+	t.set(groupPrefix+g.Name, own)
+}
+
+// takeGroups marks the groups that read one of some topics.
+func takeGroups(t *table, topics []string) {
+	topics = sorted(topics)
+	for key := range t.values {
+		if group, found := strings.CutPrefix(key, groupPrefix); found && get[ownOffsets](t, key).reads(topics) {
+			t.set(takenPrefix+group, true)
+		}
+	}
+}
+
+// releaseGroups removes the marks of the groups that read none of the sorted topics that are handed over now.
+func releaseGroups(t *table, handedOver []string) {
+	for key := range t.values {
+		if group, found := strings.CutPrefix(key, takenPrefix); found && !get[ownOffsets](t, groupPrefix+group).reads(handedOver) {
+			t.set(key, nil)
+		}
+	}
 }

@@ -393,7 +393,7 @@ func (p *pair) verify() (differences string) {
 func (p *pair) promoteAs(pr *process, topics ...string) (PromotionResult, error) {
 	ctx, cancel := context.WithTimeout(p.t.Context(), 15*time.Second)
 	defer cancel()
-	promotion, err := NewPromotion(ctx, pr.to(p.from), pr.to(p.to), topics)
+	promotion, err := NewPromotion(ctx, pr.to(p.from), pr.to(p.to), Choice{Topics: topics})
 	if err != nil {
 		return PromotionResult{}, err
 	}

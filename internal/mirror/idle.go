@@ -51,6 +51,13 @@ func (w *idleWatch) check(ctx context.Context) error {
 	if len(w.closed) < len(w.copying) && time.Since(w.since) < standstill {
 		return w.changed
 	}
+	now, err := w.source.survey(ctx) // keeps I11
+	if err != nil {
+		return err
+	}
+	if current, err := logsOf(now.View, w.copying...); err != nil || !slices.Equal(current, logs) {
+		return client.Transientf("the source's leaders have changed")
+	}
 	return nil
 }
 

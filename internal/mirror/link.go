@@ -32,7 +32,14 @@ func openLink(ctx context.Context, source, target *transfer.Cluster) (l *link, e
 func (l *link) choose(s Selection) (err error) {
 	l.selector, err = s.compile()
 	l.source.quick.ChoosesGroup, l.target.quick.ChoosesGroup = l.group, l.group
+	l.source.noConfigs = s.NoConfigs
 	return err
+}
+
+// lastRun returns the zero value if no mirror has run.
+func (l *link) lastRun(ctx context.Context) (last run, _ error) {
+	err := l.state.read(ctx, func(t *table) { last = get[run](t, runKey) })
+	return last, err
 }
 
 func (l *link) survey(ctx context.Context) (source, target survey, err error) {

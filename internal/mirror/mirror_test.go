@@ -284,39 +284,41 @@ func TestWrongClustersAndNamesAreRefused(t *testing.T) {
 	})
 }
 
+func (p *place) callRegistry(method, path, body string) string {
+	req, err := http.NewRequestWithContext(p.t.Context(), method, p.SchemaRegistryURLs()[0]+path, strings.NewReader(body))
+	must.Succeed(p.t, err)
+	req.Header.Set("Content-Type", "application/json")
+	req.Close = true
+	resp, err := p.SchemaRegistryHTTPClient("").Do(req)
+	must.Succeed(p.t, err)
+	text, err := io.ReadAll(resp.Body)
+	must.Succeed(p.t, errors.Join(err, resp.Body.Close()))
+	return string(text)
+}
+
+func (p *place) register(context, name string) string {
+	return p.callRegistry("POST", "/subjects/"+context+name+"/versions", `{"schema":"\"`+name+`\""}`)
+}
+
 func TestTheTargetsRegistryServesTheCopiedSchemas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(newPlace(t, 1), newPlace(t, 1))
-		call := func(at *place, method, path, body string) string {
-			req, err := http.NewRequestWithContext(t.Context(), method, at.SchemaRegistryURLs()[0]+path, strings.NewReader(body))
-			must.Succeed(t, err)
-			req.Header.Set("Content-Type", "application/json")
-			req.Close = true
-			resp, err := at.SchemaRegistryHTTPClient("").Do(req)
-			must.Succeed(t, err)
-			text, err := io.ReadAll(resp.Body)
-			must.Succeed(t, errors.Join(err, resp.Body.Close()))
-			return string(text)
-		}
-		register := func(at *place, name string) string {
-			return call(at, "POST", "/subjects/"+name+"/versions", `{"schema":"\"`+name+`\""}`)
-		}
 		p.start()
 		for id, name := range []string{"int", "long"} {
-			register(p.from, name)
+			p.from.register("", name)
 			settle()
-			contains(t, call(p.to, "GET", fmt.Sprint("/schemas/ids/", id+1), ""), name)
+			contains(t, p.to.callRegistry("GET", fmt.Sprint("/schemas/ids/", id+1), ""), name)
 		}
-		contains(t, register(p.to, "string"), "quire mirror promote")
+		contains(t, p.to.register("", "string"), "quire mirror promote")
 		p.promote()
-		contains(t, register(p.to, "string"), `"id":3`)
+		contains(t, p.to.register("", "string"), `"id":3`)
 	})
 }
 
 func TestConfigsOfAnOldKafkaAreTranslated(t *testing.T) {
 	own := map[string]string{"segment.bytes": "2000", "message.timestamp.difference.max.ms": "5", "message.format.version": "0.10.2"}
 	fit := &configFit{defaults: map[string]string{"retention.ms": "1000"}}
-	same(t, "the configs", fit.wanted(transfer.TopicConfigs{Defining: own, Effective: own}), map[string]string{
+	same(t, "the configs", fit.translate(transfer.TopicConfigs{Defining: own, Effective: own}), map[string]string{
 		"segment.bytes": "1048576", "message.timestamp.before.max.ms": "5", "message.timestamp.after.max.ms": "5",
 		"retention.ms": "604800000",
 	})

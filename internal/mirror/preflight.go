@@ -14,14 +14,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
-// preflight fails for each obstacle to a mirror that can be known in advance. It changes nothing.
-func (l *link) preflight(ctx context.Context) (warnings []string, _ error) {
+// preflight fails for each obstacle to a mirror that can be known in advance. It changes nothing in the clusters.
+func (l *link) preflight(ctx context.Context, retentionMs *int64) (warnings []string, _ error) {
 	source, target, err := l.survey(ctx)
 	if err != nil {
 		return nil, err
@@ -31,10 +32,16 @@ func (l *link) preflight(ctx context.Context) (warnings []string, _ error) {
 		return nil, err
 	}
 	copies = slices.DeleteFunc(copies, func(name string) bool { return !l.topic(name) })
-	missing, obstacles := l.missingTopics(source, target, l.topic)
-	var last run
-	if err := l.state.read(ctx, func(t *table) { last = get[run](t, runKey) }); err != nil {
+	u := l.findUncopied(source, target, l.topic)
+	missing, obstacles := u.missing, u.obstacles()
+	last, err := l.lastRun(ctx)
+	if err != nil {
 		return nil, err
+	}
+	if retentionMs != nil {
+		l.RetentionMs = *retentionMs
+	} else if last.Source == l.source.id { // a forgotten flag must not delete records
+		l.RetentionMs = last.Selection.RetentionMs
 	}
 	// What a running mirror would only report must not keep it from starting again.
 	if len(copies) > 0 && reflect.DeepEqual(last.Selection, l.Selection) {
@@ -50,9 +57,13 @@ func (l *link) preflight(ctx context.Context) (warnings []string, _ error) {
 		return nil, err
 	}
 	if !l.NoSecurity {
-		if _, _, err := l.missingACLs(ctx, topics); err != nil {
+		if _, _, _, err := l.readACLs(ctx); err != nil {
 			return nil, err
 		}
+	}
+	if deleted := slices.DeleteFunc(u.handedOver, target.has); len(deleted) > 0 {
+		warnings = append(warnings, "At the start, these topics were left out, because they were deleted after their promotion: "+
+			units.Some(deleted)+". quire mirror reserve has them copied again.")
 	}
 	planned, err := l.planCopies(ctx, source, missing, private.Mirroring)
 	if err == nil {
@@ -69,7 +80,7 @@ func (l *link) checkSourceRights(ctx context.Context, source survey, topics []st
 			named = append(named, name)
 		}
 	}
-	if err := l.source.checkTopics(ctx, slices.Compact(slices.Sorted(slices.Values(slices.Concat(topics, named)))), false); err != nil {
+	if err := l.source.checkTopics(ctx, sorted(topics, named), false); err != nil {
 		return nil, err
 	}
 	v, err := l.source.quick.AnyBroker().View(ctx, trialName)
@@ -180,7 +191,11 @@ func (s *site) checkReading(ctx context.Context, topics []string) error {
 			err = cmp.Or(err, denial(p.ErrorCode, "Read", "topic "+t.Topic))
 		}
 	}
-	if unread := s.ReadConfigs(ctx, topics, func(string, transfer.TopicConfigs) {}); !errors.Is(unread, kerr.UnknownTopicOrPartition) {
+	unread := s.readConfigs(ctx, topics, func(string, transfer.TopicConfigs) {})
+	if unread != nil && s.role == "source" {
+		unread = fmt.Errorf("%w (quire mirror run --no-configs uses the target's defaults instead)", unread)
+	}
+	if !errors.Is(unread, kerr.UnknownTopicOrPartition) {
 		err = cmp.Or(err, unread)
 	}
 	return err

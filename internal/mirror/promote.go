@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -70,7 +69,7 @@ func (p *Promotion) Run(ctx context.Context) (result PromotionResult, _ error) {
 	}
 	_, err := p.target.setStates(ctx, p.copying, private.Opening, private.Promoting)
 	if err == nil {
-		_, err = p.open(ctx, p.names)
+		_, err = p.open(ctx, p.names, p.closed)
 	}
 	if err != nil {
 		return result, err
@@ -95,20 +94,20 @@ func (p *Promotion) until(ctx context.Context, step func() error) error {
 
 // addNewTopics creates the copies that a promotion of all topics still lacks. It returns a transient error if there were any.
 func (p *Promotion) addNewTopics(ctx context.Context) error {
-	if !p.all || len(p.Topics) == 0 {
+	if !p.all || len(p.Topics)+len(p.New) == 0 {
 		return nil
 	}
 	source, target, err := p.survey(ctx)
 	if err != nil {
 		return err
 	}
-	missing, _ := p.missingTopics(source, target, p.topic)
+	u, err := p.findNew(source, target)
 	before := len(p.names)
-	p.names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.names, target.names(private.MirrorState.IsCopy)))))
-	if len(missing) == 0 && len(p.names) == before {
-		return nil
+	p.names = sorted(p.names, slices.DeleteFunc(target.names(private.MirrorState.IsCopy), func(name string) bool { return !p.topic(name) }))
+	if err != nil || (len(u.missing) == 0 && len(p.names) == before) {
+		return err
 	}
-	return cmp.Or(p.createCopies(ctx, source, missing, private.Mirroring), client.Transientf("the source has new topics"))
+	return cmp.Or(p.createCopies(ctx, source, u.missing, private.Mirroring), client.Transientf("the source has new topics"))
 }
 
 // copyRest takes the topics over from the mirror, and makes them equal to their source.
@@ -241,17 +240,11 @@ func (c *copier) checkReached(ends transfer.Offsets) (err error) {
 	return err
 }
 
-// closeSource makes the source's topics read-only, if it can. A topic that is a copy itself belongs to its own mirror.
-func (p *Promotion) closeSource(ctx context.Context) error {
-	if p.source.brokers == 0 {
-		return nil
+// closeSource makes the source's topics read-only, if it can.
+func (p *Promotion) closeSource(ctx context.Context) (err error) {
+	if p.source.brokers > 0 {
+		p.closed, err = p.source.closeTopics(ctx, p.copying, p.target.id)
 	}
-	described, err := p.source.changeMirrors(ctx, p.copying, func(t *private.BackupTopic) {
-		if !t.Mirror.State.ReadOnly() {
-			t.Mirror.State, t.Mirror.FormerSource, t.Mirror.Cluster = private.Moved, t.Mirror.Cluster, p.target.id
-		}
-	})
-	p.closed, _ = survey{described: described}.split(p.copying, private.Moved)
 	return err
 }
 
@@ -279,13 +272,18 @@ func (p *Promotion) findLate(ctx context.Context, result *PromotionResult) error
 		return err
 	}
 	endings := map[string]ending{}
+	var unknown []string
 	if p.all {
-		missing, _ := p.missingTopics(source, target, p.topic)
-		for _, name := range missing {
+		u := p.findUncopied(source, target, p.topic)
+		for _, name := range slices.Concat(u.missing, u.taken) {
 			endings[name] = nil
 		}
+		unknown = u.handedOver
+		gone := slices.DeleteFunc(target.keptNames(private.Mirroring), func(name string) bool { return source.Topics[name] != nil })
+		if err := p.target.storeNames(ctx, target, gone, "", ""); err != nil {
+			return err
+		}
 	}
-	var unknown []string
 	err = p.state.read(ctx, func(t *table) {
 		for _, name := range p.names {
 			d := target.described[name]
@@ -299,13 +297,13 @@ func (p *Promotion) findLate(ctx context.Context, result *PromotionResult) error
 	if err != nil {
 		return err
 	}
-	ends, err := p.source.offsets(ctx, source.View, client.HighWatermark, slices.Collect(maps.Keys(endings))...)
+	forks, err := p.findForks(ctx, source, target, endings, false)
 	if err != nil {
 		return err
 	}
-	for _, tp := range client.SortedPartitions(ends) {
-		if copied := endings[tp.Topic].of(tp.Partition); ends[tp] > copied {
-			result.Late = append(result.Late, Late{tp, copied, ends[tp]})
+	for _, f := range forks {
+		if f.diverged() {
+			result.Late = append(result.Late, Late{f.original.log.TopicPartition, f.at, f.original.end})
 		}
 	}
 	if len(unknown) > 0 {

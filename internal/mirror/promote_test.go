@@ -22,7 +22,7 @@ import (
 	"github.com/quire-log/quire/internal/transfer"
 )
 
-// Each cluster gives its first producer the same id, and each producer begins with the same sequence number.
+// Each producer begins with the same sequence number.
 func TestProducerIDsDoNotCollideInAChainOrOnTheWayBack(t *testing.T) {
 	withPair(t, quire, func(t *testing.T, p *pair) {
 		p.from.write("a=first")
@@ -205,7 +205,7 @@ func TestAPromotionNamesWhatHasExpiredInTheCopy(t *testing.T) {
 		p.kill()
 		p.from.configure("retention.ms", new("-1"))
 		time.Sleep(time.Minute)
-		plan, err := NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), nil)
+		plan, err := NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), Choice{})
 		must.Succeed(t, err)
 		contains(t, plan.Warnings, "t-0 (offsets 0 to 1)")
 	})

@@ -3,8 +3,10 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,19 +17,19 @@ import (
 )
 
 // NewPromotion plans to promote the named topics, or all that the last mirror has chosen.
-func NewPromotion(ctx context.Context, source, target *transfer.Cluster, topics []string) (*Promotion, error) {
+func NewPromotion(ctx context.Context, source, target *transfer.Cluster, c Choice) (*Promotion, error) {
 	l, err := openLink(ctx, source, target)
 	if err != nil {
 		return nil, err
 	}
-	p := &Promotion{link: l, all: len(topics) == 0}
-	return p, target.Retry(ctx, nil, func() error { return p.plan(ctx, topics) })
+	p := &Promotion{link: l, all: c.all()}
+	return p, target.Retry(ctx, nil, func() error { return p.plan(ctx, c) })
 }
 
-func (p *Promotion) plan(ctx context.Context, topics []string) error {
+func (p *Promotion) plan(ctx context.Context, c Choice) error {
 	source, target, err := p.survey(ctx)
 	if err == nil {
-		p.names, err = p.copiesNamed(source, target, topics)
+		p.names, err = p.copiesNamed(source, target, c)
 	}
 	if err != nil {
 		return err
@@ -35,13 +37,17 @@ func (p *Promotion) plan(ctx context.Context, topics []string) error {
 	var copies []string
 	p.Open, copies = target.split(p.names, private.Promoted)
 	status, last, err := p.status(ctx, source, target, copies)
-	if err := cmp.Or(err, p.choose(last.Selection)); err != nil {
+	if err := cmp.Or(err, p.choose(last.Selection.without(c.ExcludedTopics))); err != nil {
 		return err
 	}
 	p.Topics, p.Warnings = status.Topics, nil
 	p.all = p.all && last.ID != ""
-	if p.all && len(copies) > 0 {
-		p.New, p.Warnings = p.missingTopics(source, target, p.topic)
+	if p.all {
+		u, err := p.findNew(source, target)
+		if err != nil {
+			return err
+		}
+		p.New, p.Warnings = u.missing, u.obstacles()
 	}
 	p.Closes = p.source.brokers > 0
 	for _, t := range p.Topics {
@@ -62,6 +68,19 @@ func (p *Promotion) plan(ctx context.Context, topics []string) error {
 	}
 	return cmp.Or(p.checkTargetRights(ctx, source, copies), p.warnOfConsumers(ctx, source, copies),
 		p.warnOfExpired(ctx, source, target, copies))
+}
+
+// findNew returns as missing what a promotion of all topics must still copy. A run that only repeats the check for late records copies
+// only reserved topics. keeps I9
+func (p *Promotion) findNew(source, target survey) (uncopied, error) {
+	u := p.findUncopied(source, target, p.topic)
+	if len(u.taken) > 0 {
+		return u, errors.New("some topics have no copy. " + strings.Join(u.obstacles(), " "))
+	}
+	if len(p.Topics) == 0 {
+		u.missing = slices.DeleteFunc(u.missing, func(name string) bool { return !target.kept[name].State.IsCopy() })
+	}
+	return u, nil
 }
 
 func errStopped(topic, reason string) error {
@@ -107,7 +126,9 @@ func (p *Promotion) warnOfExpired(ctx context.Context, source, target survey, to
 			expired = append(expired, fmt.Sprintf("%s (offsets %d to %d)", tp, starts[tp], copied[tp]-1))
 		}
 	}
-	if len(expired) > 0 {
+	if len(expired) > 0 && p.RetentionMs != 0 {
+		p.Warnings = append(p.Warnings, "The source still has records that have expired by --retention: "+units.Some(expired)+".")
+	} else if len(expired) > 0 {
 		p.Warnings = append(p.Warnings, "The source still has records that have expired in the copy: "+units.Some(expired)+". "+
 			"If they are needed, raise the source's retention, and delete the copy, so that it is made anew.")
 	}

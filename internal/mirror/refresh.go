@@ -66,14 +66,20 @@ func (c *copier) refresh(ctx context.Context) error {
 
 // createMissing creates the copies of new topics, and gives the grown ones their partitions.
 func (c *copier) createMissing(ctx context.Context, source, target survey, grown map[string]int) (err error) {
-	missing, obstacles := c.missingTopics(source, target, c.chooses)
-	if len(missing)+len(grown) > 0 {
-		err = errors.Join(c.createCopies(ctx, source, missing, c.origin), c.target.addPartitions(ctx, grown, c.origin))
+	u := c.findUncopied(source, target, c.chooses)
+	waiting := u.taken
+	if len(u.missing)+len(grown) > 0 {
+		err = errors.Join(c.createCopies(ctx, source, u.missing, c.origin), c.target.addPartitions(ctx, grown, c.origin))
 		if err == nil {
 			signal(c.refreshDue)
+		} else {
+			waiting = sorted(waiting, u.missing)
 		}
 	}
-	if len(obstacles) > 0 {
+	if c.origin == private.Mirroring {
+		err = transfer.Worse(err, c.reserveNames(ctx, source, target, waiting))
+	}
+	if obstacles := u.obstacles(); len(obstacles) > 0 {
 		err = transfer.Worse(err, errors.New(strings.Join(obstacles, " ")))
 	}
 	return err
@@ -172,7 +178,7 @@ func (c *copier) connect(ctx context.Context, p *partition, source, target *clie
 		p.fail(err)
 	} else if !time.Now().Before(p.retryAt) {
 		p.stream = &stream{
-			p: p, from: from, to: transfer.Sink{Log: to, Origin: string(c.origin)},
+			p: p, from: from, to: transfer.Sink{Log: to, Origin: string(c.origin)}, ownRetention: c.RetentionMs != 0,
 			fetcher: c.worker(ctx, c.fetchers, from.Leader, c.runFetcher), writer: c.worker(ctx, c.writers, to.Leader, c.runWriter),
 		}
 		p.stream.schedule()

@@ -29,6 +29,9 @@ type Options struct {
 	Selection
 	BytesPerSecond int64  // 0: no limit
 	Process        string // names this process to others
+	NoCommitPause  bool   // gives up I6
+	// Retention replaces RetentionMs. If it is nil, that of the last mirror from the same source applies.
+	Retention *int64
 }
 
 // A Mirror is a running mirror.
@@ -59,14 +62,19 @@ func Start(ctx context.Context, source, target *transfer.Cluster, o Options) (*M
 	}
 	c := newCopier(l, private.Mirroring, l.topic)
 	c.rate = transfer.NewLimit(o.BytesPerSecond)
-	c.hold = hold{possible: l.source.quire, on: l.source.quire}
+	pauses := l.source.quire && !o.NoCommitPause
+	c.hold, l.source.watched = hold{possible: pauses, on: pauses}, true
 	m := &Mirror{c: c}
-	m.run = run{ID: rand.Text(), Process: o.Process, From: strings.Join(source.Seeds, ","), Source: l.source.id, Selection: o.Selection}
+	m.run = run{ID: rand.Text(), Process: o.Process, From: strings.Join(source.Seeds, ","), Source: l.source.id}
 	err = target.Retry(ctx, nil, func() error {
-		warnings, err := l.preflight(ctx)
+		warnings, err := l.preflight(ctx, o.Retention)
 		c.warn("preflight", warnings...)
+		if err == nil {
+			c.window, err = l.source.measureWindow(ctx)
+		}
 		return err
 	})
+	m.run.Selection, c.groupsAt = l.Selection, time.Now()
 	if err == nil {
 		err = target.Retry(ctx, nil, func() error { return m.takeLease(ctx) })
 	}
@@ -84,6 +92,7 @@ func (m *Mirror) startTasks(ctx context.Context) {
 	c.start(ctx)
 	points := &checkpointer{copier: c, groups: groupCopier{link: c.link, origin: c.origin}, succeeded: time.Now()}
 	c.repeat(ctx, task{"Copying transactions and group offsets", time.Second, c.cutDue, points.checkpoint})
+	c.repeat(ctx, task{"Asking the source's other brokers", 2 * time.Second, nil, (&brokerWatch{copier: c}).askNext})
 	c.repeat(ctx, task{"Copying topic configs", 3 * time.Second, nil, c.copyConfigs})
 	c.repeat(ctx, task{"Copying ACLs and users", 3 * time.Second, nil, c.copySecurity})
 	c.repeat(ctx, task{"Reporting findings", time.Second / 2, nil, c.publishFindings})
@@ -99,6 +108,12 @@ func (m *Mirror) startTasks(ctx context.Context) {
 		}
 	})
 }
+
+// PausesCommits reports whether the mirror delays the source's commits while its topics have transactions.
+func (m *Mirror) PausesCommits() bool { return m.c.hold.possible }
+
+// RetentionMs is that of the Selection.
+func (m *Mirror) RetentionMs() int64 { return m.c.RetentionMs }
 
 // Done is closed when the mirror has ended.
 func (m *Mirror) Done() <-chan struct{} { return m.done }
@@ -138,6 +153,9 @@ func (m *Mirror) takeLease(ctx context.Context) error {
 		begun := m.run
 		begun.Time, begun.OffsetsAhead = time.Now().UnixMilli(), last.OffsetsAhead
 		m.c.offsetsAhead = last.OffsetsAhead // no task runs yet
+		if last.GroupsCopied > 0 {
+			begun.GroupsCopied, m.c.groupsAt = last.GroupsCopied, time.UnixMilli(last.GroupsCopied)
+		}
 		t.set(runKey, begun)
 	})
 }
@@ -182,7 +200,7 @@ func freezeProgress(t *table, last run, covered map[string]bool) {
 func (m *Mirror) currentRun() run {
 	now := m.run
 	now.Time, now.Whole, now.Warnings = time.Now().UnixMilli(), m.c.hold.whole, m.c.currentWarnings()
-	now.OffsetsAhead = m.c.offsetsAhead
+	now.OffsetsAhead, now.GroupsCopied = m.c.offsetsAhead, m.c.groupsAt.UnixMilli()
 	return now
 }
 
@@ -192,6 +210,9 @@ func (m *Mirror) Status() (_ Status, copiedBytes int64) {
 	defer m.c.mu.Unlock()
 	now := m.currentRun()
 	s := newStatus(now)
+	if !m.c.NoGroups && len(m.c.topics) > 0 {
+		s.GroupsCopied = m.c.groupsAt
+	}
 	for _, w := range m.c.warnings {
 		if w.failure && time.Now().After(w.from) {
 			s.Failures++

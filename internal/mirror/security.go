@@ -2,7 +2,9 @@ package mirror
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -17,54 +19,138 @@ import (
 	"github.com/quire-log/quire/internal/transfer"
 )
 
-// copySecurity adds the ACLs and SCRAM users that the target lacks. It changes and removes none.
+// A securityPass adds the ACLs and SCRAM users that the target lacks. It changes and removes none.
+type securityPass struct {
+	*link
+	topics   []string
+	warnings []string
+}
+
 func (c *copier) copySecurity(ctx context.Context) error {
-	var topics []string
-	c.locked(func() { topics = slices.Collect(maps.Keys(c.topics)) })
-	if c.NoSecurity || len(topics) == 0 { // once all topics are promoted, the source has no say
+	p := &securityPass{link: c.link}
+	c.locked(func() { p.topics = slices.Collect(maps.Keys(c.topics)) })
+	if c.NoSecurity || len(p.topics) == 0 { // once all topics are promoted, the source has no say
 		return nil
 	}
-	rules, warnings, err := c.missingACLs(ctx, topics)
-	if err != nil {
-		return err
-	}
-	users, err := c.copyUsers(ctx)
-	if len(users) > 0 {
-		warnings = append(warnings, "The source does not give out SCRAM credentials. "+
-			"Create these users in the target with quire user create: "+units.Some(users)+".")
-	}
-	c.warn("security", warnings...)
-	for rules := range slices.Chunk(rules, transfer.ItemsPerRequest) {
-		refusal := transfer.RequestError(c.target.AnyBroker().CreateACLs(ctx, rules), "adding an ACL")
-		err = transfer.Worse(err, c.target.blame(refusal))
-	}
+	err := transfer.Worse(p.copyACLs(ctx), p.copyUsers(ctx))
+	c.warn("security", p.warnings...)
 	return err
 }
 
-func (l *link) missingACLs(ctx context.Context, topics []string) (missing []client.ACL, warnings []string, _ error) {
-	present, err := l.target.quick.AnyBroker().DescribeACLs(ctx, nil)
+// rights are the ACLs or the users of both clusters.
+type rights[T comparable] struct {
+	kind           string
+	source, target map[T]bool
+}
+
+func (r rights[T]) key(right T) string {
+	sum := sha256.Sum256(fmt.Append(nil, right))
+	return fmt.Sprintf("%s%s/%x", rightPrefix, r.kind, sum[:16])
+}
+
+// note marks the rights that both clusters have. It returns those that only the source has, and for each whether the target once had it.
+func (r rights[T]) note(ctx context.Context, l *link) (missing map[T]bool, _ error) {
+	err := l.state.update(ctx, func(t *table) {
+		current := map[string]bool{}
+		missing = map[T]bool{}
+		for right := range r.source {
+			key := r.key(right)
+			current[key] = true
+			if r.target[right] {
+				t.set(key, true)
+			} else {
+				missing[right] = get[bool](t, key)
+			}
+		}
+		for key := range t.values {
+			if strings.HasPrefix(key, rightPrefix+r.kind) && !current[key] {
+				t.set(key, nil)
+			}
+		}
+	})
+	return missing, err
+}
+
+// copy passes the missing rights to add, which returns those that the target then has. keeps I10
+func (r rights[T]) copy(ctx context.Context, l *link, add func(missing []T, handedOver []string) ([]T, error)) error {
+	missing, err := r.note(ctx, l)
+	if err != nil || len(missing) == 0 {
+		return err
+	}
+	target, err := l.target.survey(ctx) // after the rights, so it has each promotion that came before a removal
+	if err != nil {
+		return err
+	}
+	handedOver := target.handedOver(l.source.id)
+	maps.DeleteFunc(missing, func(_ T, removed bool) bool { return removed && len(handedOver) > 0 })
+	if len(missing) == 0 {
+		return nil
+	}
+	added, addErr := add(slices.Collect(maps.Keys(missing)), handedOver)
+	for _, right := range added {
+		r.target[right] = true
+	}
+	_, err = r.note(ctx, l)
+	return transfer.Worse(addErr, err)
+}
+
+func (p *securityPass) copyACLs(ctx context.Context) error {
+	source, target, warnings, err := p.readACLs(ctx)
+	if err != nil {
+		return err
+	}
+	p.warnings = append(p.warnings, warnings...)
+	r := rights[client.ACL]{"acl", map[client.ACL]bool{}, map[client.ACL]bool{}}
+	for _, rule := range target {
+		r.target[rule] = true
+	}
+	for _, rule := range source {
+		if matchesClients := acl.HostProblem(rule.Host) == ""; matchesClients {
+			r.source[rule] = true
+		}
+	}
+	return r.copy(ctx, p.link, func(rules []client.ACL, handedOver []string) (added []client.ACL, failure error) {
+		copies := without(p.topics, handedOver)
+		rules = slices.DeleteFunc(rules, func(rule client.ACL) bool {
+			return !p.concerns(rule.ACLPattern, copies) || (covers(rule.ACLPattern, handedOver) && !covers(rule.ACLPattern, copies))
+		})
+		for rules := range slices.Chunk(rules, transfer.ItemsPerRequest) {
+			err := transfer.RequestError(p.target.AnyBroker().CreateACLs(ctx, rules), "adding an ACL")
+			if err == nil {
+				added = append(added, rules...)
+			}
+			failure = transfer.Worse(failure, p.target.blame(err))
+		}
+		return added, failure
+	})
+}
+
+// readACLs returns none if either cluster has no authorizer.
+func (l *link) readACLs(ctx context.Context) (source, target []client.ACL, warnings []string, _ error) {
+	target, err := l.target.quick.AnyBroker().DescribeACLs(ctx, nil)
 	authorizes := !errors.Is(err, kerr.SecurityDisabled)
 	if err != nil && authorizes {
-		return nil, nil, l.target.blame(transfer.RequestError(err, "reading the ACLs"))
+		return nil, nil, nil, l.target.blame(transfer.RequestError(err, "reading the ACLs"))
 	}
-	rules, err := l.source.quick.AnyBroker().DescribeACLs(ctx, nil)
+	source, err = l.source.quick.AnyBroker().DescribeACLs(ctx, nil)
 	switch {
 	case errors.Is(err, kerr.SecurityDisabled):
-		return nil, nil, nil
-	case !authorizes && (len(rules) > 0 || errors.Is(err, kerr.ClusterAuthorizationFailed)):
-		return nil, []string{"The source's ACLs are not copied: the target has no authorizer, so it allows everything."}, nil
-	case err != nil:
-		const what = "reading the ACLs, which needs Describe on the cluster (--no-security leaves them out)"
-		return nil, nil, l.source.blame(transfer.RequestError(err, what))
+		return nil, nil, nil, nil
+	case !authorizes && (len(source) > 0 || errors.Is(err, kerr.ClusterAuthorizationFailed)):
+		return nil, nil, []string{"The source's ACLs are not copied: the target has no authorizer, so it allows everything."}, nil
 	}
-	has := map[client.ACL]bool{}
-	for _, rule := range present {
-		has[rule] = true
-	}
-	return slices.DeleteFunc(rules, func(rule client.ACL) bool {
-		matchesNoClient := acl.HostProblem(rule.Host) != ""
-		return has[rule] || matchesNoClient || !l.concerns(rule.ACLPattern, topics)
-	}), nil, nil
+	const what = "reading the ACLs, which needs Describe on the cluster (--no-security leaves them out)"
+	return source, target, nil, l.source.blame(transfer.RequestError(err, what))
+}
+
+// covers reports whether the ACLs of a resource apply to one of some topics.
+func covers(p client.ACLPattern, topics []string) bool {
+	return p.Type == kmsg.ACLResourceTypeTopic && slices.ContainsFunc(topics, func(topic string) bool {
+		if p.Pattern == kmsg.ACLResourcePatternTypePrefixed {
+			return strings.HasPrefix(topic, p.Name)
+		}
+		return p.Name == topic || p.Name == "*"
+	})
 }
 
 // concerns reports whether the ACLs of a resource belong to what is copied.
@@ -73,11 +159,10 @@ func (s selector) concerns(p client.ACLPattern, topics []string) bool {
 	oneName := !prefixed && p.Name != "*"
 	switch p.Type {
 	case kmsg.ACLResourceTypeTopic:
-		covers := func(topic string) bool { return !prefixed || strings.HasPrefix(topic, p.Name) }
 		if oneName {
 			return s.topic(p.Name)
 		}
-		return len(s.Topics) == 0 || slices.ContainsFunc(topics, covers)
+		return len(s.Topics) == 0 || covers(p, topics)
 	case kmsg.ACLResourceTypeGroup:
 		return !oneName || s.group(p.Name)
 	case kmsg.ACLResourceTypeTransactionalId:
@@ -86,40 +171,51 @@ func (s selector) concerns(p client.ACLPattern, topics []string) bool {
 	return len(s.Topics) == 0
 }
 
-// copyUsers returns the names of the users that it cannot copy.
-func (l *link) copyUsers(ctx context.Context) (left []string, _ error) {
-	if len(l.Topics) > 0 {
-		return nil, nil
+func (p *securityPass) copyUsers(ctx context.Context) error {
+	if len(p.Topics) > 0 {
+		return nil
 	}
-	apis, err := l.source.quick.AnyBroker().APIs(ctx, "apiVersions")
+	apis, err := p.source.quick.AnyBroker().APIs(ctx, "apiVersions")
 	if _, served := apis[kmsg.DescribeUserSCRAMCredentials]; err != nil || !served {
-		return nil, l.source.blame(err)
+		return p.source.blame(err)
 	}
-	missing, err := l.source.quick.Users(ctx)
-	if err != nil && !l.source.quire && !client.IsTransient(err) { // the list would only have served a warning
+	r := rights[transfer.Credential]{kind: "user"}
+	r.source, err = p.source.quick.Users(ctx)
+	if err != nil && !p.source.quire && !client.IsTransient(err) { // the list would only have served a warning
+		return nil
+	}
+	if err != nil {
+		return p.source.blame(err)
+	}
+	if r.target, err = p.target.quick.Users(ctx); err != nil {
+		return p.target.blame(err)
+	}
+	return r.copy(ctx, p.link, func(missing []transfer.Credential, _ []string) ([]transfer.Credential, error) {
+		return p.addUsers(ctx, missing)
+	})
+}
+
+func (p *securityPass) addUsers(ctx context.Context, missing []transfer.Credential) (added []transfer.Credential, _ error) {
+	if !p.source.quire {
+		var names []string
+		for _, c := range missing {
+			names = append(names, c.User)
+		}
+		p.warnings = append(p.warnings, "The source does not give out SCRAM credentials. "+
+			"Create these users in the target with quire user create: "+units.Some(sorted(names))+".")
 		return nil, nil
 	}
-	if err != nil || len(missing) == 0 {
-		return nil, l.source.blame(err)
-	}
-	present, err := l.target.quick.Users(ctx)
-	maps.DeleteFunc(missing, func(c transfer.Credential, _ bool) bool { return present[c] })
-	if err != nil || len(missing) == 0 {
-		return nil, l.target.blame(err)
-	}
-	if !l.source.quire {
-		for c := range missing {
-			left = append(left, c.User)
-		}
-		slices.Sort(left)
-		return slices.Compact(left), nil
-	}
-	resp, err := l.source.quick.AskPrivate(ctx, transfer.AnyAddress, private.BackupRequest{Op: private.BackupUsers})
+	resp, err := p.source.quick.AskPrivate(ctx, transfer.AnyAddress, private.BackupRequest{Op: private.BackupUsers})
 	if err != nil {
-		return nil, l.source.blame(err)
+		return nil, p.source.blame(err)
 	}
-	users := slices.DeleteFunc(resp.Users, func(u private.ScramCredential) bool {
-		return !missing[transfer.Credential{User: u.User, Mechanism: u.Mechanism}]
-	})
-	return nil, l.target.blame(l.target.AddUsers(ctx, users))
+	for _, u := range resp.Users {
+		if c := (transfer.Credential{User: u.User, Mechanism: u.Mechanism}); slices.Contains(missing, c) {
+			if err := p.target.AddUsers(ctx, []private.ScramCredential{u}); err != nil {
+				return added, p.target.blame(err)
+			}
+			added = append(added, c)
+		}
+	}
+	return added, nil
 }

@@ -19,6 +19,10 @@ type Selection struct {
 	ExcludedGroups []string `json:"excluded_groups,omitempty"`
 	NoGroups       bool     `json:"no_groups,omitempty"`
 	NoSecurity     bool     `json:"no_security,omitempty"`
+	// NoConfigs leaves the copies the target's defaults, for a source that refuses DescribeConfigs.
+	NoConfigs bool `json:"no_configs,omitempty"`
+	// RetentionMs, unless it is 0, is the retention.ms of all copies. They then keep what the source deletes.
+	RetentionMs int64 `json:"retention_ms,omitempty"`
 	// Replicas is the replication factor of new copies. 0 means the source's or the target's default, whichever is higher.
 	Replicas int `json:"replicas,omitempty"`
 }
@@ -28,6 +32,17 @@ func (s Selection) Check() error {
 	_, err := s.compile()
 	return err
 }
+
+// without returns a selection that leaves out more topics.
+func (s Selection) without(patterns []string) Selection {
+	s.ExcludedTopics = slices.Concat(s.ExcludedTopics, patterns)
+	return s
+}
+
+// A Choice is the topics of one command: the named ones, or else all but those that match a pattern.
+type Choice struct{ Topics, ExcludedTopics []string }
+
+func (c Choice) all() bool { return len(c.Topics) == 0 }
 
 // A selector is a Selection whose patterns are compiled.
 type selector struct {

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
@@ -36,6 +35,10 @@ type site struct {
 	denial  error // why they do not, although they run Quire
 	brokers int   // the registered ones; 0 unless all live ones know read-only topics
 	limit   transfer.RequestLimit
+
+	// These are set before any goroutine starts.
+	watched   bool // a task asks its other brokers in turn, so a survey need not wait for all
+	noConfigs bool // see Selection
 
 	addresses    atomic.Pointer[[]string] // of the brokers in the last view
 	outOfService atomic.Pointer[[]int32]  // see findNewest
@@ -100,35 +103,7 @@ func (s *site) blame(err error) error {
 type survey struct {
 	*client.View
 	described map[string]private.BackupTopic // empty unless the site runs Quire
-}
-
-// findNewest directs further requests to the broker with the newest metadata, and returns the newest and the oldest offset.
-// A broker whose disk hangs keeps answering from old metadata. One that does not answer in time is passed over.
-func (s *site) findNewest(ctx context.Context) (newest, oldest int64) {
-	if s.brokers == 0 {
-		return 0, 0
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	addresses := *s.addresses.Load()
-	answers := scatter.Ask(addresses, len(addresses), func(address string) (*private.BackupResponse, error) {
-		return s.quick.AskPrivate(ctx, address, private.BackupRequest{Op: private.BackupMetadata})
-	}).Gather()
-	best, oldest := -1, math.MaxInt64
-	for i, a := range answers {
-		if a.Err != nil {
-			continue
-		}
-		if oldest = min(oldest, a.Value.MetadataOffset); a.Value.MetadataOffset > newest {
-			best, newest = i, a.Value.MetadataOffset
-		}
-	}
-	if best >= 0 {
-		s.quick.Prefer(answers[best].From)
-		s.Prefer(answers[best].From)
-		s.outOfService.Store(&answers[best].Value.OutOfService)
-	}
-	return newest, oldest
+	kept      map[string]private.Mirror      // the names that are reserved or handed over; nil unless the site stores them
 }
 
 // view returns the metadata of some topics, or of all. It leaves out the brokers that are out of service.
@@ -154,11 +129,21 @@ func (s *site) view(ctx context.Context, topics ...string) (*client.View, error)
 func (s *site) survey(ctx context.Context) (survey, error) {
 	s.findNewest(ctx)
 	v, err := s.view(ctx)
+	if err == nil && s.brokers == 0 && !s.watched {
+		v, err = s.askAllBrokers(ctx, v)
+	}
 	if err != nil || !s.quire {
 		return survey{View: v}, err
 	}
-	described, err := s.quick.Describe(ctx, transfer.AnyAddress)
-	return survey{v, described}, s.blame(err)
+	resp, err := s.quick.AskPrivate(ctx, transfer.AnyAddress, private.BackupRequest{Op: private.BackupDescribe})
+	if err != nil {
+		return survey{View: v}, s.blame(err)
+	}
+	described := map[string]private.BackupTopic{}
+	for _, t := range resp.Topics {
+		described[t.Name] = t
+	}
+	return survey{v, described, resp.Names}, nil
 }
 
 // names returns the sorted names of the topics whose state is wanted.
@@ -208,6 +193,17 @@ func (s *site) offsets(ctx context.Context, v *client.View, b client.Bound, topi
 	}
 	offsets, err := s.quick.ListOffsets(ctx, logs, b)
 	return offsets, s.blame(err)
+}
+
+// readConfigs gives each topic no configs if the site is not asked for them.
+func (s *site) readConfigs(ctx context.Context, names []string, each func(string, transfer.TopicConfigs)) error {
+	if !s.noConfigs {
+		return s.ReadConfigs(ctx, names, each)
+	}
+	for _, name := range names {
+		each(name, transfer.TopicConfigs{})
+	}
+	return nil
 }
 
 // idText returns a topic id as private.Mirror has it.

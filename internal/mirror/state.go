@@ -3,6 +3,8 @@ package mirror
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -12,6 +14,11 @@ const (
 	runKey      = "run"
 	topicPrefix = "topic/" // the running mirror deletes these with their topic
 	groupPrefix = "group/" // and these with their group
+	// takenPrefix marks a group that reads a topic which was handed over. The mark and the group's record stay until a reservation
+	// or a reversal gives that topic back to the mirror. keeps I10
+	takenPrefix = "taken/"
+	// rightPrefix marks an ACL or a user that both clusters have had. The mark stays while the source has it. keeps I10
+	rightPrefix = "right/"
 )
 
 func progressKey(id [16]byte) string { return topicPrefix + idText(id) + "/progress" }
@@ -34,6 +41,7 @@ type run struct {
 	Whole bool `json:"whole,omitempty"`
 	// OffsetsAhead means that group offsets were set without waiting for all the records of their time.
 	OffsetsAhead bool     `json:"offsets_ahead,omitempty"`
+	GroupsCopied int64    `json:"groups_copied,omitempty"` // see copier.groupsAt
 	Warnings     []string `json:"warnings,omitempty"`
 }
 
@@ -91,4 +99,17 @@ func (m missed) String() string {
 type ending []int64
 
 // ownOffsets has, by partition, the offsets of a group that a mirror may have committed last. keeps I5
+// There are two while a commit is under way: the new one, and the one before or noOffset.
 type ownOffsets map[string][]int64
+
+const noOffset = -1
+
+// reads reports whether the group has an offset in one of some sorted topics.
+func (o ownOffsets) reads(topics []string) bool {
+	for partition := range o {
+		if _, found := slices.BinarySearch(topics, partition[:max(strings.LastIndex(partition, "-"), 0)]); found {
+			return true
+		}
+	}
+	return false
+}

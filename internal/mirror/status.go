@@ -26,12 +26,15 @@ type Status struct {
 	Warnings []string      `json:"warnings,omitempty"`
 	// Failures counts the Warnings that are failures of periodic work. Only Mirror.Status sets it.
 	Failures int `json:"-"`
+	// GroupsCopied is the last time of which the target has all group offsets. Only Mirror.Status sets it, if it copies any.
+	GroupsCopied time.Time `json:"-"`
 }
 
 // The states of a TopicStatus besides those of private.MirrorState.
 const (
-	Waiting = "waiting" // it continues when its cause ends
-	Stopped = "stopped" // it needs an operator
+	Waiting  = "waiting"  // it continues when its cause ends
+	Stopped  = "stopped"  // it needs an operator
+	Reserved = "reserved" // it has no copy, and clients cannot create it
 )
 
 // A TopicStatus describes a copy, or a topic that has moved away.
@@ -103,6 +106,21 @@ func topicStatus(name string, partitions int, m private.Mirror, p progress, r ru
 	return s
 }
 
+// nameStatus describes a name that has no copy.
+func nameStatus(name string, target survey) TopicStatus {
+	m := target.kept[name]
+	s := TopicStatus{Topic: name, Partitions: len(partitionsOf(target.View, name)), State: Reserved, Cluster: m.Cluster}
+	switch {
+	case m.State == private.Promoted:
+		s.State, s.Reason = string(m.State), "handed over and without its copy; only quire mirror reserve has it copied again"
+	case target.has(name):
+		s.Reason, s.Fix = "another topic is in the way of the copy", "delete that topic, or keep it with quire mirror failover TOPIC"
+	default:
+		s.Reason, s.Fix = "there is no copy yet", "run the mirror, or give the name to clients with quire mirror failover TOPIC"
+	}
+	return s
+}
+
 // ReadStatus describes the mirror into target. If source is not nil, the lag in records is read from both clusters.
 func ReadStatus(ctx context.Context, source, target *transfer.Cluster) (s Status, _ error) {
 	l, err := openLink(ctx, source, target)
@@ -112,7 +130,8 @@ func ReadStatus(ctx context.Context, source, target *transfer.Cluster) (s Status
 	err = target.Retry(ctx, nil, func() error {
 		from, to, err := l.survey(ctx)
 		if err == nil {
-			s, _, err = l.status(ctx, from, to, to.names(func(s private.MirrorState) bool { return s != "" }))
+			names := to.names(func(s private.MirrorState) bool { return s != "" })
+			s, _, err = l.status(ctx, from, to, sorted(names, slices.Collect(maps.Keys(to.kept))))
 		}
 		return err
 	})
@@ -125,6 +144,10 @@ func (l *link) status(ctx context.Context, source, target survey, names []string
 		s = newStatus(last)
 		for _, name := range names {
 			d := target.described[name]
+			if d.Mirror.State == "" {
+				s.Topics = append(s.Topics, nameStatus(name, target))
+				continue
+			}
 			stored := get[progress](t, progressKey(d.ID))
 			s.Topics = append(s.Topics, topicStatus(name, len(partitionsOf(target.View, name)), d.Mirror, stored, last))
 		}

@@ -18,6 +18,7 @@ type stream struct {
 	from            transfer.Log
 	to              transfer.Sink
 	fetcher, writer *worker
+	ownRetention    bool // the copy keeps the records that the source deletes
 
 	opened bool // to has the copy's offsets
 	closed bool // nothing more is fetched; what is queued is still written

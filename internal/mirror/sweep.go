@@ -41,7 +41,7 @@ func (s *sweeper) sweep(ctx context.Context) error {
 	}
 	err = s.state.update(ctx, func(t *table) {
 		for key := range t.values {
-			if strings.HasPrefix(key, groupPrefix) {
+			if group, found := strings.CutPrefix(key, groupPrefix); found && !isTaken(t, group) {
 				own := get[ownOffsets](t, key)
 				maps.DeleteFunc(own, func(partition string, _ []int64) bool { return isGone(key + "/" + partition) })
 				t.set(key, own)

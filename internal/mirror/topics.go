@@ -11,49 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/transfer"
 )
-
-// missingTopics returns the chosen topics that the target lacks, and a sentence for each kind of topic that cannot be copied.
-func (l *link) missingTopics(source, target survey, chooses func(string) bool) (missing, obstacles []string) {
-	var taken, loops []string
-	for name, t := range source.Topics {
-		original := source.described[name]
-		existing, exists := target.described[name]
-		m := existing.Mirror
-		wasPromoted := m.Created > 0 && !m.State.IsCopy() && isSourceOf(t, m)
-		isCopy := cmp.Or(m.FormerSource, m.Cluster) == l.source.id && (m.State.IsCopy() || wasPromoted)
-		switch {
-		case isCopy || t.IsInternal || len(t.Partitions) == 0 || original.Origin != nil || !chooses(name):
-		case original.Mirror.State.IsCopy() && original.Mirror.Cluster == l.target.id && l.source.id != l.target.id:
-			loops = append(loops, name)
-		case exists:
-			taken = append(taken, name)
-		default:
-			missing = append(missing, name)
-		}
-	}
-	slices.Sort(missing)
-	slices.Sort(taken)
-	slices.Sort(loops)
-	if len(loops) > 0 {
-		obstacles = append(obstacles, "The source mirrors these topics from the target, so copying them back would be a loop: "+
-			units.Some(loops)+". Promote them there, or leave them out with --exclude-topic.")
-	}
-	if len(taken) > 0 {
-		obstacles = append(obstacles, "These topics already exist in the target, and a mirror never overwrites: "+
-			units.Some(taken)+". Delete them there, or leave them out with --exclude-topic.")
-	}
-	if slices.Contains(taken, metadata.SchemasTopic) {
-		obstacles = append(obstacles,
-			"The target's schema registry has been used, so its ids may stand for other schemas than the source's.")
-	}
-	return missing, obstacles
-}
 
 // createCopies creates read-only topics like those of the source.
 func (l *link) createCopies(ctx context.Context, source survey, names []string, state private.MirrorState) error {
@@ -68,12 +30,12 @@ func (l *link) planCopies(
 	if len(names) == 0 {
 		return nil, nil
 	}
-	fit, err := l.target.newConfigFit(ctx)
+	fit, err := l.newConfigFit(ctx)
 	if err != nil {
 		return nil, err
 	}
 	wanted := map[string]map[string]string{}
-	unread := l.source.ReadConfigs(ctx, names, func(name string, c transfer.TopicConfigs) { wanted[name] = fit.wanted(c) })
+	unread := l.source.readConfigs(ctx, names, func(name string, c transfer.TopicConfigs) { wanted[name] = fit.wanted(name, c) })
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		configs, err := fit.accepted(ctx, wanted[name])
 		if err != nil {

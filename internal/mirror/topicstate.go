@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -17,17 +18,26 @@ import (
 
 // storeMirrors stores the changed private.Mirror of each topic under the next revision. One without a state is deleted.
 func (s *site) storeMirrors(ctx context.Context, topics []private.BackupTopic) error {
-	for topics := range slices.Chunk(topics, transfer.ItemsPerRequest) {
+	changed := map[string]private.Mirror{}
+	for _, t := range topics {
+		changed[metadata.MirrorKey(t.ID)] = t.Mirror
+	}
+	return s.storeConfigs(ctx, changed)
+}
+
+func (s *site) storeConfigs(ctx context.Context, changed map[string]private.Mirror) error {
+	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changed)), transfer.ItemsPerRequest) {
 		changes := map[string]*string{}
-		for _, t := range topics {
-			t.Mirror.Revision++
-			text, err := t.Mirror.Encode()
+		for _, key := range keys {
+			m := changed[key]
+			m.Revision++
+			text, err := m.Encode()
 			if err != nil {
 				return err
 			}
-			changes[metadata.MirrorKey(t.ID)] = &text
-			if t.Mirror.State == "" {
-				changes[metadata.MirrorKey(t.ID)] = nil
+			changes[key] = &text
+			if m.State == "" {
+				changes[key] = nil
 			}
 		}
 		err := s.quick.SetState(ctx, changes)
@@ -65,14 +75,30 @@ func (s *site) changeMirrors(
 		unseen := client.Transientf("the %s has not applied the new state of topic %s yet", s.role, changed[0].Name)
 		return cmp.Or(s.storeMirrors(ctx, changed), unseen)
 	})
-	if err == nil { // so that the first producer is not refused; a broker that stays behind is taken out of service
-		goal, _ := s.findNewest(ctx)
-		client.Retry{Until: time.Now().Add(quickTimeout)}.Poll(ctx, func() bool {
-			_, oldest := s.findNewest(ctx)
-			return oldest >= goal
-		})
+	if err == nil {
+		s.awaitBrokers(ctx)
 	}
 	return described, err
+}
+
+// awaitBrokers follows a change, so that the first producer is not refused. A broker that stays behind is taken out of service.
+func (s *site) awaitBrokers(ctx context.Context) {
+	goal, _ := s.findNewest(ctx)
+	client.Retry{Until: time.Now().Add(quickTimeout)}.Poll(ctx, func() bool {
+		_, oldest := s.findNewest(ctx)
+		return oldest >= goal
+	})
+}
+
+// closeTopics makes topics read-only, because they move to another cluster. A topic that is a copy belongs to its own mirror.
+func (s *site) closeTopics(ctx context.Context, names []string, successor string) (closed []string, _ error) {
+	described, err := s.changeMirrors(ctx, names, func(t *private.BackupTopic) {
+		if !t.Mirror.State.ReadOnly() {
+			t.Mirror.State, t.Mirror.FormerSource, t.Mirror.Cluster = private.Moved, t.Mirror.Cluster, successor
+		}
+	})
+	closed, _ = survey{described: described}.split(names, private.Moved)
+	return closed, err
 }
 
 // setStates changes the state of those of the named topics that are in one of the states from.

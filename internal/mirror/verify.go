@@ -16,8 +16,8 @@ import (
 
 // VerifyOptions are the options of Verify.
 type VerifyOptions struct {
-	Topics         []string // nil means all copies of the source, promoted or not
-	BytesPerSecond int64    // 0: no limit
+	Choice               // all has the copies of the source, promoted or not, and the topics that should have one
+	BytesPerSecond int64 // 0: no limit
 	// Each is called with the result for each partition. A result for a whole topic has the partition -1.
 	Each func(Comparison)
 }
@@ -30,10 +30,24 @@ func Verify(ctx context.Context, source, target *transfer.Cluster, o VerifyOptio
 	}
 	v := &verification{link: l, rate: transfer.NewLimit(o.BytesPerSecond), each: o.Each}
 	var names []string
+	var u uncopied
 	err = v.retry(ctx, func() (err error) {
-		names, err = l.copiesNamed(v.from, v.to, o.Topics)
+		if names, err = l.copiesNamed(v.from, v.to, o.Choice); err != nil {
+			return err
+		}
+		last, err := l.lastRun(ctx)
+		err = cmp.Or(err, l.choose(last.Selection.without(o.ExcludedTopics)))
+		if err == nil && o.all() && last.ID != "" && last.Source == l.source.id {
+			u = l.findUncopied(v.from, v.to, l.topic)
+		}
 		return err
 	})
+	for _, name := range u.missing {
+		o.Each(Comparison{Topic: name, Partition: -1, Difference: "the target has no copy"})
+	}
+	for _, name := range u.taken {
+		o.Each(Comparison{Topic: name, Partition: -1, Difference: "the target has another topic of that name, and no copy"})
+	}
 	for i := 0; i < len(names) && err == nil; i++ {
 		err = v.compareTopic(ctx, names[i])
 	}
@@ -72,7 +86,7 @@ func (v *verification) compareTopic(ctx context.Context, name string) error {
 	noteCompaction := func(_ string, c transfer.TopicConfigs) { rules.compacted = rules.compacted || c.Compacted() }
 	err := v.retry(ctx, func() error {
 		return cmp.Or(
-			v.source.blame(v.source.ReadConfigs(ctx, []string{name}, noteCompaction)),
+			v.source.blame(v.source.readConfigs(ctx, []string{name}, noteCompaction)),
 			v.target.blame(v.target.ReadConfigs(ctx, []string{name}, noteCompaction)),
 			v.state.read(ctx, func(t *table) { ends = get[ending](t, endingKey(copied.ID)) }))
 	})
@@ -131,7 +145,12 @@ func (s *site) lastStable(ctx context.Context, p client.TopicPartition, v *clien
 }
 
 // copiesNamed checks that the names are those of copies from the link's source. Without names it returns all such copies.
-func (l *link) copiesNamed(source, target survey, names []string) ([]string, error) {
+func (l *link) copiesNamed(source, target survey, c Choice) ([]string, error) {
+	included, err := matcher(nil, c.ExcludedTopics)
+	if err != nil {
+		return nil, err
+	}
+	names := c.Topics
 	all := target.names(func(s private.MirrorState) bool { return s.IsCopy() || s == private.Promoted })
 	if len(names) == 0 {
 		names = slices.DeleteFunc(slices.Clone(all), func(name string) bool {
@@ -150,7 +169,9 @@ func (l *link) copiesNamed(source, target survey, names []string) ([]string, err
 			return nil, fmt.Errorf("the cluster of --bootstrap-server has no mirrored topic %q: quire mirror status lists them", name)
 		}
 	}
-	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	if names = slices.DeleteFunc(sorted(names), func(name string) bool { return !included(name) }); len(names) == 0 {
+		return nil, errors.New("--exclude-topic leaves no topic")
+	}
 	if l.source == nil {
 		return names, nil
 	}

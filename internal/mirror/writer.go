@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -49,7 +50,11 @@ func (wr *writer) take() (streams []*stream, writes []transfer.Write) {
 		}
 		w := transfer.Write{To: new(s.to), Batches: wr.takeBatches(s, writeBytes-size)}
 		end := max(s.to.End, transfer.EndOf(w.Batches))
-		w.Start = s.startAfter(end)
+		if s.keepsRecords() {
+			w.Reach = s.startAfter(end)
+		} else {
+			w.Start = s.startAfter(end)
+		}
 		s.busy, s.p.sentEnd = true, max(s.p.sentEnd, end)
 		size += len(w.Batches)
 		streams, writes = append(streams, s), append(writes, w)
@@ -77,14 +82,17 @@ func (wr *writer) takeBatches(s *stream, room int) (batches []byte) {
 	return batches
 }
 
-// startAfter returns the log start offset that the copy should get once it ends at end, or 0 if it has that already. mu is held.
+func (s *stream) keepsRecords() bool { return s.ownRetention && s.to.Start < s.to.End }
+
+// startAfter returns the log start offset that the copy should get once it ends at end, or 0 if it has that already.
+// A copy that keeps its records must only reach that offset. mu is held.
 func (s *stream) startAfter(end int64) int64 {
 	start := min(s.p.sourceStart, end)
 	// Otherwise the source's start may lie inside its first batch, which could not be appended there.
 	if sourceIsEmpty := s.p.sourceStart == s.p.sourceEnd; sourceIsEmpty && s.end == s.to.End {
 		start = s.p.sourceStart
 	}
-	if s.confirmedIn == 0 || start <= s.to.Start {
+	if s.confirmedIn == 0 || start <= s.to.Start || (s.keepsRecords() && start <= s.to.End) {
 		return 0
 	}
 	return start
@@ -98,6 +106,9 @@ func (c *copier) finishWrite(s *stream, w transfer.Write) {
 		return
 	case w.To.Err != nil:
 		c.discardStream(s, c.target.blame(w.To.Err))
+		return
+	case w.To.End < w.Reach:
+		c.discardStream(s, errors.New("the target needs Quire 0.7.0 on every node for --retention"))
 		return
 	case !s.opened:
 		s.opened, s.end, s.next = true, w.To.End, w.To.End

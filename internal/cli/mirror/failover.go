@@ -19,7 +19,8 @@ import (
 const failoverAbout = `Opens copies to producers as they are, without the source, and says what may be missing.
 Open transactions are aborted. The groups keep the offsets that the mirror set last.
 If the source still answers, use quire mirror promote, which loses nothing.
-In the former source of a promotion, it opens the named topics again. After a crash, run it again.`
+In the former source of a promotion, it opens the named topics again. After a crash, run it again.
+A name that is reserved and has no copy is given to the clients.`
 
 // Failover is `quire mirror failover`.
 func Failover(env command.Env) *cobra.Command {
@@ -107,7 +108,8 @@ func (c *openCommand) showMissing(result mirror.FailoverResult) {
 	}
 	command.WriteTable(c.env.Stdout, []string{"TOPIC", "ABORTED-TRANSACTIONS", "MISSING-FROM (PARTITION:OFFSET)"}, rows)
 	c.showConsistency(result)
-	c.say("If the source comes back, keep producers away from it. quire mirror verify then names what is missing.")
+	c.say("If the source comes back, keep producers away from it. quire mirror verify then names what is missing, " +
+		"and quire mirror reverse closes a Quire source and exports that.")
 }
 
 func (c *openCommand) showConsistency(result mirror.FailoverResult) {

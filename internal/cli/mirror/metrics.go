@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -47,6 +48,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	var (
 		copied   = desc("quire_mirror_copied_bytes_total", "Bytes of batches that this process has written to the target.")
 		failures = desc("quire_mirror_failures", "Kinds of work that keep failing, such as creating topics or copying group offsets.")
+		groups   = desc("quire_mirror_group_offsets_age_seconds", "Age of the last moment of which the target has all group offsets.")
 		records  = desc("quire_mirror_lag_records", "Offsets that a copy lacks. Absent while that is not known.", "topic")
 		seconds  = desc("quire_mirror_lag_seconds", "Age of the last moment of which a copy has all records.", "topic")
 		stopped  = desc("quire_mirror_stopped", "1 if a partition of a copy has stopped and needs an operator.", "topic")
@@ -54,6 +56,9 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	status, bytes := m.Status()
 	ch <- prometheus.MustNewConstMetric(copied, prometheus.CounterValue, float64(bytes))
 	ch <- prometheus.MustNewConstMetric(failures, prometheus.GaugeValue, float64(status.Failures))
+	if !status.GroupsCopied.IsZero() {
+		ch <- prometheus.MustNewConstMetric(groups, prometheus.GaugeValue, time.Since(status.GroupsCopied).Seconds())
+	}
 	for _, t := range status.Topics {
 		if t.LagRecords != nil {
 			ch <- prometheus.MustNewConstMetric(records, prometheus.GaugeValue, float64(*t.LagRecords), t.Topic)

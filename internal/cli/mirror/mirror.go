@@ -13,13 +13,14 @@ import (
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/mirror"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
 // Command is `quire mirror`.
-func Command(env command.Env) *cobra.Command {
+func Command(env command.Env, marshal Marshal) *cobra.Command {
 	c := &cobra.Command{Use: "mirror", Short: "keep a live copy of another cluster, with the same offsets"}
-	return command.Group(c, nil, Run(env), Status(env), Verify(env), Promote(env), Failover(env))
+	return command.Group(c, nil, Run(env), Status(env), Verify(env), Promote(env), Failover(env), Reverse(env, marshal), Reserve(env))
 }
 
 // A mirrorCommand is what the commands share.
@@ -82,6 +83,20 @@ func (c *mirrorCommand) throttleFlag() func() (int64, error) {
 			return 0, command.Usagef("--throttle: expected a size above 0, such as 50MiB")
 		}
 		return rate, nil
+	}
+}
+
+// choiceFlag defines --exclude-topic, and returns a function that reads it.
+func (c *mirrorCommand) choiceFlag() func(topics []string) (mirror.Choice, error) {
+	excluded := c.Flags().StringArray("exclude-topic", nil, "leave out the topics that match this regular expression `PATTERN`")
+	return func(topics []string) (mirror.Choice, error) {
+		if err := splitPatterns(map[string]*[]string{"exclude-topic": excluded}); err != nil {
+			return mirror.Choice{}, err
+		}
+		if err := (mirror.Selection{ExcludedTopics: *excluded}).Check(); err != nil {
+			return mirror.Choice{}, command.Usagef("%v", err)
+		}
+		return mirror.Choice{Topics: topics, ExcludedTopics: *excluded}, nil
 	}
 }
 

@@ -25,7 +25,7 @@ It copies the last records itself, so no mirror needs to run. After a crash, run
 const promoteExample = `  quire mirror promote --from kafka:9092 --bootstrap-server quire:9092 --all
   quire mirror promote --from production orders payments --dry-run`
 
-// An openCommand is what promote and failover share.
+// An openCommand is what promote, failover and reverse share.
 type openCommand struct {
 	mirrorCommand
 	all, dryRun, yes *bool
@@ -36,7 +36,7 @@ func newOpenCommand(env command.Env, cmd *cobra.Command) *openCommand {
 	cmd.Args = cobra.ArbitraryArgs
 	return &openCommand{
 		mirrorCommand: mirrorCommand{Command: cmd, env: env, target: connect.Flags(cmd.Flags())},
-		all:           cmd.Flags().Bool("all", false, "open all mirrored topics"),
+		all:           cmd.Flags().Bool("all", false, "choose all mirrored topics"),
 		dryRun:        command.DryRunFlag(cmd), yes: command.YesFlag(cmd),
 		timeout: command.DurationFlag(cmd.Flags(), "timeout", 5*time.Minute, "give up after this `DURATION`"),
 	}
@@ -84,18 +84,20 @@ func (c *openCommand) carryOut(ctx context.Context, run func(context.Context) er
 // Promote is `quire mirror promote`.
 func Promote(env command.Env) *cobra.Command {
 	c := newOpenCommand(env, &cobra.Command{
-		Use:     "promote --from SOURCE (TOPIC... | --all) [--dry-run] [--yes] [--timeout DURATION]",
+		Use:     "promote --from SOURCE (TOPIC... | --all [--exclude-topic PATTERN]) [--dry-run] [--yes] [--timeout DURATION]",
 		Short:   "open copies to producers, once nothing is missing",
 		Long:    promoteAbout,
 		Example: promoteExample,
 	})
 	c.source = connect.SourceFlags(c.Flags())
+	readChoice := c.choiceFlag()
 	c.RunE = func(_ *cobra.Command, topics []string) error {
-		if err := cmp.Or(c.needSource(), c.check(topics)); err != nil {
+		choice, err := readChoice(topics)
+		if err := cmp.Or(c.needSource(), c.check(topics), err); err != nil {
 			return err
 		}
 		return c.connect(func(ctx context.Context, source, target *transfer.Cluster) error {
-			p, err := mirror.NewPromotion(ctx, source, target, topics)
+			p, err := mirror.NewPromotion(ctx, source, target, choice)
 			if err != nil {
 				return err
 			}
@@ -104,7 +106,7 @@ func Promote(env command.Env) *cobra.Command {
 				return nil
 			}
 			question := fmt.Sprintf("Promote %s in the cluster at %s?", count(len(p.Topics)+len(p.New), "topic"), target.Seeds[0])
-			if err := command.Confirm(ctx, env, question, *c.yes || len(p.Topics) == 0); err != nil {
+			if err := command.Confirm(ctx, env, question, *c.yes || len(p.Topics)+len(p.New) == 0); err != nil {
 				return err
 			}
 			return c.promote(ctx, p)
@@ -122,7 +124,7 @@ func (c *openCommand) showPromotion(p *mirror.Promotion) {
 		c.say("Already promoted: %s.", units.Some(p.Open))
 	}
 	switch {
-	case len(p.Topics) == 0:
+	case len(p.Topics)+len(p.New) == 0:
 	case p.Closes:
 		c.say("The source's topics become read-only.")
 	default:
@@ -131,14 +133,19 @@ func (c *openCommand) showPromotion(p *mirror.Promotion) {
 	c.warn(p.Warnings)
 }
 
-func (c *openCommand) promote(ctx context.Context, p *mirror.Promotion) error {
+// showWaiting returns a function that prints what the command waits for, now and then.
+func (c *openCommand) showWaiting() func(reason string) {
 	told := time.Now()
-	p.Waiting = func(reason string) {
+	return func(reason string) {
 		if time.Since(told) >= behindInterval {
 			told = time.Now()
 			fmt.Fprintln(c.env.Stderr, "Waiting:", command.Printable(reason))
 		}
 	}
+}
+
+func (c *openCommand) promote(ctx context.Context, p *mirror.Promotion) error {
+	p.Waiting = c.showWaiting()
 	var result mirror.PromotionResult
 	err := c.carryOut(ctx, func(ctx context.Context) (err error) {
 		result, err = p.Run(ctx)

@@ -9,10 +9,12 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quire-log/quire/internal/base/deadline"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/mirror"
@@ -52,6 +54,13 @@ func Run(env command.Env) *cobra.Command {
 	c.Flags().StringArrayVar(&o.ExcludedGroups, "exclude-group", nil, "leave out the groups that match this `PATTERN`")
 	c.Flags().BoolVar(&o.NoGroups, "no-groups", false, "copy no group offsets")
 	c.Flags().BoolVar(&o.NoSecurity, "no-security", false, "copy no ACLs and SCRAM users")
+	c.Flags().BoolVar(&o.NoConfigs, "no-configs", false, "read no topic configs, and give the copies the target's defaults")
+	c.Flags().BoolVar(&o.NoCommitPause, "no-commit-pause", false, "never pause the source's commits; a failover can then tear transactions")
+	c.Flags().Func("retention", "keep records for this `DURATION`, or forever, or as the source does with source (default: as the last run)",
+		func(text string) (err error) {
+			o.Retention, err = parseRetention(text)
+			return err
+		})
 	c.Flags().IntVar(&o.Replicas, "replication-factor", 0,
 		"replicas of new copies (default: the source's or the target's, if that is higher)")
 	metrics := c.Flags().String("metrics-listener", "", "serve /metrics for Prometheus on this `HOST:PORT`")
@@ -76,6 +85,32 @@ func Run(env command.Env) *cobra.Command {
 		})
 	}
 	return c.Command
+}
+
+func parseRetention(text string) (ms *int64, _ error) {
+	switch text {
+	case "source":
+		return new(int64(0)), nil
+	case "forever":
+		return new(int64(-1)), nil
+	}
+	duration, err := units.ParseDuration(text)
+	if err != nil || duration < time.Millisecond {
+		return nil, errors.New("expected a duration above 0 such as 30d, forever or source")
+	}
+	return new(duration.Milliseconds()), nil
+}
+
+// showChoices names the choices that affect the source, or the records that are kept.
+func (c *mirrorCommand) showChoices(m *mirror.Mirror) {
+	if ms := m.RetentionMs(); ms < 0 {
+		c.say("The copies keep their records forever, whatever the source deletes.")
+	} else if ms > 0 {
+		c.say("The copies keep their records for %s, whatever the source deletes.", units.FormatDuration(time.Duration(ms)*time.Millisecond))
+	}
+	if m.PausesCommits() {
+		c.say("If the topics have transactions, all commits at the source pause for four round trips at a time. See --no-commit-pause.")
+	}
 }
 
 // splitPatterns splits the values of flags at their commas, unless they have a repetition such as {1,3}.
@@ -115,6 +150,7 @@ func (c *mirrorCommand) run(ctx context.Context, source, target *transfer.Cluste
 	}
 	metrics.mirror.Store(m)
 	c.say("Mirroring from %s into %s.", source.Seeds[0], target.Seeds[0])
+	c.showChoices(m)
 	c.showProgress(m)
 	if err := m.Close(); errors.As(err, new(*mirror.SecondError)) {
 		return err

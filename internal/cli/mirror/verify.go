@@ -16,7 +16,8 @@ import (
 
 const verifyAbout = `Reads the copies and their source, and names the first difference in each partition. It exits with 1 if there is any.
 A copy may be behind, and either side may lack records that compaction or retention has removed.
-A promoted topic is compared up to where it was opened, and later records of the source are a difference.`
+A promoted topic is compared up to where it was opened, and later records of the source are a difference.
+Without a TOPIC, so is a topic that the mirror has chosen and that has no copy.`
 
 // Verify is `quire mirror verify`.
 func Verify(env command.Env) *cobra.Command {
@@ -30,9 +31,11 @@ func Verify(env command.Env) *cobra.Command {
 	c.target, c.source = connect.FlagsWithStepTimeout(c.Command), connect.SourceFlags(c.Flags())
 	all := c.Flags().Bool("all", false, "compare all mirrored topics, as without a TOPIC")
 	throttle, asJSON := c.throttleFlag(), command.JSONFlag(c.Command)
+	readChoice := c.choiceFlag()
 	c.RunE = func(_ *cobra.Command, topics []string) error {
 		rate, err := throttle()
-		if err := cmp.Or(c.needSource(), err, checkChoice(topics, *all || len(topics) == 0)); err != nil {
+		choice, choiceErr := readChoice(topics)
+		if err := cmp.Or(c.needSource(), err, choiceErr, checkChoice(topics, *all || len(topics) == 0)); err != nil {
 			return err
 		}
 		return c.connect(func(ctx context.Context, source, target *transfer.Cluster) error {
@@ -43,7 +46,7 @@ func Verify(env command.Env) *cobra.Command {
 				results = append(results, r)
 				progress.Add(0, "compared "+count(len(results), "partition"))
 			}
-			err := mirror.Verify(ctx, source, target, mirror.VerifyOptions{Topics: topics, BytesPerSecond: rate, Each: collect})
+			err := mirror.Verify(ctx, source, target, mirror.VerifyOptions{Choice: choice, BytesPerSecond: rate, Each: collect})
 			progress.Clear()
 			if !*asJSON {
 				c.showComparisons(results, err == nil)

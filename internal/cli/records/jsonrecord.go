@@ -60,6 +60,9 @@ func toJSON(r *kgo.Record) jsonRecord {
 	return j
 }
 
+// MarshalJSON returns a record as `quire produce --json` reads it.
+func MarshalJSON(r *kgo.Record) ([]byte, error) { return json.Marshal(toJSON(r)) }
+
 // fromJSON reads a record. Its topic and offset are ignored. Its partition is the one that it came from, or -1.
 func fromJSON(line []byte) (*kgo.Record, error) {
 	j := jsonRecord{Partition: -1}

@@ -168,6 +168,12 @@ var mirrorMutations = []mutation{
 	{"a mirror holds markers until a cut", "mirror/hold.go", "isMarker && c.hold.on &&", "isMarker && false &&"},
 	{"a mirror follows the log start offset", "mirror/writer.go", "start := min(s.p.sourceStart, end)", "start := min(0, end)"},
 	{"a mirror follows the reset of a group", "mirror/groups.go", "case isOwn:", "case isOwn && false:"},
+	{"a target has its own producer ids", "cluster/controller/producerids.go", "return ok && c.Value", "return false && ok && c.Value"},
+	{"a reserved name refuses clients", "cluster/controller/mirror.go", `case k.value == "":`, "case false:"},
+	{"a deleted topic stays handed over", "cluster/controller/mirror.go", "case taken:", "case taken && false:"},
+	{"a mirror leaves a right revoked", "mirror/security.go", "return removed &&", "return false &&"},
+	{"a reversal exports a whole transaction", "mirror/export.go", "len(commits) > 0 &&", "false &&"},
+	{"a reversal replaces a diverged topic", "mirror/reverseplan.go", "f.diverged() ||", "false ||"},
 }
 
 // clockMutations must be noticed by the cluster simulation when it steps wall clocks.

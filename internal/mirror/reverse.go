@@ -1,0 +1,186 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+// A ReversalResult describes what a reversal has done, also if it has failed after that.
+type ReversalResult struct {
+	Closed  bool
+	Turned  []string
+	Deleted []Exported
+}
+
+// An Exported is a topic that had diverged.
+type Exported struct {
+	Topic   string
+	Records int64
+	Where   string
+}
+
+// Run closes the topics, and then turns or replaces each. It tries until ctx ends, and can be repeated after any step. keeps I12
+func (r *Reversal) Run(ctx context.Context, export Exporter) (result ReversalResult, _ error) {
+	names := sorted(r.Equal, r.Diverged)
+	if _, err := r.target.closeTopics(ctx, sorted(names, r.Alone), r.source.id); err != nil {
+		return result, err
+	}
+	result.Closed = true
+	err := client.Retry{}.Do(ctx, func() error {
+		err := r.turnOrReplace(ctx, names, export, &result)
+		if client.IsTransient(err) && r.Waiting != nil && ctx.Err() == nil {
+			r.Waiting(err.Error())
+		}
+		return err
+	})
+	return result, err
+}
+
+func (r *Reversal) turnOrReplace(ctx context.Context, names []string, export Exporter, result *ReversalResult) error {
+	source, target, err := r.survey(ctx)
+	if err != nil {
+		return err
+	}
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return !target.has(name) || target.described[name].Mirror.State.IsCopy()
+	})
+	for _, name := range names {
+		if t := target.described[name]; t.ID != r.ids[name] || t.Mirror.State != private.Moved || !source.has(name) {
+			return errChanged(name)
+		}
+	}
+	if err := r.checkSettled(ctx, target, names); err != nil {
+		return err
+	}
+	diverged, err := r.findDiverged(ctx, source, target, names, true)
+	if err != nil {
+		return err
+	}
+	replaced := slices.Sorted(maps.Keys(diverged))
+	equal := without(names, replaced)
+	if err := r.prepareState(ctx, source, target, equal); err != nil {
+		return err
+	}
+	if err := r.turn(ctx, source, target, equal); err != nil {
+		return err
+	}
+	result.Turned = sorted(result.Turned, equal)
+	for _, name := range replaced {
+		e := Exported{Topic: name}
+		if e.Where, err = export(name, r.former.ownRecords(ctx, diverged[name], &e.Records)); err != nil {
+			return err
+		}
+		if err := (client.Retry{}).Do(ctx, func() error { return r.replace(ctx, target.described[name]) }); err != nil {
+			return err
+		}
+		result.Deleted = append(result.Deleted, e)
+	}
+	r.target.awaitBrokers(ctx)
+	return nil
+}
+
+func errChanged(topic string) error { return fmt.Errorf("another command has changed topic %s", topic) }
+
+// checkSettled returns a transient error while closed logs can still change.
+func (r *Reversal) checkSettled(ctx context.Context, target survey, names []string) error {
+	ends, endsErr := r.target.logEnds(ctx, target.View, private.Moved, names)
+	stable, stableErr := r.target.offsets(ctx, target.View, client.LastStable, names...)
+	if err := cmp.Or(endsErr, stableErr); err != nil {
+		return err
+	}
+	for _, end := range ends {
+		if stable[end.To.TopicPartition] < end.To.End {
+			return client.Transientf("%s has an open transaction, which must end or time out, or is not replicated yet", end.To)
+		}
+	}
+	return nil
+}
+
+// prepareState leaves the state log as a mirror would have that had made these copies.
+func (r *Reversal) prepareState(ctx context.Context, source, target survey, names []string) error {
+	groups, err := r.target.groups(ctx, target.Addresses(), names)
+	if err != nil {
+		return err
+	}
+	before := map[string]progress{} // by the prefix of a topic's keys
+	err = r.former.state.read(ctx, func(t *table) {
+		for _, name := range names {
+			p := get[progress](t, progressKey(source.described[name].ID))
+			p.Complete = cmp.Or(p.Complete, get[run](t, runKey).Time)
+			before[topicPrefix+idText(r.ids[name])] = progress{Complete: p.Complete, Transactions: p.Transactions, Begun: p.Begun}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return r.state.update(ctx, func(t *table) {
+		for key := range t.values {
+			if _, turned := before[path.Dir(key)]; turned && path.Base(key) != "progress" {
+				t.set(key, nil)
+			}
+		}
+		for prefix, p := range before {
+			t.set(prefix+"/progress", p)
+		}
+		releaseGroups(t, target.handedOver(r.source.id))
+		for _, g := range groups {
+			noteOwnOffsets(t, g)
+		}
+		if last := get[run](t, runKey); last.ID == "" || last.Source != r.source.id { // the checks need a selection
+			from := strings.Join(r.source.Seeds, ",")
+			t.set(runKey, run{
+				ID: rand.Text(), From: from, Source: r.source.id, Selection: r.Selection, Time: time.Now().UnixMilli(), Ended: true,
+			})
+		}
+	})
+}
+
+// turn makes closed topics copies, unless they have changed since the survey.
+func (r *Reversal) turn(ctx context.Context, source, target survey, names []string) error {
+	described, err := r.target.changeMirrors(ctx, names, func(t *private.BackupTopic) {
+		if successor := source.described[t.Name]; t.Mirror == target.described[t.Name].Mirror {
+			t.Mirror = private.Mirror{
+				State: private.Mirroring, Revision: t.Mirror.Revision,
+				Cluster: r.source.id, TopicID: idText(successor.ID), Created: successor.Mirror.Created + 1,
+			}
+		}
+	})
+	if _, others := (survey{described: described}).split(names, private.Mirroring); err == nil && len(others) > 0 {
+		return errChanged(others[0])
+	}
+	return err
+}
+
+// replace deletes a topic that was exported, and keeps its name for the new copy.
+func (r *Reversal) replace(ctx context.Context, t private.BackupTopic) error {
+	now, err := r.target.survey(ctx)
+	if err != nil || now.described[t.Name].ID != t.ID {
+		return err
+	}
+	if now.described[t.Name].Mirror != t.Mirror {
+		return errChanged(t.Name)
+	}
+	if err := r.target.storeNames(ctx, now, []string{t.Name}, private.Mirroring, r.source.id); err != nil {
+		return err
+	}
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: t.ID}}
+	resp, err := client.AskAny[*kmsg.DeleteTopicsResponse](ctx, r.target.Direct, req)
+	for i := 0; err == nil && i < len(resp.Topics); i++ {
+		err = transfer.ResponseError(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage, "deleting topic %s, which needs Delete", t.Name)
+	}
+	return r.target.blame(err)
+}

@@ -1,0 +1,139 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/testing/must"
+)
+
+// exports has the values of each topic.
+type exports map[string][]string
+
+func (e exports) store(topic string, records iter.Seq2[*kgo.Record, error]) (string, error) {
+	var values []string
+	for r, err := range records {
+		if err != nil {
+			return "", err
+		}
+		values = append(values, string(r.Value))
+	}
+	e[topic] = values
+	return topic, nil
+}
+
+func (p *pair) reverseAs(pr *process, export Exporter) error {
+	ctx, cancel := context.WithTimeout(p.t.Context(), 15*time.Second)
+	defer cancel()
+	r, err := NewReversal(ctx, pr.to(p.to), pr.to(p.from), Choice{})
+	if err == nil {
+		_, err = r.Run(ctx, export)
+	}
+	return err
+}
+
+// reverse returns the pair for the other direction.
+func (p *pair) reverse() (*pair, exports) {
+	p.t.Helper()
+	p.kill()
+	exported := exports{}
+	must.Succeed(p.t, p.reverseAs(newProcess(math.MaxInt64), exported.store))
+	p.from.reconnect()
+	return newPair(p.to, p.from), exported
+}
+
+func TestARoundTripCopiesNoRecordAgain(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.start()
+		for trip := range int64(3) {
+			writer := p.from.begin("x")
+			produce(t, writer, "t", 0, fmt.Sprint("a=", trip))
+			p.from.end(writer, kgo.TryCommit)
+			p.from.commit("g", 2*trip+2)
+			same(t, "the late records", p.promote().Late, []Late(nil))
+			p.to.commit("g", 1)
+			contains(t, newPair(p.to, p.from).reverseAs(newProcess(math.MaxInt64), nil), "--from is the new main cluster")
+			p, _ = p.reverse()
+			p.start()
+			p.wantEqual()
+			p.wantState("mirroring", "")
+			_, copied := p.mirror.Status()
+			same(t, "the copied bytes and the offset", []int64{copied, p.to.committed("g").At}, []int64{0, 1})
+			contains(t, p.to.tryWrite(), "POLICY_VIOLATION")
+		}
+		same(t, "the records", p.to.values(), "0 1 2")
+	})
+}
+
+// keeps I12
+func TestAReversalExportsWhatOnlyTheOldMainHas(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.CreateTopic("idle", 1)
+		produce(t, p.from.client, "idle", 0, "a=1")
+		committed, aborted := p.from.begin("committed"), p.from.begin("aborted")
+		produce(t, committed, "t", 0, "a=begun")
+		produce(t, aborted, "t", 0, "a=aborted")
+		p.from.write("a=copied")
+		p.start()
+		p.kill()
+		p.from.write("a=late")
+		produce(t, aborted, "t", 0, "a=aborted")
+		p.from.end(aborted, kgo.TryAbort)
+		p.from.CreateTopic("alone", 1)
+		produce(t, p.from.client, "alone", 0, "a=1")
+		p.to.failOver()
+		p.to.write("a=new")
+
+		failing := func(string, iter.Seq2[*kgo.Record, error]) (string, error) { return "", errors.New("the disk is full") }
+		contains(t, p.reverseAs(newProcess(math.MaxInt64), failing), "t-0 has an open transaction")
+		contains(t, p.from.tryWrite(), "POLICY_VIOLATION")
+		p.from.end(committed, kgo.TryCommit)
+		contains(t, p.reverseAs(newProcess(math.MaxInt64), failing), "the disk is full")
+		back, exported := p.reverse()
+		same(t, "the export", exported, exports{"t": {"begun", "late"}})
+		contains(t, back.verify(), "has no copy")
+		contains(t, back.to.tryCreate("t"), "POLICY_VIOLATION")
+		back.start()
+		back.wantEqual()
+		same(t, "the records", []any{back.to.values(), len(back.to.read("alone")[0].Records)}, []any{"copied new", 1})
+
+		back.kill()
+		back.to.failOver()
+		contains(t, p.reverseAs(newProcess(math.MaxInt64), nil), "exchange the two addresses")
+	})
+}
+
+// keeps I12
+func TestRecordsThatReplacedCopiedOnesAreLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, older := t.TempDir(), t.TempDir()
+		p := newPair(onDisk(t, dir), newPlace(t, 1))
+		p.from.CreateTopic("t", 1)
+		p.from.write("a=1")
+		p.from.Stop(1)
+		must.Succeed(t, os.CopyFS(older, os.DirFS(dir)))
+		p.from.Restart(1)
+		p.from.write("a=2", "a=3")
+		p.start()
+		p.kill()
+		p.from.Stop(1)
+		must.Succeed(t, errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(older))))
+		p.from.Restart(1)
+		p.from.reconnect()
+		p.from.write("a=other")
+		p.to.failOver()
+		same(t, "the late offsets", p.promote().Late, []Late{{client.TopicPartition{Topic: "t"}, 1, 2}})
+		_, exported := p.reverse()
+		same(t, "the export", exported, exports{"t": {"other"}})
+	})
+}
