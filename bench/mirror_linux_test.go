@@ -87,16 +87,22 @@ func (p *mirrorPair) awaitCopy(topic string) {
 	})
 }
 
-// backlogRound fills the source while the copier is suspended, and times how long it takes to catch up.
-func (p *mirrorPair) backlogRound(codec record.Codec) []figure {
+func (p *mirrorPair) writeBacklog(codec record.Codec) {
 	batch, err := compressedBatch(codec)
+	p.source.must(err)
 	conn := p.source.connect(0)
-	p.source.must(errors.Join(err, p.copier.processes[0].Process.Signal(syscall.SIGSTOP)))
 	for partition := range int32(mirrorPartitions) {
 		p.source.must(pipeline(conn, "t", partition, batch, mirrorBacklog>>20/mirrorPartitions))
 	}
+	p.source.must(conn.Close())
+}
+
+// backlogRound fills the source while the copier is suspended, and times how long it takes to catch up.
+func (p *mirrorPair) backlogRound(codec record.Codec) []figure {
+	p.source.must(p.copier.processes[0].Process.Signal(syscall.SIGSTOP))
+	p.writeBacklog(codec)
 	syscall.Sync()
-	p.source.must(errors.Join(conn.Close(), p.copier.processes[0].Process.Signal(syscall.SIGCONT)))
+	p.source.must(p.copier.processes[0].Process.Signal(syscall.SIGCONT))
 	return p.copier.measure(func() { p.awaitCopy("t") }).perByte(mirrorBacklog)
 }
 
