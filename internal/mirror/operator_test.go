@@ -28,6 +28,7 @@ type operatorHistory struct {
 	moved        map[string]bool     // the topics that the target has taken over
 	planned      map[string]bool     // those whose promotion has found no late records, and that still exist
 	offsets      map[string]int64    // of the group g, where its topic lives
+	consumed     map[string][]seen   // by a consumer that keeps its position through a planned switch, and starts again after any other
 	granted      []string
 	revoked      []string // in the target
 }
@@ -65,6 +66,16 @@ func (h *operatorHistory) write(topic string) {
 		producer.write(h.home(topic), topic, value)
 		h.acknowledged[topic] = append(h.acknowledged[topic], value)
 	}
+}
+
+func (h *operatorHistory) consume(topic string) {
+	log := h.home(topic).read(topic)[0].Records
+	for _, r := range log {
+		if got := h.consumed[topic]; len(got) == 0 || r.Offset > got[len(got)-1].Offset {
+			h.consumed[topic] = append(got, r)
+		}
+	}
+	same(h.t, "SAFETY: what the consumer has read", h.consumed[topic], log)
 }
 
 // transact calls meanwhile before it ends a transaction.
@@ -105,7 +116,7 @@ func (h *operatorHistory) move(topic string) {
 	failOver := func() {
 		time.Sleep(time.Duration(h.random.IntN(500)) * time.Millisecond)
 		h.interrupted("a failover", func(pr *process) error { _, err := h.to.failOverAs(pr, topic); return err })
-		h.offsets[topic] = h.offsetIn(h.to, topic)
+		h.offsets[topic], h.consumed[topic] = h.offsetIn(h.to, topic), nil
 	}
 	switch h.random.IntN(4) {
 	case 0:
@@ -137,7 +148,7 @@ func (h *operatorHistory) deleteInTarget(topic string) {
 	}
 	time.Sleep(3 * time.Second)
 	must.Succeed(h.t, h.to.tryCreate(topic))
-	h.acknowledged[topic], h.offsets[topic], h.planned[topic] = nil, 0, false
+	h.acknowledged[topic], h.consumed[topic], h.offsets[topic], h.planned[topic] = nil, nil, 0, false
 	h.reached["a promoted topic is deleted"] = true
 }
 
@@ -163,6 +174,7 @@ func (h *operatorHistory) step() {
 	case roll < 40:
 		h.producers[h.random.IntN(len(h.producers))] = newSurvivor(h.home(topic))
 	case roll < 52:
+		h.consume(topic)
 		h.offsets[topic] = h.random.Int64N(h.home(topic).read(topic)[0].End + 1)
 		h.home(topic).commitIn("g", topic, h.offsets[topic])
 	case roll < 62:
@@ -184,6 +196,7 @@ func (h *operatorHistory) turnAround() {
 	for _, topic := range operatedTopics {
 		h.move(topic)
 		h.write(topic)
+		h.consume(topic)
 	}
 	for _, user := range h.revoked {
 		same(h.t, "SAFETY: the revoked rights", len(without([]string{user, "User:" + user}, h.to.rights())), 2)
@@ -222,7 +235,7 @@ func TestOperatorHistories(t *testing.T) {
 				h := &operatorHistory{
 					pair: newPair(newPlace(t, 1, asSuperUser...), newPlace(t, 1, asSuperUser...)), random: rand.New(rand.NewPCG(seed, 0)),
 					acknowledged: map[string][]string{}, moved: map[string]bool{}, planned: map[string]bool{},
-					offsets: map[string]int64{}, reached: map[string]bool{},
+					offsets: map[string]int64{}, consumed: map[string][]seen{}, reached: map[string]bool{},
 				}
 				for _, topic := range operatedTopics {
 					h.from.CreateTopic(topic, 1)
