@@ -95,7 +95,7 @@ var ignored = regexp.MustCompile(strings.Join([]string{
 	// The disk, which is in memory, and the names of its files.
 	`base/vfs\.|^path\.Join|Dir\)\.Path`,
 	// The buffers of the requests in flight.
-	`api\.\(\*fetchState|base/memnet\.|wire\.getBuffer|peer\.\(\*Conn\)\.exchange`,
+	`api\.\(\*fetchState|base/memnet\.|memory\.GetBuffer|peer\.\(\*Conn\)\.exchange`,
 	// Histories of a fixed length.
 	`GroupEvents|Env\)\.Emit|EventRing|dirSet\)\.event|stray\.\(\*Deletions`,
 	// The names that those histories and the last changes of ACLs refer to.
