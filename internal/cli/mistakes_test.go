@@ -46,6 +46,9 @@ func TestMistakesGetAHint(t *testing.T) {
 	u.pipe("a:1\n \t\nb:2\n", "produce orders -K :", 0, "Wrote 2 records")
 	u.pipe(" \n", "produce orders", 0, "Wrote 1 record")
 	u.pipe(`{"partition":0,"key":"ann","value":"v"}`, "produce orders --json", 0, "Warning: 1 record with a key changed partition")
+	u.pipe(`{"partition":0,"key":"ann","value":"kept"}`, "produce orders --json --keep-partitions", 0, "Wrote 1 record")
+	u.run("consume orders -p 0", 0, "kept")
+	u.pipe(`{"partition":3,"value":"v"}`, "produce orders --json --keep-partitions", 1, `a "partition" from 0 to 2`)
 	for text, hint := range map[string]string{
 		"security.protocol=SASL_PLAINTEXT\nsasl.jas.config=x": "did you mean sasl.jaas.config?",
 		"security.protocol=SASL_PLAINTEXT\nsasl.username=a":   "sasl.username is a property of librdkafka",

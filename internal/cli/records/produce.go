@@ -56,6 +56,7 @@ type feed struct {
 	headers                  []kgo.RecordHeader
 	partition                int32 // -1: by key
 	asJSON, whole, tombstone bool
+	keepPartitions           bool
 	encoder                  encoder
 
 	stderr                      io.Writer
@@ -87,6 +88,7 @@ func Produce(env command.Env) *cobra.Command {
 	headers := c.Flags().StringArrayP("header", "H", nil, "add the header `KEY=VALUE`; may be repeated")
 	c.Flags().Int32VarP(&f.partition, "partition", "p", 0, "write to partition `N`")
 	c.Flags().BoolVar(&f.asJSON, "json", false, "read the lines of quire consume --json: keys, values, headers and timestamps")
+	c.Flags().BoolVar(&f.keepPartitions, "keep-partitions", false, "with --json, write each record to the partition that its line names")
 	c.Flags().BoolVar(&f.whole, "whole", false, "write all input as one record, byte for byte")
 	c.Flags().BoolVar(&f.tombstone, "tombstone", false, "write a null value for --key, or else for the key in each line")
 	codec := c.Flags().StringP("compression", "z", "", "compress with `CODEC`: gzip, snappy, lz4 or zstd")
@@ -96,6 +98,7 @@ func Produce(env command.Env) *cobra.Command {
 		f.topic, f.separator = words[0], strings.ReplaceAll(f.separator, `\t`, "\t")
 		for _, exclusive := range [][]string{
 			{"key", "key-separator", "json"}, {"key-separator", "json", "whole", "tombstone"}, {"json", "subject"}, {"json", "key-subject"},
+			{"partition", "keep-partitions"},
 		} {
 			if given := slices.DeleteFunc(exclusive, func(name string) bool { return !c.Flags().Changed(name) }); len(given) > 1 {
 				return command.Usagef("give either --%s or --%s", given[0], given[1])
@@ -112,6 +115,8 @@ func Produce(env command.Env) *cobra.Command {
 			return command.Usagef("the subject is empty")
 		case f.encoder.message != "" && f.encoder.valueSubject == "":
 			return command.Usagef("--message needs --subject")
+		case f.keepPartitions && !f.asJSON:
+			return command.Usagef("--keep-partitions needs --json")
 		case !c.Flags().Changed("partition"):
 			f.partition = -1
 		}
@@ -187,7 +192,7 @@ func (f *feed) open(ctx context.Context, a *client.Admin, codec string) (*client
 	// franz-go's delivery timeout starts at a record's timestamp, which may be old, and spares a batch in flight; see await.
 	opts := []kgo.Opt{kgo.RecordDeliveryTimeout(0), kgo.ProducerBatchMaxBytes(int32(min(max(config.MaxRequest, 1024), recordBytesMax)))}
 	config.DialWith(f.refusals.Watch(a.Dial))
-	if f.partition >= 0 {
+	if f.partition >= 0 || f.keepPartitions {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
 	return config.NewProducer(opts...)
@@ -225,7 +230,7 @@ func (f *feed) run(ctx context.Context, env command.Env, p *client.Producer) err
 	fmt.Fprintf(env.Stderr, "Wrote %s to %s.\n", command.Count(f.written.Load(), "record"), f.topic)
 	if moved := f.moved.Load(); moved > 0 && f.partitions > 1 {
 		fmt.Fprintf(env.Stderr, "Warning: %s with a key changed partition, so other records of those keys may be elsewhere. "+
-			"To keep the partitions, copy each with -p on both commands.\n", command.Count(moved, "record"))
+			"--keep-partitions avoids that.\n", command.Count(moved, "record"))
 	}
 	if failure := f.failure.Load(); failure != nil {
 		return *failure
@@ -366,14 +371,19 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 	if err := f.encoder.encode(r); err != nil {
 		return fmt.Errorf("line %d: %s", line, command.Printable(err.Error()))
 	}
-	origin := r.Partition
+	origin, partition := r.Partition, f.partition
+	if f.keepPartitions {
+		if partition = origin; origin < 0 || int(origin) >= f.partitions {
+			return fmt.Errorf(`line %d: --keep-partitions needs a "partition" from 0 to %d`, line, f.partitions-1)
+		}
+	}
 	copiedByKey := f.asJSON && origin >= 0 && r.Key != nil && f.partition < 0
 	f.sending.Lock()
 	defer f.sending.Unlock()
 	if f.ctx.Err() != nil {
 		return f.ctx.Err()
 	}
-	r.Topic, r.Partition, r.Headers = f.topic, f.partition, append(r.Headers, f.headers...)
+	r.Topic, r.Partition, r.Headers = f.topic, partition, append(r.Headers, f.headers...)
 	f.plain.check(f.stderr, r, line)
 	p.Send(p.Client.Context(), r, func(_ *kgo.Record, err error) {
 		switch {
