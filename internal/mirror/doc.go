@@ -19,7 +19,7 @@
 //	    topic keeps what others change in the target
 //	I11 a check reads each partition at the leader with the highest epoch that any broker of the source names
 //	I12 a reversal turns a topic into a copy only if its logs are prefixes of their successors. It deletes any other only after it has
-//	    exported each committed record that the successor has never had
+//	    exported each committed record that the successor has never had, or that lies below the successor's start
 //
 // A copier has one goroutine that fetches from each source broker, one that writes to each target broker, and a few periodic ones.
 // All end with its context. Batches wait between them in memory, which queuedBytesMax and heldBytesMax bound.

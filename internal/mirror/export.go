@@ -43,6 +43,22 @@ func (l *link) ownRecords(ctx context.Context, forks []*fork, count *int64) iter
 	}
 }
 
+// olderRecords yields the committed records of one topic that lie below the start of its copy.
+func (l *link) olderRecords(ctx context.Context, forks []*fork) iter.Seq2[*kgo.Record, error] {
+	return func(yield func(*kgo.Record, error) bool) {
+		for _, f := range forks {
+			for r, err := range l.ownRecords(ctx, []*fork{{original: f.original}}, new(int64)) {
+				if err == nil && r.Offset >= min(f.copied.start, f.at) {
+					break
+				}
+				if !yield(r, err) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // findCommits returns, by producer, the first offsets of the transactions that were committed after a fork.
 // No record below from counts.
 func (l *link) findCommits(ctx context.Context, f *fork) (from int64, commits map[int64][]int64, _ error) {

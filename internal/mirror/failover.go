@@ -12,8 +12,9 @@ import (
 
 // A Failover opens topics without their source. It has changed nothing until Run.
 type Failover struct {
-	Status          // of its topics
-	Open   []string // those that are open already
+	Status                  // of its topics
+	Open           []string // those that are open already
+	TargetWarnings []string
 	// Expected is what Run would say about transactions and group offsets if the mirror wrote nothing more.
 	Expected FailoverResult
 
@@ -53,7 +54,7 @@ func (f *Failover) plan(ctx context.Context, topics []string) error {
 	if err != nil {
 		return err
 	}
-	f.described = target.described
+	f.described, f.TargetWarnings = target.described, target.warnIfOld()
 	f.moved, f.copies = target.split(topics, private.Moved)
 	f.reserved = target.keptNames(private.Mirroring)
 	if len(topics) > 0 {

@@ -147,7 +147,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 		return cmp.Or(transfer.ObeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond), transfer.Pace(ctx, f.rate, size))
 	}
 	f.locked(func() {
-		f.w.seen = answered
+		f.w.seen = f.asked
 		f.limitHold()
 		f.resize(size, answered.Sub(f.asked))
 	})
@@ -271,7 +271,7 @@ func (f *fetcher) accept(got *fetched) {
 		}
 		end, last = int64(e.LastOffset())+1, e
 	}
-	s.p.noteSource(got.start, max(got.end, end))
+	s.p.noteSource(got.start, max(got.end, end), f.asked)
 	if got.confirmed {
 		s.confirmedIn = f.generation
 	}

@@ -101,7 +101,7 @@ func (c *groupCopier) copy(ctx context.Context, groups []transfer.Group, ends tr
 	err = c.state.update(ctx, func(t *table) {
 		changes, result = nil, groupsResult{}
 		for _, g := range wanted {
-			change, kept := planGroup(t, g, present[g.Name])
+			change, kept := c.planGroup(t, g, present[g.Name])
 			if len(change.Offsets) > 0 {
 				changes = append(changes, change)
 			}
@@ -121,7 +121,7 @@ func (c *groupCopier) copy(ctx context.Context, groups []transfer.Group, ends tr
 	answers := scatter.Ask(changes, groupsAtOnce, commit).Gather()
 	err = c.state.update(ctx, func(t *table) {
 		for _, a := range answers {
-			if a.Err == nil || (errors.Is(a.Err, transfer.ErrHasMembers) && isTaken(t, a.From.Name)) {
+			if a.Err == nil {
 				noteOwnOffsets(t, a.From)
 			}
 		}
@@ -167,10 +167,12 @@ func isTaken(t *table, group string) bool { return get[bool](t, takenPrefix+grou
 
 // planGroup returns the offsets to commit, and notes in the table that they are a mirror's. kept means that the group keeps some
 // that differ. keeps I5, I10
-func planGroup(t *table, wanted transfer.Group, present groupOffsets) (change transfer.Group, kept bool) {
+func (c *groupCopier) planGroup(t *table, wanted transfer.Group, present groupOffsets) (change transfer.Group, kept bool) {
 	change = transfer.Group{Name: wanted.Name, Share: wanted.Share}
 	own, taken := ownOffsets{}, isTaken(t, wanted.Name)
 	maps.Copy(own, get[ownOffsets](t, groupPrefix+wanted.Name))
+	// A group that has expired looks the same. So it returns when the source's offsets move, and with a promotion.
+	deleted := len(present) == 0 && c.origin == private.Mirroring
 	for _, o := range wanted.Offsets {
 		key := partitionOf(o).String()
 		was, committed := present[partitionOf(o)]
@@ -182,7 +184,7 @@ func planGroup(t *table, wanted transfer.Group, present groupOffsets) (change tr
 			continue
 		case isOwn:
 			own[key] = []int64{o.Offset, was.Offset}
-		case taken && (committed || slices.Equal(own[key], []int64{o.Offset})): // one that has expired returns when the source's moves
+		case taken && (committed || (deleted && slices.Equal(own[key], []int64{o.Offset}))):
 			kept = kept || !committed || was.Offset != o.Offset
 			continue
 		case !committed || was.Offset < o.Offset:
@@ -205,6 +207,17 @@ func noteOwnOffsets(t *table, g transfer.Group) {
 		own[partitionOf(o).String()] = []int64{o.Offset}
 	}
 	t.set(groupPrefix+g.Name, own)
+}
+
+// forgetOffsets precedes the creation of some sorted topics, in which no group has an offset then.
+func forgetOffsets(t *table, topics []string) {
+	for key := range t.values {
+		if strings.HasPrefix(key, groupPrefix) {
+			own := get[ownOffsets](t, key)
+			maps.DeleteFunc(own, func(partition string, _ []int64) bool { return isPartitionOf(partition, topics) })
+			t.set(key, own)
+		}
+	}
 }
 
 // takeGroups marks the groups that read one of some topics.

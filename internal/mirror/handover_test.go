@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
@@ -97,7 +98,7 @@ func TestAPromotedTopicIsCopiedAgainOnlyOnRequest(t *testing.T) {
 		before, _, err := suspended.survey(t.Context())
 		must.Succeed(t, err)
 		p.promoteOnly("t")
-		_, err = Reserve(t.Context(), p.to.cluster(), []string{"t"})
+		_, _, err = Reserve(t.Context(), p.to.cluster(), []string{"t"})
 		contains(t, err, "delete it first")
 		p.to.deleteTopic("t")
 		contains(t, suspended.createCopies(t.Context(), before, []string{"t"}, private.Mirroring), "was promoted")
@@ -109,10 +110,10 @@ func TestAPromotedTopicIsCopiedAgainOnlyOnRequest(t *testing.T) {
 		same(t, "the records", p.to.values(), "new")
 
 		p.to.deleteTopic("t")
-		names, err := Reserve(t.Context(), p.to.cluster(), nil)
+		names, left, err := Reserve(t.Context(), p.to.cluster(), nil)
 		must.Succeed(t, err)
 		settle()
-		same(t, "the names and the records", []any{names, p.to.values()}, []any{[]string{"t"}, "old"})
+		same(t, "the names and the records", []any{names, left, p.to.values()}, []any{[]string{"t"}, []string{"u"}, "old"})
 	})
 }
 
@@ -163,8 +164,9 @@ func TestRevokedRightsStayRevokedAfterAPromotion(t *testing.T) {
 		p.from.grant("of-t", "t")
 		p.from.grant("of-u", "u")
 		p.kill()
+		p.from.createACLs(readRight("wide", "*"))
 		p.start()
-		p.promote()
+		contains(t, p.promote().Warnings, "needs them: User:wide on *.")
 		same(t, "the rights", p.to.rights(), []string{"User:of-u", "of-t", "of-u"})
 	})
 }
@@ -195,10 +197,59 @@ func TestAGroupOfAPromotedTopicKeepsItsChanges(t *testing.T) {
 		s := &sweeper{link: p.mirror.c.link}
 		must.Succeed(t, errors.Join(s.sweep(t.Context()), s.sweep(t.Context())))
 		settle()
-		contains(t, p.promote().Warnings, "deleted in the target: deleted, reset")
+		status, _ := p.mirror.Status()
+		contains(t, status.Warnings, "deleted in the target: deleted, reset")
 		for group, want := range map[string]int64{"reset": 1, "deleted": 0, "untouched": 3, "other": 2} {
 			same(t, group, p.to.committed(group).At, want)
 		}
+	})
+}
+
+func TestAGroupThatMovesInStagesLosesNoOffset(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.CreateTopic("u", 1)
+		p.from.write("a=1", "a=2")
+		p.from.commit("g", 1)
+		p.from.commitIn("g", "u", 0)
+		p.start()
+		p.promoteOnly("u")
+		member := p.to.newClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("u"), kgo.DisableAutoCommit())
+		p.to.WaitForGroup("g", 1)
+		p.from.commit("g", 2)
+		settle()
+		member.Close()
+		time.Sleep(2 * groupReviewInterval)
+		same(t, "the offset after the members have left", p.to.committed("g").At, int64(2))
+		p.to.deleteTopic("t")
+		time.Sleep(2 * groupReviewInterval)
+		same(t, "the offset in a new copy", p.to.committed("g").At, int64(2))
+		_, err := p.to.admin.DeleteGroup(t.Context(), "g") // as if it had expired
+		must.Succeed(t, err)
+		p.promote()
+		same(t, "the offset after the promotion", p.to.committed("g").At, int64(2))
+	})
+}
+
+// keeps I9
+func TestANewTopicUnderAPromotedNamePassesNoCheck(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.CreateTopic("u", 1)
+		p.start()
+		p.promote()
+		p.from.deleteTopic("t")
+		p.from.CreateTopic("t", 1)
+		p.from.write("a=new")
+		same(t, "the late offsets", p.promote().Late, []Late{{client.TopicPartition{Topic: "t"}, 0, 1}})
+		p.to.deleteTopic("t")
+		contains(t, p.verify(), "has no copy")
+		contains(t, p.tryPromote(), "under the names of promoted ones: t")
+
+		back, _ := p.reverse()
+		back.promote()
+		p.from.failOver("t")
+		p, _ = back.reverse()
+		p.start()
+		same(t, "the records after a round trip", p.to.values(), "new")
 	})
 }
 

@@ -16,12 +16,12 @@ type lag struct {
 	goalTime               time.Time
 }
 
-// noteSource takes the offsets from a response. mu is held, as for all functions of this file.
-func (p *partition) noteSource(start, end int64) {
+// noteSource takes the offsets from a response, which may be as old as its request. mu is held, as for all functions of this file.
+func (p *partition) noteSource(start, end int64, asked time.Time) {
 	p.updateLag()
 	p.sourceStart, p.sourceEnd, p.known = start, end, true
 	if p.goalTime.IsZero() {
-		p.goal, p.goalTime = end, time.Now()
+		p.goal, p.goalTime = end, asked
 	}
 }
 

@@ -100,6 +100,21 @@ func TestTheLagGrowsWhileNothingIsCopied(t *testing.T) {
 	})
 }
 
+func TestAResponseThatArrivesLateHidesNoLag(t *testing.T) {
+	withPair(t, kafka, func(t *testing.T, p *pair) {
+		p.start()
+		p.from.setHook(func(_ kmsg.Request, send func() (kmsg.Response, error)) (kmsg.Response, error) {
+			defer settle()
+			return send()
+		})
+		time.Sleep(time.Second)
+		written := time.Now()
+		p.from.write("a=1")
+		time.Sleep(12 * time.Second)
+		same(t, "the records, and whether they are promised", []any{p.to.values(), p.status().CompleteUntil.After(written)}, []any{"", false})
+	})
+}
+
 func TestTheRateIsLimited(t *testing.T) {
 	withPair(t, quire, func(t *testing.T, p *pair) {
 		plain := p.from.newClient(kgo.ProducerBatchCompression(kgo.NoCompression()))

@@ -23,6 +23,7 @@ type uncopied struct {
 	missing    []string // the target has no such topic
 	taken      []string // it has another one
 	handedOver []string // the copy was deleted after its promotion
+	recreated  []string // likewise, but the source has a new topic of that name
 	loops      []string // they are copies from the target
 }
 
@@ -31,12 +32,15 @@ func (l *link) findUncopied(source, target survey, chooses func(string) bool) (u
 		t, original := source.Topics[name], source.described[name]
 		existing, exists := target.described[name]
 		hasCopy := isHandedOver(existing.Mirror, l.source.id) || (existing.Mirror.State.IsCopy() && existing.Mirror.Cluster == l.source.id)
+		handedOver := isHandedOver(target.kept[name], l.source.id) && !existing.Mirror.State.ReadOnly()
 		switch {
 		case hasCopy || t.IsInternal || len(t.Partitions) == 0 || original.Origin != nil || !chooses(name):
-		case isHandedOver(target.kept[name], l.source.id) && !existing.Mirror.State.ReadOnly():
+		case handedOver && isSourceOf(t, target.kept[name]):
 			u.handedOver = append(u.handedOver, name)
 		case original.Mirror.State.IsCopy() && original.Mirror.Cluster == l.target.id && l.source.id != l.target.id:
 			u.loops = append(u.loops, name)
+		case handedOver:
+			u.recreated = append(u.recreated, name)
 		case exists:
 			u.taken = append(u.taken, name)
 		default:
@@ -71,6 +75,10 @@ func (u uncopied) obstacles() (all []string) {
 	if len(u.taken) > 0 {
 		all = append(all, "These topics already exist in the target, and a mirror never overwrites: "+units.Some(u.taken)+". "+
 			"Delete them there, or leave them out with --exclude-topic. If they have moved to the source, run quire mirror reverse.")
+	}
+	if len(u.recreated) > 0 {
+		all = append(all, "The source has new topics under the names of promoted ones: "+units.Some(u.recreated)+". "+
+			"Have them copied with quire mirror reserve, or leave them out with --exclude-topic.")
 	}
 	if slices.Contains(u.taken, metadata.SchemasTopic) {
 		all = append(all, "The target's schema registry has been used, so its ids may stand for other schemas than the source's.")
@@ -132,11 +140,12 @@ func (c *copier) reserveNames(ctx context.Context, source, target survey, waitin
 		c.target.storeNames(ctx, target, needless, "", ""))
 }
 
-// Reserve gives names to the mirror, and returns them. Without names, it takes those that were handed over and have no topic.
-func Reserve(ctx context.Context, target *transfer.Cluster, names []string) ([]string, error) {
+// Reserve gives names to the mirror, and returns them and those that stay handed over.
+// Without names, it takes those that were handed over and have no topic.
+func Reserve(ctx context.Context, target *transfer.Cluster, names []string) (reserved, left []string, _ error) {
 	l, err := openLink(ctx, nil, target)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var now survey
 	var last run
@@ -147,25 +156,26 @@ func Reserve(ctx context.Context, target *transfer.Cluster, names []string) ([]s
 		return err
 	})
 	if err := cmp.Or(err, now.checkKeepsNames()); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if len(names) == 0 {
 		names = slices.DeleteFunc(now.keptNames(private.Promoted), now.has)
 	}
 	for _, name := range names {
 		if state := now.described[name].Mirror.State; state != "" {
-			return nil, fmt.Errorf("topic %s exists in the state %s: to copy it anew, delete it first", name, state)
+			return nil, nil, fmt.Errorf("topic %s exists in the state %s: to copy it anew, delete it first", name, state)
 		}
 	}
+	left = without(now.handedOver(last.Source), names)
 	if last.ID != "" {
 		err = target.Retry(ctx, nil, func() error {
-			return l.state.update(ctx, func(t *table) { releaseGroups(t, without(now.handedOver(last.Source), names)) })
+			return l.state.update(ctx, func(t *table) { releaseGroups(t, left) })
 		})
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return names, l.target.changeNames(ctx, names, private.Mirroring, last.Source)
+	return names, left, l.target.changeNames(ctx, names, private.Mirroring, last.Source)
 }
 
 func (s survey) checkKeepsNames() error {
@@ -173,6 +183,13 @@ func (s survey) checkKeepsNames() error {
 		return errors.New("the cluster of --bootstrap-server needs Quire 0.7.0 on every node for this")
 	}
 	return nil
+}
+
+func (s survey) warnIfOld() []string {
+	if s.kept != nil {
+		return nil
+	}
+	return []string{"Until the target runs Quire 0.7.0, a producer that reaches it without a restart can lose records."}
 }
 
 func (s survey) has(topic string) bool {

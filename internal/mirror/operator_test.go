@@ -197,6 +197,7 @@ func (h *operatorHistory) turnAround() {
 		h.move(topic)
 		h.write(topic)
 		h.consume(topic)
+		h.changeRights()
 	}
 	for _, user := range h.revoked {
 		same(h.t, "SAFETY: the revoked rights", len(without([]string{user, "User:" + user}, h.to.rights())), 2)
@@ -226,7 +227,7 @@ func TestOperatorHistories(t *testing.T) {
 	golden.SkipIfShort(t)
 	tally := seeds.NewTally(t, seeds.Bounds{
 		"a failover dies": seeds.AtLeast(0.3), "a promotion dies": seeds.AtLeast(0.5), "a reversal dies": seeds.AtLeast(0.5),
-		"a copy is deleted": seeds.AtLeast(0.5), "a promoted topic is deleted": seeds.AtLeast(0.4), "a right is revoked": seeds.AtLeast(0.3),
+		"a copy is deleted": seeds.AtLeast(0.5), "a promoted topic is deleted": seeds.AtLeast(0.4), "a right is revoked": seeds.AtLeast(0.8),
 		"records are exported": seeds.AtLeast(0.5), "a topic is turned": seeds.AtLeast(0.8),
 	})
 	for _, seed := range (seeds.Plan{Default: 5, CI: 16, Long: 300}).List() {
@@ -241,6 +242,7 @@ func TestOperatorHistories(t *testing.T) {
 					h.from.CreateTopic(topic, 1)
 					h.producers = append(h.producers, newSurvivor(h.from))
 				}
+				h.changeRights()
 				h.awaitCopies()
 				for range 3 {
 					for range 25 {

@@ -61,6 +61,10 @@ func (l *link) preflight(ctx context.Context, retentionMs *int64) (warnings []st
 			return nil, err
 		}
 	}
+	warnings = append(warnings, target.warnIfOld()...)
+	if l.NoConfigs && l.RetentionMs == 0 {
+		warnings = append(warnings, "Without --retention, records expire by the target's defaults, also those that the source keeps.")
+	}
 	if deleted := slices.DeleteFunc(u.handedOver, target.has); len(deleted) > 0 {
 		warnings = append(warnings, "At the start, these topics were left out, because they were deleted after their promotion: "+
 			units.Some(deleted)+". quire mirror reserve has them copied again.")

@@ -275,7 +275,7 @@ func (p *Promotion) findLate(ctx context.Context, result *PromotionResult) error
 	var unknown []string
 	if p.all {
 		u := p.findUncopied(source, target, p.topic)
-		for _, name := range slices.Concat(u.missing, u.taken) {
+		for _, name := range slices.Concat(u.missing, u.taken, u.recreated) {
 			endings[name] = nil
 		}
 		unknown = u.handedOver
@@ -287,9 +287,12 @@ func (p *Promotion) findLate(ctx context.Context, result *PromotionResult) error
 	err = p.state.read(ctx, func(t *table) {
 		for _, name := range p.names {
 			d := target.described[name]
-			if ends := get[ending](t, endingKey(d.ID)); ends != nil && isSourceOf(source.Topics[name], d.Mirror) {
+			switch ends := get[ending](t, endingKey(d.ID)); {
+			case source.Topics[name] != nil && !isSourceOf(source.Topics[name], d.Mirror): // all its records are late
+				endings[name] = nil
+			case source.Topics[name] != nil && ends != nil:
 				endings[name] = ends
-			} else {
+			default:
 				unknown = append(unknown, name)
 			}
 		}

@@ -40,14 +40,14 @@ func (p *Promotion) plan(ctx context.Context, c Choice) error {
 	if err := cmp.Or(err, p.choose(last.Selection.without(c.ExcludedTopics))); err != nil {
 		return err
 	}
-	p.Topics, p.Warnings = status.Topics, nil
+	p.Topics, p.Warnings = status.Topics, target.warnIfOld()
 	p.all = p.all && last.ID != ""
 	if p.all {
 		u, err := p.findNew(source, target)
 		if err != nil {
 			return err
 		}
-		p.New, p.Warnings = u.missing, u.obstacles()
+		p.New, p.Warnings = u.missing, append(p.Warnings, u.obstacles()...)
 	}
 	p.Closes = p.source.brokers > 0
 	for _, t := range p.Topics {
@@ -74,7 +74,7 @@ func (p *Promotion) plan(ctx context.Context, c Choice) error {
 // only reserved topics. keeps I9
 func (p *Promotion) findNew(source, target survey) (uncopied, error) {
 	u := p.findUncopied(source, target, p.topic)
-	if len(u.taken) > 0 {
+	if len(u.taken)+len(u.recreated) > 0 {
 		return u, errors.New("some topics have no copy. " + strings.Join(u.obstacles(), " "))
 	}
 	if len(p.Topics) == 0 {
@@ -126,11 +126,13 @@ func (p *Promotion) warnOfExpired(ctx context.Context, source, target survey, to
 			expired = append(expired, fmt.Sprintf("%s (offsets %d to %d)", tp, starts[tp], copied[tp]-1))
 		}
 	}
-	if len(expired) > 0 && p.RetentionMs != 0 {
-		p.Warnings = append(p.Warnings, "The source still has records that have expired by --retention: "+units.Some(expired)+".")
-	} else if len(expired) > 0 {
+	retention := "the source's retention"
+	if p.ownRetention() {
+		retention = "the mirror's --retention"
+	}
+	if len(expired) > 0 {
 		p.Warnings = append(p.Warnings, "The source still has records that have expired in the copy: "+units.Some(expired)+". "+
-			"If they are needed, raise the source's retention, and delete the copy, so that it is made anew.")
+			"If they are needed, raise "+retention+", and delete the copy, so that it is made anew.")
 	}
 	return cmp.Or(copiedErr, startsErr)
 }

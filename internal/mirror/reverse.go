@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -30,6 +29,7 @@ type Exported struct {
 	Topic   string
 	Records int64
 	Where   string
+	Older   string // where the records are that the successor has deleted
 }
 
 // Run closes the topics, and then turns or replaces each. It tries until ctx ends, and can be repeated after any step. keeps I12
@@ -65,23 +65,33 @@ func (r *Reversal) turnOrReplace(ctx context.Context, names []string, export Exp
 	if err := r.checkSettled(ctx, target, names); err != nil {
 		return err
 	}
-	diverged, err := r.findDiverged(ctx, source, target, names, true)
+	forks, diverged, err := r.findDiverged(ctx, source, target, names, true)
 	if err != nil {
 		return err
 	}
-	replaced := slices.Sorted(maps.Keys(diverged))
-	equal := without(names, replaced)
+	equal := without(names, diverged)
 	if err := r.prepareState(ctx, source, target, equal); err != nil {
 		return err
+	}
+	if r.all { // the names that this cluster took over in an earlier switch go back too
+		unused := slices.DeleteFunc(target.handedOver(r.source.id), target.has)
+		if err := r.target.storeNames(ctx, target, unused, private.Mirroring, r.source.id); err != nil {
+			return err
+		}
 	}
 	if err := r.turn(ctx, source, target, equal); err != nil {
 		return err
 	}
 	result.Turned = sorted(result.Turned, equal)
-	for _, name := range replaced {
+	for _, name := range diverged {
 		e := Exported{Topic: name}
-		if e.Where, err = export(name, r.former.ownRecords(ctx, diverged[name], &e.Records)); err != nil {
+		if e.Where, err = export(name, r.former.ownRecords(ctx, forks[name], &e.Records)); err != nil {
 			return err
+		}
+		if hasOlder(forks[name]) {
+			if e.Older, err = export(name+"+older", r.former.olderRecords(ctx, forks[name])); err != nil {
+				return err
+			}
 		}
 		if err := (client.Retry{}).Do(ctx, func() error { return r.replace(ctx, target.described[name]) }); err != nil {
 			return err

@@ -137,3 +137,24 @@ func TestRecordsThatReplacedCopiedOnesAreLate(t *testing.T) {
 		same(t, "the export", exported, exports{"t": {"other"}})
 	})
 }
+
+// keeps I12
+func TestAReversalExportsWhatAShorterRetentionHasDeleted(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.CreateTopic("u", 1)
+		produce(t, p.from.client, "u", 0, "a=old")
+		p.from.write("a=old")
+		p.options.Retention = new(int64(15_000))
+		p.start()
+		settle()
+		p.from.write("a=copied")
+		time.Sleep(time.Second)
+		p.to.failOver()
+		p.from.write("a=late")
+		plan, err := NewReversal(t.Context(), p.to.cluster(), p.from.cluster(), Choice{})
+		must.Succeed(t, err)
+		contains(t, plan.Warnings, "oldest records of: u.")
+		_, exported := p.reverse()
+		same(t, "the export", exported, exports{"t": {"late"}, "t+older": {"old"}})
+	})
+}

@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/transfer"
 )
@@ -23,8 +23,9 @@ type Reversal struct {
 	// Waiting, which may be nil, is told what Run waits for.
 	Waiting func(reason string)
 
-	*link                      // from the new source to the former one
-	former *link               // the other way
+	*link        // from the new source to the former one
+	former *link // the other way
+	all    bool
 	ids    map[string][16]byte // of the planned topics in the target
 }
 
@@ -37,7 +38,7 @@ func NewReversal(ctx context.Context, source, target *transfer.Cluster, c Choice
 	if l.source.brokers == 0 {
 		return nil, cmp.Or(l.source.blame(l.source.denial), errors.New("--from must be the Quire cluster in which the topics were promoted"))
 	}
-	r := &Reversal{link: l, former: &link{source: l.target, target: l.source, state: newStateLog(l.source)}}
+	r := &Reversal{link: l, all: c.all() && len(c.ExcludedTopics) == 0, former: &link{source: l.target, target: l.source, state: newStateLog(l.source)}}
 	return r, target.Retry(ctx, nil, func() error { return r.plan(ctx, c) })
 }
 
@@ -66,17 +67,35 @@ func (r *Reversal) plan(ctx context.Context, c Choice) error {
 		case t.Mirror.State.IsCopy():
 			r.Done = append(r.Done, name)
 		case cameBack || source.described[name].Mirror.State.ReadOnly():
-			return fmt.Errorf("topic %s has left the cluster of --from again: exchange the two addresses", name)
+			return fmt.Errorf("topic %s was opened last in the cluster of --bootstrap-server. If that was a rehearsal, delete it there "+
+				"and run quire mirror reserve. If that is the main cluster now, exchange the two addresses", name)
 		case source.has(name):
 			succeeded = append(succeeded, name)
 		default:
 			r.Alone = append(r.Alone, name)
 		}
 	}
-	diverged, err := r.findDiverged(ctx, source, target, succeeded, false)
-	r.Diverged = slices.Sorted(maps.Keys(diverged))
-	r.Equal = without(succeeded, r.Diverged)
+	forks, diverged, err := r.findDiverged(ctx, source, target, succeeded, false)
+	r.Equal, r.Diverged = without(succeeded, diverged), diverged
+	r.findWarnings(source, target, forks)
 	return err
+}
+
+func (r *Reversal) findWarnings(source, target survey, forks map[string][]*fork) {
+	r.Warnings = nil
+	warn := func(names []string, applies func(name string) bool, format string) {
+		if names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !applies(name) }); len(names) > 0 {
+			r.Warnings = append(r.Warnings, fmt.Sprintf(format, units.Some(names)))
+		}
+	}
+	warn(r.Equal, func(name string) bool { return r.former.ownRetention() && hasOlder(forks[name]) },
+		"The new main cluster has its own retention, and lacks the oldest records of: %s. "+
+			"The mirror deletes them here too, unless you start it with --retention.")
+	warn(r.Equal, func(string) bool { return r.former.NoConfigs },
+		"The new main cluster never got the configs of: %s. The mirror replaces them here too, unless you start it with --no-configs.")
+	warn(r.Diverged, func(name string) bool { return len(target.described[name].Losses) > 0 },
+		"quire cluster losses names lost records of: %s. What can be restored of them is not exported, and is deleted with the topic.")
+	warn(source.names(private.MirrorState.IsCopy), target.has, "These topics are not promoted yet, and stay as they are: %s.")
 }
 
 // takeSelection chooses what the former mirror has chosen.
@@ -90,12 +109,9 @@ func (r *Reversal) takeSelection(ctx context.Context) error {
 		return fmt.Errorf("a target has one source at a time: stop the mirror from %s, which runs as %s", own.From, own.Process)
 	}
 	s := former.Selection
-	if s.RetentionMs != 0 || s.NoConfigs {
-		r.Warnings = []string{"The promoted topics had their own retention. A mirror without --retention applies it to this cluster too."}
-	}
 	s.RetentionMs, s.NoConfigs, s.Replicas = 0, false, 0
 	if former.ID != "" && former.Source == r.target.id {
-		r.former.selector, formerErr = s.compile()
+		r.former.selector, formerErr = former.Selection.compile()
 	}
 	return cmp.Or(formerErr, r.choose(s))
 }
@@ -104,9 +120,9 @@ func (r *Reversal) chooseTopics(source, target survey, c Choice) ([]string, erro
 	all := source.handedOver(r.target.id)
 	if len(all) == 0 {
 		return nil, errors.New("the cluster of --from has promoted no topic of this cluster: " +
-			"--from is the new main cluster, and --bootstrap-server the old one")
+			"--from is the new main cluster, and --bootstrap-server the old one. After a rehearsal, see quire mirror reserve")
 	}
-	if knowsSelection := r.former.topic != nil; knowsSelection {
+	if knowsSelection := r.former.topic != nil; knowsSelection && len(source.names(private.MirrorState.IsCopy)) == 0 {
 		u := r.former.findUncopied(target, source, r.former.topic)
 		all = sorted(all, u.missing, u.taken)
 	}
@@ -120,8 +136,15 @@ func (r *Reversal) chooseTopics(source, target survey, c Choice) ([]string, erro
 	return slices.DeleteFunc(all, func(name string) bool { return !included(name) }), err
 }
 
-// findDiverged returns the forks of the topics that cannot become copies. keeps I12
-func (r *Reversal) findDiverged(ctx context.Context, source, target survey, names []string, thorough bool) (map[string][]*fork, error) {
+// hasOlder reports whether a topic has records that its successor has deleted.
+func hasOlder(forks []*fork) bool {
+	return slices.ContainsFunc(forks, func(f *fork) bool { return f.original.start < min(f.copied.start, f.at) })
+}
+
+// findDiverged returns the forks of each topic by partition, and the topics that cannot become copies. keeps I12
+func (r *Reversal) findDiverged(
+	ctx context.Context, source, target survey, names []string, thorough bool,
+) (forks map[string][]*fork, diverged []string, _ error) {
 	endings := map[string]ending{}
 	err := r.former.state.read(ctx, func(t *table) {
 		for _, name := range names {
@@ -132,14 +155,16 @@ func (r *Reversal) findDiverged(ctx context.Context, source, target survey, name
 		}
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	forks, err := r.former.findForks(ctx, target, source, endings, thorough)
-	diverged := map[string][]*fork{}
-	for _, f := range forks {
-		if name := f.original.log.Topic; f.diverged() || f.copied == (span{}) {
-			diverged[name] = append(diverged[name], f)
+	all, err := r.former.findForks(ctx, target, source, endings, thorough)
+	forks = map[string][]*fork{}
+	for _, f := range all {
+		name := f.original.log.Topic
+		forks[name] = append(forks[name], f)
+		if f.diverged() || f.copied == (span{}) {
+			diverged = append(diverged, name)
 		}
 	}
-	return diverged, err
+	return forks, sorted(diverged), err
 }

@@ -111,9 +111,18 @@ func (p *securityPass) copyACLs(ctx context.Context) error {
 	}
 	return r.copy(ctx, p.link, func(rules []client.ACL, handedOver []string) (added []client.ACL, failure error) {
 		copies := without(p.topics, handedOver)
+		var withheld []string
 		rules = slices.DeleteFunc(rules, func(rule client.ACL) bool {
-			return !p.concerns(rule.ACLPattern, copies) || (covers(rule.ACLPattern, handedOver) && !covers(rule.ACLPattern, copies))
+			touchesPromoted := covers(rule.ACLPattern, handedOver)
+			if touchesPromoted && covers(rule.ACLPattern, copies) {
+				withheld = append(withheld, rule.Principal+" on "+rule.Name)
+			}
+			return touchesPromoted || !p.concerns(rule.ACLPattern, copies)
 		})
+		if len(withheld) > 0 {
+			p.warnings = append(p.warnings, "These new ACLs also cover promoted topics, so add them to the target yourself if it needs them: "+
+				units.Some(sorted(withheld))+".")
+		}
 		for rules := range slices.Chunk(rules, transfer.ItemsPerRequest) {
 			err := transfer.RequestError(p.target.AnyBroker().CreateACLs(ctx, rules), "adding an ACL")
 			if err == nil {

@@ -33,6 +33,9 @@ func (s Selection) Check() error {
 	return err
 }
 
+// ownRetention reports whether the copies can expire records that the source keeps.
+func (s Selection) ownRetention() bool { return s.RetentionMs != 0 || s.NoConfigs }
+
 // without returns a selection that leaves out more topics.
 func (s Selection) without(patterns []string) Selection {
 	s.ExcludedTopics = slices.Concat(s.ExcludedTopics, patterns)

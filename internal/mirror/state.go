@@ -107,9 +107,14 @@ const noOffset = -1
 // reads reports whether the group has an offset in one of some sorted topics.
 func (o ownOffsets) reads(topics []string) bool {
 	for partition := range o {
-		if _, found := slices.BinarySearch(topics, partition[:max(strings.LastIndex(partition, "-"), 0)]); found {
+		if isPartitionOf(partition, topics) {
 			return true
 		}
 	}
 	return false
+}
+
+func isPartitionOf(partition string, sortedTopics []string) bool {
+	_, found := slices.BinarySearch(sortedTopics, partition[:max(strings.LastIndex(partition, "-"), 0)])
+	return found
 }

@@ -74,7 +74,7 @@ func newStatus(r run) Status {
 func topicStatus(name string, partitions int, m private.Mirror, p progress, r run) TopicStatus {
 	s := TopicStatus{Topic: name, Partitions: partitions, State: string(m.State), Cluster: m.Cluster, transactions: p.Transactions}
 	if m.State == private.Moved {
-		s.Reason = "read-only since its promotion in cluster " + m.Cluster
+		s.Reason = "read-only since the switch to cluster " + m.Cluster
 	}
 	if !m.State.IsCopy() {
 		return s

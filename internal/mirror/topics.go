@@ -19,6 +19,9 @@ import (
 
 // createCopies creates read-only topics like those of the source.
 func (l *link) createCopies(ctx context.Context, source survey, names []string, state private.MirrorState) error {
+	if err := l.state.update(ctx, func(t *table) { forgetOffsets(t, sorted(names)) }); err != nil {
+		return err
+	}
 	topics, err := l.planCopies(ctx, source, names, state)
 	return transfer.Worse(err, l.target.createTopics(ctx, topics...))
 }

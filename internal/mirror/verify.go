@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/ratelimit"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/transfer"
@@ -20,6 +21,7 @@ type VerifyOptions struct {
 	BytesPerSecond int64 // 0: no limit
 	// Each is called with the result for each partition. A result for a whole topic has the partition -1.
 	Each func(Comparison)
+	Warn func([]string) // may be nil
 }
 
 // Verify compares the records of copies with their source. It compares a promoted topic up to where it was opened.
@@ -42,8 +44,11 @@ func Verify(ctx context.Context, source, target *transfer.Cluster, o VerifyOptio
 		}
 		return err
 	})
-	for _, name := range u.missing {
+	for _, name := range sorted(u.missing, u.recreated) {
 		o.Each(Comparison{Topic: name, Partition: -1, Difference: "the target has no copy"})
+	}
+	if len(u.handedOver) > 0 && o.Warn != nil {
+		o.Warn([]string{"These topics are not compared, because they were deleted after their promotion: " + units.Some(u.handedOver) + "."})
 	}
 	for _, name := range u.taken {
 		o.Each(Comparison{Topic: name, Partition: -1, Difference: "the target has another topic of that name, and no copy"})

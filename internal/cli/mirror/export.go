@@ -39,11 +39,11 @@ func (d *exportDir) export(topic string, records iter.Seq2[*kgo.Record, error]) 
 		return "", fmt.Errorf("%q cannot be the name of a file", topic)
 	}
 	if err := os.MkdirAll(d.path, 0o700); err != nil {
-		return "", err
+		return "", fmt.Errorf("--export: %w", err)
 	}
 	f, err := os.CreateTemp(d.path, ".partial-")
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("--export: %w", err)
 	}
 	defer func() {
 		if err := os.Remove(f.Name()); !errors.Is(err, fs.ErrNotExist) {

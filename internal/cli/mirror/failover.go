@@ -63,7 +63,7 @@ func Failover(env command.Env) *cobra.Command {
 func (c *openCommand) showFailover(f *mirror.Failover) {
 	c.showTopics(f.Topics)
 	if len(f.Open) > 0 {
-		c.say("Already open: %s.", units.Some(f.Open))
+		c.say("Already open: %s. Nothing was copied into them since.", units.Some(f.Open))
 	}
 	var incomplete, moved []string
 	var times []time.Time
@@ -86,6 +86,7 @@ func (c *openCommand) showFailover(f *mirror.Failover) {
 	if len(moved) > 0 {
 		c.say("What the other cluster has got since the promotion is missing in: %s.", units.Some(moved))
 	}
+	c.warn(f.TargetWarnings)
 	if *c.dryRun {
 		c.showConsistency(f.Expected)
 	}

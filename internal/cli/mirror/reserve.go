@@ -33,9 +33,12 @@ func Reserve(env command.Env) *cobra.Command {
 			return err
 		}
 		return c.connect(func(ctx context.Context, _, target *transfer.Cluster) error {
-			names, err := mirror.Reserve(ctx, target, topics)
+			names, left, err := mirror.Reserve(ctx, target, topics)
 			if err == nil {
 				c.say("Reserved for the mirror: %s.", cmp.Or(units.Some(names), "nothing, since no promoted topic is deleted"))
+			}
+			if len(left) > 0 {
+				c.warn([]string{"These topics stay promoted, and are not copied: " + units.Some(left) + "."})
 			}
 			return err
 		})

@@ -43,6 +43,9 @@ func Reverse(env command.Env, marshal Marshal) *cobra.Command {
 				return err
 			}
 			c.showReversal(r)
+			if len(r.Diverged) > 0 && files.path == "" {
+				c.warn([]string{"Without --export DIR, the command stops at the first topic that has records of its own."})
+			}
 			changed := len(r.Equal) + len(r.Diverged) + len(r.Alone)
 			if *c.dryRun {
 				return nil
@@ -57,7 +60,7 @@ func Reverse(env command.Env, marshal Marshal) *cobra.Command {
 				result, err := r.Run(ctx, files.export)
 				c.showReversed(result)
 				if err == nil {
-					c.say("Stop the old mirror, and start quire mirror run with the same addresses as this command.")
+					c.say("Next, start quire mirror run with the same addresses as this command.")
 				}
 				return err
 			})
@@ -90,6 +93,9 @@ func (c *openCommand) showReversed(result mirror.ReversalResult) {
 			c.say("Deleted %s, which had no committed records of its own.", e.Topic)
 		} else {
 			c.say("Deleted %s, after exporting %s to %s.", e.Topic, command.Count(e.Records, "record"), e.Where)
+		}
+		if e.Older != "" {
+			c.say("Its records that the new main cluster has already deleted are in %s.", e.Older)
 		}
 	}
 }

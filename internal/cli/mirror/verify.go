@@ -46,7 +46,8 @@ func Verify(env command.Env) *cobra.Command {
 				results = append(results, r)
 				progress.Add(0, "compared "+count(len(results), "partition"))
 			}
-			err := mirror.Verify(ctx, source, target, mirror.VerifyOptions{Choice: choice, BytesPerSecond: rate, Each: collect})
+			o := mirror.VerifyOptions{Choice: choice, BytesPerSecond: rate, Each: collect, Warn: c.warn}
+			err := mirror.Verify(ctx, source, target, o)
 			progress.Clear()
 			if !*asJSON {
 				c.showComparisons(results, err == nil)

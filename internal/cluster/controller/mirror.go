@@ -70,7 +70,7 @@ func checkMirrorNames(before, after map[string]string) error {
 // keepName returns the records that precede a topic's deletion: a copy leaves its name reserved, and a promoted topic handed over.
 func keepName(img *metadata.Image, t *metadata.Topic) ([]kmeta.Record, error) {
 	m, was := img.Mirror(t), img.MirrorName(t.Name)
-	name := private.Mirror{State: private.Mirroring, Revision: was.Revision + 1, Cluster: m.Cluster, Created: m.Created}
+	name := private.Mirror{State: private.Mirroring, Revision: was.Revision + 1, Cluster: m.Cluster, TopicID: m.TopicID, Created: m.Created}
 	switch source, taken := m.TakenFrom(); {
 	case m.State == private.Moved && was.State != "": // a reversal has reserved it
 		return nil, nil
