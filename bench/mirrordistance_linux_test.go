@@ -26,12 +26,12 @@ func BenchmarkDistantMirror(b *testing.B) {
 	quire, err := program()
 	must.Succeed(b, err)
 	reportRounds(b, func() []figure {
-		var rates [3]float64
+		var rates [2]float64
 		round := rig.StartSandbox(b, b.TempDir(), []string{"QUIRE=" + quire},
 			"-test.run=^$", "-test.bench=^BenchmarkDistantMirror$", "-test.benchtime=1x")
 		round.Receive(&rates)
 		must.Succeed(b, round.Wait())
-		return []figure{{"local MB/s", rates[0]}, {"distant MB/s", rates[1]}, {"distant MB/s with large buffers", rates[2]}}
+		return []figure{{"local MB/s", rates[0]}, {"distant MB/s", rates[1]}}
 	})
 }
 
@@ -64,9 +64,6 @@ func measureDistances(b *testing.B, r *rig.Rig) {
 	}
 	local := copyAll()
 	host.Delay(80 * time.Millisecond)
-	distant := copyAll()
-	const enlarge = "for f in /proc/sys/net/ipv4/tcp_[rw]mem; do echo 4096 131072 33554432 >$f; done"
-	r.Run("sh", "-ec", enlarge)
-	r.Must(host.Command(b.Context(), "sh", "-ec", enlarge).Run())
-	r.Send([3]float64{local, distant, copyAll()})
+	host.UseLargeFrames()
+	r.Send([2]float64{local, copyAll()})
 }

@@ -124,16 +124,33 @@ func TestTheAgeOfTheGroupOffsets(t *testing.T) {
 }
 
 func TestFetchesGrowOnlyOnALongAndWideLink(t *testing.T) {
+	distant := window{roundTrip: 100 * time.Millisecond, bytes: 4 * fetchBytes, extra: 1}
 	for _, c := range []struct {
-		window int
-		took   time.Duration
-		want   int32
+		window
+		took time.Duration
+		want int32
 	}{
-		{0, time.Millisecond, fetchBytes}, {windowMax, 2 * time.Second, fetchBytes},
-		{windowMax, 100 * time.Millisecond, 5 * fetchBytes}, {fetchBytes, 100 * time.Millisecond, 2 * fetchBytes},
+		{window{}, time.Millisecond, fetchBytes}, {window{}, time.Minute, fetchBytes}, {distant, time.Minute, fetchBytes / 2},
+		{distant, 600 * time.Millisecond, 2 * fetchBytes}, {distant, 100 * time.Millisecond, 3 * fetchBytes},
 	} {
-		f := &fetcher{copier: &copier{window: c.window}}
-		f.resize(fetchBytes, c.took)
-		same(t, fmt.Sprint(c), f.size, c.want)
+		same(t, fmt.Sprint(c), c.nextSize(2, fetchBytes, c.took), c.want)
 	}
+}
+
+func TestADistantSourceIsReadBySeveralFetchers(t *testing.T) {
+	withEachKind(t, func(t *testing.T, p *pair) {
+		p.from.grow("t")
+		p.from.setHook(func(_ kmsg.Request, send func() (kmsg.Response, error)) (kmsg.Response, error) {
+			time.Sleep(80 * time.Millisecond)
+			return send()
+		})
+		p.start()
+		writer := p.from.begin("x")
+		produce(t, writer, "t", 0, "a=1")
+		produce(t, writer, "t", 1, "a=2")
+		p.from.end(writer, kgo.TryCommit)
+		settle()
+		p.wantEqual()
+		p.mirror.c.locked(func() { same(t, "the fetchers", len(p.mirror.c.fetchers), 2) })
+	})
 }

@@ -17,7 +17,7 @@ type copier struct {
 	origin  private.MirrorState
 	chooses func(topic string) bool
 	rate    *ratelimit.Limiter
-	window  int // the bytes that all fetchers together may add to their fetches, for a distant source
+	window  window
 
 	work                           sync.WaitGroup
 	refreshDue, cutDue, examineDue chan struct{}
@@ -27,7 +27,7 @@ type copier struct {
 	changed           chan struct{} // closed and replaced when a stream advances
 	view              *client.View  // of the source; nil before the first refresh
 	topics            map[string]*topic
-	fetchers, writers map[string]*worker // by address
+	fetchers, writers map[workerKey]*worker
 	warnings          map[string]warning // by subject
 	queuedBytes       int
 	offsetsAhead      bool      // see run
@@ -75,7 +75,13 @@ func (p *partition) live() bool {
 	return p.stream != nil && !p.stream.closed && p.stream.confirmedIn > 0
 }
 
-// A worker is the goroutine for one broker.
+// A workerKey tells apart the workers of one broker.
+type workerKey struct {
+	address string
+	number  int
+}
+
+// A worker is a goroutine for one broker.
 type worker struct {
 	address string
 	due     []*stream // new or closed ones for a fetcher, and those with work for a writer
@@ -102,7 +108,7 @@ func newCopier(l *link, origin private.MirrorState, chooses func(string) bool) *
 		link: l, origin: origin, chooses: chooses,
 		refreshDue: make(chan struct{}, 1), cutDue: make(chan struct{}, 1), examineDue: make(chan struct{}, 1),
 		changed: make(chan struct{}), topics: map[string]*topic{}, warnings: map[string]warning{},
-		fetchers: map[string]*worker{}, writers: map[string]*worker{},
+		fetchers: map[workerKey]*worker{}, writers: map[workerKey]*worker{},
 	}
 }
 

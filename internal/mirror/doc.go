@@ -21,6 +21,6 @@
 //	I12 a reversal turns a topic into a copy only if its logs are prefixes of their successors. It deletes any other only after it has
 //	    exported each committed record that the successor has never had, or that lies below the successor's start
 //
-// A copier has one goroutine that fetches from each source broker, one that writes to each target broker, and a few periodic ones.
-// All end with its context. Batches wait between them in memory, which queuedBytesMax and heldBytesMax bound.
+// A copier has goroutines that fetch from each source broker, one that writes to each target broker, and a few periodic ones.
+// All end with its context. Batches wait between them in memory, which queuedBytesMax, heldBytesMax and windowMax bound.
 package mirror

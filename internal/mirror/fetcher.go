@@ -63,8 +63,8 @@ func responseKeys(l transfer.Log) []responseKey {
 }
 
 func (c *copier) runFetcher(ctx context.Context, w *worker) {
-	f := &fetcher{copier: c, w: w, streams: map[responseKey]*stream{}, size: fetchBytes}
-	for c.await(ctx, func() bool { return c.queuedBytes < queuedBytesMax+c.window }) && ctx.Err() == nil {
+	f := &fetcher{copier: c, w: w, streams: map[responseKey]*stream{}, size: c.window.nextSize(1, 0, 0)}
+	for c.await(ctx, func() bool { return c.queuedBytes < queuedBytesMax+c.window.bytes }) && ctx.Err() == nil {
 		c.locked(f.takeChanges)
 		if len(f.streams) == 0 {
 			f.buffer = nil
@@ -114,7 +114,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	}
 	slices.SortFunc(positions, func(a, b client.FetchPosition) int { return cmp.Compare(a.Topic, b.Topic) })
 	first := rand.IntN(len(positions) + 1) // without a session, the broker always serves the first partitions first
-	req := client.NewFetch(int32(fetchBytes+f.window), wait, slices.Concat(positions[first:], positions[:first])...)
+	req := client.NewFetch(int32(fetchBytes+f.window.bytes), wait, slices.Concat(positions[first:], positions[:first])...)
 	req.MaxBytes = transfer.FetchBytes(f.rate, f.size) // the session keeps the limits of the partitions
 	req.Version, req.SessionID, req.SessionEpoch = f.version, f.sessionID, f.sessionEpoch
 	return req
@@ -149,7 +149,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	f.locked(func() {
 		f.w.seen = f.asked
 		f.limitHold()
-		f.resize(size, answered.Sub(f.asked))
+		f.size = f.window.nextSize(len(f.fetchers), size, answered.Sub(f.asked))
 	})
 	return transfer.Pace(ctx, f.rate, size)
 }

@@ -179,7 +179,8 @@ func (c *copier) connect(ctx context.Context, p *partition, source, target *clie
 	} else if !time.Now().Before(p.retryAt) {
 		p.stream = &stream{
 			p: p, from: from, to: transfer.Sink{Log: to, Origin: string(c.origin)}, ownRetention: c.RetentionMs != 0,
-			fetcher: c.worker(ctx, c.fetchers, from.Leader, c.runFetcher), writer: c.worker(ctx, c.writers, to.Leader, c.runWriter),
+			fetcher: c.worker(ctx, c.fetchers, c.window.fetcherOf(from), c.runFetcher),
+			writer:  c.worker(ctx, c.writers, workerKey{address: to.Leader}, c.runWriter),
 		}
 		p.stream.schedule()
 		return
@@ -189,24 +190,24 @@ func (c *copier) connect(ctx context.Context, p *partition, source, target *clie
 	}
 }
 
-// worker returns the worker for an address, and starts it if there is none. mu is held.
-func (c *copier) worker(ctx context.Context, all map[string]*worker, address string, run func(context.Context, *worker)) *worker {
-	if all[address] == nil {
+// worker returns the worker for a key, and starts it if there is none. mu is held.
+func (c *copier) worker(ctx context.Context, all map[workerKey]*worker, key workerKey, run func(context.Context, *worker)) *worker {
+	if all[key] == nil {
 		ctx, stop := context.WithCancel(ctx)
-		w := &worker{address: address, wake: make(chan struct{}, 1), stop: stop}
-		all[address] = w
+		w := &worker{address: key.address, wake: make(chan struct{}, 1), stop: stop}
+		all[key] = w
 		c.work.Go(func() { run(ctx, w) })
 	}
-	return all[address]
+	return all[key]
 }
 
 // stopWorkers ends the workers of brokers that are gone. connect has closed their streams.
-func stopWorkers(all map[string]*worker, v *client.View) {
+func stopWorkers(all map[workerKey]*worker, v *client.View) {
 	live := v.Addresses()
-	for address, w := range all {
-		if !slices.Contains(live, address) {
+	for key, w := range all {
+		if !slices.Contains(live, key.address) {
 			w.stop()
-			delete(all, address)
+			delete(all, key)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func Start(ctx context.Context, source, target *transfer.Cluster, o Options) (*M
 		warnings, err := l.preflight(ctx, o.Retention)
 		c.warn("preflight", warnings...)
 		if err == nil {
-			c.window, err = l.source.measureWindow(ctx)
+			c.window, err = l.source.measureWindow(ctx, o.BytesPerSecond)
 		}
 		return err
 	})

@@ -74,6 +74,15 @@ func (h *Host) Command(ctx context.Context, command ...string) *exec.Cmd {
 	return exec.CommandContext(ctx, "nsenter", append([]string{"--net=/run/netns/" + h.name}, command...)...)
 }
 
+// UseLargeFrames follows [Host.Delay], whose relay would otherwise bound the rate. The network must have no other host.
+func (h *Host) UseLargeFrames() {
+	const mtu = "32000"
+	for _, link := range []string{h.name, h.name + "-far", h.name + "-near", h.name + "-zone", bridge} {
+		h.rig.Run("ip", "link", "set", link, "mtu", mtu)
+	}
+	h.rig.Run("ip", "-n", h.name, "link", "set", "eth0", "mtu", mtu)
+}
+
 // LimitRate limits the host's link in both directions. Each direction queues what it can send in the time queue, and drops the rest.
 func (h *Host) LimitRate(megabits int, queue time.Duration) {
 	bucket := []string{
