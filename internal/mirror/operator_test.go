@@ -142,12 +142,12 @@ func (h *operatorHistory) deleteInTarget(topic string) {
 	}
 	h.to.deleteTopic(topic)
 	if !h.moved[topic] {
-		h.t.Log("a consumer gets", h.to.autoCreate(topic))
+		same(h.t, "SAFETY: whether a client can take the name of a copy", h.to.tryCreate(topic) == nil, false)
 		h.reached["a copy is deleted"] = true
 		return
 	}
 	time.Sleep(3 * time.Second)
-	must.Succeed(h.t, h.to.tryCreate(topic))
+	same(h.t, "SAFETY: the refusal of a name that was handed over", fmt.Sprint(h.to.tryCreate(topic)), "<nil>")
 	h.acknowledged[topic], h.consumed[topic], h.offsets[topic], h.planned[topic] = nil, nil, 0, false
 	h.reached["a promoted topic is deleted"] = true
 }

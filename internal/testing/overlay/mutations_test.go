@@ -168,6 +168,10 @@ var mirrorMutations = []mutation{
 	{"a mirror holds markers until a cut", "mirror/hold.go", "isMarker && c.hold.on &&", "isMarker && false &&"},
 	{"a mirror follows the log start offset", "mirror/writer.go", "start := min(s.p.sourceStart, end)", "start := min(0, end)"},
 	{"a mirror follows the reset of a group", "mirror/groups.go", "case isOwn:", "case isOwn && false:"},
+}
+
+// takeoverMutations must be noticed by the histories of a mirror's operator.
+var takeoverMutations = []mutation{
 	{"a target has its own producer ids", "cluster/controller/producerids.go", "return ok && c.Value", "return false && ok && c.Value"},
 	{"a reserved name refuses clients", "cluster/controller/mirror.go", `case k.value == "":`, "case false:"},
 	{"a deleted topic stays handed over", "cluster/controller/mirror.go", "case taken:", "case taken && false:"},
@@ -202,5 +206,6 @@ var suites = []suite{
 	{"accident: ", accidentMutations, "100", "testing/simulation", "-test.run TestAccidentHistories"},
 	{"", registryMutations, "100", "testing/simulation", "-test.run TestSchemaRegistryHistories"},
 	{"", mirrorMutations, "200", "mirror", "-test.run Histories"},
+	{"takeover: ", takeoverMutations, "100", "mirror", "-test.run OperatorHistories"},
 	{"", clockMutations, "300", "testing/simulation", "-test.run Seeds -clock-steps"},
 }
