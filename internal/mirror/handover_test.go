@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -271,7 +272,7 @@ func newSurvivor(at *place) *survivor {
 // write returns once the value is acknowledged. Like Java's producer, it raises its epoch if the log expects another sequence number.
 func (s *survivor) write(at *place, topic, value string) {
 	c, ctx := transfer.NewCluster(at.pool, at.Addrs()), at.t.Context()
-	must.Succeed(at.t, c.Retry(ctx, nil, func() error {
+	err := c.Retry(ctx, nil, func() error {
 		b := record.NewBuilder()
 		b.ProducerID, b.ProducerEpoch, b.BaseSequence = s.id, s.epoch, s.sequences[topic]
 		b.Add(record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(value)})
@@ -288,7 +289,8 @@ func (s *survivor) write(at *place, topic, value string) {
 			clear(s.sequences)
 		}
 		return client.Transient(err)
-	}))
+	})
+	same(at.t, "LIVENESS: the error of a producer that lives on", fmt.Sprint(err), "<nil>")
 	s.sequences[topic]++
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -300,11 +301,16 @@ func (p *Promotion) findLate(ctx context.Context, result *PromotionResult) error
 	if err != nil {
 		return err
 	}
+	stable, err := p.source.offsets(ctx, source.View, client.LastStable, slices.Collect(maps.Keys(endings))...)
+	if err != nil {
+		return err
+	}
 	forks, err := p.findForks(ctx, source, target, endings, false)
 	if err != nil {
 		return err
 	}
 	for _, f := range forks {
+		f.at = min(f.at, stable[f.original.log.TopicPartition]) // a failover has aborted what the source can still commit
 		if f.diverged() {
 			result.Late = append(result.Late, Late{f.original.log.TopicPartition, f.at, f.original.end})
 		}

@@ -193,7 +193,7 @@ func TestAPromotionEndsWhenAnotherCommandOpensItsTopics(t *testing.T) {
 		produce(t, p.from.begin("x"), "t", 0, "a=1")
 		p.start()
 		time.AfterFunc(3*time.Second, func() { p.to.failOver() })
-		must.Succeed(t, p.tryPromote())
+		same(t, "the offsets that the source can still commit", p.promote().Late, []Late{{client.TopicPartition{Topic: "t"}, 0, 1}})
 	})
 }
 
