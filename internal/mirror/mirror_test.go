@@ -148,6 +148,18 @@ func TestASecondMirrorIsRefused(t *testing.T) {
 	})
 }
 
+func TestTheLastHeartbeatOfAKilledMirrorRefusesNoSuccessor(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.start()
+		killed, connections := p.mirror, p.process
+		p.kill()
+		connections.requestsLeft.Store(math.MaxInt64)
+		arrived := make(chan error, 1)
+		time.AfterFunc(time.Second, func() { arrived <- killed.heartbeat(t.Context(), false) })
+		must.Succeed(t, errors.Join(p.tryStart(), <-arrived))
+	})
+}
+
 func TestTheStateLogIsRecreatedAndSwept(t *testing.T) {
 	withPair(t, quire, func(t *testing.T, p *pair) {
 		p.start()

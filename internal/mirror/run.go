@@ -136,10 +136,14 @@ func (m *Mirror) takeLease(ctx context.Context) error {
 	err := m.c.state.read(ctx, func(t *table) { first = get[run](t, runKey) })
 	free := first.ID == "" || first.ID == m.run.ID || first.Ended || time.Since(time.UnixMilli(first.Time)) > abandonedAfter
 	beats := func() bool { return (last.ID != first.ID || last.Time != first.Time) && !last.Ended }
+	mayBeInFlight := true // the last heartbeat of a process that was killed
 	for began := time.Now(); !free && err == nil && time.Since(began) < leaseTime; free = last.Ended {
 		timing.Sleep(ctx, heartbeatInterval/4)
 		if err = m.c.state.read(ctx, func(t *table) { last = get[run](t, runKey) }); err == nil && beats() {
-			return &SecondError{last.Process}
+			if !mayBeInFlight {
+				return &SecondError{last.Process}
+			}
+			first, began, mayBeInFlight = last, time.Now(), false
 		}
 	}
 	if err != nil {
