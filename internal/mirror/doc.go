@@ -4,7 +4,8 @@
 // metadata (private.Mirror), the end of each log, and the records of metadata.MirrorTopic. docs/decisions/0087 has the reasons.
 //
 //	I1  a copy gets the batches below the source's high watermark, at their offsets and in their order. Nothing truncates it.
-//	    It also gets abort markers and empty batches, at offsets that the source has deleted and when it is opened, and a skip of schema ids
+//	    It also gets abort markers and empty batches, at offsets that the source has deleted and when it is opened.
+//	    The copy of _schemas then gets a record that skips ids
 //	I2  whenever the source's log could have been replaced, the copy's last batch is compared with it before the copy changes again
 //	I3  before batches that follow a gap are written, the partition is marked as unchecked, and so it is after a loss in the target.
 //	    Only a comparison of all its records removes the mark, and a promotion waits for that

@@ -35,7 +35,8 @@ func (s *site) spansOf(ctx context.Context, v *client.View, topics []string) (ma
 func (l *link) findForks(ctx context.Context, source, target survey, endings map[string]ending, thorough bool) (all []*fork, _ error) {
 	names := slices.Collect(maps.Keys(endings))
 	originals, sourceErr := l.source.spansOf(ctx, source.View, names)
-	copies, targetErr := l.target.spansOf(ctx, target.View, slices.DeleteFunc(names, func(name string) bool { return endings[name] == nil }))
+	copied := slices.DeleteFunc(names, func(name string) bool { return endings[name] == nil })
+	copies, targetErr := l.target.spansOf(ctx, target.View, copied)
 	if err := cmp.Or(sourceErr, targetErr); err != nil {
 		return nil, err
 	}

@@ -78,7 +78,8 @@ func (r groupsResult) warnings() (all []string) {
 		all = append(all, "These groups have read further in the target, and keep those offsets: "+units.Some(r.ahead)+".")
 	}
 	if len(r.taken) > 0 {
-		all = append(all, "These groups read a promoted topic, and keep what was changed or deleted in the target: "+units.Some(r.taken)+".")
+		all = append(all, "These groups read a promoted topic, and keep what was changed or deleted in the target: "+
+			units.Some(r.taken)+".")
 	}
 	return all
 }

@@ -111,7 +111,8 @@ func TestAResponseThatArrivesLateHidesNoLag(t *testing.T) {
 		written := time.Now()
 		p.from.write("a=1")
 		time.Sleep(12 * time.Second)
-		same(t, "the records, and whether they are promised", []any{p.to.values(), p.status().CompleteUntil.After(written)}, []any{"", false})
+		same(t, "the records, and whether they are promised",
+			[]any{p.to.values(), p.status().CompleteUntil.After(written)}, []any{"", false})
 	})
 }
 

@@ -227,7 +227,8 @@ func TestOperatorHistories(t *testing.T) {
 	golden.SkipIfShort(t)
 	tally := seeds.NewTally(t, seeds.Bounds{
 		"a failover dies": seeds.AtLeast(0.3), "a promotion dies": seeds.AtLeast(0.5), "a reversal dies": seeds.AtLeast(0.5),
-		"a copy is deleted": seeds.AtLeast(0.5), "a promoted topic is deleted": seeds.AtLeast(0.4), "a right is revoked": seeds.AtLeast(0.8),
+		"a copy is deleted": seeds.AtLeast(0.5), "a promoted topic is deleted": seeds.AtLeast(0.4),
+		"a right is revoked":   seeds.AtLeast(0.8),
 		"records are exported": seeds.AtLeast(0.5), "a topic is turned": seeds.AtLeast(0.8),
 	})
 	for _, seed := range (seeds.Plan{Default: 5, CI: 16, Long: 300}).List() {

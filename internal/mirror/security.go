@@ -120,8 +120,8 @@ func (p *securityPass) copyACLs(ctx context.Context) error {
 			return touchesPromoted || !p.concerns(rule.ACLPattern, copies)
 		})
 		if len(withheld) > 0 {
-			p.warnings = append(p.warnings, "These new ACLs also cover promoted topics, so add them to the target yourself if it needs them: "+
-				units.Some(sorted(withheld))+".")
+			p.warnings = append(p.warnings, "These new ACLs also cover promoted topics, "+
+				"so add them to the target yourself if it needs them: "+units.Some(sorted(withheld))+".")
 		}
 		for rules := range slices.Chunk(rules, transfer.ItemsPerRequest) {
 			err := transfer.RequestError(p.target.AnyBroker().CreateACLs(ctx, rules), "adding an ACL")

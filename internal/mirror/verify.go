@@ -48,7 +48,8 @@ func Verify(ctx context.Context, source, target *transfer.Cluster, o VerifyOptio
 		o.Each(Comparison{Topic: name, Partition: -1, Difference: "the target has no copy"})
 	}
 	if len(u.handedOver) > 0 && o.Warn != nil {
-		o.Warn([]string{"These topics are not compared, because they were deleted after their promotion: " + units.Some(u.handedOver) + "."})
+		o.Warn([]string{"These topics are not compared, because they were deleted after their promotion: " +
+			units.Some(u.handedOver) + "."})
 	}
 	for _, name := range u.taken {
 		o.Each(Comparison{Topic: name, Partition: -1, Difference: "the target has another topic of that name, and no copy"})

@@ -56,7 +56,8 @@ func Run(env command.Env) *cobra.Command {
 	c.Flags().BoolVar(&o.NoSecurity, "no-security", false, "copy no ACLs and SCRAM users")
 	c.Flags().BoolVar(&o.NoConfigs, "no-configs", false, "read no topic configs, and give the copies the target's defaults")
 	c.Flags().BoolVar(&o.NoCommitPause, "no-commit-pause", false, "never pause the source's commits; a failover can then tear transactions")
-	c.Flags().Func("retention", "keep records for this `DURATION`, or forever, or as the source does with source (default: as the last run)",
+	c.Flags().Func("retention",
+		"keep records for this `DURATION`, or forever, or as the source does with source (default: as the last run)",
 		func(text string) (err error) {
 			o.Retention, err = parseRetention(text)
 			return err
@@ -106,7 +107,8 @@ func (c *mirrorCommand) showChoices(m *mirror.Mirror) {
 	if ms := m.RetentionMs(); ms < 0 {
 		c.say("The copies keep their records forever, whatever the source deletes.")
 	} else if ms > 0 {
-		c.say("The copies keep their records for %s, whatever the source deletes.", units.FormatDuration(time.Duration(ms)*time.Millisecond))
+		c.say("The copies keep their records for %s, whatever the source deletes.",
+			units.FormatDuration(time.Duration(ms)*time.Millisecond))
 	}
 	if m.PausesCommits() {
 		c.say("If the topics have transactions, all commits at the source pause for four round trips at a time. See --no-commit-pause.")

@@ -182,7 +182,8 @@ var takeoverMutations = []mutation{
 
 // clockMutations must be noticed by the cluster simulation when it steps wall clocks.
 var clockMutations = []mutation{
-	{"a follower's lag is measured on the monotonic clock", "replica/isr.go", "now.Sub(f.LastCaughtUp)", "now.Round(0).Sub(f.LastCaughtUp)"},
+	{"a follower's lag is measured on the monotonic clock", "replica/isr.go",
+		"now.Sub(f.LastCaughtUp)", "now.Round(0).Sub(f.LastCaughtUp)"},
 }
 
 // A suite is a random test, and the mutations that it must notice within a number of seeds.
