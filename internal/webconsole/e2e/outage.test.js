@@ -113,11 +113,13 @@ test('the page of a dead node has one banner, which leads to the other consoles'
   await Promise.all([2, 3].map(serve));
   await open('/');
   await see('3 of 4');
+  await page.route('**/api/v1/timeline*', (route) => route.abort()); // the node dies before this card has loaded
   await page.reload();
   await see('3 of 4');
   await kill(1);
   await see('Try the console of');
   assert.equal(await page.getByText('does not answer. It may have stopped').count(), 1);
+  await see('Not loaded, because');
   await page.locator('main.stale').waitFor();
   await audit('outage-own-node');
   await follow('node 2');

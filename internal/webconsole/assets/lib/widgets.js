@@ -1,6 +1,7 @@
 // Interpolated values become text nodes and attributes, never markup. Text nodes show invisible characters as escapes.
 import { h } from 'preact';
 import htm from 'htm';
+import { access } from './access.js';
 import { count, escaped, percent, sentence } from './format.js';
 import { param, setParams } from './router.js';
 
@@ -140,6 +141,7 @@ export const gaps = (missing, known) => missing?.some((gap) => !known?.includes(
  * @param {import('./api.js').Resource<T>} resource @param {(data: T) => Content} show @param {string[]} [knownGaps]
  */
 export const loaded = ({ data, error }, show, knownGaps) => html`
-  ${error && (error.status > 0 || !data) && notice(sentence(error.message), error.transient || error.status === 404 || error.status === 400 ? 'bad' : 'info')}
+  ${error && (error.status > 0 || !access.session) && notice(sentence(error.message), error.transient || error.status === 404 || error.status === 400 ? 'bad' : 'info')}
+  ${error?.status === 0 && access.session && !data && html`<p class="empty">Not loaded, because the request got no answer.</p>`}
   ${gaps(/** @type {Api.Gaps | undefined} */ (data)?.missing, knownGaps)}
   ${data ? show(data) : !error && html`<p class="empty" aria-busy="true">Loading…</p>`}`;
