@@ -307,13 +307,22 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if resp.ShouldShutdown {
-			break
+		if resp.ShouldShutdown && b.awaitInactive(ctx) {
+			return nil
 		}
-		timing.Sleep(ctx, 50*time.Millisecond)
+		if timing.Sleep(ctx, 50*time.Millisecond); ctx.Err() != nil {
+			return ctx.Err()
+		}
 	}
+}
+
+// awaitInactive gives up after a while, because a controller that has not applied the broker's unfencing yet agrees to a shutdown
+// without changing anything.
+func (b *Broker) awaitInactive(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
 	_, err := b.o.Published.Await(ctx, func(img *metadata.Image) bool { return !img.Broker(b.o.Registration.BrokerID).Active() })
-	return err
+	return err == nil
 }
 
 // Close stops heartbeats and pings.
