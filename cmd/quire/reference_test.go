@@ -64,7 +64,7 @@ func commandsPage(t *testing.T) string {
 		if err := c.Help(); err != nil {
 			t.Fatal(err)
 		}
-		fmt.Fprintf(&sections, "\n## %s\n\n```\n%s\n```\n", c.CommandPath(), strings.TrimSpace(help.String()))
+		fmt.Fprintf(&sections, "\n## %s\n\n```\n%s\n```\n", c.CommandPath(), withoutSharedFlags(c, help.String()))
 		for _, sub := range c.Commands() {
 			if !sub.Hidden {
 				section(sub)
@@ -79,7 +79,38 @@ func commandsPage(t *testing.T) string {
 	}
 	return "# Commands\n\n" + generated + "Run a command as `quire COMMAND`. After `quire link`, the `kafka-*` commands also run by their own names, with or without `.sh`.\n" +
 		"They have the flags, output and exit codes of Kafka's scripts, and work against Quire and Kafka. `--help` lists their options.\n\n" +
-		"| Command | Purpose |\n|---|---|\n" + table.String() + sections.String()
+		"| Command | Purpose |\n|---|---|\n" + table.String() +
+		"\n## Connection flags\n\nA command that lists the connection flags takes these:\n\n" +
+		"```\n" + strings.Join(connectionFlags, "\n") + "\n```\n" + sections.String()
+}
+
+// connectionFlags are lines of help that most commands have. The page prints them once.
+var connectionFlags = []string{
+	"--bootstrap-server HOST:PORT   HOST:PORT of any broker (default: $QUIRE_BOOTSTRAP_SERVER, the profile, localhost:9092)",
+	"--command-config FILE          client properties FILE, for TLS and a login",
+	"--profile PROFILE              use the saved connection PROFILE",
+}
+
+// withoutSharedFlags returns the help of c, with a reference in place of the flags that the page has elsewhere.
+// It also drops cobra's closing advice to run --help.
+func withoutSharedFlags(c *cobra.Command, help string) string {
+	help, _, _ = strings.Cut(help, "\nUse \""+c.CommandPath()+" [command] --help\"")
+	help, _, inherits := strings.Cut(help, "\nGlobal Flags:\n")
+	lines := strings.Split(strings.TrimSpace(help), "\n")
+	others := slices.DeleteFunc(slices.Clone(lines), isConnectionFlag)
+	if len(lines)-len(others) == len(connectionFlags) {
+		lines = append(others, "      and the connection flags")
+	}
+	if inherits {
+		lines = append(lines, "", "It takes the flags of "+c.Parent().CommandPath()+".")
+	}
+	return strings.Join(lines, "\n")
+}
+
+func isConnectionFlag(line string) bool {
+	return slices.ContainsFunc(connectionFlags, func(shared string) bool {
+		return slices.Equal(strings.Fields(shared), strings.Fields(line))
+	})
 }
 
 // routes holds the query parameters and the response of each HTTP route. It must match the routes in the code.

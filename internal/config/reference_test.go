@@ -42,18 +42,25 @@ A value comes from the first of these that has it: the topic (or group) itself, 
 ` + "`server.properties`" + ` and ` + "`--override`" + `, the default. A dynamic change applies before it is acknowledged.
 For file syntax, secrets and JAAS files, see [configuration files](../how-to/cluster.md#configuration-files).
 
-Marks: **∅** accepted for compatibility, without effect for the reason given · **Q** Quire's own, unknown to Kafka ·
+Marks: **Q** Quire's own, unknown to Kafka ·
 **i** internal to Kafka: accepted, but described only where it is set.
+Each section ends with the keys that Quire accepts only for compatibility.
 `)
 	section := func(title, intro string, rows []Option, last string, cell func(*Option) string) {
-		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| Key | Type | Default | %s | | What it does |\n|---|---|---|---|---|---|\n", title, intro, last)
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n", title, intro)
+		if slices.ContainsFunc(rows, func(o Option) bool { return !o.Inert() }) {
+			fmt.Fprintf(&b, "\n| Key | Type | Default | %s | | What it does |\n|---|---|---|---|---|---|\n", last)
+		}
 		for i := range rows {
 			o := &rows[i]
+			if o.Inert() {
+				continue
+			}
 			var marks []string
 			for _, m := range []struct {
 				set  bool
 				mark string
-			}{{o.Inert(), "∅"}, {o.Own, "Q"}, {o.Internal, "i"}} {
+			}{{o.Own, "Q"}, {o.Internal, "i"}} {
 				if m.set {
 					marks = append(marks, m.mark)
 				}
@@ -67,6 +74,7 @@ Marks: **∅** accepted for compatibility, without effect for the reason given �
 			}
 			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", o.Key, strings.ToLower(o.Type.String()), value, cell(o), strings.Join(marks, " "), o.Documentation())
 		}
+		b.WriteString(inertTable(rows))
 	}
 	twins := func(o *Option) string {
 		if len(o.Broker) == 0 {
@@ -87,6 +95,29 @@ Marks: **∅** accepted for compatibility, without effect for the reason given �
 	section("Groups", "Set on a group, of the consumer, share or streams protocol.", Group(), "From the broker", twins)
 	section("Client metrics", "Set on a subscription.", ClientMetrics(), "From the broker", twins)
 	return b.Bytes()
+}
+
+// inertTable lists the options that have no effect, in one row for each reason.
+func inertTable(rows []Option) string {
+	var reasons []string
+	keys := map[string][]string{}
+	for _, o := range rows {
+		if !o.Inert() {
+			continue
+		}
+		if keys[o.NoEffect] == nil {
+			reasons = append(reasons, o.NoEffect)
+		}
+		keys[o.NoEffect] = append(keys[o.NoEffect], o.Key)
+	}
+	if len(reasons) == 0 {
+		return ""
+	}
+	table := "\n| Keys without effect | Reason |\n|---|---|\n"
+	for _, reason := range reasons {
+		table += fmt.Sprintf("| `%s` | %s |\n", strings.Join(keys[reason], "`, `"), reason)
+	}
+	return table
 }
 
 func TestRowsAreSound(t *testing.T) {
