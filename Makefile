@@ -1,4 +1,4 @@
-# quick, test, test-seeds, test-clocks, test-mutations and cross-build need only Go. CONTRIBUTING.md says what the others need.
+# quick, test, test-seeds, test-clocks, test-mutations and cross-build need only Go. For the others, see docs/contributors/testing.md.
 GO ?= go
 # All tests compile in one way, with the flags of a release, and so share their compiled packages.
 # The tag synctests is franz-go's. With it, a wait for one of its mutexes does not stop the simulated clock.
