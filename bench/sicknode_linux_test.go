@@ -26,7 +26,7 @@ var (
 const sickRowVariable = "QUIRE_BENCH_SICK_ROW"
 
 // BenchmarkSickNode prints a table of the longest gap between acknowledged writes, for each fault of one node and each client.
-// docs/performance.md has the method.
+// docs/contributors/benchmarks.md has the method.
 func BenchmarkSickNode(b *testing.B) {
 	if broker, name, ok := strings.Cut(os.Getenv(sickRowVariable), "/"); ok {
 		index := slices.IndexFunc(nodeFaults, func(f nodeFault) bool { return f.name == name })
