@@ -73,7 +73,7 @@ func (h *leaderHints) appendNodes(b []byte, n *Node, img *metadata.Image, conn *
 // knownLeader returns the metadata for a leader hint. A leader that may have been replaced names no leader, so that clients
 // fetch metadata.
 func knownLeader(p *replica.Partition) *metadata.Partition {
-	if p.InDoubt() {
+	if p.MayBeReplaced() {
 		return &metadata.Partition{Leader: -1, LeaderEpoch: -1}
 	}
 	return p.Metadata()

@@ -55,7 +55,7 @@ func (s *produceState) settle() bool {
 			r.await = 0
 		case err != nil && syncFailed(r):
 			r.fail(codeKafkaStorageError)
-		case err != nil || r.partition.InDoubt():
+		case err != nil || r.partition.MayBeReplaced():
 			// The next leader may have the batch. Kafka answers NOT_LEADER_OR_FOLLOWER, which clients take
 			// to mean that nothing was written. This code says that the outcome is unknown.
 			r.fail(codeRequestTimedOut)

@@ -24,7 +24,7 @@ func (h *Data) appendValidated(
 	validation := h.Schemas.Validation(unchecked.Topic, unchecked.Subjects.Key, unchecked.Subjects.Value)
 	o.Schemas = validation
 	a, err = p.Append(batch, w.acks, o)
-	for validation.InDoubt() {
+	for validation.NeedsLookup() {
 		if w.registryDeadline.IsZero() {
 			w.registryDeadline = time.Now().Add(schemaregistry.ValidationPatience)
 		}

@@ -14,22 +14,22 @@ import (
 	"github.com/quire-log/quire/internal/transfer"
 )
 
-// A Verdict is the result of comparing a partition of a backup with the cluster.
-type Verdict string
+// An Outcome is the result of comparing a partition of a backup with the cluster.
+type Outcome string
 
 const (
-	Equal     Verdict = "equal"     // the log has each record of the backup, or a later one of its key, and no others in that range
-	Removed   Verdict = "removed"   // the log's records are equal, but some records or the topic were deleted since the backup
-	Different Verdict = "different" // a restore would not give what the log has
-	Unknown   Verdict = "unknown"   // the cluster did not answer
-	Absent    Verdict = "absent"    // only the cluster has the partition or topic
+	Equal     Outcome = "equal"     // the log has each record of the backup, or a later one of its key, and no others in that range
+	Removed   Outcome = "removed"   // the log's records are equal, but some records or the topic were deleted since the backup
+	Different Outcome = "different" // a restore would not give what the log has
+	Unknown   Outcome = "unknown"   // the cluster did not answer
+	Absent    Outcome = "absent"    // only the cluster has the partition or topic
 )
 
 // A Comparison is the verdict on one partition, or on a topic that is Absent.
 type Comparison struct {
 	Topic     string
 	Partition int32 // -1 for a whole topic
-	Verdict   Verdict
+	Outcome   Outcome
 	Detail    string // empty if the verdict is Equal
 	Records   int64  // the number of equal records, including transaction markers
 	Replaced  int64  // the number of records that compaction has removed in favour of a later one with the same key
@@ -62,7 +62,7 @@ func (s Store) Compare(ctx context.Context, cluster *Cluster, m *Manifest, t Tra
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.view.Topics)) {
 		if m.topic(name) == nil && !transfer.IsInternal(name) && !c.view.Topics[name].IsInternal {
-			all = append(all, Comparison{Topic: name, Partition: -1, Verdict: Absent})
+			all = append(all, Comparison{Topic: name, Partition: -1, Outcome: Absent})
 		}
 	}
 	return all, nil
@@ -106,7 +106,7 @@ func (c *comparer) compareWithRetries(ctx context.Context, t *Topic, number int3
 	if noLeader == nil && c.cluster.Unanswered() != unanswered {
 		c.unresponsive[address] = true
 	}
-	return Comparison{Verdict: Unknown, Detail: err.Error()}
+	return Comparison{Outcome: Unknown, Detail: err.Error()}
 }
 
 // refreshIfPossible keeps the old metadata if no broker answers. The next attempt to compare then reports the failure.
@@ -116,8 +116,8 @@ func (c *comparer) refreshIfPossible(ctx context.Context) {
 	}
 }
 
-func verdict(v Verdict, format string, args ...any) Comparison {
-	return Comparison{Verdict: v, Detail: fmt.Sprintf(format, args...)}
+func comparisonOf(v Outcome, format string, args ...any) Comparison {
+	return Comparison{Outcome: v, Detail: fmt.Sprintf(format, args...)}
 }
 
 // recreated reports whether the cluster is the backup's source, and has deleted and recreated topic t since the backup.
@@ -137,13 +137,13 @@ func (c *comparer) comparePartition(ctx context.Context, t *Topic, number int32)
 	live := c.view.Topics[t.Name]
 	switch {
 	case live == nil:
-		return verdict(Removed, "the cluster has no such topic, or the client lacks Describe on it"), nil
+		return comparisonOf(Removed, "the cluster has no such topic, or the client lacks Describe on it"), nil
 	case c.recreated(t):
-		return verdict(Removed, "the topic was deleted, and the one with its name has another id"), nil
+		return comparisonOf(Removed, "the topic was deleted, and the one with its name has another id"), nil
 	case live.ErrorCode != 0:
 		return Comparison{}, transfer.ResponseError(live.ErrorCode, nil, "describing topic %s", t.Name)
 	case int(number) >= len(live.Partitions):
-		return verdict(Different, "the topic has no such partition"), nil
+		return comparisonOf(Different, "the topic has no such partition"), nil
 	}
 	s := &source{topic: &sourceTopic{Topic: t, id: live.TopicID}, number: number}
 	var err error
@@ -168,9 +168,9 @@ func (c *comparer) comparePartition(ctx context.Context, t *Topic, number int32)
 	p := t.Partitions[number]
 	switch {
 	case end < p.End:
-		return verdict(Different, "the log ends at offset %d, and the backup at %d", end, p.End), nil
+		return comparisonOf(Different, "the log ends at offset %d, and the backup at %d", end, p.End), nil
 	case start < p.Start:
-		return verdict(Different, "the log starts at offset %d, and the backup at %d", start, p.Start), nil
+		return comparisonOf(Different, "the log starts at offset %d, and the backup at %d", start, p.Start), nil
 	}
 	backup := &transfer.RecordReader{From: start, Batches: c.batchesOf(p, start)}
 	log := c.cluster.ReadLog(s.log(), start, end, c.limit)
@@ -181,11 +181,11 @@ func (c *comparer) comparePartition(ctx context.Context, t *Topic, number int32)
 	}
 	result, err := compareRecords(ctx, backup, &transfer.RecordReader{From: start, Batches: log.Next}, p.End, compacted, extendLog)
 	logDeletedPrefix := start > p.Start && p.End > p.Start
-	if logDeletedPrefix && result.Verdict != Different {
+	if logDeletedPrefix && result.Outcome != Different {
 		if result.Detail != "" {
 			result.Detail += ", and "
 		}
-		result.Verdict = Removed
+		result.Outcome = Removed
 		result.Detail += fmt.Sprintf("the log has deleted offsets %d to %d", p.Start, min(start, p.End)-1)
 	}
 	return result, err
@@ -201,10 +201,10 @@ func (c *comparer) absentPartition(ctx context.Context, s *source, start, end in
 			return Comparison{}, err
 		}
 		if e == nil || e.MaxTimestamp() > c.backup.Time.UnixMilli() {
-			return verdict(Absent, "the backup has no such partition"), nil
+			return comparisonOf(Absent, "the backup has no such partition"), nil
 		}
 		if e.Magic() == 2 && e.Batch().IsControl() {
-			return verdict(Different, "the backup lacks this partition, in which a transaction ended before the backup's point"), nil
+			return comparisonOf(Different, "the backup lacks this partition, in which a transaction ended before the backup's point"), nil
 		}
 	}
 }

@@ -21,10 +21,10 @@ func (s *site) compare(store Store, id string) []Comparison {
 	return all
 }
 
-func (s *site) verdicts(store Store) (all []Verdict) {
+func (s *site) outcomes(store Store) (all []Outcome) {
 	s.t.Helper()
 	for _, c := range s.compare(store, "") {
-		all = append(all, c.Verdict)
+		all = append(all, c.Outcome)
 	}
 	return all
 }
@@ -38,20 +38,20 @@ func TestCompareWithLaterStatesOfTheCluster(t *testing.T) {
 		s.replay(at, "lost", "last")
 		s.backUp(store)
 		s.replay(at, "later")
-		same(t, "after an append", s.compare(store, ""), []Comparison{{Topic: "t", Verdict: Equal, Records: 3}})
+		same(t, "after an append", s.compare(store, ""), []Comparison{{Topic: "t", Outcome: Equal, Records: 3}})
 		target := newSite(t, 1)
 		target.restore(store, RestoreOptions{})
-		same(t, "with its restore", target.verdicts(store), []Verdict{Equal})
+		same(t, "with its restore", target.outcomes(store), []Outcome{Equal})
 		s.trim("t", 0, 1)
 		same(t, "after retention", s.compare(store, ""), []Comparison{{"t", 0, Removed, "the log has deleted offsets 0 to 0", 2, 0}})
 		rollBack()
-		same(t, "with a shorter log", s.verdicts(store), []Verdict{Different})
+		same(t, "with a shorter log", s.outcomes(store), []Outcome{Different})
 		s.replay(at, "kept", "last")
 		same(t, "with other records", s.compare(store, "")[0].Detail, "the log has another record at offset 1")
 		s.deleteTopic("t")
 		s.createTopic("t", 1)
 		s.replay(at, "first", "lost", "last")
-		same(t, "with a recreated topic", s.verdicts(store), []Verdict{Removed})
+		same(t, "with a recreated topic", s.outcomes(store), []Outcome{Removed})
 	})
 }
 
@@ -66,15 +66,15 @@ func TestCompareFindsAKeyThatWouldReturn(t *testing.T) {
 		first := s.backUp(store)
 		produce(t, s.client, "t", 0, "k")
 		s.compactUntilGone("k=deleted")
-		same(t, "while the log has the tombstone", s.verdicts(store), []Verdict{Removed})
+		same(t, "while the log has the tombstone", s.outcomes(store), []Outcome{Removed})
 		s.compactUntilGone("k=")
 		time.Sleep(time.Minute) // simulated; the cleaner finishes with the last record
-		same(t, "when a gap may have held it", s.verdicts(store), []Verdict{Removed})
+		same(t, "when a gap may have held it", s.outcomes(store), []Outcome{Removed})
 
 		// As release 0.3.0 did, join the first backup with what the log has after it.
 		full, err := Create(t.Context(), s.cluster(), store, CreateOptions{Full: true, packBytes: 1})
 		ok(t, err)
-		same(t, "a backup of the compacted log", s.verdicts(store), []Verdict{Equal})
+		same(t, "a backup of the compacted log", s.outcomes(store), []Outcome{Equal})
 		old, joined := first.Topics[0].Partitions[0], full.Topics[0].Partitions[0]
 		joined.Extents = slices.DeleteFunc(joined.Extents, func(e Extent) bool { return e.End <= old.End })
 		for i := range joined.Extents {
@@ -94,14 +94,14 @@ func TestCompareDoesNotDoubtWhatCompactionReplaced(t *testing.T) {
 		produce(t, s.client, "t", 0, "a=1", "a=2", "a=3", "b=1", "c=1")
 		s.backUp(store)
 		s.compactUntilGone("a=2")
-		same(t, "replaced within the backup", s.verdicts(store), []Verdict{Equal})
+		same(t, "replaced within the backup", s.outcomes(store), []Outcome{Equal})
 		produce(t, s.client, "t", 0, "b=2")
 		c := s.newClient(kgo.TransactionalID("a"))
 		ok(t, c.BeginTransaction())
 		produce(t, c, "t", 0, "c=2")
 		ok(t, c.EndTransaction(t.Context(), kgo.TryCommit))
 		s.compactUntilGone("c=1")
-		same(t, "replaced after the backup", s.compare(store, ""), []Comparison{{Topic: "t", Verdict: Equal, Records: 1, Replaced: 4}})
+		same(t, "replaced after the backup", s.compare(store, ""), []Comparison{{Topic: "t", Outcome: Equal, Records: 1, Replaced: 4}})
 	})
 }
 
@@ -135,7 +135,7 @@ func TestCompareDoesNotCallAnOfflinePartitionEqual(t *testing.T) {
 		time.Sleep(time.Second)
 		s.backUp(store)
 		s.Stop(2)
-		same(t, "the verdicts", s.verdicts(store), []Verdict{Equal, Unknown, Equal})
+		same(t, "the outcomes", s.outcomes(store), []Outcome{Equal, Unknown, Equal})
 	})
 }
 
@@ -158,13 +158,13 @@ func TestCompareNamesWhatTheBackupLacks(t *testing.T) {
 		ok(t, err)
 		s.createTopic("later", 2)
 		commit("b", 0, 2)
-		same(t, "with a later partition and topic", s.verdicts(store), []Verdict{Equal, Equal, Absent, Absent})
+		same(t, "with a later partition and topic", s.outcomes(store), []Outcome{Equal, Equal, Absent, Absent})
 
 		// Release 0.3.0 left out a partition that was added just before the point.
 		b.Topics[0].Partitions = b.Topics[0].Partitions[:1]
 		all, err := store.Compare(t.Context(), s.cluster(), b.Manifest, Transfer{})
 		ok(t, err)
-		same(t, "the verdicts", len(all), 4)
-		same(t, "the partition with half of a transaction", all[1].Verdict, Different)
+		same(t, "the outcomes", len(all), 4)
+		same(t, "the partition with half of a transaction", all[1].Outcome, Different)
 	})
 }

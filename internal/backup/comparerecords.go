@@ -15,7 +15,7 @@ import (
 func compareRecords(
 	ctx context.Context, backup, log *transfer.RecordReader, backupEnd int64, compacted bool, extend func() (int64, error),
 ) (Comparison, error) {
-	result := Comparison{Verdict: Equal}
+	result := Comparison{Outcome: Equal}
 	var removed int64
 	backupOnly := leftovers{offsets: map[string]record.Offset{}, open: map[int64][]leftover{}}
 	replaced := newReplacements()
@@ -40,7 +40,7 @@ func compareRecords(
 		}
 		sameKind := backup.Control == log.Control && (backup.Producer < 0) == (log.Producer < 0)
 		if !sameKind || !transfer.SameRecord(saved, live) {
-			return verdict(Different, "the log has another record at offset %d", live.Offset), nil
+			return comparisonOf(Different, "the log has another record at offset %d", live.Offset), nil
 		}
 		result.Records++
 		replaced.addLogRecord(log, live)
@@ -50,7 +50,7 @@ func compareRecords(
 		return Comparison{}, err
 	}
 	if live != nil && int64(live.Offset) < backupEnd {
-		return verdict(Different, "the backup lacks the record at offset %d", live.Offset), nil
+		return comparisonOf(Different, "the backup lacks the record at offset %d", live.Offset), nil
 	}
 	backupOnly.abortOpen()
 	logEnd, err := extend()
@@ -77,7 +77,7 @@ func compareRecords(
 	readWithoutGap := next == logEnd
 	if len(backupOnly.offsets) > 0 && readWithoutGap {
 		first := slices.Min(slices.Collect(maps.Values(backupOnly.offsets)))
-		return verdict(Different,
+		return comparisonOf(Different,
 			"a restore would bring back values that the log has deleted, aborted or erased, such as that at offset %d", first), nil
 	}
 	for live != nil && replaced.undecided() {
@@ -89,7 +89,7 @@ func compareRecords(
 	}
 	result.Replaced = replaced.count
 	if unexplained := removed - replaced.count; unexplained > 0 {
-		result.Verdict = Removed
+		result.Outcome = Removed
 		result.Detail = fmt.Sprintf("compaction or erasure has removed %d of its records from the log", unexplained)
 	}
 	return result, nil

@@ -153,7 +153,7 @@ func (c *creation) copyInRounds(ctx context.Context) error {
 	return err
 }
 
-// reportOutcome warns if the finished backup has a Loss. Otherwise it stores the backup's time in the cluster, for the metric of its age.
+// reportOutcome warns of the backup's MissingTopics. Otherwise it stores the backup's time in the cluster, for the metric of its age.
 func (c *creation) reportOutcome(ctx context.Context) {
 	loss, err := c.store.LossOf(ctx, c.ID)
 	if err != nil {

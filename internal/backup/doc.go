@@ -33,7 +33,7 @@
 //	    only if both backups have the same extents. It opens the topics last
 //	I9  restored producer ids are those of the backup plus 2^48, a range that no cluster allocates
 //	I10 a restored batch has no delete horizon, so its tombstones stay for delete.retention.ms after the target's first cleaning
-//	I11 while the newest backup has a Loss compared with an earlier one, and nobody has accepted that, prune keeps the earlier one
+//	I11 while the newest backup has MissingTopics compared with an earlier one, and nobody has accepted that, prune keeps the earlier one
 //	I12 no default of the target makes a restored topic delete or refuse more records than it did at the source
 //
 // Goroutines live only during a call: one per broker that is asked, and a bounded number that read, write or delete packs.

@@ -105,7 +105,7 @@ func (h *randomHistory) backUp() {
 	if fmt.Sprint(h.read("t")) == fmt.Sprint(want) {
 		h.backups = append(h.backups, backedUp{b.ID, want})
 		for _, c := range h.compare(h.store, b.ID) {
-			same(h.t, "whether the comparison finds a fault: "+c.Detail, c.Verdict == Different || c.Verdict == Unknown, false)
+			same(h.t, "whether the comparison finds a fault: "+c.Detail, c.Outcome == Different || c.Outcome == Unknown, false)
 		}
 	} else {
 		h.unchecked++

@@ -12,15 +12,15 @@ import (
 // backups replace the last one that has the records. Losses are found by comparing manifests, which also works for the backups of
 // older releases. keeps I11
 
-// A Loss says that a backup lacks topics of an earlier one, and that this does not look like a planned deletion.
-type Loss struct {
+// MissingTopics says that a backup lacks topics of an earlier one, and that this does not look like a planned deletion.
+type MissingTopics struct {
 	Backup string   `json:"backup"` // the id of the last backup before the loss
 	Topics []string `json:"topics"`
 
 	empty []string // the Topics of which the later backup has no records at all, under any topic id
 }
 
-func (l *Loss) String() string {
+func (l *MissingTopics) String() string {
 	return fmt.Sprintf("topics of backup %s are gone or began again (%s)", l.Backup, units.Some(l.Topics))
 }
 
@@ -50,7 +50,7 @@ func (t *Topic) preserves(earlier *Topic) bool {
 	return true
 }
 
-// A lossFinder finds the Loss of each good backup. It must be given the backups oldest first.
+// A lossFinder finds the MissingTopics of each good backup. It must be given the backups oldest first.
 type lossFinder struct {
 	baseline *Manifest // the last backup without a loss
 }
@@ -58,7 +58,7 @@ type lossFinder struct {
 // next compares m with the last backup without a loss. Topics are often deleted on purpose, so missing topics count as a loss only
 // in three cases: they are more than half of the topics that had records; no topic has kept its id; or one of them has kept its id
 // and lost its records, which no command does.
-func (f *lossFinder) next(m *Manifest) *Loss {
+func (f *lossFinder) next(m *Manifest) *MissingTopics {
 	if f.baseline == nil || m.LossAccepted {
 		f.baseline = m
 		return nil
@@ -72,7 +72,7 @@ func (f *lossFinder) next(m *Manifest) *Loss {
 		byName[t.Name] = t
 	}
 	keptID := func(earlier *Topic) bool { return byName[earlier.Name] != nil && byName[earlier.Name].ID == earlier.ID }
-	loss := &Loss{Backup: f.baseline.ID}
+	loss := &MissingTopics{Backup: f.baseline.ID}
 	shortened := false
 	for _, earlier := range counted {
 		now := byName[earlier.Name]
@@ -95,7 +95,7 @@ func (f *lossFinder) next(m *Manifest) *Loss {
 }
 
 // LossOf returns the loss of a good backup, or nil.
-func (s Store) LossOf(ctx context.Context, id string) (*Loss, error) {
+func (s Store) LossOf(ctx context.Context, id string) (*MissingTopics, error) {
 	all, err := s.Backups(ctx)
 	for _, b := range all {
 		if b.ID == id {
@@ -105,7 +105,7 @@ func (s Store) LossOf(ctx context.Context, id string) (*Loss, error) {
 	return nil, err
 }
 
-// checkLoss warns if the plan's backup has a Loss. It fails instead if the user did not name the backup,
+// checkLoss warns if the plan's backup has MissingTopics. It fails instead if the user did not name the backup,
 // and the backup has no records for most of the lost topics that are to be restored.
 func (p *Plan) checkLoss(ctx context.Context) error {
 	loss, err := p.store.LossOf(ctx, p.Backup.ID)

@@ -27,7 +27,7 @@ type started struct {
 }
 
 // Expired returns the backups that a retention policy removes. The policy keeps the newest good backups: as many as last, and at
-// least one. It also keeps all backups that are newer than those, or not older than within. While the newest good backup has a Loss,
+// least one. It also keeps all backups that are newer than those, or not older than within. While the newest good backup has MissingTopics,
 // the policy keeps the same number of backups from before the loss. keeps I11
 func Expired(all []Summary, last int, within time.Duration, now time.Time) (expired []Summary) {
 	good := 0 // the newer good backups that are kept

@@ -183,15 +183,15 @@ const (
 
 // A Summary is a line of the list of backups.
 type Summary struct {
-	ID      string    `json:"id"`
-	State   string    `json:"state"`
-	Problem string    `json:"problem,omitempty"`
-	Time    time.Time `json:"time"` // the backup's point, or for a run without a manifest its last write
-	Point   Point     `json:"point,omitempty"`
-	Topics  int       `json:"topics"`
-	Groups  int       `json:"groups"`
-	Bytes   int64     `json:"bytes"`
-	Loss    *Loss     `json:"loss,omitempty"`
+	ID      string         `json:"id"`
+	State   string         `json:"state"`
+	Problem string         `json:"problem,omitempty"`
+	Time    time.Time      `json:"time"` // the backup's point, or for a run without a manifest its last write
+	Point   Point          `json:"point,omitempty"`
+	Topics  int            `json:"topics"`
+	Groups  int            `json:"groups"`
+	Bytes   int64          `json:"bytes"`
+	Loss    *MissingTopics `json:"loss,omitempty"`
 }
 
 // Backups lists the backups, oldest first.

@@ -21,7 +21,7 @@ type position struct {
 
 // committed reports whether a coordinator may answer from the records below the position.
 func (p position) committed() (bool, error) {
-	if p.partition.InDoubt() {
+	if p.partition.MayBeReplaced() {
 		return false, kerr.NotCoordinator // another broker may have newer state
 	}
 	ok, err := p.partition.Committed(p.epoch, p.end)
@@ -35,7 +35,7 @@ func (p position) committed() (bool, error) {
 }
 
 func (p position) await(ctx context.Context) error {
-	return p.partition.AwaitCommitUnlessInDoubt(ctx, p.epoch, p.end)
+	return p.partition.AwaitCommitWhileCurrent(ctx, p.epoch, p.end)
 }
 
 // A commitQueue holds replies until the high watermark passes the records that they depend on, while the shard goes on with

@@ -99,7 +99,8 @@ func (r *recovery) inspect(partitions []*replica.Partition) {
 	var found []*suspect
 	for _, p := range partitions {
 		log := p.Log()
-		if log == nil || p.CheckLeader(-1) != nil || p.Restoring() || p.Mirror().IsCopy() { // those have foreign transactions
+		// The open transactions of a restored or mirrored log have their coordinators in another cluster.
+		if log == nil || p.CheckLeader(-1) != nil || p.Restoring() || p.Mirror().IsCopy() {
 			continue
 		}
 		for _, state := range log.Producers().All() {

@@ -43,16 +43,16 @@ func digestOf(e record.Entry) (*digest, error) {
 	return d, reader.Err()
 }
 
-type verdict int
+type logMatch int
 
 const (
-	noEvidence verdict = iota
+	noEvidence logMatch = iota
 	sameLog
 	otherLog
 )
 
 // judge compares two batches. nil stands for one that is gone.
-func judge(source, copied *digest) (v verdict) {
+func judge(source, copied *digest) (v logMatch) {
 	switch {
 	case source == nil || copied == nil:
 		return noEvidence
@@ -212,7 +212,7 @@ func (f *fetcher) applyEvidence(got *fetched, original, copied *probe) {
 }
 
 // judgePartition compares the last batch of a copy with its source.
-func (l *link) judgePartition(ctx context.Context, p client.TopicPartition, source, target *client.View) (verdict, error) {
+func (l *link) judgePartition(ctx context.Context, p client.TopicPartition, source, target *client.View) (logMatch, error) {
 	from, to, err := l.spans(ctx, p, source, target)
 	if err != nil || to.end <= max(from.start, to.start) {
 		return noEvidence, err

@@ -179,7 +179,7 @@ func (b *brokerRole) cutOff() (refuses bool) {
 		return false
 	}
 	for _, p := range b.replicas.Partitions() {
-		if p.InDoubt() {
+		if p.MayBeReplaced() {
 			refuses = true
 		} else if leader, _ := p.Leader(); leader == b.id && len(p.Followers()) > 0 {
 			return false

@@ -31,8 +31,8 @@ type Rules struct {
 // to about a second. A gzip batch of the default max.message.bytes cannot reach it.
 const DefaultDecompressMax = 1 << 30
 
-// A Verdict describes an accepted batch.
-type Verdict struct {
+// Validated describes an accepted batch.
+type Validated struct {
 	// Batch is the batch to store: the given one, patched in place, or a re-encoded copy.
 	Batch        Batch
 	MaxTimestamp int64 // in ms; the broker's time with LogAppendTime; -1 if no record has a timestamp
@@ -46,9 +46,9 @@ type Verdict struct {
 // an *InvalidError, and leaves b unchanged.
 //
 // Compressed records are streamed, so they are never all in memory.
-func Validate(b Batch, rules Rules, buf []byte) (Verdict, error) {
+func Validate(b Batch, rules Rules, buf []byte) (Validated, error) {
 	if err := checkHeader(b, &rules); err != nil {
-		return Verdict{}, err
+		return Validated{}, err
 	}
 	if rules.DecompressMax == 0 {
 		rules.DecompressMax = DefaultDecompressMax
@@ -69,15 +69,15 @@ func Validate(b Batch, rules Rules, buf []byte) (Verdict, error) {
 		err = v.run()
 	}
 	if err != nil {
-		return Verdict{}, v.refuse(err)
+		return Validated{}, v.refuse(err)
 	}
-	verdict := Verdict{Batch: b, MaxTimestamp: v.maxTimestamp, OffsetOfMax: v.offsetOfMax}
+	verdict := Validated{Batch: b, MaxTimestamp: v.maxTimestamp, OffsetOfMax: v.offsetOfMax}
 	if rules.LogAppendTime {
 		verdict.MaxTimestamp, verdict.OffsetOfMax = rules.Now, 0
 	}
 	if v.rewrite {
 		if verdict.Batch, err = v.finish(verdict.MaxTimestamp); err != nil {
-			return Verdict{}, err
+			return Validated{}, err
 		}
 		verdict.Rewritten = true
 		return verdict, nil

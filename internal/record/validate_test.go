@@ -116,7 +116,7 @@ func TestFixtures(t *testing.T) {
 }
 
 // wantFault validates b and looks at the outcome: a fault and its message, or with none a batch that is sound.
-func wantFault(t *testing.T, name string, b Batch, rules Rules, fault Fault, message string) Verdict {
+func wantFault(t *testing.T, name string, b Batch, rules Rules, fault Fault, message string) Validated {
 	t.Helper()
 	was := bytes.Clone(b)
 	v, err := Validate(b, rules, nil)

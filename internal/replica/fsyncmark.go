@@ -104,7 +104,7 @@ func (p *Partition) reportDoubt(s *state) {
 		return
 	}
 	var err error
-	if p.m.o.Logs.Loss(p.tp).Kind == logdir.NoLoss { // any other has its own report
+	if p.m.o.Logs.Shortfall(p.tp).Kind == logdir.NoLoss { // any other has its own report
 		err = p.ReportLoss(metadata.Loss{
 			From: s.log.EndOffset(), To: metadata.UnknownOffset, Epoch: s.leaderEpoch, Cause: metadata.LossLogShorter,
 			Detail: fmt.Sprintf("on broker %d, the only replica: the last write before a crash is damaged", p.nodeID),

@@ -47,7 +47,7 @@ func (p *Partition) AwaitHandover(ctx context.Context, waits func()) error {
 	waits()
 	ctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
-	err := p.await(ctx, func() (bool, error) { return p.state.Load().handoverLeft() <= 0 || p.InDoubt(), nil })
+	err := p.await(ctx, func() (bool, error) { return p.state.Load().handoverLeft() <= 0 || p.MayBeReplaced(), nil })
 	if errors.Is(err, context.DeadlineExceeded) {
 		return nil
 	}

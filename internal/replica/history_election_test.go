@@ -33,8 +33,8 @@ func (c *cluster) processCompares() bool {
 	return c.comparison == allCompare || (c.comparison == someCompare && c.counter%4 > 0)
 }
 
-// Verdict stands in for the pings of a broker.
-func (c *cluster) Verdict(b *metadata.Broker) liveness.Verdict {
+// Contact stands in for the pings of a broker.
+func (c *cluster) Contact(b *metadata.Broker) liveness.Contact {
 	if p := c.hosts[b.ID-1].process; p != nil && p.brokerEpoch == b.Epoch {
 		return liveness.Alive
 	}
@@ -43,7 +43,7 @@ func (c *cluster) Verdict(b *metadata.Broker) liveness.Verdict {
 
 // Quiet is wrong in both ways: the controller may miss a crash, and the pings of a running broker may be late.
 func (c *cluster) Quiet(b *metadata.Broker) bool {
-	return c.hosts[b.ID-1].pingsLate || (c.noticesCrashes && c.Verdict(b) != liveness.Alive)
+	return c.hosts[b.ID-1].pingsLate || (c.noticesCrashes && c.Contact(b) != liveness.Alive)
 }
 
 // An answer is a description of a log, with what the log had at that time.

@@ -194,7 +194,7 @@ func (c *cluster) checkWait(was, now *metadata.Partition) {
 				witnesses = append(witnesses, a)
 			}
 		}
-		starts := silent && c.Verdict(b) == liveness.Alive && !b.InControlledShutdown
+		starts := silent && c.Contact(b) == liveness.Alive && !b.InControlledShutdown
 		awaitedAsMember := silent && (member || !c.knowsMembers())
 		missing, memberMissing = missing || !described, memberMissing || awaitedAsMember
 		starting, memberStarting = starting || starts, memberStarting || (starts && b.Fenced && awaitedAsMember)

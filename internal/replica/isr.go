@@ -24,7 +24,7 @@ const (
 // An isrTracker is what a leader knows of its followers in one leader epoch.
 type isrTracker struct {
 	size       atomic.Int32              // len(members)
-	demoted    bool                      // the last result of mayBeReplaced; belongs to checkISR
+	demoted    bool                      // the last result of cutOff; belongs to checkISR
 	handoverAt atomic.Pointer[time.Time] // of the last BeginHandover
 
 	mu             lock.Mutex // guards the fields below
@@ -238,7 +238,7 @@ func (p *Partition) checkISR(now time.Time) (settled bool) {
 		return false
 	}
 	wasDemoted := t.demoted
-	if t.demoted = p.mayBeReplaced(s); t.demoted && !wasDemoted {
+	if t.demoted = p.cutOff(s); t.demoted && !wasDemoted {
 		guard.SelfDemotion.WarnSometimes(p.m.o.Log, "refusing requests for a partition, because another broker may lead it by now",
 			"partition", p.tp.String())
 	}

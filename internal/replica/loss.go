@@ -85,7 +85,7 @@ func (p *Partition) review(s *state, log *storage.Log) {
 
 // examine returns what is known of a log that was just opened, and that is to replace s.log.
 func (p *Partition) examine(s *state, log *storage.Log) openedLog {
-	loss := p.m.o.Logs.Loss(p.tp).Kind // of LostUnflushed, the broker's registration has told the controller
+	loss := p.m.o.Logs.Shortfall(p.tp).Kind // of LostUnflushed, the broker's registration has told the controller
 	_, impossibleEpoch := impossibleEpochStart(log, s.meta.LeaderEpoch)
 	empty := log.EndOffset() == log.StartOffset()
 	return openedLog{
@@ -98,7 +98,7 @@ func (p *Partition) examine(s *state, log *storage.Log) openedLog {
 
 // mayVouch reports whether a log that was just opened may keep its marks. keeps I18
 func (p *Partition) mayVouch(s *state, log *storage.Log) bool {
-	return p.m.o.Logs.Loss(p.tp).Kind == logdir.NoLoss && len(p.examine(s, log).events()) == 0
+	return p.m.o.Logs.Shortfall(p.tp).Kind == logdir.NoLoss && len(p.examine(s, log).events()) == 0
 }
 
 // storeLossMark sets or removes the mark by which a start knows that log, which may be nil, lost records.

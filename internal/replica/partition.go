@@ -290,7 +290,7 @@ func (p *Partition) takeLog(s *state, log *storage.Log) error {
 	s.unsyncedTo = log.EndOffset()
 	s.reopen = nil
 	p.loadAccess(s)
-	s.committedTo = max(s.committedTo, p.m.o.Logs.Loss(p.tp).HighWatermark)
+	s.committedTo = max(s.committedTo, p.m.o.Logs.Shortfall(p.tp).HighWatermark)
 	log.OnChange(p.wakeAll)
 	log.OnSafe(p.followSafeEnd)
 	p.highWatermark.Store(int64(min(max(hw, log.LocalStartOffset()), log.EndOffset())))

@@ -170,7 +170,7 @@ func (m *Manager) Replication() (overdue, awaited, receiving []int32) {
 // LongestStall returns the oldest Stall of the partitions that this broker leads. It never waits for a disk.
 func (m *Manager) LongestStall() (longest Stall, found bool) {
 	for p, stall := range m.progress.Load().stalls {
-		lasts := p.state.Load().leading && !p.InDoubt() && p.HighWatermark() == stall.highWatermark
+		lasts := p.state.Load().leading && !p.MayBeReplaced() && p.HighWatermark() == stall.highWatermark
 		order := cmp.Or(stall.Since.Compare(longest.Since), cmp.Compare(stall.Partition.String(), longest.Partition.String()))
 		if lasts && (!found || order < 0) {
 			longest, found = stall, true
@@ -180,7 +180,7 @@ func (m *Manager) LongestStall() (longest Stall, found bool) {
 }
 
 // Replaced reports whether this broker still has the partition's leadership in its own metadata, but has heard that it is fenced or unfit.
-// It takes no lock, so it answers while a disk hangs. Such a leader is InDoubt.
+// It takes no lock, so it answers while a disk hangs. Such a leader MayBeReplaced.
 func (p *Partition) Replaced() bool { return p.replaced(p.state.Load()) }
 
 func (p *Partition) replaced(s *state) bool {

@@ -7,7 +7,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// Mirror returns the topic's part in a mirror.
+// Mirror says whether the topic is a copy that a mirror writes, or has moved to another cluster.
 func (p *Partition) Mirror() private.MirrorState { return p.state.Load().mirror }
 
 // A ReadOnlyError refuses a write to a topic that a mirror has made read-only.

@@ -28,8 +28,8 @@ type call struct {
 	// context is the one that a path below /contexts/NAME names, or else "".
 	context string
 
-	// inDoubt is set once an attempt may have stored the change. No refusal is true afterwards, as the change may be its cause.
-	inDoubt error
+	// unknownOutcome is set once an attempt may have stored the change. No refusal is true afterwards, as the change may be its cause.
+	unknownOutcome error
 
 	// Of one run:
 	state   *state

@@ -131,8 +131,8 @@ func incompatibleError(n *candidate, problems []problem) error {
 	return e
 }
 
-// A verdict has messages only if the request asks for them.
-type verdict struct {
+// A compatibilityResult has messages only if the request asks for them.
+type compatibilityResult struct {
 	Compatible bool     `json:"is_compatible"`
 	Messages   []string `json:"messages,omitzero"`
 }
@@ -157,12 +157,12 @@ func testCompatibility(c *call) (any, error) {
 	}
 	n, err := c.candidateToTest(subject, r)
 	if e, ok := errors.AsType[*Error](err); ok && e.Code == codeInvalidSchema && c.flag("verbose") {
-		return verdict{Messages: []string{e.Message}}, nil
+		return compatibilityResult{Messages: []string{e.Message}}, nil
 	} else if err != nil {
 		return nil, err
 	}
 	problems, err := c.checkCompatibility(n, earlier)
-	result := verdict{Compatible: len(problems) == 0}
+	result := compatibilityResult{Compatible: len(problems) == 0}
 	if c.flag("explain") {
 		result.Messages = sentences(problems)
 	} else if c.flag("verbose") {
@@ -179,13 +179,13 @@ func (c *call) tryRegistration(subject string, r schemaRequest) (any, error) {
 	}
 	c.changes = nil
 	if err == nil {
-		return verdict{Compatible: true}, nil
+		return compatibilityResult{Compatible: true}, nil
 	}
 	switch e := asError(err); {
 	case e.problems != nil:
-		return verdict{Messages: sentences(e.problems)}, nil
+		return compatibilityResult{Messages: sentences(e.problems)}, nil
 	case e.status() == http.StatusUnprocessableEntity:
-		return verdict{Messages: []string{e.Message}}, nil
+		return compatibilityResult{Messages: []string{e.Message}}, nil
 	}
 	return nil, err
 }

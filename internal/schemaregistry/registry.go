@@ -155,10 +155,10 @@ func (r *Registry) serve(ctx context.Context, session acl.Session, req Request, 
 			return response
 		}
 		if _, final := errors.AsType[*Error](err); final {
-			return failure(cmp.Or(c.inDoubt, err))
+			return failure(cmp.Or(c.unknownOutcome, err))
 		}
 		if !backoff.Wait(ctx, nil) {
-			return failure(cmp.Or[error](c.inDoubt, errorf(codeStoreUnavailable, "The topic %s is not available: %v", Topic, err)))
+			return failure(cmp.Or[error](c.unknownOutcome, errorf(codeStoreUnavailable, "The topic %s is not available: %v", Topic, err)))
 		}
 	}
 }

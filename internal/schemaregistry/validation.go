@@ -31,7 +31,7 @@ func (e *UnavailableError) Error() string {
 
 // A Validation checks the schema ids of one batch. It is a record.SchemaCheck. keeps I10
 //
-// It begins with the node's copy of the topic, so a registered id costs no request. While InDoubt is true after a check, the caller
+// It begins with the node's copy of the topic, so a registered id costs no request. While NeedsLookup is true after a check, the caller
 // calls Learn and checks the batch again.
 type Validation struct {
 	registry   *Registry
@@ -41,10 +41,10 @@ type Validation struct {
 	unparsed   []*version        // those whose record names Check has missed
 	tried      map[*version]bool // those that were ever in unparsed
 
-	refusal  string // the first reason of the last check
-	inDoubt  bool   // a newer copy of the topic may admit a record that was refused
-	caughtUp bool
-	err      error // why the refusal is not final
+	refusal     string // the first reason of the last check
+	needsLookup bool   // a newer copy of the topic may admit a record that was refused
+	caughtUp    bool
+	err         error // why the refusal is not final
 }
 
 type validatedField struct {
@@ -65,13 +65,13 @@ func (r *Registry) Validation(topic, keyStrategy, valueStrategy string) *Validat
 	}
 }
 
-// InDoubt reports whether a record was refused that a newer copy of the topic may admit.
-func (v *Validation) InDoubt() bool { return v.inDoubt }
+// NeedsLookup reports whether a record was refused that a newer copy of the topic may admit.
+func (v *Validation) NeedsLookup() bool { return v.needsLookup }
 
 // Learn takes the cheapest step that can end the doubt: it parses the schemas whose record names are needed, or else reads the topic to
 // its end, or else makes sure of the topic's leader. It reports whether the batch must be checked again. keeps I3
 func (v *Validation) Learn(ctx context.Context) (again bool) {
-	v.inDoubt = false
+	v.needsLookup = false
 	switch {
 	case len(v.unparsed) > 0:
 		v.err = v.parse(ctx)
@@ -133,7 +133,7 @@ func (v *Validation) check(f *validatedField, data []byte) (problem string) {
 		f.passed = append(f.passed[:0], data...)
 		return ""
 	}
-	v.inDoubt = true
+	v.needsLookup = true
 	name := fmt.Sprint("id ", int32(binary.BigEndian.Uint32(data[1:])))
 	if len(data) > idBytes {
 		name = guid(data[1:]).String()

@@ -49,9 +49,9 @@ func (r *Registry) write(ctx context.Context, c *call, d decision) (Response, er
 // outcomeUnknown returns the error of a request that may or may not have been stored. The request runs again, and then finds what it
 // has stored. A deletion does not, since it could delete the next "latest" version.
 func (c *call) outcomeUnknown(cause error) error {
-	c.inDoubt = errorf(codeOutcomeUnknown, "The change may or may not have been stored in the topic %s: %v", Topic, cause)
+	c.unknownOutcome = errorf(codeOutcomeUnknown, "The change may or may not have been stored in the topic %s: %v", Topic, cause)
 	if c.request.Method == http.MethodDelete {
-		return c.inDoubt
+		return c.unknownOutcome
 	}
 	return cause
 }

@@ -77,8 +77,8 @@ func TestQueuedReadsTakeTurnsAndOthersPass(t *testing.T) {
 		for range 100 {
 			go func() {
 				view := read(0, true)
-				view.BeginTurn()
-				defer view.EndTurn()
+				view.AcquireReadSlot()
+				defer view.ReleaseReadSlot()
 				reading.Add(1)
 				<-slowDisk
 			}()

@@ -270,7 +270,7 @@ func (l *Log) publish(end Offset, size int64) {
 }
 
 // validateBatch is record.Validate, in which a panic refuses only the batch. A client chooses what the decompressors read.
-func validateBatch(batch record.Batch, rules record.Rules, buf []byte) (v record.Verdict, err error) {
+func validateBatch(batch record.Batch, rules record.Rules, buf []byte) (v record.Validated, err error) {
 	err = panics.Contain(func() (err error) {
 		v, err = record.Validate(batch, rules, buf)
 		return err

@@ -58,7 +58,7 @@ func (c *catalog) load(topic kmeta.UUID, partition int32, inv *logfile.Inventory
 }
 
 // savePlan writes the entries of a plan.
-func (c *catalog) savePlan(dir *logfile.Dir, plan []logfile.Verdict) error {
+func (c *catalog) savePlan(dir *logfile.Dir, plan []logfile.SegmentPlan) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var entries []logfile.ListedSegment

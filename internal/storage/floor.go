@@ -35,7 +35,7 @@ type holdOverride struct {
 	cause string
 }
 
-// NoteOverride has an EventHoldOverridden reported when the log start offset reaches end, if that overrides floor, which may be nil.
+// NoteOverride notes a deletion below end. If floor holds those records, EventHoldOverridden follows once they are gone. floor may be nil.
 func (h Locked) NoteOverride(floor Floor, end Offset, override string) {
 	h.log.noteOverride(floor, end, override)
 }

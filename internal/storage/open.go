@@ -116,7 +116,7 @@ type loader struct {
 	expected      *logfile.Expected // see LogOptions; logStart is 0 until a journal is replayed
 
 	files        listing
-	plan         []logfile.Verdict
+	plan         []logfile.SegmentPlan
 	storedEpochs EpochHistory // as leader-epoch-checkpoint had them
 	lostMark     bool         // the partition mark was missing, so the checksums of the transaction indexes may be too
 	lostActive   bool         // the last segment was missing

@@ -99,7 +99,7 @@ func (op *loader) applyPlan() error {
 	op.catalog.load(op.topicID, op.partition.Partition, inv, op.expected)
 	op.plan = inv.Plan(op.expected)
 	_, op.lostActive = inv.MissingActive()
-	if !slices.ContainsFunc(op.plan, func(v logfile.Verdict) bool { return v.Fill || v.Fault != nil }) {
+	if !slices.ContainsFunc(op.plan, func(v logfile.SegmentPlan) bool { return v.Fill || v.Fault != nil }) {
 		op.files.segments = slices.DeleteFunc(op.files.segments, func(s listedSegment) bool { return s.Missing }) // below the start
 		return nil
 	}
@@ -119,7 +119,7 @@ func (op *loader) applyPlan() error {
 
 // adoptVerdict gives a segment what the plan says of it.
 func (op *loader) adoptVerdict(s *Segment) {
-	i, found := slices.BinarySearchFunc(op.plan, s.base, func(v logfile.Verdict, base Offset) int { return cmp.Compare(v.Base, base) })
+	i, found := slices.BinarySearchFunc(op.plan, s.base, func(v logfile.SegmentPlan, base Offset) int { return cmp.Compare(v.Base, base) })
 	if !found {
 		return
 	}

@@ -149,8 +149,8 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 	view := s.viewOf(f) // before the size, which a truncation lowers before it cuts the view
 	if o.Queued && !s.isAtTail(offset) {
 		view = view.Queued()
-		view.BeginTurn()
-		defer view.EndTurn()
+		view.AcquireReadSlot()
+		defer view.ReleaseReadSlot()
 	}
 	// Load the size before the end offset, so that every batch within the size is below that end (see Log).
 	size := s.size.Load()

@@ -39,7 +39,7 @@ func DeadLetterTopics(img *metadata.Image, settings config.Layers) (all []Findin
 // DeadLetterWrites reports the dead letters that a broker has lost, or cannot write.
 func DeadLetterWrites(groups []deadletter.Stats, broker int32, now time.Time) (all []Finding) {
 	for _, g := range groups {
-		lost := func(l deadletter.Loss, what string) {
+		lost := func(l deadletter.Tally, what string) {
 			if l.Records > 0 && now.Sub(l.At) < lossShown {
 				text := fmt.Sprintf("had dead letters %s on broker %d (%d in all), the last %s ago for %s: %s",
 					what, broker, l.Records, units.FormatAge(now.Sub(l.At).Milliseconds()), l.Where, l.Cause)

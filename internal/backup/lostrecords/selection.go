@@ -50,23 +50,23 @@ func sequenceOf(b record.Batch, r *record.Record) sequence {
 	return sequence{b.ProducerID(), b.ProducerEpoch(), (b.BaseSequence() + int32(r.Offset-b.BaseOffset())) & math.MaxInt32}
 }
 
-// A Verdict says what becomes of a lost record.
-type Verdict int
+// A Disposition says what becomes of a lost record.
+type Disposition int
 
-// The verdicts. All but the first leave the record out.
+// The dispositions. All but the first leave the record out.
 const (
-	Restored        Verdict = iota
-	Present                 // the partition has it
-	Aborted                 // by its transaction
-	Undecided               // no marker of its transaction is left
-	Replaced                // by a later record with its key
-	Deleted                 // it is below the log start offset
-	Unfinished              // its transaction is still open in the partition, or one that would replace it
-	LikelyCommitted         // its producer's next marker in the partition is a commit, which may be that of another transaction
-	LikelyAborted           // that marker is an abort
-	Skipped                 // its outcome is uncertain, and the operator has chosen to leave it out
+	Restored        Disposition = iota
+	Present                     // the partition has it
+	Aborted                     // by its transaction
+	Undecided                   // no marker of its transaction is left
+	Replaced                    // by a later record with its key
+	Deleted                     // it is below the log start offset
+	Unfinished                  // its transaction is still open in the partition, or one that would replace it
+	LikelyCommitted             // its producer's next marker in the partition is a commit, which may be that of another transaction
+	LikelyAborted               // that marker is an abort
+	Skipped                     // its outcome is uncertain, and the operator has chosen to leave it out
 
-	verdicts
+	dispositions
 )
 
 // A Choice says what becomes of the records that are Undecided, LikelyCommitted or LikelyAborted. The zero value leaves them so.
@@ -79,11 +79,11 @@ const (
 	Skip    Choice = "skip"
 )
 
-func (v Verdict) uncertain() bool {
+func (v Disposition) uncertain() bool {
 	return v == Undecided || v == LikelyCommitted || v == LikelyAborted
 }
 
-func (c Choice) apply(v Verdict) Verdict {
+func (c Choice) apply(v Disposition) Disposition {
 	switch {
 	case !v.uncertain():
 		return v
@@ -95,14 +95,14 @@ func (c Choice) apply(v Verdict) Verdict {
 	return v
 }
 
-// Counts has the number of records with each verdict.
-type Counts [verdicts]int64
+// Counts has the number of records with each disposition.
+type Counts [dispositions]int64
 
 type lostRecord struct {
-	at       position
-	verdict  Verdict
-	newest   *position // of the records with its key that replace others; nil unless the topic is compacted
-	wasTaken bool
+	at          position
+	disposition Disposition
+	newest      *position // of the records with its key that replace others; nil unless the topic is compacted
+	wasTaken    bool
 	// precedes means that it lies before the loss, and is lost only if the commit marker of its transaction was.
 	precedes bool
 	// continued means that its transaction also has a record within the loss.
@@ -192,9 +192,9 @@ func (s *Selection) addLost(b record.Batch, r *record.Record) {
 		l = &lostRecord{at: at, precedes: r.Offset < s.o.From}
 		s.lost[at] = l
 		if r.Offset < s.o.LogStart {
-			l.verdict = Deleted
+			l.disposition = Deleted
 		} else if b.IsTransactional() {
-			l.verdict = Undecided
+			l.disposition = Undecided
 		}
 	}
 	if s.o.Compacted {
@@ -204,7 +204,7 @@ func (s *Selection) addLost(b record.Batch, r *record.Record) {
 	}
 	if b.HasProducer() && !isRestorer(b.ProducerID()) {
 		if earlier := s.bySequence[sequenceOf(b, r)]; earlier != nil && earlier != l { // its producer has sent it to two leaders
-			earlier.verdict = Present
+			earlier.disposition = Present
 		}
 		s.bySequence[sequenceOf(b, r)] = l
 	}
@@ -257,20 +257,20 @@ func (s *Selection) endTransaction(b record.Batch, marker *record.Record) error 
 	return nil
 }
 
-// end gives a verdict to the transaction's records that have none.
-func (t *transaction) end(verdict Verdict) {
+// end gives a disposition to the transaction's records that have none.
+func (t *transaction) end(disposition Disposition) {
 	if t.broken {
 		return
 	}
-	if verdict == Restored {
+	if disposition == Restored {
 		t.replaceKeys()
 		for _, l := range t.present {
-			l.verdict = Present
+			l.disposition = Present
 		}
 	}
 	for _, l := range t.records {
-		if l.verdict == Undecided {
-			l.verdict, l.txn = verdict, t
+		if l.disposition == Undecided {
+			l.disposition, l.txn = disposition, t
 		}
 	}
 }
@@ -323,7 +323,7 @@ func (s *Selection) AddLive(b record.Batch) error {
 				t := s.transactionOf(b)
 				t.present = append(t.present, l)
 			default:
-				l.verdict = Present
+				l.disposition = Present
 			}
 		}
 		s.noteKey(b, r)
@@ -360,7 +360,7 @@ func (s *Selection) endCutOff(b record.Batch, r *record.Record) error {
 
 // AwaitsMarker reports whether an Undecided record's transaction can still get its marker in the partition. It follows Decide.
 func (s *Selection) AwaitsMarker() bool {
-	undecided := func(l *lostRecord) bool { return l.verdict == Undecided && !l.precedes }
+	undecided := func(l *lostRecord) bool { return l.disposition == Undecided && !l.precedes }
 	for _, transactions := range s.cutOff {
 		if slices.ContainsFunc(transactions, func(t *transaction) bool { return !t.broken && slices.ContainsFunc(t.records, undecided) }) {
 			return true
@@ -381,18 +381,18 @@ func (s *Selection) Decide() (counts Counts) {
 		}
 	}
 	for _, l := range s.lost {
-		if l.verdict.uncertain() && l.precedes && !l.continued { // the loss took nothing of its transaction; keeps I6
+		if l.disposition.uncertain() && l.precedes && !l.continued { // the loss took nothing of its transaction; keeps I6
 			continue
 		}
-		l.verdict = s.o.Uncertain.apply(l.verdict)
-		if l.verdict == Restored && l.newest != nil && l.at.before(*l.newest) {
-			l.verdict = Replaced
+		l.disposition = s.o.Uncertain.apply(l.disposition)
+		if l.disposition == Restored && l.newest != nil && l.at.before(*l.newest) {
+			l.disposition = Replaced
 		}
-		if l.verdict == Restored && (unfinished[l.txn] || mayBeReplaced[l.newest]) { // keeps I3, I6
-			l.verdict = Unfinished
+		if l.disposition == Restored && (unfinished[l.txn] || mayBeReplaced[l.newest]) { // keeps I3, I6
+			l.disposition = Unfinished
 		}
-		if !l.precedes || l.verdict == Restored || l.verdict == Unfinished || l.verdict.uncertain() {
-			counts[l.verdict]++
+		if !l.precedes || l.disposition == Restored || l.disposition == Unfinished || l.disposition.uncertain() {
+			counts[l.disposition]++
 		}
 	}
 	return counts

@@ -138,7 +138,7 @@ func TestWhatIsUncertainIsCountedAsSuch(t *testing.T) {
 	for _, c := range []struct {
 		lost, live string
 		choice     Choice
-		want       Verdict
+		want       Disposition
 	}{
 		{"txn:a=1", "", Infer, Undecided},
 		{"txn:a=1", "", Skip, Skipped},

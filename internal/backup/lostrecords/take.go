@@ -25,7 +25,7 @@ func (s *Selection) Take(b record.Batch, out *Output) error {
 	const recordOverhead, headerOverhead = 32, 10
 	return s.eachRecord(b, func(r *record.Record) error {
 		l := s.lost[origin(b, r)]
-		if l == nil || l.verdict != Restored || l.wasTaken || b.IsControl() {
+		if l == nil || l.disposition != Restored || l.wasTaken || b.IsControl() {
 			return nil
 		}
 		l.wasTaken = true

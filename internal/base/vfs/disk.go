@@ -12,7 +12,7 @@ const callsMax = 32
 type Disk struct {
 	dir                    string
 	writes, syncs, queries calls
-	readTurns              chan struct{} // see View.Queued
+	readSlots              chan struct{} // see View.Queued
 	sharesSyncs            atomic.Bool   // see Watched.ShareSyncs
 	refusal                atomic.Pointer[Refusal]
 	probe                  atomic.Pointer[probeState] // nil after a quick probe

@@ -23,7 +23,7 @@ type View struct {
 	cut  int64 // the size that was passed to Cut
 
 	damaged *atomic.Bool  // see NewView
-	turns   chan struct{} // see Queued; otherwise nil
+	slots   chan struct{} // see Queued; otherwise nil
 }
 
 // NewView returns the first View of f. A read that finds the file unreadable or too short sets damaged.
@@ -32,27 +32,27 @@ func NewView(f File, damaged *atomic.Bool) *View {
 	return &View{File: f, mu: new(lock.RWMutex), damaged: damaged}
 }
 
-// Queued returns a View whose reads take turns with the other queued reads of their Disk. Thousands of readers of a slow disk then
+// Queued returns a View whose reads share a few slots with the other queued reads of their Disk. Thousands of readers of a slow disk then
 // hold only callsMax threads. Other reads do not wait for them.
 func (v *View) Queued() *View {
 	_, disk := unwatch(v.File)
 	if disk == nil {
 		return v
 	}
-	return &View{File: v.File, mu: v.mu, next: v, cut: math.MaxInt64, damaged: v.damaged, turns: disk.readTurns}
+	return &View{File: v.File, mu: v.mu, next: v, cut: math.MaxInt64, damaged: v.damaged, slots: disk.readSlots}
 }
 
-// BeginTurn waits for a turn if the View is queued. Until EndTurn, the caller may read its File, but not the View.
-func (v *View) BeginTurn() {
-	if v.turns != nil {
-		v.turns <- struct{}{}
+// AcquireReadSlot waits for a slot if the View is queued. Until ReleaseReadSlot, the caller may read its File, but not the View.
+func (v *View) AcquireReadSlot() {
+	if v.slots != nil {
+		v.slots <- struct{}{}
 	}
 }
 
-// EndTurn ends the turn that BeginTurn took.
-func (v *View) EndTurn() {
-	if v.turns != nil {
-		<-v.turns
+// ReleaseReadSlot frees the slot that AcquireReadSlot took.
+func (v *View) ReleaseReadSlot() {
+	if v.slots != nil {
+		<-v.slots
 	}
 }
 
@@ -71,7 +71,7 @@ func (v *View) beginRead(end int64) error {
 	if v == nil {
 		return nil
 	}
-	v.BeginTurn()
+	v.AcquireReadSlot()
 	v.mu.RLock()
 	for w := v; w.next != nil; w = w.next {
 		if end > w.cut {
@@ -85,7 +85,7 @@ func (v *View) beginRead(end int64) error {
 func (v *View) endRead() {
 	if v != nil {
 		v.mu.RUnlock()
-		v.EndTurn()
+		v.ReleaseReadSlot()
 	}
 }
 

@@ -18,7 +18,7 @@ type Watched struct {
 func Watch(fsys FS, dirs ...string) *Watched {
 	w := &Watched{FS: fsys}
 	for _, dir := range dirs {
-		d := &Disk{dir: path.Clean(dir), readTurns: make(chan struct{}, callsMax)}
+		d := &Disk{dir: path.Clean(dir), readSlots: make(chan struct{}, callsMax)}
 		d.writes.init()
 		d.syncs.init()
 		d.queries.init()

@@ -16,7 +16,7 @@ func (c *storeCommand) compare(ctx context.Context, cluster *backup.Cluster, m *
 	if err != nil {
 		return err
 	}
-	counts, records := map[backup.Verdict]int{}, int64(0)
+	counts, records := map[backup.Outcome]int{}, int64(0)
 	var replaced int64
 	var absentTopics []string
 	for _, r := range results {
@@ -24,10 +24,10 @@ func (c *storeCommand) compare(ctx context.Context, cluster *backup.Cluster, m *
 			absentTopics = append(absentTopics, r.Topic)
 			continue
 		}
-		counts[r.Verdict]++
+		counts[r.Outcome]++
 		records += r.Records
 		replaced += r.Replaced
-		switch r.Verdict {
+		switch r.Outcome {
 		case backup.Different:
 			c.say("%s-%d differs: %s.", r.Topic, r.Partition, r.Detail)
 		case backup.Removed:

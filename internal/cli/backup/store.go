@@ -245,7 +245,7 @@ func Prune(env command.Env) *cobra.Command {
 }
 
 // newestLoss returns the loss of the newest good backup, or nil.
-func newestLoss(all []backup.Summary) *backup.Loss {
+func newestLoss(all []backup.Summary) *backup.MissingTopics {
 	for _, b := range slices.Backward(all) {
 		if b.State == backup.Good {
 			return b.Loss

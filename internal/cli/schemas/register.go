@@ -135,8 +135,8 @@ func check(env command.Env) *cobra.Command {
 	return c
 }
 
-// A verdict says whether a subject would take a schema.
-type verdict struct {
+// A compatibilityResult says whether a subject would take a schema.
+type compatibilityResult struct {
 	Subject    string `json:"subject"`
 	Compatible bool   `json:"compatible"`
 	// NewSubject tells a misspelt subject, with which every valid schema is compatible, from the one that was meant.
@@ -150,9 +150,9 @@ func isNotOffered(err error) bool {
 	return hasStatus(err, http.StatusNotFound, http.StatusMethodNotAllowed) && !hasCode(err, sr.ErrSubjectNotFound)
 }
 
-func (r registry) test(ctx context.Context, p proposal) (v verdict, err error) {
+func (r registry) test(ctx context.Context, p proposal) (v compatibilityResult, err error) {
 	const asForRegistration = -2 // the versions that the subject's level demands
-	v = verdict{Subject: p.subject, Problems: []string{}}
+	v = compatibilityResult{Subject: p.subject, Problems: []string{}}
 	if v.Level, err = r.Compatibility(ctx, p.subject); err != nil {
 		return v, err
 	}
@@ -177,7 +177,7 @@ func (r registry) test(ctx context.Context, p proposal) (v verdict, err error) {
 	return v, nil
 }
 
-func (v verdict) text(p proposal) string {
+func (v compatibilityResult) text(p proposal) string {
 	switch {
 	case !v.Compatible:
 		return v.refusal(p)
@@ -187,7 +187,7 @@ func (v verdict) text(p proposal) string {
 	return command.Printable(fmt.Sprintf("%s is compatible with %s (%s).", p.source, v.Subject, v.Level))
 }
 
-func (v verdict) refusal(p proposal) string {
+func (v compatibilityResult) refusal(p proposal) string {
 	lines := []string{command.Printable(fmt.Sprintf("%s cannot be registered under %s (%s).", p.source, v.Subject, v.Level))}
 	for _, problem := range v.Problems {
 		lines = append(lines, "- "+command.Printable(problem))

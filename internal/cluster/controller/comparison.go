@@ -259,13 +259,13 @@ func (e *election) brokerState(id int32, answered bool) logelection.BrokerState 
 	if b == nil {
 		return logelection.Unregistered
 	}
-	verdict := e.c.contacts().Verdict(b)
-	missing := verdict == liveness.Silent || verdict == liveness.Disconnected
-	justRegistered := verdict == liveness.Unknown && e.c.sessions.valid(b, e.c.sessionTimeout())
+	contact := e.c.contacts().Contact(b)
+	missing := contact == liveness.Silent || contact == liveness.Disconnected
+	justRegistered := contact == liveness.Unknown && e.c.sessions.valid(b, e.c.sessionTimeout())
 	switch {
 	case e.active[id] != nil && (answered || !missing):
 		return logelection.Live
-	case b.Fenced && !b.InControlledShutdown && (verdict == liveness.Alive || justRegistered):
+	case b.Fenced && !b.InControlledShutdown && (contact == liveness.Alive || justRegistered):
 		return logelection.Starting
 	}
 	return logelection.Down

@@ -100,9 +100,9 @@ func (c *Controller) checkRegistration(img *metadata.Image, r *kmsg.BrokerRegist
 	if old := img.Broker(r.BrokerID); old != nil && old.IncarnationID != r.IncarnationID && c.sessions.valid(old, c.sessionTimeout()) {
 		// Kafka waits for the old session to expire. Here the old process is known to have ended if the new one holds the lock on one
 		// of its log directories, or is the controller's own process.
-		verdict := c.options.Liveness.Verdict(old)
+		contact := c.options.Liveness.Contact(old)
 		restarted := sharesDirectory(old) || c.options.Liveness.Local(&metadata.Broker{IncarnationID: r.IncarnationID})
-		oldEnded := verdict == liveness.Disconnected || (restarted && verdict != liveness.Alive)
+		oldEnded := contact == liveness.Disconnected || (restarted && contact != liveness.Alive)
 		if !oldEnded {
 			return refuse(kerr.DuplicateBrokerRegistration, "")
 		}

@@ -85,7 +85,7 @@ func (c *Controller) awaitBrokers(ctx context.Context) {
 	// The change is committed, whether the wait times out or not.
 	_, _ = c.sessions.changed.Await(ctx, func(struct{}) bool {
 		for b := range c.Image().Brokers() {
-			live := b.Active() && !c.Image().IsUnfit(b.ID) && c.options.Liveness.Verdict(b) == liveness.Alive
+			live := b.Active() && !c.Image().IsUnfit(b.ID) && c.options.Liveness.Contact(b) == liveness.Alive
 			if live && c.sessions.published(b.ID) < offset {
 				return !c.active()
 			}

@@ -72,7 +72,7 @@ func (c *Controller) canRelieve(b *metadata.Broker) bool {
 	if !b.Active() {
 		return false
 	}
-	contact := c.options.Liveness.Verdict(b)
+	contact := c.options.Liveness.Contact(b)
 	return c.options.Liveness.Disk(b) == liveness.DiskHealthy && contact != liveness.Silent && contact != liveness.Disconnected
 }
 

@@ -50,7 +50,7 @@ func (r *reachability) yieldsBeforeFencing() bool {
 func (r *reachability) mostBrokers(missing func(*metadata.Broker) bool) bool {
 	total, count := 0, 0
 	for b := range r.c.Image().Brokers() {
-		if b.Fenced && r.c.options.Liveness.Verdict(b) != liveness.Alive {
+		if b.Fenced && r.c.options.Liveness.Contact(b) != liveness.Alive {
 			continue
 		}
 		total++

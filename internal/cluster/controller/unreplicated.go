@@ -9,7 +9,7 @@ import (
 
 // Contacts is what an election knows of the brokers' processes, beyond the metadata.
 type Contacts interface {
-	Verdict(*metadata.Broker) liveness.Verdict
+	Contact(*metadata.Broker) liveness.Contact
 	Quiet(*metadata.Broker) bool
 }
 

@@ -13,11 +13,11 @@ import (
 	"github.com/quire-log/quire/internal/private"
 )
 
-// A Verdict is what a controller concludes from a broker's pings.
-type Verdict int
+// A Contact is what a controller concludes from a broker's pings.
+type Contact int
 
 const (
-	Unknown Verdict = iota // the broker has never pinged this controller
+	Unknown Contact = iota // the broker has never pinged this controller
 	Alive
 	Silent       // its host or the network may be down
 	Disconnected // its process may have ended
@@ -270,14 +270,14 @@ func (m *Monitor) Disk(b *metadata.Broker) DiskState {
 	return DiskHealthy
 }
 
-// Verdict judges a registered broker by its pings alone, without the reports of witnesses.
-func (m *Monitor) Verdict(b *metadata.Broker) Verdict {
+// Contact judges a registered broker by its pings alone, without the reports of witnesses.
+func (m *Monitor) Contact(b *metadata.Broker) Contact {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.verdict(b)
+	return m.contactOf(b)
 }
 
-func (m *Monitor) verdict(b *metadata.Broker) Verdict {
+func (m *Monitor) contactOf(b *metadata.Broker) Contact {
 	switch c := m.contact(b); {
 	case m.Local(b):
 		return Alive
@@ -297,7 +297,7 @@ func (m *Monitor) verdict(b *metadata.Broker) Verdict {
 func (m *Monitor) Dead(b *metadata.Broker) (cause string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch verdict := m.verdict(b); {
+	switch verdict := m.contactOf(b); {
 	case verdict == Disconnected && m.failureConfirmed(m.contact(b)):
 		return "its connection closed, and it did not reconnect"
 	case verdict == Silent && m.failureConfirmed(m.contact(b)):

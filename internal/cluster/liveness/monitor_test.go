@@ -23,12 +23,12 @@ func TestVerdicts(t *testing.T) {
 	m := NewMonitor(MonitorOptions{Image: func() *metadata.Image { return img }, Local: kmeta.UUID{9}, Probe: func(context.Context, int32) error { return io.EOF }})
 	defer m.Wait()
 	silenceLimit, reconnectGrace := m.o.Timeout.silence(), m.o.Timeout.reconnectGrace()
-	after := func(d time.Duration, id int32, want Verdict) {
+	after := func(d time.Duration, id int32, want Contact) {
 		t.Helper()
 		for range d / Tick {
 			m.Tick(t.Context())
 		}
-		if got := m.Verdict(img.Broker(id)); got != want {
+		if got := m.Contact(img.Broker(id)); got != want {
 			t.Fatalf("broker %d: verdict %d, want %d", id, got, want)
 		}
 	}

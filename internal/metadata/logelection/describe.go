@@ -18,7 +18,7 @@ type Status struct {
 	// Drops are the records that electing Best would remove from the other replicas.
 	Drops []Drop `json:"drops"`
 	// Loss is what electing Best would do to the committed records. It is nil if there is no Best.
-	Loss *Loss `json:"loss,omitempty"`
+	Loss *Risk `json:"loss,omitempty"`
 	// Explanation says all of this in sentences: one for each replica, one on the wait, and two on an election now.
 	Explanation []string `json:"explanation"`
 }
@@ -54,7 +54,7 @@ func (e *Election) Status() Status {
 		s.Explanation = append(s.Explanation, "No replica can be elected now.")
 		return s
 	}
-	s.Drops, s.Loss = s.drops(), new(s.Election.Loss(s.Best))
+	s.Drops, s.Loss = s.drops(), new(s.Election.Risk(s.Best))
 	s.Explanation = append(s.Explanation, s.describeDrops(), s.describeLoss())
 	return s
 }

@@ -279,28 +279,28 @@ func TestOneMemberWaitsIfOthersMayHaveLeftForNothing(t *testing.T) {
 func TestLoss(t *testing.T) {
 	cut := lost(logOf(1, 1))
 	cut.CommittedTo = 3
-	none := Loss{NoLoss, -1, -1, -1}
+	none := Risk{NoLoss, -1, -1, -1}
 	for name, c := range map[string]struct {
 		replicas []Replica
-		want     Loss
+		want     Risk
 	}{
 		"all have answered":             {[]Replica{intact(logOf(0, 1)), other(logOf(0, 1, 2))}, none},
-		"none has fsynced":              {[]Replica{member(logOf(0, 1)), member(logOf(0, 1))}, Loss{PossibleLoss, 1, -1, 1}},
-		"all are in doubt":              {[]Replica{inDoubt(logOf(0, 1)), inDoubt(logOf(0, 1))}, Loss{PossibleLoss, 1, -1, 1}},
+		"none has fsynced":              {[]Replica{member(logOf(0, 1)), member(logOf(0, 1))}, Risk{PossibleLoss, 1, -1, 1}},
+		"all are in doubt":              {[]Replica{inDoubt(logOf(0, 1)), inDoubt(logOf(0, 1))}, Risk{PossibleLoss, 1, -1, 1}},
 		"none ever had a log":           {[]Replica{unused(), unused()}, none},
-		"the only member is in doubt":   {[]Replica{inDoubt(logOf(0, 1)), leftEarlier(logOf(0, 1))}, Loss{PossibleLoss, 1, -1, 1}},
-		"the winner has some of them":   {[]Replica{member(cut), other(logOf(1, 1, 1))}, Loss{CertainLoss, 2, 3, 1}},
+		"the only member is in doubt":   {[]Replica{inDoubt(logOf(0, 1)), leftEarlier(logOf(0, 1))}, Risk{PossibleLoss, 1, -1, 1}},
+		"the winner has some of them":   {[]Replica{member(cut), other(logOf(1, 1, 1))}, Risk{CertainLoss, 2, 3, 1}},
 		"two members are intact":        {[]Replica{completeDown, intact(logOf(0, 1)), intact(logOf(0, 1))}, none},
-		"a member is away":              {[]Replica{memberDown, intact(logOf(1, 1, 1))}, Loss{PossibleLoss, 2, -1, 2}},
-		"only a deposed leader is back": {[]Replica{other(logOf(1, 1, 1, 1)), memberDown}, Loss{PossibleLoss, 1, -1, 1}},
-		"no member has its log":         {[]Replica{member(lost(logOf(0))), other(logOf(2, 1, 1))}, Loss{PossibleLoss, 2, -1, 2}},
-		"a longer log is not live":      {[]Replica{in(Down, member(logOf(3, 1, 1, 1))), other(logOf(1, 1))}, Loss{CertainLoss, 1, 3, 1}},
+		"a member is away":              {[]Replica{memberDown, intact(logOf(1, 1, 1))}, Risk{PossibleLoss, 2, -1, 2}},
+		"only a deposed leader is back": {[]Replica{other(logOf(1, 1, 1, 1)), memberDown}, Risk{PossibleLoss, 1, -1, 1}},
+		"no member has its log":         {[]Replica{member(lost(logOf(0))), other(logOf(2, 1, 1))}, Risk{PossibleLoss, 2, -1, 2}},
+		"a longer log is not live":      {[]Replica{in(Down, member(logOf(3, 1, 1, 1))), other(logOf(1, 1))}, Risk{CertainLoss, 1, 3, 1}},
 		"a conflicting log is not live": {
-			[]Replica{in(Down, member(logOf(2, 1, 2))), other(logOf(1, 1, 1, 1))}, Loss{CertainLoss, 1, 2, 1},
+			[]Replica{in(Down, member(logOf(2, 1, 2))), other(logOf(1, 1, 1, 1))}, Risk{CertainLoss, 1, 2, 1},
 		},
 		"a log that an older release gave up": {[]Replica{intact(logOf(2, 1, 3)), other(logOf(4, 1, 1, 1, 1))}, none},
-		"the only member was rolled back":     {[]Replica{intact(logOf(1, 1)), other(logOf(2, 1, 1, 1))}, Loss{PossibleLoss, 2, -1, 2}},
-		"every log has lost its tail":         {[]Replica{member(cut), member(logOf(1, 1))}, Loss{CertainLoss, 1, 3, 1}},
+		"the only member was rolled back":     {[]Replica{intact(logOf(1, 1)), other(logOf(2, 1, 1, 1))}, Risk{PossibleLoss, 2, -1, 2}},
+		"every log has lost its tail":         {[]Replica{member(cut), member(logOf(1, 1))}, Risk{CertainLoss, 1, 3, 1}},
 	} {
 		if got := *electionOf(c.replicas...).Status().Loss; got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)

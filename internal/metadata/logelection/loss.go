@@ -6,8 +6,8 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// A Loss says what an election does to the committed records.
-type Loss struct {
+// A Risk says what an election does to the committed records.
+type Risk struct {
 	Kind LossKind `json:"kind"`
 	// From and To are the offsets of a certain loss. A possible loss has only From. Each is -1 where there is none.
 	From Offset `json:"from"`
@@ -16,7 +16,7 @@ type Loss struct {
 	PossibleFrom Offset `json:"possibleFrom"`
 }
 
-// A LossKind says how sure a Loss is.
+// A LossKind says how sure a Risk is.
 type LossKind string
 
 const (
@@ -25,17 +25,17 @@ const (
 	CertainLoss  LossKind = "certain"  // a replica knows of committed records that the leader lacks
 )
 
-// Loss returns the result of electing a broker that has described its log. keeps I5
-func (e *Election) Loss(broker int32) Loss {
+// Risk returns the result of electing a broker that has described its log. keeps I5
+func (e *Election) Risk(broker int32) Risk {
 	leader := e.Replica(broker)
 	possibleFrom := e.agreedTo(leader)
 	if from, to := e.committedBeyond(leader); to > from {
-		return Loss{CertainLoss, from, to, min(from, possibleFrom)}
+		return Risk{CertainLoss, from, to, min(from, possibleFrom)}
 	}
 	if len(e.mayHaveMore()) == 0 && e.vouchedFor() {
-		return Loss{NoLoss, metadata.UnknownOffset, metadata.UnknownOffset, metadata.UnknownOffset}
+		return Risk{NoLoss, metadata.UnknownOffset, metadata.UnknownOffset, metadata.UnknownOffset}
 	}
-	return Loss{PossibleLoss, possibleFrom, metadata.UnknownOffset, possibleFrom}
+	return Risk{PossibleLoss, possibleFrom, metadata.UnknownOffset, possibleFrom}
 }
 
 // vouchedFor reports whether the best log has every committed record. After a power cut, logs without fsync show that only together.
@@ -54,7 +54,7 @@ func (e *Election) keepsAllThatIsLeft() bool {
 
 // Remember returns what the controller must remember once it has elected a broker that has described its log. keeps I7
 func (e *Election) Remember(l metadata.LastISR, broker int32) metadata.LastISR {
-	elected, loss, epoch := e.Replica(broker).Log, e.Loss(broker), e.LeaderEpoch+1
+	elected, loss, epoch := e.Replica(broker).Log, e.Risk(broker), e.LeaderEpoch+1
 	// Records that an earlier unclean election gave up count again if a log from before that election wins.
 	if elected.LastEpoch() < l.Unclean.Epoch && l.Unclean.Epoch > 0 {
 		l.Unclean.End = max(l.Unclean.End, elected.End)

@@ -355,7 +355,7 @@ const (
 type decision struct {
 	winner int8
 	when   occasion
-	loss   Loss
+	loss   Risk
 	after  metadata.LastISR
 }
 
@@ -369,7 +369,7 @@ func (s *search) decide(w *world) decision {
 	if !decided {
 		e := s.election(&known)
 		if d.winner, d.when = firstWinner(*e); d.winner >= 0 {
-			d.loss, d.after = e.Loss(int32(d.winner)), e.Remember(known.lastISR(), int32(d.winner))
+			d.loss, d.after = e.Risk(int32(d.winner)), e.Remember(known.lastISR(), int32(d.winner))
 		}
 		s.decisions[known] = d
 	}

@@ -131,7 +131,7 @@ func (s *search) checkWait(w *world) {
 }
 
 // checkElection checks the loss of an election whose winner lacks some acknowledged records, or none. keeps I1, I5
-func (s *search) checkElection(w *world, winner int8, loss Loss, lacks set) {
+func (s *search) checkElection(w *world, winner int8, loss Risk, lacks set) {
 	gone := (w.acknowledged &^ w.disks[winner].records).list()
 	for offset := loss.From; offset < loss.To; offset++ {
 		if !slices.ContainsFunc(gone, func(record int8) bool { return Offset(w.offsetOf[record]) == offset }) {

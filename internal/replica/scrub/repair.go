@@ -153,7 +153,7 @@ func (s *Scrubber) repair(ctx context.Context, r *repair, meta *metadata.Partiti
 		outcome, err = s.copyAgain(ctx, r.partition, meta, errNoSameBatches)
 	default:
 		outcome = "copied the damaged batches from several replicas"
-		err = Salvage(ctx, log, base, sources, func(Loss) error { return errLeaderDecides })
+		err = Salvage(ctx, log, base, sources, func(LostRange) error { return errLeaderDecides })
 		if errors.Is(err, errReplicaDiffers) { // this log's epochs are wrong too
 			outcome, err = s.copyAgain(ctx, r.partition, meta, errNoSameBatches)
 		}
@@ -204,7 +204,7 @@ func (s *Scrubber) acceptUnproven(ctx context.Context, r *repair, sources []Sour
 			_, end = view.Extent(later)
 		}
 	}
-	if err := r.partition.ReportLoss(s.describeLoss(r, Loss{log.StartOffset(), end, LossUnproven})); err != nil {
+	if err := r.partition.ReportLoss(s.describeLoss(r, LostRange{log.StartOffset(), end, LossUnproven})); err != nil {
 		return "", err
 	}
 	_, err = s.salvage(ctx, r, sources)
@@ -214,7 +214,7 @@ func (s *Scrubber) acceptUnproven(ctx context.Context, r *repair, sources []Sour
 // salvage repairs the leader's segment with whatever is left anywhere, and records the rest as lost. keeps I7
 func (s *Scrubber) salvage(ctx context.Context, r *repair, sources []Source) (outcome string, _ error) {
 	outcome = "written again from the batches that are left; nothing is lost"
-	err := Salvage(ctx, r.partition.Log(), r.segment.BaseOffset(), sources, func(l Loss) error {
+	err := Salvage(ctx, r.partition.Log(), r.segment.BaseOffset(), sources, func(l LostRange) error {
 		if err := r.partition.CheckCurrentLeader(-1); err != nil {
 			return err
 		}
@@ -241,7 +241,7 @@ func (s *Scrubber) permitGaps(ctx context.Context, r *repair) {
 	}
 }
 
-func (s *Scrubber) describeLoss(r *repair, l Loss) metadata.Loss {
+func (s *Scrubber) describeLoss(r *repair, l LostRange) metadata.Loss {
 	loss := metadata.Loss{From: l.From, To: l.To, Cause: metadata.LossCorruption, Certain: l.Kind != LossMixed && l.Kind != LossUnproven}
 	copies := "no other replica has these records"
 	switch l.Kind {

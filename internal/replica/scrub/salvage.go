@@ -14,13 +14,13 @@ import (
 	"github.com/quire-log/quire/internal/storage/batchfile"
 )
 
-// A Loss is the offsets [From, To) of a log, which no copy has as they were.
-type Loss struct {
+// A LostRange is the offsets [From, To) of a log, which no copy has as they were.
+type LostRange struct {
 	From, To storage.Offset
 	Kind     LossKind
 }
 
-// A LossKind says what happened to the offsets of a Loss.
+// A LossKind says what happened to the offsets of a LostRange.
 type LossKind string
 
 const (
@@ -38,7 +38,7 @@ const (
 // Salvage is Repair for damage that no single source can replace. It takes each batch from whichever source has it, or from the
 // damaged bytes if it is still intact there. It fails unless every source has answered for the offsets that it leaves out. Before
 // it changes the log, it calls lose for those of them that a source does not skip too; an error of lose ends it.
-func Salvage(ctx context.Context, l *storage.Log, base storage.Offset, sources []Source, lose func(Loss) error) error {
+func Salvage(ctx context.Context, l *storage.Log, base storage.Offset, sources []Source, lose func(LostRange) error) error {
 	return rewriteSegment(ctx, l, base, func(w *repairWriter, d CorruptRange) error {
 		intact, err := findIntact(w.file, d)
 		if err != nil {
@@ -66,7 +66,7 @@ type merger struct {
 	intact  intactBatches
 	sources []Source
 	readers []batchReader // of sources
-	lose    func(Loss) error
+	lose    func(LostRange) error
 
 	usedSource bool // a source has supplied a batch, or shown a gap
 }
@@ -80,7 +80,7 @@ func (m *merger) acceptMixed() error {
 	if err := checkNoBetterCopy(m.ctx, m.l, m.damage.segment, m.sources); err != nil {
 		return err
 	}
-	return m.lose(Loss{max(m.damage.From, m.l.StartOffset()), m.damage.To, LossMixed})
+	return m.lose(LostRange{max(m.damage.From, m.l.StartOffset()), m.damage.To, LossMixed})
 }
 
 // checkNoBetterCopy fails if a source may be whole up to the end of a segment. Such a replica catches up, and leads in
@@ -214,7 +214,7 @@ func (m *merger) giveUp(next storage.Offset) (storage.Offset, error) {
 	if m.intact.hasZeros || m.damage.isGap() {
 		kind = LossMissing
 	}
-	if err := m.lose(Loss{next, end, kind}); err != nil || end < m.l.EndOffset() {
+	if err := m.lose(LostRange{next, end, kind}); err != nil || end < m.l.EndOffset() {
 		return end, err
 	}
 	// Consumers and followers reach the end of a log only by a batch, so one without records takes its last offset.

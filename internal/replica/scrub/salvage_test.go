@@ -60,8 +60,8 @@ func TestSalvageLosesOnlyWhatNobodyHas(t *testing.T) {
 		l, _, _ := scrubbedLog(t)
 		zeroBatches(t, l, 1, 6)
 		before := segmentBytes(t, l)
-		losses := []Loss{}
-		err := Salvage(t.Context(), l, 0, c.sources, func(loss Loss) error {
+		losses := []LostRange{}
+		err := Salvage(t.Context(), l, 0, c.sources, func(loss LostRange) error {
 			losses = append(losses, loss)
 			return nil
 		})
@@ -99,8 +99,8 @@ func TestSalvageKeepsEveryIntactBatch(t *testing.T) {
 		for at := range int64(record.HeaderSize + 1) {
 			l, _, _ := scrubbedLog(t)
 			flipBits(t, l.LogSegments()[0], start+at, 1)
-			var losses []Loss
-			storagetest.Must(t, Salvage(t.Context(), l, 0, nil, func(loss Loss) error { losses = append(losses, loss); return nil }))
+			var losses []LostRange
+			storagetest.Must(t, Salvage(t.Context(), l, 0, nil, func(loss LostRange) error { losses = append(losses, loss); return nil }))
 			if restorable := at < 8 || (12 <= at && at < 16); restorable {
 				if len(losses) > 0 || segmentBytes(t, l) != segmentBytes(t, good) {
 					t.Errorf("batch %d, byte %d: not restored: %v", n, at, losses)
@@ -117,7 +117,8 @@ func TestSalvageChangesNothingBeforeTheLossIsRecorded(t *testing.T) {
 	l, _, _ := scrubbedLog(t)
 	zeroBatches(t, l, 1, 2)
 	before := segmentBytes(t, l)
-	if err := Salvage(t.Context(), l, 0, nil, func(Loss) error { return io.EOF }); !errors.Is(err, io.EOF) || segmentBytes(t, l) != before {
+	err := Salvage(t.Context(), l, 0, nil, func(LostRange) error { return io.EOF })
+	if !errors.Is(err, io.EOF) || segmentBytes(t, l) != before {
 		t.Errorf("the segment was changed, or the error is %v", err)
 	}
 }
@@ -133,7 +134,7 @@ func TestSalvageKeepsNoBatchWithAZeroedBaseOffset(t *testing.T) {
 	const baseOffsetBytes = 8
 	storagetest.Must(t, storagetest.ErrOf(f.WriteAt(make([]byte, len(first)+baseOffsetBytes), 0)))
 	s.Release()
-	storagetest.Must(t, Salvage(t.Context(), l, 0, nil, func(Loss) error { return nil }))
+	storagetest.Must(t, Salvage(t.Context(), l, 0, nil, func(LostRange) error { return nil }))
 	if kept, err := record.FirstEntry([]byte(segmentBytes(t, l))); err != nil || kept.BaseOffset() != 2 {
 		t.Errorf("the log begins with the batch %x, want that of offset 2: %v", kept, err)
 	}
@@ -168,7 +169,7 @@ func TestSalvageMixesStagesOfCompactionOnlyAsALastResort(t *testing.T) {
 		l.SetConfig(cfg)
 		zeroBatches(t, l, 1, 6)
 		reported := 0
-		err := Salvage(t.Context(), l, 0, c.sources, func(Loss) error { reported++; return nil })
+		err := Salvage(t.Context(), l, 0, c.sources, func(LostRange) error { reported++; return nil })
 		got := fmt.Sprint(reported, " reported")
 		if err != nil && reported == 0 && !l.Whole() {
 			got = "refused"
@@ -197,7 +198,7 @@ func TestAGapIsNotKeptIfAnInSyncReplicaHasRecordsThere(t *testing.T) {
 	storagetest.Must(t, follower.MarkDamaged(follower.LogSegments()[0], io.ErrUnexpectedEOF))
 
 	sources := []Source{{Fetch: fetchFrom(leader), InSync: true}}
-	err := Salvage(t.Context(), follower, 0, sources, func(Loss) error { return errLeaderDecides })
+	err := Salvage(t.Context(), follower, 0, sources, func(LostRange) error { return errLeaderDecides })
 	if !errors.Is(err, errReplicaDiffers) || follower.Whole() {
 		t.Errorf("got %v; whole: %v", err, follower.Whole())
 	}

@@ -16,13 +16,13 @@ type Stats struct {
 	Group                string
 	Written              int64 // records, without those in WithoutCopy
 	Writes, FailedWrites int64 // batches
-	Dropped, WithoutCopy Loss
+	Dropped, WithoutCopy Tally
 	// Stall is the last error of a source partition that has not written since, and is retrying.
 	Stall Stall
 }
 
-// A Loss counts records, and describes the last of them.
-type Loss struct {
+// A Tally counts records, and describes the last of them.
+type Tally struct {
 	Records           int64
 	At                time.Time
 	Where, Cause, Fix string
@@ -83,7 +83,8 @@ func (x *write) produced(letters []letter, err error) {
 	}
 	x.count(func(s *Stats) { s.Writes, s.Written = s.Writes+1, s.Written+int64(len(letters)-len(bare)) })
 	for _, r := range runsOf(bare) {
-		x.lose("dead letters were written without the key and value", func(s *Stats) *Loss { return &s.WithoutCopy }, r.First, r.Last, bare[0].noCopy)
+		x.lose("dead letters were written without the key and value", func(s *Stats) *Tally { return &s.WithoutCopy },
+			r.First, r.Last, bare[0].noCopy)
 		bare = bare[r.Len():]
 	}
 }
@@ -91,11 +92,11 @@ func (x *write) produced(letters []letter, err error) {
 // dropped settles offsets whose letters the topic refuses.
 func (x *write) dropped(first, last int64, cause *Refusal) {
 	x.end = last + 1
-	x.lose("dead letters were dropped", func(s *Stats) *Loss { return &s.Dropped }, first, last, cause)
+	x.lose("dead letters were dropped", func(s *Stats) *Tally { return &s.Dropped }, first, last, cause)
 }
 
 // lose reports a loss. keeps I2
-func (x *write) lose(message string, kind func(*Stats) *Loss, first, last int64, cause error) {
+func (x *write) lose(message string, kind func(*Stats) *Tally, first, last int64, cause error) {
 	source, fix := x.source.TopicPartition().String(), "raise the retention of the source topic, and check it with `quire doctor`"
 	if refusal, ok := errors.AsType[*Refusal](cause); ok {
 		fix = refusal.Fix
@@ -104,7 +105,7 @@ func (x *write) lose(message string, kind func(*Stats) *Loss, first, last int64,
 		"group", x.group, "partition", source, "first_offset", first, "last_offset", last, "error", cause, "fix", fix)
 	x.count(func(s *Stats) {
 		l := kind(s)
-		*l = Loss{l.Records + last - first + 1, time.Now(), fmt.Sprintf("offset %d of %s", last, source), cause.Error(), fix}
+		*l = Tally{l.Records + last - first + 1, time.Now(), fmt.Sprintf("offset %d of %s", last, source), cause.Error(), fix}
 	})
 }
 

@@ -76,7 +76,7 @@ func (p *copyPass) add(b []byte) error {
 }
 
 // classify decides what can be decided from an entry's header. It is called in log order.
-func (p *copyPass) classify(e record.Entry, v *verdict) (bool, error) {
+func (p *copyPass) classify(e record.Entry, v *treatment) (bool, error) {
 	if e.Magic() < 2 {
 		v.keepLegacyTombstones = p.keepsLegacyTombstones || e.LastOffset() >= p.purgeLimit()
 		return true, nil
@@ -358,7 +358,7 @@ func (p *copyPass) legacy(w *worker, u *chunk, e *chunkEntry, decompressMax int)
 	for w.reader.Next() {
 		r := w.reader.Record()
 		e.seen++
-		if k := p.m.hashed(r.Key, r.Offset, r.Value == nil); p.retains(&k, e.verdict.keepLegacyTombstones) {
+		if k := p.m.hashed(r.Key, r.Offset, r.Value == nil); p.retains(&k, e.treatment.keepLegacyTombstones) {
 			tombstones = tombstones || r.Value == nil
 			w.take(r)
 		}

@@ -74,13 +74,13 @@ type chunkEntry struct {
 	checked  bool   // its checksum was verified by the reader
 	large    bool   // deferred to the commit step
 
-	verdict          // set by the reader
+	treatment        // set by the reader
 	keysAt, keys int // in chunk.keys
 	outcome          // set by the worker
 }
 
-// A verdict is what follows from an entry's header and the state of transactions.
-type verdict struct {
+// A treatment is what follows from an entry's header and the state of transactions.
+type treatment struct {
 	skip                 bool              // first pass: ignore its records
 	drop                 bool              // second pass: remove all its records
 	keepHeader           bool              // keep the header even if no record is retained
@@ -173,7 +173,7 @@ func (p *passBuffers) allocate(workers int) {
 // passSteps are the callbacks of a pass.
 type passSteps struct {
 	begin    func(s *storage.Segment) error                              // called before each segment, in order
-	classify func(e record.Entry, v *verdict) (kept bool, _ error)       // called in order; an entry that is not kept is skipped
+	classify func(e record.Entry, v *treatment) (kept bool, _ error)     // called in order; an entry that is not kept is skipped
 	work     func(w *worker, u *chunk, e *chunkEntry, decompressMax int) // sets e.err, or e.large if the entry exceeds decompressMax
 	commit   func(w *worker, u *chunk) error                             // called in order; errPassEnds ends the pass
 }
@@ -534,7 +534,7 @@ func (r *chunkReader) take(u *chunk, e record.Entry, at, size int) (bool, error)
 	u.entries = append(u.entries, chunkEntry{at: at, size: size, count: count,
 		after: r.after, checked: checked, large: large})
 	last := len(u.entries) - 1
-	kept, err := r.steps.classify(e, &u.entries[last].verdict)
+	kept, err := r.steps.classify(e, &u.entries[last].treatment)
 	if err != nil || !kept {
 		u.entries = u.entries[:last]
 	}

@@ -67,7 +67,7 @@ func (c *cleanRound) preview(l *storage.Log, first, limit, from, end Offset, cou
 	v := &Preview{Records: []PreviewRecord{}, From: from, Next: end, Partial: err != nil || c.stats.MapFull}
 	pass, classify, read := &copyPass{cleanRound: c, end: c.m.latest + 1}, c.classifyDirty(from, end), 0
 	for e, err := range storage.Entries(l, from, end) {
-		var batch verdict
+		var batch treatment
 		if err == nil {
 			_, err = classify(e, &batch)
 		}

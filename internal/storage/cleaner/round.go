@@ -140,11 +140,11 @@ func (c *cleanRound) nextBase(s *storage.Segment) Offset {
 }
 
 // classifyDirty returns the classify step of the first pass.
-func (c *cleanRound) classifyDirty(first, limit Offset) func(e record.Entry, v *verdict) (bool, error) {
+func (c *cleanRound) classifyDirty(first, limit Offset) func(e record.Entry, v *treatment) (bool, error) {
 	txns := newTxnTracker()
 	unreadable := txns.load(c.segs, first, limit)
 	var markers record.Reader
-	return func(e record.Entry, v *verdict) (bool, error) {
+	return func(e record.Entry, v *treatment) (bool, error) {
 		if unreadable != nil || e.LastOffset() < first {
 			return false, unreadable
 		}

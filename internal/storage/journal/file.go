@@ -17,7 +17,7 @@ const growthMin, growthMax = 16 << 10, 1 << 20
 // smallGroupBytes is the mean size of a file's groups up to which it gets zeros. They double the bytes that are written.
 const smallGroupBytes = 16 << 10
 
-// cachedBytes is the step in which a file leaves the page cache. It is read only after a failure, so its pages can serve the next writes.
+// cachedBytes is how much is written to a file before its pages are dropped from the page cache. It is read only after a failure.
 const cachedBytes = 1 << 20
 
 // A file is never reused: old bytes would make a torn group look like a damaged one (J10).

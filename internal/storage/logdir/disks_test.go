@@ -52,7 +52,7 @@ func TestATopicRecreatedInAnotherDirectoryHasLostNothing(t *testing.T) {
 	if stored := w.offsets("/b/replication-offset-checkpoint")[old.Partition()]; stored == 0 {
 		t.Fatal("the other directory has no high watermark of the old log")
 	}
-	if loss := w.start().Loss(old.Partition()); loss.HighWatermark > 0 {
+	if loss := w.start().Shortfall(old.Partition()); loss.HighWatermark > 0 {
 		t.Errorf("an election would take the new log for a short one: %+v", loss)
 	}
 	for _, e := range w.events {

@@ -62,7 +62,7 @@ func (d *durableLife) recoverFromDamage(tally *seeds.Tally) error {
 	}
 	reported, excused := false, false
 	for tp, known := range d.logs {
-		l, lost := d.manager.Log(tp), d.manager.Loss(tp).Kind == LostFlushed
+		l, lost := d.manager.Log(tp), d.manager.Shortfall(tp).Kind == LostFlushed
 		lost = lost || (l != nil && l.InDoubt()) // the election or the only replica reports that
 		if l != nil && l.EndOffset() < known.safe {
 			reported, excused = reported || lost, excused || !lost
@@ -134,7 +134,7 @@ func TestDamagedEndOfAParkedFileIsALoss(t *testing.T) {
 		if damage, err := journal.Check(w.fs, "/a"); damage == nil || err != nil {
 			t.Errorf("Check = %v, %v", damage, err)
 		}
-		if loss := w.start().Loss(l.Partition()); loss.Kind != LostFlushed {
+		if loss := w.start().Shortfall(l.Partition()); loss.Kind != LostFlushed {
 			t.Errorf("the loss is %+v", loss)
 		}
 	})
@@ -154,7 +154,7 @@ func TestDamageBeforeParkingIsALoss(t *testing.T) {
 				l.Fail(syscall.EIO)
 				time.Sleep(journal.AgeMax)
 				w.cutPower(l)
-				if loss := w.start().Loss(l.Partition()); loss.Kind != LostFlushed {
+				if loss := w.start().Shortfall(l.Partition()); loss.Kind != LostFlushed {
 					t.Errorf("the loss is %+v", loss)
 				}
 			})

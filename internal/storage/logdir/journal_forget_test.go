@@ -93,7 +93,7 @@ func TestUnopenedLogLearnsOfDamageLater(t *testing.T) {
 		w.breakDir(l.Dir(), syscall.EACCES).Store(true)
 		w.start()
 		w.cutPower()
-		if loss := w.start().Loss(l.Partition()); loss.Kind != LostFlushed {
+		if loss := w.start().Shortfall(l.Partition()); loss.Kind != LostFlushed {
 			t.Errorf("the loss is %+v", loss)
 		}
 	})
@@ -174,8 +174,9 @@ func TestUnreadablePageOfTheJournalIsDamage(t *testing.T) {
 			storagetest.Must(t, m.LoadLogs(t.Context(), nil))
 			w.manager = m
 			w.wantValues(l, values[:8*page]...)
-			if len(w.causes(storage.EventJournalDamaged)) != 1 || m.Loss(l.Partition()).Kind != LostFlushed {
-				t.Errorf("page %d: the loss is %+v, with the events %q", page, m.Loss(l.Partition()), w.causes(storage.EventJournalDamaged))
+			if len(w.causes(storage.EventJournalDamaged)) != 1 || m.Shortfall(l.Partition()).Kind != LostFlushed {
+				t.Errorf("page %d: the loss is %+v, with the events %q",
+					page, m.Shortfall(l.Partition()), w.causes(storage.EventJournalDamaged))
 			}
 		})
 	}

@@ -176,8 +176,8 @@ func TestTornLastGroupIsDropped(t *testing.T) {
 		w.change(w.journalFiles("/a")[0], func(b []byte) []byte { return []byte(strings.Replace(string(b), "third", "XXXXX", 1)) })
 		m := w.start()
 		w.wantValues(l, "first", "second")
-		if damage := w.causes(storage.EventJournalDamaged); len(damage) > 0 || m.Loss(l.Partition()).Kind != NoLoss {
-			t.Errorf("the loss is %+v, with the events %q", m.Loss(l.Partition()), damage)
+		if damage := w.causes(storage.EventJournalDamaged); len(damage) > 0 || m.Shortfall(l.Partition()).Kind != NoLoss {
+			t.Errorf("the loss is %+v, with the events %q", m.Shortfall(l.Partition()), damage)
 		}
 	})
 }
@@ -211,11 +211,11 @@ func TestJournalDamageIsReported(t *testing.T) {
 				m := w.start()
 				w.wantValues(l, values[:c.left]...)
 				w.wantValues(later, "after the damage")
-				if len(w.causes(storage.EventJournalDamaged)) != 1 || m.Loss(later.Partition()).Kind != NoLoss {
+				if len(w.causes(storage.EventJournalDamaged)) != 1 || m.Shortfall(later.Partition()).Kind != NoLoss {
 					t.Errorf("the events are %q, want one for orders-0", w.causes(storage.EventJournalDamaged))
 				}
 				w.cutPower()
-				if loss := w.start().Loss(l.Partition()); loss.Kind != LostFlushed {
+				if loss := w.start().Shortfall(l.Partition()); loss.Kind != LostFlushed {
 					t.Errorf("after another start the loss is %+v", loss)
 				}
 			}, smallJournal)

@@ -173,7 +173,7 @@ func (m *Manager) open(d *dataDir, tp TopicPartition, id kmeta.UUID, idRead, cle
 	h := &managedLog{tp: tp, log: l, dir: d}
 	h.watermark.Store(-1)
 	m.mu.Lock()
-	h.loss = m.lossOf(l)
+	h.loss = m.shortfallOf(l)
 	if hw, ok := m.storedWatermarks[tp]; ok {
 		m.storedWatermarks[tp] = min(max(hw, l.LocalStartOffset()), l.EndOffset())
 		h.watermark.Store(int64(m.storedWatermarks[tp]))
@@ -310,7 +310,7 @@ func (m *Manager) create(tp TopicPartition, id kmeta.UUID, isNew, expected bool)
 			return nil, &DirsMissingError{tp, missing}
 		}
 	}
-	loss := m.Loss(tp)
+	loss := m.Shortfall(tp)
 	var tried []*dataDir
 	var errs []error
 	for {
@@ -325,7 +325,7 @@ func (m *Manager) create(tp TopicPartition, id kmeta.UUID, isNew, expected bool)
 		m.mu.Unlock()
 		if err == nil {
 			if !isNew {
-				m.setLoss(tp, loss)
+				m.setShortfall(tp, loss)
 			}
 			if expected {
 				m.reportRecreated(d, tp)

@@ -45,7 +45,7 @@ func newLogTable() *logTable {
 
 // A managedLog is an open log with its checkpoint state.
 type managedLog struct {
-	loss Loss // as found when it was opened
+	loss Shortfall // as found when it was opened
 
 	tp  TopicPartition
 	log *storage.Log

@@ -7,19 +7,19 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// A Loss is what a partition's files lacked when its log was opened.
-type Loss struct {
-	Kind LossKind
+// A Shortfall is what a partition's files lacked when its log was opened.
+type Shortfall struct {
+	Kind ShortfallKind
 	// HighWatermark is the one that was stored for the partition at that time, or -1. It can lag.
 	HighWatermark Offset
 }
 
-// A LossKind says how much is known to be lost.
-type LossKind uint8
+// A ShortfallKind says how much is known to be lost.
+type ShortfallKind uint8
 
 const (
 	// NoLoss means that the files show none. After an unclean shutdown they may still lack their last records.
-	NoLoss LossKind = iota
+	NoLoss ShortfallKind = iota
 	// LostUnflushed means that the log ends below its high watermark, and that an unclean shutdown explains it.
 	LostUnflushed
 	// LostFlushed means that the log lacks records that were on disk, or that it has the loss mark.
@@ -28,14 +28,14 @@ const (
 	LostLog
 )
 
-// Loss returns what the partition has lost.
-func (lt *logTable) Loss(tp TopicPartition) Loss {
+// Shortfall returns what the partition has lost.
+func (lt *logTable) Shortfall(tp TopicPartition) Shortfall {
 	lt.mu.RLock()
 	defer lt.mu.RUnlock()
 	if h := lt.logs[tp]; h != nil {
 		return h.loss
 	}
-	return Loss{LostLog, lt.storedWatermark(tp)}
+	return Shortfall{LostLog, lt.storedWatermark(tp)}
 }
 
 // mergeWatermarks returns the high watermarks that directories have stored. A partition that one of them holds gets that directory's or
@@ -94,8 +94,8 @@ func (m *Manager) reportIfShorter(d *dataDir, l *storage.Log, stoppedCleanly boo
 	}
 }
 
-// lossOf examines a log that was just opened. mu is held.
-func (m *Manager) lossOf(l *storage.Log) Loss {
+// shortfallOf examines a log that was just opened. mu is held.
+func (m *Manager) shortfallOf(l *storage.Log) Shortfall {
 	stored := m.storedWatermark(l.Partition())
 	signs := lossSigns{
 		marked:             l.LossMarked(),
@@ -103,7 +103,7 @@ func (m *Manager) lossOf(l *storage.Log) Loss {
 		belowHighWatermark: l.EndOffset() < stored,
 		belowRecoveryPoint: l.LostFlushed(),
 	}
-	return Loss{signs.kind(), stored}
+	return Shortfall{signs.kind(), stored}
 }
 
 // lossSigns are what a start finds of a log.
@@ -126,7 +126,7 @@ type lossSigns struct {
 //	no       .                no                   no                   NoLoss
 //
 // The last row but one is what a crash during a truncation leaves.
-func (s lossSigns) kind() LossKind {
+func (s lossSigns) kind() ShortfallKind {
 	switch {
 	case s.marked, s.belowHighWatermark && s.belowRecoveryPoint:
 		return LostFlushed
@@ -138,8 +138,8 @@ func (s lossSigns) kind() LossKind {
 	return NoLoss
 }
 
-// setLoss replaces the loss of an open log. The caller holds tp's stripe.
-func (lt *logTable) setLoss(tp TopicPartition, loss Loss) {
+// setShortfall replaces the loss of an open log. The caller holds tp's stripe.
+func (lt *logTable) setShortfall(tp TopicPartition, loss Shortfall) {
 	lt.mu.Lock()
 	defer lt.mu.Unlock()
 	lt.logs[tp].loss = loss

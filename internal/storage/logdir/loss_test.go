@@ -9,7 +9,7 @@ import (
 )
 
 func TestLossKindFollowsItsTable(t *testing.T) {
-	names := map[LossKind]string{NoLoss: "NoLoss", LostUnflushed: "LostUnflushed", LostFlushed: "LostFlushed"}
+	names := map[ShortfallKind]string{NoLoss: "NoLoss", LostUnflushed: "LostUnflushed", LostFlushed: "LostFlushed"}
 	tables.Check(t, tables.Read(t, "loss.go", "kind"), 4, func(is map[string]bool) string {
 		return names[lossSigns{is["marked"], is["stoppedCleanly"], is["belowHighWatermark"], is["belowRecoveryPoint"]}.kind()]
 	})
@@ -24,7 +24,7 @@ func TestNewLogHasNotLostTheRecordsOfAStray(t *testing.T) {
 	storagetest.Put(t, w.fs, "/a/replication-offset-checkpoint", "0\n1\norders 0 5\n")
 	m = w.open()
 	storagetest.Must(t, m.LoadLogs(t.Context(), func(TopicPartition, kmeta.UUID) bool { return false }))
-	if loss := m.Loss(w.create(m, "orders", 0).Partition()); loss != (Loss{LostLog, -1}) {
+	if loss := m.Shortfall(w.create(m, "orders", 0).Partition()); loss != (Shortfall{LostLog, -1}) {
 		t.Errorf("the loss is %+v", loss)
 	}
 	w.close(m, 8)

@@ -28,7 +28,7 @@ func (lt *logTable) MarkUsed(partitions []TopicPartition) (err error) {
 
 // Unused reports whether the last run ended before the partition's log could take a record. Call it before CreateLog.
 func (m *Manager) Unused(tp TopicPartition) bool {
-	if !m.knowsUsedLogs || len(m.missingDirs()) > 0 || m.Loss(tp).HighWatermark >= 0 {
+	if !m.knowsUsedLogs || len(m.missingDirs()) > 0 || m.Shortfall(tp).HighWatermark >= 0 {
 		return false
 	}
 	l := m.Log(tp)

@@ -21,8 +21,8 @@ type Expected struct {
 	Replicated bool
 }
 
-// A Verdict says how a log is to open one of its segments.
-type Verdict struct {
+// A SegmentPlan says how a log is to open one of its segments.
+type SegmentPlan struct {
 	ListedSegment
 	Listed bool  // the entry belongs in the list; otherwise only its Base and Health are set
 	Fill   bool  // the file must be created, or filled with zeros up to Size
@@ -56,19 +56,19 @@ const batchOffsetsMax = 1 << 20
 //
 // If a log that is not tiered begins after the start, a damaged segment stands in for the missing ones (*).
 // A log that has left remote storage may begin where its list does.
-func (inv *Inventory) Plan(want *Expected) (plan []Verdict) {
+func (inv *Inventory) Plan(want *Expected) (plan []SegmentPlan) {
 	for i, s := range inv.Segments {
 		if v := inv.judge(i, want); !s.Missing || v.Fill {
 			plan = append(plan, v)
 		}
 	}
 	if base, missing := inv.MissingActive(); missing {
-		plan = append(plan, Verdict{ListedSegment: ListedSegment{Base: base}, Fill: true})
+		plan = append(plan, SegmentPlan{ListedSegment: ListedSegment{Base: base}, Fill: true})
 	}
 	if want == nil || want.Tiered || inv.WasTiered(want) || len(plan) == 0 || plan[0].Base <= want.Start {
 		return plan
 	}
-	return append([]Verdict{MissingBeginning(want.Start, plan[0].Base)}, plan...)
+	return append([]SegmentPlan{MissingBeginning(want.Start, plan[0].Base)}, plan...)
 }
 
 // WasTiered reports whether local retention explains why the log begins after its start.
@@ -77,16 +77,17 @@ func (inv *Inventory) WasTiered(want *Expected) bool {
 }
 
 // MissingBeginning returns the damaged segment that stands in for the offsets from start up to a log's first segment.
-func MissingBeginning(start, firstBase Offset) Verdict {
+func MissingBeginning(start, firstBase Offset) SegmentPlan {
 	// The start may lie inside a batch, which the segment needs room for. One zero makes every read of it fail.
 	lost := ListedSegment{Base: max(start-batchOffsetsMax, 0), End: firstBase, Size: 1, Health: Skipped}
-	return Verdict{ListedSegment: lost, Listed: true, Fill: true, Fault: fmt.Errorf("no file has the offsets %d to %d", start, firstBase-1)}
+	fault := fmt.Errorf("no file has the offsets %d to %d", start, firstBase-1)
+	return SegmentPlan{ListedSegment: lost, Listed: true, Fill: true, Fault: fault}
 }
 
 // judge applies the table of Plan to segment i.
-func (inv *Inventory) judge(i int, want *Expected) Verdict {
+func (inv *Inventory) judge(i int, want *Expected) SegmentPlan {
 	s, closed := inv.Segments[i], i+1 < len(inv.Segments)
-	v := Verdict{ListedSegment: ListedSegment{Base: s.Base, Size: s.Size, FirstCRC: s.FirstCRC}, Listed: closed && s.Replacing}
+	v := SegmentPlan{ListedSegment: ListedSegment{Base: s.Base, Size: s.Size, FirstCRC: s.FirstCRC}, Listed: closed && s.Replacing}
 	if s.Listed != nil {
 		v.ListedSegment, v.Listed = *s.Listed, true
 		v.Fill = s.Missing || s.Size < s.Listed.Size
@@ -95,7 +96,7 @@ func (inv *Inventory) judge(i int, want *Expected) Verdict {
 	if lacksSuccessor || (closed && s.Listed == nil) {
 		v.End = inv.Segments[i+1].Base
 	}
-	faulty := func(health Health, fault error) Verdict {
+	faulty := func(health Health, fault error) SegmentPlan {
 		v.Health, v.Fault, v.Listed = max(v.Health, health), fault, v.Listed || (closed && !s.Unsynced)
 		return v
 	}

@@ -25,8 +25,8 @@ type Rules struct {
 	Verification           *Verification // needed to open a transaction; nil: not needed
 }
 
-// A Verdict is the result of Check. The zero Verdict accepts the batch.
-type Verdict struct {
+// A CheckResult is the result of Check. The zero CheckResult accepts the batch.
+type CheckResult struct {
 	Fault   Fault // not 0: the batch is refused
 	Message string
 
@@ -36,24 +36,24 @@ type Verdict struct {
 	Timestamp               int64
 }
 
-func refuse(fault Fault, format string, args ...any) Verdict {
-	return Verdict{Fault: fault, Message: fmt.Sprintf(format, args...)}
+func refuse(fault Fault, format string, args ...any) CheckResult {
+	return CheckResult{Fault: fault, Message: fmt.Sprintf(format, args...)}
 }
 
 // Check decides whether a producer's batch, with its base offset set, may be appended. It changes nothing. An error means a
 // malformed control record.
-func (ps *State) Check(b record.Batch, rules Rules) (Verdict, error) {
+func (ps *State) Check(b record.Batch, rules Rules) (CheckResult, error) {
 	p, base := ps.byID[b.ProducerID()], b.BaseOffset()
 	if b.IsControl() {
 		m, ok, err := readMarker(b, ps.markerReader())
 		if !ok {
-			return Verdict{}, err
+			return CheckResult{}, err
 		}
 		return checkMarker(p, b, m, base, rules), nil
 	}
 	if p != nil && rules.FromClient {
 		if d, ok := p.duplicate(b); ok {
-			return Verdict{
+			return CheckResult{
 				Duplicate: true, FirstOffset: d.firstOffset(), LastOffset: d.lastOffset, Timestamp: d.timestamp,
 			}, nil
 		}
@@ -68,7 +68,7 @@ func (ps *State) Check(b record.Batch, rules Rules) (Verdict, error) {
 
 // checkData decides whether a producer's data batch may be appended at offset. p is nil when the log does not know it.
 // Nothing is changed.
-func checkData(p *entry, b record.Batch, offset Offset, o Rules) Verdict {
+func checkData(p *entry, b record.Batch, offset Offset, o Rules) CheckResult {
 	id, epoch, first := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
 	if p == nil {
 		if o.FromClient && o.VerifyUnknownProducer && first != 0 {
@@ -76,7 +76,7 @@ func checkData(p *entry, b record.Batch, offset Offset, o Rules) Verdict {
 				"producer %d is unknown to this partition and began with sequence %d at offset %d, want 0",
 				id, first, offset)
 		}
-		return Verdict{}
+		return CheckResult{}
 	}
 	if epoch < p.epoch {
 		return refuse(OldProducerEpoch, "epoch %d of producer %d at offset %d is older than the last seen, %d",
@@ -101,13 +101,13 @@ func checkData(p *entry, b record.Batch, offset Offset, o Rules) Verdict {
 		return refuse(InvalidTxnState, "producer %d wrote outside its transaction, which is open since offset %d",
 			id, p.txnStart)
 	}
-	return Verdict{}
+	return CheckResult{}
 }
 
 // checkMarker is checkData for a transaction marker.
-func checkMarker(p *entry, b record.Batch, m marker, offset Offset, o Rules) Verdict {
+func checkMarker(p *entry, b record.Batch, m marker, offset Offset, o Rules) CheckResult {
 	if p == nil {
-		return Verdict{}
+		return CheckResult{}
 	}
 	id, epoch := b.ProducerID(), b.ProducerEpoch()
 	// Kafka can leave a transaction open in the highest epoch, which no marker can exceed.
@@ -121,5 +121,5 @@ func checkMarker(p *entry, b record.Batch, m marker, offset Offset, o Rules) Ver
 			"coordinator epoch %d in a marker for producer %d at offset %d is older than the last seen, %d",
 			m.coordinatorEpoch, id, offset, p.coordinatorEpoch)
 	}
-	return Verdict{}
+	return CheckResult{}
 }

@@ -76,9 +76,9 @@ func endedBelow(epoch int16, newEpochs bool) int32 {
 }
 
 // checkVerified decides whether a transactional batch may open a transaction, or belongs to an open one.
-func (ps *State) checkVerified(p *entry, b record.Batch, offset Offset, v *Verification) Verdict {
+func (ps *State) checkVerified(p *entry, b record.Batch, offset Offset, v *Verification) CheckResult {
 	if p != nil && p.txnStart >= 0 && p.epoch == b.ProducerEpoch() {
-		return Verdict{}
+		return CheckResult{}
 	}
 	if v.open || ps.verifications[b.ProducerID()] != v {
 		return refuse(InvalidTxnState,
@@ -91,7 +91,7 @@ func (ps *State) checkVerified(p *entry, b record.Batch, offset Offset, v *Verif
 		return refuse(OutOfOrderSequence, "sequence %d of producer %d at offset %d came before %d",
 			b.BaseSequence(), b.ProducerID(), offset, v.lowest)
 	}
-	return Verdict{}
+	return CheckResult{}
 }
 
 func (v *Verification) String() string {

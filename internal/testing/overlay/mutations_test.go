@@ -145,7 +145,7 @@ var damageMutations = []mutation{
 	{"a read verifies older batches", "storage/verifiedread.go",
 		"return ring != nil && ring.fresh.includes(pos)", "return true || ring != nil"},
 	{"a gap that nobody can fill is reported", "replica/scrub/salvage.go",
-		"m.lose(Loss{next, end, kind})", "func(LossKind) error { return nil }(kind)"},
+		"m.lose(LostRange{next, end, kind})", "func(LossKind) error { return nil }(kind)"},
 }
 
 // accidentMutations must be noticed by the accident histories of the cluster simulation.

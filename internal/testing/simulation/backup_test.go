@@ -226,7 +226,7 @@ func TestBackupNeedsEveryCoordinator(t *testing.T) {
 				}
 				thaw := c.net.freeze(1)
 				release := c.net.isolate(B)
-				c.await("the coordinator doubts that it leads", func() bool { return c.replica(B, topic).InDoubt() })
+				c.await("the coordinator doubts that it leads", func() bool { return c.replica(B, topic).MayBeReplaced() })
 				b := c.newBackups()
 				if m, err := b.create(c.t.Context(), "t"); err == nil {
 					c.t.Fatalf("SAFETY: a backup is good without the coordinator, with the groups %v", m.Groups)

@@ -120,8 +120,8 @@ func (c *call) alter(req *kmsg.IncrementalAlterConfigsRequest) error {
 	return kafkaError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
 }
 
-// A loss is what the next retention check would delete only because of a change, on the leaders.
-type loss struct {
+// An expiry is what the next retention check would delete only because of a change, on the leaders.
+type expiry struct {
 	Partitions int   `json:"partitions"`
 	Segments   int   `json:"segments"`
 	Offsets    int64 `json:"offsets"`
@@ -130,7 +130,7 @@ type loss struct {
 
 type configPreview struct {
 	Gaps
-	loss
+	expiry
 	Configs []configEntry `json:"configs"`
 	// CanDelete means that records may go that would have been kept, now or later.
 	CanDelete bool `json:"canDelete"`
@@ -163,32 +163,32 @@ func previewConfigs(c *call) (any, error) {
 		v.Configs = append(v.Configs, newConfigEntry(key, &will.Text, kmsg.ConfigSource(will.Source)))
 		v.CanDelete = v.CanDelete || manage.CanDelete(key, &manage.Setting{Value: was.Text}, &will.Text)
 	}
-	share := func() ([]loss, error) {
-		return c.losses(t, c.node.LogConfig(c.img, t.Name, before), c.node.LogConfig(c.img, t.Name, after))
+	share := func() ([]expiry, error) {
+		return c.expiries(t, c.node.LogConfig(c.img, t.Name, before), c.node.LogConfig(c.img, t.Name, after))
 	}
-	return gather(c, t, share, func(all []loss, gaps Gaps) (any, error) {
+	return gather(c, t, share, func(all []expiry, gaps Gaps) (any, error) {
 		for _, l := range all {
-			v.loss = loss{v.Partitions + l.Partitions, v.Segments + l.Segments, v.Offsets + l.Offsets, v.Bytes + l.Bytes}
+			v.expiry = expiry{v.Partitions + l.Partitions, v.Segments + l.Segments, v.Offsets + l.Offsets, v.Bytes + l.Bytes}
 		}
 		v.Gaps, v.CanDelete = gaps, v.CanDelete || v.Offsets > 0
 		return v, nil
 	})
 }
 
-func (c *call) losses(t *metadata.Topic, before, after storage.Config) (all []loss, _ error) {
+func (c *call) expiries(t *metadata.Topic, before, after storage.Config) (all []expiry, _ error) {
 	for _, l := range c.led(t) {
 		if err := c.ctx.Err(); err != nil {
 			return nil, err
 		}
 		if was, will := l.expiring(before), l.expiring(after); will.Offsets > was.Offsets {
-			all = append(all, loss{1, will.Segments - was.Segments, will.Offsets - was.Offsets, will.Bytes - was.Bytes})
+			all = append(all, expiry{1, will.Segments - was.Segments, will.Offsets - was.Offsets, will.Bytes - was.Bytes})
 		}
 	}
 	return all, nil
 }
 
 // expiring returns what the next retention check would delete under cfg.
-func (l ledLog) expiring(cfg storage.Config) (sum loss) {
+func (l ledLog) expiring(cfg storage.Config) (sum expiry) {
 	report := inspect.Retention(l.Log, remotelog.Tiers(l.Log), cfg, l.bounds.HighWatermark, -1)
 	start := l.bounds.Start
 	if report.Exact != nil {

@@ -206,18 +206,18 @@ func (c *call) addUncommitted(g *groupDetail) {
 func (c *call) askedGroup() (*groupDetail, error) {
 	rows, err := c.coordinated(func(id string) bool { return id == c.group() })
 	if len(rows) == 0 {
-		return nil, cmp.Or(err, c.checkCoordinates(c.group()), noGroup(c.group()))
+		return nil, cmp.Or(err, c.checkCurrentCoordinator(c.group()), noGroup(c.group()))
 	}
 	return c.detail(rows[0]), nil
 }
 
-// checkCoordinates fails if this broker may have been replaced as a group's coordinator. It then lists none of those groups.
-func (c *call) checkCoordinates(group string) error {
+// checkCurrentCoordinator fails if this broker may have been replaced as a group's coordinator. It then lists none of those groups.
+func (c *call) checkCurrentCoordinator(group string) error {
 	t := c.img.Topic(coordinator.OffsetsTopic)
 	if t == nil {
 		return nil
 	}
-	if p := c.node.Replicas.Partition(t.Name, coordinator.PartitionFor(t, group)); p != nil && p.InDoubt() {
+	if p := c.node.Replicas.Partition(t.Name, coordinator.PartitionFor(t, group)); p != nil && p.MayBeReplaced() {
 		return kafkaError(kerr.NotCoordinator.Code, nil)
 	}
 	return nil
