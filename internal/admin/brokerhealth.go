@@ -1,16 +1,15 @@
 package admin
 
 import (
-	"errors"
 	"fmt"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/admin/health"
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -74,7 +73,7 @@ func reviveFix(view *health.View, role string, id int32) string {
 		return fmt.Sprintf("repair the disk of %s on %s", own[sickDisk].Directory, node)
 	case view.Runs(id):
 		return fmt.Sprintf("read the log of %s, and check that it reaches the controllers", node)
-	case !errors.Is(view.Answers[id], syscall.ECONNREFUSED):
+	case !oserror.Refused(view.Answers[id]):
 		return fmt.Sprintf("check the host and the process of %s, and that node %d reaches it", node, view.Node)
 	case fetchesMetadata(view, id): // a starting node fetches metadata before it opens its listeners
 		return fmt.Sprintf("read the log of %s, which is starting or has only just stopped", node)

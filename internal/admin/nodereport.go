@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/health"
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -120,7 +120,7 @@ func (vw *viewer) askController(ctx context.Context, id int32) (*health.NodeRepo
 	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
 	defer cancel()
 	report, err := askForReport(ctx, id, vw.controllers)
-	if err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
+	if err != nil && !oserror.Refused(err) {
 		return nil, errUndecided
 	}
 	return report, err

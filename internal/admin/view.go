@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/health"
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/quorum"
@@ -91,7 +91,7 @@ const contactInterval = time.Second
 // A broker without a free file descriptor answers nobody new, but keeps its connections.
 func (vw *viewer) heardSince(ctx context.Context, v *health.View, describedAt time.Time) (heard []int32) {
 	for id, failure := range v.Answers {
-		if v.Silent(id) && v.Image.Broker(id).Active() && !errors.Is(failure, syscall.ECONNREFUSED) {
+		if v.Silent(id) && v.Image.Broker(id).Active() && !oserror.Refused(failure) {
 			heard = append(heard, id)
 		}
 	}
@@ -108,7 +108,7 @@ func (vw *viewer) heardSince(ctx context.Context, v *health.View, describedAt ti
 // fencedButHeard returns the other brokers of health.View.Heard. One that cannot store its metadata only pings.
 func (vw *viewer) fencedButHeard(v *health.View) (heard []int32) {
 	for b := range v.Image.Brokers() {
-		if b.Fenced && !b.InControlledShutdown && v.Silent(b.ID) && !errors.Is(v.Answers[b.ID], syscall.ECONNREFUSED) && vw.hears(b) {
+		if b.Fenced && !b.InControlledShutdown && v.Silent(b.ID) && !oserror.Refused(v.Answers[b.ID]) && vw.hears(b) {
 			heard = append(heard, b.ID)
 		}
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/kafkatools"
 )
@@ -57,7 +57,7 @@ func Run(env command.Env, args []string) int {
 	out := &errorRecorder{Writer: env.Stdout}
 	env.Stdout = out
 	code := command.Execute(rootFor(env, name), env, args)
-	if err := out.failure(); code == command.ExitOK && err != nil && !errors.Is(err, syscall.EPIPE) {
+	if err := out.failure(); code == command.ExitOK && err != nil && !oserror.BrokenPipe(err) {
 		fmt.Fprintf(env.Stderr, "quire %s: the output is not complete: %v\n", name, err)
 		return command.ExitFailure
 	}

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/base/units"
 )
 
@@ -48,7 +48,7 @@ func (a *Admin) Probe(ctx context.Context, timeout time.Duration) error {
 	var err error
 	Retry{Every: startPoll, Until: time.Now().Add(startGrace)}.Poll(ctx, func() bool {
 		meta, from, err = firstAnswer(ctx, cl.SeedBrokers(), timeout)
-		return !errors.Is(err, syscall.ECONNREFUSED)
+		return !oserror.Refused(err)
 	})
 	if err != nil {
 		return cmp.Or(loginFailure(ctx, cl, err), err)

@@ -9,10 +9,10 @@ import (
 	"io"
 	"net"
 	"strings"
-	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/security/keystore"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
@@ -119,7 +119,7 @@ func (c secureConn) Read(p []byte) (int, error) {
 
 func handshakeFailure(err error) error {
 	_, otherTongue := errors.AsType[tls.RecordHeaderError](err)
-	if otherTongue || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+	if otherTongue || errors.Is(err, io.EOF) || oserror.Reset(err) {
 		err = fmt.Errorf("%w: the broker ended the handshake, or does not use TLS on this port; check that security.protocol matches the listener", err)
 	}
 	return &Error{Kind: ErrTLS, Message: "SSL handshake failed", Cause: err}

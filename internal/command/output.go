@@ -2,14 +2,14 @@ package command
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
-	"syscall"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/quire-log/quire/internal/base/oserror"
 )
 
 // WriteTable writes the table of one of quire's own commands: columns aligned with spaces, cells escaped by Printable.
@@ -52,7 +52,7 @@ func WriteJSON(w io.Writer, v any) error {
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")
-	if err := e.Encode(v); !errors.Is(err, syscall.EPIPE) {
+	if err := e.Encode(v); !oserror.BrokenPipe(err) {
 		return err
 	}
 	return nil

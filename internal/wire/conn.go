@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/memory"
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/tlsio"
@@ -340,7 +341,7 @@ func (c *Conn) logClose(err error) {
 		c.server.faults.report("closed a connection", "client", c.nc.RemoteAddr(), "client.id", c.request.clientID,
 			"software", strings.TrimSpace(name+" "+version), "reason", closed.reason)
 	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed),
-		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE), errors.Is(err, io.ErrClosedPipe):
+		oserror.Reset(err), oserror.BrokenPipe(err), errors.Is(err, io.ErrClosedPipe):
 	default:
 		c.server.faults.report("closed a connection", "client", c.nc.RemoteAddr(), "reason", err)
 	}

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"syscall"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
@@ -41,7 +41,7 @@ func (c *Conn) secure(config *tlsconfig.Config) (ok bool) {
 			c.reportLogin("SSL", c.principal.Name, nil)
 		}
 		return true
-	case c.ctx.Err() != nil, errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET): // a shutdown, or a TCP health check
+	case c.ctx.Err() != nil, errors.Is(err, io.EOF), oserror.Reset(err): // a shutdown, or a TCP health check
 	default:
 		var subject string
 		if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {

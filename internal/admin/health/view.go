@@ -1,16 +1,15 @@
 package health
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -61,7 +60,7 @@ func (v *View) WontAnswer(node int32) bool { return v.Silent(node) || slices.Con
 // behindBrokenLink reports whether the controllers still count on a broker that does not answer, and the link is the likely fault.
 func (v *View) behindBrokenLink(node int32) bool {
 	blamesLink := v.Removed || (v.Outdated == nil && (v.Image.IsUnfit(node) || v.Image.IsUnfit(v.Node) || v.reachesNobody()))
-	return blamesLink && v.Image.Broker(node).Active() && !errors.Is(v.Answers[node], syscall.ECONNREFUSED)
+	return blamesLink && v.Image.Broker(node).Active() && !oserror.Refused(v.Answers[node])
 }
 
 // reachesNobody reports whether several brokers in service were asked, and none has answered. This node is then the odd one out.
@@ -72,7 +71,7 @@ func (v *View) reachesNobody() bool {
 		case !v.Image.Broker(id).Active():
 		case failure == nil:
 			return false
-		case !errors.Is(failure, syscall.ECONNREFUSED):
+		case !oserror.Refused(failure):
 			silent++
 		}
 	}

@@ -3,6 +3,8 @@ package vfs
 import (
 	"errors"
 	"syscall"
+
+	"github.com/quire-log/quire/internal/base/oserror"
 )
 
 // A Budget divides a process's file descriptors between storage and clients. The remainder is for listeners, directory
@@ -35,6 +37,5 @@ func NoDescriptor(err error) bool {
 
 // Exhausted reports whether disk space, a quota or file descriptors ran out. A later retry may succeed.
 func Exhausted(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
-		errors.Is(err, syscall.EFBIG) || NoDescriptor(err)
+	return oserror.NoSpace(err) || errors.Is(err, syscall.EFBIG) || NoDescriptor(err)
 }

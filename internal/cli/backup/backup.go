@@ -12,6 +12,7 @@ import (
 
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/base/deadline"
+	"github.com/quire-log/quire/internal/base/fileurl"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
@@ -70,8 +71,8 @@ func (c *storeCommand) open(url string) error {
 		c.progress.Add(done-c.progress.Done, "")
 	}
 	if c.store, err = backup.Open(url); err != nil {
-		if dir, absErr := filepath.Abs(url); absErr == nil && !strings.Contains(url, ":") {
-			return command.Usagef("%v; for this directory, write file://%s", err, command.Printable(filepath.ToSlash(dir)))
+		if dir, absErr := filepath.Abs(url); absErr == nil && (filepath.IsAbs(url) || !strings.Contains(url, ":")) {
+			return command.Usagef("%v; for this directory, write %s", err, command.Printable(fileurl.Of(dir)))
 		}
 		return command.Usagef("%v", err)
 	}

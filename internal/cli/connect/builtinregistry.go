@@ -11,11 +11,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/serde"
@@ -128,7 +128,7 @@ func (b *BuiltInRegistry) choose(ctx context.Context) (_ string, err error) {
 // probe returns nil if a broker serves the registry. Kafka and earlier releases of Quire close the connection.
 func (b *BuiltInRegistry) probe(ctx context.Context, address string) error {
 	response, err := b.ask(ctx, address, schemaregistry.Request{Method: http.MethodGet, URL: "/"})
-	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || response.Status == schemaregistry.StatusOff {
+	if errors.Is(err, io.EOF) || oserror.Reset(err) || response.Status == schemaregistry.StatusOff {
 		return ErrNoRegistry
 	}
 	return err

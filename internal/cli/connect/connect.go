@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
@@ -108,7 +109,7 @@ func dialCause(err error) string {
 	case closed || errors.Is(err, io.EOF):
 		return "the server closed the connection; it may need a login, or is not a broker"
 	case dialed && failed:
-		return errno.Error()
+		return oserror.Text(errno)
 	case errors.Is(err, client.ErrUnresolvable):
 		return "the host name is unknown"
 	}

@@ -12,11 +12,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -43,9 +43,9 @@ func (d *doctor) ports(ctx context.Context, static map[string]string, running bo
 			if running && !isController {
 				d.warn("port", "was it started with another file?", "a node uses the directory, but does not listen at %s", address)
 			}
-		case errors.Is(err, syscall.EADDRINUSE) && running:
+		case oserror.AddressInUse(err) && running:
 			d.ok("port", "%s is in use, probably by the running node", address)
-		case errors.Is(err, syscall.EADDRINUSE):
+		case oserror.AddressInUse(err):
 			d.problem("port", "stop the process that listens there (ss -ltnp shows it), or change listeners", "%s of listener %s is in use", address, a.Name)
 		default:
 			d.problem("port", "a listener's host must be a local address, and ports below 1024 need privileges", "%s of listener %s: %v", address, a.Name, err)
@@ -68,7 +68,7 @@ func (d *doctor) httpPort(key, address string, running bool) {
 	case err == nil:
 		l.Close()
 		d.ok("port", "%s is free for %s", address, key)
-	case !errors.Is(err, syscall.EADDRINUSE):
+	case !oserror.AddressInUse(err):
 		d.problem("port", "change "+key, "%s of %s: %v", address, key, err)
 	case running:
 		d.ok("port", "%s is in use, probably by the running node", address)

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/base/deadline"
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
@@ -196,7 +196,7 @@ func (r *reading) run(ctx context.Context, env command.Env, a *client.Admin) err
 	deadline.Suspend(ctx) // print bounds the wait for each record
 	ctx, end := command.UntilInterrupted(ctx, env)
 	err = r.print(ctx, env.Stdout, cl, func() error { return dropExhausted(ctx, a, t, r.spans, !r.uncommitted) })
-	if errors.Is(err, syscall.EPIPE) { // as after `| head`
+	if oserror.BrokenPipe(err) { // as after `| head`
 		err = nil
 	}
 	r.decoder.hint()

@@ -18,6 +18,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/command"
@@ -205,7 +206,7 @@ var otherAddresses = map[string]string{
 }
 
 func (l launch) addressAdvice(err error) string {
-	if !errors.Is(err, syscall.EADDRINUSE) {
+	if !oserror.AddressInUse(err) {
 		return ""
 	}
 	key, example := "listeners", "PLAINTEXT://127.0.0.1:19092"

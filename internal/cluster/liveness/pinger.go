@@ -2,17 +2,16 @@ package liveness
 
 import (
 	"context"
-	"errors"
 	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/private"
@@ -144,7 +143,7 @@ func (p *Pinger) ping(ctx context.Context, target peer.Target, conn *peer.Conn, 
 	if conn == nil {
 		var err error
 		if conn, err = p.o.Dialer.ConnectTo(ctx, target); err != nil {
-			return nil, errors.Is(err, syscall.ECONNREFUSED) // a voter that does not run fences nobody
+			return nil, oserror.Refused(err) // a voter that does not run fences nobody
 		}
 	}
 	body := ping{

@@ -6,10 +6,10 @@ import (
 	"io"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/oserror"
 )
 
 // A Probe sends a request to a broker's inter-broker listener.
@@ -64,7 +64,7 @@ func (w *witness) probeBroker(ctx context.Context, broker int32, wait time.Durat
 	switch err := w.probe(ctx, broker); {
 	case err == nil:
 		r.outcome = reached
-	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ECONNRESET), errors.Is(err, io.EOF):
+	case oserror.Refused(err), oserror.Reset(err), errors.Is(err, io.EOF):
 		r.outcome = refused
 	}
 	w.mu.Lock()

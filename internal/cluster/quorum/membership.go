@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -129,7 +129,7 @@ func (q *Quorum) checkReady(ctx context.Context, voter kmeta.QuorumVoter) error 
 // probe checks that the node at address is the given one, and that it can send raft messages to this node.
 func (q *Quorum) probe(ctx context.Context, address string, key replicaKey) error {
 	stream, err := q.openStream(ctx, address)
-	for errors.Is(err, syscall.ECONNREFUSED) && timing.Sleep(ctx, pollInterval) { // it may just be starting
+	for oserror.Refused(err) && timing.Sleep(ctx, pollInterval) { // it may just be starting
 		stream, err = q.openStream(ctx, address)
 	}
 	if err != nil {

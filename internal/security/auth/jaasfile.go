@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/fileurl"
 	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/textfile"
 )
@@ -24,7 +25,7 @@ func LoadJAASFile(jvmOptions string) (JAASFile, error) {
 	if !ok {
 		return nil, nil
 	}
-	name = strings.TrimPrefix(strings.TrimPrefix(name, "="), "file:")
+	name = fileurl.Name(strings.TrimPrefix(strings.TrimPrefix(name, "="), "file:"))
 	text, err := textfile.Read(name)
 	if err != nil {
 		return nil, fmt.Errorf("the JAAS file in KAFKA_OPTS: %w", err)

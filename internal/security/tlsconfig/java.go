@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/fileurl"
 	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/config"
@@ -24,7 +25,7 @@ func (s Settings) CheckJava() error {
 		return &ValueError{key, s[key], "Quire cannot load Java security providers"}
 	}
 	properties := auth.SystemProperties(auth.JVMOptions())
-	if name := strings.TrimPrefix(strings.TrimPrefix(properties["java.security.properties"], "="), "file:"); name != "" {
+	if name := fileurl.Name(strings.TrimPrefix(strings.TrimPrefix(properties["java.security.properties"], "="), "file:")); name != "" {
 		text, err := textfile.Read(name)
 		if err != nil {
 			return fmt.Errorf("-Djava.security.properties may restrict TLS, and cannot be read: %w", err)

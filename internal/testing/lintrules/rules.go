@@ -14,3 +14,10 @@ func silencedError(m dsl.Matcher) {
 		Where(m["result"].Type.Is(`error`) || m["$$"].Text.Matches(`^_, _ = `)).
 		Report(`the error is dropped: return it, log it, or fail the test`)
 }
+
+func unportableError(m dsl.Matcher) {
+	m.Match(`errors.Is($_, $errno)`, `$_ == $errno`, `$_ != $errno`).
+		Where(m["errno"].Text.Matches(`^syscall\.(ECONN[A-Z]+|EADDR[A-Z]+|E(NET|HOST)UNREACH|ETIMEDOUT|EPIPE|ENOSPC|EDQUOT)$`) &&
+			!m.File().Name.Matches(`_(test|linux|unix|bsd)\.go$`)).
+		Report(`Windows never returns $errno: use internal/base/oserror`)
+}

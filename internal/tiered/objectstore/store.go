@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/fileurl"
 	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/base/vfs"
 )
@@ -63,6 +64,7 @@ func Damaged(err error) bool { return errors.As(err, new(DamagedError)) }
 // Open returns the store of an s3:// or file:// URL, without contacting it.
 func Open(address string, files vfs.FS) (Store, error) {
 	if dir, ok := strings.CutPrefix(address, "file://"); ok && dir != "" {
+		dir = fileurl.Name(dir)
 		if !filepath.IsAbs(dir) && !path.IsAbs(dir) {
 			if _, err := files.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 				return nil, fmt.Errorf("the relative directory %s does not exist; an absolute path needs three slashes: file:///%[1]s", dir)

@@ -5,7 +5,8 @@ import (
 	"errors"
 	"io"
 	"net"
-	"syscall"
+
+	"github.com/quire-log/quire/internal/base/oserror"
 )
 
 // Explain says in an operator's words why a request to another node failed. Errors that are not the network's, such as a refused
@@ -18,12 +19,12 @@ func Explain(err error) string {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded) || (ofNetwork && operation.Timeout()):
 		return "the request timed out"
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case oserror.Refused(err):
 		return "nothing listens at its address"
 	case ofNetwork && operation.Op == "dial":
 		return "its address cannot be reached"
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE):
+		oserror.Reset(err) || oserror.BrokenPipe(err):
 		return "it closed the connection"
 	}
 	return err.Error()

@@ -13,6 +13,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/credentials"
 	"github.com/jcmturner/gokrb5/v8/keytab"
 
+	"github.com/quire-log/quire/internal/base/fileurl"
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/keystore"
@@ -87,7 +88,7 @@ func readConfigDir(sections map[string]string, dir string, seen map[string]bool)
 }
 
 func filePath(name string) string {
-	return strings.TrimPrefix(strings.TrimPrefix(name, "FILE:"), "file:")
+	return fileurl.Name(strings.TrimPrefix(strings.TrimPrefix(name, "FILE:"), "file:"))
 }
 
 func loadKeytab(file string) (_ *keytab.Keytab, err error) {

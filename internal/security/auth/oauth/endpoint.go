@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/fileurl"
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
@@ -89,7 +90,7 @@ func (e *endpoint) isFile() bool { return e.url.Scheme == "file" }
 
 func (e *endpoint) get(ctx context.Context) ([]byte, error) {
 	if e.isFile() {
-		return textfile.Read(cmp.Or(e.url.Path, e.url.Opaque))
+		return textfile.Read(fileurl.Name(cmp.Or(e.url.Path, e.url.Opaque)))
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, e.url.String(), nil)
 	if err != nil {
