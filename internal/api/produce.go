@@ -315,7 +315,11 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 	if err := p.CheckLeader(-1); err != nil {
 		return appendFailed(p, err)
 	}
-	if code := repeatedRefusal(req.Conn, w, batch, p.Log()); code != codeNone {
+	log := p.Log()
+	if log == nil { // closed since the check
+		return failed(codeNotLeaderOrFollower)
+	}
+	if code := repeatedRefusal(req.Conn, w, batch, log); code != codeNone {
 		guard.RepeatedRefusal.LogSometimes(h.Log, slog.LevelInfo, "refused a batch, because an earlier one of its producer was refused",
 			"partition", p.TopicPartition().String(), "code", code)
 		r := failed(code)
@@ -323,7 +327,7 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 		return r
 	}
 	_, epoch := p.Leader()
-	a, err := h.appendValidated(ctx, req, w, p, batch, storage.AppendOptions{
+	a, err := h.appendValidated(ctx, req, w, p, batch, log.Config().Subjects, storage.AppendOptions{
 		Origin: storage.FromClient, Verification: check.verification,
 		VerifyUnknownProducer: check.verification != nil && w.version >= produceAddsMin,
 	})
@@ -338,16 +342,8 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 		h.Observer.Produced(t, int64(len(batch)))
 	}
 	r := produced{partition: p, epoch: epoch, base: int64(a.BaseOffset), time: a.LogAppendTime, logStart: int64(a.LogStart)}
-	log := p.Log()
-	durable := log != nil && log.Durable()
-	if w.acks == 1 {
-		p.NoteAcksOne()
-	}
-	if w.acks == -1 || durable || (w.acks == 1 && p.HandingOver()) {
+	if mustWait := p.FinishProduce(w.acks); mustWait {
 		r.await = a.LastOffset + 1
-	}
-	if durable {
-		log.AwaitJournal()
 	}
 	return r
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/quire-log/quire/internal/record"
@@ -14,16 +13,16 @@ import (
 
 // appendValidated appends a batch, and checks its schema ids if its topic demands that.
 func (h *Data) appendValidated(
-	ctx context.Context, req *wire.Request, w *produceWalk, p *replica.Partition, batch record.Batch, o storage.AppendOptions,
+	ctx context.Context, req *wire.Request, w *produceWalk, p *replica.Partition, batch record.Batch,
+	subjects storage.SubjectStrategies, o storage.AppendOptions,
 ) (storage.AppendInfo, error) {
-	a, err := p.Append(batch, w.acks, o)
-	unchecked, validates := errors.AsType[*storage.UncheckedError](err)
-	if !validates {
-		return a, err
+	if subjects == (storage.SubjectStrategies{}) {
+		o.NeedsNoSchemas = true
+		return p.Append(batch, w.acks, o)
 	}
-	validation := h.Schemas.Validation(unchecked.Topic, unchecked.Subjects.Key, unchecked.Subjects.Value)
+	validation := h.Schemas.Validation(p.TopicPartition().Topic, subjects.Key, subjects.Value)
 	o.Schemas = validation
-	a, err = p.Append(batch, w.acks, o)
+	a, err := p.Append(batch, w.acks, o)
 	for validation.NeedsLookup() {
 		if w.registryDeadline.IsZero() {
 			w.registryDeadline = time.Now().Add(schemaregistry.ValidationPatience)

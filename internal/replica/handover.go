@@ -9,9 +9,6 @@ import (
 // handoverMax ends a handover that no new leader has followed. It is well above the controller's wait for a successor.
 const handoverMax = 3 * time.Second
 
-// NoteAcksOne follows an append with acks=1, and precedes its call of HandingOver.
-func (p *Partition) NoteAcksOne() { p.tookAcksOne.Store(true) }
-
 // BeginHandover prepares for another leader. It returns the offset that the successor must reach to have all acknowledged records,
 // or 0 if each member of the ISR has them.
 func (p *Partition) BeginHandover() Offset {

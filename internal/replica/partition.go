@@ -38,7 +38,7 @@ type Partition struct {
 	refusedAt      atomic.Pointer[time.Time]   // when an append last found the disk full
 	lastRefusal    atomic.Pointer[vfs.Refusal] // see LastRefusal
 	appending      atomic.Int32                // the appends as a leader that have not returned
-	tookAcksOne    atomic.Bool                 // see NoteAcksOne
+	tookAcksOne    atomic.Bool                 // see FinishProduce
 
 	waiters   waiterList // woken by the high watermark
 	followers waiterList // woken by appends

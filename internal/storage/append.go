@@ -35,6 +35,8 @@ type AppendOptions struct {
 	Verification *Verification
 	// Schemas checks the schema ids of a client's records, unless it is nil.
 	Schemas record.SchemaCheck
+	// NeedsNoSchemas means that the caller has found Config.Subjects empty. A later change of it does not affect this batch.
+	NeedsNoSchemas bool
 	// OnlyAt, if above 0, is the offset at which the log must end. Otherwise the error is an *UnexpectedOffsetError.
 	OnlyAt Offset
 }
@@ -63,8 +65,7 @@ var reencodeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Append writes one batch at the end of the log. It sets the base offset, the leader epoch and any LogAppendTime in
 // place, and does not keep batch. The batch may be acknowledged once SafeEnd has passed it.
-// Errors: *record.InvalidError, *SequenceError, *RecordListTooLargeError, *UncheckedError,
-// *DiskFullError, *FailedError.
+// Errors: *record.InvalidError, *SequenceError, *RecordListTooLargeError, *DiskFullError, *FailedError.
 func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 	cfg := l.config.Load()
 	now := nowMs()
@@ -73,8 +74,8 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 		if l.DiskFull() {
 			return AppendInfo{}, &DiskFullError{l.partition, ErrDiskWatermark}
 		}
-		if o.Schemas == nil && cfg.Subjects != (SubjectStrategies{}) {
-			return AppendInfo{}, &UncheckedError{l.partition.Topic, cfg.Subjects}
+		if o.Schemas == nil && !o.NeedsNoSchemas && cfg.Subjects != (SubjectStrategies{}) {
+			return AppendInfo{}, fmt.Errorf("topic %s takes only records whose schema ids are checked", l.partition.Topic)
 		}
 		// Validation needs no state of the log, so it runs outside the lock, concurrently for all producers.
 		buf := reencodeBuffers.Get().(*[]byte)

@@ -106,13 +106,3 @@ func (c *Config) rules(now int64, partition string) record.Rules {
 
 // SubjectStrategies say under which subjects the schema ids of keys and values must be registered. An empty one demands no id.
 type SubjectStrategies struct{ Key, Value string }
-
-// An UncheckedError refuses a client's batch without AppendOptions.Schemas, if its topic demands schema ids.
-type UncheckedError struct {
-	Topic    string
-	Subjects SubjectStrategies
-}
-
-func (e *UncheckedError) Error() string {
-	return "topic " + e.Topic + " takes only records whose schema ids are checked"
-}

@@ -114,7 +114,7 @@ var simulationMutations = []mutation{
 	{"a new leader keeps the dead letters that are due", "share/sharepartition/partition.go", "r.rejected = r.DeliveryCount < c.DeliveryLimit", "r.state = share.Archived"},
 	{"an append ends a partition's idle time", "replica/waiter.go", "n.idle.end(true)", ""},
 	{"a follower's high watermark ends a consumer's idle time", "replica/follower.go", "if p.HighWatermark() != hw ||", "if p.HighWatermark() < hw ||"},
-	{"a retried batch waits for the ISR too", "api/produce.go", "w.acks == -1 || durable", "w.acks == -1 && !a.Duplicate || durable"},
+	{"a retried batch waits for the ISR too", "api/produce.go", "; mustWait {", "; mustWait && !a.Duplicate {"},
 	{"a follower hides open transactions", "api/fetchread.go", "case head.committed:", "case head.committed && leader == h.ID:"},
 	{"a late EndTxn does not end the next transaction", "coordinator/txn/end.go", "(t.state == Ongoing || t.state == Empty) && !current", "t.state == Empty && !current"},
 	{"a remote segment lists aborts that end after it", "tiered/remotelog/upload.go", "u.Index.Aborted = append(", "if t.LastOffset >= u.End {\ncontinue\n}\nu.Index.Aborted = append("},
@@ -133,7 +133,7 @@ var simulationMutations = []mutation{
 	{"a transaction's offsets are checked against the group", "coordinator/group/offsets.go", "by.Epoch == -1 && anonymous &&", "(anonymous || true) &&"},
 	{"a heartbeat without tasks revokes none", "coordinator/group/streams/draft.go", "(d.owned == nil || d.owned.", "(d.owned."},
 	{"coordinator topics follow a durable topic", "node/logconfig.go", "&& anyDurableTopic(img)", "&& false"},
-	{"a durable write with acks=1 waits for the journal", "api/produce.go", "log != nil && log.Durable()", "log != nil && false"},
+	{"a durable write with acks=1 waits for the journal", "replica/leader.go", "acks == -1 || durable", "acks == -1"},
 }
 
 // damageMutations must be noticed by the damage histories of the cluster simulation.
