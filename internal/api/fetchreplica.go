@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -39,6 +38,24 @@ func (head *fetchRequest) watch(p *replica.Partition, part *fetchPart, w *replic
 func (p *fetchPart) hasNews() bool {
 	r := &p.result
 	return min(r.highWatermark, p.ask.offset) > p.ask.highWatermark || (p.cached != nil && r.logStart > p.ask.logStart)
+}
+
+// readForFollower notes the follower's progress, and reads up to the end of the log.
+func (h *Data) readForFollower(read *partitionRead) fetched {
+	r, final := read.begin()
+	if final {
+		return r
+	}
+	head, p := read.head, read.partition
+	read.options.TrustWritten = true // a follower checks each CRC itself
+	if code := head.recordFollower(p, read.log, read.epoch, read.part); code != codeNone {
+		return fetchFailed(code)
+	}
+	r.highWatermark = int64(p.HighWatermark()) // this fetch may have raised it
+	if read.offset() < read.options.Limit && p.Throttled(head.replica) {
+		return r
+	}
+	return h.readBatches(read, r)
 }
 
 // recordFollower tells the leader, once for each request, how far a follower's log matches its own in epoch.
@@ -77,29 +94,4 @@ func (h *Data) countReplication(s *fetchState) {
 			}
 		}
 	}
-}
-
-// outOfService reports whether this broker's followers may get no further records. Their consumers must return to the leaders.
-func (h *Data) outOfService() bool {
-	return h.Image().IsUnfit(h.ID) || (h.Outdated != nil && h.Outdated()) || (h.CutOff != nil && h.CutOff())
-}
-
-// replicaInRack returns the in-sync follower in a consumer's rack with the longest log, unless the leader is in that rack (KIP-392).
-func replicaInRack(img *metadata.Image, p *replica.Partition, rack string, offset replica.Offset) (id int32, found bool) {
-	inRack := func(id int32) bool {
-		b := img.Broker(id)
-		return b != nil && b.Rack != nil && *b.Rack == rack
-	}
-	if leader, _ := p.Leader(); inRack(leader) {
-		return -1, false
-	}
-	end := offset - 1
-	for _, f := range p.Followers() {
-		if f.InSync && f.LogStart <= offset && f.LogEnd > end && inRack(f.ID) && !img.IsUnfit(f.ID) {
-			id = f.ID
-			end = f.LogEnd
-			found = true
-		}
-	}
-	return id, found
 }
