@@ -6,60 +6,6 @@ import (
 	"slices"
 )
 
-// A Kind names the rule that made a finding. It is the label "kind" of the metric quire_findings.
-type Kind string
-
-const (
-	Quorum             Kind = "quorum"
-	Broker             Kind = "broker"
-	Partitions         Kind = "partitions"
-	Corruption         Kind = "corruption"
-	RecordsLost        Kind = "records_lost"
-	DiskUnavailable    Kind = "disk_unavailable"
-	DiskSlow           Kind = "disk_slow"
-	Certificate        Kind = "certificate"
-	Clock              Kind = "clock"
-	Restarting         Kind = "restarting"
-	DiskFilling        Kind = "disk_filling"
-	RetentionOverdue   Kind = "retention_overdue"
-	RetentionHeld      Kind = "retention_held"
-	RetentionIgnored   Kind = "retention_ignored"
-	FutureTimestamps   Kind = "future_timestamps"
-	GroupNearRetention Kind = "group_near_retention"
-	GroupBeyondEnd     Kind = "group_beyond_end"
-	TooManyGroups      Kind = "too_many_groups"
-	CompactionStalled  Kind = "compaction_stalled"
-	RecordsTooLarge    Kind = "records_too_large"
-	KeysMoved          Kind = "keys_moved"
-	HangingTransaction Kind = "hanging_transaction"
-	RemoteStorage      Kind = "remote_storage"
-	InternalReplicas   Kind = "internal_replicas"
-	NoLogLimits        Kind = "no_log_limits"
-	Backup             Kind = "backup"
-	Mirror             Kind = "mirror"
-	DeadLetters        Kind = "dead_letters"
-	StrayDirectories   Kind = "stray_directories"
-	DeletionsWait      Kind = "deletions_wait"
-	NoCommits          Kind = "no_commits"
-	Descriptors        Kind = "descriptors"
-	ConnectionLimit    Kind = "connection_limit"
-	Memory             Kind = "memory"
-	MisspeltSetting    Kind = "misspelt_setting"
-	SchemaRegistry     Kind = "schema_registry"
-	SchemaValidation   Kind = "schema_validation"
-
-	// Pending is a placeholder for findings that are not computed yet, or that could not be requested.
-	Pending Kind = "pending"
-)
-
-// Kinds lists every Kind but Pending.
-var Kinds = []Kind{
-	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, TooManyGroups,
-	FutureTimestamps, GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage, NoLogLimits,
-	InternalReplicas, Backup, DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate, Clock, Restarting,
-	DeletionsWait, NoCommits, Descriptors, Memory, SchemaRegistry, SchemaValidation, ConnectionLimit, Mirror, MisspeltSetting,
-}
-
 // A Finding is something that is wrong, with its cause and its fix.
 type Finding struct {
 	Problem   bool   `json:"problem"` // false: a warning

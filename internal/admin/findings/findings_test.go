@@ -3,9 +3,7 @@ package findings
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"math"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -140,21 +138,6 @@ func TestMerge(t *testing.T) {
 	got := Merge([]Finding{{Topic: "b"}, {Topic: "a"}, {Topic: "b"}, {}, {}})
 	if len(got) != 4 || !strings.Contains(got[3].Text, "2 partitions") {
 		t.Errorf("%+v", got)
-	}
-}
-
-func TestEveryKindHasAnAlertATitleAndDocs(t *testing.T) {
-	for file, format := range map[string]string{
-		"../../../docs/alerts.yml":        `quire_finding{kind="%s"`,
-		"../../../docs/how-to/monitor.md": "`%s`", "../../webconsole/assets/views/overview.js": "  %s: [",
-	} {
-		text, err := os.ReadFile(file)
-		storagetest.Must(t, err)
-		for _, kind := range Kinds {
-			if !strings.Contains(string(text), fmt.Sprintf(format, kind)) {
-				t.Errorf("%s lacks %s", file, kind)
-			}
-		}
 	}
 }
 

@@ -1,0 +1,56 @@
+package findings
+
+// A Kind names the rule that made a finding. It is the label "kind" of the metric quire_findings.
+type Kind string
+
+// Pending is a placeholder for findings that are not computed yet, or that could not be requested.
+const Pending Kind = "pending"
+
+// The kinds. A test demands for each an alert, a title in the console and a row in the manual.
+var (
+	Quorum             = declare("quorum")
+	Broker             = declare("broker")
+	Partitions         = declare("partitions")
+	Corruption         = declare("corruption")
+	RecordsLost        = declare("records_lost")
+	DiskUnavailable    = declare("disk_unavailable")
+	DiskSlow           = declare("disk_slow")
+	Certificate        = declare("certificate")
+	Clock              = declare("clock")
+	Restarting         = declare("restarting")
+	DiskFilling        = declare("disk_filling")
+	RetentionOverdue   = declare("retention_overdue")
+	RetentionHeld      = declare("retention_held")
+	RetentionIgnored   = declare("retention_ignored")
+	FutureTimestamps   = declare("future_timestamps")
+	GroupNearRetention = declare("group_near_retention")
+	GroupBeyondEnd     = declare("group_beyond_end")
+	TooManyGroups      = declare("too_many_groups")
+	CompactionStalled  = declare("compaction_stalled")
+	RecordsTooLarge    = declare("records_too_large")
+	KeysMoved          = declare("keys_moved")
+	HangingTransaction = declare("hanging_transaction")
+	RemoteStorage      = declare("remote_storage")
+	InternalReplicas   = declare("internal_replicas")
+	NoLogLimits        = declare("no_log_limits")
+	Backup             = declare("backup")
+	Mirror             = declare("mirror")
+	DeadLetters        = declare("dead_letters")
+	StrayDirectories   = declare("stray_directories")
+	DeletionsWait      = declare("deletions_wait")
+	NoCommits          = declare("no_commits")
+	Descriptors        = declare("descriptors")
+	ConnectionLimit    = declare("connection_limit")
+	Memory             = declare("memory")
+	MisspeltSetting    = declare("misspelt_setting")
+	SchemaRegistry     = declare("schema_registry")
+	SchemaValidation   = declare("schema_validation")
+)
+
+// Kinds lists every Kind but Pending.
+var Kinds []Kind
+
+func declare(kind Kind) Kind {
+	Kinds = append(Kinds, kind)
+	return kind
+}
