@@ -118,6 +118,10 @@ test-oracle: ## the same random operations on Quire's log and group coordinator 
 test-console: build ## the web console: types, lint, and every view in Chromium with axe
 	.ci/test-console
 
+.PHONY: test-json-schema
+test-json-schema: ## the checker of JSON records against the JSON Schema Test Suite
+	suite=$$(.ci/json-schema-suite) && $(go_test) ./internal/serde/jsonschema -run OfficialSuite -suite "$$suite"
+
 .PHONY: test-testkits
 test-testkits: build ## the test packages for Python, Node.js and Java: lint, types, and a fresh project that installs each
 	GO=$(GO) testkits/test

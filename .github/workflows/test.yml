@@ -23,7 +23,7 @@ jobs:
         targets:
           - test check QUIRE_TEST_LONG=ci
           - test-race
-          - test-clients test-oracle
+          - test-clients test-oracle test-json-schema
           - test-clocks
           - test-console test-alerts lint check-chart
           - test-testkits

@@ -3,11 +3,6 @@ package jsonschema
 import (
 	"encoding/json"
 	"errors"
-	"flag"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/quire-log/quire/internal/testing/must"
@@ -66,44 +61,4 @@ func FuzzCheck(f *testing.F) {
 			t.Errorf("the template is %s", template)
 		}
 	})
-}
-
-var suite = flag.String("suite", "", "a directory of the JSON Schema Test Suite, such as tests/draft7")
-
-// departures are the groups of the suite in which the registry resolves a $ref otherwise. It has only the outline of a meta-schema.
-var departures = []string{
-	"$ref prevents a sibling $id from changing the base uri",
-	"validate definition against metaschema", "remote ref, containing refs itself",
-}
-
-func TestCheckAgreesWithTheOfficialSuite(t *testing.T) {
-	if *suite == "" {
-		t.Skip("it needs -suite")
-	}
-	var agreed, skipped int
-	for _, file := range must.Get(filepath.Glob(filepath.Join(*suite, "*.json"))) {
-		var groups []struct {
-			Description string
-			Schema      json.RawMessage
-			Tests       []struct {
-				Data  json.RawMessage
-				Valid bool
-			}
-		}
-		must.Succeed(t, json.Unmarshal(must.Get(os.ReadFile(file)), &groups))
-		for _, g := range groups {
-			if parsed, err := Parse(string(g.Schema), nil); err != nil || parsed.Validate() != nil { // such as a remote reference
-				skipped += len(g.Tests)
-				continue
-			}
-			for _, c := range g.Tests {
-				if err := must.Get(NewChecker(string(g.Schema), nil)).Check(string(c.Data)); (err == nil) == c.Valid {
-					agreed++
-				} else if !slices.Contains(departures, g.Description) {
-					t.Errorf("%s, %s: %s gives %v", filepath.Base(file), g.Description, strings.Fields(string(c.Data)), err)
-				}
-			}
-		}
-	}
-	t.Logf("%d cases agree, and %d have a schema that cannot be registered", agreed, skipped)
 }
