@@ -5,9 +5,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"sync"
 	"testing"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/testing/golden"
 )
 
@@ -15,6 +17,10 @@ import (
 var programDir string
 
 func TestMain(m *testing.M) {
+	if size, err := strconv.ParseUint(os.Getenv("QUIRE_TEST_MACHINE_BYTES"), 10, 64); err == nil { // see limitedProgram
+		memory.MachineBytes = func() (uint64, error) { return size, nil }
+		main()
+	}
 	if len(os.Args) == 3 && os.Args[1] == faultyDiskCommand {
 		if err := serveOnFaultyDisk(os.Args[2]); err != nil {
 			fmt.Fprintln(os.Stderr, err)

@@ -26,6 +26,7 @@ import (
 
 	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -34,18 +35,19 @@ import (
 const podBytes = 256 << 20
 
 // limitedProgram returns a script that runs the binary in a new cgroup. If the machine does not allow one,
-// the script sets the limit that the binary would derive from it.
-func limitedProgram(t *testing.T) (script string, inCgroup bool) {
-	limit := fmt.Sprint("export GOMEMLIMIT=", podBytes/10*9)
+// the script runs main in the test binary, which then takes the machine to be that small.
+func limitedProgram(t *testing.T) (script string) {
+	golden.SkipIfShort(t)
+	limit, program := fmt.Sprint("export QUIRE_TEST_MACHINE_BYTES=", podBytes), must.Get(os.Executable())
 	if dir, err := newMemoryCgroup(t); err == nil {
-		limit, inCgroup = fmt.Sprintf("echo $$ >'%s/cgroup.procs'", dir), true
+		limit, program = fmt.Sprintf("echo $$ >'%s/cgroup.procs'", dir), builtProgram(t)
 	} else {
 		t.Log("the node runs without a cgroup:", err)
 	}
 	script = filepath.Join(t.TempDir(), "quire")
-	text := fmt.Sprintf("#!/bin/sh -e\nunset GOGC GOMEMLIMIT\n%s\nexec '%s' \"$@\"\n", limit, builtProgram(t))
+	text := fmt.Sprintf("#!/bin/sh -e\nunset GOGC GOMEMLIMIT\n%s\nexec '%s' \"$@\"\n", limit, program)
 	must.Succeed(t, os.WriteFile(script, []byte(text), 0o700))
-	return script, inCgroup
+	return script
 }
 
 func newMemoryCgroup(t *testing.T) (dir string, _ error) {
@@ -231,7 +233,7 @@ func podScale(quick, full int) int {
 func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
 	guardtest.Expect(t, guard.MemoryRefusal) // of the schemas that can never fit
 	p := pod{t, must.ReservePort(t), must.ReservePort(t), must.ReservePort(t), podScale(1, 3)}
-	program, _ := limitedProgram(t)
+	program := limitedProgram(t)
 	node := startBroker(t, program, t.TempDir(), p.kafka, "--override", "admin.listener="+p.admin,
 		"--override", "schema.registry.listener="+p.registry, "--override", "console.listener=",
 		"--override", "log.flush.interval.messages=9223372036854775807", "--override", "log.segment.bytes=1073741824")
@@ -282,7 +284,7 @@ func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
 
 func TestASmallPodStoresALargeBatchOrNamesTheCause(t *testing.T) {
 	guardtest.Require(t, guard.MemoryRefusal)
-	program, _ := limitedProgram(t)
+	program := limitedProgram(t)
 	p := pod{t: t, kafka: must.ReservePort(t), batches: 2} // the first request must not stay in memory beside the second
 	startBroker(t, program, t.TempDir(), p.kafka, "--override", "console.listener=", "--override", "log.segment.bytes=1073741824",
 		"--override", "message.max.bytes=200000000", "--override", "socket.request.max.bytes=200000000")
@@ -300,10 +302,7 @@ func TestASmallPodStoresALargeBatchOrNamesTheCause(t *testing.T) {
 
 func TestAFullPodRefusesNewClientsAndServesTheOthers(t *testing.T) {
 	guardtest.Require(t, guard.MemoryExhausted)
-	program, inCgroup := limitedProgram(t)
-	if !inCgroup {
-		t.Skip("only the limit of a cgroup or machine makes a node refuse clients")
-	}
+	program := limitedProgram(t)
 	p := pod{t: t, kafka: must.ReservePort(t), batches: 1}
 	startBroker(t, program, t.TempDir(), p.kafka, "--override", "console.listener=", "--override", "group.initial.rebalance.delay.ms=0")
 	cl := kadm.NewClient(must.Get(kgo.NewClient(kgo.SeedBrokers(p.kafka))))

@@ -36,6 +36,9 @@ var (
 	goLimit = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) })
 )
 
+// MachineBytes returns the size of the machine's memory. A test may replace it before Follow.
+var MachineBytes = memlimit.FromSystem
+
 // Limit returns the bytes that this process may use: Go's memory limit, or 90% of the memory of its cgroup or machine if that is less.
 func Limit() int64 { return min(goLimit(), current().hardLimit, current().heapLimit) }
 
@@ -50,7 +53,7 @@ func current() *reading {
 // read is not complete if a file could not be read, as when the process is out of descriptors.
 func read(ratio float64) (_ *reading, complete bool) {
 	available := uint64(assumedLimit)
-	if machine, err := memlimit.FromSystem(); err == nil {
+	if machine, err := MachineBytes(); err == nil {
 		available = machine
 	}
 	limit, limitErr := memlimit.FromCgroup()
