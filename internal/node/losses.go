@@ -38,7 +38,7 @@ var lossCauses = map[storage.EventKind]metadata.LossCause{
 }
 
 // reportLossOf reports the loss that an event shows, if the partition has no other replica. Otherwise the election knows whether
-// one of them has the records.
+// one of them has the records. It waits for an fsync on purpose: once the log takes writes, its files no longer show the loss.
 func (b *brokerRole) reportLossOf(e storage.Event) {
 	cause, isLoss := lossCauses[e.Kind]
 	img := b.newest.Load()

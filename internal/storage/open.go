@@ -94,16 +94,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	return l, nil
 }
 
-// A loader opens a log, in these steps:
-//
-//	checkSpareList       replaces a lost list of segments by its copy
-//	checkPartitionMark   refuses the directory of another partition
-//	setAsideOverlapping  renames the files that would hide a part of a listed segment
-//	resolveLeftovers     completes or undoes an interrupted deletion or compaction
-//	applyPlan            compares the files with their list and the metadata, and marks the segments that are damaged
-//	loadSegments         creates the segments from the file names
-//	recoverSegment       reads each segment that may be damaged, and truncates it before its first invalid batch
-//	deriveState          derives the log start offset, the epochs, the producer state and the active segment
+// A loader builds a Log from its files, before anybody else has it. run lists the steps. Those before applyPlan may change files too.
 type loader struct {
 	*Log
 	clean         bool

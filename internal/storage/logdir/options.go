@@ -52,7 +52,7 @@ type ManagerOptions struct {
 	DiskPercent float64
 	// ConfigFor returns a topic's settings when one of its logs is opened. If nil, logs get the defaults.
 	ConfigFor func(topic string) storage.Config
-	Events    func(storage.Event) // may be nil; must not block
+	Events    func(storage.Event) // as in storage.LogOptions; it may also store the loss of an EventLogMissing
 	Outdated  func() bool         // see storage.LogOptions
 	// BackOnline is called after failed logs or directories are online again, so that the replicas get their new logs.
 	// May be nil. The Manager holds no lock while it runs, and waits for it when closing.
