@@ -1,4 +1,7 @@
 // Package quire runs a Quire node, which is a Kafka broker and controller, in the caller's process.
+//
+// Java and the quire binary accept certificates with negative serial numbers. For the same in your program, add the line
+// "godebug x509negativeserial=1" to its go.mod: Go ignores that of a dependency.
 package quire
 
 import (
