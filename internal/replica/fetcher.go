@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/memory"
@@ -37,6 +38,9 @@ type FetchOptions struct {
 
 // warnAfter is how long fetches must fail before the failure is logged. Shorter failures are normal while leadership moves.
 const warnAfter = 5 * time.Second
+
+// parallelTruncations lets the truncations of one response share their fsyncs, and the rewrite of the checkpoints.
+const parallelTruncations = 64
 
 type fetcherKey struct {
 	leader int32
@@ -296,6 +300,8 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 	} else {
 		f.sessionEpoch = f.sessionEpoch%math.MaxInt32 + 1
 	}
+	var truncations errgroup.Group
+	truncations.SetLimit(parallelTruncations)
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			r := &t.Partitions[i]
@@ -304,12 +310,19 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 				continue
 			}
 			f.due[item.p.key()] = item
-			f.apply(ctx, item, r)
+			if r.ErrorCode == 0 && r.DivergingEpoch.EndOffset >= 0 {
+				truncations.Go(func() error { f.apply(ctx, item, r); return nil })
+			} else {
+				f.apply(ctx, item, r)
+			}
 			f.noteProgress()
 			if log := item.p.Log(); log != nil {
 				log.AwaitJournal()
 			}
 		}
+	}
+	if err := truncations.Wait(); err != nil {
+		return err
 	}
 	empty := len(resp.Topics) == 0
 	f.response.release()

@@ -49,6 +49,8 @@ type dataDir struct {
 	// directories. Guarded by Manager.mu.
 	creating  []TopicPartition
 	nameSyncs segments.SyncGroup
+	// truncations lets concurrent truncations share a rewrite of the checkpoints.
+	truncations segments.SyncGroup
 	// loaded means that LoadLogs has gone through the whole directory. Guarded by Manager.mu.
 	loaded bool
 
@@ -356,7 +358,6 @@ func (d *dataDir) write(kind checkpointKind, logs func([]*managedLog) []*managed
 	if !changed {
 		return nil
 	}
-	// After a loss, each of thousands of truncations comes here, and a map of all logs would take most of that time.
 	open, others := make([]checkpoint.Entry, 0, len(d.scratch)), maps.Clone(c.entries)
 	for _, h := range d.scratch {
 		if h.next.ok {

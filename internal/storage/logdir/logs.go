@@ -577,7 +577,7 @@ func (m *Manager) truncate(tp TopicPartition, cut func(*storage.Log) error) erro
 	if !h.dir.savedBeyond(h, end) {
 		return nil // the usual case, so that a failover of many partitions writes no checkpoint
 	}
-	return m.writeCheckpoints(h.dir)
+	return h.dir.truncations.Do(true, func(bool) error { return m.writeCheckpoints(h.dir) })
 }
 
 // lowerCleanerCheckpoint makes the records that follow a truncation count as dirty. writeRecoveryPoints stores the
