@@ -46,6 +46,8 @@ type UnconfirmedElection struct {
 	KeptEpoch Epoch
 	// Elected is the end of the elected log, or that of an earlier such election which a replica has missed.
 	Elected LogEnd
+	// Torn means that the elected log had cut a write there. If another replica returns with that write, it is a possible loss.
+	Torn bool
 }
 
 // A LogEnd is a log end offset, with the leader epoch of the last batch or -1.
@@ -167,6 +169,7 @@ func (p *Partition) StateLastISR(r *kmeta.PartitionChangeRecord, l LastISR) {
 //	counts            members uint16, unheard uint16
 //	lists             an int32 for each of the members, and then for each of the unheard
 //	unconfirmed       epoch int32, possible from int64, kept epoch int32, elected epoch int32 and offset int64; left out if it is zero
+//	torn              one byte, which 0.6.0 leaves out
 type lastISRHead struct {
 	Unclean          UncleanElection
 	Deleted          Deletion
@@ -184,11 +187,9 @@ func (l LastISR) tag() kmeta.Tag {
 		data = binary.BigEndian.AppendUint32(data, uint32(id))
 	}
 	if u := l.Unconfirmed; u != (UnconfirmedElection{}) {
-		data = binary.BigEndian.AppendUint32(data, uint32(u.Epoch))
-		data = binary.BigEndian.AppendUint64(data, uint64(u.PossibleFrom))
-		data = binary.BigEndian.AppendUint32(data, uint32(u.KeptEpoch))
-		data = binary.BigEndian.AppendUint32(data, uint32(u.Elected.Epoch))
-		data = binary.BigEndian.AppendUint64(data, uint64(u.Elected.Offset))
+		if data, err = binary.Append(data, binary.BigEndian, u); err != nil {
+			panic(err)
+		}
 	}
 	return kmeta.Tag{Num: private.LastISRTag, Data: data}
 }
@@ -211,7 +212,8 @@ func StatedLastISR(tags []kmeta.Tag) (_ LastISR, stated bool) {
 	l := LastISR{Unclean: head.Unclean, Deleted: head.Deleted, WaitedMs: head.WaitedMs}
 	l.Members = append(l.Members, ids[:head.Members]...)
 	l.Unheard = append(l.Unheard, ids[head.Members:]...)
-	if _, err := binary.Decode(tags[i].Data[n+binary.Size(ids):], binary.BigEndian, &l.Unconfirmed); err != nil {
+	rest := append(slices.Clip(tags[i].Data[n+binary.Size(ids):]), 0) // not torn, unless it says so
+	if _, err := binary.Decode(rest, binary.BigEndian, &l.Unconfirmed); err != nil {
 		l.Unconfirmed = UnconfirmedElection{} // it was left out
 	}
 	return l, true

@@ -26,7 +26,7 @@ func (p *Partition) wantsFsyncMark(s *state) bool {
 	}
 	marked := s.log.FsyncMarked() || (s.log.CacheMarked() && !s.log.Durable())
 	inSync := s.meta.Leader >= 0 && slices.Contains(s.meta.ISR, p.nodeID)
-	return inSync && s.completeness == complete && (!marked || s.log.InDoubt())
+	return inSync && s.completeness == complete && (!marked || s.log.InDoubt() || s.log.Torn())
 }
 
 // addFsyncMark stores the mark if it is due. mu is held.

@@ -104,7 +104,7 @@ func (p *Partition) describeLog(directories map[string]kmeta.UUID) (logelection.
 	start := s.log.StartOffset()
 	log := logelection.Describe(start, max(p.HighWatermark(), start), s.log.EndOffset(), epochs)
 	log.Lost, log.Fsynced, log.Idle = s.duties.marked, vouches(s.log), s.log.IdleMarked()
-	log.InDoubt, log.Unused = s.log.InDoubt(), p.unused.Load() && log.End == 0
+	log.InDoubt, log.Torn, log.Unused = s.log.InDoubt(), s.log.Torn(), p.unused.Load() && log.End == 0
 	_, impossibleEpoch := impossibleEpochStart(s.log, s.leaderEpoch)
 	log.Damaged = impossibleEpoch || !s.log.Whole()
 	if s.committedTo > log.End {

@@ -29,10 +29,11 @@ type tail struct {
 	mayBeAcknowledged bool
 	recorded          bool // the election has recorded a loss
 	unlisted          bool // it has, and the table of losses lacks that
+	cutByWinner       bool // the elected replica had cut a write where the tail begins
 }
 
 func (t tail) isCertain() bool { return t.committed.To > t.committed.From }
-func (t tail) isLoss() bool    { return t.isCertain() || t.recorded }
+func (t tail) isLoss() bool    { return t.isCertain() || t.recorded || t.cutByWinner }
 
 // truncateToLeader removes the records from the offset on that divergence returns. keeps I23
 func (p *Partition) truncateToLeader(asked position, divergence func(*storage.Log) Offset) error {
@@ -98,6 +99,8 @@ func (p *Partition) tailFrom(s *state, log *storage.Log, from Offset) tail {
 	t.committed = metadata.Loss{From: from, To: hw, Epoch: epochs.At(hw - 1), Election: t.election}
 	t.first, t.recorded = first, recorded
 	t.unlisted = !recorded && s.meta.LastISR().RecordedLoss(epochs.At(first))
+	u := s.meta.LastISR().Unconfirmed
+	t.cutByWinner = u.Torn && t.lastEpoch < u.Epoch && u.Elected.Before(metadata.LogEnd{Epoch: t.lastEpoch, Offset: t.end})
 	if (recorded || t.unlisted) && log.Tiered() {
 		t.first = max(from, log.StartOffset())
 	}
@@ -125,6 +128,10 @@ func (p *Partition) setAside(t tail) error {
 		}
 		guard.SetAside.Warn(p.m.o.Log, "records that an election dropped are truncated without a copy",
 			"partition", p.tp.String(), "error", err)
+		if t.cutByWinner && !t.recorded {
+			l.SetAside = metadata.SetAside{}
+			p.reportTruncation(l, cause)
+		}
 		return nil
 	}
 	p.m.o.Events(storage.Event{

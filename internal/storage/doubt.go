@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"errors"
 	"hash/crc32"
 	"io"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -12,14 +14,22 @@ import (
 // Recovery cuts an invalid last write. If the disk never got all of it, nobody acknowledged it. Otherwise it may have been fsynced,
 // acknowledged and then damaged, and the log cannot tell: it is in doubt. See docs/decisions/0076.
 
-// doubtMarkName qualifies the fsync mark. Kafka and older releases remove it.
-const doubtMarkName = "09223372036854775807.doubt" + logfile.CleanedSuffix
+// These qualify the fsync mark. Kafka and older releases remove them.
+const (
+	doubtMarkName = "09223372036854775807.doubt" + logfile.CleanedSuffix
+	tornMarkName  = "09223372036854775807.torn" + logfile.CleanedSuffix
+)
 
 // InDoubt reports whether a recovery has cut a write that may have been acknowledged, in this run or an earlier one.
 func (l *Log) InDoubt() bool { return l.doubtMarked.Load() }
 
+// Torn reports whether a recovery has cut a write of which the disk lacked a part. Only a disk that forgets has acknowledged such a write.
+func (l *Log) Torn() bool { return l.tornMarked.Load() }
+
 // EndDoubt durably records that the log has all committed records again.
-func (l *Log) EndDoubt() error { return l.setMark(doubtMarkName, &l.doubtMarked, false) }
+func (l *Log) EndDoubt() error {
+	return errors.Join(l.setMark(doubtMarkName, &l.doubtMarked, false), l.setMark(tornMarkName, &l.tornMarked, false))
+}
 
 // fsyncsRecords reports whether a partition's log acknowledges only fsynced records. An only replica has no fsync mark.
 func (op *loader) fsyncsRecords() bool {
@@ -42,6 +52,7 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
 			return err
 		}
 		if unfinished, err := unfinishedBatch(f, pos, size, hasZeros); unfinished || err != nil {
+			op.tornAt = &next
 			return err
 		}
 	}
@@ -61,11 +72,20 @@ func endsBefore(f io.ReaderAt, size int64, base Offset) (bool, error) {
 
 // settleDoubt follows the replay of the journal, which may have restored what was cut, or may have cut a write of its own.
 func (op *loader) settleDoubt() error {
-	if j := op.journal(); j != nil && j.InDoubt() && (op.FsyncMarked() || op.durable.mark.token != 0) {
+	j := op.journal()
+	tornSegment := op.tornAt != nil && *op.tornAt == op.EndOffset()
+	tornJournal := j != nil && j.Torn() && op.durable.mark.token != 0
+	if op.FsyncMarked() && (tornSegment || tornJournal) {
+		if err := op.setMark(tornMarkName, &op.tornMarked, true); err != nil && !vfs.Exhausted(err) {
+			return err
+		}
+		op.tornMarked.Store(true) // also on a full disk
+	}
+	if j != nil && j.InDoubt() && (op.FsyncMarked() || op.durable.mark.token != 0) {
 		return op.setMark(doubtMarkName, &op.doubtMarked, true)
 	}
 	if op.bytesBeforeCut > 0 && op.Size() >= op.bytesBeforeCut {
-		return op.EndDoubt()
+		return op.setMark(doubtMarkName, &op.doubtMarked, false)
 	}
 	return nil
 }

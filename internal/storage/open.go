@@ -117,7 +117,8 @@ type loader struct {
 	endKnown     bool // end is known, because the last segment was recovered
 	intact       bool // the active segment and its indexes are as a clean shutdown left them
 
-	bytesBeforeCut int64 // the log's size before a cut that put it in doubt, or 0
+	bytesBeforeCut int64   // the log's size before a cut that put it in doubt, or 0
+	tornAt         *Offset // of an unfinished batch that was cut
 }
 
 // A listing is the files of a partition's directory.
@@ -248,6 +249,8 @@ func (op *loader) listDir() error {
 			op.fsyncMarked.Store(true)
 		case name == doubtMarkName:
 			op.doubtMarked.Store(true)
+		case name == tornMarkName:
+			op.tornMarked.Store(true)
 		case name == idleMarkName:
 			op.idle.marked.Store(true)
 		case strings.HasPrefix(name, cacheMarkPrefix):

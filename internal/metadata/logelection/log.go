@@ -31,6 +31,8 @@ type Log struct {
 	Idle bool `json:"idle,omitempty"`
 	// InDoubt means that it has cut a last write which it may have acknowledged, and has not been in sync since.
 	InDoubt bool `json:"inDoubt,omitempty"`
+	// Torn means that it has cut a last write which looked unfinished, and has not been in sync since.
+	Torn bool `json:"torn,omitempty"`
 	// Unused means that its broker stopped before the log could take a record, as far as the broker's files show.
 	Unused bool `json:"unused,omitempty"`
 	// CommittedTo is the high watermark that was stored beside a log which no longer reaches it, and otherwise 0.

@@ -60,9 +60,10 @@ func (e *Election) Remember(l metadata.LastISR, broker int32) metadata.LastISR {
 		l.Unclean.End = max(l.Unclean.End, elected.End)
 	}
 	if loss.Kind != NoLoss || len(keep(e.Replicas, Replica.intactMember)) < 2 {
+		lowest := e.lowestElected(l.Unconfirmed, elected)
 		l.Unconfirmed = metadata.UnconfirmedElection{
 			Epoch: epoch, PossibleFrom: loss.PossibleFrom, KeptEpoch: elected.epochBefore(loss.PossibleFrom),
-			Elected: e.lowestElected(l.Unconfirmed, elected),
+			Elected: lowest, Torn: elected.Torn || (l.Unconfirmed.Torn && lowest == l.Unconfirmed.Elected),
 		}
 	}
 	if loss.Kind == NoLoss || (loss.Kind == PossibleLoss && e.keepsAllThatIsLeft()) {

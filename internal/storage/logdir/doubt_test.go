@@ -22,7 +22,11 @@ func inDoubtAfter(t *testing.T, inJournal bool, edit func(b []byte, pos int) []b
 	return inDoubtAfterWriting(t, lastWrite, inJournal, edit)
 }
 
-func inDoubtAfterWriting(t *testing.T, value string, inJournal bool, edit func(b []byte, pos int) []byte) (inDoubt bool) {
+func inDoubtAfterWriting(t *testing.T, value string, inJournal bool, edit func(b []byte, pos int) []byte) bool {
+	return logAfterWriting(t, value, inJournal, edit).InDoubt()
+}
+
+func logAfterWriting(t *testing.T, value string, inJournal bool, edit func(b []byte, pos int) []byte) (recovered *storage.Log) {
 	durable(t, func(t *testing.T, w *world, l *storage.Log) {
 		storagetest.Must(t, l.SetFsyncMark(true))
 		w.produce(l, "first")
@@ -40,9 +44,9 @@ func inDoubtAfterWriting(t *testing.T, value string, inJournal bool, edit func(b
 		w.start()
 		w.wantValues(l, "first")
 		w.cutPower() // the doubt outlasts its evidence
-		inDoubt = w.start().Log(l.Partition()).InDoubt()
+		recovered = w.start().Log(l.Partition())
 	})
-	return inDoubt
+	return recovered
 }
 
 func TestADamagedLastWritePutsALogInDoubt(t *testing.T) {
@@ -93,6 +97,17 @@ func TestAnUnfinishedWriteLeavesNoDoubt(t *testing.T) {
 	} {
 		if inDoubtAfter(t, false, edit) || inDoubtAfter(t, true, edit) {
 			t.Errorf("%s: the log is in doubt", name)
+		}
+	}
+}
+
+func TestALogRemembersThatItCutATornWrite(t *testing.T) {
+	for _, inJournal := range []bool{false, true} {
+		if !logAfterWriting(t, lastWrite, inJournal, func(b []byte, _ int) []byte { clear(b[1024:1536]); return b }).Torn() {
+			t.Errorf("in the journal %v: the cut is forgotten", inJournal)
+		}
+		if logAfterWriting(t, lastWrite, inJournal, func(b []byte, pos int) []byte { return b[:pos] }).Torn() {
+			t.Errorf("in the journal %v: a log that cut nothing is torn", inJournal)
 		}
 	}
 }

@@ -226,21 +226,36 @@ func TestALostAbortMarkerExposesARecordBeforeTransactionVersion2(t *testing.T) {
 }
 
 func TestAWriteThatADiskForgetsCanBeRestored(t *testing.T) {
-	scenario(t, func(c *cluster) {
-		c.put("x")
-		c.kill(C)
-		c.awaitISR(A, A, B)
-		size := c.replica(B, "t").Log().Size()
-		c.put(largeValue)
-		c.kill(A, B)
-		c.awaitLeaderless()
-		c.damage(B, "t-0", ".log", func(b []byte) []byte { return b[:size] })
-		c.start(B, C)
-		c.awaitISR(B, B, C)
-		c.heal()
-		c.must(errorOf(c.newBackups().restoreAll(nil, backup.LossOptions{})))
-		c.expect("x", largeValue)
-	}, withFsync)
+	for name, tc := range map[string]struct {
+		forget func(segment []byte, pos int64) []byte
+		losses int
+	}{
+		"all of it":  {func(b []byte, pos int64) []byte { return b[:pos] }, 0},
+		"its end":    {func(b []byte, pos int64) []byte { return b[:pos+5000] }, 1},
+		"one sector": {func(b []byte, _ int64) []byte { clear(b[4096:4608]); return b }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				value := strings.TrimRight(largeValue, "\x00")
+				c.put("x")
+				c.kill(C)
+				c.awaitISR(A, A, B)
+				size := c.replica(B, "t").Log().Size()
+				c.put(value)
+				c.kill(A, B)
+				c.awaitLeaderless()
+				c.damage(B, "t-0", ".log", func(b []byte) []byte { return tc.forget(b, size) })
+				c.start(B, C)
+				c.awaitISR(B, B, C)
+				c.expectIncidents(0)
+				c.expect("x")
+				c.await("the loss is stored", func() bool { return len(c.image().Losses()) >= tc.losses })
+				c.expectIncidents(tc.losses)
+				c.must(errorOf(c.newBackups().restoreAll(c.image().Losses(), backup.LossOptions{})))
+				c.expect("x", value)
+			}, withFsync)
+		})
+	}
 }
 
 func TestASingleNodeSurvivesAPowerCutAndNoticesNoSnapshot(t *testing.T) {
