@@ -22,8 +22,6 @@ type LastISR struct {
 	Unheard []int32
 	// Unconfirmed is the last election by logs for which no two members vouched beyond doubt. It is zero if there was none.
 	Unconfirmed UnconfirmedElection
-	// Deleted is a log start offset that a replica may not know of.
-	Deleted Deletion
 	// WaitedMs is how much of its time limit the open election has used.
 	WaitedMs int64
 }
@@ -78,17 +76,10 @@ func UncleanElectionIn(epoch Epoch) UncleanElection {
 	return UncleanElection{Epoch: epoch, End: UnknownOffset, LostFrom: UnknownOffset, LostTo: UnknownOffset}
 }
 
-// A Deletion says that the records below Start were deleted. It applies only to records of the leader epochs up to Epoch, because
-// an unclean election can give their offsets to new records.
-type Deletion struct {
-	Start Offset
-	Epoch Epoch
-}
-
 // Equal reports whether both say the same.
 func (l LastISR) Equal(other LastISR) bool {
 	return slices.Equal(l.Members, other.Members) && l.Unclean == other.Unclean && slices.Equal(l.Unheard, other.Unheard) &&
-		l.Deleted == other.Deleted && l.WaitedMs == other.WaitedMs && l.Unconfirmed == other.Unconfirmed
+		l.WaitedMs == other.WaitedMs && l.Unconfirmed == other.Unconfirmed
 }
 
 // WithMembers returns l with those of the brokers as members that have a replica. leader comes first if it is one of them.
@@ -123,7 +114,7 @@ func (p *Partition) LastISR() LastISR {
 	return p.impliedLastISR()
 }
 
-// impliedLastISR is what Kafka's fields say without the records before them, as in a snapshot of Kafka or of an earlier release.
+// impliedLastISR is what Kafka's fields say without the records before them, as in a snapshot of Kafka.
 func (p *Partition) impliedLastISR() LastISR {
 	if p.Leader < 0 && len(p.LastKnownELR) == 1 {
 		return LastISR{}.WithMembers(p.Replicas, p.LastKnownELR[0], p.ISR, p.ELR, p.LastKnownELR)
@@ -157,14 +148,14 @@ func (p *Partition) setLastISR(l LastISR) {
 // StateLastISR makes l the value after a change of the partition. It adds to r only what replay would not derive.
 func (p *Partition) StateLastISR(r *kmeta.PartitionChangeRecord, l LastISR) {
 	if !l.Equal(p.changed(r).LastISR()) {
-		r.UnknownTags = []kmeta.Tag{l.tag()}
+		r.UnknownTags = append(r.UnknownTags, l.tag())
 	}
 }
 
 // The tagged field is big-endian. Bytes after the last field are ignored, so that a later release can add some.
 //
 //	unclean election  epoch int32, end int64, lost from int64, lost to int64
-//	deletion          start int64, epoch int32
+//	unused            12 bytes
 //	waited            ms int64
 //	counts            members uint16, unheard uint16
 //	lists             an int32 for each of the members, and then for each of the unheard
@@ -172,13 +163,13 @@ func (p *Partition) StateLastISR(r *kmeta.PartitionChangeRecord, l LastISR) {
 //	torn              one byte, which 0.6.0 leaves out
 type lastISRHead struct {
 	Unclean          UncleanElection
-	Deleted          Deletion
+	_                [12]byte
 	WaitedMs         int64
 	Members, Unheard uint16
 }
 
 func (l LastISR) tag() kmeta.Tag {
-	head := lastISRHead{l.Unclean, l.Deleted, l.WaitedMs, uint16(len(l.Members)), uint16(len(l.Unheard))}
+	head := lastISRHead{Unclean: l.Unclean, WaitedMs: l.WaitedMs, Members: uint16(len(l.Members)), Unheard: uint16(len(l.Unheard))}
 	data, err := binary.Append(nil, binary.BigEndian, head)
 	if err != nil {
 		panic(err) // the head has a fixed size
@@ -209,7 +200,7 @@ func StatedLastISR(tags []kmeta.Tag) (_ LastISR, stated bool) {
 	if _, err := binary.Decode(tags[i].Data[n:], binary.BigEndian, ids); err != nil {
 		return LastISR{}, false
 	}
-	l := LastISR{Unclean: head.Unclean, Deleted: head.Deleted, WaitedMs: head.WaitedMs}
+	l := LastISR{Unclean: head.Unclean, WaitedMs: head.WaitedMs}
 	l.Members = append(l.Members, ids[:head.Members]...)
 	l.Unheard = append(l.Unheard, ids[head.Members:]...)
 	rest := append(slices.Clip(tags[i].Data[n+binary.Size(ids):]), 0) // not torn, unless it says so

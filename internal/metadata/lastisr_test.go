@@ -17,7 +17,7 @@ func TestLastISRIsDerived(t *testing.T) {
 	unclean := change(3, []int32{3}, []int32{})
 	unclean.LeaderRecoveryState = 1
 	stated := change(-2, []int32{1}, []int32{})
-	stated.UnknownTags = []kmeta.Tag{LastISR{Members: []int32{1, 2}, Unheard: []int32{3}, Deleted: Deletion{Start: 9}}.tag()}
+	stated.UnknownTags = []kmeta.Tag{LastISR{Members: []int32{1, 2}, Unheard: []int32{3}, Unclean: UncleanElection{End: 9}}.tag()}
 	moved := partitionChange(1, 0, func(r *kmeta.PartitionChangeRecord) { r.Replicas = []int32{2, 3} })
 	leaderless := change(-1, []int32{}, []int32{})
 	for name, c := range map[string]struct {
@@ -30,12 +30,12 @@ func TestLastISRIsDerived(t *testing.T) {
 		"no leader, so no commits": {[]kmeta.Record{change(2, nil, nil), leaderless}, LastISR{Members: []int32{2, 1, 3}}},
 		"a replica is moved away":  {[]kmeta.Record{leaderless, moved}, LastISR{Members: []int32{2, 3}}},
 		"an unclean election":      {[]kmeta.Record{leaderless, unclean}, LastISR{Members: []int32{3}, Unclean: UncleanElectionIn(2)}},
-		"a stated value":           {[]kmeta.Record{stated, leaderless}, LastISR{Members: []int32{1, 2}, Deleted: Deletion{Start: 9}}},
+		"a stated value":           {[]kmeta.Record{stated, leaderless}, LastISR{Members: []int32{1, 2}, Unclean: UncleanElection{End: 9}}},
 		"another controller changes a stated value": {
-			[]kmeta.Record{stated, change(-2, []int32{1}, nil)}, LastISR{Members: []int32{1}, Deleted: Deletion{Start: 9}},
+			[]kmeta.Record{stated, change(-2, []int32{1}, nil)}, LastISR{Members: []int32{1}, Unclean: UncleanElection{End: 9}},
 		},
 		"min.insync.replicas changes under a leader": {
-			[]kmeta.Record{stated, &kmeta.ClearELRRecord{}}, LastISR{Members: []int32{1}, Deleted: Deletion{Start: 9}},
+			[]kmeta.Record{stated, &kmeta.ClearELRRecord{}}, LastISR{Members: []int32{1}, Unclean: UncleanElection{End: 9}},
 		},
 		"min.insync.replicas changes without one": {
 			[]kmeta.Record{change(-1, []int32{}, []int32{2}), &kmeta.ClearELRRecord{}}, LastISR{Members: []int32{1, 2, 3}},
@@ -64,7 +64,7 @@ func TestAMemberIsNotNewlyAssigned(t *testing.T) {
 }
 
 func TestLastISRBytes(t *testing.T) {
-	l := LastISR{Members: []int32{3, 1}, Unclean: UncleanElection{4, 5, 6, -1}, Unheard: []int32{2}, Deleted: Deletion{7, 8}, WaitedMs: 9}
+	l := LastISR{Members: []int32{3, 1}, Unclean: UncleanElection{4, 5, 6, -1}, Unheard: []int32{2}, WaitedMs: 9}
 	const want = "00000004" + "0000000000000005" + "0000000000000006" + "ffffffffffffffff" +
 		"0000000000000007" + "00000008" + "0000000000000009" + "0002" + "0001" + "00000003" + "00000001" + "00000002"
 	if got := hex.EncodeToString(l.tag().Data); got != want {

@@ -3,11 +3,9 @@ package replica
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/timing"
-	"github.com/quire-log/quire/internal/metadata/logelection"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -18,17 +16,6 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset Offset) (lowWaterm
 		return lowWatermark, err
 	}
 	return lowWatermark, p.commitLogStart(ctx, lowWatermark)
-}
-
-// storeLogStart makes the log start offset of a durable log survive a power cut. One write covers all logs of its directory.
-func (p *Partition) storeLogStart() error {
-	if p.state.Load().hasLimits {
-		return nil
-	}
-	if err := p.m.o.Logs.StoreDurableStart(p.tp); err != nil {
-		return &OfflineError{p.tp, err}
-	}
-	return nil
 }
 
 // RaiseLogStart begins to delete the records below offset, or below the high watermark if offset is -1. An offset above the high
@@ -66,7 +53,7 @@ func (p *Partition) commitLogStart(ctx context.Context, offset Offset) error {
 			return err
 		}
 		if p.startsAt(offset) {
-			return p.storeLogStart()
+			return nil
 		}
 		if _, err := p.RaiseLogStart(offset); err != nil {
 			return err
@@ -84,19 +71,11 @@ func (p *Partition) startsAt(offset Offset) bool {
 	return min(s.log.StartOffset(), p.permitted(s, storage.Limits{}).Start) >= offset
 }
 
-// AwaitLogStart is commitLogStart, and then waits until the log of every live follower starts at offset or later, and no
-// election can undo that. keeps I19
+// AwaitLogStart is commitLogStart, and then waits until the log of every live follower starts at offset or later.
 func (p *Partition) AwaitLogStart(ctx context.Context, offset Offset) error {
 	if err := p.commitLogStart(ctx, offset); err != nil {
 		return err
 	}
-	if err := p.awaitFollowersStart(ctx, offset); err != nil || p.state.Load().hasLimits {
-		return err
-	}
-	return p.rememberLogStart(ctx, offset)
-}
-
-func (p *Partition) awaitFollowersStart(ctx context.Context, offset Offset) error {
 	return p.await(ctx, func() (bool, error) {
 		if err := p.CheckLeader(-1); err != nil {
 			return false, err
@@ -110,53 +89,4 @@ func (p *Partition) awaitFollowersStart(ctx context.Context, offset Offset) erro
 		}
 		return true, nil
 	})
-}
-
-// The rest of this file is for partitions without limits. There, a replica that is away misses a DeleteRecords. It can still be elected,
-// so the controller remembers the log start offset for it.
-
-// rememberLogStart returns once each replica has offset as its log start, or will learn it from the metadata.
-// The live ones must have it already. keeps I19
-func (p *Partition) rememberLogStart(ctx context.Context, offset Offset) error {
-	backoff := timing.Backoff{Max: time.Second}
-	for {
-		deletion, needed := p.missedDeletion(offset)
-		if err := p.CheckLeader(deletion.LeaderEpoch); err != nil || !needed {
-			return err
-		}
-		report := &logelection.Report{Broker: p.nodeID, BrokerEpoch: p.m.o.BrokerEpoch(), Deletions: []logelection.Deletion{deletion}}
-		err := p.m.o.ReportLogs(ctx, report)
-		if err == nil || errors.Is(err, logelection.ErrNoComparison) {
-			return nil
-		}
-		if !backoff.Wait(ctx, nil) {
-			return errors.Join(ctx.Err(), err)
-		}
-	}
-}
-
-// missedDeletion reports whether a replica may not know that the log starts at offset.
-func (p *Partition) missedDeletion(offset Offset) (_ logelection.Deletion, missed bool) {
-	s := p.state.Load()
-	missed = slices.ContainsFunc(p.Followers(), func(f Follower) bool { return f.LogStart < offset })
-	return logelection.Deletion{TopicID: p.id, Partition: p.tp.Partition, LeaderEpoch: s.leaderEpoch, Start: offset}, missed && offset > 0
-}
-
-// applyRememberedLogStart has a new leader delete the records that the partition deleted without it. mu is held. keeps I19
-func (p *Partition) applyRememberedLogStart(s *state) error {
-	deleted := s.meta.LastISR().Deleted
-	start := min(deleted.Start, s.log.EndOffset())
-	if s.hasLimits || start <= s.log.StartOffset() {
-		return nil
-	}
-	if err := s.log.CheckEpochs(); err != nil {
-		return err
-	}
-	epochs := s.log.Epochs()
-	if i := slices.IndexFunc(epochs, func(e storage.EpochEntry) bool { return e.Epoch > deleted.Epoch }); i >= 0 {
-		start = min(start, epochs[i].StartOffset) // an unclean election has given the other offsets to new records
-	}
-	p.raiseHighWatermark(start)
-	_, err := s.log.DeleteRecords(start)
-	return err
 }

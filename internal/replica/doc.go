@@ -25,13 +25,13 @@
 //	I17 a leader's high watermark, a follower's fetch offset and the end described in an election never pass the log's SafeEnd
 //	I18 a log with the fsync mark has on disk every record that it acknowledged since it was last in sync, and all before those,
 //	    unless it is in doubt; a log with the cache mark has them too, though perhaps only in the page cache
-//	I19 once DeleteRecords is acknowledged, no replica leads with those records
+//	I19 under Quire's rules, once DeleteRecords is acknowledged, no replica leads with those records
 //	I20 a batch with a leader epoch that the partition never had is truncated only if the leader has deleted it or has a sound one
 //	I21 a replica whose log is damaged is in the LOST directory while the ISR has another member
 //	I22 a damaged log is emptied only outside the ISR and ELR, and then counts as one that lost records (I15)
 //	I23 a follower truncates or empties a log with records that may have been acknowledged, and that the leader may lack, only after
 //	    it has set them aside, or cannot and no loss waits for an operator; records below the partition's log start count as deleted
-//	I24 where a partition has limits, no replica removes a record unless the metadata permits it; a follower proposes that only
+//	I24 under Quire's rules, no replica removes a record unless the metadata permits it; a follower proposes that only
 //	    after its leader has confirmed its log
 //	I25 a follower whose log ends below PurgedTo appends to it only in the leader epoch in which it was empty
 package replica

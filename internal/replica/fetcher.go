@@ -327,11 +327,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 	empty := len(resp.Topics) == 0
 	f.response.release()
 	for _, item := range f.due { // the first fsync covers the rest of the response
-		err := item.p.syncAppends()
-		if log := item.p.Log(); err == nil && log != nil && log.StartOffset() > item.sent.start {
-			err = item.p.storeFollowedStart()
-		}
-		if err != nil {
+		if err := item.p.syncAppends(); err != nil {
 			f.pause(item, err)
 		}
 	}

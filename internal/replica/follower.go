@@ -30,9 +30,6 @@ func (p *Partition) position(leader int32) (position, bool) {
 	if p.syncAppends() != nil { // the fetch offset acknowledges the records below it
 		return position{}, false
 	}
-	if p.startUnstored.Load() && p.storeFollowedStart() != nil { // the log start offset acknowledges a DeleteRecords
-		return position{}, false
-	}
 	at := position{leaderEpoch: s.leaderEpoch, lastEpoch: -1, start: s.log.StartOffset(), end: s.log.EndOffset()}
 	if at.end > at.start {
 		at.lastEpoch = s.log.Epochs().At(at.end - 1)
@@ -56,13 +53,6 @@ func (p *Partition) syncAppends() error {
 		return p.writeError(log.MakeDurable())
 	}
 	return nil
-}
-
-// storeFollowedStart stores the log start offset of a durable log. Until that succeeds, the replica does not fetch. keeps I19
-func (p *Partition) storeFollowedStart() error {
-	err := p.storeLogStart()
-	p.startUnstored.Store(err != nil)
-	return err
 }
 
 var errOutdated = errors.New("the leader epoch or the log changed while the fetch was in flight")

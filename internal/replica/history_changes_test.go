@@ -1,7 +1,6 @@
 package replica_test
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -24,7 +23,6 @@ func (c *cluster) deleteRecords(h *host, arg uint32) {
 		return
 	}
 	part := p.partition()
-	_, epoch := part.Leader()
 	offset := storage.Offset(arg) % (part.HighWatermark() + 1)
 	c.deletedTo = max(c.deletedTo, offset)
 	if _, err := part.RaiseLogStart(offset); err != nil { // the records may be deleted or not
@@ -36,20 +34,6 @@ func (c *cluster) deleteRecords(h *host, arg uint32) {
 	if c.afterStep(); arg>>8%4 > 0 {
 		c.replicate()
 	}
-	if p.ended {
-		return
-	}
-	if c.keepsLimits { // checkLimits holds every committed start to be acknowledged
-		return
-	}
-	expired, cancel := context.WithCancel(ctx)
-	cancel()
-	p.loops[deleting] = c.pool.start(func() {
-		if part.AwaitLogStart(expired, offset) == nil && epoch >= c.historyFrom {
-			c.confirmedStart = max(c.confirmedStart, offset)
-		}
-	})
-	c.finish(p, deleting)
 }
 
 // missDeletion deletes records while h is away. The others then crash, and some brokers return.

@@ -26,7 +26,6 @@ type model struct {
 	everCommittedTo storage.Offset
 	deletedKeys     []deletedKey
 	promise
-	startModel
 }
 
 type hostModel struct {
@@ -187,7 +186,7 @@ func (c *cluster) check() {
 		leads := part != nil && part.CheckLeader(m.LeaderEpoch) == nil
 		c.checkFsyncMark(h)
 		if leads {
-			c.checkStart(h)
+			c.checkLimits(h)
 		}
 		missing := c.firstMissing(h)
 		if missing >= 0 && !c.mayLose && (leads || !h.damaged && !h.unseen && (inSync || slices.Contains(m.ELR, h.id))) {
@@ -340,7 +339,7 @@ func (c *cluster) checkWritten(h *host) {
 // checkProducers compares the producer state and the last stable offset with a replay of the batches.
 func (c *cluster) checkProducers(h *host, log *storage.Log) {
 	var sequences [4]int32 // the next one, by producer id
-	var deleted [4]bool    // its last batch was, and a crash without fsync has brought that back
+	var deleted [4]bool    // its last batch was, and a crash has brought that back
 	open := [4]storage.Offset{h.end, h.end, h.end, h.end}
 	for _, b := range h.batches {
 		switch {
@@ -350,7 +349,7 @@ func (c *cluster) checkProducers(h *host, log *storage.Log) {
 			open[b.producerID] = min(open[b.producerID], b.first)
 			fallthrough
 		case b.producerID >= 0:
-			sequences[b.producerID], deleted[b.producerID] = b.lastSequence+1, !c.flushes && b.last < c.deletedTo
+			sequences[b.producerID], deleted[b.producerID] = b.lastSequence+1, c.mayUndelete() && b.last < c.deletedTo
 		}
 	}
 	whole := h.start == 0 // otherwise deleted batches count too
@@ -364,7 +363,7 @@ func (c *cluster) checkProducers(h *host, log *storage.Log) {
 		}
 	}
 	got, want := log.LastStableOffset(h.end), max(slices.Min(open[:]), h.start)
-	if got > want && !c.flushes && want < c.deletedTo {
+	if got > want && c.mayUndelete() && want < c.deletedTo {
 		c.tally[exceptReturnedTransaction] = true
 	} else if got > want || (whole && got != want) {
 		violated("broker %d has last stable offset %d, and %d by the batches", h.id, got, want)

@@ -42,12 +42,13 @@ func (c *cluster) commitLimits(p *process, arg uint32) {
 	}
 }
 
-// checkLimits checks that a leader starts exactly where its metadata says, whatever has happened to any disk. It reports whether the
-// partition has limits.
-func (c *cluster) checkLimits(leader *host) bool {
+// checkLimits checks that a leader starts exactly where its metadata says, whatever has happened to any disk.
+func (c *cluster) checkLimits(leader *host) {
 	limits, known := metaIn(leader.process.image).Limits()
 	if known && leader.start != limits.Start {
 		violated("replica I24: leader %d starts at offset %d, and the metadata says %d", leader.id, leader.start, limits.Start)
 	}
-	return known
 }
+
+// mayUndelete reports whether a crash may have undone a DeleteRecords, as it can in Kafka.
+func (c *cluster) mayUndelete() bool { return !c.keepsLimits }

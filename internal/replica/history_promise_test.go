@@ -7,7 +7,6 @@ import (
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
-	"github.com/quire-log/quire/internal/storage"
 )
 
 // The promise of the election: if a replica still has an acknowledged record, the partition keeps it, or the election records which
@@ -56,14 +55,13 @@ const (
 	metFlippedEpoch    = "a batch with an impossible leader epoch"
 	metRollback        = "an election by logs with a rolled-back disk"
 
-	exceptDeposedLeader   = "exception: no member has the record, and a deposed leader's log conflicts with it"
-	exceptRolledBack      = "exception: the only intact member was rolled back"
-	exceptRolledBackStart = "exception: deleted records may return, because a member was rolled back and no two others answered"
-	exceptRolledBackLoss  = "exception: a loss is withdrawn on the word of a rolled-back disk"
-	exceptRepeatedLoss    = "exception: a loss is recorded again, because a high watermark has outlived its given-up log"
-	exceptMovedAway       = "exception: a reassignment dropped a replica after the faults exceeded min.insync.replicas"
+	exceptDeposedLeader  = "exception: no member has the record, and a deposed leader's log conflicts with it"
+	exceptRolledBack     = "exception: the only intact member was rolled back"
+	exceptRolledBackLoss = "exception: a loss is withdrawn on the word of a rolled-back disk"
+	exceptRepeatedLoss   = "exception: a loss is recorded again, because a high watermark has outlived its given-up log"
+	exceptMovedAway      = "exception: a reassignment dropped a replica after the faults exceeded min.insync.replicas"
 
-	exceptReturnedTransaction = "exception: a crash without fsync has brought back deleted records, but not their open transaction"
+	exceptReturnedTransaction = "exception: a crash under Kafka's rules has brought back deleted records, but not their open transaction"
 )
 
 func (c *cluster) inHistory(b batch) bool { return b.epoch >= c.historyFrom || c.inherited[b] }
@@ -165,7 +163,6 @@ func (c *cluster) noteElection(was, now *metadata.Partition) {
 	if c.comparison == allCompare && len(now.Replicas) > 1 {
 		c.checkWait(was, now)
 		c.checkKept(was, now, elected)
-		c.noteElectedStart(was, now)
 	}
 	if recordsLoss || len(now.Replicas) == 1 {
 		c.beginHistory(now, elected)
@@ -390,7 +387,6 @@ func (c *cluster) beginHistory(now *metadata.Partition, elected []batch) {
 			delete(c.committedIn, b)
 		}
 	}
-	c.confirmedStart = min(c.confirmedStart, max(now.LastISR().Unclean.End, 0)) // later offsets are used again
 	if !c.forcing {
 		return
 	}
@@ -461,7 +457,6 @@ func (c *cluster) endExemptions() {
 	for _, id := range m.Replicas {
 		c.deletedTo = max(c.deletedTo, c.hosts[id-1].start)
 	}
-	c.deletedTo = max(c.deletedTo, min(m.LastISR().Deleted.Start, leader.end))
 	c.historyFrom, c.inherited = m.LeaderEpoch, map[batch]bool{}
 	for _, b := range leader.batches {
 		c.inherited[b] = true
@@ -470,56 +465,5 @@ func (c *cluster) endExemptions() {
 		if !c.inherited[b] {
 			delete(c.committedIn, b)
 		}
-	}
-	c.confirmedStart = min(c.confirmedStart, leader.start)
-}
-
-// A startModel is what was promised of the log start offset.
-type startModel struct {
-	// confirmedStart is the highest offset of a DeleteRecords that was acknowledged.
-	confirmedStart storage.Offset
-	// electedStart is the highest start that the members have vouched for in the election of the leader epoch electedIn.
-	electedStart storage.Offset
-	electedIn    metadata.Epoch
-}
-
-func (c *cluster) noteElectedStart(was, now *metadata.Partition) {
-	c.electedStart, c.electedIn = 0, now.LeaderEpoch
-	if now.LastISR().Unclean.Epoch == now.LeaderEpoch && now.LastISR().Unclean.End == metadata.UnknownOffset {
-		return // Kafka's unclean election
-	}
-	var starts []storage.Offset
-	rolledBack := false
-	for _, id := range c.members {
-		a, answered := c.answerOf(id, was)
-		if answered && !a.log.Lost && !a.log.Damaged && !a.rolledBack {
-			starts = append(starts, a.log.Start)
-		}
-		rolledBack = rolledBack || (answered && a.rolledBack)
-	}
-	slices.Sort(starts)
-	if rolledBack && len(starts) < 2 {
-		if c.confirmedStart > 0 {
-			c.tally[exceptRolledBackStart], c.confirmedStart = true, 0
-		}
-	} else if len(starts) > 0 {
-		c.electedStart = starts[max(len(starts)-2, 0)]
-	}
-}
-
-// checkStart checks the log start offset of the present leader. Without fsync, a crash can undo DeleteRecords, as in Kafka.
-func (c *cluster) checkStart(leader *host) {
-	if c.checkLimits(leader) {
-		return
-	}
-	if c.comparison != allCompare {
-		return
-	}
-	justElected := c.meta().LeaderEpoch == c.electedIn && c.historyFrom != c.electedIn && !leader.damaged
-	if justElected && leader.start < min(c.electedStart, leader.end) {
-		violated("logelection I6: leader %d starts at offset %d, and the members started at %d", leader.id, leader.start, c.electedStart)
-	}
-	if c.flushes && !c.mayLose && leader.start < c.confirmedStart {
-		violated("replica I19: leader %d starts at offset %d, after a deletion below %d", leader.id, leader.start, c.confirmedStart)
 	}
 }

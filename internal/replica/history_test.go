@@ -195,7 +195,6 @@ var historyBounds = seeds.Bounds{
 
 	exceptDeposedLeader:       seeds.AtMost(0.001),
 	exceptRolledBack:          seeds.AtMost(0.003),
-	exceptRolledBackStart:     seeds.AtMost(0.005),
 	exceptRolledBackLoss:      seeds.AtMost(0.001),
 	exceptRepeatedLoss:        seeds.AtMost(0.001),
 	exceptMovedAway:           seeds.AtMost(0.05),

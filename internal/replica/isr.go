@@ -201,7 +201,7 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 		eligible := p.eligible(s, f)
 		f.joining = eligible && fetch.Time.Sub(f.LastCaughtUp) < joinWindow
 		caughtUp := f.LogEnd >= max(p.HighWatermark(), s.epochStart)
-		knowsStart := s.hasLimits || f.LogStart >= s.log.StartOffset() // keeps I19
+		knowsStart := f.LogStart >= 0
 		if eligible && caughtUp && knowsStart && t.mayPropose(fetch.Time) {
 			f.LastCaughtUp = fetch.Time
 			p.propose(s, append(slices.Clone(t.members), f.ID), f.ID)

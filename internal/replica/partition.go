@@ -29,7 +29,6 @@ type Partition struct {
 	restoring lock.Mutex // orders the writes of a restore; taken before mu
 
 	highWatermark  atomic.Int64
-	startUnstored  atomic.Bool                 // see storeFollowedStart
 	unused         atomic.Bool                 // the log was new or unused at the start, and has not served or fetched since
 	describedIn    atomic.Int32                // the last leader epoch in which the controller got a description of the log
 	startUnchecked atomic.Bool                 // see checkStart
@@ -224,9 +223,6 @@ func (p *Partition) takeLeadership(s *state, epochChanged bool) error {
 	log := s.log
 	if !s.leading || epochChanged {
 		err := p.takeEarliestStart(s)
-		if err == nil {
-			err = p.applyRememberedLogStart(s)
-		}
 		if err == nil {
 			err = log.AssignEpoch(s.leaderEpoch)
 		}

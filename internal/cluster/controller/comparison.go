@@ -113,10 +113,7 @@ func (c *Controller) compareLogs(ctx context.Context, report *logelection.Report
 		}
 		e, seen := c.election(d.img), map[*metadata.Partition]bool{}
 		e.markHeard(report.Broker)
-		recs, err := e.recordDeletions(report, seen)
-		if err != nil {
-			return nil, err
-		}
+		var recs []kmeta.Record
 		for _, a := range report.Answers {
 			ch, refused := e.changeByID(a.TopicID, a.Partition, seen)
 			if refused != nil {

@@ -17,7 +17,7 @@
 //	I9  where no replica is known to be complete, the best log leads; an answer counts only in its broker epoch and leader epoch
 //	I10 no request writes the balancer's moves, or adds a former broker, a recovery or a closed topic to the state configs
 //	I11 a replica leaves the last ISR as soon as the high watermark can move without it, or an election may have dropped records
-//	I12 a log start offset that an election or a leader has reported is in the metadata before another replica leads
+//	I12 a partition's limits never fall, and rise only by a proposal of one of its replicas in the current leader epoch
 //	I13 an election that may drop committed records stores that loss in its own batch; only the absent members' logs withdraw it
 //	I14 a controller that most brokers do not reach hands over before it ends a session, if they ping a voter that has not just yielded
 //	I15 a verdict elects only from the ISR, leaves no partition without a leader, and shrinks no ISR below min.insync.replicas

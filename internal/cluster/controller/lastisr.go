@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/logelection"
@@ -57,16 +55,6 @@ func (ch *partitionChange) noteUncleanElection(u metadata.UncleanElection) {
 	}
 }
 
-// noteWinner records the log start offset and the possible loss of records when a replica is elected for having the best log.
-func (ch *partitionChange) noteWinner(v *logelection.Election, winner logelection.Replica) {
-	// If the winner has this log start offset already, it must not replace a higher stored one, which the winner may have missed in a
-	// crash.
-	if start := v.LogStart(); start > min(winner.Log.Start, ch.last.Deleted.Start) {
-		ch.noteDeleted(start)
-	}
-	ch.last = v.Remember(ch.last, winner.Broker)
-}
-
 // noteLateAnswer handles the answer of a last ISR member that was absent from the last unclean election. Once all absent members have
 // shown that no records were lost, it returns the records that withdraw the possible loss. keeps I13
 func (ch *partitionChange) noteLateAnswer(broker int32, a logelection.Answer) (recs []kmeta.Record) {
@@ -86,33 +74,6 @@ func (ch *partitionChange) noteLateAnswer(broker int32, a logelection.Answer) (r
 		recs = append(recs, change.Record())
 	}
 	return recs
-}
-
-// noteDeleted remembers that the partition's records below start are deleted. keeps I12
-func (ch *partitionChange) noteDeleted(start metadata.Offset) {
-	known := ch.last.Deleted
-	predatesUncleanElection := known.Epoch < ch.last.Unclean.Epoch
-	if start > known.Start || (predatesUncleanElection && start > 0) {
-		ch.last.Deleted = metadata.Deletion{Start: start, Epoch: ch.before.LeaderEpoch}
-	}
-}
-
-// recordDeletions returns the records for the log start offsets that a leader reports.
-func (e *election) recordDeletions(report *logelection.Report, seen map[*metadata.Partition]bool) (recs []kmeta.Record, err error) {
-	for _, d := range report.Deletions {
-		ch, refused := e.changeByID(d.TopicID, d.Partition, seen)
-		if refused != nil {
-			return nil, refuse(refused, "")
-		}
-		if ch.before.Leader != report.Broker || ch.before.LeaderEpoch != d.LeaderEpoch {
-			return nil, refuse(kerr.FencedLeaderEpoch, "")
-		}
-		ch.noteDeleted(d.Start)
-		if rec := ch.record(); rec != nil {
-			recs = append(recs, rec)
-		}
-	}
-	return recs, nil
 }
 
 // electionLosses returns the losses of the elections among recs. They are stored in the same batch. keeps I13

@@ -62,7 +62,7 @@ func (c *Controller) keepsLimits(img *metadata.Image) bool {
 	return img.KeepsLimits(c.quorum.Status().Load().Voters.IDs())
 }
 
-// raiseLimits returns the record for a broker's proposal, or nil if it is outdated or raises nothing.
+// raiseLimits returns the record for a broker's proposal, or nil if it is outdated or raises nothing. keeps I12
 func (ch *partitionChange) raiseLimits(broker int32, proposal private.LimitsProposal) *kmeta.PartitionChangeRecord {
 	p := ch.before
 	before, known := p.Limits()
@@ -77,9 +77,6 @@ func (ch *partitionChange) raiseLimits(broker int32, proposal private.LimitsProp
 	limits, rec := before.Max(proposal.LogLimits), ch.emptyRecord()
 	if limits.PurgedTo > before.PurgedTo && len(p.ISR) < len(p.Replicas) {
 		rec.Leader = p.Leader // in a new leader epoch, a replica that is behind learns the limit before it fetches again
-	}
-	if limits.Cause == private.CauseRequest {
-		ch.noteDeleted(limits.Start) // this outlasts the limits if a node goes back to 0.5.0
 	}
 	p.StateLastISR(rec, ch.last)
 	p.StateLimits(rec, limits)

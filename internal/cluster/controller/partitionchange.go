@@ -294,7 +294,7 @@ func (ch *partitionChange) electBestLog() int32 {
 	}
 	if leader >= 0 {
 		ch.useAnsweredDirectory(v.Replica(leader))
-		ch.noteWinner(v, v.Replica(leader))
+		ch.last = v.Remember(ch.last, leader)
 	}
 	return leader
 }

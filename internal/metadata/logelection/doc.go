@@ -13,7 +13,7 @@
 //	I3  only an operator who has seen the loss elects a log that lost records while a replica has not answered
 //	I4  the time limit applies only while a live member is a witness or Kafka would elect, and no awaited replica is starting
 //	I5  Risk says that nothing is lost only if that is so, and names every committed offset that may be; a certain loss is a new one
-//	I6  the new leader's log starts no lower than those of two undamaged members, or of the only one
+//	I6  among equal logs, none wins that starts later than those of two undamaged members, or of the only one
 //	I7  unless two intact members have answered, LastISR.MayHaveDropped holds for every record from before the election
 //	I8  a log that ends with committed records which such an election lacked is beyond LastISR.Unconfirmed.Elected
 package logelection

@@ -91,7 +91,7 @@ func (e *Election) Best() int32 {
 		return -1
 	}
 	winners = prefer(winners, func(r Replica) bool { return !r.Log.Lost })
-	start := e.LogStart() // the followers would adopt a higher one
+	start := logStart(e.inPresentHistory(keep(e.Replicas, Replica.described))) // the followers would adopt a higher one
 	winners = prefer(winners, func(r Replica) bool { return r.Log.Start <= start })
 	return prefer(winners, Replica.member)[0].Broker
 }

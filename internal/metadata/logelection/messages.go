@@ -24,16 +24,6 @@ type Report struct {
 	Broker      int32    `json:"broker"`
 	BrokerEpoch int64    `json:"brokerEpoch"`
 	Answers     []Answer `json:"answers"`
-	// Deletions are of partitions that the broker leads.
-	Deletions []Deletion `json:"deletions,omitempty"`
-}
-
-// A Deletion asks the controller to remember a log start offset, because a replica has missed it.
-type Deletion struct {
-	TopicID     kmeta.UUID `json:"topicId"`
-	Partition   int32      `json:"partition"`
-	LeaderEpoch Epoch      `json:"leaderEpoch"`
-	Start       Offset     `json:"logStartOffset"`
 }
 
 // An Answer describes one replica. It holds only in its leader epoch, in which nobody writes to the log.

@@ -62,11 +62,6 @@ func logStart(replicas []Replica) Offset {
 	return starts[max(len(starts)-2, 0)]
 }
 
-// LogStart returns the offset below which the new leader must delete its records. keeps I6
-func (e *Election) LogStart() Offset {
-	return logStart(e.inPresentHistory(keep(e.Replicas, Replica.described)))
-}
-
 // sharedByTwoMembers returns the last position at which one member's log ends and that another member has.
 func sharedByTwoMembers(replicas []Replica) position {
 	shared := nowhere

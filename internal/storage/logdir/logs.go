@@ -539,19 +539,6 @@ func (lt *logTable) DeleteRecordsDurably(tp TopicPartition, offset Offset) error
 	return lt.writeLogStarts(h.dir)
 }
 
-// StoreDurableStart stores the log start offset of a durable log at once, so that no power cut brings deleted records back.
-// Other logs wait for the periodic checkpoint, as in Kafka.
-func (lt *logTable) StoreDurableStart(tp TopicPartition) error {
-	h := lt.managed(tp)
-	if h == nil || !h.log.Durable() {
-		return nil
-	}
-	if start, needed := logStart(h); !needed || start <= h.dir.savedStart(h) {
-		return nil
-	}
-	return lt.writeLogStarts(h.dir)
-}
-
 func (m *Manager) truncate(tp TopicPartition, cut func(*storage.Log) error) error {
 	stripe := m.stripe(tp)
 	stripe.Lock()
