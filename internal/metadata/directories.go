@@ -17,14 +17,6 @@ func (p *Partition) Directory(brokerID int32) kmeta.UUID {
 	return kmeta.UUID{}
 }
 
-// NewlyAssigned reports whether the broker has yet to report a directory for its replica, and no election relies on its log.
-func (p *Partition) NewlyAssigned(brokerID int32) bool {
-	if p.Directory(brokerID) != kmeta.UnassignedDirectory {
-		return false
-	}
-	return !p.KnownComplete(brokerID) && !slices.Contains(p.LastKnownELR, brokerID) && !slices.Contains(p.LastISR().Members, brokerID)
-}
-
 // KnownComplete reports whether a broker's replica is in the ISR or the ELR.
 func (p *Partition) KnownComplete(brokerID int32) bool {
 	return slices.Contains(p.ISR, brokerID) || slices.Contains(p.ELR, brokerID)

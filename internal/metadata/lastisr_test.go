@@ -51,18 +51,6 @@ func TestLastISRIsDerived(t *testing.T) {
 	}
 }
 
-// A member that has crashed is in neither the ISR nor the ELR. It must still say that it has lost its log.
-func TestAMemberIsNotNewlyAssigned(t *testing.T) {
-	p := &Partition{
-		Leader: -1, Replicas: []int32{1, 2, 3}, Directories: []kmeta.UUID{{15: 9, 0: 1}, kmeta.UnassignedDirectory,
-			kmeta.UnassignedDirectory},
-		lastISR: &LastISR{Members: []int32{1, 2}},
-	}
-	if p.NewlyAssigned(2) || !p.NewlyAssigned(3) {
-		t.Errorf("the member is newly assigned: %v; the other replica: %v", p.NewlyAssigned(2), p.NewlyAssigned(3))
-	}
-}
-
 func TestLastISRBytes(t *testing.T) {
 	l := LastISR{Members: []int32{3, 1}, Unclean: UncleanElection{4, 5, 6, -1}, Unheard: []int32{2}, WaitedMs: 9}
 	const want = "00000004" + "0000000000000005" + "0000000000000006" + "ffffffffffffffff" +

@@ -46,8 +46,6 @@ const (
 	// EpochsTag is on ListTransactions and DescribeTransactions: pairs of a partition and a leader epoch, each an int32, that the
 	// response must cover. A response that does repeats the tag.
 	EpochsTag = 10000
-	// ReportEpochTag is on a partition of AssignReplicasToDirs: the leader epoch that the broker knew, as an int32.
-	ReportEpochTag = 10000
 	// ForceTag is on an unclean ElectLeaders request, and is empty. It asks for a forced election.
 	ForceTag = 10000
 	// HandoverTag is on ListOffsets from a controller to a leader, and is empty. It says that other replicas are about to lead the

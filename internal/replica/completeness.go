@@ -8,22 +8,18 @@ package replica
 // The table shows the transitions of the method next. A dot keeps the state. The last five events are the replica's place
 // in the metadata, and one of them ends every sequence of events.
 //
-//	                  complete     overstated   lost             awaitingLeader   catchingUp   leftOver
-//	foundLoss         lost         .            .                lost             lost         .
-//	foundLossInUse    overstated   .            overstated       overstated       overstated   .
-//	refilled          .            catchingUp   .                .                .            .
-//	newEpoch          .            lost         .                .                .            .
-//	assignedAnew      leftOver     leftOver     leftOver         leftOver         leftOver     .
-//	assignmentKept    .            .            .                .                .            complete
-//	emptied           .            .            .                .                .            complete
-//	counted           .            .            .                complete         complete     .
-//	candidate         .            .            .                .                .            .
-//	setAside          .            .            awaitingLeader   .                .            .
-//	following         .            .            catchingUp       catchingUp       .            .
-//	soleLeader        .            .            complete         complete         complete     .
+//	                  complete     overstated   lost             awaitingLeader   catchingUp
+//	foundLoss         lost         .            .                lost             lost
+//	foundLossInUse    overstated   .            overstated       overstated       overstated
+//	refilled          .            catchingUp   .                .                .
+//	newEpoch          .            lost         .                .                .
+//	counted           .            .            .                complete         complete
+//	candidate         .            .            .                .                .
+//	setAside          .            .            awaitingLeader   .                .
+//	following         .            .            catchingUp       catchingUp       .
+//	soleLeader        .            .            complete         complete         complete
 //
-// A restart begins in complete. The loss mark is a file beside the log, and makes the start raise foundLoss again. A left-over log
-// needs no mark, because the metadata raises assignedAnew again.
+// A restart begins in complete. The loss mark is a file beside the log, and makes the start raise foundLoss again.
 type completeness uint8
 
 const (
@@ -39,8 +35,6 @@ const (
 	// catchingUp means that the log lost records, and has not been in sync since. It may still be in the last ISR, where an election
 	// would take it for a witness of what was committed.
 	catchingUp
-	// leftOver means that the log is compacted and may be from an earlier assignment, so it may lack tombstones (I10).
-	leftOver
 )
 
 // An event is something that changes a replica's completeness.
@@ -51,9 +45,6 @@ const (
 	foundLossInUse              // the same, and the former log was in use in the current leader epoch
 	refilled                    // a follower has reached its former end, or its leader's
 	newEpoch                    // the leader epoch has changed
-	assignedAnew                // in a new leader epoch, the metadata awaits the first directory report of a compacted replica
-	assignmentKept              // the metadata awaits no such report
-	emptied                     // the left-over log is empty
 
 	counted    // it leads, or is in the ISR or ELR together with others
 	candidate  // there is no leader, and its directory is online, so it can be elected
@@ -64,9 +55,6 @@ const (
 
 // next returns the state after an event.
 func (c completeness) next(e event) completeness {
-	if e == assignedAnew {
-		return leftOver
-	}
 	switch c {
 	case complete:
 		switch e {
@@ -104,10 +92,6 @@ func (c completeness) next(e event) completeness {
 		case counted, soleLeader: // it is counted only if it was elected or has caught up
 			return complete
 		}
-	case leftOver:
-		if e == assignmentKept || e == emptied {
-			return complete
-		}
 	}
 	return c
 }
@@ -126,19 +110,18 @@ const (
 	reportReal directoryDuty = iota
 	reportLost
 	reportRealAfterSurvey // only if no other replica has more
-	reportNothing
 )
 
 // duties returns the duties of state c. place is the replica's place in the metadata: one of the last five events.
 //
 // In the table, M keeps the loss mark, and O keeps the replica offline. The word is the directory that the broker reports.
 //
-//	             complete   overstated   lost        awaitingLeader   catchingUp   leftOver
-//	counted      real       M,O,lost     M,O,lost    M,real           M,real       nothing
-//	candidate    real       M,real       M,O,lost    M,real           M,real       nothing
-//	setAside     real       M,real       M,O,lost    M,afterSurvey    M,real       nothing
-//	following    real       M,lost       M,O,lost    M,real           M,real       nothing
-//	soleLeader   real       M,O,lost     M,O,lost    M,real           M,real       nothing
+//	             complete   overstated   lost        awaitingLeader   catchingUp
+//	counted      real       M,O,lost     M,O,lost    M,real           M,real
+//	candidate    real       M,real       M,O,lost    M,real           M,real
+//	setAside     real       M,real       M,O,lost    M,afterSurvey    M,real
+//	following    real       M,lost       M,O,lost    M,real           M,real
+//	soleLeader   real       M,O,lost     M,O,lost    M,real           M,real
 func (c completeness) duties(place event) duties {
 	switch c {
 	case overstated:
@@ -158,8 +141,6 @@ func (c completeness) duties(place event) duties {
 		return duties{marked: true}
 	case catchingUp:
 		return duties{marked: true}
-	case leftOver:
-		return duties{directory: reportNothing}
 	}
 	return duties{}
 }

@@ -9,9 +9,9 @@ import (
 )
 
 var (
-	stateNames = []string{"complete", "overstated", "lost", "awaitingLeader", "catchingUp", "leftOver"}
+	stateNames = []string{"complete", "overstated", "lost", "awaitingLeader", "catchingUp"}
 	eventNames = []string{
-		"foundLoss", "foundLossInUse", "refilled", "newEpoch", "assignedAnew", "assignmentKept", "emptied",
+		"foundLoss", "foundLossInUse", "refilled", "newEpoch",
 		"counted", "candidate", "setAside", "following", "soleLeader",
 	}
 	places = []event{counted, candidate, setAside, following, soleLeader}
@@ -20,7 +20,7 @@ var (
 // The table that a reader checks is the comment, so the test reads it from there.
 func TestCompletenessFollowsItsTable(t *testing.T) {
 	rows := tables.Read(t, "completeness.go", "completeness")
-	if !slices.Equal(rows[0], stateNames) || len(rows)-1 != int(soleLeader)+1 || len(stateNames) != int(leftOver)+1 {
+	if !slices.Equal(rows[0], stateNames) || len(rows)-1 != int(soleLeader)+1 || len(stateNames) != int(catchingUp)+1 {
 		t.Fatalf("the table does not have every state and event: %q", rows)
 	}
 	for e, row := range rows[1:] {
@@ -45,9 +45,9 @@ func TestDutiesFollowTheirTable(t *testing.T) {
 	}
 	for i, place := range places {
 		got := []string{eventNames[place]}
-		for state := range leftOver + 1 {
+		for state := range catchingUp + 1 {
 			d := state.duties(place)
-			cell := []string{"real", "lost", "afterSurvey", "nothing"}[d.directory]
+			cell := []string{"real", "lost", "afterSurvey"}[d.directory]
 			if d.offline {
 				cell = "O," + cell
 			}
@@ -73,9 +73,6 @@ func TestReviewFollowsItsTables(t *testing.T) {
 	tables.Check(t, tables.Read(t, "review.go", "place"), 5, func(is map[string]bool) string {
 		return names(standing{is["withOthers"], is["leads"], is["hasLeader"], is["recordable"], is["recorded"]}.place())
 	})
-	tables.Check(t, tables.Read(t, "review.go", "events returns those of new"), 2, func(is map[string]bool) string {
-		return names(assignmentChange{is["newLeaderEpoch"], is["awaitsReport"]}.events()...)
-	})
 	tables.Check(t, tables.Read(t, "review.go", "events returns those of the"), 4, func(is map[string]bool) string {
 		return names(openedLog{is["shorter"], is["usedInEpoch"], is["lostOnDisk"], is["recreated"]}.events()...)
 	})
@@ -84,9 +81,6 @@ func TestReviewFollowsItsTables(t *testing.T) {
 // restarted returns the state after a restart that finds the replica at the same place.
 func restarted(before completeness, place event) completeness {
 	c := complete.next(newEpoch)
-	if before == leftOver {
-		c = c.next(assignedAnew)
-	}
 	if before.duties(place).marked {
 		c = c.next(foundLoss)
 	}
@@ -98,10 +92,10 @@ func TestARestartForgetsNoLoss(t *testing.T) {
 	wantAfterLoss := map[event]completeness{
 		counted: lost, candidate: lost, setAside: awaitingLeader, following: catchingUp, soleLeader: complete,
 	}
-	for before := range leftOver + 1 {
+	for before := range catchingUp + 1 {
 		for _, place := range places {
 			want := wantAfterLoss[place]
-			if before == complete || before == leftOver {
+			if before == complete {
 				want = before
 			}
 			if got := restarted(before, place); got != want {

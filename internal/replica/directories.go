@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"encoding/binary"
 	"path"
 	"slices"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/private"
 )
 
 // A broker tells the controller which directory holds each replica (AssignReplicasToDirs). It assigns a
@@ -115,7 +113,7 @@ func (m *Manager) directoryChanges() (changes, held []directoryChange) {
 		s := p.state.Load()
 		want := directoryReport{meta: s.meta}
 		switch {
-		case s.gone, s.duties.directory == reportNothing: // keeps I10
+		case s.gone:
 		case p.unusable(s, now):
 			// Without directories in the metadata, the report only keeps the replica from a clean election, or begins a new leader epoch.
 			place := m.placeOf(s.meta)
@@ -152,7 +150,6 @@ func (m *Manager) assignDirectories(ctx context.Context, changes []directoryChan
 	topics := map[kmeta.UUID][]kmsg.AssignReplicasToDirsRequestDirectoryTopic{}
 	for _, c := range changes {
 		ask := kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{Partition: c.partition.tp.Partition}
-		ask.UnknownTags.Set(private.ReportEpochTag, binary.BigEndian.AppendUint32(nil, uint32(c.meta.LeaderEpoch))) // keeps I10
 		topics[c.directory] = append(topics[c.directory], kmsg.AssignReplicasToDirsRequestDirectoryTopic{
 			TopicID:    c.partition.id,
 			Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{ask},
@@ -165,6 +162,6 @@ func (m *Manager) assignDirectories(ctx context.Context, changes []directoryChan
 	if err != nil {
 		return err
 	}
-	// An error of a single partition means that it was deleted or moved, or has a new leader epoch, which the next image shows.
+	// An error of a single partition means that it was deleted or moved, which the next image shows.
 	return kerr.ErrorForCode(resp.ErrorCode)
 }

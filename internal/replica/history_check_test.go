@@ -35,8 +35,6 @@ type hostModel struct {
 	erased           bool // its log, or committed records that it had flushed, were removed
 	restarted        bool // it has registered since it was erased
 	unseen           bool // it changed in the step that the power cut ended, so its log is known only after the next start
-	movedOff         bool // the controller has taken its replica away, and it still has records from before
-	emptiesLeftOver  bool // a compacted replica was once added to it, so it may empty its log
 	rolledBack       bool // its disk was, and it has not been in sync since
 	cutAhead         bool // the power goes during one of its next disk operations
 
@@ -54,13 +52,6 @@ type hostModel struct {
 func (h *hostModel) erase(left []batch, end storage.Offset) {
 	h.erased, h.restarted, h.batches, h.end = true, false, left, end
 	h.durableModel = durableModel{}
-}
-
-// noteEmptied runs whenever a log may have been emptied or removed, before it can fetch again.
-func (h *host) noteEmptied() {
-	if part := h.process.partition(); part == nil || part.Log() != nil && part.Log().StartOffset() == part.Log().EndOffset() {
-		h.movedOff = false
-	}
 }
 
 type batch struct {
@@ -123,15 +114,8 @@ func (c *cluster) noteMetadata(before *metadata.Image) {
 		c.mayLose = true // as in Kafka, a reassignment may end with fewer complete replicas than min.insync.replicas
 	}
 	for _, h := range c.hosts {
-		h.emptiesLeftOver = h.emptiesLeftOver || (c.compacted && now.NewlyAssigned(h.id))
-		switch assigned := slices.Contains(now.Replicas, h.id); {
-		case !assigned && slices.Contains(was.Replicas, h.id):
-			h.movedOff = c.compacted && len(h.batches) > 0
+		if slices.Contains(was.Replicas, h.id) && !slices.Contains(now.Replicas, h.id) {
 			c.forgetMovedAway(h)
-		case h.movedOff && slices.Contains(now.ISR, h.id):
-			if h.movedOff = false; now.LeaderEpoch == was.LeaderEpoch && len(h.batches) > 0 {
-				violated("replica I10: broker %d joins the ISR with a compacted log of an earlier assignment", h.id)
-			}
 		}
 	}
 	defer func() {
@@ -242,7 +226,6 @@ func (c *cluster) observe(h *host) {
 		h.led = nil
 		return
 	}
-	h.noteEmptied()
 	log, hw := part.Log(), part.HighWatermark()
 	h.unseen, c.everCommittedTo = false, max(c.everCommittedTo, hw)
 	lastEpoch := log.Epochs().At(log.EndOffset() - 1)
@@ -250,10 +233,8 @@ func (c *cluster) observe(h *host) {
 		h.lastEpoch = lastEpoch
 		before, sameLog := h.batches, log == h.log
 		h.log, h.start, h.end, h.batches = log, log.StartOffset(), log.EndOffset(), readBatches(log)
-		if sameLog && !h.emptiesLeftOver {
-			c.checkTruncation(h, before)
-		}
 		if sameLog {
+			c.checkTruncation(h, before)
 			c.noteTruncated(h, before)
 		}
 		c.checkDurable(h, h.batches)

@@ -98,7 +98,7 @@ func (c *cluster) writeKey(key, value []byte) (_ batch, committed bool) {
 }
 
 // purgeKey writes a key, deletes it, and cleans until its tombstone is due. h may be down from before the deletion, briefly or for
-// longer than tombstones are held for it.
+// longer than tombstones are held for it. Its replica may be moved off and back meanwhile.
 func (c *cluster) purgeKey(h *host, r *rand.Rand) {
 	c.counter++
 	key := fmt.Appendf(nil, "%s %d", supersededKey, c.counter)
@@ -109,6 +109,10 @@ func (c *cluster) purgeKey(h *host, r *rand.Rand) {
 	}
 	if r.IntN(4) > 0 {
 		c.stop(h, 0)
+		if replicas := c.meta().Replicas; r.IntN(3) == 0 && len(replicas) > 1 {
+			c.reassignTo(slices.DeleteFunc(slices.Clone(replicas), func(id int32) bool { return id == h.id }))
+			defer c.reassignTo(replicas)
+		}
 		c.publish()
 		c.afterStep()
 	}
@@ -157,7 +161,6 @@ func (c *cluster) copyIfOutdated(h *host) {
 	must(part.CopyAgain(m.LeaderEpoch))
 	c.tally[metWholeCopy] = true
 	h.log, h.durableModel = nil, durableModel{}
-	h.noteEmptied()
 }
 
 // checkDeletedKeys checks that a log which has passed a tombstone has its value only together with it.

@@ -272,7 +272,6 @@ func (c *cluster) start(h *host) {
 	p.replayer, h.restarted = metadata.NewReplayer(p.image), true
 	must(p.logs.LoadLogs(ctx, func(storage.TopicPartition, kmeta.UUID) bool { return slices.Contains(c.meta().Replicas, h.id) }))
 	p.replicas.Load(p.image)
-	h.noteEmptied()
 	if c.flushes && h.serves() && !h.powerIsGone() { // before it can fetch again what it has lost
 		c.checkDurable(h, readBatches(p.partition().Log()))
 	}
@@ -316,7 +315,6 @@ func (c *cluster) apply(h *host, n int) {
 	must(err)
 	must(p.replicas.Apply(img, delta))
 	p.applied, p.image = to, img
-	h.noteEmptied()
 }
 
 func (c *cluster) publish() {

@@ -135,11 +135,10 @@ func (c *cluster) checkDurable(h *host, batches []batch) {
 	}
 }
 
-// mayHaveDiscarded reports whether a reassignment has allowed h to remove or empty its log, in an image from that index on.
+// mayHaveDiscarded reports whether a reassignment has allowed h to remove its log, in an image from that index on.
 func (c *cluster) mayHaveDiscarded(h *host, since int) bool {
 	return slices.ContainsFunc(c.images[since:], func(img *metadata.Image) bool {
-		m := metaIn(img)
-		return !slices.Contains(m.Replicas, h.id) || (c.compacted && m.NewlyAssigned(h.id))
+		return !slices.Contains(metaIn(img).Replicas, h.id)
 	})
 }
 

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/quire-log/quire/internal/guard"
@@ -41,16 +40,9 @@ func (m *Manager) directoryOnline(meta *metadata.Partition) bool {
 	return self == nil || self.HasOnline(meta.Directory(self.ID))
 }
 
-// mayPredateAssignment reports whether the log may be a compacted one of an earlier assignment, on which no election relies.
-// The cleaner keeps tombstones and markers only for assigned replicas. A broker that misses the move of a partition off it and
-// back still has its old log, and would never fetch the tombstones and markers that expired in between.
-func (p *Partition) mayPredateAssignment(meta *metadata.Partition) bool {
-	return meta.NewlyAssigned(p.nodeID) && p.m.o.ConfigFor(p.m.image.Load(), p.tp.Topic).Compact
-}
-
 // mayOpenLog is false while a missing log must not be recreated. After a crash, the empty log would pass for the old one. keeps I6
 func (p *Partition) mayOpenLog(meta *metadata.Partition) bool {
-	if p.m.o.Logs.Log(p.tp) != nil || p.mayPredateAssignment(meta) {
+	if p.m.o.Logs.Log(p.tp) != nil {
 		return true
 	}
 	place := p.m.placeOf(meta)
@@ -59,9 +51,9 @@ func (p *Partition) mayOpenLog(meta *metadata.Partition) bool {
 
 // review raises the events of s.meta and of log, which is nil, s.log or its successor. mu is held.
 func (p *Partition) review(s *state, log *storage.Log) {
-	change := assignmentChange{newLeaderEpoch: s.leaderEpoch != s.meta.LeaderEpoch, awaitsReport: p.mayPredateAssignment(s.meta)}
-	events := change.events()
-	if change.newLeaderEpoch {
+	var events []event
+	if s.leaderEpoch != s.meta.LeaderEpoch {
+		events = append(events, newEpoch)
 		s.formerEnd = 0
 	}
 	if log != nil && log != s.log {
@@ -112,31 +104,6 @@ func (p *Partition) storeLossMark(log *storage.Log, marked bool) {
 	} else if err != nil {
 		p.m.o.Log.Warn("cannot remove the mark of a log that lost records", "partition", p.tp.String(), "error", err)
 	}
-}
-
-// emptyLeftOver empties a left-over log once another replica leads. Until then it may be the best copy that is left.
-// This broker has not fetched in the current leader epoch, so the leader cannot be adding it to the ISR. mu is held. keeps I10
-func (p *Partition) emptyLeftOver(s *state, log *storage.Log) error {
-	if end := log.EndOffset(); end > log.StartOffset() {
-		if s.leader < 0 {
-			return nil
-		}
-		if err := p.setAsideBeforeEmptying(s, log); err != nil {
-			return err
-		}
-		guard.CopyAgain.Info(p.m.o.Log,
-			"copying a compacted partition again: it was assigned to this broker anew, and the old log may lack tombstones",
-			"partition", p.tp.String(), "end", end)
-		if err := log.StopVouching(); err != nil {
-			return err
-		}
-		p.highWatermark.Store(0)
-		if err := p.m.o.Logs.TruncateFullyAndStartAt(p.tp, 0); err != nil {
-			return fmt.Errorf("emptying the log of an earlier assignment: %w", err)
-		}
-	}
-	p.settle(s, emptied)
-	return nil
 }
 
 // settle raises an event that comes with neither new metadata nor a new log. mu is held.

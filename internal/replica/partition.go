@@ -181,11 +181,6 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 			return s.err
 		}
 	}
-	if s.completeness == leftOver {
-		if s.err = p.emptyLeftOver(s, log); s.err != nil {
-			return s.err
-		}
-	}
 	if err := p.applyLimits(s); err != nil {
 		p.resign(s)
 		return err

@@ -35,32 +35,6 @@ func (s standing) place() event {
 	return setAside
 }
 
-// An assignmentChange is what new metadata says of the replica's assignment.
-type assignmentChange struct {
-	newLeaderEpoch bool
-	awaitsReport   bool // the topic is compacted, and the metadata awaits this replica's first directory report
-}
-
-// events returns those of new metadata, apart from the replica's place.
-//
-//	newLeaderEpoch   awaitsReport   events
-//	yes              yes            newEpoch assignedAnew
-//	yes              no             newEpoch assignmentKept
-//	no               yes
-//	no               no             assignmentKept
-func (c assignmentChange) events() (events []event) {
-	if c.newLeaderEpoch {
-		events = append(events, newEpoch)
-	}
-	if !c.awaitsReport {
-		return append(events, assignmentKept)
-	}
-	if c.newLeaderEpoch {
-		return append(events, assignedAnew)
-	}
-	return events
-}
-
 // An openedLog is what is known of a log that was just opened.
 type openedLog struct {
 	shorter     bool // it ends before the log that it replaces

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"context"
-	"encoding/binary"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/private"
 )
 
 // AssignReplicasToDirs records the log directory of each of a broker's replicas. A replica in a directory that is not online leaves the
@@ -33,8 +31,6 @@ func (c *Controller) AssignReplicasToDirs(ctx context.Context, r *kmsg.AssignRep
 						rp.ErrorCode = refused.Code
 					} else if !slices.Contains(ch.replicas, b.ID) {
 						rp.ErrorCode = kerr.NotLeaderForPartition.Code
-					} else if ch.before.NewlyAssigned(b.ID) && reportedInOtherEpoch(&p.UnknownTags, ch.before) {
-						rp.ErrorCode = kerr.FencedLeaderEpoch.Code
 					} else if rec := ch.moveTo(b, dir.ID); rec != nil {
 						recs = append(recs, rec)
 					}
@@ -51,17 +47,6 @@ func (c *Controller) AssignReplicasToDirs(ctx context.Context, r *kmsg.AssignRep
 		resp.Directories = nil
 	}
 	return resp
-}
-
-// reportedInOtherEpoch reports whether a broker reported a replica's directory in another leader epoch. Removing a replica raises the
-// epoch, so the report may belong to an earlier assignment. Accepting it would hide from the broker that its log is stale.
-func reportedInOtherEpoch(tags *kmsg.Tags, p *metadata.Partition) (other bool) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == private.ReportEpochTag && len(value) == 4 {
-			other = metadata.Epoch(binary.BigEndian.Uint32(value)) != p.LeaderEpoch
-		}
-	})
-	return other
 }
 
 // moveTo returns the record that assigns a broker's replica to a log directory, or nil if nothing changes.

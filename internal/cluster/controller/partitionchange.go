@@ -170,8 +170,7 @@ func (ch *partitionChange) directory(brokerID int32) kmeta.UUID {
 	if slices.Contains(ch.before.Replicas, brokerID) {
 		return ch.before.Directory(brokerID)
 	}
-	// A new replica is unassigned even on a broker with one log directory. The broker then knows that any log which it already has
-	// belongs to an earlier assignment.
+	// A new replica is unassigned even on a broker with one log directory. The broker then knows that it has not lost the log.
 	return kmeta.UnassignedDirectory
 }
 
