@@ -98,7 +98,7 @@ func (a *Server) clusterReport(r *http.Request, view *health.View) (*ClusterRepo
 		report.Decommissioned[b.ID] = b.String()
 	}
 	for _, v := range cluster.Quorum.Voters {
-		if v.Up && v.ID != a.node.ID && !img.Balances(v.ID) {
+		if v.Up && v.ID != a.node.ID && !img.HasQuiresRules(v.ID) {
 			report.Unsupported = append(report.Unsupported, v.ID)
 		}
 	}
@@ -122,7 +122,7 @@ func (a *Server) loads(r *http.Request, view *health.View) map[int32]*balancer.L
 
 // balancingPeers returns the peers that answer, and whose release has the balancer.
 func (ps *peerSet) balancingPeers(r *http.Request, view *health.View) []int32 {
-	return slices.DeleteFunc(ps.of(r), func(id int32) bool { return view.WontAnswer(id) || !view.Image.Balances(id) })
+	return slices.DeleteFunc(ps.of(r), func(id int32) bool { return view.WontAnswer(id) || !view.Image.HasQuiresRules(id) })
 }
 
 // addOperations adds the operations that a query names to the balancer's model of the cluster.

@@ -15,7 +15,6 @@ import (
 	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/private"
 )
 
 // A Finding is one entry of /health: something that is wrong, with its cause and its fix.
@@ -108,7 +107,7 @@ func (a *Server) allFindings(ctx context.Context, view *health.View, checks node
 
 func unreportedFinding(img *metadata.Image, node int32) Finding {
 	cause := "it did not report them"
-	if !img.NodeHas(node, private.HealthFeature) {
+	if !img.HasQuiresRules(node) {
 		cause = "it runs Kafka or an earlier release of Quire"
 	}
 	return findings.NotChecked(fmt.Sprint("the disk writes and the clock of node ", node), cause).OnNode(node)

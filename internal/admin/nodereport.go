@@ -19,7 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// nodeReportTarget is the query by which the viewer asks a node for its nodeReport. Only nodes with private.HealthFeature serve it.
+// nodeReportTarget is the query by which the viewer asks a node for its nodeReport.
 const nodeReportTarget = "/health?brief=true&local=true"
 
 // A dead host may stay registered for weeks, and each view waits for it. So fenced brokers and controllers get less than answerTimeout.
@@ -92,7 +92,7 @@ func (vw *viewer) nodesToAsk(img *metadata.Image) (ids []int32) {
 	voters := vw.quorum.Status().Load().Voters.IDs() // empty if a static quorum was found through its bootstrap servers
 	for c := range img.Controllers() {
 		mayVote := len(voters) == 0 || slices.Contains(voters, c.ID)
-		if mayVote && img.Broker(c.ID) == nil && img.NodeHas(c.ID, private.HealthFeature) {
+		if mayVote && img.Broker(c.ID) == nil && img.HasQuiresRules(c.ID) {
 			ids = append(ids, c.ID)
 		}
 	}
@@ -106,7 +106,7 @@ func (vw *viewer) askBroker(ctx context.Context, b *metadata.Broker) (*health.No
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if !b.Has(private.HealthFeature) {
+	if !b.HasQuiresRules() {
 		return nil, vw.peers.ping(ctx, b.ID)
 	}
 	return askForReport(ctx, b.ID, vw.brokers.Request)

@@ -197,21 +197,3 @@ func RangeOf(f private.Feature) FeatureRange {
 
 // Has reports whether the broker has registered a private feature.
 func (b *Broker) Has(f private.Feature) bool { return slices.Contains(b.Features, RangeOf(f)) }
-
-// NodeHas reports whether a node has registered a feature, in either role. A controller that has not registered may have it.
-func (i *Image) NodeHas(id int32, f private.Feature) bool {
-	b, c := i.Broker(id), i.Controller(id)
-	asBroker := b != nil && b.Has(f)
-	asController := c != nil && slices.Contains(c.Features, RangeOf(f))
-	return asBroker || asController || (b == nil && c == nil)
-}
-
-// Balances reports whether a node takes part in balancing.
-func (i *Image) Balances(id int32) bool { return i.NodeHas(id, private.BalancerFeature) }
-
-// RunsKafka reports whether a broker's latest registration came from Apache Kafka. A Quire broker either pings, or is the
-// only voter, which registers both of its roles with one incarnation id.
-func (i *Image) RunsKafka(id int32) bool {
-	b, c := i.Broker(id), i.Controller(id)
-	return b != nil && !b.Has(private.PingFeature) && (c == nil || c.IncarnationID != b.IncarnationID)
-}

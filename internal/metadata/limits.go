@@ -8,8 +8,8 @@ import (
 	"github.com/quire-log/quire/internal/private"
 )
 
-// This file stores the private.LogLimits of partitions. Kafka and older releases delete records without them, and drop them from
-// their snapshots. So replay forgets all limits when such a node registers.
+// This file stores the private.LogLimits of partitions. Kafka deletes records without them, and drops them from its snapshots.
+// So replay forgets all limits when a node without Quire's rules registers.
 
 // storedLimits are the tagged field of a partition's records. They are immutable.
 type storedLimits struct {
@@ -20,27 +20,6 @@ type storedLimits struct {
 
 // nothingRemoved is shared by all new partitions.
 var nothingRemoved = &storedLimits{}
-
-// KeepsLimits reports whether all brokers and those voters keep to the limits in the metadata.
-func (i *Image) KeepsLimits(voters []int32) bool {
-	return i.MetadataVersion() >= DirectoriesLevel && len(i.NodesWithoutLimits(voters)) == 0
-}
-
-// NodesWithoutLimits returns the registered brokers and those voters that delete without limits, ascending.
-func (i *Image) NodesWithoutLimits(voters []int32) (ids []int32) {
-	for b := range i.Brokers() {
-		if !b.Has(private.LimitsFeature) {
-			ids = append(ids, b.ID)
-		}
-	}
-	for _, id := range voters {
-		if !i.NodeHas(id, private.LimitsFeature) {
-			ids = append(ids, id)
-		}
-	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
-}
 
 // Limits returns the partition's limits, if it has any.
 func (p *Partition) Limits() (_ private.LogLimits, known bool) {
@@ -80,7 +59,7 @@ func RemoveLimits(r *kmeta.PartitionRecord) {
 
 // forgetLimitsUnless forgets all limits, unless a node that registers with these features keeps to them.
 func (d *draft) forgetLimitsUnless(features []kmeta.Feature) error {
-	if slices.Contains(featuresFromRecord(features), RangeOf(private.LimitsFeature)) {
+	if hasQuiresRules(featuresFromRecord(features)) {
 		return nil
 	}
 	for _, t := range slices.Collect(values(d.img.topicsByName)) {

@@ -30,7 +30,7 @@ func TestLimitsLastUntilANodeWithoutThemRegisters(t *testing.T) {
 	if _, restored := after(Empty(), img.Records()...); *restored.limits != *p.limits || p.ISREpoch() != 4 || p.PartitionEpoch != 6 {
 		t.Errorf("the limits are %+v, and in a snapshot %+v", p.limits, restored.limits)
 	}
-	img, p = after(img, change(), &kmeta.RegisterBrokerRecord{Features: featuresToRecord(SupportedFeatures(private.LimitsFeature))})
+	img, p = after(img, change(), &kmeta.RegisterBrokerRecord{Features: featuresToRecord(SupportedFeatures(private.RulesFeature))})
 	if got, _ := p.Limits(); got != want || p.ISREpoch() != 7 {
 		t.Errorf("after another change, the limits are %+v and the ISR's epoch is %d", got, p.ISREpoch())
 	}

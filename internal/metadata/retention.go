@@ -5,7 +5,7 @@ import "github.com/quire-log/quire/internal/private"
 // ConfigsVersion is equal for two images only if their configs are.
 func (i *Image) ConfigsVersion() any { return i.configs }
 
-// IgnoresRetention reports whether a broker, which may be nil, is registered without private.RetentionFeature.
+// IgnoresRetention reports whether a broker, which may be nil, is registered without private.RulesFeature.
 func (b *Broker) IgnoresRetention() bool {
-	return b != nil && !b.Has(private.RetentionFeature)
+	return b != nil && !b.Has(private.RulesFeature)
 }

@@ -66,25 +66,10 @@ func (u Unfitness) String() string {
 	return fmt.Sprint("cause ", int8(u.Cause))
 }
 
-// JudgesFitness reports whether all registered nodes know the verdict. Otherwise none is given, and a stored one does not count.
-func (i *Image) JudgesFitness() bool {
-	for b := range i.Brokers() {
-		if !b.Has(private.FitnessFeature) {
-			return false
-		}
-	}
-	for c := range i.Controllers() {
-		if !i.NodeHas(c.ID, private.FitnessFeature) {
-			return false
-		}
-	}
-	return true
-}
-
-// Unfit returns the verdict on a broker, if there is one.
+// Unfit returns the verdict on a broker, if there is one. It counts only if all nodes know of verdicts.
 func (i *Image) Unfit(id int32) (_ Unfitness, unfit bool) {
 	b := i.Broker(id)
-	if b == nil || b.unfitness.Cause == Fit || !i.JudgesFitness() {
+	if b == nil || b.unfitness.Cause == Fit || !i.AllHaveQuiresRules() {
 		return Unfitness{}, false
 	}
 	return b.unfitness, true

@@ -15,7 +15,7 @@ func TestAVerdictLastsUntilItEndsOrAnOlderNodeRegisters(t *testing.T) {
 		}
 		return img
 	}
-	b, want := &Broker{ID: 1, Features: SupportedFeatures(private.FitnessFeature)}, Unfitness{UnfitLink, 2, HoldsUpPeer}
+	b, want := &Broker{ID: 1, Features: SupportedFeatures(private.RulesFeature)}, Unfitness{UnfitLink, 2, HoldsUpPeer}
 	inSnapshot := replay(b.record(), b.VerdictRecord(want)).Broker(1).record()
 	if got, _ := replay(inSnapshot, &kmeta.BrokerRegistrationChangeRecord{BrokerID: 1, Fenced: 1}).Unfit(1); got != want {
 		t.Errorf("the verdict is %v, want %v", got, want)

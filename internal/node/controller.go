@@ -90,7 +90,7 @@ func (c *controllerRole) register(ctx context.Context) error {
 			Name: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.Protocol,
 		})
 	}
-	features := metadata.SupportedFeatures(private.LimitsFeature)
+	features := metadata.SupportedFeatures(private.RulesFeature)
 	if c.cfg.fileLayers().Clustered() {
 		features = metadata.SupportedFeatures(private.ControllerFeatures...)
 	}

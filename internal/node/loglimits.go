@@ -22,9 +22,9 @@ func (k limitKeeper) Committed(l *storage.Log) (storage.Limits, bool) {
 	return k.b.replicas.Committed(l)
 }
 
-func (k limitKeeper) Permitted(l *storage.Log, want storage.Limits) storage.Limits {
-	return k.b.replicas.Permitted(l, want)
-}
+func (k limitKeeper) Permitted(l *storage.Log) storage.Limits { return k.b.replicas.Permitted(l) }
+
+func (k limitKeeper) Propose(l *storage.Log, want storage.Limits) { k.b.replicas.Propose(l, want) }
 
 func (k limitKeeper) CommitLimits(ctx context.Context) error { return k.b.replicas.CommitLimits(ctx) }
 
@@ -33,8 +33,8 @@ func (b *brokerRole) expectedLog(tp storage.TopicPartition, id kmeta.UUID) *logf
 	return replica.ExpectedLog(b.quorum.metadataLog.Image(), tp, id)
 }
 
-func (b *brokerRole) keepsLimits(img *metadata.Image) bool {
-	return img.KeepsLimits(b.quorum.Status().Load().Voters.IDs())
+func (b *brokerRole) rules(img *metadata.Image) metadata.Rules {
+	return img.Rules(b.quorum.Status().Load().Voters.IDs())
 }
 
 // applyWaitMax is how long a proposer of limits waits for the replicas to apply them.

@@ -203,7 +203,7 @@ func (w *network) registration(id int32, clusterID string, dirs [][16]byte) kmsg
 			Name: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.Protocol,
 		})
 	}
-	features := metadata.SupportedFeatures(private.LimitsFeature)
+	features := metadata.SupportedFeatures(private.RulesFeature)
 	if w.cfg.fileLayers().Clustered() || len(w.endpoints(true)) > 0 { // other nodes can join
 		features = metadata.SupportedFeatures(private.BrokerFeatures...)
 	}

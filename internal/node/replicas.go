@@ -37,7 +37,7 @@ func (b *brokerRole) loadReplicas(ctx context.Context, img *metadata.Image) erro
 		Outdated: b.outdated, HandingOver: b.quorum.sensor.HandingOver, RefusedTimestamp: b.quorum.clocks.NoteRefused,
 		KeepsLag:       b.cfg.keepsLag(),
 		ImageOfLastRun: b.quorum.metadataLog.ImageAtOpen(),
-		RemoteStart:    b.remoteStart, KeepsLimits: b.keepsLimits, ProposeLimits: b.proposeLimits, Committed: b.quorum.metadataLog.Image,
+		RemoteStart:    b.remoteStart, Rules: b.rules, ProposeLimits: b.proposeLimits, Committed: b.quorum.metadataLog.Image,
 		ChecksStarts: func() bool { return b.cfg.dynamic(b.newest.Load()).Logs.DiskPercent <= 0 },
 		BalancerRate: func(img *metadata.Image) int64 { return b.cfg.balancerSettings(img).Throttle },
 		LagMax:       b.cfg.Replica.LagMax, OpenThreads: b.cfg.Logs.RecoveryThreads, Deleted: b.quorum.deletions.Disposable,

@@ -73,6 +73,9 @@ const (
 // A Feature is an ability that a node of a cluster announces in its registration, with the levels 0 to FeatureLevel.
 type Feature string
 
+// FeaturePrefix begins the name of every Feature.
+const FeaturePrefix = "quire."
+
 // FeatureLevel is the highest level of every Feature.
 const FeatureLevel = 1
 
@@ -80,37 +83,20 @@ const FeatureLevel = 1
 const (
 	// PingFeature promises that the broker pings the voters.
 	PingFeature Feature = "quire.ping.version"
-	// BalancerFeature says that the broker or controller takes part in balancing.
-	BalancerFeature Feature = "quire.balancer.version"
-	// RestoreFeature says that the broker keeps a topic closed while it is restored.
-	RestoreFeature Feature = "quire.restore.version"
-	// RetentionFeature says that the broker applies retention.exact and retention.hold.groups.
-	RetentionFeature Feature = "quire.retention.version"
-	// EraseFeature says that the broker carries out erase requests.
-	EraseFeature Feature = "quire.erase.version"
-	// ElectionFeature says that the broker or controller takes part in the comparison of logs.
-	ElectionFeature Feature = "quire.election.version"
-	// LastISRFeature says that the broker or controller elects by the last ISR, and records a leader's loss at any metadata.version.
-	LastISRFeature Feature = "quire.last.isr.version"
-	// HealthFeature says that the broker or controller reports the state of its disks and its clock to other nodes.
-	HealthFeature Feature = "quire.health.version"
-	// LimitsFeature says that the broker or controller keeps to the LogLimits in the metadata. A single node announces it too.
-	LimitsFeature Feature = "quire.limits.version"
-	// FitnessFeature says that the broker or controller takes part in the verdicts on unfit brokers.
-	FitnessFeature Feature = "quire.fitness.version"
-	// ValidationFeature says that the broker validates schema ids.
-	ValidationFeature Feature = "quire.validation.version"
-	// MirrorFeature says that the broker keeps a topic read-only as its MirrorState demands.
-	MirrorFeature Feature = "quire.mirror.version"
+	// RulesFeature says that the broker or controller has Quire's rules: see metadata.Rules. A single node announces it too.
+	RulesFeature Feature = "quire.limits.version"
 	// RegistryFeature says that the broker has schema.registry.listener. A single node announces it too.
 	RegistryFeature Feature = "quire.registry.version"
 )
 
-// The features that each role announces.
+// The features that each role announces. Only 0.6.0 reads those that have no constant.
 var (
-	BrokerFeatures = []Feature{
-		PingFeature, BalancerFeature, RestoreFeature, RetentionFeature, EraseFeature, ElectionFeature, LastISRFeature, HealthFeature,
-		LimitsFeature, FitnessFeature, ValidationFeature, MirrorFeature,
+	ControllerFeatures = []Feature{
+		RulesFeature, "quire.balancer.version", "quire.election.version", "quire.last.isr.version", "quire.health.version",
+		"quire.fitness.version",
 	}
-	ControllerFeatures = []Feature{BalancerFeature, ElectionFeature, LastISRFeature, HealthFeature, LimitsFeature, FitnessFeature}
+	BrokerFeatures = append([]Feature{
+		PingFeature, "quire.restore.version", "quire.retention.version", "quire.erase.version", "quire.validation.version",
+		"quire.mirror.version",
+	}, ControllerFeatures...)
 )

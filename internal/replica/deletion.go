@@ -40,7 +40,7 @@ func (p *Partition) RaiseLogStart(offset Offset) (lowWatermark Offset, err error
 	offset = max(offset, s.log.StartOffset())
 	err = s.log.WithLock(func(locked storage.Locked) error { return locked.RaiseStart(offset, private.CauseRequest) })
 	if err == nil {
-		p.permitted(s, storage.Limits{Start: offset, Cause: private.CauseRequest}) // the log may have started there before it had limits
+		p.proposeLimits(s, storage.Limits{Start: offset, Cause: private.CauseRequest}) // the log may have started there without limits
 	}
 	return offset, err
 }
@@ -68,7 +68,7 @@ func (p *Partition) commitLogStart(ctx context.Context, offset Offset) error {
 // startsAt reports whether the records below offset are deleted: in the log, and in the metadata if that keeps limits.
 func (p *Partition) startsAt(offset Offset) bool {
 	s := p.state.Load()
-	return min(s.log.StartOffset(), p.permitted(s, storage.Limits{}).Start) >= offset
+	return min(s.log.StartOffset(), s.rules().permitted(p, s).Start) >= offset
 }
 
 // AwaitLogStart is commitLogStart, and then waits until the log of every live follower starts at offset or later.

@@ -107,7 +107,7 @@ func (m *Manager) ReportDirectories(ctx context.Context) error {
 // directoryChanges returns the assignments to report. Those in held may be reported only if no other replica has more records.
 func (m *Manager) directoryChanges() (changes, held []directoryChange) {
 	ids := m.directoryIDs()
-	recorded := m.image.Load().MetadataVersion() >= metadata.DirectoriesLevel
+	recorded := m.recordsDirectories()
 	now := time.Now()
 	for _, p := range m.known() {
 		s := p.state.Load()

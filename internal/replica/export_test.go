@@ -46,3 +46,5 @@ func (f *Fetcher) Step() {
 }
 
 func (m *Manager) StepLogReports() { m.reportLogs() }
+
+func (m *Manager) StepLimitReviews() { m.reviewLimits() }

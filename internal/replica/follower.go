@@ -113,25 +113,22 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 	})
 }
 
-// followStart deletes what the leader has deleted, unless the partition has limits. A follower applies no retention.ms or
-// retention.bytes of its own.
+// followStart deletes what the partition has deleted. Apply may be late, or a truncation or a first batch may have lowered the start.
+// A follower applies no retention.ms or retention.bytes of its own.
 func (p *Partition) followStart(log *storage.Log, r *kmsg.FetchResponseTopicPartition) error {
-	if limits, known := p.limits(p.state.Load()); known { // Apply is late, or a truncation or a first batch has lowered the start
-		if limits.Start = min(limits.Start, p.HighWatermark()); limits.Start > log.StartOffset() {
-			return log.ApplyStart(limits)
-		}
-		return nil
-	}
-	if start := min(Offset(r.LogStartOffset), p.HighWatermark()); start > log.StartOffset() {
-		return log.FollowStart(start)
+	s := p.state.Load()
+	deleted := s.rules().deleted(p, s, Offset(r.LogStartOffset))
+	if deleted.Start = min(deleted.Start, p.HighWatermark()); deleted.Start > log.StartOffset() {
+		return log.ApplyStart(deleted)
 	}
 	return nil
 }
 
-// checkStartCommitted returns an error if the limits do not let the log start where the leader's does. keeps I24
+// checkStartCommitted returns an error if the log may not start where the leader's does. keeps I24
 func (p *Partition) checkStartCommitted(start Offset) error {
-	if limits, known := p.Metadata().Limits(); known && limits.Start < start {
-		return fmt.Errorf("the leader has deleted the records below offset %d, but the metadata only those below %d", start, limits.Start)
+	s := p.state.Load()
+	if deleted := s.rules().deleted(p, s, start); deleted.Start < start {
+		return fmt.Errorf("the leader has deleted the records below offset %d, but the metadata only those below %d", start, deleted.Start)
 	}
 	return nil
 }

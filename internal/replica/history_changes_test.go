@@ -28,9 +28,7 @@ func (c *cluster) deleteRecords(h *host, arg uint32) {
 	if _, err := part.RaiseLogStart(offset); err != nil { // the records may be deleted or not
 		return
 	}
-	if c.keepsLimits {
-		c.commitLimits(p, arg>>12)
-	}
+	c.commitLimits(p, arg>>12)
 	if c.afterStep(); arg>>8%4 > 0 {
 		c.replicate()
 	}

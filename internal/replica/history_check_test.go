@@ -106,7 +106,7 @@ func (c *cluster) risk(h *host, losesRecords bool) bool {
 // noteMetadata looks at each decision of the controller.
 func (c *cluster) noteMetadata(before *metadata.Image) {
 	was, now := metaIn(before), c.meta()
-	if was == nil {
+	if c.noteRules(was); was == nil {
 		return
 	}
 	defer c.noteMembers(was, now)

@@ -29,7 +29,7 @@ func (c *cluster) cleanLog(h *host, arg uint32) {
 	r := rand.New(rand.NewPCG(uint64(arg), 14))
 	switch {
 	case !c.cleans:
-	case !c.keepsLimits:
+	case !c.hasLimits():
 		c.cleanOnce(h, &cleanable{cleanedTo: -1})
 	case arg%4 == 0:
 		c.cleanWithLimits(h, &cleanable{cleanedTo: -1}, r)
@@ -53,7 +53,7 @@ func (c *cluster) cleanOnce(h *host, log *cleanable) {
 	cancel()
 	running.Wait()
 	c.tally[metCleaning] = c.tally[metCleaning] || log.part.Log().Size() < size
-	c.tally[metLimitedCleaning] = c.tally[metCleaning] && c.keepsLimits
+	c.tally[metLimitedCleaning] = c.tally[metCleaning] && c.hasLimits()
 	h.log = nil // so that it is read again
 }
 

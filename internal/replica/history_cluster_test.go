@@ -153,9 +153,6 @@ func (c *cluster) create() {
 	must(c.Commit(append(first, &kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, Name: "min.insync.replicas", Value: new(fmt.Sprint(c.minISR))})))
 	c.failOver()
 	partition := &kmeta.PartitionRecord{TopicID: topicID, Leader: 1}
-	if c.keepsLimits {
-		metadata.StateNothingRemoved(partition)
-	}
 	for i := range c.brokers {
 		h := &host{id: int32(i + 1)}
 		c.hosts = append(c.hosts, h)
@@ -167,6 +164,9 @@ func (c *cluster) create() {
 			partition.Directories = append(partition.Directories, c.Image().Broker(h.id).Directories...)
 			c.members = append(c.members, h.id)
 		}
+	}
+	if !c.Image().Rules(nil).Kafkas() {
+		metadata.StateNothingRemoved(partition)
 	}
 	must(c.Commit([]kmeta.Record{&kmeta.TopicRecord{Name: topic, TopicID: topicID}, partition}))
 	c.publish()
@@ -235,7 +235,7 @@ func (c *cluster) start(h *host) {
 		ReportLogs:     c.sendLogReport,
 		ProposeLimits:  c.sendLimits,
 		ImageOfLastRun: c.Image(),
-		KeepsLimits:    func(img *metadata.Image) bool { return img.KeepsLimits(nil) },
+		Rules:          func(img *metadata.Image) metadata.Rules { return img.Rules(nil) },
 		BrokerEpoch:    func() int64 { return p.brokerEpoch },
 		ConfigFor:      func(*metadata.Image, string) storage.Config { return cfg },
 		MinISR:         minISROf,
@@ -251,10 +251,7 @@ func (c *cluster) start(h *host) {
 	}
 	features := metadata.SupportedFeatures()
 	if c.processCompares() {
-		features = append(features, metadata.RangeOf(private.ElectionFeature), metadata.RangeOf(private.LastISRFeature))
-	}
-	if c.keepsLimits {
-		features = append(features, metadata.RangeOf(private.LimitsFeature))
+		features = append(features, metadata.RangeOf(private.RulesFeature))
 	}
 	for _, f := range features {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})

@@ -20,13 +20,13 @@ import (
 
 const electionWait = 5 * time.Minute
 
-// A comparisonMode says which processes describe their logs. Without all of them the controller elects as Kafka's does.
+// A comparisonMode says which processes register as Quire's, and so describe their logs. Without all of them the controller elects as Kafka's does.
 type comparisonMode uint8
 
 const (
 	allCompare comparisonMode = iota
 	noneCompare
-	someCompare // as during an upgrade
+	someCompare // as during a migration
 )
 
 func (c *cluster) processCompares() bool {

@@ -5,15 +5,17 @@ import (
 	"encoding/json"
 	"errors"
 
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/storage"
 )
 
 func (p *process) Committed(l *storage.Log) (storage.Limits, bool) { return p.replicas.Committed(l) }
 
-func (p *process) Permitted(l *storage.Log, want storage.Limits) storage.Limits {
-	return p.replicas.Permitted(l, want)
-}
+func (p *process) Permitted(l *storage.Log) storage.Limits { return p.replicas.Permitted(l) }
+
+func (p *process) Propose(l *storage.Log, want storage.Limits) { p.replicas.Propose(l, want) }
 
 // CommitLimits leaves the proposals to commitLimits, because only a loop can send a request.
 func (p *process) CommitLimits(context.Context) error { return nil }
@@ -51,4 +53,59 @@ func (c *cluster) checkLimits(leader *host) {
 }
 
 // mayUndelete reports whether a crash may have undone a DeleteRecords, as it can in Kafka.
-func (c *cluster) mayUndelete() bool { return !c.keepsLimits }
+func (c *cluster) mayUndelete() bool { return c.tally[metKafkasRules] }
+
+const (
+	metQuiresRules  = "Quire's rules from beginning to end"
+	metKafkasRules  = "Kafka's rules"
+	metLimitsLost   = "a change to Kafka's rules"
+	metLimitsGained = "a change to Quire's rules"
+)
+
+// kafkaBroker has no replica, and is only ever registered.
+const kafkaBroker = 9
+
+func (c *cluster) hasLimits() bool {
+	_, known := c.meta().Limits()
+	return known
+}
+
+// noteRules follows each change of the metadata. was is nil at the partition's creation.
+func (c *cluster) noteRules(was *metadata.Partition) {
+	if !c.hasLimits() {
+		c.tally[metKafkasRules], c.deletedKeys = true, nil
+	}
+	c.tally[metQuiresRules] = !c.tally[metKafkasRules]
+	if was == nil {
+		return
+	}
+	if _, had := was.Limits(); had && !c.hasLimits() {
+		c.tally[metLimitsLost] = true
+	} else if !had && c.hasLimits() {
+		c.tally[metLimitsGained] = true
+	}
+}
+
+// changeRules registers a broker of Kafka, or unregisters it. A leader then proposes the first limits if it may.
+func (c *cluster) changeRules(h *host, arg uint32) {
+	if !c.changesRules {
+		return
+	}
+	if c.hasLimits() {
+		must(c.Commit([]kmeta.Record{&kmeta.RegisterBrokerRecord{BrokerID: kafkaBroker, Fenced: true}}))
+		return
+	}
+	c.unregisterKafka()
+	c.settle()
+	c.replicate()
+	if p := c.leaderNear(h); p != nil {
+		p.replicas.StepLimitReviews()
+		c.commitLimits(p, arg)
+	}
+}
+
+func (c *cluster) unregisterKafka() {
+	if c.Image().Broker(kafkaBroker) != nil {
+		must(c.Commit([]kmeta.Record{&kmeta.UnregisterBrokerRecord{BrokerID: kafkaBroker}}))
+	}
+}

@@ -122,6 +122,7 @@ var stepKinds = []*stepKind{
 	{"roll back", 1, (*cluster).rollBack},
 	{"roll back in outage", 1, (*cluster).rollBackInOutage},
 	{"flip epoch", 1, (*cluster).flipEpoch},
+	{"change rules", 0, (*cluster).changeRules},
 }
 
 func (c *cluster) kill(h *host, _ uint32) {
@@ -509,6 +510,7 @@ const healRounds = 150
 
 // heal ends all faults. The partition must then get a leader, commit a write, and have equal replicas.
 func (c *cluster) heal(trace *strings.Builder) {
+	c.unregisterKafka()
 	for _, h := range c.hosts {
 		h.slowJournal.Store(false)
 		if h.failing.Store(false); h.cutAhead {

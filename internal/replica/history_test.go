@@ -38,7 +38,7 @@ type settings struct {
 	cleans                    bool // the cleaner runs, and nobody writes transactions
 	oldMetadata               bool // metadata.version is below metadata.DirectoriesLevel
 	noticesCrashes            bool // the controller misses the pings of a broker as soon as it ends
-	keepsLimits               bool // the metadata has the log start offset
+	changesRules              bool // it moves between Quire's rules and Kafka's
 	rollsBack                 bool // a disk can return to an earlier state
 	payloadBytesMax           int  // of the zeros and false batches in a value
 	fetchBytes                int32
@@ -63,8 +63,10 @@ func generate(seed uint64) history {
 	h := history{settings: settings{
 		brokers: 3, replicas: 3, minISR: 2, elr: r.IntN(5) > 0, flushes: r.IntN(2) == 0, smallSegments: r.IntN(3) == 0,
 		fetchBytes: []int32{100, 1 << 20, 1 << 20}[r.IntN(3)], reckless: r.IntN(5) < 2, compacted: seed%3 == 0,
-		comparison: []comparisonMode{allCompare, allCompare, allCompare, allCompare, noneCompare, someCompare}[r.IntN(6)],
 	}}
+	if n := r.IntN(16); n < 2 {
+		h.comparison = []comparisonMode{noneCompare, someCompare}[n]
+	}
 	switch r.IntN(8) {
 	case 0:
 		h.brokers = 4
@@ -86,7 +88,7 @@ func generate(seed uint64) history {
 	if !h.compacted && h.comparison == allCompare {
 		h.oldMetadata, h.rollsBack = !h.elr && r.IntN(2) == 0, r.IntN(2) == 0
 	}
-	h.keepsLimits = h.comparison == allCompare && !h.oldMetadata && seed%4 > 0 && (!h.cleans || seed%2 == 1)
+	h.changesRules = h.comparison == someCompare || seed%17 == 0
 	if seed%4 == 1 && !h.smallSegments {
 		h.payloadBytesMax = 1500
 	}
@@ -94,8 +96,11 @@ func generate(seed uint64) history {
 	var kinds []*stepKind
 	for _, kind := range stepKinds {
 		weight := kind.weight * []int{0, 1, 1, 3}[r.IntN(4)]
-		if kind.name == "clean" && h.cleans && h.keepsLimits { // few histories have both, so each of them should clean
-			weight = 4 * kind.weight
+		if kind.name == "clean" && h.cleans { // few histories can, so each of them should
+			weight = 2 * kind.weight
+		}
+		if kind.name == "change rules" && h.changesRules {
+			weight = 12
 		}
 		if kind.weight >= commonWeight {
 			weight = max(weight, kind.weight)
@@ -178,6 +183,10 @@ func eachSeed(t *testing.T, list []uint64, f func(t *testing.T, seed uint64, poo
 }
 
 var historyBounds = seeds.Bounds{
+	metQuiresRules:     seeds.AtLeast(0.72),
+	metKafkasRules:     seeds.AtLeast(0.15),
+	metLimitsLost:      seeds.AtLeast(0.03),
+	metLimitsGained:    seeds.AtLeast(0.02),
 	metComparison:      seeds.AtLeast(0.2),
 	metUnclean:         seeds.AtLeast(0.05),
 	metComparisonAfter: seeds.AtLeast(0.04),

@@ -24,8 +24,6 @@ const (
 	commitTimeout = 10 * time.Second
 	// limitsRetryPause is the pause before the first limits of partitions are proposed again.
 	limitsRetryPause = time.Second
-	// tombstoneHoldMax is how long tombstones and markers are kept for a replica whose broker is down.
-	tombstoneHoldMax = 24 * time.Hour
 )
 
 // A limitsQueue holds at most one proposal for each partition, until the next CommitLimits.
@@ -96,55 +94,82 @@ func (m *Manager) Committed(log *storage.Log) (_ storage.Limits, known bool) {
 }
 
 // Permitted implements storage.LimitKeeper.
-func (m *Manager) Permitted(log *storage.Log, want storage.Limits) storage.Limits {
-	tp := log.Partition()
-	if p := m.topicByName(tp.Topic).partition(tp.Partition); p != nil {
-		if s := p.state.Load(); s.log == log {
-			return p.permitted(s, want)
-		}
+func (m *Manager) Permitted(log *storage.Log) storage.Limits {
+	if p, s := m.ownerOf(log); p != nil {
+		return s.rules().permitted(p, s)
 	}
 	return storage.Limits{}
 }
 
-// limits returns those of s, raised by the committed ones that wait for Apply, so that a disk that hangs stops no deletion on another.
+// Propose implements storage.LimitKeeper.
+func (m *Manager) Propose(log *storage.Log, want storage.Limits) {
+	if p, s := m.ownerOf(log); p != nil {
+		p.proposeLimits(s, want)
+	}
+}
+
+// ownerOf returns nil unless a partition serves from the log.
+func (m *Manager) ownerOf(log *storage.Log) (*Partition, *state) {
+	tp := log.Partition()
+	if p := m.topicByName(tp.Topic).partition(tp.Partition); p != nil {
+		if s := p.state.Load(); s.log == log {
+			return p, s
+		}
+	}
+	return nil, nil
+}
+
+// removalRules say what a replica may remove. Their methods take no lock of the partition or the log.
+type removalRules interface {
+	// permitted returns what the replica may remove now.
+	permitted(p *Partition, s *state) storage.Limits
+	// propose asks for more.
+	propose(p *Partition, s *state, want storage.Limits)
+	// deleted returns what a follower must remove if its leader's log starts at an offset.
+	deleted(p *Partition, s *state, leaderStart Offset) storage.Limits
+	// tombstoneHold is how long tombstones and markers are kept for a replica whose broker is down.
+	tombstoneHold() time.Duration
+}
+
+type quireRules struct{}
+
+// permitted includes the committed limits that wait for Apply, so that a disk that hangs stops no deletion on another.
 // PurgedTo has to wait, because it may need a new leader epoch.
-func (p *Partition) limits(s *state) (_ storage.Limits, known bool) {
-	limits, known := s.meta.Limits()
-	if t := p.m.o.Committed().TopicByID(p.id); known && t != nil && int(p.tp.Partition) < len(t.Partitions) {
+func (quireRules) permitted(p *Partition, s *state) storage.Limits {
+	limits, _ := s.meta.Limits()
+	if t := p.m.o.Committed().TopicByID(p.id); t != nil && int(p.tp.Partition) < len(t.Partitions) {
 		newest, _ := t.Partitions[p.tp.Partition].Limits()
 		newest.PurgedTo = 0
 		limits = limits.Max(newest)
 	}
-	return limits, known
-}
-
-// permitted returns what the replica may remove now, and queues a proposal if want is more. It takes no lock of the partition or the log.
-func (p *Partition) permitted(s *state, want storage.Limits) storage.Limits {
-	limits, known := p.limits(s)
-	// A replica outside the ISR may be opening files that Kafka or an older release has left, which limits would find incomplete.
-	if !known && (len(s.meta.ISR) < len(s.meta.Replicas) || !p.m.o.KeepsLimits(p.m.image.Load())) {
-		return private.Unlimited
-	}
-	if !limits.Permits(want) {
-		p.proposeLimits(s, want)
-	}
 	return limits
 }
 
-// proposeLimits queues a proposal, unless another replica knows better.
+func (quireRules) propose(p *Partition, s *state, want storage.Limits) {
+	p.queueProposal(s, private.LimitsProposal{LogLimits: want})
+}
+
+func (r quireRules) deleted(p *Partition, s *state, _ Offset) storage.Limits {
+	return r.permitted(p, s)
+}
+
+func (quireRules) tombstoneHold() time.Duration { return 24 * time.Hour }
+
+// proposeLimits has the next CommitLimits ask for want, unless that is permitted already.
 func (p *Partition) proposeLimits(s *state, want storage.Limits) {
-	_, known := s.meta.Limits()
+	if rules := s.rules(); !rules.permitted(p, s).Permits(want) {
+		rules.propose(p, s, want)
+	}
+}
+
+// queueProposal does nothing if another replica knows better.
+func (p *Partition) queueProposal(s *state, proposal private.LimitsProposal) {
 	confirmed := slices.Contains(s.meta.ISR, p.nodeID) || Epoch(p.continuedIn.Load()) == s.leaderEpoch
 	trusted := s.healthy() && confirmed && (p.whole(s) || (s.leading && len(s.meta.ISR) == 1))
-	if !trusted || want.Start > p.HighWatermark() || (!known && !s.leading) {
-		return
+	if trusted && proposal.Start <= max(p.HighWatermark(), s.log.StartOffset()) {
+		proposal.TopicID, proposal.Partition, proposal.LeaderEpoch = p.id, p.tp.Partition, s.leaderEpoch
+		p.m.limits.add(p, proposal)
 	}
-	if !known { // any replica may have been compacted at any time
-		want = want.Max(storage.Limits{Start: s.log.StartOffset(), CompactedTo: s.log.EndOffset()})
-	}
-	p.m.limits.add(p, private.LimitsProposal{
-		TopicID: p.id, Partition: p.tp.Partition, LeaderEpoch: s.leaderEpoch, LogLimits: want, Initial: !known,
-	})
 }
 
 // CommitLimits implements storage.LimitKeeper. It sends each proposal once, because its cause may no longer hold later.
@@ -175,21 +200,11 @@ func (m *Manager) CommitFailure() *CommitFailure { return m.limits.failure.Load(
 
 // applyLimits moves the log start offset to that of the metadata. mu is held. keeps I19
 func (p *Partition) applyLimits(s *state) error {
-	limits, known := s.meta.Limits()
-	start := s.log.StartOffset()
-	if known && !s.hasLimits {
-		p.startUnchecked.Store(false)
-		if newest, _ := p.limits(s); start > newest.Start { // it deleted records before the partition had limits
-			if err := s.log.ExtendTo(newest.Start); err != nil {
-				return err
-			}
-		}
-		if err := s.log.ListSegments(); err != nil { // the next start expects the list
-			return err
-		}
+	if err := p.noteRules(s); err != nil {
+		return err
 	}
-	s.hasLimits = known
-	if limits.Start <= start {
+	limits, _ := s.meta.Limits()
+	if limits.Start <= s.log.StartOffset() {
 		return nil
 	}
 	if s.log.EndOffset() < limits.Start {
@@ -208,7 +223,7 @@ func (p *Partition) holdTombstones(s *state, now time.Time) {
 	img := p.m.image.Load()
 	catchesUp := func(id int32) bool { return !slices.Contains(s.meta.ISR, id) && img.Broker(id).Active() }
 	held := !s.underReplicatedAt.IsZero()
-	if held && s.hasLimits && now.Sub(s.underReplicatedAt) > tombstoneHoldMax {
+	if held && now.Sub(s.underReplicatedAt) > s.rules().tombstoneHold() {
 		held = slices.ContainsFunc(s.meta.Replicas, catchesUp)
 	}
 	if held {

@@ -28,7 +28,7 @@ func (m *Manager) placeOf(meta *metadata.Partition) event {
 		recordable: img.RecordsLosses(meta.Replicas),
 		recorded:   !m.directoryOnline(meta),
 	}
-	if img.MetadataVersion() < metadata.DirectoriesLevel { // the last member stays in the ISR, and the recovery state marks its loss
+	if !m.recordsDirectories() { // the last member stays in the ISR, and the recovery state marks its loss
 		s.recorded = !meta.KnownComplete(self) || meta.LeaderRecoveryState != 0
 	}
 	return s.place()

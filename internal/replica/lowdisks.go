@@ -37,7 +37,7 @@ func (m *Manager) ApplyLowAnswer(answer *private.LimitsResponse) (err error) {
 // applyStartEarly applies a committed start that this broker's metadata log has no space for. keeps I24
 func (p *Partition) applyStartEarly(committed private.CommittedStart) error {
 	return p.change(func(s *state) error {
-		if !s.healthy() || s.gone || !s.hasLimits {
+		if !s.healthy() || s.gone {
 			return nil
 		}
 		start := min(committed.Start, s.log.EndOffset())

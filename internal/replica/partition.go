@@ -82,7 +82,7 @@ type state struct {
 	committedTo Offset
 	unsyncedTo  Offset // records below it may have been acknowledged without an fsync
 
-	hasLimits         bool      // those of meta are applied
+	hasLimits         bool      // see noteRules
 	underReplicatedAt time.Time // since when a replica is outside the ISR, or zero
 }
 
@@ -276,7 +276,7 @@ func (p *Partition) takeLog(s *state, log *storage.Log) error {
 		hw = p.m.o.Logs.CheckpointedHighWatermark(p.tp)
 	}
 	s.log = log
-	p.startUnchecked.Store(log.FoundStart() != nil && log.StartOffset() > 0 && !s.hasLimits && p.m.o.ChecksStarts())
+	p.noteFoundStart(s)
 	p.forgetContinuity()
 	s.unsyncedTo = log.EndOffset()
 	s.reopen = nil

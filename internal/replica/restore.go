@@ -198,14 +198,14 @@ func (p *Partition) ProposeGaps(end Offset) error {
 	s := p.state.Load()
 	err := p.check(s, -1)
 	if err == nil {
-		p.permitted(s, storage.Limits{CompactedTo: end})
+		p.proposeLimits(s, storage.Limits{CompactedTo: end})
 	}
 	return err
 }
 
 // PermitGaps has the metadata say that the log may skip offsets below end, as a restored or salvaged one does.
 func (p *Partition) PermitGaps(ctx context.Context, end Offset) error {
-	permitted, err := p.Log().Permit(ctx, storage.Limits{CompactedTo: end})
+	permitted, err := p.Log().RequestLimits(ctx, storage.Limits{CompactedTo: end})
 	if permitted {
 		return nil
 	}

@@ -22,7 +22,7 @@ func (m *Manager) markUsed(partitions []*Partition) {
 // foundUnused reports whether the last run ended before the replica could take a record. A replaced disk cannot know that.
 // A disk from before the creation says so wrongly, and so an election believes no such replica alone.
 func (m *Manager) foundUnused(p *Partition, meta *metadata.Partition) bool {
-	sameDisk := m.image.Load().MetadataVersion() >= metadata.DirectoriesLevel && m.directoryOnline(meta)
+	sameDisk := m.recordsDirectories() && m.directoryOnline(meta)
 	return sameDisk && m.o.Logs.Unused(p.tp)
 }
 

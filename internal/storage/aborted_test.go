@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/index"
@@ -118,9 +119,10 @@ func BenchmarkRollAmongSegments(b *testing.B) {
 // permitAll is a storage.LimitKeeper.
 type permitAll struct{}
 
-func (permitAll) Committed(*storage.Log) (storage.Limits, bool)                { return storage.Limits{}, true }
-func (permitAll) Permitted(_ *storage.Log, want storage.Limits) storage.Limits { return want }
-func (permitAll) CommitLimits(context.Context) error                           { return nil }
+func (permitAll) Committed(*storage.Log) (storage.Limits, bool) { return storage.Limits{}, true }
+func (permitAll) Permitted(*storage.Log) storage.Limits         { return private.Unlimited }
+func (permitAll) Propose(*storage.Log, storage.Limits)          {}
+func (permitAll) CommitLimits(context.Context) error            { return nil }
 
 func TestLostTransactionIndexesOfAnExpiredProducerAreRebuilt(t *testing.T) {
 	o := storagetest.Options(storagetest.NewMem(t), storagetest.Config())

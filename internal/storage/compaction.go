@@ -44,12 +44,12 @@ func (l *Log) BeginCompaction(limit Offset) (_ *Compaction, err error) {
 	return c, l.flushTo(limit)
 }
 
-// PermitPurge asks to let the tombstones and markers below an offset expire, and returns the offset below which they may.
-func (c *Compaction) PermitPurge(ctx context.Context, below Offset) Offset {
-	if _, err := c.log.Permit(ctx, Limits{PurgedTo: min(below, c.log.ReplicatedOffset())}); err != nil {
+// RequestPurge asks to let the tombstones and markers below an offset expire, and returns the offset below which they may.
+func (c *Compaction) RequestPurge(ctx context.Context, below Offset) Offset {
+	if _, err := c.log.RequestLimits(ctx, Limits{PurgedTo: min(below, c.log.ReplicatedOffset())}); err != nil {
 		c.Report(EventCompact, below, fmt.Sprintf("expired tombstones stay until the next cleaning: %v", err))
 	}
-	return min(c.ReplicatedOffset, c.log.permitted(Limits{}).PurgedTo)
+	return min(c.ReplicatedOffset, c.log.permitted().PurgedTo)
 }
 
 // LastRecords returns where each active producer wrote last. Compaction keeps the headers of those batches.

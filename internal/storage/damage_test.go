@@ -222,12 +222,12 @@ func TestOnlyALeaderExpiresRecords(t *testing.T) {
 			}
 		}
 		check("0 0")
-		must.Succeed(t, l.FollowStart(8))
+		must.Succeed(t, l.ApplyStart(Limits{Start: 8}))
 		check("6 8")
 		now, decides = 7500, true
 		check("12 12")
 		decides = false
-		must.Succeed(t, l.FollowStart(24))
+		must.Succeed(t, l.ApplyStart(Limits{Start: 24}))
 		now = 1 << 50
 		check("24 24")
 	}

@@ -55,5 +55,5 @@ type StartMover int8
 const (
 	MovedByRetention StartMover = iota // the topic's configs
 	MovedByRequest                     // Log.DeleteRecords
-	MovedByLeader                      // Log.FollowStart; only the leader knew why
+	MovedByLeader                      // the leader's log starts there, and only the leader knew why
 )

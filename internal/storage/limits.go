@@ -16,26 +16,29 @@ type Limits = private.LogLimits
 type LimitKeeper interface {
 	// Committed returns the limits that the metadata has for a log, if any.
 	Committed(*Log) (_ Limits, known bool)
-	// Permitted returns what a log may remove now. If want is more, the next CommitLimits proposes it. The log may be locked.
-	Permitted(l *Log, want Limits) Limits
+	// Permitted returns what a log may remove now. The log may be locked.
+	Permitted(*Log) Limits
+	// Propose has the next CommitLimits ask for want, unless that is permitted already. The log may be locked.
+	Propose(l *Log, want Limits)
 	// CommitLimits returns once the proposals of all logs so far are applied or refused. Its wait is bounded.
 	CommitLimits(context.Context) error
 }
 
-func (l *Log) permitted(want Limits) Limits {
+func (l *Log) permitted() Limits {
 	if l.limits == nil {
 		return private.Unlimited
 	}
-	return l.limits.Permitted(l, want)
+	return l.limits.Permitted(l)
 }
 
-// Permit waits for the decision on want, and reports whether the log may remove that much. The log must not be locked.
-func (l *Log) Permit(ctx context.Context, want Limits) (bool, error) {
-	if l.permitted(want).Permits(want) {
+// RequestLimits proposes want, waits for the decision, and reports whether the log may remove that much. The log must not be locked.
+func (l *Log) RequestLimits(ctx context.Context, want Limits) (bool, error) {
+	if l.permitted().Permits(want) {
 		return true, nil
 	}
+	l.limits.Propose(l, want)
 	err := l.limits.CommitLimits(ctx)
-	return l.permitted(Limits{}).Permits(want), err
+	return l.permitted().Permits(want), err
 }
 
 // CommitLimits is LimitKeeper.CommitLimits. The log must not be locked.
@@ -80,14 +83,18 @@ func (op *loader) noteFoundStart(checkpointed Offset) {
 // requestStart raises the log start offset if that is permitted. Otherwise it proposes it, and ApplyStart follows if the proposal is
 // committed. mu is held. keeps I35
 func (l *Log) requestStart(start Offset, cause string) error {
-	if start <= l.StartOffset() || l.permitted(Limits{Start: start, Cause: cause}).Start < start {
+	if start <= l.StartOffset() {
+		return nil
+	}
+	if l.permitted().Start < start {
+		l.limits.Propose(l, Limits{Start: start, Cause: cause})
 		return nil
 	}
 	by, cause := moverOf(cause)
 	return l.raiseStart(start, by, cause)
 }
 
-// ApplyStart raises the log start offset to that of committed limits.
+// ApplyStart raises the log start offset to that of committed limits. Without a cause, they are the start of a follower's leader.
 func (l *Log) ApplyStart(limits Limits) error {
 	_, err := l.deleteBelow(limits.Start, limits.Cause)
 	return err

@@ -138,7 +138,7 @@ func (l *Log) leaveRemote() {
 	defer l.mu.Unlock()
 	l.remote.forget()
 	l.remote.left.Store(true)
-	if l.usable() != nil || l.permitted(Limits{}).Start < l.FirstBaseOffset() { // only the leader proposes that
+	if l.usable() != nil || l.permitted().Start < l.FirstBaseOffset() { // only the leader proposes that
 		return
 	}
 	if err := l.requestStart(l.FirstBaseOffset(), CauseLeftRemote); err != nil {

@@ -307,12 +307,6 @@ func (l *Log) DeleteRecords(offset Offset) (Offset, error) {
 	return l.deleteBelow(offset, private.CauseRequest)
 }
 
-// FollowStart is DeleteRecords on a follower, which does not know why its leader's log starts at offset.
-func (l *Log) FollowStart(offset Offset) error {
-	_, err := l.deleteBelow(offset, "")
-	return err
-}
-
 func (l *Log) deleteBelow(offset Offset, cause string) (Offset, error) {
 	l.mu.Lock()
 	defer l.unlock()

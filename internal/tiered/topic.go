@@ -143,9 +143,9 @@ func leaderOf(p *replica.Partition) localLeader {
 }
 
 func (p localLeader) mayTrim() bool {
-	_, upgraded := p.Metadata().Limits() // there are none while a broker runs an older release
+	_, hasLimits := p.Metadata().Limits() // there are none under Kafka's rules
 	lags := func(f replica.Follower) bool { return !f.InSync }
-	return upgraded && p.CheckLeader(p.epoch) == nil && !slices.ContainsFunc(p.Followers(), lags)
+	return hasLimits && p.CheckLeader(p.epoch) == nil && !slices.ContainsFunc(p.Followers(), lags)
 }
 
 // appendAt takes the offset 0 for any.

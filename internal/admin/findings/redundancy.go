@@ -48,9 +48,10 @@ func Voters(voters int, observers []int32, hosts map[string]int) []Finding {
 	return nil
 }
 
-// Limits reports what keeps a cluster from storing the limits of its logs in the metadata. A single broker has no other replica to protect.
+// Limits reports why a cluster has Kafka's rules. A single broker has no other replica to protect.
 func Limits(img *metadata.Image, voters []int32) []Finding {
-	if img.KeepsLimits(voters) || len(slices.Collect(img.Brokers())) < 2 {
+	rules := img.Rules(voters)
+	if !rules.Kafkas() || len(slices.Collect(img.Brokers())) < 2 {
 		return nil
 	}
 	needed := metadata.MetadataVersionName(metadata.DirectoriesLevel)
@@ -58,7 +59,7 @@ func Limits(img *metadata.Image, voters []int32) []Finding {
 	fix := fmt.Sprintf(
 		"run quire kafka-features --bootstrap-server HOST:PORT upgrade --feature metadata.version=%d, which cannot be undone",
 		metadata.DirectoriesLevel)
-	if nodes := img.NodesWithoutLimits(voters); len(nodes) > 0 {
+	if nodes := rules.OtherNodes; len(nodes) > 0 {
 		cause = "Kafka or a release of Quire before 0.6.0 is registered as " + units.Nodes("node", nodes)
 		fix = "finish the migration or the upgrade, and unregister the brokers that are gone"
 	}

@@ -33,7 +33,7 @@ func TestRedundancy(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
-	own := metadata.RangeOf(private.LimitsFeature)
+	own := metadata.RangeOf(private.RulesFeature)
 	quire := func(id int32) kmeta.Record {
 		features := []kmeta.Feature{{Name: own.Name, MinSupportedVersion: own.Min, MaxSupportedVersion: own.Max}}
 		return &kmeta.RegisterBrokerRecord{BrokerID: id, Features: features}

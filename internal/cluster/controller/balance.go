@@ -18,7 +18,6 @@ import (
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -203,7 +202,7 @@ func (c *Controller) observe(img *metadata.Image) (cluster *balancer.Cluster, co
 			continue
 		}
 		registration := img.Broker(broker.ID)
-		sendsLoads := registration.Has(private.BalancerFeature) || (c.quorum != nil && c.options.Liveness.Local(registration))
+		sendsLoads := c.quorum != nil && registration.HasQuiresRules()
 		loadMissing := broker.Load == nil && sendsLoads
 		if loadMissing && time.Since(brokers[broker.ID].since) < loadWait {
 			complete = false

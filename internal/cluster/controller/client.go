@@ -82,7 +82,7 @@ func (c *Client) ReportLoad(ctx context.Context, body []byte) ([]byte, error) {
 	switch {
 	case c.local != nil && s.Leader == c.local.options.NodeID:
 		return c.local.ReportLoad(body)
-	case s.LeaderAddress == "" || !c.quorum.Log().Image().Balances(s.Leader):
+	case s.LeaderAddress == "" || !c.quorum.Log().Image().HasQuiresRules(s.Leader):
 		return nil, errors.New("no active controller runs the balancer")
 	}
 	return c.sendPrivate(ctx, s, private.LoadKey, body)
@@ -101,17 +101,16 @@ func (c *Client) Elections(ctx context.Context, query logelection.Query) (*logel
 
 func (c *Client) askElections(ctx context.Context, req logelection.Request) (*logelection.Response, error) {
 	resp := &logelection.Response{}
-	api := privateAPI{private.ElectionKey, private.ElectionFeature, logelection.ErrNoComparison, (*Controller).HandleElection}
+	api := privateAPI{private.ElectionKey, logelection.ErrNoComparison, (*Controller).HandleElection}
 	if err := c.ask(ctx, api, req, resp); err != nil {
 		return nil, err
 	}
 	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// A privateAPI is a request in JSON that only controllers with a feature answer.
+// A privateAPI is a request in JSON that Kafka's controller does not answer.
 type privateAPI struct {
 	key         int16
-	feature     private.Feature
 	unsupported error
 	handle      func(*Controller, context.Context, []byte) ([]byte, error)
 }
@@ -127,7 +126,7 @@ func (c *Client) ask(ctx context.Context, api privateAPI, req, resp any) error {
 		body, err = api.handle(c.local, ctx, body)
 	case s.LeaderAddress == "":
 		err = errors.New("no controller is active")
-	case !c.quorum.Log().Image().NodeHas(s.Leader, api.feature):
+	case !c.quorum.Log().Image().HasQuiresRules(s.Leader):
 		err = api.unsupported
 	default:
 		body, err = c.sendPrivate(ctx, s, api.key, body)

@@ -239,7 +239,7 @@ func (ch *partitionChange) describe(b *ballot) *logelection.Election {
 }
 
 // useAnsweredDirectory assigns a replica to the log directory in its answer, unless its current directory is online. A replica that
-// lost records does not request that assignment itself, because an older controller would then elect it without comparing logs.
+// lost records does not request that assignment itself, because Kafka's controller would then elect it without comparing logs.
 func (ch *partitionChange) useAnsweredDirectory(r logelection.Replica) {
 	if ch.online(r.Broker) {
 		return

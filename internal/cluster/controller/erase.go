@@ -11,7 +11,6 @@ import (
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
@@ -122,7 +121,7 @@ func (c *Controller) checkErasable(img *metadata.Image, r *erasedkeys.Request) e
 	if _, closed := img.Restoring(t); closed {
 		return refuse(kerr.PolicyViolation, "The topic '"+r.Topic+"' is being restored. Erase from it once it is open.")
 	}
-	if err := c.checkBrokersCan(img, private.EraseFeature, "erase"); err != nil {
+	if err := c.checkBrokersCan(img, "erase"); err != nil {
 		return err
 	}
 	// With an end offset from an earlier leader epoch, the records that were written since would not be erased.

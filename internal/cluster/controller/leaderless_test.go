@@ -51,7 +51,7 @@ func (s *site) setELRVersion(level int16) {
 // startUncleanly registers a new process of a broker that describes its logs, and unfences it.
 func (s *site) startUncleanly(id int32) {
 	s.t.Helper()
-	r, f := registration(id, -1), metadata.RangeOf(private.ElectionFeature)
+	r, f := registration(id, -1), metadata.RangeOf(private.RulesFeature)
 	r.Features = append(r.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MaxSupportedVersion: f.Max})
 	s.register(r)
 	s.must(s.unfence(id))

@@ -54,14 +54,6 @@ func (c *Controller) HandleLimits(ctx context.Context, body []byte) ([]byte, err
 	return json.Marshal(resp)
 }
 
-// keepsLimits reports whether partitions can be given limits.
-func (c *Controller) keepsLimits(img *metadata.Image) bool {
-	if c.quorum == nil {
-		return img.KeepsLimits(nil)
-	}
-	return img.KeepsLimits(c.quorum.Status().Load().Voters.IDs())
-}
-
 // raiseLimits returns the record for a broker's proposal, or nil if it is outdated or raises nothing. keeps I12
 func (ch *partitionChange) raiseLimits(broker int32, proposal private.LimitsProposal) *kmeta.PartitionChangeRecord {
 	p := ch.before
@@ -83,11 +75,11 @@ func (ch *partitionChange) raiseLimits(broker int32, proposal private.LimitsProp
 	return rec
 }
 
-var errKeepsNoLimits = errors.New("the active controller runs Kafka or an earlier release of Quire: restart or upgrade it")
+var errKeepsNoLimits = errors.New("the active controller runs Kafka")
 
 // SendLimits sends proposals or a report to the active controller once.
 func (c *Client) SendLimits(ctx context.Context, req *private.LimitsRequest) (resp private.LimitsResponse, _ error) {
-	api := privateAPI{private.LimitsKey, private.LimitsFeature, errKeepsNoLimits, (*Controller).HandleLimits}
+	api := privateAPI{private.LimitsKey, errKeepsNoLimits, (*Controller).HandleLimits}
 	if err := c.ask(ctx, api, req, &resp); err != nil {
 		return resp, err
 	}

@@ -33,7 +33,7 @@ func (c *Controller) checkMirrors(img *metadata.Image, before, after map[string]
 		case internal || (is.State.IsCopy() && !was.State.ReadOnly()):
 			return refuse(kerr.InvalidRequest, fmt.Sprintf("Topic %s cannot get the state %q.", t.Name, is.State))
 		case is.State.ReadOnly() && !was.State.ReadOnly():
-			if err := c.checkBrokersCan(img, private.MirrorFeature, "keep a topic read-only"); err != nil {
+			if err := c.checkBrokersCan(img, "keep a topic read-only"); err != nil {
 				return err
 			}
 		}

@@ -57,7 +57,7 @@ func (e *election) change(t *metadata.Topic, n int32) *partitionChange {
 }
 
 // incomplete returns the members of ISR and ELR that may have lost records, in a partition without a leader.
-// Kafka's controller and those of earlier releases record that only by a directory that is not online.
+// Kafka's controller records that only by a directory that is not online.
 func (e *election) incomplete(p *metadata.Partition) (ids []int32) {
 	if len(p.ISR) == 1 && p.LeaderRecoveryState == recovering {
 		return p.ISR
@@ -262,7 +262,7 @@ func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
 		candidates = append(excluding(candidates, avoided), including(candidates, avoided)...)
 	}
 	online := slices.DeleteFunc(including(candidates, complete), func(id int32) bool { return !ch.online(id) })
-	switch last := ch.lastLeader(); {
+	switch {
 	case ch.mayAllHaveCrashed(online):
 		if ch.policy == logelection.Unclean { // a few missed pings do not justify giving up a complete replica
 			ch.policy = logelection.Careful
@@ -270,13 +270,8 @@ func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
 		return ch.electBestLog(), false
 	case len(online) > 0:
 		return online[0], true
-	case ch.e.img.ComparesLogs(ch.replicas):
-		return ch.electBestLog(), false
-	case len(complete) == 0 && ch.online(last): // Kafka elects the last leader here, and reports no loss
-		ch.noteUncleanElection(metadata.UncleanElectionIn(0))
-		return last, false
 	}
-	return ch.electFirstOnline(), false
+	return ch.electIncomplete(complete), false
 }
 
 // electBestLog returns the winner of the comparison of logs, or -1. keeps I9

@@ -21,16 +21,15 @@ import (
 
 // A closure keeps producers from a new topic. It is requested among the topic's configs, and stored as a state config.
 type closure struct {
-	config  string
-	key     func(kmeta.UUID) string
-	feature private.Feature
-	verb    string
-	value   string // empty if the topic is open
+	config string
+	key    func(kmeta.UUID) string
+	verb   string
+	value  string // empty if the topic is open
 }
 
 var closures = []closure{
-	{config: metadata.RestoreConfig, key: metadata.RestoreKey, feature: private.RestoreFeature, verb: "restore"},
-	{config: metadata.MirrorConfig, key: metadata.MirrorKey, feature: private.MirrorFeature, verb: "mirror"},
+	{config: metadata.RestoreConfig, key: metadata.RestoreKey, verb: "restore"},
+	{config: metadata.MirrorConfig, key: metadata.MirrorKey, verb: "mirror"},
 }
 
 // takeClosure removes the request for a closure from a new topic's configs, and returns the closure.
@@ -51,20 +50,9 @@ func (c *Controller) takeClosure(img *metadata.Image, m *mutator, t *kmsg.Create
 		if _, internal := internalTopics[t.Topic]; internal {
 			return k, refuse(kerr.InvalidTopicException, "An internal topic cannot be restored or mirrored.")
 		}
-		return k, cmp.Or(c.checkBrokersCan(img, k.feature, k.verb), checkLength(k.value))
+		return k, cmp.Or(c.checkBrokersCan(img, k.verb), checkLength(k.value))
 	}
 	return closure{}, nil
-}
-
-// checkBrokersCan refuses an action unless all brokers have its feature.
-func (c *Controller) checkBrokersCan(img *metadata.Image, feature private.Feature, action string) error {
-	for b := range img.Brokers() {
-		if b.ID != c.options.NodeID && !b.Has(feature) {
-			return refuse(kerr.InvalidRequest,
-				fmt.Sprintf("Broker %d runs Apache Kafka or an older Quire, which cannot %s. Upgrade or unregister it.", b.ID, action))
-		}
-	}
-	return nil
 }
 
 // records returns what must precede the topic's own records, so that no image shows the topic as open.

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/private"
 )
 
 // checkRetentionChange refuses to turn on retention.exact, log.retention.exact or retention.hold.groups where the setting would be
@@ -30,16 +29,5 @@ func (c *Controller) checkRetentionChange(img *metadata.Image, topic string, bef
 	if t, internal := internalTopics[topic]; internal {
 		return refuse(kerr.InvalidConfig, fmt.Sprintf("%s cannot be set on %s, which holds %s.", key, topic, t.holds))
 	}
-	return c.checkBrokersApply(img, private.RetentionFeature, key)
-}
-
-// checkBrokersApply refuses a setting unless all brokers have the feature that it needs.
-func (c *Controller) checkBrokersApply(img *metadata.Image, feature private.Feature, key string) error {
-	for b := range img.Brokers() { // all brokers count, because replicas can move to any of them
-		if b.ID != c.options.NodeID && !b.Has(feature) {
-			return refuse(kerr.InvalidConfig,
-				fmt.Sprintf("Broker %d runs Apache Kafka or an older Quire, which ignores %s. Upgrade or unregister it.", b.ID, key))
-		}
-	}
-	return nil
+	return c.checkBrokersApply(img, key)
 }

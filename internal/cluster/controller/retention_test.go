@@ -25,7 +25,7 @@ func TestRetentionSettingsNeedEveryBroker(t *testing.T) {
 	const topic, broker = kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker
 	current := registration(2, -1)
 	current.Features = append(current.Features,
-		kmsg.BrokerRegistrationRequestFeature{Name: string(private.RetentionFeature), MaxSupportedVersion: 1})
+		kmsg.BrokerRegistrationRequestFeature{Name: string(private.RulesFeature), MaxSupportedVersion: 1})
 	s.register(current)
 	if refusal := set(topic, "t", "retention.exact", "true"); refusal != "" {
 		t.Fatal(refusal)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/private"
 )
 
 // checkSchemasTopic refuses an action that would lose schemas, if the topic is that of a running schema registry.
@@ -50,7 +49,7 @@ func (c *Controller) checkSchemaConfigs(img *metadata.Image, topic string, befor
 		if _, internal := internalTopics[topic]; internal || topic == metadata.SchemasTopic {
 			return refuse(kerr.InvalidConfig, fmt.Sprintf("%s cannot be set on %s, whose records have no schemas.", key, topic))
 		}
-		if err := c.checkBrokersApply(img, private.ValidationFeature, key); err != nil {
+		if err := c.checkBrokersApply(img, key); err != nil {
 			return err
 		}
 	}

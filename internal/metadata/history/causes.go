@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/private"
 )
 
 // Why a replica is out of the ISR.
@@ -66,7 +65,7 @@ func (c change) whyLeft(broker int32) string {
 func (c change) comparedLogs() bool {
 	img := c.delta.After
 	for controller := range img.Controllers() {
-		if !img.NodeHas(controller.ID, private.ElectionFeature) {
+		if !img.HasQuiresRules(controller.ID) {
 			return false
 		}
 	}

@@ -357,7 +357,7 @@ func (c *Cleaner) Abort(tp TopicPartition, why string) {
 
 func (c *Cleaner) clean(ctx context.Context, round *cleanRound, d candidate, worker int) {
 	h, began := d.h, time.Now()
-	if permitted, err := h.Log().Permit(ctx, storage.Limits{CompactedTo: d.plan.Limit}); !permitted { // keeps I8
+	if permitted, err := h.Log().RequestLimits(ctx, storage.Limits{CompactedTo: d.plan.Limit}); !permitted { // keeps I8
 		c.log.Debug("compaction waits for the controller", "partition", h.Log().Partition().String(), "error", err)
 		c.updateStatus(h, func(s *Status) { s.RetryAt = time.Now().Add(retryMin) })
 		return

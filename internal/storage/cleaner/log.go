@@ -18,7 +18,7 @@ type Log interface {
 	EndOffset() Offset
 	LastStableOffset(highWatermark Offset) Offset
 	LogSegments() []*storage.Segment
-	Permit(context.Context, storage.Limits) (bool, error)
+	RequestLimits(context.Context, storage.Limits) (bool, error)
 	BeginCompaction(limit Offset) (*storage.Compaction, error)
 }
 

@@ -72,7 +72,7 @@ func (c *cleanRound) run(ctx context.Context, l Log, first, limit Offset, now in
 	c.compaction, c.segs = compaction, compaction.Segments
 	c.ctx, c.l, c.cfg, c.now, c.stats = ctx, l, new(l.Config()), now, Stats{From: first}
 	// Only an earlier cleaning gives tombstones their delete horizon, so those that are due lie below first.
-	permit := sync.OnceValue(func() Offset { return compaction.PermitPurge(ctx, first) })
+	permit := sync.OnceValue(func() Offset { return compaction.RequestPurge(ctx, first) })
 	var asking lock.Mutex // a worker that waits inside sync.Once would stop a simulated clock
 	c.purgeLimit = func() Offset {
 		asking.Lock()
