@@ -54,9 +54,20 @@ func TestLastISRIsDerived(t *testing.T) {
 func TestLastISRBytes(t *testing.T) {
 	l := LastISR{Members: []int32{3, 1}, Unclean: UncleanElection{4, 5, 6, -1}, Unheard: []int32{2}, WaitedMs: 9}
 	const want = "00000004" + "0000000000000005" + "0000000000000006" + "ffffffffffffffff" +
-		"0000000000000007" + "00000008" + "0000000000000009" + "0002" + "0001" + "00000003" + "00000001" + "00000002"
+		"000000000000000000000000" + "0000000000000009" + "0002" + "0001" + "00000003" + "00000001" + "00000002"
 	if got := hex.EncodeToString(l.tag().Data); got != want {
 		t.Errorf("the tagged field is %s, want %s", got, want)
+	}
+}
+
+func TestAnElectionWithoutItsLastByteIsNotTorn(t *testing.T) {
+	l := LastISR{Unconfirmed: UnconfirmedElection{Epoch: 3, Elected: LogEnd{2, 7}, Torn: true}}
+	tag := l.tag()
+	for _, l.Unconfirmed.Torn = range []bool{true, false} {
+		if got, _ := StatedLastISR([]kmeta.Tag{tag}); !got.Equal(l) {
+			t.Errorf("%x is read as %+v", tag.Data, got)
+		}
+		tag.Data = tag.Data[:len(tag.Data)-1]
 	}
 }
 
@@ -65,8 +76,8 @@ func FuzzLastISR(f *testing.F) {
 	f.Add([]byte{1})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		l, stated := StatedLastISR([]kmeta.Tag{{Num: private.LastISRTag, Data: data}})
-		if again := l.tag().Data; stated && !slices.Equal(again, data[:len(again)]) {
-			t.Errorf("%x is read as %+v, and written as %x", data, l, again)
+		if again, _ := StatedLastISR([]kmeta.Tag{l.tag()}); stated && !again.Equal(l) {
+			t.Errorf("%x is read as %+v, and once written as %+v", data, l, again)
 		}
 	})
 }

@@ -93,7 +93,8 @@ func (e *Election) Best() int32 {
 	winners = prefer(winners, func(r Replica) bool { return !r.Log.Lost })
 	start := logStart(e.inPresentHistory(keep(e.Replicas, Replica.described))) // the followers would adopt a higher one
 	winners = prefer(winners, func(r Replica) bool { return r.Log.Start <= start })
-	return prefer(winners, Replica.member)[0].Broker
+	winners = prefer(winners, Replica.member)
+	return prefer(winners, func(r Replica) bool { return r.Log.Start == start })[0].Broker
 }
 
 // winners returns the replicas with the best log, whether their brokers are live or not.

@@ -184,13 +184,13 @@ func TestLogStart(t *testing.T) {
 		leader   int32
 	}{
 		"not one outside the last ISR":       {[]Replica{member(from(4)), member(from(4)), other(from(8))}, 4, 1},
-		"that of two members":                {[]Replica{member(from(2)), member(from(4)), member(from(5))}, 4, 1},
+		"that of two members":                {[]Replica{member(from(2)), member(from(4)), member(from(5))}, 4, 2},
 		"that of the only member":            {[]Replica{other(from(0)), member(from(4))}, 4, 2},
 		"not that of a damaged log":          {[]Replica{member(damaged(from(6))), member(from(2))}, 2, 2},
 		"not one that a missing file raised": {[]Replica{intact(from(6)), intact(from(0))}, 0, 2},
 	} {
-		if e := electionOf(c.replicas...); e.LogStart() != c.start || e.Best() != c.leader {
-			t.Errorf("%s: broker %d leads from offset %d, want broker %d from %d", name, e.Best(), e.LogStart(), c.leader, c.start)
+		if e := electionOf(c.replicas...); e.Replica(e.Best()).Log.Start != c.start || e.Best() != c.leader {
+			t.Errorf("%s: broker %d leads from offset %d, want broker %d from %d", name, e.Best(), e.Replica(e.Best()).Log.Start, c.leader, c.start)
 		}
 	}
 }
