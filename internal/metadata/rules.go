@@ -67,6 +67,10 @@ func (i *Image) AllHaveQuiresRules() bool {
 // PreviousRelease is the only other release whose nodes run beside this one's.
 const PreviousRelease = "0.6.0"
 
+// TooOldAdvice completes a message that says what another node runs.
+const TooOldAdvice = "a release of Quire before " + PreviousRelease + ", which cannot run beside this one: " +
+	"upgrade all nodes to " + PreviousRelease + " first, or stop all nodes and then start them all with this release"
+
 // TooOld reports whether a node with these features runs a release before PreviousRelease.
 func TooOld(features []FeatureRange) bool { return runsQuire(features) && !hasQuiresRules(features) }
 

@@ -44,7 +44,12 @@ func (d *dataDirs) preflight(ctx context.Context, metadataDir string) error {
 	if d.clusterID == "" {
 		return nil // OpenManager refuses it, with advice
 	}
-	return quorum.Survey(ctx, &d.net.controllerDialer, d.cfg.otherControllers(contents.Voters), d.clusterID, d.cfg.isController())
+	controllers := d.cfg.otherControllers(contents.Voters)
+	reached, err := quorum.Survey(ctx, &d.net.controllerDialer, controllers, d.clusterID, d.cfg.isController())
+	if err != nil {
+		return err
+	}
+	return d.refuseOlderNodes(ctx, contents.Image, controllers, reached)
 }
 
 // An Inspection is what a start would find in a node's log directories.

@@ -120,6 +120,10 @@ func (c *Controller) checkRegistration(img *metadata.Image, r *kmsg.BrokerRegist
 	for _, f := range r.Features {
 		ranges = append(ranges, metadata.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
 	}
+	if metadata.TooOld(ranges) {
+		c.logger.Error("refused a broker that runs "+metadata.TooOldAdvice, "broker", r.BrokerID)
+		return refuse(kerr.UnsupportedVersion, "")
+	}
 	for name, level := range img.Features() {
 		if unsupported(ranges, name, level) != "" {
 			return refuse(kerr.UnsupportedVersion, "")

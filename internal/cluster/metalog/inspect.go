@@ -28,9 +28,22 @@ type Contents struct {
 }
 
 // Inspect replays the metadata log in dir without opening it as a log, so it changes nothing. It stops at the first damaged batch;
-// storage.MetadataCheck reports such damage. With featuresOnly it decodes only feature levels. That is fast, and works on the log of a
-// newer Kafka.
+// storage.MetadataCheck reports such damage. With featuresOnly it decodes only the features of the cluster and of its nodes.
+// That is fast, and works on the log of a newer Kafka.
 func Inspect(fsys vfs.FS, dir string, featuresOnly bool) (Contents, error) {
+	if !featuresOnly {
+		return inspect(fsys, dir)
+	}
+	contents, err := inspect(fsys, dir,
+		&kmeta.FeatureLevelRecord{}, &kmeta.RegisterBrokerRecord{}, &kmeta.UnregisterBrokerRecord{}, &kmeta.RegisterControllerRecord{})
+	if err != nil { // a newer Kafka may have other registrations
+		return inspect(fsys, dir, &kmeta.FeatureLevelRecord{})
+	}
+	return contents, nil
+}
+
+// inspect decodes the records of those types, or all.
+func inspect(fsys vfs.FS, dir string, types ...kmeta.Record) (Contents, error) {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Contents{}, err
@@ -45,8 +58,8 @@ func Inspect(fsys vfs.FS, dir string, featuresOnly bool) (Contents, error) {
 		}
 	}
 	in := inspector{fs: fsys, dir: dir, replayer: metadata.NewReplayer(metadata.Empty()), voters: &Voters{}}
-	if featuresOnly {
-		in.prefix = kmeta.AppendValue(nil, &kmeta.FeatureLevelRecord{}, 0)[:2] // frame version and type
+	for _, r := range types {
+		in.prefixes = append(in.prefixes, kmeta.AppendValue(nil, r, 0)[:2]) // frame version and type
 	}
 	var unreadable error
 	for _, id := range slices.Backward(snapshots) {
@@ -77,7 +90,7 @@ func noSnapshot(dir string, start Offset) error {
 type inspector struct {
 	fs       vfs.FS
 	dir      string
-	prefix   []byte // only records that start with these bytes are decoded
+	prefixes [][]byte // if there are any, only the records that start with one are decoded
 	replayer *metadata.Replayer
 	voters   *Voters
 	end      Offset
@@ -95,7 +108,7 @@ func (in *inspector) readSnapshot(id SnapshotID) error {
 	var written int64
 	voters := &Voters{}
 	damage, err := storage.WalkBatches(in.fs, path.Join(in.dir, id.Name()), func(b record.Batch) error {
-		recs, err := readRecords(b, in.prefix)
+		recs, err := readRecords(b, in.prefixes)
 		written = b.MaxTimestamp()
 		all = append(all, recs...)
 		hasFooter = b.IsControl() && b.BaseOffset() > 0
@@ -123,7 +136,7 @@ func (in *inspector) replay(b record.Batch) error {
 		return nil
 	}
 	in.end, in.epoch, in.written = b.LastOffset()+1, b.LeaderEpoch(), b.MaxTimestamp()
-	recs, err := readRecords(b, in.prefix)
+	recs, err := readRecords(b, in.prefixes)
 	if err == nil && len(recs) > 0 {
 		_, _, err = in.replayer.Replay(recs, b.LastOffset(), b.LeaderEpoch())
 	}

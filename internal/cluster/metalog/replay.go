@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/watch"
@@ -144,7 +145,7 @@ func (l *Log) publishState(end Offset, addChanges func(*metadata.Pending)) {
 }
 
 // readRecords decodes those metadata records of a batch whose values start with prefix. The records share no memory with the batch.
-func readRecords(b record.Batch, prefix []byte) (recs []kmeta.Record, err error) {
+func readRecords(b record.Batch, prefixes [][]byte) (recs []kmeta.Record, err error) {
 	if b.IsControl() {
 		return nil, nil
 	}
@@ -153,7 +154,8 @@ func readRecords(b record.Batch, prefix []byte) (recs []kmeta.Record, err error)
 		return nil, err
 	}
 	for r.Next() {
-		if !bytes.HasPrefix(r.Record().Value, prefix) {
+		begins := func(prefix []byte) bool { return bytes.HasPrefix(r.Record().Value, prefix) }
+		if len(prefixes) > 0 && !slices.ContainsFunc(prefixes, begins) {
 			continue
 		}
 		rec, _, err := kmeta.ReadValue(bytes.Clone(r.Record().Value))

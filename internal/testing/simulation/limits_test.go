@@ -145,14 +145,9 @@ func TestTheScrubGoesOnAfterARestart(t *testing.T) {
 	})
 }
 
-// registerOlderBroker makes the cluster forget its limits, until the returned function is called.
-func (c *cluster) registerOlderBroker() (unregister func()) {
+// registerKafkaBroker makes the cluster forget its limits, until the returned function is called.
+func (c *cluster) registerKafkaBroker() (unregister func()) {
 	const id = 9
-	req := &kmsg.BrokerRegistrationRequest{BrokerID: id, ClusterID: clusterID, IncarnationID: [16]byte{id}, LogDirs: [][16]byte{{id}}}
-	for _, f := range metadata.SupportedFeatures() {
-		feature := kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max}
-		req.Features = append(req.Features, feature)
-	}
 	send := func(req kmsg.Request, wantLimits bool) {
 		c.must(errorOf(c.hosts[1].clients.Load().Request(c.t.Context(), address(1, controllerPort), req)))
 		c.await("the limits have changed", func() bool {
@@ -160,11 +155,11 @@ func (c *cluster) registerOlderBroker() (unregister func()) {
 			return known == wantLimits && c.healthy()
 		})
 	}
-	send(req, false)
+	send(foreignRegistration(id), false)
 	return func() { send(&kmsg.UnregisterBrokerRequest{BrokerID: id}, true) }
 }
 
-func TestAnAccidentDuringAnUpgradeCostsNothing(t *testing.T) {
+func TestAnAccidentDuringAMigrationCostsNothing(t *testing.T) {
 	guardtest.Expect(t, guardtest.DamagedFiles...)
 	removeWithList := func(base record.Offset) func(vfs.FS) error {
 		return func(disk vfs.FS) error {
@@ -181,7 +176,7 @@ func TestAnAccidentDuringAnUpgradeCostsNothing(t *testing.T) {
 		for role, stopped := range map[string][]int32{"follows": {A}, "leads first": {C, B, A}} {
 			t.Run(name+", "+role, func(t *testing.T) {
 				scenario(t, func(c *cluster) {
-					unregister := c.registerOlderBroker()
+					unregister := c.registerKafkaBroker()
 					c.putSegments("a", "b", "c")
 					c.stop(stopped...)
 					c.must(accident(c.hosts[A].fs))
@@ -415,10 +410,10 @@ func TestTheListOfRemoteSegmentsDoesNotGrowWithDeletedOnes(t *testing.T) {
 	}, shrinkingSettings[tieredTopic]...)
 }
 
-func TestAGapInATieredLogDuringAnUpgradeIsFilledFromRemoteStorage(t *testing.T) {
+func TestAGapInATieredLogDuringAMigrationIsFilledFromRemoteStorage(t *testing.T) {
 	guardtest.Expect(t, guardtest.DamagedFiles...)
 	scenario(t, func(c *cluster) {
-		c.registerOlderBroker()
+		c.registerKafkaBroker()
 		c.must(c.remote.MkdirAll("/store", 0o755))
 		for _, id := range []int32{B, C} {
 			c.must(c.configureVia(route{c, id}, kmsg.ConfigResourceTypeBroker, fmt.Sprint(id), "log.local.retention.ms", "1000"))

@@ -1,0 +1,93 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// A node does not start beside one that runs a release before metadata.PreviousRelease. The metadata says which nodes may, but they
+// may have stopped or been upgraded since. So the node sends them a request on which those releases close the connection.
+
+const (
+	releaseCheckTimeout = 3 * time.Second
+	// releaseChecks is how many connections must close, because one may break for another reason.
+	releaseChecks = 3
+)
+
+// refuseOlderNodes asks the nodes that img gives reason to. A new node has no metadata, and asks the controller that it has reached.
+func (d *dataDirs) refuseOlderNodes(ctx context.Context, img *metadata.Image, controllers []string, reached string) error {
+	ctx, cancel := context.WithTimeout(ctx, releaseCheckTimeout)
+	defer cancel()
+	checks, ctx := errgroup.WithContext(ctx)
+	check := func(dialer *peer.Dialer, address string) {
+		checks.Go(func() error { return d.checkRelease(ctx, dialer, address) })
+	}
+	anyTooOld := false
+	for c := range img.Controllers() {
+		anyTooOld = anyTooOld || metadata.TooOld(c.Features)
+	}
+	for b := range img.Brokers() {
+		if !metadata.TooOld(b.Features) {
+			continue
+		}
+		anyTooOld = true
+		for _, e := range b.Endpoints {
+			if b.ID != d.id && e.Listener == d.cfg.fileLayers().InterBrokerListener() {
+				check(&d.net.brokerDialer, peer.Address(e.Host, e.Port))
+			}
+		}
+	}
+	for _, address := range controllers {
+		if anyTooOld || (address == reached && img.MetadataVersion() <= 0) {
+			check(&d.net.controllerDialer, address)
+		}
+	}
+	return checks.Wait()
+}
+
+// checkRelease fails if the node at an address runs a release that is too old. A node that does not answer passes.
+func (d *dataDirs) checkRelease(ctx context.Context, dialer *peer.Dialer, address string) error {
+	for range releaseChecks {
+		conn, err := dialer.Connect(ctx, address)
+		if err != nil {
+			return nil
+		}
+		tooOld := d.answersAsOlderRelease(ctx, conn)
+		if conn.Close(); !tooOld {
+			return nil
+		}
+	}
+	return fmt.Errorf("the node at %s runs %s", address, metadata.TooOldAdvice)
+}
+
+// answersAsOlderRelease first makes sure that the node runs Quire, and accepts this one's requests.
+func (d *dataDirs) answersAsOlderRelease(ctx context.Context, conn *peer.Conn) bool {
+	if conn.Serves(kmsg.Metadata) {
+		_, err := conn.Request(ctx, &private.Message{APIKey: private.AdminKey, Body: []byte("/livez")})
+		return err == nil && closesOn(ctx, conn, &private.Message{APIKey: private.LinkKey})
+	}
+	fetch := kmsg.NewPtrFetchRequest()
+	fetch.ClusterID = &d.clusterID
+	resp, err := fetch.RequestWith(ctx, conn)
+	if err != nil || conn.Serves(kmsg.Vote) {
+		return false
+	}
+	refused := resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code || resp.ErrorCode == kerr.InconsistentClusterID.Code
+	return !refused && closesOn(ctx, conn, &private.Message{APIKey: private.LimitsKey, Body: []byte("{}")})
+}
+
+func closesOn(ctx context.Context, conn *peer.Conn, req kmsg.Request) bool {
+	_, err := conn.Request(ctx, req)
+	return errors.Is(err, io.EOF)
+}
