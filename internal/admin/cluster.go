@@ -22,7 +22,7 @@ type ClusterReport struct {
 	Decommissioned map[int32]string `json:"decommissioned"`
 	// Outdated says why the report may not be current, and is empty if it is.
 	Outdated string `json:"outdated,omitempty"`
-	// Unsupported are the voters that run Kafka or an older release. They would not carry out operations.
+	// Unsupported are the voters that run Kafka. They would not carry out operations.
 	Unsupported []int32 `json:"unsupported,omitempty"`
 	// Unstoppable are the brokers in maintenance that run and must not stop now.
 	Unstoppable []int32 `json:"unstoppable,omitempty"`

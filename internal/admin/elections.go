@@ -21,7 +21,7 @@ type ElectionsReport struct {
 	// Total is the number of elections, including those beyond the limit.
 	Total int `json:"total"`
 	// NotCompared are the other partitions without a leader, up to the limit. Their logs are not compared, because they have
-	// only one replica, or a replica on a broker that runs Kafka or an earlier release.
+	// only one replica, or a replica on a broker that runs Kafka.
 	NotCompared []string `json:"notCompared"`
 	// Unknown says why the controller has not listed the elections, and is empty if it has.
 	Unknown string `json:"unknown,omitempty"`

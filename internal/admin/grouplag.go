@@ -45,7 +45,7 @@ type Unread struct {
 	Exact   bool  `json:"exact"`
 	// Seconds is the age of the first unread record by its timestamp, which is what retention uses. It is 0 if there is none.
 	Seconds float64 `json:"seconds"`
-	// WaitSeconds is how long that record has been in the log. It is nil if there is none, or the leader runs Kafka or an earlier release.
+	// WaitSeconds is how long that record has been in the log. It is nil if there is none, or the leader runs Kafka.
 	WaitSeconds *float64 `json:"waitSeconds,omitempty"`
 	// BeyondEnd means that the offset is beyond the log end offset. Comparing it with LogEnd would not do: that is the high watermark,
 	// which can lag after a change of the leader.

@@ -21,7 +21,7 @@ func (p Place) topicPartition() storage.TopicPartition {
 	return storage.TopicPartition{Topic: p.Topic.Name, Partition: p.Partition}
 }
 
-// unreadByKafkaRequests measures the unread records on a leader that runs Kafka or an earlier release.
+// unreadByKafkaRequests measures the unread records on a leader that runs Kafka.
 // It counts offsets, since no Kafka request counts records.
 func (lm *LagMeter) unreadByKafkaRequests(ctx context.Context, leader int32, places []Place) ([]*Unread, error) {
 	// All three offsets only grow. Asking for the lowest first guarantees start <= stable <= end in the results.

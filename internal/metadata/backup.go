@@ -3,7 +3,7 @@ package metadata
 import "time"
 
 // RestoreConfig, among the configs of a CreateTopics request, creates the topic closed. Its value is the origin. It is never
-// stored as a topic config, and the controllers of Kafka and of older releases refuse it.
+// stored as a topic config, and Kafka's controller refuses it.
 const RestoreConfig = "quire.restore"
 
 // Restoring reports whether a topic, which may be nil, is closed for a restore.

@@ -89,7 +89,7 @@ func (i *Image) Decommissioned() []FormerBroker {
 }
 
 // FormerBrokers returns the brokers that were decommissioned, oldest first. Several may have had the same id.
-// It leaves out one that a controller of Kafka, or of an older release, has let back in.
+// It leaves out one that Kafka's controller has let back in.
 func (i *Image) FormerBrokers() (all []FormerBroker) {
 	for _, b := range i.state.former {
 		now := i.Broker(b.ID)

@@ -16,7 +16,7 @@ import (
 )
 
 // A loss of records is stored as a cluster-wide config. The controller stores a loss that it causes in the same batch as the cause. A
-// broker stores its own losses with IncrementalAlterConfigs, which the controllers of Kafka and of older releases accept too. See
+// broker stores its own losses with IncrementalAlterConfigs, which Kafka's controller accepts too. See
 // docs/decisions/0059.
 
 // lossRecords returns the records for the losses that img does not have yet, with the current time.

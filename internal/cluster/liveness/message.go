@@ -11,8 +11,7 @@ import (
 // suspectsMax bounds the brokers in one list of a ping or a pong.
 const suspectsMax = 32
 
-// A ping is the body of a private.PingKey request. The first release uses only the first line below, 0.5.0 has added
-// the third, 0.6.0 the fourth, and 0.7.0 the last:
+// A ping is the body of a private.PingKey request. 0.6.0 leaves out the last line:
 //
 //	broker id int32 | incarnation id uuid |
 //	count int8 | count times: broker id int32, outcome int8 | disk state int8 |
@@ -24,21 +23,19 @@ const suspectsMax = 32
 type ping struct {
 	broker      int32
 	incarnation kmeta.UUID
-	witness     bool // the ping has the second line, so its sender can probe other brokers
 	reports     []report
 	disk        DiskState
-	clockMs     int64 // 0 if it was not sent
+	clockMs     int64
 	condition   condition
 }
 
-// A pong is the body of the response. The first release uses only the first field, and each release from 0.5.0 on has added one of the
-// last three:
+// A pong is the body of the response. 0.6.0 leaves out the last field:
 //
 //	fenced bool | suspected brokers | wall clock int64 | removed at int64 | handover bool
 type pong struct {
 	fenced   bool
 	suspects []int32 // the brokers that the receiver should probe
-	clockMs  int64   // 0 if it was not sent
+	clockMs  int64
 	// removedAt is the voter's metadata offset if the broker is fenced or unfit there. Otherwise it is the offset at which the voter has
 	// moved leaderships from the broker's stalled disk, or 0.
 	removedAt int64
@@ -77,24 +74,16 @@ func readBrokers(r *kbin.Reader) (ids []int32) {
 func decodePing(body []byte) (ping, error) {
 	r := kbin.Reader{Src: body}
 	p := ping{broker: r.Int32(), incarnation: r.Uuid()}
-	p.witness = len(r.Src) > 0
-	if p.witness {
-		for range r.Int8() {
-			p.reports = append(p.reports, report{r.Int32(), outcome(r.Int8())})
-		}
-		p.disk = DiskState(r.Int8())
+	for range r.Int8() {
+		p.reports = append(p.reports, report{r.Int32(), outcome(r.Int8())})
 	}
-	if len(r.Src) > 0 {
-		p.clockMs = r.Int64()
-	}
-	if len(r.Src) > 0 {
-		p.condition.WrongClock, p.condition.keepsLag = r.Bool(), r.Bool()
-		p.condition.Unreached, p.condition.Overdue = readBrokers(&r), readBrokers(&r)
-	}
+	p.disk, p.clockMs = DiskState(r.Int8()), r.Int64()
+	p.condition.WrongClock, p.condition.keepsLag = r.Bool(), r.Bool()
+	p.condition.Unreached, p.condition.Overdue = readBrokers(&r), readBrokers(&r)
 	if len(r.Src) > 0 {
 		p.condition.Awaited, p.condition.Receiving = readBrokers(&r), readBrokers(&r)
 		p.condition.published, p.condition.diskHangs = r.Int64(), r.Bool()
-	} else { // an earlier release does not say what waits, so each of its symptoms counts
+	} else { // 0.6.0 does not say what waits, so each of its symptoms counts
 		p.condition.Awaited = append([]int32{p.broker}, p.condition.Unreached[:min(len(p.condition.Unreached), suspectsMax-1)]...)
 		p.condition.diskHangs = p.disk == DiskStalled
 	}
@@ -111,16 +100,7 @@ func (p pong) encode() []byte {
 
 func decodePong(body []byte) (pong, error) {
 	r := kbin.Reader{Src: body}
-	p := pong{fenced: r.Bool()}
-	if len(r.Src) > 0 {
-		p.suspects = readBrokers(&r)
-	}
-	if len(r.Src) > 0 {
-		p.clockMs = r.Int64()
-	}
-	if len(r.Src) > 0 {
-		p.removedAt = r.Int64()
-	}
+	p := pong{fenced: r.Bool(), suspects: readBrokers(&r), clockMs: r.Int64(), removedAt: r.Int64()}
 	if len(r.Src) > 0 {
 		p.handover = r.Bool()
 	}

@@ -10,12 +10,11 @@ import (
 // Whatever decodes is encoded to bytes that decode alike.
 func FuzzMessages(f *testing.F) {
 	f.Add(ping{broker: 1, reports: []report{{2, refused}}, disk: DiskSlow}.encode())
-	f.Add(ping{broker: 1}.encode()[:20]) // as 0.2.0 sends it
+	f.Add(ping{broker: 1}.encode()[:20])
 	f.Add(ping{condition: condition{Report: fitness.Report{WrongClock: true, Unreached: []int32{2}, Awaited: []int32{3}}}}.encode())
 	f.Add(pong{fenced: true, suspects: []int32{3}}.encode())
 	f.Fuzz(func(t *testing.T, body []byte) {
 		if p, err := decodePing(body); err == nil {
-			p.witness = true
 			if again, err := decodePing(p.encode()); err != nil || !reflect.DeepEqual(again, p) {
 				t.Errorf("%+v became %+v, %v", p, again, err)
 			}

@@ -67,7 +67,6 @@ type Monitor struct {
 type contact struct {
 	incarnation kmeta.UUID
 	conn        context.Context // ends with the connection of the last ping; nil before the first ping
-	witness     bool            // it probes other brokers when it is asked to
 	disk        DiskState
 	condition   condition
 	silent      time.Duration     // time since the last ping or heartbeat
@@ -108,7 +107,7 @@ func (m *Monitor) Ping(conn context.Context, body []byte) ([]byte, error) {
 		c = &contact{incarnation: p.incarnation}
 		m.brokers[b.ID] = c
 	}
-	c.conn, c.witness = conn, p.witness
+	c.conn = conn
 	c.update(p.disk, p.condition)
 	m.heard(c)
 	m.storeReports(b.ID, p.reports)
@@ -244,7 +243,7 @@ func (m *Monitor) chooseWitnesses(img *metadata.Image) {
 		case c == nil || m.Local(b):
 		case m.missing(c):
 			missing++
-		case c.witness && len(m.witnesses) < witnessesMax:
+		case c.conn != nil && len(m.witnesses) < witnessesMax:
 			m.witnesses = append(m.witnesses, b.ID)
 		}
 	}

@@ -144,7 +144,8 @@ func (l *Log) publishState(end Offset, addChanges func(*metadata.Pending)) {
 	l.state.Store(State{Image: l.replayer.Image(), End: end, InTransaction: l.replayer.InTransaction()})
 }
 
-// readRecords decodes those metadata records of a batch whose values start with prefix. The records share no memory with the batch.
+// readRecords decodes those metadata records of a batch whose values start with a prefix, or all if there is none.
+// The records share no memory with the batch.
 func readRecords(b record.Batch, prefixes [][]byte) (recs []kmeta.Record, err error) {
 	if b.IsControl() {
 		return nil, nil

@@ -19,11 +19,10 @@ import (
 //	kind int8 | cluster id string | from int32, uuid | to int32, uuid | sender's address string |
 //	sender's last epoch int32, log end int64 | raft message without entries, bytes | record batches
 //
-// In place of batches, a heartbeat response has one byte of flags, unless no flag is set. The first release ignores that byte, and
-// the other releases before 0.5.0 read any value as flagSlowDisk.
+// In place of batches, a heartbeat response has one byte of flags, unless no flag is set.
 //
 // In place of batches, a vote or pre-vote request has the ids of the sender's voters, int32 each. After the log end, kindSuperseded
-// has the epoch and the end offset of the recovered copy. Older releases neither send nor read these two additions.
+// has the epoch and the end offset of the recovered copy.
 type message struct {
 	kind      messageKind
 	clusterID string

@@ -2,7 +2,6 @@ package logelection
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/units"
@@ -36,12 +35,6 @@ func (e *Election) Name() string { return fmt.Sprintf("%s-%d", e.Topic, e.Partit
 // Status draws the conclusions.
 func (e *Election) Status() Status {
 	s := Status{Election: *e, Awaited: []int32{}, Drops: []Drop{}}
-	if !slices.ContainsFunc(s.Replicas, Replica.member) { // the controller of an earlier release names only the last leader
-		s.Replicas = slices.Clone(s.Replicas)
-		for i, r := range s.Replicas {
-			s.Replicas[i].InLastISR = r.Complete || r.Broker == s.LastLeader
-		}
-	}
 	for _, r := range s.Election.Awaited() {
 		s.Awaited = append(s.Awaited, r.Broker)
 	}

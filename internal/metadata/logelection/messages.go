@@ -6,8 +6,8 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// ErrNoComparison means that the active controller is Kafka's, or of a release that does not compare logs.
-var ErrNoComparison = errors.New("the active controller does not compare logs: it runs Kafka or an earlier release of Quire")
+// ErrNoComparison means that the active controller is Kafka's.
+var ErrNoComparison = errors.New("the active controller does not compare logs: it runs Kafka")
 
 // TimeoutKey is the setting that limits the wait for replicas that have not answered.
 const TimeoutKey = "unclean.recovery.timeout.ms"

@@ -78,7 +78,7 @@ type run struct {
 	// Undecoded says why the filter could not test a record.
 	Undecoded string
 	Survey    serde.FieldSurvey `json:",omitzero"`
-	// SearchedText confirms the parameter text, which releases before 0.5.0 ignore.
+	// SearchedText confirms the parameter text. Only 0.6.0 reads it.
 	SearchedText bool `json:",omitzero"`
 
 	log ledLog
@@ -133,14 +133,7 @@ func searchRecords(c *call) (any, error) {
 
 func (s *search) backward() bool { return s.from == "newest" }
 
-const olderLeader = "its leader runs an earlier release, which searches only by the fields under Filters"
-
 func (s *search) join(runs []*run, gaps Gaps) (any, error) {
-	for _, r := range runs {
-		if s.text != nil && !r.SearchedText {
-			*r = run{Partition: r.Partition, Begin: -1, Next: -1, Error: olderLeader}
-		}
-	}
 	v := searchResult{Gaps: gaps, Records: s.merge(runs)}
 	for _, r := range runs {
 		if r.Next >= 0 {
