@@ -46,6 +46,19 @@ func (t releasedTest) count(dir, pattern string) int {
 	return len(names)
 }
 
+// checkCrashedCluster lets the nodes that were stopped lose power too. Each loses unflushed records, which only the killed node still has.
+func (t releasedTest) checkCrashedCluster(dir string) {
+	for _, node := range []string{"1", "2"} {
+		for _, name := range []string{".kafka_cleanshutdown", "recovery-point-offset-checkpoint", "replication-offset-checkpoint"} {
+			t.must(os.Remove(filepath.Join(dir, node, name)))
+		}
+		segments, err := filepath.Glob(filepath.Join(dir, node, "orders-0", "*.log"))
+		t.must(err)
+		t.must(os.Truncate(segments[len(segments)-1], 30))
+	}
+	t.checkCluster(dir)
+}
+
 func (t releasedTest) checkCluster(dir string) {
 	// Node 3 of the sample was killed without fsync, and a copy of its files cannot show that they are complete.
 	guardtest.Expect(t, guardtest.Kill...)

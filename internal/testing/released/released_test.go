@@ -109,13 +109,11 @@ func TestReleasedData(t *testing.T) {
 		t.Fatal("no archives", err)
 	}
 	for _, name := range archives {
-		root := t.TempDir()
-		z, err := zip.OpenReader(name)
-		if err == nil {
-			err = errors.Join(os.CopyFS(root, z), z.Close())
-		}
-		if err != nil {
-			t.Fatal(err)
+		root := unpack(t, name)
+		if !strings.Contains(name, "0.1.0") {
+			t.Run(filepath.Base(name)+"/crashed cluster", func(t *testing.T) {
+				newReleasedTest(t).checkCrashedCluster(filepath.Join(unpack(t, name), "cluster"))
+			})
 		}
 		for dir, check := range map[string]func(releasedTest, string){"stopped": releasedTest.checkNode, "killed": releasedTest.checkNode, "classic_0": releasedTest.checkClassic, "cluster": releasedTest.checkCluster} {
 			if dir == "cluster" && strings.Contains(name, "0.1.0") { // which had no clusters
@@ -127,6 +125,18 @@ func TestReleasedData(t *testing.T) {
 			t.Run(filepath.Base(name)+"/journal", func(t *testing.T) { newReleasedTest(t).checkJournal(filepath.Join(root, "journal")) })
 		}
 	}
+}
+
+func unpack(t *testing.T, archive string) (dir string) {
+	dir = t.TempDir()
+	z, err := zip.OpenReader(archive)
+	if err == nil {
+		err = errors.Join(os.CopyFS(dir, z), z.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
 }
 
 func (t releasedTest) checkNode(dir string) {
