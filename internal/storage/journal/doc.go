@@ -13,7 +13,7 @@
 //	J7  after Purge, no file has a byte from before its position, except the parked entries of a log that is not open
 //	J8  on a disk that keeps up, a record leaves the files within AgeMax, and within ExpiryMax of Expire or Forget, unless it is parked
 //	J9  Replay reports a loss if damage, or a mark that someone else has removed, may have kept an acknowledged record from the log
-//	J10 an invalid last group puts the journal in doubt, unless the file ends within it or one of its sectors is blank;
+//	J10 an invalid last group puts the journal in doubt, unless the file ends within it or it has gained a blank sector;
 //	    one that this run has fsynced is always damage
 //
 // The journal knows no truncations. A log that removes records takes a new Token, and its old entries then belong to nobody.
