@@ -280,7 +280,7 @@ func (c *cluster) checkKept(was, now *metadata.Partition, elected []batch) {
 		case !c.isPromised(b) || slices.Contains(elected, b) || recordsLoss:
 		case c.reliesOnRollback(was, b):
 			c.excuse(exceptRolledBack)
-		case c.flushes && c.mayLose && slices.ContainsFunc(c.Image().Losses(), reports): // the faults have destroyed every copy
+		case c.mayLose && slices.ContainsFunc(c.Image().Losses(), reports): // the faults have destroyed every copy
 			c.released[b] = true
 		}
 	}
