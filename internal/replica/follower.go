@@ -134,8 +134,8 @@ func (p *Partition) checkStartCommitted(start Offset) error {
 }
 
 // dropUnverified durably removes a log that lies wholly below the leader's start, where the leader has no epochs to
-// compare. It may have diverged, so a crash must not bring it back. The producer state stays, unless the next batch spans
-// end: that proves the divergence, and AppendAsFollower then restarts the log.
+// compare. It may have diverged, so a crash must not bring it back. The producer state stays, unless the next batch
+// proves the divergence: AppendAsFollower then restarts the log.
 func (p *Partition) dropUnverified(end Offset) error {
 	if err := p.checkStartCommitted(end); err != nil {
 		return err

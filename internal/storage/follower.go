@@ -98,16 +98,12 @@ func (l *Log) appendSet(set batchSet, cfg *Config) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	end := l.EndOffset()
-	if set.first < end {
-		if end != l.StartOffset() || set.firstLast < end {
-			return &UnexpectedOffsetError{l.partition, set.first, end}
-		}
-		cause := fmt.Sprintf("the leader's first batch, %d to %d, spans the start of a log without records",
-			set.first, set.firstLast)
-		if err := l.restartAt(set.first, cause); err != nil {
+	if end := l.EndOffset(); end == l.StartOffset() && set.firstLast >= end {
+		if err := l.dropDiverged(set); err != nil {
 			return err
 		}
+	} else if set.first < end {
+		return &UnexpectedOffsetError{l.partition, set.first, end}
 	}
 	rollAt := set.first
 	if set.legacy {
@@ -162,4 +158,46 @@ func eachEntry(batches []byte, each func(pos int64, e record.Entry) error) error
 		pos += int64(len(e))
 	}
 	return nil
+}
+
+// dropDiverged empties the files of a log without records, unless the set continues their deleted batches. No leader has compared those,
+// and a recovery would read them again. mu is held.
+func (l *Log) dropDiverged(set batchSet) error {
+	end := l.EndOffset()
+	if set.first < end {
+		return l.restartAt(set.first,
+			fmt.Sprintf("the leader's first batch, %d to %d, spans the start of a log without records", set.first, set.firstLast))
+	}
+	last, err := l.lastBatchEpoch()
+	if next := record.Entry(set.bytes).LeaderEpoch(); err == nil && 0 <= next && next < last {
+		return l.restartAt(end, fmt.Sprintf("its deleted records have leader epoch %d, and the leader's first batch has %d", last, next))
+	}
+	return l.diskError(err)
+}
+
+// lastBatchEpoch reads the leader epoch of the last batch in the files, even a deleted one. It is -1 if there is none. mu is held.
+func (l *Log) lastBatchEpoch() (Epoch, error) {
+	segs, last := l.list(), l.EndOffset()-1
+	if last < segs[0].base {
+		return -1, nil
+	}
+	s := segs[SegmentAt(segs, last)]
+	f, err := s.Acquire()
+	if err != nil {
+		return -1, err
+	}
+	defer s.Release()
+	b, found, err := s.locate(f, last, s.Size())
+	if errors.As(err, new(*CorruptError)) { // it must not stop the appends
+		return -1, nil
+	}
+	if err != nil || !found {
+		return -1, err
+	}
+	scan := batchfile.ScanHeaders(f, b.Pos, s.Size(), batchfile.LocateChunk)
+	defer scan.Close()
+	if !scan.Next() {
+		return -1, scan.Err
+	}
+	return scan.Header.LeaderEpoch(), nil
 }

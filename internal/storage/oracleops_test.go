@@ -332,7 +332,7 @@ func (o *oracleRun) marker(mayBeWrong bool) record.Batch {
 
 // fetched returns one or two batches of a leader. Their epoch can be below one in which this replica led and wrote nothing.
 func (o *oracleRun) fetched() (batches []byte, spans []batchSpan) {
-	next, epoch := o.log.EndOffset(), storage.Epoch(0)
+	next, epoch := o.log.EndOffset(), o.epoch // Quire would drop the files of deleted batches with a later one
 	for e, err := range storage.Entries(o.log, o.log.StartOffset(), next) {
 		storagetest.Must(o.T, err)
 		epoch = record.Batch(e).LeaderEpoch()
