@@ -1,8 +1,8 @@
 // Package httpserver has what the web console and the schema registry share: a bounded HTTP server, and logins by the users of the
-// node's Kafka listeners.
+// node's Kafka listeners or by single sign-on.
 //
-//	I1  a server needs a login if any Kafka listener does, and is closed if it can check none of their logins
+//	I1  a server needs a login if any Kafka listener does or it has single sign-on, and is closed if it can check no login
 //	I2  connections and sessions are bounded
-//	I3  a session ends when the credential that began it is deleted or replaced
+//	I3  a session ends when the credential that began it is deleted or replaced, or its ID token expires
 //	I4  a password, a token or a certificate gives the user that a Kafka listener would give for it alone
 package httpserver

@@ -39,7 +39,7 @@ func (l *Logins) Identify(r *http.Request, listeners []Listener) (user string, _
 // Ways says how a client can identify itself, as the object of "send".
 func Ways(listeners []Listener) string {
 	var ways []string
-	if slices.ContainsFunc(listeners, Listener.takesPassword) {
+	if TakesPasswords(listeners) {
 		ways = append(ways, "a Kafka user and password by HTTP Basic authentication")
 	}
 	if len(tokenListeners(listeners)) > 0 {
@@ -47,6 +47,9 @@ func Ways(listeners []Listener) string {
 	}
 	if len(certificateListeners(listeners)) > 0 {
 		ways = append(ways, "a client certificate that the Kafka listeners trust")
+	}
+	if hasSingleSignOn(listeners) {
+		ways = append(ways, "the session cookie of single sign-on")
 	}
 	return strings.Join(ways, ", or ")
 }

@@ -23,6 +23,17 @@ type Listener struct {
 	Foreign bool
 	// InterBroker marks the listener that brokers use.
 	InterBroker bool
+	// SingleSignOn marks an entry that stands for the server's own login, and for no Kafka listener.
+	SingleSignOn bool
+}
+
+func hasSingleSignOn(listeners []Listener) bool {
+	return slices.ContainsFunc(listeners, func(l Listener) bool { return l.SingleSignOn })
+}
+
+// TakesPasswords reports whether a user can log in with a password.
+func TakesPasswords(listeners []Listener) bool {
+	return slices.ContainsFunc(listeners, Listener.takesPassword)
 }
 
 func (l Listener) needsLogin() bool { return l.Login != nil || l.Certificate || l.Foreign }
@@ -35,7 +46,7 @@ func (l Listener) takesPassword() bool {
 // NeedsLogin reports whether a server refuses anonymous users. One open listener is not enough, since it may be
 // reachable only by other brokers. keeps I1
 func NeedsLogin(listeners []Listener) bool {
-	return slices.ContainsFunc(listeners, Listener.needsLogin)
+	return slices.ContainsFunc(listeners, Listener.needsLogin) || hasSingleSignOn(listeners)
 }
 
 // An Exposure says how a server is reached.
@@ -78,7 +89,7 @@ func (e Exposure) Closed(listeners []Listener) error {
 func (e Exposure) checkLogin(listeners []Listener) error {
 	i := slices.IndexFunc(listeners, Listener.needsLogin)
 	switch {
-	case i < 0 || slices.ContainsFunc(listeners, Listener.takesPassword) || len(tokenListeners(listeners)) > 0:
+	case i < 0 || TakesPasswords(listeners) || hasSingleSignOn(listeners) || len(tokenListeners(listeners)) > 0:
 		return nil
 	case e.TLS && len(certificateListeners(listeners)) > 0:
 		return nil

@@ -25,12 +25,15 @@ type session struct {
 	token    [sha256.Size]byte // hashed, so that the time of a comparison reveals nothing
 	user     string
 	expires  time.Time
-	listener string // whose login it passed
-	exchange auth.Exchange
+	listener string        // whose login it passed
+	exchange auth.Exchange // nil after single sign-on
 }
 
 // valid reports whether the login behind a session would still succeed. keeps I3
 func (x session) valid(listeners []Listener) bool {
+	if x.exchange == nil {
+		return time.Now().Before(x.expires)
+	}
 	credential, revocable := x.exchange.(auth.Revocable)
 	return time.Now().Before(x.expires) && !(revocable && credential.Revoked()) &&
 		slices.ContainsFunc(listeners, func(l Listener) bool { return l.Name == x.listener && l.takesPassword() })

@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/auth/oauth"
 	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/webconsole"
 	"github.com/quire-log/quire/internal/webconsole/rest"
@@ -41,10 +42,14 @@ func (h *httpServers) newConsoleAPI() *rest.API {
 	if h.cfg.servesSchemas() {
 		h.schemas.BuiltIn = h.builtInRegistry(acl.Session{})
 	}
+	if h.net.openID != nil {
+		h.singleSignOn = &httpserver.SingleSignOn{Provider: h.net.openID, Listener: config.ConsoleListener, Audit: h.access.audit}
+	}
 	return rest.New(rest.Node{
 		ID: h.id, ClusterID: h.clusterID, IsBroker: h.broker.registered(), Image: h.broker.image, Config: h.cfg.layers,
 		Server: func() *wire.Server { return h.broker.server }, Authorizer: h.access.authorizer, Memory: h.memory, Log: h.log,
-		NeedsLogin:          func() bool { return httpserver.NeedsLogin(h.loginListeners()) },
+		NeedsLogin:          func() bool { return httpserver.NeedsLogin(h.consoleLogins()) },
+		SingleSignOn:        h.singleSignOn,
 		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(),
 		Admin:               h.admin, Logs: h.logs, Replicas: h.broker.replicas, Brokers: h.broker.peers, Schemas: h.schemaRegistry,
 		LogConfig: h.cfg.logConfigWith, ConsoleURL: h.advertisedConsoleURL, BuiltInRegistry: h.builtInRegistry,
@@ -86,6 +91,30 @@ func (h *httpServers) loginListeners() []httpserver.Listener {
 	return all
 }
 
+func (h *httpServers) consoleLogins() []httpserver.Listener {
+	return h.net.withSingleSignOn(h.loginListeners())
+}
+
+func (w *network) withSingleSignOn(listeners []httpserver.Listener) []httpserver.Listener {
+	if w.openID == nil {
+		return listeners
+	}
+	return append(listeners, httpserver.Listener{SingleSignOn: true})
+}
+
+// readSingleSignOn sets openID if the settings name a provider.
+func (w *network) readSingleSignOn() (err error) {
+	c := w.cfg.Console
+	if c.Issuer == "" && c.ClientID == "" {
+		return nil
+	}
+	w.openID, err = oauth.NewOpenID(oauth.OpenIDOptions{
+		Issuer: c.Issuer, ClientID: c.ClientID, ClientSecret: c.ClientSecret,
+		Scopes: c.Scopes, UserClaim: c.UserClaim, Truststore: c.Truststore,
+	}, w.cfg.saslSettings(config.ConsoleListener, oauth.Name))
+	return err
+}
+
 func (c *configuration) consoleConfigured() bool {
 	return strings.TrimSpace(c.Console.ConfiguredListener) != ""
 }
@@ -100,14 +129,17 @@ func (w *network) consoleExposure() httpserver.Exposure {
 	}
 }
 
-// checkConsole checks the settings of the schema registry, and refuses a console.listener that is less protected than the Kafka listeners.
+// checkConsole checks the console's settings, and refuses a console.listener that is less protected than the Kafka listeners.
 func (w *network) checkConsole() error {
+	if err := w.readSingleSignOn(); err != nil {
+		return err
+	}
 	registry, err := OpenSchemaRegistry(w.cfg.fileLayers())
 	registry.Close()
 	if err != nil || !w.cfg.consoleConfigured() {
 		return err
 	}
-	if err := w.consoleExposure().Check(w.ownLoginListeners()); err != nil {
+	if err := w.consoleExposure().Check(w.withSingleSignOn(w.ownLoginListeners())); err != nil {
 		return &ListenerError{Key: "console.listener", Err: err}
 	}
 	return nil
@@ -129,7 +161,8 @@ func (h *httpServers) listenConsole(byDefault bool) error {
 		return nil
 	}
 	o := webconsole.Options{
-		NodeID: h.id, API: h.consoleAPI, Listeners: h.loginListeners, Exposure: h.net.consoleExposure(),
+		NodeID: h.id, API: h.consoleAPI, Listeners: h.consoleLogins, Exposure: h.net.consoleExposure(),
+		ClusterID: h.clusterID, SingleSignOn: h.singleSignOn,
 		TLS: h.net.httpTLS(config.ConsoleListener), Hosts: h.net.consoleHosts(), Audit: h.access.audit, Log: h.log, Memory: h.memory,
 	}
 	h.console = webconsole.Start(l, o)

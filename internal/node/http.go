@@ -31,6 +31,8 @@ type httpServers struct {
 	consoleURL atomic.Pointer[string] // for the consoles of other nodes, which may ask before this one listens
 	schemas    serde.Switch
 
+	singleSignOn *httpserver.SingleSignOn // nil without it
+
 	registry       *schemaregistry.Registry
 	registryServer *httpserver.Server // nil without its listener
 }

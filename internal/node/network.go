@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/security/auth/oauth"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -31,6 +32,7 @@ type network struct {
 	listeners   []*listener
 	tls         map[string]*tlsconfig.Reloader // by listener name
 	adminAccess admin.Access
+	openID      *oauth.OpenID // nil without single sign-on
 	loopback    loopbackWarnings
 	servers     []*wire.Server // share the connection limits
 	hosts       hostResolver

@@ -6,7 +6,7 @@ declare namespace Api {
   interface Gaps { missing?: string[] }
   /** unknown counts the partitions whose metadata may be old, and that have no known fault. */
   interface Replication { underReplicated: number; offline: number; refusingWrites: number; unknown: number }
-  interface Session { node: number; login: boolean; user: string }
+  interface Session { node: number; login: boolean; user: string; singleSignOn: boolean; passwords: boolean }
   type Operation = 'Read' | 'Write' | 'Create' | 'Delete' | 'Alter' | 'Describe' | 'ClusterAction' | 'DescribeConfigs' | 'AlterConfigs' | 'IdempotentWrite';
   /** What the user may do on the topic or group. */
   interface Allowed { allowed: Operation[] }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"strings"
 
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/httpserver"
@@ -16,6 +15,9 @@ func (s *handler) serveAPI(w http.ResponseWriter, r *http.Request) error {
 	listeners := s.options.Listeners()
 	if err := cmp.Or(checkOrigin(r), s.closed(listeners)); err != nil {
 		return err
+	}
+	if r.URL.Path == rest.Prefix+"/session/oidc" {
+		return s.serveSignOn(w, r)
 	}
 	caller, err := s.caller(r, listeners)
 	switch {
@@ -56,7 +58,13 @@ func (s *handler) run(r *http.Request, request rest.Request) (status int, body [
 }
 
 func (s *handler) caller(r *http.Request, listeners []httpserver.Listener) (rest.Caller, error) {
-	c := rest.Caller{Address: httpserver.RemoteAddress(r), User: s.logins.User(s.token(r), listeners)}
+	c := rest.Caller{Address: httpserver.RemoteAddress(r), User: s.logins.User(cookieValue(r, s.cookie), listeners)}
+	if c.User == "" {
+		var err error
+		if c.User, err = s.askForSignOn(r, http.MethodGet); err != nil { // the user can sign in again at this node
+			s.options.Log.Debug("cannot check a session of single sign-on", "error", err)
+		}
+	}
 	if c.User == "" && httpserver.NeedsLogin(listeners) {
 		user, err := s.logins.Identify(r, listeners)
 		if err != nil {
@@ -67,18 +75,7 @@ func (s *handler) caller(r *http.Request, listeners []httpserver.Listener) (rest
 	return c, nil
 }
 
-func (s *handler) token(r *http.Request) string {
-	if cookie, err := r.Cookie(s.cookie); err == nil {
-		return cookie.Value
-	}
-	return ""
-}
-
 func (s *handler) serveSession(w http.ResponseWriter, r *http.Request, listeners []httpserver.Listener, caller rest.Caller) error {
-	cookie := &http.Cookie{
-		Name: s.cookie, Path: rest.Prefix, HttpOnly: true, SameSite: http.SameSiteStrictMode,
-		Secure: r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https:"),
-	}
 	switch r.Method {
 	case http.MethodGet:
 	case http.MethodPost:
@@ -88,19 +85,26 @@ func (s *handler) serveSession(w http.ResponseWriter, r *http.Request, listeners
 		if err = cmp.Or(err, rest.Decode(body, &given)); err != nil {
 			return err
 		}
-		if cookie.Value, err = s.logins.Begin(r, listeners, given.User, given.Password); err != nil {
+		token, err := s.logins.Begin(r, listeners, given.User, given.Password)
+		if err != nil {
 			return rest.Errorf(http.StatusUnauthorized, "%v", err)
 		}
 		caller.User = given.User
-		http.SetCookie(w, cookie)
+		setCookie(w, r, s.cookie, token, untilBrowserCloses)
 	case http.MethodDelete:
-		s.logins.End(s.token(r))
-		caller.User, cookie.MaxAge = "", -1
-		http.SetCookie(w, cookie)
+		s.logins.End(cookieValue(r, s.cookie))
+		caller.User = ""
+		setCookie(w, r, s.cookie, "", deleteCookie)
+		if err := s.endSignOn(w, r); err != nil {
+			return err
+		}
 	default:
 		return rest.Errorf(http.StatusMethodNotAllowed, "expected GET, POST or DELETE")
 	}
-	body, err := json.Marshal(map[string]any{"node": s.options.NodeID, "login": httpserver.NeedsLogin(listeners), "user": caller.User})
+	body, err := json.Marshal(map[string]any{
+		"node": s.options.NodeID, "login": httpserver.NeedsLogin(listeners), "user": caller.User,
+		"singleSignOn": s.options.SingleSignOn != nil, "passwords": httpserver.TakesPasswords(listeners),
+	})
 	if err == nil {
 		writeJSON(w, http.StatusOK, body)
 	}

@@ -23,8 +23,10 @@ const (
 
 // Options of a console.
 type Options struct {
-	NodeID int32
-	API    *rest.API
+	NodeID       int32
+	ClusterID    string
+	API          *rest.API
+	SingleSignOn *httpserver.SingleSignOn // nil without it
 	// Listeners is called for each request, because brokers join and ssl.client.auth can change.
 	Listeners func() []httpserver.Listener
 	Exposure  httpserver.Exposure

@@ -98,6 +98,13 @@ type Static struct {
 		TLS                bool     `key:"console.ssl.enable"`
 		AllowInsecure      bool     `key:"console.allow.insecure"`
 		AllowedHosts       []string `key:"console.allowed.hosts"`
+
+		Issuer       string   `key:"console.oidc.issuer.url"`
+		ClientID     string   `key:"console.oidc.client.id"`
+		ClientSecret string   `key:"console.oidc.client.secret"`
+		Scopes       []string `key:"console.oidc.scopes"`
+		UserClaim    string   `key:"console.oidc.user.claim"`
+		Truststore   string   `key:"console.oidc.ssl.truststore.location"`
 	}
 	SchemaRegistry struct {
 		Listener      string `key:"schema.registry.listener"`

@@ -2,7 +2,6 @@ import { h, render } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { access, may } from './lib/access.js';
 import { nodeDown, refresh, request, useApi } from './lib/api.js';
-import { field, useAction, withValues } from './lib/forms.js';
 import { navigate, param, useRoute } from './lib/router.js';
 import { button, empty, heading, html, link, loaded, notice } from './lib/widgets.js';
 import { Broker, Brokers } from './views/brokers.js';
@@ -12,6 +11,7 @@ import { Overview } from './views/overview.js';
 import { Partition } from './views/partition.js';
 import { Schema } from './views/schema.js';
 import { Security } from './views/security.js';
+import { isReturning, SignIn } from './views/signin.js';
 import { Subject, Subjects } from './views/subjects.js';
 import { Topic } from './views/topic.js';
 import { Topics } from './views/topics.js';
@@ -40,17 +40,6 @@ function viewOf([section, name, tab = '', partition, partitionTab = '']) {
   const id = new URLSearchParams(location.search).get('id') ?? name;
   if (section === 'groups') return h(Group, { key: id, id, tab });
   return h('div', {}, heading('Not found', []), empty('There is no such page.'));
-}
-
-function SignIn() {
-  const { run, failure } = useAction();
-  return html`<form class="card stack sign-in" onSubmit=${withValues((values) => run(() => request('POST', '/session', values)))}>
-    ${heading('Sign in', [])}
-    <p class="muted">Use your Kafka user. The console acts as that user, under its ACLs.</p>
-    ${field('User', { name: 'user', required: true, autocomplete: 'username' })}
-    ${field('Password', { name: 'password', type: 'password', required: true, autocomplete: 'current-password' })}
-    ${failure}<button class="primary">Sign in</button>
-  </form>`;
 }
 
 function ThemeButton() {
@@ -117,7 +106,9 @@ function App() {
     <main id="main" tabindex="-1" class=${down ? 'stale' : ''}>
       ${down && session.data && downBanner(session.data.node, cluster.data?.brokers ?? [])}
       ${!session.data && session.error && heading('Console unavailable', [])}
-      ${loaded(session, ({ login, user }) => login && !user ? h(SignIn, {}) : loaded({ data: permissions.current && !startsAtTopics ? view : undefined, current: true }, () => view))}
+      ${loaded(session, (data) => !signedIn || isReturning()
+        ? h(SignIn, { session: data })
+        : loaded({ data: permissions.current && !startsAtTopics ? view : undefined, current: true }, () => view))}
     </main>`;
 }
 

@@ -94,7 +94,7 @@ export async function start(...args) {
   for await (const line of createInterface(child.stdout)) {
     output += `${line}\n`;
     const url = /console is at (\S+)/.exec(line)?.[1];
-    if (url) return { url, stop, address: /127\.0\.0\.1:\d+/.exec(output)[0] };
+    if (url) return { url, stop, log: () => log, address: /127\.0\.0\.1:\d+/.exec(output)[0] };
   }
   throw new Error(`quire ${args.join(' ')} ended:\n${output}${log}`);
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -55,6 +56,7 @@ type Node struct {
 	Server              func() *wire.Server
 	Authorizer          *acl.Authorizer
 	NeedsLogin          func() bool
+	SingleSignOn        *httpserver.SingleSignOn // nil without it
 	InterBrokerListener string
 	Admin               *admin.Server
 	Memory              *memory.Budget

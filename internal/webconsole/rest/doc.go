@@ -6,5 +6,5 @@
 //	I4  a list includes what the reachable brokers know, and names the others
 //	I5  no work outlives its request: a long task is a state in the metadata, or a scan that the caller resumes
 //
-// Logins, cookies and the checks of a browser's headers are not known here.
+// Passwords, cookies and the checks of a browser's headers are not known here.
 package rest

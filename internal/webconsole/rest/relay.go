@@ -45,19 +45,21 @@ func (a *API) serveRelayed(ctx context.Context, req *wire.Request) (status int, 
 		return Encode(Errorf(http.StatusForbidden, "a relayed console request needs the inter-broker listener, and CLUSTER_ACTION and ALTER on the cluster: add the nodes to super.users"))
 	case len(req.Body) > 2*BodyBytesMax || json.Unmarshal(req.Body, &r) != nil:
 		return Encode(badRequest("invalid relayed console request"))
+	case r.URL == sessionURL:
+		return a.serveRelayedSession(r)
 	case r.Caller.User == "" && a.node.NeedsLogin():
-		return Encode(Errorf(http.StatusForbidden, "the listeners of broker %d need a login: use its console", a.node.ID))
+		return Encode(Errorf(http.StatusForbidden, "the users of broker %d need a login: use its console", a.node.ID))
 	}
 	return a.Serve(ctx, r)
 }
 
-func (c *call) relay(ctx context.Context, broker int32, r Request) (json.RawMessage, error) {
+func (a *API) relay(ctx context.Context, broker int32, r Request) (json.RawMessage, error) {
 	encoded, err := json.Marshal(r)
 	if err != nil {
 		return nil, err
 	}
 	req := &private.Message{APIKey: private.ConsoleKey, Body: encoded}
-	body, status, err := private.ReadAdminResponse(c.node.Brokers.Request(ctx, broker, req))
+	body, status, err := private.ReadAdminResponse(a.node.Brokers.Request(ctx, broker, req))
 	if err != nil {
 		return nil, silentBroker(broker, err)
 	}

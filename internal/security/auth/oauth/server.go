@@ -23,6 +23,8 @@ type Server struct {
 	skew         time.Duration
 	issuer       string
 	audiences    []string
+	// issuerKey and audienceKey name the settings of these two, for errors.
+	issuerKey, audienceKey string
 	// anyIssuer and anyAudience mean that the expected value is left out on purpose.
 	anyIssuer, anyAudience bool
 	scopeClaim             string
@@ -45,8 +47,8 @@ func NewServer(properties, jaas map[string]string) (*Server, error) {
 		return &server, s.err
 	}
 	server = Server{
-		keys: newKeySet(s), subjectClaim: cmp.Or(s.get("sasl.oauthbearer.sub.claim.name"), "sub"),
-		skew: s.duration("sasl.oauthbearer.clock.skew.seconds", 30, time.Second), issuer: s.get("sasl.oauthbearer.expected.issuer"),
+		keys: newKeySet(s), subjectClaim: s.subjectClaim(), skew: s.clockSkew(), issuer: s.get("sasl.oauthbearer.expected.issuer"),
+		issuerKey: keyPrefix + "expected.issuer", audienceKey: keyPrefix + "expected.audience",
 	}
 	for audience := range strings.SplitSeq(s.get("sasl.oauthbearer.expected.audience"), ",") {
 		if audience = strings.TrimSpace(audience); audience != "" {
@@ -56,6 +58,14 @@ func NewServer(properties, jaas map[string]string) (*Server, error) {
 	server.anyIssuer = strings.EqualFold(s.get("sasl.oauthbearer.allow.unverified.issuer"), "true")
 	server.anyAudience = strings.EqualFold(s.get("sasl.oauthbearer.allow.unverified.audience"), "true") && server.audiences == nil
 	return &server, s.err
+}
+
+func (s *settings) subjectClaim() string {
+	return cmp.Or(s.get("sasl.oauthbearer.sub.claim.name"), "sub")
+}
+
+func (s *settings) clockSkew() time.Duration {
+	return s.duration("sasl.oauthbearer.clock.skew.seconds", 30, time.Second)
 }
 
 // Run keeps the signing keys up to date until ctx ends.
@@ -109,9 +119,9 @@ func (s *Server) validate(token string) (subject string, expires time.Time, err 
 	case claims.IssuedAt == nil:
 		err = errors.New("the token has no iat claim")
 	case s.issuer != "" && claims.Issuer != s.issuer:
-		err = fmt.Errorf("the token's issuer %q is not %sexpected.issuer", claims.Issuer, keyPrefix)
+		err = fmt.Errorf("the token's issuer %q is not %s", claims.Issuer, s.issuerKey)
 	case !s.anyAudience && len(s.audiences)+len(claims.Audience) > 0 && !slices.ContainsFunc(s.audiences, claims.Audience.Contains):
-		err = fmt.Errorf("the token's audience %q is not in %sexpected.audience", claims.Audience, keyPrefix)
+		err = fmt.Errorf("the token's audience %q is not in %s", claims.Audience, s.audienceKey)
 	}
 	expires = claims.Expiry.Time()
 	if time.Until(expires) <= 0 { // accepted for the clock skew, so the session must last as long

@@ -38,7 +38,7 @@ export async function request(method, path, body, signal) {
   } catch {
     throw new ApiError(response?.ok === false ? response.status : 0, response?.ok === false ? `The request failed with HTTP status ${response.status}.` : nodeDown);
   }
-  if (response.status === 401 && path !== '/session') dispatchEvent(new Event('quire:signed-out'));
+  if (response.status === 401 && !path.startsWith('/session')) dispatchEvent(new Event('quire:signed-out'));
   if (!response.ok) throw new ApiError(response.status, result.error);
   return result;
 }
