@@ -319,7 +319,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Topic {{ $labels.topic }} refused records without a registered schema
+          summary: Topic {{ $labels.topic }} refused or counted records that fit no registered schema
           description: Run quire cluster status for the reason.
           runbook_url: docs/how-to/schemas.md#refuse-records-without-a-schema
       - alert: QuireKeysMoved

@@ -39,6 +39,23 @@ func (sc *selfCheck) schemaFindings() (all []Finding) {
 		f.Topic = r.Topic
 		all = append(all, f)
 	}
+	for _, count := range s.Counts {
+		all = append(all, sc.countedFindings(count)...)
+	}
+	return all
+}
+
+// countedFindings names the clients that have written invalid data in the last hour.
+func (sc *selfCheck) countedFindings(count schemaregistry.Count) (all []Finding) {
+	for _, r := range count.Clients {
+		if age := time.Since(r.At); age < time.Hour {
+			text := fmt.Sprintf("the client %.100q at %s wrote invalid data to %s %s ago (node %d has counted %d from all clients). %s",
+				r.Producer.ClientID, r.Producer.Host, r.Topic, units.FormatAge(age.Milliseconds()), sc.id, count.Invalid, r.Reason)
+			f := findings.New(false, findings.SchemaValidation, text, "correct the producer before the topic refuses such data")
+			f.Topic = r.Topic
+			all = append(all, f.OnNode(sc.id))
+		}
+	}
 	return all
 }
 
@@ -53,13 +70,18 @@ var (
 		"Requests to this node's schema registry, by the class of their HTTP `status`: 2xx, 4xx or 5xx.", []string{"status"}, nil)
 	validationDesc = prometheus.NewDesc("quire_schema_validation_failures_total",
 		"Batches that schema validation refused, by `reason`: invalid, or unavailable if producers can retry.", []string{"reason"}, nil)
+	countedDesc = prometheus.NewDesc("quire_schema_validation_counted_total",
+		"Keys and values that a `topic` took only because its data validation is count, by `result`: invalid or unchecked.",
+		[]string{"topic", "result"}, nil)
 )
 
 // schemaMetrics has no series on a node that does not use the registry.
 type schemaMetrics struct{ registry *schemaregistry.Registry }
 
 func (schemaMetrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{registryUpDesc, registrySubjectsDesc, registrySchemasDesc, registryRequestsDesc, validationDesc} {
+	for _, d := range []*prometheus.Desc{
+		registryUpDesc, registrySubjectsDesc, registrySchemasDesc, registryRequestsDesc, validationDesc, countedDesc,
+	} {
 		ch <- d
 	}
 }
@@ -79,4 +101,8 @@ func (m schemaMetrics) Collect(ch chan<- prometheus.Metric) {
 	}
 	ch <- constMetric(validationDesc, prometheus.CounterValue, float64(s.RefusedBatches), "invalid")
 	ch <- constMetric(validationDesc, prometheus.CounterValue, float64(s.DeferredBatches), "unavailable")
+	for _, count := range s.Counts {
+		ch <- constMetric(countedDesc, prometheus.CounterValue, float64(count.Invalid), count.Topic, "invalid")
+		ch <- constMetric(countedDesc, prometheus.CounterValue, float64(count.Unchecked), count.Topic, "unchecked")
+	}
 }

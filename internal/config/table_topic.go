@@ -86,6 +86,10 @@ var topicOptions = []Option{
 		Doc: "Age of a segment's newest record beyond which retention.hold.groups no longer keeps it; -1 means no such cap."},
 	{Key: "retention.ms", Type: Long, Default: "604800000", Check: atLeast(-1), Broker: []string{"log.retention.ms", "log.retention.minutes", "log.retention.hours"},
 		Doc: "A segment is deleted when its newest record is this old; -1 means no limit."},
+	{Key: "schema.key.data.validation", Type: String, Default: IgnoreData, Check: anyOf(IgnoreData, CountData, RefuseData), Own: true,
+		Doc: "What happens to a key whose data does not fit its schema: ignore, count or refuse."},
+	{Key: "schema.value.data.validation", Type: String, Default: IgnoreData, Check: anyOf(IgnoreData, CountData, RefuseData), Own: true,
+		Doc: "What happens to a value whose data does not fit its schema: ignore, count or refuse."},
 	{Key: "segment.bytes", Type: Int, Default: "1073741824", Check: atLeast(1048576), Broker: []string{"log.segment.bytes"},
 		Doc: "Size at which the log rolls a new segment."},
 	{Key: "segment.index.bytes", Type: Int, Default: "10485760", Check: atLeast(4), Broker: []string{"log.index.size.max.bytes"},
@@ -97,6 +101,16 @@ var topicOptions = []Option{
 	{Key: "unclean.leader.election.enable", Type: Boolean, Default: "false", Broker: []string{"unclean.leader.election.enable"},
 		Doc: "Whether a replica that may lack acknowledged records can become leader when no other is left. It keeps the topic available and may lose data."},
 }
+
+// DataValidationKeys are the topic settings for the data after the schema ids, in the order of ValidationKeys.
+var DataValidationKeys = []string{"schema.key.data.validation", "schema.value.data.validation"}
+
+// The values of DataValidationKeys.
+const (
+	IgnoreData = "ignore"
+	CountData  = "count"
+	RefuseData = "refuse"
+)
 
 // ValidationKeys are the topic settings that turn the validation of schema ids on.
 var ValidationKeys = []string{"confluent.key.schema.validation", "confluent.value.schema.validation"}

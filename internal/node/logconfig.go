@@ -22,7 +22,6 @@ type configDraft struct {
 	compression                                        string
 	localMs, localBytes, remoteFetchMs, remoteLookupMs int64
 	copyLagMs, copyLagBytes                            int64
-	validatesKeys, validatesValues                     bool
 	gzip, lz4, zstd                                    int
 	internalSegments                                   int32 // internal.segment.bytes, 0: not set
 }
@@ -71,10 +70,30 @@ var configSetters = map[string]func(*configDraft, config.Value){
 			d.internalSegments = int32(v.Int64())
 		}
 	},
-	"confluent.key.schema.validation":       func(d *configDraft, v config.Value) { d.validatesKeys = v.Bool() },
-	"confluent.value.schema.validation":     func(d *configDraft, v config.Value) { d.validatesValues = v.Bool() },
-	"confluent.key.subject.name.strategy":   func(d *configDraft, v config.Value) { d.Subjects.Key = config.ShortStrategy(v.Text) },
-	"confluent.value.subject.name.strategy": func(d *configDraft, v config.Value) { d.Subjects.Value = config.ShortStrategy(v.Text) },
+	"confluent.key.schema.validation":       func(d *configDraft, v config.Value) { d.Subjects.Key.NeedsID = v.Bool() },
+	"schema.key.data.validation":            func(d *configDraft, v config.Value) { d.Subjects.Key.Data = dataRule(v.Text) },
+	"confluent.key.subject.name.strategy":   func(d *configDraft, v config.Value) { d.Subjects.Key.Strategy = v.Text },
+	"confluent.value.schema.validation":     func(d *configDraft, v config.Value) { d.Subjects.Value.NeedsID = v.Bool() },
+	"schema.value.data.validation":          func(d *configDraft, v config.Value) { d.Subjects.Value.Data = dataRule(v.Text) },
+	"confluent.value.subject.name.strategy": func(d *configDraft, v config.Value) { d.Subjects.Value.Strategy = v.Text },
+}
+
+func dataRule(mode string) record.DataRule {
+	switch strings.TrimSpace(mode) {
+	case config.CountData:
+		return record.CountData
+	case config.RefuseData:
+		return record.RefuseData
+	}
+	return record.IgnoreData
+}
+
+func finishSchemaRule(r record.SchemaRule) record.SchemaRule {
+	if !r.NeedsID && r.Data == record.IgnoreData {
+		return record.SchemaRule{}
+	}
+	r.Strategy = config.ShortStrategy(r.Strategy)
+	return r
 }
 
 func (d configDraft) finish() storage.Config {
@@ -99,12 +118,7 @@ func (d configDraft) finish() storage.Config {
 		c.RemoteFetchMs = d.remoteFetchMs
 		c.Compact = false // even if the broker's default policy changes to it
 	}
-	if !d.validatesKeys {
-		c.Subjects.Key = ""
-	}
-	if !d.validatesValues {
-		c.Subjects.Value = ""
-	}
+	c.Subjects.Key, c.Subjects.Value = finishSchemaRule(c.Subjects.Key), finishSchemaRule(c.Subjects.Value)
 	if d.internalSegments > 0 {
 		c.SegmentBytes = d.internalSegments
 	}

@@ -9,28 +9,59 @@ const (
 	ValueSchemaHeader = "__value_schema_id"
 )
 
-// A SchemaCheck decides whether records name the schemas that their topic demands.
+// A SchemaRule is what a topic demands of its keys, or of its values. The zero value demands nothing.
+type SchemaRule struct {
+	Strategy string // the short name of the subject name strategy
+	NeedsID  bool   // a record without a registered schema id is refused
+	Data     DataRule
+}
+
+// A DataRule says what happens to a record whose data does not fit its schema.
+type DataRule int8
+
+const (
+	IgnoreData DataRule = iota
+	CountData
+	RefuseData
+)
+
+// A SchemaCheck decides whether records fit the schemas that their topic demands.
 type SchemaCheck interface {
-	// Check returns why a record is refused, or "". key and value are where each would have its schema id: in its last header for that,
-	// or else at its start. They may be cut after SchemaIDBytesMax bytes, and are nil for a null key or value.
-	Check(key, value []byte) (problem string)
+	// Check returns why a record is refused, or "". The index 0 begins a pass over the batch, and there can be several.
+	Check(index int32, key, value *SchemaField) (problem string)
+	// Reserve reports whether the next record, which is large and compressed, is to be held in memory. If not, its fields are cut.
+	Reserve(bytes int) bool
+}
+
+// A SchemaField is the key or the value of a record.
+type SchemaField struct {
+	Data []byte // nil if it is null
+	// ID begins with the schema id, if there is one. It is Data, or with InHeader the last header for that id.
+	ID       []byte
+	InHeader bool
+	// IsCut means that Data and ID may end after SchemaIDBytesMax bytes.
+	IsCut bool
 }
 
 // schemaIDs are the arguments of a SchemaCheck.
-type schemaIDs struct{ key, value []byte }
+type schemaIDs struct{ key, value SchemaField }
+
+func (f *SchemaField) set(data []byte, isCut bool) {
+	f.Data, f.ID, f.InHeader, f.IsCut = data, data, false, isCut
+}
 
 func (ids *schemaIDs) applyHeader(name, value []byte) {
 	switch {
 	case value == nil:
-	case ids.key != nil && string(name) == KeySchemaHeader:
-		ids.key = value
-	case ids.value != nil && string(name) == ValueSchemaHeader:
-		ids.value = value
+	case ids.key.Data != nil && string(name) == KeySchemaHeader:
+		ids.key.ID, ids.key.InHeader = value, true
+	case ids.value.Data != nil && string(name) == ValueSchemaHeader:
+		ids.value.ID, ids.value.InHeader = value, true
 	}
 }
 
-// schemaIDsOf reads a well-formed record from its key on.
-func schemaIDsOf(rest []byte) (ids schemaIDs) {
+// read takes a well-formed record from its key on.
+func (ids *schemaIDs) read(rest []byte) {
 	field := func() []byte {
 		size, n := varint32(rest)
 		if rest = rest[n:]; size < 0 {
@@ -40,14 +71,13 @@ func schemaIDsOf(rest []byte) (ids schemaIDs) {
 		rest = rest[size:]
 		return content
 	}
-	ids.key = field()
-	ids.value = field()
+	ids.key.set(field(), false)
+	ids.value.set(field(), false)
 	count, n := varint32(rest)
 	rest = rest[n:]
 	for range count {
 		ids.applyHeader(field(), field())
 	}
-	return ids
 }
 
 // peekField copies enough of the next field to tell a schema's id, or the name of a header that has one.

@@ -3,6 +3,7 @@ package record
 import (
 	"bytes"
 	"fmt"
+	"hash/crc32"
 	"math"
 	"slices"
 	"testing"
@@ -12,10 +13,20 @@ import (
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
-type notingCheck struct{ seen []string }
+type notingCheck struct {
+	wantsWhole bool
+	seen       []string
+}
 
-func (c *notingCheck) Check(key, value []byte) string {
-	c.seen = append(c.seen, fmt.Sprintf("%v %.17x %v %.17x", key == nil, key, value == nil, value))
+func (c *notingCheck) Reserve(int) bool { return c.wantsWhole }
+
+func (c *notingCheck) Check(_ int32, key, value *SchemaField) string {
+	for _, f := range []*SchemaField{key, value} {
+		c.seen = append(c.seen, fmt.Sprintf("%v %.17x", f.ID == nil, f.ID))
+		if c.wantsWhole {
+			c.seen = append(c.seen, fmt.Sprint(f.IsCut, crc32.ChecksumIEEE(f.Data)))
+		}
+	}
 	return ""
 }
 
@@ -29,7 +40,8 @@ func TestASchemaCheckSeesEachIDHoweverLargeTheRecordIs(t *testing.T) {
 	})
 	names := rapid.SliceOfN(rapid.SampledFrom([]string{KeySchemaHeader, ValueSchemaHeader, ValueSchemaHeader + "s"}), 0, 3)
 	rapid.Check(t, func(t *rapid.T) {
-		var got, want notingCheck
+		got := notingCheck{wantsWhole: rapid.Bool().Draw(t, "whole")}
+		want := got
 		b := NewBuilder()
 		b.Codec = rapid.SampledFrom([]Codec{None, LZ4}).Draw(t, "codec")
 		for range 3 {
@@ -42,7 +54,7 @@ func TestASchemaCheckSeesEachIDHoweverLargeTheRecordIs(t *testing.T) {
 				}
 			}
 			b.Add(r)
-			want.Check(ids[KeySchemaHeader], ids[ValueSchemaHeader])
+			want.Check(0, &SchemaField{Data: r.Key, ID: ids[KeySchemaHeader]}, &SchemaField{Data: r.Value, ID: ids[ValueSchemaHeader]})
 		}
 		must.Get(Validate(must.Get(b.Batch(nil)), Rules{MaxBytes: math.MaxInt32, Schemas: &got}, nil))
 		if !slices.Equal(got.seen, want.seen) {

@@ -248,7 +248,7 @@ func (v *validation) consumeWhole(s *recordSummary, i int32) error {
 	bytes := v.window.view[:s.size]
 	v.window.view = v.window.view[s.size:]
 	if v.rules.Schemas != nil {
-		v.ids = schemaIDsOf(bytes[s.head:])
+		v.ids.read(bytes[s.head:])
 	}
 	if !v.rewrite {
 		if s.offsetDelta != i {
@@ -269,6 +269,13 @@ func (v *validation) consumeWhole(s *recordSummary, i int32) error {
 
 // consumeLong consumes a record that is larger than the window.
 func (v *validation) consumeLong(s *recordSummary, i int32) (fault string, err error) {
+	if v.rules.Schemas != nil && v.rules.Schemas.Reserve(s.size) {
+		v.window.widen(s.size)
+		if _, fault, err = v.window.next(s); fault != "" || err != nil {
+			return fault, err
+		}
+		return "", v.consumeWhole(s, i)
+	}
 	var tee io.Writer
 	if v.rewrite {
 		tee = &v.out
@@ -306,7 +313,7 @@ func (v *validation) renumber(s *recordSummary, i int32) error {
 func (v *validation) check(s *recordSummary, i int32, timestamp int64) {
 	r := &v.rules
 	if r.Schemas != nil && v.refused < maxRecordErrors {
-		if problem := r.Schemas.Check(v.ids.key, v.ids.value); problem != "" {
+		if problem := r.Schemas.Check(i, &v.ids.key, &v.ids.value); problem != "" {
 			v.reject(i, "%s", problem)
 			return
 		}

@@ -42,9 +42,15 @@ func (w *window) close() {
 		w.in.close()
 	}
 	w.in, w.view, w.err = nil, nil, nil
+	if len(w.buf) > windowBytes {
+		w.buf = nil
+	}
 }
 
-// ensure extends view to at least n bytes, up to windowBytes. It reports false if fewer are left.
+// widen makes room for a record of this size, until close.
+func (w *window) widen(size int) { w.buf = make([]byte, size) }
+
+// ensure extends view to at least n bytes, up to the size of buf. It reports false if fewer are left.
 func (w *window) ensure(n int) bool {
 	if len(w.view) >= n {
 		return true
@@ -149,7 +155,7 @@ func (w *window) next(s *recordSummary) (whole bool, fault string, err error) {
 		return false, faultStructure, nil
 	}
 	s.size = n + int(size)
-	if len(w.view) < s.size && (w.all || s.size <= windowBytes) && !w.ensure(s.size) {
+	if len(w.view) < s.size && (w.all || s.size <= len(w.buf)) && !w.ensure(s.size) {
 		if err := w.failed(); err != nil {
 			return false, "", err
 		}
@@ -277,7 +283,8 @@ func (w *window) streamRecord(s *recordSummary, tee io.Writer, ids *schemaIDs) (
 		return fault, err
 	}
 	if ids != nil {
-		*ids = schemaIDs{key: previous, value: latest}
+		ids.key.set(previous, true)
+		ids.value.set(latest, true)
 	}
 	count, err := number()
 	switch {

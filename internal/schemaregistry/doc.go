@@ -20,6 +20,8 @@
 //	I9  requests, their work and their waits are bounded
 //	I10 a validated record passes only if its id was registered under its subject when the copy was last read. It is refused for good
 //	    only under I3
+//	I11 a topic runs one costly check of data at a time, and its other batches wait without what other topics need
+//	I12 the mode count refuses no record
 //
 // A Registry holds no copy until it is used. docs/decisions/0073 gives the reasons for this design.
 package schemaregistry

@@ -78,6 +78,7 @@ type Registry struct {
 	// failure is nil unless the last attempt to read the topic failed.
 	failure atomic.Pointer[readFailure]
 	counts  counts
+	checked checkedTopics
 	// needed is closed by startRefreshing, once the copy must be kept recent.
 	needed          chan struct{}
 	startRefreshing func()
@@ -89,7 +90,7 @@ func New(o Options) *Registry {
 	needed := make(chan struct{})
 	return &Registry{
 		needed: needed, startRefreshing: sync.OnceFunc(func() { close(needed) }),
-		options: o, copy: topicCopy{reading: make(semaphore, 1)},
+		options: o, copy: topicCopy{reading: make(semaphore, 1)}, checked: checkedTopics{byName: map[string]*checkedTopic{}},
 		cheap: make(semaphore, computingMax), costly: make(semaphore, computingMax), writing: make(semaphore, 1),
 	}
 }

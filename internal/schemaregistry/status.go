@@ -27,9 +27,10 @@ type Status struct {
 	Requests                        map[string]int64
 	RefusedBatches, DeferredBatches int64
 	LastRefusal                     *Refusal // nil if there was none
+	Counts                          []Count
 }
 
-// A Refusal says why validation has refused a batch for good.
+// A Refusal says why validation has refused a batch for good, or has counted a record.
 type Refusal struct {
 	Topic, Reason string
 	Producer      acl.Session
@@ -76,9 +77,10 @@ func (r *Registry) Status() *Status {
 	status := &Status{
 		Requests:       map[string]int64{"2xx": c.succeeded.Load(), "4xx": c.refused.Load(), "5xx": c.failed.Load()},
 		RefusedBatches: c.refusedBatches.Load(), DeferredBatches: c.deferredBatches.Load(), LastRefusal: c.lastRefusal.Load(),
+		Counts: r.checked.counts(r.options.Image.Load()),
 	}
 	s := r.copy.current.Load()
-	if !r.options.Enabled && s == nil && status.RefusedBatches+status.DeferredBatches == 0 {
+	if !r.options.Enabled && s == nil && status.RefusedBatches+status.DeferredBatches == 0 && len(status.Counts) == 0 {
 		return nil
 	}
 	if failure := r.failure.Load(); failure != nil {

@@ -15,6 +15,9 @@ import (
 // A source is the text of a schema, and the name by which others refer to it.
 type source = schema.Source
 
+// rootSource names the schema itself among its references.
+const rootSource = "quire-root-schema"
+
 // inContextOf qualifies the subject of a reference with the registry context of the subject that refers to it, as in ":.staging:address".
 func inContextOf(parent, subject string) string {
 	name, inContext := strings.CutPrefix(parent, ":.")
@@ -31,7 +34,7 @@ func (r *Registry) compile(ctx context.Context, subject string, root sr.Schema) 
 	if err := references.fetch(ctx, subject, root); err != nil {
 		return loadedSchema{}, 0, err
 	}
-	s := loadedSchema{sources: append(references.sources, source{Name: "quire-root-schema", Text: root.Schema})}
+	s := loadedSchema{sources: append(references.sources, source{Name: rootSource, Text: root.Schema})}
 
 	claim := memory.Process().Schemas.Claim()
 	defer claim.Release()
@@ -45,7 +48,10 @@ func (r *Registry) compile(ctx context.Context, subject string, root sr.Schema) 
 	case root.Type == sr.TypeAvro:
 		s.codec, err = compileAvro(s.sources)
 	case root.Type == sr.TypeProtobuf:
-		s.codec, err = compileProtobuf(ctx, s.sources)
+		var compiled *protobufSchema
+		if compiled, err = compileProtobuf(ctx, s.sources); err == nil {
+			s.codec = compiled
+		}
 	default:
 		s.codec = compileJSONSchema(s.sources)
 	}

@@ -199,7 +199,7 @@ func FuzzProtobufPrinter(f *testing.F) {
 		import "google/protobuf/timestamp.proto"; enum E { A = 0; B = 1; }
 		message M { M m = 1; repeated float f = 2; map<sint64, E> e = 3; bytes b = 4; optional fixed64 u = 5; oneof o { bool x = 6; }
 			google.protobuf.Any any = 7; google.protobuf.Value v = 8; google.protobuf.Timestamp t = 9; string s = 10; double d = 11; }`
-	s := must.Get(compileProtobuf(f.Context(), []source{{Name: "m.proto", Text: schema}})).(*protobufSchema)
+	s := must.Get(compileProtobuf(f.Context(), []source{{Name: "m.proto", Text: schema}}))
 	f.Add([]byte("\x0a\x02\x30\x00\x15\xcd\xcc\xcc\x3d\x1a\x04\x08\x01\x10\x07\x22\x01\xff\x29\xff\xff\xff\xff\xff\xff\xff\xff"))
 	f.Add([]byte("\x3a\x09\x0a\x03x/M\x12\x02\x30\x01\x42\x02\x08\x00\x4a\x02\x08\x01\x52\x01\x01"))
 	f.Fuzz(func(t *testing.T, payload []byte) {

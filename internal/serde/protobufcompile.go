@@ -27,7 +27,7 @@ import (
 //  1. Package protoschema reads its text or its base 64 into a descriptor, and checks only the syntax.
 //  2. This file loads its imports, and lists the types that its fields can name.
 //  3. protobufreduce.go copies what affects a record into a descriptor that the Protobuf library accepts.
-func compileProtobuf(ctx context.Context, sources []source) (codec, error) {
+func compileProtobuf(ctx context.Context, sources []source) (*protobufSchema, error) {
 	c := &protobufCompiler{ctx: ctx, sources: sources, files: map[string]*protobufFile{}}
 	root, err := c.load(sources[len(sources)-1].Name)
 	if err != nil {

@@ -104,5 +104,5 @@ func (c *Config) rules(now int64, partition string) record.Rules {
 	}
 }
 
-// SubjectStrategies say under which subjects the schema ids of keys and values must be registered. An empty one demands no id.
-type SubjectStrategies struct{ Key, Value string }
+// SubjectStrategies say under which subjects the schema ids of keys and values must be registered, and how their data is checked.
+type SubjectStrategies struct{ Key, Value record.SchemaRule }

@@ -51,7 +51,8 @@ func (j *job) finalConfigs() map[string]string {
 func (j *job) heldConfigs() map[string]string {
 	configs := j.finalConfigs()
 	maps.DeleteFunc(configs, func(key, _ string) bool { return strings.HasPrefix(key, "retention.") })
-	for _, key := range config.ValidationKeys { // the target's subjects may not exist yet, and old records may have no schema
+	// The target's subjects may not exist yet, and old records may have no schema.
+	for _, key := range slices.Concat(config.ValidationKeys, config.DataValidationKeys) {
 		delete(configs, key)
 	}
 	maps.Copy(configs, j.holds())

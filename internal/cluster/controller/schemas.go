@@ -13,6 +13,8 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
+const deadLetters = "errors.deadletterqueue.group.enable"
+
 // checkSchemasTopic refuses an action that would lose schemas, if the topic is that of a running schema registry.
 func (c *Controller) checkSchemasTopic(img *metadata.Image, code *kerr.Error, topic, action string) error {
 	if !img.HoldsSchemas(topic) || !c.Layers(img, c.options.NodeID).Of(config.ProtectSchemasKey).Bool() {
@@ -38,7 +40,6 @@ func (c *Controller) checkSchemaConfigs(img *metadata.Image, topic string, befor
 		}
 	}
 	for _, key := range config.ValidationKeys {
-		const deadLetters = "errors.deadletterqueue.group.enable"
 		if metadata.IsTrue(after[key]) && metadata.IsTrue(after[deadLetters]) {
 			return refuse(kerr.InvalidConfig, fmt.Sprintf("%s and %s cannot both be true: a dead-letter queue must take every record.",
 				key, deadLetters))
@@ -51,6 +52,21 @@ func (c *Controller) checkSchemaConfigs(img *metadata.Image, topic string, befor
 		}
 		if err := c.checkBrokersApply(img, key); err != nil {
 			return err
+		}
+	}
+	return checkDataValidation(topic, after)
+}
+
+// checkDataValidation ties refusals to the check of ids, which is all that a broker of 0.6.0 applies.
+func checkDataValidation(topic string, configs map[string]string) error {
+	_, internal := internalTopics[topic]
+	for i, key := range config.DataValidationKeys {
+		switch mode, ids := strings.TrimSpace(configs[key]), config.ValidationKeys[i]; {
+		case mode == "" || mode == config.IgnoreData:
+		case internal || topic == metadata.SchemasTopic || metadata.IsTrue(configs[deadLetters]):
+			return refuse(kerr.InvalidConfig, key+" cannot be set on an internal topic or a dead-letter queue.")
+		case mode == config.RefuseData && !metadata.IsTrue(configs[ids]):
+			return refuse(kerr.InvalidConfig, fmt.Sprintf("%s=%s needs %s=true. Change both together.", key, mode, ids))
 		}
 	}
 	return nil

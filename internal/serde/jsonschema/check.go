@@ -12,10 +12,11 @@ import (
 	"github.com/quire-log/quire/internal/serde/schema"
 )
 
-// The check of a record may take checkSteps, and checkStepsPerByte more for each of its bytes.
+// The check of a record may take checkSteps, and checkStepsPerByte more for each of its bytes, up to checkStepsMax.
 const (
 	checkSteps        = 1_000_000
 	checkStepsPerByte = 8
+	checkStepsMax     = 32_000_000
 )
 
 // ErrMismatch matches the error of a record that was checked, and does not fit.
@@ -50,7 +51,7 @@ func (c *Checker) Check(text string) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	run := &check{Checker: c, budget: schema.NewBudget(checkSteps + checkStepsPerByte*len(text))}
+	run := &check{Checker: c, budget: schema.NewBudget(min(checkSteps+checkStepsPerByte*len(text), checkStepsMax))}
 	_, mismatch := run.schema(c.root, value{Value: json})
 	return cmp.Or(run.err, mismatch)
 }

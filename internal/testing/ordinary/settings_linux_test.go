@@ -41,6 +41,7 @@ var topicSettings = []string{
 
 // validationSettings would refuse the records of the flows, so only the backlog gets them.
 const validationSettings = "confluent.key.schema.validation=true confluent.value.schema.validation=true " +
+	"schema.key.data.validation=count schema.value.data.validation=refuse " +
 	"confluent.key.subject.name.strategy=RecordNameStrategy confluent.value.subject.name.strategy=RecordNameStrategy"
 
 const (

@@ -1,0 +1,107 @@
+package schemaregistry
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+const (
+	// validatorBytesMax bounds the compiled schemas that a topic keeps, by the memory that parsing them took.
+	validatorBytesMax = 32 << 20
+	// namedClientsMax bounds the clients that a Count names.
+	namedClientsMax = 10
+)
+
+// A Count is what the mode count has found in the records that this node took for a topic.
+type Count struct {
+	Topic              string
+	Invalid, Unchecked int64
+	// Clients has the last invalid record of each of the latest clients, the newest first.
+	Clients []Refusal
+}
+
+// A checkedTopic is a topic whose data this node checks. Topics share no validator, since that of a JSON Schema has a lock. keeps I11
+type checkedTopic struct {
+	id   [16]byte
+	turn semaphore
+
+	mu             lock.Mutex
+	validators     map[*version]*validator
+	validatorBytes int64
+	count          Count
+}
+
+func (t *checkedTopic) cached(v *version) *validator {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.validators[v]
+}
+
+func (t *checkedTopic) keep(v *version, compiled *validator) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.validatorBytes += compiled.bytes; t.validatorBytes > validatorBytesMax {
+		clear(t.validators)
+		t.validatorBytes = compiled.bytes
+	}
+	t.validators[v] = compiled
+}
+
+func (t *checkedTopic) add(found tally, example Refusal) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.count.Invalid += found.invalid
+	t.count.Unchecked += found.unchecked
+	if found.invalid == 0 {
+		return
+	}
+	clients := []Refusal{example} // a new slice, because Status hands out the old one
+	for _, other := range t.count.Clients {
+		isSame := other.Producer.ClientID == example.Producer.ClientID && other.Producer.Host == example.Producer.Host
+		if !isSame && len(clients) < namedClientsMax {
+			clients = append(clients, other)
+		}
+	}
+	t.count.Clients = clients
+}
+
+type checkedTopics struct {
+	mu     lock.Mutex
+	byName map[string]*checkedTopic
+}
+
+func (c *checkedTopics) get(img *metadata.Image, name string) *checkedTopic {
+	var id [16]byte
+	if t := img.Topic(name); t != nil {
+		id = t.ID
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if t := c.byName[name]; t == nil || t.id != id {
+		c.dropDeleted(img)
+		c.byName[name] = &checkedTopic{id: id, turn: make(semaphore, 1), validators: map[*version]*validator{}, count: Count{Topic: name}}
+	}
+	return c.byName[name]
+}
+
+// dropDeleted needs c.mu.
+func (c *checkedTopics) dropDeleted(img *metadata.Image) {
+	maps.DeleteFunc(c.byName, func(_ string, t *checkedTopic) bool { return img.TopicByID(t.id) == nil })
+}
+
+func (c *checkedTopics) counts(img *metadata.Image) (all []Count) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.dropDeleted(img)
+	for _, t := range c.byName {
+		t.mu.Lock()
+		all = append(all, t.count)
+		t.mu.Unlock()
+	}
+	slices.SortFunc(all, func(a, b Count) int { return strings.Compare(a.Topic, b.Topic) })
+	return all
+}
