@@ -20,8 +20,7 @@ func (c *creation) warnOfMissingSchemas(v *client.View) {
 
 // warnOfMissingSchemas is for a restore of chosen topics. sameRegistry says that the cluster is the backup's, and has schemas.
 func (p *Plan) warnOfMissingSchemas(sameRegistry bool) {
-	restored := slices.ContainsFunc(p.Topics, func(t *Target) bool { return t.Name == schemasTopic })
-	if p.Backup.topic(schemasTopic) != nil && !restored && !sameRegistry {
+	if p.Backup.topic(schemasTopic) != nil && !p.RestoresSchemas() && !sameRegistry {
 		p.warn("The backup's schemas are not restored. Unless the cluster's registry has them under the same ids, "+
 			"records that name a schema cannot be decoded, or are decoded by the wrong one. To restore them, add --topic %s.", schemasTopic)
 	}
@@ -55,3 +54,11 @@ func (p *Plan) protectSchemas(t *Target) {
 			"To go back to earlier schemas, restore that topic alone with --topic %[1]s.", schemasTopic)
 	}
 }
+
+// RestoresSchemas reports whether the registry's topic is among those of the plan.
+func (p *Plan) RestoresSchemas() bool {
+	return slices.ContainsFunc(p.Topics, func(t *Target) bool { return t.Name == schemasTopic })
+}
+
+// Configs returns those that the restored topic will have.
+func (t *Target) Configs() map[string]string { return t.configs }

@@ -57,3 +57,13 @@ func TestValidationWithoutASubjectWarns(t *testing.T) {
 		t.Errorf("no topic validates its keys: %s", plan)
 	}
 }
+
+func TestToolsAndRestoresWarnOfValidation(t *testing.T) {
+	const warning = "will refuse every value, because no broker serves a schema registry"
+	u, _ := newUser(t, withoutRegistry, quiretest.WithTopic("t", 1))
+	u.run("kafka-topics --create --topic new --config "+validatesValues, 0, warning)
+	u.run("kafka-configs --alter --topic t --add-config "+validatesValues, 0, warning)
+	store := t.TempDir()
+	u.run("backup create "+store, 0, "")
+	u.run("backup restore --dry-run --topic t=copy "+store, 0, "Topic copy "+warning)
+}

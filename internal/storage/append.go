@@ -247,6 +247,9 @@ func (l *Log) index(b batchfile.Location, maxTime int64, cfg *Config) {
 // noteProducer applies a written batch to the producer state. A failed write of the .txnindex fails the log, because
 // consumers would see aborted records. newEpochs is AppendOptions.NewEpochPerTransaction. mu is held.
 func (l *Log) noteProducer(b record.Batch, newEpochs bool) error {
+	if b.IsControl() {
+		l.hasMarkers.Store(true)
+	}
 	a, aborted := l.producers.Apply(b, newEpochs)
 	if !aborted {
 		return nil

@@ -64,6 +64,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	if err != nil {
 		l.closeFiles()
 	}
+	l.hasMarkers.Store(err == nil && l.hasTransactions())
 	l.unlock()
 	if err == nil && replay {
 		err = l.replayJournal(o)

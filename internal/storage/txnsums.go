@@ -43,6 +43,9 @@ func (l *Log) hasTransactions() bool {
 	return l.anyAborted.Load() || slices.ContainsFunc(l.producers.All(), transacts)
 }
 
+// HasMarkers reports whether the log had transactions when it was opened, or has got a marker since. It takes no lock.
+func (l *Log) HasMarkers() bool { return l.hasMarkers.Load() }
+
 // saveTxnChecksums records the transaction indexes as correct, if there is space and a descriptor. mu is held.
 func (l *Log) saveTxnChecksums() error {
 	if l.txnsUnchecked || slices.ContainsFunc(l.list(), l.derivedWithout) || (!l.hasTxnChecksums && !l.hasTransactions()) {

@@ -48,7 +48,7 @@ declare namespace Api {
   interface QuotaPreview { says: string; limitsEverybody: boolean }
 
   /** bytes is -1, and the configs are absent, if the user may not see them. */
-  interface TopicSummary extends Replication { name: string; partitions: number; replicationFactor: number; offsets: number; bytes: number; cleanupPolicy?: string; retentionMs?: number; mirror?: Mirror }
+  interface TopicSummary extends Replication { name: string; partitions: number; replicationFactor: number; offsets: number; transactional?: boolean; bytes: number; cleanupPolicy?: string; retentionMs?: number; mirror?: Mirror }
   /** Only a read-only topic has it. cluster is the id of a copy's source, or of the cluster that the topic has moved to. */
   interface Mirror { state: 'mirroring' | 'promoting' | 'opening' | 'moved'; cluster: string; finding?: string; fix?: string; stopped?: boolean }
   interface Topics extends Gaps { total: number; topics: TopicSummary[] }
@@ -56,7 +56,7 @@ declare namespace Api {
   interface PartitionRow { partition: number; leader: number; replicas: number[]; isr: number[]; logStartOffset: number; highWatermark: number; bytes: number; remoteBytes?: number; silent?: number[] }
   interface Config { key: string; value: string | null; meaning?: string; source: string; doc?: string; synonyms?: Config[] }
   /** The numbers are what the leaders' next retention check would delete only because of the change. */
-  interface ConfigPreview extends Gaps { configs: Config[]; canDelete: boolean; partitions: number; segments: number; offsets: number; bytes: number }
+  interface ConfigPreview extends Gaps { configs: Config[]; canDelete: boolean; warnings?: string[]; partitions: number; segments: number; offsets: number; bytes: number }
   interface Offsets extends Gaps { partitions: { partition: number; earliest: number; latest: number; atTime: number }[] }
   interface Erasure { id: string; time: number; keys: number }
   interface KeyCount extends Gaps { records: number; partitions: number[] }
@@ -73,7 +73,7 @@ declare namespace Api {
   interface SubjectSummary { subject: string; version?: number; id?: number; type?: string; compatibility?: string; error?: string }
   interface Subjects { registry: 'built-in' | 'external' | 'none'; total: number; subjects: SubjectSummary[] }
   /** schema is formatted for reading. mode is absent if the registry has no modes. */
-  interface SubjectVersion { subject: string; version: number; versions: number[]; compatibility: string; mode?: string; id: number; type: string; references: { name: string; subject: string; version: number }[]; schema: string; topic?: string; allowed: Operation[] }
+  interface SubjectVersion { subject: string; version: number; versions: number[]; compatibility: string; mode?: string; id: number; type: string; references: { name: string; subject: string; version: number }[]; schema: string; topic?: string; validatedTopics?: string[]; allowed: Operation[] }
   interface Template { json: string; messages: string[]; schemaId: number; version: number; format: string }
   interface Batch { baseOffset: number; lastOffset: number; bytes: number; compression: string; leaderEpoch: number; producerId: number; transactional: boolean }
 

@@ -215,3 +215,13 @@ func TestShareAndStreamsGroups(t *testing.T) {
 	must.Succeed(t, err)
 	c.want("GET /groups/app", 200, `"assignment":{"subtopology 0":[0]}`)
 }
+
+func TestACountWithMarkersSaysSo(t *testing.T) {
+	n, c := start(t, quiretest.WithTopic("t", 1))
+	producer := kafka(t, n.Addr(), kgo.TransactionalID("x"))
+	must.Succeed(t, producer.BeginTransaction())
+	must.Succeed(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+	must.Succeed(t, producer.EndTransaction(t.Context(), kgo.TryCommit))
+	c.await("GET /topics?internal=false", 200, `"transactional":true`)
+	c.want("GET /topics/t", 200, `"transactional":true`)
+}

@@ -113,3 +113,18 @@ func TestSubjectsAreShownByTheCallersACLs(t *testing.T) {
 		})
 	}
 }
+
+func TestPagesWarnOfValidationThatNoRecordCanPass(t *testing.T) {
+	const on = `{"confluent.value.schema.validation":"true"}`
+	_, c := start(t, quiretest.WithTopic("t", 1))
+	c.want("POST /topics/t/configs/preview "+on, 200, "will refuse every value, because no broker serves")
+
+	n, c := start(t, withRegistry, quiretest.WithTopic("t", 1))
+	c.await("POST /topics/t/configs/preview "+on, 200, "t-value has no schema yet")
+	c.want("PATCH /topics/t/configs "+on, 200, "")
+	c.await("GET /topics/t/own-subjects", 200, "t-value has no schema yet")
+	registerSchema(t, n, "t-value", orderV1, "")
+	c.await("GET /topics/t/own-subjects", 200, `{"subjects":["t-value"]}`)
+	c.want("GET /subject?name=t-value", 200, `"validatedTopics":["t"]`)
+	c.want("GET /topics/_schemas", 200, `"internal":true`)
+}

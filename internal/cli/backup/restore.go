@@ -17,6 +17,8 @@ import (
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/command/builtin"
+	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
@@ -94,6 +96,9 @@ func Restore(env command.Env) *cobra.Command {
 			}
 			c.showPlan(p)
 			c.warn(planWarnings(p, o.Until))
+			if !p.RestoresSchemas() {
+				builtin.Warn(ctx, env, a, demandsOf(p))
+			}
 			if *dryRun {
 				return nil
 			}
@@ -116,10 +121,20 @@ func Restore(env command.Env) *cobra.Command {
 			} else {
 				c.say("Restored %s and %s.", count(len(p.Topics), "topic"), count(len(p.Groups), "group"))
 			}
+			if p.RestoresSchemas() && !o.KeepClosed { // the subjects were not known before
+				builtin.Warn(ctx, env, a, demandsOf(p))
+			}
 			return nil
 		})
 	}
 	return c.Command
+}
+
+func demandsOf(p *backup.Plan) (all []schemaregistry.Demand) {
+	for _, t := range p.Topics {
+		all = append(all, schemaregistry.Demands(t.Name, t.Configs())...)
+	}
+	return all
 }
 
 func (c *storeCommand) showPlan(p *backup.Plan) {

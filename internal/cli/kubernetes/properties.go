@@ -76,6 +76,9 @@ func (p *pod) properties(m member, principal, rack string) (map[string]string, e
 		v["sasl.enabled.mechanisms"] = "SCRAM-SHA-512,SCRAM-SHA-256"
 		v["authorizer.class.name"] = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 		for _, listener := range []string{"clients", "external"} {
+			if !strings.Contains(v["listeners"], strings.ToUpper(listener)+"://") {
+				continue // the node would warn of a setting that it does not read
+			}
 			for _, mechanism := range []string{"scram-sha-512", "scram-sha-256"} {
 				v["listener.name."+listener+"."+mechanism+".sasl.jaas.config"] = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
 			}

@@ -40,6 +40,7 @@ func Failover(env command.Env) *cobra.Command {
 				return err
 			}
 			c.showFailover(f)
+			c.warnOfValidation(ctx, f.Topics)
 			if *c.dryRun || len(f.Topics) == 0 {
 				return nil
 			}

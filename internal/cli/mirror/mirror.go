@@ -29,6 +29,7 @@ type mirrorCommand struct {
 	env    command.Env
 	target *connect.Connection
 	source *connect.Source // nil if the command needs none
+	admin  *client.Admin   // of the target, while connect runs
 }
 
 // A work function gets no source unless --from was given.
@@ -42,6 +43,7 @@ func (c *mirrorCommand) connect(do work) error {
 			return err
 		}
 		defer closeTarget()
+		c.admin = a
 		if c.source == nil || !c.source.Given() {
 			return printable(do(ctx, nil, target))
 		}

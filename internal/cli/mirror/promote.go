@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/command/builtin"
 	"github.com/quire-log/quire/internal/mirror"
 	"github.com/quire-log/quire/internal/transfer"
 )
@@ -55,6 +56,15 @@ func (c *openCommand) check(topics []string) error {
 	}
 	c.target.WaitFor(*c.timeout)
 	return checkChoice(topics, *c.all)
+}
+
+// warnOfValidation names the copies that would refuse their producers' records once they are open.
+func (c *openCommand) warnOfValidation(ctx context.Context, topics []mirror.TopicStatus) {
+	var names []string
+	for _, t := range topics {
+		names = append(names, t.Topic)
+	}
+	builtin.WarnOfTopics(ctx, c.env, c.admin, names...)
 }
 
 // carryOut runs the changes until --timeout or a signal.
@@ -102,6 +112,7 @@ func Promote(env command.Env) *cobra.Command {
 				return err
 			}
 			c.showPromotion(p)
+			c.warnOfValidation(ctx, p.Topics)
 			if *c.dryRun {
 				return nil
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command/builtin"
 	"github.com/quire-log/quire/internal/serde"
 )
 
@@ -32,10 +33,10 @@ func findSubjects(ctx context.Context, a *client.Admin, registryURL, topic strin
 	}
 	defer registry.Close()
 	if registry == nil {
-		if !connect.MayHaveSchemas(ctx, a) { // a broker without the registry may log its requests as errors
+		if !builtin.MayHaveSchemas(ctx, a) { // a broker without the registry may log its requests as errors
 			return w
 		}
-		builtIn := connect.NewBuiltInRegistry(a)
+		builtIn := builtin.NewRegistry(a)
 		defer builtIn.Close()
 		if builtIn.Find(ctx) != nil {
 			return w

@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/command/builtin"
 	"github.com/quire-log/quire/internal/serde"
 )
 
@@ -27,7 +28,7 @@ type decoder struct {
 
 	registry *serde.Registry
 	// builtIn is set if no registry is configured. The cluster is asked for its own once, when a record first needs one.
-	builtIn  *connect.BuiltInRegistry
+	builtIn  *builtin.Registry
 	searched bool
 	filter   *serde.Filter
 	survey   serde.FieldSurvey
@@ -70,7 +71,7 @@ func (d *decoder) check(flags *pflag.FlagSet) (err error) {
 // The built-in registry asks for that only for keys and values that name a schema.
 func (d *decoder) open(env command.Env, a *client.Admin) (err error) {
 	if d.registry, err = connect.OpenRegistry(a.Properties, *d.url); err == nil && d.registry == nil {
-		d.builtIn = connect.NewBuiltInRegistry(a)
+		d.builtIn = builtin.NewRegistry(a)
 	}
 	d.shows, d.stderr = d.registry != nil || command.IsTerminal(env.Stdout), env.Stderr
 	return err
@@ -92,7 +93,7 @@ func (d *decoder) usesRegistry(ctx context.Context, f serde.Field, format serde.
 	if d.registry == nil {
 		d.searched = true
 		// After any other failure the cluster may have a registry, and each lookup says why it does not answer.
-		if err := d.builtIn.Find(ctx); !errors.Is(err, connect.ErrNoRegistry) {
+		if err := d.builtIn.Find(ctx); !errors.Is(err, builtin.ErrNoRegistry) {
 			d.registry = d.builtIn.Registry
 		}
 	}
@@ -220,9 +221,9 @@ func (e *encoder) open(ctx context.Context, a *client.Admin) error {
 	}
 	defer registry.Close()
 	if registry == nil {
-		builtIn := connect.NewBuiltInRegistry(a)
+		builtIn := builtin.NewRegistry(a)
 		defer builtIn.Close()
-		if err := builtIn.Find(ctx); errors.Is(err, connect.ErrNoRegistry) {
+		if err := builtIn.Find(ctx); errors.Is(err, builtin.ErrNoRegistry) {
 			return fmt.Errorf("a subject needs --schema-registry, or the client property schema.registry.url: %w", err)
 		} else if err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/command/builtin"
 )
 
 const deleteAbout = `Deletes a subject, or one of its versions, after asking.
@@ -95,7 +96,7 @@ func (d *deletion) warning(ctx context.Context, r registry) string {
 	if r.cluster == nil {
 		return ""
 	}
-	switch topics, err := connect.TopicsThatValidate(ctx, r.cluster, d.Subject); {
+	switch topics, err := builtin.TopicsThatValidate(ctx, r.cluster, d.Subject); {
 	case err != nil:
 		return fmt.Sprintf("The topics that validate records by this subject could not be listed (%v).", err)
 	case len(topics) > 0:

@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/command/builtin"
 	"github.com/quire-log/quire/internal/serde"
 )
 
@@ -57,7 +58,7 @@ func (t target) subjects(ctx context.Context, a *client.Admin) ([]string, error)
 		defer configured.Close()
 		return configured.Subjects(ctx)
 	}
-	builtIn := connect.NewBuiltInRegistry(a)
+	builtIn := builtin.NewRegistry(a)
 	defer builtIn.Close()
 	return builtIn.Subjects(ctx)
 }
@@ -90,9 +91,9 @@ func (t target) run(work func(context.Context, registry) error) error {
 		return use(ctx, configured, nil, work)
 	}
 	return t.conn.Use(ctx, func(ctx context.Context, a *client.Admin) error {
-		builtIn := connect.NewBuiltInRegistry(a)
+		builtIn := builtin.NewRegistry(a)
 		defer builtIn.Close()
-		if err := builtIn.Find(ctx); errors.Is(err, connect.ErrNoRegistry) {
+		if err := builtIn.Find(ctx); errors.Is(err, builtin.ErrNoRegistry) {
 			return fmt.Errorf("%w\nSet that on the brokers, or name another registry with --schema-registry", err)
 		} else if err != nil {
 			return err

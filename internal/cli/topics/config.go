@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/command/builtin"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -76,7 +77,7 @@ func Config(env command.Env) *cobra.Command {
 			settings, err := settingsOf(ctx, a, topic)
 			if len(changes) > 0 && (err == nil || client.IsDenied(err)) {
 				change := planChange(topic, settings, changes)
-				warned := warnOfValidations(ctx, env, a, newValidations(topic, settings, changes))
+				warned := builtin.Warn(ctx, env, a, newValidations(topic, settings, changes))
 				if *dryRun {
 					return change.preview(ctx, env, a, *asJSON)
 				}

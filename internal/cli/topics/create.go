@@ -12,7 +12,9 @@ import (
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/command/builtin"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/schemaregistry"
 )
 
 const createAbout = `Creates topics. What the flags leave out is the cluster's default. Configs take units, as in quire topic config.`
@@ -116,7 +118,7 @@ func createOne(ctx context.Context, env command.Env, a *client.Admin, w *client.
 				w.Name, command.Count(int64(t.NumPartitions), "partition"), t.ReplicationFactor)
 		}
 		if t.ErrorCode == 0 {
-			warnOfValidations(ctx, env, a, connect.Validations(w.Name, w.Configs))
+			builtin.Warn(ctx, env, a, schemaregistry.Demands(w.Name, w.Configs))
 		}
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command/builtin"
 	"github.com/quire-log/quire/internal/kafkatools/javacompat"
 	"github.com/quire-log/quire/internal/kafkatools/toolclient"
 )
@@ -130,6 +131,9 @@ func (c *configsCommand) alter(ctx context.Context) error {
 		fmt.Fprintf(c.env.Stdout, "Completed updating default config for %s in the cluster.\n", typ)
 	} else {
 		fmt.Fprintf(c.env.Stdout, "Completed updating config for %s %s.\n", singular(typ), name)
+	}
+	if typ == topicEntity && slices.ContainsFunc(append(ch.keys(), ch.remove...), builtin.IsDemandKey) {
+		builtin.WarnOfTopics(ctx, c.env, c.Admin, name)
 	}
 	return nil
 }

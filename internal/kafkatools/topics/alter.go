@@ -15,9 +15,11 @@ import (
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/command/builtin"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/kafkatools/javacompat"
+	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/inspect"
 )
@@ -153,6 +155,7 @@ func (t *topicsCommand) create(ctx context.Context) error {
 		}
 	}
 	fmt.Fprintf(t.env.Stdout, "Created topic %s.\n", w.Name)
+	builtin.Warn(ctx, t.env, t.Admin, schemaregistry.Demands(w.Name, w.Configs))
 	if command.IsTerminal(t.env.Stderr) { // at a terminal, say more than Kafka's tool does
 		for _, topic := range resp.Topics {
 			fmt.Fprintf(t.env.Stderr, "%s: %s.\n", topic.Topic, ageSays(topic.Configs))

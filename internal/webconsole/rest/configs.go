@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/inspect"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
@@ -133,7 +134,8 @@ type configPreview struct {
 	expiry
 	Configs []configEntry `json:"configs"`
 	// CanDelete means that records may go that would have been kept, now or later.
-	CanDelete bool `json:"canDelete"`
+	CanDelete bool     `json:"canDelete"`
+	Warnings  []string `json:"warnings,omitempty"`
 }
 
 func previewConfigs(c *call) (any, error) {
@@ -171,6 +173,7 @@ func previewConfigs(c *call) (any, error) {
 			v.expiry = expiry{v.Partitions + l.Partitions, v.Segments + l.Segments, v.Offsets + l.Offsets, v.Bytes + l.Bytes}
 		}
 		v.Gaps, v.CanDelete = gaps, v.CanDelete || v.Offsets > 0
+		v.Warnings = c.warningsOf(schemaregistry.NewDemands(t.Name, before, after))
 		return v, nil
 	})
 }

@@ -89,6 +89,7 @@ func describeSubject(c *call) (any, error) {
 	page := subjectPage{SubjectVersion: v, Allowed: []string{}}
 	if registry.IsBuiltIn() {
 		page.Allowed = append(page.Allowed, schemaregistry.MayChange(c.session, name)...)
+		page.ValidatedTopics = c.topicsThatValidate(name)
 	}
 	if m := topicSubject().FindStringSubmatch(name); m != nil && c.node.Image().Topic(m[1]) != nil && c.seesTopic(m[1]) {
 		page.Topic = m[1]
@@ -100,6 +101,8 @@ type subjectPage struct {
 	serde.SubjectVersion
 	Topic   string   `json:"topic,omitempty"` // after which the subject is named, if that exists
 	Allowed []string `json:"allowed"`
+	// ValidatedTopics may check their records by this subject.
+	ValidatedTopics []string `json:"validatedTopics,omitempty"`
 }
 
 // ownSubjectsPatience keeps a registry that is down from delaying a topic's produce form.
@@ -115,7 +118,11 @@ func listOwnSubjects(c *call) (any, error) {
 	defer cancel()
 	registry := c.callersRegistry()
 	isAbsent := func(subject string) bool { return !registry.HasSubject(ctx, subject) }
-	return map[string][]string{"subjects": slices.DeleteFunc([]string{t.Name + "-key", t.Name + "-value"}, isAbsent)}, nil
+	own := map[string][]string{"subjects": slices.DeleteFunc([]string{t.Name + "-key", t.Name + "-value"}, isAbsent)}
+	if warnings := c.warningsOf(c.demandsOf(t.Name)); warnings != nil {
+		own["warnings"] = warnings
+	}
+	return own, nil
 }
 
 // compareVersions returns the hunks of a unified diff.

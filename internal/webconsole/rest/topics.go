@@ -50,6 +50,8 @@ type topicSize struct {
 	Name    string `json:"name"`
 	Offsets int64  `json:"offsets"` // -1: a partition was not measured
 	Bytes   int64  `json:"bytes"`   // -1: the same, or the caller may not describe log directories
+	// Transactional means that some offsets are known to be markers.
+	Transactional bool `json:"transactional,omitempty"`
 }
 
 var unknownSize = topicSize{Offsets: -1, Bytes: -1}
@@ -57,9 +59,9 @@ var unknownSize = topicSize{Offsets: -1, Bytes: -1}
 // add sums the shares of brokers. The sum is unknown if any share is.
 func (s topicSize) add(share topicSize) topicSize {
 	if s.Offsets < 0 || share.Offsets < 0 {
-		return topicSize{s.Name, -1, -1}
+		return topicSize{s.Name, -1, -1, false}
 	}
-	return topicSize{s.Name, s.Offsets + share.Offsets, s.Bytes + share.Bytes}
+	return topicSize{s.Name, s.Offsets + share.Offsets, s.Bytes + share.Bytes, s.Transactional || share.Transactional}
 }
 
 type topicSummary struct {
@@ -117,7 +119,7 @@ type topicList struct {
 	Topics []topicSummary `json:"topics"`
 }
 
-func hiddenByDefault(topic string) bool { return strings.HasPrefix(topic, "__") }
+func hiddenByDefault(topic string) bool { return strings.HasPrefix(topic, "__") || topic == metadata.SchemasTopic }
 
 func listTopics(c *call) (any, error) {
 	matches, internal, by := c.searched(), c.choice("internal", "true", "false") == "true", c.choice("sort", "name", "bytes", "offsets", "partitions", "replicationFactor", "retentionMs", "cleanupPolicy", "health")
@@ -191,7 +193,8 @@ func (c *call) topicSizes(topics []*metadata.Topic) (all []topicSize) {
 			}
 			size := unknownSize
 			if l, ok := c.ledLog(t, int32(n)); ok {
-				if size = (topicSize{Offsets: int64(l.bounds.HighWatermark - l.bounds.Start)}); withBytes {
+				size = topicSize{Offsets: int64(l.bounds.HighWatermark - l.bounds.Start), Transactional: l.HasMarkers()}
+				if withBytes {
 					size.Bytes = l.Size()
 				}
 			}
@@ -215,7 +218,8 @@ type partitionRow struct {
 	Bytes         int64          `json:"bytes"`
 	RemoteBytes   int64          `json:"remoteBytes,omitempty"`
 	// Silent are the replicas whose brokers do not answer, although the metadata may list them in the ISR.
-	Silent []int32 `json:"silent,omitempty"`
+	Silent        []int32 `json:"silent,omitempty"`
+	Transactional bool    `json:"transactional,omitempty"`
 }
 
 type topicDetail struct {
@@ -236,12 +240,13 @@ func describeTopic(c *call) (any, error) {
 	}
 	rows := make([]partitionRow, len(t.Partitions))
 	for n, p := range t.Partitions {
-		rows[n] = partitionRow{int32(n), p.Leader, p.Replicas, append([]int32{}, p.ISR...), -1, -1, -1, 0, nil}
+		rows[n] = partitionRow{int32(n), p.Leader, p.Replicas, append([]int32{}, p.ISR...), -1, -1, -1, 0, nil, false}
 	}
 	share := func() (led []partitionRow, _ error) {
 		withBytes := c.seesCluster()
 		for n, l := range c.led(t) {
 			row := rows[n]
+			row.Transactional = l.HasMarkers()
 			if row.LogStart, row.HighWatermark = l.bounds.Start, l.bounds.HighWatermark; withBytes {
 				row.Bytes = l.Size()
 				if remote := remotelog.Of(l.Log).Status(); remote != nil {
@@ -264,10 +269,11 @@ func describeTopic(c *call) (any, error) {
 			if row.HighWatermark < 0 {
 				size = size.add(unknownSize)
 			} else {
-				size = size.add(topicSize{Offsets: int64(row.HighWatermark - row.LogStart), Bytes: row.Bytes})
+				offsets := int64(row.HighWatermark - row.LogStart)
+				size = size.add(topicSize{Offsets: offsets, Bytes: row.Bytes, Transactional: row.Transactional})
 			}
 		}
-		internal := admin.IsInternal(t.Name) || t.Name == metadata.MirrorTopic
+		internal := admin.IsInternal(t.Name) || t.Name == metadata.MirrorTopic || c.img.HoldsSchemas(t.Name)
 		return topicDetail{
 			gaps, c.summarizer()(size), t.ID.String(), internal, rows, c.allowed(acl.Topic, t.Name), c.img.Operations().Factor(t.Name),
 		}, nil

@@ -62,7 +62,9 @@ function RegisterForm({ from, close }) {
 
 export const registerButton = () => opens('Register a schema', 'Register a schema', (close) => h(RegisterForm, { close }), 'primary');
 
-const afterDeletion = html`<p>Existing records can still be decoded. A topic with schema validation refuses new records by a deleted version.</p>`;
+/** @param {string[] | undefined} topics */
+const afterDeletion = (topics) => html`<p>Existing records can still be decoded. A topic with schema validation refuses new records by a deleted version.</p>
+  ${topics && notice(`This can stop the producers of ${topics.join(', ')}.`, 'bad')}`;
 
 /** @param {Api.SubjectVersion} v */
 const levelButton = ({ subject: name, compatibility }) => ask('Change compatibility', {
@@ -72,8 +74,8 @@ const levelButton = ({ subject: name, compatibility }) => ask('Change compatibil
 });
 
 /** @param {Api.SubjectVersion} v */
-const deleteVersionButton = ({ subject: name, version }) => ask('Delete this version', {
-  title: `Delete version ${version} of ${name}?`, confirm: 'Delete', danger: true, body: afterDeletion,
+const deleteVersionButton = ({ subject: name, version, validatedTopics }) => ask('Delete this version', {
+  title: `Delete version ${version} of ${name}?`, confirm: 'Delete', danger: true, body: afterDeletion(validatedTopics),
   async submit() {
     await request('DELETE', withParams('/subject', { name, version }));
     navigate(subjectPath(name));
@@ -81,8 +83,9 @@ const deleteVersionButton = ({ subject: name, version }) => ask('Delete this ver
 }, 'danger');
 
 /** @param {Api.SubjectVersion} v */
-const deleteSubjectButton = ({ subject: name }) => ask('Delete subject', {
-  title: `Delete all versions of ${name}?`, confirm: 'Delete', danger: true, body: [afterDeletion, typedField('subject’s name')],
+const deleteSubjectButton = ({ subject: name, validatedTopics }) => ask('Delete subject', {
+  title: `Delete all versions of ${name}?`, confirm: 'Delete', danger: true,
+  body: [afterDeletion(validatedTopics), typedField('subject’s name')],
   async submit(values) {
     checkTyped(values, name.trim());
     await request('DELETE', withParams('/subject', { name }));

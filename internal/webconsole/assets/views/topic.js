@@ -100,13 +100,14 @@ const actions = (topic) => [mayChange(topic, 'Alter') && !isCopy(topic) && growB
 export function Topic({ name, tab }) {
   /** @type {Resource<Api.Topic>} */
   const resource = useApi(topicPath(name));
-  /** @type {Resource<{subjects: string[]}>} */
-  const subjects = useApi(resource.data ? `${topicPath(name)}/own-subjects` : null, { every: 0 });
+  /** @type {Resource<{subjects: string[], warnings?: string[]}>} */
+  const subjects = useApi(resource.data ? `${topicPath(name)}/own-subjects` : null, { every: 60_000 });
   const rates = useWriteRates(resource.data);
   const schemaLinks = (subjects.data?.subjects ?? []).map((subject) => [link(subjectPath(subject), subject), ' ']);
   return html`${heading(name, [['/topics', 'Topics']], resource.data && menu('Actions', actions(resource.data)))}
     ${loaded(resource, (topic) => [
     topic.mirror && mirrorNotice(topic.mirror),
+    subjects.data?.warnings?.map((text) => notice(text, 'warn')),
     topic.wantedReplicationFactor && notice([`The replication factor is changing to ${topic.wantedReplicationFactor}. `, may('Describe') && link('/brokers', 'Follow or cancel it.')]),
     stats({
       Partitions: count(topic.partitions), Replication: [topic.replicationFactor, health(topic)], Records: recordCount(topic), 'Write rate': perSecond(rates.at(-1)?.[1]),

@@ -18,7 +18,9 @@ export function health(t) {
 export const countsOffsets = (text) => explained(text, 'This counts offsets. Some may be transaction markers, aborted or compacted away.');
 
 /** @param {Api.TopicSummary} t */
-export const recordCount = (t) => t.offsets > 0 && t.cleanupPolicy?.includes('compact') ? countsOffsets(`at most ${count(t.offsets)}`) : count(t.offsets);
+export const recordCount = (t) => t.offsets > 0 && (t.transactional || t.cleanupPolicy?.includes('compact'))
+  ? countsOffsets(`at most ${count(t.offsets)}`)
+  : count(t.offsets);
 
 /** @param {Api.TopicSummary} t */
 export const retentionOf = (t) => t.cleanupPolicy?.includes('delete') ? duration(t.retentionMs) : unknown;

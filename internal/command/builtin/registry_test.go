@@ -1,4 +1,4 @@
-package connect
+package builtin
 
 import (
 	"bytes"
@@ -38,7 +38,7 @@ func (namedBrokers) Request(ctx context.Context, address string, req kmsg.Reques
 	return private.AdminResponse(status, []byte(address)), nil
 }
 
-func TestBuiltInRegistryChoosesABroker(t *testing.T) {
+func TestRegistryChoosesABroker(t *testing.T) {
 	for _, c := range []struct {
 		brokers, method, want string
 		isAbsent              bool
@@ -54,7 +54,7 @@ func TestBuiltInRegistryChoosesABroker(t *testing.T) {
 		{brokers: "frozen", method: "GET", want: "no broker answers", wait: searchTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b, began := NewBuiltInRegistry(nil), time.Now()
+			b, began := NewRegistry(nil), time.Now()
 			defer b.Close()
 			b.direct = &client.Direct{Pool: namedBrokers{}, Seeds: strings.Fields(c.brokers)}
 			response, err := b.send(t.Context(), schemaregistry.Request{Method: c.method, URL: "/subjects/s"})

@@ -1,4 +1,4 @@
-package connect
+package builtin
 
 import (
 	"cmp"
@@ -32,9 +32,9 @@ const (
 	searchTimeout = 10 * time.Second
 )
 
-// A BuiltInRegistry is the cluster's own schema registry, reached over Kafka connections with the command's login.
+// A Registry is the cluster's own schema registry, reached over Kafka connections with the command's login.
 // It connects at its first use, and is safe for concurrent use.
-type BuiltInRegistry struct {
+type Registry struct {
 	*serde.Registry
 	admin  *client.Admin
 	failed atomic.Pointer[string] // the address that has failed since the last choice
@@ -45,15 +45,15 @@ type BuiltInRegistry struct {
 	broker    string // the address of one that serves the registry; "" if none is known
 }
 
-// NewBuiltInRegistry sends nothing yet. The caller must close the result.
-func NewBuiltInRegistry(a *client.Admin) *BuiltInRegistry {
-	b := &BuiltInRegistry{admin: a, searching: make(chan struct{}, 1)}
+// NewRegistry sends nothing yet. The caller must close the result.
+func NewRegistry(a *client.Admin) *Registry {
+	b := &Registry{admin: a, searching: make(chan struct{}, 1)}
 	b.Registry = serde.NewBuiltInRegistry(schemaregistry.Transport(b.send))
 	return b
 }
 
 // Close ends the lookups and the connections.
-func (b *BuiltInRegistry) Close() {
+func (b *Registry) Close() {
 	b.Registry.Close()
 	if b.closePool != nil {
 		b.closePool()
@@ -61,13 +61,13 @@ func (b *BuiltInRegistry) Close() {
 }
 
 // Find looks for a broker that serves the registry. Its error may be ErrNoRegistry.
-func (b *BuiltInRegistry) Find(ctx context.Context) error {
+func (b *Registry) Find(ctx context.Context) error {
 	_, err := b.choose(ctx)
 	return err
 }
 
 // send turns to another broker if one fails. A deletion is not repeated, because its second answer would hide its outcome.
-func (b *BuiltInRegistry) send(ctx context.Context, r schemaregistry.Request) (response schemaregistry.Response, err error) {
+func (b *Registry) send(ctx context.Context, r schemaregistry.Request) (response schemaregistry.Response, err error) {
 	for range 2 {
 		var address string
 		if address, err = b.choose(ctx); err != nil {
@@ -88,7 +88,7 @@ func (b *BuiltInRegistry) send(ctx context.Context, r schemaregistry.Request) (r
 	return response, err
 }
 
-func (b *BuiltInRegistry) ask(ctx context.Context, address string, r schemaregistry.Request) (schemaregistry.Response, error) {
+func (b *Registry) ask(ctx context.Context, address string, r schemaregistry.Request) (schemaregistry.Response, error) {
 	return schemaregistry.OverKafka(brokerAt{b.direct.Pool, address})(ctx, r)
 }
 
@@ -102,7 +102,7 @@ func (b brokerAt) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 }
 
 // choose returns the address of a broker that serves the registry. One that has just failed is asked last.
-func (b *BuiltInRegistry) choose(ctx context.Context) (_ string, err error) {
+func (b *Registry) choose(ctx context.Context) (_ string, err error) {
 	select {
 	case b.searching <- struct{}{}:
 		defer func() { <-b.searching }()
@@ -126,7 +126,7 @@ func (b *BuiltInRegistry) choose(ctx context.Context) (_ string, err error) {
 }
 
 // probe returns nil if a broker serves the registry. Kafka and earlier releases of Quire close the connection.
-func (b *BuiltInRegistry) probe(ctx context.Context, address string) error {
+func (b *Registry) probe(ctx context.Context, address string) error {
 	response, err := b.ask(ctx, address, schemaregistry.Request{Method: http.MethodGet, URL: "/"})
 	if errors.Is(err, io.EOF) || oserror.Reset(err) || response.Status == schemaregistry.StatusOff {
 		return ErrNoRegistry
@@ -135,7 +135,7 @@ func (b *BuiltInRegistry) probe(ctx context.Context, address string) error {
 }
 
 // search returns the first address that answers as a registry.
-func (b *BuiltInRegistry) search(ctx context.Context, addresses []string) (string, error) {
+func (b *Registry) search(ctx context.Context, addresses []string) (string, error) {
 	var probing sync.WaitGroup
 	defer probing.Wait()
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
