@@ -67,3 +67,14 @@ func TestToolsAndRestoresWarnOfValidation(t *testing.T) {
 	u.run("backup create "+store, 0, "")
 	u.run("backup restore --dry-run --topic t=copy "+store, 0, "Topic copy "+warning)
 }
+
+func TestCountingInvalidDataNamesItsClient(t *testing.T) {
+	u, address := newUser(t, withRegistry, quiretest.WithTopic("t", 1, "schema.value.data.validation=count"))
+	u.pipe(orderV1, "schema register t-value -", 0, "")
+	u.pipe(`{"total":1}`, "produce t --subject t-value", 0, "Wrote 1 record")
+	cl := must.Get(kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID("billing"), kgo.DefaultProduceTopic("t")))
+	defer cl.Close()
+	noID, unknownID, noData := kgo.StringRecord("text"), kgo.SliceRecord([]byte{0, 0, 0, 0, 9}), kgo.SliceRecord([]byte{0, 0, 0, 0, 1})
+	must.Succeed(t, cl.ProduceSync(t.Context(), noID, unknownID, noData).FirstErr())
+	u.run("cluster status", 0, `"billing"...counted 3...field total`)
+}

@@ -127,7 +127,7 @@ func documentedRequests(t *testing.T, name string) map[string]string {
 	must.Succeed(t, err)
 	all, fill := map[string]string{}, strings.NewReplacer("{topic}", name, "{group}", name, "{partition}", "0", "{offset}", "0")
 	for _, m := range regexp.MustCompile("(?m)^\\| `([A-Z]+ /[^`]*)`").FindAllStringSubmatch(string(page), -1) {
-		if strings.HasSuffix(m[1], " /session") {
+		if strings.Contains(m[1], " /session") {
 			continue
 		}
 		body := map[string]string{

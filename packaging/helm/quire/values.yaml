@@ -84,7 +84,12 @@ mirror:
 console:
   service: false # false: only kubectl port-forward reaches it
   allowedHosts: []
-  allowInsecure: false # allows the Service without users.secret
+  allowInsecure: false # allows the Service without users.secret or oidc
+  oidc: # single sign-on; the redirect URI is the console's address with /signed-in
+    issuerUrl: ""
+    clientId: ""
+    secret: "" # an existing Secret with the key clientSecret; a public client needs none
+    userClaim: "" # such as email; by default sub
 
 schemaRegistry:
   # Serves Confluent's API at NAME-schema-registry:8081, with the TLS, logins and ACLs of the Kafka listeners.

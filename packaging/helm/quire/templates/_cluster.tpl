@@ -67,12 +67,23 @@ quire/layout: {{ printf "separate=%t,tls=%t,domain=%s" .Values.controllers.separ
 {{- $_ := set $s "console.ssl.enable" (not (empty .Values.tls.secret)) }}
 {{- $_ := set $s "console.allow.insecure" .Values.console.allowInsecure }}
 {{- end }}
+{{- $oidc := .Values.console.oidc | default dict }}
+{{- if or $oidc.issuerUrl $oidc.clientId $oidc.secret }}
+{{- $_ := set $s "console.oidc.issuer.url" (required "console.oidc needs issuerUrl" $oidc.issuerUrl) }}
+{{- $_ := set $s "console.oidc.client.id" (required "console.oidc needs clientId" $oidc.clientId) }}
+{{- $_ := set $s "console.oidc.user.claim" ($oidc.userClaim | default "") }}
+{{- end }}
 {{- if (.Values.schemaRegistry).enabled }}{{/* helm upgrade --reuse-values of an earlier chart has no such value. */}}
 {{- $_ := set $s "schema.registry.listener" ":8081" }}
 {{- $_ := set $s "schema.registry.ssl.enable" (not (empty .Values.tls.secret)) }}
 {{- end }}
 {{- range $key, $value := .Values.config }}
 {{- $_ := set $s $key $value }}
+{{- end }}
+{{- if $oidc.secret }}{{/* A config provider keeps the secret out of the ConfigMap. */}}
+{{- $_ := set $s "config.providers" (list (get $s "config.providers") "oidc" | compact | join ",") }}
+{{- $_ := set $s "config.providers.oidc.class" "org.apache.kafka.common.config.provider.EnvVarConfigProvider" }}
+{{- $_ := set $s "console.oidc.client.secret" "${oidc:OIDC_CLIENT_SECRET}" }}
 {{- end }}
 {{- toJson $s }}
 {{- end }}
@@ -124,7 +135,7 @@ quire/layout: {{ printf "separate=%t,tls=%t,domain=%s" .Values.controllers.separ
 {{- fail "external.host is needed with tls.secret: give a name that the certificate has" }}
 {{- end }}
 {{- end }}
-{{- if and $v.console.service (not (or $v.users.secret $v.console.allowInsecure)) }}
+{{- if and $v.console.service (not (or $v.users.secret ($v.console.oidc).issuerUrl $v.console.allowInsecure)) }}
 {{- fail "console.service would open the console without a login: set users.secret, or console.allowInsecure" }}
 {{- end }}
 {{- if and ($v.schemaRegistry).enabled $v.tls.secret (not $v.users.secret) }}

@@ -80,6 +80,9 @@ env:
   - {name: QUIRE_PROFILE_DIR, value: /run/quire}
   - {name: QUIRE_PROFILE, value: pod}
   - {name: NODE_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+  {{- with ($v.console.oidc).secret }}
+  - {name: OIDC_CLIENT_SECRET, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: clientSecret}}}
+  {{- end }}
   {{- range concat (index . 1) $v.extraEnv }}
   - {{ toJson . }}
   {{- end }}

@@ -1,0 +1,60 @@
+package schemaregistry
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/memory"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/testing/must"
+)
+
+var (
+	anyJSON   = &version{content: content{language: jsonSchema, text: "{}"}}
+	jsonValue = &record.SchemaField{Data: []byte("\x00\x00\x00\x00\x01{}"), ID: []byte("\x00\x00\x00\x00\x01{}")}
+)
+
+// checkJSON checks a valid record as the handler of a produce request does, and releases nothing.
+func checkJSON(t *testing.T, topic *checkedTopic, rule record.DataRule) (*Validation, error) {
+	v := &Validation{
+		registry: &Registry{},
+		value: validatedField{
+			SchemaRule: record.SchemaRule{Strategy: "any", Data: rule}, passed: jsonValue.ID[:idBytes], version: anyJSON,
+		},
+		data: &dataCheck{topic: topic, validators: map[*version]*validator{}, claim: memory.NewBudget(1 << 30).Schemas.Claim()},
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), ValidationPatience)
+	defer cancel()
+	problem := v.Check(0, &record.SchemaField{}, jsonValue)
+	for v.NeedsLookup() && v.Learn(ctx) {
+		problem = v.Check(0, &record.SchemaField{}, jsonValue)
+	}
+	return v, v.Finish(acl.Session{}, problem == "")
+}
+
+// keeps I11, I12
+func TestACostlyCheckDelaysOnlyItsTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newTopic := func() *checkedTopic { return &checkedTopic{turn: make(semaphore, 1), validators: map[*version]*validator{}} }
+		costly, began := newTopic(), time.Now()
+		running := must.Get(checkJSON(t, costly, record.RefuseData))
+		if must.Get(checkJSON(t, newTopic(), record.RefuseData)); time.Since(began) > 0 {
+			t.Error("another topic has waited")
+		}
+		if _, err := checkJSON(t, costly, record.RefuseData); err == nil {
+			t.Error("a topic runs two costly checks")
+		}
+		if must.Get(checkJSON(t, costly, record.CountData)); costly.count.Unchecked != 1 {
+			t.Errorf("the mode count has found %+v", costly.count)
+		}
+		time.Sleep(batchTimeMax)
+		if running.Check(1, &record.SchemaField{}, jsonValue) == "" || running.Finish(acl.Session{}, false) == nil {
+			t.Error("a batch that takes too long gets no retriable error")
+		}
+		running.Release()
+		must.Get(checkJSON(t, costly, record.RefuseData))
+	})
+}
