@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/command/builtin"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 )
@@ -161,6 +162,12 @@ func (c *lossRestorer) restoreAll(ctx context.Context, losses []metadata.Inciden
 	if len(losses) == 0 {
 		c.say("No loss has records to restore.")
 	}
+	var topics []string
+	for _, loss := range losses {
+		topics = append(topics, loss.Topic)
+	}
+	slices.Sort(topics)
+	builtin.WarnOfTopics(ctx, c.env, c.admin, slices.Compact(topics)...)
 	failed := 0
 	for _, loss := range losses {
 		err := c.restore(ctx, loss)

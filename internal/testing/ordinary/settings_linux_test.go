@@ -41,8 +41,9 @@ var topicSettings = []string{
 
 // validationSettings would refuse the records of the flows, so only the backlog gets them.
 const validationSettings = "confluent.key.schema.validation=true confluent.value.schema.validation=true " +
-	"schema.key.data.validation=count schema.value.data.validation=refuse " +
 	"confluent.key.subject.name.strategy=RecordNameStrategy confluent.value.subject.name.strategy=RecordNameStrategy"
+
+const dataSettings = "schema.key.data.validation=count schema.value.data.validation=count"
 
 const (
 	tieringOn = "remote.storage.enable=true remote.log.copy.disable=false local.retention.bytes=1 local.retention.ms=-2 " +
@@ -60,7 +61,7 @@ func keysOf(settings string) (keys []string) {
 }
 
 func TestEachTopicSettingIsChanged(t *testing.T) {
-	changed := keysOf(strings.Join(append([]string{validationSettings, tieringOn, tieringOff}, topicSettings...), " "))
+	changed := keysOf(strings.Join(append([]string{validationSettings, dataSettings, tieringOn, tieringOff}, topicSettings...), " "))
 	for _, option := range config.Topic() {
 		if !option.Internal && !slices.Contains(changed, option.Key) {
 			t.Errorf("add %s to topicSettings", option.Key)
@@ -73,17 +74,22 @@ func (r *run) toggleSettings() {
 	for _, row := range r.random.Perm(len(topicSettings))[:len(topicSettings)/2] {
 		r.toggle(topicSettings[row], append(r.flowTopics(), backlog)...)
 	}
+	r.toggleValidation(validationSettings)
+	r.toggleValidation(dataSettings)
+}
+
+func (r *run) toggleValidation(settings string) {
 	var validates bool // the control may be too old
 	r.administer("a setting is described", func(ctx context.Context, admin *kadm.Client) error {
 		described, err := admin.DescribeTopicConfigs(ctx, backlog)
 		if err != nil {
 			return err
 		}
-		validates = slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool { return c.Key == keysOf(validationSettings)[0] })
+		validates = slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool { return c.Key == keysOf(settings)[0] })
 		return described[0].Err
 	})
 	if validates {
-		r.toggle(validationSettings, backlog)
+		r.toggle(settings, backlog)
 	}
 }
 

@@ -47,7 +47,7 @@ const kinds = {
   dead_letters: ['Dead letters are not written'],
   too_many_groups: ['Some groups are not monitored'],
   schema_registry: ['The schema registry needs attention'],
-  schema_validation: ['Records without a registered schema were refused'],
+  schema_validation: ['Records fit no registered schema'],
   deletions_wait: ['Deletions wait for the controllers'],
   stray_directories: ['Records are kept outside any replica'],
   hanging_transaction: ['A transaction is hanging', ''],
