@@ -46,7 +46,7 @@ function Change({ path, config: { key, value, doc }, reset, close }) {
       ${!reset && html`<div>${field('Value', { value: text, onInput: withValue(setText) })}<small>${example}</small></div>`}
       <div class="stack preview">${loaded(shown, (p) => [
     p.configs.map((c) => html`<p>The topic then has ${code(`${c.key}=${c.value}`)}${c.meaning && html`, which is <b>${c.meaning}</b>`}.</p>`), effect(p),
-    p.warnings?.map((text) => notice(text, 'bad')),
+    p.warnings?.map((warning) => notice(warning, 'bad')),
   ])}</div>`,
   });
 }
