@@ -109,7 +109,7 @@ func (w *network) readSingleSignOn() (err error) {
 		return nil
 	}
 	w.openID, err = oauth.NewOpenID(oauth.OpenIDOptions{
-		Issuer: c.Issuer, ClientID: c.ClientID, ClientSecret: c.ClientSecret,
+		Issuer: c.Issuer, ClientID: c.ClientID, ClientSecret: strings.TrimSpace(c.ClientSecret),
 		Scopes: c.Scopes, UserClaim: c.UserClaim, Truststore: c.Truststore,
 	}, w.cfg.saslSettings(config.ConsoleListener, oauth.Name))
 	return err

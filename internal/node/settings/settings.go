@@ -101,7 +101,7 @@ type Static struct {
 
 		Issuer       string   `key:"console.oidc.issuer.url"`
 		ClientID     string   `key:"console.oidc.client.id"`
-		ClientSecret string   `key:"console.oidc.client.secret"`
+		ClientSecret string   `key:"console.oidc.client.secret" read:"raw"`
 		Scopes       []string `key:"console.oidc.scopes"`
 		UserClaim    string   `key:"console.oidc.user.claim"`
 		Truststore   string   `key:"console.oidc.ssl.truststore.location"`
