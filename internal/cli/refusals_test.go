@@ -63,7 +63,7 @@ func TestToolsAndRestoresWarnOfValidation(t *testing.T) {
 	u, _ := newUser(t, withoutRegistry, quiretest.WithTopic("t", 1))
 	u.run("kafka-topics --create --topic new --config "+validatesValues, 0, warning)
 	u.run("kafka-configs --alter --topic t --add-config "+validatesValues, 0, warning)
-	store := t.TempDir()
+	store := "file://" + t.TempDir()
 	u.run("backup create "+store, 0, "")
 	u.run("backup restore --dry-run --topic t=copy "+store, 0, "Topic copy "+warning)
 }
