@@ -211,7 +211,7 @@ var historyBounds = seeds.Bounds{
 }
 
 func TestHistories(t *testing.T) {
-	failed := []uint64{1962, 4200, 4290, 5507, 9054, 14296, 89160, 99724, 106998, 111095, 118946, 120438}
+	failed := []uint64{1962, 4200, 4290, 5507, 9054, 10948, 10968, 14296, 89160, 99724, 106998, 111095, 118946, 120438}
 	plan := seeds.Plan{Default: 300, CI: 4000, Long: 10_000, Failed: failed}
 	tally := seeds.NewTally(t, historyBounds)
 	eachSeed(t, plan.List(), func(t *testing.T, seed uint64, pool *actorPool) bool {

@@ -76,15 +76,15 @@ func sharedByTwoMembers(replicas []Replica) position {
 }
 
 // lastCommitted returns the last position that a replica knows to be committed. A high watermark from before an unclean election
-// proves nothing, and an older release does not say when its last one was. So none counts that is older than a leader epoch which
-// a member shows to be part of the history.
+// proves nothing, and compaction can remove the batch by which a later log would show it. So none counts that is older than a leader epoch
+// which a trusted log shows to be part of the history.
 func (e *Election) lastCommitted(replicas []Replica) position {
 	since := e.UncleanEpoch
 	for _, r := range keep(replicas, Replica.member) {
 		since = max(since, r.Log.committed().epoch)
-		if e.followedLastLeader(r) {
-			since = max(since, r.Log.LastEpoch())
-		}
+	}
+	for _, r := range keep(replicas, e.followedLastLeader) {
+		since = max(since, r.Log.LastEpoch())
 	}
 	committed := nowhere
 	for _, r := range replicas {
