@@ -38,11 +38,7 @@ func (p *Partition) RaiseLogStart(offset Offset) (lowWatermark Offset, err error
 		return -1, &storage.OutOfRangeError{Partition: p.tp, Offset: offset, Start: s.log.StartOffset(), End: hw}
 	}
 	offset = max(offset, s.log.StartOffset())
-	err = s.log.WithLock(func(locked storage.Locked) error { return locked.RaiseStart(offset, private.CauseRequest) })
-	if err == nil {
-		p.proposeLimits(s, storage.Limits{Start: offset, Cause: private.CauseRequest}) // the log may have started there without limits
-	}
-	return offset, err
+	return offset, s.log.WithLock(func(locked storage.Locked) error { return locked.RaiseStart(offset, private.CauseRequest) })
 }
 
 // commitLogStart deletes the records below offset, and returns once the leader's log starts there or later.

@@ -45,13 +45,8 @@ func (kafkaRules) permitted(p *Partition, s *state) storage.Limits {
 	return storage.Limits{}
 }
 
-// propose asks for the first limits. Any replica may have been compacted at any time.
-func (kafkaRules) propose(p *Partition, s *state, want storage.Limits) {
-	if s.leading {
-		want = want.Max(storage.Limits{Start: s.log.StartOffset(), CompactedTo: s.log.EndOffset()})
-		p.queueProposal(s, private.LimitsProposal{LogLimits: want, Initial: true})
-	}
-}
+// propose leaves the first limits to proposeFirstLimits, which needs locks. The caller asks again later.
+func (kafkaRules) propose(p *Partition, _ *state, _ storage.Limits) { signal(p.m.limits.due) }
 
 func (kafkaRules) deleted(_ *Partition, _ *state, leaderStart Offset) storage.Limits {
 	return storage.Limits{Start: leaderStart}
@@ -64,16 +59,20 @@ func (s *state) mayTakeFirstLimits() bool {
 	return !s.hasLimits && s.leading && len(s.meta.ISR) == len(s.meta.Replicas)
 }
 
-// firstLimits have the highest start of the replicas. They are known once each has passed checkStart.
-func (p *Partition) firstLimits() (want storage.Limits, known bool) {
-	want.PurgedTo = max(min(p.m.o.Logs.CleanedTo(p.tp), p.HighWatermark()), 0)
+// proposeFirstLimits takes the highest start of the replicas, once each has passed checkStart. Any of them may have been compacted.
+func (p *Partition) proposeFirstLimits(s *state) error {
+	want := storage.Limits{PurgedTo: max(min(p.m.o.Logs.CleanedTo(p.tp), p.HighWatermark()), 0)}
 	for _, f := range p.Followers() {
 		if f.LogStart < 0 {
-			return want, false
+			return nil
 		}
 		want.Start = max(want.Start, f.LogStart)
 	}
-	return want, true
+	return s.log.WithLock(func(storage.Locked) error { // a deletion that needed no proposal may still be running
+		want = want.Max(storage.Limits{Start: s.log.StartOffset(), CompactedTo: s.log.EndOffset()})
+		p.queueProposal(s, private.LimitsProposal{LogLimits: want, Initial: true})
+		return nil
+	})
 }
 
 // noteRules prepares the log for Quire's rules when it first has them. mu is held.

@@ -74,19 +74,13 @@ func (p *Partition) lacksLimits(s *state) bool {
 
 // reviewLimits is for a partition that lacksLimits.
 func (p *Partition) reviewLimits(s *state) error {
-	if !s.leading {
+	switch {
+	case s.mayTakeFirstLimits():
+		return p.proposeFirstLimits(s)
+	case s.leading:
+		p.proposeLimits(s, storage.Limits{Start: s.log.FirstBaseOffset(), Cause: storage.CauseLeftRemote})
+	default:
 		signal(p.m.backfillDue)
-		return nil
 	}
-	want := storage.Limits{Start: s.log.FirstBaseOffset(), Cause: storage.CauseLeftRemote}
-	if !s.log.LeftRemote() {
-		var known bool
-		if want, known = p.firstLimits(); !known {
-			return nil
-		}
-	}
-	return s.log.WithLock(func(storage.Locked) error { // a deletion that needed no proposal may still be running
-		s.rules().propose(p, s, want)
-		return nil
-	})
+	return nil
 }
