@@ -96,7 +96,7 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.Bac
 	case r.Op == private.BackupStrays && len(r.Logs) == 1:
 		return h.listStrays(r.Logs[0], resp)
 	case r.Op == private.BackupStrays && len(r.Logs) == 0:
-		return h.describeStrays(ctx, img, resp)
+		return h.describeStrays(ctx, img, r.Tail.Directory, resp)
 	case r.Op == private.BackupTail:
 		return h.readTail(req, img, r.Tail, resp)
 	case r.Op == private.BackupFilter && len(r.Writes) == 1 && r.Writes[0].Partition >= 0:
@@ -161,8 +161,11 @@ func (h *Backup) listStrays(of private.BackupLog, resp *private.BackupResponse) 
 }
 
 // describeStrays also lists what it has found if some directories cannot be read.
-func (h *Backup) describeStrays(ctx context.Context, img *metadata.Image, resp *private.BackupResponse) error {
-	all, failure := h.Logs.Leftovers()
+func (h *Backup) describeStrays(ctx context.Context, img *metadata.Image, after string, resp *private.BackupResponse) error {
+	all, failure := h.Logs.LeftoversAfter(after, private.StraysPerPage)
+	if len(all) == private.StraysPerPage {
+		resp.Next.Directory = all[len(all)-1].Dir.Name()
+	}
 	for _, l := range all {
 		if l.Kind != logfile.DirStray {
 			continue

@@ -1,10 +1,12 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/client"
@@ -32,13 +34,15 @@ type partitionID struct {
 
 func partitionOf(l metadata.Loss) partitionID { return partitionID{l.TopicID, l.Partition} }
 
-// TakeInventory asks every running broker.
-func TakeInventory(ctx context.Context, c *Cluster) (*Inventory, error) {
+// TakeInventory asks every running broker, and waits up to patience for each answer.
+func TakeInventory(ctx context.Context, c *Cluster, patience time.Duration) (*Inventory, error) {
 	inv := &Inventory{
 		Unsearched: map[int32]error{}, tails: map[partitionID][]metadata.StoredLoss{}, strays: map[partitionID][]metadata.SetAside{},
 	}
-	err := c.Retry(ctx, nil, func() (err error) {
-		inv.view, err = c.View(ctx)
+	viewing, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	err := c.Retry(viewing, nil, func() (err error) {
+		inv.view, err = c.View(viewing)
 		return err
 	})
 	if err != nil {
@@ -46,18 +50,33 @@ func TakeInventory(ctx context.Context, c *Cluster) (*Inventory, error) {
 	}
 	inv.routes = inv.view
 	brokers := slices.Sorted(maps.Keys(inv.view.Brokers))
-	pending := scatter.Ask(brokers, len(brokers), func(broker int32) (*private.BackupResponse, error) {
-		return c.AskPrivate(ctx, inv.view.Brokers[broker], private.BackupRequest{Op: private.BackupStrays})
+	pending := scatter.Ask(brokers, len(brokers), func(broker int32) ([]private.StrayDirectory, error) {
+		return listStrays(ctx, c, inv.view.Brokers[broker], patience)
 	})
 	for i, got := range pending.Gather() {
 		if got.Err != nil {
 			inv.Unsearched[brokers[i]] = got.Err
 		}
-		if got.Value != nil {
-			inv.add(brokers[i], got.Value.Directories)
-		}
+		inv.add(brokers[i], got.Value)
 	}
 	return inv, nil
+}
+
+// listStrays returns what a broker has found, also if it could not read everything.
+func listStrays(ctx context.Context, c *Cluster, address string, patience time.Duration) (all []private.StrayDirectory, failure error) {
+	for req := (private.BackupRequest{Op: private.BackupStrays}); ; {
+		asking, cancel := context.WithTimeout(ctx, patience)
+		resp, err := c.AskPrivate(asking, address, req)
+		cancel()
+		if resp == nil {
+			return all, err
+		}
+		all, failure = append(all, resp.Directories...), cmp.Or(failure, err)
+		if resp.Next.Directory <= req.Tail.Directory {
+			return all, failure
+		}
+		req.Tail = resp.Next
+	}
 }
 
 func (inv *Inventory) add(broker int32, dirs []private.StrayDirectory) {

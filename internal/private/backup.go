@@ -102,9 +102,12 @@ type BackupResponse struct {
 	// Tails and Strays answer BackupStrays: what replicas have set aside after elections, and the other directories.
 	Tails  []string `json:"tails,omitempty"`
 	Strays []string `json:"strays,omitempty"`
-	// Directories answers BackupStrays without a log.
+	// Directories answers BackupStrays without a log. If more may follow, Next is the Tail of the next request.
 	Directories []StrayDirectory `json:"directories,omitempty"`
 }
+
+// StraysPerPage bounds the directories that a broker reads for one answer.
+const StraysPerPage = 250
 
 // A StrayDirectory may have lost records of a partition.
 type StrayDirectory struct {

@@ -91,19 +91,13 @@ func lossesAsJSON(losses []metadata.Incident, stored map[string]bool) map[string
 	return lists
 }
 
-func takeInventory(ctx context.Context, cluster *backup.Cluster, patience time.Duration) (*backup.Inventory, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	return backup.TakeInventory(ctx, cluster)
-}
-
 // withSetAside returns the stored losses, with what the brokers have set aside. It asks each broker, and needs Alter on the cluster.
 func (c *clusterCommand) withSetAside(ctx context.Context, stored []metadata.StoredLoss) []metadata.Incident {
 	var inventory *backup.Inventory
 	direct, closePool, err := c.admin.Direct()
 	if err == nil {
 		defer closePool()
-		inventory, err = takeInventory(ctx, &backup.Cluster{Direct: direct}, c.admin.APITimeout/2)
+		inventory, err = backup.TakeInventory(ctx, &backup.Cluster{Direct: direct}, c.admin.APITimeout/2)
 	}
 	if err != nil {
 		fmt.Fprintln(c.env.Stderr, "The records that were set aside are not listed:", command.Printable(err.Error()))

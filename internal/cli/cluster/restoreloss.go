@@ -108,7 +108,7 @@ func (c *clusterCommand) restoreLosses(ctx context.Context, ids []string, backup
 	}
 	defer closePool()
 	r := &lossRestorer{clusterCommand: c, cluster: &backup.Cluster{Direct: direct, Patience: c.admin.APITimeout}, options: o}
-	if r.inventory, err = takeInventory(ctx, r.cluster, c.admin.APITimeout/2); err != nil {
+	if r.inventory, err = backup.TakeInventory(ctx, r.cluster, c.admin.APITimeout/2); err != nil {
 		return err
 	}
 	all := r.inventory.Incidents(report.Losses)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
 	"path"
 	"slices"
 	"strings"
@@ -38,7 +39,29 @@ func (l Leftover) MayBeOf(topic string) bool {
 }
 
 // Leftovers lists them by path. The error names the log directories that could not be searched.
-func (m *Manager) Leftovers() (all []Leftover, _ error) {
+func (m *Manager) Leftovers() ([]Leftover, error) { return m.LeftoversAfter("", math.MaxInt) }
+
+// LeftoversAfter is Leftovers for the first n whose paths follow after.
+func (m *Manager) LeftoversAfter(after string, n int) (page []Leftover, _ error) {
+	all, err := m.findLeftovers()
+	slices.SortFunc(all, func(a, b Leftover) int { return strings.Compare(a.Dir.Name(), b.Dir.Name()) })
+	for _, l := range all {
+		if l.Dir.Name() <= after || len(page) == n {
+			continue
+		}
+		l.InUse = m.inUse(l)
+		l.Err = l.read()
+		if errors.Is(l.Err, fs.ErrNotExist) { // it was removed meanwhile
+			continue
+		}
+		l.Err = errors.Join(l.Err, m.remover.failure(l.Dir.Name()))
+		page = append(page, l)
+	}
+	return page, err
+}
+
+// findLeftovers reads only their names.
+func (m *Manager) findLeftovers() (all []Leftover, _ error) {
 	var errs []error
 	missing := m.missingDirs()
 	for _, id := range slices.Sorted(maps.Keys(missing)) {
@@ -56,14 +79,7 @@ func (m *Manager) Leftovers() (all []Leftover, _ error) {
 			if !ok || kind == logfile.DirLive || !e.IsDir() {
 				continue
 			}
-			l := Leftover{Partition: tp, Kind: kind, Dir: logfile.NewDir(m.o.FS, path.Join(d.path, e.Name()))}
-			l.InUse = m.inUse(l)
-			l.Err = l.read()
-			if errors.Is(l.Err, fs.ErrNotExist) { // it was removed meanwhile
-				continue
-			}
-			l.Err = errors.Join(l.Err, m.remover.failure(l.Dir.Name()))
-			all = append(all, l)
+			all = append(all, Leftover{Partition: tp, Kind: kind, Dir: logfile.NewDir(m.o.FS, path.Join(d.path, e.Name()))})
 		}
 	}
 	return all, errors.Join(errs...)

@@ -15,7 +15,9 @@ import (
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/seeds"
@@ -24,7 +26,7 @@ import (
 // restoreAll restores the stored losses of t, and all that the brokers have set aside of it. It returns the sum of their counts.
 func (b backups) restoreAll(stored []metadata.StoredLoss, o backup.LossOptions) (counts lostrecords.Counts, err error) {
 	err = b.command(func(c *backup.Cluster) error {
-		inventory, err := backup.TakeInventory(b.t.Context(), c)
+		inventory, err := backup.TakeInventory(b.t.Context(), c, time.Minute)
 		if err != nil {
 			return err
 		}
@@ -286,5 +288,26 @@ func TestARestoreNamesTheSettingThatRefusesOldRecords(t *testing.T) {
 		if _, err := c.newBackups().restoreAll(nil, backup.LossOptions{}); err == nil || !strings.Contains(err.Error(), setting) {
 			t.Errorf("the restore ends with %v", err)
 		}
+	})
+}
+
+func TestAnInventoryHasMoreDirectoriesThanOneAnswer(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		const count = private.StraysPerPage + 1
+		topic := c.image().Topic("t")
+		c.stop(A)
+		for n := range count {
+			dir, disk := fmt.Sprintf("data/t-0.%032x-stray", n), c.hosts[A].fs
+			c.must(disk.MkdirAll(dir, 0o755))
+			c.must(storage.WritePartitionMetadata(disk, dir+"/partition.metadata", topic.ID))
+		}
+		c.heal()
+		c.must(c.newBackups().command(func(cluster *backup.Cluster) error {
+			inventory, err := backup.TakeInventory(c.t.Context(), cluster, time.Minute)
+			if err == nil && len(inventory.SetAside) != count {
+				t.Errorf("%d of %d directories are listed: %v", len(inventory.SetAside), count, inventory.Unsearched)
+			}
+			return err
+		}))
 	})
 }
