@@ -182,3 +182,14 @@ func hasRecordAt(log *storage.Log, offset storage.Offset) bool {
 	defer data.Release()
 	return data.First <= offset && data.Size > record.HeaderSize
 }
+
+// endsInGap can hold for a copy of a compacted log that has lost its last batches.
+func (h *host) endsInGap() bool {
+	if !h.serves() || h.start == h.end {
+		return false
+	}
+	data, err := h.log.Read(h.end-1, storage.ReadOptions{Limit: h.end, MinOneBatch: true})
+	must(err)
+	defer data.Release()
+	return data.Size == 0
+}

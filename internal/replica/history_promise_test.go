@@ -61,6 +61,7 @@ const (
 	exceptRepeatedLoss   = "exception: a loss is recorded again, because a high watermark has outlived its given-up log"
 	exceptMovedAway      = "exception: a reassignment dropped a replica after the faults exceeded min.insync.replicas"
 
+	exceptEndInGap            = "exception: followers reach a leader whose log ends in a gap only with its next record, as in Kafka"
 	exceptReturnedTransaction = "exception: a crash under Kafka's rules has brought back deleted records, but not their open transaction"
 )
 
@@ -149,6 +150,7 @@ func (c *cluster) noteElection(was, now *metadata.Partition) {
 	recordsLoss := unclean.Epoch == now.LeaderEpoch
 	completeInISR := slices.Contains(was.ISR, now.Leader) && now.LeaderRecoveryState == 0
 	clean := !recordsLoss && (completeInISR || slices.Contains(was.ELR, now.Leader))
+	clean = clean && (len(now.Replicas) > 1 || !c.hosts[now.Leader-1].erased) // an only replica reports its own loss
 	if clean || now.Leader == was.Leader || (was.Leader >= 0 && !recordsLoss) {
 		return
 	}
@@ -369,8 +371,8 @@ func (c *cluster) excuse(exception string) {
 	c.tally[exception], c.excused, c.mayLose = true, true, true
 }
 
-// beginHistory ends the promise for the batches that an elected log lacks. Unless an operator has asked for that, or the faults have
-// exceeded min.insync.replicas, the check of the committed offsets goes on, and fails if there are any.
+// beginHistory ends the promise for the batches that an elected log lacks. Unless an operator has asked for that, the time limit has ended
+// for a log in doubt, or the faults have exceeded min.insync.replicas, the check of the committed offsets goes on, and fails for them.
 func (c *cluster) beginHistory(now *metadata.Partition, elected []batch) {
 	c.historyFrom, c.inherited = now.LeaderEpoch, map[batch]bool{}
 	for _, b := range elected {
@@ -387,10 +389,10 @@ func (c *cluster) beginHistory(now *metadata.Partition, elected []batch) {
 			delete(c.committedIn, b)
 		}
 	}
-	if !c.forcing {
+	leader := c.hosts[now.Leader-1]
+	if waitedInDoubt := leader.inDoubt() && time.Since(c.leaderlessSince) >= electionWait; !c.forcing && !waitedInDoubt {
 		return
 	}
-	leader := c.hosts[now.Leader-1]
 	c.mayLose = c.mayLose || !leader.serves() || leader.powerIsGone() || leader.process.partition().Log().SafeEnd() < leader.end
 	dropped := func(b batch) bool { return b != (batch{}) && b.last >= c.deletedTo && !c.inherited[b] }
 	if first := slices.IndexFunc(c.committed, dropped); first >= 0 {

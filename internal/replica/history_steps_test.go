@@ -542,6 +542,11 @@ func (c *cluster) heal(trace *strings.Builder) {
 				written = len(c.waiting) > before
 			}
 		}
+		if round == healRounds/2 && m.Leader > 0 && c.hosts[m.Leader-1].endsInGap() {
+			const acksOne = 1<<4 | 2
+			c.tally[exceptEndInGap] = true
+			c.produce(c.hosts[m.Leader-1], acksOne)
+		}
 		needsOperator := m.Leader < 0 && round > 8 && !c.Image().ComparesLogs(m.Replicas)
 		known := slices.Concat(m.ISR, m.ELR, m.LastKnownELR) // none after a change of min.insync.replicas, as in Kafka
 		if needsOperator && (len(known) == 0 || slices.ContainsFunc(known, c.heldBack)) {

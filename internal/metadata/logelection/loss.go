@@ -29,6 +29,9 @@ const (
 func (e *Election) Risk(broker int32) Risk {
 	leader := e.Replica(broker)
 	possibleFrom := e.agreedTo(leader)
+	if winners := e.winners(); len(winners) > 0 && !slices.Contains(winners, leader) { // a rollback can bring back a member's old tail
+		possibleFrom = min(possibleFrom, leader.Log.truncatedBy(winners[0].Log))
+	}
 	if from, to := e.committedBeyond(leader); to > from {
 		return Risk{CertainLoss, from, to, min(from, possibleFrom)}
 	}
