@@ -147,8 +147,8 @@ func (p *Partition) setAside(t tail) error {
 
 // mayGiveUp reports whether a tail may be truncated although its copy has failed with err.
 func (p *Partition) mayGiveUp(t tail, err error) bool {
-	if !t.isLoss() && !t.unlisted {
-		return vfs.Exhausted(err) // a follower frees a full disk only by following its leader
+	if !t.isCertain() && !t.recorded && !t.unlisted {
+		return vfs.Exhausted(err) && !vfs.NoDescriptor(err) // a follower frees a full disk only by following its leader
 	}
 	img := p.m.image.Load()
 	certain := t.committed

@@ -2,8 +2,11 @@ package simulation
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -227,14 +230,23 @@ func TestALostAbortMarkerExposesARecordBeforeTransactionVersion2(t *testing.T) {
 	})
 }
 
+// startWithFailingCopies starts a broker whose first attempts to set records aside fail.
+func (c *cluster) startWithFailingCopies(id int32, failure error) {
+	var attempts atomic.Int32
+	c.hosts[id].fs.FailEvery(failure, func(_, name string) bool { return path.Base(name) == "set-aside.json" && attempts.Add(1) <= 2 })
+	c.start(id)
+	c.await("the copy is tried again", func() bool { return attempts.Load() > 2 })
+}
+
 func TestAWriteThatADiskForgetsCanBeRestored(t *testing.T) {
 	for name, tc := range map[string]struct {
-		forget func(segment []byte, pos int64) []byte
-		losses int
+		forget  func(segment []byte, pos int64) []byte
+		losses  int
+		failure error
 	}{
-		"all of it":  {func(b []byte, pos int64) []byte { return b[:pos] }, 0},
-		"its end":    {func(b []byte, pos int64) []byte { return b[:pos+5000] }, 1},
-		"one sector": {func(b []byte, _ int64) []byte { clear(b[4096:4608]); return b }, 1},
+		"all of it":  {func(b []byte, pos int64) []byte { return b[:pos] }, 0, syscall.EMFILE},
+		"its end":    {func(b []byte, pos int64) []byte { return b[:pos+5000] }, 1, syscall.EIO},
+		"one sector": {func(b []byte, _ int64) []byte { clear(b[4096:4608]); return b }, 1, syscall.EMFILE},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(c *cluster) {
@@ -250,6 +262,7 @@ func TestAWriteThatADiskForgetsCanBeRestored(t *testing.T) {
 				c.start(B, C)
 				c.awaitISR(B, B, C)
 				c.expectIncidents(0)
+				c.startWithFailingCopies(A, tc.failure)
 				c.expect("x")
 				c.await("the loss is stored", func() bool { return len(c.image().Losses()) >= tc.losses })
 				c.expectIncidents(tc.losses)
