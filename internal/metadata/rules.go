@@ -51,13 +51,25 @@ func (i *Image) HasQuiresRules(id int32) bool {
 
 // AllHaveQuiresRules reports the same of all registered nodes.
 func (i *Image) AllHaveQuiresRules() bool {
+	return i.allBrokers(hasQuiresRules) && i.allControllers(hasQuiresRules)
+}
+
+// ControllersRunQuire reports whether no registered controller last ran Kafka.
+func (i *Image) ControllersRunQuire() bool { return i.allControllers(runsQuire) }
+
+func (i *Image) allBrokers(holds func([]FeatureRange) bool) bool {
 	for b := range i.Brokers() {
-		if !b.HasQuiresRules() {
+		if !holds(b.Features) {
 			return false
 		}
 	}
+	return true
+}
+
+// allControllers also accepts a node's registration as a broker, which comes first.
+func (i *Image) allControllers(holds func([]FeatureRange) bool) bool {
 	for c := range i.Controllers() {
-		if !i.HasQuiresRules(c.ID) {
+		if b := i.Broker(c.ID); !holds(c.Features) && (b == nil || !holds(b.Features)) {
 			return false
 		}
 	}
@@ -68,8 +80,8 @@ func (i *Image) AllHaveQuiresRules() bool {
 const PreviousRelease = "0.6.0"
 
 // TooOldAdvice completes a message that says what another node runs.
-const TooOldAdvice = "a release of Quire before " + PreviousRelease + ", which cannot run beside this one: " +
-	"upgrade all nodes to " + PreviousRelease + " first, or stop all nodes and then start them all with this release"
+const TooOldAdvice = "a release of Quire before " + PreviousRelease + ", which cannot run beside the newer nodes: " +
+	"upgrade all nodes to " + PreviousRelease + " first, or stop all nodes and then start them all with the new release"
 
 // TooOld reports whether a node with these features runs a release before PreviousRelease.
 func TooOld(features []FeatureRange) bool { return runsQuire(features) && !hasQuiresRules(features) }
@@ -94,5 +106,5 @@ func (i *Image) ComparesLogs(replicas []int32) bool {
 // RecordsLosses reports whether the controller can record that a partition's only in-sync replica has lost records, and so compare
 // it with the other replicas. Below DirectoriesLevel it does so by the leader recovery state, which Kafka's does not.
 func (i *Image) RecordsLosses(replicas []int32) bool {
-	return len(replicas) > 1 && (i.MetadataVersion() >= DirectoriesLevel || i.AllHaveQuiresRules())
+	return len(replicas) > 1 && (i.MetadataVersion() >= DirectoriesLevel || (i.allBrokers(runsQuire) && i.ControllersRunQuire()))
 }

@@ -49,7 +49,7 @@ func (d *dataDirs) preflight(ctx context.Context, metadataDir string) error {
 	if err != nil {
 		return err
 	}
-	return d.refuseOlderNodes(ctx, contents.Image, controllers, reached)
+	return d.refuseOlderNodes(ctx, contents, reached)
 }
 
 // An Inspection is what a start would find in a node's log directories.

@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quire-log/quire/internal/cluster/metalog"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -25,8 +28,9 @@ const (
 	releaseChecks = 3
 )
 
-// refuseOlderNodes asks the nodes that img gives reason to. A new node has no metadata, and asks the controller that it has reached.
-func (d *dataDirs) refuseOlderNodes(ctx context.Context, img *metadata.Image, controllers []string, reached string) error {
+// refuseOlderNodes asks the nodes that the metadata gives reason to. A new node has no metadata, and asks the controller that it has reached.
+func (d *dataDirs) refuseOlderNodes(ctx context.Context, stored metalog.Contents, reached string) error {
+	img := stored.Image
 	ctx, cancel := context.WithTimeout(ctx, releaseCheckTimeout)
 	defer cancel()
 	checks, ctx := errgroup.WithContext(ctx)
@@ -35,7 +39,10 @@ func (d *dataDirs) refuseOlderNodes(ctx context.Context, img *metadata.Image, co
 	}
 	anyTooOld := false
 	for c := range img.Controllers() {
-		anyTooOld = anyTooOld || metadata.TooOld(c.Features)
+		removed := len(stored.Voters.Members) > 0 && !slices.ContainsFunc(stored.Voters.Members, func(v kmeta.QuorumVoter) bool {
+			return v.VoterID == c.ID
+		})
+		anyTooOld = anyTooOld || (metadata.TooOld(c.Features) && !removed)
 	}
 	for b := range img.Brokers() {
 		if !metadata.TooOld(b.Features) {
@@ -48,7 +55,7 @@ func (d *dataDirs) refuseOlderNodes(ctx context.Context, img *metadata.Image, co
 			}
 		}
 	}
-	for _, address := range controllers {
+	for _, address := range d.cfg.otherControllers(stored.Voters) {
 		if anyTooOld || (address == reached && img.MetadataVersion() <= 0) {
 			check(&d.net.controllerDialer, address)
 		}

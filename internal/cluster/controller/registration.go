@@ -149,14 +149,19 @@ func (c *Controller) RegisterController(ctx context.Context, r *kmsg.ControllerR
 			Name: l.Name, Host: l.Host, Port: l.Port, SecurityProtocol: l.SecurityProtocol,
 		})
 	}
+	var ranges []metadata.FeatureRange
 	for _, f := range r.Features {
 		reg.Features = append(reg.Features, kmeta.Feature{
 			Name: f.Name, MinSupportedVersion: f.MinSupportedVersion, MaxSupportedVersion: f.MaxSupportedVersion,
 		})
+		ranges = append(ranges, metadata.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
 	}
 	resp.ErrorCode, resp.ErrorMessage = codeAndMessage(c.write(ctx, func(d draft) ([]kmeta.Record, error) {
 		if d.img.MetadataVersion() < RegistrationLevel {
 			return nil, refuse(kerr.UnsupportedVersion, "The current MetadataVersion is too old to support controller registrations.")
+		}
+		if metadata.TooOld(ranges) { // such a node would take UNSUPPORTED_VERSION for success
+			return nil, refuse(kerr.InvalidRegistration, "this controller runs "+metadata.TooOldAdvice)
 		}
 		return []kmeta.Record{reg}, nil
 	}))

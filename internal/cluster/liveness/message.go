@@ -100,7 +100,12 @@ func (p pong) encode() []byte {
 
 func decodePong(body []byte) (pong, error) {
 	r := kbin.Reader{Src: body}
-	p := pong{fenced: r.Bool(), suspects: readBrokers(&r), clockMs: r.Int64(), removedAt: r.Int64()}
+	p := pong{fenced: r.Bool(), suspects: readBrokers(&r)}
+	if len(r.Src) >= 16 { // an older voter cannot be kept from leading
+		p.clockMs, p.removedAt = r.Int64(), r.Int64()
+	} else {
+		r.Src = nil
+	}
 	if len(r.Src) > 0 {
 		p.handover = r.Bool()
 	}

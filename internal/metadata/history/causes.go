@@ -64,12 +64,7 @@ func (c change) whyLeft(broker int32) string {
 // comparedLogs reports whether the replicas' brokers and all controllers take part in the comparison of logs.
 func (c change) comparedLogs() bool {
 	img := c.delta.After
-	for controller := range img.Controllers() {
-		if !img.HasQuiresRules(controller.ID) {
-			return false
-		}
-	}
-	return img.ComparesLogs(c.after.Replicas) && slices.Collect(img.Controllers()) != nil
+	return img.ControllersRunQuire() && img.ComparesLogs(c.after.Replicas) && slices.Collect(img.Controllers()) != nil
 }
 
 // completesMove reports whether the new leader joined the ISR in the change that ended a reassignment and elected it.

@@ -45,7 +45,7 @@ var electionMutations = []mutation{
 	{"election: a lower min.insync.replicas shrinks the last ISR", "metadata/draft.go", "cleared.derivedLastISR(p)", "p.LastISR()"},
 	{"election: only a durable log has the fsync mark", "replica/fsyncmark.go", "if s.log.Durable() {", "if true {"},
 	{"election: a leader's loss is recorded at an old metadata.version", "metadata/rules.go",
-		" || i.AllHaveQuiresRules()", ""},
+		"i.allBrokers(runsQuire)", "false"},
 	{"election: a smaller ISR commits only under the metadata's min.insync.replicas", "replica/isr.go",
 		"t.shrunkIn = partitionEpoch", ""},
 	{"election: an impossible epoch is replaced", "replica/badepoch.go", "if !found {", "if true || !found {"},
