@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/scatter"
@@ -21,8 +22,8 @@ type Inventory struct {
 	// Unsearched says why a broker's list is missing or incomplete.
 	Unsearched map[int32]error
 
-	view   *client.View // from before the lists, so a replica that is in sync there has made its copies
-	routes *client.View // the newest one; nil after a failure
+	view   *client.View                // from before the lists, so a replica that is in sync there has made its copies
+	routes atomic.Pointer[client.View] // the newest one; nil after a failure
 	tails  map[partitionID][]metadata.StoredLoss
 	strays map[partitionID][]metadata.SetAside // the other stray directories
 }
@@ -48,7 +49,7 @@ func TakeInventory(ctx context.Context, c *Cluster, patience time.Duration) (*In
 	if err != nil {
 		return nil, err
 	}
-	inv.routes = inv.view
+	inv.routes.Store(inv.view)
 	brokers := slices.Sorted(maps.Keys(inv.view.Brokers))
 	pending := scatter.Ask(brokers, len(brokers), func(broker int32) ([]private.StrayDirectory, error) {
 		return listStrays(ctx, c, inv.view.Brokers[broker], patience)

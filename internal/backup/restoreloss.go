@@ -68,7 +68,7 @@ func (r *lossRestore) warn(format string, args ...any) {
 }
 
 // RestoreLoss appends the lost records to their partition. Package lostrecords chooses them, so a second call writes nothing.
-// loss is one of inv.Incidents. Only one call at a time may use inv.
+// loss is one of inv.Incidents. Calls for different partitions may run at the same time.
 func RestoreLoss(ctx context.Context, c *Cluster, inv *Inventory, loss metadata.Incident, o LossOptions) (result LossResult, err error) {
 	if loss.Topic == "" {
 		return result, errors.New("the loss is not of one partition")
@@ -76,8 +76,8 @@ func RestoreLoss(ctx context.Context, c *Cluster, inv *Inventory, loss metadata.
 	var written int64
 	err = c.Retry(ctx, func() int64 { return written }, func() (err error) {
 		defer func() {
-			if client.IsTransient(err) {
-				inv.routes = nil
+			if result.Unavailable = client.IsTransient(err); result.Unavailable {
+				inv.routes.Store(nil)
 			}
 		}()
 		r := &lossRestore{
@@ -93,7 +93,6 @@ func RestoreLoss(ctx context.Context, c *Cluster, inv *Inventory, loss metadata.
 		}
 		return r.write(ctx, selection, copies)
 	})
-	result.Unavailable = err != nil && inv.routes == nil
 	result.Counts[lostrecords.Restored] -= result.TooLarge
 	return result, err
 }
@@ -118,10 +117,11 @@ func (r *lossRestore) findPartition(ctx context.Context, v *client.View) (err er
 
 // choose reads the copies and the partition.
 func (r *lossRestore) choose(ctx context.Context) (_ *lostrecords.Selection, copies []lostCopy, err error) {
-	if r.inventory.routes == nil {
-		r.inventory.routes, err = r.cluster.View(ctx)
+	v := r.inventory.routes.Load()
+	if v == nil {
+		v, err = r.cluster.View(ctx)
+		r.inventory.routes.Store(v)
 	}
-	v := r.inventory.routes
 	if err == nil {
 		err = r.findPartition(ctx, v)
 	}

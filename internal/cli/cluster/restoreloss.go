@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/backup/lostrecords"
 	"github.com/quire-log/quire/internal/base/deadline"
+	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/command/builtin"
@@ -91,10 +92,9 @@ func (c *clusterCommand) printRecords(b record.Batch) error {
 // A lossRestorer is one run of the command.
 type lossRestorer struct {
 	*clusterCommand
-	cluster     *backup.Cluster
-	inventory   *backup.Inventory
-	options     backup.LossOptions
-	unavailable bool // see backup.LossResult
+	cluster   *backup.Cluster
+	inventory *backup.Inventory
+	options   backup.LossOptions
 }
 
 func (c *clusterCommand) restoreLosses(ctx context.Context, ids []string, backupID string, o backup.LossOptions) error {
@@ -169,16 +169,24 @@ func (c *lossRestorer) restoreAll(ctx context.Context, losses []metadata.Inciden
 	slices.Sort(topics)
 	builtin.WarnOfTopics(ctx, c.env, c.admin, slices.Compact(topics)...)
 	failed := 0
-	for _, loss := range losses {
-		err := c.restore(ctx, loss)
-		if err == nil {
-			continue
+	for rest := losses; len(rest) > 0; {
+		round := c.nextRound(rest)
+		rest = rest[len(round):]
+		var fatal error
+		pending := scatter.Ask(round, len(round), func(loss metadata.Incident) (restored, error) { return c.restore(ctx, loss) })
+		for i, got := range pending.Gather() {
+			switch err := c.report(round[i], got.Value, got.Err); {
+			case err == nil:
+			case len(losses) == 1 || ctx.Err() != nil || got.Value.result.Unavailable:
+				fatal = errors.New(command.PrintableExcept(err.Error(), "\n"))
+			default:
+				failed++
+				c.say("The loss %s is not restored in full: %v.", round[i].ID, err)
+			}
 		}
-		if len(losses) == 1 || ctx.Err() != nil || c.unavailable {
-			return errors.New(command.PrintableExcept(err.Error(), "\n"))
+		if fatal != nil {
+			return fatal
 		}
-		failed++
-		c.say("The loss %s is not restored in full: %v.", loss.ID, err)
 	}
 	if failed > 0 {
 		return fmt.Errorf("%d of %d losses are not restored in full", failed, len(losses))
@@ -186,15 +194,41 @@ func (c *lossRestorer) restoreAll(ctx context.Context, losses []metadata.Inciden
 	return nil
 }
 
-func (c *lossRestorer) restore(ctx context.Context, loss metadata.Incident) (err error) {
+// restoresAtOnce is how many partitions share their waits for the replicas.
+const restoresAtOnce = 16
+
+// nextRound returns the first losses, as far as they can be restored together. Printed records keep their order.
+func (c *lossRestorer) nextRound(losses []metadata.Incident) []metadata.Incident {
+	for n := 1; n < len(losses); n++ {
+		samePartition := func(l metadata.Incident) bool {
+			return l.TopicID == losses[n].TopicID && l.Partition == losses[n].Partition
+		}
+		if n == restoresAtOnce || c.options.Show != nil || slices.ContainsFunc(losses[:n], samePartition) {
+			return losses[:n]
+		}
+	}
+	return losses
+}
+
+type restored struct {
+	options backup.LossOptions
+	result  backup.LossResult
+}
+
+func (c *lossRestorer) restore(ctx context.Context, loss metadata.Incident) (_ restored, err error) {
 	o := c.options
 	if o.Backup == nil && o.Store.Lister != nil {
 		if o.Backup, err = o.Store.LoadBefore(ctx, time.UnixMilli(loss.TimeMs)); err != nil {
-			return err
+			return restored{}, err
 		}
 	}
 	result, err := backup.RestoreLoss(ctx, c.cluster, c.inventory, loss, o)
-	c.unavailable = result.Unavailable
+	return restored{o, result}, err
+}
+
+// report prints what restore has returned, and fails if records may still be missing.
+func (c *lossRestorer) report(loss metadata.Incident, r restored, err error) error {
+	o, result := r.options, r.result
 	for _, warning := range result.Warnings {
 		c.say("%s", command.Printable(warning))
 	}
