@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -20,6 +21,7 @@ const (
 	metLimitedCleaning = "a cleaning under limits that removed records"
 	metPurge           = "a tombstone that expired"
 	metWholeCopy       = "an outdated log that was copied anew"
+	exceptUnproven     = "exception: a replica outside the last ISR is copied anew after a crash, because it cannot prove a segment"
 )
 
 // supersededKey begins the keys of the records that the cleaner may remove. The model leaves their batches out.
@@ -161,6 +163,23 @@ func (c *cluster) copyIfOutdated(h *host) {
 	must(part.CopyAgain(m.LeaderEpoch))
 	c.tally[metWholeCopy] = true
 	h.log, h.durableModel = nil, durableModel{}
+}
+
+// dropUnproven stands in for package scrub, which copies a log anew if a crash has left it with an unlisted segment below PurgedTo.
+// It stops the broker and removes the log, and reports whether it did.
+func (c *cluster) dropUnproven(h *host) bool {
+	if !h.serves() || h.process.partition().Log().Whole() {
+		return false
+	}
+	if limits, _ := c.meta().Limits(); limits.PurgedTo == 0 || slices.Contains(c.members, h.id) {
+		return false
+	}
+	c.tally[exceptUnproven] = true
+	c.cutPower(h, 0)
+	must(errors.Join(h.disk.RemoveAll("data/t-0"), h.disk.SyncDir("data")))
+	h.suspect, h.damaged = true, true
+	h.erase(nil, 0)
+	return true
 }
 
 // checkDeletedKeys checks that a log which has passed a tombstone has its value only together with it.

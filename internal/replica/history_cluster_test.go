@@ -269,6 +269,10 @@ func (c *cluster) start(h *host) {
 	p.replayer, h.restarted = metadata.NewReplayer(p.image), true
 	must(p.logs.LoadLogs(ctx, func(storage.TopicPartition, kmeta.UUID) bool { return slices.Contains(c.meta().Replicas, h.id) }))
 	p.replicas.Load(p.image)
+	if c.dropUnproven(h) {
+		c.start(h)
+		return
+	}
 	if c.flushes && h.serves() && !h.powerIsGone() { // before it can fetch again what it has lost
 		c.checkDurable(h, readBatches(p.partition().Log()))
 	}

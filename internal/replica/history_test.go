@@ -207,12 +207,16 @@ var historyBounds = seeds.Bounds{
 	exceptRolledBackLoss:      seeds.AtMost(0.001),
 	exceptRepeatedLoss:        seeds.AtMost(0.001),
 	exceptEndInGap:            seeds.AtMost(0.001),
+	exceptUnproven:            seeds.AtMost(0.0005),
 	exceptMovedAway:           seeds.AtMost(0.05),
 	exceptReturnedTransaction: seeds.AtMost(0.001),
 }
 
 func TestHistories(t *testing.T) {
-	failed := []uint64{1962, 4200, 4290, 5507, 9054, 10948, 10968, 14296, 21222, 22726, 22844, 28678, 89160, 99724, 106998, 111095, 118946, 120438}
+	failed := []uint64{
+		1962, 4200, 4290, 5507, 9054, 10948, 10968, 14296, 21222, 22726, 22844, 28678, 34275,
+		89160, 99724, 106998, 111095, 118946, 120438,
+	}
 	plan := seeds.Plan{Default: 300, CI: 4000, Long: 10_000, Failed: failed}
 	tally := seeds.NewTally(t, historyBounds)
 	eachSeed(t, plan.List(), func(t *testing.T, seed uint64, pool *actorPool) bool {
