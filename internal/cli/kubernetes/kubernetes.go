@@ -63,7 +63,7 @@ func Command(env command.Env) *cobra.Command {
 	prepare.Flags().BoolVar(&renew, "renew", false, "only install a renewed certificate, and exit with 1 if there was one")
 	return command.Group(c, nil,
 		step(env, "start", "run a pod's node, which joins its cluster if its volume is empty", 0, loaded((*pod).start)),
-		step(env, "pre-stop", "wait until a pod's node can stop safely", 4*time.Minute, loaded((*pod).preStop)),
+		step(env, "pre-stop", "wait until a pod's node can stop safely", 4*time.Minute, loaded((*pod).preStopHook)),
 		step(env, "before-upgrade", "check new values, and decommission the pods that they remove", 4*time.Minute, (*pod).beforeUpgrade),
 		step(env, "after-upgrade", "set the users' passwords, and give new brokers partitions", 4*time.Minute, loaded((*pod).afterUpgrade)),
 		prepare,

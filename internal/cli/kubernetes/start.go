@@ -32,6 +32,11 @@ func (p *pod) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	stopRelay, err := p.relayHookLog()
+	if err != nil {
+		return err
+	}
+	defer stopRelay()
 	l, err := net.Listen("tcp", ":"+probePort)
 	if err != nil {
 		return err
