@@ -2,60 +2,108 @@
 import json
 import os
 import re
-import time
-from contextlib import contextmanager
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, Callable, Collection, Iterator, Union
+from typing import Any, Collection, Union
 
-from control_plane import Failed, eventually, run
-from kubelet import Kubelet, Pod
+from commands import eventually, fails, run, step
+from pods import Pod, Watch
 
 PACKAGING = Path(__file__).resolve().parents[2]
 CHART = PACKAGING / "helm/quire"
+IMAGE = os.environ.get("IMAGE") or "quire:local"
+DATA = "/var/lib/kafka/data"
+# Eight such pods fit a laptop. A pod without any request gets almost no CPU time on a busy machine.
+SMALL = {"resources": {"requests": {"cpu": "50m", "memory": "128Mi"}}}
 Name = Union[int, str]  # of a pod, after "quire-"
 
 
+def image_values(image: str) -> dict[str, str]:
+    repository, _, tag = image.rpartition(":")
+    return {"repository": repository, "tag": tag}
+
+
 class Release:
-    def __init__(self, kubelet: Kubelet, namespace: str) -> None:
-        self.kubelet, self.namespace = kubelet, namespace
+    """Everything that it creates in Kubernetes is removed when the stack closes."""
+
+    def __init__(self, namespace: str, work: Path, stack: ExitStack) -> None:
+        self.namespace, self.home, self.stack = namespace, work / namespace, stack
         self.domain = f"{namespace}.svc.cluster.local"
-        self.kubectl("create", "namespace", namespace)
-        self.kubectl("label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted")
+        self.held: set[Name] = set()
+        self.crashed: dict[Name, Pod] = {}
+        self.home.mkdir()
+        self.defaults = self.home / "values.json"
+        self.defaults.write_text(json.dumps({"image": image_values(IMAGE), "brokers": SMALL, "controllers": SMALL}))
+        self.kubectl("create", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {
+            "name": namespace, "labels": {"pod-security.kubernetes.io/enforce": "restricted"}, "annotations": {"held": ""}}}))
+        stack.callback(self.remove)
+        policy = Path(__file__).with_name("hold.yaml").read_text().replace("NAMESPACE", namespace)
+        self.kubectl("create", "-f", "-", stdin=policy)
+        stack.callback(self.kubectl, "delete", "-f", "-", stdin=policy)
+        self.watch = Watch(namespace, self.home)
+        stack.callback(self.watch.close)
+
+    def remove(self) -> None:
+        (self.home / "events").write_text(self.kubectl("events"))
+        # The chart's objects outside the namespace. Not every scenario installs them with Helm.
+        objects = run("helm", "template", "quire", CHART, "--namespace", self.namespace, "--set", "racks.enabled=true", "--no-hooks")
+        self.kubectl("delete", "--ignore-not-found", "--wait=false", "-f", "-", stdin=objects)
+        self.kubectl("delete", "namespace", self.namespace, "--wait=false")
 
     def kubectl(self, *args: str, stdin: str = "") -> str:
         return run("kubectl", "--namespace", self.namespace, *args, stdin=stdin)
 
+    def secret(self, name: str, files: dict[str, str]) -> None:
+        self.apply("Secret", name, stringData=files)
+
+    def claim(self, name: str) -> None:
+        self.apply("PersistentVolumeClaim", name, spec={"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
+
+    def apply(self, kind: str, name: str, **fields: Any) -> None:
+        manifest = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, **fields}
+        self.kubectl("apply", "--server-side", "--validate=false", "-f", "-", stdin=json.dumps(manifest))
+
     def helm(self, chart: Path = CHART, **values: Any) -> None:
         step(f"helm upgrade {json.dumps(values)[:120]}")
-        run("helm", "upgrade", "--install", "quire", chart, "--namespace", self.namespace, "--reuse-values", "--values", "-",
-            stdin=json.dumps(values))
+        run("helm", "upgrade", "--install", "quire", chart, "--namespace", self.namespace, "--reuse-values",
+            "--values", self.defaults, "--values", "-", stdin=json.dumps(values))
+
+    def chart_of(self, commit: str) -> Path:
+        run("git", "-C", PACKAGING.parent, "archive", "--output", self.home / "chart.tar", f"{commit}:packaging/helm", "quire")
+        run("tar", "-xf", self.home / "chart.tar", "-C", self.home)
+        return self.home / "quire"
 
     def refuses(self, why: str, **values: Any) -> None:
         before = self.uids()
         fails(lambda: self.helm(**values), "pre-upgrade hooks failed")
-        assert why in (log := self.job("before-upgrade").log()), log
+        self.job("before-upgrade").says(why)
         assert self.uids() == before
 
+    def newest(self, pattern: str) -> Pod:
+        return eventually(lambda: [p for p in self.watch.pods() if re.fullmatch(pattern, p.name)], f"there is a pod {pattern}")[-1]
+
     def pod(self, name: Name) -> Pod:
-        return self.kubelet.pod(self.namespace, f"quire-{name}")
+        return self.newest(f"quire-{name}")
 
     def job(self, name: str) -> Pod:
-        return [p for p in self.kubelet.pods.values() if p.namespace == self.namespace and p.name.startswith(f"quire-{name}")][-1]
+        return self.newest(f"quire-{name}-.*")
 
     def nodes(self) -> list[Pod]:
-        return [p for p in list(self.kubelet.pods.values()) if p.namespace == self.namespace and "subdomain" in p.spec and not p.deleted.is_set()]
+        return [p for p in self.watch.pods() if "subdomain" in p.spec and not p.deleted]
 
     def uids(self) -> set[str]:
         return {p.uid for p in self.nodes()}
 
     def settle(self, count: int, gone: Collection[str] = ()) -> None:
-        eventually(lambda: len(nodes := self.nodes()) == count and all(p.ready and p.uid not in gone for p in nodes), f"{count} pods are ready")
+        eventually(lambda: len(nodes := self.nodes()) == count and all(p.ready and p.uid not in gone for p in nodes),
+                   f"{count} pods are ready")
 
     def quire(self, *args: str, stdin: str = "") -> str:
         return self.pod(0).exec("quire", *args, stdin=stdin)
 
     def status(self) -> dict:
-        return json.loads(self.quire("cluster", "status", "--json"))
+        return json.loads(eventually(lambda: self.quire("cluster", "status", "--json"), "the cluster is healthy"))
 
     def balanced(self, count: int) -> bool:
         s = self.status()
@@ -65,76 +113,47 @@ class Release:
         return sorted(v["id"] for v in self.status()["quorum"]["voters"] if v["up"])
 
     def cluster_ids(self) -> set[str]:
-        return {re.search(r"cluster.id=(.*)", (p.volumes["data"] / "meta.properties").read_text())[1] for p in self.nodes()}
+        return {p.exec("grep", "^cluster.id=", f"{DATA}/meta.properties") for p in self.nodes()}
+
+    def hold(self, *names: Name) -> None:
+        """Keeps the successors of these pods from starting."""
+        self.set_held(self.held | set(names))
+
+    def set_held(self, names: set[Name]) -> None:
+        self.held = names
+        self.kubectl("annotate", "--overwrite", "namespace", self.namespace, "held=" + ",".join(f"quire-{name}" for name in names))
 
     def crash(self, *names: Name) -> None:
-        """Kills pods, and keeps them down."""
-        running = [self.pod(name).uid for name in names if f"quire-{name}" not in self.kubelet.held]
-        self.kubelet.held.update(f"quire-{name}" for name in names)
-        if running:
-            run("docker", "kill", *running)
+        """Aborts the nodes of these pods, and keeps them down."""
+        self.hold(*names)
+        pods = {name: self.pod(name) for name in names if name not in self.crashed}
+        self.crashed |= pods
+        for pod in pods.values():
+            pod.exec("chmod", "500", "/run/quire/node")  # each restart fails, before it opens the volume
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(Pod.abort, pods.values()))
+
+    def resume(self, *names: Name) -> None:
+        """Undoes hold and crash."""
+        self.set_held(self.held - set(names))
+        for name in names:
+            if (pod := self.crashed.pop(name, None)) and not pod.deleted:
+                pod.delete()
 
     def lose_volume(self, name: Name) -> None:
+        """Crashes a node, and replaces its volume as the guide says."""
+        def claim() -> str:
+            return self.kubectl("get", "pvc", f"data-quire-{name}", "--ignore-not-found", "-o", "jsonpath={.metadata.uid}")
+
         step(f"quire-{name} loses its volume")
-        old, former = self.pod(name), {os.fspath(path) for path in (self.kubelet.home / "volumes").iterdir()}
+        old = claim()
         self.crash(name)
         self.kubectl("delete", "pvc", f"data-quire-{name}", "--wait=false")
-        self.kubectl("delete", "pod", f"quire-{name}", "--wait=false")
-        eventually(lambda: self.pod(name) is not old, "the pod is replaced")
-        claim = json.loads(self.kubectl("get", "pvc", f"data-quire-{name}", "--ignore-not-found", "-o", "json") or "{}")
-        if not claim or "deletionTimestamp" in claim["metadata"]:  # the pod was made before its claim was gone
-            self.kubectl("delete", "pod", f"quire-{name}")
-        self.kubelet.held.discard(f"quire-{name}")
-        eventually(lambda: self.pod(name).online, "the pod starts")
-        assert os.fspath(self.pod(name).volumes["data"]) not in former
-
-    @contextmanager
-    def load(self) -> Iterator[None]:
-        """Writes with acks=all from another pod. Afterwards, no write has failed, and each is there once."""
-        self.quire("topic", "create", "load", "--partitions", "12")
-        self.kubectl("apply", "-f", "-", stdin=json.dumps({
-            "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "quire-load"},
-            "spec": {"restartPolicy": "Never", "serviceAccountName": "quire",
-                     "securityContext": self.pod(0).spec["securityContext"], "containers": [{
-                         "name": "load", "image": "quire:local", "securityContext": self.pod(0).spec["containers"][0]["securityContext"],
-                         "command": ["bash", "-c", "printf 'retries=2147483647\\nenable.idempotence=true\\n' >/dev/shm/client && "
-                                     f"exec quire kafka-verifiable-producer --bootstrap-server quire.{self.domain}:9092 "
-                                     "--command-config /dev/shm/client --topic load --acks -1 --throughput 200"]}]}}))
-
-        def events(name: str) -> list[dict]:
-            return [json.loads(line) for line in self.pod("load").log().splitlines(True) if f'"{name}"' in line and line.endswith("\n")]
-
-        eventually(lambda: self.pod("load") and events("producer_send_success"), "the load begins")
-        yield
-        count = len(events("producer_send_success"))
-        eventually(lambda: len(events("producer_send_success")) > count + 200, "the load goes on")
-        self.kubectl("delete", "pod", "quire-load")
-        self.written = [e["value"] for e in events("producer_send_success")]
-        assert not (errors := events("producer_send_error")), (len(errors), errors[0])
-        self.check_records()
-
-    def check_records(self) -> None:
-        read = self.quire("consume", "load").split()
-        assert not (lost := set(self.written) - set(read)), f"{len(lost)} records are lost"
-        assert len(read) == len(set(read)), "records are duplicated"
-        step(f"all {len(self.written)} acknowledged records are there")
+        self.resume(name)
+        eventually(lambda: self.pod(name).running, "the pod starts")
+        assert claim() != old
 
     def uninstall(self) -> None:
         run("helm", "uninstall", "quire", "--namespace", self.namespace, "--ignore-not-found")
         self.kubectl("delete", "jobs,services,statefulsets", "--all")
-        for pod in list(self.kubelet.pods.values()):
-            if pod.namespace == self.namespace:
-                eventually(lambda: not pod.online, f"{pod.name} stops")
-
-
-def step(text: str) -> None:
-    print(time.strftime("  %H:%M:%S"), text, flush=True)
-
-
-def fails(action: Callable[[], Any], why: str) -> None:
-    try:
-        action()
-    except Failed as error:
-        assert why in str(error), error
-    else:
-        raise AssertionError(f"did not fail with: {why}")
+        eventually(lambda: all(p.gone for p in self.watch.pods()), "the pods stop")

@@ -1,11 +1,11 @@
 """The scenarios in which something other than today's chart under Helm changes a release."""
 import json
 import re
-import subprocess
 from typing import Any
 
-from control_plane import Failed, eventually, run
-from release import CHART, PACKAGING, Release, fails, step
+from commands import Failed, eventually, fails, run, step
+from load import loaded
+from release import CHART, Release
 
 REFUSED = "Only the chart's Job before-upgrade scales Quire down"
 KEYS = [str(n) for n in range(100)]
@@ -15,7 +15,8 @@ KINDS = ["PodDisruptionBudget", "ServiceAccount", "Secret", "ConfigMap", "Role",
 
 def render(r: Release, **values: Any) -> str:
     step(f"helm template {json.dumps(values)[:120]}")
-    return run("helm", "template", "quire", CHART, "--namespace", r.namespace, "--values", "-", stdin=json.dumps(values))
+    return run("helm", "template", "quire", CHART, "--namespace", r.namespace, "--values", r.defaults, "--values", "-",
+               stdin=json.dumps(values))
 
 
 def write_only_replicas(r: Release) -> None:
@@ -41,7 +42,7 @@ def kubectl_apply(r: Release) -> None:
 
     apply(3)
     r.settle(3)
-    with r.load():
+    with loaded(r):
         first = r.uids()
         apply(5)
         r.settle(5)
@@ -68,7 +69,7 @@ def kubectl_apply(r: Release) -> None:
         fails(lambda: apply(4), REFUSED)
         fails(lambda: apply(3), REFUSED)
         r.settle(3)
-        eventually(lambda: "exit code 0" in r.job("before-upgrade").log(), "the Job completes")
+        eventually(lambda: r.job("before-upgrade").status["phase"] == "Succeeded", "the Job completes")
         apply(3)
         assert r.balanced(3) and r.uids() == first
         check_only_replicas(r)
@@ -99,7 +100,7 @@ def sync(r: Release, manifests: str, hooks: bool = True) -> None:
             if "\nkind: Job" in hook:
                 get = ("get", "job", field(hook, r'^  name: "(.*)"'), "-o", "jsonpath={.status.conditions[*].type}")
                 if "Failed" in eventually(lambda: re.findall("Complete|Failed", r.kubectl(*get)), event):
-                    raise Failed(r.job("before-upgrade" if event == "pre-upgrade" else "after-upgrade").log())
+                    raise Failed(r.kubectl("logs", r.job("before-upgrade" if event == "pre-upgrade" else "after-upgrade").name))
         return selected
 
     documents = sorted((d for d in manifests.split("\n---") if "\nkind: " in d), key=order)
@@ -119,7 +120,7 @@ def argo_cd(r: Release) -> None:
         return own + "\n---\napiVersion: v1\nkind: Secret\nmetadata: {name: parent}\n"
 
     sync(r, manifests(3))
-    with r.load():
+    with loaded(r):
         first = r.uids()
         sync(r, manifests(5))
         eventually(lambda: r.balanced(5), "five brokers have replicas")
@@ -136,11 +137,9 @@ def argo_cd(r: Release) -> None:
 
 def released(r: Release) -> None:
     """A release of the chart 0.3.0 is upgraded and scaled down at once. It grows again, and gets a larger volume size."""
-    archive = subprocess.run(["git", "-C", PACKAGING.parent, "archive", "415038c:packaging/helm"], check=True, capture_output=True).stdout
-    subprocess.run(["tar", "-x", "-C", r.kubelet.home, "quire"], input=archive, check=True)
-    r.helm(r.kubelet.home / "quire", brokers={"replicas": 4}, image={"tag": "local"})
+    r.helm(r.chart_of("415038c"), brokers={"replicas": 4})
     r.settle(4)
-    with r.load():
+    with loaded(r):
         write_only_replicas(r)
         old = r.uids()
         r.helm(brokers={"replicas": 3}, config={"log.retention.hours": 72})
