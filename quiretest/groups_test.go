@@ -236,7 +236,7 @@ func TestGroupShares(t *testing.T) {
 // A group goes on where it was after a restart: a clean one, and one as by a kill.
 func TestGroupOutlivesItsCoordinator(t *testing.T) {
 	protocols(t, func(t *testing.T, opts ...kgo.Opt) {
-		dir := t.TempDir()
+		dir := logDir(t)
 		start := func() *quire.Node {
 			return quiretest.Start(t, quiretest.OnDisk(dir), quiretest.With("group.initial.rebalance.delay.ms", "0"))
 		}

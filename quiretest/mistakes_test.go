@@ -3,7 +3,6 @@ package quiretest_test
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime"
 	"strings"
 	"sync"
@@ -47,8 +46,9 @@ func TestMistakesAreNamed(t *testing.T) {
 
 // The first release starts a node on sockets in a bubble.
 func TestSocketsInABubbleOnlyWarn(t *testing.T) {
-	stderr, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	stderr, err := os.CreateTemp("", "stderr") // Wine 8 fails the cleanup of t.TempDir
 	check(t, err)
+	t.Cleanup(func() { check(t, os.Remove(stderr.Name())) })
 	defer func(real *os.File) { os.Stderr = real; check(t, stderr.Close()) }(os.Stderr)
 	os.Stderr = stderr
 	synctest.Test(t, func(t *testing.T) { quiretest.Start(t) })

@@ -28,7 +28,7 @@ import (
 // An Option changes how Start sets up the node.
 type Option func(*quire.Options)
 
-// OnDisk keeps the node's files in dir instead of memory.
+// OnDisk keeps the node's files in dir instead of memory. On Windows, the start then fails.
 func OnDisk(dir string) Option {
 	return func(o *quire.Options) {
 		o.InMemory = false

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"testing"
 	"time"
 
@@ -28,6 +29,14 @@ func client(t *testing.T, n *quire.Node, opts ...kgo.Opt) *kgo.Client {
 	}
 	t.Cleanup(c.Close)
 	return c
+}
+
+// logDir returns a directory for OnDisk.
+func logDir(t *testing.T) string {
+	if runtime.GOOS == "windows" {
+		t.Skip("on Windows, a node keeps its logs only in memory")
+	}
+	return t.TempDir()
 }
 
 func within(t *testing.T, d time.Duration) context.Context {
@@ -108,7 +117,7 @@ func TestRestarts(t *testing.T) {
 		"abort": func(n *quire.Node) error { n.Abort(); return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
+			dir := logDir(t)
 			const each = 50
 			var cluster string
 			for round := range 6 {
@@ -154,7 +163,7 @@ func TestSeveralNodes(t *testing.T) {
 
 // A second node on a directory is refused before it touches anything, and the first goes on.
 func TestDirectoryLock(t *testing.T) {
-	dir := t.TempDir()
+	dir := logDir(t)
 	n := quiretest.Start(t, quiretest.OnDisk(dir))
 	_, err := quire.Start(guardtest.Context(t), quire.Options{
 		Properties: map[string]string{"log.dirs": dir, "listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": ""},

@@ -23,7 +23,10 @@ func TestName(t *testing.T) {
 }
 
 func TestURLNamesItsDirectory(t *testing.T) {
-	dir := t.TempDir()
+	dir, err := filepath.Abs("backups")
+	if err != nil {
+		t.Fatal(err)
+	}
 	url := Of(dir)
 	if !strings.HasPrefix(url, "file:///") || Name(strings.TrimPrefix(url, "file://")) != filepath.ToSlash(dir) {
 		t.Errorf("the URL of %s is %s", dir, url)

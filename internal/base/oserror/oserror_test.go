@@ -52,6 +52,9 @@ func TestErrorsOfRealSockets(t *testing.T) {
 	check(t, client.(*net.TCPConn).SetLinger(0))
 	check(t, client.Close())
 	_, err = server.Read(make([]byte, 1))
+	for err == nil || errors.Is(err, io.EOF) { // Wine ends the stream first, and shows the reset only to a write
+		_, err = server.Write([]byte{0})
+	}
 	expectKind(t, err, "Reset")
 }
 
