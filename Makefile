@@ -63,7 +63,11 @@ cross-build: ## compile and link for Windows and macOS
 	$(test_env) GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/quire
 	$(test_env) GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/quire
 
-test-long: test-seeds-all test-race-all test-ordinary-all cross-build ## what takes too long for each push
+.PHONY: test-windows test-arm64
+test-windows test-arm64: ## the test broker and the commands under Wine; the same and the storage tests under QEMU
+	$(test_env) packaging/systems/test $(@:test-%=%) $(test_flags)
+
+test-long: test-seeds-all test-race-all test-ordinary-all cross-build test-windows test-arm64 ## what takes too long for each push
 
 lint: ## shell, Python and JavaScript files, the workflows, and whether the notices are current
 	.ci/lint
@@ -148,6 +152,10 @@ compare-kafka: ## list the APIs, records, settings and feature levels that diffe
 dist: ## release archives, deb and rpm packages, test packages and checksums; takes TARGETS, VERSION and DIST
 	GO=$(GO) packaging/dist
 
+.PHONY: test-dist
+test-dist: ## that two builds of dist are identical, and that their files run outside the checkout; takes TARGETS
+	GO=$(GO) packaging/systems/test-dist
+
 .PHONY: wheel npm jar
 wheel npm jar: ## the test package for Python, Node.js or Java alone; takes TARGETS, VERSION and DIST
 	GO=$(GO) $(GO) run ./testkits/pack -kinds $@ -version "$(VERSION)" -out "$(DIST)" $(TARGETS)
@@ -161,8 +169,8 @@ check-chart: build ## the Helm chart's lint, its refusal of bad values, and the 
 	packaging/helm/test/install helm:kubernetes-helm
 	PATH="$(CURDIR)/bin/tools:$$PATH" python3 -B packaging/helm/test/render.py bin/quire
 
-test-chart: ## the Helm chart on a real API server, with its pods in Docker; takes SCENARIOS
-	GO=$(GO) packaging/helm/test/run $(SCENARIOS)
+test-chart: ## the Helm chart on the cluster of KUBECONFIG; takes SCENARIOS, IMAGE and PREVIOUS_IMAGE
+	packaging/helm/test/run $(SCENARIOS)
 
 test-testcontainers: ## Testcontainers' Kafka modules for Go, Java, Python and Node against the image
 	packaging/test/testcontainers/run

@@ -12,7 +12,7 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       image: golang:1.26-bookworm
-      options: --privileged # the chart's tests run a Docker engine
+      options: --privileged # the packaging tests run a Docker engine
     timeout-minutes: 240
     strategy:
       fail-fast: false
@@ -25,7 +25,7 @@ jobs:
           - test-mutations
           - test-migration compare-kafka
           - test-packaging QUIRE_TEST_LONG=1
-          - test-chart
+          - test-windows test-arm64 test-dist
           - test-ordinary-all SKIPS=memory-cgroups,cpu-cgroups FIRST=${{ github.run_number }}000
           - fuzz
           - vulncheck
@@ -34,6 +34,46 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0 # the ordinary suite builds the last release
+      - name: Install the emulators
+        if: contains(matrix.targets, 'test-windows')
+        run: |
+          apt-get update -qq
+          apt-get install -y -qq --no-install-recommends binutils-mingw-w64-x86-64 libarchive-tools qemu-user-static wine wine64
       - uses: ./.github/actions/make
         with:
           targets: ${{ matrix.targets }}
+  chart:
+    runs-on: ubuntu-24.04 # which has Docker, kind and kubectl
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+          fetch-depth: 0 # for the charts and the image of earlier releases
+      - uses: azure/setup-helm@v5
+      - run: |
+          export KUBECONFIG=$RUNNER_TEMP/kubeconfig
+          kind create cluster
+          docker build -t quire:local .
+          git archive 69357f68 | docker build -t quire:0.6.0 -
+          kind load docker-image quire:local quire:0.6.0
+          make test-chart
+  dist:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v7
+        with:
+          go-version: "1.26"
+      - run: make dist
+      - uses: actions/upload-artifact@v6
+        with:
+          name: dist
+          path: dist
+          retention-days: 1
+  systems:
+    needs: dist
+    uses: ./.github/workflows/systems.yml

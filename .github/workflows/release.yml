@@ -4,17 +4,16 @@ on:
   push:
     tags: ["v[0-9]+.[0-9]+.[0-9]+*"]
 permissions: {}
+defaults:
+  run:
+    shell: bash
 jobs:
-  release:
+  build:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     permissions:
       actions: read
-      contents: write
-      packages: write
-    defaults:
-      run:
-        shell: bash
+      contents: read
     steps:
       - uses: actions/checkout@v7
         with:
@@ -25,15 +24,8 @@ jobs:
           check-latest: true
           cache: false
       - uses: azure/setup-helm@v5
-      - uses: docker/setup-qemu-action@v4
-      - uses: docker/setup-buildx-action@v4
-      - name: Name the release
-        run: |
-          {
-            echo "VERSION=${GITHUB_REF_NAME#v}"
-            echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}"
-            echo "CHARTS=oci://ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/charts"
-          } >>"$GITHUB_ENV"
+      - name: Name the version
+        run: echo "VERSION=${GITHUB_REF_NAME#v}" >>"$GITHUB_ENV"
       - name: Require the version of the source
         # A prerelease such as v1.2.3-rc1 has the source of 1.2.3.
         run: |
@@ -46,13 +38,50 @@ jobs:
           result=$(gh run list --repo "$GITHUB_REPOSITORY" --workflow test.yml --event push --commit "$(git rev-parse HEAD)" \
             --limit 1 --json conclusion --jq '.[].conclusion')
           [ "$result" = success ] || { echo "::error::The test workflow has not passed on this commit: ${result:-no result}."; exit 1; }
+      - name: Install the emulators
+        run: |
+          sudo apt-get update -qq
+          sudo apt-get install -y -qq --no-install-recommends binutils-mingw-w64-x86-64 qemu-user-static wine wine64
       - name: Run the long tests
-        run: make test-long SKIPS=sandboxes # this job has no root; the nightly workflow runs the ordinary suite
+        run: make test-long check-chart SKIPS=sandboxes # this job has no root; the nightly workflow runs the ordinary suite
       - name: Build the archives and the packages
         run: make dist
+      - uses: actions/upload-artifact@v6
+        with:
+          name: dist
+          path: dist
+  systems:
+    needs: build
+    permissions:
+      contents: read
+    uses: ./.github/workflows/systems.yml
+  publish:
+    needs: systems
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    permissions:
+      contents: write
+      packages: write
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v7
+        with:
+          name: dist
+          path: dist
+      - uses: azure/setup-helm@v5
+      - uses: docker/setup-qemu-action@v4
+      - uses: docker/setup-buildx-action@v4
+      - name: Name the release
+        run: |
+          {
+            echo "VERSION=${GITHUB_REF_NAME#v}"
+            echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}"
+            echo "CHARTS=oci://ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/charts"
+          } >>"$GITHUB_ENV"
       - name: Build the chart
         run: |
-          make check-chart
           sed -i -e "s|^  repository: quire$|  repository: $IMAGE|" -e 's|^  tag: local .*|  tag: ""|' packaging/helm/quire/values.yaml
           helm package packaging/helm/quire --version "$VERSION" --app-version "$VERSION" --destination dist
           helm template quire "dist/quire-$VERSION.tgz" | grep -F "image: \"$IMAGE:$VERSION\""

@@ -20,6 +20,8 @@ scripts:
   postinstall: reload
   preremove: preremove
   postremove: reload
+rpm:
+  buildhost: localhost # or two machines would build different files
 overrides:
   deb:
     depends: [passwd]

@@ -29,14 +29,13 @@ def archive():
 
 
 def macos_archive():
-    """The archive is made by the tar that macOS has. This system's binary stands in for the one that make cross-build compiles."""
+    """This system's binary stands in for the one that make cross-build compiles."""
     home = directory()
     go = home / "native-go"
     go.write_text('#!/bin/sh\nunset GOOS GOARCH\nexec go "$@"\n')
     go.chmod(0o755)
-    (home / "tar").symlink_to("/usr/bin/bsdtar")
     run(REPO / "packaging/dist", env=os.environ | {
-        "TARGETS": "darwin/arm64", "VERSION": "1.2.3-test", "DIST": str(home), "GO": str(go), "PATH": f"{home}:{os.environ['PATH']}"})
+        "TARGETS": "darwin/arm64", "VERSION": "1.2.3-test", "DIST": str(home), "GO": str(go)})
     contains(run("tar", "-tvf", *home.glob("*.tar.gz")), "root/root", "_darwin_arm64/bin/kafka-topics.sh -> quire")
 
 
