@@ -126,6 +126,24 @@ func TestProperties(t *testing.T) {
 	}
 }
 
+func TestOnlyAPodsOwnListenersGetLogins(t *testing.T) {
+	ca := must.Get(certgen.NewAuthority("ca", time.Hour))
+	leaf := must.Get(ca.Issue("node", time.Hour, "*.q.ns.svc", "*.q-controller.ns.svc"))
+	files := map[string]string{tlsDir + "/tls.key": leaf.KeyPEM, tlsDir + "/tls.crt": leaf.CertPEM, tlsDir + "/ca.crt": ca.CertPEM}
+	for _, c := range []struct {
+		pod, externalHost string
+		settings          int
+	}{{"q-0", "", 2}, {"q-0", "{nodeIP}", 4}, {"q-controller-0", "{nodeIP}", 0}} {
+		s := three()
+		s.Separate, s.TLS, s.Users, s.External.Host, s.External.Port = true, true, true, c.externalHost, 9095
+		p := newPod(t, s, c.pod, files)
+		must.Succeed(t, p.prepare(t.Context()))
+		if text := string(must.Get(os.ReadFile(p.path(serverFile)))); strings.Count(text, "sasl.jaas.config") != c.settings {
+			t.Errorf("%+v:\n%s", c, text)
+		}
+	}
+}
+
 func TestBadInputTouchesNoVolume(t *testing.T) {
 	ca, other := must.Get(certgen.NewAuthority("ca", time.Hour)), must.Get(certgen.NewAuthority("other", time.Hour))
 	good, misnamed := must.Get(ca.Issue("node", time.Hour, "*.q.ns.svc")), must.Get(ca.Issue("node", time.Hour, "q.ns.svc"))
