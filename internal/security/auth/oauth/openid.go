@@ -119,6 +119,8 @@ func (p *OpenID) discover(ctx context.Context, redirectURL string) (_ *oauth2.Co
 		Authorization string `json:"authorization_endpoint"`
 		Token         string `json:"token_endpoint"`
 		Keys          string `json:"jwks_uri"`
+
+		Methods []string `json:"token_endpoint_auth_methods_supported"`
 	}
 	if json.Unmarshal(body, &found) != nil {
 		return nil, nil, fmt.Errorf("%s is not an OpenID configuration: check %s", p.discovery.url, issuerKey)
@@ -135,6 +137,11 @@ func (p *OpenID) discover(ctx context.Context, redirectURL string) (_ *oauth2.Co
 	flow := &oauth2.Config{
 		ClientID: p.options.ClientID, ClientSecret: p.options.ClientSecret, Scopes: p.options.Scopes, RedirectURL: redirectURL,
 		Endpoint: oauth2.Endpoint{AuthURL: found.Authorization, TokenURL: found.Token},
+	}
+	// By default the library tries HTTP Basic first, and a provider that refuses it may use up the code.
+	onlyPost := slices.Contains(found.Methods, "client_secret_post") && !slices.Contains(found.Methods, "client_secret_basic")
+	if p.options.ClientSecret == "" || onlyPost {
+		flow.Endpoint.AuthStyle = oauth2.AuthStyleInParams
 	}
 	return flow, &endpoint{keysURL, p.discovery.client}, nil
 }
