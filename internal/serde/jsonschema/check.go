@@ -75,13 +75,22 @@ type mismatch struct {
 	at     *place
 	format string
 	args   []any
+	parts  alternatives // of a combination
 }
 
-func (m *mismatch) Error() string { return m.at.String() + ": " + fmt.Sprintf(m.format, m.args...) }
+func (m *mismatch) Error() string {
+	text := m.at.String() + ": " + fmt.Sprintf(m.format, m.args...)
+	if len(m.parts) > 0 {
+		text += " (" + m.parts.String() + ")"
+	}
+	return text
+}
 
 func (m *mismatch) Unwrap() error { return ErrMismatch }
 
-func (v value) errorf(format string, args ...any) error { return &mismatch{v.at, format, args} }
+func (v value) errorf(format string, args ...any) error {
+	return &mismatch{at: v.at, format: format, args: args}
+}
 
 // evaluated has the items or members of a value that a subschema has applied to, by their position.
 type evaluated []int
@@ -182,19 +191,22 @@ func (c *check) combinations(s location, v value) (seen evaluated, _ error) {
 	for _, k := range []kind{allOf, anyOf, oneOf} {
 		parts := s.keyword(string(k))
 		var mismatches alternatives
+		fitting := 0
 		for i := range parts.json.Items() {
 			more, err := c.schema(parts.item(i), v)
 			if err != nil && (k == allOf || c.err != nil) {
 				return nil, err
 			}
 			if err != nil {
-				mismatches = append(mismatches, err)
+				mismatches = mismatches.with(err)
+			} else {
+				fitting++
 			}
 			seen = append(seen, more...)
 		}
-		switch fitting := len(parts.json.Items()) - len(mismatches); {
+		switch {
 		case fitting == 0 && len(mismatches) > 0:
-			return nil, v.errorf("it fits no part of %s (%v)", k, mismatches)
+			return nil, &mismatch{at: v.at, format: "it fits no part of %s", args: []any{k}, parts: mismatches}
 		case fitting > 1 && k == oneOf:
 			return nil, v.errorf("it fits %d parts of oneOf", fitting)
 		}
@@ -210,9 +222,21 @@ func (c *check) combinations(s location, v value) (seen evaluated, _ error) {
 // alternatives are the mismatches of the parts of a combination.
 type alternatives []error
 
+// with keeps the first few mismatches, and only one part of each. The whole tree can grow exponentially with the record's depth.
+func (a alternatives) with(err error) alternatives {
+	const keptMax = 3
+	if len(a) == keptMax {
+		return a
+	}
+	if m, ok := errors.AsType[*mismatch](err); ok && len(m.parts) > 1 {
+		m.parts = alternatives{m.parts[len(m.parts)-1]} // the first is often just the null of an optional field
+	}
+	return append(a, err)
+}
+
 func (a alternatives) String() string {
 	var texts []string
-	for _, err := range a[:min(len(a), 3)] {
+	for _, err := range a {
 		texts = append(texts, shortened(err.Error()))
 	}
 	return strings.Join(texts, "; ")

@@ -3,6 +3,8 @@ package jsonschema
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/quire-log/quire/internal/testing/must"
@@ -13,6 +15,7 @@ const late = `"$schema":"https://json-schema.org/draft/2020-12/schema",`
 var checkCases = []struct{ keywords, fits, misfits string }{
 	{`"type":["integer","null"]`, `1.0`, `1.5`},
 	{`"enum":[{"a":1,"b":[2]}]`, `{"b":[2.0],"a":1}`, `{"a":1,"b":["2"]}`},
+	{`"enum":[1,"2"]`, `"\u0032"`, `"1"`},
 	{`"const":9007199254740993`, `9007199254740993`, `9007199254740992`},
 	{`"multipleOf":0.01`, `19.99`, `19.999`},
 	{`"minimum":1,"exclusiveMaximum":2`, `1`, `2`},
@@ -42,6 +45,34 @@ func TestCheck(t *testing.T) {
 		if fits, misfits := checker.Check(c.fits), checker.Check(c.misfits); fits != nil || !errors.Is(misfits, ErrMismatch) {
 			t.Errorf("%s: %s gives %v, and %s gives %v", c.keywords, c.fits, fits, c.misfits, misfits)
 		}
+	}
+}
+
+func TestCheckTakesManyValuesOfALongEnum(t *testing.T) {
+	var codes strings.Builder
+	for i := range 250 {
+		fmt.Fprintf(&codes, `"c%d",`, i)
+	}
+	checker := must.Get(NewChecker(`{"items":{"enum":[`+codes.String()+`"ZW"]}}`, nil))
+	must.Succeed(t, checker.Check("["+strings.Repeat(`"ZW",`, 6000)+`"ZW"]`))
+}
+
+func countMismatches(err error) int {
+	count := 1
+	if m, ok := errors.AsType[*mismatch](err); ok {
+		for _, part := range m.parts {
+			count += countMismatches(part)
+		}
+	}
+	return count
+}
+
+func TestCheckKeepsFewMismatchesOfNestedAlternatives(t *testing.T) {
+	const depth, list = 10, `{"type":"array","items":{"$ref":"#"}}`
+	checker := must.Get(NewChecker(`{"anyOf":[`+list+","+list+"]}", nil))
+	err := checker.Check(strings.Repeat("[", depth) + "1" + strings.Repeat("]", depth))
+	if count := countMismatches(err); !errors.Is(err, ErrMismatch) || count > 3*depth {
+		t.Errorf("%d mismatches are kept: %v", count, err)
 	}
 }
 

@@ -51,6 +51,12 @@ func (c *check) hasType(v value, types *orderedjson.Value) bool {
 }
 
 func (c *check) isAmong(v value, allowed ...*orderedjson.Value) bool {
+	if v.Kind() == orderedjson.String { // with a step for each member, a long enum would use up the budget of a valid record
+		const membersPerStep = 32
+		isSame := func(other *orderedjson.Value) bool { return other.Kind() == v.Kind() && other.Text() == v.Text() }
+		steps := (1 + len(allowed)/membersPerStep) * (1 + len(v.Text())/bytesPerCheckStep)
+		return c.spend(steps) == nil && slices.ContainsFunc(allowed, isSame)
+	}
 	identity := c.identity(v.Value)
 	return slices.ContainsFunc(allowed, func(other *orderedjson.Value) bool { return c.identity(other) == identity })
 }
