@@ -44,6 +44,7 @@ func (c *cluster) damageLastWrite(h *host, arg uint32) {
 	if active.Bytes == 0 || !c.risk(h, true) {
 		return
 	}
+	must(h.process.partition().Log().Flush())
 	c.end(h, false)
 	h.flipLastByte(fmt.Sprintf("data/t-0/%020d.log", active.BaseOffset))
 	h.erase(h.batches[:len(h.batches)-1], last.first)

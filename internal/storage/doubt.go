@@ -23,7 +23,7 @@ const (
 // InDoubt reports whether a recovery has cut a write that may have been acknowledged, in this run or an earlier one.
 func (l *Log) InDoubt() bool { return l.doubtMarked.Load() }
 
-// Torn reports whether a recovery has cut a write of which the disk lacked a part. Only a disk that forgets has acknowledged such a write.
+// Torn reports whether a recovery has cut a batch that looked unfinished, and that the journal did not restore.
 func (l *Log) Torn() bool { return l.tornMarked.Load() }
 
 // EndDoubt durably records that the log has all committed records again.
@@ -72,16 +72,13 @@ func endsBefore(f io.ReaderAt, size int64, base Offset) (bool, error) {
 
 // settleDoubt follows the replay of the journal, which may have restored what was cut, or may have cut a write of its own.
 func (op *loader) settleDoubt() error {
-	j := op.journal()
-	tornSegment := op.tornAt != nil && *op.tornAt == op.EndOffset()
-	tornJournal := j != nil && j.Torn() && op.durable.mark.token != 0
-	if op.FsyncMarked() && (tornSegment || tornJournal) {
+	if op.FsyncMarked() && op.tornAt != nil && *op.tornAt == op.EndOffset() {
 		if err := op.setMark(tornMarkName, &op.tornMarked, true); err != nil && !vfs.Exhausted(err) {
 			return err
 		}
 		op.tornMarked.Store(true) // also on a full disk
 	}
-	if j != nil && j.InDoubt() && (op.FsyncMarked() || op.durable.mark.token != 0) {
+	if j := op.journal(); j != nil && j.InDoubt() && (op.FsyncMarked() || op.durable.mark.token != 0) {
 		return op.setMark(doubtMarkName, &op.doubtMarked, true)
 	}
 	if op.bytesBeforeCut > 0 && op.Size() >= op.bytesBeforeCut {

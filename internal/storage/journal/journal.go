@@ -42,7 +42,6 @@ type Journal struct {
 	o       Options
 	damage  error // see Damage
 	inDoubt bool  // see InDoubt
-	torn    bool  // see Torn
 	damages int   // how many Open has found
 
 	releasing lock.RWMutex // held while files are released, and for reading during a replay

@@ -76,7 +76,7 @@ func (j *Journal) load() error {
 		}
 	}
 	j.number, j.damage, j.damages = scan.number, scan.damage, scan.damages
-	j.inDoubt, j.torn = scan.inDoubt, scan.torn
+	j.inDoubt = scan.inDoubt
 	for _, id := range parked {
 		j.sequence = max(j.sequence, id.sequence)
 		if err := j.loadParked(id); err != nil {
@@ -111,9 +111,6 @@ func (j *Journal) HasFiles() bool {
 
 // InDoubt reports whether Open has left out a last group that may have been fsynced. It may have had entries of any log.
 func (j *Journal) InDoubt() bool { return j.inDoubt }
-
-// Torn reports whether Open has left out a last group of which the disk lacks a part.
-func (j *Journal) Torn() bool { return j.torn }
 
 // Concerns reports whether the journal may have entries of a log, which must then call Replay when it opens.
 func (j *Journal) Concerns(tp TopicPartition) bool {

@@ -23,7 +23,6 @@ type scanner struct {
 	group   []byte
 	// inDoubt means that an invalid group which may have been fsynced follows the last intact one.
 	inDoubt bool
-	torn    bool   // an unfinished group does
 	doubted uint64 // the number in the header of the last invalid group
 }
 
@@ -91,11 +90,7 @@ func (s *scanner) examineEnd(f io.ReaderAt, salt uint64, pos, size int64) error 
 	if err := logfile.ReadFull(f, rest, pos); err != nil {
 		return err
 	}
-	if lacksSector(rest, h.size()) && !intactButForLength(rest) {
-		s.torn = true
-	} else {
-		s.inDoubt = true
-	}
+	s.inDoubt = s.inDoubt || !lacksSector(rest, h.size()) || intactButForLength(rest)
 	s.doubted = h.number()
 	return nil
 }
@@ -130,7 +125,7 @@ func (s *scanner) take(f *file, pos, expected int64) {
 	case s.number == 0 && s.inDoubt && number > 1 && number != s.doubted: // a start that found no intact group begins at 1
 		s.damaged("the only group before %s is damaged", f.path)
 	}
-	s.number, s.inDoubt, s.torn = number, false, false
+	s.number, s.inDoubt = number, false
 	for at := groupHeaderBytes; at < len(s.group); {
 		e, ok := firstEntry(s.group[at:])
 		if !ok {

@@ -101,10 +101,11 @@ func TestAnUnfinishedWriteLeavesNoDoubt(t *testing.T) {
 	}
 }
 
-func TestALogRemembersThatItCutATornWrite(t *testing.T) {
+func TestALogRemembersThatItCutATornSegment(t *testing.T) {
 	for _, inJournal := range []bool{false, true} {
-		if !logAfterWriting(t, lastWrite, inJournal, func(b []byte, _ int) []byte { clear(b[1024:1536]); return b }).Torn() {
-			t.Errorf("in the journal %v: the cut is forgotten", inJournal)
+		torn := logAfterWriting(t, lastWrite, inJournal, func(b []byte, _ int) []byte { clear(b[1024:1536]); return b }).Torn()
+		if torn == inJournal {
+			t.Errorf("in the journal %v: the log is torn: %v", inJournal, torn)
 		}
 		if logAfterWriting(t, lastWrite, inJournal, func(b []byte, pos int) []byte { return b[:pos] }).Torn() {
 			t.Errorf("in the journal %v: a log that cut nothing is torn", inJournal)
