@@ -38,7 +38,9 @@ func checkJSON(t *testing.T, topic *checkedTopic, rule record.DataRule) (*Valida
 // keeps I11, I12
 func TestACostlyCheckDelaysOnlyItsTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		newTopic := func() *checkedTopic { return &checkedTopic{turn: make(semaphore, 1), validators: map[*version]*validator{}} }
+		newTopic := func() *checkedTopic {
+			return &checkedTopic{turn: make(semaphore, 1), validators: map[*version]*validator{}}
+		}
 		costly, began := newTopic(), time.Now()
 		running := must.Get(checkJSON(t, costly, record.RefuseData))
 		if must.Get(checkJSON(t, newTopic(), record.RefuseData)); time.Since(began) > 0 {

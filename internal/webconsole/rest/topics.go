@@ -119,7 +119,9 @@ type topicList struct {
 	Topics []topicSummary `json:"topics"`
 }
 
-func hiddenByDefault(topic string) bool { return strings.HasPrefix(topic, "__") || topic == metadata.SchemasTopic }
+func hiddenByDefault(topic string) bool {
+	return strings.HasPrefix(topic, "__") || topic == metadata.SchemasTopic
+}
 
 func listTopics(c *call) (any, error) {
 	matches, internal, by := c.searched(), c.choice("internal", "true", "false") == "true", c.choice("sort", "name", "bytes", "offsets", "partitions", "replicationFactor", "retentionMs", "cleanupPolicy", "health")
