@@ -79,10 +79,6 @@ func (i *Image) allControllers(holds func([]FeatureRange) bool) bool {
 // PreviousRelease is the only other release whose nodes run beside this one's.
 const PreviousRelease = "0.6.0"
 
-// TooOldAdvice completes a message that says what another node runs.
-const TooOldAdvice = "a release of Quire before " + PreviousRelease + ", which cannot run beside the newer nodes: " +
-	"upgrade all nodes to " + PreviousRelease + " first, or stop all nodes and then start them all with the new release"
-
 // TooOld reports whether a node with these features runs a release before PreviousRelease.
 func TooOld(features []FeatureRange) bool { return runsQuire(features) && !hasQuiresRules(features) }
 

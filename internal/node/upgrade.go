@@ -28,7 +28,7 @@ const (
 	releaseChecks = 3
 )
 
-// refuseOlderNodes asks the nodes that the metadata gives reason to. A new node has no metadata, and asks the controller that it has reached.
+// refuseOlderNodes asks the nodes that may be too old. A new node has no metadata, and asks the controller that it has reached.
 func (d *dataDirs) refuseOlderNodes(ctx context.Context, stored metalog.Contents, reached string) error {
 	img := stored.Image
 	ctx, cancel := context.WithTimeout(ctx, releaseCheckTimeout)
@@ -75,7 +75,8 @@ func (d *dataDirs) checkRelease(ctx context.Context, dialer *peer.Dialer, addres
 			return nil
 		}
 	}
-	return fmt.Errorf("the node at %s runs %s", address, metadata.TooOldAdvice)
+	return fmt.Errorf("the node at %s runs a release of Quire before %s, which cannot run beside this one: "+
+		"upgrade all nodes to %[2]s first, or stop all nodes and then start them all with this release", address, metadata.PreviousRelease)
 }
 
 // answersAsOlderRelease first makes sure that the node runs Quire, and accepts this one's requests.

@@ -20,7 +20,7 @@ import (
 
 const electionWait = 5 * time.Minute
 
-// A comparisonMode says which processes register as Quire's, and so describe their logs. Without all of them the controller elects as Kafka's does.
+// A comparisonMode says which processes register as Quire's. Without all of them the controller elects as Kafka's does.
 type comparisonMode uint8
 
 const (

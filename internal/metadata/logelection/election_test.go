@@ -190,7 +190,8 @@ func TestLogStart(t *testing.T) {
 		"not one that a missing file raised": {[]Replica{intact(from(6)), intact(from(0))}, 0, 2},
 	} {
 		if e := electionOf(c.replicas...); e.Replica(e.Best()).Log.Start != c.start || e.Best() != c.leader {
-			t.Errorf("%s: broker %d leads from offset %d, want broker %d from %d", name, e.Best(), e.Replica(e.Best()).Log.Start, c.leader, c.start)
+			t.Errorf("%s: broker %d leads from offset %d, want broker %d from %d",
+				name, e.Best(), e.Replica(e.Best()).Log.Start, c.leader, c.start)
 		}
 	}
 }

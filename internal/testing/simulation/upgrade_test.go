@@ -21,9 +21,10 @@ func (c *cluster) askActive(req kmsg.Request) kmsg.Response {
 func TestAControllerOfAnOlderReleaseIsNotRegistered(t *testing.T) {
 	scenario(t, func(c *cluster) {
 		resp := c.askActive(&kmsg.ControllerRegistrationRequest{
-			ControllerID: 9, Features: []kmsg.ControllerRegistrationRequestFeature{{Name: "quire.election.version", MaxSupportedVersion: 1}},
+			ControllerID: 9,
+			Features:     []kmsg.ControllerRegistrationRequestFeature{{Name: "quire.election.version", MaxSupportedVersion: 1}},
 		}).(*kmsg.ControllerRegistrationResponse)
-		if resp.ErrorCode != kerr.InvalidRegistration.Code || !strings.Contains(*resp.ErrorMessage, "stop all nodes") {
+		if resp.ErrorCode != kerr.InvalidRegistration.Code || !strings.Contains(*resp.ErrorMessage, "upgrade it") {
 			t.Errorf("the answer is %v", kerr.ErrorForCode(resp.ErrorCode))
 		}
 	})
@@ -40,7 +41,9 @@ func TestABrokerOfAnOlderReleaseIsNotRegistered(t *testing.T) {
 
 // foreignRegistration is that of a Kafka broker, unless it announces a feature.
 func foreignRegistration(id byte, announced ...private.Feature) *kmsg.BrokerRegistrationRequest {
-	req := &kmsg.BrokerRegistrationRequest{BrokerID: int32(id), ClusterID: clusterID, IncarnationID: [16]byte{id}, LogDirs: [][16]byte{{id}}}
+	req := &kmsg.BrokerRegistrationRequest{
+		BrokerID: int32(id), ClusterID: clusterID, IncarnationID: [16]byte{id}, LogDirs: [][16]byte{{id}},
+	}
 	for _, f := range metadata.SupportedFeatures(announced...) {
 		feature := kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max}
 		req.Features = append(req.Features, feature)
