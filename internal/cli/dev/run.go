@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/oserror"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/node/demo"
 	"github.com/quire-log/quire/internal/node/faults"
@@ -94,6 +95,8 @@ func (r *run) serve() (err error) {
 	if err != nil && running.Err() != nil {
 		r.log.Info("the start was interrupted", "error", err)
 		return nil
+	} else if oserror.AddressInUse(err) {
+		return fmt.Errorf("%w\nThe port is in use. Stop the other process, or choose another port", err)
 	} else if err != nil {
 		return err
 	}
