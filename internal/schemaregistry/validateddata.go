@@ -164,7 +164,10 @@ func (d *dataCheck) compile(ctx context.Context, s *state, v *version) (*validat
 	var references *referenceReader
 	if references, compiled.err = s.readReferences(contextOf(v.subject), &v.content); compiled.err == nil {
 		compiled.bytes = schema.ParsedBytes(v.language, schema.Source{Text: v.text}) + schema.ParsedBytes(v.language, references.sources...)
-		if err := d.claim.TryGrowTo(d.claim.Bytes() + compiled.bytes); err != nil {
+		if err := d.claim.TryGrowTo(d.claim.Bytes() + compiled.bytes); errors.Is(err, memory.ErrTooLarge) {
+			compiled.err = errors.New("it is too large for the broker's memory")
+			return compiled, nil
+		} else if err != nil {
 			return nil, err
 		}
 		compiled.Validator, compiled.err = serde.NewValidator(ctx, v.language, v.text, references.sources)

@@ -2,6 +2,7 @@ package schemaregistry
 
 import (
 	"context"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,4 +60,18 @@ func TestACostlyCheckDelaysOnlyItsTopic(t *testing.T) {
 		running.Release()
 		must.Get(checkJSON(t, costly, record.RefuseData))
 	})
+}
+
+func TestTheTopicsWithTheMostCompiledSchemasMakeRoom(t *testing.T) {
+	topics, v := &checkedTopics{byName: map[string]*checkedTopic{}}, &version{}
+	for i, bytes := range []int64{1000, validatorBytesMax / 2, validatorBytesMax / 3, validatorBytesMax / 3} {
+		topic := &checkedTopic{all: topics, validators: map[*version]*validator{}}
+		topics.byName[strconv.Itoa(i)] = topic
+		topic.keep(v, &validator{bytes: bytes})
+	}
+	for name, topic := range topics.byName {
+		if kept := topic.cached(v) != nil; kept != (name != "1") {
+			t.Errorf("topic %s keeps its validator: %v", name, kept)
+		}
+	}
 }

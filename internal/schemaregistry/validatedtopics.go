@@ -1,6 +1,7 @@
 package schemaregistry
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -10,8 +11,8 @@ import (
 )
 
 const (
-	// validatorBytesMax bounds the compiled schemas that a topic keeps, by the memory that parsing them took.
-	validatorBytesMax = 32 << 20
+	// validatorBytesMax bounds the compiled schemas that a node keeps, by the memory that parsing them took.
+	validatorBytesMax = 64 << 20
 	// namedClientsMax bounds the clients that a Count names.
 	namedClientsMax = 10
 )
@@ -28,6 +29,7 @@ type Count struct {
 type checkedTopic struct {
 	id   [16]byte
 	turn semaphore
+	all  *checkedTopics
 
 	mu             lock.Mutex
 	validators     map[*version]*validator
@@ -42,13 +44,32 @@ func (t *checkedTopic) cached(v *version) *validator {
 }
 
 func (t *checkedTopic) keep(v *version, compiled *validator) {
+	t.all.makeRoom(compiled.bytes)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.validatorBytes += compiled.bytes; t.validatorBytes > validatorBytesMax {
-		clear(t.validators)
-		t.validatorBytes = compiled.bytes
-	}
 	t.validators[v] = compiled
+	t.validatorBytes += compiled.bytes
+}
+
+// makeRoom drops the validators of the topics that have the most, so that a costly schema displaces few others.
+func (c *checkedTopics) makeRoom(bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	held := map[*checkedTopic]int64{}
+	for _, t := range c.byName {
+		t.mu.Lock()
+		held[t] = t.validatorBytes
+		t.mu.Unlock()
+	}
+	kept := min(bytes, validatorBytesMax/2)
+	for _, t := range slices.SortedFunc(maps.Keys(held), func(a, b *checkedTopic) int { return cmp.Compare(held[a], held[b]) }) {
+		if kept += held[t]; kept > validatorBytesMax {
+			t.mu.Lock()
+			clear(t.validators)
+			t.validatorBytes = 0
+			t.mu.Unlock()
+		}
+	}
 }
 
 func (t *checkedTopic) add(found tally, example Refusal) {
@@ -83,7 +104,9 @@ func (c *checkedTopics) get(img *metadata.Image, name string) *checkedTopic {
 	defer c.mu.Unlock()
 	if t := c.byName[name]; t == nil || t.id != id {
 		c.dropDeleted(img)
-		c.byName[name] = &checkedTopic{id: id, turn: make(semaphore, 1), validators: map[*version]*validator{}, count: Count{Topic: name}}
+		c.byName[name] = &checkedTopic{
+			id: id, turn: make(semaphore, 1), all: c, validators: map[*version]*validator{}, count: Count{Topic: name},
+		}
 	}
 	return c.byName[name]
 }

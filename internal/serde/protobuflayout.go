@@ -23,6 +23,7 @@ type fieldLayout struct {
 
 	canBePacked, needsUTF8, isRequired bool
 	requiredIndex                      int
+	requiredEnum                       protoreflect.EnumDescriptor // a reader takes any other number for an unknown field
 }
 
 // These stand for what the schema does not declare.
@@ -97,6 +98,9 @@ func (b layoutBuilder) addField(m *messageLayout, d protoreflect.FieldDescriptor
 	}
 	if d.Cardinality() == protoreflect.Required {
 		f.isRequired, f.requiredIndex = true, len(m.required)
+		if enum := d.Enum(); enum != nil && enum.IsClosed() {
+			f.requiredEnum = enum
+		}
 		m.required = append(m.required, f.name)
 	}
 	m.fields = append(m.fields, f)

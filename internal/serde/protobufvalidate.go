@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 // A protobufValidator steps over the fields of a payload. It takes unknown fields, because serializers pass them on.
@@ -63,9 +64,10 @@ func (m *messageLayout) walk(data []byte, group protowire.Number, depth int) (at
 		if err != nil {
 			return 0, inField(cmp.Or(f.name, strconv.Itoa(int(number))), err)
 		}
-		if at += n; f.isRequired {
+		if f.isRequired && f.isSetBy(data[at:]) {
 			seen[f.requiredIndex] = true
 		}
+		at += n
 	}
 	if i := slices.Index(seen, false); i >= 0 {
 		return 0, inField(m.required[i], errors.New("a value is required"))
@@ -89,6 +91,11 @@ func (f *fieldLayout) walk(data []byte, number protowire.Number, wire protowire.
 	}
 	end := n + int(size)
 	return end, f.checkContent(data[n:end], depth)
+}
+
+func (f *fieldLayout) isSetBy(value []byte) bool {
+	number, _ := binary.Uvarint(value)
+	return f.requiredEnum == nil || f.requiredEnum.Values().ByNumber(protoreflect.EnumNumber(number)) != nil
 }
 
 func (f *fieldLayout) checkContent(content []byte, depth int) (err error) {

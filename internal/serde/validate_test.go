@@ -46,6 +46,8 @@ var validations = []struct{ language, schema, payload, problem string }{
 	{"PROTOBUF", validatedProto3, "\x00" + strings.Repeat("\x7b", 200), "too deeply"},
 	{"PROTOBUF", validatedProto2, "\x00\x0a\x01\xff\x13\x08\x01\x14", ""},
 	{"PROTOBUF", validatedProto2, "\x00\x0a\x00\x13\x14", "field g.i, a value is required"},
+	{"PROTOBUF", "message M { enum E { A = 1; } required E e = 1; }", "\x00\x08\x01", ""},
+	{"PROTOBUF", "message M { enum E { A = 1; } required E e = 1; }", "\x00\x08\x02", "field e, a value is required"},
 	{"PROTOBUF", validatedProto2, "\x00\x0a\x00\x2a\x00", "field more.s, a value is required"},
 	{"JSON", validatedJSON, `{"n":1}`, ""},
 	{"JSON", validatedJSON, `{"n":"1"}`, "/n: the type must be"},
