@@ -13,7 +13,7 @@ import "slices"
 func (e *Election) best(replicas []Replica) []Replica {
 	replicas = beyondLogStart(e.inPresentHistory(replicas))
 	replicas = having(replicas, sharedByTwoMembers(replicas))
-	replicas = having(replicas, e.lastCommitted(replicas))
+	replicas = e.havingCommitted(replicas)
 	replicas = e.continuingBestMember(replicas)
 	longest := lastOf(replicas)
 	replicas = keep(replicas, func(r Replica) bool { return r.Log.last() == longest })
@@ -75,16 +75,23 @@ func sharedByTwoMembers(replicas []Replica) position {
 	return shared
 }
 
+// havingCommitted leaves out the logs that lack the last committed batch. Like a member, a copy of the last leader's log need not show
+// that batch's epoch.
+func (e *Election) havingCommitted(replicas []Replica) []Replica {
+	p := e.lastCommitted(replicas)
+	return keep(replicas, func(r Replica) bool { return r.has(p) || (e.followedLastLeader(r) && r.Log.passes(p)) })
+}
+
 // lastCommitted returns the last position that a replica knows to be committed. A high watermark from before an unclean election
-// proves nothing, and compaction can remove the batch by which a later log would show it. So none counts that is older than a leader epoch
-// which a trusted log shows to be part of the history.
+// proves nothing, and Kafka's snapshots do not say when the last one was. So none counts that is older than a leader epoch which
+// a member shows to be part of the history.
 func (e *Election) lastCommitted(replicas []Replica) position {
 	since := e.UncleanEpoch
 	for _, r := range keep(replicas, Replica.member) {
 		since = max(since, r.Log.committed().epoch)
-	}
-	for _, r := range keep(replicas, e.followedLastLeader) {
-		since = max(since, r.Log.LastEpoch())
+		if e.followedLastLeader(r) {
+			since = max(since, r.Log.LastEpoch())
+		}
 	}
 	committed := nowhere
 	for _, r := range replicas {
