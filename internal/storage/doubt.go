@@ -23,7 +23,7 @@ const (
 // InDoubt reports whether a recovery has cut a write that may have been acknowledged, in this run or an earlier one.
 func (l *Log) InDoubt() bool { return l.doubtMarked.Load() }
 
-// Torn reports whether a recovery has cut a batch that looked unfinished, and that the journal did not restore.
+// Torn reports whether a recovery has cut a batch that looked unfinished, and that may have bypassed the journal.
 func (l *Log) Torn() bool { return l.tornMarked.Load() }
 
 // EndDoubt durably records that the log has all committed records again.
@@ -51,13 +51,21 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
 		if err != nil {
 			return err
 		}
-		if unfinished, err := unfinishedBatch(f, pos, size, hasZeros); unfinished || err != nil {
-			op.tornAt = &next
+		if unfinished, length, err := unfinishedBatch(f, pos, size, hasZeros); unfinished || err != nil {
+			if op.mayBypassJournal(max(length, size-pos)) {
+				op.tornAt = &next
+			}
 			return err
 		}
 	}
 	op.bytesBeforeCut = op.Size()
 	return op.storeMark(doubtMarkName, &op.doubtMarked, true)
+}
+
+// mayBypassJournal is false for a write that the journal would have, had it been acknowledged.
+func (op *loader) mayBypassJournal(bytes int64) bool {
+	j := op.journal()
+	return bytes >= inPlaceBytesMin || j == nil || !j.Concerns(op.partition)
 }
 
 // endsBefore reports whether a file has only valid batches, which end at its own base offset. A crash during reuseActive leaves that.
@@ -89,24 +97,24 @@ func (op *loader) settleDoubt() error {
 
 // unfinishedBatch reports whether the disk lacks a part of the invalid batch at pos: the file ends within it, or a sector is blank.
 // If it may have zeros of its own, a blank sector shows nothing.
-func unfinishedBatch(f io.ReaderAt, pos, size int64, hasZeros bool) (bool, error) {
+func unfinishedBatch(f io.ReaderAt, pos, size int64, hasZeros bool) (unfinished bool, length int64, err error) {
 	if size-pos < record.HeaderSize {
-		return true, nil
+		return true, 0, nil
 	}
 	header := make(record.Entry, record.HeaderSize)
 	if err := logfile.ReadFull(f, header, pos); err != nil {
-		return false, err
+		return false, 0, err
 	}
-	length, err := record.EntrySize(header)
+	length, err = record.EntrySize(header)
 	if err != nil || header.Magic() != 2 {
 		length = record.HeaderSize
 	}
 	data := make([]byte, min(size-pos, length+logfile.SectorBytes, afterDamageMax))
 	if err := logfile.ReadFull(f, data, pos); err != nil {
-		return false, err
+		return false, 0, err
 	}
 	lacksBytes := length > size-pos || (!hasZeros && logfile.HasBlankSector(data, pos, length))
-	return lacksBytes && !beginsWithWholeBatch(data), nil
+	return lacksBytes && !beginsWithWholeBatch(data), length, nil
 }
 
 // beginsWithWholeBatch reports whether the checksum of the first batch fits at any length. No checksum covers the length field.

@@ -89,6 +89,21 @@ func TestATornWriteWithZerosLeavesNoDoubt(t *testing.T) {
 	})
 }
 
+func TestASmallWriteThatTheJournalLacksIsNotRemembered(t *testing.T) {
+	durable(t, func(t *testing.T, w *world, l *storage.Log) {
+		storagetest.Must(t, l.SetFsyncMark(true))
+		w.produce(l, "first", "second", lastWrite)
+		w.manager.Abort()
+		for _, name := range []string{l.Dir() + "/00000000000000000000.log", w.journalFiles("/a")[0]} {
+			w.change(name, func(b []byte) []byte { return b[:bytes.Index(b, []byte(lastWrite))] })
+		}
+		if w.start().Log(l.Partition()).Torn() {
+			t.Error("the log is torn")
+		}
+		w.wantValues(l, "first", "second")
+	})
+}
+
 func TestAnUnfinishedWriteLeavesNoDoubt(t *testing.T) {
 	for name, edit := range map[string]func([]byte, int) []byte{
 		"its end is missing":        func(b []byte, pos int) []byte { return b[:pos+700] },
