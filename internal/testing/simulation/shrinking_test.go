@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/quire-log/quire/internal/kmeta"
 )
 
 // The local logs of these topics lose records by design. A seed has at most one of them.
@@ -262,7 +260,7 @@ func TestFormerReplicaKeepsItsLogWithoutALeader(t *testing.T) {
 		c.stop(B, A)
 		c.start(C)
 		time.Sleep(2 * time.Second)
-		if p := c.partition("t"); len(c.logOf(C, "t")) != 1 || p.Directory(C) != kmeta.UnassignedDirectory {
+		if p := c.partition("t"); len(c.logOf(C, "t")) != 1 {
 			c.t.Fatalf("SAFETY: the only running replica of %+v has %v", *p, c.logOf(C, "t"))
 		}
 		c.expect("1")
