@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -79,7 +80,7 @@ func TestANodeStartsOnlyOnceOlderReleasesHaveStopped(t *testing.T) {
 			other, before := t.fakeController(c.fetchError, c.privateKeys...), t.contents(dir)
 			ctx, joining := context.WithCancel(t.ctx)
 			defer joining()
-			_, err := node.Start(ctx, node.Options{Joining: joining, Properties: map[string]string{
+			_, err := node.Start(guardtest.Watch(ctx, t), node.Options{Joining: joining, Properties: map[string]string{
 				"node.id": "1", "process.roles": "broker", "log.dirs": dir, "listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "",
 				"controller.listener.names": "CONTROLLER", "controller.quorum.voters": "2@" + other, "disk.reserve.bytes": "0",
 			}})
