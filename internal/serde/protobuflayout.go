@@ -98,9 +98,7 @@ func (b layoutBuilder) addField(m *messageLayout, d protoreflect.FieldDescriptor
 	}
 	if d.Cardinality() == protoreflect.Required {
 		f.isRequired, f.requiredIndex = true, len(m.required)
-		if enum := d.Enum(); enum != nil && enum.IsClosed() {
-			f.requiredEnum = enum
-		}
+		f.requiredEnum = d.Enum()
 		m.required = append(m.required, f.name)
 	}
 	m.fields = append(m.fields, f)
