@@ -155,7 +155,7 @@ func (h *Data) readFailed(read *partitionRead, r fetched, err error) fetched {
 	if errors.Is(err, memory.ErrBusy) {
 		return r
 	}
-	if _, remote := errors.AsType[*storage.RemoteError](err); remote { // package tiered logs the cause
+	if errors.As(err, new(*storage.RemoteError)) { // package tiered logs the cause
 		r.remote = true
 		if errors.Is(err, storage.ErrRemotePending) {
 			return r
@@ -167,7 +167,7 @@ func (h *Data) readFailed(read *partitionRead, r fetched, err error) fetched {
 	if p.Gone() {
 		code = codeUnknownTopicOrPartition
 	}
-	if _, damaged := errors.AsType[*storage.CorruptError](err); damaged && !log.Whole() { // the log has reported it
+	if errors.As(err, new(*storage.CorruptError)) && !log.Whole() { // the log has reported it
 		if read.head.replica == debuggingReplica && !errors.Is(err, syscall.EIO) {
 			code = codeCorruptMessage // tells a repair that this replica lacks the batch
 		}
