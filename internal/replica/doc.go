@@ -12,7 +12,7 @@
 //	I8  a follower applies a fetch response only in the leader epoch and at the offset that it asked for
 //	I9  a replica that lost its log, or flushed records of it, is not elected while another replica may have more,
 //	    unless the controller has compared the logs
-//	I10 only kafkarules.go knows what a partition does without limits
+//	I10 only kafkarules.go decides whether a partition removes records by Quire's rules or by Kafka's
 //	I11 a replica that a reassignment adds has flushed the records that it copied before it joins the ISR
 //	I12 a change of a partition's offsets, leader or config ends an Idle; a session's requests count for an idle follower
 //	    only until then, and only while the session has the partition
