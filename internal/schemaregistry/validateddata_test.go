@@ -40,7 +40,7 @@ func checkJSON(t *testing.T, topic *checkedTopic, rule record.DataRule) (*Valida
 func TestACostlyCheckDelaysOnlyItsTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		newTopic := func() *checkedTopic {
-			return &checkedTopic{turn: make(semaphore, 1), validators: map[*version]*validator{}}
+			return &checkedTopic{all: &checkedTopics{}, turn: make(semaphore, 1), validators: map[*version]*validator{}}
 		}
 		costly, began := newTopic(), time.Now()
 		running := must.Get(checkJSON(t, costly, record.RefuseData))
