@@ -33,6 +33,8 @@ type UncleanElection struct {
 	End   Offset // of the elected log, or of a longer one from before Epoch that was elected later
 	// LostFrom and LostTo are the committed offsets that it has dropped. If LostTo is unknown, it may have dropped any from LostFrom on.
 	LostFrom, LostTo Offset
+	// GivenUpEpoch follows the leader epoch of that log's last batch. It is 0 if that is unknown.
+	GivenUpEpoch Epoch
 }
 
 // An UnconfirmedElection may have dropped committed records, if only because one disk was wrong.
@@ -159,17 +161,28 @@ func (p *Partition) StateLastISR(r *kmeta.PartitionChangeRecord, l LastISR) {
 //	waited            ms int64
 //	counts            members uint16, unheard uint16
 //	lists             an int32 for each of the members, and then for each of the unheard
-//	unconfirmed       epoch int32, possible from int64, kept epoch int32, elected epoch int32 and offset int64; left out if it is zero
-//	torn              one byte, which 0.6.0 leaves out
+//	unconfirmed       epoch int32, possible from int64, kept epoch int32, elected epoch int32 and offset int64, torn one byte
+//	given up          epoch int32
+//
+// What is left out after the lists is zero. 0.6.0 ends before torn.
 type lastISRHead struct {
-	Unclean          UncleanElection
-	_                [12]byte
-	WaitedMs         int64
-	Members, Unheard uint16
+	Epoch                 Epoch
+	End, LostFrom, LostTo Offset
+	_                     [12]byte
+	WaitedMs              int64
+	Members, Unheard      uint16
+}
+
+type lastISRTail struct {
+	Unconfirmed  UnconfirmedElection
+	GivenUpEpoch Epoch
 }
 
 func (l LastISR) tag() kmeta.Tag {
-	head := lastISRHead{Unclean: l.Unclean, WaitedMs: l.WaitedMs, Members: uint16(len(l.Members)), Unheard: uint16(len(l.Unheard))}
+	head := lastISRHead{
+		Epoch: l.Unclean.Epoch, End: l.Unclean.End, LostFrom: l.Unclean.LostFrom, LostTo: l.Unclean.LostTo,
+		WaitedMs: l.WaitedMs, Members: uint16(len(l.Members)), Unheard: uint16(len(l.Unheard)),
+	}
 	data, err := binary.Append(nil, binary.BigEndian, head)
 	if err != nil {
 		panic(err) // the head has a fixed size
@@ -177,8 +190,8 @@ func (l LastISR) tag() kmeta.Tag {
 	for _, id := range slices.Concat(l.Members, l.Unheard) {
 		data = binary.BigEndian.AppendUint32(data, uint32(id))
 	}
-	if u := l.Unconfirmed; u != (UnconfirmedElection{}) {
-		if data, err = binary.Append(data, binary.BigEndian, u); err != nil {
+	if tail := (lastISRTail{l.Unconfirmed, l.Unclean.GivenUpEpoch}); tail != (lastISRTail{}) {
+		if data, err = binary.Append(data, binary.BigEndian, tail); err != nil {
 			panic(err)
 		}
 	}
@@ -200,12 +213,14 @@ func StatedLastISR(tags []kmeta.Tag) (_ LastISR, stated bool) {
 	if _, err := binary.Decode(tags[i].Data[n:], binary.BigEndian, ids); err != nil {
 		return LastISR{}, false
 	}
-	l := LastISR{Unclean: head.Unclean, WaitedMs: head.WaitedMs}
+	var tail lastISRTail
+	padded := slices.Concat(tags[i].Data[n+binary.Size(ids):], make([]byte, binary.Size(tail)))
+	if _, err := binary.Decode(padded, binary.BigEndian, &tail); err != nil {
+		return LastISR{}, false
+	}
+	l := LastISR{Unconfirmed: tail.Unconfirmed, WaitedMs: head.WaitedMs}
+	l.Unclean = UncleanElection{head.Epoch, head.End, head.LostFrom, head.LostTo, tail.GivenUpEpoch}
 	l.Members = append(l.Members, ids[:head.Members]...)
 	l.Unheard = append(l.Unheard, ids[head.Members:]...)
-	rest := append(slices.Clip(tags[i].Data[n+binary.Size(ids):]), 0) // not torn, unless it says so
-	if _, err := binary.Decode(rest, binary.BigEndian, &l.Unconfirmed); err != nil {
-		l.Unconfirmed = UnconfirmedElection{} // it was left out
-	}
 	return l, true
 }

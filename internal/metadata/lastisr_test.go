@@ -52,7 +52,7 @@ func TestLastISRIsDerived(t *testing.T) {
 }
 
 func TestLastISRBytes(t *testing.T) {
-	l := LastISR{Members: []int32{3, 1}, Unclean: UncleanElection{4, 5, 6, -1}, Unheard: []int32{2}, WaitedMs: 9}
+	l := LastISR{Members: []int32{3, 1}, Unclean: UncleanElection{4, 5, 6, -1, 0}, Unheard: []int32{2}, WaitedMs: 9}
 	const want = "00000004" + "0000000000000005" + "0000000000000006" + "ffffffffffffffff" +
 		"000000000000000000000000" + "0000000000000009" + "0002" + "0001" + "00000003" + "00000001" + "00000002"
 	if got := hex.EncodeToString(l.tag().Data); got != want {
@@ -60,14 +60,16 @@ func TestLastISRBytes(t *testing.T) {
 	}
 }
 
-func TestAnElectionWithoutItsLastByteIsNotTorn(t *testing.T) {
-	l := LastISR{Unconfirmed: UnconfirmedElection{Epoch: 3, Elected: LogEnd{2, 7}, Torn: true}}
-	tag := l.tag()
-	for _, l.Unconfirmed.Torn = range []bool{true, false} {
-		if got, _ := StatedLastISR([]kmeta.Tag{tag}); !got.Equal(l) {
+func TestTheFieldsThatThePreviousReleaseLeavesOutAreZero(t *testing.T) {
+	previous := LastISR{Unconfirmed: UnconfirmedElection{Epoch: 3, Elected: LogEnd{2, 7}}}
+	current := previous
+	current.Unconfirmed.Torn, current.Unclean.GivenUpEpoch = true, 3
+	for leftOut, want := range map[int]LastISR{0: current, 5: previous} {
+		tag := current.tag()
+		tag.Data = tag.Data[:len(tag.Data)-leftOut]
+		if got, _ := StatedLastISR([]kmeta.Tag{tag}); !got.Equal(want) {
 			t.Errorf("%x is read as %+v", tag.Data, got)
 		}
-		tag.Data = tag.Data[:len(tag.Data)-1]
 	}
 }
 

@@ -215,7 +215,7 @@ var historyBounds = seeds.Bounds{
 func TestHistories(t *testing.T) {
 	failed := []uint64{
 		1962, 4200, 4290, 5507, 9054, 10948, 10968, 14296, 21222, 22726, 22844, 28678, 34275, 49265, 56449,
-		89160, 99724, 106998, 111095, 118946, 120438,
+		89160, 99724, 100720, 106998, 111095, 118946, 120438,
 	}
 	plan := seeds.Plan{Default: 300, CI: 4000, Long: 10_000, Failed: failed}
 	tally := seeds.NewTally(t, historyBounds)

@@ -209,7 +209,7 @@ func (ch *partitionChange) comparison() *logelection.Election {
 func (ch *partitionChange) describe(b *ballot) *logelection.Election {
 	v := &logelection.Election{
 		Topic: ch.topic.Name, Partition: ch.number, LastLeader: ch.lastLeader(), LeaderEpoch: ch.before.LeaderEpoch,
-		UncleanEpoch: ch.last.Unclean.Epoch, UncleanEnd: ch.last.Unclean.End, WaitLeftMs: -1,
+		UncleanEpoch: ch.last.Unclean.Epoch, UncleanEnd: ch.last.Unclean.End, GivenUpEpoch: ch.last.Unclean.GivenUpEpoch, WaitLeftMs: -1,
 	}
 	// Without an ELR, the last ISR shrinks with the ISR even below min.insync.replicas, so a small one may omit complete replicas.
 	v.MembersUnknown = !ch.e.elr && len(ch.last.Members) < min(ch.minISR, len(ch.replicas))

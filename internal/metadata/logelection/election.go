@@ -16,9 +16,10 @@ type Election struct {
 	LastLeader int32 `json:"lastLeader"`
 	// LeaderEpoch is the partition's present one. No replica has a batch of it.
 	LeaderEpoch Epoch `json:"leaderEpoch"`
-	// UncleanEpoch and UncleanEnd are those of the partition's last metadata.UncleanElection, or 0.
+	// UncleanEpoch, UncleanEnd and GivenUpEpoch are those of the partition's last metadata.UncleanElection, or 0.
 	UncleanEpoch Epoch  `json:"uncleanEpoch,omitempty"`
 	UncleanEnd   Offset `json:"uncleanEnd,omitempty"`
+	GivenUpEpoch Epoch  `json:"givenUpEpoch,omitempty"`
 	// MembersUnknown means that the last ISR may be too small, so the election waits for every replica as it does for a member.
 	MembersUnknown bool `json:"membersUnknown,omitempty"`
 	// WaitLeftMs is how much longer the election waits for replicas that have not answered. It is -1 unless WaitHasLimit.

@@ -163,12 +163,13 @@ func TestBestLogAfterAnUncleanElection(t *testing.T) {
 		"records that were given up do not return":      {[]Replica{givenUp(), member(logOf(1, 1))}, 2},
 		"unless they are the only copy of earlier ones": {[]Replica{member(lost(logOf(0))), givenUp()}, 2},
 		"a member's rolled-back disk":                   {[]Replica{intact(givenUp().Log), member(logOf(1, 1, 3))}, 2},
+		"with a later epoch and no more records":        {[]Replica{intact(logOf(0, 2)), intact(logOf(1, 1))}, 2},
 		"with a later log start offset": {
 			[]Replica{intact(new(Describe(3, 4, 4, []EpochStart{{1, 3}}))), member(lost(logOf(1, 1, 3)))}, 2,
 		},
 	} {
 		e := electionOf(c.replicas...)
-		e.UncleanEpoch, e.UncleanEnd = 3, 1
+		e.UncleanEpoch, e.UncleanEnd, e.GivenUpEpoch = 3, 1, 2
 		if got := e.Best(); got != c.want {
 			t.Errorf("%s: broker %d wins, want broker %d", name, got, c.want)
 		}

@@ -61,6 +61,7 @@ func (e *Election) Remember(l metadata.LastISR, broker int32) metadata.LastISR {
 	// Records that an earlier unclean election gave up count again if a log from before that election wins.
 	if elected.LastEpoch() < l.Unclean.Epoch && l.Unclean.Epoch > 0 {
 		l.Unclean.End = max(l.Unclean.End, elected.End)
+		l.Unclean.GivenUpEpoch = max(l.Unclean.GivenUpEpoch, elected.LastEpoch()+1)
 	}
 	if loss.Kind != NoLoss || len(keep(e.Replicas, Replica.intactMember)) < 2 {
 		lowest := e.lowestElected(l.Unconfirmed, elected)
@@ -72,7 +73,9 @@ func (e *Election) Remember(l metadata.LastISR, broker int32) metadata.LastISR {
 	if loss.Kind == NoLoss || (loss.Kind == PossibleLoss && e.keepsAllThatIsLeft()) {
 		return l
 	}
-	l.Unclean = metadata.UncleanElection{Epoch: epoch, End: elected.End, LostFrom: loss.From, LostTo: loss.To}
+	l.Unclean = metadata.UncleanElection{
+		Epoch: epoch, End: elected.End, GivenUpEpoch: elected.LastEpoch() + 1, LostFrom: loss.From, LostTo: loss.To,
+	}
 	l.Members, l.Unheard = nil, nil
 	if loss.Kind == PossibleLoss {
 		l.Unheard = e.unheard()

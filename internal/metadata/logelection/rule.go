@@ -27,7 +27,8 @@ func (e *Election) givenUp(r Replica) bool {
 		return false
 	}
 	beyondElectedLog := e.UncleanEnd >= 0 && r.Log.End > e.UncleanEnd && r.Log.LastEpoch() >= 0
-	return !r.member() || beyondElectedLog
+	ofLaterEpoch := e.GivenUpEpoch > 0 && r.Log.LastEpoch() >= e.GivenUpEpoch
+	return !r.member() || beyondElectedLog || ofLaterEpoch
 }
 
 // inPresentHistory leaves out the logs that were given up, unless all others have lost records of the log that was elected then.

@@ -68,6 +68,7 @@ type controllerState struct {
 	leader, lastLeader, epoch          int8
 	isr, elr, members, unheard         set
 	uncleanEpoch, uncleanEnd, lostFrom int8
+	givenUpEpoch                       int8
 	unconfirmedEpoch, keptEpoch        int8
 	electedEpoch, electedEnd           int8
 }
@@ -330,7 +331,7 @@ func (s *search) describe(w *world, r int8) *Log {
 func (s *search) election(w *world) *Election {
 	e := &Election{
 		LastLeader: int32(w.lastLeader), LeaderEpoch: Epoch(w.epoch), UncleanEpoch: Epoch(w.uncleanEpoch),
-		UncleanEnd: Offset(w.uncleanEnd), WaitLeftMs: -1, AnswersOverdue: true,
+		UncleanEnd: Offset(w.uncleanEnd), GivenUpEpoch: Epoch(w.givenUpEpoch), WaitLeftMs: -1, AnswersOverdue: true,
 	}
 	for r := range int8(replicaCount) {
 		replica := Replica{Broker: int32(r), State: Down, InLastISR: w.members.has(r), Complete: w.elr.has(r)}
@@ -404,6 +405,7 @@ func (s *search) elect(w *world, r int8, when occasion) bool {
 	w.unconfirmedEpoch, w.keptEpoch = int8(l.Unconfirmed.Epoch), int8(l.Unconfirmed.KeptEpoch)
 	w.electedEpoch, w.electedEnd = int8(l.Unconfirmed.Elected.Epoch), int8(l.Unconfirmed.Elected.Offset)
 	w.uncleanEpoch, w.uncleanEnd, w.lostFrom = int8(l.Unclean.Epoch), int8(l.Unclean.End), int8(l.Unclean.LostFrom)
+	w.givenUpEpoch = int8(l.Unclean.GivenUpEpoch)
 	if slices.Contains(l.Unheard, int32(r)) {
 		w.unheard = 0
 	}
@@ -416,7 +418,9 @@ func (s *search) elect(w *world, r int8, when occasion) bool {
 func (w *world) lastISR() metadata.LastISR {
 	return metadata.LastISR{
 		Members: w.members.brokers(), Unheard: w.unheard.brokers(),
-		Unclean: metadata.UncleanElection{Epoch: Epoch(w.uncleanEpoch), End: Offset(w.uncleanEnd), LostFrom: Offset(w.lostFrom)},
+		Unclean: metadata.UncleanElection{
+			Epoch: Epoch(w.uncleanEpoch), End: Offset(w.uncleanEnd), LostFrom: Offset(w.lostFrom), GivenUpEpoch: Epoch(w.givenUpEpoch),
+		},
 		Unconfirmed: metadata.UnconfirmedElection{
 			Epoch: Epoch(w.unconfirmedEpoch), KeptEpoch: Epoch(w.keptEpoch),
 			Elected: metadata.LogEnd{Epoch: Epoch(w.electedEpoch), Offset: Offset(w.electedEnd)},
