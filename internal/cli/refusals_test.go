@@ -19,6 +19,15 @@ func TestProducePrintsTheBrokersReason(t *testing.T) {
 	u.pipe("text", "produce users --key k -z gzip", 1, "was refused: The value has no schema id...--subject")
 }
 
+func TestProduceSuggestsASubjectOnlyWhereOneIsMissing(t *testing.T) {
+	u, _ := newUser(t, withRegistry,
+		quiretest.WithTopic("t", 1, validatesValues, "schema.value.data.validation=refuse", "confluent.key.schema.validation=true"))
+	u.pipe(orderV1, "schema register t-value -", 0, "")
+	u.pipe(`{"total":1}`, "produce t --subject t-value --key k", 1, "The key has no schema id...--key-subject")
+	u.pipe("\x00\x00\x00\x00\x01", "produce t --whole", 1, "field total, a number is cut short or too large\n")
+	u.pipe(`{"value":"text"}`, "produce t --json", 1, "a serializer that uses the schema registry\n")
+}
+
 func TestProduceCompresses(t *testing.T) {
 	u, address := newUser(t, quiretest.WithTopic("t", 1))
 	u.pipe("text", "produce t -z gzip", 0, "Wrote 1 record")

@@ -48,7 +48,6 @@ var codecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 // A feed turns standard input into records.
 type feed struct {
 	plain                    plainWarning
-	validates                bool // the topic is known to validate schema ids
 	compacted                bool // the topic is known to be compacted
 	refusals                 client.Refusals
 	topic, separator         string
@@ -163,9 +162,6 @@ func (f *feed) open(ctx context.Context, a *client.Admin, codec string) (*client
 	limit := int64(1 << 20)
 	configs, _ := a.Configs(ctx, kmsg.ConfigResourceTypeTopic, f.topic) // a producer need not be allowed to see them
 	for _, c := range configs {
-		if strings.HasSuffix(c.Name, ".schema.validation") && c.Value != nil && strings.EqualFold(*c.Value, "true") {
-			f.validates = true
-		}
 		if c.Name == "cleanup.policy" && c.Value != nil {
 			f.compacted = strings.Contains(*c.Value, "compact")
 		}
@@ -410,16 +406,16 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 
 // invalid explains why the broker has refused the batch of a record.
 func (f *feed) invalid(r *kgo.Record, line int, err error) error {
+	reason := strings.TrimSuffix(cmp.Or(f.refusals.Reason(r.Partition), err.Error()), ".")
 	var advice string
 	switch {
 	case client.Is(err, kerr.InvalidTimestamp):
 		advice = "; see the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms"
 	case f.compacted && r.Key == nil:
 		advice = "; a compacted topic needs --key or --key-separator"
-	case f.validates && f.encoder.valueSubject == "" && f.encoder.keySubject == "":
+	case strings.Contains(reason, "has no schema id") && !f.asJSON:
 		advice = "; name the topic's subjects with --subject and --key-subject"
 	}
-	reason := strings.TrimSuffix(cmp.Or(f.refusals.Reason(r.Partition), err.Error()), ".")
 	return fmt.Errorf("line %d, or one that was sent with it, was refused: %s%s", line, command.Printable(reason), advice)
 }
 
