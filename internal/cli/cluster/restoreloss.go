@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -84,9 +85,16 @@ func (c *clusterCommand) printRecords(b record.Batch) error {
 	}
 	for reader.Next() {
 		r := reader.Record()
-		c.say("%s key=%q value=%q", time.UnixMilli(r.Timestamp).UTC().Format(time.RFC3339Nano), r.Key, r.Value)
+		c.say("%s key=%s value=%s", time.UnixMilli(r.Timestamp).UTC().Format(time.RFC3339Nano), quoteOrNull(r.Key), quoteOrNull(r.Value))
 	}
 	return reader.Err()
+}
+
+func quoteOrNull(field []byte) string {
+	if field == nil {
+		return "null"
+	}
+	return strconv.Quote(string(field))
 }
 
 // A lossRestorer is one run of the command.

@@ -6,7 +6,10 @@ import (
 
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/backup/lostrecords"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 func TestRestoreLossFailsWhileRecordsMayBeMissing(t *testing.T) {
@@ -57,6 +60,20 @@ func TestRestoreLossAsksToWaitOnlyForAnOpenTransaction(t *testing.T) {
 		result := backup.LossResult{Counts: lostrecords.Counts{lostrecords.Undecided: 1, lostrecords.LikelyAborted: 1}, AwaitsMarker: open}
 		if err := whyIncomplete(metadata.Incident{}, result); err == nil || strings.Contains(err.Error(), "once it has ended") != open {
 			t.Errorf("open %t: %v", open, err)
+		}
+	}
+}
+
+func TestPrintedRecordsTellNullFromEmpty(t *testing.T) {
+	b := record.NewBuilder()
+	b.Add(record.Record{Key: []byte("k")})
+	b.Add(record.Record{Value: []byte{}})
+	var out strings.Builder
+	c := clusterCommand{env: command.Env{Stdout: &out}}
+	must.Succeed(t, c.printRecords(must.Get(b.Batch(nil))))
+	for _, want := range []string{`key="k" value=null`, `key=null value=""`} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q lacks %s", out.String(), want)
 		}
 	}
 }
