@@ -98,7 +98,10 @@ func (s *protobufSchema) encode(dst, text []byte, message string) ([]byte, error
 	parser := protojson.UnmarshalOptions{Resolver: s.types, RecursionLimit: nestingMax}
 	if err := parser.Unmarshal(text, m); err != nil {
 		if field := invalidField(parser, found.descriptor, text); field != "" {
-			return nil, fmt.Errorf("in the field %.200s: %w", field, err)
+			err = fmt.Errorf("in the field %.200s: %w", field, err)
+		}
+		if message == "" && s.file.Messages().Len() > 1 {
+			err = fmt.Errorf("as its first message, %s: %w", found.descriptor.FullName(), err)
 		}
 		return nil, err
 	}

@@ -50,3 +50,11 @@ func TestProtobufInputErrorsNameTheField(t *testing.T) {
 		}
 	}
 }
+
+func TestProtobufInputErrorsNameAMessageThatWasNotChosen(t *testing.T) {
+	const text = proto3 + `package shop; message Item { string sku = 1; } message Order { int32 id = 1; }`
+	c := must.Get(compileProtobuf(t.Context(), []source{{Name: "root", Text: text}}))
+	if _, err := c.encode(nil, []byte(`{"id":1}`), ""); err == nil || !strings.Contains(err.Error(), "first message, shop.Item") {
+		t.Errorf("got %v", err)
+	}
+}
