@@ -115,12 +115,16 @@ func get(ctx context.Context, address, path string) (string, error) {
 
 // ask returns the answers of pods to a probe. Those that are silent are left out.
 func ask(ctx context.Context, s spec, pods []member, path string) map[member]string {
+	return askEach(pods, func(m member) (string, error) { return get(ctx, s.address(m, probePort), path) })
+}
+
+func askEach(pods []member, question func(member) (string, error)) map[member]string {
 	answers := map[member]string{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, m := range pods {
 		asking.Go(func() {
-			if text, err := get(ctx, s.address(m, probePort), path); err == nil {
+			if text, err := question(m); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				answers[m] = text

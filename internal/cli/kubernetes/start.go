@@ -42,7 +42,7 @@ func (p *pod) start(ctx context.Context) error {
 		return err
 	}
 	probes := &probes{node: "127.0.0.1:" + adminPort, volume: func() (string, error) { return p.describeVolume(m) }}
-	probes.flags = map[string]string{"/stopping": p.path(stoppingFile), "/turn": p.path(turnFile)}
+	probes.flags = p.probeFlags(m)
 	defer probes.serve(l, p.log)()
 	lost, err := p.awaitVolume(ctx, m, probes)
 	if ctx.Err() != nil {
@@ -50,7 +50,8 @@ func (p *pod) start(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	// Neither is waited for: the process ends with the node.
+	// None is waited for: the process ends with the node.
+	go followAddresses(ctx, *p)
 	go p.settle(ctx, m, probes)
 	go p.followCertificate(ctx)
 	env := p.env

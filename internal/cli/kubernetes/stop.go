@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 	"slices"
 	"time"
@@ -18,6 +19,11 @@ const (
 	stoppingFile = runDir + "/node/stopping" // the pod is to stop
 	turnFile     = runDir + "/node/turn"     // it is about to
 )
+
+// probeFlags returns those files by the path of their probe.
+func (p *pod) probeFlags(m member) map[string]string {
+	return map[string]string{"/stopping": p.path(stoppingFile), p.namedStopping(m): p.path(stoppingFile), "/turn": p.path(turnFile)}
+}
 
 // noticeTime is how long a pod stays, so that those that are deleted with it see that.
 const noticeTime = 3 * time.Second
@@ -33,7 +39,7 @@ func (p *pod) preStop(ctx context.Context) error {
 	}
 	stopping := map[member]bool{} // by the last answer of each pod, which may have ended since
 	allStop := func() bool {
-		for other, answer := range ask(ctx, p.spec, p.members(), "/stopping") {
+		for other, answer := range p.askStopping(ctx) {
 			stopping[other] = answer == "true"
 		}
 		return p.allStopping(stopping, m)
@@ -47,6 +53,18 @@ func (p *pod) preStop(ctx context.Context) error {
 			return nil
 		}
 		return p.tryStop(ctx, m)
+	})
+}
+
+// askStopping also reaches the pods that have lost their names.
+func (p *pod) askStopping(ctx context.Context) map[member]string {
+	return askEach(p.members(), func(m member) (string, error) {
+		answer, err := get(ctx, p.address(m, probePort), "/stopping")
+		var unresolved *net.DNSError
+		if errors.As(err, &unresolved) {
+			return p.askByLastAddress(ctx, m, probePort)
+		}
+		return answer, err
 	})
 }
 

@@ -139,6 +139,12 @@ def full_volume(r: Release) -> None:
         r.settle(3)
 
 
+def remove_names(r: Release) -> None:
+    r.kubectl("delete", "service", "quire")
+    for name in (f"quire-{n}.quire.{r.domain}." for n in range(3)):
+        eventually(lambda: "NXDOMAIN" in r.pod(0).exec("sh", "-c", f"nslookup {name} || true"), f"{name} is gone")
+
+
 def no_dns(r: Release) -> None:
     """Under load, no pod's name resolves for a minute. One pod is then replaced, and joins when the names return."""
     r.helm()
@@ -146,8 +152,7 @@ def no_dns(r: Release) -> None:
     with loaded(r) as load:
         pods = r.nodes()
         service = json.loads(r.kubectl("get", "service", "quire", "-o", "json"))
-        r.kubectl("delete", "service", "quire")
-        eventually(lambda: "NXDOMAIN" in r.pod(0).exec("sh", "-c", f"nslookup quire-1.quire.{r.domain}. || true"), "the names are gone")
+        remove_names(r)
         load.goes_on(seconds=60)
         assert all(p.ready and not p.restarts for p in pods)
         r.crash(2)
@@ -173,3 +178,16 @@ def all_deleted(r: Release) -> None:
         r.crash(0, 1, 2)
         r.resume(0, 1, 2)
         r.settle(3)
+
+
+def uninstall(r: Release) -> None:
+    """Helm deletes the Service first. The pods have then lost their names, and still do not wait for each other."""
+    r.helm(terminationGracePeriodSeconds=90)
+    r.settle(3)
+    pods = r.nodes()
+    for pod in pods:
+        eventually(lambda: len(pod.exec("ls", "/run/quire/node/addresses").split()) == 3, f"{pod.name} knows the addresses")
+    remove_names(r)
+    r.uninstall()
+    for pod in pods:
+        assert "the pod stops anyway" not in pod.whole_log(), f"{pod.name} has waited until its deadline"

@@ -42,9 +42,14 @@ class Pod:
     def delete(self) -> None:
         """Returns when the pod has ended, and its log is complete."""
         run(*self.kubectl, "delete", "pod", self.name, "--wait=false")
+        self.whole_log()
+
+    def whole_log(self) -> str:
+        """Waits until the pod has ended."""
         eventually(lambda: self.gone, f"{self.name} ends")
         for reader in self.readers.values():
             reader.wait(PATIENCE)
+        return self.log()
 
     def exec(self, *command: str, stdin: str = "") -> str:
         return run(*self.kubectl, "exec", *(["--stdin"] if stdin else []), self.name, "--", *command, stdin=stdin)

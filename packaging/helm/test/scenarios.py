@@ -10,7 +10,7 @@ from pathlib import Path
 from certificates import SECURE, Authority, login_properties
 from commands import Unsupported, eventually, fails, run, step
 from load import loaded
-from operations import all_deleted, full_volume, mirror, no_dns, renewal, restore, upgrade
+from operations import all_deleted, full_volume, mirror, no_dns, renewal, restore, uninstall, upgrade
 from release import CHART, DATA, PACKAGING, SMALL, Release
 from tools import argo_cd, kubectl_apply, released
 
@@ -292,7 +292,7 @@ def secure(r: Release) -> None:
 def main() -> None:
     scenarios = {f.__name__: f for f in (
         scaling, kubectl_apply, argo_cd, released, rolling, disruption, lost_volume, lost_quorum, separate, single, reinstall, secure,
-        upgrade, renewal, mirror, restore, full_volume, no_dns, all_deleted)}
+        upgrade, renewal, mirror, restore, full_volume, no_dns, all_deleted, uninstall)}
     if unknown := set(sys.argv[1:]) - set(scenarios):
         sys.exit(f"No scenario {unknown.pop()}. They are: {' '.join(scenarios)}")
     work = Path(tempfile.mkdtemp(prefix="quire-chart."))
