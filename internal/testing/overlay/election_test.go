@@ -15,6 +15,7 @@ var electionMutations = []mutation{
 	{"election: an epoch without batches does not count", logFile, "case start == end, e.Start >= end:", "case false:"},
 	{"election: the best log continues a member's", ruleFile, "return having(replicas, last)", "return replicas"},
 	{"election: a log that was given up stays so", ruleFile, "return present", ""},
+	{"election: so does one of a later epoch", ruleFile, "e.GivenUpEpoch > 0 &&", "false &&"},
 	{"election: it waits for all replicas", waitFile, "(r.Complete || r.Log == nil)", "r.Complete"},
 	{"election: it waits for a better log that is not live", waitFile, ":= !liveWins && slices", ":= !liveWins && false && slices"},
 	{"election: two intact members suffice", waitFile, "len(witnesses) >= 2", "false"},
