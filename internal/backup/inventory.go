@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
@@ -35,7 +36,8 @@ type partitionID struct {
 
 func partitionOf(l metadata.Loss) partitionID { return partitionID{l.TopicID, l.Partition} }
 
-// TakeInventory asks every running broker, and waits up to patience for each answer.
+// TakeInventory asks every running broker, and waits up to patience for each answer. An answer that others follow renews the
+// command's deadline.
 func TakeInventory(ctx context.Context, c *Cluster, patience time.Duration) (*Inventory, error) {
 	inv := &Inventory{
 		Unsearched: map[int32]error{}, tails: map[partitionID][]metadata.StoredLoss{}, strays: map[partitionID][]metadata.SetAside{},
@@ -77,6 +79,7 @@ func listStrays(ctx context.Context, c *Cluster, address string, patience time.D
 			return all, failure
 		}
 		req.Tail = resp.Next
+		deadline.Renew(ctx)
 	}
 }
 

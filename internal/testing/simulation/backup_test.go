@@ -31,6 +31,8 @@ type backups struct {
 	*cluster
 	store   backup.Store
 	configs map[string]string // of restored topics; by default nothing removes their records
+	// latency delays each private request.
+	latency time.Duration
 }
 
 func (c *cluster) newBackups() backups {
@@ -38,15 +40,21 @@ func (c *cluster) newBackups() backups {
 	c.must(files.MkdirAll("/backups", 0o755))
 	store, err := objectstore.Open("file:///backups", files)
 	c.must(err)
-	return backups{c, backup.Store{Lister: store.(objectstore.Lister)}, map[string]string{"cleanup.policy": "delete", "remote.storage.enable": "false"}}
+	configs := map[string]string{"cleanup.policy": "delete", "remote.storage.enable": "false"}
+	return backups{cluster: c, store: backup.Store{Lister: store.(objectstore.Lister)}, configs: configs}
 }
 
 // A slowReader is a connection that asks late for offsets, so that clients get on between the reads that make a backup's point.
-type slowReader struct{ net.Conn }
+type slowReader struct {
+	net.Conn
+	latency time.Duration
+}
 
 func (c slowReader) Write(request []byte) (int, error) {
 	if key := kmsg.Key(binary.BigEndian.Uint16(request[4:])); key == kmsg.ListOffsets || key == kmsg.OffsetFetch {
 		time.Sleep(rand.N(250 * time.Millisecond))
+	} else if key.Int16() == private.BackupKey {
+		time.Sleep(c.latency)
 	}
 	return c.Conn.Write(request)
 }
@@ -56,7 +64,7 @@ func (b backups) dial(ctx context.Context, network, address string) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	return slowReader{conn}, nil
+	return slowReader{conn, b.latency}, nil
 }
 
 // command gives each run connections of its own.

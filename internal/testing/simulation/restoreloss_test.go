@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"context"
 	"fmt"
 	"path"
 	"slices"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/backup/lostrecords"
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
@@ -304,9 +306,10 @@ func TestARestoreNamesTheSettingThatRefusesOldRecords(t *testing.T) {
 	})
 }
 
+// The answers together take longer than the command's deadline.
 func TestAnInventoryHasMoreDirectoriesThanOneAnswer(t *testing.T) {
 	scenario(t, func(c *cluster) {
-		const count = private.StraysPerPage + 1
+		const count, timeout = 2*private.StraysPerPage + 1, 10 * time.Second
 		topic := c.image().Topic("t")
 		c.stop(A)
 		for n := range count {
@@ -315,8 +318,12 @@ func TestAnInventoryHasMoreDirectoriesThanOneAnswer(t *testing.T) {
 			c.must(storage.WritePartitionMetadata(disk, dir+"/partition.metadata", topic.ID))
 		}
 		c.heal()
-		c.must(c.newBackups().command(func(cluster *backup.Cluster) error {
-			inventory, err := backup.TakeInventory(c.t.Context(), cluster, time.Minute)
+		b := c.newBackups()
+		b.latency = timeout * 2 / 5
+		ctx, stop := deadline.Start(c.t.Context(), timeout, context.DeadlineExceeded)
+		defer stop()
+		c.must(b.command(func(cluster *backup.Cluster) error {
+			inventory, err := backup.TakeInventory(ctx, cluster, timeout/2)
 			if err == nil && len(inventory.SetAside) != count {
 				t.Errorf("%d of %d directories are listed: %v", len(inventory.SetAside), count, inventory.Unsearched)
 			}
