@@ -48,10 +48,10 @@ func Voters(voters int, observers []int32, hosts map[string]int) []Finding {
 	return nil
 }
 
-// Limits reports why a cluster has Kafka's rules. A single broker has no other replica to protect.
+// Limits reports why a cluster has Kafka's rules, once it has a broker.
 func Limits(img *metadata.Image, voters []int32) []Finding {
 	rules := img.Rules(voters)
-	if !rules.Kafkas() || len(slices.Collect(img.Brokers())) < 2 {
+	if !rules.Kafkas() || len(slices.Collect(img.Brokers())) == 0 {
 		return nil
 	}
 	needed := metadata.MetadataVersionName(metadata.DirectoriesLevel)
@@ -63,7 +63,8 @@ func Limits(img *metadata.Image, voters []int32) []Finding {
 		cause = "Kafka or a release of Quire before 0.6.0 is registered as " + units.Nodes("node", nodes)
 		fix = "finish the migration or the upgrade, and unregister the brokers that are gone"
 	}
-	f := New(false, NoLogLimits, "files that one broker loses can delete records on all replicas, because "+cause, fix)
+	const risk = "a crash can undo a DeleteRecords, and files that one broker loses can delete records on all replicas"
+	f := New(false, NoLogLimits, risk+", because "+cause, fix)
 	f.Subject = "replicas"
 	return []Finding{f}
 }

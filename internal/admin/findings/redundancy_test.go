@@ -44,7 +44,9 @@ func TestLimits(t *testing.T) {
 		want  string
 	}{
 		{17, []kmeta.Record{quire(1), quire(2)}, "[]"},
-		{14, []kmeta.Record{quire(1)}, "[]"},
+		{17, []kmeta.Record{quire(1)}, "[]"},
+		{14, nil, "[]"},
+		{14, []kmeta.Record{quire(1)}, "a crash can undo a DeleteRecords"},
 		{14, []kmeta.Record{quire(1), quire(2)}, "metadata.version is 3.6-IV2, below 3.7-IV2"},
 		{17, []kmeta.Record{quire(1), &kmeta.RegisterBrokerRecord{BrokerID: 2}}, "as node 2"},
 		{17, []kmeta.Record{quire(1), quire(2), &kmeta.RegisterControllerRecord{ControllerID: 9}}, "as node 9"},
