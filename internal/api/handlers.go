@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -62,6 +63,8 @@ type Data struct {
 	fetchSessions *fetchSessions
 	fetchMaxBytes int32 // fetch.max.bytes
 	rackAware     bool  // replica.selector.class sends consumers to followers
+
+	warnedOfExpired atomic.Pointer[time.Time]
 }
 
 // Replicas finds the partitions of this broker. Lookups return nil if it has no replica.

@@ -327,7 +327,8 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 		return r
 	}
 	_, epoch := p.Leader()
-	a, err := h.appendValidated(ctx, req, w, p, batch, log.Config().Subjects, storage.AppendOptions{
+	cfg := log.Config()
+	a, err := h.appendValidated(ctx, req, w, p, batch, cfg.Subjects, storage.AppendOptions{
 		Origin: storage.FromClient, Verification: check.verification,
 		VerifyUnknownProducer: check.verification != nil && w.version >= produceAddsMin,
 	})
@@ -340,6 +341,7 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 	}
 	if !a.Duplicate {
 		h.Observer.Produced(t, int64(len(batch)))
+		h.warnOfExpired(t.Name, batch, &cfg, req.Received)
 	}
 	r := produced{partition: p, epoch: epoch, base: int64(a.BaseOffset), time: a.LogAppendTime, logStart: int64(a.LogStart)}
 	if mustWait := p.FinishProduce(w.acks); mustWait {
