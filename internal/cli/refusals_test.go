@@ -19,6 +19,12 @@ func TestProducePrintsTheBrokersReason(t *testing.T) {
 	u.pipe("text", "produce users --key k -z gzip", 1, "was refused: The value has no schema id...--subject")
 }
 
+func TestProduceNamesTheRefusedLine(t *testing.T) {
+	u, _ := newUser(t, quiretest.WithTopic("t", 3, "cleanup.policy=compact"))
+	const keyed, keyless = `{"key":"k","value":"v"}` + "\n", `{"value":"v"}` + "\n"
+	u.pipe(strings.Repeat(keyed, 40)+keyless+keyed+keyless, "produce t --json --partition 1", 1, "line 41 was refused...needs --key")
+}
+
 func TestProduceSuggestsASubjectOnlyWhereOneIsMissing(t *testing.T) {
 	u, _ := newUser(t, withRegistry,
 		quiretest.WithTopic("t", 1, validatesValues, "schema.value.data.validation=refuse", "confluent.key.schema.validation=true"))

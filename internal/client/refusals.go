@@ -14,11 +14,19 @@ import (
 // so they are read from its connections. The zero value is ready.
 type Refusals struct {
 	mu      sync.Mutex
-	reasons map[int32]string // by partition
+	reasons map[int32]Refusal // by partition
 }
 
-// Reason returns the last reason that was given for a partition, or "".
-func (r *Refusals) Reason(partition int32) string {
+// A Refusal is a broker's reason for refusing a batch.
+type Refusal struct {
+	Reason string
+	// NamesRecord means that the reason is about the record with this index in the batch.
+	NamesRecord bool
+	Index       int
+}
+
+// Of returns a partition's first refusal that names a record, since no retry follows that one. Without one it returns the last, if any.
+func (r *Refusals) Of(partition int32) Refusal {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.reasons[partition]
@@ -48,16 +56,17 @@ func (r *Refusals) note(frame []byte, version int16) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.reasons == nil {
-		r.reasons = map[int32]string{}
+		r.reasons = map[int32]Refusal{}
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			reason := p.ErrorMessage
-			if len(p.ErrorRecords) > 0 {
-				reason = p.ErrorRecords[0].ErrorMessage
+			reason, refusal := p.ErrorMessage, Refusal{NamesRecord: len(p.ErrorRecords) > 0}
+			if refusal.NamesRecord {
+				reason, refusal.Index = p.ErrorRecords[0].ErrorMessage, int(p.ErrorRecords[0].RelativeOffset)
 			}
-			if reason != nil {
-				r.reasons[p.Partition] = *reason
+			if reason != nil && !r.reasons[p.Partition].NamesRecord {
+				refusal.Reason = *reason
+				r.reasons[p.Partition] = refusal
 			}
 		}
 	}

@@ -50,6 +50,7 @@ type feed struct {
 	plain                    plainWarning
 	compacted                bool // the topic is known to be compacted
 	refusals                 client.Refusals
+	refused                  *refusedBatch // the first; only the records' callbacks use it, which run one at a time
 	topic, separator         string
 	key                      []byte
 	headers                  []kgo.RecordHeader
@@ -396,27 +397,12 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 		case client.IsDenied(err):
 			f.fail(client.Needs(err, "Write on topic "+f.topic))
 		case client.Is(err, kerr.InvalidRecord), client.Is(err, kerr.InvalidTimestamp):
-			f.fail(f.invalid(r, line, err))
+			f.refuse(r, line, err)
 		default:
 			f.fail(fmt.Errorf("line %d: %w", line, err))
 		}
 	})
 	return nil
-}
-
-// invalid explains why the broker has refused the batch of a record.
-func (f *feed) invalid(r *kgo.Record, line int, err error) error {
-	reason := strings.TrimSuffix(cmp.Or(f.refusals.Reason(r.Partition), err.Error()), ".")
-	var advice string
-	switch {
-	case client.Is(err, kerr.InvalidTimestamp):
-		advice = "; see the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms"
-	case f.compacted && r.Key == nil:
-		advice = "; a compacted topic needs --key or --key-separator"
-	case strings.Contains(reason, "has no schema id") && !f.asJSON:
-		advice = "; name the topic's subjects with --subject and --key-subject"
-	}
-	return fmt.Errorf("line %d, or one that was sent with it, was refused: %s%s", line, command.Printable(reason), advice)
 }
 
 func tooLarge(p *client.Producer, line int) error {
