@@ -9,6 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/serde"
+	"github.com/quire-log/quire/internal/serde/jsonschema"
 	"github.com/quire-log/quire/internal/serde/schema"
 )
 
@@ -18,6 +19,8 @@ const (
 	// A batch needs its topic's turn after batchTimeFree, and is given up after batchTimeMax.
 	batchTimeFree = 20 * time.Millisecond
 	batchTimeMax  = 5 * time.Second
+	// A field above fieldBytesFree can take longer than batchTimeFree by itself.
+	fieldBytesFree = 128 << 10
 	// compileTimeMax is longer than a request waits for the registry, so that a large schema is ever compiled.
 	compileTimeMax = 10 * time.Second
 	// The clock is read once for each clockBytes of Avro or Protobuf. A record counts as recordBytesMin at least.
@@ -28,8 +31,8 @@ const (
 // errUnprepared means that a check needs something for which only prepare may wait.
 var errUnprepared = errors.New("the check is not prepared")
 
-// A dataCheck checks the data of one batch. Work that can be long needs the topic's turn: compiling, JSON Schema, and the rest of a
-// slow batch. A batch waits for that turn without a decompressor or a claim. keeps I11
+// A dataCheck checks the data of one batch. Work that can be long needs the topic's turn: compiling, JSON Schema, a large record,
+// and the rest of a slow batch. A batch waits for that turn without a decompressor or a claim. keeps I11
 type dataCheck struct {
 	topic      *checkedTopic
 	validators map[*version]*validator // nil for those that prepare must compile
@@ -93,7 +96,10 @@ func (d *dataCheck) check(f *validatedField, field *record.SchemaField) (mismatc
 	} else if field.InHeader {
 		payload = field.Data
 	}
-	return f.validator.Validate(payload), nil
+	if mismatch = f.validator.Validate(payload); errors.Is(mismatch, jsonschema.ErrSlow) {
+		return nil, mismatch
+	}
+	return mismatch, nil
 }
 
 // admit returns nil if the batch has the time and the memory to check a field.
@@ -112,7 +118,7 @@ func (d *dataCheck) admit(v *validator, field *record.SchemaField) error {
 	switch took := time.Since(d.began); {
 	case took > batchTimeMax:
 		return fmt.Errorf("checking the batch takes more than %v: send smaller batches, or simplify the schema", batchTimeMax)
-	case (v.isJSON || took > batchTimeFree) && !d.tryTurn():
+	case (v.isJSON || len(field.Data) > fieldBytesFree || took > batchTimeFree) && !d.tryTurn():
 		return errUnprepared
 	}
 	d.sinceClock = 0

@@ -2,6 +2,7 @@ package schemaregistry
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -10,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/serde/jsonschema"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -59,6 +61,26 @@ func TestACostlyCheckDelaysOnlyItsTopic(t *testing.T) {
 		}
 		running.Release()
 		must.Get(checkJSON(t, costly, record.RefuseData))
+	})
+}
+
+// slowValidator never reaches a verdict.
+type slowValidator struct{}
+
+func (slowValidator) Validate([]byte) error { return jsonschema.ErrSlow }
+
+// keeps I11, I12
+func TestALargeRecordNeedsTheTurnAndASlowOneIsNotInvalid(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &dataCheck{topic: &checkedTopic{turn: make(semaphore, 1)}, began: time.Now()}
+		d.topic.turn <- struct{}{}
+		f := &validatedField{version: &version{}, validator: &validator{Validator: slowValidator{}}}
+		for bytes, want := range map[int]error{fieldBytesFree: jsonschema.ErrSlow, fieldBytesFree + 1: errUnprepared} {
+			d.unprepared = false
+			if mismatch, err := d.check(f, &record.SchemaField{Data: make([]byte, bytes)}); mismatch != nil || !errors.Is(err, want) {
+				t.Errorf("%d bytes: the mismatch is %v and the error %v, want only %v", bytes, mismatch, err, want)
+			}
+		}
 	})
 }
 

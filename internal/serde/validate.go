@@ -14,7 +14,7 @@ import (
 
 // A Validator checks payloads against a schema. Unlike decoding, it is strict. It is safe for concurrent use. keeps I2
 type Validator interface {
-	// Validate returns why the bytes after a schema id do not fit, or nil.
+	// Validate returns why the bytes after a schema id do not fit, or nil. After jsonschema.ErrSlow, that is unknown.
 	Validate(payload []byte) error
 }
 

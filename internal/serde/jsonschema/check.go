@@ -22,6 +22,9 @@ const (
 // ErrMismatch matches the error of a record that was checked, and does not fit.
 var ErrMismatch = errors.New("the record does not fit")
 
+// ErrSlow says that the patterns have used up a check's time. A stalled process can cause that, so it is no verdict on the record.
+var ErrSlow = errors.New("the schema's patterns take too long")
+
 var errEndless = errors.New("checking it would not end, or take too long")
 
 // A Checker checks records against a schema. It ignores the keyword format. It is safe for concurrent use.

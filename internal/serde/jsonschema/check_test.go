@@ -57,6 +57,13 @@ func TestCheckTakesManyValuesOfALongEnum(t *testing.T) {
 	must.Succeed(t, checker.Check("["+strings.Repeat(`"ZW",`, 6000)+`"ZW"]`))
 }
 
+func TestAPatternThatUsesUpItsTimeGivesNoVerdict(t *testing.T) {
+	checker := must.Get(NewChecker(`{"not":{"pattern":"^(a|aa|a?a)+\\1$"}}`, nil))
+	if err := checker.Check(`"` + strings.Repeat("a", 100) + `b"`); !errors.Is(err, ErrSlow) {
+		t.Errorf("got %v", err)
+	}
+}
+
 func countMismatches(err error) int {
 	count := 1
 	if m, ok := errors.AsType[*mismatch](err); ok {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/quire-log/quire/internal/serde/orderedjson"
@@ -136,9 +137,12 @@ func (c *check) text(s location, v value) error {
 
 func (c *check) matches(at location, source, text string) bool {
 	if c.err == nil && c.patterns[source] == nil {
+		began := time.Now()
 		p, err := compileExactly(source)
 		if err != nil {
 			c.err = at.errorf("%w", err)
+		} else if c.budget.Spend(int(time.Since(began).Microseconds())) != nil { // the next check goes on with the next pattern
+			c.err = ErrSlow
 		}
 		c.patterns[source] = p
 	}
@@ -147,7 +151,7 @@ func (c *check) matches(at location, source, text string) bool {
 	}
 	found, err := c.patterns[source].matches(text, c.budget)
 	if err != nil {
-		c.err = errEndless
+		c.err = ErrSlow
 	}
 	return found
 }
