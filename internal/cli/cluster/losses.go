@@ -39,7 +39,7 @@ func Losses(env command.Env) *cobra.Command {
 		Example: lossesExample,
 		Args:    cobra.ArbitraryArgs,
 	}
-	c := &clusterCommand{Command: cmd, env: env, connection: connect.FlagsWithTimeout(cmd)}
+	c := &clusterCommand{Command: cmd, env: env, connection: connect.FlagsWithStepTimeout(cmd)}
 	acknowledge := cmd.Flags().Bool("acknowledge", false, "end the findings and alerts of the listed losses")
 	all := cmd.Flags().Bool("all", false, "also list the losses that were acknowledged, and all records that were set aside")
 	asJSON := cmd.Flags().Bool("json", false, "print JSON")

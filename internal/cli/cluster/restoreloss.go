@@ -160,7 +160,7 @@ func withUnlisted(chosen, all []metadata.Incident, stored map[string]bool) []met
 func (c *lossRestorer) checkUnlisted() error {
 	missing := slices.AppendSeq(c.inventory.OutOfSync(), maps.Keys(c.inventory.Unsearched))
 	if len(missing) > 0 {
-		return fmt.Errorf("broker %d may have unlisted losses: run this command again once it is in sync", slices.Min(missing))
+		return fmt.Errorf("broker %d may have unlisted losses: run this command again once it answers and is in sync", slices.Min(missing))
 	}
 	return nil
 }
