@@ -310,7 +310,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 				continue
 			}
 			f.due[item.p.key()] = item
-			if r.ErrorCode == 0 && r.DivergingEpoch.EndOffset >= 0 {
+			if r.ErrorCode == 0 && r.DivergingEpoch.EndOffset >= 0 && len(f.items) > 1 {
 				truncations.Go(func() error { f.apply(ctx, item, r); return nil })
 			} else {
 				f.apply(ctx, item, r)
