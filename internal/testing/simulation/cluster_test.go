@@ -375,6 +375,9 @@ func (c *cluster) heal() {
 	c.t.Helper()
 	c.start(c.ids()...)
 	c.await("the cluster is healthy", c.healthy)
+	for _, id := range c.ids() { // a broker may just have disconnected its clients, and a pool trusts a recent connection
+		c.hosts[id].clients.Store(peer.NewPool(c.dialer))
+	}
 }
 
 // A stored record is one record or transaction marker of a log.
