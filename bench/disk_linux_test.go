@@ -11,13 +11,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BenchmarkDurableDisk is the disk's own limit. The last three cases make the writes of three nodes, without the brokers.
+// BenchmarkDurableDisk is the disk's own limit. The last four cases make the writes of three nodes, without the brokers.
 func BenchmarkDurableDisk(b *testing.B) {
 	b.Run("append", appendThenSync)
 	b.Run("overwrite", overwriteAndSync)
 	b.Run("nodes", fullRateWriters)
 	b.Run("sequential", func(b *testing.B) { reportRounds(b, func() []figure { return sequentialRound(b) }) })
-	b.Run("steady", func(b *testing.B) { reportRounds(b, func() []figure { return steadyDiskRound(b) }) })
+	b.Run("steady", func(b *testing.B) {
+		reportRounds(b, func() []figure { return steadyDiskRound(b, brokersPlan(durablePartitions)) })
+	})
+	b.Run("checkpoints", compareCheckpoints)
 }
 
 // appendThenSync writes a new file, and fsyncs it once.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 
 const (
 	durablePartitions = 256
+	manyPartitions    = 4000
 	valueBytes        = 1024
 
 	// A round at full rate spans many checkpoints of the journal.
@@ -70,16 +72,18 @@ func (c *cluster) writeEach(topic string, partitions int) {
 	defer cl.Close()
 	records := make([]*kgo.Record, partitions)
 	for p := range records {
-		records[p] = &kgo.Record{Topic: topic, Partition: int32(p), Value: zeroValue}
+		records[p] = &kgo.Record{Topic: topic, Partition: int32(p), Value: sampleValue()}
 	}
 	c.must(cl.ProduceSync(c.b.Context(), records...).FirstErr())
 }
 
-var zeroValue = make([]byte, valueBytes)
+var valueByte = flag.Uint("value-byte", 'x', "fills the values of the benchmarks named Durable and Java; runs of 0 cost more fsyncs")
+
+var sampleValue = sync.OnceValue(func() []byte { return slices.Repeat([]byte{byte(*valueByte)}, valueBytes) })
 
 // numbered returns a record whose key, if it has one, is n.
 func numbered(topic string, n int, keyed bool) *kgo.Record {
-	r := &kgo.Record{Topic: topic, Value: zeroValue}
+	r := &kgo.Record{Topic: topic, Value: sampleValue()}
 	if keyed {
 		r.Key = strconv.AppendInt(nil, int64(n), 10)
 	}
@@ -151,15 +155,15 @@ func BenchmarkDurableSteady(b *testing.B) {
 	eachKeying(b, func(b *testing.B, keyed bool) {
 		eachFlush(b, func(b *testing.B, configs []string) {
 			c := startCluster(b, "quire", 3)
-			reportRounds(b, func() []figure { return c.steadyRound(keyed, configs) })
+			reportRounds(b, func() []figure { return c.steadyRound(durablePartitions, keyed, configs) })
 		})
 	})
 }
 
-func (c *cluster) steadyRound(keyed bool, configs []string) []figure {
-	topic, remove := c.scratchTopic(durablePartitions, configs...)
+func (c *cluster) steadyRound(partitions int, keyed bool, configs []string) []figure {
+	topic, remove := c.scratchTopic(partitions, configs...)
 	defer remove()
-	c.writeEach(topic, durablePartitions)
+	c.writeEach(topic, partitions)
 	cl := c.warmProducer(topic)
 	defer cl.Close()
 	awaitQuietDisk(c.b)
@@ -173,7 +177,7 @@ func awaitQuietDisk(b *testing.B) {
 	f, err := os.Create(filepath.Join(b.TempDir(), "probe"))
 	for began, slowAt := time.Now(), time.Now(); err == nil && time.Since(slowAt) < quiet && time.Since(began) < time.Minute; {
 		at := time.Now()
-		_, err = f.WriteAt(zeroValue, 0)
+		_, err = f.WriteAt(sampleValue(), 0)
 		if err = errors.Join(err, f.Sync()); time.Since(at) > slow {
 			slowAt = time.Now()
 		}
@@ -256,12 +260,16 @@ func BenchmarkDurableJava(b *testing.B) {
 	}
 }
 
-// javaRoundCache is the page cache that a round of produceRound takes: the segments of three nodes, and their journals.
-const javaRoundCache = 4 * roundBytes
+const (
+	// javaRoundBytes span several cycles of the journal's checkpoint.
+	javaRoundBytes = 1 << 30
+	// javaRoundCache is the page cache that a round of produceRound takes: the segments of three nodes, and their journals.
+	javaRoundCache = 3*javaRoundBytes + roundBytes
+)
 
-// produceRound gives each node roundBytes, which are four cycles of the journal's checkpoint. A very slow cluster gets only a part.
+// produceRound gives each node javaRoundBytes. A very slow cluster gets only a part.
 func (j *javaClients) produceRound(c *cluster, keyed bool, configs []string) []figure {
-	const parts, enough = 2, 15 * time.Second
+	const parts, enough = 8, 20 * time.Second
 	defer j.open(c, durablePartitions, configs...)()
 	command, bytes := "produce", 0
 	if keyed {
@@ -269,8 +277,8 @@ func (j *javaClients) produceRound(c *cluster, keyed bool, configs []string) []f
 	}
 	c.warmPageCache(javaRoundCache)
 	o := c.measure(func() {
-		for began := time.Now(); bytes < roundBytes && time.Since(began) < enough; bytes += roundBytes / parts {
-			j.do(c, command, roundBytes/parts/valueBytes)
+		for began := time.Now(); bytes < javaRoundBytes && time.Since(began) < enough; bytes += javaRoundBytes / parts {
+			j.do(c, command, javaRoundBytes/parts/valueBytes)
 		}
 	})
 	return o.perByte(bytes)

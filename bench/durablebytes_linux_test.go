@@ -3,6 +3,7 @@ package bench
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -13,20 +14,56 @@ import (
 )
 
 // BenchmarkDurableBytes writes 10 MB/s with keys to three nodes, and counts what their device gets for each byte in their segments.
+// librdkafka sends each partition's batch in a request of its own, so the journal's groups are smaller with it.
 func BenchmarkDurableBytes(b *testing.B) {
 	const perSecond = 10_000
+	b.Run("franz-go", func(b *testing.B) {
+		countDeviceBytes(b, func(c *cluster) []time.Duration {
+			cl := c.warmProducer("t")
+			defer cl.Close()
+			return c.paced(cl, "t", true, perSecond, *steadyTime)
+		})
+	})
+	b.Run("librdkafka", func(b *testing.B) {
+		skipWithoutLibrdkafka(b)
+		countDeviceBytes(b, func(c *cluster) []time.Duration { return c.pacedByLibrdkafka("t", perSecond) })
+	})
+}
+
+func countDeviceBytes(b *testing.B, load func(*cluster) (latencies []time.Duration)) {
 	eachFlush(b, func(b *testing.B, configs []string) {
 		c := startCluster(b, "quire", 3)
 		c.createWritten("t", durablePartitions, configs)
-		cl := c.warmProducer("t")
 		reportRounds(b, func() []figure {
 			written, stored := c.deviceBytes(), c.segmentBytes("t")
 			var latencies []time.Duration
-			o := c.measure(func() { latencies = c.paced(cl, "t", true, perSecond, *steadyTime) })
+			o := c.measure(func() { latencies = load(c) })
 			ratio := (c.deviceBytes() - written) / (c.segmentBytes("t") - stored)
 			return append([]figure{{"device bytes/byte", ratio}, {"cores", o.cpu / o.seconds}}, steadyFigures(latencies)[:2]...)
 		})
 	})
+}
+
+func skipWithoutLibrdkafka(b *testing.B) {
+	if err := exec.Command("python3", "-c", "import confluent_kafka").Run(); err != nil {
+		b.Skip("python3 cannot import confluent_kafka: ", err)
+	}
+}
+
+// pacedByLibrdkafka is paced with keys, for a round of steadyTime.
+func (c *cluster) pacedByLibrdkafka(topic string, perSecond int) (latencies []time.Duration) {
+	records := perSecond * int(steadyTime.Seconds())
+	python := exec.CommandContext(c.b.Context(), "python3", "testdata/paced.py", c.nodes[0].addr, topic,
+		strconv.Itoa(perSecond), strconv.Itoa(records), strconv.Itoa(valueBytes))
+	python.Stderr = os.Stderr
+	out, err := python.Output()
+	c.must(err)
+	for word := range strings.FieldsSeq(string(out)) {
+		ns, err := strconv.ParseInt(word, 10, 64)
+		c.must(err)
+		latencies = append(latencies, time.Duration(ns))
+	}
+	return latencies
 }
 
 // deviceBytes writes out all dirty pages, and returns the bytes that the nodes' block device has got since the boot.

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 )
@@ -9,7 +10,9 @@ import (
 // three, because a machine's speed can drift by more than they differ.
 func BenchmarkDurableCost(b *testing.B) {
 	b.Run("rate", costAtFullRate)
-	b.Run("steady", costAtSteadyRate)
+	for _, partitions := range []int{durablePartitions, manyPartitions} {
+		b.Run(fmt.Sprint("steady/partitions=", partitions), func(b *testing.B) { costAtSteadyRate(b, partitions) })
+	}
 }
 
 func costAtFullRate(b *testing.B) {
@@ -38,12 +41,12 @@ func costAtFullRate(b *testing.B) {
 	})
 }
 
-func costAtSteadyRate(b *testing.B) {
+func costAtSteadyRate(b *testing.B, partitions int) {
 	c := startCluster(b, "quire", diskNodes)
-	produce := inTurns(func(configs []string) float64 { return valueOf(c.steadyRound(false, configs), "p95 ms") })
+	produce := inTurns(func(configs []string) float64 { return valueOf(c.steadyRound(partitions, false, configs), "p95 ms") })
 	reportRounds(b, func() []figure {
 		off, on := produce()
-		disk := valueOf(steadyDiskRound(b), "p95 ms")
+		disk := valueOf(steadyDiskRound(b, brokersPlan(partitions)), "p95 ms")
 		return []figure{{"p95 ms", on}, {"p95 ms without fsync", off}, {"p95 ms added", on - off}, {"p95 ms of the disk", disk}}
 	})
 }

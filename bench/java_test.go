@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 // javaClients runs testdata/Clients.java with the jars in KAFKA_LIBS, by default those beside KAFKA_BIN.
@@ -28,7 +29,7 @@ func javaClassPath() string {
 func newJavaClients(b *testing.B) *javaClients {
 	j := &javaClients{}
 	j.start = sync.OnceValue(func() error {
-		java := exec.CommandContext(b.Context(), "java", "-Xmx512M", "-cp", javaClassPath(), "testdata/Clients.java")
+		java := exec.CommandContext(b.Context(), "java", "-Xmx512M", "-cp", javaClassPath(), "testdata/Clients.java", fmt.Sprint(*valueByte))
 		java.Stderr = os.Stderr
 		out, err := java.StdoutPipe()
 		if err != nil {
@@ -88,15 +89,17 @@ func (j *javaClients) fullRate(c *cluster) (figures []figure) {
 }
 
 // fixedRate writes and reads 10,000 records of 1 KiB a second.
-func (j *javaClients) fixedRate(c *cluster) []figure { return j.fixedRateWith(c, nil) }
-
-func (j *javaClients) fixedRateWith(c *cluster, configs []string) []figure {
-	const perSecond, records = 10_000, 15_000
-	defer j.open(c, 6, configs...)()
+func (j *javaClients) fixedRate(c *cluster) []figure {
+	const perSecond = 10_000
+	defer j.open(c, 6)()
 	var p50, p99 float64
-	o := c.measure(func() {
-		_, err := fmt.Sscan(j.do(c, "pace", records, perSecond), &p50, &p99)
-		c.must(err)
-	})
-	return []figure{{"end-to-end p50 ms", p50}, {"end-to-end p99 ms", p99}, {"CPU µs/record", o.cpu * 1e6 / records}}
+	o := c.measure(func() { p50, p99 = j.pace(c, perSecond, roundTime) })
+	return []figure{{"end-to-end p50 ms", p50}, {"end-to-end p99 ms", p99}, {"CPU µs/record", o.cpu * 1e6 / perSecond / roundTime.Seconds()}}
+}
+
+// pace writes and reads records at a fixed rate, and returns percentiles of the time from producer to consumer, in milliseconds.
+func (j *javaClients) pace(c *cluster, perSecond int, duration time.Duration) (p50, p99 float64) {
+	_, err := fmt.Sscan(j.do(c, "pace", int(float64(perSecond)*duration.Seconds()), perSecond), &p50, &p99)
+	c.must(err)
+	return p50, p99
 }

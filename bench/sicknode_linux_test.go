@@ -65,9 +65,7 @@ func skipWithoutFaultTools(b *testing.B) {
 			b.Skip(err)
 		}
 	}
-	if err := exec.Command("python3", "-c", "import confluent_kafka").Run(); err != nil {
-		b.Skip("python3 cannot import confluent_kafka: ", err)
-	}
+	skipWithoutLibrdkafka(b)
 }
 
 // printSickRows starts all clusters before the first fault, so that no start takes CPU time from a measurement.

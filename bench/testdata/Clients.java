@@ -19,17 +19,20 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
  * Kafka's producer and consumer at their default settings, for java_test.go. One JVM serves all rounds, so that they measure compiled code.
- * It answers each line of standard input with one line, and ends at the first error.
+ * Its argument is the byte that fills the values. It answers each line of standard input with one line, and ends at the first error.
  */
 public class Clients {
     private static final int VALUE_BYTES = 1024;
     private static final long PATIENCE_NS = Duration.ofMinutes(1).toNanos();
+
+    private static final byte[] VALUE = new byte[VALUE_BYTES];
 
     private static KafkaProducer<byte[], byte[]> producer;
     private static KafkaConsumer<byte[], byte[]> consumer;
     private static String topic;
 
     public static void main(String[] args) throws Exception {
+        Arrays.fill(VALUE, (byte) Integer.parseInt(args[0]));
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in));
         for (String line; (line = in.readLine()) != null; ) {
             String[] words = line.split(" ");
@@ -55,7 +58,7 @@ public class Clients {
         consumer.assign(partitions);
         partitions.forEach(consumer::position);
         for (TopicPartition p : partitions) {
-            producer.send(new ProducerRecord<>(topic, p.partition(), null, new byte[VALUE_BYTES]));
+            producer.send(new ProducerRecord<>(topic, p.partition(), null, VALUE));
         }
         consume(partitions.size());
         return "";
@@ -76,7 +79,7 @@ public class Clients {
                 LockSupport.parkNanos(due - System.nanoTime());
             }
             byte[] key = keyed ? Integer.toString(i).getBytes() : null;
-            byte[] value = ByteBuffer.allocate(VALUE_BYTES).putLong(due).array();
+            byte[] value = ByteBuffer.wrap(VALUE.clone()).putLong(due).array();
             producer.send(new ProducerRecord<>(topic, key, value), (written, e) -> failure.compareAndSet(null, e));
         }
         producer.flush();
