@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"fmt"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -8,7 +9,7 @@ import (
 	"time"
 )
 
-func newRounds(t *testing.T) *rounds {
+func newRounds(t testing.TB) *rounds {
 	r := &rounds{}
 	t.Cleanup(func() {
 		if err := r.poller.close(); err != nil {
@@ -91,5 +92,26 @@ func TestConcurrentRoundsAdmitEveryMember(t *testing.T) {
 	}
 	if members.Wait(); r.turns.Load() != connections*turns || r.waiting() != 0 {
 		t.Errorf("%d turns, and %d connections still wait", r.turns.Load(), r.waiting())
+	}
+}
+
+// BenchmarkRounds gives the requests a second that one server's rounds admit. On one core, all of that work counts as serial.
+func BenchmarkRounds(b *testing.B) {
+	for _, connections := range []int{1, 64, 1024} {
+		b.Run(fmt.Sprint("connections=", connections), func(b *testing.B) {
+			r := newRounds(b)
+			var members sync.WaitGroup
+			for range connections {
+				members.Go(func() {
+					for own := (turn{}); own.start < time.Duration(b.N); own.start = time.Duration(r.turns.Add(1)) {
+						if err := r.join(&own); err != nil {
+							b.Error(err)
+						}
+					}
+				})
+			}
+			members.Wait()
+			b.ReportMetric(float64(r.turns.Load())/b.Elapsed().Seconds(), "requests/s")
+		})
 	}
 }
