@@ -175,6 +175,7 @@ func TestReleaseIsAheadOfTheProgressTopic(t *testing.T) {
 
 func TestSourceUsesOffsetsAgain(t *testing.T) {
 	guardtest.Expect(t, guard.UncleanElection, guard.SetAside, guard.LossReport)
+	guardtest.Expect(t, guard.HangingTransaction) // node 2 can stop before it has the marker of the first copy
 	guardtest.Expect(t, guardtest.Reassignment...)
 	c := startCluster(t, 3)
 	w, ctx := newWorld(t, c.Addrs(), 1, 1, "min.insync.replicas=1", "unclean.leader.election.enable=true"), t.Context()
