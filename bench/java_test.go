@@ -29,7 +29,8 @@ func javaClassPath() string {
 func newJavaClients(b *testing.B) *javaClients {
 	j := &javaClients{}
 	j.start = sync.OnceValue(func() error {
-		java := exec.CommandContext(b.Context(), "java", "-Xmx512M", "-cp", javaClassPath(), "testdata/Clients.java", fmt.Sprint(*valueByte))
+		java := exec.CommandContext(b.Context(), "java", "-Xmx512M", "-cp", javaClassPath(),
+			"testdata/Clients.java", fmt.Sprint(*valueByte))
 		java.Stderr = os.Stderr
 		out, err := java.StdoutPipe()
 		if err != nil {
@@ -94,7 +95,8 @@ func (j *javaClients) fixedRate(c *cluster) []figure {
 	defer j.open(c, 6)()
 	var p50, p99 float64
 	o := c.measure(func() { p50, p99 = j.pace(c, perSecond, roundTime) })
-	return []figure{{"end-to-end p50 ms", p50}, {"end-to-end p99 ms", p99}, {"CPU µs/record", o.cpu * 1e6 / perSecond / roundTime.Seconds()}}
+	records := perSecond * roundTime.Seconds()
+	return []figure{{"end-to-end p50 ms", p50}, {"end-to-end p99 ms", p99}, {"CPU µs/record", o.cpu * 1e6 / records}}
 }
 
 // pace writes and reads records at a fixed rate, and returns percentiles of the time from producer to consumer, in milliseconds.

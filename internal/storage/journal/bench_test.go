@@ -18,9 +18,9 @@ func BenchmarkSerialWork(b *testing.B) {
 		b.Run(fmt.Sprint("batch=", batchBytes), func(b *testing.B) {
 			j := must.Get(Open(Options{FS: vfs.OS(), Dir: b.TempDir(), Log: slog.New(slog.DiscardHandler)}))
 			defer func() { must.Succeed(b, j.Close()) }()
-			streams := make([]*Stream, 256)
+			streams, owner := make([]*Stream, 256), Owner{func() error { return nil }, func() {}}
 			for n := range streams {
-				streams[n] = j.Stream(TopicPartition{Topic: "t", Partition: int32(n)}, NewToken(), Owner{func() error { return nil }, func() {}})
+				streams[n] = j.Stream(TopicPartition{Topic: "t", Partition: int32(n)}, NewToken(), owner)
 			}
 			batch, rounds := slices.Repeat([]byte{'x'}, batchBytes), Offset(crowdedBytes/batchBytes/len(streams))
 			var adding, writing time.Duration
