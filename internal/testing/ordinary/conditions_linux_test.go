@@ -147,7 +147,11 @@ func (r *run) slowDisks(delay time.Duration, nodes ...*node) {
 // swapAddresses replaces the last three pods. Each gets the address of another, and their names follow 30 s later.
 func (r *run) swapAddresses() {
 	pods := r.cluster[r.nodes-3:]
-	r.explain(excuse{guards: ofMissingQuorum, stops: true}, func() {
+	excused := excuse{guards: ofMissingQuorum, stops: true}
+	if r.has("transactions") { // the marker of a partition that has all its replicas on these pods waits for their names
+		excused.unreachable = pods
+	}
+	r.explain(excused, func() {
 		r.outage(func() {
 			r.stop(syscall.SIGTERM, pods...)
 			pods[0].host, pods[1].host, pods[2].host = pods[1].host, pods[2].host, pods[0].host
@@ -166,6 +170,7 @@ func (r *run) swapAddresses() {
 			}
 			r.hold(5 * time.Second) // Go caches the hosts file for so long
 		})
+		r.awaitAllFit()
 		r.awaitInSync()
 	})
 }

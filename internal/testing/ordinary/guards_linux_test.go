@@ -36,16 +36,29 @@ type excuse struct {
 	against []*node // nil is all
 	// stops is whether the step stops nodes, which explains failed connections too.
 	stops bool
+	// unreachable are the nodes that requests wait for in vain. That explains a verdict on either end of their links, and its handovers.
+	unreachable []*node
 }
 
 // namedBroker finds the broker against which a guard of the controller acts.
 var namedBroker = regexp.MustCompile(` broker=(\d+) `)
 
+// brokenLink finds both ends of the link that a verdict names.
+var brokenLink = regexp.MustCompile(` broker=(\d+) cause="connections fail between it and broker (\d+)"`)
+
+func hasAnyID(nodes []*node, ids ...string) bool {
+	return slices.ContainsFunc(nodes, func(n *node) bool { return slices.Contains(ids, fmt.Sprint(n.id)) })
+}
+
 func (e excuse) covers(f guard.Firing) bool {
-	if named := namedBroker.FindStringSubmatch(f.Line); named != nil && e.against != nil {
-		if !slices.ContainsFunc(e.against, func(n *node) bool { return fmt.Sprint(n.id) == named[1] }) {
-			return false
-		}
+	if link := brokenLink.FindStringSubmatch(f.Line); link != nil && hasAnyID(e.unreachable, link[1:]...) {
+		return true
+	}
+	if f.Guard == guard.Handover && len(e.unreachable) > 0 { // its line names no broker
+		return true
+	}
+	if named := namedBroker.FindStringSubmatch(f.Line); named != nil && e.against != nil && !hasAnyID(e.against, named[1]) {
+		return false
 	}
 	return slices.Contains(e.guards, f.Guard)
 }

@@ -232,6 +232,16 @@ func (r *run) awaitInSync() {
 	}
 }
 
+// awaitAllFit returns when no voter knows of a verdict.
+func (r *run) awaitAllFit() {
+	for _, n := range votersOf(r.cluster) {
+		r.await("all brokers are fit", func(ctx context.Context) error {
+			series, err := n.scrape(ctx)
+			return errors.Join(err, unless(series["quire_unfit_brokers"] == 0, "%s knows an unfit broker", n.name()))
+		})
+	}
+}
+
 // activeController returns the node that leads the metadata quorum.
 func (r *run) activeController() (active *node) {
 	r.await("a controller is active", func(ctx context.Context) error {

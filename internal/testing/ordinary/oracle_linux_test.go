@@ -2,13 +2,16 @@ package ordinary
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/quire-log/quire/internal/cluster/fitness"
 	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/rig"
@@ -146,6 +149,23 @@ func TestAKillExplainsOnlyTheFencingOfThatNode(t *testing.T) {
 	}
 	if (excuse{}).covers(guard.Firing{Guard: guard.Fence}) {
 		t.Error("a fencing is excused outside any step")
+	}
+}
+
+func TestAStaleNameExplainsOnlyVerdictsOnItsLinks(t *testing.T) {
+	stale := excuse{unreachable: []*node{{id: 4}}}
+	link := func(peer int32) metadata.Unfitness { return metadata.Unfitness{Cause: metadata.UnfitLink, Peer: peer} }
+	for verdict, want := range map[fitness.Verdict]bool{
+		{Broker: 4, Unfitness: link(1)}:  true,
+		{Broker: 1, Unfitness: link(4)}:  true,
+		{Broker: 1, Unfitness: link(40)}: false,
+
+		{Broker: 4, Unfitness: metadata.Unfitness{Cause: metadata.UnfitFetches, Peer: 1}}: false,
+	} {
+		line := fmt.Sprintf(`level=WARN msg="a broker is unfit" broker=%d cause=%q guard=unfit`, verdict.Broker, verdict)
+		if got := stale.covers(guard.Firing{Guard: guard.Unfit, Line: line}); got != want {
+			t.Errorf("%s: the excuse says %t", line, got)
+		}
 	}
 }
 
