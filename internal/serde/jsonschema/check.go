@@ -54,7 +54,8 @@ func (c *Checker) Check(text string) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	run := &check{Checker: c, budget: schema.NewBudget(min(checkSteps+checkStepsPerByte*len(text), checkStepsMax))}
+	steps := min(checkSteps+checkStepsPerByte*len(text), checkStepsMax)
+	run := &check{Checker: c, budget: schema.NewBudget(steps), patternBudget: schema.NewBudget(steps)}
 	_, mismatch := run.schema(c.root, value{Value: json})
 	return cmp.Or(run.err, mismatch)
 }
@@ -62,7 +63,9 @@ func (c *Checker) Check(text string) error {
 // A check is the check of one record. Its methods return a mismatch, which a keyword such as anyOf may forgive.
 type check struct {
 	*Checker
-	budget *schema.Budget
+	// Only patterns are charged for their time. They have a budget of their own, so that no verdict depends on the machine's load.
+	budget, patternBudget *schema.Budget
+
 	scopes []string // the base address of each subschema that is being applied, the outermost first
 	err    error    // why there is no verdict
 }

@@ -64,6 +64,17 @@ func TestAPatternThatUsesUpItsTimeGivesNoVerdict(t *testing.T) {
 	}
 }
 
+func TestPatternsTakeNoStepsFromOtherKeywords(t *testing.T) {
+	// The patterns need nearly all steps, as they do after a stall, and the keywords after them need more than the rest.
+	const textBytes = 100_000
+	patterns := strings.Repeat(`{"pattern":"^a"},`, 16)
+	lengths := strings.Repeat(`{"minLength":1},`, 32)
+	checker := must.Get(NewChecker(`{"allOf":[`+patterns+lengths+`true]}`, nil))
+	if err := checker.Check(`"` + strings.Repeat("a", textBytes) + `"`); err != nil && !errors.Is(err, ErrSlow) {
+		t.Error(err)
+	}
+}
+
 func countMismatches(err error) int {
 	count := 1
 	if m, ok := errors.AsType[*mismatch](err); ok {

@@ -141,7 +141,7 @@ func (c *check) matches(at location, source, text string) bool {
 		p, err := compileExactly(source)
 		if err != nil {
 			c.err = at.errorf("%w", err)
-		} else if c.budget.Spend(int(time.Since(began).Microseconds())) != nil { // the next check goes on with the next pattern
+		} else if c.patternBudget.Spend(int(time.Since(began).Microseconds())) != nil { // the next check goes on with the next pattern
 			c.err = ErrSlow
 		}
 		c.patterns[source] = p
@@ -149,7 +149,7 @@ func (c *check) matches(at location, source, text string) bool {
 	if c.err != nil {
 		return false
 	}
-	found, err := c.patterns[source].matches(text, c.budget)
+	found, err := c.patterns[source].matches(text, c.patternBudget)
 	if err != nil {
 		c.err = ErrSlow
 	}
