@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"time"
@@ -32,7 +33,10 @@ func followAddresses(ctx context.Context, p pod) {
 func (p *pod) rememberAddresses(ctx context.Context, lookup func(ctx context.Context, host string) ([]string, error)) error {
 	for _, m := range p.members() {
 		found, err := lookup(ctx, p.host(m))
-		if err != nil || len(found) == 0 || found[0] == p.lastAddress(m) {
+		if err != nil || len(found) == 0 {
+			continue
+		}
+		if last, err := p.lastAddress(m); err == nil && last == found[0] { // a file that cannot be read is written again
 			continue
 		}
 		if err := p.write(addressDir+p.podName(m), []byte(found[0])); err != nil {
@@ -42,13 +46,14 @@ func (p *pod) rememberAddresses(ctx context.Context, lookup func(ctx context.Con
 	return nil
 }
 
-// lastAddress returns "" for a pod whose name has never resolved.
-func (p *pod) lastAddress(m member) string {
+// lastAddress returns os.ErrNotExist for a pod whose name has never resolved.
+func (p *pod) lastAddress(m member) (string, error) {
 	address, err := os.ReadFile(p.path(addressDir + p.podName(m)))
-	if err != nil {
-		return ""
+	if errors.Is(err, os.ErrNotExist) {
+		return "", os.ErrNotExist
 	}
-	return string(address)
+	p.logFailure("cannot read the last address of "+p.podName(m), err)
+	return string(address), err
 }
 
 // namedStopping is the probe /stopping under a path that only one pod answers, since its address may have passed to another.
@@ -56,9 +61,9 @@ func (s spec) namedStopping(m member) string { return "/stopping/" + s.host(m) }
 
 // askByLastAddress asks a pod whether it is stopping, without DNS.
 func (p *pod) askByLastAddress(ctx context.Context, m member, port string) (string, error) {
-	address := p.lastAddress(m)
-	if address == "" {
-		return "", os.ErrNotExist
+	address, err := p.lastAddress(m)
+	if err != nil {
+		return "", err
 	}
 	return get(ctx, net.JoinHostPort(address, port), p.namedStopping(m))
 }

@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"context"
 	"net"
+	"os"
 	"testing"
 
 	"github.com/quire-log/quire/internal/testing/must"
@@ -28,4 +29,11 @@ func TestOnlyThePodItselfAnswersAtItsLastAddress(t *testing.T) {
 	}
 	_, err = asking.askByLastAddress(t.Context(), 2, port)
 	expect(t, err, "404")
+}
+
+func TestAnUnreadableAddressIsNotAMissingOne(t *testing.T) {
+	p := newPod(t, three(), "q-0", nil)
+	expect(t, os.MkdirAll(p.path(addressDir+"q-1"), 0o700), "")
+	_, err := p.askByLastAddress(t.Context(), 1, probePort)
+	expect(t, err, "is a directory")
 }
