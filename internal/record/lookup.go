@@ -8,7 +8,7 @@ func (e Entry) FindTime(from Offset, ms int64, limit int) (Offset, int64, error)
 		return e.findTimeInSet(from, ms, limit)
 	}
 	b := e.Batch()
-	v := newValidation(b.Codec(), b.Codec())
+	v := newValidation(b.Codec(), b.Codec(), DefaultLevel)
 	defer v.close()
 	if err := v.window.open(b, limit); err != nil {
 		return -1, -1, err

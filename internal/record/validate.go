@@ -57,7 +57,7 @@ func Validate(b Batch, rules Rules, buf []byte) (Validated, error) {
 	if rules.Recompress {
 		target = rules.Codec
 	}
-	v := newValidation(b.Codec(), target)
+	v := newValidation(b.Codec(), target, rules.Level)
 	defer v.close()
 	v.batch, v.rules, v.target, v.buf = b, rules, target, buf
 	v.rewrite = target != b.Codec()
@@ -65,7 +65,7 @@ func Validate(b Batch, rules Rules, buf []byte) (Validated, error) {
 	if err == errRenumber { // earlier records were not copied, so start again
 		v.rewrite = true
 		v.window.close() // a window may not be held during the wait for a codec
-		v.claim.Await(codecBytes[b.Codec()].read + codecBytes[target].write)
+		v.claim.Await(codecBytes[b.Codec()].read + compressorBytes(target, rules.Level))
 		err = v.run()
 	}
 	if err != nil {
@@ -139,11 +139,19 @@ var codecBytes = [AttrCodecMask + 1]struct{ read, write int64 }{
 	Zstd:   {3 << 19, 8 << 20},
 }
 
+// compressorBytes is the claim for writing a codec. It decides how many batches a process recompresses at once.
+func compressorBytes(c Codec, level int) int64 {
+	if c == Zstd && IsDefaultZstd(level) {
+		return zstdDefaultWriterBytes
+	}
+	return codecBytes[c].write
+}
+
 // newValidation waits until the process has memory to read one codec, and to write the other if they differ.
-func newValidation(from, to Codec) *validation {
+func newValidation(from, to Codec, level int) *validation {
 	bytes := codecBytes[from].read
 	if to != from {
-		bytes += codecBytes[to].write
+		bytes += compressorBytes(to, level)
 	}
 	claim := memory.Process().Codecs.Claim()
 	claim.Await(bytes)

@@ -164,6 +164,9 @@ func IsDefaultZstd(level int) bool {
 // zstdWriteWindow is what Kafka's default level uses; a reader needs as much memory.
 const zstdWriteWindow = 2 << 20
 
+// zstdDefaultWriterBytes is about what a compressor of that level holds: its window, its tables and a block.
+const zstdDefaultWriterBytes = 4 << 20
+
 func init() {
 	for i := range zstdCompressors {
 		level := zstd.EncoderLevel(i)
