@@ -26,6 +26,7 @@ const (
 type diskPlan struct {
 	durable     bool
 	logs        int
+	keyed       bool // at a steady rate
 	batchBytes  int  // at the full rate
 	cycleBytes  int  // in which the checkpoint flushes each segment once
 	together    int  // segments that it flushes at once; a divisor of logs
@@ -73,13 +74,16 @@ func (n *diskNode) remove() error {
 
 // writeSteadily writes the records that are due, and returns how long each has waited.
 func (n *diskNode) writeSteadily() (latencies []time.Duration, err error) {
-	const interval = time.Second / steadyRecords
-	const stickyBytes = 64 << 10 // franz-go turns to another partition after these
+	interval := time.Second / time.Duration(*steadyRate)
+	turnBytes := 64 << 10 // without keys, franz-go turns to another partition after these
+	if n.keyed {
+		turnBytes = valueBytes
+	}
 	for began, total := time.Now(), int(*steadyTime/interval); len(latencies) < total && err == nil; {
 		from := len(latencies)
 		time.Sleep(time.Duration(from+1)*interval - time.Since(began))
 		to := min(int(time.Since(began)/interval), from+groupBytesMax/valueBytes, total)
-		err = n.writeGroup((to-from)*valueBytes, stickyBytes)
+		err = n.writeGroup((to-from)*valueBytes, turnBytes)
 		for i := from; i < to; i++ {
 			latencies = append(latencies, time.Since(began)-time.Duration(i)*interval)
 		}

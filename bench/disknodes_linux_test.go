@@ -41,7 +41,7 @@ func fullRateDiskRound(b *testing.B, plan diskPlan) []figure {
 	}).perByte(javaRoundBytes)
 }
 
-// steadyDiskRound makes the writes of BenchmarkDurableSteady without keys. A record waits for one fsync on each node, and for no fetch.
+// steadyDiskRound makes the writes of BenchmarkDurableSteady. A record waits for one fsync on each node, and for no fetch.
 func steadyDiskRound(b *testing.B, plan diskPlan) []figure {
 	var each [diskNodes][]time.Duration
 	runDiskNodes(b, plan, 0, func(i int, n *diskNode) (err error) {

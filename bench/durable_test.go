@@ -146,8 +146,8 @@ func BenchmarkDurableLatency(b *testing.B) {
 
 var steadyTime = flag.Duration("steady-time", time.Minute, "the length of a round of DurableSteady and DurableDisk/steady")
 
-// steadyRecords is the rate of BenchmarkDurableSteady: about 20 MB/s, so that a round spans many cycles of the checkpoint.
-const steadyRecords = 20_000
+// The default is about 20 MB/s, so that a round spans many cycles of the checkpoint.
+var steadyRate = flag.Int("steady-rate", 20_000, "the records a second of those rounds, and of DurableCost/steady")
 
 // BenchmarkDurableSteady writes 20 MB/s to three nodes. DurableDisk/steady is its floor. With keys, nearly every record is a batch of its
 // own, and two cores are then fully used even without flush.
@@ -167,7 +167,7 @@ func (c *cluster) steadyRound(partitions int, keyed bool, configs []string) []fi
 	cl := c.warmProducer(topic)
 	defer cl.Close()
 	awaitQuietDisk(c.b)
-	return steadyFigures(c.paced(cl, topic, keyed, steadyRecords, *steadyTime))
+	return steadyFigures(c.paced(cl, topic, keyed, *steadyRate, *steadyTime))
 }
 
 // awaitQuietDisk returns once no fsync has been slow for some seconds, or after a minute. When files are deleted, a virtual machine

@@ -2,15 +2,21 @@ package bench
 
 import (
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage/journal"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // BenchmarkDurableBytes writes 10 MB/s with keys to three nodes, and counts what their device gets for each byte in their segments.
@@ -28,6 +34,30 @@ func BenchmarkDurableBytes(b *testing.B) {
 		skipWithoutLibrdkafka(b)
 		countDeviceBytes(b, func(c *cluster) []time.Duration { return c.pacedByLibrdkafka("t", perSecond) })
 	})
+}
+
+// BenchmarkJournalBytes counts what the device gets for each byte that a journal alone stores, by the size of its groups.
+func BenchmarkJournalBytes(b *testing.B) {
+	const written = 16 << 20
+	for _, records := range []int{4, 8, 16, 32, 64} {
+		b.Run(fmt.Sprintf("group=%dKiB", records), func(b *testing.B) {
+			disk := &cluster{b: b, dir: b.TempDir()}
+			reportRounds(b, func() []figure {
+				j := must.Get(journal.Open(journal.Options{FS: vfs.OS(), Dir: disk.dir, Log: slog.Default()}))
+				defer func() { disk.must(j.Close()) }()
+				owner := journal.Owner{Flush: func() error { return nil }, Changed: func() {}}
+				stream := j.Stream(journal.TopicPartition{Topic: "t"}, journal.NewToken(), owner)
+				batch, before := slices.Repeat(sampleValue(), records), disk.deviceBytes()
+				for offset := range journal.Offset(written / len(batch)) {
+					stream.Add(offset, offset+1, batch)
+					if stream.Sync(); stream.Durable(0) <= offset {
+						b.Fatalf("the journal did not take a group: %+v", j.Stats())
+					}
+				}
+				return []figure{{"device bytes/byte", (disk.deviceBytes() - before) / written}}
+			})
+		})
+	}
 }
 
 func countDeviceBytes(b *testing.B, load func(*cluster) (latencies []time.Duration)) {

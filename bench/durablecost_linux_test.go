@@ -11,7 +11,9 @@ import (
 func BenchmarkDurableCost(b *testing.B) {
 	b.Run("rate", costAtFullRate)
 	for _, partitions := range []int{durablePartitions, manyPartitions} {
-		b.Run(fmt.Sprint("steady/partitions=", partitions), func(b *testing.B) { costAtSteadyRate(b, partitions) })
+		b.Run(fmt.Sprint("steady/partitions=", partitions), func(b *testing.B) {
+			eachKeying(b, func(b *testing.B, keyed bool) { costAtSteadyRate(b, partitions, keyed) })
+		})
 	}
 }
 
@@ -28,11 +30,12 @@ func costAtFullRate(b *testing.B) {
 	}
 	reportRounds(b, func() []figure {
 		off, on := produce()
-		disk := sequentialRound(b)
+		disk, writes := sequentialRound(b), fullRateDiskRound(b, brokersPlan(durablePartitions))
 		return []figure{
 			{"MB/s", valueOf(on, "MB/s")},
 			{"MB/s without fsync", valueOf(off, "MB/s")},
 			{"MB/s of the disk", valueOf(disk, "MB/s")},
+			{"MB/s of the writes alone", valueOf(writes, "MB/s")},
 			{"rate over the disk's", valueOf(on, "MB/s") / valueOf(disk, "MB/s")},
 			{"CPU s/GiB", valueOf(on, "CPU s/GiB")},
 			{"CPU s/GiB without fsync", valueOf(off, "CPU s/GiB")},
@@ -41,12 +44,14 @@ func costAtFullRate(b *testing.B) {
 	})
 }
 
-func costAtSteadyRate(b *testing.B, partitions int) {
+func costAtSteadyRate(b *testing.B, partitions int, keyed bool) {
+	plan := brokersPlan(partitions)
+	plan.keyed = keyed
 	c := startCluster(b, "quire", diskNodes)
-	produce := inTurns(func(configs []string) float64 { return valueOf(c.steadyRound(partitions, false, configs), "p95 ms") })
+	produce := inTurns(func(configs []string) float64 { return valueOf(c.steadyRound(partitions, keyed, configs), "p95 ms") })
 	reportRounds(b, func() []figure {
 		off, on := produce()
-		disk := valueOf(steadyDiskRound(b, brokersPlan(partitions)), "p95 ms")
+		disk := valueOf(steadyDiskRound(b, plan), "p95 ms")
 		return []figure{{"p95 ms", on}, {"p95 ms without fsync", off}, {"p95 ms added", on - off}, {"p95 ms of the disk", disk}}
 	})
 }
