@@ -326,10 +326,11 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 	}
 	empty := len(resp.Topics) == 0
 	f.response.release()
-	for _, item := range f.due { // the first fsync covers the rest of the response
+	for _, item := range f.due { // the first fsync covers all that the journal has taken
 		if err := item.p.syncAppends(); err != nil {
 			f.pause(item, err)
 		}
+		f.noteProgress()
 	}
 	f.handOver()
 	if f.startPause > 0 && empty {

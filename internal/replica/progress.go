@@ -112,8 +112,8 @@ type transfers struct {
 	queued  []int32 // the leader of each fetcher that waits for the memory of its response
 }
 
-// noteProgress is called when a part of a response has arrived, or has been appended. Short rounds do not count, so that a fetcher that
-// works does not hide one that is stuck.
+// noteProgress is called when a part of a response has arrived, or has been appended or fsynced. Short rounds do not count, so that
+// a fetcher that works does not hide one that is stuck.
 func (f *fetcher) noteProgress() {
 	if time.Since(f.roundBegan) < fetchOverdue {
 		return

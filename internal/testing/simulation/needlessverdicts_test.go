@@ -3,8 +3,11 @@ package simulation
 import (
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/testing/guardtest"
@@ -42,6 +45,32 @@ func TestNoVerdictOnLinksOfLimitedBandwidth(t *testing.T) {
 			c.t.Errorf("%d needless verdicts", count)
 		}
 	})
+}
+
+// Each log needs an fsync of its own while the journal takes no more. keeps fitness I1
+func TestNoVerdictOnAFollowerThatFsyncsManyLogs(t *testing.T) {
+	const partitions = 640
+	scenario(t, func(c *cluster) {
+		c.must(c.createPartitions("wide", slices.Repeat([][]int32{{A, B}}, partitions), "flush.messages=1", "min.insync.replicas=1"))
+		time.Sleep(time.Second)
+		writeEach := func(as producer) {
+			var writes errgroup.Group
+			for n := range int32(partitions) {
+				to := as
+				to.partition = n
+				writes.Go(func() error { return errorOf(c.produce(A, "wide", to, "x")) })
+			}
+			c.must(writes.Wait())
+		}
+		writeEach(plain)
+		c.failEvery(B, syscall.ENOSPC, func(op, name string) bool { return op == "write" && strings.Contains(name, ".quire-journal-") })
+		defer c.slowDown(250*time.Millisecond, B)()
+		writeEach(acksOne)
+		time.Sleep(10 * time.Second)
+		if count, delayed := guardtest.Fired(c.t, guard.Unfit), c.hosts[B].delayed.Load(); count > 0 || delayed < partitions {
+			c.t.Errorf("%d verdicts after %d slow fsyncs", count, delayed)
+		}
+	}, "replica.lag.time.max.ms")
 }
 
 func TestASlowFsyncThatNothingWaitsForChangesNothing(t *testing.T) {
