@@ -49,7 +49,7 @@ func (p *Partition) commitLogStart(ctx context.Context, offset Offset) error {
 			return err
 		}
 		if p.startsAt(offset) {
-			return nil
+			return p.state.Load().rules().storeStart(p)
 		}
 		if _, err := p.RaiseLogStart(offset); err != nil {
 			return err

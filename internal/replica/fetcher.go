@@ -370,6 +370,11 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	f.startPause = 0
 	for key, item := range items {
 		at, ok := item.p.position(f.key.leader)
+		if ok && at.start > item.sent.start { // that acknowledges a DeleteRecords
+			if err := item.p.state.Load().rules().storeStart(item.p); err != nil {
+				f.pause(item, err)
+			}
+		}
 		if item.retryAt.After(now) {
 			ok, wait = false, min(wait, item.retryAt.Sub(now)+time.Millisecond)
 		}

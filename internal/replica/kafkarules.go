@@ -16,8 +16,8 @@ import (
 )
 
 // This file has what a replica does under Kafka's rules (metadata.Rules), and how it leaves them. The metadata then has no limits, so a
-// log starts where its files do, and followers delete up to their leader's start. A crash can undo a DeleteRecords, and a compacted
-// replica that was moved off and back can miss a tombstone. Both happen in Kafka too. keeps I10
+// log starts where its files do, and followers delete up to their leader's start. A replica can undo a DeleteRecords that it has missed
+// or not fsynced, and a compacted one that was moved off and back can miss a tombstone. Both happen in Kafka too. keeps I10
 
 // rules returns Kafka's until the partition has limits.
 func (s *state) rules() removalRules {
@@ -50,6 +50,13 @@ func (kafkaRules) propose(p *Partition, _ *state, _ storage.Limits) { signal(p.m
 
 func (kafkaRules) deleted(_ *Partition, _ *state, leaderStart Offset) storage.Limits {
 	return storage.Limits{Start: leaderStart}
+}
+
+func (kafkaRules) storeStart(p *Partition) error {
+	if err := p.m.o.Logs.StoreDurableStart(p.tp); err != nil {
+		return &OfflineError{p.tp, err}
+	}
+	return nil
 }
 
 func (kafkaRules) tombstoneHold() time.Duration { return math.MaxInt64 }

@@ -127,6 +127,8 @@ type removalRules interface {
 	propose(p *Partition, s *state, want storage.Limits)
 	// deleted returns what a follower must remove if its leader's log starts at an offset.
 	deleted(p *Partition, s *state, leaderStart Offset) storage.Limits
+	// storeStart keeps a crash from lowering the start of a durable log. It precedes the acknowledgement of that start.
+	storeStart(p *Partition) error
 	// tombstoneHold is how long tombstones and markers are kept for a replica whose broker is down.
 	tombstoneHold() time.Duration
 }
@@ -152,6 +154,8 @@ func (quireRules) propose(p *Partition, s *state, want storage.Limits) {
 func (r quireRules) deleted(p *Partition, s *state, _ Offset) storage.Limits {
 	return r.permitted(p, s)
 }
+
+func (quireRules) storeStart(*Partition) error { return nil } // the metadata has it
 
 func (quireRules) tombstoneHold() time.Duration { return 24 * time.Hour }
 

@@ -208,3 +208,29 @@ func TestEntriesOfAnEarlierLogAreNoLoss(t *testing.T) {
 		})
 	}
 }
+
+func TestDeleteRecordsOfManyLogsShareOneWrite(t *testing.T) {
+	durable(t, func(t *testing.T, w *world, _ *storage.Log) {
+		var logs []*storage.Log
+		for p := range int32(20) {
+			logs = append(logs, w.create(w.manager, "many", p))
+			w.produce(logs[p], "deleted", "kept")
+			storagetest.Must(t, logs[p].Flush())
+		}
+		syncs := w.countSyncs()
+		for _, l := range logs {
+			storagetest.Must(t, storagetest.ErrOf(l.DeleteRecords(1)))
+		}
+		for _, l := range logs {
+			storagetest.Must(t, w.manager.StoreDurableStart(l.Partition()))
+		}
+		if syncs.Load() > 2 {
+			t.Errorf("%d fsyncs for %d logs", syncs.Load(), len(logs))
+		}
+		w.cutPower()
+		w.start()
+		for _, l := range logs {
+			w.wantValues(l, "kept")
+		}
+	})
+}

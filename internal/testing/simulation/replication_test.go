@@ -12,8 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
@@ -110,6 +112,23 @@ func TestDeleteRecordsOfADurableTopicSurvivesAPowerCut(t *testing.T) {
 				c.t.Errorf("the log of broker %d starts at %d, want 2", id, start)
 			}
 		}
+	}, "log.flush.interval.messages=1")
+}
+
+func TestDeleteRecordsOfADurableTopicSurvivesAPowerCutUnderKafkasRules(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.registerKafkaBroker()
+		c.put("x", "y", "z")
+		c.deleteRecords("t", 2)
+		c.cutPower(c.ids()...)
+		for _, id := range []int32{A, B, C} {
+			stored, err := vfs.ReadFile(c.hosts[id].fs, "data/"+checkpoint.LogStartFile)
+			if !strings.Contains(string(stored), "\nt 0 2\n") {
+				c.t.Errorf("broker %d has stored the log start offsets %q: %v", id, stored, err)
+			}
+		}
+		c.heal()
+		c.expectStart(2)
 	}, "log.flush.interval.messages=1")
 }
 
