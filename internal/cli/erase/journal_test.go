@@ -16,18 +16,20 @@ func TestAKeyInTheJournalIsNotCalledErased(t *testing.T) {
 	record := &kgo.Record{Topic: "t", Key: []byte("alice"), Value: []byte("private")}
 	must.Succeed(t, s.connect().ProduceSync(s.ctx, record).FirstErr())
 
-	// A journal file is renamed to a spare one before it is removed. A directory of that name prevents it.
-	const saltDigits = 16
-	file := must.Get(filepath.Glob(s.dir + "/nodes/*/.quire-journal-v1-*"))[0]
-	obstacle := filepath.Dir(file) + "/.quire-journal-spare-" + file[len(file)-saltDigits:]
-	must.Succeed(t, os.Mkdir(obstacle, 0o755))
+	// The node cannot remove its journal file while that lies in a directory of the file's name.
+	name := must.Get(filepath.Glob(s.dir + "/nodes/*/.quire-journal-v1-*"))[0]
+	aside, file := filepath.Join(s.dir, "journal"), filepath.Join(name, "journal")
+	must.Succeed(t, os.Rename(name, aside), os.Mkdir(name, 0o755), os.Rename(aside, file))
 	s.run("--topic t --key alice --yes --timeout 2s", "", 1, "the journal may still have the keys")
 	if left := s.filesWith("nodes", "private"); len(left) != 1 || left[0] != file {
 		t.Fatalf("the value is in %v, want only the journal", left)
 	}
 
-	must.Succeed(t, os.Remove(obstacle))
+	must.Succeed(t, os.Remove(file))
 	s.run("--topic t --key alice --yes", "", 0, "No copy is left")
+	if _, err := os.Stat(name); !os.IsNotExist(err) {
+		t.Errorf("the node has not removed %s: %v", name, err)
+	}
 	if left := s.filesWith("nodes", "private"); len(left) > 0 {
 		t.Errorf("the value is still in %v", left)
 	}

@@ -96,7 +96,7 @@ func (j *Journal) fileFor(g *group) (*file, error) {
 		}
 		j.sealEarly()
 	}
-	err := j.reserveFile()
+	err := j.checkRoomForFile()
 	if err != nil {
 		return nil, err
 	}
@@ -104,10 +104,10 @@ func (j *Journal) fileFor(g *group) (*file, error) {
 	f := &file{id: fileID{j.sequence, rand.Uint64()}, first: g.serial, waiting: map[*Stream]serial{}} // keeps J5
 	f.path = path.Join(j.o.Dir, f.id.name())
 	f.File, err = j.o.FS.OpenFile(f.path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
-	j.settleFile(f, err)
 	if err != nil {
 		return nil, err
 	}
+	j.makeCurrent(f)
 	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
 		j.sealEarly()
 		return nil, err
@@ -115,28 +115,23 @@ func (j *Journal) fileFor(g *group) (*file, error) {
 	return f, nil
 }
 
-// reserveFile returns nil if a new file may be created. keeps J6
-func (j *Journal) reserveFile() error {
+// checkRoomForFile returns nil if a new file may be created. The caller has the turn, and there is no current file. keeps J6
+func (j *Journal) checkRoomForFile() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.closed {
 		return errClosed
 	}
-	if j.files >= filesMax {
+	if len(j.sealed) >= filesMax {
 		return errFull
 	}
-	j.files++
 	return nil
 }
 
-// settleFile follows reserveFile. It makes f the current file, unless creating it has failed with err.
-func (j *Journal) settleFile(f *file, err error) {
+// makeCurrent takes a new file. The caller has the turn.
+func (j *Journal) makeCurrent(f *file) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if err != nil {
-		j.files--
-		return
-	}
 	j.advanceCycle()
 	j.current, f.began, f.due = f, time.Now(), j.schedule.now+1
 }

@@ -68,9 +68,7 @@ type Journal struct {
 	syncs       SyncStats
 
 	sealed   []*file  // they get no more groups; the oldest first
-	spares   []*file  // released; they wait for their removal
-	files    int      // current, sealed and spare
-	obsolete []string // the paths of parked files that no log needs
+	obsolete []string // the paths of parked files that no log needs, and of the last run's spare files
 	expired  serial   // a file with bytes of this group or an earlier one is removed soon
 
 	schedule       schedule
@@ -137,8 +135,8 @@ func (j *Journal) Abandon() error {
 	j.releasing.Lock()
 	defer j.releasing.Unlock()
 	j.mu.Lock()
-	open := append(j.sealed, j.spares...)
-	j.sealed, j.spares = nil, nil
+	open := j.sealed
+	j.sealed = nil
 	j.mu.Unlock()
 	var err error
 	for _, f := range open {

@@ -40,9 +40,6 @@ func (j *Journal) oldestGroup() serial {
 	for f := range j.filesInUse {
 		oldest = min(oldest, f.first)
 	}
-	for _, f := range j.spares {
-		oldest = min(oldest, f.first)
-	}
 	return oldest
 }
 

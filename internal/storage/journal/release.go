@@ -4,14 +4,13 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
-	"path"
 	"slices"
 	"time"
 )
 
 // releaseDue reports whether release has work. mu is held.
 func (j *Journal) releaseDue() bool {
-	return j.sealDue() || j.releasable() != nil || len(j.obsolete) > 0 || len(j.spares) > 0
+	return j.sealDue() || j.releasable() != nil || len(j.obsolete) > 0
 }
 
 // sealDue reports whether the current file has been written for a whole cycle. mu is held.
@@ -81,60 +80,45 @@ func (j *Journal) release() error {
 	return j.removeUnused()
 }
 
-// releaseOldest takes f out of what a start reads.
-// After an error it can be called again. releasing is held.
+// releaseOldest durably removes f. After an error it can be called again. releasing is held. keeps J3
 func (j *Journal) releaseOldest(f *file) error {
 	if err := j.park(f); err != nil {
 		return err
 	}
-	if spare := path.Join(j.o.Dir, f.id.spareName()); f.path != spare {
-		if err := j.o.FS.Rename(f.path, spare); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		f.path = spare
-	}
-	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
+	if err := j.removeDurably(f.path); err != nil {
 		return err
 	}
 	j.mu.Lock()
-	defer j.mu.Unlock()
 	f.waiting = nil
 	j.sealed = j.sealed[1:]
-	j.spares = append(j.spares, f)
+	j.pausedUntil = time.Time{}
+	j.mu.Unlock()
+	return f.Close()
+}
+
+// removeUnused durably removes the obsolete files, and forgets the former logs that no file has. releasing is held.
+func (j *Journal) removeUnused() error {
+	j.mu.Lock()
+	paths := slices.Clone(j.obsolete)
+	j.mu.Unlock()
+	if len(paths) > 0 {
+		if err := j.removeDurably(paths...); err != nil {
+			return err
+		}
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.obsolete = j.obsolete[len(paths):]
+	oldest := j.oldestGroup()
+	maps.DeleteFunc(j.former, func(_ TopicPartition, last serial) bool { return last < oldest })
 	return nil
 }
 
-// removeUnused durably removes the spare files, and the parked entries that no log needs. releasing is held.
-func (j *Journal) removeUnused() error {
-	j.mu.Lock()
-	spares := slices.Clone(j.spares)
-	paths := slices.Clone(j.obsolete)
-	obsolete := len(paths)
-	j.mu.Unlock()
-	for _, f := range spares {
-		paths = append(paths, f.path)
-	}
-	if len(paths) == 0 {
-		return nil
-	}
+func (j *Journal) removeDurably(paths ...string) error {
 	for _, name := range paths {
 		if err := j.o.FS.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
-		return err
-	}
-	j.mu.Lock()
-	j.spares = slices.DeleteFunc(j.spares, func(f *file) bool { return slices.Contains(spares, f) })
-	j.obsolete, j.files = j.obsolete[obsolete:], j.files-len(spares)
-	j.pausedUntil = time.Time{}
-	oldest := j.oldestGroup()
-	maps.DeleteFunc(j.former, func(_ TopicPartition, last serial) bool { return last < oldest })
-	j.mu.Unlock()
-	var err error
-	for _, f := range spares {
-		err = errors.Join(err, f.Close())
-	}
-	return err
+	return j.o.FS.SyncDir(j.o.Dir)
 }

@@ -57,17 +57,15 @@ func (j *Journal) load() error {
 		if kind == parkedFile {
 			parked = append(parked, id)
 		}
-		if kind == parkedFile || kind == otherFile {
+		if kind == spareFile {
+			j.obsolete = append(j.obsolete, path.Join(j.o.Dir, e.Name()))
+		}
+		if kind != groupsFile {
 			continue
 		}
 		f := &file{id: id, path: path.Join(j.o.Dir, e.Name()), waiting: map[*Stream]serial{}, began: time.Now()}
 		if f.File, err = j.o.FS.OpenFile(f.path, os.O_RDWR, 0); err != nil {
 			return err
-		}
-		j.files++
-		if kind == spareFile {
-			j.spares = append(j.spares, f)
-			continue
 		}
 		j.sealed = append(j.sealed, f)
 		j.sequence = id.sequence
@@ -83,7 +81,7 @@ func (j *Journal) load() error {
 			return err
 		}
 	}
-	j.recovered = j.files == 0 && len(parked) == 0
+	j.recovered = len(j.sealed) == 0 && len(j.obsolete) == 0 && len(parked) == 0
 	if len(j.sealed) == 0 {
 		return nil
 	}
@@ -106,7 +104,7 @@ func (j *Journal) Damage() error { return j.damage }
 func (j *Journal) HasFiles() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.files > 0 || len(j.streams) > 0
+	return j.current != nil || len(j.sealed) > 0 || len(j.obsolete) > 0 || len(j.streams) > 0
 }
 
 // InDoubt reports whether Open has left out a last group that may have been fsynced. It may have had entries of any log.
