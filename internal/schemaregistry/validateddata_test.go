@@ -3,7 +3,10 @@ package schemaregistry
 import (
 	"context"
 	"errors"
+	"io"
+	"log/slog"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,8 +25,12 @@ var (
 
 // checkJSON checks a valid record as the handler of a produce request does, and releases nothing.
 func checkJSON(t *testing.T, topic *checkedTopic, rule record.DataRule) (*Validation, error) {
+	return checkAndLogJSON(t, topic, rule, io.Discard)
+}
+
+func checkAndLogJSON(t *testing.T, topic *checkedTopic, rule record.DataRule, log io.Writer) (*Validation, error) {
 	v := &Validation{
-		registry: &Registry{},
+		registry: &Registry{options: Options{Log: slog.New(slog.NewTextHandler(log, nil))}},
 		value: validatedField{
 			SchemaRule: record.SchemaRule{Strategy: "any", Data: rule}, passed: jsonValue.ID[:idBytes], version: anyJSON,
 		},
@@ -82,6 +89,21 @@ func TestALargeRecordNeedsTheTurnAndASlowOneIsNotInvalid(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestTheLogSaysOnceWhyBatchesGetNoVerdict(t *testing.T) {
+	for _, rule := range []record.DataRule{record.RefuseData, record.CountData} {
+		topic := &checkedTopic{validators: map[*version]*validator{anyJSON: {Validator: slowValidator{}}}}
+		var log strings.Builder
+		for range 3 {
+			if _, err := checkAndLogJSON(t, topic, rule, &log); (err == nil) != (rule == record.CountData) {
+				t.Errorf("rule %v gives %v", rule, err)
+			}
+		}
+		if strings.Count(log.String(), jsonschema.ErrSlow.Error()) != 1 {
+			t.Errorf("rule %v logs %q", rule, log.String())
+		}
+	}
 }
 
 func TestTheTopicsWithTheMostCompiledSchemasMakeRoom(t *testing.T) {

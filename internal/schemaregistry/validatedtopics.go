@@ -5,6 +5,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/metadata"
@@ -30,6 +33,8 @@ type checkedTopic struct {
 	id   [16]byte
 	turn semaphore
 	all  *checkedTopics
+	// warnings limits those about batches without a verdict.
+	warnings rate.Sometimes
 
 	mu             lock.Mutex
 	validators     map[*version]*validator
@@ -106,6 +111,7 @@ func (c *checkedTopics) get(img *metadata.Image, name string) *checkedTopic {
 		c.dropDeleted(img)
 		c.byName[name] = &checkedTopic{
 			id: id, turn: make(semaphore, 1), all: c, validators: map[*version]*validator{}, count: Count{Topic: name},
+			warnings: rate.Sometimes{Interval: time.Minute},
 		}
 	}
 	return c.byName[name]

@@ -135,6 +135,12 @@ func (v *Validation) Finish(producer acl.Session, appended bool) error {
 		producer.ClientID = strings.Clone(producer.ClientID) // it points into the request
 		return Refusal{Topic: v.topic, Reason: reason, Producer: producer, At: time.Now()}
 	}
+	if v.data != nil && v.err != nil { // clients retry without showing the cause
+		v.data.topic.warnings.Do(func() {
+			v.registry.options.Log.Warn("cannot check a batch's data: with refuse its producer retries, and with count it passes unchecked",
+				"topic", v.topic, "client", strings.Clone(producer.ClientID), "error", v.err)
+		})
+	}
 	switch {
 	case v.refusal != "" && v.err != nil:
 		v.registry.counts.deferredBatches.Add(1)

@@ -59,7 +59,7 @@ func TestCheckTakesManyValuesOfALongEnum(t *testing.T) {
 
 func TestAPatternThatUsesUpItsTimeGivesNoVerdict(t *testing.T) {
 	checker := must.Get(NewChecker(`{"not":{"pattern":"^(a|aa|a?a)+\\1$"}}`, nil))
-	if err := checker.Check(`"` + strings.Repeat("a", 100) + `b"`); !errors.Is(err, ErrSlow) {
+	if err := checker.Check(`"` + strings.Repeat("a", 100) + `b"`); !errors.Is(err, ErrSlow) || !strings.Contains(err.Error(), "(a|aa") {
 		t.Errorf("got %v", err)
 	}
 }

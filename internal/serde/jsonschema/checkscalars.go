@@ -151,7 +151,7 @@ func (c *check) matches(at location, source, text string) bool {
 	}
 	found, err := c.patterns[source].matches(text, c.patternBudget)
 	if err != nil {
-		c.err = ErrSlow
+		c.err = at.errorf("%w; simplify %.200q", ErrSlow, source)
 	}
 	return found
 }
