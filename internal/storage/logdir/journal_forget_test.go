@@ -234,3 +234,21 @@ func TestDeleteRecordsOfManyLogsShareOneWrite(t *testing.T) {
 		}
 	})
 }
+
+func TestAStartThatAFullDiskRefusesIsStoredByTheNextCall(t *testing.T) {
+	durable(t, func(t *testing.T, w *world, _ *storage.Log) {
+		l := w.create(w.manager, "full", 0)
+		w.produce(l, "deleted", "kept")
+		storagetest.Must(t, l.Flush(), storagetest.ErrOf(l.DeleteRecords(1)))
+		var freed atomic.Bool
+		w.fs.FailEvery(syscall.ENOSPC, func(op, _ string) bool { return op == "write" && !freed.Load() })
+		if err := w.manager.StoreDurableStart(l.Partition()); !vfs.Exhausted(err) {
+			t.Errorf("a full disk gives %v", err)
+		}
+		freed.Store(true)
+		storagetest.Must(t, w.manager.StoreDurableStart(l.Partition()))
+		w.cutPower()
+		w.start()
+		w.wantValues(l, "kept")
+	})
+}

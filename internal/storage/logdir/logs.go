@@ -540,7 +540,7 @@ func (lt *logTable) DeleteRecordsDurably(tp TopicPartition, offset Offset) error
 }
 
 // StoreDurableStart stores the log start offset of a durable log at once, with one write for all logs of its directory. Other logs wait
-// for the periodic checkpoint, as in Kafka. So do those on a full disk, which needs the deletion.
+// for the periodic checkpoint, as in Kafka.
 func (lt *logTable) StoreDurableStart(tp TopicPartition) error {
 	h := lt.managed(tp)
 	if h == nil || !h.log.Durable() {
@@ -549,10 +549,7 @@ func (lt *logTable) StoreDurableStart(tp TopicPartition) error {
 	if start, needed := logStart(h); !needed || start <= h.dir.savedStart(h) {
 		return nil
 	}
-	if err := lt.writeLogStarts(h.dir); !vfs.Exhausted(err) {
-		return err
-	}
-	return nil
+	return lt.writeLogStarts(h.dir)
 }
 
 func (m *Manager) truncate(tp TopicPartition, cut func(*storage.Log) error) error {
