@@ -101,7 +101,7 @@ var List = []Description{
 		"The follower truncates them, and keeps a copy if it can."},
 	{Stray, "The metadata does not assign a log to this broker, and its deletion is not known to be safe.",
 		"The broker renames its directory, and keeps it."},
-	{StrayRemoval, "A stray directory has no record that its partition lacks, or a set-aside copy has expired.",
+	{StrayRemoval, "A stray directory has no record that its partition lacks, its topic was deleted, or a set-aside copy has expired.",
 		"The broker removes the directory."},
 	{Uncleanable, "The compaction of a log fails.",
 		"The cleaner skips the log for a growing time."},
