@@ -167,7 +167,9 @@ func (c *cluster) steadyRound(partitions int, keyed bool, configs []string) []fi
 	cl := c.warmProducer(topic)
 	defer cl.Close()
 	awaitQuietDisk(c.b)
-	return steadyFigures(c.paced(cl, topic, keyed, *steadyRate, *steadyTime))
+	var latencies []time.Duration
+	idle := c.idleCores(func() { latencies = c.paced(cl, topic, keyed, *steadyRate, *steadyTime) })
+	return append(steadyFigures(latencies), figure{"idle cores", idle})
 }
 
 // awaitQuietDisk returns once no fsync has been slow for some seconds, or after a minute. When files are deleted, a virtual machine

@@ -62,14 +62,21 @@ func BenchmarkJournalBytes(b *testing.B) {
 
 func countDeviceBytes(b *testing.B, load func(*cluster) (latencies []time.Duration)) {
 	eachFlush(b, func(b *testing.B, configs []string) {
-		c := startCluster(b, "quire", 3)
+		c, admin := newCluster(b, "quire", 3), fmt.Sprint("127.0.0.1:", basePort+40)
+		c.set("admin.listener=" + admin + "\n")
+		c.start(0, 1, 2)
 		c.createWritten("t", durablePartitions, configs)
+		groupCount := fmt.Sprintf("quire_journal_fsync_seconds_count{dir=%q}", filepath.Join(c.dir, "0"))
 		reportRounds(b, func() []figure {
-			written, stored := c.deviceBytes(), c.segmentBytes("t")
+			written, stored, groups := c.deviceBytes(), c.segmentBytes("t"), c.metric(admin, groupCount)
 			var latencies []time.Duration
 			o := c.measure(func() { latencies = load(c) })
-			ratio := (c.deviceBytes() - written) / (c.segmentBytes("t") - stored)
-			return append([]figure{{"device bytes/byte", ratio}, {"cores", o.cpu / o.seconds}}, steadyFigures(latencies)[:2]...)
+			written, stored, groups = c.deviceBytes()-written, c.segmentBytes("t")-stored, c.metric(admin, groupCount)-groups
+			figures := []figure{{"device bytes/byte", written / stored}, {"cores", o.cpu / o.seconds}}
+			if len(configs) > 0 {
+				figures = append(figures, figure{"KiB/group", stored / float64(len(c.nodes)) / groups / 1024})
+			}
+			return append(figures, steadyFigures(latencies)[:2]...)
 		})
 	})
 }

@@ -30,29 +30,41 @@ func costAtFullRate(b *testing.B) {
 	}
 	reportRounds(b, func() []figure {
 		off, on := produce()
-		disk, writes := sequentialRound(b), fullRateDiskRound(b, brokersPlan(durablePartitions))
-		return []figure{
+		limits := diskLimits(b)
+		return append([]figure{
 			{"MB/s", valueOf(on, "MB/s")},
 			{"MB/s without fsync", valueOf(off, "MB/s")},
-			{"MB/s of the disk", valueOf(disk, "MB/s")},
-			{"MB/s of the writes alone", valueOf(writes, "MB/s")},
-			{"rate over the disk's", valueOf(on, "MB/s") / valueOf(disk, "MB/s")},
+			{"rate over the disk's", valueOf(on, "MB/s") / valueOf(limits, "MB/s of the disk")},
 			{"CPU s/GiB", valueOf(on, "CPU s/GiB")},
 			{"CPU s/GiB without fsync", valueOf(off, "CPU s/GiB")},
 			{"CPU ratio", valueOf(on, "CPU s/GiB") / valueOf(off, "CPU s/GiB")},
-		}
+		}, limits...)
 	})
+}
+
+// diskLimits measures the bytes of a keyed round with fsync, without brokers: in sequence, and in the files to which brokers write them.
+func diskLimits(b *testing.B) []figure {
+	return []figure{
+		{"MB/s of the disk", valueOf(sequentialRound(b), "MB/s")},
+		{"MB/s of the writes alone", valueOf(fullRateDiskRound(b, brokersPlan(durablePartitions)), "MB/s")},
+	}
 }
 
 func costAtSteadyRate(b *testing.B, partitions int, keyed bool) {
 	plan := brokersPlan(partitions)
 	plan.keyed = keyed
 	c := startCluster(b, "quire", diskNodes)
-	produce := inTurns(func(configs []string) float64 { return valueOf(c.steadyRound(partitions, keyed, configs), "p95 ms") })
+	produce := inTurns(func(configs []string) []figure { return c.steadyRound(partitions, keyed, configs) })
 	reportRounds(b, func() []figure {
 		off, on := produce()
-		disk := valueOf(steadyDiskRound(b, plan), "p95 ms")
-		return []figure{{"p95 ms", on}, {"p95 ms without fsync", off}, {"p95 ms added", on - off}, {"p95 ms of the disk", disk}}
+		return []figure{
+			{"p95 ms", valueOf(on, "p95 ms")},
+			{"p95 ms without fsync", valueOf(off, "p95 ms")},
+			{"p95 ms added", valueOf(on, "p95 ms") - valueOf(off, "p95 ms")},
+			{"p95 ms of the disk", valueOf(steadyDiskRound(b, plan), "p95 ms")},
+			{"idle cores", valueOf(on, "idle cores")},
+			{"idle cores without fsync", valueOf(off, "idle cores")},
+		}
 	})
 }
 

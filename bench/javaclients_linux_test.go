@@ -2,10 +2,8 @@ package bench
 
 import (
 	"flag"
-	"fmt"
 	"math"
 	"os"
-	"runtime"
 	"slices"
 	"sort"
 	"testing"
@@ -48,15 +46,18 @@ func BenchmarkJavaClients(b *testing.B) {
 		}
 	}
 	rate := func(c *cluster, configs []string) []figure { return java.produceRound(c, true, configs) }
-	b.Run("rate", func(b *testing.B) { alternate(b, slices.Concat(all, slow), rate) })
-	b.Run("latency", func(b *testing.B) { alternate(b, all, java.unsaturatedLatency) })
-	b.Run("sustained", func(b *testing.B) { alternate(b, all, java.sustainedRate) })
+	b.Run("rate", func(b *testing.B) {
+		brokers := alternate(b, slices.Concat(all, slow), rate)
+		reportRounds(b, func() []figure { return append(brokers(), diskLimits(b)...) })
+	})
+	b.Run("latency", func(b *testing.B) { reportRounds(b, alternate(b, all, java.unsaturatedLatency)) })
+	b.Run("sustained", func(b *testing.B) { reportRounds(b, alternate(b, all, java.sustainedRate)) })
 }
 
-// alternate measures each contender in each round. Each round reverses the order.
-func alternate(b *testing.B, contenders []contender, measure func(*cluster, []string) []figure) {
+// alternate returns a round that measures each contender. Each call reverses the order.
+func alternate(b *testing.B, contenders []contender, measure func(*cluster, []string) []figure) func() []figure {
 	reversed := false
-	reportRounds(b, func() []figure {
+	return func() []figure {
 		order := slices.All(contenders)
 		if reversed = !reversed; reversed {
 			order = slices.Backward(contenders)
@@ -71,7 +72,7 @@ func alternate(b *testing.B, contenders []contender, measure func(*cluster, []st
 			}
 		}
 		return slices.Concat(results...)
-	})
+	}
 }
 
 // unsaturatedLatency fails if the machine had too little idle time.
@@ -99,21 +100,4 @@ func (j *javaClients) sustainedRate(c *cluster, configs []string) []figure {
 		return []figure{{"records/s", 0}}
 	}
 	return []figure{{"records/s", rateOf(tooFast - 1)}}
-}
-
-// idleCores returns how many of the machine's cores had nothing to run during work, on average.
-func (c *cluster) idleCores(work func()) float64 {
-	read := func() (idle, total float64) {
-		stat, err := os.ReadFile("/proc/stat")
-		c.must(err)
-		var user, nice, system, free, awaitingIO, interrupts, softInterrupts, stolen float64
-		_, err = fmt.Sscanf(string(stat), "cpu %f %f %f %f %f %f %f %f",
-			&user, &nice, &system, &free, &awaitingIO, &interrupts, &softInterrupts, &stolen)
-		c.must(err)
-		return free + awaitingIO, user + nice + system + free + awaitingIO + interrupts + softInterrupts + stolen
-	}
-	idleBefore, totalBefore := read()
-	work()
-	idle, total := read()
-	return (idle - idleBefore) / (total - totalBefore) * float64(runtime.NumCPU())
 }

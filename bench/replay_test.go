@@ -64,7 +64,7 @@ admin.listener=%s
 	b.ReportMetric(c.peakMiB(), "peak-MiB")
 }
 
-// metric reads a metric without labels.
+// metric reads one series. Its name includes its labels.
 func (c *cluster) metric(address, name string) (value float64) {
 	resp, err := http.Get("http://" + address + "/metrics")
 	c.must(err)

@@ -1,0 +1,24 @@
+package bench
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+)
+
+// idleCores returns how many of the machine's cores had nothing to run during work, on average.
+func (c *cluster) idleCores(work func()) float64 {
+	read := func() (idle, total float64) {
+		stat, err := os.ReadFile("/proc/stat")
+		c.must(err)
+		var user, nice, system, free, awaitingIO, interrupts, softInterrupts, stolen float64
+		_, err = fmt.Sscanf(string(stat), "cpu %f %f %f %f %f %f %f %f",
+			&user, &nice, &system, &free, &awaitingIO, &interrupts, &softInterrupts, &stolen)
+		c.must(err)
+		return free + awaitingIO, user + nice + system + free + awaitingIO + interrupts + softInterrupts + stolen
+	}
+	idleBefore, totalBefore := read()
+	work()
+	idle, total := read()
+	return (idle - idleBefore) / (total - totalBefore) * float64(runtime.NumCPU())
+}
