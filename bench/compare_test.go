@@ -99,6 +99,10 @@ func reportRounds(b *testing.B, round func() []figure) {
 	b.ReportMetric(0, "ns/op")
 }
 
+func valueOf(figures []figure, unit string) float64 {
+	return figures[slices.IndexFunc(figures, func(f figure) bool { return f.unit == unit })].value
+}
+
 type spread struct{ least, median, most float64 }
 
 // spreadOf summarizes one figure over all rounds.

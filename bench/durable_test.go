@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -155,21 +156,26 @@ func BenchmarkDurableSteady(b *testing.B) {
 	eachKeying(b, func(b *testing.B, keyed bool) {
 		eachFlush(b, func(b *testing.B, configs []string) {
 			c := startCluster(b, "quire", 3)
-			reportRounds(b, func() []figure { return c.steadyRound(durablePartitions, keyed, configs) })
+			reportRounds(b, c.steadyRounds("t", durablePartitions, keyed, configs))
 		})
 	})
 }
 
-func (c *cluster) steadyRound(partitions int, keyed bool, configs []string) []figure {
-	topic, remove := c.scratchTopic(partitions, configs...)
-	defer remove()
-	c.writeEach(topic, partitions)
-	cl := c.warmProducer(topic)
-	defer cl.Close()
-	awaitQuietDisk(c.b)
-	var latencies []time.Duration
-	idle := c.idleCores(func() { latencies = c.paced(cl, topic, keyed, *steadyRate, *steadyTime) })
-	return append(steadyFigures(latencies), figure{"idle cores", idle})
+// steadyRounds creates a topic, and returns a round on it. All rounds share the topic, because the disk stays busy long after
+// thousands of logs were created or deleted. The first round covers the first flush of each log, and is only logged.
+func (c *cluster) steadyRounds(topic string, partitions int, keyed bool, configs []string) func() []figure {
+	c.createWritten(topic, partitions, configs)
+	round := func() []figure {
+		cl := c.warmProducer(topic)
+		defer cl.Close()
+		syscall.Sync()
+		awaitQuietDisk(c.b)
+		var latencies []time.Duration
+		idle := c.idleCores(func() { latencies = c.paced(cl, topic, keyed, *steadyRate, *steadyTime) })
+		return append(steadyFigures(latencies), figure{"idle cores", idle})
+	}
+	c.b.Logf("p95 ms of the first round on %s: %.1f", topic, valueOf(round(), "p95 ms"))
+	return round
 }
 
 // awaitQuietDisk returns once no fsync has been slow for some seconds, or after a minute. When files are deleted, a virtual machine

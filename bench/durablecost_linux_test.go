@@ -2,7 +2,6 @@ package bench
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 )
 
@@ -21,10 +20,11 @@ func costAtFullRate(b *testing.B) {
 	java := newJavaClients(b)
 	java.skipWithoutJars(b)
 	c := startCluster(b, "quire", diskNodes)
-	produce := inTurns(func(configs []string) []figure {
+	round := func(configs []string) []figure {
 		awaitQuietDisk(b)
 		return java.produceRound(c, true, configs)
-	})
+	}
+	produce := inTurns(func() []figure { return round(nil) }, func() []figure { return round(c.defaults) })
 	for range (*warmUps + 1) / 2 {
 		produce()
 	}
@@ -54,7 +54,7 @@ func costAtSteadyRate(b *testing.B, partitions int, keyed bool) {
 	plan := brokersPlan(partitions)
 	plan.keyed = keyed
 	c := startCluster(b, "quire", diskNodes)
-	produce := inTurns(func(configs []string) []figure { return c.steadyRound(partitions, keyed, configs) })
+	produce := inTurns(c.steadyRounds("without-fsync", partitions, keyed, nil), c.steadyRounds("with-fsync", partitions, keyed, c.defaults))
 	reportRounds(b, func() []figure {
 		off, on := produce()
 		return []figure{
@@ -68,18 +68,14 @@ func costAtSteadyRate(b *testing.B, partitions int, keyed bool) {
 	})
 }
 
-// inTurns returns a function that measures without and with fsync. Each call reverses the order.
-func inTurns[T any](measure func(configs []string) T) func() (off, on T) {
-	durable, offFirst := []string{"flush.messages=1"}, false
-	return func() (off, on T) {
+// inTurns returns a function that runs a round without fsync and one with it. Each call reverses the order.
+func inTurns(without, with func() []figure) func() (off, on []figure) {
+	offFirst := false
+	return func() (off, on []figure) {
 		if offFirst = !offFirst; offFirst {
-			return measure(nil), measure(durable)
+			return without(), with()
 		}
-		on = measure(durable)
-		return measure(nil), on
+		on = with()
+		return without(), on
 	}
-}
-
-func valueOf(figures []figure, unit string) float64 {
-	return figures[slices.IndexFunc(figures, func(f figure) bool { return f.unit == unit })].value
 }
