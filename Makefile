@@ -186,8 +186,8 @@ bench: ## the benchmarks beside the code
 
 bench-kafka: ## the tables of docs/performance.md; KAFKA_BIN is the bin directory of Apache Kafka
 	@test -x "$(KAFKA_BIN)/kafka-server-start.sh" || { echo "No kafka-server-start.sh in '$(KAFKA_BIN)'. Set KAFKA_BIN to the bin directory of Apache Kafka 4.3.1."; exit 1; }
-	KAFKA_BIN="$$(cd "$(KAFKA_BIN)" && pwd)" $(GO) test ./bench -run '^$$' -benchtime 3x -steady-time 20s -timeout 3h \
-	  -bench 'JavaClients|ClusterFailover|Scale/partitions/./^10000$$|DevStart|SchemaRegistry|SchemaValidation|DataValidation|Mirror|DurableCost/steady/./keys=off|DurableDisk/nodes|DurableBytes|JournalBytes|CommandStart'
+	KAFKA_BIN="$$(cd "$(KAFKA_BIN)" && pwd)" $(GO) test ./bench -v -run '^$$' -benchtime 3x -steady-time 20s -timeout 3h \
+	  -bench 'JavaClients|ClusterFailover|Scale/partitions/./^10000$$|DevStart|SchemaRegistry|SchemaValidation|DataValidation|Mirror|DurableCost/steady/./keys=off|DurableBytes|JournalBytes|CommandStart'
 
 .PHONY: testdata
 testdata: ## write testdata/kafka again with Apache Kafka; takes NAMES and KAFKA_VERSION
