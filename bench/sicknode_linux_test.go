@@ -18,7 +18,7 @@ import (
 
 var (
 	sickRows     = flag.String("sick-rows", "", "a regular expression for the names of the faults that SickNode runs")
-	sickParallel = flag.Int("sick-parallel", 5, "the number of clusters that SickNode runs side by side")
+	sickParallel = flag.Int("sick-parallel", 5, "the number of Quire clusters that SickNode runs side by side")
 	sickLogs     = flag.String("sick-logs", "", "a directory in which SickNode keeps the logs of nodes and clients")
 )
 
@@ -41,12 +41,16 @@ func BenchmarkSickNode(b *testing.B) {
 	faults := slices.DeleteFunc(slices.Clone(nodeFaults), func(f nodeFault) bool { return !wanted.MatchString(f.name) })
 	for _, broker := range []string{"quire", "kafka"} {
 		b.Run(broker, func(b *testing.B) {
-			if broker == "kafka" && os.Getenv("KAFKA_BIN") == "" {
-				b.Skip("KAFKA_BIN is not set")
+			parallel := max(*sickParallel, 1)
+			if broker == "kafka" {
+				if os.Getenv("KAFKA_BIN") == "" {
+					b.Skip("KAFKA_BIN is not set")
+				}
+				parallel = 1 // the JVMs of several clusters would wait for a CPU
 			}
 			for b.Loop() {
 				fmt.Printf("\n| Fault | %s |\n|---|%s\n", strings.Join(writerNames, " | "), strings.Repeat("---|", len(writerNames)))
-				for group := range slices.Chunk(faults, max(*sickParallel, 1)) {
+				for group := range slices.Chunk(faults, parallel) {
 					printSickRows(b, broker, group)
 				}
 			}
