@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -10,6 +11,9 @@ import (
 func (c *cluster) idleCores(work func()) float64 {
 	read := func() (idle, total float64) {
 		stat, err := os.ReadFile("/proc/stat")
+		if errors.Is(err, os.ErrNotExist) {
+			c.b.Skip("the idle time needs /proc/stat")
+		}
 		c.must(err)
 		var user, nice, system, free, awaitingIO, interrupts, softInterrupts, stolen float64
 		_, err = fmt.Sscanf(string(stat), "cpu %f %f %f %f %f %f %f %f",
