@@ -117,5 +117,5 @@ func (j *Journal) removeAll() error {
 	if err := flushes.Wait(); err != nil {
 		return err
 	}
-	return j.release()
+	return j.release(0)
 }

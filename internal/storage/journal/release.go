@@ -6,6 +6,15 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+)
+
+// A file system that discards freed blocks can hold up all fsyncs while it frees a whole file. So the checkpoint frees a file in steps.
+const (
+	shrinkStep = 1 << 20
+	// shrinkTimeMax bounds the time in which steps begin, because a purge or a stop may be waiting.
+	shrinkTimeMax = 200 * time.Millisecond
 )
 
 // releaseDue reports whether release has work. mu is held.
@@ -31,7 +40,7 @@ func (j *Journal) releasable() *file {
 
 func (j *Journal) releaseOnSchedule() {
 	j.releasing.Lock()
-	err := j.release()
+	err := j.release(shrinkTimeMax)
 	j.releasing.Unlock()
 	j.mu.Lock()
 	warn := err != nil && j.retryAt.IsZero()
@@ -56,8 +65,9 @@ func (j *Journal) releaseOnSchedule() {
 	j.checkpoint()
 }
 
-// release seals, releases and removes the files whose time has come. releasing is held.
-func (j *Journal) release() error {
+// release seals, releases and removes the files whose time has come. It spends up to shrinkTime on freeing each in steps.
+// releasing is held.
+func (j *Journal) release(shrinkTime time.Duration) error {
 	j.mu.Lock()
 	sealDue := j.sealDue()
 	j.mu.Unlock()
@@ -73,7 +83,7 @@ func (j *Journal) release() error {
 		if f == nil {
 			break
 		}
-		if err := j.releaseOldest(f); err != nil {
+		if err := j.releaseOldest(f, shrinkTime); err != nil {
 			return errors.Join(err, j.removeUnused())
 		}
 	}
@@ -81,7 +91,7 @@ func (j *Journal) release() error {
 }
 
 // releaseOldest durably removes f. After an error it can be called again. releasing is held. keeps J3
-func (j *Journal) releaseOldest(f *file) error {
+func (j *Journal) releaseOldest(f *file, shrinkTime time.Duration) error {
 	if err := j.park(f); err != nil {
 		return err
 	}
@@ -93,7 +103,23 @@ func (j *Journal) releaseOldest(f *file) error {
 	j.sealed = j.sealed[1:]
 	j.pausedUntil = time.Time{}
 	j.mu.Unlock()
+	j.shrink(f, time.Now().Add(shrinkTime))
 	return f.Close()
+}
+
+// shrink frees a removed file in steps, until the deadline or until release has other work. keeps J11
+func (j *Journal) shrink(f *file, deadline time.Time) {
+	hasTime := func() bool {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		return !j.releaseDue() && time.Now().Before(deadline)
+	}
+	for size := f.size - shrinkStep; size > 0 && hasTime(); size -= shrinkStep {
+		if err := vfs.ShrinkRemoved(f.File, int64(size)); err != nil {
+			j.o.Log.Debug("cannot free a removed journal file in steps", "error", err)
+			return
+		}
+	}
 }
 
 // removeUnused durably removes the obsolete files, and forgets the former logs that no file has. releasing is held.
