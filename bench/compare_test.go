@@ -112,7 +112,8 @@ func spreadOf(rounds [][]figure, index int) spread {
 		values = append(values, figures[index].value)
 	}
 	slices.Sort(values)
-	return spread{values[0], values[len(values)/2], values[len(values)-1]}
+	last := len(values) - 1
+	return spread{values[0], (values[last/2] + values[(last+1)/2]) / 2, values[last]}
 }
 
 func (s spread) String() string {

@@ -41,6 +41,14 @@ func fullRateDiskRound(b *testing.B, plan diskPlan) []figure {
 	}).perByte(javaRoundBytes)
 }
 
+// diskLimits measures the bytes of a keyed round with fsync, without brokers: in sequence, and in the files to which brokers write them.
+func diskLimits(b *testing.B) []figure {
+	return []figure{
+		{"MB/s of the disk", valueOf(sequentialRound(b), "MB/s")},
+		{"MB/s of the writes alone", valueOf(fullRateDiskRound(b, brokersPlan(durablePartitions)), "MB/s")},
+	}
+}
+
 // steadyDiskRound makes the writes of BenchmarkDurableSteady. A record waits for one fsync on each node, and for no fetch.
 func steadyDiskRound(b *testing.B, plan diskPlan) []figure {
 	var each [diskNodes][]time.Duration

@@ -20,7 +20,7 @@ import (
 )
 
 // BenchmarkDurableBytes writes 10 MB/s with keys to three nodes, and counts what their device gets for each byte in their segments.
-// librdkafka sends each partition's batch in a request of its own, so the journal's groups are smaller with it.
+// librdkafka sends each partition's batch in a request of its own, and has five in flight, so the journal's groups are smaller with it.
 func BenchmarkDurableBytes(b *testing.B) {
 	const perSecond = 10_000
 	b.Run("franz-go", func(b *testing.B) {
@@ -74,11 +74,26 @@ func countDeviceBytes(b *testing.B, load func(*cluster) (latencies []time.Durati
 			written, stored, groups = c.deviceBytes()-written, c.segmentBytes("t")-stored, c.metric(admin, groupCount)-groups
 			figures := []figure{{"device bytes/byte", written / stored}, {"cores", o.cpu / o.seconds}}
 			if len(configs) > 0 {
-				figures = append(figures, figure{"KiB/group", stored / float64(len(c.nodes)) / groups / 1024})
+				groupBytes := stored / float64(len(c.nodes)) / groups
+				figures = append(figures, figure{"KiB/group", groupBytes / 1024},
+					figure{"bytes/byte of the writes alone", c.deviceBytesOfWrites(int(groupBytes))})
 			}
 			return append(figures, steadyFigures(latencies)[:2]...)
 		})
 	})
+}
+
+// deviceBytesOfWrites counts what the device gets for each byte that a diskNode stores in groups of one size. It writes no headers,
+// indexes or zeros. The brokers must be idle.
+func (c *cluster) deviceBytesOfWrites(groupBytes int) float64 {
+	n := newDiskNode(c.b, brokersPlan(durablePartitions))
+	defer func() { c.must(n.remove()) }()
+	before := c.deviceBytes()
+	for n.written < n.cycleBytes {
+		c.must(n.writeGroup(min(groupBytes, groupBytesMax), valueBytes))
+	}
+	c.must(n.checkpoint.Wait())
+	return (c.deviceBytes() - before) / float64(n.written)
 }
 
 func skipWithoutLibrdkafka(b *testing.B) {
