@@ -155,10 +155,11 @@ func (n *diskNode) commit(bytes int) error {
 	return appendDurably(n.journal[len(n.journal)-1], n.block[:bytes])
 }
 
-// removeInSteps frees a full file as the journal does.
+// removeInSteps frees a full file with the steps and the time limit of the journal.
 func removeInSteps(f *os.File) error {
+	deadline := time.Now().Add(200 * time.Millisecond)
 	err := os.Remove(f.Name())
-	for size := int64(journal.FileBytesMax - shrinkStep); size > 0 && err == nil; size -= shrinkStep {
+	for size := int64(journal.FileBytesMax - shrinkStep); size > 0 && err == nil && time.Now().Before(deadline); size -= shrinkStep {
 		err = f.Truncate(size)
 	}
 	return errors.Join(err, f.Close())

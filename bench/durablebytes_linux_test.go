@@ -20,7 +20,8 @@ import (
 )
 
 // BenchmarkDurableBytes writes 10 MB/s with keys to three nodes, and counts what their device gets for each byte in their segments.
-// librdkafka sends each partition's batch in a request of its own, and has five in flight, so the journal's groups are smaller with it.
+// librdkafka sends each partition's batch in a request of its own, and with idempotence has five in flight for each broker.
+// So the journal's groups are smaller with it.
 func BenchmarkDurableBytes(b *testing.B) {
 	const perSecond = 10_000
 	b.Run("franz-go", func(b *testing.B) {
@@ -84,7 +85,7 @@ func countDeviceBytes(b *testing.B, load func(*cluster) (latencies []time.Durati
 }
 
 // deviceBytesOfWrites counts what the device gets for each byte that a diskNode stores in groups of one size. It writes no headers,
-// indexes or zeros. The brokers must be idle.
+// indexes or zeros, so each fsync stores a new file size. The count includes what the brokers write meanwhile, without any load.
 func (c *cluster) deviceBytesOfWrites(groupBytes int) float64 {
 	n := newDiskNode(c.b, brokersPlan(durablePartitions))
 	defer func() { c.must(n.remove()) }()

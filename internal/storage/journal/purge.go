@@ -2,6 +2,7 @@ package journal
 
 import (
 	"maps"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -117,5 +118,5 @@ func (j *Journal) removeAll() error {
 	if err := flushes.Wait(); err != nil {
 		return err
 	}
-	return j.release(0)
+	return j.release(time.Time{})
 }

@@ -13,7 +13,7 @@ import (
 // A file system that discards freed blocks can hold up all fsyncs while it frees a whole file. So the checkpoint frees a file in steps.
 const (
 	shrinkStep = 1 << 20
-	// shrinkTimeMax bounds the time in which steps begin, because a purge or a stop may be waiting.
+	// shrinkTimeMax bounds the time in which a release begins steps, because a purge may be waiting.
 	shrinkTimeMax = 200 * time.Millisecond
 )
 
@@ -40,7 +40,7 @@ func (j *Journal) releasable() *file {
 
 func (j *Journal) releaseOnSchedule() {
 	j.releasing.Lock()
-	err := j.release(shrinkTimeMax)
+	err := j.release(time.Now().Add(shrinkTimeMax))
 	j.releasing.Unlock()
 	j.mu.Lock()
 	warn := err != nil && j.retryAt.IsZero()
@@ -65,9 +65,8 @@ func (j *Journal) releaseOnSchedule() {
 	j.checkpoint()
 }
 
-// release seals, releases and removes the files whose time has come. It spends up to shrinkTime on freeing each in steps.
-// releasing is held.
-func (j *Journal) release(shrinkTime time.Duration) error {
+// release seals, releases and removes the files whose time has come. Until stepsEnd, it frees them in steps. releasing is held.
+func (j *Journal) release(stepsEnd time.Time) error {
 	j.mu.Lock()
 	sealDue := j.sealDue()
 	j.mu.Unlock()
@@ -83,7 +82,7 @@ func (j *Journal) release(shrinkTime time.Duration) error {
 		if f == nil {
 			break
 		}
-		if err := j.releaseOldest(f, shrinkTime); err != nil {
+		if err := j.releaseOldest(f, stepsEnd); err != nil {
 			return errors.Join(err, j.removeUnused())
 		}
 	}
@@ -91,7 +90,7 @@ func (j *Journal) release(shrinkTime time.Duration) error {
 }
 
 // releaseOldest durably removes f. After an error it can be called again. releasing is held. keeps J3
-func (j *Journal) releaseOldest(f *file, shrinkTime time.Duration) error {
+func (j *Journal) releaseOldest(f *file, stepsEnd time.Time) error {
 	if err := j.park(f); err != nil {
 		return err
 	}
@@ -101,20 +100,24 @@ func (j *Journal) releaseOldest(f *file, shrinkTime time.Duration) error {
 	j.mu.Lock()
 	f.waiting = nil
 	j.sealed = j.sealed[1:]
+	j.mu.Unlock()
+	j.shrink(f, stepsEnd)
+	j.mu.Lock()
 	j.pausedUntil = time.Time{}
 	j.mu.Unlock()
-	j.shrink(f, time.Now().Add(shrinkTime))
 	return f.Close()
 }
 
-// shrink frees a removed file in steps, until the deadline or until release has other work. keeps J11
+// releaseAwaited reports whether a stop, a journal without room, or the next file waits for the running release.
+func (j *Journal) releaseAwaited() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.closed || !j.pausedUntil.IsZero() || j.releaseDue()
+}
+
+// shrink frees a removed file in steps, while there is time for that. keeps J11
 func (j *Journal) shrink(f *file, deadline time.Time) {
-	hasTime := func() bool {
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		return !j.releaseDue() && time.Now().Before(deadline)
-	}
-	for size := f.size - shrinkStep; size > 0 && hasTime(); size -= shrinkStep {
+	for size := f.size - f.size%shrinkStep; size > 0 && time.Now().Before(deadline) && !j.releaseAwaited(); size -= shrinkStep {
 		if err := vfs.ShrinkRemoved(f.File, int64(size)); err != nil {
 			j.o.Log.Debug("cannot free a removed journal file in steps", "error", err)
 			return

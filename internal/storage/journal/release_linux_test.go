@@ -3,7 +3,6 @@ package journal
 import (
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -37,42 +36,44 @@ func sealedFile(t *testing.T, s *Stream) *os.File {
 
 // J11
 func TestOnlyAFileThatIsGoneIsFreedInSteps(t *testing.T) {
-	dir, random := t.TempDir(), rand.New(rand.NewPCG(1, 2))
-	disk := &failingDirSyncs{FS: vfs.OS()}
-	j := must.Get(Open(Options{FS: disk, Dir: dir, Log: slog.New(slog.DiscardHandler)}))
-	defer func() { must.Succeed(t, j.Abandon()) }()
-	j.releasing.Lock() // keeps the checkpoint from releasing the files
-	defer j.releasing.Unlock()
-	s := j.Stream(TopicPartition{Topic: "t"}, NewToken(), Owner{Flush: func() error { return nil }, Changed: func() {}})
+	for _, obstacle := range []string{"none", "hard link", "failed fsync", "next file", "failed group", "stop", "deadline"} {
+		t.Run(obstacle, func(t *testing.T) {
+			dir, disk := t.TempDir(), &failingDirSyncs{FS: vfs.OS()}
+			j := must.Get(Open(Options{FS: vfs.Watch(vfs.NewCache(disk, 64), dir), Dir: dir, Log: slog.New(slog.DiscardHandler)}))
+			defer func() { must.Succeed(t, j.Abandon()) }()
+			j.releasing.Lock() // keeps the checkpoint from releasing the files
+			defer j.releasing.Unlock()
+			s := j.Stream(TopicPartition{Topic: "t"}, NewToken(), Owner{Flush: func() error { return nil }, Changed: func() {}})
+			f, stepsEnd := sealedFile(t, s), time.Now().Add(time.Hour)
+			want := must.Get(f.Stat()).Size()
 
-	for _, conditions := range random.Perm(16) {
-		linked, nextWaits, noTime, syncFails := conditions&1 != 0, conditions&2 != 0, conditions&4 != 0, conditions&8 != 0
-		f, shrinkTime := sealedFile(t, s), time.Hour
-		size := func() int64 { return must.Get(f.Stat()).Size() }
-		want := size()
-		if linked {
-			must.Succeed(t, os.Link(f.Name(), filepath.Join(t.TempDir(), "copy")))
-		}
-		if nextWaits {
-			sealedFile(t, s)
-		}
-		if noTime {
-			shrinkTime = 0
-		}
-		must.Succeed(t, s.flush())
-		if syncFails {
-			disk.err = syscall.EIO
-			if err := j.release(shrinkTime); !errors.Is(err, syscall.EIO) || size() != want {
-				t.Fatalf("after a failed fsync of the directory: error %v, and %d of %d bytes", err, size(), want)
+			switch obstacle {
+			case "none":
+				want = shrinkStep
+			case "hard link":
+				must.Succeed(t, os.Link(f.Name(), filepath.Join(t.TempDir(), "copy")))
+			case "failed fsync":
+				disk.err = syscall.EIO
+			case "next file":
+				sealedFile(t, s)
+			case "failed group":
+				j.mu.Lock()
+				j.pausedUntil = stepsEnd
+				j.mu.Unlock()
+			case "stop":
+				j.mu.Lock()
+				j.closed = true
+				j.mu.Unlock()
+			case "deadline":
+				stepsEnd = time.Time{}
 			}
-			disk.err = nil
-		}
-		must.Succeed(t, j.release(shrinkTime))
-		if !linked && !nextWaits && !noTime {
-			want %= shrinkStep
-		}
-		if left := must.Get(os.ReadDir(dir)); size() != want || len(left) > 0 {
-			t.Errorf("linked %t, next waits %t, no time %t: %d bytes, want %d; left: %v", linked, nextWaits, noTime, size(), want, left)
-		}
+			must.Succeed(t, s.flush())
+			if err := j.release(stepsEnd); !errors.Is(err, disk.err) {
+				t.Fatalf("error %v, want %v", err, disk.err)
+			}
+			if got, left := must.Get(f.Stat()).Size(), must.Get(os.ReadDir(dir)); got != want || len(left) > 0 {
+				t.Errorf("the file has %d bytes, want %d; the directory has %v", got, want, left)
+			}
+		})
 	}
 }
