@@ -61,6 +61,7 @@ func (c *sickCluster) startCoordinatorClients(partitions int) {
 		c.repeat(c.writers["Commits"], i, func() error { return commitOffset(c.Context(), member, name, meta.Topics[0]) })
 		producer := c.NewFranzClient("producer-"+name, c.addresses(), append(franzOptions(), kgo.TransactionalID(name))...)
 		c.repeat(c.writers["Transactions"], i, func() error { return transact(c.Context(), producer, i%int32(partitions)) })
+		c.b.Cleanup(producer.Close) // before repeat waits: the end of the context does not fail a record that was sent
 	}
 }
 
