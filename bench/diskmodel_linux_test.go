@@ -133,10 +133,15 @@ func (n *diskNode) append(partition, bytes int, writeback bool) error {
 		return err
 	}
 	n.sizes[partition] += int64(bytes)
-	if step := before / writebackStep; writeback && step < n.sizes[partition]/writebackStep {
-		return unix.SyncFileRange(int(f.Fd()), step*writebackStep, writebackStep, unix.SYNC_FILE_RANGE_WRITE)
+	if begin, end := stepStart(partition, before), stepStart(partition, n.sizes[partition]); writeback && begin < end {
+		return unix.SyncFileRange(int(f.Fd()), begin, end-begin, unix.SYNC_FILE_RANGE_WRITE)
 	}
 	return nil
+}
+
+// stepStart shifts the steps of each partition as a broker does. So a turn of 64 KiB leaves some pages for the checkpoint.
+func stepStart(partition int, pos int64) int64 {
+	return max(0, pos-(pos+int64(partition*os.Getpagesize()))%writebackStep)
 }
 
 // commit writes and fsyncs the journal. A file is removed a cycle after it was full.
