@@ -20,7 +20,6 @@ const (
 	busyGroupBytes = 256 << 10 // from which those steps pause
 	groupBytesMax  = 4 << 20
 	cachedBytes    = 1 << 20
-	shrinkStep     = 1 << 20
 )
 
 // A diskPlan says how a diskNode writes.
@@ -155,19 +154,9 @@ func (n *diskNode) commit(bytes int) error {
 	}
 	if oldest := n.journal[0]; len(n.journal) > n.cycleBytes/journal.FileBytesMax+1 {
 		n.journal = n.journal[1:]
-		n.checkpoint.Go(func() error { return removeInSteps(oldest) })
+		n.checkpoint.Go(func() error { return errors.Join(os.Remove(oldest.Name()), oldest.Close()) })
 	}
 	return appendDurably(n.journal[len(n.journal)-1], n.block[:bytes])
-}
-
-// removeInSteps frees a full file with the steps and the time limit of the journal.
-func removeInSteps(f *os.File) error {
-	deadline := time.Now().Add(200 * time.Millisecond)
-	err := os.Remove(f.Name())
-	for size := int64(journal.FileBytesMax - shrinkStep); size > 0 && err == nil && time.Now().Before(deadline); size -= shrinkStep {
-		err = f.Truncate(size)
-	}
-	return errors.Join(err, f.Close())
 }
 
 // appendDurably writes and fsyncs a group, and frees the cached pages as the journal does.

@@ -88,13 +88,6 @@ func DropCache(f File, end int64) (err error) {
 	return err
 }
 
-// ShrinkRemoved frees the space of a removed file beyond size, which leaves less for Close to free. It leaves a file alone that
-// still has a name, such as a hard link in a copy of its directory. Like StartWriteback, it is only a hint.
-func ShrinkRemoved(f File, size int64) (err error) {
-	hintKernel(f, func(f *osFile) { err = shrinkRemoved(f, size) })
-	return err
-}
-
 // hintKernel calls hint with the operating system's file behind f, if there is one and its disk has a free slot.
 func hintKernel(f File, hint func(*osFile)) {
 	f, disk := unwatch(f)

@@ -71,16 +71,6 @@ func dropCache(f *osFile, end int64) error {
 	return f.call("fadvise", func(fd int) error { return unix.Fadvise(fd, 0, end, unix.FADV_DONTNEED) })
 }
 
-func shrinkRemoved(f *osFile, size int64) error {
-	return f.call("truncate", func(fd int) error {
-		var file unix.Stat_t
-		if err := unix.Fstat(fd, &file); err != nil || file.Nlink > 0 {
-			return err
-		}
-		return unix.Ftruncate(fd, min(size, file.Size))
-	})
-}
-
 func fallocate(f *osFile, size int64) (done bool, _ error) {
 	err := f.call("fallocate", func(fd int) error { return unix.Fallocate(fd, 0, 0, size) })
 	if errors.Is(err, errors.ErrUnsupported) {

@@ -60,8 +60,6 @@ func startWriteback(*osFile, int64, int64) {}
 
 func dropCache(*osFile, int64) error { return nil }
 
-func shrinkRemoved(*osFile, int64) error { return nil }
-
 func fallocate(*osFile, int64) (bool, error) { return false, nil }
 
 func sendfile(*net.TCPConn, *osFile, Region) (int64, bool, error) { return 0, false, nil }

@@ -15,7 +15,6 @@
 //	J9  Replay reports a loss if damage, or a mark that someone else has removed, may have kept an acknowledged record from the log
 //	J10 an invalid last group puts the journal in doubt, unless the file ends within it or it has gained a blank sector;
 //	    one that this run has fsynced is always damage
-//	J11 a file is shortened only after its removal is durable, and only if it has no other name
 //
 // The journal knows no truncations. A log that removes records takes a new Token, and its old entries then belong to nobody.
 package journal

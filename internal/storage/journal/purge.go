@@ -2,7 +2,6 @@ package journal
 
 import (
 	"maps"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -118,5 +117,5 @@ func (j *Journal) removeAll() error {
 	if err := flushes.Wait(); err != nil {
 		return err
 	}
-	return j.release(time.Time{})
+	return j.release()
 }

@@ -6,15 +6,6 @@ import (
 	"maps"
 	"slices"
 	"time"
-
-	"github.com/quire-log/quire/internal/base/vfs"
-)
-
-// A file system that discards freed blocks can hold up all fsyncs while it frees a whole file. So the checkpoint frees a file in steps.
-const (
-	shrinkStep = 1 << 20
-	// shrinkTimeMax bounds the time in which a release begins steps, because a purge may be waiting.
-	shrinkTimeMax = 200 * time.Millisecond
 )
 
 // releaseDue reports whether release has work. mu is held.
@@ -40,7 +31,7 @@ func (j *Journal) releasable() *file {
 
 func (j *Journal) releaseOnSchedule() {
 	j.releasing.Lock()
-	err := j.release(time.Now().Add(shrinkTimeMax))
+	err := j.release()
 	j.releasing.Unlock()
 	j.mu.Lock()
 	warn := err != nil && j.retryAt.IsZero()
@@ -65,8 +56,8 @@ func (j *Journal) releaseOnSchedule() {
 	j.checkpoint()
 }
 
-// release seals, releases and removes the files whose time has come. Until stepsEnd, it frees them in steps. releasing is held.
-func (j *Journal) release(stepsEnd time.Time) error {
+// release seals, releases and removes the files whose time has come. releasing is held.
+func (j *Journal) release() error {
 	j.mu.Lock()
 	sealDue := j.sealDue()
 	j.mu.Unlock()
@@ -82,7 +73,7 @@ func (j *Journal) release(stepsEnd time.Time) error {
 		if f == nil {
 			break
 		}
-		if err := j.releaseOldest(f, stepsEnd); err != nil {
+		if err := j.releaseOldest(f); err != nil {
 			return errors.Join(err, j.removeUnused())
 		}
 	}
@@ -90,7 +81,7 @@ func (j *Journal) release(stepsEnd time.Time) error {
 }
 
 // releaseOldest durably removes f. After an error it can be called again. releasing is held. keeps J3
-func (j *Journal) releaseOldest(f *file, stepsEnd time.Time) error {
+func (j *Journal) releaseOldest(f *file) error {
 	if err := j.park(f); err != nil {
 		return err
 	}
@@ -100,29 +91,9 @@ func (j *Journal) releaseOldest(f *file, stepsEnd time.Time) error {
 	j.mu.Lock()
 	f.waiting = nil
 	j.sealed = j.sealed[1:]
-	j.mu.Unlock()
-	j.shrink(f, stepsEnd)
-	j.mu.Lock()
 	j.pausedUntil = time.Time{}
 	j.mu.Unlock()
 	return f.Close()
-}
-
-// releaseAwaited reports whether a stop, a journal without room, or the next file waits for the running release.
-func (j *Journal) releaseAwaited() bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.closed || !j.pausedUntil.IsZero() || j.releaseDue()
-}
-
-// shrink frees a removed file in steps, while there is time for that. keeps J11
-func (j *Journal) shrink(f *file, deadline time.Time) {
-	for size := f.size - f.size%shrinkStep; size > 0 && time.Now().Before(deadline) && !j.releaseAwaited(); size -= shrinkStep {
-		if err := vfs.ShrinkRemoved(f.File, int64(size)); err != nil {
-			j.o.Log.Debug("cannot free a removed journal file in steps", "error", err)
-			return
-		}
-	}
 }
 
 // removeUnused durably removes the obsolete files, and forgets the former logs that no file has. releasing is held.
