@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +59,8 @@ type brokerRole struct {
 
 func newBroker(s *shared, hooks TestHooks) *brokerRole {
 	b := &brokerRole{shared: s, hooks: hooks, published: watch.New(metadata.Empty())}
-	s.net.brokerDialer.Image = b.newest.Load
+	// The controller uses this dialer too, and starts before load sets newest. The empty image allows the oldest versions.
+	s.net.brokerDialer.Image = func() *metadata.Image { return cmp.Or(b.newest.Load(), b.image()) }
 	return b
 }
 
