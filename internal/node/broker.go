@@ -34,7 +34,8 @@ type brokerRole struct {
 	*shared
 	hooks TestHooks
 
-	// newest is the image that the replicas are being made to follow. published is the one that clients see.
+	// newest is the image that the replicas are being made to follow, and nil until load sets it.
+	// published is the one that clients see.
 	newest        atomic.Pointer[metadata.Image]
 	published     *watch.Value[*metadata.Image]
 	outdatedUntil atomic.Int64 // see outdated
