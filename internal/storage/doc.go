@@ -18,6 +18,7 @@
 //	I14 the leader epoch cache gives each batch its own epoch; a checkpoint that does not is rebuilt when the log opens or,
 //	    for older segments, by CheckEpochs, which EndOffsetForEpoch calls first and Epochs does not
 //	I30 a closed segment is trimmed and has complete indexes on disk, or it has a roll mark, and the next start makes it so
+//	I40 a read is empty or begins with a whole batch; clients take a fragment alone for a record that they can never read
 //
 // # The segment API
 //

@@ -44,7 +44,7 @@ type ReadOptions struct {
 	MaxBytes int64
 	// Limit is the first offset to withhold: the high watermark, the last stable offset or the log end offset.
 	Limit Offset
-	// MinOneBatch returns the first batch whole even if it exceeds MaxBytes.
+	// MinOneBatch returns the first batch whole even if it exceeds MaxBytes. Without it, such a read is empty.
 	MinOneBatch bool
 	// RemoteDeadline is when a read below the local segments fails with ErrRemotePending. Zero means in half a second.
 	RemoteDeadline time.Time
@@ -70,8 +70,8 @@ func (o *ReadOptions) reserve(bytes int64) error {
 // listRetries bounds how often a read restarts because its segment was deleted or replaced.
 const listRetries = 100
 
-// Read returns batches from the one that holds offset, or from the next one. MaxBytes may cut the last batch short. A
-// batch that reaches Limit is left out whole, so a read at Limit is empty. An offset below the log start offset or
+// Read returns batches from the one that holds offset, or from the next one. MaxBytes may cut the last batch short, but not the first.
+// A batch that reaches Limit is left out whole, so a read at Limit is empty. An offset below the log start offset or
 // above the log end offset is an *OutOfRangeError. A read ends before damage, and one that begins there is a *CorruptError.
 func (l *Log) Read(offset Offset, o ReadOptions) (d Data, err error) {
 	filter := l.config.Load().Filter
@@ -194,7 +194,7 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 		if o.MinOneBatch && n < first.Size {
 			n = first.Size
 		}
-		if n == 0 {
+		if n < first.Size { // keeps I40
 			return Data{First: first.First, UpperBound: first.First}, true, nil
 		}
 		if l.anyAborted.Load() {
