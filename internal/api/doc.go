@@ -9,6 +9,7 @@
 //	    idle partition's new preferred read replica may show only after reviewInterval
 //	I6  an idempotent batch does not overtake one that got a retriable error ahead of it on its connection, even if the log does
 //	    not know the producer. Decision 0088 has the limits
+//	I7  a fetch that waits for its minimum bytes compares positions at each append, and reads the records when it answers
 //
 // Listeners, start-up and shutdown are not known here.
 package api

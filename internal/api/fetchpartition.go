@@ -112,6 +112,10 @@ func (h *Data) readBatches(read *partitionRead, r fetched) fetched {
 	if log.LeftRemote() && log.StartOffset() <= offset && offset < log.FirstBaseOffset() { // until a backfill, or a new log start offset
 		return fetchFailed(codeNotLeaderOrFollower)
 	}
+	if head.depth == positionsOnly {
+		r.log, r.limit = log, o.Limit
+		return r
+	}
 	onlyRemote := log.Tiered() && offset < log.FirstBaseOffset()
 	if onlyRemote || log.Config().Filter != nil {
 		o.Reserve = head.reserveRecords
@@ -137,6 +141,9 @@ func (h *Data) readBatches(read *partitionRead, r fetched) fetched {
 	}
 	r.remote = data.Remote()
 	r.exhausted = data.Exhausted
+	if leftOut := data.Size == 0 && !o.MinOneBatch; !r.exhausted && (data.Size > 0 || leftOut) {
+		r.log, r.limit = log, o.Limit
+	}
 	if r.remote {
 		head.remoteBytes += data.Size
 	}
