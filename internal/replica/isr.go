@@ -193,6 +193,8 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 	if f.LogStart != fetch.LogStart || f.LogEnd > fetch.Offset { // a follower that fell back must be checked again: see checkPartitions
 		defer p.waiters.wake()
 	}
+	// Below min.insync.replicas the high watermark stands still, so a follower that copies nothing stays level with it.
+	stuck := fetch.Offset == f.LogEnd && fetch.Time.Sub(f.LastCaughtUp) > p.m.o.LagMax
 	f.LogEnd = fetch.Offset
 	f.LogStart = fetch.LogStart
 	f.brokerEpoch = fetch.BrokerEpoch
@@ -200,7 +202,7 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 	if !f.InSync {
 		eligible := p.eligible(s, f)
 		f.joining = eligible && fetch.Time.Sub(f.LastCaughtUp) < joinWindow
-		caughtUp := f.LogEnd >= max(p.HighWatermark(), s.epochStart)
+		caughtUp := f.LogEnd >= max(p.HighWatermark(), s.epochStart) && !stuck
 		knowsStart := f.LogStart >= 0
 		if eligible && caughtUp && knowsStart && t.mayPropose(fetch.Time) {
 			f.LastCaughtUp = fetch.Time
