@@ -121,20 +121,12 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 }
 
 func (f *fetcher) fetch(ctx context.Context) error {
-	req, askedBefore := f.request(), f.asked
-	f.asked = time.Now()
-	f.locked(func() { f.w.asking = f.asked })
-	resp, err := f.source.Fetch(ctx, f.w.address, &f.buffer, req)
-	f.locked(func() { f.w.asking = time.Time{} })
+	req := f.request()
+	resp, err := f.send(ctx, req)
 	if err != nil {
-		return f.source.blame(err)
+		return err
 	}
-	answered := time.Now()
-	newSession := req.SessionEpoch == 0 && resp.SessionID != 0
-	sameLogs := req.SessionEpoch > 0 && req.Version > transfer.FetchByNameMax // the same process, leader epochs and topic ids
-	if newSession || (!sameLogs && answered.Sub(askedBefore) > unwatchedMax) {
-		f.generation++
-	}
+	took := time.Since(f.asked)
 	f.version, f.sessionID, f.sessionEpoch = req.Version, resp.SessionID, f.sessionEpoch%math.MaxInt32+1
 	if f.sessionID == 0 {
 		f.sessionEpoch = 0
@@ -143,15 +135,40 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if resp.ThrottleMillis > 0 { // such a response leaves out what has changed
-		return cmp.Or(transfer.ObeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond), transfer.Pace(ctx, f.rate, size))
+	if resp.ThrottleMillis == 0 { // a throttled response leaves out what has changed
+		f.locked(func() {
+			f.w.seen = f.asked
+			f.limitHold()
+			f.size = f.window.nextSize(len(f.fetchers), size, took)
+		})
 	}
-	f.locked(func() {
-		f.w.seen = f.asked
-		f.limitHold()
-		f.size = f.window.nextSize(len(f.fetchers), size, answered.Sub(f.asked))
-	})
-	return transfer.Pace(ctx, f.rate, size)
+	if err := f.pace(ctx, resp, size); err != nil {
+		return err
+	}
+	return f.fetchWhole(ctx, resp)
+}
+
+// send returns a response that is valid until the next call. keeps I2
+func (f *fetcher) send(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	askedBefore := f.asked
+	f.asked = time.Now()
+	f.locked(func() { f.w.asking = f.asked })
+	resp, err := f.source.Fetch(ctx, f.w.address, &f.buffer, req)
+	f.locked(func() { f.w.asking = time.Time{} })
+	if err != nil {
+		return nil, f.source.blame(err)
+	}
+	newSession := req.SessionEpoch == 0 && resp.SessionID != 0
+	sameLogs := req.SessionEpoch > 0 && req.Version > transfer.FetchByNameMax // the same process, leader epochs and topic ids
+	if newSession || (!sameLogs && time.Since(askedBefore) > unwatchedMax) {
+		f.generation++
+	}
+	return resp, nil
+}
+
+// pace waits as long as the source's quota and the mirror's own rate demand after a response of size bytes.
+func (f *fetcher) pace(ctx context.Context, resp *kmsg.FetchResponse, size int) error {
+	return cmp.Or(transfer.ObeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond), transfer.Pace(ctx, f.rate, size))
 }
 
 // fetched is what a response has for one stream.

@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/record"
 )
 
 // FetchOptions are the settings of followers.
@@ -288,11 +289,8 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 		}
 		f.sizeBuffers()
 	}
-	resp, err := req.RequestWith(ctx, f.conn)
+	resp, err := f.send(ctx, req)
 	if err != nil {
-		return err
-	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return err
 	}
 	if f.sessionID = resp.SessionID; f.sessionID == 0 {
@@ -300,32 +298,14 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 	} else {
 		f.sessionEpoch = f.sessionEpoch%math.MaxInt32 + 1
 	}
-	var truncations errgroup.Group
-	truncations.SetLimit(parallelTruncations)
-	for _, t := range resp.Topics {
-		for i := range t.Partitions {
-			r := &t.Partitions[i]
-			item := f.items[kmeta.TopicIDPartition{TopicID: t.TopicID, Partition: r.Partition}]
-			if item == nil || !item.inSession {
-				continue
-			}
-			f.due[item.p.key()] = item
-			if r.ErrorCode == 0 && r.DivergingEpoch.EndOffset >= 0 && len(f.items) > 1 {
-				truncations.Go(func() error { f.apply(ctx, item, r); return nil })
-			} else {
-				f.apply(ctx, item, r)
-			}
-			f.noteProgress()
-			if log := item.p.Log(); log != nil {
-				log.AwaitJournal()
-			}
-		}
+	empty := len(resp.Topics) == 0
+	fragmented, err := f.applyResponse(ctx, resp)
+	if err == nil && len(fragmented) > 0 {
+		err = f.fetchWhole(ctx, fragmented)
 	}
-	if err := truncations.Wait(); err != nil {
+	if err != nil {
 		return err
 	}
-	empty := len(resp.Topics) == 0
-	f.response.release()
 	for _, item := range f.due { // the first fsync covers all that the journal has taken
 		if err := item.p.syncAppends(); err != nil {
 			f.pause(item, err)
@@ -339,6 +319,44 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 	return nil
 }
 
+func (f *fetcher) send(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	resp, err := req.RequestWith(ctx, f.conn)
+	if err != nil {
+		return nil, err
+	}
+	return resp, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// applyResponse applies a response and frees its memory. It returns the partitions that got only a fragment of a batch.
+func (f *fetcher) applyResponse(ctx context.Context, resp *kmsg.FetchResponse) (fragmented []*fetchItem, _ error) {
+	defer f.response.release()
+	var truncations errgroup.Group
+	truncations.SetLimit(parallelTruncations)
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			r := &t.Partitions[i]
+			item := f.items[kmeta.TopicIDPartition{TopicID: t.TopicID, Partition: r.Partition}]
+			if item == nil || !item.inSession {
+				continue
+			}
+			f.due[item.p.key()] = item
+			if record.IsFragment(r.RecordBatches) {
+				fragmented = append(fragmented, item)
+			}
+			if r.ErrorCode == 0 && r.DivergingEpoch.EndOffset >= 0 && len(f.items) > 1 {
+				truncations.Go(func() error { f.apply(ctx, item, r); return nil })
+			} else {
+				f.apply(ctx, item, r)
+			}
+			f.noteProgress()
+			if log := item.p.Log(); log != nil {
+				log.AwaitJournal()
+			}
+		}
+	}
+	return fragmented, truncations.Wait()
+}
+
 // startPauseMax bounds the pause between fetches that only wait for a new log start offset.
 const startPauseMax = 30 * time.Millisecond
 
@@ -347,11 +365,7 @@ const startPauseMax = 30 * time.Millisecond
 // examines all partitions within replica.fetch.wait.max.ms.
 func (f *fetcher) request() *kmsg.FetchRequest {
 	o, self := &f.m.o.Fetch, f.m.o.NodeID
-	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID = self
-	req.ReplicaState.ID = self
-	req.ReplicaState.Epoch = f.m.o.BrokerEpoch()
-	req.MinBytes, req.MaxBytes = o.MinBytes, f.m.responseMaxBytes()
+	req := f.newRequest()
 	req.SessionID, req.SessionEpoch = f.sessionID, f.sessionEpoch
 	full := f.sessionEpoch == 0
 	now := time.Now()
@@ -406,17 +420,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 			i, topics[key.TopicID] = len(req.Topics), len(req.Topics)
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{TopicID: key.TopicID})
 		}
-		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition = key.Partition
-		p.CurrentLeaderEpoch = int32(at.leaderEpoch)
-		p.LastFetchedEpoch = int32(at.lastEpoch)
-		p.FetchOffset = int64(at.end)
-		p.LogStartOffset = int64(at.start)
-		p.PartitionMaxBytes = o.PartitionMaxBytes
-		if o.ServesConsumers {
-			p.HighWatermark = int64(at.highWatermark)
-		}
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
+		req.Topics[i].Partitions = append(req.Topics[i].Partitions, f.askFor(item))
 	}
 	if !full {
 		for _, key := range f.forgotten {
@@ -427,6 +431,31 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	f.forgotten = nil
 	req.MaxWaitMillis = int32(wait.Milliseconds())
 	return req
+}
+
+func (f *fetcher) newRequest() *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID = f.m.o.NodeID
+	req.ReplicaState.ID = f.m.o.NodeID
+	req.ReplicaState.Epoch = f.m.o.BrokerEpoch()
+	req.MinBytes, req.MaxBytes = f.m.o.Fetch.MinBytes, f.m.responseMaxBytes()
+	return req
+}
+
+// askFor returns the part of a request that has an item's position.
+func (f *fetcher) askFor(item *fetchItem) kmsg.FetchRequestTopicPartition {
+	o, at := &f.m.o.Fetch, item.sent
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.Partition = item.p.tp.Partition
+	p.CurrentLeaderEpoch = int32(at.leaderEpoch)
+	p.LastFetchedEpoch = int32(at.lastEpoch)
+	p.FetchOffset = int64(at.end)
+	p.LogStartOffset = int64(at.start)
+	p.PartitionMaxBytes = o.PartitionMaxBytes
+	if o.ServesConsumers {
+		p.HighWatermark = int64(at.highWatermark)
+	}
+	return p
 }
 
 // throttled reports whether the follower throttle, or the balancer's limit on an initial copy, holds a partition back.
