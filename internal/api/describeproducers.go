@@ -5,14 +5,17 @@ import (
 	"context"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/cluster/controller"
+	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// DescribeProducers, version 0: the producer state of partitions that this broker leads. Quire sorts it by producer id; Kafka does not.
+// DescribeProducers, version 0: the producer state of this broker's replicas. Quire sorts it by producer id; Kafka does not.
 func (h *Data) handleDescribeProducers(_ context.Context, req *wire.Request) wire.Response {
 	var m kmsg.DescribeProducersRequest
 	if err := req.Decode(&m); err != nil {
@@ -25,12 +28,15 @@ func (h *Data) handleDescribeProducers(_ context.Context, req *wire.Request) wir
 		t := &m.Topics[i]
 		rt := kmsg.NewDescribeProducersResponseTopic()
 		rt.Topic = t.Topic
+		invalid := controller.CheckTopicName(t.Topic)
 		allowed := req.Allowed(acl.Read, acl.Topic, t.Topic)
 		for _, partition := range t.Partitions {
 			rp := kmsg.NewDescribeProducersResponseTopicPartition()
 			rp.Partition = partition
-			_, log, code := h.leaderOf(img, t.Topic, partition, -1)
-			if !allowed {
+			_, log, code := h.replicaOf(img, t.Topic, partition, -1, (*replica.Partition).CheckReplica)
+			if invalid != nil {
+				rp.ErrorCode, rp.ErrorMessage = kerr.InvalidTopicException.Code, new(invalid.Error())
+			} else if !allowed {
 				rp.ErrorCode = codeTopicAuthorization
 			} else if code != codeNone {
 				rp.ErrorCode = code
