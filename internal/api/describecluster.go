@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -64,22 +65,40 @@ func (h *Controller) handleDescribeCluster(_ context.Context, req *wire.Request)
 	resp.ClusterID = h.Metadata.ClusterID
 	resp.ControllerID = -1
 	resp.EndpointType = endpointControllers
+	resp.Brokers = h.controllersOn(req.Conn.Listener())
 	leader := h.Quorum.Status().Load().Leader
-	for c := range h.Metadata.Image().Controllers() {
-		for _, e := range c.Endpoints {
-			if e.Listener != req.Conn.Listener() {
-				continue
-			}
-			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: c.ID, Host: e.Host, Port: int32(e.Port)})
-			if c.ID == leader {
-				resp.ControllerID = leader
-			}
+	for _, c := range resp.Brokers {
+		if c.NodeID == leader {
+			resp.ControllerID = leader
 		}
 	}
 	if r.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations(req)
 	}
 	return wire.Reply(resp)
+}
+
+// controllersOn returns the registered controllers that have a listener. Before they can register, it returns the voters.
+func (h *Controller) controllersOn(listener string) (all []kmsg.DescribeClusterResponseBroker) {
+	img := h.Metadata.Image()
+	for c := range img.Controllers() {
+		for _, e := range c.Endpoints {
+			if e.Listener == listener {
+				all = append(all, kmsg.DescribeClusterResponseBroker{NodeID: c.ID, Host: e.Host, Port: int32(e.Port)})
+			}
+		}
+	}
+	if img.MetadataVersion() >= controller.RegistrationLevel {
+		return all
+	}
+	for _, v := range h.Quorum.Status().Load().Voters.Members {
+		for _, e := range v.Endpoints {
+			if e.Name == listener {
+				all = append(all, kmsg.DescribeClusterResponseBroker{NodeID: v.VoterID, Host: e.Host, Port: int32(e.Port)})
+			}
+		}
+	}
+	return all
 }
 
 // checkEndpointType reports whether the request is for this kind of listener. If not, it sets the error.
