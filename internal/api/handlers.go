@@ -59,6 +59,8 @@ type Data struct {
 	Transactions TransactionVerifier
 	Observer     Observer
 	Schemas      *schemaregistry.Registry
+	// RemoteLookups runs lookups by time side by side, within remote.log.reader.threads.
+	RemoteLookups func([]func())
 
 	fetchSessions *fetchSessions
 	fetchMaxBytes int32 // fetch.max.bytes

@@ -46,15 +46,19 @@ func (h *Data) handleListOffsets(_ context.Context, req *wire.Request) wire.Resp
 	img := h.Image()
 	twice, received := repeated(&m), time.Now()
 	resp := m.ResponseKind().(*kmsg.ListOffsetsResponse)
+	handover := private.HasTag(&m.UnknownTags, private.HandoverTag) && fromBroker(req)
+	var remoteLookups []func()
 	for i := range m.Topics {
 		t := &m.Topics[i]
 		rt := kmsg.NewListOffsetsResponseTopic()
 		rt.Topic = t.Topic
+		rt.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))
 		byBroker := m.ReplicaID != consumerReplica && fromBroker(req)
 		allowed := byBroker || req.Allowed(acl.Describe, acl.Topic, t.Topic)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			rp := kmsg.NewListOffsetsResponseTopicPartition()
+			rp := &rt.Partitions[j]
+			rp.Default()
 			rp.Partition = p.Partition
 			rp.Timestamp = -1
 			rp.Offset = -1
@@ -66,17 +70,36 @@ func (h *Data) handleListOffsets(_ context.Context, req *wire.Request) wire.Resp
 			} else if least, special := specialTimesMin[p.Timestamp]; p.Timestamp < 0 && (!special || m.Version < least) {
 				rp.ErrorCode = codeUnsupportedVersion
 			} else {
-				found, code := h.listOffset(req, received, img, &m, t.Topic, p)
-				rp.ErrorCode = code
-				rp.Timestamp = found.Timestamp
-				rp.Offset = int64(found.Offset)
-				rp.LeaderEpoch = int32(found.LeaderEpoch)
+				answer := func() {
+					found, code := h.listOffset(handover, received, img, &m, t.Topic, p)
+					rp.ErrorCode = code
+					rp.Timestamp = found.Timestamp
+					rp.Offset = int64(found.Offset)
+					rp.LeaderEpoch = int32(found.LeaderEpoch)
+				}
+				if p.Timestamp >= 0 && h.isTiered(t.Topic, p.Partition) {
+					remoteLookups = append(remoteLookups, answer)
+				} else {
+					answer()
+				}
 			}
-			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
+	if len(remoteLookups) > 0 {
+		req.Waits()
+		h.RemoteLookups(remoteLookups)
+	}
 	return wire.Reply(resp)
+}
+
+func (h *Data) isTiered(topic string, partition int32) bool {
+	p := h.Replicas.Partition(topic, partition)
+	if p == nil {
+		return false
+	}
+	log := p.Log()
+	return log != nil && log.Tiered()
 }
 
 // repeated maps the partitions that a request names more than once to true. It may return nil if there are none.
@@ -125,7 +148,7 @@ func (h *Data) replicaOf(
 }
 
 func (h *Data) listOffset(
-	req *wire.Request, received time.Time, img *metadata.Image, m *kmsg.ListOffsetsRequest, topic string,
+	handover bool, received time.Time, img *metadata.Image, m *kmsg.ListOffsetsRequest, topic string,
 	ask *kmsg.ListOffsetsRequestTopicPartition,
 ) (storage.TimestampOffset, int16) {
 	check := (*replica.Partition).CheckLeader
@@ -139,7 +162,7 @@ func (h *Data) listOffset(
 	if m.ReplicaID == consumerReplica && p.Restoring() {
 		return noOffset, codeNotLeaderOrFollower
 	}
-	if private.HasTag(&m.UnknownTags, private.HandoverTag) && fromBroker(req) {
+	if handover {
 		return storage.TimestampOffset{Offset: p.BeginHandover(), Timestamp: -1, LeaderEpoch: -1}, codeNone
 	}
 	// A consumer sees offsets up to the limit of its isolation level. Other clients see the whole log.
@@ -161,9 +184,6 @@ func (h *Data) listOffset(
 	}
 	at := func(offset storage.Offset) (storage.TimestampOffset, int16) {
 		return storage.TimestampOffset{Offset: offset, Timestamp: -1, LeaderEpoch: log.Epochs().At(offset)}, codeNone
-	}
-	if log.Tiered() {
-		req.Waits()
 	}
 	deadline := log.RemoteLookupDeadline(received) // for all partitions together
 	if m.Version >= 10 && m.TimeoutMillis > 0 {

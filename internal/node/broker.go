@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/api"
+	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/cluster/balancer/agent"
 	"github.com/quire-log/quire/internal/cluster/lifecycle"
@@ -40,12 +41,13 @@ type brokerRole struct {
 	published     *watch.Value[*metadata.Image]
 	outdatedUntil atomic.Int64 // see outdated
 
-	lifecycle    *lifecycle.Broker // nil unless the broker has registered
-	peers        *peer.Brokers
-	replicas     *replica.Manager
-	tiered       *tiered.Manager // nil unless tiered storage is on
-	coordinators coordinators
-	server       *wire.Server
+	lifecycle     *lifecycle.Broker // nil unless the broker has registered
+	peers         *peer.Brokers
+	replicas      *replica.Manager
+	tiered        *tiered.Manager // nil unless tiered storage is on
+	remoteLookups scatter.Pool
+	coordinators  coordinators
+	server        *wire.Server
 
 	events     storage.EventRing
 	losses     *lossreport.Reporter

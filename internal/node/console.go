@@ -53,6 +53,7 @@ func (h *httpServers) newConsoleAPI() *rest.API {
 		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(),
 		Admin:               h.admin, Logs: h.logs, Replicas: h.broker.replicas, Brokers: h.broker.peers, Schemas: h.schemaRegistry,
 		LogConfig: h.cfg.logConfigWith, ConsoleURL: h.advertisedConsoleURL, BuiltInRegistry: h.builtInRegistry,
+		RemoteLookups: h.broker.runRemoteLookups,
 	})
 }
 

@@ -13,7 +13,7 @@ func (b *brokerRole) kafkaAPIs(observer api.Observer, schemas *schemaregistry.Re
 	return api.Broker{
 		Data: &api.Data{
 			Node: self, Replicas: b.replicas, LogDirs: b.logs.Dirs, Mover: b.mover, Transactions: c.transactions, Observer: observer,
-			Schemas: schemas,
+			Schemas: schemas, RemoteLookups: b.runRemoteLookups,
 		},
 		Metadata: &api.Metadata{Node: self, CreateTopics: b.createTopics, Loggers: b.loggers},
 		Groups:   &api.Groups{Image: b.image, Coordinator: c.groups, Shares: c.shares.groups},
@@ -37,4 +37,9 @@ func (b *brokerRole) backupAPI() wire.API {
 // eraseAPI serves quire erase.
 func (b *brokerRole) eraseAPI() wire.API {
 	return (&api.Erase{Node: b.apiNode(b.image), Eraser: b.eraser}).API()
+}
+
+// runRemoteLookups runs lookups by time side by side, because each may wait for remote storage.
+func (b *brokerRole) runRemoteLookups(lookups []func()) {
+	b.remoteLookups.Run(b.cfg.dynamic(b.image()).Remote.Lookups, lookups)
 }

@@ -1,6 +1,7 @@
 // Package scatter asks several targets, such as brokers, at once.
 //
 //	I1  Gather returns one answer for each target, in their order: a target that failed is an error there, never left out
+//	I2  a caller of a Pool never waits for the tasks of another
 package scatter
 
 import "sync"

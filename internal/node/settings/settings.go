@@ -138,6 +138,7 @@ type Dynamic struct {
 	Remote struct {
 		FetchWaitMs int64 `key:"remote.fetch.max.wait.ms"`
 		LookupMs    int64 `key:"remote.list.offsets.request.timeout.ms"`
+		Lookups     int   `key:"remote.log.reader.threads"`
 	}
 }
 

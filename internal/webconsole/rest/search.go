@@ -32,6 +32,7 @@ type search struct {
 	only               int32 // partition; -1: all
 	from               string
 	at                 int64
+	atTime             map[int32]*foundOffset // for from=time, of the partitions that the cursor lacks
 	cursor             cursor
 	limit              int
 	key, value, header needle
@@ -163,10 +164,16 @@ func (s *search) join(runs []*run, gaps Gaps) (any, error) {
 // step searches the partitions that this broker leads. It takes them in a map's random order, so that none starves.
 func (s *search) step() (runs []*run, _ error) {
 	var matched []*run
-	for n, l := range maps.Collect(s.led(s.topic)) {
-		if s.only >= 0 && n != s.only {
-			continue
+	logs := maps.Collect(s.led(s.topic))
+	maps.DeleteFunc(logs, func(n int32, _ ledLog) bool { return s.only >= 0 && n != s.only })
+	if s.from == "time" {
+		unplaced := maps.Clone(logs)
+		for n := range s.cursor {
+			delete(unplaced, n)
 		}
+		s.atTime = s.offsetsAt(unplaced, s.at)
+	}
+	for n, l := range logs {
 		if s.committed { // as for a consumer that reads committed records, the log ends at the first open transaction
 			l.bounds.HighWatermark = l.bounds.Stable
 		}
@@ -196,7 +203,8 @@ func (s *search) begin(l ledLog) (record.Offset, error) {
 	case s.from == "offset":
 		return l.clamp(record.Offset(s.at)), nil
 	case s.from == "time":
-		return l.offsetAt(s.at)
+		found := s.atTime[l.Partition().Partition]
+		return min(found.offset, l.bounds.HighWatermark), found.err
 	}
 	return l.bounds.HighWatermark, nil
 }

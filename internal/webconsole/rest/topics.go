@@ -3,6 +3,7 @@ package rest
 import (
 	"cmp"
 	"iter"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -294,12 +295,28 @@ type offsetList struct {
 	Partitions []partitionOffsets `json:"partitions"`
 }
 
-func (l ledLog) offsetAt(ms int64) (storage.Offset, error) {
-	found, err := l.OffsetForTime(ms)
-	if found.Offset < 0 {
-		return l.bounds.HighWatermark, err
+// A foundOffset is the result of a lookup by time.
+type foundOffset struct {
+	offset storage.Offset // the high watermark if no record is that recent
+	err    error
+}
+
+// offsetsAt looks up a time in each log.
+func (c *call) offsetsAt(logs map[int32]ledLog, ms int64) map[int32]*foundOffset {
+	all := map[int32]*foundOffset{}
+	var lookups []func()
+	for n, l := range logs {
+		result := &foundOffset{offset: l.bounds.HighWatermark}
+		all[n] = result
+		lookups = append(lookups, func() {
+			var found storage.TimestampOffset
+			if found, result.err = l.OffsetForTime(ms); found.Offset >= 0 {
+				result.offset = min(result.offset, found.Offset)
+			}
+		})
 	}
-	return min(found.Offset, l.bounds.HighWatermark), err
+	c.node.RemoteLookups(lookups)
+	return all
 }
 
 func listOffsets(c *call) (any, error) {
@@ -309,10 +326,15 @@ func listOffsets(c *call) (any, error) {
 	}
 	ms := c.number("timestamp", -1, 0, math.MaxInt64)
 	share := func() (all []partitionOffsets, err error) {
-		for n, l := range c.led(t) {
+		logs := maps.Collect(c.led(t))
+		var atTime map[int32]*foundOffset
+		if ms >= 0 {
+			atTime = c.offsetsAt(logs, ms)
+		}
+		for n, l := range logs {
 			at := l.bounds.HighWatermark
-			if ms >= 0 {
-				if at, err = l.offsetAt(ms); err != nil {
+			if found := atTime[n]; found != nil {
+				if at, err = found.offset, found.err; err != nil {
 					return nil, err
 				}
 			}
