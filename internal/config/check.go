@@ -82,10 +82,7 @@ func hostPortOrNothing(value string) string {
 var overridePattern = lazy.Regexp(`^\s*\[?[^\s,\[\]]+\]?:\d+\s*$`)
 
 func perIPOverrides(value string) string {
-	if value == "" {
-		return ""
-	}
-	for part := range strings.SplitSeq(value, ",") {
+	for _, part := range splitMap(value) {
 		if !overridePattern().MatchString(part) {
 			return "Value must be a list of host:n, separated by commas"
 		}

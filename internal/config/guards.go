@@ -53,7 +53,7 @@ func checkGuards(static map[string]string, l Layers) error {
 
 // checkConnectionsPerIP refuses a limit that would lock out every client, including the one that could undo it.
 func checkConnectionsPerIP(_ map[string]string, l Layers) error {
-	if v := l.Of("max.connections.per.ip"); v.Int64() == 0 && l.Of("max.connections.per.ip.overrides").Text == "" {
+	if v := l.Of("max.connections.per.ip"); v.Int64() == 0 && len(splitMap(l.Of("max.connections.per.ip.overrides").Text)) == 0 {
 		return &InvalidError{v.Option.Key, v.Text, "requirement failed: max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set."}
 	}
 	return nil

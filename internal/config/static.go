@@ -136,10 +136,13 @@ func Listeners(static map[string]string, key string) ([]ListenerAddress, error) 
 func protocolMap(l Layers) (map[string]string, error) {
 	v := l.Of("listener.security.protocol.map")
 	protocols := map[string]string{}
-	for _, item := range SplitList(v.Text) {
+	for _, item := range splitMap(v.Text) {
 		name, protocol, ok := strings.Cut(item, ":")
 		name, protocol = strings.ToUpper(trim(name)), strings.ToUpper(trim(protocol))
-		if !ok || !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
+		if !ok {
+			return nil, &InvalidError{v.Option.Key, item, fmt.Sprintf("%s needs NAME:PROTOCOL between its commas, not %q", v.Option.Key, item)}
+		}
+		if !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
 			return nil, &InvalidError{v.Option.Key, item, "No enum constant org.apache.kafka.common.security.auth.SecurityProtocol." + protocol +
 				" in listener.security.protocol.map: " + v.Text}
 		}

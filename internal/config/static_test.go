@@ -58,6 +58,12 @@ func TestCheckStatic(t *testing.T) {
 		{"a port twice", "listeners=PLAINTEXT://:1,CONTROLLER://:1", "Each listener must have a different port, listeners: PLAINTEXT://:1,CONTROLLER://:1"},
 		{"an unmapped name", "listeners=INTERNAL://:1", "No security protocol defined for listener INTERNAL"},
 		{"a mapped name", "listeners=INTERNAL://:1\nlistener.security.protocol.map=internal:PLAINTEXT", ""},
+		{"a map that ends in a comma", "listeners=INTERNAL://:1\nlistener.security.protocol.map=INTERNAL:PLAINTEXT, ,", ""},
+		{"overrides that end in a comma", "max.connections.per.ip.overrides=127.0.0.1:100,", ""},
+		{
+			"a gap in a map", "listener.security.protocol.map=,A:SSL",
+			`listener.security.protocol.map needs NAME:PROTOCOL between its commas, not ""`,
+		},
 		{"TLS", "listeners=SSL://:1", ""},
 		{"TLS with logins", "listeners=SASL_SSL://:1", ""},
 		{"logins", "listeners=SASL_PLAINTEXT://:1", ""},

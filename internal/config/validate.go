@@ -89,6 +89,15 @@ func SplitList(text string) []string {
 	return items
 }
 
+// splitMap returns the KEY:VALUE items of a setting that Kafka reads as a map. It may end in commas.
+func splitMap(text string) []string {
+	items := SplitList(text)
+	for len(items) > 0 && items[len(items)-1] == "" {
+		items = items[:len(items)-1]
+	}
+	return items
+}
+
 // doublePattern is what Java's Double.parseDouble takes of what this table needs: Go's hexadecimal, underscores and infinities are not among it.
 var doublePattern = lazy.Regexp(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?[dDfF]?$`)
 
