@@ -115,6 +115,7 @@ func (c *client) newTGT() (t ticket, err error) {
 	if err != nil {
 		return t, err
 	}
+	req.PAData = nil // the library would send an empty list, which RFC 4120 forbids and ApacheDS refuses
 	rep, err := krb.NewWithKeytab(name.PrincipalNameString(), realm, keys, c.config, krb.DisablePAFXFAST(true)).ASExchange(realm, req, 0)
 	return ticket{rep.Ticket, rep.DecryptedEncPart.Key, name, realm}, err
 }

@@ -3,11 +3,13 @@ package kerberos
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/jcmturner/gokrb5/v8/config"
 	"github.com/jcmturner/gokrb5/v8/iana/etypeID"
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
@@ -112,4 +114,30 @@ func TestKeyVersionNeedNotBeTheKDCs(t *testing.T) {
 	_, token := r.login("ann@HOME", "kafka/host", time.Hour)
 	_, _, err = r.server.Begin().Step(token)
 	must.Succeed(r, err)
+}
+
+func TestTheFirstRequestToTheKDCHasNoEmptyList(t *testing.T) {
+	kdc := must.Get(net.ListenPacket("udp", "127.0.0.1:0"))
+	defer func() { must.Succeed(t, kdc.Close()) }()
+	must.Succeed(t, kdc.SetDeadline(time.Now().Add(time.Minute)))
+	c := &client{
+		config: must.Get(config.NewFromString(fmt.Sprintf("[realms]\nHOME = {\nkdc = %s\n}\n", kdc.LocalAddr()))),
+		jaas:   map[string]string{"keyTab": t.TempDir() + "/keytab", "principal": "kafka/host@HOME"},
+	}
+	must.Succeed(t, os.WriteFile(c.jaas["keyTab"], must.Get(newRealm(t).keys.Marshal()), 0o600))
+	ended := make(chan error, 1)
+	go func() {
+		_, err := c.newTGT()
+		ended <- err
+	}()
+	packet := make([]byte, 4096)
+	size, from, err := kdc.ReadFrom(packet)
+	must.Succeed(t, err)
+	var req messages.ASReq
+	if must.Succeed(t, req.Unmarshal(packet[:size])); req.PAData != nil {
+		t.Errorf("the request has the pre-authentication data %v", req.PAData)
+	}
+	if must.Get(kdc.WriteTo([]byte("no ticket"), from)); <-ended == nil {
+		t.Error("the login succeeded without a ticket")
+	}
 }
