@@ -125,7 +125,10 @@ func (c *Controller) createTopic(
 	img *metadata.Image, m *mutator, t *kmsg.CreateTopicsRequestTopic, collisions map[string]string,
 ) ([]kmeta.Record, kmsg.CreateTopicsResponseTopic, error) {
 	var none kmsg.CreateTopicsResponseTopic
-	if t.Topic == metadataTopic || !m.may(acl.Create, t.Topic) {
+	if t.Topic == metadataTopic {
+		return nil, none, refuse(kerr.InvalidRequest, "Creation of internal topic "+metadataTopic+" is prohibited.")
+	}
+	if !m.may(acl.Create, t.Topic) {
 		return nil, none, refuse(kerr.TopicAuthorizationFailed, "Authorization failed.")
 	}
 	if err := CheckTopicName(t.Topic); err != nil {
@@ -195,7 +198,7 @@ func (c *Controller) createdTopic(
 	a.NumPartitions, a.ReplicationFactor = int32(len(assignments)), int16(len(assignments[0]))
 	layers := c.Layers(img, c.options.NodeID)
 	for _, option := range config.Topic() {
-		if option.Internal {
+		if _, set := overrides[option.Key]; option.Internal && !set {
 			continue
 		}
 		v := config.TopicValue(&option, overrides, layers)

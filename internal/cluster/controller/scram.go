@@ -26,6 +26,7 @@ type scramChange struct {
 	mechanism int8
 	remove    bool
 	upsert    *kmsg.AlterUserSCRAMCredentialsRequestUpsertion
+	repeated  bool // the request has another change for the user, perhaps of another mechanism
 	err       error
 }
 
@@ -37,8 +38,7 @@ func (c *Controller) AlterScramCredentials(
 	byUser := map[string]*scramChange{}
 	add := func(ch scramChange) {
 		if first := byUser[ch.user]; first != nil {
-			// A user that is listed twice gets one error and no change, even if the mechanisms differ.
-			first.err = refuse(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request")
+			first.repeated = true
 			return
 		}
 		byUser[ch.user] = &ch
@@ -52,17 +52,9 @@ func (c *Controller) AlterScramCredentials(
 		u := &r.Upsertions[i]
 		add(scramChange{user: strings.Clone(u.Name), mechanism: u.Mechanism, upsert: u})
 	}
-	for _, ch := range changes {
-		if ch.err == nil {
-			ch.err = checkScram(ch)
-		}
-	}
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
 		var recs []kmeta.Record
 		for _, ch := range changes {
-			if ch.err != nil {
-				continue
-			}
 			var rec kmeta.Record
 			if rec, ch.err = decideScram(d.img, ch); ch.err == nil {
 				recs = append(recs, rec)
@@ -104,12 +96,16 @@ func checkScram(ch *scramChange) error {
 
 func decideScram(img *metadata.Image, ch *scramChange) (kmeta.Record, error) {
 	if img.MetadataVersion() < levelScram {
-		return nil, refuse(kerr.UnsupportedVersion, "The metadata.version of the cluster is too old for SCRAM credentials.")
+		return nil, refuse(kerr.UnsupportedVersion, "The current metadata.version does not support SCRAM")
 	}
-	if ch.remove {
-		if img.ScramCredential(ch.user, ch.mechanism) == nil {
-			return nil, refuse(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
-		}
+	switch err := checkScram(ch); {
+	case err != nil:
+		return nil, err
+	case ch.remove && img.ScramCredential(ch.user, ch.mechanism) == nil:
+		return nil, refuse(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
+	case ch.repeated:
+		return nil, refuse(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request")
+	case ch.remove:
 		return &kmeta.RemoveUserScramCredentialRecord{Name: ch.user, Mechanism: ch.mechanism}, nil
 	}
 	stored, server := auth.ScramByNumber(ch.mechanism).Keys(ch.upsert.SaltedPassword)

@@ -96,7 +96,7 @@ func TestCreateTopicsAnswers(t *testing.T) {
 		{name: "unknown", partitions: 1, factor: 1, configs: "no.such.thing=1", code: 40, message: "Unknown topic config name: no.such.thing"},
 		{name: "value", partitions: 1, factor: 1, configs: "retention.ms=soon", code: 40, message: "Invalid value soon for configuration retention.ms: Not a number of type LONG"},
 		{name: "null", partitions: 1, factor: 1, configs: "retention.ms", code: 40, message: "Null value not supported for topic configs: retention.ms"},
-		{name: "__cluster_metadata", partitions: 1, factor: 1, code: 29, message: "Authorization failed."},
+		{name: "__cluster_metadata", partitions: 1, factor: 1, code: 42, message: "Creation of internal topic __cluster_metadata is prohibited."},
 	} {
 		r := kmsg.NewPtrCreateTopicsRequest()
 		r.Version, r.Topics = 7, []kmsg.CreateTopicsRequestTopic{w.request()}
@@ -119,6 +119,19 @@ func TestCreateTopicsAnswers(t *testing.T) {
 	}
 	if got, _ := s.Image().Config(metadata.TopicResource, "conf", "retention.ms"); got != "60000" {
 		t.Errorf("retention.ms of conf = %q", got)
+	}
+}
+
+func TestCreateTopicsReturnsAnInternalConfigOnlyIfItIsSet(t *testing.T) {
+	s := newSite(t)
+	s.start()
+	for name, configs := range map[string]string{"set": "internal.segment.bytes=1000", "unset": ""} {
+		wish := topicWish{name: name, partitions: 1, factor: 1, configs: configs}
+		resp := s.CreateTopics(t.Context(), &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{wish.request()}})
+		isInternal := func(c kmsg.CreateTopicsResponseTopicConfig) bool { return c.Name == "internal.segment.bytes" }
+		if shown := slices.ContainsFunc(resp.Topics[0].Configs, isInternal); shown != (name == "set") {
+			t.Errorf("the config is %s, and shown: %v", name, shown)
+		}
 	}
 }
 

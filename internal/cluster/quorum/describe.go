@@ -73,12 +73,13 @@ func (p progress) describe(key replicaKey) replicaState {
 // Describe answers DescribeQuorum, which succeeds only on the leader. It never waits for the disk.
 func (q *Quorum) Describe(req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
+	resp.ErrorMessage = new("") // Kafka's messages are empty here, not null
 	onePartition := len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1
 	known := onePartition && req.Topics[0].Topic == metadataTopic && req.Topics[0].Partitions[0].Partition == 0
 	for _, t := range req.Topics {
 		rt := kmsg.DescribeQuorumResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
-			r := kmsg.DescribeQuorumResponseTopicPartition{Partition: p.Partition}
+			r := kmsg.DescribeQuorumResponseTopicPartition{Partition: p.Partition, ErrorMessage: new("")}
 			refusal := kerr.UnknownTopicOrPartition
 			if known {
 				refusal = q.describe(resp, &r)
