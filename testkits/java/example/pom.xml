@@ -11,7 +11,7 @@
   <artifactId>orders</artifactId>
   <version>1</version>
   <properties>
-    <quire.version>0.7.0</quire.version>
+    <quire.version>0.8.0</quire.version>
   </properties>
   <dependencies>
     <dependency>
