@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,7 +18,7 @@ func (h *Groups) handleConsumerGroupHeartbeat(_ context.Context, req *wire.Reque
 		return wire.Close(err)
 	}
 	resp := r.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
-	if !h.consumerProtocol() {
+	if !h.consumerProtocol() || !slices.Contains(h.protocols, "consumer") {
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
 		return wire.Reply(resp)
 	}

@@ -109,6 +109,7 @@ type Groups struct {
 	Coordinator *coordinator.Groups
 	Shares      *coordinator.ShareGroups
 
+	protocols   []string  // group.coordinator.rebalance.protocols
 	commitCalls sync.Pool // not global: a call has a channel, which must stay in its testing/synctest bubble
 }
 

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -73,11 +74,9 @@ func (h *Groups) fetchOffsets(
 		answer = kmsg.NewOffsetFetchResponseGroup()
 		answer.Group, answer.ErrorCode = g.Group, code.Code
 	}
-	if req.Authorizer == nil {
-		return answer
-	}
 	img, topics := h.Image(), answer.Topics
 	answer.Topics = topics[:0]
+	var refused []kmsg.OffsetFetchResponseGroupTopic // Kafka puts them last
 	for _, t := range topics {
 		if code := topicDenial(req, img, acl.Describe, r.Version >= 10, t.Topic, t.TopicID); code != codeNone {
 			if g.Topics == nil { // all topics: the client did not name this one
@@ -87,9 +86,18 @@ func (h *Groups) fetchOffsets(
 				t.Partitions[i] = noCommittedOffset(p.Partition, code)
 			}
 		}
-		answer.Topics = append(answer.Topics, t)
+		if slices.ContainsFunc(t.Partitions, hasTopicError) {
+			refused = append(refused, t)
+		} else {
+			answer.Topics = append(answer.Topics, t)
+		}
 	}
+	answer.Topics = append(answer.Topics, refused...)
 	return answer
+}
+
+func hasTopicError(p kmsg.OffsetFetchResponseGroupTopicPartition) bool {
+	return p.ErrorCode == codeUnknownTopicID || p.ErrorCode == codeTopicAuthorization
 }
 
 // refuseOffsets returns an error code for every requested partition.

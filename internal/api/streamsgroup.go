@@ -23,12 +23,11 @@ import (
 // Package group describes the behaviour.
 type streamsGroups struct {
 	*Metadata
-	groups     *Groups
-	configured bool // group.coordinator.rebalance.protocols has "streams"
+	groups *Groups
 }
 
 func streamsRows(m *Metadata, groups *Groups) []wire.API {
-	h := &streamsGroups{m, groups, slices.Contains(m.Config(m.Image()).Of("group.coordinator.rebalance.protocols").Items(), "streams")}
+	h := &streamsGroups{m, groups}
 	return []wire.API{
 		row(kmsg.StreamsGroupHeartbeat, 0, 1, h.handleHeartbeat),
 		row(kmsg.StreamsGroupDescribe, 0, 1, h.handleDescribe),
@@ -37,7 +36,7 @@ func streamsRows(m *Metadata, groups *Groups) []wire.API {
 }
 
 func (h *streamsGroups) enabled() bool {
-	return h.configured && h.Image().Feature(metadata.StreamsVersion) > 0
+	return slices.Contains(h.groups.protocols, "streams") && h.Image().Feature(metadata.StreamsVersion) > 0
 }
 
 func (h *streamsGroups) handleHeartbeat(ctx context.Context, req *wire.Request) wire.Response {

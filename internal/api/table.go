@@ -23,6 +23,7 @@ type Broker struct {
 
 // Table prepares the handlers and returns the APIs that a broker serves, at the versions of Kafka 4.4. Call it once.
 func (b Broker) Table() []wire.API {
+	b.Groups.protocols = b.Metadata.Config(b.Metadata.Image()).Of("group.coordinator.rebalance.protocols").Items()
 	rows := slices.Concat(b.Data.rows(), b.Metadata.rows(), b.Groups.rows(), b.Shares.rows(), b.Transactions.rows(),
 		b.Metadata.securityRows())
 	rows = append(rows, streamsRows(b.Metadata, b.Groups)...)

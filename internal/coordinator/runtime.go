@@ -62,6 +62,7 @@ func (c *shards[M]) elapsed(t time.Time) int64 { return int64(max(t.Sub(c.began)
 
 // run applies the first image and starts the timer goroutine.
 func (c *shards[M]) run(begin *metadata.Image) {
+	c.led.Store(&[]*shard[M]{})
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.loads, c.kick = make(chan struct{}, loadsAtOnce), make(chan struct{}, 1)
 	c.began = time.Now()
@@ -134,7 +135,7 @@ func (c *shards[M]) apply(img *metadata.Image, d *metadata.Delta) {
 // shard returns the shard of a partition, or the error for a client that cannot be served here.
 func (c *shards[M]) shard(partition int32) (*shard[M], *kerr.Error) {
 	l := c.led.Load()
-	if l == nil || len(*l) == 0 {
+	if l == nil { // closed
 		return nil, kerr.CoordinatorNotAvailable
 	}
 	if partition < 0 || int(partition) >= len(*l) || (*l)[partition] == nil {

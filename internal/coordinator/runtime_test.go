@@ -385,7 +385,7 @@ func TestShardsElsewhere(t *testing.T) {
 	c.apply(n.image.Load(), d)
 	must.Eventually(t, "the image is there", func() bool { return state(t, c, 0).images > 0 })
 	c.apply(metadata.Empty(), d)
-	if _, err := add(c, 0, 1); err != kerr.CoordinatorNotAvailable {
+	if _, err := add(c, 0, 1); err != kerr.NotCoordinator {
 		t.Error(err)
 	}
 	c.apply(n.image.Load(), d)

@@ -59,7 +59,7 @@ func (t *Transactions) verifyOffsets(
 	ctx context.Context, partition int32, m *kmsg.TxnOffsetCommitRequest,
 ) (*storage.Verification, *storage.Log, int16) {
 	if partition < 0 {
-		return nil, nil, kerr.CoordinatorNotAvailable.Code
+		return nil, nil, kerr.NotCoordinator.Code
 	}
 	p := t.options.Replicas.Partition(OffsetsTopic, partition)
 	if p == nil || p.CheckLeader(-1) != nil {

@@ -423,7 +423,7 @@ func TestProducerIDsAreGivenOnce(t *testing.T) {
 	id := "x"
 	req = kafkatest.Version(kmsg.NewPtrInitProducerIDRequest(), 4)
 	req.TransactionalID = &id
-	if r := c.ask(req).(*kmsg.InitProducerIDResponse); r.ErrorCode != kerr.CoordinatorNotAvailable.Code {
+	if r := c.ask(req).(*kmsg.InitProducerIDResponse); r.ErrorCode != kerr.NotCoordinator.Code {
 		t.Errorf("with a transactional id: %+v", r)
 	}
 }

@@ -2,7 +2,6 @@ package group
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/config"
@@ -45,7 +44,6 @@ func ConfigOf(l config.Layers) Config {
 			AssignmentInterval: bounded("group.consumer.assignment.interval.ms",
 				"group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms"),
 			MaxSize:              number("group.consumer.max.size"),
-			Enabled:              slices.Contains(l.Of("group.coordinator.rebalance.protocols").Items(), "consumer"),
 			Assignors:            config.AssignorNames(l.Of("group.consumer.assignors").Items()),
 			MigrationPolicy:      l.Of("group.consumer.migration.policy").Text,
 			RegexRefreshInterval: ms("group.consumer.regex.refresh.interval.ms"),

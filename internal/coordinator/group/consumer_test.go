@@ -183,9 +183,6 @@ func TestConsumerValidation(t *testing.T) {
 	w.want("unknown member", w.heartbeat("g", "n", 5).ErrorCode, kerr.UnknownMemberID.Code)
 	w.form(w.joiner("classic"))
 	w.want("a classic group of another kind", w.heartbeat("classic", "m", 0, subscribe("orders")).ErrorCode, kerr.GroupIDNotFound.Code)
-	w.config.Consumer.Enabled = false
-	w.s.SetConfig(w.config)
-	w.want("switched off", w.heartbeat("h", "m", 0, subscribe()).ErrorCode, kerr.UnsupportedVersion.Code)
 }
 
 func TestReconciliation(t *testing.T) {

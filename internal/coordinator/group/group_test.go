@@ -648,7 +648,7 @@ func defaultConfig() Config {
 	return Config{
 		Classic: classic.Config{MinSessionTimeout: 6 * time.Second, MaxSessionTimeout: 30 * time.Minute, InitialRebalanceDelay: 3 * time.Second, MaxSize: 1<<31 - 1},
 		Consumer: consumer.Config{
-			Enabled: true, SessionTimeout: session, HeartbeatInterval: heartbeat, AssignmentInterval: assign,
+			SessionTimeout: session, HeartbeatInterval: heartbeat, AssignmentInterval: assign,
 			MaxSize: 1<<31 - 1, Assignors: []string{"uniform", "range"}, MigrationPolicy: "bidirectional", RegexRefreshInterval: 10 * time.Minute,
 		},
 		Share: share.Config{SessionTimeout: session, HeartbeatInterval: heartbeat, AssignmentInterval: assign, MaxSize: 200},

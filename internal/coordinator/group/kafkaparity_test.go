@@ -1,6 +1,7 @@
 package group
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -79,4 +80,48 @@ func TestExpiryOfAnUnusedMemberIDEndsTheInitialDelay(t *testing.T) {
 	a := w.joiner("g").enter()
 	w.pass(time.Second)
 	w.want("joined", a.join != nil, true)
+}
+
+func TestDescriptionHasAnEmptyPatternForAMemberWithoutOne(t *testing.T) {
+	w := newWorld(t)
+	w.consumer("g", "a", subscribe("orders")).beat()
+	if pattern := w.member("g", "a").SubscribedTopicRegex; pattern == nil || *pattern != "" {
+		t.Errorf("the pattern is %v, want an empty string", pattern)
+	}
+}
+
+func TestJoinGroupToAConsumerGroupIsRefusedAsInKafka(t *testing.T) {
+	w := newWorld(t)
+	w.consumer("g", "a", subscribe("orders")).beat()
+	j := w.classicConsumer("")
+	j.metadata = []byte{}
+	j.sendJoin()
+	w.want("a first JoinGroup without a subscription", j.join.ErrorCode, kerr.MemberIDRequired.Code)
+
+	j.id, j.kind = "someone", "connect"
+	j.sendJoin()
+	w.want("another protocol type", j.join.ErrorCode, kerr.InconsistentGroupProtocol.Code)
+	w.want("the member id of that refusal", j.join.MemberID, "")
+
+	w.config.Consumer.MaxSize = 1
+	w.s.SetConfig(w.config)
+	j = w.classicConsumer("")
+	j.sendJoin()
+	w.want("a first JoinGroup to a full group", j.join.ErrorCode, kerr.GroupMaxSizeReached.Code)
+}
+
+func TestRefusedUpgradeSaysWhatToDoAboutACustomAssignor(t *testing.T) {
+	w := newWorld(t)
+	w.formWith([]*joiner{w.classicConsumer("")}, ordersAssignment([]byte("custom"), 0))
+	message := *w.heartbeat("g", "a", 0, subscribe("orders")).ErrorMessage
+	w.want(message, strings.Contains(message, "switch to a default assignor"), true)
+}
+
+func TestFencedStreamsMemberLearnsThatItsEpochIsGreater(t *testing.T) {
+	w := newWorld(t)
+	a := &thread{w: w, id: "a", process: "p"}
+	a.beat()
+	a.epoch = 999
+	message := *a.send().Response.ErrorMessage
+	w.want(message, strings.Contains(message, "streams group member has a greater member epoch (999)"), true)
 }

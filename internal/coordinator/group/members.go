@@ -38,7 +38,7 @@ func (s *Shard) JoinGroup(now time.Time, client Client, req *kmsg.JoinGroupReque
 	case server != nil:
 		return server.Join(now, client, req, reply)
 	case g.isShare() || !g.empty():
-		return refuse(kerr.InconsistentGroupProtocol.Code)
+		return classic.RefuseJoin(req, kerr.InconsistentGroupProtocol.Code, "", reply)
 	case req.MemberID != "":
 		return refuse(kerr.UnknownMemberID.Code)
 	case req.ProtocolType == "" || len(req.Protocols) == 0:

@@ -296,8 +296,8 @@ func TestConfigOf(t *testing.T) {
 	if want := defaultConfig(); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)
 	}
-	got = ConfigOf(config.Layers{Static: map[string]string{"group.coordinator.rebalance.protocols": "classic", "offsets.retention.minutes": "2"}})
-	if got.Consumer.Enabled || got.Offsets.Retention != 2*time.Minute {
+	got = ConfigOf(config.Layers{Static: map[string]string{"group.consumer.max.size": "7", "offsets.retention.minutes": "2"}})
+	if got.Consumer.MaxSize != 7 || got.Offsets.Retention != 2*time.Minute {
 		t.Errorf("%+v", got)
 	}
 }

@@ -80,30 +80,34 @@ func (c *Group) Heartbeat(now time.Time, req *kmsg.HeartbeatRequest) int16 {
 // answered at once.
 func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse)) core.Effect {
 	s := c.s
-	refuse := func(code int16, id string) core.Effect { return classic.RefuseJoin(req, code, id, reply) }
+	refuse := func(err *kerr.Error) core.Effect { return classic.RefuseJoin(req, err.Code, "", reply) }
 	switch {
 	case len(c.members) > 0:
 	case req.MemberID != "":
-		return refuse(kerr.UnknownMemberID.Code, req.MemberID)
+		return classic.RefuseJoin(req, kerr.UnknownMemberID.Code, req.MemberID, reply)
 	case req.ProtocolType == "" || len(req.Protocols) == 0:
-		return refuse(kerr.InconsistentGroupProtocol.Code, "")
+		return refuse(kerr.InconsistentGroupProtocol)
 	default:
 		return c.becomeClassic(now, client, req, reply)
 	}
 	if !c.acceptsClassic(req) {
-		return refuse(kerr.InconsistentGroupProtocol.Code, req.MemberID)
+		return refuse(kerr.InconsistentGroupProtocol)
+	}
+	if req.MemberID == "" && req.InstanceID == nil && req.Version >= 4 {
+		if len(c.members) >= s.config.MaxSize {
+			return refuse(kerr.GroupMaxSizeReached)
+		}
+		return classic.RefuseJoin(req, kerr.MemberIDRequired.Code, classic.MemberID(client.ID, s.NewID()), reply)
 	}
 	sub, _, err := kmeta.ReadSubscription(req.Protocols[0].Metadata)
 	if err != nil {
-		return refuse(kerr.InconsistentGroupProtocol.Code, req.MemberID)
+		return refuse(kerr.InconsistentGroupProtocol)
 	}
 	id := req.MemberID
 	var old *member
 	d := c.newDraft(now)
 	d.reported, d.owned = true, named(s.Image(), sub.OwnedPartitions, 0)
 	switch {
-	case id == "" && req.InstanceID == nil && req.Version >= 4:
-		return refuse(kerr.MemberIDRequired.Code, classic.MemberID(client.ID, s.NewID()))
 	case id == "" && req.InstanceID != nil:
 		id = classic.MemberID(*req.InstanceID, s.NewID())
 		if old = c.members[c.static[*req.InstanceID]]; old != nil {
@@ -114,9 +118,9 @@ func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupReque
 	case req.InstanceID != nil:
 		if holder := c.static[*req.InstanceID]; holder != id {
 			if holder == "" {
-				return refuse(kerr.UnknownMemberID.Code, id)
+				return refuse(kerr.UnknownMemberID)
 			}
-			return refuse(kerr.FencedInstanceID.Code, id)
+			return refuse(kerr.FencedInstanceID)
 		}
 		old = c.members[id]
 	default:
@@ -124,7 +128,7 @@ func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupReque
 	}
 	if old == nil {
 		if len(c.members) >= s.config.MaxSize {
-			return refuse(kerr.GroupMaxSizeReached.Code, req.MemberID)
+			return refuse(kerr.GroupMaxSizeReached)
 		}
 		old, d.isNew = &member{assigned: assignment.Set{}, revoking: assignment.Set{}}, true
 	}

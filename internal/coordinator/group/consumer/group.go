@@ -18,7 +18,6 @@ import (
 
 // Config is the broker's settings for consumer groups.
 type Config struct {
-	Enabled                                               bool // group.coordinator.rebalance.protocols has "consumer"
 	SessionTimeout, HeartbeatInterval, AssignmentInterval core.Bounded
 	MaxSize                                               int
 	Assignors                                             []string
@@ -254,15 +253,12 @@ func (s *Groups) Describe(name string) kmsg.ConsumerGroupDescribeResponseGroup {
 		m := c.members[id]
 		out := kmsg.ConsumerGroupDescribeResponseGroupMember{
 			MemberID: m.id, RackID: m.rack, MemberEpoch: m.epoch, ClientID: m.clientID, ClientHost: m.clientHost,
-			SubscribedTopics: append([]string{}, m.topics...), MemberType: 1,
+			SubscribedTopics: append([]string{}, m.topics...), SubscribedTopicRegex: new(m.regex), MemberType: 1,
 			Assignment:       assignment.Union(m.assigned, m.revoking).Describe(image), // it owns a partition until it has revoked it
 			TargetAssignment: c.target[id].Describe(image),
 		}
 		if m.instance != "" {
 			out.InstanceID = new(m.instance)
-		}
-		if m.regex != "" {
-			out.SubscribedTopicRegex = new(m.regex)
 		}
 		if m.classic != nil {
 			out.MemberType = 0

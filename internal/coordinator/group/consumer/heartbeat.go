@@ -23,14 +23,8 @@ func (s *Groups) Heartbeat(
 	reply func(*kmsg.ConsumerGroupHeartbeatResponse),
 ) core.Effect {
 	refuse := func(code int16, format string, args ...any) core.Effect {
-		resp := &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, ErrorCode: code}
-		if format != "" {
-			resp.ErrorMessage = new(fmt.Sprintf(format, args...))
-		}
+		resp := &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, ErrorCode: code, ErrorMessage: new(fmt.Sprintf(format, args...))}
 		return core.Effect{Then: func(error) { reply(resp) }}
-	}
-	if !s.config.Enabled {
-		return refuse(kerr.UnsupportedVersion.Code, "")
 	}
 	if code, message := s.checkHeartbeat(req); code != 0 {
 		return refuse(code, "%s", message)
@@ -194,17 +188,12 @@ func (c *Group) admit(now time.Time, client core.Client, req *kmsg.ConsumerGroup
 		}
 		m = &member{assigned: assignment.Set{}, revoking: assignment.Set{}, rebalanceTimeoutMs: -1}
 		d.isNew = true
-	case !joins:
-		if req.MemberEpoch > m.epoch {
-			return nil, kerr.FencedMemberEpoch.Code, fmt.Sprintf(
-				"The consumer group member has a greater member epoch (%d) than the one known by the group coordinator (%d). "+
-					"The member must abandon all its partitions and rejoin.", req.MemberEpoch, m.epoch)
-		}
+	case !joins && req.MemberEpoch != m.epoch:
 		// If a response was lost, the member sends its previous epoch.
-		if req.MemberEpoch < m.epoch && (req.MemberEpoch != m.previous || !d.reported || !d.owned.Within(m.assigned)) {
-			return nil, kerr.FencedMemberEpoch.Code, fmt.Sprintf(
-				"The consumer group member has a smaller member epoch (%d) than the one known by the group coordinator (%d). "+
-					"The member must abandon all its partitions and rejoin.", req.MemberEpoch, m.epoch)
+		missedResponse := req.MemberEpoch < m.epoch && req.MemberEpoch == m.previous && d.reported && d.owned.Within(m.assigned)
+		if !missedResponse {
+			fenced := core.FencedEpoch("consumer", req.MemberEpoch, m.epoch)
+			return nil, fenced.Code, *fenced.Message
 		}
 	}
 	d.was = *m

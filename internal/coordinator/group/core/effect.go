@@ -80,6 +80,17 @@ func Refuse(code int16, format string, args ...any) Refusal {
 	return Refusal{code, new(fmt.Sprintf(format, args...))}
 }
 
+// FencedEpoch refuses a heartbeat whose member epoch is not the coordinator's. kind is the type of the group.
+func FencedEpoch(kind string, received, known int32) Refusal {
+	relation := "smaller"
+	if received > known {
+		relation = "greater"
+	}
+	return Refuse(kerr.FencedMemberEpoch.Code,
+		"The %s group member has a %s member epoch (%d) than the one known by the group coordinator (%d). "+
+			"The member must abandon all its partitions and rejoin.", kind, relation, received, known)
+}
+
 // CodeOf returns the error code for the result of an append.
 func CodeOf(err error) int16 {
 	if err == nil {

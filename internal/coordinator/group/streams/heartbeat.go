@@ -222,9 +222,7 @@ func (s *Groups) admit(req *kmsg.StreamsGroupHeartbeatRequest) (*draft, core.Ref
 			"The streams group has reached its maximum capacity of %d members.", s.config.MaxSize)
 	case m == nil:
 	case req.MemberEpoch > 0 && req.MemberEpoch != m.epoch && !d.missedResponse(m, req.MemberEpoch):
-		return nil, core.Refuse(kerr.FencedMemberEpoch.Code,
-			"The member epoch is %d, but the group coordinator has %d. The member must abandon all its tasks and rejoin.",
-			req.MemberEpoch, m.epoch)
+		return nil, core.FencedEpoch("streams", req.MemberEpoch, m.epoch)
 	default:
 		d.member = *m
 	}
