@@ -35,9 +35,10 @@ func operations() []part {
 	}
 }
 
-// reassign gives each partition of the backlog and of the flows a new replica. If all nodes have one, a replica leaves and returns.
+// reassign gives each partition of the backlog, the uneven topic and the flows a new replica.
+// If all nodes have one, a replica leaves and returns.
 func (r *run) reassign() {
-	topics := append(r.flowTopics(), backlog)
+	topics := append(r.flowTopics(), backlog, uneven)
 	if r.replicas == r.nodes {
 		r.changeReplicas(topics, func(replicas []int32) []int32 { return replicas[1:] })
 	}
@@ -168,9 +169,11 @@ func (r *run) mirror() {
 	process.Stdout = r.CreateLog("mirror")
 	process.Stderr = process.Stdout
 	r.atEnd(r.Start(process))
-	r.await("a mirror copies", func(context.Context) error {
-		copied, want := r.storedBytes(topic, standby), r.storedBytes(topic, r.cluster...)/r.replicas
-		return unless(copied >= want, "the standby has %d of %d bytes", copied, want)
-	})
-	r.awaitCommand(append([]string{"mirror", "verify", topic}, clusters...)...)
+	for _, name := range []string{topic, uneven} {
+		r.await("a mirror copies", func(context.Context) error {
+			copied, want := r.storedBytes(name, standby), r.storedBytes(name, r.cluster...)/r.replicas
+			return unless(copied >= want, "the standby has %d of %d bytes of %s", copied, want, name)
+		})
+	}
+	r.awaitCommand(append([]string{"mirror", "verify", topic, uneven}, clusters...)...)
 }

@@ -91,6 +91,7 @@ func play(t *testing.T) {
 	r.eachPart("configure", func(p part) func(*run) { return p.configure })
 	r.startCluster(r.cluster)
 	r.awaitInSync()
+	unevenRecords := r.writeUneven()
 	r.startFranzGo()
 	r.eachPart("prepare", func(p part) func(*run) { return p.prepare })
 	r.awaitService()
@@ -109,6 +110,9 @@ func play(t *testing.T) {
 	r.awaitInSync()
 	r.awaitService()
 	r.judgeClients()
+	if r.order.Nodes == r.order.Tools { // a control that ended early here would excuse all errors and gaps
+		r.judgeUneven(unevenRecords)
+	}
 	r.judgeGuards()
 }
 

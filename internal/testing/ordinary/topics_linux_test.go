@@ -3,11 +3,12 @@ package ordinary
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
+	cryptorand "crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,7 +28,7 @@ const (
 	backlog      = "backlog"
 	backlogBytes = 48 << 20
 
-	bulkRecordBytes = 32 << 10
+	bulkRecordBytes = 32 << 10 // on average
 	smallSegments   = "segment.bytes=1048576"
 )
 
@@ -108,28 +109,38 @@ func (r *run) alterTopic(topic string, settings ...string) {
 // incompressible returns random bytes.
 func incompressible(size int) ([]byte, error) {
 	value := make([]byte, size)
-	_, err := rand.Read(value)
+	_, err := cryptorand.Read(value)
 	return value, err
 }
 
-// produceBulk spreads bytes over partitions, one MiB at a time. Each call uses the same keys. Any goroutine may call it.
+// produceBulk spreads bytes evenly over partitions, in records of uneven sizes and about one MiB at a time.
+// Each call uses the same keys. Any goroutine may call it.
 func (r *run) produceBulk(ctx context.Context, topic string, partitions, bytes int) error {
-	value, err := incompressible(bulkRecordBytes)
+	noise, err := incompressible(1 << 20)
 	if err != nil {
 		return err
 	}
-	var records []*kgo.Record
-	for i := range bytes / bulkRecordBytes {
-		records = append(records, &kgo.Record{Topic: topic, Partition: int32(i % partitions), Key: fmt.Append(nil, i), Value: value})
+	random, records := rand.New(rand.NewPCG(r.seed, 4)), make([]*kgo.Record, bytes/bulkRecordBytes)
+	for partition := range partitions {
+		count := (len(records) - partition + partitions - 1) / partitions
+		for turn, size := range unevenSizes(random, count, bulkRecordBytes) {
+			i := turn*partitions + partition
+			records[i] = &kgo.Record{Topic: topic, Partition: int32(partition), Key: fmt.Append(nil, i), Value: noise[:size]}
+		}
 	}
+	return r.produce(ctx, records, 1<<20/bulkRecordBytes)
+}
+
+// produce writes records without compression, some at a time. Any goroutine may call it.
+func (r *run) produce(ctx context.Context, records []*kgo.Record, atOnce int, options ...kgo.Opt) error {
 	return r.withClient(ctx, func(client *kgo.Client) error {
-		for some := range slices.Chunk(records, 1<<20/bulkRecordBytes) {
+		for some := range slices.Chunk(records, atOnce) {
 			if err := client.ProduceSync(ctx, some...).FirstErr(); err != nil {
 				return err
 			}
 		}
 		return nil
-	}, impatient, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	}, append(options, impatient, kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 }
 
 func (r *run) write(topic string, partitions, bytes int) {

@@ -81,7 +81,7 @@ func (r *Rig) StartClient(client Program, s Stream, settings ...string) *History
 	output, printer, err := os.Pipe()
 	r.Must(err)
 	defer printer.Close()
-	process.Stdout, process.Stderr = printer, r.CreateLog(name)
+	process.Stdout, process.Stderr = printer, r.CreateLog(s.Topic+"-"+name)
 
 	var reader sync.WaitGroup
 	r.tb.Cleanup(reader.Wait)
@@ -99,7 +99,7 @@ func (r *Rig) StartClient(client Program, s Stream, settings ...string) *History
 			}
 		}
 		if r.ctx.Err() == nil {
-			r.tb.Errorf("the output of %s ended early (error: %v); see %[1]s.log", name, lines.Err())
+			r.tb.Errorf("the output of %s ended early (error: %v); see %s-%[1]s.log", name, lines.Err(), s.Topic)
 		}
 	})
 	return history
