@@ -6,20 +6,21 @@ import subprocess
 import urllib.request
 from collections.abc import Callable
 
-from node import PATIENCE, Checks, Failed, Node, Process, free_port, here, java, main, quire, wait
+from dataset import MIB, Dataset
+from node import PATIENCE, Checks, Failed, Node, Process, free_port, here, java, main, quire, tools, wait
 
 RECORDS = 10_000
 SMALL = {"offsets_topic_num_partitions": 3, "transaction_state_log_num_partitions": 3, "group_initial_rebalance_delay_ms": 0}
 
 
 def run(*args: str, text: str = "") -> str:
-    done = subprocess.run([quire, *args], input=text, text=True, capture_output=True, timeout=PATIENCE, check=False)
+    done = subprocess.run([tools, *args], input=text, text=True, capture_output=True, timeout=PATIENCE, check=False)
     if done.returncode != 0:
         raise RuntimeError(f"{' '.join(args[:2])}: {done.stdout[-300:]}{done.stderr[-1000:]}")
     return done.stdout + (done.stderr if args[0] == "backup" else "")
 
 
-def start_cluster(work: str, cluster_id: str, size: int, settings: Callable[[int], dict[str, str]] = lambda _: {}) -> list[Node]:
+def start_cluster(work: str, cluster_id: str, size: int, settings: Callable[[int], dict[str, str]] = lambda _: {}, binary: str = quire) -> list[Node]:
     nodes, controllers = [], {n: f"127.0.0.1:{free_port()}" for n in range(1, size + 1)}
     for n, controller in controllers.items():
         os.makedirs(f"{work}/{n}")
@@ -30,7 +31,10 @@ def start_cluster(work: str, cluster_id: str, size: int, settings: Callable[[int
             offsets_topic_replication_factor=size, transaction_state_log_replication_factor=size, min_insync_replicas=min(size, 2), **SMALL, **settings(n))
         node.bootstrap, node.port = address, int(address.split(":")[1])
         run("kafka-storage", "format", "-t", cluster_id, "-c", node.properties)
-        node.process = Process([quire, "serve", node.properties, "--override", "admin.listener="], node.work + "/quire.log")
+        if binary == "kafka":
+            node.process = Process(java("kafka.Kafka", node.properties, heap="512M"), node.work + "/kafka.log")
+        else:
+            node.process = Process([binary, "serve", node.properties, "--override", "admin.listener="], node.work + "/quire.log")
         nodes.append(node)
     wait("all brokers are up", lambda: run("kafka-broker-api-versions", *server(nodes)).count("(id: ") == size)
     return nodes
@@ -91,6 +95,9 @@ def part(checks: Checks, work: str) -> None:
 
     nodes = start_cluster(work + "/old", "YmFja3VwLWNsdXN0ZXItMQ", 3)
     fill(nodes)
+    uneven = Dataset(seed=1, size=12 * MIB, partitions=7)
+    uneven.create(nodes[0].bootstrap, replicas=3)
+    uneven.write(nodes[0].bootstrap)
     wait("the bucket exists", lambda: urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{ports[6]}/buckets/quire/", method="POST"), timeout=60))
     wait("the store takes a backup", lambda: run("backup", "create", url("quire"), *server(nodes)))
     with checks.check("backup: three nodes are destroyed under an exactly-once copier, which finishes on the restored ones"):
@@ -108,6 +115,7 @@ def part(checks: Checks, work: str) -> None:
         run("backup", "restore", url("quire"), *server(nodes), "--yes")
         if read(nodes, "in", RECORDS) != source:
             raise Failed("the offsets or timestamps of the input differ")
+        uneven.expect_copy(nodes[0].bootstrap)
         finish(nodes, RECORDS)
     for node in nodes:
         node.kill()

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
 
 from backup import SMALL
+from dataset import MIB, Dataset
 from node import PATIENCE, Checks, Failed, Node, Process, java, main, quire, wait
 
 PARTITIONS = 3
@@ -103,9 +104,12 @@ def move(source: str, work: str) -> None:
         def mirroring() -> bool:
             status = json.loads(run(target, "mirror", "status", "--json"))
             copies = [t for t in status["topics"] if t["state"] == "mirroring" and t.get("lag_records") is not None]
-            return str(mirror.p.pid) in status["process"].split() and len(copies) == 4  # with the repartition topic and the changelog
+            return str(mirror.p.pid) in status["process"].split() and len(copies) == 5  # with the repartition topic and the changelog
 
         wait("the source has the topics", lambda: run(source, "topic", "create", "numbers", "counts", "--partitions", str(PARTITIONS), "--if-not-exists"))
+        uneven = Dataset(seed=2, size=12 * MIB, partitions=5)
+        uneven.create(source)
+        uneven.write(source)
         old = stack.enter_context(contextlib.closing(Traffic(source, 0)))
         application = start_application(source, "state")
         old.advance([application])
@@ -123,6 +127,7 @@ def move(source: str, work: str) -> None:
         old.send(STEP)  # left for the target
         promote = ("mirror", "promote", "--from", source, "--all", "--yes")
         run(target, *promote)
+        uneven.expect_copy(target)
 
         new = stack.enter_context(contextlib.closing(Traffic(target, old.sent)))
         for state in ("state", "empty-state"):  # the second start restores the counts from the copied changelog

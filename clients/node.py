@@ -8,7 +8,9 @@ import guardlog
 
 here = os.path.dirname(os.path.abspath(__file__))
 cache = os.path.join(here, ".cache")
-quire = os.environ.get("QUIRE", os.path.join(here, "..", "bin", "quire"))
+built = os.path.join(here, "..", "bin", "quire")
+quire = os.environ.get("QUIRE", built)
+tools = os.environ.get("QUIRE_TOOLS", built if quire == "kafka" else quire)  # the binary for commands
 class_path = ":".join(os.path.join(cache, "java", d) for d in ("libs/*", "classes"))
 PATIENCE = 180  # seconds that anything may take: a machine under load is slow, not wrong
 expected_guards: set[str] = set()  # any other that fires fails the part
@@ -183,7 +185,7 @@ def main(part):
             with checks.check(os.path.basename(sys.argv[0]).removesuffix(".py") + " runs to its end"):
                 part(checks, work)
             with checks.check("no unexpected guard fired"):
-                logs = {Path(p.log) for p in Process.all if p.name == os.path.basename(quire)}
+                logs = {Path(p.log) for p in Process.all if p.name in map(os.path.basename, (quire, tools))}
                 if found := guardlog.unexpected_in_files(filter(Path.exists, logs), expected_guards):
                     raise Failed(found)
         finally:

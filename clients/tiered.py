@@ -7,6 +7,7 @@ import signal
 import subprocess
 import urllib.request
 
+from dataset import KIB, draw_value
 from node import PATIENCE, Checks, Failed, Node, Process, free_port, here, java, main, quire, wait
 
 
@@ -38,7 +39,7 @@ def part(checks: Checks, work: str) -> None:
     nodes = start_cluster(work, ports[0])
     target = ["--bootstrap-server", ",".join(n.bootstrap for n in nodes.values()), "--topic", "t"]
     seeded = random.Random(1)
-    values = [seeded.randbytes(1000).hex() for _ in range(20_000)]
+    values = [draw_value(seeded, 160 * KIB).decode() for _ in range(20_000)]
 
     def tool(name: str, *args: str, text: str = "") -> str:
         return subprocess.run([quire, name, *target, *args], input=text, text=True, capture_output=True, check=True, timeout=PATIENCE).stdout

@@ -1,4 +1,4 @@
-// Command go hosts members of groups of Go's clients: franz-go, sarama and kafka-go. See ../README.md for what it reads and prints.
+// Command go runs consumers and group members of Go's clients: franz-go, sarama and kafka-go. See ../README.md for what it reads and prints.
 package main
 
 import (
@@ -54,8 +54,15 @@ var clients = map[string]func(ctx context.Context, m member, bootstrap, group, t
 }
 
 func main() {
+	if args := os.Args[1:]; len(args) == 6 && readers[args[0]] != nil && args[1] == "consume" {
+		if err := printRecords(args[0], args[2], args[3], args[4], args[5]); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
 	if len(os.Args) != 3 || clients[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: go franz-go|sarama|kafka-go BOOTSTRAP")
+		fmt.Fprintln(os.Stderr, "usage: go franz-go|sarama|kafka-go {BOOTSTRAP | consume BOOTSTRAP TOPIC SETTINGS COUNT}")
 		os.Exit(2)
 	}
 	consume, bootstrap := clients[os.Args[1]], os.Args[2]

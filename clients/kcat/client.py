@@ -1,8 +1,13 @@
-"""kcat: client.py produce|consume BOOTSTRAP TOPIC CODEC COUNT. Keys, values and headers here are text."""
-import base64, json, os, subprocess, sys, tempfile
+"""The driver of kcat. ../README.md describes its commands. Keys, values and headers here are text."""
+import base64, hashlib, json, subprocess, sys, tempfile
 
-verb, bootstrap, topic, codec, count = sys.argv[1:6]
-base = ["kcat", "-b", bootstrap, "-t", topic, "-p", "0", "-q"]
+verb, bootstrap, topic = sys.argv[1:4]
+settings = json.loads(sys.argv[4])
+if "fetch.max.bytes" in settings:  # librdkafka refuses one below message.max.bytes
+    settings["message.max.bytes"] = settings["fetch.max.bytes"]
+base = ["kcat", "-b", bootstrap, "-t", topic, "-q"]
+for name, value in settings.items():
+    base += ["-X", f"{name.replace('max.wait', 'wait.max')}={value}"]
 
 
 def text(s):
@@ -11,7 +16,7 @@ def text(s):
 
 if verb == "produce":
     for r in json.load(sys.stdin):  # one call a record: headers hold for a whole call
-        args = base + ["-P", "-z", codec]
+        args = base + ["-P", "-p", str(r["partition"])]
         if r["key"] is not None and r["value"] is not None:
             args += ["-k", base64.b64decode(r["key"]).decode()]
         for name, value in r["headers"]:
@@ -26,8 +31,13 @@ if verb == "produce":
                 f.flush()
                 subprocess.run(args + [f.name], check=True, timeout=60)
 else:
-    out = subprocess.run(base + ["-C", "-o", "beginning", "-c", count, "-J", "-X", "check.crcs=true"], check=True, timeout=60, capture_output=True).stdout
-    for line in out.decode().splitlines():
+    kcat = subprocess.Popen(base + ["-C", "-o", "beginning", "-c", sys.argv[5], "-J", "-u", "-X", "check.crcs=true"], stdout=subprocess.PIPE)
+    for line in kcat.stdout:
         m = json.loads(line)
         h = m.get("headers") or []
-        print(json.dumps({"key": text(m["key"]), "value": text(m["payload"]), "headers": [[n, text(v)] for n, v in zip(h[::2], h[1::2])]}))
+        print(json.dumps({
+            "partition": m["partition"], "offset": m["offset"], "key": text(m["key"]),
+            "digest": None if m["payload"] is None else hashlib.md5(m["payload"].encode()).hexdigest(),
+            "headers": [[n, text(v)] for n, v in zip(h[::2], h[1::2])],
+        }), flush=True)
+    sys.exit(kcat.wait())
