@@ -16,7 +16,7 @@ concurrent = ./internal/testing/simulation ./quiretest ./internal/node ./interna
 	./internal/coordinator/nodetest ./internal/tiered/nodetest ./internal/client/nodetest
 # go test starts packages in the order of its arguments. If these came last, a core would idle while they end.
 longest = ./internal/testing/simulation ./cmd/quire ./internal/node
-# The first seed of the random tests in test-seeds, test-long, test-clocks, test-ordinary and test-oracle.
+# The first seed of the random tests in test-seeds, test-long, test-clocks, test-uneven, test-ordinary and test-oracle.
 FIRST ?= 0
 # The seed of the property tests; 0 draws a new one.
 export RAPID_SEED ?= 1
@@ -67,7 +67,7 @@ cross-build: ## compile and link for Windows and macOS
 test-windows test-arm64: ## the test broker and the commands under Wine; the same and the storage tests under QEMU
 	$(test_env) packaging/systems/test $(@:test-%=%) $(test_flags)
 
-test-long: test-seeds-all test-race-all test-ordinary-all cross-build test-windows test-arm64 ## what takes too long for each push
+test-long: test-seeds-all test-race-all test-ordinary-all test-uneven cross-build test-windows test-arm64 ## what takes too long for each push
 
 lint: ## shell, Python and JavaScript files, the workflows, and whether the notices are current
 	.ci/lint
@@ -88,6 +88,11 @@ check: ## gofmt, vet, staticcheck and the rules for new lines; takes PACKAGES
 test-clients: build ## clients of other languages, and Apache Kafka's own tools, against this build
 	./clients/run
 	PATH="$(CURDIR)/clients/.cache/venv/bin:$$PATH" $(go_test) -count=1 ./cmd/quire -run TestManual/first-steps.md -whole-pages
+
+.PHONY: test-uneven
+test-uneven: build ## all clients, replicas, a mirror and a backup on uneven data, with more seeds than test-clients; takes FIRST and SEEDS
+	clients/install
+	FIRST=$(FIRST) SEEDS=$(or $(filter-out 0,$(SEEDS)),30) clients/.cache/venv/bin/python clients/uneven.py
 
 .PHONY: test-mutations
 test-mutations: ## check that the random tests notice the removal of each listed rule

@@ -22,6 +22,7 @@ jobs:
           - test-clocks SEEDS=200 FIRST=${{ github.run_number }}000
           - test-oracle SEQUENCES=5000 FIRST=${{ github.run_number }}0000
           - test-race-all cross-build
+          - test-uneven FIRST=${{ github.run_number }}00
           - test-mutations
           - test-migration compare-kafka
           - test-packaging QUIRE_TEST_LONG=1

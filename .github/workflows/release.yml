@@ -42,6 +42,9 @@ jobs:
         run: |
           sudo apt-get update -qq
           sudo apt-get install -y -qq --no-install-recommends binutils-mingw-w64-x86-64 qemu-user-static wine wine64
+      - uses: mamba-org/setup-micromamba@v3 # for clients/install
+        with:
+          init-shell: none
       - name: Run the long tests
         run: make test-long check-chart SKIPS=sandboxes # this job has no root; the nightly workflow runs the ordinary suite
       - name: Build the archives and the packages
