@@ -56,8 +56,8 @@ jobs:
           export KUBECONFIG=$RUNNER_TEMP/kubeconfig
           kind create cluster
           docker build -t quire:local .
-          git archive 69357f68 | docker build -t quire:0.6.0 -
-          kind load docker-image quire:local quire:0.6.0
+          git archive 2c42e61d | docker build -t quire:0.7.0 -
+          kind load docker-image quire:local quire:0.7.0
           make test-chart
   dist:
     runs-on: ubuntu-24.04
