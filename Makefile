@@ -67,7 +67,7 @@ cross-build: ## compile and link for Windows and macOS
 test-windows test-arm64: ## the test broker and the commands under Wine; the same and the storage tests under QEMU
 	$(test_env) packaging/systems/test $(@:test-%=%) $(test_flags)
 
-test-long: test-seeds-all test-race-all test-ordinary-all test-uneven cross-build test-windows test-arm64 ## what takes too long for each push
+test-long: test-seeds-all test-race-all test-ordinary-all test-uneven test-kafka-all cross-build test-windows test-arm64 ## what takes too long for each push
 
 lint: ## shell, Python and JavaScript files, the workflows, and whether the notices are current
 	.ci/lint
@@ -123,6 +123,14 @@ test-oracle: ## the same random operations on Quire's log and group coordinator 
 	QUIRE_KAFKA_LIBS=$(CURDIR)/clients/.cache/java/libs $(go_test) -count=1 -timeout 60m ./internal/storage -run KafkaOracle -first $(FIRST) -seeds $(SEQUENCES)
 	libs=$$(clients/migration/jars 4.4.0) && QUIRE_KAFKA_BROKER_LIBS=$$libs \
 		$(go_test) -count=1 -timeout 60m ./internal/coordinator/group -run KafkaOracle -first $(FIRST) -seeds $(SEQUENCES)
+
+.PHONY: test-kafka test-kafka-all
+SUITES ?= requests
+test-kafka-all: SUITES = all
+test-kafka test-kafka-all: $(if $(TESTED),,build) ## Apache Kafka's own tests; takes SUITES, TESTED and JOBS; see docs/contributors/kafka-tests.md
+	rm -rf bin/kafkatests
+	clients/kafkatests/run.py --quire '$(or $(TESTED),bin/quire)' --repeats 2 $(if $(JOBS),--jobs $(JOBS)) \
+		$(if $(findstring sandboxes,$(SKIPS)),--may-skip) $(foreach name,$(SUITES),'$(name)')
 
 test-console: build ## the web console: types, lint, and every view in Chromium with axe
 	.ci/test-console
@@ -202,5 +210,6 @@ testdata: ## write testdata/kafka again with Apache Kafka; takes NAMES and KAFKA
 downloads: ## what the longer suites install, in turn because apt takes a lock
 	clients/install
 	clients/migration/jars 4.4.0
+	python3 clients/kafkatests/install.py
 	.ci/test-console browser
 	packaging/test/install

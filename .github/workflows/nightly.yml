@@ -23,6 +23,7 @@ jobs:
           - test-oracle SEQUENCES=5000 FIRST=${{ github.run_number }}0000
           - test-race-all cross-build
           - test-uneven FIRST=${{ github.run_number }}00
+          - test-kafka-all JOBS=6
           - test-mutations
           - test-migration compare-kafka
           - test-packaging QUIRE_TEST_LONG=1

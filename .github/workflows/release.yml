@@ -46,7 +46,7 @@ jobs:
         with:
           init-shell: none
       - name: Run the long tests
-        run: make test-long check-chart SKIPS=sandboxes # this job has no root; the nightly workflow runs the ordinary suite
+        run: make test-long check-chart SKIPS=sandboxes # this job has no root; the nightly workflow runs the ordinary suite and Kafka's tests
       - name: Build the archives and the packages
         run: make dist
       - uses: actions/upload-artifact@v6

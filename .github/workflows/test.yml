@@ -24,6 +24,7 @@ jobs:
           - test check QUIRE_TEST_LONG=ci
           - test-race
           - test-clients test-oracle test-json-schema
+          - test-kafka
           - test-clocks
           - test-console test-alerts lint check-chart
           - test-testkits

@@ -13,7 +13,7 @@ runs:
     - shell: bash
       run: |
         apt-get update -qq
-        apt-get install -y -qq default-jdk-headless e2fsprogs maven python3-venv xfsprogs zstd
+        apt-get install -y -qq default-jdk-headless e2fsprogs iproute2 maven python3-venv xfsprogs zstd
         git config --global --add safe.directory "$PWD"
     - uses: mamba-org/setup-micromamba@v3
       with:

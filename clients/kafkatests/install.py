@@ -1,0 +1,66 @@
+"""Downloads Kafka's test jars from Maven and compiles the shim, each once, into clients/.cache."""
+
+import fcntl
+import hashlib
+import os
+import shutil
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+CACHE = HERE.parent / ".cache" / "kafkatests"
+POM = HERE / "pom.xml"
+SOURCES = sorted(HERE.glob("shim/*.java"))
+# These JVMs end before the optimizing compiler would repay its CPU time.
+QUICK_JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+
+
+def cached(name: str, sources: list[Path], build: Callable[[Path], None]) -> Path:
+    """Returns the folder that build has filled from this content of the sources."""
+    digest = hashlib.sha256(b"".join(source.read_bytes() for source in sources)).hexdigest()
+    folder = CACHE / f"{name}-{digest[:12]}"
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with open(CACHE / f"{name}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (folder / "complete").exists():
+            if folder.exists():
+                shutil.rmtree(folder)
+            folder.mkdir()
+            build(folder)
+            (folder / "complete").touch()
+    return folder
+
+
+def download(folder: Path) -> None:
+    shutil.copy(POM, folder)  # Maven writes beside the pom.
+    command = ["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=."]
+    options = " ".join([*QUICK_JVM, os.environ.get("MAVEN_OPTS", "")])
+    for _ in range(3):
+        if subprocess.run(command, cwd=folder, env=os.environ | {"MAVEN_OPTS": options}, timeout=1800).returncode == 0:
+            return
+    raise SystemExit("Maven could not download Kafka's test jars.")
+
+
+def jars() -> str:
+    return ":".join(str(jar) for jar in sorted(cached("jars", [POM], download).glob("*.jar")))
+
+
+def compile_shim(folder: Path) -> None:
+    javac = ["javac", *(f"-J{flag}" for flag in QUICK_JVM), "-proc:none", "-Xlint:all,-path,-classfile", "-Werror"]
+    subprocess.run([*javac, "-cp", jars(), "-d", folder / "own", *SOURCES], check=True, timeout=600)
+    subprocess.run(["java", *QUICK_JVM, "-cp", f"{folder}/own:{jars()}", "quire.Patch", folder / "patched"], check=True, timeout=600)
+
+
+def class_path(patched: bool) -> str:
+    """With the patched classes, which come first, the tests start Quire. Without them they start Kafka."""
+    for tool in ("javac", "mvn"):
+        if not shutil.which(tool):
+            raise SystemExit(f"{tool} is missing. On Debian: apt-get install default-jdk-headless maven")
+    shim = cached("shim", [POM, *SOURCES], compile_shim)
+    path = f"{shim}/own:{HERE}/resources:{jars()}"
+    return f"{shim}/patched:{path}" if patched else path
+
+
+if __name__ == "__main__":
+    class_path(patched=True)
