@@ -43,7 +43,12 @@ async function consume() {
     readUncommitted: settings['isolation.level'] === 'read_uncommitted',
     retry: { retries: 10 }, // the first group waits for the offsets topic
   })
-  consumer.on(consumer.events.CRASH, event => fail(event.payload.error))
+  // kafkajs restarts if its coordinator is still loading. After it has joined, a restart would hide an error.
+  let joined = false
+  consumer.on(consumer.events.GROUP_JOIN, () => { joined = true })
+  consumer.on(consumer.events.CRASH, ({ payload }) => {
+    if (joined || !payload.restart) fail(payload.error)
+  })
   await consumer.connect()
   await consumer.subscribe({ topic, fromBeginning: true })
   let left = Number(count)
