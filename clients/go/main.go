@@ -1,4 +1,5 @@
-// Command go runs consumers and group members of Go's clients: franz-go, sarama and kafka-go. See ../README.md for what it reads and prints.
+// Command go runs consumers and group members of Go's clients: franz-go, sarama and kafka-go.
+// See ../README.md for what it reads and prints.
 package main
 
 import (
