@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,20 +21,12 @@ func (h *Shares) handleHeartbeat(_ context.Context, req *wire.Request) wire.Resp
 		err = kerr.TopicAuthorizationFailed
 	}
 	resp := &kmsg.ShareGroupHeartbeatResponse{}
-	resp.ErrorCode, resp.ErrorMessage = shareGroupError(err)
+	resp.ErrorCode, resp.ErrorMessage = shareError(err)
 	if err == nil {
 		resp = h.Groups.Heartbeat(groupClient(req), &r)
 	}
 	resp.Version = r.Version
 	return wire.Reply(resp)
-}
-
-// shareGroupError is shareError for the two group APIs, in which Kafka gives no message while share groups are disabled.
-func shareGroupError(err error) (int16, *string) {
-	if errors.Is(err, errSharesOff) {
-		return codeUnsupportedVersion, nil
-	}
-	return shareError(err)
 }
 
 // ShareGroupDescribe, version 1.
@@ -51,7 +42,7 @@ func (h *Shares) handleDescribe(_ context.Context, req *wire.Request) wire.Respo
 		if err != nil {
 			g = kmsg.NewShareGroupDescribeResponseGroup()
 			g.GroupID = name
-			g.ErrorCode, g.ErrorMessage = shareGroupError(err)
+			g.ErrorCode, g.ErrorMessage = shareError(err)
 		}
 		if r.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = req.Session().Operations(acl.Group, name)
