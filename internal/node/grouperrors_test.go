@@ -32,17 +32,17 @@ func TestGroupErrorsOfOffsetFetchComeLast(t *testing.T) {
 	}
 }
 
-func TestGroupErrorsHaveNoMessageWhileShareGroupsAreDisabled(t *testing.T) {
+func TestGroupErrorsSayWhyShareGroupsAreDisabled(t *testing.T) {
 	_, client := shareNode(t)
 	c := &shareMember{dataClient: client}
 	disable := []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "share.version", UpgradeType: 2}}
 	c.expects(&kmsg.UpdateFeaturesRequest{Version: 1, FeatureUpdates: disable}, nil)
 	beat := c.ask(&kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "q", MemberID: "m"}).(*kmsg.ShareGroupHeartbeatResponse)
-	if beat.ErrorCode != kerr.UnsupportedVersion.Code || beat.ErrorMessage != nil {
+	if beat.ErrorCode != kerr.UnsupportedVersion.Code || beat.ErrorMessage == nil {
 		t.Errorf("ShareGroupHeartbeat: %+v", beat)
 	}
 	g := c.ask(&kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: []string{"q"}}).(*kmsg.ShareGroupDescribeResponse).Groups[0]
-	if g.ErrorCode != kerr.UnsupportedVersion.Code || g.ErrorMessage != nil {
+	if g.ErrorCode != kerr.UnsupportedVersion.Code || g.ErrorMessage == nil {
 		t.Errorf("ShareGroupDescribe: %+v", g)
 	}
 }

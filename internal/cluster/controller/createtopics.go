@@ -126,7 +126,7 @@ func (c *Controller) createTopic(
 ) ([]kmeta.Record, kmsg.CreateTopicsResponseTopic, error) {
 	var none kmsg.CreateTopicsResponseTopic
 	if t.Topic == metadataTopic {
-		return nil, none, refuse(kerr.InvalidRequest, "Creation of internal topic "+metadataTopic+" is prohibited.")
+		return nil, none, refuse(kerr.InvalidRequest, metadataTopic+" is the name of the metadata log.")
 	}
 	if !m.may(acl.Create, t.Topic) {
 		return nil, none, refuse(kerr.TopicAuthorizationFailed, "Authorization failed.")

@@ -96,7 +96,7 @@ func checkScram(ch *scramChange) error {
 
 func decideScram(img *metadata.Image, ch *scramChange) (kmeta.Record, error) {
 	if img.MetadataVersion() < levelScram {
-		return nil, refuse(kerr.UnsupportedVersion, "The current metadata.version does not support SCRAM")
+		return nil, refuse(kerr.UnsupportedVersion, "SCRAM credentials need metadata.version 3.5-IV2 or higher.")
 	}
 	switch err := checkScram(ch); {
 	case err != nil:

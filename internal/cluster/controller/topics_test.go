@@ -96,7 +96,7 @@ func TestCreateTopicsAnswers(t *testing.T) {
 		{name: "unknown", partitions: 1, factor: 1, configs: "no.such.thing=1", code: 40, message: "Unknown topic config name: no.such.thing"},
 		{name: "value", partitions: 1, factor: 1, configs: "retention.ms=soon", code: 40, message: "Invalid value soon for configuration retention.ms: Not a number of type LONG"},
 		{name: "null", partitions: 1, factor: 1, configs: "retention.ms", code: 40, message: "Null value not supported for topic configs: retention.ms"},
-		{name: "__cluster_metadata", partitions: 1, factor: 1, code: 42, message: "Creation of internal topic __cluster_metadata is prohibited."},
+		{name: "__cluster_metadata", partitions: 1, factor: 1, code: 42, message: "__cluster_metadata is the name of the metadata log."},
 	} {
 		r := kmsg.NewPtrCreateTopicsRequest()
 		r.Version, r.Topics = 7, []kmsg.CreateTopicsRequestTopic{w.request()}

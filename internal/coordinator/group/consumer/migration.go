@@ -28,8 +28,7 @@ var (
 	errNotConsumers    = errors.New("the group does not use the consumer embedded protocol")
 	errTooLarge        = errors.New("the group size exceeds the consumer group maximum size")
 	errMalformed       = errors.New("the embedded consumer protocol is malformed")
-	errCustomAssignor  = errors.New("an unsupported custom assignor is in use. " +
-		"Please refer to the documentation or switch to a default assignor before re-attempting the upgrade")
+	errCustomAssignor  = errors.New("an unsupported custom assignor is in use. First set a built-in partition.assignment.strategy")
 )
 
 // upgrade returns the records that convert a classic group, and the group that they make.
