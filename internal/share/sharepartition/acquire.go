@@ -2,6 +2,7 @@ package sharepartition
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/coordinator/share"
@@ -28,7 +29,7 @@ type Demand struct {
 	MaxRecords int64
 	// BatchSize is the preferred length of the returned ranges.
 	BatchSize int64
-	// Strict is the record_limit acquire mode. Otherwise the last batch is acquired whole, even beyond MaxRecords.
+	// Strict is the record_limit acquire mode. Otherwise the last batch or lot is acquired whole, even beyond MaxRecords.
 	Strict bool
 }
 
@@ -49,41 +50,136 @@ func (p *Partition) NextOffset() (int64, bool) {
 }
 
 // Acquire locks available records for a member, the lowest offsets first, and takes the batches that hold them from the log.
-func (p *Partition) Acquire(now time.Time, d Demand, log Log) (acquired []Range) {
+func (p *Partition) Acquire(now time.Time, d Demand, log Log) []Range {
 	defer p.compact()
-	batch, taken := LogBatch{Last: -1}, false
-	for at, left := p.start, d.MaxRecords; ; {
-		r, ok := p.available(at)
-		if !ok || left <= 0 && (d.Strict || r.First > batch.Last) {
-			return acquired
+	a := acquisition{Demand: d, p: p, log: log, deadline: now.Add(p.Config.LockDuration), at: p.start, batch: LogBatch{Last: -1}}
+	for a.count < d.MaxRecords {
+		r, ok := a.peek(math.MaxInt64)
+		if !ok {
+			break
 		}
-		if r.First > batch.Last {
-			if batch, ok = log.Next(r.First); !ok {
-				return acquired
+		switch i := p.lotIndex(r.First); {
+		case i == len(p.lots):
+			a.newLot(r.First, math.MaxInt64)
+		case r.First < p.lots[i].first: // a gap in the stored state
+			a.newLot(r.First, p.lots[i].first-1)
+		default:
+			a.redeliver(p.lots[i])
+		}
+	}
+	return a.ranges
+}
+
+// An acquisition is a call of Acquire in progress.
+type acquisition struct {
+	Demand
+	p        *Partition
+	log      Log
+	deadline time.Time
+
+	at     int64    // the lowest offset that it may still acquire
+	batch  LogBatch // the log's current batch
+	taken  bool     // the response has that batch
+	ended  bool
+	ranges []Range
+	count  int64 // of the offsets in ranges
+}
+
+// peek returns the next available offsets up to last that lie in one deliverable batch.
+func (a *acquisition) peek(last int64) (Range, bool) {
+	for !a.ended {
+		r, ok := a.p.available(a.at)
+		switch {
+		case !ok || r.First > last:
+			return Range{}, false
+		case r.First > a.batch.Last:
+			a.batch, ok = a.log.Next(r.First)
+			a.taken, a.ended = false, !ok
+		case a.batch.Skip || r.First < a.batch.First:
+			a.at = a.p.skip(r, a.batch)
+		default:
+			r.Last = min(r.Last, a.batch.Last, last)
+			return r, true
+		}
+	}
+	return Range{}, false
+}
+
+// lock acquires as much of r as the acquire mode allows. It returns false if the response has no room for the batch.
+func (a *acquisition) lock(r Range, in lot) bool {
+	p := a.p
+	if a.taken = a.taken || a.log.Take(); !a.taken {
+		a.ended = true
+		return false
+	}
+	if a.Strict {
+		r = r.head(a.MaxRecords - a.count)
+		if r.First == p.end {
+			r = r.head(p.Config.MaxInFlight - (p.end - p.start))
+		}
+	}
+	r.DeliveryCount++
+	p.span(r.First, r.Last)[0] = run{Range: r, state: share.Acquired, member: a.Member, deadline: a.deadline}
+	n := len(a.ranges) - 1
+	if n >= 0 && r.First > in.first && a.ranges[n].Last+1 == r.First && a.ranges[n].DeliveryCount == r.DeliveryCount {
+		a.ranges[n].Last = r.Last
+	} else {
+		a.ranges = append(a.ranges, r)
+	}
+	a.at = r.Last + 1
+	a.count += r.Len()
+	a.ended = a.Strict && a.count == a.MaxRecords
+	return true
+}
+
+// newLot acquires adjacent batches from first on, none of which was delivered before. keeps I6
+func (a *acquisition) newLot(first, lastMax int64) {
+	l := lot{first, first - 1}
+	for a.count < a.MaxRecords && (a.Strict || l.len() < max(a.BatchSize, 1)) {
+		r, ok := a.peek(lastMax)
+		if !ok || r.First != l.last+1 || !a.lock(r, l) {
+			break
+		}
+		l.last = r.Last
+	}
+	if l.len() > 0 {
+		a.p.lots = slices.Insert(a.p.lots, a.p.lotIndex(first), l)
+	}
+}
+
+// redeliver acquires the available records of a lot. After half of their attempts, records are suspect. They then go out with
+// no other lot, in a part of their own that halves with each attempt, and alone on the last attempt. So a record that crashes
+// its consumer does not take its neighbours to the delivery limit.
+func (a *acquisition) redeliver(l lot) {
+	limit := a.p.Config.DeliveryLimit
+	suspectFrom := max(2, (limit+1)/2)
+	if a.p.mostDeliveries(l) < suspectFrom {
+		for r, ok := a.peek(l.last); ok; r, ok = a.peek(l.last) {
+			a.lock(r, l)
+		}
+		return
+	}
+	defer func() { a.ended = a.ended || a.count > 0 }()
+	if a.count > 0 {
+		return
+	}
+	var part int64 // the first suspect record sets it
+	for r, ok := a.peek(l.last); ok; r, ok = a.peek(l.last) {
+		if r.DeliveryCount >= max(suspectFrom, limit-1) {
+			if a.count == 0 {
+				a.lock(r.head(1), l)
 			}
-			taken = false
+			return
 		}
-		if batch.Skip || r.First < batch.First {
-			at = p.skip(r, batch)
-			continue
+		if part == 0 && r.DeliveryCount >= suspectFrom {
+			part = max(1, l.len()>>(r.DeliveryCount-suspectFrom+1))
 		}
-		r.Last = min(r.Last, batch.Last)
-		most, suspect := p.throttle(r)
-		if suspect && len(acquired) > 0 || !taken && !log.Take() {
-			return acquired
+		if a.count < part { // as in Kafka, a part that earlier records have filled limits nothing
+			r = r.head(part - a.count)
 		}
-		if d.Strict {
-			most = min(most, left)
-			if r.First == p.end {
-				most = min(most, p.Config.MaxInFlight-(p.end-p.start))
-			}
+		if !a.lock(r, l) || a.count == part {
+			return
 		}
-		r.Last, r.DeliveryCount = r.First+most-1, r.DeliveryCount+1
-		p.span(r.First, r.Last)[0] = run{Range: r, state: share.Acquired, member: d.Member, deadline: now.Add(p.Config.LockDuration)}
-		if acquired = d.add(acquired, r); suspect {
-			return acquired
-		}
-		at, left, taken = r.Last+1, left-r.Len(), true
 	}
 }
 
@@ -100,26 +196,4 @@ func (p *Partition) skip(r Range, next LogBatch) int64 {
 		p.base = p.start
 	}
 	return last + 1
-}
-
-// throttle returns how many offsets of r may be delivered together. After half of their attempts, records are suspect: they go
-// out in ever smaller groups with no others, and alone on the last attempt. So a record that crashes its consumer does not take
-// its neighbours to the delivery limit.
-func (p *Partition) throttle(r Range) (most int64, suspect bool) {
-	threshold := max(2, (p.Config.DeliveryLimit+1)/2)
-	switch {
-	case r.DeliveryCount < threshold:
-		return r.Len(), false
-	case r.DeliveryCount >= p.Config.DeliveryLimit-1:
-		return 1, true
-	}
-	return max(1, r.Len()>>(r.DeliveryCount-threshold+1)), true
-}
-
-func (d Demand) add(acquired []Range, r Range) []Range {
-	if n := len(acquired) - 1; n >= 0 && acquired[n].Last+1 == r.First && acquired[n].DeliveryCount == r.DeliveryCount && (d.Strict || acquired[n].Len() < d.BatchSize) {
-		acquired[n].Last = r.Last
-		return acquired
-	}
-	return append(acquired, r)
 }

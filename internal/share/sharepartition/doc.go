@@ -10,6 +10,7 @@
 //	I4  every change except an acquisition stays in Unsaved until Saved reports it as written
 //	I5  in a group with a dead-letter topic, a record that is rejected or reaches the delivery limit is archiving: it is not
 //	    delivered again, counts as in flight, and becomes complete only by Archive
+//	I6  the lots ascend without overlap, and cover each offset in flight that has been delivered. None ends below the start offset
 //
 // A change takes effect in memory at once. The caller confirms an acknowledgement only when its Version is saved.
 package sharepartition

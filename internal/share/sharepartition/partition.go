@@ -27,6 +27,12 @@ type Range struct {
 // Len is the number of offsets.
 func (r Range) Len() int64 { return r.Last - r.First + 1 }
 
+// head returns at most the first n offsets.
+func (r Range) head(n int64) Range {
+	r.Last = r.First + min(n, r.Len()) - 1
+	return r
+}
+
 // A run is a range whose offsets are all in the same state.
 type run struct {
 	Range
@@ -47,6 +53,7 @@ type Partition struct {
 
 	start, end int64
 	runs       []run
+	lots       []lot
 
 	// base is the start offset for the next write. As in Kafka, whose tools show it, it is the one from before the unsaved
 	// acknowledgements, and the write lists those as batches.
@@ -67,6 +74,7 @@ func New(c Config, start int64, batches []share.Batch) *Partition {
 			r.state = share.Available
 		}
 		p.runs, p.end = append(p.runs, r), r.Last+1
+		p.lots = append(p.lots, lot{r.First, r.Last})
 	}
 	p.compact()
 	p.base = p.start
@@ -119,6 +127,7 @@ func (p *Partition) compact() {
 		}
 	}
 	p.runs = kept
+	p.lots = slices.Delete(p.lots, 0, p.lotIndex(p.start))
 	// This bounds the list while writes fail, and keeps a long gap from overflowing the count of complete offsets.
 	if len(p.unsaved) > 2*len(p.runs)+16 || p.start-p.base > math.MaxInt32/2 {
 		p.base, p.unsaved = p.start, share.Merge(p.start, p.unsaved)

@@ -59,6 +59,32 @@ func TestOnlyThePoisonRecordReachesTheLimit(t *testing.T) {
 	}
 }
 
+// The sizes are those that Kafka delivers.
+func TestFailingRecordsComeInHalvesOfTheirLot(t *testing.T) {
+	p := New(Config{LockDuration: time.Minute, DeliveryLimit: 7, MaxInFlight: 100}, 0, nil)
+	var got []int64
+	for p.start < 8 {
+		for _, r := range acquire(p, Demand{Member: "a", MaxRecords: 500, BatchSize: 500}, LogBatch{Last: 2}, LogBatch{First: 3, Last: 7}) {
+			got = append(got, r.Len())
+		}
+		p.ReleaseMember("a")
+	}
+	want := []int64{8, 8, 8, 8, 4, 2, 1, 1, 2, 1, 1, 4, 2, 1, 1, 2, 1, 1}
+	if !slices.Equal(got, want) || len(p.lots) > 0 {
+		t.Errorf("ranges of %v records, want %v; the lots %v are left", got, want, p.lots)
+	}
+}
+
+func TestALotIsRedeliveredWhole(t *testing.T) {
+	p := New(testConfig, 0, nil)
+	log := []LogBatch{{Last: 2}, {First: 3, Last: 7}, {First: 8, Last: 9}}
+	acquire(p, Demand{Member: "a", MaxRecords: 500, BatchSize: 5}, log...)
+	p.ReleaseMember("a")
+	if got := acquire(p, Demand{Member: "a", MaxRecords: 1, BatchSize: 1}, log...); !slices.Equal(got, []Range{{0, 7, 2}}) {
+		t.Errorf("acquired %v", got)
+	}
+}
+
 func TestBadAcknowledgementsChangeNothing(t *testing.T) {
 	accept := []int8{Accept}
 	for name, c := range map[string]struct {
