@@ -114,7 +114,7 @@ func (h *Data) checkTransaction(ctx context.Context, req *wire.Request, img *met
 		// keep the verification: the batch is appended or retried, perhaps after a later one
 		case codeNone, codeNotEnoughReplicas, codeConcurrentTransactions:
 		default:
-			check.log.Producers().EndVerification(check.verification)
+			check.log.Producers().EndVerification(check.verification, producer.Epoch)
 		}
 	}
 	return checks

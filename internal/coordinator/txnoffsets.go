@@ -90,7 +90,7 @@ func (t *Transactions) verifyOffsets(
 			code = kerr.CoordinatorNotAvailable.Code
 		}
 	default:
-		log.Producers().EndVerification(v)
+		log.Producers().EndVerification(v, m.ProducerEpoch)
 	}
 	return v, log, code
 }

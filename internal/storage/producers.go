@@ -66,11 +66,11 @@ func (p Producers) Verified(v *Verification, producerID int64, epoch int16) bool
 	return p.state.Verified(v, producerID, epoch)
 }
 
-// EndVerification drops a verification that failed permanently.
-func (p Producers) EndVerification(v *Verification) {
+// EndVerification drops a verification that failed permanently for a batch of that epoch.
+func (p Producers) EndVerification(v *Verification, epoch int16) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.state.EndVerification(v)
+	p.state.EndVerification(v, epoch)
 }
 
 // RevokeVerification revokes a verification as a marker of that epoch would.

@@ -77,7 +77,7 @@ func TestVerification(t *testing.T) {
 		t.Error("a used verification is left")
 	}
 	v = l.Producers().BeginVerification(8, 0, 0)
-	l.Producers().EndVerification(v)
+	l.Producers().EndVerification(v, 0)
 	if l.Producers().Verified(v, 8, 0) {
 		t.Error("one that came to nothing is left")
 	}

@@ -38,7 +38,9 @@ func (ps *State) BeginVerification(producerID int64, epoch int16, firstSequence 
 		}
 		ps.verifications[producerID] = v
 	}
-	v.lowest = min(v.lowest, firstSequence)
+	if epoch == v.epoch {
+		v.lowest = min(v.lowest, firstSequence)
+	}
 	return v
 }
 
@@ -51,9 +53,10 @@ func (ps *State) Verified(v *Verification, producerID int64, epoch int16) bool {
 	return !v.open && ps.verifications[producerID] == v
 }
 
-// EndVerification drops a verification that failed permanently.
-func (ps *State) EndVerification(v *Verification) {
-	if ps.verifications[v.producerID] == v {
+// EndVerification drops a verification that failed permanently for a batch of that epoch.
+// A fenced instance of a producer shares the verification of the live one, and must not end it.
+func (ps *State) EndVerification(v *Verification, epoch int16) {
+	if epoch == v.epoch && ps.verifications[v.producerID] == v {
 		delete(ps.verifications, v.producerID)
 	}
 }
