@@ -17,7 +17,7 @@ import (
 
 // AddPartitionsToTxn, versions 0-5. Clients send v0-3 before they write to a partition: v2 adds PRODUCER_FENCED, v3 is flexible.
 // Brokers send v4-5, for several transactions at once: they add partitions for clients with transaction version 2, or only
-// verify them (VerifyOnly). v5 adds TRANSACTION_ABORTABLE.
+// verify them (VerifyOnly). v5 adds TRANSACTION_ABORTABLE, which Kafka gives in v4 too.
 //
 // Unlike in Kafka, a request that arrives while the previous transaction is still ending waits briefly for that before it
 // gets CONCURRENT_TRANSACTIONS.
@@ -92,7 +92,7 @@ func (h *Transactions) addToTxn(
 		each, code := h.Coordinator.VerifyPartitions(p, list)
 		if code == codeNone {
 			for i, c := range each {
-				codes[i] = txnCode(c, version >= 2, version >= 5)
+				codes[i] = txnCode(c, version >= 2, version >= 4)
 			}
 			return codes
 		}
@@ -101,7 +101,7 @@ func (h *Transactions) addToTxn(
 		whole = h.Coordinator.AddPartitions(ctx, p, list, protocol, nil)
 	}
 	for i := range codes {
-		codes[i] = txnCode(whole, version >= 2, version >= 5)
+		codes[i] = txnCode(whole, version >= 2, version >= 4)
 	}
 	return codes
 }

@@ -229,14 +229,14 @@ func (s *fetchSession) moveBack(p *sessionPartition) {
 // recordResponse stores the offsets that the client is sent for a partition, and reports whether an incremental response must
 // include the partition.
 func (p *sessionPartition) recordResponse(r *fetched) (must bool) {
-	must = r.data.Size > 0
+	must = r.data.Size > 0 || r.diverges || r.redirects
 	if p.highWatermark != r.highWatermark {
 		p.highWatermark, must = r.highWatermark, true
 	}
 	if p.logStart != r.logStart {
 		p.logStart, must = r.logStart, true
 	}
-	if r.code != codeNone || r.diverges || r.redirects {
+	if r.code != codeNone {
 		p.highWatermark, must = -1, true // the next response without an error sends it again
 	}
 	return must

@@ -224,3 +224,13 @@ func TestFollowerSessionDisplacesConsumer(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyAnErrorMakesASessionRepeatAPartition(t *testing.T) {
+	for _, first := range []fetched{{diverges: true}, {redirects: true}, {code: codeOffsetOutOfRange}} {
+		var p sessionPartition
+		listed, repeated := p.recordResponse(&first), p.recordResponse(&fetched{})
+		if !listed || repeated != (first.code != codeNone) {
+			t.Errorf("%+v: listed %v, and repeated %v", first, listed, repeated)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -47,11 +48,20 @@ func (h *Data) handleListOffsets(_ context.Context, req *wire.Request) wire.Resp
 	twice, received := repeated(&m), time.Now()
 	resp := m.ResponseKind().(*kmsg.ListOffsetsResponse)
 	handover := private.HasTag(&m.UnknownTags, private.HandoverTag) && fromBroker(req)
+	refused := map[storage.TopicPartition]bool{} // a repeated partition gets one answer
 	var remoteLookups []func()
 	for i := range m.Topics {
 		t := &m.Topics[i]
 		rt := kmsg.NewListOffsetsResponseTopic()
 		rt.Topic = t.Topic
+		t.Partitions = slices.DeleteFunc(t.Partitions, func(p kmsg.ListOffsetsRequestTopicPartition) bool {
+			tp := storage.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			again := refused[tp]
+			if twice[tp] {
+				refused[tp] = true
+			}
+			return again
+		})
 		rt.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))
 		byBroker := m.ReplicaID != consumerReplica && fromBroker(req)
 		allowed := byBroker || req.Allowed(acl.Describe, acl.Topic, t.Topic)

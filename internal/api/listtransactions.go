@@ -40,7 +40,7 @@ func (h *Transactions) handleListTransactions(_ context.Context, req *wire.Reque
 	if p := m.TransactionalIDPattern; p != nil && *p != "" {
 		var code int16
 		if f.Pattern, code = txn.CompilePattern(*p); code != codeNone {
-			resp.ErrorCode = code
+			resp.ErrorCode, resp.UnknownStateFilters = code, nil
 			return wire.Reply(resp)
 		}
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -24,23 +25,7 @@ func (h *Transactions) handleTxnOffsetCommit(ctx context.Context, req *wire.Requ
 	case !req.Allowed(acl.Read, acl.Group, m.Group):
 		return wire.Reply(refuseTxnOffsets(&m, codeGroupAuthorization))
 	}
-	img, denied := h.Image(), m.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
-	m.Topics = slices.DeleteFunc(m.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) bool {
-		byID := m.Version >= 6
-		code := topicDenial(req, img, acl.Read, byID, t.Topic, t.TopicID)
-		switch {
-		case code != codeNone:
-		case byID && img.TopicByID(t.TopicID) == nil:
-			code = codeUnknownTopicID
-		case !byID && img.Topic(t.Topic) == nil:
-			code = codeUnknownTopicOrPartition
-		default:
-			return false
-		}
-		refused := refuseTxnOffsets(&kmsg.TxnOffsetCommitRequest{Topics: []kmsg.TxnOffsetCommitRequestTopic{t}}, code)
-		denied.Topics = append(denied.Topics, refused.Topics...)
-		return true
-	})
+	denied := h.denyTxnOffsets(req, &m)
 	if len(m.Topics) == 0 {
 		return wire.Reply(denied)
 	}
@@ -48,8 +33,65 @@ func (h *Transactions) handleTxnOffsetCommit(ctx context.Context, req *wire.Requ
 	if code != codeNone {
 		resp = refuseTxnOffsets(&m, txnCode(code, false, m.Version >= 4))
 	}
-	resp.Version, resp.Topics = m.Version, append(denied.Topics, resp.Topics...)
+	resp.Version, resp.Topics = m.Version, mergeTxnOffsets(denied.Topics, resp.Topics, m.Version >= txnOffsetsTopicIDsMin)
 	return wire.Reply(resp)
+}
+
+const txnOffsetsTopicIDsMin = 6
+
+// denyTxnOffsets removes the partitions that are unknown or not authorized from a request, so that they begin no transaction.
+// It returns the response for them.
+func (h *Transactions) denyTxnOffsets(req *wire.Request, m *kmsg.TxnOffsetCommitRequest) *kmsg.TxnOffsetCommitResponse {
+	img, byID := h.Image(), m.Version >= txnOffsetsTopicIDsMin
+	denied := &kmsg.TxnOffsetCommitResponse{Version: m.Version}
+	kept := m.Topics[:0]
+	for _, t := range m.Topics {
+		known, code := img.Topic(t.Topic), topicDenial(req, img, acl.Read, byID, t.Topic, t.TopicID)
+		if byID {
+			if known = img.TopicByID(t.TopicID); known == nil {
+				code = cmp.Or(code, codeUnknownTopicID)
+			}
+		}
+		refused := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+		t.Partitions = slices.DeleteFunc(t.Partitions, func(p kmsg.TxnOffsetCommitRequestTopicPartition) bool {
+			if code == codeNone && known != nil && p.Partition >= 0 && int(p.Partition) < len(known.Partitions) {
+				return false
+			}
+			refused.Partitions = append(refused.Partitions,
+				kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: cmp.Or(code, codeUnknownTopicOrPartition)})
+			return true
+		})
+		if len(refused.Partitions) > 0 {
+			denied.Topics = append(denied.Topics, refused)
+		}
+		if len(t.Partitions) > 0 {
+			kept = append(kept, t)
+		}
+	}
+	m.Topics = kept
+	return denied
+}
+
+// mergeTxnOffsets gives a topic one entry if only some of its partitions were denied.
+func mergeTxnOffsets(denied, answered []kmsg.TxnOffsetCommitResponseTopic, byID bool) []kmsg.TxnOffsetCommitResponseTopic {
+	key := func(t kmsg.TxnOffsetCommitResponseTopic) string {
+		if byID {
+			return string(t.TopicID[:])
+		}
+		return t.Topic
+	}
+	all, index := denied, map[string]int{}
+	for i, t := range denied {
+		index[key(t)] = i
+	}
+	for _, t := range answered {
+		if i, found := index[key(t)]; found {
+			all[i].Partitions = append(all[i].Partitions, t.Partitions...)
+		} else {
+			all = append(all, t)
+		}
+	}
+	return all
 }
 
 // refuseTxnOffsets returns a response with one error code for every partition.
