@@ -34,10 +34,16 @@ func shareNode(t *testing.T, properties ...string) (*Node, *dataClient) {
 // joinShare returns a member of group q that has been assigned topic t.
 func joinShare(t *testing.T, n *Node, name string, configs ...string) *shareMember {
 	t.Helper()
+	return dialNode(t, n).joinShare(n, name, configs...)
+}
+
+func (c *dataClient) joinShare(n *Node, name string, configs ...string) *shareMember {
+	t := c.t
+	t.Helper()
 	if code, message := alter(n, kmsg.ConfigResourceTypeGroupConfig, "q", false, configs...); code != 0 {
 		t.Fatal(message)
 	}
-	m := &shareMember{dataClient: dialNode(t, n), group: "q", name: name, topicID: n.Image().Topic("t").ID}
+	m := &shareMember{dataClient: c, group: "q", name: name, topicID: n.Image().Topic("t").ID}
 	must.Eventually(t, "an assignment", func() bool {
 		a := m.heartbeat(0).Assignment
 		return a != nil && len(a.TopicPartitions) == 1

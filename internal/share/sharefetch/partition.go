@@ -46,6 +46,7 @@ type loadedState struct {
 	leaderEpoch replica.Epoch
 	stateEpoch  int32
 	savedStart  int64
+	meter       storage.BacklogMeter
 }
 
 // leader returns the replica if this broker leads it, and discards the state of an earlier epoch. mu is held. keeps I1
@@ -157,7 +158,8 @@ func (p *partition) acquire(c groupConfig, d sharepartition.Demand, v *logView) 
 	return nil, v.err
 }
 
-// backlog estimates the bytes that a fetch could get, up to enough. A failure counts as enough, so that acquire reports it.
+// backlog estimates the bytes that a fetch could get, without reading records. An older segment counts as enough.
+// So does a failure, so that acquire reports it.
 func (p *partition) backlog(c groupConfig, enough int64) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -172,15 +174,11 @@ func (p *partition) backlog(c groupConfig, enough int64) int64 {
 	if !ok || next >= int64(end) {
 		return 0
 	}
-	if next < int64(r.Log().LocalStartOffset()) {
+	backlog, err := p.state.meter.Measure(r.Log(), storage.Offset(next), end)
+	if err != nil || backlog.Older {
 		return enough
 	}
-	data, err := r.Log().Read(storage.Offset(next), storage.ReadOptions{MaxBytes: enough, Limit: end})
-	defer data.Release()
-	if err != nil || data.UpperBound < end { // more follows in the next segment
-		return enough
-	}
-	return data.Size
+	return backlog.Bytes
 }
 
 // acknowledge applies valid acknowledgements and waits until they are saved. keeps I3

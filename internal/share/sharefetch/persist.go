@@ -112,7 +112,10 @@ func (p *partition) read(r *replica.Partition) (s *loadedState, err error) {
 		p.m.options.Log.Warn("a share group's start offset is beyond the log end: reset it, or the group skips new records",
 			"group", p.key.GroupID, "partition", tp.String(), "start_offset", stored.Advanced().StartOffset, "log_end_offset", end)
 	}
-	s = &loadedState{sharepartition.New(c.Config, max(stored.StartOffset, 0), stored.Batches), epoch, stored.StateEpoch, stored.StartOffset}
+	s = &loadedState{
+		Partition:   sharepartition.New(c.Config, max(stored.StartOffset, 0), stored.Batches),
+		leaderEpoch: epoch, stateEpoch: stored.StateEpoch, savedStart: stored.StartOffset,
+	}
 	s.OnDeliveryLimit = func(records sharepartition.Range, member string) {
 		p.m.undelivered.Add(records.Len())
 		p.m.options.OnDeliveryLimit(Undelivered{p.key.GroupID, member, tp.Topic, tp.Partition, records})
