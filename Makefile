@@ -116,13 +116,18 @@ test-ordinary test-ordinary-all: $(if $(TESTED),,build) ## real processes in sit
 		-tested '$(or $(TESTED),bin/quire)' -control '$(CONTROL)' -situation '$(SITUATION)' -skips '$(SKIPS)' \
 		$(if $(KNOWN),-known=$(KNOWN)) $(if $(JOBS),-jobs $(JOBS))
 
-.PHONY: test-oracle
+.PHONY: test-oracle test-wire-oracle
 SEQUENCES ?= 300
-test-oracle: ## the same random operations on Quire's log and group coordinator and on Kafka's; takes FIRST and SEQUENCES
+test-oracle: test-wire-oracle ## also the same random operations on Quire's log and group coordinator and on Kafka's; takes SEQUENCES
 	clients/install
 	QUIRE_KAFKA_LIBS=$(CURDIR)/clients/.cache/java/libs $(go_test) -count=1 -timeout 60m ./internal/storage -run KafkaOracle -first $(FIRST) -seeds $(SEQUENCES)
 	libs=$$(clients/migration/jars 4.4.0) && QUIRE_KAFKA_BROKER_LIBS=$$libs \
 		$(go_test) -count=1 -timeout 60m ./internal/coordinator/group -run KafkaOracle -first $(FIRST) -seeds $(SEQUENCES)
+
+test-wire-oracle: $(if $(TESTED),,build) ## the same random requests to a cluster of Quire and one of Kafka; takes FIRST, SEEDS and TESTED
+	command -v mvn >/dev/null || clients/install
+	libs=$$(clients/migration/jars 4.4.0) && QUIRE_KAFKA_BROKER_LIBS=$$libs $(go_test) -count=1 -timeout 60m -parallel 8 \
+		./internal/testing/wireoracle -first $(FIRST) -seeds $(SEEDS) -tested '$(abspath $(or $(TESTED),bin/quire))'
 
 .PHONY: test-kafka test-kafka-all
 SUITES ?= requests

@@ -20,7 +20,7 @@ jobs:
         targets:
           - test test-seeds-all RAPID_SEED=0 FIRST=${{ github.run_number }}00000
           - test-clocks SEEDS=200 FIRST=${{ github.run_number }}000
-          - test-oracle SEQUENCES=5000 FIRST=${{ github.run_number }}0000
+          - test-oracle SEQUENCES=5000 SEEDS=50 FIRST=${{ github.run_number }}0000
           - test-race-all cross-build
           - test-uneven FIRST=${{ github.run_number }}00
           - test-kafka-all JOBS=6
