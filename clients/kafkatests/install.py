@@ -5,6 +5,7 @@ import hashlib
 import os
 import shutil
 import subprocess
+import zipfile
 from collections.abc import Callable
 from pathlib import Path
 
@@ -52,13 +53,21 @@ def compile_shim(folder: Path) -> None:
     subprocess.run(["java", *QUICK_JVM, "-cp", f"{folder}/own:{jars()}", "quire.Patch", folder / "patched"], check=True, timeout=600)
 
 
+def unpack_plugins(folder: Path) -> None:
+    """Connect's tests compile these sources, and cannot read them from a jar."""
+    (path,) = cached("jars", [POM], download).glob("connect-runtime-*-test.jar")
+    with zipfile.ZipFile(path) as jar:
+        jar.extractall(folder, [name for name in jar.namelist() if name.startswith("test-plugins/")])
+
+
 def class_path(patched: bool) -> str:
     """With the patched classes, which come first, the tests start Quire. Without them they start Kafka."""
     for tool in ("javac", "mvn"):
         if not shutil.which(tool):
             raise SystemExit(f"{tool} is missing. On Debian: apt-get install default-jdk-headless maven")
     shim = cached("shim", [POM, *SOURCES], compile_shim)
-    path = f"{shim}/own:{HERE}/resources:{jars()}"
+    plugins = cached("plugins", [POM], unpack_plugins)
+    path = f"{shim}/own:{HERE}/resources:{plugins}:{jars()}"
     return f"{shim}/patched:{path}" if patched else path
 
 

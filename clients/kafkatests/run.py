@@ -32,7 +32,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--internals", action="store_true", help="also run the tests that are known to need Kafka's internals")
     add("--keep-going", action="store_true", help="write a failed assertEquals to mismatches.txt, and go on with the test")
     add("--set", action="append", default=[], metavar="KEY=VALUE", help="a setting for each Quire node, unless the test sets it")
-    add("--log", default="error", metavar="LEVEL", help="the log level of the JVM")
+    add("--log", default="error", choices=["error", "warn", "info", "debug"], help="the log level of output.txt")
     add("--may-skip", action="store_true", help="run nothing and succeed if this machine cannot make a sandbox")
     args = parser.parse_args()
     if args.failed and args.names:
@@ -55,7 +55,8 @@ def make_launcher(args: argparse.Namespace, entries: list[known.Entry]) -> jvm.L
         properties={
             "quire.binary": str(args.quire.resolve()),
             "quire.settings": "\n".join(args.set),
-            "quire.level": args.log,
+            "quire.printedLevel": args.log,
+            "quire.level": "debug" if args.log == "debug" else "info",  # Some tests capture log lines.
             "quire.keepGoing": str(args.keep_going),
             "quire.internals": "" if args.internals else "|".join(internals),
         },

@@ -24,6 +24,7 @@ public final class Patch {
         patchBroker(edit("kafka.server.BrokerServer"));
         patchController(edit("kafka.server.ControllerServer"));
         patchHarnesses();
+        patchCostlySetUp();
         for (CtClass type : EDITED) {
             type.writeFile(args[0]);
         }
@@ -65,16 +66,22 @@ public final class Patch {
         // A client that a failed test has left open must not fail the next classes of the same JVM.
         setBody(edit("kafka.server.QuorumTestHarness$"), "verifyNoUnexpectedThreads", "");
 
-        // Each Connect worker would search all jars for plug-ins, which costs more than its test. The manifests name the same ones.
-        setBody(edit("org.apache.kafka.connect.runtime.WorkerConfig"), "pluginDiscovery",
-            "return org.apache.kafka.connect.runtime.isolation.PluginDiscoveryMode.SERVICE_LOAD;");
-
         // A stand-in is a subclass.
         CtClass raft = edit("org.apache.kafka.raft.KafkaRaftClient");
         raft.setModifiers(Modifier.clear(raft.getModifiers(), Modifier.FINAL));
 
         CtClass asserts = edit("org.junit.jupiter.api.AssertEquals");
         asserts.getDeclaredMethod("failNotEqual").insertBefore("if (quire.Results.goesOnAfter($1, $2)) return;");
+    }
+
+    private static void patchCostlySetUp() throws Exception {
+        // Each Connect worker would search all jars for plug-ins, which costs more than its test. The manifests name the same ones.
+        setBody(edit("org.apache.kafka.connect.runtime.WorkerConfig"), "pluginDiscovery",
+            "return org.apache.kafka.connect.runtime.isolation.PluginDiscoveryMode.SERVICE_LOAD;");
+
+        CtMethod generate = edit("org.apache.kafka.test.TestSslUtils").getDeclaredMethod("generateKeyPair");
+        generate.insertBefore("{ java.security.KeyPair old = quire.Keys.takeOldest($1); if (old != null) return old; }");
+        generate.insertAfter("quire.Keys.used($1, $_);");
     }
 
     private static CtClass edit(String name) throws Exception {
