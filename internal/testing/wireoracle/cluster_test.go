@@ -57,7 +57,7 @@ func startKafka(t *testing.T, libs string) *cluster {
 	c := newCluster(t, "Kafka")
 	args := []string{
 		"-Xmx768M", "-Xmn96M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
-		"-Dorg.slf4j.simpleLogger.log.kafka.server=off", // it logs each refused request
+		"-Dorg.slf4j.simpleLogger.log.kafka.server.ReplicaManager=off", // it logs each refused batch
 		"-cp", libs + "/*", "testdata/Nodes.java", clusterID, release,
 	}
 	c.run(t, "java", append(args, c.files...)...)

@@ -75,6 +75,8 @@ var avoided = []string{
 	"A `read_committed` fetch above the last stable offset waits",                              // see history.fetchWithWait
 	"A batch that is refused because its partition is in no transaction leaves nothing behind", // see history.produce
 	"The broker passes over transaction markers and gaps in the log",                           // see history.drain
+	"A `read_committed` group passes an aborted batch that holds its start offset",             // see history.drain
+	"A share partition that no session uses leaves the broker's memory",                        // see queue.step
 	"`share.partition.max.record.locks` never delays a redelivery",                             // a queue has too few records
 }
 

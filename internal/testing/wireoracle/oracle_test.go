@@ -21,7 +21,7 @@ var (
 	trace  = flag.Bool("trace-requests", false, "log each compared request, and Kafka's response")
 )
 
-var plan = seeds.Plan{Default: 8, CI: 8, Long: 100}
+var plan = seeds.Plan{Default: 8, CI: 8, Long: 100, Failed: []uint64{9, 15, 28}}
 
 // comparedAPIs must succeed in each version that Kafka has.
 var comparedAPIs = []kmsg.Key{

@@ -146,6 +146,7 @@ func (q *queue) failOver() {
 
 func (q *queue) step() {
 	m := pick(q.history, q.members...)
+	staysInUse := slices.ContainsFunc(q.members, func(other *member) bool { return other != m && len(other.epochs) > 0 })
 	switch n := q.IntN(20); {
 	case n == 0 || (n < 6 && q.available == 0):
 		q.produce()
@@ -153,7 +154,7 @@ func (q *queue) step() {
 		q.fetch(m)
 	case n < 8:
 		q.acknowledgeInVain(m)
-	case n < 11 && q.available == 0 && m.held[0].DeliveryCount < q.deliveryLimit:
+	case n < 13 && staysInUse && q.available == 0 && m.held[0].DeliveryCount < q.deliveryLimit:
 		q.replace(m)
 	default:
 		q.acknowledge(m)

@@ -128,7 +128,11 @@ func (h *history) drain(group string, isolation int8, topic []*partition) {
 			}
 		}
 		h.note("a share group read a backlog", len(due) > int(limits.MaxRecords))
-		for _, c := range h.clients() {
+		clients := h.clients()
+		if isolation == readCommitted && slices.ContainsFunc(led, func(p *partition) bool { return p.start > 0 }) {
+			clients = []*client{h.quire} // Kafka fails if the log starts inside an aborted batch
+		}
+		for _, c := range clients {
 			h.drainBroker(c, h.newMember(group, broker), limits, led, maps.Clone(due))
 		}
 	}
@@ -161,8 +165,8 @@ func (h *history) drainBroker(c *client, m *member, limits kmsg.ShareFetchReques
 	for len(due) > 0 {
 		h.await("deliveries by "+c.name, func() (any, bool) {
 			r := ask[*kmsg.ShareFetchResponse](h, c, m.broker, m.fetch(limits, acks, led...)(c))
-			if errors := h.flatten(c, r).errors(); len(errors) > 0 {
-				h.Fatalf("DIFFERENCE: %s answered a ShareFetch with %v", c.name, errors)
+			if len(h.flatten(c, r).errors()) > 0 {
+				h.Fatalf("DIFFERENCE: %s answered a ShareFetch with %s", c.name, describe(r))
 			}
 			clear(acks)
 			for _, t := range r.Topics {
