@@ -134,7 +134,7 @@ SUITES ?= requests
 test-kafka-all: SUITES = all
 test-kafka test-kafka-all: $(if $(TESTED),,build) ## Apache Kafka's own tests; takes SUITES, TESTED and JOBS; see docs/contributors/kafka-tests.md
 	rm -rf bin/kafkatests
-	clients/kafkatests/run.py --quire '$(or $(TESTED),bin/quire)' --repeats 2 $(if $(JOBS),--jobs $(JOBS)) \
+	clients/kafkatests/run.py --quire '$(or $(TESTED),bin/quire)' $(if $(JOBS),--jobs $(JOBS)) \
 		$(if $(findstring sandboxes,$(SKIPS)),--may-skip) $(foreach name,$(SUITES),'$(name)')
 
 test-console: build ## the web console: types, lint, and every view in Chromium with axe

@@ -7,7 +7,7 @@ from pathlib import Path
 from results import Result
 
 ANY_PACKAGE = r"(.*\.)?"
-KINDS_THAT_ALWAYS_RUN = ("listed", "version", "timing")
+KINDS_THAT_ALWAYS_RUN = ("listed", "version", "timing", "repeat")
 KINDS = ("never", "internals", *KINDS_THAT_ALWAYS_RUN)
 
 
@@ -33,7 +33,7 @@ class Entry:
     def names_class(self, name: str) -> bool:
         return re.fullmatch(ANY_PACKAGE + to_regex(self.tests.split("#")[0]), name) is not None
 
-    def explains(self, result: Result) -> bool:
+    def matches(self, result: Result) -> bool:
         if result.outcome == "passed" or not self.names(result):
             return False
         if not self.failures:
@@ -47,7 +47,7 @@ class Entry:
         named = [result for result in results if self.names(result)]
         if not named:
             return any(self.names_class(name) for name in whole_classes)
-        return self.kind != "timing" and not any(self.explains(result) for result in named)
+        return self.kind not in ("timing", "repeat") and not any(self.matches(result) for result in named)
 
 
 def parse(text: str) -> list[Entry]:

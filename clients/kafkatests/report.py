@@ -11,11 +11,17 @@ from suites import SUITE_OF
 
 def verdict(result: Result, entries: list[Entry]) -> str:
     """Returns the kind of the entry that explains a result, or else its outcome."""
-    return next((entry.kind for entry in entries if entry.explains(result)), result.outcome)
+    return next((entry.kind for entry in entries if entry.kind != "repeat" and entry.matches(result)), result.outcome)
 
 
 def unexplained(out: Path, entries: list[Entry]) -> list[Result]:
     return [result for result in results.read(out) if verdict(result, entries) == "failed"]
+
+
+def to_repeat(out: Path, entries: list[Entry]) -> list[Result]:
+    """Returns the failures that known.txt marks as a lost race of the test. Each must pass when it is repeated."""
+    races = [entry for entry in entries if entry.kind == "repeat"]
+    return [result for result in unexplained(out, entries) if any(race.matches(result) for race in races)]
 
 
 def summarize(out: Path, entries: list[Entry], whole_classes: set[str], on_quire: bool) -> bool:

@@ -15,6 +15,7 @@ import suites
 from results import Result
 
 BIN = install.HERE.parent.parent / "bin"
+REPEATS_MAX = 2
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -25,7 +26,6 @@ def parse_arguments() -> argparse.Namespace:
     add("--kafka", action="store_true", help="let the tests start Kafka, and excuse no failure")
     add("--out", type=Path, default=BIN / "kafkatests", metavar="FOLDER", help="where results and logs are added")
     add("--failed", type=Path, metavar="FOLDER", help="run the tests that failed there, unless known.txt explains them")
-    add("--repeats", type=int, default=0, help="how often an unexplained failure is tried again, in a new JVM")
     add("--jobs", type=int, default=3, help="JVMs at once")
     add("--batch", type=int, default=15, help="classes in each JVM")
     add("--limit", type=int, default=7200, help="seconds for each JVM")
@@ -90,8 +90,8 @@ def main() -> bool:
             return bool(args.may_skip)
         launcher = make_launcher(args, entries)
         finished = launcher.run(selections)
-        for _ in range(args.repeats):
-            finished &= launcher.run(select_again(report.unexplained(args.out, excuses)))
+        for _ in range(REPEATS_MAX):
+            finished &= launcher.run(select_again(report.to_repeat(args.out, excuses)))
 
     whole_classes = {test_class for test_class, suite in suites.SUITE_OF.items() if suite in args.names or "all" in args.names}
     return report.summarize(args.out, excuses, whole_classes, on_quire=not args.kafka) and finished

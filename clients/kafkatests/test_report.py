@@ -49,6 +49,14 @@ def test_a_failure_is_printed_although_its_repetition_passes(tmp_path, capsys, m
     assert re.search("REPEATED .*\n.*a timeout", capsys.readouterr().out)
 
 
+def test_only_a_known_race_is_repeated_and_it_is_not_excused(tmp_path):
+    text = "repeat *#* A reason.\n    is loading"
+    write(tmp_path, "failed", "the coordinator is loading")
+    assert not passes(tmp_path, text)
+    write(tmp_path, "failed", "a wrong offset", "testB")
+    assert [result.name for result in report.to_repeat(tmp_path, known.parse(text))] == [f"{CLASS}#testA"]
+
+
 def test_a_panic_fails_the_run(tmp_path):
     write(tmp_path, "passed")
     (tmp_path / "jvm-1/1-node0.log").write_text("serving\npanic: index out of range\n")
