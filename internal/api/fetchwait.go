@@ -76,9 +76,10 @@ func (h *Data) watch(head *fetchRequest, parts []fetchPart, waiter *replica.Wait
 }
 
 // hasBacklog reports whether the logs of the last read have enough for an answer. As in Kafka, each partition counts up to its own
-// size limit, whether or not its batches fit the response, and a reader of an older segment does not wait.
+// size limit, whether or not its batches fit the response, and a reader of an older segment does not wait. It is also enough
+// if the response would have the minimum bytes, which a first batch above its limit can bring about.
 func (s *fetchState) hasBacklog() bool {
-	var total int64
+	var available, sendable int64
 	for i := range s.parts {
 		p := &s.parts[i]
 		if p.result.log == nil {
@@ -91,8 +92,13 @@ func (s *fetchState) hasBacklog() bool {
 		if err != nil { // the next read meets it too, and reports it
 			return true
 		}
-		total += min(backlog.Bytes, int64(p.ask.maxBytes))
-		if backlog.Older || total >= int64(s.head.minBytes) {
+		available += min(backlog.Bytes, int64(p.ask.maxBytes))
+		if room := min(int64(p.ask.maxBytes), int64(s.head.maxBytes)-sendable); backlog.FirstBatch <= room {
+			sendable += min(backlog.Bytes, room)
+		} else if sendable == 0 {
+			sendable = backlog.FirstBatch
+		}
+		if backlog.Older || max(available, sendable) >= int64(s.head.minBytes) {
 			return true
 		}
 	}

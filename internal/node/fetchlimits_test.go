@@ -143,6 +143,7 @@ func TestWhenAFetchWaitsForItsMinimumBytes(t *testing.T) {
 		"the segment rolls":           {[2][]int{{600 * kB}}, []int{600 * kB}, 5000 * kB, 900 * kB, time.Second, 600 * kB},
 		"a backlog above its limit":   {[2][]int{{kB, 9 * kB}}, nil, 5 * kB, 2 * kB, maxWait, kB},
 		"a first batch above a limit": {[2][]int{{9 * kB}}, nil, 5 * kB, 2 * kB, 0, 9 * kB},
+		"such a batch arrives":        {[2][]int{}, []int{9 * kB}, 5 * kB, 2 * kB, time.Second, 9 * kB},
 		"a batch that does not fit":   {[2][]int{{kB}, {9 * kB}}, nil, 5 * kB, 4 * kB, 0, kB},
 	} {
 		synctest.Test(t, func(t *testing.T) {

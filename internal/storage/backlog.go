@@ -4,6 +4,8 @@ package storage
 type Backlog struct {
 	// Bytes is what a read without a size limit would return, before any filter.
 	Bytes int64
+	// FirstBatch is the size of the first batch of those bytes.
+	FirstBatch int64
 	// Older means that the limit lies in a later segment. A read ends with its segment, so no append adds to Bytes.
 	Older bool
 }
@@ -16,11 +18,11 @@ type BacklogMeter struct {
 	from, to    knownPosition // in segment
 }
 
-// A knownPosition is where the first batch that ends at or after an offset begins.
+// A knownPosition is that of the first batch that ends at or after an offset.
 type knownPosition struct {
-	known  bool
-	offset Offset
-	pos    int64
+	known     bool
+	offset    Offset
+	pos, size int64
 }
 
 // Measure returns the backlog from offset to limit. Records that only remote storage has count as an Older backlog without bytes.
@@ -57,13 +59,16 @@ func (m *BacklogMeter) measure(l *Log, segs []*Segment, offset, limit Offset) (B
 			continue
 		}
 		if next := nextBase(segs, i); next >= 0 && next <= limit {
-			return Backlog{Bytes: size - from, Older: true}, nil
+			return Backlog{Bytes: size - from, FirstBatch: m.from.size, Older: true}, nil
 		}
 		to := size
 		if limit < l.EndOffset() { // loaded after the size, as in readSegment
 			to, err = m.to.find(s, limit, size)
 		}
-		return Backlog{Bytes: max(to-from, 0)}, err
+		if err != nil || to <= from {
+			return Backlog{}, err
+		}
+		return Backlog{Bytes: to - from, FirstBatch: m.from.size}, nil
 	}
 	return Backlog{}, nil
 }
@@ -82,6 +87,6 @@ func (p *knownPosition) find(s *Segment, offset Offset, size int64) (int64, erro
 	if err != nil || !found {
 		return size, err
 	}
-	*p = knownPosition{known: true, offset: offset, pos: b.Pos}
+	*p = knownPosition{known: true, offset: offset, pos: b.Pos, size: b.Size}
 	return b.Pos, nil
 }

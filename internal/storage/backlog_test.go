@@ -39,7 +39,8 @@ func TestABacklogIsWhatAReadReturns(t *testing.T) {
 			return d.Size, d.Segment()
 		}
 		size, segment := read(math.MaxInt64, false)
-		want := storage.Backlog{Bytes: size}
+		first, _ := read(0, true)
+		want := storage.Backlog{Bytes: size, FirstBatch: first}
 		must.Succeed(t, l.WithSegments(func(all []*storage.Segment) error {
 			want.Older = size > 0 && segment != all[storage.SegmentAt(all, limit)]
 			return nil
@@ -49,7 +50,6 @@ func TestABacklogIsWhatAReadReturns(t *testing.T) {
 		}
 		if size > 0 {
 			seen[want.Older]++
-			first, _ := read(0, true)
 			fits, _ := read(first, false)
 			if fragment, _ := read(first-1, false); fragment != 0 || fits != first {
 				t.Fatalf("step %d: of a batch of %d bytes, a read returns %d, and with a byte less %d", step, first, fits, fragment)
