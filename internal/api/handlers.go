@@ -59,8 +59,8 @@ type Data struct {
 	Transactions TransactionVerifier
 	Observer     Observer
 	Schemas      *schemaregistry.Registry
-	// RemoteLookups runs lookups by time side by side, within remote.log.reader.threads.
-	RemoteLookups func([]func())
+	// RemoteLookups runs lookups by time side by side, within remote.log.reader.threads and the memory for their batches.
+	RemoteLookups func(lookups []func(), batchBytesMax int32)
 
 	fetchSessions *fetchSessions
 	fetchMaxBytes int32 // fetch.max.bytes

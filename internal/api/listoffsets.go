@@ -50,6 +50,7 @@ func (h *Data) handleListOffsets(_ context.Context, req *wire.Request) wire.Resp
 	handover := private.HasTag(&m.UnknownTags, private.HandoverTag) && fromBroker(req)
 	refused := map[storage.TopicPartition]bool{} // a repeated partition gets one answer
 	var remoteLookups []func()
+	var batchBytesMax int32
 	for i := range m.Topics {
 		t := &m.Topics[i]
 		rt := kmsg.NewListOffsetsResponseTopic()
@@ -87,7 +88,8 @@ func (h *Data) handleListOffsets(_ context.Context, req *wire.Request) wire.Resp
 					rp.Offset = int64(found.Offset)
 					rp.LeaderEpoch = int32(found.LeaderEpoch)
 				}
-				if p.Timestamp >= 0 && h.isTiered(t.Topic, p.Partition) {
+				if log := h.logOf(t.Topic, p.Partition); p.Timestamp >= 0 && log != nil && log.Tiered() {
+					batchBytesMax = max(batchBytesMax, log.Config().MaxMessageBytes)
 					remoteLookups = append(remoteLookups, answer)
 				} else {
 					answer()
@@ -98,18 +100,17 @@ func (h *Data) handleListOffsets(_ context.Context, req *wire.Request) wire.Resp
 	}
 	if len(remoteLookups) > 0 {
 		req.Waits()
-		h.RemoteLookups(remoteLookups)
+		h.RemoteLookups(remoteLookups, batchBytesMax)
 	}
 	return wire.Reply(resp)
 }
 
-func (h *Data) isTiered(topic string, partition int32) bool {
-	p := h.Replicas.Partition(topic, partition)
-	if p == nil {
-		return false
+// logOf returns nil if this broker has no open log of the partition.
+func (h *Data) logOf(topic string, partition int32) *storage.Log {
+	if p := h.Replicas.Partition(topic, partition); p != nil {
+		return p.Log()
 	}
-	log := p.Log()
-	return log != nil && log.Tiered()
+	return nil
 }
 
 // repeated maps the partitions that a request names more than once to true. It may return nil if there are none.

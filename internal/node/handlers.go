@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/quire-log/quire/internal/api"
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -39,7 +40,9 @@ func (b *brokerRole) eraseAPI() wire.API {
 	return (&api.Erase{Node: b.apiNode(b.image), Eraser: b.eraser}).API()
 }
 
-// runRemoteLookups runs lookups by time side by side, because each may wait for remote storage.
-func (b *brokerRole) runRemoteLookups(lookups []func()) {
-	b.remoteLookups.Run(b.cfg.dynamic(b.image()).Remote.Lookups, lookups)
+// runRemoteLookups runs lookups by time side by side, because each may wait for remote storage. Each also holds a batch, and
+// together they may take a sixteenth of the memory.
+func (b *brokerRole) runRemoteLookups(lookups []func(), batchBytesMax int32) {
+	affordable := memory.Limit() / 16 / int64(max(batchBytesMax, 1))
+	b.remoteLookups.Run(int(min(int64(b.cfg.dynamic(b.image()).Remote.Lookups), affordable)), lookups)
 }

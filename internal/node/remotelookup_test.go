@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"runtime/debug"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,6 +60,20 @@ func TestALookupByTimeReadsTieredPartitionsSideBySide(t *testing.T) {
 		const inTurn = partitions * 2 * storeDelay // a manifest and a block each
 		if took := time.Since(began); took < inTurn/threads || took > inTurn/2 {
 			t.Errorf("%d threads took %v for lookups of %v in all", threads, took, inTurn)
+		}
+	})
+}
+
+func TestLookupsInHugeBatchesTakeTurns(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(4 << 30))
+	synctest.Test(t, func(t *testing.T) {
+		n, _ := simulatedNode(t, Options{FS: vfs.NewMem(), Properties: local()})
+		lookup := func() { time.Sleep(storeDelay) }
+		for batchBytes, want := range map[int32]time.Duration{1 << 20: storeDelay, 200 << 20: 3 * storeDelay} {
+			began := time.Now()
+			if n.broker.runRemoteLookups([]func(){lookup, lookup, lookup}, batchBytes); time.Since(began) != want {
+				t.Errorf("with batches of %d bytes, three lookups took %v, want %v", batchBytes, time.Since(began), want)
+			}
 		}
 	})
 }

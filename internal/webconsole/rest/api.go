@@ -68,8 +68,8 @@ type Node struct {
 	Schemas             func() *serde.Registry // returns nil without one
 	// BuiltInRegistry reaches the cluster's own schema registry under the ACLs of a session.
 	BuiltInRegistry func(acl.Session) http.RoundTripper
-	// RemoteLookups runs lookups by time side by side, within remote.log.reader.threads.
-	RemoteLookups func([]func())
+	// RemoteLookups runs lookups by time side by side, within remote.log.reader.threads and the memory for their batches.
+	RemoteLookups func(lookups []func(), batchBytesMax int32)
 	// LogConfig returns the settings that a topic's logs would have with these overrides.
 	LogConfig func(img *metadata.Image, topic string, overrides map[string]string) storage.Config
 }

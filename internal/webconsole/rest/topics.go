@@ -305,9 +305,11 @@ type foundOffset struct {
 func (c *call) offsetsAt(logs map[int32]ledLog, ms int64) map[int32]*foundOffset {
 	all := map[int32]*foundOffset{}
 	var lookups []func()
+	var batchBytesMax int32
 	for n, l := range logs {
 		result := &foundOffset{offset: l.bounds.HighWatermark}
 		all[n] = result
+		batchBytesMax = max(batchBytesMax, l.Config().MaxMessageBytes)
 		lookups = append(lookups, func() {
 			var found storage.TimestampOffset
 			if found, result.err = l.OffsetForTime(ms); found.Offset >= 0 {
@@ -315,7 +317,7 @@ func (c *call) offsetsAt(logs map[int32]ledLog, ms int64) map[int32]*foundOffset
 			}
 		})
 	}
-	c.node.RemoteLookups(lookups)
+	c.node.RemoteLookups(lookups, batchBytesMax)
 	return all
 }
 
