@@ -2,6 +2,7 @@ package client
 
 import (
 	"fmt"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -23,8 +24,9 @@ var errOverBudget = fmt.Errorf("batch left for the next fetch: %w", kerr.Request
 // response has used the budget, and sizes the next fetch by the expansion it saw, so that little is fetched twice.
 type fetchBudget struct {
 	kgo.Decompressor
-	cl                          *kgo.Client
-	least, most, partitionBytes int32 // as configured
+	cl          *kgo.Client
+	least, most int32 // as configured
+	limits      fetchLimits
 
 	fetched, decoded atomic.Int64 // bytes since the last response arrived
 }
@@ -38,22 +40,24 @@ func FetchBudgetOptions() []kgo.Opt {
 func (b *fetchBudget) OnNewClient(cl *kgo.Client) {
 	b.cl = cl
 	b.least, b.most = cl.OptValue(kgo.FetchMinBytes).(int32), cl.OptValue(kgo.FetchMaxBytes).(int32)
-	b.partitionBytes = cl.OptValue(kgo.FetchMaxPartitionBytes).(int32)
+	b.limits.partition = cl.OptValue(kgo.FetchMaxPartitionBytes).(int32)
 	b.resize(firstFetchBytes)
 }
 
 func (b *fetchBudget) resize(bytes int64) {
-	b.cl.UpdateFetchMaxBytes(int32(min(max(bytes, int64(b.least), 1), int64(b.most))), b.partitionBytes)
+	b.cl.UpdateFetchMaxBytes(b.limits.resize(int32(min(max(bytes, int64(b.least), 1), int64(b.most)))))
 }
 
-func (b *fetchBudget) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+func (b *fetchBudget) OnBrokerRead(_ kgo.BrokerMetadata, key int16, bytes int, _, _ time.Duration, _ error) {
 	if kmsg.Key(key) == kmsg.Fetch {
 		b.fetched.Store(0)
 		b.decoded.Store(0)
+		b.limits.noteResponse(bytes)
 	}
 }
 
 func (b *fetchBudget) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, m kgo.FetchBatchMetrics) {
+	b.limits.noteBatch(m.CompressedBytes)
 	if m.NumRecords > 0 {
 		fetched := b.fetched.Add(int64(m.CompressedBytes))
 		decoded := b.decoded.Add(int64(m.UncompressedBytes) + int64(m.NumRecords)*recordOverhead)
@@ -63,6 +67,7 @@ func (b *fetchBudget) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, 
 
 func (b *fetchBudget) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	if b.decoded.Load() >= FetchBudgetBytes {
+		b.limits.noteBatch(math.MaxInt32) // what the budget leaves undecoded is no fragment
 		return nil, errOverBudget
 	}
 	return b.Decompressor.Decompress(src, codec)
