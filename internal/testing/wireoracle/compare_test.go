@@ -31,7 +31,7 @@ func (h *history) compare(broker int32, kafka, quire exchange) (alike bool) {
 	}
 	found := differences(want, got)
 	alike = !slices.ContainsFunc(found, func(d difference) bool { return !strings.Contains(d.path, ".AbortedTransactions.") })
-	if found = h.withoutTolerated(found, comparison{kafka, h, want, got}); len(found) > 0 {
+	if found = h.withoutTolerated(found, comparison{kafka, broker, h, want, got}); len(found) > 0 {
 		h.report(broker, request, found)
 	}
 	return alike

@@ -17,6 +17,7 @@ import (
 // A comparison is a request with both responses.
 type comparison struct {
 	exchange     // with Kafka
+	broker       int32
 	history      *history
 	kafka, quire fields
 }
@@ -54,6 +55,13 @@ var tolerated = map[string]func(difference, comparison) bool{
 		}
 		timestamp := r.Topics[0].Partitions[0].Timestamp
 		return (timestamp >= 0 && p.start > 0) || (timestamp == 0 && p.compacted) // Kafka dates an empty segment by its file
+	},
+	"a former leader can serve a fetch whose last epoch has no records": func(_ difference, c comparison) bool {
+		return slices.ContainsFunc(c.history.partitions, func(p *partition) bool { // its records take the room of other partitions
+			code := field{fetched + "ErrorCode", partitionPath(p.topic, p.index)}
+			justDeposed := p.epoch > 0 && p.epochStart == p.end && c.broker == p.follower()
+			return justDeposed && c.kafka[code] == kerr.OffsetOutOfRange.Message && c.quire[code] == noError
+		})
 	},
 	"A fetch gets only batches with acquired records": func(d difference, c comparison) bool {
 		return d.path == "ShareFetch.Topics.Partitions.Records" && d.quire == c.quire[field{"ShareFetch.NeededBatches", d.of}]

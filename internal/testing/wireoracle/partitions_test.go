@@ -10,10 +10,11 @@ import (
 
 // A partition has a replica on each broker.
 type partition struct {
-	topic  string
-	index  int32
-	leader int32
-	epoch  int32
+	topic      string
+	index      int32
+	leader     int32
+	epoch      int32
+	epochStart int64 // the end offset at the last election
 	offsets
 	compacted bool
 	changed   bool // since the replicas last agreed on the offsets
@@ -153,6 +154,7 @@ func (h *history) moveLeader(p *partition) {
 	})
 	p.leader, p.changed = p.follower(), true
 	p.epoch++
+	p.epochStart = p.end
 	h.awaitLeader(p)
 }
 
