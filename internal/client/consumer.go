@@ -22,11 +22,17 @@ type Consumer struct {
 	abort    context.CancelFunc // ends all requests, also those that franz-go sends by itself
 	reset    kgo.Offset
 	assigned map[string][]int32 // by manual assignment; empty for a subscription
+	limits   *fetchLimits       // nil in a share group
 }
 
 // NewConsumer creates a consumer with bounded memory. more says what it reads.
 func (config *ConsumerConfig) NewConsumer(more ...kgo.Opt) (*Consumer, error) {
-	return config.open(append(FetchBudgetOptions(), more...))
+	budget := new(fetchBudget)
+	c, err := config.open(append(budget.options(), more...))
+	if err == nil {
+		c.limits = &budget.limits
+	}
+	return c, err
 }
 
 // NewShareConsumer creates a member of a share group. The record limit bounds its memory: it cannot put off an acquired batch.
@@ -50,6 +56,9 @@ func (config *ConsumerConfig) open(more []kgo.Opt) (*Consumer, error) {
 
 // PollRecords is franz-go's. The result may hold retriable errors, which callers ignore.
 func (c *Consumer) PollRecords(ctx context.Context, most int) kgo.Fetches {
+	if c.limits != nil && c.limits.grown.Swap(false) {
+		c.renewFetchSessions()
+	}
 	fetches := c.Client.PollRecords(ctx, most)
 	if fetches.NumRecords() == 0 && fetches.Err() != nil {
 		defer timing.Sleep(ctx, idleAfterError)
@@ -62,6 +71,13 @@ func (c *Consumer) PollRecords(ctx context.Context, most int) kgo.Fetches {
 		}
 	}
 	return fetches
+}
+
+// renewFetchSessions sends the size limits of all partitions again, which franz-go otherwise does only with a new offset.
+// It has no call for that, but any purge begins new sessions. No topic has the empty name.
+func (c *Consumer) renewFetchSessions() {
+	c.AllowRebalance() // a purge waits for it
+	c.PurgeTopicsFromConsuming("")
 }
 
 // idleAfterError keeps a failing fetch from being repeated in a tight loop.

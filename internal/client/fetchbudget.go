@@ -32,8 +32,10 @@ type fetchBudget struct {
 }
 
 // FetchBudgetOptions returns the options that give one client a fetchBudget.
-func FetchBudgetOptions() []kgo.Opt {
-	b := &fetchBudget{Decompressor: kgo.DefaultDecompressor()}
+func FetchBudgetOptions() []kgo.Opt { return new(fetchBudget).options() }
+
+func (b *fetchBudget) options() []kgo.Opt {
+	b.Decompressor = kgo.DefaultDecompressor()
 	return []kgo.Opt{kgo.WithDecompressor(b), kgo.WithHooks(b)}
 }
 

@@ -1,6 +1,8 @@
 package client
 
 import (
+	"sync/atomic"
+
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/record"
 )
@@ -8,6 +10,8 @@ import (
 const (
 	// judgedResponses is how many full responses show whether the limits are too small.
 	judgedResponses = 16
+	// fullResponseMin keeps a response without records from counting as full under a tiny limit.
+	fullResponseMin = 4 << 10
 	// raisedLimitMax keeps a response within what a consumer reads. It is above any batch that a broker accepts by default.
 	raisedLimitMax = 256 << 20
 )
@@ -17,6 +21,8 @@ const (
 // A node of 0.7.0 or older sends a fragment of such a batch, again and again while other partitions are busy. franz-go drops it
 // silently, so it shows only as full responses with few whole batches. Other brokers cut a batch at most once.
 type fetchLimits struct {
+	grown atomic.Bool // since the consumer last renewed its fetch sessions
+
 	mu                  lock.Mutex
 	response, partition int32 // as the consumer wants them
 	raised              int32 // the least partition limit; the response has twice that
@@ -42,12 +48,13 @@ func (l *fetchLimits) noteResponse(bytes int) {
 	defer l.mu.Unlock()
 	response, partition := l.current()
 	limit := min(response, partition)
-	if bytes < int(limit) {
+	if bytes < max(int(limit), fullResponseMin) {
 		return
 	}
 	if l.fullResponses == judgedResponses {
 		if l.usable < l.received/4 {
 			l.raised = 2 * min(limit, raisedLimitMax/2)
+			l.grown.Store(true)
 		}
 		l.fullResponses, l.received, l.usable = 0, 0, 0
 	}

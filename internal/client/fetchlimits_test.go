@@ -32,7 +32,7 @@ func TestFetchLimitsGrowOnlyUntilAFragmentedBatchFits(t *testing.T) {
 			limits.noteResponse(whole + fragment)
 			limits.noteBatch(whole)
 		}
-		if room != c.want {
+		if room != c.want || limits.grown.Load() != (room > limit) {
 			t.Errorf("%s: a partition may have %d bytes, want %d", name, room, c.want)
 		}
 	}
