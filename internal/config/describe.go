@@ -117,12 +117,18 @@ func DescribeClientMetrics(values map[string]string) []Entry {
 	return describe(ClientMetrics(), values, func(o *Option) Value { return clientMetricsValue(o, values) })
 }
 
+// Described reports whether a response lists the option for a resource with these overrides, where it has the value v.
+func (o *Option) Described(overrides map[string]string, v Value) bool {
+	_, set := overrides[o.Key]
+	return set || !o.Hidden() || (o.Own && v.Source != Default)
+}
+
 func describe(table []Option, overrides map[string]string, value func(*Option) Value) []Entry {
 	var entries []Entry
 	for i := range table {
 		o := &table[i]
-		if _, set := overrides[o.Key]; set || !o.Hidden() || o.Own && value(o).Source != Default {
-			entries = append(entries, entry(o.Key, value(o), false))
+		if v := value(o); o.Described(overrides, v) {
+			entries = append(entries, entry(o.Key, v, false))
 		}
 	}
 	return entries

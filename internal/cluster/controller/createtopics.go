@@ -198,10 +198,10 @@ func (c *Controller) createdTopic(
 	a.NumPartitions, a.ReplicationFactor = int32(len(assignments)), int16(len(assignments[0]))
 	layers := c.Layers(img, c.options.NodeID)
 	for _, option := range config.Topic() {
-		if _, set := overrides[option.Key]; option.Internal && !set {
+		v := config.TopicValue(&option, overrides, layers)
+		if !option.Described(overrides, v) {
 			continue
 		}
-		v := config.TopicValue(&option, overrides, layers)
 		ac := kmsg.NewCreateTopicsResponseTopicConfig()
 		ac.Name, ac.Source, ac.IsSensitive = option.Key, int8(v.Source), option.Type == config.Password
 		if !v.Null && !ac.IsSensitive {

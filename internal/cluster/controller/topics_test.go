@@ -122,15 +122,17 @@ func TestCreateTopicsAnswers(t *testing.T) {
 	}
 }
 
-func TestCreateTopicsReturnsAnInternalConfigOnlyIfItIsSet(t *testing.T) {
+func TestCreateTopicsReturnsAHiddenConfigOnlyIfItIsSet(t *testing.T) {
 	s := newSite(t)
 	s.start()
-	for name, configs := range map[string]string{"set": "internal.segment.bytes=1000", "unset": ""} {
+	for name, configs := range map[string]string{"internal": "internal.segment.bytes=1000", "own": "retention.exact=false", "unset": ""} {
 		wish := topicWish{name: name, partitions: 1, factor: 1, configs: configs}
 		resp := s.CreateTopics(t.Context(), &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{wish.request()}})
-		isInternal := func(c kmsg.CreateTopicsResponseTopicConfig) bool { return c.Name == "internal.segment.bytes" }
-		if shown := slices.ContainsFunc(resp.Topics[0].Configs, isInternal); shown != (name == "set") {
-			t.Errorf("the config is %s, and shown: %v", name, shown)
+		isHidden := func(c kmsg.CreateTopicsResponseTopicConfig) bool {
+			return c.Name == "internal.segment.bytes" || c.Name == "retention.exact"
+		}
+		if shown := slices.ContainsFunc(resp.Topics[0].Configs, isHidden); shown != (configs != "") {
+			t.Errorf("the config is %s, and shown: %v, with error code %d", name, shown, resp.Topics[0].ErrorCode)
 		}
 	}
 }
