@@ -228,7 +228,7 @@ func (s *fetchSession) moveBack(p *sessionPartition) {
 
 // recordResponse stores the offsets that the client is sent for a partition, and reports whether an incremental response must
 // include the partition.
-func (p *sessionPartition) recordResponse(r *fetched) (must bool) {
+func (p *sessionPartition) recordResponse(r *fetched, follower bool) (must bool) {
 	must = r.data.Size > 0 || r.diverges || r.redirects
 	if p.highWatermark != r.highWatermark {
 		p.highWatermark, must = r.highWatermark, true
@@ -236,7 +236,8 @@ func (p *sessionPartition) recordResponse(r *fetched) (must bool) {
 	if p.logStart != r.logStart {
 		p.logStart, must = r.logStart, true
 	}
-	if r.code != codeNone {
+	// A follower that has to truncate ignores the high watermark, because its records below it may be the wrong ones.
+	if r.code != codeNone || (follower && r.diverges) {
 		p.highWatermark, must = -1, true // the next response without an error sends it again
 	}
 	return must

@@ -228,9 +228,17 @@ func TestFollowerSessionDisplacesConsumer(t *testing.T) {
 func TestOnlyAnErrorMakesASessionRepeatAPartition(t *testing.T) {
 	for _, first := range []fetched{{diverges: true}, {redirects: true}, {code: codeOffsetOutOfRange}} {
 		var p sessionPartition
-		listed, repeated := p.recordResponse(&first), p.recordResponse(&fetched{})
+		listed, repeated := p.recordResponse(&first, false), p.recordResponse(&fetched{}, false)
 		if !listed || repeated != (first.code != codeNone) {
 			t.Errorf("%+v: listed %v, and repeated %v", first, listed, repeated)
 		}
+	}
+}
+
+func TestAFollowerGetsTheHighWatermarkAgainAfterItsTruncation(t *testing.T) {
+	var p sessionPartition
+	p.recordResponse(&fetched{highWatermark: 5, diverges: true}, true)
+	if !p.recordResponse(&fetched{highWatermark: 5}, true) {
+		t.Error("the response after a diverging epoch omits the partition")
 	}
 }
