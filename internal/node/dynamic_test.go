@@ -25,6 +25,7 @@ func acting(n *Node) string {
 	fmt.Fprintf(&b, "verifies %v, in sync %d\n", n.broker.coordinators.transactions.VerificationEnabled(), n.cfg.minISR(img, "orders"))
 	fmt.Fprintf(&b, "connections %+v\n", n.broker.server.ConnectionLimits())
 	b.WriteString(fmt.Sprintln(n.broker.replicas.Limits()))
+	fmt.Fprintf(&b, "lookups %d\n", n.broker.lookupsAtOnce(1))
 	fmt.Fprintf(&b, "balancer %+v\n", n.cfg.balancerSettings(img))
 	fmt.Fprintln(&b, n.broker.scrubber.Rate(), n.broker.mover.Rate(), fmt.Sprint(n.broker.tiered.Limits()),
 		n.broker.replicas.Partition("tiered", 0).Log().Config())
@@ -51,6 +52,7 @@ func TestDynamicOptionsAct(t *testing.T) {
 		"group.consumer.assignment.interval.ms": "5000", "log.segment.bytes": "2097152", "log.index.size.max.bytes": "4096",
 		"compression.gzip.level": "5", "compression.lz4.level": "5", "compression.zstd.level": "5", "min.insync.replicas": "2",
 		"max.connections.per.ip.overrides": "127.0.0.1:7", "remote.log.manager.copier.thread.pool.size": "12", "balancer.disk.percent": "50",
+		"remote.log.reader.threads": "12",
 	}
 	// A codec's effort is seen where the codec is used.
 	codecs := map[string]string{"compression.gzip.level": "gzip", "compression.lz4.level": "lz4", "compression.zstd.level": "zstd"}

@@ -40,9 +40,13 @@ func (b *brokerRole) eraseAPI() wire.API {
 	return (&api.Erase{Node: b.apiNode(b.image), Eraser: b.eraser}).API()
 }
 
-// runRemoteLookups runs lookups by time side by side, because each may wait for remote storage. Each also holds a batch, and
-// together they may take a sixteenth of the memory.
+// runRemoteLookups runs lookups by time side by side, because each may wait for remote storage.
 func (b *brokerRole) runRemoteLookups(lookups []func(), batchBytesMax int32) {
-	affordable := memory.Limit() / 16 / int64(max(batchBytesMax, 1))
-	b.remoteLookups.Run(int(min(int64(b.cfg.dynamic(b.image()).Remote.Lookups), affordable)), lookups)
+	b.remoteLookups.Run(b.lookupsAtOnce(int64(batchBytesMax)), lookups)
+}
+
+// lookupsAtOnce bounds the lookups by time. Each holds a batch, and together they may take a sixteenth of the memory.
+func (b *brokerRole) lookupsAtOnce(batchBytesMax int64) int {
+	affordable := max(memory.Limit()/16/max(batchBytesMax, 1), 1)
+	return int(min(int64(b.cfg.dynamic(b.image()).Remote.Lookups), affordable))
 }

@@ -2,13 +2,13 @@ package node
 
 import (
 	"context"
-	"runtime/debug"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -65,15 +65,10 @@ func TestALookupByTimeReadsTieredPartitionsSideBySide(t *testing.T) {
 }
 
 func TestLookupsInHugeBatchesTakeTurns(t *testing.T) {
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(4 << 30))
-	synctest.Test(t, func(t *testing.T) {
-		n, _ := simulatedNode(t, Options{FS: vfs.NewMem(), Properties: local()})
-		lookup := func() { time.Sleep(storeDelay) }
-		for batchBytes, want := range map[int32]time.Duration{1 << 20: storeDelay, 200 << 20: 3 * storeDelay} {
-			began := time.Now()
-			if n.broker.runRemoteLookups([]func(){lookup, lookup, lookup}, batchBytes); time.Since(began) != want {
-				t.Errorf("with batches of %d bytes, three lookups took %v, want %v", batchBytes, time.Since(began), want)
-			}
+	n := dataNode(t, "")
+	for batchBytes, want := range map[int64]int{1 << 20: 10, memory.Limit() / 40: 2, memory.Limit(): 1} {
+		if got := n.broker.lookupsAtOnce(batchBytes); got != want {
+			t.Errorf("with batches of %d bytes, %d lookups run at once, want %d", batchBytes, got, want)
 		}
-	})
+	}
 }
