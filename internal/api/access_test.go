@@ -22,7 +22,8 @@ var update = flag.Bool("update", false, "rewrite the table in docs/reference/aut
 func TestEveryAPIDeclaresItsAccess(t *testing.T) {
 	n := &Node{Image: metadata.Empty, Config: func(*metadata.Image) config.Layers { return config.Layers{} }}
 	m := &Metadata{Node: n}
-	for _, row := range slices.Concat(Broker{Data: &Data{Node: n}, Metadata: m}.Table(), (&Controller{Metadata: m}).Table()) {
+	broker := Broker{Data: &Data{Node: n}, Metadata: m, Groups: &Groups{}}
+	for _, row := range slices.Concat(broker.Table(), (&Controller{Metadata: m}).Table()) {
 		if accessByKey[kmsg.Key(row.Key)] == (access{}) {
 			t.Errorf("access.go has no entry for %s (%d)", kmsg.NameForKey(row.Key), row.Key)
 		}

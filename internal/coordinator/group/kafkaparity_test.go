@@ -114,7 +114,7 @@ func TestRefusedUpgradeSaysWhatToDoAboutACustomAssignor(t *testing.T) {
 	w := newWorld(t)
 	w.formWith([]*joiner{w.classicConsumer("")}, ordersAssignment([]byte("custom"), 0))
 	message := *w.heartbeat("g", "a", 0, subscribe("orders")).ErrorMessage
-	w.want(message, strings.Contains(message, "switch to a default assignor"), true)
+	w.want(message, strings.Contains(message, "partition.assignment.strategy"), true)
 }
 
 func TestFencedStreamsMemberLearnsThatItsEpochIsGreater(t *testing.T) {
