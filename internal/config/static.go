@@ -140,7 +140,8 @@ func protocolMap(l Layers) (map[string]string, error) {
 		name, protocol, ok := strings.Cut(item, ":")
 		name, protocol = strings.ToUpper(trim(name)), strings.ToUpper(trim(protocol))
 		if !ok {
-			return nil, &InvalidError{v.Option.Key, item, fmt.Sprintf("%s needs NAME:PROTOCOL between its commas, not %q", v.Option.Key, item)}
+			message := fmt.Sprintf("%s needs NAME:PROTOCOL between its commas, not %q", v.Option.Key, item)
+			return nil, &InvalidError{v.Option.Key, item, message}
 		}
 		if !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
 			return nil, &InvalidError{v.Option.Key, item, "No enum constant org.apache.kafka.common.security.auth.SecurityProtocol." + protocol +

@@ -50,8 +50,9 @@ func TestAFollowerAsksAgainOnlyForAFragment(t *testing.T) {
 		c.m.o.BrokerEpoch, c.m.o.Fetch.Fetchers = func() int64 { return 1 }, func(*metadata.Image) int { return 1 }
 		records := []kmeta.Record{&kmeta.TopicRecord{Name: "t", TopicID: id}}
 		for n := range int32(2) {
-			records = append(records,
-				&kmeta.PartitionRecord{TopicID: id, PartitionID: n, Replicas: both, ISR: both, Leader: 2, Directories: make([]kmeta.UUID, 2)})
+			records = append(records, &kmeta.PartitionRecord{
+				TopicID: id, PartitionID: n, Replicas: both, ISR: both, Leader: 2, Directories: make([]kmeta.UUID, 2),
+			})
 		}
 		c.apply(records...)
 		p, leader := c.m.Partition("t", 1), &fragmentingLeader{t: t, fragmentBytes: fragmentBytes}
@@ -67,10 +68,10 @@ func TestAFollowerAsksAgainOnlyForAFragment(t *testing.T) {
 
 // The high watermark stands still, so the follower is never behind it.
 func TestAFollowerThatCopiesNothingStaysOutOfAnISRThatIsTooSmall(t *testing.T) {
-	c, id := newCluster(t), kmeta.RandomUUID()
+	c, id, both := newCluster(t), kmeta.RandomUUID(), []int32{self, 2}
 	c.m.o.LagMax, c.minISR = 30*time.Second, 2
 	c.apply(&kmeta.RegisterBrokerRecord{BrokerID: 2, LogDirs: []kmeta.UUID{id}}, &kmeta.TopicRecord{Name: "t", TopicID: id},
-		&kmeta.PartitionRecord{TopicID: id, Replicas: []int32{self, 2}, ISR: []int32{self, 2}, Leader: self, Directories: []kmeta.UUID{id, id}})
+		&kmeta.PartitionRecord{TopicID: id, Replicas: both, ISR: both, Leader: self, Directories: []kmeta.UUID{id, id}})
 	p, now := c.m.Partition("t", 0), time.Now()
 	for range 2 {
 		must.Succeed(t, storagetest.ErrOf(p.Append(batchOf(t, "v"), 1, storage.AppendOptions{})))
