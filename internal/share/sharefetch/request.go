@@ -91,7 +91,9 @@ func (m *Manager) Handle(conn context.Context, r *Request) (Response, error) {
 	if err == kerr.ShareSessionLimitReached { // the wait slows down the client's retries
 		r.Waits()
 		select {
-		case <-time.After(r.Fetch.MaxWait):
+		case <-time.After(r.Fetch.MaxWait): // a session may have ended meanwhile, such as that of this client's last connection
+			r.Fetch.MaxWait = 0
+			s, err = m.session(conn, r)
 		case <-conn.Done():
 		case <-m.ctx.Done():
 		}
