@@ -43,7 +43,6 @@ func TestUnverifiedBatchIsNotAppended(t *testing.T) {
 	must(logdir.Format(fs, "data", logdir.Meta{ClusterID: "4L6g3nShT-eMCtK--X86sw", NodeID: 1, DirectoryID: kmeta.RandomUUID()}, nil))
 	logs, err := logdir.OpenManager(logdir.ManagerOptions{
 		FS: fs, Dirs: []string{"data"}, NodeID: 1, RecoveryThreads: 1,
-		ConfigFor: func(string) storage.Config { return storage.DefaultConfig() },
 	})
 	must(err)
 	defer func() { must(logs.Close(-1)) }()

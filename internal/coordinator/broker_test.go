@@ -33,11 +33,12 @@ func newBroker(t testing.TB, fs vfs.FS, dir string, c storage.Config) *broker {
 		t.Fatal(err)
 	}
 	logs, err := logdir.OpenManager(logdir.ManagerOptions{
-		FS: fs, Dirs: []string{dir}, NodeID: b.id, RecoveryThreads: 1, ConfigFor: func(string) storage.Config { return c },
+		FS: fs, Dirs: []string{dir}, NodeID: b.id, RecoveryThreads: 1,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+	logs.SetOwner(logdir.Owner{ConfigFor: func(string) storage.Config { return c }})
 	b.replicas = replica.NewManager(replica.Options{
 		NodeID: b.id, Logs: logs,
 		ConfigFor: func(*metadata.Image, string) storage.Config { return c },

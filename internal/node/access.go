@@ -3,11 +3,16 @@ package node
 import (
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/audit"
+	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // An access decides what clients may do, and how fast: it has the authorizer, the quotas and the audit log.
@@ -18,30 +23,37 @@ type access struct {
 	quotas     *quota.Manager
 }
 
-// open sets all three up. The authorizer and the quotas read the committed metadata, so that a change applies even while the
-// broker is busy with an earlier one.
-func (a *access) open(cfg *configuration, q *metadataQuorum) (err error) {
-	authorizes := cfg.Security.Authorizer != ""
-	if authorizes || cfg.Security.AuditFile != "" {
-		if a.audit, err = audit.Open(cfg.Security.AuditFile, a.loggers.named(loggerAudit)); err != nil {
-			return fmt.Errorf("audit.log.file: %w", err)
-		}
+// openAuditLog returns nil if nothing is audited.
+func openAuditLog(p *process, cfg *configuration) (*audit.Log, error) {
+	if cfg.Security.Authorizer == "" && cfg.Security.AuditFile == "" {
+		return nil, nil
 	}
-	if authorizes {
-		a.authorizer = acl.New(acl.Options{
-			Image: q.committed, Current: q.caughtUp, OnDeny: a.audit.Denied,
+	auditLog, err := audit.Open(cfg.Security.AuditFile, p.loggers.named(loggerAudit))
+	if err != nil {
+		return nil, fmt.Errorf("audit.log.file: %w", err)
+	}
+	p.onClose(func() {
+		if err := auditLog.Close(); err != nil {
+			p.log.Error("cannot close the audit log", "error", err)
+		}
+	})
+	return auditLog, nil
+}
+
+// newAccess lets the authorizer and the quotas read the committed metadata, so that a change applies even while the broker is busy
+// with an earlier one.
+func newAccess(q *metadataQuorum, auditLog *audit.Log) *access {
+	cfg := q.cfg
+	var authorizer *acl.Authorizer
+	if cfg.Security.Authorizer != "" {
+		authorizer = acl.New(acl.Options{
+			Image: q.committed, Current: q.caughtUp, OnDeny: auditLog.Denied,
 			SuperUsers: cfg.Security.SuperUsers, AllowIfNoACLs: cfg.Security.AllowIfNoACLs,
 		})
 	}
-	a.quotas = quota.NewManager(q.committed, quota.Windows{Count: cfg.Quota.Windows, Size: cfg.Quota.Window},
+	quotas := quota.NewManager(q.committed, quota.Windows{Count: cfg.Quota.Windows, Size: cfg.Quota.Window},
 		quota.Windows{Count: cfg.Quota.ControllerWindows, Size: cfg.Quota.ControllerWindow})
-	return nil
-}
-
-func (a *access) close() {
-	if err := a.audit.Close(); err != nil {
-		a.log.Error("cannot close the audit log", "error", err)
-	}
+	return &access{process: q.process, authorizer: authorizer, audit: auditLog, quotas: quotas}
 }
 
 // warnOfIgnoredACLs warns if the metadata has ACLs that this node does not enforce.
@@ -53,4 +65,19 @@ func (a *access) warnOfIgnoredACLs(img *metadata.Image) {
 
 func (a *access) auditLogin(c *wire.Conn, mechanism, user string, err error) {
 	a.audit.Login(c.Listener(), c.RemoteIP(), mechanism, user, err)
+}
+
+// kafkaFetcher matches the client id with which a Kafka broker replicates.
+var kafkaFetcher = lazy.Regexp(`^broker-\d+-fetcher-\d+$`)
+
+// isNode reports whether a request comes from a node of the cluster. Without an authorizer, its client id is believed.
+func (a *access) isNode(req *wire.Request) bool {
+	s := req.Session()
+	s.Authorizer = a.authorizer
+	named := peer.IsClientID(s.ClientID) || (req.Key == kmsg.Fetch.Int16() && kafkaFetcher().MatchString(s.ClientID))
+	return named && s.Has(acl.ClusterAction, acl.Cluster, acl.ClusterName)
+}
+
+func (a *access) isNodeUser(user string) bool {
+	return acl.Session{Authorizer: a.authorizer, Principal: auth.User(user)}.Has(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/timing"
+	"github.com/quire-log/quire/internal/wire"
 )
 
 const (
@@ -15,7 +16,7 @@ const (
 )
 
 // shutDown hands the leaderships to other brokers, and lets the requests in progress end.
-func (b *brokerRole) shutDown(ctx context.Context) error {
+func (b *brokerRole) shutDown(ctx context.Context, server *wire.Server) error {
 	alone := b.quorum.Sole()
 	for other := range b.image().Brokers() {
 		alone = alone && (other.ID == b.id || other.Fenced)
@@ -26,7 +27,7 @@ func (b *brokerRole) shutDown(ctx context.Context) error {
 		}
 	}
 	b.coordinators.close() // clients that wait are answered, so that they look elsewhere
-	if err := b.server.Shutdown(ctx); err != nil {
+	if err := server.Shutdown(ctx); err != nil {
 		b.log.Warn("closed connections with requests in progress", "error", err)
 	}
 	if alone { // nobody takes over, so it leads until its last request has ended
@@ -50,28 +51,30 @@ func (b *brokerRole) handOver(ctx context.Context) error {
 	return b.lifecycle.Shutdown(ctx)
 }
 
-// stop ends the broker's heartbeats.
-func (b *brokerRole) stop() {
-	if b.registered() {
-		b.lifecycle.Close()
+// stopIfDecommissioned asks for a clean stop once the cluster has let the node go.
+func (b *brokerRole) stopIfDecommissioned(ctx context.Context) {
+	if b.balancer.AwaitDecommission(ctx) != nil {
+		return
 	}
+	b.removeLastRecords()
+	b.log.Info("this node was decommissioned and stops")
+	b.stop(decommission)
 }
 
-// close ends the coordinators, the connections and the replicas. The node's background tasks have ended.
-func (b *brokerRole) close() {
-	b.coordinators.close()
-	b.net.shutDown(b.server)
-	if b.replicas != nil {
-		b.replicas.Close()
-		b.peers.Close()
-	}
-}
+// lastSweepMax bounds how long a decommissioned broker compares its stray directories with their partitions.
+const lastSweepMax = time.Minute
 
-// cleanEpoch is the broker epoch with which a stop is marked as clean, so that the controller keeps the broker's replicas in the
-// ELR. It is -1 if the next start must not count on that, because it has to check for hanging transactions again.
-func (b *brokerRole) cleanEpoch() int64 {
-	if !b.registered() || b.coordinators.recoveryUnfinished() {
-		return -1
+// removeLastRecords runs on a decommissioned broker, which will not start again. It names what has to stay.
+func (b *brokerRole) removeLastRecords() {
+	ctx, cancel := context.WithTimeout(b.running, lastSweepMax)
+	defer cancel()
+	b.strays.Sweep(ctx)
+	left, err := b.strays.List()
+	if err != nil {
+		b.log.Warn("this decommissioned node may still have records: wipe its log directories", "error", err)
 	}
-	return b.lifecycle.Epoch()
+	for _, d := range left {
+		b.log.Warn("this decommissioned node still has records: delete the directory if they are not needed",
+			"directory", d.Path, "bytes", d.Bytes, "cause", d.Reason)
+	}
 }

@@ -266,7 +266,7 @@ func TestLevelsOfLoggers(t *testing.T) {
 		}
 		return a
 	}})), n.loggers.guards)
-	n.served = n.apiTable()
+	n.services.served = n.services.apiTable()
 	storage, server := n.loggers.named(loggerStorage).With("a", 1), n.loggers.named(loggerServer)
 	change := func(changes ...string) string {
 		code, message := alter(n, resourceBrokerLogger, "1", false, changes...)

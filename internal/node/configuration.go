@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"errors"
+	"log/slog"
 	"maps"
 	"path"
 	"slices"
@@ -22,17 +23,25 @@ import (
 type configuration struct {
 	*settings.Static
 
-	self        *process
+	log         *slog.Logger
+	id          int32             // -1 unless the configuration comes from forNode
 	properties  map[string]string // server.properties as it was given
 	static      map[string]string // server.properties, with defaults
 	lastDynamic atomic.Pointer[dynamicConfig]
 	holdOffsets hold.Offsets // the retention rules in the configs of logs read them
 }
 
-func newConfiguration(self *process, properties map[string]string) *configuration {
-	c := &configuration{self: self, properties: properties, static: config.Complete(properties)}
+func newConfiguration(log *slog.Logger, properties map[string]string) *configuration {
+	c := &configuration{log: log, id: -1, properties: properties, static: config.Complete(properties)}
 	c.Static = settings.Parse[settings.Static](c.fileLayers())
 	return c
+}
+
+// forNode returns the configuration of the node with an id, which server.properties need not name.
+func (c *configuration) forNode(id int32) *configuration {
+	static := maps.Clone(c.static)
+	static["node.id"], static["broker.id"] = itoa(int(id)), itoa(int(id))
+	return &configuration{Static: c.Static, log: c.log, id: id, properties: c.properties, static: static}
 }
 
 // fileLayers are the values of server.properties, without dynamic overrides.
@@ -41,7 +50,7 @@ func (c *configuration) fileLayers() config.Layers { return config.Layers{Static
 // layers are the values that apply to this node under img.
 func (c *configuration) layers(img *metadata.Image) config.Layers {
 	return config.Layers{
-		DynamicBroker:  img.Configs(metadata.BrokerResource, itoa(int(c.self.id))),
+		DynamicBroker:  img.Configs(metadata.BrokerResource, itoa(int(c.id))),
 		DynamicDefault: img.Configs(metadata.BrokerResource, ""),
 		Static:         c.static,
 	}
@@ -83,7 +92,7 @@ func (c *configuration) dynamic(img *metadata.Image) *dynamicConfig {
 		cfg := settings.Parse[settings.Dynamic](l)
 		erasures, err := erasedkeys.LoadRegistry(l.DynamicDefault, cmp.Or(d, &dynamicConfig{}).erasures)
 		if err != nil {
-			c.self.log.Error("this node cannot read an erase request, and does not carry it out", "error", err)
+			c.log.Error("this node cannot read an erase request, and does not carry it out", "error", err)
 		}
 		d = &dynamicConfig{cfg, l, defaultLogConfig(cfg, l), erasures}
 		c.lastDynamic.Store(d)
@@ -114,13 +123,13 @@ func (c *configuration) otherControllers(logged *metalog.Voters) []string {
 	s := c.fileLayers()
 	addresses := slices.Clone(s.BootstrapServers())
 	for _, v := range s.Voters() {
-		if v.ID != c.self.id {
+		if v.ID != c.id {
 			addresses = append(addresses, peer.Address(v.Host, v.Port))
 		}
 	}
 	for _, v := range logged.Members {
 		for _, e := range v.Endpoints {
-			if v.VoterID != c.self.id && e.Name == s.ControllerListener() {
+			if v.VoterID != c.id && e.Name == s.ControllerListener() {
 				addresses = append(addresses, peer.Address(e.Host, e.Port))
 			}
 		}

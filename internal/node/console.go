@@ -15,7 +15,6 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth/oauth"
 	"github.com/quire-log/quire/internal/serde"
-	"github.com/quire-log/quire/internal/webconsole"
 	"github.com/quire-log/quire/internal/webconsole/rest"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -26,28 +25,22 @@ func OpenSchemaRegistry(l config.Layers) (*serde.Registry, error) {
 }
 
 // schemaRegistry returns the registry that the settings name now, or else the built-in one, or nil.
-func (h *httpServers) schemaRegistry() *serde.Registry {
+func (h *services) schemaRegistry() *serde.Registry {
 	return h.schemas.Use(config.RegistryPrefix, h.cfg.layers(h.broker.image()).SchemaRegistry())
 }
 
 // builtInRegistry reaches the node's schema registry under the ACLs of a session.
-func (h *httpServers) builtInRegistry(session acl.Session) http.RoundTripper {
+func (h *services) builtInRegistry(session acl.Session) http.RoundTripper {
 	return schemaregistry.Transport(func(ctx context.Context, r schemaregistry.Request) (schemaregistry.Response, error) {
 		return h.registry.Serve(ctx, session, r), nil
 	})
 }
 
 // newConsoleAPI is needed without a console too, to answer the consoles of other nodes.
-func (h *httpServers) newConsoleAPI() *rest.API {
-	if h.cfg.servesSchemas() {
-		h.schemas.BuiltIn = h.builtInRegistry(acl.Session{})
-	}
-	if h.net.openID != nil {
-		h.singleSignOn = &httpserver.SingleSignOn{Provider: h.net.openID, Listener: config.ConsoleListener, Audit: h.access.audit}
-	}
+func (h *services) newConsoleAPI() *rest.API {
 	return rest.New(rest.Node{
-		ID: h.id, ClusterID: h.clusterID, IsBroker: h.broker.registered(), Image: h.broker.image, Config: h.cfg.layers,
-		Server: func() *wire.Server { return h.broker.server }, Authorizer: h.access.authorizer, Memory: h.memory, Log: h.log,
+		ID: h.id, ClusterID: h.clusterID, IsBroker: h.broker.isBroker(), Image: h.broker.image, Config: h.cfg.layers,
+		Server: func() *wire.Server { return h.server }, Authorizer: h.access.authorizer, Memory: h.memory, Log: h.log,
 		NeedsLogin:          func() bool { return httpserver.NeedsLogin(h.consoleLogins()) },
 		SingleSignOn:        h.singleSignOn,
 		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(),
@@ -57,7 +50,7 @@ func (h *httpServers) newConsoleAPI() *rest.API {
 	})
 }
 
-func (w *network) ownLoginListeners() (all []httpserver.Listener) {
+func (w *ports) ownLoginListeners() (all []httpserver.Listener) {
 	for _, l := range w.listeners {
 		if !l.controller {
 			demands := httpserver.Listener{Name: l.name, Login: l.login, InterBroker: l.name == w.cfg.fileLayers().InterBrokerListener()}
@@ -77,7 +70,7 @@ func (w *network) ownLoginListeners() (all []httpserver.Listener) {
 }
 
 // loginListeners lists the Kafka listeners whose demands the console and the schema registry must match.
-func (h *httpServers) loginListeners() []httpserver.Listener {
+func (h *services) loginListeners() []httpserver.Listener {
 	all := h.net.ownLoginListeners()
 	for b := range h.broker.image().Brokers() {
 		for _, e := range b.Endpoints {
@@ -92,35 +85,34 @@ func (h *httpServers) loginListeners() []httpserver.Listener {
 	return all
 }
 
-func (h *httpServers) consoleLogins() []httpserver.Listener {
+func (h *services) consoleLogins() []httpserver.Listener {
 	return h.net.withSingleSignOn(h.loginListeners())
 }
 
-func (w *network) withSingleSignOn(listeners []httpserver.Listener) []httpserver.Listener {
+func (w *ports) withSingleSignOn(listeners []httpserver.Listener) []httpserver.Listener {
 	if w.openID == nil {
 		return listeners
 	}
 	return append(listeners, httpserver.Listener{SingleSignOn: true})
 }
 
-// readSingleSignOn sets openID if the settings name a provider.
-func (w *network) readSingleSignOn() (err error) {
-	c := w.cfg.Console
-	if c.Issuer == "" && c.ClientID == "" {
-		return nil
+// singleSignOn returns nil unless the settings name a provider.
+func (c *configuration) singleSignOn() (*oauth.OpenID, error) {
+	console := c.Console
+	if console.Issuer == "" && console.ClientID == "" {
+		return nil, nil
 	}
-	w.openID, err = oauth.NewOpenID(oauth.OpenIDOptions{
-		Issuer: c.Issuer, ClientID: c.ClientID, ClientSecret: strings.TrimSpace(c.ClientSecret),
-		Scopes: c.Scopes, UserClaim: c.UserClaim, Truststore: c.Truststore,
-	}, w.cfg.saslSettings(config.ConsoleListener, oauth.Name))
-	return err
+	return oauth.NewOpenID(oauth.OpenIDOptions{
+		Issuer: console.Issuer, ClientID: console.ClientID, ClientSecret: strings.TrimSpace(console.ClientSecret),
+		Scopes: console.Scopes, UserClaim: console.UserClaim, Truststore: console.Truststore,
+	}, c.saslSettings(config.ConsoleListener, oauth.Name))
 }
 
 func (c *configuration) consoleConfigured() bool {
 	return strings.TrimSpace(c.Console.ConfiguredListener) != ""
 }
 
-func (w *network) consoleExposure() httpserver.Exposure {
+func (w *ports) consoleExposure() httpserver.Exposure {
 	host, _, _ := net.SplitHostPort(w.cfg.Console.Listener) // validated by its row
 	return httpserver.Exposure{
 		Prefix:        "console",
@@ -131,10 +123,7 @@ func (w *network) consoleExposure() httpserver.Exposure {
 }
 
 // checkConsole checks the console's settings, and refuses a console.listener that is less protected than the Kafka listeners.
-func (w *network) checkConsole() error {
-	if err := w.readSingleSignOn(); err != nil {
-		return err
-	}
+func (w *ports) checkConsole() error {
 	registry, err := OpenSchemaRegistry(w.cfg.fileLayers())
 	registry.Close()
 	if err != nil || !w.cfg.consoleConfigured() {
@@ -146,42 +135,15 @@ func (w *network) checkConsole() error {
 	return nil
 }
 
-// listenConsole opens console.listener. A default port that is in use does not stop the start.
-// With byDefault, it opens the default address if the setting is missing.
-func (h *httpServers) listenConsole(byDefault bool) error {
-	address := h.cfg.Console.Listener
-	wanted := byDefault || h.cfg.consoleConfigured()
-	if address == "" || !wanted {
-		return nil
-	}
-	l, err := h.net.listen("tcp", address)
-	if err != nil && h.cfg.consoleConfigured() {
-		return &ListenerError{Key: "console.listener", Err: err}
-	} else if err != nil {
-		h.log.Warn("no web console is served: set console.listener to another address, or leave it empty", "error", err)
-		return nil
-	}
-	o := webconsole.Options{
-		NodeID: h.id, API: h.consoleAPI, Listeners: h.consoleLogins, Exposure: h.net.consoleExposure(),
-		ClusterID: h.clusterID, SingleSignOn: h.singleSignOn,
-		TLS: h.net.httpTLS(config.ConsoleListener), Hosts: h.net.consoleHosts(), Audit: h.access.audit, Log: h.log, Memory: h.memory,
-	}
-	h.console = webconsole.Start(l, o)
-	h.consoleURL.Store(new(h.console.URLOn(h.net.listeners[0].endpoint().Host)))
-	h.run(h.consoleAPI.KeepHistory)
-	h.log.Info("serving the web console", "url", h.console.URL())
-	return nil
-}
-
 // advertisedConsoleURL is where a browser on another machine finds the console, or "".
-func (h *httpServers) advertisedConsoleURL() string {
+func (h *services) advertisedConsoleURL() string {
 	if url := h.consoleURL.Load(); url != nil {
 		return *url
 	}
 	return ""
 }
 
-func (w *network) consoleHosts() []string {
+func (w *ports) consoleHosts() []string {
 	bound, _, _ := net.SplitHostPort(w.cfg.Console.Listener) // validated by its row
 	hosts := append([]string{bound}, w.cfg.Console.AllowedHosts...)
 	for _, l := range w.listeners {

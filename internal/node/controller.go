@@ -1,142 +1,89 @@
 package node
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"path"
-	"time"
+	"sync/atomic"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/api"
-	"github.com/quire-log/quire/internal/base/timing"
-	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// A controllerRole is the controller of a node that has that role, and the server of its controller listeners.
-// The controller is active while this node leads the quorum.
+// A controllerRole is the node's controller, which is active while the node leads the quorum. It is zero on a node without that role.
 type controllerRole struct {
-	*shared
 	controller *controller.Controller
-	server     *wire.Server
+	monitor    *liveness.Monitor
 }
 
-// start starts the controller and opens its listeners. They also serve nodeReport.
-func (c *controllerRole) start(nodeReport wire.API, hasNoSchemas func(context.Context) bool) error {
+// startController starts the controller and opens its listeners. It needs nothing of the node's broker.
+func startController(s *shared, late *lateServices) (controllerRole, error) {
+	if !s.cfg.isController() {
+		return controllerRole{}, nil
+	}
+	brokers := s.net.brokers(s.quorum.committed) // used without its pool, so there is nothing to close
 	monitor := liveness.NewMonitor(liveness.MonitorOptions{
-		Image: c.quorum.committed, Local: c.incarnation, Timeout: c.cfg.pingTimeout(), Probe: c.net.probe(),
-		Disk: c.logs.DataSpeed, Clocks: &c.quorum.clocks, Sensor: c.quorum.sensor,
+		Image: s.quorum.committed, Local: s.incarnation, Timeout: s.cfg.pingTimeout(), Probe: brokers.Probe,
+		Disk: s.logs.DataSpeed, Clocks: &s.quorum.clocks, Sensor: s.quorum.sensor,
 	})
-	c.quorum.monitor.Store(monitor)
-	c.controller = controller.Start(controller.Options{
-		NodeID: c.id, ClusterID: c.clusterID, Quorum: c.quorum.Quorum, Liveness: monitor, Quotas: c.access.quotas,
-		Bootstrap: c.bootstrapRecords(), Static: c.cfg.static, Certificate: c.net.controllerCertificate,
-		Logger: c.loggers.named(loggerController), HasNoSchemas: hasNoSchemas,
-		Connect: peer.NewBrokers(&c.net.brokerDialer, c.cfg.fileLayers().InterBrokerListener(), c.quorum.committed).Connect,
+	local := controller.Start(controller.Options{
+		NodeID: s.id, ClusterID: s.clusterID, Quorum: s.quorum.Quorum, Liveness: monitor, Quotas: s.access.quotas,
+		Bootstrap: s.bootstrapRecords(), Static: s.cfg.static, Certificate: s.net.controllerCertificate,
+		Logger: s.loggers.named(loggerController), HasNoSchemas: late.hasNoSchemas,
+		Connect: brokers.Connect,
 	})
 	handlers := &api.Controller{
-		Metadata:   &api.Metadata{Node: c.apiNode(c.quorum.committed), Loggers: c.loggers},
-		Controller: c.controller, Quorum: c.quorum.Quorum, Liveness: monitor,
+		Metadata:   &api.Metadata{Node: s.apiNode(s.quorum.committed), Loggers: s.loggers},
+		Controller: local, Quorum: s.quorum.Quorum, Liveness: monitor,
 	}
 	// Whatever clients may send, voters must be able to exchange the largest batch.
-	requestBytesMax := max(c.cfg.Network.RequestBytesMax, 2*metalog.BatchBytesMax)
-	c.server = c.newServer(append(handlers.Table(), nodeReport), requestBytesMax)
-	c.net.limitConnections(c.quorum.committed(), c.access.quotas)
-	return c.net.serve(c.server, true)
+	requestBytesMax := max(s.cfg.Network.RequestBytesMax, 2*metalog.BatchBytesMax)
+	server := s.newServer(append(handlers.Table(), late.nodeReportAPI()), requestBytesMax)
+	s.add(part{interrupt: func() {
+		local.Close()    // first, because that answers the requests that wait for it
+		s.quorum.Close() // it would take the end of the connections for the failure of other voters
+		s.net.shutDown(server)
+	}})
+	s.net.limitConnections(s.quorum.committed(), s.access.quotas)
+	return controllerRole{controller: local, monitor: monitor}, s.net.serve(server, true)
 }
 
 // bootstrapRecords returns the records that a new metadata log begins with. A later start reads them too, for as long as the
 // node does not know what is committed.
-func (c *controllerRole) bootstrapRecords() []kmeta.Record {
-	if c.quorum.committed().MetadataVersion() > 0 {
+func (s *shared) bootstrapRecords() []kmeta.Record {
+	if s.quorum.committed().MetadataVersion() > 0 {
 		return nil
 	}
-	records, err := readBootstrap(c.fs, path.Dir(c.quorum.metadataLog.Dir()))
+	records, err := readBootstrap(s.fs, path.Dir(s.quorum.metadataLog.Dir()))
 	if err != nil { // the preflight has refused an unreadable file, unless the log has a metadata version
-		c.log.Warn("cannot read the records for the first start of the cluster, which are no longer needed", "error", err)
+		s.log.Warn("cannot read the records for the first start of the cluster, which are no longer needed", "error", err)
 	}
 	return records
 }
 
-// stop ends the controller, which answers the requests that wait for it. c may be nil.
-func (c *controllerRole) stop() {
-	if c != nil {
-		c.controller.Close()
-	}
+// lateServices are the controller's only way to the rest of its node. The controller has to run long before that is built, because
+// brokers register with it. So it gets the services as a whole, and only while the node is ready.
+type lateServices struct {
+	life  *lifetime
+	built atomic.Pointer[services]
 }
 
-// close closes the controller listeners. c may be nil.
-func (c *controllerRole) close() {
-	if c != nil {
-		c.net.shutDown(c.server)
-	}
+// publish must precede the node's readiness.
+func (l *lateServices) publish(s *services) { l.built.Store(s) }
+
+func (l *lateServices) nodeReportAPI() wire.API {
+	return asReport(admin.NodeReportAPI(func() *admin.Server {
+		if !l.life.ready.Load() {
+			return nil
+		}
+		return l.built.Load().admin
+	}))
 }
 
-// register announces this process to the active controller.
-func (c *controllerRole) register(ctx context.Context) error {
-	req := &kmsg.ControllerRegistrationRequest{ControllerID: c.id, IncarnationID: c.incarnation}
-	for _, e := range c.net.endpoints(true) {
-		req.Listeners = append(req.Listeners, kmsg.ControllerRegistrationRequestListener{
-			Name: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.Protocol,
-		})
-	}
-	features := metadata.SupportedFeatures(private.RulesFeature)
-	if c.cfg.fileLayers().Clustered() {
-		features = metadata.SupportedFeatures(private.ControllerFeatures...)
-	}
-	for _, f := range features {
-		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{
-			Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max,
-		})
-	}
-	resp, err := req.RequestWith(ctx, c.quorum.toController)
-	if err != nil || resp.ErrorCode == 0 || resp.ErrorCode == kerr.UnsupportedVersion.Code { // an old metadata.version has no such record
-		return err
-	}
-	message := *cmp.Or(resp.ErrorMessage, new("refused"))
-	return fmt.Errorf("registering controller %d: %s: %w", c.id, message, kerr.ErrorForCode(resp.ErrorCode))
-}
-
-// keepRegistered registers this process once the quorum has a leader and the metadata.version allows it,
-// and again if it is unregistered while it runs.
-func (c *controllerRole) keepRegistered(images *watch.Value[*metadata.Image]) {
-	registered := false // by this process, which does not compete with a later one of the same id
-	due := func(img *metadata.Image) bool {
-		current := img.Controller(c.id)
-		if current != nil && current.IncarnationID == c.incarnation {
-			registered = true
-		}
-		if !registered {
-			return img.MetadataVersion() >= controller.RegistrationLevel
-		}
-		if current != nil {
-			return false
-		}
-		_, decommissioned := img.FormerBroker(c.id)
-		return !decommissioned || img.Broker(c.id) != nil
-	}
-	for {
-		if _, err := images.Await(c.running, due); err != nil {
-			return
-		}
-		err := c.register(c.running)
-		if !timing.Sleep(c.running, time.Second) {
-			return
-		}
-		if err != nil {
-			c.log.Warn("the controller's registration failed and is retried", "error", err)
-			continue
-		}
-		registered = true
-	}
+func (l *lateServices) hasNoSchemas(ctx context.Context) bool {
+	return l.life.ready.Load() && l.built.Load().registry.IsEmpty(ctx)
 }

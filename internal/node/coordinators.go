@@ -9,7 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/share/sharefetch"
 )
 
-// coordinators are the group, share and transaction coordinators of a broker. The zero value has not been started.
+// coordinators are the group, share and transaction coordinators of a broker.
 type coordinators struct {
 	groups       *coordinator.Groups
 	groupEvents  admin.GroupEvents
@@ -17,18 +17,22 @@ type coordinators struct {
 	transactions *coordinator.Transactions
 }
 
-// startCoordinators needs the replicas to be loaded.
-func (b *brokerRole) startCoordinators() {
-	c := &b.coordinators
+func (b *replicaSet) startCoordinators() *coordinators {
+	c := &coordinators{}
 	o := coordinator.Options{
 		NodeID: b.id, Image: b.newest.Load, Config: b.cfg.layers, Replicas: b.replicas, Brokers: b.peers,
 		AgreedTime: b.quorum.clocks.Now, Log: b.loggers.named(loggerGroup),
 	}
 	c.groups = coordinator.StartGroups(o, c.groupEvents.Add)
-	c.shares = b.startShares(o)
+	c.shares = b.startShares(o, c.groups, &c.groupEvents)
 	o.CleanStart = b.logs.PreviousBrokerEpoch() >= 0
 	o.Log = b.loggers.named(loggerTxn)
 	c.transactions = coordinator.StartTransactions(o, c.groups, b.allocateProducerIDs)
+	b.add(part{close: func(u *unwinding) {
+		c.close()
+		u.transactionsUnchecked = c.transactions.RecoveryUnfinished()
+	}})
+	return c
 }
 
 // apply lets the coordinators follow an image, once the replicas do.
@@ -39,16 +43,8 @@ func (c *coordinators) apply(img *metadata.Image, d *metadata.Delta) {
 	c.transactions.Apply(img, d)
 }
 
-// recoveryUnfinished reports whether the check for hanging transactions, which follows a crash, has not ended.
-func (c *coordinators) recoveryUnfinished() bool {
-	return c.transactions != nil && c.transactions.RecoveryUnfinished()
-}
-
-// close ends the coordinators. Requests that wait for them are answered with NOT_COORDINATOR.
+// close ends the coordinators. Requests that wait for them are answered with NOT_COORDINATOR. It may be called again.
 func (c *coordinators) close() {
-	if c.groups == nil {
-		return
-	}
 	c.transactions.Close() // first, because it tells the groups of its markers
 	c.groups.Close()
 	c.shares.close()
@@ -62,18 +58,18 @@ type shares struct {
 	fetches *sharefetch.Manager
 }
 
-func (b *brokerRole) startShares(o coordinator.Options) *shares {
+func (b *replicaSet) startShares(o coordinator.Options, groups *coordinator.Groups, events *admin.GroupEvents) *shares {
 	s := &shares{states: coordinator.StartShareStates(o, b.createTopics)}
 	s.letters = deadletter.NewWriter(deadletter.Options{
 		NodeID: b.id, Image: b.image, Config: b.cfg.layers, Replica: b.replicas.PartitionByID, Brokers: b.peers,
 		CreateTopics: b.createTopics, Authorizes: b.access.authorizer != nil, Code: api.ErrorCode, Log: o.Log,
 	})
-	s.groups = coordinator.NewShareGroups(b.coordinators.groups, s.states)
+	s.groups = coordinator.NewShareGroups(groups, s.states)
 	s.fetches = sharefetch.NewManager(sharefetch.Options{
 		Image: b.image, Settings: b.cfg.layers(b.image()), Replica: b.replicas.PartitionByID, States: s.states,
 		DeadLetters: s.letters, Log: o.Log,
 		OnDeliveryLimit: func(u sharefetch.Undelivered) {
-			b.coordinators.groupEvents.AddUndelivered(u)
+			events.AddUndelivered(u)
 			o.Log.Warn("records reached the delivery limit and were archived", "group", u.Group, "topic", u.Topic, "partition", u.Partition,
 				"first_offset", u.First, "last_offset", u.Last, "deliveries", u.DeliveryCount)
 		},

@@ -2,30 +2,27 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/node/settings"
-	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 	"github.com/quire-log/quire/internal/storage/logdir"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// dataDirs prepares the node's directories before anything runs: it formats them, checks them, and opens them.
+// dataDirs prepares the node's directories before anything runs: it finds their cluster and formats them.
 type dataDirs struct {
 	*process
 	cfg     *configuration
-	net     *network // to find the cluster that an empty node joins, and to survey its controllers
+	net     *ports // to find the cluster that an empty node joins
 	options Options
 }
 
-// open locks the directories, formats those that are empty, and reads them. It sets the node's id and cluster id.
-// It completes o, in which the caller has set the callbacks.
-func (d *dataDirs) open(ctx context.Context, o logdir.ManagerOptions) (*logdir.Manager, error) {
+// open locks the directories, formats those that are empty, and reads them.
+func (d *dataDirs) open(ctx context.Context) (*store, error) {
 	dirs, metadataDir, err := d.cfg.directories()
 	if err != nil {
 		return nil, err
@@ -55,19 +52,14 @@ func (d *dataDirs) open(ctx context.Context, o logdir.ManagerOptions) (*logdir.M
 	if err != nil {
 		return nil, err
 	}
-	if err := d.adopt(meta); err != nil {
+	own := formattedAs(d.net, identity{meta.NodeID, meta.ClusterID})
+	if err := own.checkVoters(); err != nil {
 		return nil, err
 	}
-	if err := d.preflight(ctx, metadataDir); err != nil {
+	if err := own.preflight(ctx, metadataDir); err != nil {
 		return nil, err
 	}
-	o.Dirs, o.MetadataDir, o.Locks = dirs, metadataDir, locks
-	d.applySettings(&o)
-	logs, err := logdir.OpenManager(o)
-	if dirErr, ok := errors.AsType[*logdir.DirError](err); ok && path.Base(dirErr.Dir) == storage.MetadataPartition.String() {
-		err = d.adviseOnMetadata(err)
-	}
-	return logs, err
+	return own.openLogs(logdir.ManagerOptions{Dirs: dirs, MetadataDir: metadataDir, Locks: locks})
 }
 
 // checkSpelling refuses a misspelt durability setting if none of the directories is formatted. Any other node has a finding instead.
@@ -82,20 +74,31 @@ func (d *dataDirs) checkSpelling(dirs []string) error {
 	return nil
 }
 
-// adopt gives the node the identity that its directories have.
-func (d *dataDirs) adopt(meta logdir.Meta) error {
-	d.id, d.clusterID = meta.NodeID, meta.ClusterID
+// formattedDirs are directories that have given the node its identity. They are checked before they are opened.
+type formattedDirs struct {
+	*process
+	identity
+	cfg              *configuration
+	net              *ports
+	controllerDialer *peer.Dialer
+}
+
+func formattedAs(w *ports, self identity) *formattedDirs {
+	return &formattedDirs{
+		process: w.process, identity: self, cfg: w.cfg.forNode(self.id), net: w, controllerDialer: w.dialer(w.atControllers, self, nil),
+	}
+}
+
+func (d *formattedDirs) checkVoters() error {
 	voters := d.cfg.fileLayers().Voters()
 	isVoter := slices.ContainsFunc(voters, func(v config.Voter) bool { return v.ID == d.id })
 	if len(voters) > 0 && d.cfg.isController() && !isVoter {
 		return fmt.Errorf("controller.quorum.voters=%s: this node, %d, is not among the voters", d.cfg.Quorum.Voters, d.id)
 	}
-	d.cfg.static["node.id"], d.cfg.static["broker.id"] = itoa(int(d.id)), itoa(int(d.id))
-	d.net.prepareDialers()
 	return nil
 }
 
-func (d *dataDirs) applySettings(o *logdir.ManagerOptions) {
+func (d *formattedDirs) applySettings(o *logdir.ManagerOptions) {
 	o.FS, o.NodeID, o.ClusterID = d.fs, d.id, d.clusterID
 	o.Log = d.loggers.named(loggerStorage)
 	o.MetadataRequired = !d.cfg.replicatesMetadata()

@@ -294,7 +294,7 @@ func TestDamageWhileStoppedIsReported(t *testing.T) {
 
 	n = startWith(t, o)
 	must.Eventually(t, "the offline partition has a finding", func() bool {
-		return slices.ContainsFunc(n.http.admin.Findings(t.Context()), func(f admin.Finding) bool {
+		return slices.ContainsFunc(n.services.admin.Findings(t.Context()), func(f admin.Finding) bool {
 			return f.Problem && strings.HasPrefix(f.Text, "t-2 is offline")
 		})
 	})

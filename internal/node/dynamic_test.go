@@ -23,7 +23,7 @@ func acting(n *Node) string {
 	fmt.Fprintf(&b, "cleaner %+v, percent %v, delay %d\n", cleaner, percent, delay)
 	fmt.Fprintf(&b, "groups %+v\n", coordinator.GroupConfig(n.cfg.layers(img)))
 	fmt.Fprintf(&b, "verifies %v, in sync %d\n", n.broker.coordinators.transactions.VerificationEnabled(), n.cfg.minISR(img, "orders"))
-	fmt.Fprintf(&b, "connections %+v\n", n.broker.server.ConnectionLimits())
+	fmt.Fprintf(&b, "connections %+v\n", n.services.server.ConnectionLimits())
 	b.WriteString(fmt.Sprintln(n.broker.replicas.Limits()))
 	fmt.Fprintf(&b, "lookups %d\n", n.broker.lookupsAtOnce(1))
 	fmt.Fprintf(&b, "balancer %+v\n", n.cfg.balancerSettings(img))

@@ -40,20 +40,18 @@ func (d *dataDirs) findCluster(ctx context.Context, dirs []string, nodeID int32)
 		return nil, nil
 	}
 	l := d.cfg.fileLayers()
-	d.id = nodeID
-	addresses := d.cfg.otherControllers(&metalog.Voters{})
+	addresses := d.cfg.forNode(nodeID).otherControllers(&metalog.Voters{})
 	switch {
 	case !l.Joins():
 		return nil, nil
 	case nodeID < 0 && !l.HasRole("broker"):
 		return nil, errors.New("a node that is only a controller cannot choose its id: set node.id to one that no other node has")
 	}
-	d.id = max(nodeID, 0)
-	d.net.prepareDialers()
+	dialer := d.net.dialer(d.net.atControllers, identity{id: max(nodeID, 0)}, nil)
 	d.options.Joining()
 	return join.Find(ctx, join.Options{
 		NodeID: nodeID, Dir: unformatted[0], LostDirs: splitList(d.cfg.Logs.LostDirs),
-		Addresses: addresses, Dialer: &d.net.controllerDialer, ControllerListener: l.ControllerListener(),
+		Addresses: addresses, Dialer: dialer, ControllerListener: l.ControllerListener(),
 		IsController: d.cfg.isController(),
 		Endpoints:    d.net.endpoints(false), Registration: d.net.registration,
 		Timeout: d.cfg.Broker.RegistrationTimeout, RunningWithin: d.cfg.Quorum.RequestTimeout, Log: d.log,

@@ -13,8 +13,8 @@ import (
 )
 
 // forward sends an admin request to the active controller. It returns when this broker shows the result too, unless it is outdated.
-func (b *brokerRole) forward(ctx context.Context, req kmsg.Request, from acl.Session) kmsg.Response {
-	resp := b.quorum.toController.Forward(b.forClient(ctx), req, from)
+func (b *session) forward(ctx context.Context, req kmsg.Request, from acl.Session) kmsg.Response {
+	resp := b.toController.Forward(b.forClient(ctx), req, from)
 	committed := b.quorum.metadataLog.Image().Offset()
 	done := func(img *metadata.Image) bool { return img.Offset() >= committed || b.outdated() }
 	if _, err := b.published.Await(ctx, done); err != nil {
@@ -24,14 +24,14 @@ func (b *brokerRole) forward(ctx context.Context, req kmsg.Request, from acl.Ses
 }
 
 // forClient returns the context of a request to the active controller for which a client waits.
-func (b *brokerRole) forClient(ctx context.Context) context.Context {
+func (b *session) forClient(ctx context.Context) context.Context {
 	if b.outdated() && b.logs.MetadataSpeed() >= vfs.Delayed {
 		return controller.WithAnyVoter(ctx)
 	}
 	return ctx
 }
 
-func (b *brokerRole) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
+func (b *session) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
 	from := acl.FromContext(ctx)
 	resp := b.forward(ctx, req, from)
 	if from != (acl.Session{}) { // for a client, by a request that is not audited itself
@@ -40,9 +40,9 @@ func (b *brokerRole) createTopics(ctx context.Context, req *kmsg.CreateTopicsReq
 	return resp.(*kmsg.CreateTopicsResponse)
 }
 
-func (b *brokerRole) allocateProducerIDs(ctx context.Context) (first int64, count int32, err error) {
+func (b *session) allocateProducerIDs(ctx context.Context) (first int64, count int32, err error) {
 	req := &kmsg.AllocateProducerIDsRequest{BrokerID: b.id, BrokerEpoch: b.lifecycle.Epoch()}
-	resp, err := req.RequestWith(b.forClient(ctx), b.quorum.toController)
+	resp, err := req.RequestWith(b.forClient(ctx), b.toController)
 	if err != nil {
 		return 0, 0, err
 	}

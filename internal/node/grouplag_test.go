@@ -52,7 +52,7 @@ func TestGroupLagOfOneMoment(t *testing.T) {
 		}
 	})
 	for looked := 0; ; looked++ {
-		lags, complete := n.http.admin.Lag.GroupLags(10, "g")
+		lags, complete := n.services.admin.Lag.GroupLags(10, "g")
 		if len(lags) != 1 || !complete {
 			t.Fatalf("%+v, %v", lags, complete)
 		}
@@ -88,7 +88,7 @@ func TestGroupLag(t *testing.T) {
 		aged               bool // an hour, or nearly nothing
 	}{{0, 13, false}, {7, 6, false}, {12, 1, true}, {13, 0, false}, {99, 0, false}} {
 		c.ask(commitOf("g", "t", q.committed))
-		lags, complete := n.http.admin.Lag.GroupLags(10, "")
+		lags, complete := n.services.admin.Lag.GroupLags(10, "")
 		if len(lags) != 1 || !complete {
 			t.Fatalf("%+v, %v", lags, complete)
 		}
@@ -102,11 +102,11 @@ func TestGroupLag(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.ask(commitOf("g", "t", 2))
-	if lags, _ := n.http.admin.Lag.GroupLags(10, ""); lags[0].Records != 7 {
+	if lags, _ := n.services.admin.Lag.GroupLags(10, ""); lags[0].Records != 7 {
 		t.Errorf("after deletion: %+v", lags)
 	}
 	c.ask(commitOf("h", "t", 2))
-	if lags, complete := n.http.admin.Lag.GroupLags(1, ""); len(lags) != 1 || complete {
+	if lags, complete := n.services.admin.Lag.GroupLags(1, ""); len(lags) != 1 || complete {
 		t.Errorf("%d lags of two, complete %v", len(lags), complete)
 	}
 	get := func(path string) string {

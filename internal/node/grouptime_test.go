@@ -235,7 +235,7 @@ func TestTownOfMembers(t *testing.T) {
 				lives.Wait()
 				want := w.committed
 				time.Sleep(2 * time.Minute)
-				lags, _ := n.http.admin.Lag.GroupLags(10, "g")
+				lags, _ := n.services.admin.Lag.GroupLags(10, "g")
 				if len(lags) != 1 || lags[0].Committed != want {
 					t.Errorf("%+v, want %d committed", lags, want)
 				}

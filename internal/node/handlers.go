@@ -9,7 +9,7 @@ import (
 
 // kafkaAPIs wires the handlers of Kafka's requests. observer counts their traffic.
 func (b *brokerRole) kafkaAPIs(observer api.Observer, schemas *schemaregistry.Registry) []wire.API {
-	self, c := b.apiNode(b.image), &b.coordinators
+	self, c := b.apiNode(b.image), b.coordinators
 	self.Outdated, self.CutOff, self.FitBroker = b.outdated, b.cutOff, fitBroker{b}
 	return api.Broker{
 		Data: &api.Data{

@@ -37,7 +37,7 @@ const (
 
 // handle handles a request without a connection.
 func (n *Node) handle(ctx context.Context, req *wire.Request) wire.Response {
-	return n.served[slices.IndexFunc(n.served, func(a wire.API) bool { return a.Key == req.Key })].Handle(ctx, req)
+	return n.services.served[slices.IndexFunc(n.services.served, func(a wire.API) bool { return a.Key == req.Key })].Handle(ctx, req)
 }
 
 // call is handle for a decoded request.

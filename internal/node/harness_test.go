@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/cluster/metalog"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
@@ -56,4 +59,17 @@ func dataNode(t testing.TB, dir string, properties ...string) *Node {
 		return startWith(t, Options{FS: vfs.NewMem(), Properties: local(properties...)})
 	}
 	return startWith(t, Options{Properties: local(append([]string{"log.dirs", dir}, properties...)...)})
+}
+
+// writeMetadata commits records on the quorum's leader, without the checks of its controller.
+func writeMetadata(t *testing.T, n *Node, records ...kmeta.Record) {
+	t.Helper()
+	must.Succeed(t, n.quorum.Write(t.Context(), n.quorum.Status().Load().Epoch, func(metalog.State) ([]record.Batch, error) {
+		b := record.NewBuilder()
+		for _, r := range records {
+			b.Add(record.Record{Value: kmeta.AppendValue(nil, r, 0)})
+		}
+		batch, err := b.Batch(nil)
+		return []record.Batch{batch}, err
+	}))
 }

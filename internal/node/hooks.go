@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/memnet"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -18,13 +19,22 @@ type TestHooks struct {
 	// Network, if not nil, replaces Options.Listen and Options.Dial.
 	Network *memnet.Network
 	// Interceptors wrap each handler of the broker listeners. The last one is outermost.
-	Interceptors []func(n *Node, next wire.Handler) wire.Handler
+	Interceptors []func(n View, next wire.Handler) wire.Handler
 	// Topics are for EnsureTopics.
 	Topics []kmsg.CreateTopicsRequestTopic
 	// OpenRemoteStore, if not nil, opens the store of remote.log.storage.url.
 	OpenRemoteStore func(address string) (objectstore.Store, error)
 	// KeepLogsDeferred makes a start defer logs however few there are, and open none in the background.
 	KeepLogsDeferred bool
+
+	// beforeStep, if not nil, runs on the node's goroutine before each step of the start.
+	beforeStep func(step string, life *lifetime)
+}
+
+// A View is what an interceptor knows of its node.
+type View struct {
+	ID    int32
+	Image func() *metadata.Image
 }
 
 // EnsureTopics creates those of TestHooks.Topics that do not exist. In a cluster, call it when all brokers run.

@@ -19,7 +19,7 @@ func TestAFailedLookupLocksNoHostOut(t *testing.T) {
 			}
 			return []netip.Addr{netip.IPv6Loopback()}, nil
 		}}
-		p := &process{running: t.Context(), log: slog.New(slog.DiscardHandler)}
+		p := &process{lifetime: newLifetime(), log: slog.New(slog.DiscardHandler)}
 		known := make(chan bool, 1)
 		apply := func(addresses map[string][]netip.Addr) { known <- len(addresses["app"]) == 1 }
 		r.follow(p, []string{"app"}, apply)

@@ -14,7 +14,7 @@ import (
 // LocalClient returns a client that reaches the broker's handlers without a listener, and so without TLS or a login. The ACLs
 // apply to its session. It cannot send the requests whose answer depends on a listener, such as Metadata and FindCoordinator.
 func (n *Node) LocalClient(s acl.Session) kmsg.Requestor {
-	return wire.LocalClient{Server: n.broker.server, Session: s}
+	return wire.LocalClient{Server: n.services.server, Session: s}
 }
 
 // EnsureInternalTopic creates a coordinator's topic as the first FindCoordinator would, unless it exists.

@@ -1,14 +1,13 @@
 package node
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node/settings"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/auth/kerberos"
@@ -21,7 +20,7 @@ import (
 // users are in the cluster's metadata, and are looked up at each login.
 
 // startLogins starts to fetch JWKS, and warns of SASL settings that have no effect.
-func (w *network) startLogins() {
+func (w *ports) startLogins() {
 	for _, l := range w.listeners {
 		if l.unopened {
 			w.log.Warn("the controller listener is not opened, so no other node can join: configure a SASL mechanism for it",
@@ -40,7 +39,7 @@ func (w *network) startLogins() {
 	}
 }
 
-func (w *network) startMechanisms(l *listener) {
+func (w *ports) startMechanisms(l *listener) {
 	log := w.log.With("listener", l.name)
 	for _, m := range l.login.Mechanisms {
 		if server, ok := m.(*oauth.Server); ok {
@@ -57,13 +56,7 @@ func (c *configuration) saslSettings(listener, mechanism string) map[string]stri
 	return c.fileLayers().WithPrefix("sasl.", "", prefix, prefix+strings.ToLower(mechanism)+".")
 }
 
-func (w *network) readLogins() (err error) {
-	if err := w.prepareTLS(); err != nil {
-		return err
-	}
-	if w.adminAccess, err = admin.ParseAccess(w.cfg.fileLayers()); err != nil {
-		return err
-	}
+func (w *ports) readLogins() (err error) {
 	for _, l := range w.listeners {
 		if !usesSASL(l.protocol) {
 			continue
@@ -77,15 +70,14 @@ func (w *network) readLogins() (err error) {
 		}
 		l.unopened = true // a single node does not need its controller listener
 	}
-	if err := cmp.Or(w.checkConsole(), w.checkRegistry()); err != nil {
-		return err
-	}
-	return w.preparePeerLogins()
+	return nil
 }
 
 // CheckLogins returns the error that a start would find in the TLS and SASL settings. The properties have passed config.CheckStatic.
 func CheckLogins(properties map[string]string) error {
-	return inspectOnly(Options{Properties: properties}).net.readSettings()
+	self, cfg := inspectOnly(Options{Properties: properties})
+	_, err := readPorts(self, cfg, Options{})
+	return err
 }
 
 // jaasKey is the key of a listener's JAAS configuration for a mechanism.
@@ -94,8 +86,8 @@ func jaasKey(l *listener, mechanism string) string {
 }
 
 // readsJAAS tells whether a key says something of a mechanism that some listener offers.
-func (w *network) readsJAAS(key string) bool {
-	if m := w.controllerDialer.SASL; m != nil && key == jaasKey(&listener{name: w.cfg.fileLayers().ControllerListener()}, m.Name()) {
+func (w *ports) readsJAAS(key string) bool {
+	if m := w.atControllers.sasl; m != nil && key == jaasKey(&listener{name: w.cfg.fileLayers().ControllerListener()}, m.Name()) {
 		return true
 	}
 	return slices.ContainsFunc(w.listeners, func(l *listener) bool {
@@ -103,7 +95,7 @@ func (w *network) readsJAAS(key string) bool {
 	})
 }
 
-func (w *network) loginOf(l *listener) (*wire.Login, error) {
+func (w *ports) loginOf(l *listener) (*wire.Login, error) {
 	cfg := settings.ParseLogin(w.cfg.static, l.name, "")
 	login := &wire.Login{
 		TokenBytesMax: max(cfg.TokenBytesMax, 0),
@@ -127,7 +119,7 @@ func (w *network) loginOf(l *listener) (*wire.Login, error) {
 	return login, nil
 }
 
-func (w *network) mechanism(l *listener, name string) (m auth.Mechanism, err error) {
+func (w *ports) mechanism(l *listener, name string) (m auth.Mechanism, err error) {
 	key := jaasKey(l, name)
 	jaas, configured := w.cfg.static[key]
 	var options map[string]string
@@ -151,9 +143,9 @@ func (w *network) mechanism(l *listener, name string) (m auth.Mechanism, err err
 		}
 		return auth.NewPlain(users), nil
 	case auth.ScramSHA256.Name:
-		m = w.scram(auth.ScramSHA256)
+		m = w.scram(auth.ScramSHA256, metadata.Empty)
 	case auth.ScramSHA512.Name:
-		m = w.scram(auth.ScramSHA512)
+		m = w.scram(auth.ScramSHA512, metadata.Empty)
 	case oauth.Name:
 		m, err = oauth.NewServer(w.cfg.saslSettings(l.name, name), options)
 	case kerberos.Name:
@@ -167,10 +159,28 @@ func (w *network) mechanism(l *listener, name string) (m auth.Mechanism, err err
 	return m, nil
 }
 
+// withStoredUsers returns a copy of a listener whose SCRAM mechanisms know the users in the metadata.
+func (w *network) withStoredUsers(l listener) *listener {
+	if l.login == nil {
+		return &l
+	}
+	login := *l.login
+	login.Mechanisms = slices.Clone(login.Mechanisms)
+	for i, m := range login.Mechanisms {
+		for _, hash := range []*auth.ScramHash{auth.ScramSHA256, auth.ScramSHA512} {
+			if m.Name() == hash.Name {
+				login.Mechanisms[i] = w.scram(hash, w.committed)
+			}
+		}
+	}
+	l.login = &login
+	return &l
+}
+
 // scram logs in the users whose credentials the newest image has.
-func (w *network) scram(h *auth.ScramHash) *auth.Scram {
+func (w *ports) scram(h *auth.ScramHash, committed func() *metadata.Image) *auth.Scram {
 	s := auth.NewScram(h, func(user string) (auth.Credential, bool) {
-		c := w.committed().ScramCredential(user, h.Number)
+		c := committed().ScramCredential(user, h.Number)
 		if c == nil {
 			return auth.Credential{}, false
 		}
@@ -178,7 +188,7 @@ func (w *network) scram(h *auth.ScramHash) *auth.Scram {
 	})
 	if secret := w.cfg.Security.TokenSecret; secret != "" {
 		s.Tokens = func(id string) (auth.Token, bool) {
-			t := w.committed().DelegationToken(id)
+			t := committed().DelegationToken(id)
 			if t == nil {
 				return auth.Token{}, false
 			}

@@ -15,25 +15,12 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A limitKeeper passes the questions of the logs on to the replicas, which are created after the log directories.
-type limitKeeper struct{ b *brokerRole }
-
-func (k limitKeeper) Committed(l *storage.Log) (storage.Limits, bool) {
-	return k.b.replicas.Committed(l)
-}
-
-func (k limitKeeper) Permitted(l *storage.Log) storage.Limits { return k.b.replicas.Permitted(l) }
-
-func (k limitKeeper) Propose(l *storage.Log, want storage.Limits) { k.b.replicas.Propose(l, want) }
-
-func (k limitKeeper) CommitLimits(ctx context.Context) error { return k.b.replicas.CommitLimits(ctx) }
-
 // expectedLog returns what the metadata says of a log, or nil if it has no limits.
-func (b *brokerRole) expectedLog(tp storage.TopicPartition, id kmeta.UUID) *logfile.Expected {
+func (b *session) expectedLog(tp storage.TopicPartition, id kmeta.UUID) *logfile.Expected {
 	return replica.ExpectedLog(b.quorum.metadataLog.Image(), tp, id)
 }
 
-func (b *brokerRole) rules(img *metadata.Image) metadata.Rules {
+func (b *session) rules(img *metadata.Image) metadata.Rules {
 	return img.Rules(b.quorum.Status().Load().Voters.IDs())
 }
 
@@ -41,7 +28,7 @@ func (b *brokerRole) rules(img *metadata.Image) metadata.Rules {
 const applyWaitMax = 2 * time.Second
 
 // proposeLimits is replica.Options.ProposeLimits.
-func (b *brokerRole) proposeLimits(ctx context.Context, req *private.LimitsRequest) error {
+func (b *session) proposeLimits(ctx context.Context, req *private.LimitsRequest) error {
 	if len(req.Proposals) == 0 && b.logs.MetadataLacksSpace() { // the controller would accept that, because it writes nothing
 		return errors.New("the disk of the metadata log is full")
 	}
@@ -62,19 +49,16 @@ func (b *brokerRole) proposeLimits(ctx context.Context, req *private.LimitsReque
 }
 
 // sendLimits asks the controller, and once more if this node's full disk may have been in the way.
-func (b *brokerRole) sendLimits(ctx context.Context, req *private.LimitsRequest) (private.LimitsResponse, error) {
-	resp, err := b.quorum.toController.SendLimits(ctx, req)
+func (b *session) sendLimits(ctx context.Context, req *private.LimitsRequest) (private.LimitsResponse, error) {
+	resp, err := b.toController.SendLimits(ctx, req)
 	if err != nil && b.logs.MakeRoomForMetadata() {
-		return b.quorum.toController.SendLimits(ctx, req)
+		return b.toController.SendLimits(ctx, req)
 	}
 	return resp, err
 }
 
-// reportLow is logdir.ManagerOptions.ReportLow.
-func (b *brokerRole) reportLow(ctx context.Context, low []private.LowDirectory) {
-	if !b.registered() {
-		return
-	}
+// reportLow is logdir.Owner.ReportLow.
+func (b *replicaSet) reportLow(ctx context.Context, low []private.LowDirectory) {
 	ctx, cancel := context.WithTimeout(ctx, private.LowReportLifetime)
 	defer cancel()
 	req := &private.LimitsRequest{Broker: b.id, BrokerEpoch: b.lifecycle.Epoch(), Low: low, WantStarts: b.quorum.Status().Load().Stalled}
@@ -86,7 +70,7 @@ func (b *brokerRole) reportLow(ctx context.Context, low []private.LowDirectory) 
 	}
 }
 
-// othersTakeWrites is logdir.ManagerOptions.OthersTakeWrites.
-func (b *brokerRole) othersTakeWrites(tp storage.TopicPartition) bool {
-	return b.replicas == nil || b.replicas.OthersTakeWrites(tp, b.quorum.mayBeOutdated(b.image()))
+// othersTakeWrites is logdir.Owner.OthersTakeWrites.
+func (b *replicaSet) othersTakeWrites(tp storage.TopicPartition) bool {
+	return b.replicas.OthersTakeWrites(tp, b.quorum.mayBeOutdated(b.image()))
 }

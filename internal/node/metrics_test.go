@@ -17,7 +17,7 @@ import (
 // adminPage returns the body of an HTTP route.
 func adminPage(n *Node, path string) string {
 	w := httptest.NewRecorder()
-	n.http.admin.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+	n.services.admin.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
 	return w.Body.String()
 }
 

@@ -23,7 +23,7 @@ func groupEventsOf(t *testing.T, n *Node, query string) (events []admin.GroupEve
 		t.Fatal(err)
 	}
 	w := httptest.NewRecorder()
-	n.http.admin.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/groups/events?"+values.Encode(), nil))
+	n.services.admin.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/groups/events?"+values.Encode(), nil))
 	if err := json.Unmarshal(w.Body.Bytes(), &events); err != nil {
 		t.Fatalf("%v: %s", err, w.Body)
 	}

@@ -78,7 +78,7 @@ func TestPanicEndsTheProcessUnlessItOnlyRead(t *testing.T) {
 func provokePanic(t *testing.T, name string) {
 	c := panicCases[name]
 	o := Options{FS: vfs.NewMem(), Properties: local(), Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
-	o.Hooks.Interceptors = append(o.Hooks.Interceptors, func(_ *Node, next wire.Handler) wire.Handler {
+	o.Hooks.Interceptors = append(o.Hooks.Interceptors, func(_ View, next wire.Handler) wire.Handler {
 		return func(ctx context.Context, req *wire.Request) wire.Response {
 			if req.Key == kmsg.ListGroups.Int16() {
 				return c.handle(ctx, req)
@@ -95,7 +95,7 @@ func provokePanic(t *testing.T, name string) {
 	var err error
 	if c.overHTTP {
 		server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-			_, err := wire.LocalClient{Server: n.broker.server}.Request(ctx, kmsg.NewPtrListGroupsRequest())
+			_, err := wire.LocalClient{Server: n.services.server}.Request(ctx, kmsg.NewPtrListGroupsRequest())
 			t.Errorf("the request returned with %v", err)
 		}))
 		defer server.Close()

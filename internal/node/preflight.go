@@ -20,7 +20,7 @@ import (
 
 // preflight refuses a metadata log that this version cannot continue, and controllers that this node cannot join. It writes
 // nothing, so Kafka finds the directories as it left them.
-func (d *dataDirs) preflight(ctx context.Context, metadataDir string) error {
+func (d *formattedDirs) preflight(ctx context.Context, metadataDir string) error {
 	dir := path.Join(metadataDir, storage.MetadataPartition.String())
 	if _, err := d.fs.ReadDir(metadataDir); err != nil {
 		return nil // OpenManager refuses it, with advice
@@ -45,7 +45,7 @@ func (d *dataDirs) preflight(ctx context.Context, metadataDir string) error {
 		return nil // OpenManager refuses it, with advice
 	}
 	controllers := d.cfg.otherControllers(contents.Voters)
-	reached, err := quorum.Survey(ctx, &d.net.controllerDialer, controllers, d.clusterID, d.cfg.isController())
+	reached, err := quorum.Survey(ctx, d.controllerDialer, controllers, d.clusterID, d.cfg.isController())
 	if err != nil {
 		return err
 	}
@@ -60,33 +60,33 @@ type Inspection struct {
 	Strays []string
 }
 
-// inspectOnly returns the parts of a node that only read its settings and directories. They start nothing, and log nothing.
-func inspectOnly(o Options) *dataDirs {
+// inspectOnly returns what a caller needs that only reads a node's settings and directories. It starts nothing, and logs nothing.
+func inspectOnly(o Options) (*process, *configuration) {
 	self := newProcess(o.FS, nil, guard.NewCounter(nil))
-	cfg := newConfiguration(self, o.Properties)
-	return &dataDirs{process: self, cfg: cfg, net: &network{process: self, cfg: cfg, dial: o.Dial}, options: o}
+	return self, newConfiguration(self.log, o.Properties)
 }
 
 // Inspect makes a start's checks of the directories and the controllers. It locks and writes nothing, so Kafka may still run
 // on this node and on the controllers.
 func Inspect(ctx context.Context, properties map[string]string) (found Inspection, err error) {
-	d := inspectOnly(Options{FS: vfs.OS(), Properties: properties})
+	self, cfg := inspectOnly(Options{FS: vfs.OS(), Properties: properties})
 	o := logdir.ManagerOptions{
-		FS: d.fs, Log: d.log, NodeID: d.cfg.configuredNodeID(),
-		MetadataRequired: !d.cfg.replicatesMetadata(), RemotePartitions: d.cfg.isController(),
+		FS: self.fs, Log: self.log, NodeID: cfg.configuredNodeID(),
+		MetadataRequired: !cfg.replicatesMetadata(), RemotePartitions: cfg.isController(),
 	}
-	o.MetadataIsCopy = d.cfg.replicatesMetadata() && !d.cfg.isController()
-	if o.Dirs, o.MetadataDir, err = d.cfg.directories(); err != nil {
+	o.MetadataIsCopy = cfg.replicatesMetadata() && !cfg.isController()
+	if o.Dirs, o.MetadataDir, err = cfg.directories(); err != nil {
 		return found, err
 	}
 	var stored []logdir.StoredPartition
 	if found.Meta, stored, err = logdir.Check(o); err != nil {
 		return found, err
 	}
-	d.id, d.clusterID = found.NodeID, found.ClusterID
-	if err := d.net.readSettings(); err != nil {
+	w, err := readPorts(self, cfg, Options{})
+	if err != nil {
 		return found, err
 	}
+	d := formattedAs(w, identity{found.NodeID, found.ClusterID})
 	if err := d.preflight(ctx, o.MetadataDir); err != nil && !errors.Is(err, quorum.ErrKafkaVoter) {
 		return found, err
 	}
@@ -96,9 +96,9 @@ func Inspect(ctx context.Context, properties map[string]string) (found Inspectio
 	}
 	found.Image = contents.Image
 	voters := contents.Voters.Members
-	singleNode := len(voters) == 0 && !d.cfg.replicatesMetadata()
+	singleNode := len(voters) == 0 && !cfg.replicatesMetadata()
 	soleVoter := len(voters) == 1 && voters[0].VoterID == d.id
-	if d.cfg.isBroker() && d.cfg.isController() && (singleNode || soleVoter) {
+	if cfg.isBroker() && cfg.isController() && (singleNode || soleVoter) {
 		for _, p := range stored {
 			if !hosts(d.id, found.Image, p.TopicPartition, p.TopicID) {
 				found.Strays = append(found.Strays, p.Path)
@@ -111,8 +111,8 @@ func Inspect(ctx context.Context, properties map[string]string) (found Inspectio
 // PlanRecovery plans to make a node the only voter, with its metadata log or one in the other log directories. It writes nothing,
 // so the node may still run. o.FS must be set.
 func PlanRecovery(ctx context.Context, o Options, others []string) (*recovery.Plan, error) {
-	d := inspectOnly(o)
-	dirs, metadataDir, err := d.cfg.directories()
+	self, cfg := inspectOnly(o)
+	dirs, metadataDir, err := cfg.directories()
 	if err != nil {
 		return nil, err
 	}
@@ -120,20 +120,20 @@ func PlanRecovery(ctx context.Context, o Options, others []string) (*recovery.Pl
 	if err != nil {
 		return nil, err
 	}
-	d.id, d.clusterID = plan.NodeID, plan.ClusterID
-	if err := d.net.readSettings(); err != nil {
+	w, err := readPorts(self, cfg, o)
+	if err != nil {
 		return nil, err
 	}
-	d.net.prepareDialers()
+	d := formattedAs(w, identity{plan.NodeID, plan.ClusterID})
 	static := map[int32]string{}
-	for _, v := range d.cfg.fileLayers().Voters() {
+	for _, v := range cfg.fileLayers().Voters() {
 		static[v.ID] = peer.Address(v.Host, v.Port)
 	}
 	err = plan.Complete(ctx, recovery.Node{
-		IsController: d.cfg.isController(), Endpoints: d.net.endpoints(true), Dirs: dirs,
-		StaticVoters: static, Controllers: d.cfg.otherControllers(plan.Copies[0].Voters), Dialer: &d.net.controllerDialer,
+		IsController: cfg.isController(), Endpoints: d.net.endpoints(true), Dirs: dirs,
+		StaticVoters: static, Controllers: d.cfg.otherControllers(plan.Copies[0].Voters), Dialer: d.controllerDialer,
 		IsStray: func(img *metadata.Image, tp storage.TopicPartition, id kmeta.UUID) bool {
-			return d.cfg.isBroker() && !hosts(d.id, img, tp, id)
+			return cfg.isBroker() && !hosts(d.id, img, tp, id)
 		},
 	})
 	if err != nil {

@@ -25,7 +25,7 @@ func (b *brokerRole) runPublisher() {
 		img := d.After
 		b.newest.Store(img)
 		b.followConfigs(img, d)
-		if b.registered() {
+		if b.isBroker() {
 			if err := b.replicas.Apply(img, d); err != nil {
 				b.log.Error("cannot apply metadata to replicas", "offset", img.Offset(), "error", err)
 			}
@@ -59,7 +59,7 @@ func (b *brokerRole) followConfigs(img *metadata.Image, d *metadata.Delta) {
 }
 
 // followStorage applies the dynamic broker configs that concern all logs.
-func (b *brokerRole) followStorage(img *metadata.Image) {
+func (b *session) followStorage(img *metadata.Image) {
 	cfg := b.cfg.dynamic(img)
 	b.cordon(cfg)
 	b.logs.PreferFreeSpace(img.Balancing())
@@ -69,7 +69,7 @@ func (b *brokerRole) followStorage(img *metadata.Image) {
 }
 
 // cordon keeps new replicas out of cordoned.log.dirs, and tells the controller.
-func (b *brokerRole) cordon(cfg *dynamicConfig) {
+func (b *session) cordon(cfg *dynamicConfig) {
 	if err := config.CheckCordoned(cfg.layers); err != nil { // it was set through another node, or log.dirs has changed
 		b.log.Warn("a cordoned directory is unknown", "error", err)
 	}
@@ -77,7 +77,7 @@ func (b *brokerRole) cordon(cfg *dynamicConfig) {
 	if slices.Contains(dirs, "*") {
 		dirs = cfg.layers.LogDirs()
 	}
-	if b.registered() {
+	if b.isBroker() {
 		b.lifecycle.Cordon(b.logs.Cordon(dirs))
 	}
 }

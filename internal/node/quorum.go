@@ -16,73 +16,30 @@ import (
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/history"
 	"github.com/quire-log/quire/internal/replica"
-	"github.com/quire-log/quire/internal/replica/stray"
-	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
-// A metadataQuorum is the node's place in the metadata quorum, as a voter or an observer: its copy of the metadata log, and its
-// way to the active controller. Every node has one, whatever its roles.
+// A metadataQuorum is the node's place in the metadata quorum, as a voter or an observer. Every node has one, whatever its roles.
 type metadataQuorum struct {
-	*quorum.Quorum // nil until open has succeeded
+	*quorum.Quorum
+	*metadataCopy
 	*process
+	identity
 	cfg *configuration
 	net *network
 
-	metadataLog  *metalog.Log
-	history      *history.History
-	deletions    stray.Deletions
-	clocks       liveness.Clocks
-	sensor       *liveness.Sensor
-	monitor      atomic.Pointer[liveness.Monitor] // nil unless a controller has started
-	toController *controller.Client
 	// leaderlessAt is when watchQuorum last found no leader.
 	leaderlessAt atomic.Pointer[time.Time]
 }
 
-// openLog reads the node's copy of the metadata log.
-func (q *metadataQuorum) openLog(logs *logdir.Manager) error {
-	c := storage.DefaultConfig()
-	c.SegmentBytes = q.cfg.Metadata.SegmentBytes
-	c.SegmentMs = q.cfg.Metadata.SegmentMs
-	c.MaxMessageBytes = metalog.BatchBytesMax
-	c.RetentionMs, c.RetentionBytes = -1, -1 // only snapshots move its start
-	log, err := logs.MetadataLog(c)
-	if err != nil {
-		return err
-	}
-	q.history = history.New(q.id)
-	q.sensor = liveness.NewSensor(&q.clocks, q.cfg.keepsLag())
-	q.metadataLog, err = metalog.Open(metalog.Options{
-		FS: q.fs, Log: log, Replayed: q.replayed, Logger: q.loggers.named(loggerController),
-		SnapshotBytes:    q.cfg.Metadata.SnapshotBytes,
-		SnapshotInterval: q.cfg.Metadata.SnapshotInterval,
-		RetentionBytes:   q.cfg.Metadata.RetentionBytes,
-		Retention:        q.cfg.Metadata.Retention,
-	})
-	return err
-}
-
-// replayed takes the change of each committed batch of the metadata log.
-func (q *metadataQuorum) replayed(d *metadata.Delta, at time.Time) {
-	q.history.Replayed(d, at)
-	q.deletions.Replayed(q.id, d)
-	if d.After.IsUnfit(q.id) {
-		q.sensor.NoteRemoved(d.After.Offset())
-	}
-}
-
-// committed returns the committed metadata. It can be ahead of what the broker shows to clients.
-func (q *metadataQuorum) committed() *metadata.Image { return q.metadataLog.Image() }
-
-// open reads the quorum's state. The node takes no part in the quorum before start.
-func (q *metadataQuorum) open(ctx context.Context, logs *logdir.Manager) (err error) {
-	file := q.cfg.fileLayers()
+// openQuorum reads the quorum's state. The node takes no part in the quorum before start.
+func openQuorum(ctx context.Context, s *store, w *network) (_ *metadataQuorum, err error) {
+	q := &metadataQuorum{metadataCopy: s.metadata, process: s.process, identity: s.identity, cfg: s.cfg, net: w}
+	file, logs := q.cfg.fileLayers(), s.logs
 	o := quorum.Options{
 		NodeID: q.id, DirectoryID: logs.Meta().DirectoryID, ClusterID: q.clusterID, FS: q.fs, Log: q.metadataLog,
-		Logger: q.loggers.named(loggerController), Dialer: &q.net.controllerDialer, Timers: q.cfg.quorumTimers(),
+		Logger: q.loggers.named(loggerController), Dialer: q.net.controllerDialer, Timers: q.cfg.quorumTimers(),
 		Controller: q.cfg.isController(), Listener: file.ControllerListener(), HasPartitions: logs.HasPartitions(),
 	}
 	o.HostGuessed = slices.ContainsFunc(q.net.listeners, func(l *listener) bool { return l.name == o.Listener && l.advertisedHost == "" })
@@ -102,12 +59,13 @@ func (q *metadataQuorum) open(ctx context.Context, logs *logdir.Manager) (err er
 		o.StaticVoters = append(o.StaticVoters, kmeta.QuorumVoter{VoterID: v.ID, Endpoints: []kmeta.VoterEndpoint{endpoint}})
 	}
 	if q.Quorum, err = quorum.Open(ctx, o); err != nil {
-		return err
+		return nil, err
 	}
+	q.add(part{interrupt: q.Close})
 	if q.Sole() && q.cfg.isBroker() {
-		return q.checkOwnMetadata(logs)
+		return q, q.checkOwnMetadata(logs)
 	}
-	return nil
+	return q, nil
 }
 
 // checkOwnMetadata compares a sole voter's metadata, which is up to date, with its node id and its directories.
@@ -125,32 +83,18 @@ func (q *metadataQuorum) checkOwnMetadata(logs *logdir.Manager) error {
 	return replica.CheckDirs(logs, img, q.id)
 }
 
-// start joins the quorum. local is the controller in this process, or nil.
-func (q *metadataQuorum) start(local *controller.Controller) error {
-	q.toController = controller.NewClient(q.Quorum, local, &q.net.controllerDialer)
+// start joins the quorum.
+func (q *metadataQuorum) start() error {
 	q.background.Go(q.watchQuorum)
 	q.background.Go(q.watchMetadataLog)
 	if q.cfg.isController() && q.cfg.Quorum.AutoJoin {
 		q.run(q.AutoJoin)
 	}
+	q.add(part{handOver: func(ctx context.Context) error {
+		q.Resign(ctx)
+		return nil
+	}})
 	return q.Start()
-}
-
-// stop leaves the quorum, which ends every wait for it.
-func (q *metadataQuorum) stop() {
-	if q.Quorum != nil {
-		q.Close()
-	}
-}
-
-// close releases the metadata log, once nothing reads it any more.
-func (q *metadataQuorum) close() {
-	if q.toController != nil {
-		q.toController.Close()
-	}
-	if q.metadataLog != nil {
-		q.metadataLog.Close()
-	}
 }
 
 // await runs a step of the start that needs the active controller.
@@ -158,13 +102,12 @@ func (q *metadataQuorum) await(ctx context.Context, step func(context.Context) e
 	timeout := q.cfg.Broker.RegistrationTimeout
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	defer context.AfterFunc(q.running, cancel)()
 	err := step(limited)
 	switch {
 	case err == nil || limited.Err() == nil:
 		return err
-	case ctx.Err() != nil || q.running.Err() != nil:
-		return cmp.Or(context.Cause(q.running), ctx.Err())
+	case ctx.Err() != nil:
+		return ctx.Err()
 	}
 	return fmt.Errorf("this node did not join the cluster within initial.broker.registration.timeout.ms (%v): %w",
 		timeout, cmp.Or(q.Problem(), err))
@@ -215,7 +158,10 @@ func (q *metadataQuorum) watchQuorum() {
 		s, err := q.Status().Await(q.running, func(s quorum.Status) bool {
 			return !q.Sole() || errors.Is(s.Err, quorum.ErrSecondCluster)
 		})
-		if err != nil || s.Err != nil {
+		if err != nil {
+			return
+		}
+		if s.Err != nil {
 			q.fail(s.Err)
 			return
 		}

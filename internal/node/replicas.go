@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/coordinator"
@@ -10,30 +11,64 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/internal/tiered"
 )
 
-// loadReplicas opens the logs of the partitions that img gives this broker.
-// A node that is only a controller gets an empty manager.
-func (b *brokerRole) loadReplicas(ctx context.Context, img *metadata.Image) error {
-	b.peers = peer.NewBrokers(&b.net.brokerDialer, b.cfg.fileLayers().InterBrokerListener(), b.newest.Load)
-	b.peers.LinkBroken, b.peers.Unanswered = b.linkBroken, b.noteUnanswered
-	if !b.registered() {
-		b.replicas = replica.NewManager(replica.Options{NodeID: b.id, Logs: b.logs})
-		if b.logs.HasPartitions() { // left from its time as a broker; retention must not touch them
-			return nil
-		}
-		return b.logs.LoadLogs(ctx, nil) // so that a stop counts as clean
-	}
-	store, err := b.openRemoteStore(img)
+// A replicaSet is the partitions of a broker, with their logs loaded. That of a node that is only a controller is empty.
+type replicaSet struct {
+	*session
+	losses     *lossReports
+	replicas   *replica.Manager
+	tiered     *tiered.Manager // nil unless tiered storage is on
+	clockAhead atomic.Bool     // see retentionTime
+}
+
+// loadReplicas opens the logs of the partitions that the session's image gives this broker, and publishes that image.
+func loadReplicas(ctx context.Context, s *session) (*replicaSet, error) {
+	img := s.newest.Load()
+	b, err := newReplicaSet(s, img)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	b.replicas = replica.NewManager(replica.Options{
+	if err := b.load(ctx, img); err != nil {
+		return nil, err
+	}
+	b.published.Store(img)
+	return b, nil
+}
+
+func newReplicaSet(s *session, img *metadata.Image) (*replicaSet, error) {
+	losses, err := s.openLosses(s.newest.Load, s.toController)
+	if err != nil {
+		return nil, err
+	}
+	s.run(losses.Run)
+	b := &replicaSet{session: s, losses: losses}
+	b.replicas = replica.NewManager(b.replicaOptions())
+	b.onClose(b.replicas.Close)
+	if !b.isBroker() {
+		return b, nil
+	}
+	b.quorum.sensor.WatchReplication(b.replicas.Replication)
+	remote, err := b.openRemoteStore(img)
+	if err != nil {
+		return nil, err
+	}
+	if remote != nil {
+		b.tiered = b.newTiered(remote)
+	}
+	return b, nil
+}
+
+func (b *replicaSet) replicaOptions() replica.Options {
+	if !b.isBroker() {
+		return replica.Options{NodeID: b.id, Logs: b.logs}
+	}
+	return replica.Options{
 		NodeID: b.id, Logs: b.logs, ConfigFor: b.cfg.logConfig, MinISR: b.cfg.minISR, Log: b.loggers.named(loggerReplica),
 		FollowDurability: []string{coordinator.OffsetsTopic, coordinator.TransactionsTopic, coordinator.ShareStateTopic},
-		Controller:       b.quorum.toController, Brokers: b.peers, BrokerEpoch: b.lifecycle.Epoch, Isolated: b.mayBeReplaced,
-		ReportLogs: b.quorum.toController.ReportLogs, ReportLoss: b.losses.Report, Events: b.event,
+		Controller:       b.toController, Brokers: b.peers, BrokerEpoch: b.lifecycle.Epoch, Isolated: b.mayBeReplaced,
+		ReportLogs: b.toController.ReportLogs, ReportLoss: b.losses.Report, Events: b.event,
 		Outdated: b.outdated, HandingOver: b.quorum.sensor.HandingOver, RefusedTimestamp: b.quorum.clocks.NoteRefused,
 		KeepsLag:       b.cfg.keepsLag(),
 		ImageOfLastRun: b.quorum.metadataLog.ImageAtOpen(),
@@ -48,13 +83,21 @@ func (b *brokerRole) loadReplicas(ctx context.Context, img *metadata.Image) erro
 			ResponseMaxBytes: b.cfg.Replica.ResponseBytesMax, ServesConsumers: b.cfg.Replica.Selector != "",
 			ReceiveBufferBytes: socketBuffer(b.cfg.Replica.ReceiveBuffer, receiveBuffer, b.log), Memory: b.memory,
 		},
-	})
-	b.quorum.sensor.WatchReplication(b.replicas.Replication)
-	if store != nil {
-		b.tiered = b.newTiered(store)
+	}
+}
+
+func (b *replicaSet) load(ctx context.Context, img *metadata.Image) error {
+	if !b.isBroker() {
+		owner := b.logOwner()
+		owner.BackOnline, owner.ReportLow = nil, nil // they need a registration
+		if b.logs.HasPartitions() {                  // left from its time as a broker; retention must not touch them
+			b.logs.SetOwner(owner)
+			return nil
+		}
+		return b.logs.LoadLogs(ctx, owner, nil) // so that a stop counts as clean
 	}
 	b.deferLogs(img)
-	err = b.logs.LoadLogs(ctx, func(tp storage.TopicPartition, id kmeta.UUID) bool {
+	err := b.logs.LoadLogs(ctx, b.logOwner(), func(tp storage.TopicPartition, id kmeta.UUID) bool {
 		return hosts(b.id, b.newest.Load(), tp, id)
 	})
 	if err != nil {
@@ -70,7 +113,7 @@ const deferLogsAbove = 1000
 
 // deferLogs lets a cluster's only broker serve before it has opened its logs.
 // No election depends on what they hold. See docs/decisions/0052.
-func (b *brokerRole) deferLogs(img *metadata.Image) {
+func (b *replicaSet) deferLogs(img *metadata.Image) {
 	onlyBroker := len(slices.Collect(img.Brokers())) <= 1
 	worthwhile := img.PartitionCount() > deferLogsAbove || b.hooks.KeepLogsDeferred
 	if !onlyBroker || !worthwhile {
@@ -90,7 +133,7 @@ func (b *brokerRole) deferLogs(img *metadata.Image) {
 
 // mayBeReplaced reports whether other brokers may have taken over without this broker's knowledge.
 // A stalled disk can keep it from applying the metadata that says so. A slow one only delays that.
-func (b *brokerRole) mayBeReplaced() bool {
+func (b *session) mayBeReplaced() bool {
 	return b.lifecycle.Isolated() || b.logs.DataSpeed() == vfs.Stalled
 }
 

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"net"
 	"slices"
 	"strings"
@@ -22,11 +21,11 @@ func (c *configuration) servesSchemas() bool {
 }
 
 // newRegistry is needed without a listener too, in case this node leads the registry's topic.
-func (h *httpServers) newRegistry() *schemaregistry.Registry {
+func (h *services) newRegistry() *schemaregistry.Registry {
 	b := h.broker
 	return schemaregistry.New(schemaregistry.Options{
 		NodeID: h.id, ClusterID: h.clusterID, Enabled: h.cfg.servesSchemas(), Image: b.published, Replica: b.replicas.PartitionByID,
-		Brokers: b.peers, Local: func() kmsg.Requestor { return wire.LocalClient{Server: b.server} }, CreateTopics: b.createTopics,
+		Brokers: b.peers, Local: func() kmsg.Requestor { return wire.LocalClient{Server: h.server} }, CreateTopics: b.createTopics,
 		ReplicationFactor: func() int16 {
 			return coordinator.TopicSpec(coordinator.OffsetsTopic, h.cfg.internalTopicLayers()(b.image())).ReplicationFactor
 		},
@@ -42,12 +41,7 @@ func (h *httpServers) newRegistry() *schemaregistry.Registry {
 	})
 }
 
-// hasNoSchemas is for the controller, which starts before the node has a registry.
-func (h *httpServers) hasNoSchemas(ctx context.Context) bool {
-	return h.ready.Load() && h.registry.IsEmpty(ctx)
-}
-
-func (w *network) registryExposure() httpserver.Exposure {
+func (w *ports) registryExposure() httpserver.Exposure {
 	host, _, _ := net.SplitHostPort(w.cfg.SchemaRegistry.Listener) // validated by its row
 	servesOtherMachines := func(l *listener) bool { return !l.controller && !config.IsLoopback(l.host) }
 	return httpserver.Exposure{
@@ -60,7 +54,7 @@ func (w *network) registryExposure() httpserver.Exposure {
 }
 
 // checkRegistry refuses a schema.registry.listener that is less protected than the Kafka listeners.
-func (w *network) checkRegistry() error {
+func (w *ports) checkRegistry() error {
 	if !w.cfg.servesSchemas() {
 		return nil
 	}
@@ -70,26 +64,9 @@ func (w *network) checkRegistry() error {
 	return nil
 }
 
-// listenRegistry opens schema.registry.listener, if it is set.
-func (h *httpServers) listenRegistry() error {
-	h.run(h.registry.Refresh)
-	if !h.cfg.servesSchemas() {
-		return nil
-	}
-	l, err := h.net.listen("tcp", h.cfg.SchemaRegistry.Listener)
-	if err != nil {
-		return &ListenerError{Key: "schema.registry.listener", Err: err}
-	}
-	h.registryServer = h.registry.Listen(l, schemaregistry.ListenerOptions{
-		Listeners: h.loginListeners, Exposure: h.net.registryExposure(), TLS: h.net.httpTLS(config.SchemaRegistryListener),
-	})
-	h.log.Info("serving the schema registry", "url", h.registryServer.URL())
-	return nil
-}
-
 // Schemas returns a client of the node's own registry, to which no ACLs apply, or nil if the console uses none or another.
 func (n *Node) Schemas() *serde.Registry {
-	if r := n.http.schemaRegistry(); r.IsBuiltIn() {
+	if r := n.services.schemaRegistry(); r.IsBuiltIn() {
 		return r
 	}
 	return nil

@@ -54,7 +54,7 @@ func (d *dataDirs) adviseOnMeta(err error) error {
 // A metadataDamage ends the start of a node whose metadata log is damaged, and which can copy it from other nodes.
 type metadataDamage struct {
 	cause error
-	dirs  *dataDirs
+	dirs  *formattedDirs
 }
 
 func (d *metadataDamage) Error() string { return d.cause.Error() }
@@ -62,7 +62,7 @@ func (d *metadataDamage) Error() string { return d.cause.Error() }
 func (d *metadataDamage) Unwrap() error { return d.cause }
 
 // adviseOnMetadata gives an error about the content of the metadata log its remedy. An error of the operating system has none.
-func (d *dataDirs) adviseOnMetadata(err error) error {
+func (d *formattedDirs) adviseOnMetadata(err error) error {
 	if _, ofSystem := errors.AsType[*fs.PathError](err); err == nil || ofSystem || vfs.Exhausted(err) {
 		return err
 	}
@@ -106,14 +106,14 @@ func (damage *metadataDamage) setAside(ctx context.Context) (err error) {
 }
 
 // awaitOtherLeader returns the address of the active controller, or "" if the other controllers name none that answers.
-func (d *dataDirs) awaitOtherLeader(ctx context.Context) (string, error) {
+func (d *formattedDirs) awaitOtherLeader(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, min(leaderWait, d.cfg.Broker.RegistrationTimeout))
 	defer cancel()
 	others := d.cfg.otherControllers(&metalog.Voters{})
 	for {
-		named, err := quorum.FindLeader(ctx, &d.net.controllerDialer, others, d.clusterID)
+		named, err := quorum.FindLeader(ctx, d.controllerDialer, others, d.clusterID)
 		if named != "" { // the others may still name this node, which does not listen
-			if own, _ := quorum.FindLeader(ctx, &d.net.controllerDialer, []string{named}, d.clusterID); own == named {
+			if own, _ := quorum.FindLeader(ctx, d.controllerDialer, []string{named}, d.clusterID); own == named {
 				return named, nil
 			}
 		}

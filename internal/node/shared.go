@@ -1,38 +1,34 @@
 package node
 
 import (
+	"context"
+
 	"github.com/quire-log/quire/internal/api"
 	"github.com/quire-log/quire/internal/base/memory"
-	"github.com/quire-log/quire/internal/base/tcpport"
-	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/storage/logdir"
+	"github.com/quire-log/quire/internal/security/audit"
 	"github.com/quire-log/quire/internal/wire"
 )
 
 // shared holds the parts that a node has whatever its roles, and on which the broker and the controller build.
 type shared struct {
-	*process
-	cfg    *configuration
+	*store
 	net    *network
+	quorum *metadataQuorum
 	access *access
 	memory *memory.Budget
-	quorum *metadataQuorum
-	logs   *logdir.Manager // nil until the data directories are open
+	hooks  TestHooks
 }
 
-func newShared(o Options, guards *guard.Counter) *shared {
-	self := newProcess(o.FS, o.Log, guards)
-	cfg := newConfiguration(self, o.Properties)
-	s := &shared{process: self, cfg: cfg, access: &access{process: self}}
-	s.memory = budgetOf(o, cfg.Network.QueuedBytesMax)
-	s.net = &network{process: self, cfg: cfg, access: s.access, listen: o.Listen, tryPort: o.Listen, dial: o.Dial}
-	if o.Listen == nil {
-		s.net.listen, s.net.tryPort = tcpport.Listen, tcpport.Probe
+func openShared(ctx context.Context, reserved *ports, s *store, auditLog *audit.Log, o Options) (*shared, error) {
+	w := newNetwork(reserved, s)
+	q, err := openQuorum(ctx, s, w)
+	if err != nil {
+		return nil, err
 	}
-	s.quorum = &metadataQuorum{process: self, cfg: cfg, net: s.net}
-	s.net.committed = s.quorum.committed
-	return s
+	a := newAccess(q, auditLog)
+	w.watchStores(a.isNodeUser)
+	return &shared{store: s, net: w, quorum: q, access: a, memory: budgetOf(o, s.cfg.Network.QueuedBytesMax), hooks: o.Hooks}, nil
 }
 
 // apiNode describes this node to request handlers, which read the metadata from image.
@@ -59,4 +55,17 @@ func (s *shared) newServer(apis []wire.API, requestBytesMax int32) *wire.Server 
 	}, s.loggers.named(loggerWire))
 	s.net.servers = append(s.net.servers, server)
 	return server
+}
+
+// budgetOf returns the memory budget of a node. One on a simulated network has its own, because waiters cannot be shared between
+// bubbles of testing/synctest.
+func budgetOf(o Options, queuedBytesMax int64) *memory.Budget {
+	budget := memory.Process()
+	if o.Dial != nil {
+		budget = memory.NewBudget(budget.Limit())
+	}
+	if queuedBytesMax > 0 {
+		return budget.WithRequests(queuedBytesMax)
+	}
+	return budget
 }

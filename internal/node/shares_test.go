@@ -130,7 +130,7 @@ func TestShareDeliveryLimitAndLag(t *testing.T) {
 	m := joinShare(t, n, "m", fromEarliest, "share.delivery.count.limit=2")
 	m.gets("0-3x1")
 	m.expects(m.ackRequest(0, sharepartition.Accept, sharepartition.Release, sharepartition.Reject), nil)
-	if lags, _ := n.http.admin.Lag.GroupLags(10, "q"); m.progress()[0] != "0 2" || len(lags) != 1 || lags[0].Committed != 1 ||
+	if lags, _ := n.services.admin.Lag.GroupLags(10, "q"); m.progress()[0] != "0 2" || len(lags) != 1 || lags[0].Committed != 1 ||
 		lags[0].Records != 2 || !lags[0].Exact {
 		t.Errorf("progress %q, lags %+v", m.progress(), lags)
 	}

@@ -5,10 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
@@ -16,21 +14,14 @@ func TestPasswordThatKafkaReplacedStopsTheStart(t *testing.T) {
 	const key = "listener.name.sasl.plain.sasl.jaas.config"
 	const replaced = `org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="new-secret";`
 	n := startNode(t, withLogins()...)
-	err := n.quorum.Write(t.Context(), n.quorum.Status().Load().Epoch, func(metalog.State) ([]record.Batch, error) {
-		b := record.NewBuilder()
-		r := &kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, ResourceName: itoa(int(n.id)), Name: key, Value: new(replaced)}
-		b.Add(record.Record{Value: kmeta.AppendValue(nil, r, 0)})
-		batch, err := b.Batch(nil)
-		return []record.Batch{batch}, err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	own := itoa(int(n.id))
+	writeMetadata(t, n, &kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, ResourceName: own, Name: key, Value: new(replaced)})
 	if err := n.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	o := n.options
-	if n, err = Start(guardtest.Context(t), o); err == nil {
+	n, err := Start(guardtest.Context(t), o)
+	if err == nil {
 		n.Abort()
 		t.Fatal("the node started with the old password")
 	} else if !strings.Contains(err.Error(), key) || strings.Contains(err.Error(), "-secret") {

@@ -18,7 +18,7 @@ import (
 )
 
 // openRemoteStore returns nil if tiered storage is off. It refuses tiered topics that this broker would serve with records missing.
-func (b *brokerRole) openRemoteStore(img *metadata.Image) (objectstore.Store, error) {
+func (b *replicaSet) openRemoteStore(img *metadata.Image) (objectstore.Store, error) {
 	enabled, address := b.cfg.Remote.Enabled, b.cfg.Remote.URL
 	if topics := img.TieredTopics(); len(topics) > 0 && (!enabled || address == "") {
 		return nil, fmt.Errorf("these topics have remote.storage.enable=true: %s. "+
@@ -52,14 +52,14 @@ func OpenRemoteStore(l config.Layers) (objectstore.Store, error) {
 }
 
 // newTiered needs the replica manager, and must precede its first fetch.
-func (b *brokerRole) newTiered(store objectstore.Store) *tiered.Manager {
+func (b *replicaSet) newTiered(store objectstore.Store) *tiered.Manager {
 	return tiered.NewManager(b.running, tiered.Options{
 		NodeID: b.id, ClusterID: b.clusterID, Store: store, Image: b.published, Config: b.cfg.internalTopicLayers(),
 		Replicas: b.replicas, Brokers: b.peers, CreateTopics: b.createTopics, Log: b.loggers.named(loggerStorage),
 	})
 }
 
-func (b *brokerRole) startTiered() error {
+func (b *replicaSet) startTiered() error {
 	if b.tiered == nil {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (b *brokerRole) startTiered() error {
 	return nil
 }
 
-func (b *brokerRole) remoteStart(
+func (b *replicaSet) remoteStart(
 	ctx context.Context, p *replica.Partition, localStart storage.Offset, leaderHas func(storage.Epoch, storage.Offset) (bool, error),
 ) (storage.RemoteStart, error) {
 	if b.tiered == nil {

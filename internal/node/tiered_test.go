@@ -82,7 +82,7 @@ func TestLagNeedsNoRemoteRead(t *testing.T) {
 	c.expects(&kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
 		{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)},
 	}}, nil)
-	if lags, _ := n.http.admin.Lag.GroupLags(10, "g"); len(lags) != 1 || lags[0].Records != 2 || lags[0].Seconds <= 0 {
+	if lags, _ := n.services.admin.Lag.GroupLags(10, "g"); len(lags) != 1 || lags[0].Records != 2 || lags[0].Seconds <= 0 {
 		t.Errorf("%+v", lags)
 	}
 }

@@ -1,12 +1,12 @@
 package node
 
 import (
+	"log/slog"
 	"time"
 
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -25,7 +25,7 @@ func (c *configuration) keepsLag() bool {
 
 // Timeouts returns the values that a node with these properties uses for the settings whose default differs from Kafka's.
 func Timeouts(properties map[string]string) map[string]time.Duration {
-	c := newConfiguration(newProcess(nil, nil, guard.NewCounter(nil)), properties)
+	c := newConfiguration(slog.New(slog.DiscardHandler), properties)
 	timers := c.quorumTimers().InEffect()
 	dialer := peer.Dialer{Silence: c.Quorum.RequestTimeout, ConnectTimeout: c.Network.ConnectTimeout}
 	return map[string]time.Duration{

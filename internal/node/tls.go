@@ -12,8 +12,6 @@ import (
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/httpserver"
-	"github.com/quire-log/quire/internal/security/acl"
-	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
 
@@ -22,8 +20,8 @@ const storeCheckInterval = 5 * time.Second
 
 func encrypts(protocol string) bool { return strings.HasSuffix(protocol, "SSL") }
 
-// prepareTLS loads the stores of every listener that this node serves or connects to.
-func (w *network) prepareTLS() error {
+// loadTLS loads the stores of every listener that this node serves or connects to.
+func (w *ports) loadTLS() (map[string]*tlsconfig.Reloader, error) {
 	s := w.cfg.fileLayers()
 	served := map[string]bool{}
 	peers := []string{s.ControllerListener(), s.InterBrokerListener()}
@@ -46,32 +44,25 @@ func (w *network) prepareTLS() error {
 	if w.cfg.SchemaRegistry.TLS {
 		served[config.SchemaRegistryListener] = true
 	}
-	w.tls = map[string]*tlsconfig.Reloader{}
+	stores := map[string]*tlsconfig.Reloader{}
 	for _, name := range slices.Sorted(maps.Keys(served)) {
 		r, err := tlsconfig.NewReloader(tlsSettings(s, name), slices.Contains(peers, name))
 		if err != nil && !served[name] && name != s.ControllerListener() {
 			continue // a controller needs the inter-broker listener only for admin queries
 		}
 		if err != nil {
-			return fmt.Errorf("listener %s: %w", name, err)
+			return nil, fmt.Errorf("listener %s: %w", name, err)
 		}
 		if err := tlsSettings(s, name).CheckJava(); err != nil {
-			return fmt.Errorf("listener %s: %w", name, err)
+			return nil, fmt.Errorf("listener %s: %w", name, err)
 		}
 		if served[name] && len(r.Config().Server().Certificates) == 0 {
-			return fmt.Errorf("listener %s uses TLS but has no certificate: set ssl.keystore.location, or start from `quire init --secure DIR`", name)
+			return nil, fmt.Errorf("listener %s uses TLS but has no certificate: "+
+				"set ssl.keystore.location, or start from `quire init --secure DIR`", name)
 		}
-		if slices.Contains(peers, name) && s.Protocol(name) == "SSL" && s.Clustered() {
-			r.IsNode = w.isNode
-		}
-		w.tls[name] = r
+		stores[name] = r
 	}
-	w.controllerDialer.TLS, w.brokerDialer.TLS = w.tls[s.ControllerListener()], w.tls[s.InterBrokerListener()]
-	return nil
-}
-
-func (w *network) isNode(user string) bool {
-	return acl.Session{Authorizer: w.access.authorizer, Principal: auth.User(user)}.Has(acl.ClusterAction, acl.Cluster, acl.ClusterName)
+	return stores, nil
 }
 
 // httpTLS returns the TLS config of an HTTP listener, which follows reloads, or nil for plain HTTP.
@@ -122,13 +113,17 @@ func TLSDifferences(l config.Layers) (all []string, _ error) {
 	return all, nil
 }
 
-// watchStores applies the dynamic TLS settings in the local metadata, and then follows changes of the files.
-func (w *network) watchStores() {
+// watchStores follows changes of the files. It refuses a new certificate with which isNode would no longer accept this node.
+func (w *network) watchStores(isNode func(user string) bool) {
 	if len(w.tls) == 0 {
 		return
 	}
-	w.reloadTLS()
+	s := w.cfg.fileLayers()
 	for name, r := range w.tls {
+		betweenNodes := name == s.ControllerListener() || name == s.InterBrokerListener()
+		if betweenNodes && s.Protocol(name) == "SSL" && s.Clustered() {
+			r.IsNode = isNode
+		}
 		if own, _ := r.Config().FirstToExpire(); own != nil {
 			if err := tlsconfig.CheckValidity(own); err != nil {
 				w.log.Error("clients and other nodes will refuse this listener's certificate", "listener", name, "error", err)

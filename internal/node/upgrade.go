@@ -29,7 +29,7 @@ const (
 )
 
 // refuseOlderNodes asks the nodes that may be too old. A new node has no metadata, and asks the controller that it has reached.
-func (d *dataDirs) refuseOlderNodes(ctx context.Context, stored metalog.Contents, reached string) error {
+func (d *formattedDirs) refuseOlderNodes(ctx context.Context, stored metalog.Contents, reached string) error {
 	img := stored.Image
 	ctx, cancel := context.WithTimeout(ctx, releaseCheckTimeout)
 	defer cancel()
@@ -51,20 +51,20 @@ func (d *dataDirs) refuseOlderNodes(ctx context.Context, stored metalog.Contents
 		anyTooOld = true
 		for _, e := range b.Endpoints {
 			if b.ID != d.id && e.Listener == d.cfg.fileLayers().InterBrokerListener() {
-				check(&d.net.brokerDialer, peer.Address(e.Host, e.Port))
+				check(d.net.dialer(d.net.atBrokers, d.identity, metadata.Empty), peer.Address(e.Host, e.Port))
 			}
 		}
 	}
 	for _, address := range d.cfg.otherControllers(stored.Voters) {
 		if anyTooOld || (address == reached && img.MetadataVersion() <= 0) {
-			check(&d.net.controllerDialer, address)
+			check(d.controllerDialer, address)
 		}
 	}
 	return checks.Wait()
 }
 
 // checkRelease fails if the node at an address runs a release that is too old. A node that does not answer passes.
-func (d *dataDirs) checkRelease(ctx context.Context, dialer *peer.Dialer, address string) error {
+func (d *formattedDirs) checkRelease(ctx context.Context, dialer *peer.Dialer, address string) error {
 	for range releaseChecks {
 		conn, err := dialer.Connect(ctx, address)
 		if err != nil {
@@ -80,7 +80,7 @@ func (d *dataDirs) checkRelease(ctx context.Context, dialer *peer.Dialer, addres
 }
 
 // answersAsOlderRelease first makes sure that the node runs Quire, and accepts this one's requests.
-func (d *dataDirs) answersAsOlderRelease(ctx context.Context, conn *peer.Conn) bool {
+func (d *formattedDirs) answersAsOlderRelease(ctx context.Context, conn *peer.Conn) bool {
 	if conn.Serves(kmsg.Metadata) {
 		_, err := conn.Request(ctx, &private.Message{APIKey: private.AdminKey, Body: []byte("/livez")})
 		return err == nil && closesOn(ctx, conn, &private.Message{APIKey: private.LinkKey})

@@ -211,17 +211,11 @@ func (c *cluster) start(h *host) {
 	p.logs, err = logdir.OpenManager(logdir.ManagerOptions{
 		FS: processDisk{h.disk, h, p}, Dirs: []string{"data"}, NodeID: h.id, Disk: logdir.DiskOptions{CheckMs: 100}, Log: discard,
 		JournalFileBytes: c.journalFileBytes,
-		ConfigFor:        func(string) storage.Config { return cfg },
-		HighWatermark:    func(tp storage.TopicPartition) (storage.Offset, bool) { return p.replicas.HighWatermark(tp) },
 		Events: func(e storage.Event) {
 			if e.Kind == "log-missing" {
 				c.missingLogs++
 			}
 		},
-		Limits: p, Expected: func(tp storage.TopicPartition, id kmeta.UUID) *logfile.Expected {
-			return replica.ExpectedLog(p.image, tp, id)
-		},
-		BackOnline: func() { p.replicas.BringOnline() },
 	})
 	if errors.Is(err, vfs.ErrCrashed) {
 		c.cutPower(h, uint32(c.counter))
@@ -267,7 +261,14 @@ func (c *cluster) start(h *host) {
 	}
 	p.brokerEpoch, p.image, p.applied = resp.BrokerEpoch, c.Image(), len(c.records)
 	p.replayer, h.restarted = metadata.NewReplayer(p.image), true
-	must(p.logs.LoadLogs(ctx, func(storage.TopicPartition, kmeta.UUID) bool { return slices.Contains(c.meta().Replicas, h.id) }))
+	owner := logdir.Owner{
+		ConfigFor: func(string) storage.Config { return cfg },
+		Expected: func(tp storage.TopicPartition, id kmeta.UUID) *logfile.Expected {
+			return replica.ExpectedLog(p.image, tp, id)
+		},
+		Limits: p, HighWatermark: p.replicas.HighWatermark, BackOnline: p.replicas.BringOnline,
+	}
+	must(p.logs.LoadLogs(ctx, owner, func(storage.TopicPartition, kmeta.UUID) bool { return slices.Contains(c.meta().Replicas, h.id) }))
 	p.replicas.Load(p.image)
 	if c.dropUnproven(h) {
 		c.start(h)

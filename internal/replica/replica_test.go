@@ -57,8 +57,6 @@ func (c *cluster) open(dirs []string) {
 		FS: c.fs, Dirs: dirs, NodeID: self, RecoveryThreads: 1, SegmentDeleteDelayMs: 60000,
 		FlushCheckpointMs: 60000, LogStartCheckpointMs: 60000, HighWatermarkCheckpointMs: 60000,
 		RetentionCheckMs: 1 << 40, InitialTaskDelayMs: 1 << 40, ProducerExpirationCheckMs: 1 << 40,
-		ConfigFor:     func(string) storage.Config { return storage.DefaultConfig() },
-		HighWatermark: func(tp TopicPartition) (Offset, bool) { return c.m.HighWatermark(tp) },
 	})
 	if err != nil {
 		c.t.Fatal(err)
@@ -73,7 +71,10 @@ func (c *cluster) open(dirs []string) {
 		},
 		MinISR: func(*metadata.Image, string) int { return c.minISR },
 	})
+	c.logs.SetOwner(c.owner())
 }
+
+func (c *cluster) owner() logdir.Owner { return logdir.Owner{HighWatermark: c.m.HighWatermark} }
 
 func (c *cluster) close() {
 	c.m.Close()

@@ -88,7 +88,7 @@ func TestEveryLossIsMarkedBeforeACheckpointIsWritten(t *testing.T) {
 		storagetest.Must(t, vfs.WriteFile(c.fs, fmt.Sprintf("data/t-%d/%020d.log", i, 0), nil))
 	}
 	c.open([]string{"data"})
-	storagetest.Must(t, c.logs.LoadLogs(t.Context(), func(TopicPartition, kmeta.UUID) bool { return true }))
+	storagetest.Must(t, c.logs.LoadLogs(t.Context(), c.owner(), func(TopicPartition, kmeta.UUID) bool { return true }))
 
 	marked, markedAtCheckpoint := 0, -1
 	c.fs.FailEvery(syscall.EIO, func(op, name string) bool { // it only observes
@@ -116,7 +116,7 @@ func TestLostTailLowersTheStoredHighWatermark(t *testing.T) {
 	const file = "data/" + checkpoint.HighWatermarkFile
 	storagetest.Must(t, vfs.WriteFile(c.fs, file, []byte("0\n1\nt 0 5\n")))
 	c.open([]string{"data"})
-	storagetest.Must(t, c.logs.LoadLogs(t.Context(), nil))
+	storagetest.Must(t, c.logs.LoadLogs(t.Context(), c.owner(), nil))
 	c.m.Load(c.replayer.Image())
 	if stored, err := checkpoint.ReadOffsets(c.fs, file); err != nil || stored[TopicPartition{Topic: "t"}] != 0 {
 		t.Errorf("the stored high watermarks are %v, %v; want 0", stored, err)

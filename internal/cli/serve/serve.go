@@ -143,7 +143,8 @@ func (l launch) run(env command.Env) int {
 		}
 	}
 	if s.err != nil {
-		if errors.Is(s.err, context.Canceled) && !errors.Is(s.err, node.ErrJournalKept) {
+		intended := errors.Is(s.err, context.Canceled) || errors.Is(s.err, node.ErrDecommissioned)
+		if intended && !errors.Is(s.err, node.ErrJournalKept) {
 			return 0
 		}
 		fmt.Fprint(env.Stderr, l.failure(s.err))

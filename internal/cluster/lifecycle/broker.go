@@ -325,6 +325,9 @@ func (b *Broker) awaitInactive(ctx context.Context) bool {
 	return err == nil
 }
 
+// Interrupt stops heartbeats and pings, and does not wait for those in flight.
+func (b *Broker) Interrupt() { b.stopPings() }
+
 // Close stops heartbeats and pings.
 func (b *Broker) Close() {
 	b.stopPings()

@@ -18,7 +18,7 @@ const loadWaitMax = 100 * time.Millisecond
 // AwaitCoordinator retries a client's first request to a coordinator while the coordinator loads its partition. On a
 // new node, that request often arrives during the load. The client would then back off for far longer than the load
 // takes.
-func AwaitCoordinator(_ *node.Node, next wire.Handler) wire.Handler {
+func AwaitCoordinator(_ node.View, next wire.Handler) wire.Handler {
 	return func(ctx context.Context, req *wire.Request) wire.Response {
 		resp := next(ctx, req)
 		switch kmsg.Key(req.Key) {

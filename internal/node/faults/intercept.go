@@ -19,7 +19,7 @@ import (
 var errInjected = errors.New("a test injected a fault")
 
 // Intercept is for node.TestHooks.
-func (s *Set) Intercept(n *node.Node, next wire.Handler) wire.Handler {
+func (s *Set) Intercept(n node.View, next wire.Handler) wire.Handler {
 	return func(ctx context.Context, req *wire.Request) wire.Response {
 		api, client := kmsg.Key(req.Key), *cmp.Or(req.ClientID, new(""))
 		if peer.IsClientID(client) { // keeps I1
@@ -27,7 +27,7 @@ func (s *Set) Intercept(n *node.Node, next wire.Handler) wire.Handler {
 		}
 		applies := func(i *Injection) bool {
 			f := i.Fault
-			return f.API == api && (f.Node == 0 || f.Node == int(n.ID())) && (f.ClientID == "" || f.ClientID == client)
+			return f.API == api && (f.Node == 0 || f.Node == int(n.ID)) && (f.ClientID == "" || f.ClientID == client)
 		}
 		candidates := s.candidates(applies)
 		if len(candidates) == 0 && api != kmsg.ShareFetch {

@@ -17,7 +17,7 @@ import (
 
 // A Reloader holds the current Config of a listener.
 type Reloader struct {
-	// IsNode reports whether a user has the permissions of a node. Set it before the first reload if nodes log in by these certificates.
+	// IsNode reports whether a user has the permissions of a node. Set it before the first check if nodes log in by these certificates.
 	IsNode func(user string) bool
 
 	peers   bool

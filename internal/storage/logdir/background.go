@@ -9,7 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/storage/segments"
 )
 
-// Start runs these loops, and Close and Abort wait for them:
+// Start runs these loops, and Stop waits for them:
 //
 //	checkpoints  one loop for each file; it writes only if the content has changed or the file is missing
 //	retention    deletes the segments that each topic's settings no longer keep
@@ -64,6 +64,18 @@ func (m *Manager) Start() {
 	m.cleaner.Start(ctx)
 }
 
+// Stop ends the background work for good, so that the Owner can close before the logs do. Close and Abort include it.
+func (m *Manager) Stop() {
+	m.mu.RLock()
+	stop := m.stop
+	m.mu.RUnlock()
+	if stop != nil {
+		stop()
+	}
+	m.loops.Wait()
+	m.cleaner.Wait()
+}
+
 // millis converts ms to a Duration. It returns 0, meaning never, for values that are not positive or too large, such as
 // log.flush.scheduler.interval.ms=9223372036854775807.
 func millis(ms int64) time.Duration {
@@ -91,7 +103,7 @@ func (ds *dirSet) eachDir(write func(*dataDir) error) func(context.Context) {
 // Maintain runs one round of the periodic work on the caller's goroutine, for deterministic tests that do not call Start.
 func (m *Manager) Maintain(ctx context.Context) {
 	if m.prober.check(ctx, m, millis(m.o.Disk.CheckMs)) {
-		m.o.BackOnline()
+		m.owner.Load().BackOnline()
 	}
 	m.retention.apply(ctx)
 	m.eachDir(m.writeCheckpoints)(ctx)

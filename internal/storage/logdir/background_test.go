@@ -109,7 +109,7 @@ func TestWorkInFlightFollowsADeletedLog(t *testing.T) {
 func TestDeleteLog(t *testing.T) {
 	w := newWorld(t, "/data")
 	w.bubble(func(t *testing.T) {
-		w.o.HighWatermark = func(tp TopicPartition) (Offset, bool) { return 9, true }
+		w.owner.HighWatermark = func(tp TopicPartition) (Offset, bool) { return 9, true }
 		m := w.start()
 		m.Start()
 		gone := TopicPartition{Topic: "gone", Partition: 0}
@@ -213,7 +213,7 @@ func TestCheckpointLoops(t *testing.T) {
 		w.o.InitialTaskDelayMs, w.o.FlushCheckpointMs, w.o.LogStartCheckpointMs, w.o.HighWatermarkCheckpointMs = 30_000, 60_000, 60_000, 5_000
 		var mu sync.Mutex
 		hw, writes := Offset(0), map[string]int{}
-		w.o.HighWatermark = func(TopicPartition) (Offset, bool) {
+		w.owner.HighWatermark = func(TopicPartition) (Offset, bool) {
 			mu.Lock()
 			defer mu.Unlock()
 			return hw, true
@@ -282,7 +282,7 @@ func TestCheckpointLoops(t *testing.T) {
 func TestFlushLoop(t *testing.T) {
 	w := newWorld(t, "/data")
 	w.bubble(func(t *testing.T) {
-		w.o.ConfigFor = func(topic string) storage.Config {
+		w.owner.ConfigFor = func(topic string) storage.Config {
 			c := storage.DefaultConfig()
 			if topic == "often" {
 				c.FlushMs = 10_000
@@ -317,15 +317,15 @@ func TestRetentionLoop(t *testing.T) {
 	w := newWorld(t, "/data")
 	w.bubble(func(t *testing.T) {
 		w.o.RetentionCheckMs, w.o.InitialTaskDelayMs = 300_000, 30_000
-		w.o.ConfigFor = func(string) storage.Config {
+		w.owner.ConfigFor = func(string) storage.Config {
 			c := storage.DefaultConfig()
 			c.RetentionMs, c.Delete, c.Compact = 3_600_000, true, false
 			return c
 		}
 		m := w.start()
 		l, unknown := w.create(m, "a", 0), w.create(m, "unknown", 0)
-		w.o.HighWatermark = nil
-		m.o.HighWatermark = func(tp TopicPartition) (Offset, bool) { return 5, tp.Topic == "a" }
+		w.owner.HighWatermark = nil
+		m.owner.Load().HighWatermark = func(tp TopicPartition) (Offset, bool) { return 5, tp.Topic == "a" }
 		m.Start()
 		w.append(l, 5)
 		w.append(unknown, 5)

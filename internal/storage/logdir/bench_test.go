@@ -23,7 +23,7 @@ func tenThousand(b *testing.B) ManagerOptions {
 			b.Fatal(err)
 		}
 	}
-	if err := man.LoadLogs(b.Context(), nil); err != nil {
+	if err := man.LoadLogs(b.Context(), Owner{}, nil); err != nil {
 		b.Fatal(err)
 	}
 	if err := man.Close(1); err != nil {
@@ -40,7 +40,7 @@ func BenchmarkStartAndStop10k(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		if err := m.LoadLogs(b.Context(), nil); err != nil {
+		if err := m.LoadLogs(b.Context(), Owner{}, nil); err != nil {
 			b.Fatal(err)
 		}
 		if err := m.Close(1); err != nil {
@@ -57,7 +57,7 @@ func BenchmarkIdleCheckpoints10k(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer m.Abort()
-	if err := m.LoadLogs(b.Context(), nil); err != nil {
+	if err := m.LoadLogs(b.Context(), Owner{}, nil); err != nil {
 		b.Fatal(err)
 	}
 	if err := m.writeCheckpoints(m.dirs[0]); err != nil {
@@ -74,14 +74,14 @@ func BenchmarkIdleCheckpoints10k(b *testing.B) {
 // A pass of retention over 10,000 partitions without a change is to take less than 50 ms.
 func BenchmarkIdleRetention10k(b *testing.B) {
 	o := tenThousand(b)
-	o.HighWatermark = func(TopicPartition) (Offset, bool) { return 0, true }
+	owner := Owner{HighWatermark: func(TopicPartition) (Offset, bool) { return 0, true }}
 	o.DiskPercent = 90
 	m, err := OpenManager(o)
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer m.Abort()
-	if err := m.LoadLogs(b.Context(), nil); err != nil {
+	if err := m.LoadLogs(b.Context(), owner, nil); err != nil {
 		b.Fatal(err)
 	}
 	m.retention.apply(b.Context())

@@ -12,7 +12,7 @@ import (
 // The oldest segments of a disk go first, whosever they are, as many as the budget demands and no more; logs that do not delete give none.
 func TestShedOldest(t *testing.T) {
 	w := cleaning(t, nil)
-	w.o.ConfigFor = func(topic string) storage.Config {
+	w.owner.ConfigFor = func(topic string) storage.Config {
 		c := storage.DefaultConfig()
 		c.RetentionMs, c.TimestampAfterMaxMs, c.FileDeleteDelayMs = -1, 1<<60, 0
 		c.Delete, c.Compact = topic != "kept", topic == "kept"
@@ -66,7 +66,7 @@ func (m *Manager) fakeWatermarks() {
 
 func TestShedDoesNotCountOnSegmentsThatAreNotUploaded(t *testing.T) {
 	w := cleaning(t, nil)
-	w.o.ConfigFor = func(topic string) storage.Config {
+	w.owner.ConfigFor = func(topic string) storage.Config {
 		c := storage.DefaultConfig()
 		c.RetentionMs, c.LocalRetentionMs, c.LocalRetentionBytes, c.TimestampAfterMaxMs, c.Tiered = -1, -1, -1, 1<<60, topic == "tiered"
 		return c
@@ -89,7 +89,7 @@ func TestShedDoesNotCountOnSegmentsThatAreNotUploaded(t *testing.T) {
 // Otherwise a crash would bring back the old start, and leave offsets after it that are in neither tier.
 func TestTieredLogStartIsSavedBeforeSegmentsGo(t *testing.T) {
 	w := cleaning(t, nil)
-	w.o.ConfigFor = func(string) storage.Config {
+	w.owner.ConfigFor = func(string) storage.Config {
 		c := storage.DefaultConfig()
 		c.RetentionMs, c.LocalRetentionMs, c.LocalRetentionBytes, c.Tiered = -1, -1, -1, true
 		return c

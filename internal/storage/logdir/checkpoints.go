@@ -40,10 +40,10 @@ func (m *Manager) refreshAndWriteWatermarks(d *dataDir) error {
 	return m.writeHighWatermarks(d)
 }
 
-// refreshWatermark updates h.watermark from ManagerOptions.HighWatermark.
+// refreshWatermark updates h.watermark from Owner.HighWatermark.
 func (m *Manager) refreshWatermark(h *managedLog) {
-	if m.o.HighWatermark != nil {
-		if hw, ok := m.o.HighWatermark(h.tp); ok {
+	if m.owner.Load().HighWatermark != nil {
+		if hw, ok := m.owner.Load().HighWatermark(h.tp); ok {
 			h.watermark.Store(int64(hw))
 		}
 	}

@@ -60,3 +60,36 @@ func removeCleanMark(fsys vfs.FS, dir string) error {
 	}
 	return fsys.SyncDir(dir)
 }
+
+// StillClean reports whether the last stop was clean, and no log has turned out to be shorter or missing since. Only then may a start
+// that is cut short end with Close, which replaces the checkpoints that are the evidence of a loss. Call it while no log is being opened.
+func (m *Manager) StillClean() bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	unopened, anyLoaded := map[TopicPartition]bool{}, false
+	for _, d := range m.dirs {
+		switch {
+		case d.metadataOnly || d.offline() != nil: // Close does not mark it
+		case !d.clean:
+			return false
+		case d.loaded:
+			anyLoaded = true
+		default:
+			for _, f := range d.found.live {
+				unopened[f.tp] = true
+			}
+		}
+	}
+	for _, h := range m.logs {
+		if h.loss.Kind != NoLoss {
+			return false
+		}
+	}
+	for tp := range m.storedWatermarks {
+		missing := m.logs[tp] == nil && m.deferred[tp].dir == nil && !unopened[tp]
+		if missing && anyLoaded { // a directory drops the entries of missing logs once it is loaded
+			return false
+		}
+	}
+	return true
+}

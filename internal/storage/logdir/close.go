@@ -29,7 +29,6 @@ func (m *Manager) stopWork() bool {
 	m.mu.Lock()
 	first := !m.closed
 	m.closed = true
-	stop := m.stop
 	for _, v := range m.moves {
 		v.cancel()
 	}
@@ -37,11 +36,7 @@ func (m *Manager) stopWork() bool {
 	if !first {
 		return false
 	}
-	if stop != nil {
-		stop()
-	}
-	m.loops.Wait()
-	m.cleaner.Wait()
+	m.Stop()
 	for i := range m.stripes { // wait for running creations and deletions; new ones see m.closed
 		m.stripes[i].Lock()
 		m.stripes[i].Unlock() //lint:ignore SA2001 it only waits for the holder

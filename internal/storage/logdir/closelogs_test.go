@@ -25,7 +25,7 @@ func (w *world) startWritten(logs int) *Manager {
 		w.t.Fatal(err)
 	}
 	w.t.Cleanup(m.Abort)
-	if err := m.LoadLogs(w.t.Context(), nil); err != nil {
+	if err := m.LoadLogs(w.t.Context(), w.owner, nil); err != nil {
 		w.t.Fatal(err)
 	}
 	for p := range int32(logs) {
@@ -37,7 +37,7 @@ func (w *world) startWritten(logs int) *Manager {
 // checkAfterPowerCut checks M1 and M2 on what a power cut leaves, and reports whether the directory is marked clean.
 func (w *world) checkAfterPowerCut(seed uint64, logs int) (clean bool) {
 	w.t.Helper()
-	after := &world{t: w.t, fs: w.fs.AfterCrash(seed), o: w.o}
+	after := &world{t: w.t, fs: w.fs.AfterCrash(seed), o: w.o, owner: w.owner}
 	var repairs []storage.Event
 	after.o.RecoveryThreads = 1
 	after.o.Events = func(e storage.Event) {
@@ -154,7 +154,7 @@ func TestStartAfterACrashSharesFsyncs(t *testing.T) {
 	m, err := OpenManager(w.o)
 	storagetest.Must(t, err)
 	defer m.Abort()
-	if storagetest.Must(t, m.LoadLogs(t.Context(), nil)); volumeSyncs == 0 || logDirSyncs > 0 {
+	if storagetest.Must(t, m.LoadLogs(t.Context(), w.owner, nil)); volumeSyncs == 0 || logDirSyncs > 0 {
 		t.Errorf("%d syncs of the volume, and %d of a log's directory", volumeSyncs, logDirSyncs)
 	}
 	w.fs = w.fs.Synced()

@@ -21,7 +21,7 @@ import (
 func cleaning(t *testing.T, change func(*storage.Config)) *world {
 	w := newWorld(t, "/data")
 	w.o.Cleaner = cleaner.Settings{Threads: 1, DedupeBytes: 1 << 20, LoadFactor: 0.9, BackoffMs: 1000}
-	w.o.ConfigFor = func(topic string) storage.Config {
+	w.owner.ConfigFor = func(topic string) storage.Config {
 		c := storage.DefaultConfig()
 		c.SegmentBytes, c.TimestampAfterMaxMs, c.FileDeleteDelayMs, c.RetentionMs = 1<<20, 1<<60, 1000, -1
 		c.Compact, c.Delete, c.MinCleanableDirtyRatio = !strings.HasPrefix(topic, "plain"), false, 0.01
@@ -66,7 +66,7 @@ func created(t *testing.T, m *Manager, topic string) *storage.Log {
 
 // all watermarks are at the end.
 func (w *world) watermarks() {
-	w.o.HighWatermark = func(tp TopicPartition) (Offset, bool) {
+	w.owner.HighWatermark = func(tp TopicPartition) (Offset, bool) {
 		if l := w.manager.Log(tp); l != nil {
 			return l.EndOffset(), true
 		}
@@ -166,7 +166,7 @@ func TestCleanerBadBatch(t *testing.T) {
 func TestCleanerRoused(t *testing.T) {
 	w := cleaning(t, nil)
 	w.o.Cleaner.BackoffMs = 24 * 3600 * 1000
-	w.o.ConfigFor = func(string) storage.Config { return storagetest.Config() } // not compacted
+	w.owner.ConfigFor = func(string) storage.Config { return storagetest.Config() } // not compacted
 	w.bubble(func(t *testing.T) {
 		w.watermarks()
 		m := w.start()
@@ -253,7 +253,7 @@ func TestMonthOfData(t *testing.T) {
 	golden.SkipIfShort(t)
 	const hour, day = int64(3600_000), 24 * int64(3600_000)
 	w := cleaning(t, nil)
-	w.o.ConfigFor = func(topic string) storage.Config {
+	w.owner.ConfigFor = func(topic string) storage.Config {
 		c := storage.DefaultConfig()
 		c.SegmentMs, c.FileDeleteDelayMs, c.DeleteRetentionMs = 6*hour, 60_000, 7*day
 		c.RetentionMs = 7 * day

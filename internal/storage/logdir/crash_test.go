@@ -44,12 +44,13 @@ func crashingLife(t *testing.T, seed uint64) error {
 	known := map[TopicPartition]knownLog{}
 	lives := byte(1)
 	for round := range 4 {
-		m, err := OpenManager(ManagerOptions{FS: fs, Dirs: dirs, NodeID: 1, RecoveryThreads: 1, HighWatermark: func(TopicPartition) (Offset, bool) { return 0, true }})
+		owner := Owner{HighWatermark: func(TopicPartition) (Offset, bool) { return 0, true }}
+		m, err := OpenManager(ManagerOptions{FS: fs, Dirs: dirs, NodeID: 1, RecoveryThreads: 1})
 		if err != nil {
 			return fmt.Errorf("round %d: %w", round, err)
 		}
 		// Metadata remembers what was made, though the power went before anybody heard of it.
-		err = m.LoadLogs(t.Context(), func(tp TopicPartition, id kmeta.UUID) bool {
+		err = m.LoadLogs(t.Context(), owner, func(tp TopicPartition, id kmeta.UUID) bool {
 			k, ok := known[tp]
 			return ok && id == kmeta.UUID{0: 0x44, 1: k.life}
 		})

@@ -82,7 +82,7 @@ var checkpointFiles = [checkpointKinds]string{
 }
 
 // checkpointValues return a log's entry for each checkpoint, or false if it has none. They run under dataDir.mu, and
-// so must not call ManagerOptions.HighWatermark.
+// so must not call Owner.HighWatermark.
 var checkpointValues = [checkpointKinds]func(*managedLog) (Offset, bool){
 	recoveryPoints: recoveryPoint, logStarts: logStart, highWatermarks: watermark,
 }

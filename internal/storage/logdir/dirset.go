@@ -19,6 +19,7 @@ import (
 // Its list of directories does not change after OpenManager.
 type dirSet struct {
 	o       ManagerOptions
+	owner   atomic.Pointer[Owner] // one without callbacks until LoadLogs
 	log     *slog.Logger
 	watched *vfs.Watched // behind o.FS
 
@@ -33,7 +34,13 @@ type dirSet struct {
 func newDirSet(o ManagerOptions) *dirSet {
 	watched := vfs.Watch(vfs.Cached(o.FS), append(slices.Clone(o.Dirs), o.MetadataDir)...)
 	o.FS = segments.CachedFS(watched)
-	return &dirSet{o: o, log: o.Log, watched: watched}
+	ds := &dirSet{o: o, log: o.Log, watched: watched}
+	ds.owner.Store(Owner{}.withDefaults())
+	ds.o.Events = func(e storage.Event) {
+		ds.owner.Load().Events(e)
+		o.Events(e)
+	}
+	return ds
 }
 
 // openDirs locks and reads the directories. onFailure is called whenever one goes offline.

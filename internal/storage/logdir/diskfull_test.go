@@ -319,7 +319,7 @@ func TestDiskFullReal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := m.LoadLogs(t.Context(), nil); err != nil {
+	if err := m.LoadLogs(t.Context(), Owner{}, nil); err != nil {
 		t.Fatal(err)
 	}
 	m.watchDisks(t.Context())
@@ -350,7 +350,7 @@ func TestDiskFullReal(t *testing.T) {
 	if m, err = OpenManager(o); err != nil {
 		t.Fatalf("start on the full disk: %v", err)
 	}
-	if err := m.LoadLogs(t.Context(), nil); err != nil {
+	if err := m.LoadLogs(t.Context(), Owner{}, nil); err != nil {
 		t.Fatal(err)
 	}
 	l = m.Log(TopicPartition{Topic: "orders", Partition: 0})

@@ -23,7 +23,7 @@ func TestVolumeWithoutASizeIsNotFull(t *testing.T) {
 	m := must.Get(OpenManager(w.o))
 	w.manager = m
 	defer m.Abort()
-	must.Succeed(t, m.LoadLogs(t.Context(), nil))
+	must.Succeed(t, m.LoadLogs(t.Context(), w.owner, nil))
 	l := created(t, m, "a")
 	fill(t, l, 20)
 	fill(t, l, 20)
@@ -64,7 +64,7 @@ func TestATopicRecreatedInAnotherDirectoryHasLostNothing(t *testing.T) {
 
 // expectStart has the metadata say where the logs start.
 func (w *world) expectStart(start Offset) {
-	w.o.Expected = func(TopicPartition, kmeta.UUID) *logfile.Expected {
+	w.owner.Expected = func(TopicPartition, kmeta.UUID) *logfile.Expected {
 		return &logfile.Expected{LogLimits: storage.Limits{Start: start}}
 	}
 }
@@ -81,7 +81,7 @@ func TestCompactedLogKeepsItsStartWithoutItsFirstSegment(t *testing.T) {
 	must.Get(l.DeleteOldSegments(9))
 	w.close(m, 1)
 
-	w.o.ConfigFor = func(string) storage.Config {
+	w.owner.ConfigFor = func(string) storage.Config {
 		config := storage.DefaultConfig()
 		config.Compact, config.Delete = true, true
 		return config

@@ -76,7 +76,7 @@ func (ds *dirSet) diskState(d *dataDir) DiskState {
 	return s
 }
 
-// reportLow calls ManagerOptions.ReportLow if a data directory is low.
+// reportLow calls Owner.ReportLow if a data directory is low.
 func (ds *dirSet) reportLow(ctx context.Context) {
 	var low []private.LowDirectory
 	for _, d := range ds.dirs[:len(ds.o.Dirs)] {
@@ -84,8 +84,8 @@ func (ds *dirSet) reportLow(ctx context.Context) {
 			low = append(low, private.LowDirectory{ID: d.id(), Full: d.disk.full.Load()})
 		}
 	}
-	if len(low) > 0 && ds.o.ReportLow != nil {
-		ds.o.ReportLow(ctx, low)
+	if len(low) > 0 && ds.owner.Load().ReportLow != nil {
+		ds.owner.Load().ReportLow(ctx, low)
 	}
 }
 

@@ -32,7 +32,7 @@ func TestAHungCheckpointIsReportedAndHoldsUpNoReport(t *testing.T) {
 		w.o.FS = disk
 		m := must.Get(OpenManager(w.o))
 		defer m.Abort()
-		must.Succeed(t, m.LoadLogs(t.Context(), nil))
+		must.Succeed(t, m.LoadLogs(t.Context(), w.owner, nil))
 		l := w.create(m, "t", 0)
 		w.append(l, 1)
 		must.Succeed(t, l.Flush(), m.CheckServes())

@@ -9,7 +9,7 @@
 //	M5  an existing partition is not recreated while a directory that may hold it is offline or not configured
 //	M6  a deferred log was closed cleanly, is untouched and keeps its checkpoint entries, until it is opened as a start would
 //	M7  the journal keeps a partition's entries until its log was flushed, replayed or deleted, and is gone before the clean shutdown file
-//	M8  a log starts where ManagerOptions.Expected says; only without that does its checkpoint count
+//	M8  a log starts where Owner.Expected says; only without that does its checkpoint count
 package logdir
 
 import (

@@ -163,7 +163,7 @@ func TestAJournalIsDrainedWithoutLoadingTheLogs(t *testing.T) {
 		w.produce(l, "first", "second")
 		w.cutPower(l)
 		m := w.open()
-		storagetest.Must(t, m.DrainJournals())
+		storagetest.Must(t, m.DrainJournals(w.owner))
 		w.fs = w.fs.AfterCrash(2)
 		m.Abort()
 		if left := w.journalFiles("/a"); len(left) > 0 {
@@ -199,7 +199,7 @@ func TestATornGroupOfABusyJournalLeavesNoDoubt(t *testing.T) {
 			if w.start().Log(l.Partition()).InDoubt() {
 				t.Errorf("after %d writes, the log is in doubt", writes)
 			}
-		}, func(o *ManagerOptions) { o.JournalFileBytes = 8192 })
+		}, func(w *world) { w.o.JournalFileBytes = 8192 })
 	}
 }
 

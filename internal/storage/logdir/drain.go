@@ -21,7 +21,8 @@ func (m *Manager) HasJournal() bool {
 
 // DrainJournals moves the records of the journals into the segments, and removes the journals. It is for a node that stops before it
 // has loaded its logs, and Abort follows it. The stored high watermarks stay, so the next start still finds what the crash has lost.
-func (m *Manager) DrainJournals() (err error) {
+func (m *Manager) DrainJournals(owner Owner) (err error) {
+	m.SetOwner(owner)
 	for _, d := range m.dirs {
 		if failed := m.drainJournal(d); failed != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", d.path, failed))

@@ -14,8 +14,8 @@ import (
 func TestEveryDecisionIsAnEvent(t *testing.T) {
 	var ring storage.EventRing
 	w := cleaning(t, func(c *storage.Config) { c.SegmentBytes, c.FileDeleteDelayMs = 1<<20, 0 })
-	configs := w.o.ConfigFor
-	w.o.ConfigFor = func(topic string) storage.Config {
+	configs := w.owner.ConfigFor
+	w.owner.ConfigFor = func(topic string) storage.Config {
 		c := configs(topic)
 		if strings.HasPrefix(topic, "plain") {
 			c.Delete, c.RetentionMs = true, 3600_000

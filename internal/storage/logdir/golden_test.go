@@ -75,7 +75,7 @@ func TestManagerOnGoldens(t *testing.T) {
 			if tt.clean != (m.PreviousBrokerEpoch() >= 0) {
 				t.Errorf("previous broker epoch %d", m.PreviousBrokerEpoch())
 			}
-			if err := m.LoadLogs(t.Context(), nil); err != nil {
+			if err := m.LoadLogs(t.Context(), Owner{}, nil); err != nil {
 				t.Fatal(err)
 			}
 			queued := 0

@@ -65,12 +65,12 @@ type durableLog struct {
 
 func newDurableLife(t *testing.T, seed uint64) *durableLife {
 	d := &durableLife{world: durableWorld(t, "/a", "/b"), random: rand.New(rand.NewPCG(seed, 45)), logs: map[TopicPartition]*durableLog{}}
-	d.config = d.o.ConfigFor("")
+	d.config = d.owner.ConfigFor("")
 	d.config.SegmentBytes = 1500
-	d.o.ConfigFor = func(string) storage.Config { return d.config }
+	d.owner.ConfigFor = func(string) storage.Config { return d.config }
 	d.o.JournalFileBytes = 1024 << (seed % 3)
 	d.o.RecoveryThreads = 1
-	d.o.HighWatermark = func(TopicPartition) (Offset, bool) { return 1 << 40, true }
+	d.owner.HighWatermark = func(TopicPartition) (Offset, bool) { return 1 << 40, true }
 	d.fs.FailEvery(syscall.EIO, func(op, name string) bool { return d.failing.Load() && op == "sync" && isJournalFile(name) })
 	d.start()
 	return d
@@ -222,7 +222,7 @@ func (d *durableLife) restart() error {
 	}
 	d.manager = m
 	d.t.Cleanup(m.Abort)
-	if err := m.LoadLogs(context.Background(), nil); err != nil {
+	if err := m.LoadLogs(context.Background(), d.owner, nil); err != nil {
 		return err
 	}
 	for _, dir := range m.Dirs() {

@@ -171,7 +171,7 @@ func TestUnreadablePageOfTheJournalIsDamage(t *testing.T) {
 			m, err := OpenManager(w.o)
 			storagetest.Must(t, err)
 			defer m.Abort()
-			storagetest.Must(t, m.LoadLogs(t.Context(), nil))
+			storagetest.Must(t, m.LoadLogs(t.Context(), w.owner, nil))
 			w.manager = m
 			w.wantValues(l, values[:8*page]...)
 			if len(w.causes(storage.EventJournalDamaged)) != 1 || m.Shortfall(l.Partition()).Kind != LostFlushed {
@@ -187,7 +187,7 @@ func TestEntriesOfAnEarlierLogAreNoLoss(t *testing.T) {
 	for name, replace := range map[string]func(w *world, l *storage.Log){
 		"recreated without fsync": func(w *world, l *storage.Log) {
 			storagetest.Must(w.t, w.manager.DeleteLog(l.Partition()))
-			w.manager.o.ConfigFor = func(string) storage.Config { return storage.DefaultConfig() }
+			w.manager.owner.Load().ConfigFor = func(string) storage.Config { return storage.DefaultConfig() }
 			storagetest.Must(w.t, storagetest.ErrOf(w.manager.create(l.Partition(), topicIDOf("orders"), true, false)))
 		},
 		"truncated in another directory": func(w *world, l *storage.Log) {

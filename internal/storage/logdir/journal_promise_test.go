@@ -113,7 +113,7 @@ func (h *promiseHistory) checkPromises() {
 	after, err := OpenManager(o)
 	storagetest.Must(h.t, err)
 	defer after.Abort()
-	storagetest.Must(h.t, after.LoadLogs(context.Background(), nil))
+	storagetest.Must(h.t, after.LoadLogs(context.Background(), h.owner, nil))
 	for tp, known := range h.logs {
 		if err := known.check(h.t, after.Log(tp)); err != nil {
 			h.t.Fatalf("SAFETY: after a power cut now, %s: %v\nsteps: %s", tp, err, strings.Join(h.steps, ", "))

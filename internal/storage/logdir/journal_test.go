@@ -25,7 +25,7 @@ import (
 // durableWorld has flush.messages=1 on all topics.
 func durableWorld(t *testing.T, dirs ...string) *world {
 	w := newWorld(t, dirs...)
-	w.o.ConfigFor = func(string) storage.Config {
+	w.owner.ConfigFor = func(string) storage.Config {
 		c := storage.DefaultConfig()
 		c.FlushMessages, c.RetentionMs = 1, -1
 		return c
@@ -123,15 +123,15 @@ func (w *world) countSyncs() *atomic.Int32 {
 }
 
 // durable runs a test on a started Manager with the durable log orders-0.
-func durable(t *testing.T, test func(t *testing.T, w *world, l *storage.Log), options ...func(*ManagerOptions)) {
+func durable(t *testing.T, test func(t *testing.T, w *world, l *storage.Log), options ...func(*world)) {
 	w := durableWorld(t, "/a")
 	for _, change := range options {
-		change(&w.o)
+		change(w)
 	}
 	w.bubble(func(t *testing.T) { test(t, w, w.create(w.start(), "orders", 0)) })
 }
 
-func smallJournal(o *ManagerOptions) { o.JournalFileBytes = 2048 }
+func smallJournal(w *world) { w.o.JournalFileBytes = 2048 }
 
 func TestOneFsyncCoversManyLogs(t *testing.T) {
 	durable(t, func(t *testing.T, w *world, _ *storage.Log) {
@@ -309,6 +309,7 @@ func TestHungFsyncBlocksNoAppend(t *testing.T) {
 		m, err := OpenManager(w.o)
 		storagetest.Must(t, err)
 		defer m.Abort()
+		m.SetOwner(w.owner)
 		l := w.create(m, "orders", 0)
 		w.append(l, 10)
 		if synctest.Wait(); l.SafeEnd() != 0 {
@@ -360,7 +361,7 @@ func TestExactRetentionAndDeletionPurgeTheJournal(t *testing.T) {
 			t.Error("the journal has a record of a deleted topic")
 		}
 		m.Abort()
-	}, func(o *ManagerOptions) { o.HighWatermark = func(TopicPartition) (Offset, bool) { return 1, true } })
+	}, func(w *world) { w.owner.HighWatermark = func(TopicPartition) (Offset, bool) { return 1, true } })
 }
 
 func TestCleanStopLeavesNoJournal(t *testing.T) {
@@ -440,7 +441,7 @@ func TestStrayGetsItsJournalEntries(t *testing.T) {
 	durable(t, func(t *testing.T, w *world, l *storage.Log) {
 		w.produce(l, "only copy")
 		w.cutPower(l)
-		storagetest.Must(t, w.open().LoadLogs(t.Context(), func(TopicPartition, kmeta.UUID) bool { return false }))
+		storagetest.Must(t, w.open().LoadLogs(t.Context(), w.owner, func(TopicPartition, kmeta.UUID) bool { return false }))
 		w.wantInStray("only copy")
 	})
 }
@@ -487,7 +488,7 @@ func TestJournalOfALaterVersionStopsTheStart(t *testing.T) {
 
 func TestMetadataLogKeepsItsOwnFsyncs(t *testing.T) {
 	durable(t, func(t *testing.T, w *world, _ *storage.Log) {
-		l, err := w.manager.MetadataLog(w.o.ConfigFor(""))
+		l, err := w.manager.MetadataLog(w.owner.ConfigFor(""))
 		storagetest.Must(t, err)
 		if w.append(l, 1); l.RecoveryPoint() != 1 || len(w.journalFiles("/a")) > 0 {
 			t.Errorf("the recovery point is %d, and the journal has %v", l.RecoveryPoint(), w.journalFiles("/a"))

@@ -28,7 +28,8 @@ type keepFunc = func(tp TopicPartition, id kmeta.UUID) bool
 //
 // A log that cannot be opened keeps its files, and is reported by Dirs and CreateLog. The other logs are still loaded.
 // An error means that ctx ended; Close then closes the logs that are open.
-func (m *Manager) LoadLogs(ctx context.Context, keep keepFunc) error {
+func (m *Manager) LoadLogs(ctx context.Context, owner Owner, keep keepFunc) error {
+	m.SetOwner(owner)
 	m.mu.Lock()
 	m.keep = keep
 	m.mu.Unlock()
@@ -162,8 +163,8 @@ func (ds *dirSet) topicIDIn(d *dataDir, dir string) (kmeta.UUID, error) {
 func (m *Manager) open(d *dataDir, tp TopicPartition, id kmeta.UUID, idRead, clean, afterFailure bool) error {
 	o := m.logOptions(d, tp)
 	o.TopicID, o.TopicIDRead, o.Clean, o.AfterFailure = id, idRead, clean, afterFailure
-	if m.o.Expected != nil {
-		o.Expected = m.o.Expected(tp, id)
+	if expected := m.owner.Load().Expected; expected != nil {
+		o.Expected = expected(tp, id)
 	}
 	l, err := storage.OpenLog(o)
 	if err != nil {
@@ -194,14 +195,15 @@ func (m *Manager) logOptions(d *dataDir, tp TopicPartition) storage.LogOptions {
 	d.mu.Lock()
 	recovery, start := d.checkpoints[recoveryPoints].entries[tp], d.checkpoints[logStarts].entries[tp]
 	d.mu.Unlock()
+	owner := m.owner.Load()
 	return storage.LogOptions{
 		FS:            m.o.FS,
 		Dir:           path.Join(d.path, tp.String()),
 		Partition:     tp,
-		Config:        m.o.ConfigFor(tp.Topic),
+		Config:        owner.ConfigFor(tp.Topic),
 		RecoveryPoint: recovery,
 		LogStart:      start,
-		Limits:        m.o.Limits,
+		Limits:        owner.Limits,
 		SyncParent:    d.syncNames,
 		Journal:       d.journal.Load(),
 		DiskFull:      &d.disk.full,
@@ -211,16 +213,17 @@ func (m *Manager) logOptions(d *dataDir, tp TopicPartition) storage.LogOptions {
 		RecoverySlots: d.recoverySlots,
 		Failed:        func() { m.prober.logFailed(tp) },
 		CompactionDue: m.cleaner.Wake,
-		Outdated:      m.o.Outdated,
-		RetentionTime: m.o.RetentionTime,
+		Outdated:      owner.Outdated,
+		RetentionTime: owner.RetentionTime,
 
-		OthersTakeWrites: m.o.OthersTakeWrites,
+		OthersTakeWrites: owner.OthersTakeWrites,
 	}
 }
 
 // makeStray renames a directory that the metadata does not know. It deletes nothing, in case the metadata is wrong.
 func (m *Manager) makeStray(d *dataDir, f foundDir, id kmeta.UUID) error {
-	if topic := m.o.TopicName(id); topic != "" && topic != f.tp.Topic { // it has taken the place of a log, which is missing now
+	topic := m.owner.Load().TopicName(id)
+	if topic != "" && topic != f.tp.Topic { // it has taken the place of a log, which is missing now
 		entries, err := m.o.FS.ReadDir(path.Join(d.path, f.name))
 		if err != nil {
 			return err

@@ -49,7 +49,7 @@ func TestMangledCheckpoints(t *testing.T) {
 // One bad log does not keep the others from starting, is not replaced by an empty one, keeps its entries, and forbids the clean mark.
 func TestBadLog(t *testing.T) {
 	w := newWorld(t, "/data")
-	w.o.HighWatermark = func(tp TopicPartition) (Offset, bool) { return 2, true }
+	w.owner.HighWatermark = func(tp TopicPartition) (Offset, bool) { return 2, true }
 	m := w.start()
 	for _, topic := range []string{"good", "bad"} {
 		w.append(w.create(m, topic, 0), 4)
@@ -111,7 +111,7 @@ func TestStray(t *testing.T) {
 	m = w.open()
 	asked := map[TopicPartition]kmeta.UUID{}
 	var mu sync.Mutex
-	err := m.LoadLogs(t.Context(), func(tp TopicPartition, id kmeta.UUID) bool {
+	err := m.LoadLogs(t.Context(), w.owner, func(tp TopicPartition, id kmeta.UUID) bool {
 		mu.Lock()
 		defer mu.Unlock()
 		asked[tp] = id
@@ -282,7 +282,7 @@ func TestInterruptedLoad(t *testing.T) {
 		m = w.open()
 		ctx, cancel := context.WithCancel(t.Context())
 		n := 0
-		err := m.LoadLogs(ctx, func(TopicPartition, kmeta.UUID) bool {
+		err := m.LoadLogs(ctx, w.owner, func(TopicPartition, kmeta.UUID) bool {
 			if n++; n == 3 {
 				cancel()
 			}

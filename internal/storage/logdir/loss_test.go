@@ -23,7 +23,7 @@ func TestNewLogHasNotLostTheRecordsOfAStray(t *testing.T) {
 	w.close(m, 7)
 	storagetest.Put(t, w.fs, "/a/replication-offset-checkpoint", "0\n1\norders 0 5\n")
 	m = w.open()
-	storagetest.Must(t, m.LoadLogs(t.Context(), func(TopicPartition, kmeta.UUID) bool { return false }))
+	storagetest.Must(t, m.LoadLogs(t.Context(), w.owner, func(TopicPartition, kmeta.UUID) bool { return false }))
 	if loss := m.Shortfall(w.create(m, "orders", 0).Partition()); loss != (Shortfall{LostLog, -1}) {
 		t.Errorf("the loss is %+v", loss)
 	}

@@ -46,10 +46,9 @@ func OpenManager(o ManagerOptions) (*Manager, error) {
 	}
 	o = o.withDefaults()
 	m := &Manager{dirSet: newDirSet(o), logTable: newLogTable(), prober: newProber(), flushSlots: make(chan struct{}, timedFlushesMax)}
-	m.cleaner = cleaner.New(o.Cleaner, m.compacted, o.Events, o.Log)
+	m.cleaner = cleaner.New(o.Cleaner, m.compacted, m.o.Events, o.Log)
 	m.retention = &retention{
 		dirs: m.dirSet, logs: m.logTable, cleaner: m.cleaner, log: o.Log, refreshWatermark: m.refreshWatermark,
-		limits: o.Limits,
 	}
 	m.SetDiskPercent(o.DiskPercent)
 	m.SetDeleteDelay(o.SegmentDeleteDelayMs)

@@ -28,6 +28,7 @@ type world struct {
 	t       *testing.T
 	fs      *vfs.Mem
 	o       ManagerOptions
+	owner   Owner
 	manager *Manager   // the last that was opened
 	mu      sync.Mutex // guards the fields below
 	log     bytes.Buffer
@@ -105,7 +106,7 @@ func (w *world) open() *Manager {
 func (w *world) start() *Manager {
 	w.t.Helper()
 	m := w.open()
-	if err := m.LoadLogs(w.t.Context(), nil); err != nil {
+	if err := m.LoadLogs(w.t.Context(), w.owner, nil); err != nil {
 		w.t.Fatal(err)
 	}
 	return m

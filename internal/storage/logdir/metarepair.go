@@ -184,7 +184,7 @@ func ReplaceMeta(fsys vfs.FS, dir string, meta Meta) error { return writeMeta(fs
 // replaceUnidentified sets a directory aside whose partition.metadata is damaged, so that the partition is copied again. Its name is
 // no proof, since the topic may have been deleted and created again. If no other broker leads, it may be the best copy, and stays.
 func (m *Manager) replaceUnidentified(d *dataDir, f foundDir, damage error) error {
-	if m.o.LedElsewhere != nil && m.o.LedElsewhere(f.tp) {
+	if m.owner.Load().LedElsewhere(f.tp) {
 		guard.LogCorrupt.Warn(m.log, "a partition's directory has no topic id, so the partition is copied from its leader", "error", damage)
 		return m.makeStray(d, f, kmeta.UUID{})
 	}
@@ -203,7 +203,7 @@ func (m *Manager) replaceUnusable() (replaced bool) {
 	failed := maps.Clone(m.failed)
 	m.mu.RUnlock()
 	for tp, f := range failed {
-		if f.needsCopy() && f.dir.offline() == nil && m.o.LedElsewhere != nil && m.o.LedElsewhere(tp) {
+		if f.needsCopy() && f.dir.offline() == nil && m.owner.Load().LedElsewhere(tp) {
 			replaced = m.setAsideUnusable(tp) || replaced
 		}
 	}

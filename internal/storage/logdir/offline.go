@@ -121,7 +121,7 @@ func (p *prober) run(ctx context.Context, m *Manager) {
 		case <-tick.C:
 		}
 		if p.check(ctx, m, every) {
-			m.o.BackOnline()
+			m.owner.Load().BackOnline()
 		}
 	}
 }

@@ -56,7 +56,7 @@ func TestDirectoryIsTakenBack(t *testing.T) {
 	w := twoDirectories(t)
 	w.bubble(func(t *testing.T) {
 		returned := 0
-		w.o.BackOnline = func() { returned++ }
+		w.owner.BackOnline = func() { returned++ }
 		m := w.start()
 		m.Start()
 		a, b := w.create(m, "t", 0), w.create(m, "t", 1)
@@ -143,7 +143,7 @@ func TestUnreadDirectoryIsTakenBack(t *testing.T) {
 		broken.Store(true)
 		m = w.open()
 		var gone atomic.Bool
-		if err := m.LoadLogs(t.Context(), func(tp TopicPartition, _ kmeta.UUID) bool {
+		if err := m.LoadLogs(t.Context(), w.owner, func(tp TopicPartition, _ kmeta.UUID) bool {
 			return tp.Topic != "old" ||
 				!gone.Load()
 		}); err != nil {
@@ -234,7 +234,7 @@ func TestDirectoryGoesWhileItIsRead(t *testing.T) {
 						}
 						m = w.open()
 						armed.Store(true)
-						if err := m.LoadLogs(t.Context(), func(TopicPartition, kmeta.UUID) bool { return true }); err != nil {
+						if err := m.LoadLogs(t.Context(), w.owner, func(TopicPartition, kmeta.UUID) bool { return true }); err != nil {
 							t.Logf("the injected fault failed the load: %v", err)
 						}
 						m.Start()
@@ -500,12 +500,12 @@ func TestUnmountedDirectoryIsTakenBack(t *testing.T) {
 		}
 	}
 	back := make(chan struct{}, 1)
-	m, err := OpenManager(ManagerOptions{FS: vfs.OS(), Dirs: []string{first, data}, NodeID: 1, RecoveryThreads: 1, Disk: DiskOptions{CheckMs: 10}, BackOnline: func() { back <- struct{}{} }})
+	m, err := OpenManager(ManagerOptions{FS: vfs.OS(), Dirs: []string{first, data}, NodeID: 1, RecoveryThreads: 1, Disk: DiskOptions{CheckMs: 10}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer m.Abort()
-	if err := m.LoadLogs(t.Context(), nil); err != nil {
+	if err := m.LoadLogs(t.Context(), Owner{BackOnline: func() { back <- struct{}{} }}, nil); err != nil {
 		t.Fatal(err)
 	}
 	m.Start()

@@ -1,15 +1,11 @@
 package logdir
 
 import (
-	"context"
 	"log/slog"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
-	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // ManagerOptions configure a Manager. Times are in milliseconds. An interval that is zero, negative or above 292 years
@@ -50,31 +46,9 @@ type ManagerOptions struct {
 	JournalFileBytes int64
 	// DiskPercent is retention.disk.percent, which SetDiskPercent changes. 0 means no limit.
 	DiskPercent float64
-	// ConfigFor returns a topic's settings when one of its logs is opened. If nil, logs get the defaults.
-	ConfigFor func(topic string) storage.Config
-	Events    func(storage.Event) // as in storage.LogOptions; it may also store the loss of an EventLogMissing
-	Outdated  func() bool         // see storage.LogOptions
-	// BackOnline is called after failed logs or directories are online again, so that the replicas get their new logs.
-	// May be nil. The Manager holds no lock while it runs, and waits for it when closing.
-	BackOnline func()
-	// LedElsewhere reports whether another broker leads a partition, so that this one can copy it again. It may be nil.
-	LedElsewhere func(TopicPartition) bool
-	// Expected returns what the metadata says of a log, or nil if it has no limits. It may be nil.
-	Expected func(TopicPartition, kmeta.UUID) *logfile.Expected
-	// TopicName returns "" for an id that the metadata does not have. It may be nil.
-	TopicName func(kmeta.UUID) string
-	// Limits is storage.LogOptions.Limits.
-	Limits storage.LimitKeeper
-	// OthersTakeWrites is storage.LogOptions.OthersTakeWrites.
-	OthersTakeWrites func(TopicPartition) bool
-	// ReportLow is called at each check of the disks while a directory is low. Its wait is bounded. It may be nil.
-	ReportLow func(context.Context, []private.LowDirectory)
-	// RetentionTime is storage.LogOptions.RetentionTime.
-	RetentionTime func(TopicPartition) (nowMs int64, decides bool)
-	// HighWatermark returns a partition's high watermark, for retention and the checkpoint. If it is nil or returns
-	// false, the checkpointed value is used. The Manager holds no lock while it runs.
-	HighWatermark func(TopicPartition) (Offset, bool)
-	Log           *slog.Logger // nil discards the output
+
+	Events func(storage.Event) // as in storage.LogOptions; it may be nil
+	Log    *slog.Logger        // nil discards the output
 }
 
 func (o ManagerOptions) withDefaults() ManagerOptions {
@@ -83,15 +57,6 @@ func (o ManagerOptions) withDefaults() ManagerOptions {
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
-	}
-	if o.ConfigFor == nil {
-		o.ConfigFor = func(string) storage.Config { return storage.DefaultConfig() }
-	}
-	if o.TopicName == nil {
-		o.TopicName = func(kmeta.UUID) string { return "" }
-	}
-	if o.BackOnline == nil {
-		o.BackOnline = func() {}
 	}
 	if o.Events == nil {
 		o.Events = func(storage.Event) {}

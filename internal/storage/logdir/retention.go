@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 )
 
@@ -14,8 +13,7 @@ import (
 type retention struct {
 	dirs    *dirSet
 	logs    *logTable
-	cleaner *cleaner.Cleaner    // a log that it is compacting keeps its segments
-	limits  storage.LimitKeeper // may be nil
+	cleaner *cleaner.Cleaner // a log that it is compacting keeps its segments
 	log     *slog.Logger
 	// refreshWatermark updates a log's high watermark, above which nothing is deleted.
 	refreshWatermark func(*managedLog)
@@ -78,10 +76,11 @@ func (r *retention) withLimits(ctx context.Context, logs []*managedLog, expire f
 
 // commit reports whether proposals may have been applied.
 func (r *retention) commit(ctx context.Context) bool {
-	if r.limits == nil {
+	limits := r.dirs.owner.Load().Limits
+	if limits == nil {
 		return false
 	}
-	if err := r.limits.CommitLimits(ctx); err != nil && ctx.Err() == nil {
+	if err := limits.CommitLimits(ctx); err != nil && ctx.Err() == nil {
 		r.log.Warn("retention waits, because the controller has not stored the new log start offsets", "error", err)
 	}
 	return true

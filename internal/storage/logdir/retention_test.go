@@ -77,18 +77,19 @@ func retained(t testing.TB, partitions int32, retentionMs, retentionBytes int64)
 	}
 	must(Format(disk, "/data", Meta{"c", 1, testDirID}, nil))
 	o := ManagerOptions{FS: disk, Dirs: []string{"/data"}, NodeID: 1, RecoveryThreads: 2}
-	o.ConfigFor = func(string) storage.Config {
+	var owner Owner
+	owner.ConfigFor = func(string) storage.Config {
 		cfg := storage.DefaultConfig()
 		cfg.RetentionMs, cfg.RetentionBytes = retentionMs, retentionBytes
 		return cfg
 	}
 	var m *Manager
-	o.HighWatermark = func(tp TopicPartition) (Offset, bool) { return m.Log(tp).EndOffset(), true }
+	owner.HighWatermark = func(tp TopicPartition) (Offset, bool) { return m.Log(tp).EndOffset(), true }
 	start := func() {
 		var err error
 		m, err = OpenManager(o)
 		must(err)
-		must(m.LoadLogs(t.Context(), nil))
+		must(m.LoadLogs(t.Context(), owner, nil))
 	}
 	start()
 	for p := range partitions {
@@ -180,7 +181,7 @@ func TestDeletedRecordsStayDeletedAfterTheirSegmentsAreRemoved(t *testing.T) {
 				if start := w.start().Log(l.Partition()).StartOffset(); start != 1 {
 					t.Fatalf("%s, seed %d: the log starts at %d, want 1", stop, seed, start)
 				}
-			}, func(o *ManagerOptions) { o.HighWatermark = func(TopicPartition) (Offset, bool) { return 2, true } })
+			}, func(w *world) { w.owner.HighWatermark = func(TopicPartition) (Offset, bool) { return 2, true } })
 		}
 	}
 }
@@ -201,7 +202,7 @@ func TestDeletedRecordsStayDeletedIfTheirSegmentCannotBeRenamed(t *testing.T) {
 		if l := w.start().Log(l.Partition()); l.StartOffset() != 1 {
 			t.Fatalf("the log starts at %d, want 1: %v", l.StartOffset(), valuesOf(t, l))
 		}
-	}, func(o *ManagerOptions) { o.HighWatermark = func(TopicPartition) (Offset, bool) { return 2, true } })
+	}, func(w *world) { w.owner.HighWatermark = func(TopicPartition) (Offset, bool) { return 2, true } })
 }
 
 // A power cut can leave zeros in place of the only entry of a time index.
@@ -212,10 +213,10 @@ func TestZeroedTimeIndexExpiresNothing(t *testing.T) {
 		w.produce(l, "second")
 		storagetest.Must(t, w.manager.Close(1))
 		w.change(l.Dir()+"/00000000000000000000.timeindex", func(b []byte) []byte { return make([]byte, len(b)) })
-		w.o.ConfigFor = func(string) storage.Config { return storage.DefaultConfig() }
+		w.owner.ConfigFor = func(string) storage.Config { return storage.DefaultConfig() }
 		w.start()
 		w.wantValues(l, "first", "second")
 		w.manager.retention.applyTo(w.manager.managed(l.Partition()))
 		w.wantValues(l, "first", "second")
-	}, func(o *ManagerOptions) { o.HighWatermark = func(TopicPartition) (Offset, bool) { return 2, true } })
+	}, func(w *world) { w.owner.HighWatermark = func(TopicPartition) (Offset, bool) { return 2, true } })
 }

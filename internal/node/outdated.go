@@ -10,6 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/wire"
 )
 
 // publishPatience is how long a broker that is fenced or unfit may take to publish the metadata that says so.
@@ -17,7 +18,7 @@ const publishPatience = 300 * time.Millisecond
 
 // releaseClients sends the clients of a fenced or unfit broker elsewhere, if its metadata waits for its disk or for the controller.
 // Meanwhile the broker is outdated: it leads no replicated partition, coordinates nothing, and asks another broker for the leaders.
-func (b *brokerRole) releaseClients(ctx context.Context) {
+func (b *brokerRole) releaseClients(ctx context.Context, server *wire.Server) {
 	for {
 		removedAt, err := b.quorum.sensor.Removed().Await(ctx, func(at metadata.Offset) bool { return at > b.image().Offset() })
 		if err != nil {
@@ -33,7 +34,7 @@ func (b *brokerRole) releaseClients(ctx context.Context) {
 		b.outdatedUntil.Store(int64(removedAt))
 		if b.replicas.WakeReplaced() && ctx.Err() == nil {
 			// A request that waits inside a system call cannot be answered. Reports never wait for a disk.
-			count := b.server.Disconnect(private.AdminKey, private.ConsoleKey, private.LinkKey)
+			count := server.Disconnect(private.AdminKey, private.ConsoleKey, private.LinkKey)
 			guard.DisconnectClients.Warn(b.log, "disconnected the clients: this broker is fenced or unfit, and behind with its metadata",
 				"connections", count)
 		}
@@ -45,13 +46,13 @@ func (b *brokerRole) releaseClients(ctx context.Context) {
 }
 
 // outdated is described at releaseClients.
-func (b *brokerRole) outdated() bool {
+func (b *session) outdated() bool {
 	until := metadata.Offset(b.outdatedUntil.Load())
 	return until > 0 && b.image().Offset() < until
 }
 
 // noteUnanswered reports a request that waits for another broker, if a client's write depends on it.
-func (b *brokerRole) noteUnanswered(other int32, req kmsg.Request) {
+func (b *session) noteUnanswered(other int32, req kmsg.Request) {
 	switch kmsg.Key(req.Key()) {
 	case kmsg.Produce, kmsg.AddPartitionsToTxn, kmsg.WriteTxnMarkers, kmsg.Key(private.SchemaLeaderKey),
 		kmsg.InitializeShareGroupState, kmsg.ReadShareGroupState, kmsg.WriteShareGroupState:
@@ -60,7 +61,7 @@ func (b *brokerRole) noteUnanswered(other int32, req kmsg.Request) {
 }
 
 // linkBroken needs a verdict too, so that no request fails because all nodes are busy.
-func (b *brokerRole) linkBroken(other int32) bool {
+func (b *session) linkBroken(other int32) bool {
 	img := b.newest.Load()
 	return b.quorum.sensor.Misses(other) && (img.IsUnfit(other) || img.IsUnfit(b.id) || b.outdated())
 }
