@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"runtime"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/guard"
@@ -38,6 +39,7 @@ func start(ctx context.Context, o Options, guards *guard.Counter) (*Node, error)
 	go func() { // keeps I4
 		defer close(end.done)
 		p := newProcess(o.FS, o.Log, guards)
+		defer memory.HurryAfter(p.stopAsked)()
 		n := startParts(ctx, p, o, end)
 		if n == nil {
 			cause := p.awaitStop()
@@ -63,6 +65,7 @@ func startParts(ctx context.Context, p *process, o Options, end *outcome) *Node 
 	ctx, cancel := context.WithTimeoutCause(ctx, cfg.StartupMax, errSlowStart)
 	defer cancel()
 	defer context.AfterFunc(p.stopAsked, cancel)()
+	defer memory.HurryAfter(ctx)()
 	s := steps{ctx: ctx, life: p.lifetime, before: o.Hooks.beforeStep}
 	if err := checkProperties(p.log, o.Properties); err != nil { // not a step, because the deadline of the steps is among them
 		p.fail(err)

@@ -11,7 +11,8 @@
 //	I6  replication waits for no client, and the quorum and pings take no claim
 //	I7  a claim within the share allocates nothing, and an empty one takes no lock
 //	I8  while memory is Exhausted, new producers, groups and group members get a retriable refusal
-//	I9  the reader of a huge stored batch waits, for a bounded time, while others hold such batches and the process has no room
+//	I9  the reader of a huge stored batch waits, for a bounded time, while others hold such batches and the process has no room.
+//	    The stop of a node ends that wait
 //
 // Callers keep I5, I6, I8 and the order of I2. Stored state, such as partitions, groups and schemas, takes no claim. It is measured,
 // and reduces the free memory.

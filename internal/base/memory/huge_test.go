@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"context"
 	"runtime"
 	"testing"
 	"testing/synctest"
@@ -32,5 +33,26 @@ func TestAHugeBatchWaitsOnlyForOthersAndWithoutRoom(t *testing.T) {
 			}
 			return false
 		})
+	})
+}
+
+// keeps I9
+func TestAStopEndsTheWaitForAHugeBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var turns batchTurns
+		collections := 0
+		noRoom := func(int) bool { collections++; return false }
+		defer runtime.KeepAlive(turns.allocate(1<<20, noRoom))
+		stop, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		end, began := turns.hurryAfter(stop), time.Now()
+		if turns.allocate(1<<20, noRoom); time.Since(began) > 5*time.Second+turnInterval || collections > 20 {
+			t.Errorf("waited %v, with %d collections", time.Since(began), collections)
+		}
+		end()
+		began = time.Now()
+		if turns.allocate(1<<20, noRoom); time.Since(began) != turnWaitMax {
+			t.Errorf("after the stop, the reader of another node waited %v", time.Since(began))
+		}
 	})
 }

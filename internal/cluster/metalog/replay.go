@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -79,7 +80,7 @@ func (l *Log) runReplay(ctx context.Context) {
 			return
 		}
 		if err := l.replay(from, commit); storage.IsTemporary(err) {
-			time.Sleep(descriptorPause)
+			timing.Sleep(ctx, descriptorPause)
 		} else if err != nil {
 			l.Fail(err)
 		}
