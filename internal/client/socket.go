@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"sync/atomic"
+
+	"github.com/quire-log/quire/internal/base/tcpport"
 )
 
 // netDialer returns how to open a connection, with the buffers of its socket of the sizes that send.buffer.bytes and
@@ -22,29 +24,8 @@ func (c Properties) netDialer() (DialFunc, error) {
 	if dial := testNetwork.Load(); dial != nil {
 		return *dial, nil
 	}
-	dial := (&net.Dialer{Timeout: dialTimeout}).DialContext
-	if send == kernels && receive == kernels {
-		return dial, nil
-	}
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := dial(ctx, network, address)
-		if err != nil {
-			return nil, err
-		}
-		if tcp, ok := conn.(*net.TCPConn); ok {
-			if send != kernels && err == nil {
-				err = tcp.SetWriteBuffer(int(send))
-			}
-			if receive != kernels && err == nil {
-				err = tcp.SetReadBuffer(int(receive))
-			}
-		}
-		if err != nil {
-			_ = conn.Close()
-			return nil, err
-		}
-		return conn, nil
-	}, nil
+	buffers := tcpport.Buffers{Send: int(send), Receive: int(receive)}
+	return (&net.Dialer{Timeout: dialTimeout, Control: buffers.Control}).DialContext, nil
 }
 
 // A DialFunc opens a connection to a broker.

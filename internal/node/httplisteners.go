@@ -47,7 +47,7 @@ func (h *services) listenAdmin() (string, error) {
 	if address == "" {
 		return "", nil
 	}
-	l, err := h.net.listen("tcp", address)
+	l, err := h.net.listenHTTP("tcp", address)
 	if err != nil {
 		if h.cfg.Admin.ConfiguredListener != "" {
 			return "", &ListenerError{Key: "admin.listener", Err: err}
@@ -68,7 +68,7 @@ func (h *services) listenRegistry() (*httpserver.Server, error) {
 	if !h.cfg.servesSchemas() {
 		return nil, nil
 	}
-	l, err := h.net.listen("tcp", h.cfg.SchemaRegistry.Listener)
+	l, err := h.net.listenHTTP("tcp", h.cfg.SchemaRegistry.Listener)
 	if err != nil {
 		return nil, &ListenerError{Key: "schema.registry.listener", Err: err}
 	}
@@ -88,7 +88,7 @@ func (h *services) listenConsole(byDefault bool) (*httpserver.Server, error) {
 	if address == "" || !wanted {
 		return nil, nil
 	}
-	l, err := h.net.listen("tcp", address)
+	l, err := h.net.listenHTTP("tcp", address)
 	if err != nil && h.cfg.consoleConfigured() {
 		return nil, &ListenerError{Key: "console.listener", Err: err}
 	} else if err != nil {

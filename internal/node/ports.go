@@ -20,10 +20,11 @@ import (
 // so their SCRAM mechanisms know no user. Only a network serves them.
 type ports struct {
 	*process
-	cfg     *configuration
-	listen  listenFunc
-	tryPort listenFunc // see tcpport.Probe
-	dial    func(ctx context.Context, network, address string) (net.Conn, error)
+	cfg        *configuration
+	listen     listenFunc
+	listenHTTP listenFunc // without the socket buffers of Kafka listeners
+	tryPort    listenFunc // see tcpport.Probe
+	dial       func(ctx context.Context, network, address string) (net.Conn, error)
 
 	listeners   []*listener
 	tls         map[string]*tlsconfig.Reloader // by listener name
@@ -37,9 +38,13 @@ type listenFunc = func(network, address string) (net.Listener, error)
 
 // readPorts parses the listeners with their TLS and SASL settings. It opens no port. Its errors hold no secret.
 func readPorts(p *process, cfg *configuration, o Options) (_ *ports, err error) {
-	w := &ports{process: p, cfg: cfg, listen: o.Listen, tryPort: o.Listen, dial: o.Dial}
+	w := &ports{process: p, cfg: cfg, listen: o.Listen, listenHTTP: o.Listen, tryPort: o.Listen, dial: o.Dial}
 	if o.Listen == nil {
-		w.listen, w.tryPort = tcpport.Listen, tcpport.Probe
+		buffers := tcpport.Buffers{
+			Send:    socketBuffer(cfg.Network.SendBuffer, sendBuffer, p.log),
+			Receive: socketBuffer(cfg.Network.ReceiveBuffer, receiveBuffer, p.log),
+		}
+		w.listen, w.listenHTTP, w.tryPort = buffers.Listen, tcpport.Listen, tcpport.Probe
 	}
 	if w.listeners, err = parseListeners(cfg.static); err != nil {
 		return nil, err

@@ -49,9 +49,6 @@ func (s *shared) newServer(apis []wire.API, requestBytesMax int32) *wire.Server 
 		Memory:          s.memory,
 		IsNode:          s.access.isNode,
 		IdleMax:         s.cfg.Network.IdleMax,
-
-		SendBufferBytes:    socketBuffer(s.cfg.Network.SendBuffer, sendBuffer, s.log),
-		ReceiveBufferBytes: socketBuffer(s.cfg.Network.ReceiveBuffer, receiveBuffer, s.log),
 	}, s.loggers.named(loggerWire))
 	s.net.servers = append(s.net.servers, server)
 	return server

@@ -45,7 +45,6 @@ func (r *responseBuffer) release() {
 
 // A sizedConnection is a connection that has buffers, unlike those of the deterministic test.
 type sizedConnection interface {
-	SetReceiveBuffer(bytes int) error
 	ReadLargeResponsesInto(take func(ctx context.Context, size int) ([]byte, error))
 }
 
@@ -62,7 +61,4 @@ func (f *fetcher) sizeBuffers() {
 		defer f.m.transfers.dequeue(f.key.leader)
 		return f.response.take(ctx, size)
 	})
-	if err := conn.SetReceiveBuffer(o.ReceiveBufferBytes); err != nil {
-		f.m.o.Log.Warn("cannot apply replica.socket.receive.buffer.bytes", "error", err)
-	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/tcpport"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -21,10 +22,13 @@ type connection interface {
 	Close()
 }
 
-type peerNetwork struct{ *peer.Brokers }
+type peerNetwork struct {
+	*peer.Brokers
+	receiveBufferBytes int
+}
 
 func (n peerNetwork) Connect(ctx context.Context, broker int32, onBytes func()) (connection, error) {
-	conn, err := n.Brokers.Connect(ctx, broker)
+	conn, err := n.ConnectWith(ctx, broker, tcpport.Buffers{Receive: n.receiveBufferBytes})
 	if err != nil {
 		return nil, err
 	}

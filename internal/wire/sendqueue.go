@@ -81,18 +81,3 @@ func (c *Conn) abort() {
 		c.server.faults.report("failed to close a connection", "client", c.nc.RemoteAddr(), "error", err)
 	}
 }
-
-// sizeSocket applies socket.send.buffer.bytes and socket.receive.buffer.bytes.
-func (s *Server) sizeSocket(nc net.Conn) {
-	tcp, ok := nc.(*net.TCPConn)
-	var err error
-	if ok && s.limits.SendBufferBytes > 0 {
-		err = tcp.SetWriteBuffer(s.limits.SendBufferBytes)
-	}
-	if ok && s.limits.ReceiveBufferBytes > 0 {
-		err = errors.Join(err, tcp.SetReadBuffer(s.limits.ReceiveBufferBytes))
-	}
-	if err != nil {
-		s.faults.report("cannot set the size of a socket's buffers", "client", nc.RemoteAddr(), "error", err)
-	}
-}

@@ -67,17 +67,6 @@ func TestAResponseIsPacedWhileThePoolIsFull(t *testing.T) {
 	spinUntil(t, "the memory is released", func() bool { return budget.Fetches.Stats().Used == 0 })
 }
 
-func TestSocketBuffersHaveTheConfiguredSizes(t *testing.T) {
-	s, address, _ := serve(t, echoAPIs, Limits{SendBufferBytes: 50_000, ReceiveBufferBytes: 60_000})
-	dial(t, address)
-	spinUntil(t, "the connection is accepted", func() bool { return s.Connections() == 1 })
-	for option, want := range map[int]int{unix.SO_SNDBUF: 100_000, unix.SO_RCVBUF: 120_000} { // Linux doubles them
-		if got := socketOption(t, onlyConn(s), unix.SOL_SOCKET, option); got != want {
-			t.Errorf("option %d is %d, want %d", option, got, want)
-		}
-	}
-}
-
 func TestAFullPoolPacesNoNodeWhileMemoryIsFree(t *testing.T) {
 	budget, large := memory.NewBudget(256<<20), largeFrame()
 	consumers := budget.Fetches.Claim()

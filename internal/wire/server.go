@@ -24,8 +24,6 @@ type Limits struct {
 	RequestBytesMax int32          // socket.request.max.bytes
 	IdleMax         time.Duration  // connections.max.idle.ms; also for a client that does not read
 	Memory          *memory.Budget // nil: a budget of the server's own
-	// SendBufferBytes and ReceiveBufferBytes size the buffers of sockets. Unless they are positive, the kernel does.
-	SendBufferBytes, ReceiveBufferBytes int
 	// IsNode, if not nil, tells by a request's header and session that another node of the cluster sent it.
 	IsNode func(*Request) bool
 
@@ -156,7 +154,6 @@ func (s *Server) Serve(l Listener) error {
 			backoff = acceptBackoffMin
 			s.throttle(l.Name)
 			if !s.refuseOverRate(nc) {
-				s.sizeSocket(nc)
 				s.admit(l, nc)
 			}
 		case s.draining.Load():

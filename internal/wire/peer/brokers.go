@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/tcpport"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -80,11 +81,16 @@ func (b *Brokers) Probe(ctx context.Context, brokerID int32) error {
 
 // Connect opens a connection that the caller owns, for long polls.
 func (b *Brokers) Connect(ctx context.Context, brokerID int32) (*Conn, error) {
+	return b.ConnectWith(ctx, brokerID, tcpport.Buffers{})
+}
+
+// ConnectWith is Connect with the sizes of the socket's buffers.
+func (b *Brokers) ConnectWith(ctx context.Context, brokerID int32, buffers tcpport.Buffers) (*Conn, error) {
 	address, err := b.address(brokerID)
 	if err != nil {
 		return nil, err
 	}
-	return b.pool.dialer.ConnectTo(ctx, Target{brokerID, address})
+	return b.pool.dialer.connect(ctx, Target{brokerID, address}, buffers)
 }
 
 func (b *Brokers) address(brokerID int32) (string, error) {

@@ -13,14 +13,6 @@ func (c *Conn) ReadLargeResponsesInto(take func(ctx context.Context, size int) (
 	c.takeBuffer = take
 }
 
-// SetReceiveBuffer sets SO_RCVBUF, if bytes is positive.
-func (c *Conn) SetReceiveBuffer(bytes int) error {
-	if c.socket == nil || bytes <= 0 {
-		return nil
-	}
-	return c.socket.SetReadBuffer(bytes)
-}
-
 func (c *Conn) readIntoTaken(ctx context.Context, size int) ([]byte, error) {
 	frame, err := c.takeBuffer(ctx, size)
 	if err == nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"github.com/quire-log/quire/internal/base/tcpport"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
@@ -55,7 +56,6 @@ type Dialer struct {
 type Conn struct {
 	address     string
 	conn        net.Conn
-	socket      *net.TCPConn  // under conn; nil on another network
 	reader      *bufio.Reader // over silence
 	silence     silenceReader
 	timeout     time.Duration
@@ -81,6 +81,10 @@ func (d *Dialer) Connect(ctx context.Context, address string) (*Conn, error) {
 
 // ConnectTo dials a node, negotiates versions and logs in.
 func (d *Dialer) ConnectTo(ctx context.Context, to Target) (*Conn, error) {
+	return d.connect(ctx, to, tcpport.Buffers{})
+}
+
+func (d *Dialer) connect(ctx context.Context, to Target, buffers tcpport.Buffers) (*Conn, error) {
 	address := to.Address
 	setup, began := requestKind{address, setupKey}, time.Now()
 	ctx, cancel := context.WithTimeoutCause(ctx, d.slow.limit(setup, d.SetupTimeout()), os.ErrDeadlineExceeded)
@@ -89,14 +93,13 @@ func (d *Dialer) ConnectTo(ctx context.Context, to Target) (*Conn, error) {
 	defer endDial()
 	dial := d.Dial
 	if dial == nil {
-		dial = d.netDialer().DialContext
+		dial = d.netDialer(buffers).DialContext
 	}
 	conn, err := dial(dialing, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
 	c := &Conn{address: address, conn: conn, image: d.Image, mechanism: d.SASL, format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(d.ClientID))}
-	c.socket, _ = conn.(*net.TCPConn)
 	c.timeout, c.slow = d.Timeout(), &d.slow
 	err = c.open(ctx, d, to.Node)
 	d.slow.note(setup, cmp.Or(context.Cause(ctx), err), time.Since(began) < d.SetupTimeout()/2)

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"net"
 	"os"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/tcpport"
 	"github.com/quire-log/quire/internal/private"
 )
 
@@ -32,12 +34,14 @@ func (d *Dialer) SetupTimeout() time.Duration {
 
 // netDialer makes the kernel end a connection whose packets get no acknowledgement. That covers requests that
 // the other node may take any time to answer.
-func (d *Dialer) netDialer() *net.Dialer {
+func (d *Dialer) netDialer(buffers tcpport.Buffers) *net.Dialer {
 	const probes = 3
 	idle := max(d.Timeout(), time.Second)
 	return &net.Dialer{
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: idle, Interval: idle / 2, Count: probes},
-		Control:         limitRetransmission(idle + probes*idle/2),
+		Control: func(network, address string, socket syscall.RawConn) error {
+			return errors.Join(limitRetransmission(socket, idle+probes*idle/2), buffers.Control(network, address, socket))
+		},
 	}
 }
 

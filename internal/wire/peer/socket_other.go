@@ -7,6 +7,4 @@ import (
 	"time"
 )
 
-func limitRetransmission(time.Duration) func(network, address string, c syscall.RawConn) error {
-	return nil
-}
+func limitRetransmission(syscall.RawConn, time.Duration) error { return nil }
