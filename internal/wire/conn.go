@@ -56,10 +56,10 @@ type Conn struct {
 	phase atomic.Int32
 	since atomic.Int64 // the server's clock, in ns, when the phase began or bytes last moved
 
-	frame, work holding // the memory of the request's bytes, and of its handling and response
-	parked      holding // both of those, while the request waits for something else
-	sending     holding // what the socket holds of responses
-	state       holding // HandlerState
+	frame, work holding   // the memory of the request's bytes, and of its handling and response
+	parked      holding   // both of those, while the request waits for something else
+	sending     sendQueue // what the socket holds of responses
+	state       holding   // HandlerState
 
 	acknowledged atomic.Uint64 // bytes that the client had received at the last sweep
 
@@ -90,15 +90,15 @@ type Conn struct {
 	staleAnswers int8
 	session      *session // nil unless the listener uses SASL
 
-	pipeline *pipeline      // nil until a response is deferred
-	outBuf   *memory.Buffer // the pooled buffer behind out
-	out      []byte         // buffered responses
-	paced    bool           // see prepareSend
+	pipeline  *pipeline      // nil until a response is deferred
+	outBuf    *memory.Buffer // the pooled buffer behind out
+	out       []byte         // buffered responses
+	unsentMax int            // see prepareSend
 }
 
 func newConn(s *Server, l Listener, nc net.Conn, ip netip.Addr) *Conn {
 	c := &Conn{id: s.ids.Add(1), server: s, listener: l.Name, nc: nc, stream: nc, ip: ip,
-		principal: auth.Anonymous, turn: turn{over: true}}
+		principal: auth.Anonymous, turn: turn{over: true}, unsentMax: socketBytes}
 	if l.Login != nil {
 		c.session = &session{login: l.Login}
 	}

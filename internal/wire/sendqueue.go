@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/security/tlsio"
 )
 
@@ -16,6 +17,8 @@ const (
 	socketBytes = 4 << 20
 	// pinnedBytes is about what a region pins beyond its length. The page cache has pages of up to 2 MiB.
 	pinnedBytes = 1 << 20
+	// queuedRegionsMax is how many regions a socket takes at a time, if a full socket would pin much of the pool.
+	queuedRegionsMax = 8
 
 	pacedStepBytes   = 32 << 10
 	pacedUnsentBytes = 16 << 10
@@ -23,44 +26,81 @@ const (
 	pacedBytes = 96 << 10
 )
 
-// heldBytes estimates what sending a response of a size holds, if it is not paced.
-func (c *Conn) heldBytes(size int64, regions []placed) int64 {
-	held := min(size, socketBytes)
-	if c.stream != c.nc {
-		return held + 2*min(size, tlsio.BatchMax)
-	}
-	var queued int64
-	for _, p := range regions {
-		if p.region.Len > copyRegionBytesMax && queued < socketBytes {
-			queued += p.region.Len
-			held += pinnedBytes
-		}
-	}
-	return held
+// A sendQueue is the claim on what a socket holds of responses.
+type sendQueue struct {
+	mu lock.Mutex // guards the claim and pins, because the sweeper releases them too
+	holding
+	pins bool // a response has used sendfile
 }
 
-// prepareSend decides whether a response is paced.
+// A sendPlan says how a response is sent, and estimates what that holds.
+type sendPlan struct {
+	unsentMax int // the socket takes no more while it has this many bytes that are not in flight
+	regions   int // how many of them sendfile has in the socket at a time
+	held      int64
+}
+
+// planSend returns the plan for a response of a size that is not paced. Small regions pin far more than their length. A shorter queue
+// lets many such responses use sendfile, where a few would otherwise take the whole share of the pool.
+func (c *Conn) planSend(size int64, regions []placed, share int64) sendPlan {
+	if c.stream != c.nc {
+		return sendPlan{unsentMax: socketBytes, held: min(size, socketBytes) + 2*min(size, tlsio.BatchMax)}
+	}
+	plan := planQueue(size, regions, socketBytes)
+	for plan.regions > queuedRegionsMax && plan.held > share/16 {
+		plan = planQueue(size, regions, plan.unsentMax/2)
+	}
+	return plan
+}
+
+func planQueue(size int64, regions []placed, unsentMax int) sendPlan {
+	plan := sendPlan{unsentMax: unsentMax, held: min(size, int64(unsentMax))}
+	var queued int64
+	for _, p := range regions {
+		if p.region.Len > copyRegionBytesMax && queued < int64(unsentMax) {
+			queued += p.region.Len
+			plan.regions++
+			plan.held += pinnedBytes
+		}
+	}
+	return plan
+}
+
+// prepareSend decides whether a response is paced, and how much of it the socket takes at a time.
 func (c *Conn) prepareSend(size int64, regions []placed) error {
 	if size <= copyRegionBytesMax || c.socket == nil {
 		return nil
 	}
-	c.sending.use(c.server.limits.Memory.Fetches)
-	held := c.heldBytes(size, regions)
-	paced := !c.sending.claim.GrowWithinShare(held)
-	if paced && c.fromNode(&c.request) { // paused consumers must not slow replication while memory is free
-		paced = !c.sending.claim.GrowAtOnce(held)
-	}
-	if paced {
-		c.sending.claim.Set(max(c.sending.claim.Bytes(), pacedBytes))
-	}
-	if paced == c.paced {
+	unsentMax := c.claimSend(size, regions)
+	if unsentMax == c.unsentMax {
 		return nil
 	}
-	c.paced = paced
-	if paced {
-		return limitUnsent(c.socket, pacedUnsentBytes)
+	c.unsentMax = unsentMax
+	return limitUnsent(c.socket, unsentMax)
+}
+
+func (c *Conn) claimSend(size int64, regions []placed) (unsentMax int) {
+	q, pool := &c.sending, c.server.limits.Memory.Fetches
+	plan := c.planSend(size, regions, pool.Share())
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.use(pool)
+	// Paused consumers must not slow replication while memory is free.
+	if q.claim.GrowWithinShare(plan.held) || (c.fromNode(&c.request) && q.claim.GrowAtOnce(plan.held)) {
+		q.pins = q.pins || plan.regions > 0
+		return plan.unsentMax
 	}
-	return limitUnsent(c.socket, socketBytes)
+	q.claim.Set(max(q.claim.Bytes(), pacedBytes))
+	return pacedUnsentBytes
+}
+
+func (c *Conn) paced() bool { return c.unsentMax == pacedUnsentBytes }
+
+func (q *sendQueue) release() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.holding.release()
+	q.pins = false
 }
 
 // releaseSent frees the claim of earlier responses if the client has them. It is called when the next request arrives. An empty queue
@@ -68,6 +108,20 @@ func (c *Conn) prepareSend(size int64, regions []placed) error {
 func (c *Conn) releaseSent() {
 	if c.sending.pool.Load() != nil && len(c.out) == 0 && !hasQueuedBytes(c.socket) {
 		c.sending.release()
+	}
+}
+
+// releaseIdle is releaseSent for the sweeper, and a client that sends no next request. Bytes that were copied cost this node nothing
+// once they have arrived. The claim on pinned pages stays; a client's is within the pool's share, so it gets nobody disconnected.
+func (c *Conn) releaseIdle() {
+	q := &c.sending
+	if q.pool.Load() == nil {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.pins && c.phase.Load() == reading && !hasQueuedBytes(c.socket) { // a connection reads only when it has written everything
+		q.holding.release()
 	}
 }
 

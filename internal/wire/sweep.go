@@ -53,6 +53,7 @@ func (s *Server) sweep(sockets bool) {
 func (c *Conn) inspect() {
 	phase := c.phase.Load() // before since, so that a new phase is not charged with the time of the last one
 	c.noteProgress(phase)
+	c.releaseIdle()
 	stalledFor := c.server.clock() - time.Duration(c.since.Load())
 	switch {
 	case c.starvesOthers(phase, stalledFor):
