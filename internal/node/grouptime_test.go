@@ -265,7 +265,7 @@ func raiseLeaderEpoch(t *testing.T, n *Node, topic string) {
 				TopicID: before.ID, Partitions: make([]kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition, 1),
 			}},
 		}}}
-	if code := n.controller.controller.AssignReplicasToDirs(t.Context(), r).ErrorCode; code != 0 {
+	if code := n.broker.local.controller.AssignReplicasToDirs(t.Context(), r).ErrorCode; code != 0 {
 		t.Fatalf("AssignReplicasToDirs: error %d", code)
 	}
 	if _, err := n.broker.published.Await(t.Context(), func(img *metadata.Image) bool {

@@ -258,7 +258,7 @@ func TestWipedNodeJoinsOnlyWhenItsDisksAreGivenUp(t *testing.T) {
 		s.await(func() bool { return first.Image().Broker(2).Active() })
 		created, err := (&kmsg.CreateTopicsRequest{
 			Version: 7, TimeoutMillis: 10000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 2}},
-		}).RequestWith(s.Context(), first.toController)
+		}).RequestWith(s.Context(), first.broker.toController)
 		must.Succeed(s, err)
 		must.Succeed(s, kerr.ErrorForCode(created.Topics[0].ErrorCode))
 		must.Succeed(s, first.quorum.metadataLog.WriteSnapshot())

@@ -500,7 +500,8 @@ func TestUnmountedDirectoryIsTakenBack(t *testing.T) {
 		}
 	}
 	back := make(chan struct{}, 1)
-	m, err := OpenManager(ManagerOptions{FS: vfs.OS(), Dirs: []string{first, data}, NodeID: 1, RecoveryThreads: 1, Disk: DiskOptions{CheckMs: 10}})
+	o := ManagerOptions{FS: vfs.OS(), Dirs: []string{first, data}, NodeID: 1, RecoveryThreads: 1, Disk: DiskOptions{CheckMs: 10}}
+	m, err := OpenManager(o)
 	if err != nil {
 		t.Fatal(err)
 	}
