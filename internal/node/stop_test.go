@@ -254,9 +254,10 @@ func TestANodeThatIsDecommissionedWhileItLoadsStopsCleanly(t *testing.T) {
 	onSite(t, func(s site) {
 		first, disk := s.start(1), vfs.NewMem()
 		letGo := sync.OnceFunc(func() {
+			leaving := first.quorum.committed().Broker(2)
 			records := []kmeta.Record{
-				metadata.DecommissionedConfig(metadata.FormerBroker{ID: 2}).Record(),
-				&kmeta.UnregisterBrokerRecord{BrokerID: 2, BrokerEpoch: first.quorum.committed().Broker(2).Epoch},
+				metadata.DecommissionedConfig(metadata.FormerBroker{ID: 2, Directories: leaving.Directories}).Record(),
+				&kmeta.UnregisterBrokerRecord{BrokerID: 2, BrokerEpoch: leaving.Epoch},
 			}
 			writeMetadata(s.T, first, records...)
 			time.Sleep(time.Second)
