@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -34,7 +36,15 @@ type site struct {
 }
 
 func onSite(t *testing.T, test func(s site)) {
+	if underRaceDetector() { // see package onethread; the tests on the real clock keep their threads
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
 	synctest.Test(t, func(t *testing.T) { test(site{t, &memnet.Network{}}) })
+}
+
+func underRaceDetector() bool {
+	info, known := debug.ReadBuildInfo()
+	return known && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
 func (s site) options(host int, disk vfs.FS, pairs ...string) Options {
