@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
-	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
@@ -14,7 +12,7 @@ import (
 
 // After a crash, a replica with the fsync mark still has every record that it acknowledged, so an election need not wait for the
 // other replicas. The topic's present settings cannot say that: fsync may have been turned on only after the crash. keeps I18
-// A log without fsync gets the cache mark instead, which says the same after a kill, and the idle mark while nothing is written to it.
+// A log without fsync gets the cache mark instead, which says the same after a kill.
 
 // vouches reports whether a log has every record that it acknowledged, unless it is in doubt.
 func vouches(log *storage.Log) bool { return log.FsyncMarked() || log.CacheMarked() }
@@ -55,31 +53,6 @@ func (p *Partition) retryFsyncMark() (done bool) {
 	s := p.state.Load()
 	p.addFsyncMark(s)
 	return !p.wantsFsyncMark(s)
-}
-
-const (
-	idleCheckInterval = 5 * time.Second
-	// idleCheckTimeMax bounds one round, so that the fsyncs for thousands of idle logs leave the disk to others.
-	idleCheckTimeMax = 500 * time.Millisecond
-)
-
-// runIdleMarks gives the idle mark to the replicated logs that have earned it.
-func (m *Manager) runIdleMarks() {
-	for timing.Sleep(m.ctx, idleCheckInterval) {
-		began := time.Now()
-		for _, p := range m.known() {
-			if time.Since(began) > idleCheckTimeMax {
-				break
-			}
-			s := p.state.Load()
-			if len(s.meta.Replicas) < 2 || !s.healthy() || s.gone {
-				continue
-			}
-			if err := s.log.MarkIfIdle(began); err != nil { // the next round tries again
-				m.o.Log.Debug("cannot mark a log as idle", "partition", p.tp.String(), "error", err)
-			}
-		}
-	}
 }
 
 // setConfig changes a log's settings. The mark goes before the log can acknowledge a record without an fsync. mu is held.

@@ -103,7 +103,7 @@ func (p *Partition) describeLog(directories map[string]kmeta.UUID) (logelection.
 	}
 	start := s.log.StartOffset()
 	log := logelection.Describe(start, max(p.HighWatermark(), start), s.log.EndOffset(), epochs)
-	log.Lost, log.Fsynced, log.Idle = s.duties.marked, vouches(s.log), s.log.IdleMarked()
+	log.Lost, log.Fsynced = s.duties.marked, vouches(s.log)
 	log.InDoubt, log.Torn, log.Unused = s.log.InDoubt(), s.log.Torn(), p.unused.Load() && log.End == 0
 	_, impossibleEpoch := impossibleEpochStart(s.log, s.leaderEpoch)
 	log.Damaged = impossibleEpoch || !s.log.Whole()

@@ -160,9 +160,6 @@ func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (AppendInfo, 
 			}, nil
 		}
 	}
-	if err := l.endIdle(true); err != nil {
-		return AppendInfo{}, err
-	}
 	pos := l.active.seg.size.Load()
 	if err := l.write(b, pos); err != nil {
 		return AppendInfo{}, err

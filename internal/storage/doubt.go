@@ -14,21 +14,15 @@ import (
 // Recovery cuts an invalid last write. If the disk never got all of it, nobody acknowledged it. Otherwise it may have been fsynced,
 // acknowledged and then damaged, and the log cannot tell: it is in doubt. See docs/decisions/0076.
 
-// These qualify the fsync mark. Kafka and older releases remove them.
-const (
-	doubtMarkName = "09223372036854775807.doubt" + logfile.CleanedSuffix
-	tornMarkName  = "09223372036854775807.torn" + logfile.CleanedSuffix
-)
-
 // InDoubt reports whether a recovery has cut a write that may have been acknowledged, in this run or an earlier one.
-func (l *Log) InDoubt() bool { return l.doubtMarked.Load() }
+func (l *Log) InDoubt() bool { return l.marks.has(doubtMark) }
 
 // Torn reports whether a recovery has cut a batch that looked unfinished, and that may have bypassed the journal.
-func (l *Log) Torn() bool { return l.tornMarked.Load() }
+func (l *Log) Torn() bool { return l.marks.has(tornMark) }
 
 // EndDoubt durably records that the log has all committed records again.
 func (l *Log) EndDoubt() error {
-	return errors.Join(l.setMark(doubtMarkName, &l.doubtMarked, false), l.setMark(tornMarkName, &l.tornMarked, false))
+	return errors.Join(l.setMark(doubtMark, false), l.setMark(tornMark, false))
 }
 
 // fsyncsRecords reports whether a partition's log acknowledges only fsynced records. An only replica has no fsync mark.
@@ -59,7 +53,7 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
 		}
 	}
 	op.bytesBeforeCut = op.Size()
-	return op.storeMark(doubtMarkName, &op.doubtMarked, true)
+	return op.diskError(op.marks.add(doubtMark))
 }
 
 // mayBypassJournal is false for a write that the journal would have, had it been acknowledged.
@@ -81,16 +75,16 @@ func endsBefore(f io.ReaderAt, size int64, base Offset) (bool, error) {
 // settleDoubt follows the replay of the journal, which may have restored what was cut, or may have cut a write of its own.
 func (op *loader) settleDoubt() error {
 	if op.FsyncMarked() && op.tornAt != nil && *op.tornAt == op.EndOffset() {
-		if err := op.setMark(tornMarkName, &op.tornMarked, true); err != nil && !vfs.Exhausted(err) {
+		if err := op.setMark(tornMark, true); err != nil && !vfs.Exhausted(err) {
 			return err
 		}
-		op.tornMarked.Store(true) // also on a full disk
+		op.marks.assume(tornMark) // also on a full disk
 	}
 	if j := op.journal(); j != nil && j.InDoubt() && (op.FsyncMarked() || op.durable.mark.token != 0) {
-		return op.setMark(doubtMarkName, &op.doubtMarked, true)
+		return op.setMark(doubtMark, true)
 	}
 	if op.bytesBeforeCut > 0 && op.Size() >= op.bytesBeforeCut {
-		return op.setMark(doubtMarkName, &op.doubtMarked, false)
+		return op.setMark(doubtMark, false)
 	}
 	return nil
 }

@@ -16,17 +16,13 @@ func (c *Config) Durable() bool { return c.FlushMessages <= 1 || c.FlushMs <= 0 
 // Durable is Config().Durable().
 func (l *Log) Durable() bool { return l.config.Load().Durable() }
 
-// SafeEnd is the offset below which records may be acknowledged: the end offset, unless the log is durable (I28) or was idle.
+// SafeEnd is the offset below which records may be acknowledged: the end offset, unless the log is durable (I28).
 // The function of OnSafe is called when it has risen. It can fall for the time of a flush; what was safe stays so.
 func (l *Log) SafeEnd() Offset {
 	if l.Durable() {
 		return min(l.durable.end(), l.EndOffset())
 	}
-	end := l.EndOffset() // first, because an append sets heldAt before it raises the end
-	if held := l.idle.heldAt.Load(); held != nil {
-		return min(*held, end)
-	}
-	return end
+	return l.EndOffset()
 }
 
 // OnSafe sets a function that is called after an fsync. It must not block. The log is not locked.

@@ -3,7 +3,7 @@ package storage
 // SaveAllEpochs also writes a leader epoch that has no records.
 func (l *Log) SaveAllEpochs() error { return l.epochs.save(l.EndOffset() + 1) }
 
-const FailureMarkName = failureMarkName
+var FailureMarkName = markRules[failureMark].file
 
 // These come from packages that import this one. The external tests set them for the internal ones.
 var (

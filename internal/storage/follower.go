@@ -117,9 +117,6 @@ func (l *Log) appendSet(set batchSet, cfg *Config) error {
 			return l.diskError(err)
 		}
 	}
-	if err := l.endIdle(false); err != nil {
-		return err
-	}
 	pos := l.active.seg.size.Load()
 	if err := l.writeWithHeadroom(batches, pos); err != nil {
 		return err

@@ -8,21 +8,17 @@ import (
 
 // After a failed fsync Linux marks the unwritten pages clean and keeps serving them from memory. A later fsync skips them
 // and succeeds. So a log that may have seen such a failure writes its unflushed bytes again when it opens.
-//
-// An empty file carries that knowledge over a process restart. It needs no fsync: whatever loses it also clears the
-// page cache.
-const failureMarkName = ".quire-failed"
+// The failureMark carries that knowledge over a process restart.
 
 // markFailure creates the failure mark. The disk may refuse that too, so it is tried again when the log closes, and
 // logs with a flush setting do not rely on it.
 func (l *Log) markFailure() {
-	_, err := logfile.Touch(l.dir.FS, l.dir.Path(failureMarkName))
-	l.failureUnmarked.Store(err != nil)
+	l.failureUnmarked.Store(l.marks.add(failureMark) != nil)
 }
 
 // rewriteUnflushed writes the bytes beyond the recovery point again, and removes the failure mark. After a known failure it also
 // makes the log's end durable: the fsync that failed may have been that of a truncation.
-func (op *loader) rewriteUnflushed(failed bool) error {
+func (op *loader) rewriteUnflushed() error {
 	segs := op.segments.Load()
 	for i, s := range segs {
 		if i+1 < len(segs) && segs[i+1].base <= op.recoveryPoint {
@@ -32,12 +28,12 @@ func (op *loader) rewriteUnflushed(failed bool) error {
 			return fmt.Errorf("%s: %w", s.FileName(), err)
 		}
 	}
-	if failed {
+	if op.afterFailure {
 		if err := cutDurably(op.active.file, op.active.seg.size.Load()); err != nil {
 			return fmt.Errorf("%s: %w", op.active.seg.FileName(), err)
 		}
 	}
-	return op.dir.Remove(failureMarkName)
+	return op.marks.remove(failureMark)
 }
 
 func (op *loader) rewriteSegment(s *Segment) error {

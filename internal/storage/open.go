@@ -36,7 +36,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull, o.DiskFilling, o.Journal})
 	l.durable = durability{partition: o.Partition, dir: dir, owner: journal.Owner{Flush: l.flushForJournal, Changed: l.journalChanged}}
 	l.flushTimer = newFlushTimer(&l.config, &l.background, o.FlushSlots, l.flushOnTime)
-	l.filter.dir, l.remote.partition = dir, o.Partition
+	l.marks.dir, l.filter.dir, l.remote.partition = dir, dir, o.Partition
 	l.headroom.Headroom = o.Headroom
 	l.replicated.Store(math.MaxInt64)
 	l.config.Store(o.Config.shared())
@@ -55,9 +55,8 @@ func OpenLog(o LogOptions) (*Log, error) {
 	}
 	l.mu.Lock()
 	err := op.run()
-	failed := o.AfterFailure || op.files.failed
-	if err == nil && (failed || (!o.Clean && !o.Metadata && o.Config.flushes())) {
-		err = op.rewriteUnflushed(failed)
+	if err == nil && (op.afterFailure || (!o.Clean && !o.Metadata && o.Config.flushes())) {
+		err = op.rewriteUnflushed()
 	} else if err == nil && op.intact {
 		op.closeActive()
 	}
@@ -99,7 +98,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 type loader struct {
 	*Log
 	clean         bool
-	afterFailure  bool
+	afterFailure  bool // see LogOptions; the failure mark sets it too
 	logStart      Offset
 	recoveryPoint Offset
 	wantID        kmeta.UUID
@@ -125,16 +124,15 @@ type loader struct {
 // A listing is the files of a partition's directory.
 type listing struct {
 	logfile.Inventory
-	segments   []listedSegment // ascending
-	snapshots  []Offset        // ascending
-	windows    []Offset
-	leftovers  []string // .deleted, .cleaned, .swap
-	orphans    []string // index files without their .log
-	cacheMarks []string
-	epochs     bool
-	meta       bool
-	syncedEnd  bool
-	failed     bool // the failure mark exists
+	segments  []listedSegment // ascending
+	snapshots []Offset        // ascending
+	windows   []Offset
+	leftovers []string        // .deleted, .cleaned, .swap
+	orphans   []string        // index files without their .log
+	marks     map[string]mark // by file name
+	epochs    bool
+	meta      bool
+	syncedEnd bool
 }
 
 type listedSegment struct {
@@ -163,7 +161,7 @@ func (op *loader) run() error {
 	if err := op.checkTopicID(); err != nil {
 		return err
 	}
-	if err := op.loadCacheMark(); err != nil {
+	if err := op.loadMarks(); err != nil {
 		return err
 	}
 	if err := op.applyPlan(); err != nil {
@@ -222,7 +220,7 @@ func (op *loader) listDir() error {
 	if err != nil {
 		return err
 	}
-	op.files, op.rollMarks, op.overlapping = listing{Inventory: inv}, nil, nil
+	op.files, op.rollMarks, op.overlapping = listing{Inventory: inv, marks: map[string]mark{}}, nil, nil
 	type indexFile struct {
 		base Offset
 		name string
@@ -237,6 +235,7 @@ func (op *loader) listDir() error {
 	for _, e := range inv.Entries {
 		name := e.Name()
 		base, suffix, ok := logfile.ParseName(name)
+		m, isMark := markOfFile(name)
 		switch {
 		case name == logfile.LeaderEpochs:
 			op.files.epochs = true
@@ -244,18 +243,8 @@ func (op *loader) listDir() error {
 			op.rollMarks = append(op.rollMarks, name)
 		case name == logfile.TxnChecksums:
 			op.hasTxnChecksums = true
-		case name == lossMarkName:
-			op.lossMarked.Store(true)
-		case name == fsyncMarkName:
-			op.fsyncMarked.Store(true)
-		case name == doubtMarkName:
-			op.doubtMarked.Store(true)
-		case name == tornMarkName:
-			op.tornMarked.Store(true)
-		case name == idleMarkName:
-			op.idle.marked.Store(true)
-		case strings.HasPrefix(name, cacheMarkPrefix):
-			op.files.cacheMarks = append(op.files.cacheMarks, name)
+		case isMark:
+			op.files.marks[name] = m
 		case name == syncedEndName:
 			op.files.syncedEnd = true
 		case name == filterMarkName:
@@ -264,8 +253,6 @@ func (op *loader) listDir() error {
 			}
 		case journal.ParseMark(name) != 0:
 			op.durable.foundMark(name)
-		case name == failureMarkName:
-			op.files.failed = true
 		case name == logfile.PartitionMetadata:
 			op.files.meta = true
 		case strings.HasSuffix(name, logfile.CleanedSuffix) || strings.HasSuffix(name, logfile.SwapSuffix) ||

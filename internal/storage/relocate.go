@@ -25,14 +25,19 @@ type LogDir struct {
 func (r Rewrite) Files() (names []string, _ error) {
 	entries, err := r.log.dir.FS.ReadDir(r.log.Dir())
 	for _, e := range entries {
-		name := e.Name()
-		isMark := strings.Contains(name, rollMarkInfix) || journal.ParseMark(name) != 0 || name == fsyncMarkName ||
-			name == idleMarkName || strings.HasPrefix(name, cacheMarkPrefix)
-		if !e.IsDir() && !strings.HasSuffix(name, logfile.DeletedSuffix) && !isMark {
-			names = append(names, name)
+		if !e.IsDir() && movesWithLog(e.Name()) {
+			names = append(names, e.Name())
 		}
 	}
 	return names, err
+}
+
+func movesWithLog(file string) bool {
+	if m, isMark := markOfFile(file); isMark {
+		return markRules[m].move
+	}
+	awaitsFsync := strings.Contains(file, rollMarkInfix) || journal.ParseMark(file) != 0 // the copy is fsynced as a whole
+	return !awaitsFsync && !strings.HasSuffix(file, logfile.DeletedSuffix)
 }
 
 // ReadFile calls read with one of the log's files other than a .log file. No index is rebuilt meanwhile.
@@ -113,9 +118,7 @@ func (l *Log) switchDir(to Relocation) error {
 	}
 	l.dir.SetName(to.Dir)
 	l.durable.forget(l.journal()) // the copy has no mark
-	l.fsyncMarked.Store(false)
-	l.cacheMark.Store(nil)
-	l.idle.marked.Store(false)
+	l.marks.moved()
 	l.placement.Store(&to.LogDir)
 	active := segs[len(segs)-1]
 	f, err := active.Acquire()

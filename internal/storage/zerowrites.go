@@ -10,7 +10,8 @@ import (
 )
 
 // Recovery takes a sector of zeros for one that never reached the disk. That would be wrong where a record has such zeros. So a flush
-// that covers one stores its end offset before it counts, as each flush of the metadata log does.
+// that covers one stores its end offset before it counts, as each flush of the metadata log does. Without it, a replica whose
+// last write is damaged would not be in doubt, and could be elected without acknowledged records that another replica has.
 
 // zeroWrites tracks those records in a durable log.
 type zeroWrites struct {

@@ -41,11 +41,8 @@ func (e *Election) Risk(broker int32) Risk {
 	return Risk{PossibleLoss, possibleFrom, metadata.UnknownOffset, possibleFrom}
 }
 
-// vouchedFor reports whether the best log has every committed record. After a power cut, logs without fsync show that only together.
-func (e *Election) vouchedFor() bool {
-	idle := func(r Replica) bool { return r.described() && r.Log.Idle && r.Log.sound() }
-	return vouch(e.undisputedMembers()) || len(keep(e.Replicas, idle)) == len(e.Replicas)
-}
+// vouchedFor reports whether the best log has every committed record.
+func (e *Election) vouchedFor() bool { return vouch(e.undisputedMembers()) }
 
 // keepsAllThatIsLeft reports whether every log was compared, and a member shows which of them count.
 func (e *Election) keepsAllThatIsLeft() bool {

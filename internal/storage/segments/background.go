@@ -26,24 +26,10 @@ func (b *Background) Start(name string, f func(quit <-chan struct{})) {
 	if b.stopped || b.running[name] {
 		return
 	}
-	b.run(f)
-	b.running[name] = true
-}
-
-// Go runs f, unless Stop was called.
-func (b *Background) Go(f func(quit <-chan struct{})) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !b.stopped {
-		b.run(f)
-	}
-}
-
-// run needs mu.
-func (b *Background) run(f func(quit <-chan struct{})) {
 	if b.quit == nil {
 		b.quit, b.running = make(chan struct{}), map[string]bool{}
 	}
+	b.running[name] = true
 	quit := b.quit
 	b.wait.Go(func() { f(quit) })
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
-// largeValue goes past the journal, to an fsync of its segment.
+// largeValue goes past the journal, to an fsync of its segment. Its zeros look like a sector that never reached the disk.
 var largeValue = strings.Repeat("y", 600_000) + strings.Repeat("\x00", 1024)
 
 const withFsync = "log.flush.interval.messages=1"

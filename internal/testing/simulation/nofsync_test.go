@@ -55,34 +55,30 @@ func TestAFailedWritebackIsNoSurvivingCache(t *testing.T) {
 	})
 }
 
-func TestAPowerCutWithoutFsyncReportsOnlyUnflushedPartitions(t *testing.T) {
+// The disks cannot show whether an idle partition has had a write just before the power failed.
+func TestAPowerCutWithoutFsyncReportsIdlePartitionsToo(t *testing.T) {
 	scenario(t, func(c *cluster) {
 		c.must(c.create("empty", []int32{A, B, C}))
-		c.must(c.create("quiet", []int32{A, B, C}))
-		c.must(errorOf(c.produce(A, "quiet", plain, "x")))
-		time.Sleep(5*time.Minute + 15*time.Second)
-		if !c.replica(A, "t").Log().IdleMarked() {
-			t.Fatal("t is not idle before its write")
-		}
-		c.put("y")
+		time.Sleep(15 * time.Second)
+		c.put("x")
 		c.loseUnflushed()
 		c.heal()
-		if loss := c.expectIncidents(1)[0]; loss.Topic != "t" {
-			t.Errorf("the loss is %+v", loss)
+		for _, loss := range c.expectIncidents(2) {
+			if loss.Certain || loss.From != 0 {
+				t.Errorf("the loss is %+v, want a possible one from offset 0 on", loss)
+			}
 		}
 	})
 }
 
-func TestOnlyTheFirstWriteToAnIdlePartitionWaitsAndNotForLong(t *testing.T) {
+func TestAWriteToAnIdlePartitionWaitsForNoFsync(t *testing.T) {
 	scenario(t, func(c *cluster) {
 		time.Sleep(15 * time.Second)
 		defer c.slowDown(time.Second, A, B, C)()
-		for _, wait := range []time.Duration{200 * time.Millisecond, 0} {
-			began := time.Now()
-			c.put("x")
-			if took := time.Since(began); took < wait || took > wait+100*time.Millisecond {
-				t.Errorf("a write took %v, want about %v", took, wait)
-			}
+		began := time.Now()
+		c.put("x")
+		if took := time.Since(began); took > 100*time.Millisecond {
+			t.Errorf("the write took %v", took)
 		}
 	})
 }
