@@ -164,7 +164,7 @@ func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (AppendInfo, 
 	if err := l.write(b, pos); err != nil {
 		return AppendInfo{}, err
 	}
-	l.index(batchfile.Location{Pos: pos, Size: int64(len(b)), First: base, Last: last}, b.MaxTimestamp(), cfg)
+	l.active.index(batchfile.Location{Pos: pos, Size: int64(len(b)), First: base, Last: last}, b.MaxTimestamp(), cfg)
 	if b.HasProducer() {
 		if err := l.noteProducer(b, o.NewEpochPerTransaction); err != nil {
 			return AppendInfo{}, err
@@ -175,70 +175,23 @@ func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (AppendInfo, 
 	return AppendInfo{BaseOffset: base, LastOffset: last, LogAppendTime: -1, LogStart: l.StartOffset()}, nil
 }
 
-// rollIfDue rolls the log if n more bytes, with offsets first to last, must not go into the active segment. mu is held.
-func (l *Log) rollIfDue(first Offset, n, maxTime int64, last Offset, cfg *Config) error {
-	if err := l.openActive(); err != nil {
-		return err
+// openActive precedes any change of the active segment. mu is held.
+func (l *Log) openActive() error { return l.diskError(l.active.open()) }
+
+// write writes at pos, the end of the active segment. A failed write that cannot be undone fails the log (I6). mu is held.
+func (l *Log) write(b []byte, pos int64) error {
+	intact, err := l.active.write(b, pos)
+	if !intact {
+		return l.fail(err)
 	}
-	cause, err := l.rollCause(n, maxTime, last, cfg)
 	if err != nil {
 		return l.diskError(err)
 	}
-	if cause == "" {
-		return nil
+	l.noteZeros(b, pos)
+	if l.durable.wantsWriteback() || l.config.Load().EarlyWriteback {
+		l.active.startWriteback(pos, pos+int64(len(b)))
 	}
-	if l.metadata && l.active.seg.size.Load()+n <= segmentBytesLimit {
-		return l.rollMetadata(first, cause)
-	}
-	return l.roll(first, cause)
-}
-
-// write writes at pos, the end of the active segment. It undoes a failed write by truncating, and fails the log if that
-// fails too (I6). mu is held.
-func (l *Log) write(b []byte, pos int64) error {
-	if pos == 0 {
-		if err := l.markFirstBatch(b); err != nil {
-			return l.diskError(err)
-		}
-	}
-	n, err := l.active.file.WriteAt(b, pos)
-	if err == nil && n == len(b) {
-		l.noteZeros(b, pos)
-		l.startWriteback(pos, pos+int64(n))
-		return nil
-	}
-	if vfs.NoDescriptor(err) { // the file cache could not reopen the file
-		return l.diskError(err)
-	}
-	if err == nil {
-		err = fmt.Errorf("%s: %d of %d bytes were written", l.active.seg.FileName(), n, len(b))
-	}
-	l.active.allocatedTo = 0
-	cut := vfs.File.Truncate
-	if first, err := record.EntrySize(b); err == nil && int64(n) >= first { // a follower wrote whole batches
-		cut = cutDurably
-	}
-	if undo := cut(l.active.file, pos); undo != nil {
-		return l.fail(errors.Join(err, undo))
-	}
-	return l.diskError(err)
-}
-
-// index records a written batch's timestamp and position, and adds index entries if they are due. mu is held.
-func (l *Log) index(b batchfile.Location, maxTime int64, cfg *Config) {
-	a := &l.active
-	a.seg.observe(maxTime, b.Last)
-	if b.Pos == 0 {
-		a.firstTime, a.hasFirstTime = maxTime, true
-	}
-	if a.sinceIndex > int64(cfg.IndexInterval) && !a.indexes.OffsetsFull() {
-		largest, _ := a.seg.largestSoFar()
-		a.indexes.Append(b.Last, b.Pos, largest)
-		a.sinceIndex = 0
-	}
-	a.sinceIndex += b.Size
-	base := int64(a.seg.base)
-	a.seg.ring.Load().add(int64(b.First)-base, int64(b.Last)-base, b.Pos, b.Size)
+	return nil
 }
 
 // noteProducer applies a written batch to the producer state. A failed write of the .txnindex fails the log, because

@@ -60,12 +60,12 @@ func (l *Log) finishClose() error {
 	if err := l.refreshFilterMark(); err != nil {
 		return err
 	}
-	if l.mark.CRCOf(l.active.seg.base) == 0 {
-		if err := l.markActive(); err != nil {
+	if l.active.mark.CRCOf(l.active.seg.base) == 0 {
+		if err := l.active.markSegment(); err != nil {
 			return err
 		}
 	}
-	if err := l.finishActive(true); err != nil {
+	if err := l.active.finish(true); err != nil {
 		return err
 	}
 	created, err := l.producers.Save()
@@ -98,7 +98,7 @@ func (l *Log) closeFiles() {
 	if l.failureUnmarked.Load() {
 		l.markFailure()
 	}
-	l.releaseActive()
+	l.active.release()
 	for _, s := range l.list() {
 		s.retire()
 	}

@@ -130,8 +130,8 @@ func (l *Log) reuseActive() error {
 	if err != nil {
 		return err
 	}
-	l.releaseActive()
-	l.becomeActive(next)
+	l.active.release()
+	l.active.begin(next)
 	l.segments.Store([]*Segment{next.seg})
 	l.durable.setSynced(end)
 	if err := l.producers.RemoveSnapshots(func(o Offset) bool { return o < end }); err != nil {

@@ -35,7 +35,7 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
 	if !op.fsyncsRecords() || op.InDoubt() || pos == size {
 		return nil
 	}
-	if pos == 0 && op.mark.CRCOf(next) == 0 {
+	if pos == 0 && op.active.mark.CRCOf(next) == 0 {
 		if deleted, err := endsBefore(f, size, next); deleted || err != nil {
 			return err
 		}

@@ -37,7 +37,7 @@ func dateByAppend(b record.Batch, cfg *Config, now int64) (dated bool) {
 	return true
 }
 
-// exactRollCause returns why a batch with this max timestamp needs a new segment, or "". age is activeAge. A batch that
+// exactRollCause returns why a batch with this max timestamp needs a new segment, or "". age is the segment's. A batch that
 // has expired needs none, so that loading old records does not roll for each step of their history.
 func exactRollCause(age, maxTime int64, cfg *Config) string {
 	now := nowMs()

@@ -126,7 +126,7 @@ func (l *Log) appendSet(set batchSet, cfg *Config) error {
 			l.epochs.assign(epoch, e.BaseOffset())
 		}
 		b := batchfile.Location{Pos: pos + at, Size: int64(len(e)), First: e.BaseOffset(), Last: e.LastOffset()}
-		l.index(b, e.MaxTimestamp(), cfg)
+		l.active.index(b, e.MaxTimestamp(), cfg)
 		if isEmptyBatch(e) {
 			l.active.seg.emptyBelow.Store(b.Pos + b.Size)
 		}

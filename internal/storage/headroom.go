@@ -26,7 +26,7 @@ type headroom struct {
 }
 
 // HeadroomExhausted reports whether the last write to a log with Headroom found no space.
-func (l *Log) HeadroomExhausted() bool { return l.headroom.exhausted.Load() }
+func (l *Log) HeadroomExhausted() bool { return l.active.headroom.exhausted.Load() }
 
 // RenewHeadroom allocates what a full disk has refused earlier. It leaves a busy log alone, whose append does the same.
 func (l *Log) RenewHeadroom() {
@@ -37,27 +37,34 @@ func (l *Log) RenewHeadroom() {
 	l.allocateHeadroom()
 }
 
-// allocateHeadroom takes as much as the disk has. mu is held.
+// allocateHeadroom leaves a failed or closed log alone. mu is held.
 func (l *Log) allocateHeadroom() {
-	a, step := &l.active, l.headroom.Bytes/headroomSteps
-	if step == 0 || a.file == nil || l.usable() != nil {
+	if l.usable() == nil {
+		l.active.allocateHeadroom()
+	}
+}
+
+// allocateHeadroom takes as much as the disk has.
+func (w *activeWriter) allocateHeadroom() {
+	step := w.headroom.Bytes / headroomSteps
+	if step == 0 || w.file == nil {
 		return
 	}
-	size := a.seg.size.Load()
-	a.allocatedTo = max(a.allocatedTo, size)
-	for a.allocatedTo+step <= size+l.headroom.Bytes {
-		err := vfs.Preallocate(a.file, a.allocatedTo, step)
+	size := w.seg.size.Load()
+	w.allocatedTo = max(w.allocatedTo, size)
+	for w.allocatedTo+step <= size+w.headroom.Bytes {
+		err := vfs.Preallocate(w.file, w.allocatedTo, step)
 		if vfs.Exhausted(err) {
 			return
 		}
 		if err != nil {
 			if !errors.Is(err, errors.ErrUnsupported) {
-				l.event(EventRecover, -1, "no space is preallocated for a full disk until the next start: %v", err)
+				w.event(EventRecover, -1, "no space is preallocated for a full disk until the next start: %v", err)
 			}
-			l.headroom.Bytes = 0
+			w.headroom.Bytes = 0
 			return
 		}
-		a.allocatedTo += step
+		w.allocatedTo += step
 	}
 }
 
@@ -66,8 +73,8 @@ func (l *Log) writeWithHeadroom(b []byte, pos int64) error {
 	defer l.allocateHeadroom()
 	for {
 		err := l.write(b, pos)
-		if !lacksSpace(err) || l.headroom.Borrow == nil || !l.headroom.Borrow(int64(len(b))) {
-			l.headroom.exhausted.Store(lacksSpace(err))
+		if !lacksSpace(err) || l.active.headroom.Borrow == nil || !l.active.headroom.Borrow(int64(len(b))) {
+			l.active.headroom.exhausted.Store(lacksSpace(err))
 			return err
 		}
 	}
@@ -75,13 +82,13 @@ func (l *Log) writeWithHeadroom(b []byte, pos int64) error {
 
 // rollMetadata is roll, but lets the segment grow while the disk has no space for the next one and its headroom. mu is held.
 func (l *Log) rollMetadata(base Offset, cause string) error {
-	if l.headroom.Bytes > 0 {
+	if l.active.headroom.Bytes > 0 {
 		// A volume of unknown size is no reason to wait. The log directory reports the error.
-		if usage, err := l.dir.FS.Usage(l.Dir()); err == nil && usage.Known() && usage.Usable < 2*l.headroom.Bytes {
+		if usage, err := l.dir.FS.Usage(l.Dir()); err == nil && usage.Known() && usage.Usable < 2*l.active.headroom.Bytes {
 			return nil
 		}
 	}
-	old := l.active
+	old := l.active.activeSegment
 	if _, err := old.seg.Acquire(); err != nil {
 		return l.diskError(err)
 	}

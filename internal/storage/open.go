@@ -37,7 +37,9 @@ func OpenLog(o LogOptions) (*Log, error) {
 	l.durable = durability{partition: o.Partition, dir: dir, owner: journal.Owner{Flush: l.flushForJournal, Changed: l.journalChanged}}
 	l.flushTimer = newFlushTimer(&l.config, &l.background, o.FlushSlots, l.flushOnTime)
 	l.marks.dir, l.filter.dir, l.remote.partition = dir, dir, o.Partition
-	l.headroom.Headroom = o.Headroom
+	l.active = activeWriter{
+		segmentContext: &l.shared, partition: o.Partition.Partition, headroom: headroom{Headroom: o.Headroom}, keepsMark: o.Limits != nil,
+	}
 	l.replicated.Store(math.MaxInt64)
 	l.config.Store(o.Config.shared())
 	l.segments.Store(nil)
@@ -58,7 +60,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	if err == nil && (op.afterFailure || (!o.Clean && !o.Metadata && o.Config.flushes())) {
 		err = op.rewriteUnflushed()
 	} else if err == nil && op.intact {
-		op.closeActive()
+		op.active.close()
 	}
 	if err != nil {
 		l.closeFiles()
@@ -447,8 +449,8 @@ func (op *loader) deriveState() error {
 		if err := op.unlist(segs); err != nil {
 			return err
 		}
-		op.releaseActive()
-		op.active, op.intact = activeSegment{}, false
+		op.active.abandon()
+		op.intact = false
 		for _, s := range segs {
 			if err := op.removeFiles(s); err != nil {
 				return err
@@ -461,7 +463,7 @@ func (op *loader) deriveState() error {
 		if err != nil {
 			return err
 		}
-		op.becomeActive(s)
+		op.active.begin(s)
 		segs = []*Segment{s.seg}
 		op.segments.Store(segs)
 		op.end, op.created = op.logStart, true

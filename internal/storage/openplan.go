@@ -26,7 +26,7 @@ func (op *loader) probeSegments() error {
 		} else if !closed {
 			s.KnownCRC = op.activeCRC(s)
 		} else if !op.files.HasList && segs[len(segs)-1].Size > 0 { // the mark should name a later segment
-			s.KnownCRC = op.mark.CRCOf(s.Base)
+			s.KnownCRC = op.active.mark.CRCOf(s.Base)
 		}
 		needsEnd := closed && s.Listed == nil
 		s.Unsynced = op.hasRollMark(s.Base)
@@ -48,11 +48,11 @@ func (op *loader) probeSegments() error {
 
 // activeCRC returns the CRC with which the partition mark lets the active segment begin, or 0 for any.
 func (op *loader) activeCRC(s *logfile.SegmentFile) uint32 {
-	if op.mark.ActiveBase == s.Base || op.mark.ActiveCRC == 0 || s.Size == 0 || !op.expected.Replicated {
-		return op.mark.CRCOf(s.Base)
+	if op.active.mark.ActiveBase == s.Base || op.active.mark.ActiveCRC == 0 || s.Size == 0 || !op.expected.Replicated {
+		return op.active.mark.CRCOf(s.Base)
 	}
-	if op.clean && op.mark.ActiveBase < s.Base { // a clean shutdown left the segment empty, so no first batch is right
-		return ^op.mark.ActiveCRC
+	if op.clean && op.active.mark.ActiveBase < s.Base { // a clean shutdown left the segment empty, so no first batch is right
+		return ^op.active.mark.ActiveCRC
 	}
 	op.RequestScrub() // only the other replicas can tell a foreign file from an outdated mark
 	return 0

@@ -44,11 +44,11 @@ func (op *loader) checkPartitionMark() error {
 			return err
 		}
 	}
-	if op.mark = marks[0]; op.expected != nil && len(marks) == 1 {
+	if op.active.mark = marks[0]; op.expected != nil && len(marks) == 1 {
 		return nil
 	}
-	op.renamesUnsynced = op.mark.ActiveCRC != 0
-	return op.renameMark(own)
+	op.renamesUnsynced = op.active.mark.ActiveCRC != 0
+	return op.active.renameMark(own)
 }
 
 // checkTopicOfMarks removes the marks of other topics, and returns the rest. If the only mark is foreign, so is the segment that it
@@ -98,58 +98,58 @@ func (op *loader) writeMark(m logfile.PartitionMark) error {
 	return nil
 }
 
-// markFirstBatch must succeed before the first batch is written to the active segment. mu is held.
-func (l *Log) markFirstBatch(batches []byte) error {
+// markFirstBatch must succeed before the first batch is written to the active segment.
+func (w *activeWriter) markFirstBatch(batches []byte) error {
 	if record.Entry(batches).Magic() != 2 {
-		return l.markActiveAs(0)
+		return w.markAs(0)
 	}
-	return l.markActiveAs(record.Batch(batches).CRC())
+	return w.markAs(record.Batch(batches).CRC())
 }
 
-// markActive is markFirstBatch for a segment that has its first batch already. mu is held.
-func (l *Log) markActive() error {
-	s := l.active.seg
-	if l.limits == nil || s.Size() == 0 {
+// markSegment is markFirstBatch for a segment that has its first batch already.
+func (w *activeWriter) markSegment() error {
+	s := w.seg
+	if !w.keepsMark || s.Size() == 0 {
 		return nil
 	}
 	if known := s.firstCRC.Load(); known != 0 {
-		return l.markActiveAs(known)
+		return w.markAs(known)
 	}
 	crc, err := s.readFirstCRC()
 	if err != nil {
-		l.event(EventRecover, s.base, "the next start cannot check that %s is this file: %v", s.FileName(), err)
+		w.event(EventRecover, s.base, "the next start cannot check that %s is this file: %v", s.FileName(), err)
 	}
-	return l.markActiveAs(crc)
+	return w.markAs(crc)
 }
 
-func (l *Log) markActiveAs(crc uint32) error {
-	s := l.active.seg
+func (w *activeWriter) markAs(crc uint32) error {
+	s := w.seg
 	s.firstCRC.Store(crc)
-	if l.limits == nil || s.Unproven() {
+	if !w.keepsMark || s.Unproven() {
 		return nil
 	}
-	was := l.mark.CRCOf(s.base)
-	if err := l.renameMark(logfile.PartitionMark{Partition: l.partition.Partition, ActiveBase: s.base, ActiveCRC: crc}); err != nil {
+	was := w.mark.CRCOf(s.base)
+	if err := w.renameMark(logfile.PartitionMark{Partition: w.partition, ActiveBase: s.base, ActiveCRC: crc}); err != nil {
 		return err
 	}
 	if was == 0 || was == crc {
 		return nil
 	}
-	return l.dir.Sync() // after a crash, the old mark would take the segment for a foreign one
+	return w.dir.Sync() // after a crash, the old mark would take the segment for a foreign one
 }
 
-// renameMark removes the mark if the disk is full. The next start creates a missing one. mu is held.
-func (l *Log) renameMark(to logfile.PartitionMark) error {
-	from := l.mark
+// renameMark removes the mark if the disk is full. The next start creates a missing one.
+func (w *activeWriter) renameMark(to logfile.PartitionMark) error {
+	from := w.mark
 	if from == to {
 		return nil
 	}
-	err := l.dir.FS.Rename(l.dir.Path(from.Name()), l.dir.Path(to.Name()))
+	err := w.dir.FS.Rename(w.dir.Path(from.Name()), w.dir.Path(to.Name()))
 	if vfs.Exhausted(err) || errors.Is(err, fs.ErrNotExist) {
-		err = l.dir.Remove(from.Name())
+		err = w.dir.Remove(from.Name())
 	}
 	if err == nil {
-		l.mark = to
+		w.mark = to
 	}
 	return err
 }

@@ -125,8 +125,7 @@ func (l *Log) switchDir(to Relocation) error {
 	if err != nil {
 		return l.fail(err)
 	}
-	l.releaseActive()
-	l.active.seg, l.active.file = active, f
+	l.active.continueIn(active, f)
 	l.segments.Store(segs)
 	l.durable.setSynced(l.EndOffset())
 	l.recoveryPoint.Store(l.end.Load())

@@ -62,13 +62,13 @@ func (r Rewrite) RenewEmpty(s *Segment) (renewed bool, _ error) {
 		if renewed = l.active.seg == s && l.EndOffset() == s.base; !renewed {
 			return nil
 		}
-		l.releaseActive()
+		l.active.release()
 		s.retire()
 		next, err := l.createSegment(s.base, l.config.Load())
 		if err != nil {
 			return l.fail(err)
 		}
-		l.becomeActive(next)
+		l.active.begin(next)
 		segs := l.list()
 		l.segments.Store(append(segs[:len(segs)-1:len(segs)-1], next.seg))
 		l.notifyChange()

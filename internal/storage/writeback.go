@@ -10,14 +10,11 @@ const (
 	pageBytes     = 4 << 10
 )
 
-// startWriteback follows a write that made the active segment grow from one size to another. mu is held.
-func (l *Log) startWriteback(from, to int64) {
-	if !l.durable.wantsWriteback() && !l.config.Load().EarlyWriteback {
-		return
-	}
-	begin, end := stepStart(l.partition.Partition, from), stepStart(l.partition.Partition, to)
+// startWriteback follows a write that made the active segment grow from one size to another.
+func (w *activeWriter) startWriteback(from, to int64) {
+	begin, end := stepStart(w.partition, from), stepStart(w.partition, to)
 	if begin < end {
-		vfs.StartWriteback(l.active.file, begin, end-begin)
+		vfs.StartWriteback(w.file, begin, end-begin)
 	}
 }
 
