@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -208,4 +209,53 @@ func (l *Log) deleteLater(names []string) {
 	l.expireJournal()
 	l.deletions.add(deletion{time.Now().Add(delay), names})
 	l.background.Start("delete", l.unlinkLater)
+}
+
+// deleteOldest deletes one of the oldest segments for each cause. onlyCopies means that their records stay in remote storage. Otherwise
+// they lie below the log start offset. mu is held.
+func (l *Log) deleteOldest(causes []string, onlyCopies bool) (int, error) {
+	segs, n := l.list(), len(causes)
+	if err := l.unlist(segs[:n]); err != nil {
+		return 0, err
+	}
+	for i, cause := range causes {
+		l.event(EventDeleteSegment, segs[i].base, "%s, %s: %s", segs[i].FileName(), units.FormatSize(segs[i].size.Load()), cause)
+	}
+	if !l.active.nameSynced {
+		// The active segment's name must be durable before older ones are removed. Otherwise a crash could lose the end
+		// offset.
+		if err := l.dir.Sync(); err != nil {
+			return 0, l.dirSyncError(err)
+		}
+		l.active.nameSynced = true
+	}
+	deleted := 0
+	err := l.replaceSegments(segs[:n], func() (err error) {
+		if onlyCopies {
+			deleted, err = l.discardInOrder(n)
+			return err
+		}
+		deleted = n
+		if n == len(segs) {
+			return l.discardAll()
+		}
+		l.segments.Store(segs[n:len(segs):len(segs)])
+		return l.discard(segs[:n])
+	})
+	return deleted, err
+}
+
+// discardInOrder keeps a power loss from bringing back a segment without its successor: readers would skip the hole.
+func (l *Log) discardInOrder(n int) (int, error) {
+	for i := range n {
+		if err := l.dir.Sync(); err != nil {
+			return i, l.dirSyncError(err)
+		}
+		segs := l.list()
+		l.segments.Store(segs[1:len(segs):len(segs)])
+		if err := l.discard(segs[:1]); err != nil {
+			return i, l.fail(err) // later deletions would pass the file that is left
+		}
+	}
+	return n, nil
 }

@@ -16,15 +16,16 @@ type Floor interface {
 }
 
 // DiskFilling reports whether the partition's writes need the space of segments that a floor keeps on this log's disk.
-func (l *Log) DiskFilling() bool {
-	filling := l.placement.Load().DiskFilling
-	return filling != nil && filling.Load() && (l.othersWrite == nil || !l.othersWrite(l.partition))
+func (l *Log) DiskFilling() bool { return l.retention.needsSpace(l.placement.Load()) }
+
+func (r *retention) needsSpace(dir *LogDir) bool {
+	return dir.DiskFilling != nil && dir.DiskFilling.Load() && !r.othersWrite(r.partition)
 }
 
 // floor returns nil if the log has none.
-func (l *Log) floor() Floor {
-	if rule := l.config.Load().Floor; rule != nil {
-		return rule.FloorOf(l, l.DiskFilling())
+func (v *retentionView) floor() Floor {
+	if rule := v.log.config.Load().Floor; rule != nil {
+		return rule.FloorOf(v.log, v.log.DiskFilling())
 	}
 	return nil
 }
@@ -37,29 +38,39 @@ type holdOverride struct {
 
 // NoteOverride notes a deletion below end. If floor holds those records, EventHoldOverridden follows once they are gone. floor may be nil.
 func (h Locked) NoteOverride(floor Floor, end Offset, override string) {
-	h.log.noteOverride(floor, end, override)
+	h.log.retention.noteOverride(floor, h.log.StartOffset(), end, override)
 }
 
-// noteOverride is NoteOverride with mu held.
-func (l *Log) noteOverride(floor Floor, end Offset, override string) {
-	if floor == nil || end <= l.StartOffset() {
+// noteOverride is Locked.NoteOverride for a log that begins at start.
+func (r *retention) noteOverride(floor Floor, start, end Offset, override string) {
+	if floor == nil || end <= start {
 		return
 	}
 	if cause := floor.Overridden(end, override); cause != "" {
-		l.override = &holdOverride{end, cause}
+		r.override = &holdOverride{end, cause}
 	}
+}
+
+// takeOverride returns the noted deletion once, when the log start offset has passed it, and otherwise nil.
+func (r *retention) takeOverride(start Offset) *holdOverride {
+	o := r.override
+	if o == nil || start < o.end {
+		return nil
+	}
+	r.override = nil
+	return o
 }
 
 // released returns how many of the n oldest segments the floor lets go, and the last limit that overrode it.
 func (v *retentionView) released(floor Floor, n int) (_ int, override string, _ error) {
-	after := v.l.Size()
-	for i, s := range v.segments[:n] {
+	after := v.log.Size()
+	for i, s := range v.Segments[:n] {
 		newest, err := s.LargestTimestamp()
 		if err != nil {
 			return 0, "", err
 		}
 		after -= s.size.Load()
-		keeps, why := floor.Keeps(v.end(i), v.now-newest, after)
+		keeps, why := floor.Keeps(v.endOf(i), v.now-newest, after)
 		if keeps {
 			return i, override, nil
 		}

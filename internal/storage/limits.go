@@ -80,26 +80,6 @@ func (op *loader) noteFoundStart(checkpointed Offset) {
 	op.foundStart = &found
 }
 
-// requestStart raises the log start offset if that is permitted. Otherwise it proposes it, and ApplyStart follows if the proposal is
-// committed. mu is held. keeps I35
-func (l *Log) requestStart(start Offset, cause string) error {
-	if start <= l.StartOffset() {
-		return nil
-	}
-	if l.permitted().Start < start {
-		l.limits.Propose(l, Limits{Start: start, Cause: cause})
-		return nil
-	}
-	by, cause := moverOf(cause)
-	return l.raiseStart(start, by, cause)
-}
-
-// ApplyStart raises the log start offset to that of committed limits. Without a cause, they are the start of a follower's leader.
-func (l *Log) ApplyStart(limits Limits) error {
-	_, err := l.deleteBelow(limits.Start, limits.Cause)
-	return err
-}
-
 // ExtendTo makes an open log start at an earlier offset, as opening it with that start would. What it has deleted since is damage.
 func (l *Log) ExtendTo(start Offset) error {
 	return l.WithLock(func(h Locked) error {
@@ -122,15 +102,4 @@ func (l *Log) ExtendTo(start Offset) error {
 		defer l.notifyChange()
 		return errors.Join(l.diskError(l.correctEpochs(before)), l.saveCatalog())
 	})
-}
-
-// moverOf turns the Cause of Limits into the fields of an EventLogStart.
-func moverOf(cause string) (StartMover, string) {
-	switch cause {
-	case "":
-		return MovedByLeader, "the leader's log starts there"
-	case private.CauseRequest:
-		return MovedByRequest, "records below it were deleted by request"
-	}
-	return MovedByRetention, cause
 }

@@ -29,7 +29,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	}
 	l := &Log{
 		partition: o.Partition, name: o.Partition.String(), metadata: o.Metadata, events: o.Events, onFailure: o.Failed,
-		onCompactionDue: o.CompactionDue, outdated: o.Outdated, retentionTime: o.RetentionTime, othersWrite: o.OthersTakeWrites,
+		onCompactionDue: o.CompactionDue, outdated: o.Outdated, retention: newRetention(o),
 		rewriting: make(chan struct{}, 1), dir: dir, epochs: newEpochCache(dir), limits: o.Limits,
 	}
 	l.shared = segmentContext{dir: dir, config: &l.config, event: l.event}
