@@ -39,7 +39,7 @@ func (sc *selfCheck) holdFindings() (all []Finding) {
 // olderReplicas lists the other brokers with a replica of p that ignore retention.exact and holds.
 func (sc *selfCheck) olderReplicas(img *metadata.Image, p *metadata.Partition) (older []int32) {
 	for _, id := range p.Replicas {
-		if id != sc.id && img.Broker(id).IgnoresRetention() {
+		if b := img.Broker(id); id != sc.id && b != nil && !b.HasQuiresRules() {
 			older = append(older, id)
 		}
 	}

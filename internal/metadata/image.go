@@ -299,3 +299,6 @@ func (i *Image) QuotasVersion() any { return i.quotas }
 
 func (i *Image) ACLCount() int   { return i.acls.Len() }
 func (i *Image) HasQuotas() bool { return i.quotas.Len() > 0 }
+
+// ConfigsVersion is equal for two images only if their configs are.
+func (i *Image) ConfigsVersion() any { return i.configs }

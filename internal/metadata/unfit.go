@@ -69,7 +69,7 @@ func (u Unfitness) String() string {
 // Unfit returns the verdict on a broker, if there is one. It counts only if all nodes know of verdicts.
 func (i *Image) Unfit(id int32) (_ Unfitness, unfit bool) {
 	b := i.Broker(id)
-	if b == nil || b.unfitness.Cause == Fit || !i.AllHaveQuiresRules() {
+	if b == nil || b.unfitness.Cause == Fit || !i.JudgesFitness() {
 		return Unfitness{}, false
 	}
 	return b.unfitness, true

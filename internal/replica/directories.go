@@ -107,7 +107,6 @@ func (m *Manager) ReportDirectories(ctx context.Context) error {
 // directoryChanges returns the assignments to report. Those in held may be reported only if no other replica has more records.
 func (m *Manager) directoryChanges() (changes, held []directoryChange) {
 	ids := m.directoryIDs()
-	recorded := m.recordsDirectories()
 	now := time.Now()
 	for _, p := range m.known() {
 		s := p.state.Load()
@@ -115,17 +114,13 @@ func (m *Manager) directoryChanges() (changes, held []directoryChange) {
 		switch {
 		case s.gone:
 		case p.unusable(s, now):
-			// Without directories in the metadata, the report only keeps the replica from a clean election, or begins a new leader epoch.
-			place := m.placeOf(s.meta)
-			hasEffect := place == counted || place == candidate || (place == soleLeader && s.duties.offline)
-			if recorded || hasEffect {
-				want.directory = kmeta.LostDirectory
-			}
-		case recorded && s.healthy():
+			want.directory = kmeta.LostDirectory
+		case s.healthy():
 			want.directory = ids[path.Dir(s.log.Dir())]
 		}
 		switch {
 		case want.directory == (kmeta.UUID{}) || want.directory == s.meta.Directory(p.nodeID) || want == p.reported:
+		case !m.reportHasEffect(s, want.directory):
 		case want.directory != kmeta.LostDirectory && s.duties.directory == reportRealAfterSurvey:
 			held = append(held, directoryChange{p, want})
 		default:

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/storage"
@@ -27,19 +28,55 @@ func (s *state) rules() removalRules {
 	return kafkaRules{}
 }
 
-// keepsLimits reports whether partitions can be given limits.
-func (m *Manager) keepsLimits() bool { return !m.o.Rules(m.image.Load()).Kafkas() }
+// underKafkasRules is about the cluster. Once it is false, each partition keeps Kafka's rules until it has its first limits.
+func (m *Manager) underKafkasRules() bool { return m.o.Rules(m.image.Load()).Kafkas() }
+
+// eligibleForLimits returns the partitions for which limits may be proposed.
+func (m *Manager) eligibleForLimits() []*Partition {
+	if m.underKafkasRules() {
+		return nil
+	}
+	return m.known()
+}
 
 // recordsDirectories reports whether the metadata says which directory holds a replica.
 func (m *Manager) recordsDirectories() bool {
 	return m.image.Load().MetadataVersion() >= metadata.DirectoriesLevel
 }
 
+// knownOnSameDisk reports whether the metadata shows that the disk of this broker's replica was not replaced.
+func (m *Manager) knownOnSameDisk(meta *metadata.Partition) bool {
+	return m.recordsDirectories() && m.directoryOnline(meta)
+}
+
+// lossInMetadata reports whether the metadata can record that this broker's replica has lost records, and whether it does.
+func (m *Manager) lossInMetadata(meta *metadata.Partition) (recordable, recorded bool) {
+	recordable = m.image.Load().RecordsLosses(meta.Replicas)
+	if m.recordsDirectories() {
+		return recordable, !m.directoryOnline(meta)
+	}
+	// The last member stays in the ISR, and the recovery state marks its loss.
+	return recordable, !meta.KnownComplete(m.o.NodeID) || meta.LeaderRecoveryState != 0
+}
+
+// reportHasEffect reports whether the controller acts on a replica's new directory. Without directories in the metadata, only the LOST
+// one counts: it keeps the replica from a clean election, or begins a new leader epoch.
+func (m *Manager) reportHasEffect(s *state, directory kmeta.UUID) bool {
+	if m.recordsDirectories() {
+		return true
+	}
+	if directory != kmeta.LostDirectory {
+		return false
+	}
+	place := m.placeOf(s.meta)
+	return place == counted || place == candidate || (place == soleLeader && s.duties.offline)
+}
+
 type kafkaRules struct{}
 
 // permitted is nothing while the partition is about to get its first limits.
 func (kafkaRules) permitted(p *Partition, s *state) storage.Limits {
-	if len(s.meta.ISR) < len(s.meta.Replicas) || !p.m.keepsLimits() {
+	if len(s.meta.ISR) < len(s.meta.Replicas) || p.m.underKafkasRules() {
 		return private.Unlimited
 	}
 	return storage.Limits{}

@@ -56,10 +56,7 @@ func (m *Manager) AwaitLimits(ctx context.Context) error {
 
 // reviewLimits proposes the limits that no deletion asks for, and reports whether there were any.
 func (m *Manager) reviewLimits() (pending bool) {
-	if !m.keepsLimits() {
-		return false
-	}
-	for _, p := range m.known() {
+	for _, p := range m.eligibleForLimits() {
 		if s := p.state.Load(); p.lacksLimits(s) {
 			pending = p.reviewLimits(s) == nil || pending // an error has failed the log, and reopening it begins a new review
 		}

@@ -20,17 +20,13 @@ var (
 
 // placeOf returns how the metadata sees this broker's replica: as one of the last five events.
 func (m *Manager) placeOf(meta *metadata.Partition) event {
-	img, self := m.image.Load(), m.o.NodeID
+	self := m.o.NodeID
 	s := standing{
 		withOthers: meta.KnownComplete(self) && len(meta.ISR)+len(meta.ELR) > 1,
 		leads:      meta.Leader == self,
 		hasLeader:  meta.Leader >= 0,
-		recordable: img.RecordsLosses(meta.Replicas),
-		recorded:   !m.directoryOnline(meta),
 	}
-	if !m.recordsDirectories() { // the last member stays in the ISR, and the recovery state marks its loss
-		s.recorded = !meta.KnownComplete(self) || meta.LeaderRecoveryState != 0
-	}
+	s.recordable, s.recorded = m.lossInMetadata(meta)
 	return s.place()
 }
 

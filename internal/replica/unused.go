@@ -22,8 +22,7 @@ func (m *Manager) markUsed(partitions []*Partition) {
 // foundUnused reports whether the last run ended before the replica could take a record. A replaced disk cannot know that.
 // A disk from before the creation says so wrongly, and so an election believes no such replica alone.
 func (m *Manager) foundUnused(p *Partition, meta *metadata.Partition) bool {
-	sameDisk := m.recordsDirectories() && m.directoryOnline(meta)
-	return sameDisk && m.o.Logs.Unused(p.tp)
+	return m.knownOnSameDisk(meta) && m.o.Logs.Unused(p.tp)
 }
 
 // creationWasInterrupted reports whether the last run knew of an only replica, and did not get to use its log. A disk that was

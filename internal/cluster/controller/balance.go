@@ -202,8 +202,7 @@ func (c *Controller) observe(img *metadata.Image) (cluster *balancer.Cluster, co
 			continue
 		}
 		registration := img.Broker(broker.ID)
-		sendsLoads := c.quorum != nil && registration.HasQuiresRules()
-		loadMissing := broker.Load == nil && sendsLoads
+		loadMissing := broker.Load == nil && c.expectsLoad(registration)
 		if loadMissing && time.Since(brokers[broker.ID].since) < loadWait {
 			complete = false
 		}

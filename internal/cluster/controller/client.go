@@ -82,7 +82,7 @@ func (c *Client) ReportLoad(ctx context.Context, body []byte) ([]byte, error) {
 	switch {
 	case c.local != nil && s.Leader == c.local.options.NodeID:
 		return c.local.ReportLoad(body)
-	case s.LeaderAddress == "" || !c.quorum.Log().Image().HasQuiresRules(s.Leader):
+	case s.LeaderAddress == "" || !c.servesPrivateAPIs(s.Leader):
 		return nil, errors.New("no active controller runs the balancer")
 	}
 	return c.sendPrivate(ctx, s, private.LoadKey, body)
@@ -126,7 +126,7 @@ func (c *Client) ask(ctx context.Context, api privateAPI, req, resp any) error {
 		body, err = api.handle(c.local, ctx, body)
 	case s.LeaderAddress == "":
 		err = errors.New("no controller is active")
-	case !c.quorum.Log().Image().HasQuiresRules(s.Leader):
+	case !c.servesPrivateAPIs(s.Leader):
 		err = api.unsupported
 	default:
 		body, err = c.sendPrivate(ctx, s, api.key, body)

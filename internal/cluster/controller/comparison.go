@@ -280,7 +280,7 @@ func (c *Controller) openElections(q *logelection.Query) (resp logelection.Respo
 			continue
 		}
 		for n, p := range t.Partitions {
-			if p.Leader >= 0 || !e.img.ComparesLogs(p.Replicas) {
+			if p.Leader >= 0 || !e.electsBestLog(p.Replicas) {
 				continue
 			}
 			resp.Total++

@@ -51,8 +51,7 @@ func (c *Controller) AssignReplicasToDirs(ctx context.Context, r *kmsg.AssignRep
 
 // moveTo returns the record that assigns a broker's replica to a log directory, or nil if nothing changes.
 func (ch *partitionChange) moveTo(b *metadata.Broker, directory kmeta.UUID) *kmeta.PartitionChangeRecord {
-	leadsAlone := ch.before.Leader == b.ID && len(ch.isr) == 1
-	if directory == kmeta.LostDirectory && leadsAlone && !ch.e.img.RecordsLosses(ch.replicas) {
+	if directory == kmeta.LostDirectory && ch.leadsDespiteLoss(b.ID) {
 		// No other replica can lead. A new leader epoch lets consumers detect that records are lost.
 		rec := ch.emptyRecord()
 		rec.Leader = b.ID

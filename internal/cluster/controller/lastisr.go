@@ -40,7 +40,7 @@ func (ch *partitionChange) nextLastISR(leader int32) metadata.LastISR {
 // If one of the replicas is running after all, it sees that there is no leader, describes its log, and is elected.
 func (ch *partitionChange) mayAllHaveCrashed(online []int32) bool {
 	needsNewISR := ch.departure || ch.before.Leader < 0
-	if !needsNewISR || len(online) == 0 || !ch.e.img.ComparesLogs(ch.replicas) {
+	if !needsNewISR || len(online) == 0 || !ch.e.electsBestLog(ch.replicas) {
 		return false
 	}
 	return !slices.ContainsFunc(online, func(id int32) bool { return !ch.e.isQuiet(id) })

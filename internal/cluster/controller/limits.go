@@ -34,7 +34,7 @@ func (c *Controller) HandleLimits(ctx context.Context, body []byte) ([]byte, err
 		if _, err := registeredBroker(d.img, req.Broker, req.BrokerEpoch); err != nil {
 			return nil, err
 		}
-		e, seen, mayBegin := c.election(d.img), map[*metadata.Partition]bool{}, c.keepsLimits(d.img)
+		e, seen, mayBegin := c.election(d.img), map[*metadata.Partition]bool{}, c.grantsFirstLimits(d.img)
 		for _, proposal := range req.Proposals {
 			ch, refused := e.changeByID(proposal.TopicID, proposal.Partition, seen)
 			if refused != nil {

@@ -174,9 +174,7 @@ func (c *Controller) newPartition(img *metadata.Image, topic kmeta.UUID, n int32
 	if candidates := append(excluding(p.ISR, maintenance), p.ISR...); len(candidates) > 0 {
 		p.Leader = candidates[0]
 	}
-	if c.keepsLimits(img) {
-		metadata.StateNothingRemoved(p)
-	}
+	c.setFirstLimits(img, p)
 	return p
 }
 

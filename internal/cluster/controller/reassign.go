@@ -88,10 +88,7 @@ func (e *election) reassign(
 					topic, n))
 		}
 		if len(ch.isr) == 0 {
-			ch.isr = ch.replicas[:1]
-			if e.img.ComparesLogs(ch.replicas) { // so that the unclean election picks the best log, and not simply the first replica
-				ch.incomplete = ch.isr
-			}
+			ch.restartISR()
 		}
 		return ch.record(), nil
 	}

@@ -55,7 +55,7 @@ func (s *Sensor) WatchLinks(ctx context.Context, self int32, images *watch.Value
 	for ctx.Err() == nil {
 		img, changed := images.Watch()
 		s.published.Store(int64(img.Offset()))
-		judged := img.AllHaveQuiresRules()
+		judged := img.JudgesFitness()
 		wanted := func(id int32) bool { return judged && id != self && (img.Broker(id).Active() || img.IsUnfit(id)) }
 		s.mu.Lock()
 		for id, l := range s.links {

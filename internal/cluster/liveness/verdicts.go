@@ -13,7 +13,7 @@ import (
 // judgeFitness is a part of Tick. mu is held.
 func (m *Monitor) judgeFitness(img *metadata.Image) {
 	var brokers []fitness.Broker
-	local, judged := int32(-1), img.AllHaveQuiresRules()
+	local, judged := int32(-1), img.JudgesFitness()
 	for b := range img.Brokers() {
 		c := m.contact(b)
 		if !b.Active() || c == nil {
@@ -94,7 +94,7 @@ func (m *Monitor) Relieved(id int32, at metadata.Offset) {
 
 // DiskHarms reports whether a broker's disk hangs, or something waits for it. Without verdicts that is not known, and so assumed.
 func (m *Monitor) DiskHarms(b *metadata.Broker) bool {
-	judged := m.o.Image().AllHaveQuiresRules()
+	judged := m.o.Image().JudgesFitness()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.contact(b)
