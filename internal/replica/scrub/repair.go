@@ -22,21 +22,11 @@ const (
 	EventRepairFailed storage.EventKind = "repair-failed"
 )
 
-const (
-	retryPauseMax = time.Minute
-	// salvageAfter is how long a leader tries to get exact copies before it makes do with less. By then a whole replica that is running
-	// has joined the ISR, and leads in its place.
-	salvageAfter = 10 * time.Second
-)
-
 // A repair is a damaged segment. Only RunRepairs changes it.
 type repair struct {
 	partition *replica.Partition
 	segment   *storage.Segment
-	found     time.Time
-	due       time.Time
-	pause     time.Duration // 0 before the first failure
-	triedIn   int32         // an ISREpoch: a new leader or ISR ends the pause
+	schedule
 }
 
 func (s *Scrubber) report(r *repair, kind storage.EventKind, cause string) {
@@ -65,7 +55,7 @@ func (s *Scrubber) collectDamage() {
 				continue
 			}
 			if now[segment] = s.damaged[segment]; now[segment] == nil {
-				now[segment] = &repair{partition: p, segment: segment, found: time.Now()}
+				now[segment] = &repair{partition: p, segment: segment, schedule: schedule{found: time.Now()}}
 				s.found.Add(1)
 			}
 		}
@@ -97,7 +87,7 @@ func (s *Scrubber) RunRepairs(ctx context.Context) {
 func (s *Scrubber) attempt(ctx context.Context, r *repair) bool {
 	meta := r.partition.Metadata()
 	awaitsElection := meta.Leader < 0 && len(meta.Replicas) == 1 // only its leader can salvage it
-	if r.segment.Gone() || awaitsElection || (meta.ISREpoch() == r.triedIn && time.Now().Before(r.due)) {
+	if r.segment.Gone() || awaitsElection || !r.isDue(time.Now(), meta.ISREpoch()) {
 		return false
 	}
 	outcome, err := s.repair(ctx, r, meta)
@@ -109,8 +99,7 @@ func (s *Scrubber) attempt(ctx context.Context, r *repair) bool {
 	if r.pause == 0 && ctx.Err() == nil {
 		s.report(r, EventRepairFailed, strings.ReplaceAll(err.Error(), "\n", "; ")+"; the repair is retried")
 	}
-	r.pause = min(max(2*r.pause, tick/2), retryPauseMax)
-	r.due, r.triedIn = time.Now().Add(r.pause), meta.ISREpoch()
+	r.failed(time.Now(), meta.ISREpoch())
 	return false
 }
 
@@ -120,7 +109,7 @@ func (s *Scrubber) repair(ctx context.Context, r *repair, meta *metadata.Partiti
 	sources := s.sources(r.partition, meta)
 	leads, compacted := meta.Leader == s.o.NodeID, log.Config().Compact
 	follows := !leads && meta.Leader >= 0
-	salvages := leads && (len(sources) == 0 || (len(meta.ISR) == 1 && time.Since(r.found) >= salvageAfter))
+	salvages := leads && (len(sources) == 0 || (len(meta.ISR) == 1 && !time.Now().Before(r.salvageAt())))
 	if cause := whyNoPatch(ctx, r, sources); cause != nil {
 		switch {
 		case follows:
