@@ -44,7 +44,7 @@ var electionMutations = []mutation{
 	{"election: an unheard replica answers before it follows", "replica/follower.go", " || p.owesAnswer(s)", ""},
 	{"election: a loss is stored", "cluster/controller/write.go", "decide = c.withLosses(decide)", ""},
 	{"election: a lower min.insync.replicas shrinks the last ISR", "metadata/draft.go", "cleared.derivedLastISR(p)", "p.LastISR()"},
-	{"election: only a durable log has the fsync mark", "replica/fsyncmark.go", "if s.log.Durable() {", "if true {"},
+	{"election: only a durable log has the fsync mark", "replica/vouch.go", "if s.log.Durable() {", "if true {"},
 	{"election: a leader's loss is recorded at an old metadata.version", "metadata/rules.go",
 		"i.allBrokers(runsQuire)", "false"},
 	{"election: a smaller ISR commits only under the metadata's min.insync.replicas", "replica/isr.go",

@@ -17,9 +17,10 @@ var historyMutations = []mutation{
 	{"followers truncate by leader epoch", "replica/follower.go", "at.lastEpoch = s.log.Epochs().At(at.end - 1)", ""},
 	{"a follower truncates to its own end of the epoch", "replica/follower.go", "min(Offset(d.EndOffset), end)", "Offset(d.EndOffset)"},
 	{"a follower restarts below the leader's start", "replica/follower.go", "if Offset(r.LogStartOffset) >= asked.end &&", "if false &&"},
-	{"a replica that has missed a tombstone is copied anew", "replica/limits.go", "p.staleIn.Store(int32(s.leaderEpoch))", "return true"},
+	{"a replica that has missed a tombstone is copied anew", "replica/removallimits.go",
+		"p.staleIn.Store(int32(s.leaderEpoch))", "return true"},
 	{"a fetch from before a loss joins no ISR", "replica/review.go", "[]event{foundLossInUse}", "[]event{foundLoss}"},
-	{"a low high watermark hides no missed tombstone", "replica/limits.go", "(gotBatches && !complete)", "false"},
+	{"a low high watermark hides no missed tombstone", "replica/removallimits.go", "(gotBatches && !complete)", "false"},
 	{"a deposed leader acknowledges nothing more", "replica/leader.go", "hw = s.committed", ""},
 	{"a leader notices an epoch that it lacks", "api/fetchpartition.go", "int32(epoch) < ask.lastEpoch ||", ""},
 	{"a truncation rewinds the producer state", "storage/truncate.go", "ps.LoadSnapshot(l.StartOffset(), end, l.expiryCutoff())", "0, error(nil)"},
@@ -49,7 +50,7 @@ var historyMutations = []mutation{
 var journalMutations = []mutation{
 	{"a group that finds the journal full counts for nothing", "storage/journal/group.go",
 		"if err == nil {\n\t\t\ts.synced", "if err == nil || errors.Is(err, errFull) {\ns.synced"},
-	{"MakeDurable flushes what the journal lacks", "storage/durable.go", "if l.durable.end() >= end {", "if l.durable.journaled() {"},
+	{"MakeDurable flushes what the journal lacks", "storage/journaling.go", "if l.durable.end() >= end {", "if l.durable.journaled() {"},
 	{"the entries of a failed log are parked", "storage/journal/park.go", "if len(stuck) == 0 {", "if true {"},
 	{"the journal waits for a durable mark", "storage/durability.go", "d.syncedEnd() >= d.mark.syncedWith &&", ""},
 }
@@ -150,7 +151,7 @@ var accidentMutations = []mutation{
 	{"a log starts where the metadata says", "node/loglimits.go", "return replica.ExpectedLog(b.quorum.metadataLog.Image(), tp, id)",
 		"return replica.ExpectedLog(metadata.Empty(), tp, id)"},
 	{"a start compares the segments with their list", "storage/logfile/inventory.go", "inv.merge(inv.List.Segments)", ""},
-	{"a log from before a purge is copied anew", "replica/limits.go", "end < limits.PurgedTo", "end < min(limits.PurgedTo, 0)"},
+	{"a log from before a purge is copied anew", "replica/removallimits.go", "end < limits.PurgedTo", "end < min(limits.PurgedTo, 0)"},
 }
 
 // registryMutations must be noticed by the histories of the schema registry.
