@@ -16,7 +16,10 @@ import (
 func TestRequestsCountForAnIdleFollowerOnlyUntilItsEnd(t *testing.T) {
 	c, id := newCluster(t), kmeta.RandomUUID()
 	c.apply(&kmeta.TopicRecord{Name: "t", TopicID: id},
-		&kmeta.PartitionRecord{TopicID: id, Replicas: []int32{self, 2}, ISR: []int32{self, 2}, Leader: self, Directories: make([]kmeta.UUID, 2)})
+		&kmeta.PartitionRecord{
+			TopicID: id, Replicas: []int32{self, 2}, ISR: []int32{self, 2}, Leader: self,
+			Directories: make([]kmeta.UUID, 2),
+		})
 	p, set, now := c.m.Partition("t", 0), NewIdleSet(), time.Now()
 	put := func() {
 		_, err := p.Append(batchOf(t, "v"), 1, storage.AppendOptions{})
@@ -102,7 +105,10 @@ func TestASettledPartitionIsCheckedAgainAfterAChange(t *testing.T) {
 		c, id := newCluster(t), kmeta.RandomUUID()
 		c.m.o.LagMax = time.Second
 		c.apply(&kmeta.TopicRecord{Name: "t", TopicID: id},
-			&kmeta.PartitionRecord{TopicID: id, Replicas: []int32{self, 2}, ISR: []int32{self, 2}, Leader: self, Directories: []kmeta.UUID{id, id}})
+			&kmeta.PartitionRecord{
+				TopicID: id, Replicas: []int32{self, 2}, ISR: []int32{self, 2}, Leader: self,
+				Directories: []kmeta.UUID{id, id},
+			})
 		p := c.m.Partition("t", 0)
 		_, err := p.Append(batchOf(t, "v"), 1, storage.AppendOptions{})
 		must.Succeed(t, err)

@@ -90,7 +90,8 @@ func agePolicy(name string, local bool, limit func(*Config) int64) retentionPoli
 			if err != nil || ms > v.now || v.now-ms <= limit(v.cfg) {
 				return "", err
 			}
-			return fmt.Sprintf("%s is %s, and its newest record is %s old", name, units.FormatAge(limit(v.cfg)), units.FormatAge(v.now-ms)), nil
+			return fmt.Sprintf("%s is %s, and its newest record is %s old",
+				name, units.FormatAge(limit(v.cfg)), units.FormatAge(v.now-ms)), nil
 		}
 	}}
 }
