@@ -86,3 +86,12 @@ func (p *Partition) AwaitLogStart(ctx context.Context, offset Offset) error {
 		return true, nil
 	})
 }
+
+// wakeDeletions lets AwaitLogStart see that a follower is no longer live. If it was outside the ISR, its partition does not change.
+func (m *Manager) wakeDeletions() {
+	for _, p := range m.known() {
+		if meta := p.state.Load().meta; meta != nil && len(meta.ISR) < len(meta.Replicas) {
+			p.waiters.wake()
+		}
+	}
+}
