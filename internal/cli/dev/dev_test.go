@@ -56,11 +56,8 @@ func start(t *testing.T, args string) running {
 
 // expectGuardsOf takes an action as a command line or a route begins with it.
 func (r running) expectGuardsOf(action string) {
-	switch {
-	case strings.HasPrefix(action, "kill"):
+	if strings.HasPrefix(action, "kill") {
 		guardtest.Expect(r, guardtest.Kill...)
-	case strings.HasPrefix(action, "stop"), strings.HasPrefix(action, "restart"): // possibly of a majority
-		guardtest.Expect(r, guardtest.Unresponsive...)
 	}
 }
 

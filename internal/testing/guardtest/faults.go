@@ -11,6 +11,7 @@ import (
 // Each kind of fault lists the guards that it can cause, whatever the timing.
 var (
 	// Unresponsive is a node that answers late or not at all, or a quorum without a majority. It explains nothing about a log's content.
+	// These guards depend on time, so a test on the real clock need not expect them.
 	Unresponsive = []guard.Guard{
 		guard.Fence, guard.Unfit, guard.Handover, guard.ControllerYield, guard.SelfDemotion, guard.ISRShrink, guard.DisconnectClients,
 	}

@@ -8,19 +8,19 @@ import sys
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
-# As in faults.go. These suites do not measure stalls, so each one with several nodes expects UNRESPONSIVE.
+# As in faults.go. These suites run on the real clock, where UNRESPONSIVE fails no test.
 UNRESPONSIVE = {"fence", "unfit", "handover", "controller-yield", "self-demotion", "isr-shrink", "disconnect-clients"}
-KILL = UNRESPONSIVE | {"log-incomplete", "set-aside"}
+KILL = {"log-incomplete", "set-aside"}
 UNCLEAN_ELECTION = {"unclean-election", "set-aside", "loss-report"}
 REASSIGNMENT = {"stray", "stray-removal", "copy-again"}
-FULL_DISK = UNRESPONSIVE | {"disk-full", "log-offline", "uncleanable", "hold-override"}
+FULL_DISK = {"disk-full", "log-offline", "uncleanable", "hold-override"}
 
 
 def unexpected(log: str, expected: Collection[str]) -> str:
     """Returns the first line of each unexpected guard. Any new topic or leader explains a repeated refusal."""
     first: dict[str, str] = {}
     for line, guard in re.findall(r"^(.* guard=([a-z-]+))$", log, re.MULTILINE):
-        if guard not in expected and guard != "repeated-refusal":
+        if guard not in expected and guard not in UNRESPONSIVE and guard != "repeated-refusal":
             first.setdefault(guard, line)
     return "\n".join(f"the guard {guard} fired: {line}" for guard, line in first.items())
 

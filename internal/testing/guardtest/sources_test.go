@@ -75,6 +75,7 @@ var childPrograms = []string{"cmd/quire/faultydisk_test.go", "bench/slowdisk_lin
 
 func TestEveryTestWatchesItsNodes(t *testing.T) {
 	start := regexp.MustCompile(`(node|localcluster|quire)\.Start\([^)]`)
+	serve := regexp.MustCompile(`exec\.Command.*"serve"|rig\.Serve\(`)
 	startInPackageNode := regexp.MustCompile(`\sStart\(`)
 	_, tests := sources(t)
 	watches := map[string]bool{}
@@ -85,7 +86,7 @@ func TestEveryTestWatchesItsNodes(t *testing.T) {
 	}
 	for name, text := range tests {
 		for line := range strings.Lines(text) {
-			startsProcess := strings.Contains(line, "exec.Command") && strings.Contains(line, `"serve"`)
+			startsProcess := serve.MatchString(line)
 			if (startsProcess || strings.Contains(line, "quiretest.Start")) && !watches[path.Dir(name)] {
 				t.Errorf("%s starts nodes, so a test file of its package must import guardtest", name)
 			}

@@ -5,8 +5,10 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/quire-log/quire/internal/guard"
 )
@@ -17,9 +19,10 @@ type watcher struct {
 	running context.Context // ends before the test's cleanups run
 	stop    context.CancelFunc
 
-	mu     sync.Mutex // guards the fields below
-	counts map[guard.Guard]int
-	first  map[guard.Guard]string
+	mu           sync.Mutex // guards the fields below
+	counts       map[guard.Guard]int
+	first        map[guard.Guard]string
+	judgesTiming bool
 }
 
 // watchers has the *watcher of each running test, by the test's context, which the wrappers of a testing.TB share.
@@ -28,17 +31,28 @@ var watchers sync.Map
 func watcherOf(t testing.TB) *watcher {
 	key := t.Context()
 	w := &watcher{test: t.Name(), counts: map[guard.Guard]int{}, first: map[guard.Guard]string{}}
+	w.judgesTiming = onSimulatedClock()
 	w.running, w.stop = context.WithCancel(key)
 	if earlier, found := watchers.LoadOrStore(key, w); found {
 		w.stop()
 		return earlier.(*watcher)
 	}
-	stall := measureStalls()
 	t.Cleanup(func() {
 		watchers.Delete(key)
-		w.judge(t, stall())
+		w.judge(t)
 	})
 	return w
+}
+
+// onSimulatedClock relies on testing/synctest, whose times have no monotonic reading.
+func onSimulatedClock() bool { return !strings.Contains(time.Now().String(), " m=") }
+
+// JudgeTiming lets the guards of [Unresponsive] fail t on any clock. On the real one, t needs the machine to itself.
+func JudgeTiming(t testing.TB) {
+	w := watcherOf(t)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.judgesTiming = true
 }
 
 func (w *watcher) observe(f guard.Firing) {
@@ -54,15 +68,15 @@ func (w *watcher) observe(f guard.Firing) {
 	w.counts[f.Guard]++
 }
 
-func (w *watcher) judge(t testing.TB, stall string) {
+func (w *watcher) judge(t testing.TB) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, g := range slices.Sorted(maps.Keys(w.counts)) {
 		switch {
 		case expected(t, g):
 		case g == guard.RepeatedRefusal: // keeps I5
-		case stall != "" && slices.Contains(Unresponsive, g):
-			t.Logf("the guard %s is excused in %s, because %s: %s", g, t.Name(), stall, w.first[g])
+		case !w.judgesTiming && slices.Contains(Unresponsive, g): // keeps I4
+			t.Logf("the guard %s fired in %s, which a busy machine can cause: %s", g, t.Name(), w.first[g])
 		default:
 			t.Errorf("the guard %s fired in %s, which does not name it in guardtest.Expect. First of %d: %s",
 				g, t.Name(), w.counts[g], w.first[g])

@@ -59,11 +59,19 @@ func TestOnlyUnexpectedFiringsFailATest(t *testing.T) {
 	}
 }
 
-func TestAStallExcusesOnlyUnresponsiveNodes(t *testing.T) {
-	r := recorder{TB: t}
-	w := watcher{counts: map[guard.Guard]int{guard.Fence: 1, guard.LogCorrupt: 1}}
-	w.judge(&r, "the machine stalled")
-	if strings.Contains(r.failures, "fence") || !strings.Contains(r.failures, "log-corrupt") {
-		t.Errorf("failures: %q", r.failures)
+func TestTheRealClockExcusesOnlyUnresponsiveNodes(t *testing.T) {
+	for _, judged := range []bool{false, true} {
+		var r recorder
+		t.Run(fmt.Sprint("judged=", judged), func(t *testing.T) {
+			r.TB = t
+			if judged {
+				JudgeTiming(&r)
+			}
+			guard.Fence.Warn(Logger(&r), "fenced")
+			guard.LogCorrupt.Warn(Logger(&r), "damaged")
+		})
+		if strings.Contains(r.failures, "fence") != judged || !strings.Contains(r.failures, "log-corrupt") {
+			t.Errorf("with timing judged: %t, the failures are %q", judged, r.failures)
+		}
 	}
 }

@@ -8,7 +8,7 @@ import { setTimeout } from 'node:timers/promises';
 import { apiOf, audit, base64, binary, choose, confirm, dialog, expectGuardsOf, fill, follow, page, press, rows, see, start } from './harness.js';
 import { reserveAddress } from './ports.js';
 
-expectGuardsOf('unresponsive', 'reassignment');
+expectGuardsOf('reassignment');
 
 const directory = mkdtempSync(join(tmpdir(), 'quire-console-'));
 const nodes = [];

@@ -7,7 +7,7 @@ import { before, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { apiOf, audit, base64, binary, choose, confirm, desktop, dialog, expectGuardsOf, fill, follow, page, phone, press, rows, run, see, start } from './harness.js';
 
-expectGuardsOf('unresponsive', 'reassignment');
+expectGuardsOf('reassignment');
 
 const markup = '<img src=x id=injected></td>"&amp;';
 let cluster;

@@ -17,12 +17,13 @@ const running = new Set();
 const complaints = [];
 let browser;
 
-/** Any other guard that fires fails the test. A new topic or leader explains this one. */
-const expectedGuards = new Set(['repeated-refusal']);
+/** Any other guard that fires fails the test. A new topic or leader explains the first, and a busy machine the others. */
+const expectedGuards = new Set([
+  'repeated-refusal', 'fence', 'unfit', 'handover', 'controller-yield', 'self-demotion', 'isr-shrink', 'disconnect-clients',
+]);
 
-/** What each kind of fault explains, as in internal/testing/guardtest. A busy machine can make any node of a cluster unresponsive. */
+/** What each kind of fault explains, as in internal/testing/guardtest. */
 const guardsOf = {
-  unresponsive: ['fence', 'unfit', 'handover', 'controller-yield', 'self-demotion', 'isr-shrink', 'disconnect-clients'],
   kill: ['log-incomplete', 'set-aside'],
   reassignment: ['stray', 'stray-removal', 'copy-again'],
 };

@@ -8,7 +8,7 @@ import { after, before, test } from 'node:test';
 import { apiOf, audit, binary, expectGuardsOf, follow, page, rows, see, start } from './harness.js';
 import { reserveAddress } from './ports.js';
 
-expectGuardsOf('unresponsive', 'kill');
+expectGuardsOf('kill');
 
 const directory = mkdtempSync(join(tmpdir(), 'quire-outage-'));
 const nodes = new Map();

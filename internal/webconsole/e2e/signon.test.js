@@ -4,11 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { audit, expectGuardsOf, fill, page, press, see, start } from './harness.js';
+import { audit, fill, page, press, see, start } from './harness.js';
 import { reserveAddress } from './ports.js';
 import { client, newKey, TestProvider } from './provider.js';
-
-expectGuardsOf('unresponsive');
 
 const directory = mkdtempSync(join(tmpdir(), 'quire-console-'));
 const auditLog = join(directory, 'audit.log');
