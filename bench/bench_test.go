@@ -19,7 +19,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -27,8 +26,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/rig"
 )
 
 // built is the folder with the broker's program; nothing is built when no benchmark runs.
@@ -78,28 +77,12 @@ func start(tb testing.TB) node {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	cmd := exec.Command(broker, "serve", "--override", "log.dirs="+tb.TempDir(), "--override", "listeners=PLAINTEXT://"+addr,
-		"--override", "log.flush.interval.messages=9223372036854775807", // Kafka's default
-		"--override", "admin.listener=", "--override", "log.retention.bytes=1000000000", "--override", "log.retention.check.interval.ms=500",
-		"--override", "log.initial.task.delay.ms=500", "--override", "log.segment.bytes=268435456", "--override", "log.segment.delete.delay.ms=100")
-	cmd.Stderr = guardtest.Output(tb)
-	if err := cmd.Start(); err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() {
-		cmd.Process.Signal(syscall.SIGTERM)
-		cmd.Wait()
-	})
-	n := node{addr, cmd.Process.Pid}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
-		if conn, err := net.Dial("tcp", addr); err == nil {
-			conn.Close()
-			break
-		}
-		if time.Now().After(deadline) {
-			tb.Fatal("the broker does not listen")
-		}
-	}
+	process := rig.LaunchNode(tb, rig.Serve(broker, "log.dirs="+tb.TempDir(), "listeners=PLAINTEXT://"+addr, "admin.listener=",
+		"log.flush.interval.messages=9223372036854775807", // Kafka's default
+		"log.retention.bytes=1000000000", "log.retention.check.interval.ms=500", "log.initial.task.delay.ms=500",
+		"log.segment.bytes=268435456", "log.segment.delete.delay.ms=100"))
+	process.AwaitListener(addr)
+	n := node{addr, process.Pid}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
 	if err != nil {
 		tb.Fatal(err)

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/rig"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -32,10 +33,11 @@ type cluster struct {
 	defaults []string
 
 	b         *testing.B
+	owner     *testing.B // its end kills the nodes, also if b was one of its cases when they started
 	bin, dir  string
 	port      int    // of controller 0. Broker 0 listens 10 above it
 	nodes     []node // node i has the id i
-	processes [5]*exec.Cmd
+	processes [5]*rig.Process
 
 	beforeLaunch func(id int, process *exec.Cmd) // may be nil
 }
@@ -58,17 +60,16 @@ func newCluster(b *testing.B, name string, size int) *cluster {
 }
 
 func newClusterAt(b *testing.B, name string, size, port int) *cluster {
-	c := &cluster{b: b, bin: os.Getenv("KAFKA_BIN"), dir: b.TempDir(), port: port + 50, nodes: make([]node, size)}
+	c := &cluster{b: b, owner: b, bin: os.Getenv("KAFKA_BIN"), dir: b.TempDir(), port: port + 50, nodes: make([]node, size)}
 	if name == "quire" {
 		quire, err := program()
 		c.must(err)
 		c.bin, c.port = filepath.Join(c.dir, "bin"), port
-		c.must(exec.Command(quire, "link", c.bin).Run())
+		rig.Run(b, quire, "link", c.bin)
 		c.defaults = []string{"flush.messages=1"}
 	} else if c.bin == "" {
 		b.Skip("KAFKA_BIN is not set")
 	}
-	b.Cleanup(func() { c.kill(0, 1, 2, 3, 4) })
 	c.format()
 	return c
 }
@@ -108,18 +109,18 @@ min.insync.replicas=2
 log.segment.delete.delay.ms=100
 log.initial.task.delay.ms=500
 `, id, data, c.nodes[id].addr, c.port+id, strings.Join(voters, ","), len(voters)), 0o600))
-		c.must(exec.Command(filepath.Join(c.bin, "kafka-storage.sh"), "format", "-t", "YmVuY2htYXJrLTAwMDAwMQ", "-c", c.properties(id)).Run())
+		rig.Run(c.b, filepath.Join(c.bin, "kafka-storage.sh"), "format", "-t", "YmVuY2htYXJrLTAwMDAwMQ", "-c", c.properties(id))
 	}
 }
 
 func (c *cluster) launch(id int) {
-	c.processes[id] = exec.Command(filepath.Join(c.bin, "kafka-server-start.sh"), c.properties(id))
-	c.processes[id].Stderr = guardtest.Output(c.b)
+	cmd := exec.Command(filepath.Join(c.bin, "kafka-server-start.sh"), c.properties(id))
+	cmd.Stderr = guardtest.Output(c.b)
 	if c.beforeLaunch != nil {
-		c.beforeLaunch(id, c.processes[id])
+		c.beforeLaunch(id, cmd)
 	}
-	c.must(c.processes[id].Start())
-	c.nodes[id].pid = c.processes[id].Process.Pid
+	c.processes[id] = rig.Launch(c.owner, cmd)
+	c.nodes[id].pid = c.processes[id].Pid
 }
 
 func (c *cluster) start(ids ...int) {
@@ -143,8 +144,7 @@ func (c *cluster) kill(ids ...int) {
 	for _, id := range ids {
 		if p := c.processes[id]; p != nil {
 			guardtest.Expect(c.b, guardtest.Kill...)
-			c.must(p.Process.Kill())
-			_ = p.Wait() // it reports the signal
+			p.Kill()
 			c.processes[id] = nil
 		}
 	}

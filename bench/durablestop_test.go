@@ -25,7 +25,7 @@ func BenchmarkDurableStop(b *testing.B) {
 			}
 			process, cpuBefore, began := c.processes[0], c.cpu(), time.Now()
 			c.stop()
-			cpu := process.ProcessState.UserTime() + process.ProcessState.SystemTime()
+			cpu := process.CPUTime()
 			return []figure{{"stop s", time.Since(began).Seconds()}, {"CPU s", cpu.Seconds() - cpuBefore}}
 		})
 	})

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/quire-log/quire/internal/testing/rig"
 )
 
 // javaClients runs testdata/Clients.java with the jars in KAFKA_LIBS, by default those beside KAFKA_BIN.
@@ -40,8 +42,8 @@ func newJavaClients(b *testing.B) *javaClients {
 			return err
 		}
 		j.out = bufio.NewScanner(out)
-		b.Cleanup(func() { _ = java.Wait() }) // it reports the kill at the end of b.Context
-		return java.Start()
+		rig.Launch(b, java)
+		return nil
 	})
 	return j
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/rig"
 )
 
 const (
@@ -39,10 +40,8 @@ func startMirrorPair(b *testing.B, command func(*mirrorPair) *exec.Cmd) *mirrorP
 	p.source.start(0)
 	p.target.start(0)
 	p.source.create("t", mirrorPartitions, 0, "max.message.bytes=2000000")
-	process := command(p)
-	p.source.must(process.Start())
-	p.copier = &cluster{b: b, nodes: []node{{pid: process.Process.Pid}}, processes: [5]*exec.Cmd{process}}
-	b.Cleanup(func() { p.copier.kill(0) })
+	process := rig.Launch(b, command(p))
+	p.copier = &cluster{b: b, nodes: []node{{pid: process.Pid}}, processes: [5]*rig.Process{process}}
 	p.awaitCopy("t")
 	return p
 }
@@ -99,10 +98,10 @@ func (p *mirrorPair) writeBacklog(codec record.Codec) {
 
 // backlogRound fills the source while the copier is suspended, and times how long it takes to catch up.
 func (p *mirrorPair) backlogRound(codec record.Codec) []figure {
-	p.source.must(p.copier.processes[0].Process.Signal(syscall.SIGSTOP))
+	p.copier.processes[0].Signal(syscall.SIGSTOP)
 	p.writeBacklog(codec)
 	syscall.Sync()
-	p.source.must(p.copier.processes[0].Process.Signal(syscall.SIGCONT))
+	p.copier.processes[0].Signal(syscall.SIGCONT)
 	return p.copier.measure(func() { p.awaitCopy("t") }).perByte(mirrorBacklog)
 }
 

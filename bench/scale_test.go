@@ -2,7 +2,6 @@ package bench
 
 import (
 	"fmt"
-	"syscall"
 	"testing"
 	"time"
 
@@ -64,10 +63,7 @@ func (c *cluster) restart(topic string) []figure {
 
 // stop stops node 0 cleanly.
 func (c *cluster) stop() {
-	c.must(c.processes[0].Process.Signal(syscall.SIGTERM))
-	if err := c.processes[0].Wait(); c.processes[0].ProcessState.ExitCode() != 128+int(syscall.SIGTERM) { // a JVM ends with that code
-		c.must(err)
-	}
+	c.processes[0].Stop()
 	c.processes[0] = nil
 }
 

@@ -18,6 +18,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/quire-log/quire/internal/testing/rig"
 )
 
 const (
@@ -52,8 +54,7 @@ func BenchmarkSchemaRegistry(b *testing.B) {
 		c.must(os.WriteFile(settings, text, 0o600))
 		registry := exec.CommandContext(b.Context(), filepath.Join(bin, "schema-registry-start"), settings)
 		began := time.Now()
-		c.must(registry.Start())
-		b.Cleanup(func() { b.Log("Confluent's registry has ended:", registry.Wait()) })
+		rig.Launch(b, registry)
 		start := c.awaitRegistry(other, began)
 		for range 3 * *warmUps {
 			c.lookUpSchemas(other)

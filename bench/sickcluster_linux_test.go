@@ -81,6 +81,7 @@ func (c *sickCluster) gapsDuring(fault nodeFault, duration time.Duration) (cells
 
 func startSickCluster(b *testing.B, broker string, size int) *sickCluster {
 	c := &sickCluster{Rig: rig.Enter(b)}
+	guardtest.JudgeTiming(b)
 	c.cluster = newCluster(b, broker, size)
 	var logs []*os.File
 	var ids []int

@@ -71,8 +71,7 @@ func (c *sickCluster) killSick(context.Context) {
 // restartEach takes as long as the restarts do.
 func (c *sickCluster) restartEach(context.Context) {
 	for id := range c.nodes {
-		c.must(c.processes[id].Process.Signal(syscall.SIGTERM))
-		c.AwaitExit(c.processes[id])
+		c.processes[id].Stop()
 		c.processes[id] = nil
 		c.confirmDown(id)
 		c.start(id)

@@ -18,7 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/config"
 	quirenode "github.com/quire-log/quire/internal/node"
-	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/rig"
 )
 
 // slowNodeVariable names the properties file of the node that this program runs instead of benchmarks.
@@ -35,7 +35,7 @@ func BenchmarkDurableSlowDisk(b *testing.B) {
 					c.createWritten("t", partitions, configs)
 					cl := c.warmProducer("t")
 					for _, p := range c.processes[:size] {
-						c.must(p.Process.Signal(unix.SIGUSR1))
+						p.Signal(unix.SIGUSR1)
 					}
 					reportRounds(b, func() []figure { return c.pacedRound(cl, "t") })
 				})
@@ -49,11 +49,10 @@ func (c *cluster) startSlowNodes() {
 	self, err := os.Executable()
 	c.must(err)
 	for id := range c.nodes {
-		c.processes[id] = exec.Command(self)
+		cmd := exec.Command(self)
 		// Unlike a real fsync, the delay keeps its goroutine's processor: see docs/decisions/0032.
-		c.processes[id].Env = append(os.Environ(), slowNodeVariable+"="+c.properties(id), "GOMAXPROCS=4")
-		c.processes[id].Stderr = guardtest.Output(c.b)
-		c.must(c.processes[id].Start())
+		cmd.Env = append(os.Environ(), slowNodeVariable+"="+c.properties(id), "GOMAXPROCS=4")
+		c.processes[id] = rig.LaunchNode(c.b, cmd)
 	}
 	c.awaitBrokers([]int{0, 1, 2}[:len(c.nodes)]...)
 }

@@ -62,7 +62,7 @@ func BenchmarkStatus(b *testing.B) {
 		reportRounds(b, func() []figure { return []figure{status("no active controller")} })
 	}
 	for _, id := range []int{1, 2} {
-		c.must(c.processes[id].Process.Signal(syscall.SIGSTOP))
+		c.processes[id].Signal(syscall.SIGSTOP)
 	}
 	c.await(func(context.Context) bool {
 		return exec.Command(quire, "cluster", "status", "--bootstrap-server", c.nodes[0].addr).Run() != nil

@@ -7,17 +7,14 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -66,27 +63,11 @@ func BenchmarkIdleMembers(b *testing.B) {
 	dir := b.TempDir()
 	program := builtProgram(b)
 	addr := must.ReservePort(b)
-	cmd := exec.Command(program, "serve", "--override", "log.dirs="+filepath.Join(dir, "data"), "--override", "listeners=PLAINTEXT://"+addr,
-		"--override", "admin.listener=", "--override", "group.initial.rebalance.delay.ms=10000", "--override", "max.connections=20000", "--override", "max.connections.per.ip=20000")
-	cmd.Stderr = guardtest.Output(b)
-	if err := cmd.Start(); err != nil {
-		b.Fatal(err)
-	}
-	defer func() {
-		cmd.Process.Kill()
-		cmd.Wait()
-	}()
-	dial := func() net.Conn {
-		for begin := time.Now(); ; time.Sleep(5 * time.Millisecond) {
-			if nc, err := net.Dial("tcp", addr); err == nil {
-				return nc
-			} else if time.Since(begin) > time.Minute {
-				b.Fatal(err)
-			}
-		}
-	}
+	node := startBroker(b, program, filepath.Join(dir, "data"), addr,
+		"group.initial.rebalance.delay.ms=10000", "max.connections=20000", "max.connections.per.ip=20000")
+	dial := func() net.Conn { return must.Get(net.Dial("tcp", addr)) }
 	rss := func() float64 {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid))
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", node.Pid))
 		if err != nil {
 			b.Skip("how much memory a process has is read from /proc")
 		}

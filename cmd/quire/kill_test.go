@@ -5,11 +5,8 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net"
-	"os/exec"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -20,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/rig"
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
@@ -43,11 +41,11 @@ func TestKill(t *testing.T) {
 	lot := rand.New(rand.NewPCG(seed, 0))
 	acked := ackedRecords{at: map[place]string{}}
 	for round := range killRounds {
-		var flags []string
+		var settings []string
 		if lot.IntN(2) == 0 { // half of the rounds run with Kafka's default
-			flags = []string{"--override", "log.flush.interval.messages=9223372036854775807"}
+			settings = []string{"log.flush.interval.messages=9223372036854775807"}
 		}
-		b := startBroker(t, program, filepath.Join(dir, "data"), addr, flags...)
+		b := startBroker(t, program, filepath.Join(dir, "data"), addr, settings...)
 		if round == 0 {
 			createKept(t, addr)
 		}
@@ -62,51 +60,32 @@ func TestKill(t *testing.T) {
 			}
 		}
 		time.Sleep(time.Duration(lot.IntN(80)) * time.Millisecond)
-		b.kill()
+		b.Kill()
 		stop()
 		writers.Wait()
 	}
 	b := startBroker(t, program, filepath.Join(dir, "data"), addr)
 	acked.check(t, addr)
-	b.kill()
+	b.Kill()
 	if len(acked.at) < killRounds {
 		t.Errorf("only %d records were acknowledged in %d rounds: nothing was shown", len(acked.at), killRounds)
 	}
 	t.Logf("%d records acknowledged", len(acked.at))
 }
 
-// A process is the broker under test.
-type process struct {
-	cmd *exec.Cmd
-	log *bytes.Buffer
-}
-
-func (p process) kill() {
-	p.cmd.Process.Signal(syscall.SIGKILL)
-	p.cmd.Wait()
-}
-
-func startBroker(t *testing.T, program, data, addr string, flags ...string) process {
+// startBroker returns when a single node listens. A failed test shows the node's log.
+func startBroker(t testing.TB, program, data, addr string, settings ...string) *rig.Process {
 	t.Helper()
-	p := process{exec.Command(program, "serve", "--override", "log.dirs="+data, "--override", "listeners=PLAINTEXT://"+addr,
-		"--override", "admin.listener=", "--override", "log.segment.bytes=1048576"), new(bytes.Buffer)}
-	p.cmd.Args = append(p.cmd.Args, flags...)
-	output := guardtest.Output(t, p.log)
-	p.cmd.Stdout, p.cmd.Stderr = output, output
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(p.kill)
-	for deadline := time.Now().Add(60 * time.Second); ; time.Sleep(2 * time.Millisecond) {
-		if conn, err := net.Dial("tcp", addr); err == nil {
-			conn.Close()
-			return p
+	var log bytes.Buffer
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("the node's log:\n%s", &log)
 		}
-		if time.Now().After(deadline) {
-			p.kill()
-			t.Fatalf("the broker does not serve:\n%s", p.log)
-		}
-	}
+	})
+	common := []string{"log.dirs=" + data, "listeners=PLAINTEXT://" + addr, "admin.listener=", "log.segment.bytes=1048576"}
+	node := rig.LaunchNode(t, rig.Serve(program, append(common, settings...)...), &log)
+	node.AwaitListener(addr)
+	return node
 }
 
 func createKept(t *testing.T, addr string) {

@@ -17,8 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/rig"
 )
 
 // An operatedCluster is up to five processes, and the commands that an operator has.
@@ -26,13 +28,12 @@ type operatedCluster struct {
 	*testing.T
 	program, dir         string
 	brokers, controllers []string // node 1 is first
-	nodes                map[int32]*exec.Cmd
+	nodes                map[int32]*rig.Process
 }
 
 func (c *operatedCluster) start(id int32) {
 	log := must.Get(os.OpenFile(filepath.Join(c.dir, fmt.Sprint(id, ".log")), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600))
 	defer log.Close()
-	cmd := exec.Command(c.program, "serve")
 	settings := []string{
 		fmt.Sprint("node.id=", id), "log.dirs=" + filepath.Join(c.dir, fmt.Sprint(id)), "admin.listener=", "console.listener=", "disk.reserve.bytes=0",
 		fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", c.brokers[id-1], c.controllers[id-1]),
@@ -41,20 +42,14 @@ func (c *operatedCluster) start(id int32) {
 	if len(c.nodes) > 0 { // the first start founds the cluster
 		settings = append(settings, "controller.quorum.bootstrap.servers="+strings.Join(c.controllers, ","))
 	}
-	for _, setting := range settings {
-		cmd.Args = append(cmd.Args, "--override", setting)
-	}
+	cmd := rig.Serve(c.program, settings...)
 	cmd.Stdout, cmd.Stderr = log, log
-	must.Succeed(c, cmd.Start())
-	c.nodes[id] = cmd
+	c.nodes[id] = rig.Launch(c, cmd)
 }
 
 func (c *operatedCluster) kill(id int32) {
 	guardtest.Expect(c, guardtest.Kill...)
-	if cmd := c.nodes[id]; cmd.ProcessState == nil {
-		_ = cmd.Process.Kill() // it may have stopped by itself
-		_ = cmd.Wait()         // it reports the signal
-	}
+	c.nodes[id].Kill()
 }
 
 func (c *operatedCluster) command(line string) *exec.Cmd {
@@ -95,8 +90,7 @@ func upAndInSync(brokers int) func(*admin.ClusterReport) bool {
 // disturb starts an operation slowly, and kills its command, the controller and the target of a running move. The same command then finishes it.
 func (c *operatedCluster) disturb(line, want string) {
 	c.Helper()
-	first := c.command(line + " --yes --throttle 20KiB")
-	must.Succeed(c, first.Start())
+	first := rig.Launch(c, c.command(line+" --yes --throttle 20KiB"))
 	copying := func(r *admin.ClusterReport) (target int32) {
 		for _, m := range r.Running {
 			if i := slices.IndexFunc(m.To, func(id int32) bool { return !slices.Contains(m.From, id) }); i >= 0 && m.Bytes > 200_000 {
@@ -106,8 +100,7 @@ func (c *operatedCluster) disturb(line, want string) {
 		return 0
 	}
 	r := c.await("a move runs", func(r *admin.ClusterReport) bool { return copying(r) > 0 })
-	must.Succeed(c, first.Process.Kill())
-	_ = first.Wait() // it reports the signal
+	first.Kill()
 	for _, id := range []int32{r.Quorum.Leader, copying(r)} {
 		c.kill(id)
 		c.await("the node is missed", func(r *admin.ClusterReport) bool { return !upAndInSync(5)(r) })
@@ -189,8 +182,9 @@ func (c *operatedCluster) checkLedger(committed map[string]bool) {
 }
 
 func TestFromOneNodeToFiveAndBackToThree(t *testing.T) {
+	golden.LeaveToCI(t)
 	guardtest.Expect(t, guardtest.Reassignment...)
-	c := &operatedCluster{T: t, dir: t.TempDir(), nodes: map[int32]*exec.Cmd{}}
+	c := &operatedCluster{T: t, dir: t.TempDir(), nodes: map[int32]*rig.Process{}}
 	defer guardtest.WatchFiles(t, filepath.Join(c.dir, "*.log"))()
 	c.program = builtProgram(t)
 	var addresses []string
@@ -204,7 +198,7 @@ func TestFromOneNodeToFiveAndBackToThree(t *testing.T) {
 	t.Cleanup(func() {
 		load.Wait()
 		for id := range c.nodes {
-			if c.kill(id); t.Failed() {
+			if t.Failed() {
 				t.Logf("node %d:\n%s", id, must.Get(os.ReadFile(filepath.Join(c.dir, fmt.Sprint(id, ".log")))))
 			}
 		}
@@ -247,7 +241,8 @@ func TestFromOneNodeToFiveAndBackToThree(t *testing.T) {
 	progress(5)
 
 	c.disturb("cluster decommission 1 2", "Decommissioned brokers 1, 2.")
-	must.Succeed(t, c.nodes[1].Wait(), c.nodes[2].Wait())
+	c.nodes[1].AwaitSuccess()
+	c.nodes[2].AwaitSuccess()
 	if r := c.await("three brokers are left", upAndInSync(3)); len(r.Quorum.Voters) != 3 || r.Survives.Failures() != 1 {
 		t.Errorf("at the end: %+v", r)
 	}

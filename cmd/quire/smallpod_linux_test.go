@@ -231,12 +231,13 @@ func podScale(quick, full int) int {
 }
 
 func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
+	golden.LeaveToCI(t)
 	guardtest.Expect(t, guard.MemoryRefusal) // of the schemas that can never fit
 	p := pod{t, must.ReservePort(t), must.ReservePort(t), must.ReservePort(t), podScale(1, 3)}
 	program := limitedProgram(t)
-	node := startBroker(t, program, t.TempDir(), p.kafka, "--override", "admin.listener="+p.admin,
-		"--override", "schema.registry.listener="+p.registry, "--override", "console.listener=",
-		"--override", "log.flush.interval.messages=9223372036854775807", "--override", "log.segment.bytes=1073741824")
+	node := startBroker(t, program, t.TempDir(), p.kafka, "admin.listener="+p.admin,
+		"schema.registry.listener="+p.registry, "console.listener=",
+		"log.flush.interval.messages=9223372036854775807", "log.segment.bytes=1073741824")
 	cl := kadm.NewClient(must.Get(kgo.NewClient(kgo.SeedBrokers(p.kafka))))
 	defer cl.Close()
 	topic := must.Get(cl.CreateTopic(t.Context(), 12, 1, nil, "t"))
@@ -271,7 +272,7 @@ func TestAllLoadsAtOnceFitASmallPod(t *testing.T) {
 	}
 	resume()
 
-	status := must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/status", node.cmd.Process.Pid)))
+	status := must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/status", node.Pid)))
 	bytesOf := func(field string) int {
 		return must.Get(strconv.Atoi(string(regexp.MustCompile(field + `:\s+(\d+)`).FindSubmatch(status)[1]))) << 10
 	}
@@ -286,8 +287,8 @@ func TestASmallPodStoresALargeBatchOrNamesTheCause(t *testing.T) {
 	guardtest.Require(t, guard.MemoryRefusal)
 	program := limitedProgram(t)
 	p := pod{t: t, kafka: must.ReservePort(t), batches: 2} // the first request must not stay in memory beside the second
-	startBroker(t, program, t.TempDir(), p.kafka, "--override", "console.listener=", "--override", "log.segment.bytes=1073741824",
-		"--override", "message.max.bytes=200000000", "--override", "socket.request.max.bytes=200000000")
+	startBroker(t, program, t.TempDir(), p.kafka, "console.listener=", "log.segment.bytes=1073741824",
+		"message.max.bytes=200000000", "socket.request.max.bytes=200000000")
 	cl := kadm.NewClient(must.Get(kgo.NewClient(kgo.SeedBrokers(p.kafka))))
 	defer cl.Close()
 	topic := must.Get(cl.CreateTopic(t.Context(), 1, 1, nil, "t"))
@@ -304,7 +305,7 @@ func TestAFullPodRefusesNewClientsAndServesTheOthers(t *testing.T) {
 	guardtest.Require(t, guard.MemoryExhausted)
 	program := limitedProgram(t)
 	p := pod{t: t, kafka: must.ReservePort(t), batches: 1}
-	startBroker(t, program, t.TempDir(), p.kafka, "--override", "console.listener=", "--override", "group.initial.rebalance.delay.ms=0")
+	startBroker(t, program, t.TempDir(), p.kafka, "console.listener=", "group.initial.rebalance.delay.ms=0")
 	cl := kadm.NewClient(must.Get(kgo.NewClient(kgo.SeedBrokers(p.kafka))))
 	defer cl.Close()
 	topic := must.Get(cl.CreateTopic(t.Context(), 1, 1, nil, "t"))

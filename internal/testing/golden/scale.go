@@ -22,3 +22,22 @@ func SkipIfShort(t testing.TB) {
 		t.Skip("too slow for -short")
 	}
 }
+
+// Brief reports whether this is a plain make test, which saves time. CI, make test-package and go test are never brief.
+func Brief() bool { return os.Getenv("QUIRE_TEST_BRIEF") != "" }
+
+// LeaveToCI leaves a test out of a plain make test. It is for costly tests that Scale cannot make smaller.
+func LeaveToCI(t testing.TB) {
+	t.Helper()
+	if Brief() {
+		t.Skip("runs with make test QUIRE_TEST_LONG=ci")
+	}
+}
+
+// SkipWithoutInlining skips a test that counts allocations, if the Makefile has turned inlining off to compile faster.
+func SkipWithoutInlining(t testing.TB) {
+	t.Helper()
+	if os.Getenv("QUIRE_TEST_INLINING") == "off" {
+		t.Skip("needs inlining, as in make test QUIRE_TEST_LONG=ci")
+	}
+}

@@ -133,7 +133,7 @@ func (r *run) slowDisks(delay time.Duration, nodes ...*node) {
 	for _, n := range nodes {
 		r.logf("an fsync of %s takes %v", n.name(), delay)
 		var delays []rig.FsyncDelay
-		n.afterLaunch = func() { delays = append(delays, r.DelayFsync(n.process.Process.Pid, delay)) }
+		n.afterLaunch = func() { delays = append(delays, r.DelayFsync(n.process.Pid, delay)) }
 		n.afterLaunch()
 		r.atEnd(func() {
 			r.Confirm(slices.ContainsFunc(delays, rig.FsyncDelay.Caught), "no fsync was delayed on "+n.name())

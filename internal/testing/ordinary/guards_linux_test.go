@@ -123,7 +123,7 @@ const scraper = "scrapes"
 
 // countGuards returns nil for a node that is down, or has not finished its start.
 func (r *run) countGuards(n *node) map[guard.Guard]int {
-	if n.process == nil || n.hasExited() {
+	if n.process == nil || n.process.Exited() {
 		return nil
 	}
 	series, err := n.scrape(r.Context())

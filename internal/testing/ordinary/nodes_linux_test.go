@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -42,21 +41,11 @@ type node struct {
 	// afterLaunch, if set, is called for each new process.
 	afterLaunch func()
 
-	process *exec.Cmd // nil while the node is meant to be down
-	exited  chan struct{}
+	process *rig.Process // nil while the node is meant to be down
 	judged  evidence
 }
 
 func (n *node) name() string { return fmt.Sprint("node-", n.id) }
-
-func (n *node) hasExited() bool {
-	select {
-	case <-n.exited:
-		return true
-	default:
-		return false
-	}
-}
 
 // Request sends one request on a new connection, whatever the node's name resolves to.
 func (n *node) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
@@ -140,17 +129,9 @@ func (r *run) propertiesOf(n *node, cluster []*node) string {
 
 func (r *run) launch(n *node) {
 	r.logf("%s starts %s", n.name(), filepath.Base(n.binary))
-	process, exited := n.host.Command(r.Context(), n.cgroup.Wrap(n.binary, "serve", n.properties)...), make(chan struct{})
+	process := n.host.Command(r.Context(), n.cgroup.Wrap(n.binary, "serve", n.properties)...)
 	process.Stdout, process.Stderr = n.log, n.log
-	r.Must(process.Start())
-	go func() {
-		defer close(exited)
-		if err := process.Wait(); process.ProcessState == nil {
-			r.t.Error(err)
-		}
-	}()
-	r.t.Cleanup(func() { <-exited })
-	n.process, n.exited, n.judged.counts = process, exited, map[guard.Guard]int{}
+	n.process, n.judged.counts = rig.Launch(r.t, process), map[guard.Guard]int{}
 	if n.afterLaunch != nil {
 		n.afterLaunch()
 	}
@@ -173,16 +154,16 @@ const gracePeriod = 30 * time.Second
 func (r *run) stop(signal syscall.Signal, nodes ...*node) {
 	r.judgeGuards() // their counters end with them
 	r.hold(0)
-	processes, began := map[*node]*exec.Cmd{}, time.Now()
+	processes, began := map[*node]*rig.Process{}, time.Now()
 	for _, n := range nodes {
 		r.logf("%s is %v", n.name(), signal)
-		r.Must(ignore(n.process.Process.Signal(signal), os.ErrProcessDone))
+		n.process.Signal(signal)
 		processes[n], n.process = n.process, nil
 	}
 	for n, process := range processes {
-		r.await("a node stops", func(context.Context) error { return unless(n.hasExited(), "%s still runs", n.name()) })
-		if signal == syscall.SIGTERM && !process.ProcessState.Success() {
-			r.note(finding{Kind: nodeExited, Subject: process.ProcessState.String(), Amount: 1, Detail: n.name() + ", during its stop"})
+		r.await("a node stops", func(context.Context) error { return unless(process.Exited(), "%s still runs", n.name()) })
+		if signal == syscall.SIGTERM && !process.Wait().Success() {
+			r.note(finding{Kind: nodeExited, Subject: process.Wait().String(), Amount: 1, Detail: n.name() + ", during its stop"})
 		}
 	}
 	if took := time.Since(began); took >= gracePeriod && nodes[0].binary == r.order.Nodes {

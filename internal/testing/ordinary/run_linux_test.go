@@ -171,8 +171,8 @@ func (r *run) hold(duration time.Duration) {
 		r.t.FailNow()
 	}
 	for _, n := range r.all {
-		if n.process != nil && n.hasExited() {
-			r.giveUp(finding{Kind: nodeExited, Subject: n.process.ProcessState.String(), Amount: 1, Detail: n.name()})
+		if n.process != nil && n.process.Exited() {
+			r.giveUp(finding{Kind: nodeExited, Subject: n.process.Wait().String(), Amount: 1, Detail: n.name()})
 		}
 	}
 }

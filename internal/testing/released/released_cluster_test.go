@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +16,8 @@ import (
 
 	"github.com/quire-log/quire/internal/node/localcluster"
 	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/rig"
 )
 
 // releasedClusterProperties are for a directory that has the nodes' data in 1, 2 and 3, and the remote segments in store.
@@ -98,15 +99,13 @@ func (t releasedTest) checkCluster(dir string) {
 func (t releasedTest) writeCluster(dir string) {
 	t.must(os.MkdirAll(filepath.Join(dir, "store"), 0o755))
 	var addrs, voters []string // of the brokers, then of the controllers
-	var reserved []net.Listener
 	for i := range 6 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		t.must(err)
-		if reserved, addrs = append(reserved, l), append(addrs, l.Addr().String()); i >= 3 {
+		addrs = append(addrs, must.ReservePort(t))
+		if i >= 3 {
 			voters = append(voters, fmt.Sprint(i-2, "@", addrs[i]))
 		}
 	}
-	var nodes []*exec.Cmd
+	var nodes []*rig.Process
 	for i := range 3 {
 		file := filepath.Join(t.TempDir(), "server.properties")
 		properties := fmt.Sprintf("node.id=%d\nlog.dirs=%s/%[1]d\nlisteners=PLAINTEXT://%[3]s,CONTROLLER://%s\ncontroller.quorum.voters=%s\n"+
@@ -114,10 +113,9 @@ func (t releasedTest) writeCluster(dir string) {
 		for key, value := range releasedClusterProperties(dir) {
 			properties += key + "=" + value + "\n"
 		}
-		t.must(reserved[i].Close(), reserved[i+3].Close(), os.WriteFile(file, []byte(properties), 0o644))
-		t.must(exec.Command(*releasedBinary, "kafka-storage", "format", "--config", file, "--cluster-id", "cmVsZWFzZWQtY2x1c3Rlcg").Run())
-		nodes = append(nodes, exec.CommandContext(t.ctx, *releasedBinary, "serve", file))
-		t.must(nodes[i].Start())
+		t.must(os.WriteFile(file, []byte(properties), 0o644))
+		rig.Run(t, *releasedBinary, "kafka-storage", "format", "--config", file, "--cluster-id", "cmVsZWFzZWQtY2x1c3Rlcg")
+		nodes = append(nodes, rig.Launch(t, exec.Command(*releasedBinary, "serve", file)))
 	}
 	c := t.client(addrs[0])
 	admin := kadm.NewClient(c)
@@ -129,8 +127,8 @@ func (t releasedTest) writeCluster(dir string) {
 	}
 	t.await(func() bool { return t.count(dir, "store/*/*.log") == 9 && t.count(dir, "?/archive-?/*.log") == 9 }) // only the active segments are local
 	t.writeOperations(filepath.Dir(dir), addrs[0])
-	t.must(nodes[2].Process.Kill(), nodes[0].Process.Signal(syscall.SIGTERM), nodes[1].Process.Signal(syscall.SIGTERM), nodes[0].Wait(), nodes[1].Wait())
-	if nodes[2].Wait() == nil {
-		t.Fatal("node 3 was not killed")
-	}
+	nodes[2].Kill()
+	nodes[0].Signal(syscall.SIGTERM)
+	nodes[1].Stop()
+	nodes[0].AwaitSuccess()
 }

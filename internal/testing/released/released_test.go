@@ -7,7 +7,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,6 +24,8 @@ import (
 	"github.com/quire-log/quire/internal/storage/kafka07"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/rig"
 )
 
 // testdata/released has one archive for each release, with data directories that its binary wrote. To add one:
@@ -223,23 +224,19 @@ func (t releasedTest) writeArchive() {
 }
 
 func (t releasedTest) writeNode(dir string, stop os.Signal, settings ...string) {
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	t.must(err)
-	addr, file, properties := free.Addr().String(), filepath.Join(t.TempDir(), "server.properties"), "disk.reserve.bytes=0\n"
+	addr, file, properties := must.ReservePort(t), filepath.Join(t.TempDir(), "server.properties"), "disk.reserve.bytes=0\n"
 	for key, value := range releasedProperties(dir, addr) {
 		properties += key + "=" + value + "\n"
 	}
 	properties += strings.Join(settings, "\n")
-	node := exec.CommandContext(t.ctx, *releasedBinary, "serve", file)
-	t.must(free.Close(), os.WriteFile(file, []byte(properties), 0o644), node.Start())
-	c := t.client(addr)
-	for c.Ping(t.ctx) != nil {
-		t.must(t.ctx.Err())
-	}
+	t.must(os.WriteFile(file, []byte(properties), 0o644))
+	node := rig.Launch(t, exec.Command(*releasedBinary, "serve", file))
+	node.AwaitListener(addr)
 	t.writeTopics(addr, 1)
-	t.must(node.Process.Signal(stop))
-	if err := node.Wait(); stop == syscall.SIGTERM {
-		t.must(err)
+	if stop == syscall.SIGTERM {
+		node.Stop()
+	} else {
+		node.Kill()
 	}
 }
 

@@ -3,7 +3,6 @@ package rig
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -66,11 +65,7 @@ func (r *Rig) Confirm(happened bool, otherwise string) {
 // Run returns the output of a command, which must succeed.
 func (r *Rig) Run(name string, args ...string) string {
 	r.tb.Helper()
-	output, err := exec.Command(name, args...).CombinedOutput()
-	if err != nil {
-		r.tb.Fatalf("%s %q: %v\n%s", name, args, err, output)
-	}
-	return string(output)
+	return Run(r.tb, name, args...)
 }
 
 // ReadFile returns the text of a file.
@@ -90,25 +85,7 @@ func (r *Rig) CreateLog(name string) *os.File {
 }
 
 // Start starts a process. The function that it returns kills the process, and so does the end of the test.
-func (r *Rig) Start(process *exec.Cmd) (kill func()) {
-	r.Must(process.Start())
-	kill = func() {
-		if process.ProcessState == nil {
-			r.Must(process.Process.Kill())
-			r.AwaitExit(process)
-		}
-	}
-	r.tb.Cleanup(kill)
-	return kill
-}
-
-// AwaitExit waits for a process that was sent a signal, and so may end with any status.
-func (r *Rig) AwaitExit(process *exec.Cmd) {
-	var exit *exec.ExitError
-	if err := process.Wait(); !errors.As(err, &exit) {
-		r.Must(err)
-	}
-}
+func (r *Rig) Start(process *exec.Cmd) (kill func()) { return Launch(r.tb, process).Kill }
 
 // Sleep sleeps, and reports whether ctx has outlasted that.
 func Sleep(ctx context.Context, duration time.Duration) bool {
