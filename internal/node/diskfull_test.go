@@ -53,13 +53,7 @@ func TestStartWithoutAFreeByte(t *testing.T) {
 		{"stopped", func(n *Node) { _ = n.Close(t.Context()) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			root := t.TempDir()
-			if err := syscall.Mount("tmpfs", root, "tmpfs", 0, "size=24m"); errors.Is(err, syscall.EPERM) {
-				t.Skipf("needs to mount a small tmpfs: %v", err)
-			} else if err != nil {
-				t.Fatal(err)
-			}
-			defer syscall.Unmount(root, syscall.MNT_DETACH)
+			root := must.MountSmallDisk(t, 24)
 			data, filler := filepath.Join(root, "data"), filepath.Join(root, "filler")
 			start := func() *Node {
 				t.Helper()

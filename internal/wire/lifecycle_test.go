@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -175,6 +176,9 @@ func TestSweeper(t *testing.T) {
 	})
 	waitFor(t, "its goroutine", func() bool { return s.Connections() == 0 })
 
+	if runtime.GOOS != "linux" { // see hungUp
+		return
+	}
 	s, address, _ = serve(t, apis, Limits{})
 	nc := dial(t, address)
 	nc.Write(frame(at(kmsg.NewPtrFetchRequest(), 4), 1))

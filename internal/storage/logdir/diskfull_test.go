@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -300,13 +301,7 @@ func TestDiskReserveIsWhole(t *testing.T) {
 
 // The same on a real file system that fills up.
 func TestDiskFullReal(t *testing.T) {
-	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=8m"); errors.Is(err, syscall.EPERM) {
-		t.Skipf("needs to mount a small tmpfs: %v", err)
-	} else if err != nil {
-		t.Fatal(err)
-	}
-	defer syscall.Unmount(dir, syscall.MNT_DETACH)
+	dir := must.MountSmallDisk(t, 8)
 	data := filepath.Join(dir, "data")
 	if err := os.MkdirAll(data, 0o755); err != nil {
 		t.Fatal(err)

@@ -19,6 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -470,26 +471,9 @@ func TestDirectoryFailsAfterItsLog(t *testing.T) {
 // A volume that is unmounted under a node and mounted again.
 func TestUnmountedDirectoryIsTakenBack(t *testing.T) {
 	root := t.TempDir()
-	disk, data := filepath.Join(root, "disk"), filepath.Join(root, "b")
-	for _, d := range []string{disk, data} {
-		if err := os.Mkdir(d, 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=16m"); errors.Is(err, syscall.EPERM) {
-		t.Skipf("needs to mount a small tmpfs: %v", err)
-	} else if err != nil {
-		t.Fatal(err)
-	}
-	defer syscall.Unmount(disk, syscall.MNT_DETACH)
-	mount := func() {
-		t.Helper()
-		if err := syscall.Mount(disk, data, "", syscall.MS_BIND, ""); err != nil {
-			t.Fatal(err)
-		}
-	}
-	mount()
-	defer syscall.Unmount(data, syscall.MNT_DETACH)
+	disk, data := must.MountSmallDisk(t, 16), filepath.Join(root, "b")
+	must.Succeed(t, os.Mkdir(data, 0o755))
+	unmount := must.MountAgain(t, disk, data)
 	first := filepath.Join(root, "a")
 	for i, d := range []string{first, data} {
 		if err := os.MkdirAll(d, 0o755); err != nil {
@@ -524,14 +508,12 @@ func TestUnmountedDirectoryIsTakenBack(t *testing.T) {
 		}
 	}
 	fillOpen(l, 10)
-	if err := syscall.Unmount(data, syscall.MNT_DETACH); err != nil {
-		t.Fatal(err)
-	}
+	unmount()
 	if err := l.Roll(); err == nil {
 		t.Fatal("a roll without the volume")
 	}
 	m.awaitOffline(t, data)
-	mount()
+	must.MountAgain(t, disk, data)
 	select {
 	case <-back:
 	case <-time.After(patience):

@@ -12,18 +12,24 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
-// A compilation for another system takes minutes, and is left to make cross-build.
+// A compilation for another system takes minutes, and is left to make cross-build. For macOS, this also checks the tests.
 func TestOtherSystemsTypeCheck(t *testing.T) {
 	golden.SkipIfShort(t)
+	golden.LeaveToCI(t)
 	for system, architecture := range map[string]string{"windows": "amd64", "darwin": "arm64"} {
 		t.Run(system, func(t *testing.T) {
-			list := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,ImportMap,DepOnly", "./...")
+			list := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,ImportMap,DepOnly")
+			if system == "darwin" {
+				list.Args = append(list.Args, "-test", "-tags", "invariants,synctests")
+			}
+			list.Args = append(list.Args, "./...")
 			list.Dir, list.Stderr = golden.Root(t), os.Stderr
 			list.Env = append(list.Environ(), "GOOS="+system, "GOARCH="+architecture, "CGO_ENABLED=0")
 			out, err := list.Output()
@@ -32,7 +38,8 @@ func TestOtherSystemsTypeCheck(t *testing.T) {
 			for listed := json.NewDecoder(bytes.NewReader(out)); listed.More(); { // each package follows its dependencies
 				p := listedPackage{checked: checked}
 				must.Succeed(t, listed.Decode(&p))
-				if checked[p.ImportPath] == nil {
+				generatedMain := strings.HasSuffix(p.ImportPath, ".test")
+				if checked[p.ImportPath] == nil && !generatedMain {
 					checked[p.ImportPath] = p.check(t, positions, architecture)
 				}
 			}
