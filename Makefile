@@ -1,21 +1,27 @@
 # quick, test, test-seeds, test-clocks, test-mutations and cross-build need only Go. For the others, see docs/contributors/testing.md.
 GO ?= go
-# All tests compile in one way, with the flags of a release, and so share their compiled packages.
+# The suites compile with the flags of a release, and so share their compiled packages. The compiler collects less garbage.
+build_flags = -buildvcs=false '-toolexec=env GOGC=600' $$("$(CURDIR)/packaging/build" --flags) $$($(GO) env GOFLAGS)
+test_env = CGO_ENABLED=0 GOFLAGS="$(build_flags)" GO=$(GO)
+# At their default sizes, the tests take longer to compile than to run. So they do without inlining, but for the code that runs most.
+inlined = klauspost pierrec quire-log/quire/internal/base quire-log/quire/internal/record
+less_inlining = '-gcflags=github.com/...=-dwarf=false -l' $(inlined:%=-gcflags=github.com/%/...=-dwarf=false)
+ifndef QUIRE_TEST_LONG
+quick test test-package: build_flags += $(less_inlining)
+quick test test-package: export QUIRE_TEST_INLINING = $(if $(less_inlining),off)
+endif
 # The tag synctests is franz-go's. With it, a wait for one of its mutexes does not stop the simulated clock.
-test_env = CGO_ENABLED=0 GOFLAGS="-buildvcs=false $$("$(CURDIR)/packaging/build" --flags) $$($(GO) env GOFLAGS)" GO=$(GO)
 test_flags = -tags invariants,synctests -vet=off -timeout 30m
 # TEST_EXEC, if set, starts each test binary. CI measures their CPU time with it.
 go_test = $(test_env) $(GO) test $(test_flags) $(if $(TEST_EXEC),-exec $(TEST_EXEC))
-# The race detector needs cgo. The programs that tests build do not.
-go_test_race = $(test_env) CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(GO) test $(test_flags) -race -exec 'env CGO_ENABLED=0 $(TEST_EXEC) $(1)'
+# The race detector needs cgo. The programs that tests build do not. Some races need more threads than a small machine has cores.
+go_test_race = $(test_env) CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(GO) test $(test_flags) -race -exec 'env CGO_ENABLED=0 GOMAXPROCS=8 $(TEST_EXEC) $(1)'
 release_locks = $(CURDIR)/.ci/release-locks
 # The goroutines of these packages share memory. The tests of the first three run whole nodes, and so reach most other packages.
 concurrent = ./internal/testing/simulation ./quiretest ./internal/node ./internal/replica/... ./internal/wire/... ./internal/base/... \
 	./internal/storage ./internal/storage/logdir ./internal/storage/journal ./internal/coordinator ./internal/tiered \
 	./internal/client ./internal/cluster/quorum ./internal/cluster/liveness ./internal/security/tlsio ./internal/mirror \
 	./internal/coordinator/nodetest ./internal/tiered/nodetest ./internal/client/nodetest
-# go test starts packages in the order of its arguments. If these came last, a core would idle while they end.
-longest = ./internal/testing/simulation ./cmd/quire ./internal/node
 # The first seed of the random tests in test-seeds, test-long, test-clocks, test-uneven, test-ordinary and test-oracle.
 FIRST ?= 0
 # The seed of the property tests; 0 draws a new one.
@@ -33,11 +39,8 @@ run: ## build, and start a node on ./data
 quick: ## gofmt, vet, the layers, and the short tests of the changed packages and their direct importers; takes BASE
 	@$(test_env) .ci/quick $(test_flags)
 
-test: ## the Go tests; with QUIRE_TEST_LONG=ci, as CI runs them, they include test-seeds
-	@.ci/install-mkfs
-	@status=0; \
-	$(go_test) $(longest) ./... || status=1; \
-	cd clients && $(go_test) ./... && exit $$status
+test: ## the Go tests; with QUIRE_TEST_LONG=ci, as CI runs them, they include the costliest ones and test-seeds
+	@$(test_env) .ci/test $(test_flags)
 
 .PHONY: test-package
 test-package: ## the tests of PACKAGES, compiled as for make test; takes RUN
@@ -59,9 +62,10 @@ test-seeds: ## the random tests with the seed counts of CI, and every seed that 
 test-seeds-all: ## the same with their full seed counts
 	$(test_env) QUIRE_TEST_LONG=1 FIRST=$(FIRST) .ci/test-long $(test_flags) -timeout 2h
 
-cross-build: ## compile and link for Windows and macOS
+cross-build: ## compile and link for Windows and macOS, and vet the tests for macOS
 	$(test_env) GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/quire
 	$(test_env) GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/quire
+	for module in . clients; do $(test_env) GOOS=darwin GOARCH=arm64 $(GO) -C $$module vet -tags invariants,synctests ./... || exit; done
 
 .PHONY: test-windows test-arm64
 test-windows test-arm64: ## the test broker and the commands under Wine; the same and the storage tests under QEMU

@@ -26,21 +26,18 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// A week of retention passes on the fake clock.
+// A day of retention passes on the fake clock.
 func TestExampleRetention(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a simulated week takes several seconds")
-	}
 	synctest.Test(t, func(t *testing.T) {
 		network := quiretest.NewNetwork()
-		node := quiretest.Start(t, quiretest.OnNetwork(network), quiretest.WithTopic("orders", 1, "retention.ms=604800000"))
+		node := quiretest.Start(t, quiretest.OnNetwork(network), quiretest.WithTopic("orders", 1, "retention.ms=86400000"))
 		client, err := kgo.NewClient(kgo.SeedBrokers(node.Addr()), kgo.Dialer(network.DialContext),
-			kgo.MetadataMaxAge(time.Hour), kgo.ConnIdleTimeout(15*time.Minute)) // fewer timers make the week faster
+			kgo.MetadataMaxAge(time.Hour), kgo.ConnIdleTimeout(15*time.Minute)) // fewer timers make the day faster
 		check(t, err)
 		defer client.Close()
 		check(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
 
-		for want, wait := range []time.Duration{167 * time.Hour, 2 * time.Hour} {
+		for want, wait := range []time.Duration{23 * time.Hour, 2 * time.Hour} {
 			time.Sleep(wait)
 			offsets, err := kadm.NewClient(client).ListStartOffsets(t.Context(), "orders")
 			check(t, err)

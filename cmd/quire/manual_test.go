@@ -23,6 +23,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/tcpport"
 	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 )
 
@@ -52,6 +53,9 @@ func TestManual(t *testing.T) {
 			}
 			if strings.Count(page, "```sh\n") != len(notRunBlock.FindAllString(page, -1)) {
 				t.Error("each sh block needs the comment <!-- not run: REASON --> on the line before it")
+			}
+			if path.Dir(name) == "docs/how-to" {
+				golden.LeaveToCI(t)
 			}
 			if steps := parseSteps(t, pages, name, page); len(steps) > 0 {
 				sh := startShell(t, program)
@@ -224,7 +228,6 @@ func startShell(t *testing.T, program string) *shell {
 // faultCommands has the commands with which pages cause faults, and the guards that each explains.
 var faultCommands = map[string][]guard.Guard{
 	"kill_node ":                guardtest.Kill,
-	"kill $(cat node-":          guardtest.Unresponsive, // all nodes at once
 	"cluster elect":             guardtest.UncleanElection,
 	"rm -r cluster/node-":       guardtest.LostWrites,
 	" of=cluster/node-":         guardtest.DamagedFiles,
@@ -234,8 +237,7 @@ var faultCommands = map[string][]guard.Guard{
 	"cluster decommission":      guardtest.Reassignment,
 	"topic set-replication":     guardtest.Reassignment,
 	"kafka-reassign-partitions": guardtest.Reassignment,
-	"stop_node ":                guardtest.Unresponsive, // possibly of a majority
-	" seek=12 count=4 ":         {guard.LogDiverged},    // the leader epoch of a batch
+	" seek=12 count=4 ":         {guard.LogDiverged}, // the leader epoch of a batch
 	"max.connections":           {guard.ConnectionLimit},
 }
 

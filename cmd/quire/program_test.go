@@ -42,7 +42,11 @@ func TestMain(m *testing.M) {
 }
 
 var buildProgram = sync.OnceValues(func() ([]byte, error) {
-	return exec.Command("go", "build", "-o", filepath.Join(programDir, "quire"), ".").CombinedOutput()
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", filepath.Join(programDir, "quire"))
+	if golden.Brief() { // with the tags of the tests, all packages are compiled already
+		build.Args = append(build.Args, "-tags", "invariants,synctests")
+	}
+	return build.CombinedOutput()
 })
 
 // builtProgram returns the path of the binary, which the first call builds.

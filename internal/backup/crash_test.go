@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 var errCrashed = errors.New("crashed")
@@ -79,6 +80,7 @@ func (s *site) abort(c *kgo.Client) {
 }
 
 func TestCreateCrashesAtEveryStep(t *testing.T) {
+	golden.LeaveToCI(t)
 	bubble(t, func(t *testing.T) {
 		s, base := newSite(t, 1), newMemory()
 		s.createTopic("t", 2)
@@ -109,6 +111,7 @@ func TestCreateCrashesAtEveryStep(t *testing.T) {
 }
 
 func TestRestoreCrashesAtEveryStep(t *testing.T) {
+	golden.LeaveToCI(t)
 	bubble(t, func(t *testing.T) {
 		s, target, store := newSite(t, 1), newSite(t, 1), Store{newMemory()}
 		s.createTopic("t", 2)

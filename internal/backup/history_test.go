@@ -158,7 +158,7 @@ func (h *randomHistory) step(n int) {
 
 // Each backup, restored into another cluster, holds what a consumer found at the source. keeps I5, I7
 func TestRandomHistories(t *testing.T) {
-	plan := seeds.Plan{Default: 9, CI: 30, Long: 300}
+	plan := seeds.Plan{Default: 3, CI: 30, Long: 300}
 	tally := seeds.NewTally(t, seeds.Bounds{
 		"ten checked backups": seeds.AtLeast(0.5),
 		"exception: three backups beside a cleaning are not checked": seeds.AtMost(0.5),

@@ -169,7 +169,7 @@ func TestHistories(t *testing.T) {
 		"a new partition": seeds.AtLeast(0.5), "compaction passes the mirror": seeds.AtLeast(0.2),
 		"retention passes the mirror": seeds.AtLeast(0.1),
 	})
-	for _, seed := range (seeds.Plan{Default: 6, CI: 24, Long: 300}).List() {
+	for _, seed := range (seeds.Plan{Default: 2, CI: 24, Long: 300}).List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := &history{
@@ -228,7 +228,7 @@ func copyExactlyOnce(ctx context.Context, at *place) error {
 func TestFailoverHistories(t *testing.T) {
 	golden.SkipIfShort(t)
 	tally := seeds.NewTally(t, seeds.Bounds{"an open transaction": seeds.AtLeast(0.5), "ten commits": seeds.AtLeast(0.8)})
-	for _, seed := range (seeds.Plan{Default: 5, CI: 20, Long: 200}).List() {
+	for _, seed := range (seeds.Plan{Default: 1, CI: 20, Long: 200}).List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := newPair(newPlace(t, 3), newPlace(t, 1))

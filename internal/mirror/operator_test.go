@@ -231,7 +231,7 @@ func TestOperatorHistories(t *testing.T) {
 		"a right is revoked":   seeds.AtLeast(0.8),
 		"records are exported": seeds.AtLeast(0.5), "a topic is turned": seeds.AtLeast(0.8),
 	})
-	for _, seed := range (seeds.Plan{Default: 5, CI: 16, Long: 300}).List() {
+	for _, seed := range (seeds.Plan{Default: 1, CI: 16, Long: 300}).List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := &operatorHistory{

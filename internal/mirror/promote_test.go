@@ -17,6 +17,7 @@ import (
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/transfer"
@@ -109,7 +110,7 @@ func TestAPromotionUnderLoadLosesNothing(t *testing.T) {
 // The command dies after every few requests, until one run is complete.
 func TestPromotionAndFailoverCanBeRunAgain(t *testing.T) {
 	for _, failover := range []bool{false, true} {
-		for requests, died := int64(5), true; died && !t.Failed(); requests += 3 {
+		for requests, died := int64(5), true; died && !t.Failed(); requests += golden.Scale[int64](17, 3) {
 			withPair(t, quire, func(t *testing.T, p *pair) {
 				p.from.write("a=1")
 				p.from.commit("g", 1)

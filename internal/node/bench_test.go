@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -103,6 +104,7 @@ func BenchmarkNodeFetch(b *testing.B) {
 
 // TestProduceAllocatesNothing keeps what a request allocates from growing with its records or its bytes.
 func TestProduceAllocatesNothing(t *testing.T) {
+	golden.SkipWithoutInlining(t)
 	n := dataNode(t, t.TempDir())
 	c := dialNode(t, n)
 	id := c.topic("t", 1, "max.message.bytes", "2000000")

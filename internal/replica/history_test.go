@@ -217,7 +217,7 @@ func TestHistories(t *testing.T) {
 		1962, 4200, 4290, 5507, 9054, 10948, 10968, 14296, 21222, 22726, 22844, 28678, 34275, 49265, 56449,
 		89160, 99724, 100720, 106998, 111095, 118946, 120438,
 	}
-	plan := seeds.Plan{Default: 300, CI: 4000, Long: 10_000, Failed: failed}
+	plan := seeds.Plan{Default: 150, CI: 4000, Long: 10_000, Failed: failed}
 	tally := seeds.NewTally(t, historyBounds)
 	eachSeed(t, plan.List(), func(t *testing.T, seed uint64, pool *actorPool) bool {
 		h := generate(seed)
@@ -237,7 +237,7 @@ func TestHistories(t *testing.T) {
 }
 
 func TestHistoriesRepeat(t *testing.T) {
-	eachSeed(t, seeds.Plan{Default: 30, CI: 200, Long: 1000}.List(), func(t *testing.T, seed uint64, pool *actorPool) bool {
+	eachSeed(t, seeds.Plan{Default: 10, CI: 200, Long: 1000}.List(), func(t *testing.T, seed uint64, pool *actorPool) bool {
 		var first, second strings.Builder
 		generate(seed).run(pool, &first)
 		generate(seed).run(pool, &second)

@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/serde/jsonschema"
 	"github.com/quire-log/quire/internal/serde/protoschema"
 	"github.com/quire-log/quire/internal/serde/schema"
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/schemajudge"
 )
@@ -37,6 +38,7 @@ func roundTrip(c codec, err error) error {
 // The schemas are those on which the registry's verdicts are compared with Confluent's. That registers some by which no record can be
 // written: they contain themselves without an end, have nothing to choose from, or leave a name or a number open.
 func TestWhateverRegistersEncodesAndDecodes(t *testing.T) {
+	golden.LeaveToCI(t)
 	for dir, language := range map[string]struct {
 		parse                schema.Parser
 		use                  func([]source) error

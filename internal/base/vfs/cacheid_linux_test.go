@@ -59,6 +59,9 @@ func TestCacheIDFollowsTheMount(t *testing.T) {
 				return id
 			}
 			prepareToMount(t, kind, root)
+			if _, err := exec.LookPath("mkfs." + kind); err != nil && os.Getenv("QUIRE_TEST_LONG") != "ci" { // .ci/run installs it
+				t.Skip(err)
+			}
 			idAfter("mkdir host pod; truncate -s 600M disk; mkfs."+kind+" -q disk; mount -o loop disk host", "host")
 			defer idAfter("umount host", "host")
 			first := idAfter("mkdir host/log", "host/log")

@@ -79,6 +79,7 @@ func (w *world) runUntil(step int, o options, out io.Writer) (crashed bool) {
 }
 
 func TestCrashAtEveryStep(t *testing.T) {
+	golden.LeaveToCI(t)
 	servers := startCluster(t, 1).Addrs()
 	for seed := range uint64(golden.Scale(1, 3)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/coordinator/group/core"
 	"github.com/quire-log/quire/internal/coordinator/group/offsets"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // A log that is prepared ahead gives the state that it gives as it is, wherever its names get their places and however far ahead it is.
@@ -99,6 +100,7 @@ func dumpOffsets(s *Shard) string {
 
 // A Prepared commit of names that are known allocates nothing, neither where it is prepared nor where it is replayed.
 func TestAheadAllocates(t *testing.T) {
+	golden.SkipWithoutInlining(t)
 	s, a := newWorld(t).shard(), offsets.NewAhead()
 	k, v := kmeta.OffsetCommitKey{Group: "g", Topic: "orders"}, kmeta.OffsetCommitValue{Offset: 7, Metadata: "a note", ExpireTimestamp: -1, TopicID: topicID("orders")}
 	e := Entry{Record: core.NewRecord(&k, &v, 4), Offset: 1}

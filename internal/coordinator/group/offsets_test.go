@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/coordinator/group/offsets"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 func version(v int16) func(*kmsg.OffsetCommitRequest) {
@@ -239,6 +240,7 @@ func TestDeleting(t *testing.T) {
 
 // A commit allocates a handful of things, a heartbeat nothing.
 func TestAllocations(t *testing.T) {
+	golden.SkipWithoutInlining(t)
 	w := newWorld(t)
 	a := w.joiner("g")
 	w.form(a)
@@ -311,6 +313,7 @@ func TestLargestRetentionSettingsDoNotOverflow(t *testing.T) {
 
 // Replaying a commit of a partition that is known allocates nothing.
 func TestReplayAllocates(t *testing.T) {
+	golden.SkipWithoutInlining(t)
 	s := newWorld(t).shard()
 	r := core.NewRecord(&kmeta.OffsetCommitKey{Group: "g", Topic: "orders", Partition: 0}, &kmeta.OffsetCommitValue{Offset: 7, Metadata: "a note", ExpireTimestamp: -1, TopicID: topicID("orders")}, 4)
 	e := Entry{Record: r, Offset: 1}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // The search visits every history within a bound, shortest first. See docs/decisions/0076.
@@ -229,6 +230,7 @@ func bounds() []bound {
 }
 
 func TestEveryHistory(t *testing.T) {
+	golden.LeaveToCI(t)
 	for _, b := range bounds() {
 		s := search{bound: b}
 		states, failure := s.run()

@@ -250,6 +250,7 @@ func TestCleanerLanes(t *testing.T) {
 // A month of a node's life: a record each hour. What delete.retention.ms keeps of a deleted key is there for as long, and then gone;
 // what retention.ms keeps is never younger nor much older than it says.
 func TestMonthOfData(t *testing.T) {
+	golden.LeaveToCI(t)
 	golden.SkipIfShort(t)
 	const hour, day = int64(3600_000), 24 * int64(3600_000)
 	w := cleaning(t, nil)

@@ -27,7 +27,7 @@ func TestJournalCrashesAtEveryOperation(t *testing.T) {
 	golden.SkipIfShort(t)
 	plan := seeds.Plan{Default: 1, CI: 2, Long: 4}
 	for _, seed := range plan.List() {
-		for cut, ended := 1, false; !ended && !t.Failed(); cut++ {
+		for cut, ended := 1, false; !ended && !t.Failed(); cut += golden.Scale(11, 1) {
 			synctest.Test(t, func(t *testing.T) {
 				life := newDurableLife(t, seed)
 				life.fs.CrashAfter(cut)

@@ -26,7 +26,7 @@ const (
 // Each seed is one life of durable logs, a power cut, and one damage to the journal. Every log opens, none has a wrong or a removed
 // record, and each that lacks a safe record reports the loss.
 func TestJournalIsDamagedAnywhere(t *testing.T) {
-	plan := seeds.Plan{Default: 100, CI: 1000, Long: 1000}
+	plan := seeds.Plan{Default: 30, CI: 1000, Long: 1000}
 	tally := seeds.NewTally(t, seeds.Bounds{
 		metNoticeable:      seeds.AtLeast(0.08),
 		metReportedLoss:    seeds.AtLeast(0.01),

@@ -23,7 +23,7 @@ func TestJournalHistories(t *testing.T) {
 	if !invariants.Enabled {
 		t.Skip("slow fsyncs on a fake clock need the tag invariants")
 	}
-	plan := seeds.Plan{Default: 8, CI: 80, Long: 300}
+	plan := seeds.Plan{Default: 3, CI: 80, Long: 300}
 	const situation = "a full journal"
 	tally := seeds.NewTally(t, seeds.Bounds{situation: seeds.AtLeast(0.35)})
 	for _, seed := range plan.List() {

@@ -109,6 +109,9 @@ func TestReleasedData(t *testing.T) {
 	if len(archives) == 0 {
 		t.Fatal("no archives", err)
 	}
+	if golden.Brief() {
+		archives = []string{archives[0], archives[len(archives)-1]}
+	}
 	for _, name := range archives {
 		root := unpack(t, name)
 		if !strings.Contains(name, "0.1.0") {

@@ -73,8 +73,12 @@ type host struct {
 const frozenAfter = 10 * time.Minute
 
 // simulate runs a scenario. Together the scenarios take too long for -short, which runs only one seed of each random test.
+// A plain make test runs that seed and the numbered scenarios.
 func simulate(t *testing.T, seed uint64, test func(*cluster)) {
 	golden.SkipIfShort(t)
+	if !strings.HasPrefix(t.Name(), "TestScenario") {
+		golden.LeaveToCI(t)
+	}
 	runInBubble(t, seed, test)
 }
 
@@ -94,6 +98,7 @@ func runInBubble(t *testing.T, seed uint64, test func(*cluster)) string {
 	var log bytes.Buffer
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{t: t, random: rand.New(rand.NewPCG(seed, 0)), net: newNetwork(seed), hosts: map[int32]*host{}, voters: 3, remote: vfs.NewMem(), log: slog.New(slog.NewTextHandler(&log, nil))}
+		guardtest.JudgeTiming(t) // with -clock-steps, guardtest takes this clock for the real one
 		c.net.onFault = func() { guardtest.Expect(t, guardtest.Unresponsive...) }
 		c.dialer = &peer.Dialer{Dial: c.net.dialer(clientHost)}
 		defer func() {

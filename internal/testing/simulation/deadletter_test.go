@@ -154,6 +154,7 @@ func TestWaitingDeadLettersDoNotMoveANewGroup(t *testing.T) {
 
 func TestForbiddenDeadLettersAreReported(t *testing.T) {
 	golden.SkipIfShort(t)
+	golden.LeaveToCI(t)
 	guardtest.Require(t, guard.DeadLetterLoss)
 	for _, leader := range []int32{1, 2} { // 1 also leads the source
 		t.Run(fmt.Sprint("leader ", leader), func(t *testing.T) { forbidDeadLetters(t, leader) })

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
@@ -19,6 +20,9 @@ var failedWithClockSteps = []uint64{19}
 func simulateSeeds(t *testing.T, plan seeds.Plan, bounds seeds.Bounds, history func(*cluster)) {
 	if *clockSteps {
 		plan.CI, plan.Failed = plan.CI/2, failedWithClockSteps
+	}
+	if golden.Brief() {
+		plan.Default = 1
 	}
 	tally := seeds.NewTally(t, bounds)
 	for _, seed := range plan.List() {

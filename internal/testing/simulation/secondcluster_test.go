@@ -109,6 +109,7 @@ func TestRehearsedRecoveryDoesNotStartBesideItsCluster(t *testing.T) {
 // keeps quorum I9
 func TestRunningRehearsalStopsNoQuorum(t *testing.T) {
 	golden.SkipIfShort(t)
+	golden.LeaveToCI(t)
 	guardtest.Require(t, guard.SecondQuorum)
 	for name, meanwhile := range map[string]func(c *cluster, reconnect func()){
 		"all voters run": func(c *cluster, reconnect func()) { reconnect() },

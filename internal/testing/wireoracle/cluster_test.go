@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/rig"
