@@ -316,10 +316,13 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 	}
 }
 
+// shutdownRepeat is how soon a broker asks again for a shutdown that its metadata does not show.
+const shutdownRepeat = 200 * time.Millisecond
+
 // awaitInactive gives up after a while, because a controller that has not applied the broker's unfencing yet agrees to a shutdown
 // without changing anything.
 func (b *Broker) awaitInactive(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, shutdownRepeat)
 	defer cancel()
 	_, err := b.o.Published.Await(ctx, func(img *metadata.Image) bool { return !img.Broker(b.o.Registration.BrokerID).Active() })
 	return err == nil
