@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,6 +22,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica/lossreport"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/storagetest"
@@ -225,6 +227,20 @@ func TestASignalInsideAStepKeepsACleanStopClean(t *testing.T) {
 	})
 }
 
+// signalBefore returns the error of a start that gets a signal before a step.
+func (r *stopTrial) signalBefore(step string) error {
+	ctx, cancel := context.WithCancelCause(guardtest.Context(r))
+	defer cancel(nil)
+	o := r.options
+	o.Hooks.beforeStep = func(next string, _ *lifetime) {
+		if next == step {
+			cancel(ErrStopRequested)
+		}
+	}
+	_, err := Start(ctx, o)
+	return err
+}
+
 // keeps I6
 func TestASignalDuringTheStartHidesNoCrashAndNoLoss(t *testing.T) {
 	for name, damage := range map[string]func(*vfs.Mem) error{
@@ -236,14 +252,7 @@ func TestASignalDuringTheStartHidesNoCrashAndNoLoss(t *testing.T) {
 			guardtest.Expect(s, guard.LogIncomplete, guard.LossReport)
 			r := newStopTrial(s, "single node")
 			must.Succeed(s, damage(r.disk))
-			ctx, cancel := context.WithCancelCause(guardtest.Context(s))
-			defer cancel(nil)
-			r.options.Hooks.beforeStep = func(step string, _ *lifetime) {
-				if step == "damage report" {
-					cancel(ErrStopRequested)
-				}
-			}
-			if _, err := Start(ctx, r.options); !errors.Is(err, context.Canceled) || r.markedClean() {
+			if err := r.signalBefore("damage report"); !errors.Is(err, context.Canceled) || r.markedClean() {
 				s.Errorf("%s: %v, marked as clean: %v", name, err, r.markedClean())
 			}
 		})
@@ -271,4 +280,34 @@ func TestANodeThatIsDecommissionedWhileItLoadsStopsCleanly(t *testing.T) {
 			s.Errorf("the start: %v", err)
 		}
 	})
+}
+
+func TestASignalAfterACrashLeavesNoJournal(t *testing.T) {
+	for _, at := range []string{"quorum", "replicas", "damage report", "listeners"} {
+		onSite(t, func(s site) {
+			r := newStopTrial(s, "single node")
+			r.options.Properties["log.flush.interval.messages"] = "1"
+			n := r.restart()
+			p := n.Replicas().Partition("t", 0)
+			for range 3 {
+				must.Succeed(s, storagetest.ErrOf(p.Append(pack(s.T, nil, "v"), 1, storage.AppendOptions{})))
+				synctest.Wait() // for its fsync
+			}
+			n.Abort()
+			hasJournal := func() bool {
+				logs := must.Get(logdir.OpenManager(logdir.ManagerOptions{FS: r.disk.Synced(), Dirs: []string{"data"}, NodeID: n.id}))
+				defer logs.Abort()
+				return logs.HasJournal()
+			}
+			if !hasJournal() {
+				s.Fatal("the crash has left no journal")
+			}
+			if err := r.signalBefore(at); !errors.Is(err, context.Canceled) || errors.Is(err, ErrJournalKept) || hasJournal() {
+				s.Errorf("before %s: %v, a journal is left: %v", at, err, hasJournal())
+			}
+			if end := r.restart().Replicas().Partition("t", 0).Log().EndOffset(); end != 4 {
+				s.Errorf("before %s: the log ends at %d", at, end)
+			}
+		})
+	}
 }
