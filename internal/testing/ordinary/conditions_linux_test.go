@@ -132,11 +132,11 @@ func (r *run) slowOneDisk() {
 func (r *run) slowDisks(delay time.Duration, nodes ...*node) {
 	for _, n := range nodes {
 		r.logf("an fsync of %s takes %v", n.name(), delay)
-		var delays []rig.FsyncDelay
+		var delays []rig.DiskDelay
 		n.afterLaunch = func() { delays = append(delays, r.DelayFsync(n.process.Pid, delay)) }
 		n.afterLaunch()
 		r.atEnd(func() {
-			r.Confirm(slices.ContainsFunc(delays, rig.FsyncDelay.Caught), "no fsync was delayed on "+n.name())
+			r.Confirm(slices.ContainsFunc(delays, rig.DiskDelay.Caught), "no fsync was delayed on "+n.name())
 			for _, delayed := range delays {
 				delayed.End()
 			}

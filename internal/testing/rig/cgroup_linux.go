@@ -83,6 +83,18 @@ func (g *Cgroup) Wrap(command ...string) []string {
 	return command
 }
 
+// LimitCPU changes the CPU limit of a cgroup that has one. Below 10 millicores it lengthens the period, because a quota has at least 1 ms.
+func (g *Cgroup) LimitCPU(millicores int) {
+	period := max(100_000, 1_000_000/millicores)
+	quota := max(1000, period*millicores/1000)
+	if g.unified {
+		g.write(g.dirs["cpu"], "cpu.max", fmt.Sprint(quota, period))
+		return
+	}
+	g.write(g.dirs["cpu"], "cpu.cfs_period_us", period)
+	g.write(g.dirs["cpu"], "cpu.cfs_quota_us", quota)
+}
+
 // UsedBytes returns the memory that counts towards the limit.
 func (g *Cgroup) UsedBytes() int64 {
 	file := "memory.usage_in_bytes"

@@ -74,21 +74,33 @@ func (d Disk) allocate(size int64) error {
 // RemoveFiller removes the foreign file of KeepFull or Shrink.
 func (d Disk) RemoveFiller() { d.rig.Must(os.Remove(d.filler())) }
 
-// An FsyncDelay makes each fsync of a process slower.
-type FsyncDelay struct {
+// A DiskDelay makes each fsync or each write of a process slower.
+type DiskDelay struct {
 	End   func()
 	rig   *Rig
 	trace string
 }
 
 // DelayFsync begins a delay, which lasts until its End or that of the process.
-func (r *Rig) DelayFsync(pid int, delay time.Duration) FsyncDelay {
-	trace := r.CreateLog(fmt.Sprint("strace-", pid))
-	strace := exec.Command("strace", "-f", "-tt", "-p", fmt.Sprint(pid), "-e", "signal=none",
-		"-e", "trace=fsync,fdatasync", "-e", fmt.Sprintf("inject=fsync,fdatasync:delay_enter=%dms", delay.Milliseconds()))
-	strace.Stderr = trace
-	return FsyncDelay{End: r.Start(strace), rig: r, trace: trace.Name()}
+func (r *Rig) DelayFsync(pid int, delay time.Duration) DiskDelay {
+	return r.delayCalls(pid, "fsync,fdatasync", delay)
 }
 
-// Caught reports whether an fsync was delayed.
-func (d FsyncDelay) Caught() bool { return strings.Contains(d.rig.ReadFile(d.trace), "sync(") }
+// DelayWrites is DelayFsync for the writes to files.
+func (r *Rig) DelayWrites(pid int, delay time.Duration) DiskDelay {
+	return r.delayCalls(pid, "pwrite64,pwritev", delay)
+}
+
+func (r *Rig) delayCalls(pid int, calls string, delay time.Duration) DiskDelay {
+	trace := r.CreateLog(fmt.Sprint("strace-", pid))
+	strace := exec.Command("strace", "-f", "-tt", "-p", fmt.Sprint(pid), "-e", "signal=none",
+		"-e", "trace="+calls, "-e", fmt.Sprintf("inject=%s:delay_enter=%dms", calls, delay.Milliseconds()))
+	strace.Stderr = trace
+	return DiskDelay{End: r.Start(strace), rig: r, trace: trace.Name()}
+}
+
+// Caught reports whether a call was delayed.
+func (d DiskDelay) Caught() bool {
+	trace := d.rig.ReadFile(d.trace)
+	return strings.Contains(trace, "sync(") || strings.Contains(trace, "pwrite")
+}
