@@ -1,15 +1,15 @@
-// Package fitness decides which running broker stops the others from committing records. Each broker reports what it sees with its pings.
+// Package fitness decides which running broker keeps the others from committing records. Each broker reports what it sees with its pings.
 // A Judge on each voter compares those reports, and the active controller stores its verdict. See docs/decisions/0080.
 //
-//	I1  a verdict begins only when a symptom has lasted for the whole patience, counted in ticks of the voter, and something waits for it;
-//	    two brokers between which a fetch is being transferred have no symptom of their link
+//	I1  a verdict begins only when a symptom has lasted for the whole patience, counted in ticks of the voter, and something waits for it
 //	I2  a verdict begins only if the brokers that explain all recent symptoms, with those that are unfit, are at most half of all;
 //	    so nobody is unfit when all are slow, and at most one broker of three is
-//	I3  a verdict ends after a time without a lasting symptom, which doubles with each relapse; it ends sooner if it prevents another one
-//	I4  once the trouble has moved on after two verdicts, none begins until there has been no harm for loadMemory
+//	I3  a verdict ends after a time without a symptom, which doubles with each relapse; it ends sooner if it prevents another one
+//	I4  slow replication is a symptom of a broker only if its peers are much faster, and it does no more work than they do
 //	I5  the brokers that a verdict may replace as leaders are warned for the last fifth of the patience
+//	I6  no earlier verdict delays the next one by more than the notice
 //
-// No record depends on a verdict: it causes only clean elections, and ISR changes that a leader could also have proposed.
+// No record with acks=all depends on a verdict: it causes only clean elections, and ISR changes that a leader could also have proposed.
 //
 // The package has no goroutine, no clock and no I/O.
 package fitness
