@@ -101,7 +101,7 @@ func (c *cluster) repeat(pause time.Duration, step func(context.Context) error) 
 	var running sync.WaitGroup
 	running.Go(func() {
 		for again := true; again; again = rig.Sleep(ctx, pause) {
-			if err := step(ctx); err != nil && ctx.Err() == nil {
+			if err := step(ctx); err != nil && c.Context().Err() == nil {
 				c.tb.Error(err)
 				return
 			}
