@@ -62,6 +62,7 @@ type Conn struct {
 	state       holding   // HandlerState
 
 	acknowledged atomic.Uint64 // bytes that the client had received at the last sweep
+	draining     atomic.Bool   // see traffic
 
 	// The rest belongs to the connection's goroutine.
 	request   Request

@@ -135,6 +135,7 @@ func (c *Conn) adaptBufferClass() {
 func (c *Conn) fill() error {
 	c.enter(reading)
 	c.turn.read = true
+	defer func(before int) { c.server.traffic.received.Add(int64(c.w - before)) }(c.w)
 	if c.raw != nil {
 		c.readErr = nil
 		if err := c.raw.Read(c.tryRead); err != nil {

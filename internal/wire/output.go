@@ -152,6 +152,7 @@ func (c *Conn) sendRegion(r vfs.Region) error {
 		c.enter(writing)
 		step := r
 		step.Len = min(step.Len, sendfileStepBytes)
+		c.countSent(step.Len)
 		if _, err := step.WriteTo(c.nc); err != nil {
 			return fmt.Errorf("%w: %s at %d: %w", errSend, r.File.Name(), r.Pos, err)
 		}
@@ -178,6 +179,7 @@ func (c *Conn) flush() error {
 func (c *Conn) flushBeforeRegion() error {
 	if c.raw != nil && len(c.out) > 0 {
 		c.enter(writing)
+		c.countSent(int64(len(c.out)))
 		if err := c.send(c.out, true); err != nil {
 			return fmt.Errorf("%w: %w", errSend, err)
 		}
@@ -188,6 +190,7 @@ func (c *Conn) flushBeforeRegion() error {
 
 func (c *Conn) write(p []byte) error {
 	c.enter(writing)
+	c.countSent(int64(len(p)))
 	var err error
 	if c.raw != nil && len(p) <= rawSyscallBytesMax {
 		err = c.send(p, false)

@@ -79,6 +79,7 @@ type Server struct {
 	overRate     atomic.Int32 // refused connections that are not closed yet
 	draining     atomic.Bool
 	rounds       rounds
+	traffic      traffic
 
 	ctx    context.Context // ends with Shutdown; the parent of each connection's context
 	cancel context.CancelFunc
