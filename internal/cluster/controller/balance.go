@@ -123,7 +123,7 @@ func (c *Controller) Balance(ctx context.Context) error {
 	trial := *s
 	if handovers := handoversIn(img, trial.records(c, img)); len(handovers) > 0 { // keeps I16
 		began := time.Now()
-		c.awaitSuccessors(ctx, handovers) // one that stays behind leads all the same, so that the operation ends
+		defer c.awaitSuccessors(ctx, handovers)()
 		c.balancing.waited = time.Since(began)
 	}
 	var wrote bool

@@ -49,12 +49,14 @@ type Controller struct {
 	epoch atomic.Int32 // the leader epoch in which this controller last became active
 	// fencedAt is a metadata offset that includes the fencing of every suspected broker. A broker is unfenced only after it has applied
 	// that offset, so that it no longer acts as the leader of partitions that it lost.
-	fencedAt   atomic.Int64
-	operations chan *operation
-	sessions   sessions
-	balancing  balancing
-	ballots    ballots
-	lowDisks   lowDisks
+	fencedAt    atomic.Int64
+	operations  chan *operation
+	sessions    sessions
+	balancing   balancing
+	ballots     ballots
+	lowDisks    lowDisks
+	successions successions
+	restart     fullRestart
 
 	ctx        context.Context
 	cancel     context.CancelFunc

@@ -21,5 +21,6 @@
 //	I13 an election that may drop committed records stores that loss in its own batch; only the absent members' logs withdraw it
 //	I14 a controller that most brokers do not reach hands over before it ends a session, if they ping a voter that has not just yielded
 //	I15 a verdict elects only from the ISR, leaves no partition without a leader, and shrinks no ISR below min.insync.replicas
-//	I16 a leader that still serves is told before it is replaced, and its successor is asked where its log ends
+//	I16 a leader that still serves is told before it is replaced, and no follower succeeds it while another has shown
+//	    more of its acknowledged records, unless that one is unfit or in maintenance
 package controller

@@ -34,6 +34,10 @@ type handover struct {
 	*metadata.Partition
 }
 
+func (h handover) id() kmeta.TopicIDPartition {
+	return kmeta.TopicIDPartition{TopicID: h.topic.ID, Partition: h.number}
+}
+
 // handoversIn returns the partitions whose leader recs would replace.
 func handoversIn(img *metadata.Image, recs []kmeta.Record) (all []handover) {
 	for _, rec := range recs {
@@ -63,7 +67,6 @@ func (c *Controller) announce(handovers []handover) (end func()) {
 }
 
 // writeHandingOver is write for a decision that may replace running leaders. If it does, it is made again after awaitSuccessors.
-// A successor that stays behind leads all the same.
 func (c *Controller) writeHandingOver(ctx context.Context, decide func(draft) ([]kmeta.Record, error)) error {
 	var handovers []handover
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
@@ -76,39 +79,52 @@ func (c *Controller) writeHandingOver(ctx context.Context, decide func(draft) ([
 	if err != nil || len(handovers) == 0 {
 		return err
 	}
-	c.awaitSuccessors(ctx, handovers)
+	defer c.awaitSuccessors(ctx, handovers)()
 	return c.write(ctx, decide)
 }
 
-// awaitSuccessors tells the old leaders, and waits for the successors to have all acknowledged records. It returns the handovers whose
-// successor is known to lack some.
-func (c *Controller) awaitSuccessors(ctx context.Context, handovers []handover) (behind []handover) {
+// awaitSuccessors tells the old leaders, and waits for the successors to have all acknowledged records. Where one does not,
+// elections choose a longer log until end is called.
+func (c *Controller) awaitSuccessors(ctx context.Context, handovers []handover) (end func()) {
 	if c.options.Connect == nil {
-		return nil
+		return func() {}
 	}
 	needed := c.askLogEnds(handovers, func(h handover) []int32 { return []int32{h.Leader} }, private.HandoverTag)
-	var untold []handover
+	var untold, atRisk []handover
 	for _, h := range handovers {
 		if end := needed.of(h.topic, h.number, h.Leader); end < 0 {
 			untold = append(untold, h)
 		} else if end > 0 {
-			behind = append(behind, h)
+			atRisk = append(atRisk, h)
 		}
 	}
 	if len(untold) > 0 { // a controller may have no credentials for the inter-broker listener
 		defer c.announce(untold)()
 		timing.Sleep(ctx, min(c.options.Liveness.Notice(), noticeMax))
 	}
+	ends := c.awaitCatchUp(ctx, slices.Clone(atRisk), needed)
+	atRisk = slices.DeleteFunc(atRisk, func(h handover) bool { return h.caughtUp(ends, needed) })
+	maps.Copy(ends, c.askLogEnds(atRisk, func(h handover) []int32 { return excluding(h.ISR, []int32{h.Leader, h.successor}) }))
+	return c.successions.begin(atRisk, ends, needed)
+}
+
+func (h handover) caughtUp(ends, needed logEnds) bool {
+	return ends.of(h.topic, h.number, h.successor) >= needed.of(h.topic, h.number, h.Leader)
+}
+
+// awaitCatchUp returns the last answers of the successors. It does not wait for one that does not answer.
+func (c *Controller) awaitCatchUp(ctx context.Context, behind []handover, needed logEnds) logEnds {
 	ctx, cancel := context.WithTimeout(ctx, catchUpWait)
 	defer cancel()
+	last := logEnds{}
 	for pause := 20 * time.Millisecond; ; pause *= 2 {
 		ends := c.askLogEnds(behind, func(h handover) []int32 { return []int32{h.successor} })
+		maps.Copy(last, ends)
 		behind = slices.DeleteFunc(behind, func(h handover) bool {
-			end := ends.of(h.topic, h.number, h.successor)
-			return end < 0 || end >= needed.of(h.topic, h.number, h.Leader)
+			return ends.of(h.topic, h.number, h.successor) < 0 || h.caughtUp(ends, needed)
 		})
 		if len(behind) == 0 || !timing.Sleep(ctx, pause) {
-			return behind
+			return last
 		}
 	}
 }

@@ -30,7 +30,7 @@ type partitionChange struct {
 	departure                       bool                 // a broker is fenced, or has restarted
 	incomplete                      []int32              // replicas that may have lost records
 	moved                           map[int32]kmeta.UUID // new directories, by broker
-	successors                      []int32              // if not nil, the order in which replicas replace the leader
+	successors                      succession           // if not zero, it says which replicas replace the leader first
 	preferred                       bool                 // the first replica leads if it can
 	balanced                        bool                 // the balancer starts its reassignment
 	handOver                        bool                 // the leader stays only if no other replica can lead
@@ -47,6 +47,7 @@ func (e *election) change(t *metadata.Topic, n int32) *partitionChange {
 		replicas: p.Replicas, isr: p.ISR, adding: p.Adding, removing: p.Removing, recoveryState: p.LeaderRecoveryState,
 		last: p.LastISR(),
 	}
+	ch.successors = e.c.successions.of(ch.id())
 	if e.unclean {
 		ch.policy = logelection.Unclean
 	}
@@ -251,9 +252,9 @@ func (ch *partitionChange) lastLeader() int32 {
 // with all committed records. If there is none, clean is false and the leader may lack records.
 func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
 	complete := ch.complete(elr)
-	candidates := slices.Concat([]int32{ch.before.Leader}, ch.successors, ch.replicas)
-	if ch.preferred && !slices.Contains(ch.e.avoided, candidates[1]) {
-		candidates[0], candidates[1] = candidates[1], candidates[0]
+	candidates := slices.Concat([]int32{ch.before.Leader}, ch.successors.order, ch.replicas)
+	if ch.preferred && !slices.Contains(slices.Concat(ch.e.avoided, ch.successors.behind), ch.replicas[0]) {
+		candidates = slices.Insert(candidates, 0, ch.replicas[0])
 	}
 	if avoided := ch.e.avoided; len(avoided) > 0 {
 		if !ch.handOver {

@@ -11,8 +11,10 @@ import (
 )
 
 const (
-	// recoveryInterval is how often leaderships return to brokers that were unfit.
+	// recoveryInterval is how often leaderships return to brokers that were unfit or down.
 	recoveryInterval = 3 * time.Second
+	// postponement follows a try at which such a broker lacked records, because each try holds writes with acks=1 back.
+	postponement = time.Minute
 	// handoversMax bounds the preferred elections of one write, so that brokers apply it while the handover is still announced.
 	handoversMax = 500
 )
@@ -26,13 +28,7 @@ func (c *Controller) runElections() {
 				c.electPreferred(func(int32) bool { return true })
 			})
 		})
-		c.background.Go(func() {
-			c.whileActive(recoveryInterval, func() {
-				if recovered := c.options.Liveness.Recovered(); len(recovered) > 0 {
-					c.electPreferred(func(id int32) bool { return slices.Contains(recovered, id) })
-				}
-			})
-		})
+		c.background.Go(func() { c.whileActive(recoveryInterval, c.electReturned) })
 	}
 	c.whileActive(c.static("unclean.leader.election.interval.ms").Duration(time.Millisecond), func() {
 		c.electSelected("unclean", func(p *metadata.Partition) bool { return p.Leader < 0 }, nil)
@@ -55,26 +51,35 @@ func (c *Controller) preferredShouldLead(p *metadata.Partition) bool {
 	return otherReplicaLeads && preferred != nil && c.options.Liveness.Disk(preferred) == liveness.DiskHealthy
 }
 
-// electPreferred returns their leaderships to some brokers. keeps I16
-func (c *Controller) electPreferred(broker func(int32) bool) {
+// electReturned does not let brokers wait for the periodic election after a verdict, or after a restart of all.
+func (c *Controller) electReturned() {
+	returned := append(c.options.Liveness.Recovered(), c.restart.returned(c.Image())...)
+	if len(returned) > 0 && c.electPreferred(func(id int32) bool { return slices.Contains(returned, id) }) {
+		c.pause(postponement)
+	}
+}
+
+// electPreferred returns their leaderships to some brokers. It reports whether one of them lacked records. keeps I16
+func (c *Controller) electPreferred(broker func(int32) bool) (postponed bool) {
 	prefer := func(ch *partitionChange) { ch.preferred, ch.policy = true, logelection.Careful }
 	due := func(p *metadata.Partition) bool { return broker(p.Replicas[0]) && c.preferredShouldLead(p) }
 	img := c.Image()
 	for handovers := range slices.Chunk(handoversIn(img, c.election(img).changes(due, prefer)), handoversMax) {
-		behind := c.awaitSuccessors(c.ctx, handovers)
+		end := c.awaitSuccessors(c.ctx, handovers)
 		ready := map[kmeta.TopicIDPartition]metadata.Epoch{}
 		for _, h := range handovers {
-			if !slices.Contains(behind, h) {
-				ready[kmeta.TopicIDPartition{TopicID: h.topic.ID, Partition: h.number}] = h.LeaderEpoch
-			}
+			ready[h.id()] = h.LeaderEpoch
+			postponed = postponed || slices.Contains(c.successions.of(h.id()).behind, h.successor)
 		}
 		c.electSelected("preferred", due, func(ch *partitionChange) {
 			if epoch, found := ready[ch.id()]; found && epoch == ch.before.LeaderEpoch {
 				prefer(ch)
 			}
 		})
+		end()
 		c.awaitBrokers(c.ctx)
 	}
+	return postponed
 }
 
 // electSelected holds elections for the selected partitions. kind is for the log.

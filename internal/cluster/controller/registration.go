@@ -69,6 +69,9 @@ func (c *Controller) decideRegistration(
 	if newProcess := old == nil || old.IncarnationID != r.IncarnationID; newProcess { // keeps I6
 		reg.BrokerEpoch = int64(d.next)
 		c.ballots.forgetBroker(r.BrokerID)
+		if old != nil {
+			c.noteRestart(d.img, old.ID)
+		}
 		clean := old != nil && r.Version >= 3 && r.PreviousBrokerEpoch == old.Epoch
 		return append(c.election(d.img).removeBroker(r.BrokerID, !clean), reg), nil
 	}

@@ -183,8 +183,8 @@ func (ch *partitionChange) orderSuccessors(ends logEnds, onLeader metadata.Unfit
 	if onLeader.Cause != metadata.Fit {
 		cutOff = []int32{onLeader.Peer}
 	}
-	ch.successors = slices.Concat(excluding(ch.replicas, cutOff), including(ch.replicas, cutOff))
-	slices.SortStableFunc(ch.successors, func(a, b int32) int {
+	ch.successors.order = slices.Concat(excluding(ch.replicas, cutOff), including(ch.replicas, cutOff))
+	slices.SortStableFunc(ch.successors.order, func(a, b int32) int {
 		return cmp.Compare(ends.of(ch.topic, ch.number, b), ends.of(ch.topic, ch.number, a))
 	})
 }

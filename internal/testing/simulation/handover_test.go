@@ -173,3 +173,66 @@ func TestTwoSickNodesOfFiveDoNotStopTheCluster(t *testing.T) {
 		load.finish(2 * stallMax)
 	})
 }
+
+// The first follower is in the ISR, and stays behind. keeps controller I16
+func TestAPlannedChangeOfLeaderPassesOverAFollowerThatIsBehind(t *testing.T) {
+	for name, change := range map[string]func(*cluster) (leader int32){
+		"controlled shutdown": func(c *cluster) int32 {
+			c.stop(1)
+			return 3
+		},
+		"reassignment": func(c *cluster) int32 {
+			c.must(c.reassign("t", 2, 3))
+			return 3
+		},
+		"maintenance": func(c *cluster) int32 {
+			c.request(metadata.MaintenanceKey, 1)
+			c.await("it has handed over", func() bool { return c.leader("t") != 1 })
+			return 3
+		},
+		"requested election": func(c *cluster) int32 {
+			c.must(c.reassign("t", 2, 1, 3))
+			resp, err := kmsg.NewPtrElectLeadersRequest().RequestWith(c.t.Context(), c.anyBroker())
+			c.must(err)
+			c.contains(*resp.Topics[0].Partitions[0].ErrorMessage, "lacks records")
+			return 1
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateSeeds(t, seeds.Plan{Default: 1, CI: 1, Long: 20}, nil, func(c *cluster) {
+				c.patience = 30 * time.Second
+				c.launch(3, "replica.lag.time.max.ms=30000")
+				c.heal()
+				c.must(c.create("t", []int32{1, 2, 3}))
+				c.heal()
+				catchUp := c.net.hold(func(p packet) bool { return p.to == 2 && p.port == brokerPort && p.key == kmsg.Fetch && p.response })
+				c.must(errorOf(c.produce(1, "t", acksOne, "one follower has this")))
+				if want := change(c); c.leader("t") != want {
+					c.t.Errorf("broker %d leads, want %d", c.leader("t"), want)
+				}
+				catchUp()
+				if c.heal(); len(c.converged("t")) != 1 {
+					c.t.Error("SAFETY: the record is lost")
+				}
+			})
+		})
+	}
+}
+
+func TestLeadersAreSpreadSoonAfterARestartOfAll(t *testing.T) {
+	simulateSeeds(t, seeds.Plan{Default: 1, CI: 2, Long: 30}, nil, func(c *cluster) {
+		c.launchForStalls()
+		for _, i := range c.random.Perm(3) {
+			if c.net.seed%2 == 0 {
+				c.kill(int32(i + 1))
+			} else {
+				c.stop(int32(i + 1))
+			}
+			time.Sleep(time.Second)
+		}
+		c.heal()
+		c.awaitWithin(stallMax, "each leads its partition", func() bool {
+			return !slices.ContainsFunc(c.ids(), func(id int32) bool { return c.leader(stallTopics[id-1]) != id })
+		})
+	})
+}

@@ -1,0 +1,59 @@
+package controller
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/kmeta"
+)
+
+// A succession corrects a handover whose chosen successor has not shown that it has all records. keeps I16
+type succession struct {
+	order  []int32 // the replicas, by how many of those records they have shown
+	behind []int32 // those that are known to lack some
+}
+
+// successions has those of the handovers in progress.
+type successions struct {
+	mu  lock.Mutex
+	all map[kmeta.TopicIDPartition]succession
+}
+
+// newSuccession ranks the replicas of a partition whose leader has acknowledged the offsets below needed.
+func newSuccession(h handover, ends logEnds, needed int64) succession {
+	reached := func(id int32) int64 { return min(ends.of(h.topic, h.number, id), needed) }
+	s := succession{order: append([]int32{h.successor}, h.Replicas...)}
+	slices.SortStableFunc(s.order, func(a, b int32) int { return cmp.Compare(reached(b), reached(a)) })
+	for _, id := range s.order {
+		if 0 <= reached(id) && reached(id) < needed {
+			s.behind = append(s.behind, id)
+		}
+	}
+	return s
+}
+
+// begin makes elections follow the successions of some handovers, until end is called.
+func (ss *successions) begin(handovers []handover, ends, needed logEnds) (end func()) {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	if ss.all == nil {
+		ss.all = map[kmeta.TopicIDPartition]succession{}
+	}
+	for _, h := range handovers {
+		ss.all[h.id()] = newSuccession(h, ends, needed.of(h.topic, h.number, h.Leader))
+	}
+	return func() {
+		ss.mu.Lock()
+		defer ss.mu.Unlock()
+		for _, h := range handovers {
+			delete(ss.all, h.id())
+		}
+	}
+}
+
+func (ss *successions) of(id kmeta.TopicIDPartition) succession {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	return ss.all[id]
+}
