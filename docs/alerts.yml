@@ -129,6 +129,14 @@ groups:
           summary: Each fsync in {{ $labels.directory }} on broker {{ $labels.node }} takes seconds
           description: Durable writes wait for it. Check the device with dmesg and iostat -x.
           runbook_url: docs/how-to/troubleshoot.md#a-stalled-or-slow-disk
+      - alert: QuireSlowWrites
+        expr: max by (job, node) (quire_finding{kind="slow_writes"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Writes keep waiting for broker {{ $labels.node }}
+          description: quire cluster status says how long they wait, and whether the broker is busier than its peers.
+          runbook_url: docs/how-to/troubleshoot.md#writes-wait-for-a-broker
       - alert: QuireSchemaRegistry
         expr: max by (job) (quire_finding{kind="schema_registry"})
         for: 1m

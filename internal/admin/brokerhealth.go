@@ -10,6 +10,8 @@ import (
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/admin/health"
 	"github.com/quire-log/quire/internal/base/oserror"
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/cluster/fitness"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -51,6 +53,29 @@ func brokerFindings(view *health.View) (all []Finding) {
 	return all
 }
 
+const slowFix = "check its network for packet loss and speed, its disks with iostat -x, and its CPU limit"
+
+// delayFindings names the brokers that writes wait for, and says why they stay in the ISRs.
+func delayFindings(delays []fitness.Delay) (all []Finding) {
+	for _, d := range delays {
+		why, fix := "it cannot be compared with another broker", slowFix
+		switch d.Outcome {
+		case fitness.NoSlower:
+			why = "its peers are not much faster, or it is far from them"
+			fix = "lower the load, or add brokers or faster disks"
+		case fitness.Busy:
+			why = "it does more work than its peers"
+			fix = "spread its load over more partitions, or set quotas; if that load is usual, " + slowFix
+		case fitness.Slow:
+			why = "it is slower than its peers, and still in an ISR"
+		}
+		text := fmt.Sprintf("writes wait %.1f s for broker %d, which has been late for %s: %s",
+			d.Wait.Seconds(), d.Broker, units.FormatAge(d.For.Milliseconds()), why)
+		all = append(all, findings.New(false, findings.SlowWrites, text, fix).OnNode(d.Broker))
+	}
+	return all
+}
+
 func unfitFix(id int32, verdict metadata.Unfitness) string {
 	switch verdict.Cause {
 	case metadata.UnfitDisk:
@@ -59,6 +84,8 @@ func unfitFix(id int32, verdict metadata.Unfitness) string {
 		return "check its host for swapping, CPU limits and live migration, and its network"
 	case metadata.UnfitClock:
 		return "correct the time of its host"
+	case metadata.UnfitFetches:
+		return slowFix
 	}
 	return fmt.Sprintf("check the network and the firewalls between brokers %d and %d, and read their logs", id, verdict.Peer)
 }

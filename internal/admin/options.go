@@ -9,6 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/balancer"
+	"github.com/quire-log/quire/internal/cluster/fitness"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
@@ -81,6 +82,8 @@ type Options struct {
 	Reaches func(broker int32) bool
 	// Hears reports whether this node is a controller that gets a broker's pings.
 	Hears func(*metadata.Broker) bool
+	// Delays returns the brokers that writes keep waiting for, if this node is a controller.
+	Delays func() []fitness.Delay
 	// Ready returns why the node cannot serve clients, or nil.
 	Ready func() error
 	Log   *slog.Logger

@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/cluster/fitness"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/hold"
@@ -50,6 +51,7 @@ type selfCheck struct {
 	connections      func() int
 	blocking         func() map[string]string
 	outdated         func() bool
+	delays           func() []fitness.Delay
 	isBroker         bool
 	unreportedLosses func() []metadata.Loss
 	log              *slog.Logger
@@ -58,7 +60,7 @@ type selfCheck struct {
 func newSelfCheck(o Options, lag *LagMeter) *selfCheck {
 	return &selfCheck{
 		lag: lag,
-		id:  o.ID, image: o.Image, outdated: o.Outdated, config: o.Config, logs: o.Logs,
+		id:  o.ID, image: o.Image, outdated: o.Outdated, config: o.Config, logs: o.Logs, delays: o.Delays,
 		replicas: o.Replicas, deadLetters: o.DeadLetters, tiered: o.Tiered, quorum: o.Quorum,
 		history: o.History, scrub: o.Scrub, strays: o.Strays, tls: o.TLS, schemas: o.Schemas,
 		isBroker: o.IsBroker, unreportedLosses: o.UnreportedLosses, connections: o.Connections, blocking: o.Blocking, log: o.Log,
@@ -107,6 +109,9 @@ func (sc *selfCheck) immediateFindings() []Finding {
 	}
 	if stall, found := sc.replicas.LongestStall(); found {
 		all = append(all, findings.NoCommit(sc.id, stall.Partition, time.Since(stall.Since), stall.Awaited)...)
+	}
+	if sc.quorum.Status().Load().Leader == sc.id { // each voter knows them
+		all = append(all, delayFindings(sc.delays())...)
 	}
 	all = append(all, findings.OpenFiles(sc.id, vfs.CheckDescriptors(sc.connections()))...)
 	all = append(all, findings.LiveHeap(sc.id, memory.Live(), memory.Limit(), memory.Exhausted())...)

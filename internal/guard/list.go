@@ -68,7 +68,7 @@ type Description struct {
 var List = []Description{
 	{Fence, "A broker's session expires, or neither the controller nor other brokers reach it.",
 		"The controller fences it, and elects other leaders."},
-	{Unfit, "Records, requests or metadata wait for a broker's disk or links, and no fetch makes progress.",
+	{Unfit, "Work waits for a broker's disk or a dead link, or for a broker that is much slower than its peers and no busier.",
 		"The controller takes it out of its leaderships and ISRs."},
 	{Handover, "A broker that is unfit, or whose stalled disk holds up work, has partitions that can do without it.",
 		"The controller moves those leaderships, or shrinks those ISRs."},

@@ -19,7 +19,7 @@ const (
 	UnfitDisk               // its disk is slow or hangs
 	UnfitClock              // its clock makes it refuse writes
 	UnfitLink               // it does not reach the peer, or the peer does not reach it
-	UnfitFetches            // one of the two follows the other, and has stopped fetching
+	UnfitFetches            // replication between the two is much slower than the peer's with other brokers
 	UnfitPause              // it was fenced for its silence, and the same process has returned soon after
 )
 
@@ -59,7 +59,7 @@ func (u Unfitness) String() string {
 	case UnfitLink:
 		return fmt.Sprint("connections fail between it and broker ", u.Peer)
 	case UnfitFetches:
-		return fmt.Sprint("replication has stopped between it and broker ", u.Peer)
+		return fmt.Sprint("replication is slow or has stopped between it and broker ", u.Peer)
 	case UnfitPause:
 		return "its process or its network has paused"
 	}

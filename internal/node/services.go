@@ -54,6 +54,7 @@ func startServices(b *brokerRole) *services {
 	h.served = h.apiTable()
 	apis := slices.Concat(h.served, h.relayAPIs(), []wire.API{b.backupAPI(), b.eraseAPI(), api.Link()})
 	h.server = h.newServer(apis, h.cfg.Network.RequestBytesMax)
+	h.quorum.sensor.WatchWork(workOf(h.server, b.replicas, h.net.dial != nil))
 	h.add(part{
 		interrupt: func() {
 			h.schemas.Close()
@@ -124,7 +125,7 @@ func (h *services) newAdmin() *admin.Server {
 		Controller: toController, Controllers: toController.RequestNode, Elections: toController.Elections,
 		Authorizer: h.access.authorizer, Quotas: h.access.quotas, TLS: h.net.tls, Access: login, Schemas: h.registry,
 		Connections: func() int { return h.server.Connections() }, Reaches: h.quorum.sensor.Reaches,
-		Hears:    h.local.monitor.Hears,
+		Hears: h.local.monitor.Hears, Delays: h.local.monitor.Delays,
 		Blocking: func() map[string]string { return h.server.BlockingLimits() },
 	})
 }

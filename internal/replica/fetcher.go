@@ -55,6 +55,7 @@ type fetcher struct {
 	m    *Manager
 	key  fetcherKey
 	stop context.CancelFunc
+	link fetchLink
 
 	// assigned is guarded by Manager.fetchersMu. It holds the leader epoch of each partition.
 	assigned map[*Partition]Epoch
@@ -72,7 +73,6 @@ type fetcher struct {
 	rareChanges             uint32                                // Manager.rareChanges at that time
 	inSession               int                                   // the number of items in the fetch session
 	startPause              time.Duration                         // see request
-	roundBegan              time.Time
 	forgotten               []kmeta.TopicIDPartition
 	sessionID, sessionEpoch int32
 }
@@ -276,15 +276,16 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 	if f.conn != nil && f.conn.Misdirected() {
 		f.disconnect()
 	}
-	f.roundBegan = time.Now()
 	req := f.request()
 	if f.inSession == 0 {
+		f.link.rest()
 		f.sessionEpoch = 0
 		timing.Sleep(ctx, time.Duration(max(req.MaxWaitMillis, 10))*time.Millisecond)
 		return nil
 	}
 	if f.conn == nil {
-		if f.conn, err = f.m.network.Connect(ctx, f.key.leader, f.noteProgress); err != nil {
+		f.link.expect(f.m.o.Fetch.MaxWait)
+		if f.conn, err = f.m.network.Connect(ctx, f.key.leader, f.noteBytes); err != nil {
 			return err
 		}
 		f.sizeBuffers()
@@ -310,7 +311,6 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 		if err := item.p.syncAppends(); err != nil {
 			f.pause(item, err)
 		}
-		f.noteProgress()
 	}
 	f.handOver()
 	if f.startPause > 0 && empty {
@@ -320,10 +320,12 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 }
 
 func (f *fetcher) send(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	f.link.expect(f.m.o.Fetch.MaxWait)
 	resp, err := req.RequestWith(ctx, f.conn)
 	if err != nil {
 		return nil, err
 	}
+	f.link.rest()
 	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }
 
@@ -348,7 +350,6 @@ func (f *fetcher) applyResponse(ctx context.Context, resp *kmsg.FetchResponse) (
 			} else {
 				f.apply(ctx, item, r)
 			}
-			f.noteProgress()
 			if log := item.p.Log(); log != nil {
 				log.AwaitJournal()
 			}

@@ -57,8 +57,8 @@ func (f *fetcher) sizeBuffers() {
 	}
 	f.response.budget = o.Memory
 	conn.ReadLargeResponsesInto(func(ctx context.Context, size int) ([]byte, error) {
-		f.m.transfers.enqueue(f.key.leader)
-		defer f.m.transfers.dequeue(f.key.leader)
+		f.link.rest()
+		defer f.link.noteBytes()
 		return f.response.take(ctx, size)
 	})
 }

@@ -44,19 +44,3 @@ func TestFetchersTakeTurnsWithResponsesOfAnySize(t *testing.T) {
 		}
 	})
 }
-
-func TestAFetcherThatWaitsForMemoryMovesWithTheOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		all := transfers{movedAt: map[int32]time.Time{1: time.Now()}}
-		all.enqueue(2)
-		all.enqueue(3)
-		all.dequeue(3)
-		if got := all.moving(); !slices.Equal(got, []int32{1, 2}) {
-			t.Errorf("behind a fetcher that moves: %v", got)
-		}
-		time.Sleep(fetchOverdue)
-		if got := all.moving(); len(got) > 0 {
-			t.Errorf("behind one that is stuck: %v", got)
-		}
-	})
-}

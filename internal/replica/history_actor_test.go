@@ -135,7 +135,7 @@ func (p *actorPool) serve(to *process, req kmsg.Request) (kmsg.Response, error) 
 // brokerNetwork is how a replica manager reaches the other brokers.
 type brokerNetwork struct{ *cluster }
 
-func (n brokerNetwork) Connect(_ context.Context, id int32, _ func()) (replica.Connection, error) {
+func (n brokerNetwork) Connect(_ context.Context, id int32, _ func(int)) (replica.Connection, error) {
 	to := n.hosts[id-1].process
 	if to == nil {
 		return nil, errLost

@@ -46,6 +46,7 @@ type Follower struct {
 	LastCaughtUp     time.Time
 
 	brokerEpoch int64
+	lag         lagMeter
 	leaderEnd   Offset        // the leader's log end offset at LastFetch
 	linger      time.Duration // of the fetch at LastFetch
 	joining     bool          // outside the ISR, eligible, and caught up within joinWindow
@@ -195,6 +196,7 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 	}
 	// Below min.insync.replicas the high watermark stands still, so a follower that copies nothing stays level with it.
 	stuck := fetch.Offset == f.LogEnd && fetch.Time.Sub(f.LastCaughtUp) > p.m.o.LagMax
+	f.noteFetch(fetch, end)
 	f.LogEnd = fetch.Offset
 	f.LogStart = fetch.LogStart
 	f.brokerEpoch = fetch.BrokerEpoch
@@ -295,7 +297,7 @@ func (m *Manager) checkPartitions(now time.Time) {
 	if all {
 		m.checkedAll = now
 	}
-	found := &progress{stalls: map[*Partition]Stall{}, appends: map[*Partition]blockedAppend{}}
+	found := &progress{stalls: map[*Partition]Stall{}, appends: map[*Partition]blockedAppend{}, paces: map[int32]Pace{}}
 	for _, p := range m.known() {
 		changes := p.Changes()
 		if changes == p.settled && !all && p.appending.Load() == 0 {

@@ -13,7 +13,7 @@ import (
 type network interface {
 	Request(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
 	// Connect opens a connection that calls onBytes whenever a part of a response arrives.
-	Connect(ctx context.Context, broker int32, onBytes func()) (connection, error)
+	Connect(ctx context.Context, broker int32, onBytes func(count int)) (connection, error)
 }
 
 type connection interface {
@@ -27,7 +27,7 @@ type peerNetwork struct {
 	receiveBufferBytes int
 }
 
-func (n peerNetwork) Connect(ctx context.Context, broker int32, onBytes func()) (connection, error) {
+func (n peerNetwork) Connect(ctx context.Context, broker int32, onBytes func(count int)) (connection, error) {
 	conn, err := n.ConnectWith(ctx, broker, tcpport.Buffers{Receive: n.receiveBufferBytes})
 	if err != nil {
 		return nil, err

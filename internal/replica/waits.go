@@ -5,15 +5,9 @@ import (
 	"maps"
 	"slices"
 	"time"
-
-	"github.com/quire-log/quire/internal/base/lock"
 )
 
-// This file says whom records wait for, and which fetches make progress. The controller decides what follows from that.
-
-// fetchOverdue is how long a follower that lacks records may go without a fetch. It is longer than isrCheckInterval, so that
-// a check notices every fetch.
-const fetchOverdue = 600 * time.Millisecond
+// This file says whom records wait for. The controller decides what follows from that.
 
 // stallHarms is how long records must stand still for that to be reported. It spans four checks.
 const stallHarms = 1400 * time.Millisecond
@@ -34,9 +28,7 @@ type progress struct {
 	appends map[*Partition]blockedAppend
 	// awaited are the brokers that records wait for, which can include this one.
 	awaited []int32
-	// overdue are the followers that lack records, and have stopped fetching in this leader epoch. One that goes on fetching is only
-	// busy, however far behind it is.
-	overdue []int32
+	paces   map[int32]Pace
 }
 
 // A blockedAppend is a log whose end has not moved since a check found an append in progress.
@@ -79,18 +71,13 @@ func (pr *progress) add(p *Partition, before *progress, now time.Time) {
 		return
 	}
 	pr.addOwnDisk(p, s, before, now)
+	p.addPaces(pr.paces, s, now)
 	if stall.highWatermark >= s.log.EndOffset() {
 		return
 	}
 	for _, f := range p.Followers() {
-		if !f.InSync || f.LogEnd >= s.log.EndOffset() {
-			continue
-		}
-		if f.LogEnd <= stall.highWatermark {
+		if f.InSync && f.LogEnd <= stall.highWatermark {
 			stall.Awaited = append(stall.Awaited, f.ID)
-		}
-		if f.LogEnd >= 0 && now.Sub(f.LastFetch) >= f.linger+fetchOverdue && !slices.Contains(pr.overdue, f.ID) {
-			pr.overdue = append(pr.overdue, f.ID)
 		}
 	}
 	if earlier, known := before.stalls[p]; known && earlier.highWatermark == stall.highWatermark {
@@ -104,67 +91,28 @@ func (pr *progress) add(p *Partition, before *progress, now time.Time) {
 	}
 }
 
-// transfers has, for each leader, when a long fetch last made progress. The leader cannot see that, because a response leaves it long
-// before it has arrived.
-type transfers struct {
-	mu      lock.Mutex
-	movedAt map[int32]time.Time
-	queued  []int32 // the leader of each fetcher that waits for the memory of its response
+// Replication is what a broker sees as a leader and as a follower.
+type Replication struct {
+	Awaited []int32 // the brokers for which records stand still, which can include this one
+	Paces   []Pace  // the longest lag first
+	// SilentLeaders do not answer a fetch, and the responses of SlowLeaders are arriving slowly.
+	SilentLeaders, SlowLeaders []int32
 }
 
-// noteProgress is called when a part of a response has arrived, or has been appended or fsynced. Short rounds do not count, so that
-// a fetcher that works does not hide one that is stuck.
-func (f *fetcher) noteProgress() {
-	if time.Since(f.roundBegan) < fetchOverdue {
-		return
-	}
-	t := &f.m.transfers
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.movedAt == nil {
-		t.movedAt = map[int32]time.Time{}
-	}
-	t.movedAt[f.key.leader] = time.Now()
-}
-
-func (t *transfers) moving() (leaders []int32) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	maps.DeleteFunc(t.movedAt, func(_ int32, at time.Time) bool { return time.Since(at) >= fetchOverdue })
-	leaders = slices.Collect(maps.Keys(t.movedAt))
-	if len(leaders) > 0 { // a fetcher that waits its turn moves while those before it do
-		leaders = append(leaders, t.queued...)
-	}
-	slices.Sort(leaders)
-	return slices.Compact(leaders)
-}
-
-func (t *transfers) enqueue(leader int32) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.queued = append(t.queued, leader)
-}
-
-func (t *transfers) dequeue(leader int32) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	at := slices.Index(t.queued, leader)
-	t.queued = slices.Delete(t.queued, at, at+1)
-}
-
-// Replication returns the followers that have stopped fetching, the brokers that records wait for, and the leaders from which a long
-// response is arriving. It never waits for a disk.
-func (m *Manager) Replication() (overdue, awaited, receiving []int32) {
+// Replication never waits for a disk.
+func (m *Manager) Replication() (r Replication) {
 	pr := m.progress.Load()
 	age := time.Since(pr.at)
 	if age < 2*isrCheckInterval {
-		overdue, awaited = pr.overdue, pr.awaited
+		r.Awaited = pr.awaited
+		r.Paces = slices.SortedFunc(maps.Values(pr.paces), func(a, b Pace) int { return cmp.Compare(b.Lag, a.Lag) })
 	}
 	checkBlocked := !pr.at.IsZero() && age >= isrCheckInterval+stallHarms // by a partition's lock, which its appends need too
 	if checkBlocked || m.fsyncWaits.Load() > 0 {
-		awaited = append([]int32{m.o.NodeID}, awaited...)
+		r.Awaited = append([]int32{m.o.NodeID}, r.Awaited...)
 	}
-	return overdue, awaited, m.transfers.moving()
+	r.SilentLeaders, r.SlowLeaders = m.leaderLinks()
+	return r
 }
 
 // LongestStall returns the oldest Stall of the partitions that this broker leads. It never waits for a disk.

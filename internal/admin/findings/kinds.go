@@ -39,6 +39,7 @@ var (
 	StrayDirectories   = declare("stray_directories")
 	DeletionsWait      = declare("deletions_wait")
 	NoCommits          = declare("no_commits")
+	SlowWrites         = declare("slow_writes")
 	Descriptors        = declare("descriptors")
 	ConnectionLimit    = declare("connection_limit")
 	Memory             = declare("memory")

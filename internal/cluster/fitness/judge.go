@@ -14,16 +14,19 @@ const (
 	relapsesMax = 5
 	// forgetAfter is how long a broker must be fit for its next verdict to count as its first.
 	forgetAfter = 10 * time.Minute
-	// A symptom that ends within curedWithin of its verdict may have come from the load that the verdict has moved.
-	curedWithin = 5 * time.Second
-	loadMemory  = time.Minute
+	// fading is how many times more slowly a comparison's symptom is forgotten than it was gathered. Packet loss and freezes come and go.
+	fading = 4
+	// comparedFor is how long such a symptom is kept.
+	comparedFor = 10 * time.Second
+	// slowLeaderWait is how long a broker that was slow only follows after its verdict. It may keep up only because it leads nothing.
+	slowLeaderWait = time.Minute
 )
 
 // A Broker is one that is neither fenced nor shutting down.
 type Broker struct {
 	ID      int32
 	Verdict metadata.Unfitness // zero if it is fit
-	// Silent means that its pings are missing. It has no Report then.
+	// Silent means that its pings are missing. Its Report is outdated then.
 	Silent bool
 	// Paused means that it has just returned from a silence for which it was fenced. That symptom has lasted already.
 	Paused bool
@@ -32,25 +35,34 @@ type Broker struct {
 
 func (b Broker) unfit() bool { return b.Verdict.Cause != metadata.Fit }
 
+func (b Broker) currentFollowers() []Follower {
+	if b.Silent {
+		return nil
+	}
+	return b.Followers
+}
+
 // A Verdict changes a broker from fit to unfit, or back, or changes the scope of its unfitness.
 type Verdict struct {
 	Broker int32
 	metadata.Unfitness
 }
 
-// A span is a symptom's latest unbroken series of reports.
+// A span is a symptom's latest series of reports.
 type span struct {
-	first, last time.Duration
-	harmsUntil  time.Duration // a wait is remembered for the patience, because brokers only sample them
-	warnedAt    time.Duration // since when it has justified a verdict, or 0
+	last       time.Duration
+	lasted     time.Duration // at most the patience; a gap resets it, or lets it fade
+	harmsUntil time.Duration // a wait is remembered for the patience, because brokers only sample them
+	warnedAt   time.Duration // since when it has justified a verdict, or 0
 }
 
 // A history belongs to a broker that was unfit within forgetAfter.
 type history struct {
-	unfit        bool
-	relapses     int
-	began, ended time.Duration // its latest verdict
-	lastSymptom  time.Duration // the last lasting one during that verdict
+	unfit       bool
+	relapses    int
+	slow        bool          // its latest verdict came from a comparison
+	ended       time.Duration // that verdict
+	lastSymptom time.Duration // the last lasting one during that verdict
 }
 
 // A Judge is not safe for concurrent use.
@@ -58,18 +70,23 @@ type Judge struct {
 	patience  time.Duration
 	now       time.Duration
 	brokers   []Broker
-	symptoms  map[symptom]*span // those reported within the patience
+	symptoms  map[symptom]*span // those reported within the patience, or within comparedFor
 	histories map[int32]*history
-	loadUntil time.Duration // see I4
+	measured  measurements
+	delays    map[int32]*delay
 
-	// Observe derives these two.
-	accused []Verdict // the verdicts that can begin
-	blocked bool      // there is harm, but I2 or I4 forbids a verdict
+	// Observe derives these.
+	suspicions []suspicion
+	accused    []Verdict // the verdicts that can begin
+	blocked    bool      // there is harm, but I2 forbids a verdict
 }
 
 // NewJudge returns a judge for whom a symptom is lasting once it has been reported for patience.
 func NewJudge(patience time.Duration) *Judge {
-	return &Judge{patience: patience, symptoms: map[symptom]*span{}, histories: map[int32]*history{}}
+	return &Judge{
+		patience: patience, symptoms: map[symptom]*span{}, histories: map[int32]*history{}, delays: map[int32]*delay{},
+		measured: measurements{fetches: map[pair]series[time.Duration]{}, work: map[int32]series[Reading]{}},
+	}
 }
 
 // Notice is how long a broker is Warned before its verdict.
@@ -77,29 +94,66 @@ func (j *Judge) Notice() time.Duration { return j.patience / 5 }
 
 // Observe advances the judge's clock, and takes the current reports.
 func (j *Judge) Observe(step time.Duration, brokers []Broker) {
-	before := j.now
 	j.now, j.brokers = j.now+step, brokers
-	for _, b := range brokers {
-		for _, s := range b.symptoms() {
-			if j.bytesMove(s.reporter, s.subject) { // keeps I1
-				continue
-			}
-			seen := j.symptoms[s]
-			if seen == nil || seen.last < before {
-				seen = &span{first: j.now}
-				j.symptoms[s] = seen
-			}
-			seen.last = j.now
-			if j.harms(s) {
-				seen.harmsUntil = j.now + j.patience
-			}
+	j.measured.add(brokers, j.now)
+	j.suspicions = j.compareAll()
+	for _, s := range j.currentSymptoms() {
+		j.note(s, step)
+	}
+	for s, seen := range j.symptoms {
+		if seen.last < j.now {
+			seen.lasted = max(seen.lasted-step/fading, 0)
+		}
+		forgotten := j.now-seen.last > j.patience && (!s.compared() || j.now-seen.last > comparedFor)
+		if forgotten || !j.runs(s.reporter) || !j.runs(s.subject) {
+			delete(j.symptoms, s)
 		}
 	}
-	maps.DeleteFunc(j.symptoms, func(s symptom, seen *span) bool {
-		return j.now-seen.last > j.patience || !j.runs(s.reporter) || !j.runs(s.subject)
-	})
+	j.noteDelays(step)
 	j.updateHistories()
 	j.accuse()
+}
+
+func (j *Judge) currentSymptoms() (all []symptom) {
+	for _, b := range j.brokers {
+		all = append(all, slices.DeleteFunc(b.symptoms(), func(s symptom) bool { return j.slowLink(s.reporter, s.subject) })...)
+	}
+	for _, s := range j.suspicions {
+		if s.outcome == Slow && !s.keepsLag {
+			all = append(all, symptom{metadata.UnfitFetches, s.witness, s.suspect})
+		}
+	}
+	return all
+}
+
+func (j *Judge) note(s symptom, step time.Duration) {
+	seen := j.symptoms[s]
+	switch {
+	case seen == nil || (seen.last < j.now-step && !j.addsUp(s)):
+		seen = &span{}
+		j.symptoms[s] = seen
+	case seen.last < j.now:
+		seen.lasted = min(seen.lasted+step, j.patience)
+	}
+	seen.last = j.now
+	if j.harms(s) {
+		seen.harmsUntil = j.now + j.patience
+	}
+}
+
+// addsUp reports whether a symptom continues after a gap. Hiccups that other brokers have too single nobody out. keeps I4
+func (j *Judge) addsUp(s symptom) bool {
+	for other := range j.symptoms {
+		if other.compared() && !other.involves(s.subject) && !j.explained(other) {
+			return false
+		}
+	}
+	return s.compared()
+}
+
+// recent returns the symptoms that were reported within the patience.
+func (j *Judge) recent() []symptom {
+	return slices.DeleteFunc(slices.Collect(maps.Keys(j.symptoms)), func(s symptom) bool { return j.now-j.symptoms[s].last > j.patience })
 }
 
 func (j *Judge) runs(id int32) bool {
@@ -113,19 +167,22 @@ func (j *Judge) report(id int32) Report {
 	return Report{}
 }
 
-func (j *Judge) bytesMove(a, b int32) bool {
+// slowLink reports whether the link between two brokers is slow, and so not dead. Only a comparison can blame one of them for that.
+func (j *Judge) slowLink(a, b int32) bool {
 	return slices.Contains(j.report(a).Receiving, b) || slices.Contains(j.report(b).Receiving, a)
 }
 
 func (j *Judge) awaits(waiter, id int32) bool {
-	return slices.Contains(j.report(waiter).Awaited, id) && !j.bytesMove(waiter, id)
+	return slices.Contains(j.report(waiter).Awaited, id) && !j.slowLink(waiter, id)
 }
 
-// harms reports whether something waits because of a symptom. Refused writes, overdue fetches and a fencing are harm in themselves.
+// harms reports whether something waits because of a symptom. Refused writes, late followers and a fencing are harm in themselves.
 func (j *Judge) harms(s symptom) bool {
 	switch s.cause {
 	case metadata.UnfitDisk:
-		return slices.ContainsFunc(j.brokers, func(b Broker) bool { return j.awaits(b.ID, s.subject) })
+		awaited := slices.ContainsFunc(j.brokers, func(b Broker) bool { return j.awaits(b.ID, s.subject) })
+		outcome := j.outcomeOf(s.subject) // a slow disk shows that its other work is not the cause
+		return !j.readsMost(s.subject) && (outcome >= Busy || (awaited && outcome == NoPeer))
 	case metadata.UnfitLink: // a silent broker cannot say what it waits for
 		cutOff := j.symptoms[symptom{silence, s.subject, s.subject}] != nil
 		return cutOff || j.awaits(s.reporter, s.subject) || j.awaits(s.subject, s.reporter)
@@ -137,18 +194,19 @@ func (j *Judge) unfit(id int32) bool { return j.histories[id] != nil && j.histor
 
 func (j *Judge) updateHistories() {
 	for _, b := range j.brokers {
+		slow := b.Verdict.Cause == metadata.UnfitFetches
 		switch h := j.histories[b.ID]; {
 		case b.unfit() == j.unfit(b.ID):
 		case h == nil:
-			j.histories[b.ID] = &history{unfit: true, began: j.now, lastSymptom: j.now}
+			j.histories[b.ID] = &history{unfit: true, slow: slow, lastSymptom: j.now}
 		case b.unfit():
-			*h = history{unfit: true, relapses: min(h.relapses+1, relapsesMax), began: j.now, lastSymptom: j.now}
+			*h = history{unfit: true, relapses: min(h.relapses+1, relapsesMax), slow: slow, lastSymptom: j.now}
 		default:
 			h.unfit, h.ended = false, j.now
 		}
 	}
 	for id, h := range j.histories {
-		if h.unfit && j.hasSymptom(id, j.patience) {
+		if h.unfit && (j.hasSymptom(id, j.patience) || j.outcomeOf(id) == Slow) {
 			h.lastSymptom = j.now
 		}
 		if j.now-max(h.lastSymptom, h.ended) > forgetAfter {
@@ -160,7 +218,7 @@ func (j *Judge) updateHistories() {
 // reportedFor returns the current symptoms that are at least that old, apart from silence. They are in the order of their causes.
 func (j *Judge) reportedFor(age time.Duration) (all []symptom) {
 	for s, seen := range j.symptoms {
-		if s.cause != silence && seen.last == j.now && (j.now-seen.first >= age || s.cause == metadata.UnfitPause) {
+		if s.cause != silence && seen.last == j.now && (seen.lasted >= age || s.cause == metadata.UnfitPause) {
 			all = append(all, s)
 		}
 	}
@@ -175,7 +233,7 @@ func (j *Judge) hasSymptom(id int32, age time.Duration) bool {
 // explained reports whether a symptom involves a broker that is unfit already.
 func (j *Judge) explained(s symptom) bool { return j.unfit(s.reporter) || j.unfit(s.subject) }
 
-// accuse finds the verdicts that can begin. keeps I1, I2, I4, I5
+// accuse finds the verdicts that can begin. keeps I1, I2, I5, I6
 func (j *Judge) accuse() {
 	harmful := slices.DeleteFunc(j.reportedFor(j.patience-j.Notice()), func(s symptom) bool {
 		return j.explained(s) || j.symptoms[s].harmsUntil < j.now
@@ -183,12 +241,10 @@ func (j *Judge) accuse() {
 	var blamed []int32
 	j.accused, j.blocked = nil, false
 	if len(harmful) > 0 {
-		if j.now < j.loadUntil || j.troubleHasMoved() {
-			j.loadUntil = j.now + loadMemory
-		}
-		blamed = culprits(slices.DeleteFunc(slices.Collect(maps.Keys(j.symptoms)), j.explained))
+		blamed = culprits(slices.DeleteFunc(j.recent(), j.explained), j.slowFor())
+		harmful = slices.DeleteFunc(harmful, func(s symptom) bool { return !slices.ContainsFunc(blamed, s.mayBlame) })
 		fit := len(slices.DeleteFunc(slices.Clone(j.brokers), Broker.unfit))
-		j.blocked = j.now < j.loadUntil || 2*(fit-len(blamed)) < len(j.brokers)
+		j.blocked = 2*(fit-len(blamed)) < len(j.brokers)
 	}
 	for s, seen := range j.symptoms {
 		if j.blocked || !slices.Contains(harmful, s) {
@@ -200,21 +256,21 @@ func (j *Judge) accuse() {
 	for _, s := range harmful {
 		leadsNothing := s.cause == metadata.UnfitPause
 		if !j.blocked && (leadsNothing || j.now-j.symptoms[s].warnedAt >= j.Notice()) {
-			id := blamed[slices.IndexFunc(blamed, s.involves)]
+			id := blamed[slices.IndexFunc(blamed, s.mayBlame)]
 			j.accused = append(j.accused, Verdict{id, j.diagnosis(id)})
 		}
 	}
 }
 
-// troubleHasMoved reports whether two brokers, one after the other, have lately lost their symptoms together with their partitions.
-func (j *Judge) troubleHasMoved() bool {
-	var cured []time.Duration
-	for _, h := range j.histories {
-		if j.now-h.began < loadMemory && h.lastSymptom-h.began < curedWithin && j.now-h.lastSymptom > j.Notice() {
-			cured = append(cured, h.began)
+// slowFor sums up for how long the comparisons have found each broker slow.
+func (j *Judge) slowFor() map[int32]time.Duration {
+	sums := map[int32]time.Duration{}
+	for s, seen := range j.symptoms {
+		if s.compared() {
+			sums[s.subject] += seen.lasted
 		}
 	}
-	return len(cured) > 1 && slices.Max(cured)-slices.Min(cured) >= j.patience
+	return sums
 }
 
 // Warned reports whether a verdict is about to begin on a broker, or on the other end of one of its links. A warning expires, because
@@ -242,7 +298,11 @@ func (j *Judge) DiskHarms(id int32) bool {
 // Recovered returns the brokers whose verdict has ended lately, and that have had time to show a relapse as followers.
 func (j *Judge) Recovered() (ids []int32) {
 	for id, h := range j.histories {
-		if !h.unfit && j.now-h.ended >= 2*j.patience && j.now >= j.loadUntil && !j.hasSymptom(id, 0) {
+		wait := 2 * j.patience
+		if h.slow {
+			wait = slowLeaderWait
+		}
+		if !h.unfit && j.now-h.ended >= wait && !j.hasSymptom(id, 0) {
 			ids = append(ids, id)
 		}
 	}
@@ -273,7 +333,7 @@ func (j *Judge) nextScope() (_ Verdict, due bool) {
 			continue
 		}
 		v := Verdict{b.ID, b.Verdict}
-		widest, narrowest := scopeOf(v, slices.Collect(maps.Keys(j.symptoms))), scopeOf(v, j.reportedFor(j.patience))
+		widest, narrowest := scopeOf(v, j.recent()), scopeOf(v, j.reportedFor(j.patience))
 		if v.Scope = min(max(v.Scope, widest), narrowest); v.Scope != b.Verdict.Scope {
 			return v, true
 		}
@@ -306,9 +366,10 @@ func (j *Judge) mayReturn(b Broker) bool {
 	return j.blocked || (served && !j.hasSymptom(b.ID, 0))
 }
 
-// diagnosis describes the first current symptom that involves a broker, and no unfit one.
+// diagnosis describes the first current symptom that involves a broker, and no unfit one. A slow link also fails a check now and then,
+// so the symptoms that have lasted come first.
 func (j *Judge) diagnosis(id int32) metadata.Unfitness {
-	for _, s := range j.reportedFor(0) {
+	for _, s := range slices.Concat(j.reportedFor(j.patience/2), j.reportedFor(0)) {
 		if s.involves(id) && !j.explained(s) {
 			return s.unfitness(id)
 		}

@@ -20,10 +20,25 @@ type court struct {
 	judge *Judge
 	size  int32
 	unfit map[int32]metadata.Unfitness
+	work  map[int32]Reading
 }
 
 func newCourt(size int32) *court {
-	return &court{NewJudge(patience), size, map[int32]metadata.Unfitness{}}
+	return &court{NewJudge(patience), size, map[int32]metadata.Unfitness{}, map[int32]Reading{}}
+}
+
+// addWork takes the work of the tests' reports as rates. A broker without any does not measure its work.
+func (c *court) addWork(id int32, rates Work) Reading {
+	if rates == (Work{}) {
+		return Reading{}
+	}
+	r := c.work[id]
+	r.At += step
+	for resource, rate := range rates {
+		r.Total[resource] += rate / int64(time.Second/step)
+	}
+	c.work[id] = r
+	return r
 }
 
 // run lets the brokers report for a time, and returns those that are unfit afterwards.
@@ -36,6 +51,7 @@ func (c *court) run(d time.Duration, reports map[int32]Broker) (unfit []int32) {
 			if b.SlowDisk && b.Awaited == nil {
 				b.Awaited = []int32{id}
 			}
+			b.Work = c.addWork(id, b.Work.Total)
 			brokers = append(brokers, b)
 		}
 		c.judge.Observe(step, brokers)
@@ -56,9 +72,13 @@ var (
 	slowButIdle = Broker{Report: Report{SlowDisk: true, Awaited: []int32{}}}
 )
 
-func misses(ids ...int32) Broker   { return Broker{Report: Report{Unreached: ids, Awaited: ids}} }
-func awaits(ids ...int32) Broker   { return Broker{Report: Report{Overdue: ids, Awaited: ids}} }
-func receives(ids ...int32) Broker { return Broker{Report: Report{Receiving: ids}} }
+func misses(ids ...int32) Broker { return Broker{Report: Report{Unreached: ids, Awaited: ids}} }
+
+// withSlowResponses adds the leaders from which a broker receives slowly.
+func (b Broker) withSlowResponses(ids ...int32) Broker {
+	b.Receiving = ids
+	return b
+}
 
 func TestVerdicts(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -73,14 +93,14 @@ func TestVerdicts(t *testing.T) {
 		"a slow disk that nobody needs":   {3, map[int32]Broker{2: slowButIdle}, "[]"},
 		"a slow disk that a leader needs": {3, map[int32]Broker{1: {Report: Report{Awaited: []int32{2}}}, 2: slowButIdle}, "[2]"},
 		"a broken link that nobody needs": {3, map[int32]Broker{1: {Report: Report{Unreached: []int32{2}}}}, "[]"},
-		"long fetches":                    {3, map[int32]Broker{1: awaits(2, 3), 2: receives(1), 3: receives(1)}, "[]"},
-		"a long fetch and a stuck one":    {3, map[int32]Broker{1: awaits(2, 3), 2: receives(1)}, "[3]"},
-		"two awaited disks of five":       {5, map[int32]Broker{1: slow, 2: slow, 3: awaits(1, 2), 4: awaits(1, 2)}, "[1 2]"},
+		"a link that is only full":        {3, map[int32]Broker{1: misses(2), 2: misses(1).withSlowResponses(1)}, "[]"},
+		"a full link and a dead one":      {3, map[int32]Broker{1: misses(2, 3), 2: misses(1).withSlowResponses(1)}, "[3]"},
+		"two awaited disks of five":       {5, map[int32]Broker{1: slow, 2: slow, 3: misses(1, 2), 4: misses(1, 2)}, "[1 2]"},
 		"two unreached brokers of five":   {5, map[int32]Broker{3: misses(1, 2), 4: misses(1, 2), 5: misses(1, 2)}, "[1 2]"},
 		"the only broker":                 {1, map[int32]Broker{1: slow}, "[]"},
-		"a follower that does not fetch":  {3, map[int32]Broker{3: awaits(1)}, "[1]"},
-		"a leader that waits for all":     {3, map[int32]Broker{1: awaits(2, 3)}, "[1]"},
-		"the same among five":             {5, map[int32]Broker{1: awaits(2, 3)}, "[1]"},
+		"a follower that is not reached":  {3, map[int32]Broker{3: misses(1)}, "[1]"},
+		"a leader that waits for all":     {3, map[int32]Broker{1: misses(2, 3)}, "[1]"},
+		"the same among five":             {5, map[int32]Broker{1: misses(2, 3)}, "[1]"},
 		"a broken link":                   {3, map[int32]Broker{1: misses(2), 2: misses(1)}, "[2]"},
 		"a broken link to the controller": {3, map[int32]Broker{1: {Silent: true}, 3: misses(1)}, "[1]"},
 		"only pings are missing":          {3, map[int32]Broker{1: {Silent: true}}, "[]"},
@@ -105,7 +125,8 @@ func TestWhateverWasReported(t *testing.T) {
 		c, anyID := newCourt(size), rapid.Int32Range(1, size)
 		anyReport := rapid.Custom(func(t *rapid.T) Broker {
 			peer := anyID.Draw(t, "peer")
-			return rapid.SampledFrom([]Broker{slow, {Silent: true}, misses(peer), awaits(peer)}).Draw(t, "kind")
+			late := replication(size, slowNode(peer, time.Second))[peer%size+1]
+			return rapid.SampledFrom([]Broker{slow, {Silent: true}, misses(peer), late}).Draw(t, "kind")
 		})
 		for range 10 {
 			d := step * time.Duration(rapid.IntRange(1, 80).Draw(t, "steps"))
@@ -115,8 +136,8 @@ func TestWhateverWasReported(t *testing.T) {
 		}
 		sick := anyID.Draw(t, "sick")
 		c.run(patience+c.judge.Notice()+5*step, map[int32]Broker{sick: slow})
-		if blamesLoad := c.judge.now < c.judge.loadUntil; !blamesLoad && c.unfit[sick].Cause == metadata.Fit {
-			t.Fatalf("earlier verdicts delay the one on broker %d", sick)
+		if c.unfit[sick].Cause == metadata.Fit {
+			t.Fatalf("I6: earlier verdicts delay the one on broker %d", sick)
 		}
 		if unfit := c.run(probation<<relapsesMax+3*step, nil); len(unfit) > 0 {
 			t.Fatalf("I3: %v stay unfit", unfit)
@@ -124,31 +145,15 @@ func TestWhateverWasReported(t *testing.T) {
 	})
 }
 
-// keeps I4
-func TestVerdictsStopWhenTheTroubleFollowsTheLeader(t *testing.T) {
-	for _, size := range []int32{3, 5, 20} {
-		c, leader, moves := newCourt(size), int32(1), 0
-		for range 5 * time.Minute / step {
-			if c.run(step, map[int32]Broker{leader: slow}); c.unfit[leader].Cause != metadata.Fit {
-				leader, moves = leader%3+1, moves+1
+// keeps I6
+func TestEachOfManyShortFaultsGetsItsVerdict(t *testing.T) {
+	for _, lasts := range []time.Duration{2500 * time.Millisecond, 8 * time.Second} {
+		c := newCourt(3)
+		for i := range int32(9) {
+			sick := i%3 + 1
+			if unfit := c.run(lasts, map[int32]Broker{sick: slow}); len(unfit) != 1 || unfit[0] != sick {
+				t.Fatalf("in round %d of %v, %v are unfit", i, lasts, unfit)
 			}
-		}
-		if unfit := c.run(step, nil); moves != 2 || len(unfit) > 0 || len(c.judge.Recovered()) > 0 {
-			t.Errorf("of %d brokers, %v are unfit and %v get leaderships back, after %d moves", size, unfit, c.judge.Recovered(), moves)
-		}
-		c.run(loadMemory, nil)
-		if unfit := c.run(patience+step, map[int32]Broker{1: slow}); len(unfit) != 1 {
-			t.Errorf("of %d brokers, %v are unfit for a fault after the load", size, unfit)
-		}
-	}
-}
-
-func TestFaultsThatOutlastTheirVerdictsAreNoLoad(t *testing.T) {
-	c := newCourt(3)
-	for i := range int32(9) {
-		sick := i%3 + 1
-		if unfit := c.run(8*time.Second, map[int32]Broker{sick: slow}); len(unfit) != 1 || unfit[0] != sick {
-			t.Fatalf("in round %d, %v are unfit", i, unfit)
 		}
 	}
 }

@@ -3,22 +3,10 @@ package fitness
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/quire-log/quire/internal/metadata"
 )
-
-// A Report is what a broker says of itself and its peers.
-type Report struct {
-	SlowDisk, WrongClock bool
-	// Unreached are the brokers whose inter-broker listener does not answer it.
-	Unreached []int32
-	// Overdue are the in-sync followers that lack its records, and do not fetch.
-	Overdue []int32
-	// Awaited are the brokers that its records or requests wait for. It names itself if records or metadata wait for its own disk.
-	Awaited []int32
-	// Receiving are the leaders from which it is receiving a long fetch response.
-	Receiving []int32
-}
 
 // A symptom of a broker's own has that broker as its reporter and its subject.
 type symptom struct {
@@ -31,6 +19,14 @@ type symptom struct {
 const silence metadata.UnfitCause = -1
 
 func (s symptom) involves(id int32) bool { return s.reporter == id || s.subject == id }
+
+// compared reports whether a symptom comes from a comparison, which has found its subject slow.
+func (s symptom) compared() bool { return s.cause == metadata.UnfitFetches }
+
+// mayBlame reports whether a symptom justifies a verdict on a broker. keeps I4
+func (s symptom) mayBlame(id int32) bool {
+	return s.subject == id || (s.reporter == id && !s.compared())
+}
 
 // unfitness describes the symptom as the fault of a broker that it involves.
 func (s symptom) unfitness(id int32) metadata.Unfitness {
@@ -60,15 +56,12 @@ func (b Broker) symptoms() (all []symptom) {
 	for _, id := range b.Unreached {
 		all = append(all, symptom{metadata.UnfitLink, b.ID, id})
 	}
-	for _, id := range b.Overdue {
-		all = append(all, symptom{metadata.UnfitFetches, b.ID, id})
-	}
 	return all
 }
 
 // culprits returns a small set of brokers that explains all symptoms: those with one of their own, and then the ones with the most
-// broken links. Among equals, it prefers the subject of a symptom to its reporter.
-func culprits(symptoms []symptom) (ids []int32) {
+// broken links. Among equals, it prefers the one that has been slow for longer, and then the subject of a symptom to its reporter.
+func culprits(symptoms []symptom, slowFor map[int32]time.Duration) (ids []int32) {
 	symptoms = slices.SortedFunc(slices.Values(symptoms), compareSymptoms)
 	for len(symptoms) > 0 {
 		peers := map[int32][]int32{}
@@ -85,7 +78,9 @@ func culprits(symptoms []symptom) (ids []int32) {
 		if len(sick) == 0 {
 			sick = slices.Concat(subjects, reporters)
 		}
-		worst := slices.MaxFunc(sick, func(a, b int32) int { return len(peers[a]) - len(peers[b]) })
+		worst := slices.MaxFunc(sick, func(a, b int32) int {
+			return cmp.Or(len(peers[a])-len(peers[b]), cmp.Compare(slowFor[a], slowFor[b]))
+		})
 		ids = append(ids, worst)
 		symptoms = slices.DeleteFunc(symptoms, func(s symptom) bool { return s.involves(worst) })
 	}

@@ -2,6 +2,7 @@ package liveness
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,13 +21,16 @@ const (
 	linkCheckInterval = 400 * time.Millisecond
 	// linkBrokenAfter is how long a check must be without an answer for the link to be reported.
 	linkBrokenAfter = 500 * time.Millisecond
+	// roundTripChecks span more time than a verdict takes, so that the queue of a new fault is not taken for distance.
+	roundTripChecks = 12
 )
 
 // A link leads to another broker's inter-broker listener.
 type link struct {
-	stop     context.CancelFunc
-	askedAt  atomic.Pointer[time.Time] // the first check since the last answer, or nil
-	neededAt time.Time                 // see NoteUnanswered; guarded by Sensor.mu
+	stop      context.CancelFunc
+	askedAt   atomic.Pointer[time.Time] // the first check since the last answer, or nil
+	roundTrip atomic.Int64              // the quickest of the latest checks
+	neededAt  time.Time                 // see NoteUnanswered; guarded by Sensor.mu
 }
 
 func (l *link) broken() bool {
@@ -83,6 +87,7 @@ func (s *Sensor) WatchLinks(ctx context.Context, self int32, images *watch.Value
 // check runs until ctx ends. The dialer bounds each wait.
 func (l *link) check(ctx context.Context, self, other int32, brokers *peer.Brokers) {
 	var conn *peer.Conn
+	var took []time.Duration
 	for timing.Sleep(ctx, timing.UntilTick(self, linkCheckInterval)) {
 		l.askedAt.CompareAndSwap(nil, new(time.Now()))
 		var err error
@@ -92,7 +97,8 @@ func (l *link) check(ctx context.Context, self, other int32, brokers *peer.Broke
 			conn = nil // Request has closed it
 		}
 		if err == nil {
-			l.askedAt.Store(nil)
+			took = append(took[max(len(took)+1-roundTripChecks, 0):], time.Since(*l.askedAt.Swap(nil)))
+			l.roundTrip.Store(int64(slices.Min(took)))
 		}
 	}
 	if conn != nil {

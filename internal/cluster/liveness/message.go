@@ -2,23 +2,29 @@ package liveness
 
 import (
 	"errors"
+	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
+	"github.com/quire-log/quire/internal/cluster/fitness"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
 // suspectsMax bounds the brokers in one list of a ping or a pong.
 const suspectsMax = 32
 
-// A ping is the body of a private.PingKey request. 0.6.0 leaves out the last line:
+// A ping is the body of a private.PingKey request. 0.7.0 leaves out the last two lines, and 0.6.0 the last three:
 //
 //	broker id int32 | incarnation id uuid |
 //	count int8 | count times: broker id int32, outcome int8 | disk state int8 |
 //	wall clock int64 |
 //	wrong clock bool | keeps lag bool | unreached brokers | overdue brokers |
-//	awaited brokers | receiving brokers | published offset int64 | disk hangs bool
+//	awaited brokers | receiving brokers | published offset int64 | disk hangs bool |
+//	count int8 | count times: follower id int32, and its lag, wait, fetch and round trip as int32 in milliseconds |
+//	uptime in nanoseconds int64 | four times: total work int64
 //
+// Only 0.7.0 and older name overdue brokers: followers that have stopped fetching. They count as unreached.
 // A list of brokers is: count int8 | count times: broker id int32
 type ping struct {
 	broker      int32
@@ -48,10 +54,48 @@ func (p ping) encode() []byte {
 		b = kbin.AppendInt8(kbin.AppendInt32(b, r.broker), int8(r.outcome))
 	}
 	b = kbin.AppendInt64(kbin.AppendInt8(b, int8(p.disk)), p.clockMs)
-	b = kbin.AppendBool(kbin.AppendBool(b, p.condition.WrongClock), p.condition.keepsLag)
-	b = appendBrokers(appendBrokers(b, p.condition.Unreached), p.condition.Overdue)
+	b = kbin.AppendBool(kbin.AppendBool(b, p.condition.WrongClock), p.condition.KeepsLag)
+	b = appendBrokers(appendBrokers(b, p.condition.Unreached), nil)
 	b = appendBrokers(appendBrokers(b, p.condition.Awaited), p.condition.Receiving)
-	return kbin.AppendBool(kbin.AppendInt64(b, p.condition.published), p.condition.diskHangs)
+	b = kbin.AppendBool(kbin.AppendInt64(b, p.condition.published), p.condition.diskHangs)
+	return appendWork(appendFollowers(b, p.condition.Followers), p.condition.Work)
+}
+
+// appendFollowers leaves out all but the first suspectsMax.
+func appendFollowers(b []byte, followers []fitness.Follower) []byte {
+	followers = followers[:min(len(followers), suspectsMax)]
+	b = kbin.AppendInt8(b, int8(len(followers)))
+	for _, f := range followers {
+		b = kbin.AppendInt32(b, f.ID)
+		for _, d := range []time.Duration{f.Lag, f.Wait, f.Fetch, f.RoundTrip} {
+			b = kbin.AppendInt32(b, int32(min(d.Milliseconds(), math.MaxInt32)))
+		}
+	}
+	return b
+}
+
+func readFollowers(r *kbin.Reader) (all []fitness.Follower) {
+	millis := func() time.Duration { return time.Duration(r.Int32()) * time.Millisecond }
+	for range min(r.Int8(), suspectsMax) {
+		all = append(all, fitness.Follower{ID: r.Int32(), Lag: millis(), Wait: millis(), Fetch: millis(), RoundTrip: millis()})
+	}
+	return all
+}
+
+func appendWork(b []byte, work fitness.Reading) []byte {
+	b = kbin.AppendInt64(b, int64(work.At))
+	for _, total := range work.Total {
+		b = kbin.AppendInt64(b, total)
+	}
+	return b
+}
+
+func readWork(r *kbin.Reader) fitness.Reading {
+	work := fitness.Reading{At: time.Duration(r.Int64())}
+	for resource := range work.Total {
+		work.Total[resource] = r.Int64()
+	}
+	return work
 }
 
 // appendBrokers leaves out all but the first suspectsMax.
@@ -78,14 +122,18 @@ func decodePing(body []byte) (ping, error) {
 		p.reports = append(p.reports, report{r.Int32(), outcome(r.Int8())})
 	}
 	p.disk, p.clockMs = DiskState(r.Int8()), r.Int64()
-	p.condition.WrongClock, p.condition.keepsLag = r.Bool(), r.Bool()
-	p.condition.Unreached, p.condition.Overdue = readBrokers(&r), readBrokers(&r)
+	p.condition.WrongClock, p.condition.KeepsLag = r.Bool(), r.Bool()
+	unreached := append(readBrokers(&r), readBrokers(&r)...)
+	p.condition.Unreached = unreached[:min(len(unreached), suspectsMax)]
 	if len(r.Src) > 0 {
 		p.condition.Awaited, p.condition.Receiving = readBrokers(&r), readBrokers(&r)
 		p.condition.published, p.condition.diskHangs = r.Int64(), r.Bool()
 	} else { // 0.6.0 does not say what waits, so each of its symptoms counts
 		p.condition.Awaited = append([]int32{p.broker}, p.condition.Unreached[:min(len(p.condition.Unreached), suspectsMax-1)]...)
 		p.condition.diskHangs = p.disk == DiskStalled
+	}
+	if len(r.Src) > 0 {
+		p.condition.Followers, p.condition.Work = readFollowers(&r), readWork(&r)
 	}
 	if !r.Ok() {
 		return ping{}, errors.New("malformed ping")

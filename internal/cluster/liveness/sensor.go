@@ -10,6 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/cluster/fitness"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/replica"
 )
 
 const (
@@ -22,9 +23,8 @@ const (
 // A Sensor collects what this node's broker reports with its pings, and what the voters make of it. It is safe for concurrent use.
 // A nil *Sensor reports nothing.
 type Sensor struct {
-	clocks *Clocks
-	// keepsLag means that an operator has set replica.lag.time.max.ms, which then alone decides when a follower leaves this broker's ISRs.
-	keepsLag    bool
+	clocks      *Clocks
+	keepsLag    bool // see fitness.Report
 	removed     *watch.Value[metadata.Offset]
 	diskAtFault atomic.Bool
 	published   atomic.Int64 // the metadata offset that clients see
@@ -32,7 +32,8 @@ type Sensor struct {
 
 	mu          lock.Mutex
 	links       map[int32]*link
-	replication func() (overdue, awaited, receiving []int32)
+	replication func() replica.Replication
+	work        workMeter
 }
 
 // NewSensor returns a sensor that watches no link yet.
@@ -40,8 +41,8 @@ func NewSensor(clocks *Clocks, keepsLag bool) *Sensor {
 	return &Sensor{clocks: clocks, keepsLag: keepsLag, removed: watch.New[metadata.Offset](0), links: map[int32]*link{}}
 }
 
-// WatchReplication sets the source of three lists of a fitness.Report. It must not wait for a disk.
-func (s *Sensor) WatchReplication(source func() (overdue, awaited, receiving []int32)) {
+// WatchReplication sets the source of what the broker sees as a leader and as a follower. It must not wait for a disk.
+func (s *Sensor) WatchReplication(source func() replica.Replication) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.replication = source
@@ -59,7 +60,6 @@ func (s *Sensor) NoteUnanswered(broker int32) {
 // A condition is the part of a ping that a Sensor supplies.
 type condition struct {
 	fitness.Report // without SlowDisk
-	keepsLag       bool
 	diskHangs      bool
 	published      int64 // 0 if it is not known
 }
@@ -69,14 +69,20 @@ func (s *Sensor) condition(disk DiskSpeed) (c condition) {
 	if s == nil {
 		return c
 	}
-	c.WrongClock, c.keepsLag, c.published = s.clocks.Wrong(), s.keepsLag, s.published.Load()
+	c.WrongClock, c.KeepsLag, c.published = s.clocks.Wrong(), s.keepsLag, s.published.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	c.Work = s.work.read()
 	if s.replication != nil {
-		c.Overdue, c.Awaited, c.Receiving = s.replication()
-	}
-	if s.keepsLag {
-		c.Overdue = nil
+		r := s.replication()
+		c.Unreached, c.Receiving, c.Awaited = r.SilentLeaders, r.SlowLeaders, r.Awaited
+		for _, p := range r.Paces {
+			f := fitness.Follower{ID: p.Follower, Lag: p.Lag, Wait: p.Wait, Fetch: p.Fetch}
+			if l := s.links[f.ID]; l != nil {
+				f.RoundTrip = time.Duration(l.roundTrip.Load())
+			}
+			c.Followers = append(c.Followers, f)
+		}
 	}
 	for id, l := range s.links {
 		if !l.broken() {
@@ -88,6 +94,7 @@ func (s *Sensor) condition(disk DiskSpeed) (c condition) {
 		}
 	}
 	slices.Sort(c.Unreached) // so that a ping always has the same ones, if it cannot have all
+	c.Unreached = slices.Compact(c.Unreached)
 	return c
 }
 

@@ -115,6 +115,16 @@ func (m *Monitor) Recovered() []int32 {
 	return m.judge.Recovered()
 }
 
+// Delays returns the brokers that writes keep waiting for. A nil Monitor knows of none.
+func (m *Monitor) Delays() []fitness.Delay {
+	if m == nil {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.judge.Delays()
+}
+
 // DueVerdict returns the change of a broker's fitness that the last Tick found due, if any.
 func (m *Monitor) DueVerdict() (_ fitness.Verdict, due bool) {
 	m.mu.Lock()
@@ -127,5 +137,5 @@ func (m *Monitor) KeepsLag(b *metadata.Broker) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.contact(b)
-	return c != nil && c.condition.keepsLag
+	return c != nil && c.condition.KeepsLag
 }

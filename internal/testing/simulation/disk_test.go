@@ -23,6 +23,7 @@ const latencyPoll = 250 * time.Millisecond
 type slowDisk struct {
 	vfs.FS
 	latency, delayed *atomic.Int64
+	writeTime        *atomic.Int64
 	noPreallocation  bool
 }
 
@@ -58,6 +59,7 @@ func (f slowFile) WriteAt(p []byte, offset int64) (int, error) {
 	if time.Duration(f.disk.latency.Load()) == hung {
 		f.disk.wait()
 	}
+	time.Sleep(time.Duration(f.disk.writeTime.Load()))
 	return f.File.WriteAt(p, offset)
 }
 
@@ -86,6 +88,15 @@ func (c *cluster) slowDown(latency time.Duration, ids ...int32) (restore func())
 		c.slowDown(0, ids...)
 		time.Sleep(latencyPoll) // a check must not wait for a lock, because the logs would move on meanwhile
 	}
+}
+
+// delayWrites makes each write to a file take a time, until restore is called.
+func (c *cluster) delayWrites(each time.Duration, ids ...int32) (restore func()) {
+	c.slowDown(0)
+	for _, id := range ids {
+		c.hosts[id].writeTime.Store(int64(each))
+	}
+	return func() { c.delayWrites(0, ids...) }
 }
 
 // failEvery fails the operations of a host's disk that match.

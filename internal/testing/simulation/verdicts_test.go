@@ -26,7 +26,13 @@ func TestNoVerdictWhileAllAreSlowOrBusy(t *testing.T) {
 			}
 		},
 		"each disk has hiccups": func(c *cluster) {
-			defer c.slowDown(hung, 1+c.random.Int32N(3))()
+			id := 1 + c.random.Int32N(3)
+			if first := slices.IndexFunc(c.ids(), func(id int32) bool { return c.hosts[id].delayed.Load() == 0 }); first >= 0 {
+				defer c.slowDown(hung, c.ids()[first])() // until each has had one, hiccups in a row would be one node's fault
+				time.Sleep(1400 * time.Millisecond)
+				return
+			}
+			defer c.slowDown(hung, id)()
 			time.Sleep(between(c, 300, 1400))
 		},
 		"the network is slow": func(c *cluster) { c.net.setRoundTrip(between(c, 200, 500)) },

@@ -101,8 +101,8 @@ func (s *slowPeers) note(kind requestKind, err error, quick bool) {
 // A silenceReader fails when no byte arrives for limit. A large response may take any time while it makes progress. keeps I5
 type silenceReader struct {
 	conn    net.Conn
-	limit   time.Duration // 0: none
-	onBytes func()        // may be nil
+	limit   time.Duration   // 0: none
+	onBytes func(count int) // may be nil
 }
 
 func (r *silenceReader) Read(p []byte) (int, error) {
@@ -113,7 +113,7 @@ func (r *silenceReader) Read(p []byte) (int, error) {
 	}
 	n, err := r.conn.Read(p)
 	if n > 0 && r.onBytes != nil {
-		r.onBytes()
+		r.onBytes(n)
 	}
 	return n, err
 }
@@ -127,4 +127,4 @@ func (r *silenceReader) setLimit(limit time.Duration) error {
 }
 
 // OnBytes sets a function that Request calls whenever a part of its response arrives.
-func (c *Conn) OnBytes(f func()) { c.silence.onBytes = f }
+func (c *Conn) OnBytes(f func(count int)) { c.silence.onBytes = f }

@@ -27,6 +27,7 @@ const kinds = {
   records_lost: ['Acknowledged records may be lost', ''],
   disk_unavailable: ['A disk takes no writes'],
   no_commits: ['A partition commits no records', ''],
+  slow_writes: ['Writes wait for a broker'],
   memory: ['A node is running out of memory'],
   descriptors: ['A node is running out of file descriptors'],
   connection_limit: ['A node takes no more connections'],

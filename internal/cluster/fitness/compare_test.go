@@ -1,0 +1,180 @@
+package fitness
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+const prompt = 5 * time.Millisecond
+
+// fetchTimes gives the time that a follower's fetch takes, or 0 if it has nothing to fetch.
+type fetchTimes func(leader, follower int32) time.Duration
+
+func slowNode(id int32, fetch time.Duration) fetchTimes {
+	return slowPairs(fetch, prompt, func(leader, follower int32) bool { return leader == id || follower == id })
+}
+
+func slowPairs(fetch, others time.Duration, match func(leader, follower int32) bool) fetchTimes {
+	return func(leader, follower int32) time.Duration {
+		if match(leader, follower) {
+			return fetch
+		}
+		return others
+	}
+}
+
+// replication returns the reports of brokers that do the same work.
+func replication(size int32, times fetchTimes) map[int32]Broker {
+	reports := map[int32]Broker{}
+	for id := int32(1); id <= size; id++ {
+		r := Report{Work: Reading{Total: Work{1e6, 1e6, 200_000, 0}}}
+		for other := int32(1); other <= size; other++ {
+			if fetch := times(id, other); other != id && fetch > 0 {
+				r.Followers = append(r.Followers, Follower{ID: other, Lag: fetch, Wait: fetch, Fetch: fetch})
+			}
+			if other != id && times(other, id) >= time.Second {
+				r.Receiving = append(r.Receiving, other)
+			}
+		}
+		reports[id] = Broker{Report: r}
+	}
+	return reports
+}
+
+// keeps I4
+func TestComparisons(t *testing.T) {
+	const long = 2 * time.Second
+	fromOne := func(leader, _ int32) bool { return leader == 1 }
+	toOne := func(_, follower int32) bool { return follower == 1 }
+	more := func(resource int) func(*Broker) {
+		return func(b *Broker) {
+			if b.ID == 1 {
+				b.Work.Total[resource] += 2e6
+			}
+		}
+	}
+	slowDiskAnd := func(resource int) func(*Broker) {
+		return func(b *Broker) {
+			more(resource)(b)
+			b.SlowDisk = b.ID == 1
+		}
+	}
+	eachFollower := func(change func(*Follower)) func(*Broker) {
+		return func(b *Broker) {
+			for i := range b.Followers {
+				change(&b.Followers[i])
+			}
+		}
+	}
+	onlyTwoLeads := func(leader, follower int32) time.Duration {
+		return map[pair]time.Duration{{2, 1}: long, {2, 3}: prompt}[pair{leader, follower}]
+	}
+	unfairCard := func(leader, follower int32) time.Duration {
+		return max(prompt, map[pair]time.Duration{{1, 2}: long, {1, 3}: long / 8}[pair{leader, follower}])
+	}
+	for name, c := range map[string]struct {
+		size    int32
+		times   fetchTimes
+		change  func(*Broker)
+		unfit   string
+		outcome Outcome // in the delay of broker 1
+	}{
+		"a slow node":                 {3, slowNode(1, long), nil, "[1]", Slow},
+		"a slow node of ten":          {10, slowNode(1, long), nil, "[1]", Slow},
+		"a slow follower":             {3, slowPairs(long, prompt, toOne), nil, "[1]", Slow},
+		"the same with one leader":    {3, onlyTwoLeads, nil, "[1]", Slow},
+		"a slow leader":               {3, slowPairs(long, prompt, fromOne), nil, "[1]", Slow},
+		"two slow nodes of five":      {5, slowPairs(long, prompt, func(l, f int32) bool { return min(l, f) <= 2 }), nil, "[1 2]", Slow},
+		"a busy one with a slow disk": {3, slowNode(1, long), slowDiskAnd(SentBytes), "[1]", Slow},
+
+		"it sends more":                   {3, slowNode(1, long), more(SentBytes), "[]", Busy},
+		"it receives more":                {3, slowNode(1, long), more(ReceivedBytes), "[]", Busy},
+		"it computes more":                {3, slowNode(1, long), more(CPUMicros), "[]", Busy},
+		"reads slow its disk down":        {3, slowNode(1, long), slowDiskAnd(DiskReadBytes), "[]", Busy},
+		"a full card is unfair":           {3, unfairCard, more(SentBytes), "[]", Busy},
+		"the others are slow too":         {3, slowPairs(long, long/3, toOne), nil, "[]", NoSlower},
+		"the same with a slow disk":       {3, slowPairs(long, long/3, toOne), slowDiskAnd(SentBytes), "[]", NoSlower},
+		"it is far away":                  {3, slowNode(1, long), eachFollower(func(f *Follower) { f.RoundTrip = f.Fetch / 10 }), "[]", NoSlower},
+		"it fetches quickly":              {3, slowNode(1, long), eachFollower(func(f *Follower) { f.Fetch /= 20 }), "[]", NoSlower},
+		"two brokers":                     {2, slowNode(1, long), nil, "[]", NoPeer},
+		"the only leader":                 {3, slowPairs(long, 0, fromOne), nil, "[]", NoPeer},
+		"its records are costly to store": {3, slowPairs(long, prompt, fromOne), func(b *Broker) { b.Receiving = nil }, "[]", NoPeer},
+		"an operator has set the lag":     {3, slowNode(1, long), func(b *Broker) { b.KeepsLag = true }, "[]", Slow},
+	} {
+		court, reports := newCourt(c.size), replication(c.size, c.times)
+		for id, b := range reports {
+			if b.ID = id; c.change != nil {
+				c.change(&b)
+			}
+			reports[id] = b
+		}
+		if early := court.run(patience, reports); len(early)+len(court.judge.Delays()) > 0 {
+			t.Errorf("%s: a verdict or a delay within the patience", name)
+		}
+		for _, d := range []time.Duration{4 * step, 12 * time.Second} {
+			if got := fmt.Sprint(court.run(d, reports)); got != c.unfit {
+				t.Errorf("%s: %s are unfit after %v, want %s", name, got, d, c.unfit)
+			}
+		}
+		want := Delay{Broker: 1, Wait: long, For: court.judge.now - step, Outcome: c.outcome}
+		if delays := court.judge.Delays(); len(delays) == 0 || delays[0] != want {
+			t.Errorf("%s: the delays are %+v, want %+v", name, delays, want)
+		}
+		if unfit := court.run(probation+3*step, nil); len(unfit)+len(court.judge.Delays()) > 0 {
+			t.Errorf("%s: %v stay unfit, and the delays are %v", name, unfit, court.judge.Delays())
+		}
+	}
+}
+
+func TestUnknownWorkIsNotIdleness(t *testing.T) {
+	reports := replication(3, slowNode(1, time.Second))
+	delete(reports, 1)
+	if unfit := newCourt(3).run(3*patience, reports); len(unfit) > 0 {
+		t.Errorf("%v are unfit, although broker 1 does not say how busy it is", unfit)
+	}
+}
+
+func TestShortDelaysAddUpOnlyIfTheyAreFrequent(t *testing.T) {
+	for pause, want := range map[time.Duration]string{time.Second: "[1]", 3 * time.Second: "[]"} {
+		c := newCourt(3)
+		for range 40 {
+			c.run(500*time.Millisecond, replication(3, slowNode(1, time.Second)))
+			c.run(pause, replication(3, slowNode(1, prompt)))
+		}
+		if got := fmt.Sprint(c.run(step, nil)); got != want {
+			t.Errorf("with pauses of %v, %s are unfit", pause, got)
+		}
+	}
+}
+
+func TestHiccupsThatAllBrokersHaveDoNotAddUp(t *testing.T) {
+	c := newCourt(3)
+	for _, id := range []int32{1, 2, 2, 2, 3, 3, 1, 1, 1} {
+		c.run(2*time.Second, replication(3, slowNode(id, prompt)))
+		if unfit := c.run(1100*time.Millisecond, replication(3, slowNode(id, 500*time.Millisecond))); len(unfit) > 0 {
+			t.Fatalf("%v are unfit", unfit)
+		}
+	}
+}
+
+// keeps I4
+func TestABusyBrokerIsNeverUnfitHoweverSlow(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		size := rapid.Int32Range(2, 6).Draw(t, "size")
+		c, resource := newCourt(size), rapid.IntRange(0, resources-1).Draw(t, "resource")
+		anyTime := rapid.SampledFrom([]time.Duration{0, prompt, 300 * time.Millisecond, time.Second, 9 * time.Second})
+		for range 5 {
+			reports := replication(size, func(int32, int32) time.Duration { return anyTime.Draw(t, "fetch") })
+			busy := reports[1]
+			busy.Work.Total[resource] += 2e6
+			reports[1] = busy
+			unfit := c.run(step*time.Duration(rapid.IntRange(1, 60).Draw(t, "steps")), reports)
+			if len(unfit) > int(size/2) || (len(unfit) > 0 && unfit[0] == 1) {
+				t.Fatalf("%v of %d are unfit", unfit, size)
+			}
+		}
+	})
+}

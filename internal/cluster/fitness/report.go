@@ -1,0 +1,59 @@
+package fitness
+
+import "time"
+
+// A Report is what a broker says of itself and its peers.
+type Report struct {
+	SlowDisk, WrongClock bool
+	// KeepsLag means that an operator has set replica.lag.time.max.ms, which then alone decides when a follower leaves its ISRs.
+	KeepsLag bool
+	// Unreached are the brokers whose inter-broker listener leaves a link check or a fetch unanswered.
+	Unreached []int32
+	// Receiving are the leaders from which a response is arriving slowly.
+	Receiving []int32
+	// Awaited are the brokers for which its records or requests stand still. It names itself if they wait for its own disk.
+	Awaited []int32
+	// Followers are those that have lately had records to fetch from it.
+	Followers []Follower
+	// Work is zero if the broker does not measure it, as in 0.7.0.
+	Work Reading
+}
+
+// A Reading is all the work of a broker's process, up to a time by its own clock.
+type Reading struct {
+	At    time.Duration
+	Total Work
+}
+
+// A Follower is how quickly another broker copies a leader's records. Each time is the longest of all their partitions.
+type Follower struct {
+	ID int32
+	// Lag is the age of the oldest record that it lacks. Wait counts only the partitions that have it in their ISR.
+	Lag, Wait time.Duration
+	// Fetch is the time from a record's append, or from its last fetch, to its next fetch.
+	Fetch time.Duration
+	// RoundTrip is what an empty request to it takes.
+	RoundTrip time.Duration
+}
+
+// Work is what a broker does for clients and other brokers, by resource.
+type Work [resources]int64
+
+// The resources. Their order is a part of the pings.
+const (
+	SentBytes = iota
+	ReceivedBytes
+	CPUMicros
+	DiskReadBytes
+	resources
+)
+
+// negligibleWork is a difference between the rates of two brokers, per second, that overloads neither.
+var negligibleWork = Work{SentBytes: 32 << 10, ReceivedBytes: 32 << 10, CPUMicros: 100_000, DiskReadBytes: 1 << 20}
+
+// moreWork is the ratio above which one broker does more than another.
+const moreWork = 1.15
+
+func (w Work) exceeds(other Work, resource int) bool {
+	return float64(w[resource]) > moreWork*float64(other[resource])+float64(negligibleWork[resource])
+}

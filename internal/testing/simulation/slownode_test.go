@@ -1,0 +1,169 @@
+package simulation
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/guard"
+	"github.com/quire-log/quire/internal/testing/guardtest"
+	"github.com/quire-log/quire/internal/testing/seeds"
+)
+
+// A gradedFault slows nodes down. It is harmless at a severity of 1, and makes writes wait for over a second from severe on.
+type gradedFault struct {
+	name  string
+	begin func(c *cluster, severity int, nodes ...int32) (repair func())
+}
+
+const harmless, severe, nearlyDead = 1, 10, 20
+
+var gradedFaults = []gradedFault{
+	{"slow writes", func(c *cluster, severity int, nodes ...int32) func() {
+		return c.delayWrites(time.Duration(severity)*15*time.Millisecond, nodes...)
+	}},
+	{"a slow link", func(c *cluster, severity int, nodes ...int32) func() {
+		c.net.limitBandwidth(500_000/severity, nodes...)
+		return func() { c.net.limitBandwidth(0) }
+	}},
+	{"freezes", func(c *cluster, severity int, nodes ...int32) func() {
+		return repeat(200*time.Millisecond, func() {
+			for _, id := range nodes {
+				defer c.net.freeze(id)()
+			}
+			time.Sleep(time.Duration(severity) * 120 * time.Millisecond)
+		})
+	}},
+	// TCP needs longer to recover a large response than a ping.
+	{"packet loss", func(c *cluster, severity int, nodes ...int32) func() {
+		random := rand.New(rand.NewPCG(c.net.seed, 0))
+		return repeat(10*time.Millisecond, func() {
+			defer c.net.hold(func(p packet) bool {
+				betweenNodes := p.from != clientHost && p.to != clientHost
+				return betweenNodes && len(p.data) > 1500 && (slices.Contains(nodes, p.from) || slices.Contains(nodes, p.to))
+			})()
+			time.Sleep(time.Duration(severity*(80+random.IntN(60))) * time.Millisecond)
+		})
+	}},
+}
+
+// steadyWrites sends 5 kB to each leader ten times a second, however long earlier writes wait.
+type steadyWrites struct {
+	stop func()
+	// late counts the writes that have failed or taken over a second, and lastLate is when the last of them was sent.
+	late     atomic.Int32
+	lastLate atomic.Int64
+}
+
+func (c *cluster) startSteadyWrites() *steadyWrites {
+	w, value := new(steadyWrites), strings.Repeat("x", 5000)
+	var running sync.WaitGroup
+	stop := repeat(100*time.Millisecond, func() {
+		for _, topic := range stallTopics {
+			running.Go(func() {
+				sent := time.Now()
+				if _, err := c.produce(c.leader(topic), topic, plain, value); err != nil || time.Since(sent) > time.Second {
+					w.late.Add(1)
+					w.lastLate.Store(max(w.lastLate.Load(), sent.UnixNano()))
+				}
+			})
+		}
+	})
+	w.stop = func() {
+		stop()
+		running.Wait()
+	}
+	time.Sleep(2*time.Second + time.Duration(c.random.IntN(500))*time.Millisecond)
+	return w
+}
+
+// eachGradedFault lets consecutive seeds go through the faults.
+func eachGradedFault(t *testing.T, rounds uint64, test func(*cluster, gradedFault)) {
+	count := uint64(len(gradedFaults))
+	simulateSeeds(t, seeds.Plan{Default: 1, CI: rounds * count, Long: 10 * rounds * count}, nil, func(c *cluster) {
+		guardtest.Expect(c.t, guardtest.Unresponsive...)
+		c.launchForStalls()
+		fault := gradedFaults[c.net.seed%count]
+		c.t.Log("the fault:", fault.name)
+		test(c, fault)
+	})
+}
+
+// The fault is harmless at first. keeps fitness I4
+func TestASlowNodeIsLeftOutOnceWritesWait(t *testing.T) {
+	eachGradedFault(t, 2, func(c *cluster, fault gradedFault) {
+		slow, healthy := othersThan(c.controller())
+		writes := c.startSteadyWrites()
+		defer writes.stop()
+		repair := fault.begin(c, harmless, slow)
+		time.Sleep(4 * time.Second)
+		if repair(); guardtest.Fired(c.t, guard.Unfit) > 0 || writes.late.Load() > 0 {
+			c.t.Fatalf("a verdict or %d late writes for a harmless fault", writes.late.Load())
+		}
+
+		severity, began := severe+c.random.IntN(nearlyDead-severe+1), time.Now()
+		defer fault.begin(c, severity, slow)()
+		for ; time.Since(began) < 10*time.Second; time.Sleep(100 * time.Millisecond) {
+			if c.image().IsUnfit(healthy) || c.image().IsUnfit(6-slow-healthy) {
+				c.t.Fatal("a verdict on a healthy broker at severity", severity)
+			}
+		}
+		writes.stop()
+		if last := time.Unix(0, writes.lastLate.Load()).Sub(began); writes.late.Load() == 0 || last > stallMax {
+			c.t.Errorf("at severity %d, %d writes were late, the last after %v", severity, writes.late.Load(), last)
+		}
+	})
+}
+
+// keeps fitness I4
+func TestNodesThatAreEquallySlowGetNoVerdict(t *testing.T) {
+	eachGradedFault(t, 1, func(c *cluster, fault gradedFault) {
+		writes := c.startSteadyWrites()
+		defer writes.stop()
+		repair := fault.begin(c, severe, c.ids()...)
+		time.Sleep(10 * time.Second)
+		repair()
+		if writes.stop(); guardtest.Fired(c.t, guard.Unfit) > 0 || writes.late.Load() == 0 {
+			c.t.Errorf("%d verdicts, and %d late writes", guardtest.Fired(c.t, guard.Unfit), writes.late.Load())
+		}
+	})
+}
+
+func TestStatusNamesABusyBrokerThatWritesWaitFor(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launchForStalls()
+		busy, asked := othersThan(c.controller())
+		hot := stallTopics[busy-1]
+		c.must(errorOf(c.produce(busy, hot, plain, strings.Repeat("x", 200<<10))))
+		defer c.startSteadyWrites().stop()
+		c.net.limitBandwidth(400_000, c.ids()...)
+		for range 12 {
+			defer repeat(time.Millisecond, func() { c.must(errorOf(c.fetch(busy, hot, 0, nil))) })()
+		}
+		time.Sleep(10 * time.Second)
+		s := c.status(asked)
+		if text := fmt.Sprint(s.Findings); !names(findings.SlowWrites, busy)(s) || !strings.Contains(text, "does more work than its peers") {
+			t.Error("the findings are", text)
+		}
+		c.net.limitBandwidth(0)
+	})
+}
+
+// keeps fitness I6
+func TestAFaultGetsItsVerdictAfterTwoShortOnes(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launchForStalls()
+		for _, id := range c.ids() {
+			repair := c.cutBrokerPort(id)
+			time.Sleep(time.Second)
+			repair()
+			c.await("it leads again", func() bool { return c.healthy() && c.leader(stallTopics[id-1]) == id })
+		}
+	})
+}
