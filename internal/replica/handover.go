@@ -23,17 +23,6 @@ func (p *Partition) BeginHandover() Offset {
 	return s.log.EndOffset()
 }
 
-// handoverLeft is positive while the last BeginHandover lasts.
-func (s *state) handoverLeft() time.Duration {
-	if s.isr == nil {
-		return 0
-	}
-	if at := s.isr.handoverAt.Load(); at != nil {
-		return handoverMax - time.Since(*at)
-	}
-	return 0
-}
-
 // AwaitHandover holds a write with acks=1 back until the last BeginHandover has ended. If the write were appended, its outcome would be
 // unknown, and the retry could store it twice. waits is called before a wait. The only error is that of ctx.
 func (p *Partition) AwaitHandover(ctx context.Context, waits func()) error {

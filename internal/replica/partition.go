@@ -6,7 +6,6 @@ import (
 
 	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/base/lock"
-	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -29,15 +28,14 @@ type Partition struct {
 	restoring lock.Mutex // orders the writes of a restore; taken before mu
 
 	highWatermark  atomic.Int64
-	unused         atomic.Bool                 // the log was new or unused at the start, and has not served or fetched since
-	describedIn    atomic.Int32                // the last leader epoch in which the controller got a description of the log
-	startUnchecked atomic.Bool                 // see checkStart
-	continuedIn    atomic.Int32                // the last leader epoch in which mayContinue accepted the log
-	staleIn        atomic.Int32                // the last one in which it did not
-	refusedAt      atomic.Pointer[time.Time]   // when an append last found the disk full
-	lastRefusal    atomic.Pointer[vfs.Refusal] // see LastRefusal
-	appending      atomic.Int32                // the appends as a leader that have not returned
-	tookAcksOne    atomic.Bool                 // see FinishProduce
+	unused         atomic.Bool               // the log was new or unused at the start, and has not served or fetched since
+	describedIn    atomic.Int32              // the last leader epoch in which the controller got a description of the log
+	startUnchecked atomic.Bool               // see checkStart
+	continuedIn    atomic.Int32              // the last leader epoch in which mayContinue accepted the log
+	staleIn        atomic.Int32              // the last one in which it did not
+	refusedAt      atomic.Pointer[time.Time] // when an append last found the disk full
+	appending      atomic.Int32              // the appends as a leader that have not returned
+	tookAcksOne    atomic.Bool               // see FinishProduce
 
 	waiters   waiterList // woken by the high watermark
 	followers waiterList // woken by appends
@@ -65,14 +63,7 @@ type state struct {
 	// It is called with mu held.
 	reopen func() (*storage.Log, error)
 
-	leading    bool        // this broker leads and has an open log
-	epochStart Offset      // the log end offset when the current leader epoch began here
-	isr        *isrTracker // nil unless it leads a partition with other replicas
-	arrivals   *arrivals   // of the current leadership
-	// This broker led the same log without a break from epoch ledFrom on. If it no longer leads,
-	// committed is the high watermark that it had reached.
-	ledFrom   Epoch
-	committed Offset
+	leadership
 
 	completeness completeness
 	duties       duties // follow from completeness and meta
@@ -168,7 +159,7 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	epochChanged := s.leaderEpoch != s.meta.LeaderEpoch
 	s.leader, s.leaderEpoch = s.meta.Leader, s.meta.LeaderEpoch
 	if s.leader != p.nodeID || log != s.log {
-		p.resign(s)
+		s.resign(p.HighWatermark())
 	}
 	if s.duties.marked {
 		p.storeLossMark(log, true) // before takeLog rewrites the checkpoints that show the loss
@@ -182,7 +173,7 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 		}
 	}
 	if err := p.applyLimits(s); err != nil {
-		p.resign(s)
+		s.resign(p.HighWatermark())
 		return err
 	}
 	p.storeLossMark(log, s.duties.marked)
@@ -222,36 +213,17 @@ func (p *Partition) takeLeadership(s *state, epochChanged bool) error {
 			err = log.AssignEpoch(s.leaderEpoch)
 		}
 		if err != nil {
-			p.resign(s)
+			s.resign(p.HighWatermark())
 			s.err = err
 			return err
 		}
-		if !s.leading {
-			s.leading, s.ledFrom = true, s.leaderEpoch
-			s.arrivals = &arrivals{began: time.Now()}
-			p.lastRefusal.Store(nil)
-		}
-		s.epochStart, s.isr = log.EndOffset(), nil
+		s.beginEpoch(s.leaderEpoch, log.EndOffset())
 		if len(s.meta.Replicas) == 1 {
 			p.raiseHighWatermark(log.SafeEnd()) // before the state is stored, so that no reader sees an older value
 		}
 	}
-	if s.isr == nil && len(s.meta.Replicas) > 1 {
-		s.isr = &isrTracker{partitionEpoch: -1, appended: log.SafeEnd()}
-	}
-	if s.isr != nil {
-		s.isr.update(p.nodeID, s.meta)
-	}
+	s.trackReplicas(p.nodeID, s.meta, log.SafeEnd())
 	return nil
-}
-
-// resign ends this broker's leadership, if it leads. mu is held.
-func (p *Partition) resign(s *state) {
-	if s.leading {
-		s.leading = false
-		s.isr = nil
-		s.committed = p.HighWatermark()
-	}
 }
 
 // takeLog makes the partition serve from log, and clamps the high watermark to that log's range.
@@ -362,7 +334,7 @@ func (l *retryLimiter) allow() bool {
 // leave resigns leadership and marks the replica as gone from this node.
 func (p *Partition) leave() {
 	p.change(func(s *state) error {
-		p.resign(s)
+		s.resign(p.HighWatermark())
 		s.gone = true
 		s.deferred = false
 		s.leader = -1
