@@ -41,11 +41,11 @@ func compareSymptoms(a, b symptom) int {
 }
 
 func (b Broker) symptoms() (all []symptom) {
-	if b.Silent {
-		return []symptom{{silence, b.ID, b.ID}}
-	}
 	if b.Paused {
 		all = append(all, symptom{metadata.UnfitPause, b.ID, b.ID})
+	}
+	if b.Silent {
+		return append(all, symptom{silence, b.ID, b.ID})
 	}
 	if b.SlowDisk {
 		all = append(all, symptom{metadata.UnfitDisk, b.ID, b.ID})

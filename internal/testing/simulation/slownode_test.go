@@ -35,7 +35,7 @@ var gradedFaults = []gradedFault{
 	{"freezes", func(c *cluster, severity int, nodes ...int32) func() {
 		return repeat(200*time.Millisecond, func() {
 			for _, id := range nodes {
-				defer c.net.freeze(id)()
+				defer c.net.isolate(id)()
 			}
 			time.Sleep(time.Duration(severity) * 120 * time.Millisecond)
 		})
@@ -139,8 +139,10 @@ func TestStatusNamesABusyBrokerThatWritesWaitFor(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
 		c.launchForStalls()
 		busy, asked := othersThan(c.controller())
-		hot := stallTopics[busy-1]
-		c.must(errorOf(c.produce(busy, hot, plain, strings.Repeat("x", 200<<10))))
+		const hot = "replayed"
+		c.must(c.create(hot, []int32{busy}))
+		// A simulated socket takes a whole response at once, and no kernel says when it was sent. So the responses are small.
+		c.must(errorOf(c.produce(busy, hot, plain, strings.Repeat("x", 20<<10))))
 		defer c.startSteadyWrites().stop()
 		c.net.limitBandwidth(400_000, c.ids()...)
 		for range 12 {
