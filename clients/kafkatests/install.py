@@ -5,6 +5,7 @@ import hashlib
 import os
 import shutil
 import subprocess
+import tempfile
 import zipfile
 from collections.abc import Callable
 from pathlib import Path
@@ -47,6 +48,12 @@ def jars() -> str:
     return ":".join(str(jar) for jar in sorted(cached("jars", [POM], download).glob("*.jar")))
 
 
+def mock_agent() -> Path:
+    """Mockito would attach this through a socket that is named after the process id, which is the same in each sandbox."""
+    (path,) = cached("jars", [POM], download).glob("byte-buddy-agent-*.jar")
+    return path
+
+
 def compile_shim(folder: Path) -> None:
     javac = ["javac", *(f"-J{flag}" for flag in QUICK_JVM), "-proc:none", "-Xlint:all,-path,-classfile", "-Werror"]
     subprocess.run([*javac, "-cp", jars(), "-d", folder / "own", *SOURCES], check=True, timeout=600)
@@ -69,6 +76,16 @@ def class_path(patched: bool) -> str:
     plugins = cached("plugins", [POM], unpack_plugins)
     path = f"{shim}/own:{HERE}/resources:{plugins}:{jars()}"
     return f"{shim}/patched:{path}" if patched else path
+
+
+def with_delays(path: str, delays: list[str], out: Path) -> str:
+    """Returns a class path on which these methods begin with a pause."""
+    if not delays:
+        return path
+    folder = tempfile.mkdtemp(prefix="delayed-", dir=out)
+    if subprocess.run(["java", *QUICK_JVM, "-cp", path, "quire.Delay", folder, *delays], timeout=600).returncode != 0:
+        raise SystemExit("--delay needs a class with its package, and a method that the class declares.")
+    return f"{folder}:{path}"
 
 
 if __name__ == "__main__":

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-from install import HERE, QUICK_JVM
+from install import HERE, QUICK_JVM, mock_agent
 
 SANDBOX = HERE / "sandbox"
 FLAGS = [
@@ -69,7 +69,7 @@ class Launcher:
         properties = self.properties | {"java.io.tmpdir": str(data), "quire.results": str(folder)}
 
         command = [str(SANDBOX), str(data), "timeout", "--foreground", "--signal=KILL", str(self.seconds_per_jvm)]
-        command += ["java", *FLAGS, "-cp", self.class_path]
+        command += ["java", *FLAGS, f"-javaagent:{mock_agent()}", "-cp", self.class_path]
         command += [f"-D{key}={value}" for key, value in properties.items()]
         command += JUNIT
         command += [argument for selection in selections for argument in selection]

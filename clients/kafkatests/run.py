@@ -3,6 +3,7 @@
 
 import argparse
 import os
+import re
 import sys
 from collections import defaultdict
 from pathlib import Path
@@ -32,6 +33,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--internals", action="store_true", help="also run the tests that are known to need Kafka's internals")
     add("--keep-going", action="store_true", help="write a failed assertEquals to mismatches.txt, and go on with the test")
     add("--set", action="append", default=[], metavar="KEY=VALUE", help="a setting for each Quire node, unless the test sets it")
+    add("--delay", action="append", default=[], metavar="CLASS#METHOD=MS", help="pause at each call of a Java method, to provoke a race")
     add("--log", default="error", choices=["error", "warn", "info", "debug"], help="the log level of output.txt")
     add("--may-skip", action="store_true", help="run nothing and succeed if this machine cannot make a sandbox")
     args = parser.parse_args()
@@ -41,6 +43,8 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("--jobs, --batch and --limit must be at least 1")
     if any("=" not in setting for setting in args.set):
         parser.error("--set takes KEY=VALUE")
+    if not all(re.fullmatch(r"[\w.$]+#[\w$]+=\d+", delay) for delay in args.delay):
+        parser.error("--delay takes CLASS#METHOD=MS")
     return args
 
 
@@ -51,7 +55,7 @@ def make_launcher(args: argparse.Namespace, entries: list[known.Entry]) -> jvm.L
     internals = [entry.regex for entry in entries if entry.kind == "internals" and not entry.failures]
     return jvm.Launcher(
         out=args.out.resolve(),
-        class_path=install.class_path(patched=not args.kafka),
+        class_path=install.with_delays(install.class_path(patched=not args.kafka), args.delay, args.out.resolve()),
         properties={
             "quire.binary": str(args.quire.resolve()),
             "quire.settings": "\n".join(args.set),

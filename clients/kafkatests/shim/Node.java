@@ -176,7 +176,7 @@ public final class Node {
         for (var listener : CollectionConverters.asJava(config.listeners())) {
             var address = new InetSocketAddress("localhost", listener.port());
             try (var channel = shared.socketFactory().openServerSocket(listener.listener(), address, 1, -1)) {
-                ports.put(listener.listener(), channel.socket().getLocalPort());
+                ports.put(listener.listener(), Ports.reserve(channel.socket().getLocalPort()));
             }
         }
         if (controller != null) {
