@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/tiered"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
@@ -99,6 +100,7 @@ func TestClientsCannotChangeRemoteLogMetadata(t *testing.T) {
 	c.expects(byName, kerr.InvalidRequest)
 	c.expects(deletion(kmsg.DeleteTopicsRequestTopic{TopicID: n.Image().Topic(tiered.MetadataTopic).ID}), kerr.InvalidRequest)
 	c.expects(deletion(kmsg.DeleteTopicsRequestTopic{Topic: new("t")}), nil)
+	guardtest.Stop(t) // the topic has the token of the store's owner, so without it the store is rightly foreign
 	c.expects(byName, nil)
 }
 
