@@ -37,8 +37,7 @@ type node struct {
 	log     *os.File
 	command []string
 
-	process             *os.Process
-	awaitExit           func()
+	process             *rig.Process
 	sickFrom, sickUntil time.Time
 }
 
@@ -70,8 +69,7 @@ func startCluster(tb testing.TB, r *rig.Rig, binary string, fsync bool) *cluster
 func (c *cluster) launch(n *node) {
 	command := n.host.Command(context.Background(), n.cgroup.Wrap(n.command...)...)
 	command.Stdout, command.Stderr = n.log, n.log
-	c.Start(command)
-	n.process, n.awaitExit = command.Process, func() { c.AwaitExit(command) }
+	n.process = rig.Launch(c.tb, command)
 }
 
 // createTopic lets the nodes lead the partitions in turn.

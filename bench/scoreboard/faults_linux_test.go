@@ -60,9 +60,9 @@ func (c *cluster) ending(delay rig.DiskDelay) func() {
 // freeze stops the process again and again, and lets it run for 300 ms in between.
 func freeze(c *cluster, n *node, ms int) func() {
 	return c.repeat(300*time.Millisecond, func(ctx context.Context) error {
-		err := n.process.Signal(syscall.SIGSTOP)
+		err := syscall.Kill(n.process.Pid, syscall.SIGSTOP)
 		rig.Sleep(ctx, time.Duration(ms)*time.Millisecond)
-		return errors.Join(err, n.process.Signal(syscall.SIGCONT))
+		return errors.Join(err, syscall.Kill(n.process.Pid, syscall.SIGCONT))
 	})
 }
 

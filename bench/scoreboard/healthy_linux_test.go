@@ -2,7 +2,6 @@ package scoreboard
 
 import (
 	"context"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -76,8 +75,7 @@ func (c *cluster) replay(queue time.Duration) {
 func (c *cluster) catchUp() {
 	n := c.nodes[0]
 	c.createTopic("backlog", 6)
-	c.Must(n.process.Signal(syscall.SIGTERM))
-	n.awaitExit()
+	n.process.Stop()
 	c.writeBacklog(6)
 	c.onAll(limitLink, cardMegabits).launch(n)
 }

@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -21,7 +20,6 @@ type Rig struct {
 	ctx     context.Context
 	orders  *json.Decoder
 	reports *json.Encoder
-	started sync.Map // the *Process of each *exec.Cmd
 }
 
 // InSandbox reports whether [StartSandbox] has started this process.
@@ -87,17 +85,7 @@ func (r *Rig) CreateLog(name string) *os.File {
 }
 
 // Start starts a process. The function that it returns kills the process, and so does the end of the test.
-func (r *Rig) Start(process *exec.Cmd) (kill func()) {
-	p := Launch(r.tb, process)
-	r.started.Store(process, p)
-	return p.Kill
-}
-
-// AwaitExit waits for a process of [Rig.Start], which may end with any status.
-func (r *Rig) AwaitExit(process *exec.Cmd) {
-	p, _ := r.started.Load(process)
-	p.(*Process).Wait()
-}
+func (r *Rig) Start(process *exec.Cmd) (kill func()) { return Launch(r.tb, process).Kill }
 
 // Sleep sleeps, and reports whether ctx has outlasted that.
 func Sleep(ctx context.Context, duration time.Duration) bool {
