@@ -17,7 +17,7 @@ type succession struct {
 // successions has those of the handovers in progress.
 type successions struct {
 	mu  lock.Mutex
-	all map[kmeta.TopicIDPartition]succession
+	all []*map[kmeta.TopicIDPartition]succession // by operation, because two can hand over the same partition
 }
 
 // newSuccession ranks the replicas of a partition whose leader has acknowledged the offsets below needed.
@@ -35,25 +35,29 @@ func newSuccession(h handover, ends logEnds, needed int64) succession {
 
 // begin makes elections follow the successions of some handovers, until end is called.
 func (ss *successions) begin(handovers []handover, ends, needed logEnds) (end func()) {
+	own := map[kmeta.TopicIDPartition]succession{}
+	for _, h := range handovers {
+		own[h.id()] = newSuccession(h, ends, needed.of(h.topic, h.number, h.Leader))
+	}
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
-	if ss.all == nil {
-		ss.all = map[kmeta.TopicIDPartition]succession{}
-	}
-	for _, h := range handovers {
-		ss.all[h.id()] = newSuccession(h, ends, needed.of(h.topic, h.number, h.Leader))
-	}
+	ss.all = append(ss.all, &own)
 	return func() {
 		ss.mu.Lock()
 		defer ss.mu.Unlock()
-		for _, h := range handovers {
-			delete(ss.all, h.id())
-		}
+		at := slices.Index(ss.all, &own)
+		ss.all = slices.Delete(ss.all, at, at+1)
 	}
 }
 
+// of returns the latest succession of a partition, or the zero one.
 func (ss *successions) of(id kmeta.TopicIDPartition) succession {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
-	return ss.all[id]
+	for _, ofOperation := range slices.Backward(ss.all) {
+		if s, found := (*ofOperation)[id]; found {
+			return s
+		}
+	}
+	return succession{}
 }
