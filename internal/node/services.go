@@ -54,7 +54,7 @@ func startServices(b *brokerRole) *services {
 	h.served = h.apiTable()
 	apis := slices.Concat(h.served, h.relayAPIs(), []wire.API{b.backupAPI(), b.eraseAPI(), api.Link()})
 	h.server = h.newServer(apis, h.cfg.Network.RequestBytesMax)
-	h.quorum.sensor.WatchWork(workOf(h.server, b.replicas, h.net.dial != nil))
+	h.quorum.sensor.WatchWork(h.work)
 	h.add(part{
 		interrupt: func() {
 			h.schemas.Close()

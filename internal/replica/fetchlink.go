@@ -49,10 +49,11 @@ func (l *fetchLink) rest() {
 	l.dueAt = time.Time{}
 }
 
-func (l *fetchLink) state() (silent, slow bool) {
+func (l *fetchLink) state() (silent, slow, storing bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.dueAt.IsZero() && time.Now().After(l.dueAt), time.Since(l.lateBytesAt) < responseGapMax
+	now, waits := time.Now(), !l.dueAt.IsZero()
+	return waits && now.After(l.dueAt), now.Sub(l.lateBytesAt) < responseGapMax, !waits && now.After(l.lateAt)
 }
 
 func (f *fetcher) noteBytes(count int) {
@@ -63,18 +64,19 @@ func (f *fetcher) noteBytes(count int) {
 // FetchedBytes returns how much this broker has received as a follower.
 func (m *Manager) FetchedBytes() int64 { return m.fetchedBytes.Load() }
 
-// leaderLinks returns the leaders that do not answer a fetch, and those whose response is arriving slowly.
-func (m *Manager) leaderLinks() (silent, slow []int32) {
+// addLinks adds what the fetchers know of their leaders.
+func (m *Manager) addLinks(r *Replication) {
 	m.fetchersMu.Lock()
 	defer m.fetchersMu.Unlock()
 	for key, f := range m.fetchers {
-		isSilent, isSlow := f.link.state()
-		if isSilent && !slices.Contains(silent, key.leader) {
-			silent = append(silent, key.leader)
+		addIf := func(applies bool, leaders *[]int32) {
+			if applies && !slices.Contains(*leaders, key.leader) {
+				*leaders = append(*leaders, key.leader)
+			}
 		}
-		if isSlow && !slices.Contains(slow, key.leader) {
-			slow = append(slow, key.leader)
-		}
+		silent, slow, storing := f.link.state()
+		addIf(silent, &r.SilentLeaders)
+		addIf(slow, &r.SlowLeaders)
+		addIf(storing, &r.Storing)
 	}
-	return silent, slow
 }

@@ -40,7 +40,7 @@ func TestOnlyAWaitForTheLeaderMakesALinkSilent(t *testing.T) {
 		check := func(after time.Duration, wantSilent, wantSlow bool) {
 			t.Helper()
 			time.Sleep(after)
-			if silent, slow := link.state(); silent != wantSilent || slow != wantSlow {
+			if silent, slow, _ := link.state(); silent != wantSilent || slow != wantSlow {
 				t.Errorf("silent: %v, slow: %v", silent, slow)
 			}
 		}
@@ -55,5 +55,8 @@ func TestOnlyAWaitForTheLeaderMakesALinkSilent(t *testing.T) {
 		check(time.Second, true, false)
 		link.rest() // it waits for memory or for its disk
 		check(time.Minute, false, false)
+		if _, _, storing := link.state(); !storing {
+			t.Error("a voter of 0.7.0 would take the fetcher for stopped")
+		}
 	})
 }

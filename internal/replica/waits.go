@@ -97,6 +97,8 @@ type Replication struct {
 	Paces   []Pace  // the longest lag first
 	// SilentLeaders do not answer a fetch, and the responses of SlowLeaders are arriving slowly.
 	SilentLeaders, SlowLeaders []int32
+	// Storing are the leaders whose last response still occupies this broker.
+	Storing []int32
 }
 
 // Replication never waits for a disk.
@@ -111,7 +113,7 @@ func (m *Manager) Replication() (r Replication) {
 	if checkBlocked || m.fsyncWaits.Load() > 0 {
 		r.Awaited = append([]int32{m.o.NodeID}, r.Awaited...)
 	}
-	r.SilentLeaders, r.SlowLeaders = m.leaderLinks()
+	m.addLinks(&r)
 	return r
 }
 

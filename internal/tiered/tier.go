@@ -31,7 +31,7 @@ type tier struct {
 	permit                func(deleting bool) error // see ownership.permit
 	confirming            chan struct{}             // bounds the calls of findCopy
 
-	copiedBytes, fetchedBytes, deletedSegments, failures atomic.Int64
+	sentBytes, copiedBytes, fetchedBytes, deletedSegments, failures atomic.Int64
 
 	// failedMu guards failed.
 	failedMu lock.Mutex
@@ -157,7 +157,7 @@ func (t *tier) upload(c *catalog, l leadership, u *remotelog.Upload) (err error)
 		}
 	}()
 	var puts errgroup.Group
-	puts.Go(func() error { return t.store.Put(t.ctx, l.key(s, logSuffix), u.Content, crc) })
+	puts.Go(func() error { return t.store.Put(t.ctx, l.key(s, logSuffix), counted(u.Content, &t.sentBytes), crc) })
 	puts.Go(func() error { return objectstore.PutBytes(t.ctx, t.store, l.key(s, manifestSuffix), manifest) })
 	if len(u.ProducerSnapshot) > 0 {
 		puts.Go(func() error {

@@ -34,6 +34,7 @@ const (
 type suspicion struct {
 	suspect, witness int32
 	outcome          Outcome
+	peersLate        bool          // they are not much faster, and late themselves
 	wait             time.Duration // of writes
 	keepsLag         bool          // the leader's
 }
@@ -62,7 +63,7 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 	since := j.now - f.Fetch - j.patience // the peers had the same records to fetch when this fetch began
 	s := suspicion{suspect: f.ID, witness: leader.ID, wait: f.Wait, keepsLag: leader.KeepsLag}
 	peers, ofFollower := j.peersOf(leader.ID, f.ID, since), j.peersOf(f.ID, leader.ID, since)
-	leaderIsSlower := slowest(peers) > max(slowest(ofFollower), 2*quickFetch, f.Fetch/sharedSlowness)
+	leaderIsSlower := slowest(peers) > max(slowest(ofFollower), promptBeside(f.Fetch))
 	if !j.unfit(f.ID) && (leaderIsSlower || j.unfit(leader.ID)) {
 		s.suspect, s.witness, peers = leader.ID, f.ID, ofFollower
 	}
@@ -74,11 +75,10 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 	median := peers[(len(peers)-1)/2]
 	limit := muchSlower * max(median.fetch, quickFetch, tripsPerFetch*f.RoundTrip)
 	switch {
-	case j.unfit(s.suspect) && f.Lag >= limit: // catching up is more work, but it must not return before that is done
-		s.outcome = Slow
 	case f.Fetch < limit:
 		s.outcome = NoSlower
-	case j.worksMore(s.suspect, peers, j.now-since):
+		s.peersLate = median.fetch >= j.lateAfter()
+	case !j.unfit(s.suspect) && j.worksMore(s, peers, f.Fetch): // an unfit one must not return because catching up is more work
 		s.outcome = Busy
 	default:
 		s.outcome = Slow
@@ -90,7 +90,7 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 // unfit brokers that are still slow.
 func (j *Judge) peersOf(id, otherEnd int32, since time.Duration) (peers []peer) {
 	for _, b := range j.brokers {
-		fetch, found := j.measured.slowestFetch(id, b.ID, since)
+		fetch, found := j.measured.slowestFetch(since, pair{id, b.ID}, pair{b.ID, id})
 		if found && b.ID != otherEnd && (!b.unfit() || fetch <= 2*quickFetch) {
 			peers = append(peers, peer{b.ID, fetch})
 		}
@@ -106,29 +106,51 @@ func slowest(peers []peer) time.Duration {
 	return peers[len(peers)-1].fetch
 }
 
-// worksMore reports whether a broker may use more of some resource than each peer that is not slow itself.
-func (j *Judge) worksMore(id int32, peers []peer, during time.Duration) bool {
-	own, known := j.measured.meanWork(id, during)
+// worksMore reports whether a suspect may use more of some resource than each broker that is not slow itself.
+func (j *Judge) worksMore(s suspicion, peers []peer, fetch time.Duration) bool {
+	own, span := j.measured.meanWork(s.suspect, fetch+j.patience)
 	limit := muchSlower * max(peers[0].fetch, quickFetch)
 	for resource := range own {
 		matches := func(p peer) bool {
-			other, known := j.measured.meanWork(p.id, during)
-			return known && p.fetch < limit && !own.exceeds(other, resource)
+			other, known := j.measured.meanWork(p.id, span) // work comes in bursts, so the spans must be alike
+			return known > 0 && p.fetch < limit && !own.exceeds(other, resource)
 		}
-		if !slices.ContainsFunc(peers, matches) {
+		managed := slices.ContainsFunc(peers, matches)
+		if !managed && resource == SentBytes { // peers may lead little, but any broker with prompt followers has room for what it sends
+			managed = j.sendsPromptly(s.suspect, fetch) || (j.sendsPromptly(s.witness, fetch, s.suspect) && matches(peer{id: s.witness}))
+		}
+		if !managed {
 			return true
 		}
 	}
-	return !known
+	return span == 0
 }
 
-// readsMost reports whether a broker reads more from its disks than any other. Those reads would follow its leaderships.
-func (j *Judge) readsMost(id int32) bool {
-	own, _ := j.measured.meanWork(id, j.patience)
-	return !slices.ContainsFunc(j.brokers, func(b Broker) bool {
-		other, _ := j.measured.meanWork(b.ID, j.patience)
-		return b.ID != id && !own.exceeds(other, DiskReadBytes)
-	})
+// promptBeside returns the time up to which other fetches have no part in the slowness of one.
+func promptBeside(fetch time.Duration) time.Duration { return max(2*quickFetch, fetch/sharedSlowness) }
+
+// sendsPromptly reports whether a broker has had followers during a slow fetch, apart from the ignored ones, and all were prompt.
+func (j *Judge) sendsPromptly(leader int32, fetch time.Duration, ignored ...int32) bool {
+	var pairs []pair
+	for _, b := range j.brokers {
+		if !slices.Contains(ignored, b.ID) {
+			pairs = append(pairs, pair{leader, b.ID})
+		}
+	}
+	slowest, found := j.measured.slowestFetch(j.now-fetch-j.patience, pairs...)
+	return found && slowest <= promptBeside(fetch)
+}
+
+// loadSlowsDisk reports whether a broker's slow disk is no fault of its own: its peers are as late, or it serves more old records than any
+// other broker. Those reads would follow its leaderships.
+func (j *Judge) loadSlowsDisk(id int32) bool {
+	own, span := j.measured.meanWork(id, j.patience)
+	servesAsMuch := func(b Broker) bool {
+		other, _ := j.measured.meanWork(b.ID, span)
+		return b.ID != id && (!own.exceeds(other, DiskReadBytes) || !own.exceeds(other, SentBytes))
+	}
+	peersLate := slices.ContainsFunc(j.suspicions, func(s suspicion) bool { return s.suspect == id && s.peersLate })
+	return (peersLate && j.outcomeOf(id) == NoSlower) || (len(j.brokers) > 1 && !slices.ContainsFunc(j.brokers, servesAsMuch))
 }
 
 // outcomeOf returns the highest outcome of the current comparisons of a broker.

@@ -59,6 +59,7 @@ func TestComparisons(t *testing.T) {
 	slowDiskAnd := func(resource int) func(*Broker) {
 		return func(b *Broker) {
 			more(resource)(b)
+			more(SentBytes)(b)
 			b.SlowDisk = b.ID == 1
 		}
 	}
@@ -68,6 +69,15 @@ func TestComparisons(t *testing.T) {
 				change(&b.Followers[i])
 			}
 		}
+	}
+	thirdOnlyFollows := func(b *Broker) {
+		if b.Receiving = nil; b.ID == 3 {
+			b.Followers, b.Work.Total[SentBytes] = nil, 0
+		}
+	}
+	hangsBesideReads := func(b *Broker) {
+		slowDiskAnd(DiskReadBytes)(b)
+		b.DiskHangs = b.SlowDisk
 	}
 	onlyTwoLeads := func(leader, follower int32) time.Duration {
 		return map[pair]time.Duration{{2, 1}: long, {2, 3}: prompt}[pair{leader, follower}]
@@ -82,13 +92,16 @@ func TestComparisons(t *testing.T) {
 		unfit   string
 		outcome Outcome // in the delay of broker 1
 	}{
-		"a slow node":                 {3, slowNode(1, long), nil, "[1]", Slow},
-		"a slow node of ten":          {10, slowNode(1, long), nil, "[1]", Slow},
-		"a slow follower":             {3, slowPairs(long, prompt, toOne), nil, "[1]", Slow},
-		"the same with one leader":    {3, onlyTwoLeads, nil, "[1]", Slow},
-		"a slow leader":               {3, slowPairs(long, prompt, fromOne), nil, "[1]", Slow},
-		"two slow nodes of five":      {5, slowPairs(long, prompt, func(l, f int32) bool { return min(l, f) <= 2 }), nil, "[1 2]", Slow},
-		"a busy one with a slow disk": {3, slowNode(1, long), slowDiskAnd(SentBytes), "[1]", Slow},
+		"a slow node":                    {3, slowNode(1, long), nil, "[1]", Slow},
+		"a slow node of ten":             {10, slowNode(1, long), nil, "[1]", Slow},
+		"a slow follower":                {3, slowPairs(long, prompt, toOne), nil, "[1]", Slow},
+		"the same with one leader":       {3, onlyTwoLeads, nil, "[1]", Slow},
+		"a slow leader":                  {3, slowPairs(long, prompt, fromOne), nil, "[1]", Slow},
+		"two slow nodes of five":         {5, slowPairs(long, prompt, func(l, f int32) bool { return min(l, f) <= 2 }), nil, "[1 2]", Slow},
+		"a busy one with a slow disk":    {3, slowNode(1, long), slowDiskAnd(SentBytes), "[1]", Slow},
+		"it sends more, and promptly":    {3, slowPairs(long, prompt, toOne), more(SentBytes), "[1]", Slow},
+		"the third broker leads nothing": {3, slowNode(1, long), thirdOnlyFollows, "[1]", Slow},
+		"a disk hangs beside a busy one": {3, slowNode(1, long), hangsBesideReads, "[1]", Slow},
 
 		"it sends more":                   {3, slowNode(1, long), more(SentBytes), "[]", Busy},
 		"it receives more":                {3, slowNode(1, long), more(ReceivedBytes), "[]", Busy},
@@ -111,6 +124,13 @@ func TestComparisons(t *testing.T) {
 			}
 			reports[id] = b
 		}
+		for range 2 { // the work begins before anybody is late
+			working := map[int32]Broker{}
+			for id, b := range reports {
+				working[id] = Broker{Report: Report{Work: b.Work}}
+			}
+			court.run(step, working)
+		}
 		if early := court.run(patience, reports); len(early)+len(court.judge.Delays()) > 0 {
 			t.Errorf("%s: a verdict or a delay within the patience", name)
 		}
@@ -119,13 +139,22 @@ func TestComparisons(t *testing.T) {
 				t.Errorf("%s: %s are unfit after %v, want %s", name, got, d, c.unfit)
 			}
 		}
-		want := Delay{Broker: 1, Wait: long, For: court.judge.now - step, Outcome: c.outcome}
+		want := Delay{Broker: 1, Wait: long, For: court.judge.now - 3*step, Outcome: c.outcome}
 		if delays := court.judge.Delays(); len(delays) == 0 || delays[0] != want {
 			t.Errorf("%s: the delays are %+v, want %+v", name, delays, want)
 		}
 		if unfit := court.run(probation+3*step, nil); len(unfit)+len(court.judge.Delays()) > 0 {
 			t.Errorf("%s: %v stay unfit, and the delays are %v", name, unfit, court.judge.Delays())
 		}
+	}
+}
+
+func TestABrokerReturnsWhenItFetchesQuicklyHoweverFarBehind(t *testing.T) {
+	c, repaired := newCourt(3), replication(3, slowNode(1, prompt))
+	repaired[2].Followers[0].Lag = time.Minute
+	before := c.run(2*patience, replication(3, slowNode(1, time.Second)))
+	if after := c.run(probation+step, repaired); len(before) != 1 || len(after) != 0 {
+		t.Errorf("%v were unfit, and %v still are", before, after)
 	}
 }
 
@@ -164,7 +193,7 @@ func TestHiccupsThatAllBrokersHaveDoNotAddUp(t *testing.T) {
 func TestABusyBrokerIsNeverUnfitHoweverSlow(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		size := rapid.Int32Range(2, 6).Draw(t, "size")
-		c, resource := newCourt(size), rapid.IntRange(0, resources-1).Draw(t, "resource")
+		c, resource := newCourt(size), rapid.SampledFrom([]int{ReceivedBytes, CPUMicros, DiskReadBytes}).Draw(t, "resource")
 		anyTime := rapid.SampledFrom([]time.Duration{0, prompt, 300 * time.Millisecond, time.Second, 9 * time.Second})
 		for range 5 {
 			reports := replication(size, func(int32, int32) time.Duration { return anyTime.Draw(t, "fetch") })

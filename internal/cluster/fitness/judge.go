@@ -181,8 +181,8 @@ func (j *Judge) harms(s symptom) bool {
 	switch s.cause {
 	case metadata.UnfitDisk:
 		awaited := slices.ContainsFunc(j.brokers, func(b Broker) bool { return j.awaits(b.ID, s.subject) })
-		outcome := j.outcomeOf(s.subject) // a slow disk shows that its other work is not the cause
-		return !j.readsMost(s.subject) && (outcome >= Busy || (awaited && outcome == NoPeer))
+		muchSlower := j.outcomeOf(s.subject) >= Busy
+		return (awaited || muchSlower) && (j.report(s.subject).DiskHangs || !j.loadSlowsDisk(s.subject))
 	case metadata.UnfitLink: // a silent broker cannot say what it waits for
 		cutOff := j.symptoms[symptom{silence, s.subject, s.subject}] != nil
 		return cutOff || j.awaits(s.reporter, s.subject) || j.awaits(s.subject, s.reporter)

@@ -65,19 +65,21 @@ func expire[K, T comparable](all map[K]series[T], now time.Duration) {
 	maps.DeleteFunc(all, func(_ K, s series[T]) bool { return now-s[len(s)-1].until > measuredFor })
 }
 
-// slowestFetch returns the longest fetch between two brokers, in either direction.
-func (m *measurements) slowestFetch(a, b int32, since time.Duration) (slowest time.Duration, found bool) {
-	for _, s := range slices.Concat(m.fetches[pair{a, b}].since(since), m.fetches[pair{b, a}].since(since)) {
-		slowest, found = max(slowest, s.value), true
+func (m *measurements) slowestFetch(since time.Duration, pairs ...pair) (slowest time.Duration, found bool) {
+	for _, p := range pairs {
+		for _, s := range m.fetches[p].since(since) {
+			slowest, found = max(slowest, s.value), true
+		}
 	}
 	return slowest, found
 }
 
 // meanWork returns what a broker has done in a second, up to its last reading. That may be old, because a full link also delays pings.
-func (m *measurements) meanWork(id int32, during time.Duration) (mean Work, known bool) {
+// span is the time that the readings cover, or 0 if its work is not known.
+func (m *measurements) meanWork(id int32, during time.Duration) (mean Work, span time.Duration) {
 	readings := m.work[id]
 	if len(readings) < 2 {
-		return mean, false
+		return mean, 0
 	}
 	var first Reading
 	last := readings[len(readings)-1].value
@@ -89,5 +91,5 @@ func (m *measurements) meanWork(id int32, during time.Duration) (mean Work, know
 	for resource := range mean {
 		mean[resource] = int64(float64(last.Total[resource]-first.Total[resource]) / (last.At - first.At).Seconds())
 	}
-	return mean, true
+	return mean, last.At - first.At
 }

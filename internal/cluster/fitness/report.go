@@ -4,7 +4,7 @@ import "time"
 
 // A Report is what a broker says of itself and its peers.
 type Report struct {
-	SlowDisk, WrongClock bool
+	SlowDisk, DiskHangs, WrongClock bool
 	// KeepsLag means that an operator has set replica.lag.time.max.ms, which then alone decides when a follower leaves its ISRs.
 	KeepsLag bool
 	// Unreached are the brokers whose inter-broker listener leaves a link check or a fetch unanswered.
@@ -45,11 +45,14 @@ const (
 	ReceivedBytes
 	CPUMicros
 	DiskReadBytes
+	DiskWrittenBytes
 	resources
 )
 
 // negligibleWork is a difference between the rates of two brokers, per second, that overloads neither.
-var negligibleWork = Work{SentBytes: 32 << 10, ReceivedBytes: 32 << 10, CPUMicros: 100_000, DiskReadBytes: 1 << 20}
+var negligibleWork = Work{
+	SentBytes: 32 << 10, ReceivedBytes: 32 << 10, CPUMicros: 100_000, DiskReadBytes: 1 << 20, DiskWrittenBytes: 4 << 20,
+}
 
 // moreWork is the ratio above which one broker does more than another.
 const moreWork = 1.15

@@ -98,7 +98,7 @@ func (m *Monitor) DiskHarms(b *metadata.Broker) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.contact(b)
-	return !judged || (c != nil && c.condition.diskHangs) || m.judge.DiskHarms(b.ID)
+	return !judged || (c != nil && c.condition.DiskHangs) || m.judge.DiskHarms(b.ID)
 }
 
 // Severed reports whether the link between two brokers is broken in both directions.
