@@ -471,7 +471,12 @@ func (f *fetcher) apply(ctx context.Context, item *fetchItem, r *kmsg.FetchRespo
 	if err == nil {
 		item.leaderStart = Offset(r.LogStartOffset)
 		item.copy.answered, item.copy.highWatermark = r.DivergingEpoch.EndOffset < 0, Offset(r.HighWatermark)
-		if err = item.p.applyFetch(item.sent, r); err == nil {
+		began := f.m.slowAppends.begin()
+		err = item.p.applyFetch(item.sent, r)
+		if slices.Contains(item.p.Metadata().ISR, f.m.o.NodeID) {
+			f.m.slowAppends.end(began, len(r.RecordBatches))
+		}
+		if err == nil {
 			err = errors.Join(f.checkStart(ctx, item), f.checkRefilled(ctx, item, Offset(r.HighWatermark)))
 		}
 	} else if errors.Is(err, kerr.OffsetMovedToTieredStorage) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
@@ -321,6 +322,9 @@ func (m *Manager) checkPartitions(now time.Time) {
 		if !settled {
 			p.settled-- // Changes only rises, so it cannot match
 		}
+	}
+	if m.slowAppends.check(m.o.Logs.DataSpeed() != vfs.Quick) {
+		found.await(m.o.NodeID)
 	}
 	found.at = time.Now()
 	m.progress.Store(found)

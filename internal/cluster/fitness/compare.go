@@ -33,6 +33,7 @@ const (
 // A suspicion is about one follower that is late.
 type suspicion struct {
 	suspect, witness int32
+	follows          bool // the suspect is the follower
 	outcome          Outcome
 	peersLate        bool          // they are not much faster, and late themselves
 	wait             time.Duration // of writes
@@ -67,9 +68,10 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 	if !j.unfit(f.ID) && (leaderIsSlower || j.unfit(leader.ID)) {
 		s.suspect, s.witness, peers = leader.ID, f.ID, ofFollower
 	}
+	s.follows = s.suspect == f.ID
 	// Followers are also late together if this leader's records are costly to store. So the leader must be seen to send them slowly.
 	sendsSlowly := slices.Contains(j.report(f.ID).Receiving, leader.ID)
-	if len(peers) == 0 || (s.suspect == leader.ID && !sendsSlowly) {
+	if len(peers) == 0 || (!s.follows && !sendsSlowly) {
 		return s
 	}
 	median := peers[(len(peers)-1)/2]

@@ -158,6 +158,19 @@ func TestABrokerReturnsWhenItFetchesQuicklyHoweverFarBehind(t *testing.T) {
 	}
 }
 
+func TestLeadershipsReturnLaterToABrokerThatWasSlowOnlyAsALeader(t *testing.T) {
+	asLeader := slowPairs(time.Second, prompt, func(leader, _ int32) bool { return leader == 1 })
+	for wait, times := range map[time.Duration]fetchTimes{2 * patience: slowNode(1, time.Second), slowLeaderWait: asLeader} {
+		c := newCourt(3)
+		c.run(2*patience, replication(3, times))
+		c.run(probation+wait-time.Second, nil)
+		early := c.judge.Recovered()
+		if c.run(2*time.Second, nil); len(early) != 0 || len(c.judge.Recovered()) != 1 {
+			t.Errorf("%v have recovered before %v, and %v after", early, wait, c.judge.Recovered())
+		}
+	}
+}
+
 func TestUnknownWorkIsNotIdleness(t *testing.T) {
 	reports := replication(3, slowNode(1, time.Second))
 	delete(reports, 1)

@@ -18,7 +18,7 @@ const (
 	fading = 4
 	// comparedFor is how long such a symptom is kept.
 	comparedFor = 10 * time.Second
-	// slowLeaderWait is how long a broker that was slow only follows after its verdict. It may keep up only because it leads nothing.
+	// slowLeaderWait is how long a broker only follows after its verdict, if it may keep up only because it leads nothing.
 	slowLeaderWait = time.Minute
 )
 
@@ -60,7 +60,7 @@ type span struct {
 type history struct {
 	unfit       bool
 	relapses    int
-	slow        bool          // its latest verdict came from a comparison
+	slowLeader  bool          // it may have been slow only because it led
 	ended       time.Duration // that verdict
 	lastSymptom time.Duration // the last lasting one during that verdict
 }
@@ -198,9 +198,9 @@ func (j *Judge) updateHistories() {
 		switch h := j.histories[b.ID]; {
 		case b.unfit() == j.unfit(b.ID):
 		case h == nil:
-			j.histories[b.ID] = &history{unfit: true, slow: slow, lastSymptom: j.now}
+			j.histories[b.ID] = &history{unfit: true, slowLeader: slow, lastSymptom: j.now}
 		case b.unfit():
-			*h = history{unfit: true, relapses: min(h.relapses+1, relapsesMax), slow: slow, lastSymptom: j.now}
+			*h = history{unfit: true, relapses: min(h.relapses+1, relapsesMax), slowLeader: slow, lastSymptom: j.now}
 		default:
 			h.unfit, h.ended = false, j.now
 		}
@@ -208,6 +208,10 @@ func (j *Judge) updateHistories() {
 	for id, h := range j.histories {
 		if h.unfit && (j.hasSymptom(id, j.patience) || j.outcomeOf(id) == Slow) {
 			h.lastSymptom = j.now
+		}
+		slowFollower := func(s suspicion) bool { return s.suspect == id && s.follows && s.outcome == Slow }
+		if h.relapses == 0 && slices.ContainsFunc(j.suspicions, slowFollower) { // so its probation shows whether it is repaired
+			h.slowLeader = false
 		}
 		if j.now-max(h.lastSymptom, h.ended) > forgetAfter {
 			delete(j.histories, id)
@@ -299,7 +303,7 @@ func (j *Judge) DiskHarms(id int32) bool {
 func (j *Judge) Recovered() (ids []int32) {
 	for id, h := range j.histories {
 		wait := 2 * j.patience
-		if h.slow {
+		if h.slowLeader {
 			wait = slowLeaderWait
 		}
 		if !h.unfit && j.now-h.ended >= wait && !j.hasSymptom(id, 0) {

@@ -169,3 +169,29 @@ func TestAFaultGetsItsVerdictAfterTwoShortOnes(t *testing.T) {
 		}
 	})
 }
+
+// One write is in flight at a time, so no follower is ever late. Only a producer that never rests has a queue.
+func TestASlowDiskWithoutFsyncGetsAVerdictIfItLimitsAProducer(t *testing.T) {
+	for pause, want := range map[time.Duration]bool{time.Millisecond: true, 300 * time.Millisecond: false} {
+		for _, leads := range []bool{true, false} {
+			simulate(t, 1, func(c *cluster) {
+				c.launchForStalls("log.flush.interval.messages")
+				slow, leader := othersThan(c.controller())
+				if leads {
+					leader = slow
+				}
+				topic := stallTopics[leader-1]
+				c.must(errorOf(c.produce(leader, topic, plain, "x")))
+				defer c.slowDown(750*time.Millisecond, slow)()
+				defer c.delayWrites(50*time.Millisecond, slow)()
+				var refused error
+				for began := time.Now(); time.Since(began) < stallMax && refused == nil; time.Sleep(pause) {
+					refused = errorOf(c.produce(leader, topic, plain, "x"))
+				}
+				if unfit := c.image().IsUnfit(slow); unfit != want {
+					t.Errorf("with pauses of %v, and leading %v, it is unfit: %v (%v)", pause, leads, unfit, refused)
+				}
+			})
+		}
+	}
+}
