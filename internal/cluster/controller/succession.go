@@ -14,6 +14,11 @@ type succession struct {
 	behind []int32 // those that are known to lack some
 }
 
+// allBehind reports whether even the best successor is known to lack records.
+func (s succession) allBehind() bool {
+	return len(s.order) > 0 && slices.Contains(s.behind, s.order[0])
+}
+
 // successions has those of the handovers in progress.
 type successions struct {
 	mu  lock.Mutex

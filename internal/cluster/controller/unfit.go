@@ -49,7 +49,7 @@ func (c *Controller) storeVerdict(v fitness.Verdict, reach *reachability) bool {
 	case v.Cause == metadata.Fit:
 		c.logger.Info("a broker is fit again", "broker", v.Broker)
 	case !holdsUpAll:
-		c.logger.Info("an unfit broker may follow where a partition has no second copy", "broker", v.Broker)
+		c.logger.Info("an unfit broker works again, and may rejoin the ISRs that have only one member", "broker", v.Broker)
 	default:
 		guard.Unfit.Warn(c.logger, "a broker is unfit", "broker", v.Broker, "cause", v.String(), "partitions", len(recs))
 	}

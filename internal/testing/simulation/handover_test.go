@@ -219,6 +219,25 @@ func TestAPlannedChangeOfLeaderPassesOverAFollowerThatIsBehind(t *testing.T) {
 	}
 }
 
+// keeps controller I16
+func TestMaintenanceWaitsUntilAFollowerHasAllRecords(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launch(3, "replica.lag.time.max.ms=30000", "broker.ping.timeout.ms=15000") // so that no verdict comes first
+		c.heal()
+		c.must(c.create("t", []int32{1, 2}, "min.insync.replicas=1"))
+		c.heal()
+		catchUp := c.net.hold(func(p packet) bool { return p.port == brokerPort && p.key == kmsg.Fetch && p.response })
+		c.must(errorOf(c.produce(1, "t", acksOne, "only the leader has this")))
+		c.request(metadata.MaintenanceKey, 1)
+		time.Sleep(8 * time.Second)
+		catchUp()
+		c.await("the follower leads", func() bool { return c.leader("t") == 2 })
+		if len(c.converged("t")) != 1 {
+			t.Error("SAFETY: the record is lost")
+		}
+	})
+}
+
 func TestLeadersAreSpreadSoonAfterARestartOfAll(t *testing.T) {
 	simulateSeeds(t, seeds.Plan{Default: 1, CI: 2, Long: 30}, nil, func(c *cluster) {
 		c.launchForStalls()
