@@ -58,7 +58,8 @@ const slowFix = "check its network for packet loss and speed, its disks with ios
 // delayFindings names the brokers that writes wait for, and says why they stay in the ISRs.
 func delayFindings(delays []fitness.Delay) (all []Finding) {
 	for _, d := range delays {
-		why, fix := "it cannot be compared with another broker", slowFix
+		why := fmt.Sprintf("it cannot be compared with another broker, so the cause may also be on broker %d", d.Witness)
+		fix := "check the load, the network, the disks and the CPU limits of both brokers"
 		switch d.Outcome {
 		case fitness.NoSlower:
 			why = "its peers are not much faster, or it is far from them"

@@ -69,9 +69,7 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 		s.suspect, s.witness, peers = leader.ID, f.ID, ofFollower
 	}
 	s.follows = s.suspect == f.ID
-	// Followers are also late together if this leader's records are costly to store. So the leader must be seen to send them slowly.
-	sendsSlowly := slices.Contains(j.report(f.ID).Receiving, leader.ID)
-	if len(peers) == 0 || (!s.follows && !sendsSlowly) {
+	if len(peers) == 0 {
 		return s
 	}
 	median := peers[(len(peers)-1)/2]
@@ -82,7 +80,7 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 		s.peersLate = median.fetch >= j.lateAfter()
 	case !j.unfit(s.suspect) && j.worksMore(s, peers, f.Fetch): // an unfit one must not return because catching up is more work
 		s.outcome = Busy
-	default:
+	case s.follows || slices.Contains(j.report(f.ID).Receiving, leader.ID): // or else the leader's records may only be costly to store
 		s.outcome = Slow
 	}
 	return s
@@ -144,7 +142,7 @@ func (j *Judge) sendsPromptly(leader int32, fetch time.Duration, ignored ...int3
 }
 
 // loadSlowsDisk reports whether a broker's slow disk is no fault of its own: its peers are as late, or it serves more old records than any
-// other broker. Those reads would follow its leaderships.
+// other broker. Only a verdict shows whether those reads follow its leaderships, so they count once there has been one. keeps I6
 func (j *Judge) loadSlowsDisk(id int32) bool {
 	own, span := j.measured.meanWork(id, j.patience)
 	servesAsMuch := func(b Broker) bool {
@@ -152,7 +150,7 @@ func (j *Judge) loadSlowsDisk(id int32) bool {
 		return b.ID != id && (!own.exceeds(other, DiskReadBytes) || !own.exceeds(other, SentBytes))
 	}
 	peersLate := slices.ContainsFunc(j.suspicions, func(s suspicion) bool { return s.suspect == id && s.peersLate })
-	return (peersLate && j.outcomeOf(id) == NoSlower) || (len(j.brokers) > 1 && !slices.ContainsFunc(j.brokers, servesAsMuch))
+	return (peersLate && j.outcomeOf(id) == NoSlower) || (len(j.histories) > 0 && !slices.ContainsFunc(j.brokers, servesAsMuch))
 }
 
 // outcomeOf returns the highest outcome of the current comparisons of a broker.

@@ -2,6 +2,7 @@ package fitness
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -56,12 +57,9 @@ func TestComparisons(t *testing.T) {
 			}
 		}
 	}
-	slowDiskAnd := func(resource int) func(*Broker) {
-		return func(b *Broker) {
-			more(resource)(b)
-			more(SentBytes)(b)
-			b.SlowDisk = b.ID == 1
-		}
+	busySlowDisk := func(b *Broker) {
+		more(SentBytes)(b)
+		b.SlowDisk = b.ID == 1
 	}
 	eachFollower := func(change func(*Follower)) func(*Broker) {
 		return func(b *Broker) {
@@ -75,9 +73,9 @@ func TestComparisons(t *testing.T) {
 			b.Followers, b.Work.Total[SentBytes] = nil, 0
 		}
 	}
-	hangsBesideReads := func(b *Broker) {
-		slowDiskAnd(DiskReadBytes)(b)
-		b.DiskHangs = b.SlowDisk
+	idleSlowDisk := func(b *Broker) {
+		busySlowDisk(b)
+		b.Awaited = []int32{}
 	}
 	onlyTwoLeads := func(leader, follower int32) time.Duration {
 		return map[pair]time.Duration{{2, 1}: long, {2, 3}: prompt}[pair{leader, follower}]
@@ -98,18 +96,17 @@ func TestComparisons(t *testing.T) {
 		"the same with one leader":       {3, onlyTwoLeads, nil, "[1]", Slow},
 		"a slow leader":                  {3, slowPairs(long, prompt, fromOne), nil, "[1]", Slow},
 		"two slow nodes of five":         {5, slowPairs(long, prompt, func(l, f int32) bool { return min(l, f) <= 2 }), nil, "[1 2]", Slow},
-		"a busy one with a slow disk":    {3, slowNode(1, long), slowDiskAnd(SentBytes), "[1]", Slow},
+		"a busy one with a slow disk":    {3, slowNode(1, long), busySlowDisk, "[1]", Slow},
 		"it sends more, and promptly":    {3, slowPairs(long, prompt, toOne), more(SentBytes), "[1]", Slow},
 		"the third broker leads nothing": {3, slowNode(1, long), thirdOnlyFollows, "[1]", Slow},
-		"a disk hangs beside a busy one": {3, slowNode(1, long), hangsBesideReads, "[1]", Slow},
 
 		"it sends more":                   {3, slowNode(1, long), more(SentBytes), "[]", Busy},
+		"the same with an idle slow disk": {3, slowNode(1, long), idleSlowDisk, "[]", Busy},
 		"it receives more":                {3, slowNode(1, long), more(ReceivedBytes), "[]", Busy},
 		"it computes more":                {3, slowNode(1, long), more(CPUMicros), "[]", Busy},
-		"reads slow its disk down":        {3, slowNode(1, long), slowDiskAnd(DiskReadBytes), "[]", Busy},
 		"a full card is unfair":           {3, unfairCard, more(SentBytes), "[]", Busy},
 		"the others are slow too":         {3, slowPairs(long, long/3, toOne), nil, "[]", NoSlower},
-		"the same with a slow disk":       {3, slowPairs(long, long/3, toOne), slowDiskAnd(SentBytes), "[]", NoSlower},
+		"the same with a slow disk":       {3, slowPairs(long, long/3, toOne), busySlowDisk, "[]", NoSlower},
 		"it is far away":                  {3, slowNode(1, long), eachFollower(func(f *Follower) { f.RoundTrip = f.Fetch / 10 }), "[]", NoSlower},
 		"it fetches quickly":              {3, slowNode(1, long), eachFollower(func(f *Follower) { f.Fetch /= 20 }), "[]", NoSlower},
 		"two brokers":                     {2, slowNode(1, long), nil, "[]", NoPeer},
@@ -139,8 +136,12 @@ func TestComparisons(t *testing.T) {
 				t.Errorf("%s: %s are unfit after %v, want %s", name, got, d, c.unfit)
 			}
 		}
-		want := Delay{Broker: 1, Wait: long, For: court.judge.now - 3*step, Outcome: c.outcome}
-		if delays := court.judge.Delays(); len(delays) == 0 || delays[0] != want {
+		want := Delay{Broker: 1, Witness: 2, Wait: long, For: court.judge.now - 3*step, Outcome: c.outcome}
+		delays := court.judge.Delays()
+		if c.unfit == "[1 2]" {
+			want.Witness = 3
+		}
+		if len(delays) == 0 || delays[0] != want {
 			t.Errorf("%s: the delays are %+v, want %+v", name, delays, want)
 		}
 		if unfit := court.run(probation+3*step, nil); len(unfit)+len(court.judge.Delays()) > 0 {
@@ -168,6 +169,31 @@ func TestLeadershipsReturnLaterToABrokerThatWasSlowOnlyAsALeader(t *testing.T) {
 		if c.run(2*time.Second, nil); len(early) != 0 || len(c.judge.Recovered()) != 1 {
 			t.Errorf("%v have recovered before %v, and %v after", early, wait, c.judge.Recovered())
 		}
+	}
+}
+
+// keeps I6
+func TestReadsThatFollowTheLeaderMoveItOnce(t *testing.T) {
+	c, leader, moves := newCourt(3), int32(1), 0
+	replay := func(d time.Duration, slowDisk, hangs bool) {
+		reports := replication(3, slowNode(0, prompt))
+		b := reports[leader]
+		b.Work.Total[DiskReadBytes], b.Work.Total[SentBytes] = 50e6, 50e6
+		b.SlowDisk, b.DiskHangs = slowDisk, hangs
+		reports[leader] = b
+		if slices.Contains(c.run(d, reports), leader) {
+			leader, moves = leader%3+1, moves+1
+		}
+	}
+	for range 10 {
+		replay(time.Second, false, false)
+		replay(2*patience, true, false)
+	}
+	if moves != 1 {
+		t.Errorf("%d moves", moves)
+	}
+	if replay(2*patience, true, true); moves != 2 {
+		t.Error("no verdict on a disk that hangs")
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 // A Delay says that writes keep waiting for a broker, whether or not it gets a verdict.
 type Delay struct {
 	Broker  int32
+	Witness int32         // a leader that waits for it, or a follower that gets its records late
 	Wait    time.Duration // of the oldest record, when one was last seen to wait
 	For     time.Duration
 	Outcome Outcome
@@ -32,7 +33,7 @@ func (j *Judge) noteDelays(step time.Duration) {
 		}
 		if d.last < j.now {
 			d.last, d.lasted = j.now, d.lasted+step
-			d.Delay = Delay{Broker: s.suspect, For: j.now - d.first, Outcome: j.outcomeOf(s.suspect)}
+			d.Delay = Delay{Broker: s.suspect, Witness: s.witness, For: j.now - d.first, Outcome: j.outcomeOf(s.suspect)}
 		}
 		d.Wait = max(d.Wait, s.wait)
 	}

@@ -7,7 +7,7 @@
 //	I3  a verdict ends after a time without a symptom, which doubles with each relapse; it ends sooner if it prevents another one
 //	I4  slow replication is a symptom of a broker only if its peers are much faster, and it does no more work than they do
 //	I5  the brokers that a verdict may replace as leaders are warned for the last fifth of the patience
-//	I6  no earlier verdict delays the next one by more than the notice
+//	I6  no earlier verdict delays the next one by more than the notice, unless that is for a slow disk that serves the most old records
 //
 // No record with acks=all depends on a verdict: it causes only clean elections, and ISR changes that a leader could also have proposed.
 //

@@ -181,8 +181,7 @@ func (j *Judge) harms(s symptom) bool {
 	switch s.cause {
 	case metadata.UnfitDisk:
 		awaited := slices.ContainsFunc(j.brokers, func(b Broker) bool { return j.awaits(b.ID, s.subject) })
-		muchSlower := j.outcomeOf(s.subject) >= Busy
-		return (awaited || muchSlower) && (j.report(s.subject).DiskHangs || !j.loadSlowsDisk(s.subject))
+		return awaited && (j.report(s.subject).DiskHangs || !j.loadSlowsDisk(s.subject))
 	case metadata.UnfitLink: // a silent broker cannot say what it waits for
 		cutOff := j.symptoms[symptom{silence, s.subject, s.subject}] != nil
 		return cutOff || j.awaits(s.reporter, s.subject) || j.awaits(s.subject, s.reporter)
