@@ -91,15 +91,15 @@ type Conn struct {
 	staleAnswers int8
 	session      *session // nil unless the listener uses SASL
 
-	pipeline  *pipeline      // nil until a response is deferred
-	outBuf    *memory.Buffer // the pooled buffer behind out
-	out       []byte         // buffered responses
-	unsentMax int            // see prepareSend
+	pipeline *pipeline      // nil until a response is deferred
+	outBuf   *memory.Buffer // the pooled buffer behind out
+	out      []byte         // buffered responses
+	paced    bool           // see prepareSend
 }
 
 func newConn(s *Server, l Listener, nc net.Conn, ip netip.Addr) *Conn {
 	c := &Conn{id: s.ids.Add(1), server: s, listener: l.Name, nc: nc, stream: nc, ip: ip,
-		principal: auth.Anonymous, turn: turn{over: true}, unsentMax: socketBytes}
+		principal: auth.Anonymous, turn: turn{over: true}}
 	if l.Login != nil {
 		c.session = &session{login: l.Login}
 	}

@@ -17,8 +17,6 @@ const (
 	socketBytes = 4 << 20
 	// pinnedBytes is about what a region pins beyond its length. The page cache has pages of up to 2 MiB.
 	pinnedBytes = 1 << 20
-	// queuedRegionsMax is how many regions a socket takes at a time, if a full socket would pin much of the pool.
-	queuedRegionsMax = 8
 
 	pacedStepBytes   = 32 << 10
 	pacedUnsentBytes = 16 << 10
@@ -33,68 +31,53 @@ type sendQueue struct {
 	pins bool // a response has used sendfile
 }
 
-// A sendPlan says how a response is sent, and estimates what that holds.
-type sendPlan struct {
-	unsentMax int // the socket takes no more while it has this many bytes that are not in flight
-	regions   int // how many of them sendfile has in the socket at a time
-	held      int64
-}
-
-// planSend returns the plan for a response of a size that is not paced. Small regions pin far more than their length. A shorter queue
-// lets many such responses use sendfile, where a few would otherwise take the whole share of the pool.
-func (c *Conn) planSend(size int64, regions []placed, share int64) sendPlan {
+// heldBytes estimates what a response holds if it is not paced, and reports whether it pins pages. A shorter send queue would not
+// lower that, because the receive buffer of a client on the same host pins the same pages.
+func (c *Conn) heldBytes(size int64, regions []placed) (held int64, pins bool) {
+	held = min(size, socketBytes)
 	if c.stream != c.nc {
-		return sendPlan{unsentMax: socketBytes, held: min(size, socketBytes) + 2*min(size, tlsio.BatchMax)}
+		return held + 2*min(size, tlsio.BatchMax), false
 	}
-	plan := planQueue(size, regions, socketBytes)
-	for plan.regions > queuedRegionsMax && plan.held > share/16 {
-		plan = planQueue(size, regions, plan.unsentMax/2)
-	}
-	return plan
-}
-
-func planQueue(size int64, regions []placed, unsentMax int) sendPlan {
-	plan := sendPlan{unsentMax: unsentMax, held: min(size, int64(unsentMax))}
 	var queued int64
 	for _, p := range regions {
-		if p.region.Len > copyRegionBytesMax && queued < int64(unsentMax) {
+		if p.region.Len > copyRegionBytesMax && queued < socketBytes {
 			queued += p.region.Len
-			plan.regions++
-			plan.held += pinnedBytes
+			held += pinnedBytes
 		}
 	}
-	return plan
+	return held, queued > 0
 }
 
-// prepareSend decides whether a response is paced, and how much of it the socket takes at a time.
+// prepareSend decides whether a response is paced.
 func (c *Conn) prepareSend(size int64, regions []placed) error {
 	if size <= copyRegionBytesMax || c.socket == nil {
 		return nil
 	}
-	unsentMax := c.claimSend(size, regions)
-	if unsentMax == c.unsentMax {
+	paced := c.claimSend(size, regions)
+	if paced == c.paced {
 		return nil
 	}
-	c.unsentMax = unsentMax
-	return limitUnsent(c.socket, unsentMax)
+	c.paced = paced
+	if paced {
+		return limitUnsent(c.socket, pacedUnsentBytes)
+	}
+	return limitUnsent(c.socket, socketBytes)
 }
 
-func (c *Conn) claimSend(size int64, regions []placed) (unsentMax int) {
-	q, pool := &c.sending, c.server.limits.Memory.Fetches
-	plan := c.planSend(size, regions, pool.Share())
+func (c *Conn) claimSend(size int64, regions []placed) (paced bool) {
+	held, pins := c.heldBytes(size, regions)
+	q := &c.sending
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.use(pool)
+	q.use(c.server.limits.Memory.Fetches)
 	// Paused consumers must not slow replication while memory is free.
-	if q.claim.GrowWithinShare(plan.held) || (c.fromNode(&c.request) && q.claim.GrowAtOnce(plan.held)) {
-		q.pins = q.pins || plan.regions > 0
-		return plan.unsentMax
+	if q.claim.GrowWithinShare(held) || (c.fromNode(&c.request) && q.claim.GrowAtOnce(held)) {
+		q.pins = q.pins || pins
+		return false
 	}
 	q.claim.Set(max(q.claim.Bytes(), pacedBytes))
-	return pacedUnsentBytes
+	return true
 }
-
-func (c *Conn) paced() bool { return c.unsentMax == pacedUnsentBytes }
 
 func (q *sendQueue) release() {
 	q.mu.Lock()

@@ -94,26 +94,3 @@ func TestAnIdleClientThatHasItsResponseHoldsNoMemory(t *testing.T) {
 		return budget.Fetches.Stats().Used == 0
 	})
 }
-
-func TestADozenFetchesOfManySmallRegionsAreNotPaced(t *testing.T) {
-	content := make([]byte, 100_000)
-	handle := func(_ context.Context, req *Request) Response {
-		var body Body
-		for range 100 {
-			body.AddRegion(vfs.Region{File: vfs.Bytes(content), Len: int64(len(content))})
-		}
-		return Stream(req, &body, nil)
-	}
-	budget, req := memory.NewBudget(1<<30), metadata("t")
-	for i := range 12 {
-		s, address, _ := serve(t, []API{{Key: req.Key(), Max: req.Version, Handle: handle}}, Limits{Memory: budget})
-		nc := dial(t, address)
-		sendBytes(t, nc, frame(req, 1))
-		must.Get(nc.Read(make([]byte, 1)))
-		t.Cleanup(onlyConn(s).abort) // so that the server does not wait for this client
-		unsentMax := socketOption(t, onlyConn(s), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT)
-		if unsentMax <= pacedUnsentBytes || unsentMax > queuedRegionsMax*len(content) {
-			t.Fatalf("the socket of consumer %d takes %d bytes", i, unsentMax)
-		}
-	}
-}
