@@ -45,10 +45,10 @@ func (i *Image) allControllers(holds func([]FeatureRange) bool) bool {
 	return true
 }
 
-// PreviousRelease is the only other release whose nodes run beside this one's.
-const PreviousRelease = "0.6.0"
+// OldestPeerRelease is the oldest release whose nodes can run beside this one's.
+const OldestPeerRelease = "0.6.0"
 
-// TooOld reports whether a node with these features runs a release before PreviousRelease.
+// TooOld reports whether a node with these features runs a release before OldestPeerRelease.
 func TooOld(features []FeatureRange) bool { return runsQuire(features) && !hasQuiresRules(features) }
 
 func runsQuire(features []FeatureRange) bool {

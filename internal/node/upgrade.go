@@ -19,7 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// A node does not start beside one that runs a release before metadata.PreviousRelease. The metadata says which nodes may, but they
+// A node does not start beside one that runs a release before metadata.OldestPeerRelease. The metadata says which nodes may, but they
 // may have stopped or been upgraded since. So the node sends them a request on which those releases close the connection.
 
 const (
@@ -76,7 +76,7 @@ func (d *formattedDirs) checkRelease(ctx context.Context, dialer *peer.Dialer, a
 		}
 	}
 	return fmt.Errorf("the node at %s runs a release of Quire before %s, which cannot run beside this one: "+
-		"upgrade all nodes to %[2]s first, or stop all nodes and then start them all with this release", address, metadata.PreviousRelease)
+		"upgrade all nodes to %[2]s first, or stop all nodes and then start them all with this release", address, metadata.OldestPeerRelease)
 }
 
 // answersAsOlderRelease first makes sure that the node runs Quire, and accepts this one's requests.

@@ -124,7 +124,7 @@ func (c *Controller) checkRegistration(img *metadata.Image, r *kmsg.BrokerRegist
 		ranges = append(ranges, metadata.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
 	}
 	if metadata.TooOld(ranges) {
-		c.logger.Error("refused a broker that runs a release before "+metadata.PreviousRelease+": upgrade it", "broker", r.BrokerID)
+		c.logger.Error("refused a broker that runs a release before "+metadata.OldestPeerRelease+": upgrade it", "broker", r.BrokerID)
 		return refuse(kerr.UnsupportedVersion, "")
 	}
 	for name, level := range img.Features() {
@@ -164,7 +164,7 @@ func (c *Controller) RegisterController(ctx context.Context, r *kmsg.ControllerR
 			return nil, refuse(kerr.UnsupportedVersion, "The current MetadataVersion is too old to support controller registrations.")
 		}
 		if metadata.TooOld(ranges) { // such a node would take UNSUPPORTED_VERSION for success
-			return nil, refuse(kerr.InvalidRegistration, "This controller runs a release before "+metadata.PreviousRelease+": upgrade it.")
+			return nil, refuse(kerr.InvalidRegistration, "This controller runs a release before "+metadata.OldestPeerRelease+": upgrade it.")
 		}
 		return []kmeta.Record{reg}, nil
 	}))
