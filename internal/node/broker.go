@@ -40,7 +40,7 @@ func (b *brokerRole) reportDamage(ctx context.Context) error {
 			return fmt.Errorf("reporting the directories of replicas: %w", err)
 		}
 	}
-	b.add(part{close: func(u *unwinding) { u.progress = damageReported }})
+	b.add(part{close: func(u *unwinding) { u.progress = max(u.progress, damageReported) }})
 	return nil
 }
 
@@ -53,6 +53,7 @@ func (b *brokerRole) activate(ctx context.Context, server *wire.Server) error {
 			return err
 		}
 	}
+	b.add(part{close: func(u *unwinding) { u.progress = unfenced }})
 	b.logs.Start()
 	b.onClose(b.logs.Stop)
 	return nil

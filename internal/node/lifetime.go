@@ -18,6 +18,8 @@ type lifetime struct {
 	endTasks   context.CancelFunc
 	background sync.WaitGroup
 	ready      atomic.Bool // clients are served
+	// firstFailure is logged also if it comes during a stop that has another cause.
+	firstFailure atomic.Pointer[stopCause]
 
 	parts []part
 }
@@ -68,7 +70,11 @@ func (l *lifetime) stop(cause stopCause) { l.askStop(&cause) }
 
 // fail stops the node after a fatal error. It also ends the background tasks of a node that is handing over.
 func (l *lifetime) fail(err error) {
-	l.stop(causeOfFailure(err))
+	cause := causeOfFailure(err)
+	if l.running.Err() == nil { // later errors follow from the stop
+		l.firstFailure.CompareAndSwap(nil, &cause)
+	}
+	l.askStop(&cause)
 	l.endTasks()
 }
 

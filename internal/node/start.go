@@ -49,6 +49,9 @@ func start(ctx context.Context, o Options, guards *guard.Counter) (*Node, error)
 		serving <- n
 		cause := p.awaitStop()
 		end.err = errors.Join(cause.report(p.log), p.unwind(cause))
+		if failure := p.firstFailure.Load(); failure != nil && failure != cause {
+			guard.SelfStop.Error(p.log, "a fatal error has cut the hand-over short", "error", failure.err)
+		}
 	}()
 	select {
 	case n := <-serving:

@@ -259,6 +259,20 @@ func TestASignalDuringTheStartHidesNoCrashAndNoLoss(t *testing.T) {
 	}
 }
 
+// keeps I6
+func TestASignalDuringTheStartKeepsTheCheckForHangingTransactionsDue(t *testing.T) {
+	onSite(t, func(s site) {
+		r := newStopTrial(s, "single node")
+		must.Succeed(s, vfs.WriteFile(r.disk, "data/.kafka_cleanshutdown", []byte(`{"version":0,"brokerEpoch":-1}`)))
+		if err := r.signalBefore("replicas"); !errors.Is(err, context.Canceled) {
+			s.Fatal(err)
+		}
+		if epoch := r.restart().logs.PreviousBrokerEpoch(); epoch >= 0 {
+			s.Errorf("the next start finds a clean stop in epoch %d", epoch)
+		}
+	})
+}
+
 func TestANodeThatIsDecommissionedWhileItLoadsStopsCleanly(t *testing.T) {
 	onSite(t, func(s site) {
 		first, disk := s.start(1), vfs.NewMem()

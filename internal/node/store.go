@@ -61,6 +61,7 @@ const (
 	unregistered brokerProgress = iota
 	registeredOnly
 	damageReported // it knows all that the start has found in the logs
+	unfenced       // the broker has its leaderships, and so has begun to check them for hanging transactions
 )
 
 // closeLogs decides whether the next start finds a clean stop. keeps I6
@@ -70,12 +71,13 @@ func (s *store) closeLogs(u *unwinding) error {
 	if u.progress == unregistered {
 		epoch = s.logs.PreviousBrokerEpoch()
 	}
-	if u.transactionsUnchecked { // the next start has to check again
+	checkNotBegun := u.progress < unfenced && s.logs.PreviousBrokerEpoch() < 0
+	if checkNotBegun || u.transactionsUnchecked { // the next start has to check again
 		epoch = -1
 	}
 	orderly := u.mode != stopAbruptly
 	onlyWaited := u.progress == unregistered && epoch >= 0 // for the quorum, whatever has ended that wait
-	if onlyWaited || (orderly && (u.progress == damageReported || s.logs.StillClean())) {
+	if onlyWaited || (orderly && (u.progress >= damageReported || s.logs.StillClean())) {
 		return s.logs.Close(epoch)
 	}
 	defer s.logs.Abort()
