@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -55,7 +56,9 @@ type fetcher struct {
 	m    *Manager
 	key  fetcherKey
 	stop context.CancelFunc
-	link fetchLink
+
+	link         fetchLink
+	awaitsMemory atomic.Bool
 
 	// assigned is guarded by Manager.fetchersMu. It holds the leader epoch of each partition.
 	assigned map[*Partition]Epoch
@@ -311,6 +314,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 		if err := item.p.syncAppends(); err != nil {
 			f.pause(item, err)
 		}
+		f.link.noteStored()
 	}
 	f.handOver()
 	if f.startPause > 0 && empty {
@@ -350,6 +354,7 @@ func (f *fetcher) applyResponse(ctx context.Context, resp *kmsg.FetchResponse) (
 			} else {
 				f.apply(ctx, item, r)
 			}
+			f.link.noteStored()
 			if log := item.p.Log(); log != nil {
 				log.AwaitJournal()
 			}

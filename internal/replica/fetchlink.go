@@ -18,9 +18,10 @@ const (
 type fetchLink struct {
 	mu lock.Mutex
 	// dueAt is when bytes must have arrived. It is zero unless the fetcher waits for the leader, and it outlasts a failed request.
-	dueAt       time.Time
-	lateAt      time.Time // when the current response should have begun
-	lateBytesAt time.Time
+	dueAt  time.Time
+	lateAt time.Time // when the current response should have begun
+	// After lateAt, bytes have last arrived at lateBytesAt, and have last been stored at lateStoredAt.
+	lateBytesAt, lateStoredAt time.Time
 }
 
 // expect is called before a request that the leader may hold for wait.
@@ -42,6 +43,15 @@ func (l *fetchLink) noteBytes() {
 	}
 }
 
+// noteStored follows the append or the fsync of one partition.
+func (l *fetchLink) noteStored() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now := time.Now(); now.After(l.lateAt) {
+		l.lateStoredAt = now
+	}
+}
+
 // rest is called when the fetcher waits for something else than the leader.
 func (l *fetchLink) rest() {
 	l.mu.Lock()
@@ -53,7 +63,7 @@ func (l *fetchLink) state() (silent, slow, storing bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, waits := time.Now(), !l.dueAt.IsZero()
-	return waits && now.After(l.dueAt), now.Sub(l.lateBytesAt) < responseGapMax, !waits && now.After(l.lateAt)
+	return waits && now.After(l.dueAt), now.Sub(l.lateBytesAt) < responseGapMax, now.Sub(l.lateStoredAt) < responseGapMax
 }
 
 func (f *fetcher) noteBytes(count int) {
@@ -68,6 +78,7 @@ func (m *Manager) FetchedBytes() int64 { return m.fetchedBytes.Load() }
 func (m *Manager) addLinks(r *Replication) {
 	m.fetchersMu.Lock()
 	defer m.fetchersMu.Unlock()
+	var queued []int32
 	for key, f := range m.fetchers {
 		addIf := func(applies bool, leaders *[]int32) {
 			if applies && !slices.Contains(*leaders, key.leader) {
@@ -78,5 +89,9 @@ func (m *Manager) addLinks(r *Replication) {
 		addIf(silent, &r.SilentLeaders)
 		addIf(slow, &r.SlowLeaders)
 		addIf(storing, &r.Storing)
+		addIf(f.awaitsMemory.Load(), &queued)
+	}
+	if len(r.SlowLeaders)+len(r.Storing) > 0 { // a fetcher that waits its turn moves while those before it do
+		r.Storing = append(r.Storing, queued...)
 	}
 }

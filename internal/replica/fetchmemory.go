@@ -57,6 +57,8 @@ func (f *fetcher) sizeBuffers() {
 	}
 	f.response.budget = o.Memory
 	conn.ReadLargeResponsesInto(func(ctx context.Context, size int) ([]byte, error) {
+		f.awaitsMemory.Store(true)
+		defer f.awaitsMemory.Store(false)
 		f.link.rest()
 		defer f.link.noteBytes()
 		return f.response.take(ctx, size)

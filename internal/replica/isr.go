@@ -298,7 +298,8 @@ func (m *Manager) checkPartitions(now time.Time) {
 	if all {
 		m.checkedAll = now
 	}
-	found := &progress{stalls: map[*Partition]Stall{}, appends: map[*Partition]blockedAppend{}, paces: map[int32]Pace{}}
+	found := &progress{stalls: map[*Partition]Stall{}, appends: map[*Partition]blockedAppend{}}
+	found.paces.fetches = map[int32]time.Duration{}
 	for _, p := range m.known() {
 		changes := p.Changes()
 		if changes == p.settled && !all && p.appending.Load() == 0 {
@@ -326,6 +327,7 @@ func (m *Manager) checkPartitions(now time.Time) {
 	if m.slowAppends.check(m.o.Logs.DataSpeed() != vfs.Quick) {
 		found.await(m.o.NodeID)
 	}
+	found.paces.finish()
 	found.at = time.Now()
 	m.progress.Store(found)
 }

@@ -1,8 +1,12 @@
 package replica
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"time"
+
+	"github.com/quire-log/quire/internal/metadata"
 )
 
 // This file measures how quickly followers copy a leader's records. The controller compares them: see package fitness.
@@ -67,11 +71,10 @@ func (f *Follower) noteFetch(fetch FollowerFetch, end Offset) {
 	}
 }
 
-// takePace returns the pace since the last call. Its Fetch is 0 if there was nothing to fetch.
-func (f *Follower) takePace(now time.Time) Pace {
+// pace has a Fetch of 0 if there was nothing to fetch.
+func (f *Follower) pace(now time.Time) Pace {
 	m := &f.lag
 	pace := Pace{Follower: f.ID, Fetch: m.slowestFetch}
-	m.slowestFetch = 0
 	if !m.since.IsZero() {
 		pace.Lag = now.Sub(m.since) - f.linger
 		pace.Fetch = max(pace.Fetch, now.Sub(m.fetchBegan)-f.linger)
@@ -82,18 +85,78 @@ func (f *Follower) takePace(now time.Time) Pace {
 	return pace
 }
 
-// addPaces adds those of a partition's in-sync followers. It also adds unfit ones, which must show that they keep up. A replica that is
-// new, or that copies nothing, says nothing of its broker's speed.
-func (p *Partition) addPaces(all map[int32]Pace, s *state, now time.Time) {
-	img := p.m.image.Load()
+// laggardsMax bounds the replicas that each report looks at again.
+const laggardsMax = 1024
+
+// paces are what one check of all partitions has found. Reports read the lags anew, so that a short delay counts for as long as it lasts.
+type paces struct {
+	fetches  map[int32]time.Duration // the longest of each follower
+	laggards []laggard
+}
+
+// A laggard is a replica that lacked records at the check.
+type laggard struct {
+	partition *Partition
+	follower  int32
+	lag       time.Duration
+}
+
+func (ps *paces) add(p *Partition, s *state, now time.Time) {
 	s.isr.mu.Lock()
 	defer s.isr.mu.Unlock()
 	for i := range s.isr.followers {
 		f := &s.isr.followers[i]
-		pace := f.takePace(now)
-		onProbation := !f.InSync && img.IsUnfit(f.ID) && !slices.Contains(s.meta.Adding, f.ID) && now.Sub(f.lag.advancedAt) < p.m.o.LagMax
-		if sum := all[f.ID]; pace.Fetch > 0 && (f.InSync || onProbation) {
-			all[f.ID] = Pace{f.ID, max(sum.Lag, pace.Lag), max(sum.Wait, pace.Wait), max(sum.Fetch, pace.Fetch)}
+		pace := f.pace(now)
+		f.lag.slowestFetch = 0
+		if !f.InSync && !p.onProbation(s, f, now) {
+			continue
+		}
+		if pace.Fetch > 0 {
+			ps.fetches[f.ID] = max(ps.fetches[f.ID], pace.Fetch)
+		}
+		if !f.lag.since.IsZero() {
+			ps.laggards = append(ps.laggards, laggard{p, f.ID, pace.Lag})
 		}
 	}
+}
+
+// onProbation reports whether a replica outside the ISR shows if its unfit broker keeps up. One that is new, that holds back for a
+// throttle, or that copies nothing, does not.
+func (p *Partition) onProbation(s *state, f *Follower, now time.Time) bool {
+	img := p.m.image.Load()
+	throttled, _ := img.Config(metadata.TopicResource, p.tp.Topic, "follower.replication.throttled.replicas")
+	return img.IsUnfit(f.ID) && throttled == "" && !slices.Contains(s.meta.Adding, f.ID) && now.Sub(f.lag.advancedAt) < p.m.o.LagMax
+}
+
+// finish ends the check.
+func (ps *paces) finish() {
+	slices.SortFunc(ps.laggards, func(a, b laggard) int { return cmp.Compare(b.lag, a.lag) })
+	ps.laggards = ps.laggards[:min(len(ps.laggards), laggardsMax)]
+}
+
+// current returns the longest lag first.
+func (ps *paces) current() []Pace {
+	all, now := map[int32]Pace{}, time.Now()
+	for id, fetch := range ps.fetches {
+		all[id] = Pace{Follower: id, Fetch: fetch}
+	}
+	for _, l := range ps.laggards {
+		if pace, sum := l.pace(now), all[l.follower]; pace.Fetch > 0 {
+			all[l.follower] = Pace{l.follower, max(sum.Lag, pace.Lag), max(sum.Wait, pace.Wait), max(sum.Fetch, pace.Fetch)}
+		}
+	}
+	return slices.SortedFunc(maps.Values(all), func(a, b Pace) int { return cmp.Compare(b.Lag, a.Lag) })
+}
+
+func (l laggard) pace(now time.Time) Pace {
+	t := l.partition.state.Load().isr
+	if t == nil {
+		return Pace{}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if f := t.follower(l.follower); f != nil {
+		return f.pace(now)
+	}
+	return Pace{}
 }

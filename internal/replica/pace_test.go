@@ -21,14 +21,14 @@ func TestThePaceTellsALongFetchFromALongQueue(t *testing.T) {
 				fetch := FollowerFetch{Offset: max(end-c.behind, 0), Time: time.Now()}
 				f.noteFetch(fetch, end)
 				f.LogEnd = fetch.Offset
-				pace, age := f.takePace(time.Now()), time.Duration(end-f.LogEnd)*tick
+				pace, age := f.pace(time.Now()), time.Duration(end-f.LogEnd)*tick
 				if pace.Lag < age || pace.Lag > 2*age || pace.Fetch != time.Duration(c.fetchEvery)*tick {
 					t.Fatalf("%s: %+v for a record that is %v old", name, pace, age)
 				}
 			}
 			f.noteFetch(FollowerFetch{Offset: 1999, Time: time.Now()}, 1999)
-			if last, idle := f.takePace(time.Now()), f.takePace(time.Now()); last.Lag != 0 || idle != (Pace{}) {
-				t.Errorf("%s: %+v and %+v after it has caught up", name, last, idle)
+			if last := f.pace(time.Now()); last.Lag != 0 {
+				t.Errorf("%s: %+v after it has caught up", name, last)
 			}
 		})
 	}
@@ -55,8 +55,9 @@ func TestOnlyAWaitForTheLeaderMakesALinkSilent(t *testing.T) {
 		check(time.Second, true, false)
 		link.rest() // it waits for memory or for its disk
 		check(time.Minute, false, false)
+		link.noteStored()
 		if _, _, storing := link.state(); !storing {
-			t.Error("a voter of 0.7.0 would take the fetcher for stopped")
+			t.Error("a fetcher that stores a long response stands still")
 		}
 	})
 }

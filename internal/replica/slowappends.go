@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// An append may take appendTimeMax, and appendByteTime for each byte, which is 10 MB/s.
-const appendTimeMax, appendByteTime = 10 * time.Millisecond, 100 * time.Nanosecond
+// An append may take appendTimeMax, and appendByteTime for each byte, so that a disk that is only full of writes stays within that.
+const appendTimeMax, appendByteTime = 10 * time.Millisecond, time.Microsecond
 
 // slowAppends notices that a slow disk keeps the broker in its appends. No record then waits for long, because the producers have only
 // a few requests in flight, and their other records queue where no broker sees them.

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 )
@@ -28,7 +27,7 @@ type progress struct {
 	appends map[*Partition]blockedAppend
 	// awaited are the brokers that records wait for, which can include this one.
 	awaited []int32
-	paces   map[int32]Pace
+	paces   paces
 }
 
 // A blockedAppend is a log whose end has not moved since a check found an append in progress.
@@ -71,7 +70,7 @@ func (pr *progress) add(p *Partition, before *progress, now time.Time) {
 		return
 	}
 	pr.addOwnDisk(p, s, before, now)
-	p.addPaces(pr.paces, s, now)
+	pr.paces.add(p, s, now)
 	if stall.highWatermark >= s.log.EndOffset() {
 		return
 	}
@@ -97,7 +96,7 @@ type Replication struct {
 	Paces   []Pace  // the longest lag first
 	// SilentLeaders do not answer a fetch, and the responses of SlowLeaders are arriving slowly.
 	SilentLeaders, SlowLeaders []int32
-	// Storing are the leaders whose last response still occupies this broker.
+	// Storing are the leaders of whose long response this broker has just stored a part.
 	Storing []int32
 }
 
@@ -107,7 +106,7 @@ func (m *Manager) Replication() (r Replication) {
 	age := time.Since(pr.at)
 	if age < 2*isrCheckInterval {
 		r.Awaited = pr.awaited
-		r.Paces = slices.SortedFunc(maps.Values(pr.paces), func(a, b Pace) int { return cmp.Compare(b.Lag, a.Lag) })
+		r.Paces = pr.paces.current()
 	}
 	checkBlocked := !pr.at.IsZero() && age >= isrCheckInterval+stallHarms // by a partition's lock, which its appends need too
 	if checkBlocked || m.fsyncWaits.Load() > 0 {

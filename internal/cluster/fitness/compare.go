@@ -73,13 +73,14 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 		return s
 	}
 	median := peers[(len(peers)-1)/2]
-	limit := muchSlower * max(median.fetch, quickFetch, tripsPerFetch*f.RoundTrip)
 	switch {
-	case f.Fetch < limit:
+	case f.Fetch < muchSlower*max(median.fetch, quickFetch):
 		s.outcome = NoSlower
 		s.peersLate = median.fetch >= j.lateAfter()
 	case !j.unfit(s.suspect) && j.worksMore(s, peers, f.Fetch): // an unfit one must not return because catching up is more work
 		s.outcome = Busy
+	case f.Fetch < muchSlower*tripsPerFetch*f.RoundTrip:
+		s.outcome = NoSlower
 	case s.follows || slices.Contains(j.report(f.ID).Receiving, leader.ID): // or else the leader's records may only be costly to store
 		s.outcome = Slow
 	}

@@ -17,7 +17,7 @@ const (
 	// fading is how many times more slowly a comparison's symptom is forgotten than it was gathered. Packet loss and freezes come and go.
 	fading = 4
 	// comparedFor is how long such a symptom is kept.
-	comparedFor = 10 * time.Second
+	comparedFor = 20 * time.Second
 	// slowLeaderWait is how long a broker only follows after its verdict, if it may keep up only because it leads nothing.
 	slowLeaderWait = time.Minute
 )
@@ -144,7 +144,7 @@ func (j *Judge) note(s symptom, step time.Duration) {
 // addsUp reports whether a symptom continues after a gap. Hiccups that other brokers have too single nobody out. keeps I4
 func (j *Judge) addsUp(s symptom) bool {
 	for other := range j.symptoms {
-		if other.compared() && !other.involves(s.subject) && !j.explained(other) {
+		if other.compared() && !other.involves(s.subject) && j.histories[other.subject] == nil && !j.explained(other) {
 			return false
 		}
 	}
@@ -173,7 +173,8 @@ func (j *Judge) slowLink(a, b int32) bool {
 }
 
 func (j *Judge) awaits(waiter, id int32) bool {
-	return slices.Contains(j.report(waiter).Awaited, id) && !j.slowLink(waiter, id)
+	onlySlow := j.slowLink(waiter, id) || slices.Contains(j.report(id).Copying, waiter)
+	return slices.Contains(j.report(waiter).Awaited, id) && !onlySlow
 }
 
 // harms reports whether something waits because of a symptom. Refused writes, late followers and a fencing are harm in themselves.

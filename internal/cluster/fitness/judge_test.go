@@ -68,8 +68,9 @@ func (c *court) run(d time.Duration, reports map[int32]Broker) (unfit []int32) {
 }
 
 var (
-	slow        = Broker{Report: Report{SlowDisk: true}} // the court lets its own records wait
-	slowButIdle = Broker{Report: Report{SlowDisk: true, Awaited: []int32{}}}
+	slow           = Broker{Report: Report{SlowDisk: true}} // the court lets its own records wait
+	slowButCopying = Broker{Report: Report{SlowDisk: true, Awaited: []int32{}, Copying: []int32{1}}}
+	slowButIdle    = Broker{Report: Report{SlowDisk: true, Awaited: []int32{}}}
 )
 
 func misses(ids ...int32) Broker { return Broker{Report: Report{Unreached: ids, Awaited: ids}} }
@@ -95,6 +96,7 @@ func TestVerdicts(t *testing.T) {
 		"a broken link that nobody needs": {3, map[int32]Broker{1: {Report: Report{Unreached: []int32{2}}}}, "[]"},
 		"a link that is only full":        {3, map[int32]Broker{1: misses(2), 2: misses(1).withSlowResponses(1)}, "[]"},
 		"a full link and a dead one":      {3, map[int32]Broker{1: misses(2, 3), 2: misses(1).withSlowResponses(1)}, "[3]"},
+		"a slow disk that still copies":   {3, map[int32]Broker{1: {Report: Report{Awaited: []int32{2}}}, 2: slowButCopying}, "[]"},
 		"two awaited disks of five":       {5, map[int32]Broker{1: slow, 2: slow, 3: misses(1, 2), 4: misses(1, 2)}, "[1 2]"},
 		"two unreached brokers of five":   {5, map[int32]Broker{3: misses(1, 2), 4: misses(1, 2), 5: misses(1, 2)}, "[1 2]"},
 		"the only broker":                 {1, map[int32]Broker{1: slow}, "[]"},

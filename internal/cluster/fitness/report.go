@@ -9,8 +9,9 @@ type Report struct {
 	KeepsLag bool
 	// Unreached are the brokers whose inter-broker listener leaves a link check or a fetch unanswered.
 	Unreached []int32
-	// Receiving are the leaders from which a response is arriving slowly.
-	Receiving []int32
+	// Receiving are the leaders from which a response is arriving slowly. Copying also has those whose response it is storing slowly.
+	// Both only tell a slow link or disk from a dead one.
+	Receiving, Copying []int32
 	// Awaited are the brokers for which its records or requests stand still. It names itself if they wait for its own disk.
 	Awaited []int32
 	// Followers are those that have lately had records to fetch from it.

@@ -3,7 +3,6 @@ package liveness
 import (
 	"errors"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -21,12 +20,11 @@ const suspectsMax = 32
 //	count int8 | count times: broker id int32, outcome int8 | disk state int8 |
 //	wall clock int64 |
 //	wrong clock bool | keeps lag bool | unreached brokers | overdue brokers |
-//	awaited brokers | receiving and storing brokers | published offset int64 | disk hangs bool |
+//	awaited brokers | copying brokers | published offset int64 | disk hangs bool |
 //	count int8 | count times: follower id int32, and its lag, wait, fetch and round trip as int32 in milliseconds |
 //	uptime in nanoseconds int64 | five times: total work int64 | receiving brokers
 //
-// Only 0.7.0 and older use overdue brokers: followers that have not fetched lately. A voter of 0.7.0 blames such a follower unless that is
-// receiving from the leader, so that list also has the leaders whose response the broker is still storing.
+// Only 0.7.0 and older use overdue brokers: followers that have not fetched lately.
 // A list of brokers is: count int8 | count times: broker id int32
 type ping struct {
 	broker      int32
@@ -58,7 +56,7 @@ func (p ping) encode() []byte {
 	b = kbin.AppendInt64(kbin.AppendInt8(b, int8(p.disk)), p.clockMs)
 	b = kbin.AppendBool(kbin.AppendBool(b, p.condition.WrongClock), p.condition.KeepsLag)
 	b = appendBrokers(appendBrokers(b, p.condition.Unreached), nil)
-	b = appendBrokers(appendBrokers(b, p.condition.Awaited), slices.Concat(p.condition.Receiving, p.condition.storing))
+	b = appendBrokers(appendBrokers(b, p.condition.Awaited), p.condition.Copying)
 	b = kbin.AppendBool(kbin.AppendInt64(b, p.condition.published), p.condition.DiskHangs)
 	b = appendWork(appendFollowers(b, p.condition.Followers), p.condition.Work)
 	return appendBrokers(b, p.condition.Receiving)
@@ -129,7 +127,8 @@ func decodePing(body []byte) (ping, error) {
 	p.condition.Unreached = readBrokers(&r)
 	readBrokers(&r) // the overdue ones
 	if len(r.Src) > 0 {
-		p.condition.Awaited, p.condition.Receiving = readBrokers(&r), readBrokers(&r)
+		p.condition.Awaited, p.condition.Copying = readBrokers(&r), readBrokers(&r)
+		p.condition.Receiving = p.condition.Copying // 0.7.0 does not tell them apart
 		p.condition.published, p.condition.DiskHangs = r.Int64(), r.Bool()
 	} else { // 0.6.0 does not say what waits, so each of its symptoms counts
 		p.condition.Awaited = append([]int32{p.broker}, p.condition.Unreached[:min(len(p.condition.Unreached), suspectsMax-1)]...)

@@ -216,7 +216,9 @@ func (m *Monitor) Tick(ctx context.Context) {
 		if c.connClosed() {
 			c.closed += Tick
 		}
-		c.trusted += Tick
+		if img.Broker(id).Active() { // its return can take longer than the verdict on its pause waits
+			c.trusted += Tick
+		}
 		if c.trusted > forgiveAfter {
 			c.falseAlarms = 0
 		}

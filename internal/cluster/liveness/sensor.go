@@ -59,9 +59,8 @@ func (s *Sensor) NoteUnanswered(broker int32) {
 
 // A condition is the part of a ping that a Sensor supplies.
 type condition struct {
-	fitness.Report         // without SlowDisk
-	storing        []int32 // see ping
-	published      int64   // 0 if it is not known
+	fitness.Report       // without SlowDisk
+	published      int64 // 0 if it is not known
 }
 
 func (s *Sensor) condition(disk DiskSpeed) (c condition) {
@@ -76,9 +75,7 @@ func (s *Sensor) condition(disk DiskSpeed) (c condition) {
 	if s.replication != nil {
 		r := s.replication()
 		c.Unreached, c.Receiving, c.Awaited = r.SilentLeaders, r.SlowLeaders, r.Awaited
-		if disk.State() == DiskHealthy {
-			c.storing = r.Storing
-		}
+		c.Copying = slices.Concat(r.SlowLeaders, r.Storing)
 		for _, p := range r.Paces {
 			f := fitness.Follower{ID: p.Follower, Lag: p.Lag, Wait: p.Wait, Fetch: p.Fetch}
 			if l := s.links[f.ID]; l != nil {
