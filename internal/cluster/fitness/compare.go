@@ -72,11 +72,10 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 	if len(peers) == 0 {
 		return s
 	}
-	median := peers[(len(peers)-1)/2]
 	switch {
-	case f.Fetch < muchSlower*max(median.fetch, quickFetch):
+	case f.Fetch < muchSlower*max(median(peers), quickFetch):
 		s.outcome = NoSlower
-		s.peersLate = median.fetch >= j.lateAfter()
+		s.peersLate = median(peers) >= j.lateAfter()
 	case !j.unfit(s.suspect) && j.worksMore(s, peers, f.Fetch): // an unfit one must not return because catching up is more work
 		s.outcome = Busy
 	case f.Fetch < muchSlower*tripsPerFetch*f.RoundTrip:
@@ -99,6 +98,8 @@ func (j *Judge) peersOf(id, otherEnd int32, since time.Duration) (peers []peer) 
 	slices.SortStableFunc(peers, func(a, b peer) int { return cmp.Compare(a.fetch, b.fetch) })
 	return peers
 }
+
+func median(peers []peer) time.Duration { return peers[(len(peers)-1)/2].fetch }
 
 func slowest(peers []peer) time.Duration {
 	if len(peers) == 0 {

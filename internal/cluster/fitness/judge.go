@@ -16,7 +16,7 @@ const (
 	forgetAfter = 10 * time.Minute
 	// fading is how many times more slowly a comparison's symptom is forgotten than it was gathered. Packet loss and freezes come and go.
 	fading = 4
-	// comparedFor is how long such a symptom is kept.
+	// comparedFor is how long such a symptom is kept, and how long the hiccups of others count.
 	comparedFor = 20 * time.Second
 	// slowLeaderWait is how long a broker only follows after its verdict, if it may keep up only because it leads nothing.
 	slowLeaderWait = time.Minute
@@ -141,14 +141,16 @@ func (j *Judge) note(s symptom, step time.Duration) {
 	}
 }
 
-// addsUp reports whether a symptom continues after a gap. Hiccups that other brokers have too single nobody out. keeps I4
+// addsUp reports whether a symptom continues after a gap. Hiccups that other brokers have too single nobody out, unless a verdict
+// explains theirs. keeps I4
 func (j *Judge) addsUp(s symptom) bool {
-	for other := range j.symptoms {
-		if other.compared() && !other.involves(s.subject) && j.histories[other.subject] == nil && !j.explained(other) {
-			return false
-		}
+	if !s.compared() {
+		return false
 	}
-	return s.compared()
+	peers := slices.DeleteFunc(j.peersOf(s.reporter, s.subject, j.now-comparedFor), func(p peer) bool {
+		return j.histories[p.id] != nil || j.histories[s.reporter] != nil
+	})
+	return len(peers) == 0 || median(peers) < j.lateAfter()
 }
 
 // recent returns the symptoms that were reported within the patience.
