@@ -76,7 +76,8 @@ func (d *formattedDirs) checkRelease(ctx context.Context, dialer *peer.Dialer, a
 		}
 	}
 	return fmt.Errorf("the node at %s runs a release of Quire before %s, which cannot run beside this one: "+
-		"upgrade all nodes to %[2]s first, or stop all nodes and then start them all with this release", address, metadata.OldestPeerRelease)
+		"upgrade all nodes to %[2]s first, or stop all nodes and then start them all with this release",
+		address, metadata.OldestPeerRelease)
 }
 
 // answersAsOlderRelease first makes sure that the node runs Quire, and accepts this one's requests.

@@ -164,7 +164,8 @@ func (c *Controller) RegisterController(ctx context.Context, r *kmsg.ControllerR
 			return nil, refuse(kerr.UnsupportedVersion, "The current MetadataVersion is too old to support controller registrations.")
 		}
 		if metadata.TooOld(ranges) { // such a node would take UNSUPPORTED_VERSION for success
-			return nil, refuse(kerr.InvalidRegistration, "This controller runs a release before "+metadata.OldestPeerRelease+": upgrade it.")
+			return nil, refuse(kerr.InvalidRegistration,
+				"This controller runs a release before "+metadata.OldestPeerRelease+": upgrade it.")
 		}
 		return []kmeta.Record{reg}, nil
 	}))

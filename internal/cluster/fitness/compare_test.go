@@ -77,6 +77,7 @@ func TestComparisons(t *testing.T) {
 		busySlowDisk(b)
 		b.Awaited = []int32{}
 	}
+	distant := eachFollower(func(f *Follower) { f.RoundTrip = f.Fetch / 10 })
 	onlyTwoLeads := func(leader, follower int32) time.Duration {
 		return map[pair]time.Duration{{2, 1}: long, {2, 3}: prompt}[pair{leader, follower}]
 	}
@@ -107,7 +108,7 @@ func TestComparisons(t *testing.T) {
 		"a full card is unfair":           {3, unfairCard, more(SentBytes), "[]", Busy},
 		"the others are slow too":         {3, slowPairs(long, long/3, toOne), nil, "[]", NoSlower},
 		"the same with a slow disk":       {3, slowPairs(long, long/3, toOne), busySlowDisk, "[]", NoSlower},
-		"it is far away":                  {3, slowNode(1, long), eachFollower(func(f *Follower) { f.RoundTrip = f.Fetch / 10 }), "[]", NoSlower},
+		"it is far away":                  {3, slowNode(1, long), distant, "[]", NoSlower},
 		"it fetches quickly":              {3, slowNode(1, long), eachFollower(func(f *Follower) { f.Fetch /= 20 }), "[]", NoSlower},
 		"two brokers":                     {2, slowNode(1, long), nil, "[]", NoPeer},
 		"the only leader":                 {3, slowPairs(long, 0, fromOne), nil, "[]", NoPeer},

@@ -11,7 +11,9 @@ func (h *Host) LosePackets(percent int, peers ...*Host) (end func() bool) {
 	for _, peer := range peers {
 		senders[h], senders[peer] = append(senders[h], peer.IP), []string{h.IP}
 	}
-	nft := func(on *Host, command string) string { return h.rig.Run("nsenter", "--net=/run/netns/"+on.name, "nft", command) }
+	nft := func(on *Host, command string) string {
+		return h.rig.Run("nsenter", "--net=/run/netns/"+on.name, "nft", command)
+	}
 	for receiver, addresses := range senders {
 		h.rig.Run("ip", "-n", receiver.name, "link", "set", "eth0", "gso_max_segs", "1") // single packets are lost, as on a wire
 		rule := fmt.Sprintf("ip saddr { %s } numgen random mod 100 <= %d counter drop", strings.Join(addresses, ", "), percent-1)

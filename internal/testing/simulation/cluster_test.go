@@ -197,7 +197,8 @@ func (c *cluster) boot(ids ...int32) {
 		h.started, h.cancel = make(chan error, 1), cancel
 		h.starts++
 		o := node.Options{
-			Properties: h.properties, FS: slowDisk{h.fs, &h.latency, &h.delayed, &h.writeTime, h.noPreallocation}, Log: c.log.With("node", id),
+			Properties: h.properties, FS: slowDisk{h.fs, &h.latency, &h.delayed, &h.writeTime, h.noPreallocation},
+			Log:    c.log.With("node", id),
 			Listen: c.net.listen, Dial: c.net.dialer(id),
 		}
 		o.Hooks.OpenRemoteStore = c.openRemoteStore

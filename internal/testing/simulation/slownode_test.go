@@ -150,7 +150,8 @@ func TestStatusNamesABusyBrokerThatWritesWaitFor(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		s := c.status(asked)
-		if text := fmt.Sprint(s.Findings); !names(findings.SlowWrites, busy)(s) || !strings.Contains(text, "does more work than its peers") {
+		text := fmt.Sprint(s.Findings)
+		if !names(findings.SlowWrites, busy)(s) || !strings.Contains(text, "does more work than its peers") {
 			t.Error("the findings are", text)
 		}
 		c.net.limitBandwidth(0)
