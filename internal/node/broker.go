@@ -67,6 +67,7 @@ func (b *brokerRole) serve(server *wire.Server) error {
 	if b.isBroker() { // after the listeners, because the sweeper may ask this broker
 		b.run(b.strays.Run)
 		b.run(func(ctx context.Context) { b.releaseClients(ctx, server) })
+		b.run(func(ctx context.Context) { b.releaseProducers(ctx, server) })
 		b.run(func(ctx context.Context) { b.quorum.sensor.WatchLinks(ctx, b.id, b.published, b.peers) })
 	}
 	return nil

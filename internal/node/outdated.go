@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -42,6 +43,35 @@ func (b *brokerRole) releaseClients(ctx context.Context, server *wire.Server) {
 			return
 		}
 		b.outdatedUntil.Store(0)
+	}
+}
+
+// uploadPatience is how long a produce request may take to arrive at a broker that will refuse it.
+const uploadPatience = 250 * time.Millisecond
+
+// releaseProducers keeps producers from sending megabytes over the slow link of a broker that is out of service and leads nothing.
+// They would look for the new leaders only after that.
+func (b *brokerRole) releaseProducers(ctx context.Context, server *wire.Server) {
+	var removedAt metadata.Offset
+	outOfService := func() bool {
+		img := b.image()
+		self := img.Broker(b.id)
+		return img.Offset() < removedAt || img.IsUnfit(b.id) || (self != nil && self.Fenced && !self.InControlledShutdown)
+	}
+	for {
+		var err error
+		if removedAt, err = b.quorum.sensor.Removed().Await(ctx, func(at metadata.Offset) bool { return at > removedAt }); err != nil {
+			return
+		}
+		for timing.Sleep(ctx, uploadPatience) && outOfService() {
+			if b.replicas.LeadsAny() {
+				continue
+			}
+			if count := server.EndSlowUploads(uploadPatience); count > 0 {
+				guard.DisconnectClients.WarnSometimes(b.log,
+					"disconnected slow producers: this broker is fenced or unfit, and leads nothing", "connections", count)
+			}
+		}
 	}
 }
 

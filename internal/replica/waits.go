@@ -136,6 +136,14 @@ func (p *Partition) replaced(s *state) bool {
 	return s.isr != nil && p.m.o.Outdated() && s.isr.size.Load() > 1
 }
 
+// LeadsAny reports whether this broker is the leader of a partition that is not Replaced. It never waits for a disk.
+func (m *Manager) LeadsAny() bool {
+	return slices.ContainsFunc(m.known(), func(p *Partition) bool {
+		s := p.state.Load()
+		return s.leader == p.nodeID && !p.replaced(s)
+	})
+}
+
 // WakeReplaced ends the waits in the partitions that are Replaced, and reports whether there are any.
 func (m *Manager) WakeReplaced() (found bool) {
 	for _, p := range m.known() {

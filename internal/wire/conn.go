@@ -63,6 +63,7 @@ type Conn struct {
 
 	acknowledged atomic.Uint64 // bytes that the client had received at the last sweep
 	draining     atomic.Bool   // see traffic
+	uploadBegan  atomic.Int64  // the server's clock when a produce request began to arrive, or 0 once it is whole
 
 	// The rest belongs to the connection's goroutine.
 	request   Request

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"time"
 )
 
 // Disconnect ends the connections whose last request had none of the spared keys, and returns their number. It waits for no handler.
@@ -20,6 +21,31 @@ func (s *Server) Disconnect(spared ...int16) (count int) {
 		c.cancel()
 		if c.hangUp() == nil { // otherwise it has ended already
 			count++
+		}
+	}
+	return count
+}
+
+// noteUpload says whether a produce request has arrived only in part.
+func (c *Conn) noteUpload(unfinished bool) {
+	if known := c.uploadBegan.Load() != 0; unfinished && !known {
+		c.uploadBegan.Store(max(int64(c.server.clock()), 1))
+	} else if known && !unfinished {
+		c.uploadBegan.Store(0)
+	}
+}
+
+// EndSlowUploads ends the connections on which one produce request has been arriving for longer than limit, and returns their number.
+func (s *Server) EndSlowUploads(limit time.Duration) (count int) {
+	s.mu.Lock()
+	all := slices.Collect(maps.Keys(s.conns))
+	s.mu.Unlock()
+	for _, c := range all {
+		if began := c.uploadBegan.Load(); began != 0 && s.clock()-time.Duration(began) > limit {
+			c.cancel()
+			if c.hangUp() == nil {
+				count++
+			}
 		}
 	}
 	return count

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/security/tlsio"
 )
@@ -48,8 +50,10 @@ func (c *Conn) nextFrame() ([]byte, error) {
 				frame := c.in.B[c.r+4 : c.r+need : c.r+need]
 				c.r += need
 				c.largestFrame = min(max(c.largestFrame, need), preallocateBytesMax)
+				c.noteUpload(false)
 				return frame, nil
 			}
+			c.noteUpload(have >= 6 && kmsg.Key(binary.BigEndian.Uint16(c.in.B[c.r+4:])) == kmsg.Produce)
 		}
 		if err := c.flush(); err != nil {
 			return nil, err
@@ -59,6 +63,7 @@ func (c *Conn) nextFrame() ([]byte, error) {
 		}
 		allowed, err := c.reserveFrame(need)
 		if errors.Is(err, memory.ErrTooLarge) {
+			defer c.noteUpload(false)
 			return c.skimProduce(need, err)
 		}
 		if err != nil {

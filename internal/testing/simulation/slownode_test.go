@@ -158,6 +158,26 @@ func TestStatusNamesABusyBrokerThatWritesWaitFor(t *testing.T) {
 	})
 }
 
+func TestAnUnfitBrokerEndsASlowUploadOnlyIfItLeadsNothing(t *testing.T) {
+	for _, leads := range []bool{false, true} {
+		simulate(t, 1, func(c *cluster) {
+			c.launchForStalls()
+			topic := stallTopics[0]
+			if leads {
+				topic = "alone"
+				c.must(c.create(topic, []int32{1}))
+			}
+			defer c.cutBrokerPort(1)()
+			c.net.limitBandwidth(50_000, clientHost)
+			began := time.Now()
+			_, err := c.produce(1, topic, plain, strings.Repeat("x", 200_000))
+			if took := time.Since(began); (err == nil) != leads || (took > time.Second) != leads {
+				t.Errorf("leading %v, the write took %v: %v", leads, took, err)
+			}
+		})
+	}
+}
+
 // keeps fitness I6
 func TestAFaultGetsItsVerdictAfterTwoShortOnes(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
