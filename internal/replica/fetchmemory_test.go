@@ -1,10 +1,8 @@
 package replica
 
 import (
-	"slices"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/testing/must"
