@@ -116,8 +116,14 @@ func (j *Judge) Observe(step time.Duration, brokers []Broker) {
 
 func (j *Judge) currentSymptoms() (all []symptom) {
 	for _, b := range j.brokers {
-		all = append(all, slices.DeleteFunc(b.symptoms(), func(s symptom) bool { return j.slowLink(s.reporter, s.subject) })...)
+		all = append(all, b.symptoms()...)
+		for _, leader := range j.report(b.ID).SilentLeaders {
+			if !j.report(leader).KeepsLag { // the follower is the subject, because the leader may serve others
+				all = append(all, symptom{metadata.UnfitLink, leader, b.ID})
+			}
+		}
 	}
+	all = slices.DeleteFunc(all, func(s symptom) bool { return j.slowLink(s.reporter, s.subject) })
 	for _, s := range j.suspicions {
 		if s.outcome == Slow && !s.keepsLag {
 			all = append(all, symptom{metadata.UnfitFetches, s.witness, s.suspect})

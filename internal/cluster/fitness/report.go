@@ -7,8 +7,10 @@ type Report struct {
 	SlowDisk, DiskHangs, WrongClock bool
 	// KeepsLag means that an operator has set replica.lag.time.max.ms, which then alone decides when a follower leaves its ISRs.
 	KeepsLag bool
-	// Unreached are the brokers whose inter-broker listener leaves a link check or a fetch unanswered.
+	// Unreached are the brokers whose inter-broker listener leaves a link check unanswered.
 	Unreached []int32
+	// SilentLeaders leave a fetch unanswered.
+	SilentLeaders []int32
 	// Receiving are the leaders from which a response is arriving slowly. Copying also has those whose response it is storing slowly.
 	// Both only tell a slow link or disk from a dead one.
 	Receiving, Copying []int32

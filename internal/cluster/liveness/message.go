@@ -22,7 +22,7 @@ const suspectsMax = 32
 //	wrong clock bool | keeps lag bool | unreached brokers | overdue brokers |
 //	awaited brokers | copying brokers | published offset int64 | disk hangs bool |
 //	count int8 | count times: follower id int32, and its lag, wait, fetch and round trip as int32 in milliseconds |
-//	uptime in nanoseconds int64 | five times: total work int64 | receiving brokers
+//	uptime in nanoseconds int64 | five times: total work int64 | receiving brokers | silent leaders
 //
 // Only 0.7.0 and older use overdue brokers: followers that have not fetched lately.
 // A list of brokers is: count int8 | count times: broker id int32
@@ -59,7 +59,7 @@ func (p ping) encode() []byte {
 	b = appendBrokers(appendBrokers(b, p.condition.Awaited), p.condition.Copying)
 	b = kbin.AppendBool(kbin.AppendInt64(b, p.condition.published), p.condition.DiskHangs)
 	b = appendWork(appendFollowers(b, p.condition.Followers), p.condition.Work)
-	return appendBrokers(b, p.condition.Receiving)
+	return appendBrokers(appendBrokers(b, p.condition.Receiving), p.condition.SilentLeaders)
 }
 
 // appendFollowers leaves out all but the first suspectsMax.
@@ -135,7 +135,8 @@ func decodePing(body []byte) (ping, error) {
 		p.condition.DiskHangs = p.disk == DiskStalled
 	}
 	if len(r.Src) > 0 {
-		p.condition.Followers, p.condition.Work, p.condition.Receiving = readFollowers(&r), readWork(&r), readBrokers(&r)
+		p.condition.Followers, p.condition.Work = readFollowers(&r), readWork(&r)
+		p.condition.Receiving, p.condition.SilentLeaders = readBrokers(&r), readBrokers(&r)
 	}
 	if !r.Ok() {
 		return ping{}, errors.New("malformed ping")

@@ -74,7 +74,7 @@ func (s *Sensor) condition(disk DiskSpeed) (c condition) {
 	c.Work = s.work.read()
 	if s.replication != nil {
 		r := s.replication()
-		c.Unreached, c.Receiving, c.Awaited = r.SilentLeaders, r.SlowLeaders, r.Awaited
+		c.SilentLeaders, c.Receiving, c.Awaited = r.SilentLeaders, r.SlowLeaders, r.Awaited
 		c.Copying = slices.Concat(r.SlowLeaders, r.Storing)
 		for _, p := range r.Paces {
 			f := fitness.Follower{ID: p.Follower, Lag: p.Lag, Wait: p.Wait, Fetch: p.Fetch}
@@ -94,7 +94,6 @@ func (s *Sensor) condition(disk DiskSpeed) (c condition) {
 		}
 	}
 	slices.Sort(c.Unreached) // so that a ping always has the same ones, if it cannot have all
-	c.Unreached = slices.Compact(c.Unreached)
 	return c
 }
 

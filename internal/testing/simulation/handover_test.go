@@ -222,7 +222,7 @@ func TestAPlannedChangeOfLeaderPassesOverAFollowerThatIsBehind(t *testing.T) {
 // keeps controller I16
 func TestMaintenanceWaitsUntilAFollowerHasAllRecords(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
-		c.launch(3, "replica.lag.time.max.ms=30000", "broker.ping.timeout.ms=15000") // so that no verdict comes first
+		c.launch(3, "replica.lag.time.max.ms=30000")
 		c.heal()
 		c.must(c.create("t", []int32{1, 2}, "min.insync.replicas=1"))
 		c.heal()
