@@ -126,7 +126,7 @@ func TestANodeStopsAtEveryStepForEveryCause(t *testing.T) {
 					for at := 1; ; at++ {
 						var reached []string
 						var raised time.Time
-						ctx, cancel := context.WithCancelCause(guardtest.Context(s))
+						ctx, cancel := context.WithCancelCause(s.Context())
 						o := r.options
 						o.Hooks.beforeStep = func(step string, life *lifetime) {
 							if reached = append(reached, step); len(reached) == at {
@@ -134,7 +134,7 @@ func TestANodeStopsAtEveryStepForEveryCause(t *testing.T) {
 								raised = time.Now()
 							}
 						}
-						n, err := Start(ctx, o)
+						n, err := Start(guardtest.Watch(ctx, s), o)
 						if cancel(nil); raised.IsZero() { // there is no further step
 							must.Succeed(s, err)
 							must.Succeed(s, n.Close(s.Context()))
@@ -197,7 +197,7 @@ func (d hookedDisk) OpenFile(name string, flag int, perm os.FileMode) (vfs.File,
 // signalAt sends a signal to a start when it opens its nth file. It reports false if the start opens fewer.
 func (r *stopTrial) signalAt(nth int64) (interrupted bool) {
 	r.Helper()
-	ctx, cancel := context.WithCancelCause(guardtest.Context(r))
+	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	var opened atomic.Int64
 	o := r.options
@@ -206,7 +206,7 @@ func (r *stopTrial) signalAt(nth int64) (interrupted bool) {
 			cancel(ErrStopRequested)
 		}
 	}}
-	n, err := Start(ctx, o)
+	n, err := Start(guardtest.Watch(ctx, r), o)
 	if err == nil {
 		must.Succeed(r, n.Close(r.Context()))
 	} else if !errors.Is(err, context.Canceled) || errors.Is(err, ErrJournalKept) {
@@ -229,7 +229,7 @@ func TestASignalInsideAStepKeepsACleanStopClean(t *testing.T) {
 
 // signalBefore returns the error of a start that gets a signal before a step.
 func (r *stopTrial) signalBefore(step string) error {
-	ctx, cancel := context.WithCancelCause(guardtest.Context(r))
+	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	o := r.options
 	o.Hooks.beforeStep = func(next string, _ *lifetime) {
@@ -237,7 +237,7 @@ func (r *stopTrial) signalBefore(step string) error {
 			cancel(ErrStopRequested)
 		}
 	}
-	_, err := Start(ctx, o)
+	_, err := Start(guardtest.Watch(ctx, r), o)
 	return err
 }
 
