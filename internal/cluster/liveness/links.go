@@ -23,13 +23,16 @@ const (
 	linkBrokenAfter = 500 * time.Millisecond
 	// roundTripChecks span more time than a verdict takes, so that the queue of a new fault is not taken for distance.
 	roundTripChecks = 12
+	// A new route shows after newRouteChecks, which is before a verdict. A step above newRouteMax is more likely a queue.
+	newRouteChecks = 3
+	newRouteMax    = 120 * time.Millisecond
 )
 
 // A link leads to another broker's inter-broker listener.
 type link struct {
 	stop      context.CancelFunc
 	askedAt   atomic.Pointer[time.Time] // the first check since the last answer, or nil
-	roundTrip atomic.Int64              // the quickest of the latest checks
+	roundTrip atomic.Int64              // see distance
 	neededAt  time.Time                 // see NoteUnanswered; guarded by Sensor.mu
 }
 
@@ -84,6 +87,15 @@ func (s *Sensor) WatchLinks(ctx context.Context, self int32, images *watch.Value
 	}
 }
 
+// distance returns the round trip that the latest checks show.
+func distance(took []time.Duration) time.Duration {
+	before, lately := slices.Min(took), slices.Min(took[max(len(took)-newRouteChecks, 0):])
+	if lately-before <= newRouteMax {
+		return lately
+	}
+	return before
+}
+
 // check runs until ctx ends. The dialer bounds each wait.
 func (l *link) check(ctx context.Context, self, other int32, brokers *peer.Brokers) {
 	var conn *peer.Conn
@@ -98,7 +110,7 @@ func (l *link) check(ctx context.Context, self, other int32, brokers *peer.Broke
 		}
 		if err == nil {
 			took = append(took[max(len(took)+1-roundTripChecks, 0):], time.Since(*l.askedAt.Swap(nil)))
-			l.roundTrip.Store(int64(slices.Min(took)))
+			l.roundTrip.Store(int64(distance(took)))
 		}
 	}
 	if conn != nil {
