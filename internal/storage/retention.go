@@ -141,7 +141,7 @@ func (r *retention) apply(p retentionPolicy, v *retentionView, hw Offset) (int, 
 			if n == 1 || l.Err() != nil {
 				return 0, err
 			}
-			n, causes, start = n-1, causes[:n-1], v.endOf(n-2)
+			causes, start = causes[:n-1], v.endOf(n-2)
 		}
 	}
 	if onlyCopies {
