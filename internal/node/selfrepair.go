@@ -113,7 +113,7 @@ func (d *formattedDirs) awaitOtherLeader(ctx context.Context) (string, error) {
 	for {
 		named, err := quorum.FindLeader(ctx, d.controllerDialer, others, d.clusterID)
 		if named != "" { // the others may still name this node, which does not listen
-			if own, _ := quorum.FindLeader(ctx, d.controllerDialer, []string{named}, d.clusterID); own == named {
+			if own, refusal := quorum.FindLeader(ctx, d.controllerDialer, []string{named}, d.clusterID); refusal == nil && own == named {
 				return named, nil
 			}
 		}
