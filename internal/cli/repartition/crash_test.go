@@ -250,31 +250,40 @@ func TestSecondRunFencesTheFirst(t *testing.T) {
 	}
 }
 
-func TestDryRunWaitsForTheLastMarker(t *testing.T) {
-	w, ctx := newWorld(t, startCluster(t, 1).Addrs(), 1, 3), t.Context()
-	first := w.newJob(options{Partitions: 4}, io.Discard)
-	defer first.close()
-	must.Succeed(t, first.do(ctx), first.producer.BeginTransaction())
-	entry := must.Get(json.Marshal(state{Format: progressFormat, Run: first.run, Finished: true}))
-	first.produce(ctx, &kgo.Record{Topic: first.progressTopic.name, Partition: statePartition, Value: entry})
-	must.Succeed(t, first.flush(ctx))
+func TestARunThatOnlyReadsWaitsForTheLastMarker(t *testing.T) {
+	servers := startCluster(t, 1).Addrs()
+	for name, c := range map[string]struct{ first, next options }{
+		"a dry run":              {options{Partitions: 4}, options{DryRun: true}},
+		"a run after the finish": {options{Partitions: 4, Finish: true}, options{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, ctx := newWorld(t, servers, 1, 3), t.Context()
+			first := w.newJob(c.first, io.Discard)
+			defer first.close()
+			must.Succeed(t, first.do(ctx), first.producer.BeginTransaction())
+			entry := must.Get(json.Marshal(state{Format: progressFormat, Run: first.run, counts: counts{Copied: 7}}))
+			first.produce(ctx, &kgo.Record{Topic: first.progressTopic.name, Partition: statePartition, Value: entry})
+			must.Succeed(t, first.flush(ctx))
 
-	// The marker comes after the dry run has asked for the end of the topic, and once for its last stable offset.
-	var asked atomic.Int32
-	next := w.newJob(options{DryRun: true}, io.Discard, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, network, address)
-		return hookedConn{conn, func(key kmsg.Key) {
-			if key != kmsg.ListOffsets || asked.Add(1) != 3 {
-				return
+			// The marker comes after the next run has read the state, and has asked for the topic's end and its last stable offset.
+			var asked atomic.Int32
+			writeMarker := func(key kmsg.Key) {
+				if key != kmsg.ListOffsets || asked.Add(1) != 4 {
+					return
+				}
+				if err := errors.Join(first.producer.EndTransaction(ctx, kgo.TryCommit), first.awaitMarkers(ctx)); err != nil {
+					t.Error(err)
+				}
 			}
-			if err := errors.Join(first.producer.EndTransaction(t.Context(), kgo.TryCommit), first.awaitMarkers(t.Context())); err != nil {
-				t.Error(err)
+			next := w.newJob(c.next, io.Discard, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+				conn, err := new(net.Dialer).DialContext(ctx, network, address)
+				return hookedConn{conn, writeMarker}, err
+			}))
+			defer next.close()
+			must.Succeed(t, next.inspect(ctx))
+			if next.state.Copied != 7 {
+				t.Error("the run has not read the last entry")
 			}
-		}}, err
-	}))
-	defer next.close()
-	must.Succeed(t, next.inspect(ctx))
-	if !next.state.Finished {
-		t.Error("the dry run has not read the last entry")
+		})
 	}
 }

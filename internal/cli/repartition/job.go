@@ -110,7 +110,7 @@ func (j *job) do(ctx context.Context) error {
 	if err := j.inspect(ctx); err != nil {
 		return err
 	}
-	if j.state.Released && !j.CopyLate {
+	if j.nothingToWrite() {
 		return j.conclude(ctx)
 	}
 	sample, err := j.sample(ctx)
@@ -139,17 +139,17 @@ func (j *job) do(ctx context.Context) error {
 	return j.conclude(ctx)
 }
 
+// nothingToWrite reports whether the copy is complete, so that this run only looks for late records.
+func (j *job) nothingToWrite() bool { return j.state.Released && !j.CopyLate }
+
 // inspect reads the source, the target and the state that earlier runs have stored, and changes nothing.
 func (j *job) inspect(ctx context.Context) (err error) {
 	if err := j.loadSource(ctx); err != nil {
 		return err
 	}
 	j.progressTopic, err = j.topic(ctx, progressPrefix+j.Target)
-	if err == nil && j.progressTopic != nil && j.DryRun {
-		err = j.awaitMarkers(ctx)
-	}
 	if err == nil && j.progressTopic != nil {
-		err = j.readProgress(ctx, -1)
+		err = j.readUnfenced(ctx)
 	}
 	if err != nil {
 		return err

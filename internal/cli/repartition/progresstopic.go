@@ -169,8 +169,22 @@ func (j *job) readProgress(ctx context.Context, to int64) error {
 	return err
 }
 
-// awaitMarkers lets a dry run, which fences no earlier run, see all that the last one has committed. A commit returns before its
-// markers are written. A transaction that stays open, such as that of a run which crashed, only delays the dry run a little.
+// readUnfenced reads the state without fencing earlier runs. A run that will never call takeOver must see all that they have committed.
+func (j *job) readUnfenced(ctx context.Context) error {
+	if err := j.readProgress(ctx, -1); err != nil {
+		return err
+	}
+	if !j.DryRun && !j.nothingToWrite() {
+		return nil
+	}
+	if err := j.awaitMarkers(ctx); err != nil {
+		return err
+	}
+	return j.readProgress(ctx, -1)
+}
+
+// awaitMarkers waits until the entries that are written can be read, because a commit returns before its markers are written.
+// A transaction that stays open, such as that of a run which crashed, only causes a short delay.
 func (j *job) awaitMarkers(ctx context.Context) error {
 	written, err := j.offsets(ctx, j.progressTopic, client.HighWatermark)
 	if err != nil {
