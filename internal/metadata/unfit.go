@@ -39,10 +39,15 @@ const (
 	HoldsUpNone // it is on probation
 )
 
+// HoldsUp reports whether the records of a leader would wait for the broker, if that were in its ISR.
+func (u Unfitness) HoldsUp(leader int32) bool {
+	return u.Cause != Fit && (u.Scope == HoldsUpAll || (u.Scope == HoldsUpPeer && u.Peer == leader))
+}
+
 // OthersNeeded returns how many other members the ISR of a leader must have to do without the unfit broker. A partition is not left with
 // a single copy for the sake of a follower that works.
 func (u Unfitness) OthersNeeded(leader int32, minISR int) int {
-	if u.Scope == HoldsUpAll || (u.Scope == HoldsUpPeer && u.Peer == leader) {
+	if u.HoldsUp(leader) {
 		return minISR
 	}
 	return max(minISR, 2)

@@ -217,15 +217,25 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 }
 
 // eligible reports whether the controller would take a follower into the ISR (KIP-841, KIP-903), and leave it there.
-// An unfit one joins only an ISR that is too small without it.
 func (p *Partition) eligible(s *state, f *Follower) bool {
 	img := p.m.image.Load()
-	verdict, unfit := img.Unfit(f.ID)
-	if unfit && !p.m.o.KeepsLag && len(s.isr.members) >= verdict.OthersNeeded(s.meta.Leader, s.requiredISR()) {
+	if verdict, unfit := img.Unfit(f.ID); unfit && !p.m.o.KeepsLag && !s.needsUnfit(img, verdict) {
 		return false
 	}
 	b := img.Broker(f.ID)
 	return b.Active() && (f.brokerEpoch < 0 || f.brokerEpoch == b.Epoch) && b.HasOnline(s.meta.Directory(f.ID))
+}
+
+// needsUnfit reports whether the ISR is too small without an unfit follower. If that works for this leader, it can replace
+// the members that do not.
+func (s *state) needsUnfit(img *metadata.Image, follower metadata.Unfitness) bool {
+	leader, others := s.meta.Leader, len(s.isr.members)
+	for _, id := range s.isr.members {
+		if member, _ := img.Unfit(id); id != leader && member.HoldsUp(leader) && !follower.HoldsUp(leader) {
+			others--
+		}
+	}
+	return others < follower.OthersNeeded(leader, s.requiredISR())
 }
 
 func (t *isrTracker) mayPropose(now time.Time) bool {

@@ -49,7 +49,7 @@ func (c *Controller) storeVerdict(v fitness.Verdict, reach *reachability) bool {
 	case v.Cause == metadata.Fit:
 		c.logger.Info("a broker is fit again", "broker", v.Broker)
 	case !holdsUpAll:
-		c.logger.Info("an unfit broker works again, and may rejoin the ISRs that have only one member", "broker", v.Broker)
+		c.logger.Info("an unfit broker works again, and may rejoin the ISRs that need it", "broker", v.Broker)
 	default:
 		guard.Unfit.Warn(c.logger, "a broker is unfit", "broker", v.Broker, "cause", v.String(), "partitions", len(recs))
 	}
@@ -168,7 +168,8 @@ func (c *Controller) reliefChanges(img *metadata.Image, ends logEnds, begun ...f
 		if !slices.Contains(ids, leader) && e.active[leader] == nil { // it stays in this partition only
 			ch.e = withAll
 		}
-		for _, id := range ids {
+		working := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return id == leader || verdicts[id].HoldsUp(leader) })
+		for _, id := range slices.Concat(excluding(ids, working), working) { // if not all can leave, those that work stay
 			if len(ch.isr) > verdicts[id].OthersNeeded(leader, ch.minISR) {
 				ch.remove(id, false)
 			}

@@ -36,6 +36,41 @@ func TestABrokerOnProbationKeepsTheSecondCopy(t *testing.T) {
 	})
 }
 
+// The ISR needs one of its two unfit followers.
+func TestABrokerOnProbationReplacesAFollowerThatHoldsUpTheLeader(t *testing.T) {
+	for _, followers := range [][2]int{{1, 2}, {2, 1}} {
+		simulate(t, 1, func(c *cluster) {
+			c.voters, c.patience = 5, 30*time.Second
+			c.launch(5, "log.flush.interval.messages=1", "replica.lag.time.max.ms")
+			c.heal()
+			replicas := slices.DeleteFunc(c.ids(), func(id int32) bool { return id == c.controller() })[:3]
+			leader, first, second := replicas[0], replicas[followers[0]], replicas[followers[1]]
+			c.must(c.create("t", replicas))
+			c.heal()
+			sicken := func(id int32) (repair func()) {
+				repair = c.slowDown(hung, id)
+				c.must(errorOf(c.produce(leader, "t", acksOne, "waits")))
+				c.awaitWithin(stallMax, "it is unfit", func() bool { return c.image().IsUnfit(id) })
+				return repair
+			}
+			repairFirst := sicken(first)
+			defer sicken(second)()
+			needed := c.partition("t")
+			time.Sleep(2 * time.Second)
+			if now := c.partition("t"); now.PartitionEpoch != needed.PartitionEpoch {
+				c.t.Errorf("the ISR has changed from %v to %v while both are sick", needed.ISR, now.ISR)
+			}
+
+			repairFirst()
+			c.awaitWithin(stallMax, "the repaired one replaces the other", func() bool { return !slices.Contains(c.partition("t").ISR, second) })
+			c.must(errorOf(c.produce(leader, "t", plain, "is committed")))
+			if !c.image().IsUnfit(first) {
+				c.t.Error("its probation has ended too early for this test")
+			}
+		})
+	}
+}
+
 func TestAFetchThatWaitsForMoreBytesIsNoSymptom(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
 		for id := int32(1); id <= 3; id++ {
