@@ -14,8 +14,8 @@ const (
 	muchSlower = 4
 	// quickFetch is a time below which the differences between fetches mean nothing.
 	quickFetch = 50 * time.Millisecond
-	// tripsPerFetch is the number of round trips that a large fetch from a distant broker needs.
-	tripsPerFetch = 4
+	// tripsPerFetch is the number of round trips that TCP may need for a fetch of several MB, after a quiet time. Forty are common.
+	tripsPerFetch = 64
 	// sharedSlowness is the factor within which a leader's other fetches count as slow too.
 	sharedSlowness = 10
 )
@@ -78,7 +78,7 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 		s.peersLate = median(peers) >= j.lateAfter()
 	case !j.unfit(s.suspect) && j.worksMore(s, peers, f.Fetch): // an unfit one must not return because catching up is more work
 		s.outcome = Busy
-	case f.Fetch < muchSlower*tripsPerFetch*f.RoundTrip:
+	case f.Fetch < tripsPerFetch*f.RoundTrip:
 		s.outcome = NoSlower
 	case s.follows || slices.Contains(j.report(f.ID).Receiving, leader.ID): // or else the leader's records may only be costly to store
 		s.outcome = Slow

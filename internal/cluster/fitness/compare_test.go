@@ -77,7 +77,7 @@ func TestComparisons(t *testing.T) {
 		busySlowDisk(b)
 		b.Awaited = []int32{}
 	}
-	distant := eachFollower(func(f *Follower) { f.RoundTrip = f.Fetch / 10 })
+	distant := eachFollower(func(f *Follower) { f.RoundTrip = f.Fetch / 40 })
 	onlyTwoLeads := func(leader, follower int32) time.Duration {
 		return map[pair]time.Duration{{2, 1}: long, {2, 3}: prompt}[pair{leader, follower}]
 	}

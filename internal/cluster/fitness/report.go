@@ -35,7 +35,7 @@ type Follower struct {
 	Lag, Wait time.Duration
 	// Fetch is the time from a record's append, or from its last fetch, to its next fetch.
 	Fetch time.Duration
-	// RoundTrip is what an empty request to it takes.
+	// RoundTrip is what an empty request to it takes, without the time in queues.
 	RoundTrip time.Duration
 }
 

@@ -2,7 +2,6 @@ package liveness
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,18 +20,13 @@ const (
 	linkCheckInterval = 400 * time.Millisecond
 	// linkBrokenAfter is how long a check must be without an answer for the link to be reported.
 	linkBrokenAfter = 500 * time.Millisecond
-	// roundTripChecks span more time than a verdict takes, so that the queue of a new fault is not taken for distance.
-	roundTripChecks = 12
-	// A new route shows after newRouteChecks, which is before a verdict. A step above newRouteMax is more likely a queue.
-	newRouteChecks = 3
-	newRouteMax    = 120 * time.Millisecond
 )
 
 // A link leads to another broker's inter-broker listener.
 type link struct {
 	stop      context.CancelFunc
 	askedAt   atomic.Pointer[time.Time] // the first check since the last answer, or nil
-	roundTrip atomic.Int64              // see distance
+	roundTrip atomic.Int64              // see roundTrips.distance
 	neededAt  time.Time                 // see NoteUnanswered; guarded by Sensor.mu
 }
 
@@ -87,19 +81,10 @@ func (s *Sensor) WatchLinks(ctx context.Context, self int32, images *watch.Value
 	}
 }
 
-// distance returns the round trip that the latest checks show.
-func distance(took []time.Duration) time.Duration {
-	before, lately := slices.Min(took), slices.Min(took[max(len(took)-newRouteChecks, 0):])
-	if lately-before <= newRouteMax {
-		return lately
-	}
-	return before
-}
-
 // check runs until ctx ends. The dialer bounds each wait.
 func (l *link) check(ctx context.Context, self, other int32, brokers *peer.Brokers) {
 	var conn *peer.Conn
-	var took []time.Duration
+	var took roundTrips
 	for timing.Sleep(ctx, timing.UntilTick(self, linkCheckInterval)) {
 		l.askedAt.CompareAndSwap(nil, new(time.Now()))
 		var err error
@@ -109,8 +94,8 @@ func (l *link) check(ctx context.Context, self, other int32, brokers *peer.Broke
 			conn = nil // Request has closed it
 		}
 		if err == nil {
-			took = append(took[max(len(took)+1-roundTripChecks, 0):], time.Since(*l.askedAt.Swap(nil)))
-			l.roundTrip.Store(int64(distance(took)))
+			took = took.with(time.Since(*l.askedAt.Swap(nil)))
+			l.roundTrip.Store(int64(took.distance()))
 		}
 	}
 	if conn != nil {
