@@ -14,7 +14,7 @@ const (
 	// A longer route shows in the latest checks. The fewest of them take less time than a verdict.
 	routeChecksMin, routeChecksMax = 3, 12
 	// jitterWeight is how many times their jitter is subtracted from the quickest of those checks. That leaves little or nothing of a queue.
-	jitterWeight = 8
+	jitterWeight = 6
 )
 
 // roundTrips are the times of a link's checks, the oldest first.
