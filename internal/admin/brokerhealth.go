@@ -70,7 +70,7 @@ func delayFindings(delays []fitness.Delay) (all []Finding) {
 		case fitness.Slow:
 			why = "it is slower than its peers, and still in an ISR"
 		}
-		text := fmt.Sprintf("writes wait %.1f s for broker %d, which has been late for %s: %s",
+		text := fmt.Sprintf("writes with acks=all and consumers wait %.1f s for broker %d, which has been late for %s: %s",
 			d.Wait.Seconds(), d.Broker, units.FormatAge(d.For.Milliseconds()), why)
 		all = append(all, findings.New(false, findings.SlowWrites, text, fix).OnNode(d.Broker))
 	}

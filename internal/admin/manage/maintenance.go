@@ -49,7 +49,7 @@ func StopObstacles(r *admin.ClusterReport) []balancer.Obstacle {
 	}
 	stillLeads := balancer.Obstacle{
 		Cause: "leadership has not moved yet",
-		Fix:   "check the disks of the other replicas with quire cluster status",
+		Fix:   "let a follower fetch the last records, or find a slow one with quire cluster status",
 	}
 	return append(slices.Clip(r.Stop.Obstacles), stillLeads)
 }
