@@ -344,7 +344,7 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 		h.warnOfExpired(t.Name, batch, &cfg, req.Received)
 	}
 	r := produced{partition: p, epoch: epoch, base: int64(a.BaseOffset), time: a.LogAppendTime, logStart: int64(a.LogStart)}
-	if mustWait := p.FinishProduce(w.acks); mustWait {
+	if mustWait := p.FinishProduce(w.acks, a.LastOffset+1); mustWait {
 		r.await = a.LastOffset + 1
 	}
 	return r

@@ -2,7 +2,7 @@ package replica
 
 import (
 	"context"
-	"errors"
+	"slices"
 	"time"
 )
 
@@ -17,32 +17,57 @@ func (p *Partition) BeginHandover() Offset {
 		return 0
 	}
 	s.isr.handoverAt.Store(new(time.Now()))
-	if !p.tookAcksOne.Load() {
-		return 0
+	if end := Offset(s.acksOneEnd.Load()); end > p.HighWatermark() {
+		return end
 	}
-	return s.log.EndOffset()
+	return 0
+}
+
+// acknowledgesAlone reports whether the leader may acknowledge the records below end before the ISR has them.
+func (p *Partition) acknowledgesAlone(s *state, end Offset) bool {
+	if !s.leading || p.HandingOver() {
+		return false
+	}
+	s.noteAcksOne(end)
+	return !p.HandingOver() // a handover that has begun meanwhile may have missed these records
+}
+
+// hasSoleRecords reports whether any follower that took over now would lack acknowledged records. A handover ends that, except in an ISR
+// that is too small to commit, so that does not count.
+func (s *state) hasSoleRecords(followers []Follower) bool {
+	end := Offset(s.acksOneEnd.Load())
+	hasAll := func(f Follower) bool { return f.InSync && f.LogEnd >= end }
+	return end > 0 && s.commitsWithFollowers() && !slices.ContainsFunc(followers, hasAll)
+}
+
+func (s *state) commitsWithFollowers() bool {
+	return s.isr != nil && int(s.isr.size.Load()) >= max(2, s.requiredISR())
 }
 
 // AwaitHandover holds a write with acks=1 back until the last BeginHandover has ended. If the write were appended, its outcome would be
-// unknown, and the retry could store it twice. waits is called before a wait. The only error is that of ctx.
+// unknown, and the retry could store it twice. waits is called before a wait. It fails if ctx ends, or if the controller keeps
+// renewing the handover for longer than a follower may lag.
 func (p *Partition) AwaitHandover(ctx context.Context, waits func()) error {
-	left := p.state.Load().handoverLeft()
-	if left <= 0 {
+	ended := func() (bool, error) { return p.state.Load().handoverLeft() <= 0 || p.MayBeReplaced(), nil }
+	if p.state.Load().handoverLeft() <= 0 {
 		return nil
 	}
 	waits()
-	ctx, cancel := context.WithTimeout(ctx, left)
+	ctx, cancel := context.WithTimeout(ctx, handoverMax+p.m.o.LagMax)
 	defer cancel()
-	err := p.await(ctx, func() (bool, error) { return p.state.Load().handoverLeft() <= 0 || p.MayBeReplaced(), nil })
-	if errors.Is(err, context.DeadlineExceeded) {
-		return nil
+	for {
+		untilExpiry, cancel := context.WithTimeout(ctx, p.state.Load().handoverLeft())
+		err := p.await(untilExpiry, ended)
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
 	}
-	return err
 }
 
 // HandingOver reports whether a follower may be about to take over. Meanwhile an appended write with acks=1 waits for the ISR too,
 // because the next leader could lack it. It does not if the ISR is too small to commit it.
 func (p *Partition) HandingOver() bool {
 	s := p.state.Load()
-	return s.handoverLeft() > 0 || (s.isr != nil && p.m.o.HandingOver() && int(s.isr.size.Load()) >= max(2, s.requiredISR()))
+	return s.handoverLeft() > 0 || (s.commitsWithFollowers() && p.m.o.HandingOver())
 }

@@ -17,6 +17,7 @@ type leadership struct {
 
 	arrivals    *arrivals
 	lastRefusal *atomic.Pointer[vfs.Refusal] // see Partition.LastRefusal
+	acksOneEnd  *atomic.Int64                // no record from there on was acknowledged before the ISR had it
 
 	epochStart Offset      // the log end offset when the current leader epoch began
 	isr        *isrTracker // of that epoch; nil without other replicas, and after the end
@@ -26,7 +27,8 @@ type leadership struct {
 func (l *leadership) beginEpoch(epoch Epoch, logEnd Offset) {
 	if !l.leading {
 		*l = leadership{
-			leading: true, ledFrom: epoch, arrivals: &arrivals{began: time.Now()}, lastRefusal: new(atomic.Pointer[vfs.Refusal]),
+			leading: true, ledFrom: epoch, arrivals: &arrivals{began: time.Now()},
+			lastRefusal: new(atomic.Pointer[vfs.Refusal]), acksOneEnd: new(atomic.Int64),
 		}
 	}
 	l.epochStart, l.isr = logEnd, nil
@@ -61,6 +63,13 @@ func (l *leadership) refusal() *vfs.Refusal {
 		return nil
 	}
 	return l.lastRefusal.Load()
+}
+
+// noteAcksOne raises acksOneEnd.
+func (l *leadership) noteAcksOne(end Offset) {
+	for old := l.acksOneEnd.Load(); old < int64(end) && !l.acksOneEnd.CompareAndSwap(old, int64(end)); {
+		old = l.acksOneEnd.Load()
+	}
 }
 
 // handoverLeft is positive while the last BeginHandover lasts.

@@ -35,7 +35,6 @@ type Partition struct {
 	staleIn        atomic.Int32              // the last one in which it did not
 	refusedAt      atomic.Pointer[time.Time] // when an append last found the disk full
 	appending      atomic.Int32              // the appends as a leader that have not returned
-	tookAcksOne    atomic.Bool               // see FinishProduce
 
 	waiters   waiterList // woken by the high watermark
 	followers waiterList // woken by appends

@@ -11,6 +11,10 @@ import (
 // stallHarms is how long records must stand still for that to be reported. It spans four checks.
 const stallHarms = 1400 * time.Millisecond
 
+// fetchOverdue is how long a follower that lacks records may go without a fetch. It is longer than isrCheckInterval, so that
+// a check notices every fetch.
+const fetchOverdue = 600 * time.Millisecond
+
 // A Stall is a partition whose high watermark stands still, because in-sync followers lack its records.
 type Stall struct {
 	Partition TopicPartition
@@ -26,8 +30,10 @@ type progress struct {
 	stalls  map[*Partition]Stall
 	appends map[*Partition]blockedAppend
 	// awaited are the brokers that records wait for, which can include this one.
-	awaited []int32
-	paces   paces
+	awaited     []int32
+	overdue     []int32 // see Replication
+	soleRecords bool
+	paces       paces
 }
 
 // A blockedAppend is a log whose end has not moved since a check found an append in progress.
@@ -74,9 +80,15 @@ func (pr *progress) add(p *Partition, before *progress, now time.Time) {
 	if stall.highWatermark >= s.log.EndOffset() {
 		return
 	}
-	for _, f := range p.Followers() {
-		if f.InSync && f.LogEnd <= stall.highWatermark {
-			stall.Awaited = append(stall.Awaited, f.ID)
+	followers := p.Followers()
+	pr.soleRecords = pr.soleRecords || s.hasSoleRecords(followers)
+	for _, f := range followers {
+		if !f.InSync || f.LogEnd > stall.highWatermark {
+			continue
+		}
+		stall.Awaited = append(stall.Awaited, f.ID)
+		if f.LogEnd >= 0 && now.Sub(f.LastFetch) >= f.linger+fetchOverdue && !slices.Contains(pr.overdue, f.ID) {
+			pr.overdue = append(pr.overdue, f.ID)
 		}
 	}
 	if earlier, known := before.stalls[p]; known && earlier.highWatermark == stall.highWatermark {
@@ -93,7 +105,10 @@ func (pr *progress) add(p *Partition, before *progress, now time.Time) {
 // Replication is what a broker sees as a leader and as a follower.
 type Replication struct {
 	Awaited []int32 // the brokers for which records stand still, which can include this one
+	Overdue []int32 // the followers that hold records up, and have stopped fetching
 	Paces   []Pace  // the longest lag first
+	// SoleRecords means that it has acknowledged records which no in-sync follower has.
+	SoleRecords bool
 	// SilentLeaders do not answer a fetch, and the responses of SlowLeaders are arriving slowly.
 	SilentLeaders, SlowLeaders []int32
 	// Storing are the leaders of whose long response this broker has just stored a part.
@@ -104,8 +119,9 @@ type Replication struct {
 func (m *Manager) Replication() (r Replication) {
 	pr := m.progress.Load()
 	age := time.Since(pr.at)
+	r.SoleRecords = pr.soleRecords
 	if age < 2*isrCheckInterval {
-		r.Awaited = pr.awaited
+		r.Awaited, r.Overdue = pr.awaited, pr.overdue
 		r.Paces = pr.paces.current()
 	}
 	checkBlocked := !pr.at.IsZero() && age >= isrCheckInterval+stallHarms // by a partition's lock, which its appends need too

@@ -198,6 +198,32 @@ func TestReadsThatFollowTheLeaderMoveItOnce(t *testing.T) {
 	}
 }
 
+// keeps I7
+func TestAVerdictForSlownessWaitsForSoleRecords(t *testing.T) {
+	withSoleRecords := func(times fetchTimes) map[int32]Broker {
+		reports := replication(3, times)
+		b := reports[1]
+		b.SoleRecords = true
+		reports[1] = b
+		return reports
+	}
+	slow, quick := slowNode(1, time.Second), slowNode(1, prompt)
+	c := newCourt(3)
+	for _, times := range []fetchTimes{slow, quick} {
+		if unfit := c.run(3*patience, withSoleRecords(times)); len(unfit) > 0 || !c.judge.Warned(1) || c.judge.Warned(2) {
+			t.Fatalf("%v are unfit; warned: %v and %v", unfit, c.judge.Warned(1), c.judge.Warned(2))
+		}
+	}
+	if unfit := c.run(step, replication(3, quick)); !slices.Equal(unfit, []int32{1}) {
+		t.Errorf("%v are unfit after the followers have the records", unfit)
+	}
+
+	c = newCourt(3)
+	if unfit := c.run(2*patience, map[int32]Broker{1: {Report: Report{SlowDisk: true, SoleRecords: true}}}); len(unfit) != 1 {
+		t.Error("a verdict for a disk has waited, although the followers may never get the records")
+	}
+}
+
 func TestUnknownWorkIsNotIdleness(t *testing.T) {
 	reports := replication(3, slowNode(1, time.Second))
 	delete(reports, 1)

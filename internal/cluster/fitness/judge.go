@@ -54,6 +54,7 @@ type span struct {
 	lasted     time.Duration // at most the patience; a gap resets it, or lets it fade
 	harmsUntil time.Duration // a wait is remembered for the patience, because brokers only sample them
 	warnedAt   time.Duration // since when it has justified a verdict, or 0
+	deferredAt time.Duration // when that verdict has last waited for the broker's sole records, or 0
 }
 
 // A history belongs to a broker that was unfit within forgetAfter.
@@ -122,11 +123,21 @@ func (j *Judge) currentSymptoms() (all []symptom) {
 				all = append(all, symptom{metadata.UnfitLink, leader, b.ID})
 			}
 		}
+		for _, follower := range j.report(b.ID).Overdue {
+			if j.runs(follower) && j.lastReport(follower).Work.At == 0 {
+				all = append(all, symptom{metadata.UnfitLink, b.ID, follower})
+			}
+		}
 	}
 	all = slices.DeleteFunc(all, func(s symptom) bool { return j.slowLink(s.reporter, s.subject) })
 	for _, s := range j.suspicions {
 		if s.outcome == Slow && !s.keepsLag {
 			all = append(all, symptom{metadata.UnfitFetches, s.witness, s.suspect})
+		}
+	}
+	for s, seen := range j.symptoms {
+		if seen.deferredAt > 0 && j.now-seen.deferredAt <= j.Notice() { // the warning holds writes back, which can hide the symptom
+			all = append(all, s)
 		}
 	}
 	return all
@@ -170,6 +181,14 @@ func (j *Judge) runs(id int32) bool {
 
 func (j *Judge) report(id int32) Report {
 	if i := slices.IndexFunc(j.brokers, func(b Broker) bool { return b.ID == id && !b.Silent }); i >= 0 {
+		return j.brokers[i].Report
+	}
+	return Report{}
+}
+
+// lastReport may be outdated.
+func (j *Judge) lastReport(id int32) Report {
+	if i := slices.IndexFunc(j.brokers, func(b Broker) bool { return b.ID == id }); i >= 0 {
 		return j.brokers[i].Report
 	}
 	return Report{}
@@ -245,7 +264,7 @@ func (j *Judge) hasSymptom(id int32, age time.Duration) bool {
 // explained reports whether a symptom involves a broker that is unfit already.
 func (j *Judge) explained(s symptom) bool { return j.unfit(s.reporter) || j.unfit(s.subject) }
 
-// accuse finds the verdicts that can begin. keeps I1, I2, I5, I6
+// accuse finds the verdicts that can begin. keeps I1, I2, I5, I6, I7
 func (j *Judge) accuse() {
 	harmful := slices.DeleteFunc(j.reportedFor(j.patience-j.Notice()), func(s symptom) bool {
 		return j.explained(s) || j.symptoms[s].harmsUntil < j.now
@@ -267,8 +286,11 @@ func (j *Judge) accuse() {
 	}
 	for _, s := range harmful {
 		leadsNothing := s.cause == metadata.UnfitPause
-		if !j.blocked && (leadsNothing || j.now-j.symptoms[s].warnedAt >= j.Notice()) {
-			id := blamed[slices.IndexFunc(blamed, s.mayBlame)]
+		switch id := blamed[slices.IndexFunc(blamed, s.mayBlame)]; {
+		case j.blocked, !leadsNothing && j.now-j.symptoms[s].warnedAt < j.Notice():
+		case s.compared() && j.lastReport(id).SoleRecords: // it is slow, but its followers will get them
+			j.symptoms[s].deferredAt = j.now
+		default:
 			j.accused = append(j.accused, Verdict{id, j.diagnosis(id)})
 		}
 	}
@@ -289,7 +311,7 @@ func (j *Judge) slowFor() map[int32]time.Duration {
 // the active controller may see things differently.
 func (j *Judge) Warned(id int32) bool {
 	for s, seen := range j.symptoms {
-		if s.involves(id) && seen.warnedAt > 0 && j.now-seen.warnedAt < j.patience {
+		if s.mayBlame(id) && seen.warnedAt > 0 && j.now-max(seen.warnedAt, seen.deferredAt) < j.patience {
 			return true
 		}
 	}

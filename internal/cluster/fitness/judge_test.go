@@ -70,6 +70,8 @@ func (c *court) run(d time.Duration, reports map[int32]Broker) (unfit []int32) {
 var (
 	slow           = Broker{Report: Report{SlowDisk: true}} // the court lets its own records wait
 	unanswered     = Broker{Report: Report{SilentLeaders: []int32{2}}}
+	misses070      = Broker{Report: Report{Awaited: []int32{1}, Overdue: []int32{1}}}
+	current        = Broker{Report: Report{Work: Reading{Total: Work{1e6}}}}
 	patient        = Broker{Report: Report{Awaited: []int32{1}, KeepsLag: true}}
 	slowButCopying = Broker{Report: Report{SlowDisk: true, Awaited: []int32{}, Copying: []int32{1}}}
 	slowButIdle    = Broker{Report: Report{SlowDisk: true, Awaited: []int32{}}}
@@ -101,6 +103,9 @@ func TestVerdicts(t *testing.T) {
 		"a slow disk that still copies":   {3, map[int32]Broker{1: {Report: Report{Awaited: []int32{2}}}, 2: slowButCopying}, "[]"},
 		"a fetch without an answer":       {3, map[int32]Broker{1: unanswered, 2: {Report: Report{Awaited: []int32{1}}}}, "[1]"},
 		"the same with a set lag":         {3, map[int32]Broker{1: unanswered, 2: patient}, "[]"},
+		"a follower of 0.7.0 stops":       {3, map[int32]Broker{2: misses070}, "[1]"},
+		"it is still copying":             {3, map[int32]Broker{1: {Report: Report{Copying: []int32{2}}}, 2: misses070}, "[]"},
+		"a newer one speaks for itself":   {3, map[int32]Broker{1: current, 2: misses070}, "[]"},
 		"two awaited disks of five":       {5, map[int32]Broker{1: slow, 2: slow, 3: misses(1, 2), 4: misses(1, 2)}, "[1 2]"},
 		"two unreached brokers of five":   {5, map[int32]Broker{3: misses(1, 2), 4: misses(1, 2), 5: misses(1, 2)}, "[1 2]"},
 		"the only broker":                 {1, map[int32]Broker{1: slow}, "[]"},

@@ -11,6 +11,8 @@ type Report struct {
 	Unreached []int32
 	// SilentLeaders leave a fetch unanswered.
 	SilentLeaders []int32
+	// Overdue followers hold its records up, and have stopped fetching. That stands in for SilentLeaders, which 0.7.0 does not report.
+	Overdue []int32
 	// Receiving are the leaders from which a response is arriving slowly. Copying also has those whose response it is storing slowly.
 	// Both only tell a slow link or disk from a dead one.
 	Receiving, Copying []int32
@@ -18,6 +20,8 @@ type Report struct {
 	Awaited []int32
 	// Followers are those that have lately had records to fetch from it.
 	Followers []Follower
+	// SoleRecords means that it has acknowledged records which no in-sync follower has. A verdict on it would lose them.
+	SoleRecords bool
 	// Work is zero if the broker does not measure it, as in 0.7.0.
 	Work Reading
 }

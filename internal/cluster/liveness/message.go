@@ -22,9 +22,8 @@ const suspectsMax = 32
 //	wrong clock bool | keeps lag bool | unreached brokers | overdue brokers |
 //	awaited brokers | copying brokers | published offset int64 | disk hangs bool |
 //	count int8 | count times: follower id int32, and its lag, wait, fetch and round trip as int32 in milliseconds |
-//	uptime in nanoseconds int64 | five times: total work int64 | receiving brokers | silent leaders
+//	uptime in nanoseconds int64 | five times: total work int64 | receiving brokers | silent leaders | sole records bool
 //
-// Only 0.7.0 and older use overdue brokers: followers that have not fetched lately.
 // A list of brokers is: count int8 | count times: broker id int32
 type ping struct {
 	broker      int32
@@ -55,11 +54,12 @@ func (p ping) encode() []byte {
 	}
 	b = kbin.AppendInt64(kbin.AppendInt8(b, int8(p.disk)), p.clockMs)
 	b = kbin.AppendBool(kbin.AppendBool(b, p.condition.WrongClock), p.condition.KeepsLag)
-	b = appendBrokers(appendBrokers(b, p.condition.Unreached), nil)
+	b = appendBrokers(appendBrokers(b, p.condition.Unreached), p.condition.Overdue)
 	b = appendBrokers(appendBrokers(b, p.condition.Awaited), p.condition.Copying)
 	b = kbin.AppendBool(kbin.AppendInt64(b, p.condition.published), p.condition.DiskHangs)
 	b = appendWork(appendFollowers(b, p.condition.Followers), p.condition.Work)
-	return appendBrokers(appendBrokers(b, p.condition.Receiving), p.condition.SilentLeaders)
+	b = appendBrokers(appendBrokers(b, p.condition.Receiving), p.condition.SilentLeaders)
+	return kbin.AppendBool(b, p.condition.SoleRecords)
 }
 
 // appendFollowers leaves out all but the first suspectsMax.
@@ -124,8 +124,7 @@ func decodePing(body []byte) (ping, error) {
 	}
 	p.disk, p.clockMs = DiskState(r.Int8()), r.Int64()
 	p.condition.WrongClock, p.condition.KeepsLag = r.Bool(), r.Bool()
-	p.condition.Unreached = readBrokers(&r)
-	readBrokers(&r) // the overdue ones
+	p.condition.Unreached, p.condition.Overdue = readBrokers(&r), readBrokers(&r)
 	if len(r.Src) > 0 {
 		p.condition.Awaited, p.condition.Copying = readBrokers(&r), readBrokers(&r)
 		p.condition.Receiving = p.condition.Copying // 0.7.0 does not tell them apart
@@ -137,6 +136,7 @@ func decodePing(body []byte) (ping, error) {
 	if len(r.Src) > 0 {
 		p.condition.Followers, p.condition.Work = readFollowers(&r), readWork(&r)
 		p.condition.Receiving, p.condition.SilentLeaders = readBrokers(&r), readBrokers(&r)
+		p.condition.SoleRecords = r.Bool()
 	}
 	if !r.Ok() {
 		return ping{}, errors.New("malformed ping")

@@ -75,6 +75,7 @@ func (s *Sensor) condition(disk DiskSpeed) (c condition) {
 	if s.replication != nil {
 		r := s.replication()
 		c.SilentLeaders, c.Receiving, c.Awaited = r.SilentLeaders, r.SlowLeaders, r.Awaited
+		c.Overdue, c.SoleRecords = r.Overdue, r.SoleRecords
 		c.Copying = slices.Concat(r.SlowLeaders, r.Storing)
 		for _, p := range r.Paces {
 			f := fitness.Follower{ID: p.Follower, Lag: p.Lag, Wait: p.Wait, Fetch: p.Fetch}
@@ -83,6 +84,9 @@ func (s *Sensor) condition(disk DiskSpeed) (c condition) {
 			}
 			c.Followers = append(c.Followers, f)
 		}
+	}
+	if s.keepsLag {
+		c.Overdue = nil
 	}
 	for id, l := range s.links {
 		if !l.broken() {

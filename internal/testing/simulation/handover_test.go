@@ -1,12 +1,15 @@
 package simulation
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/guard"
@@ -222,6 +225,7 @@ func TestAPlannedChangeOfLeaderPassesOverAFollowerThatIsBehind(t *testing.T) {
 // keeps controller I16
 func TestMaintenanceWaitsUntilAFollowerHasAllRecords(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
+		c.patience = 30 * time.Second
 		c.launch(3, "replica.lag.time.max.ms=30000")
 		c.heal()
 		c.must(c.create("t", []int32{1, 2}, "min.insync.replicas=1"))
@@ -229,12 +233,37 @@ func TestMaintenanceWaitsUntilAFollowerHasAllRecords(t *testing.T) {
 		catchUp := c.net.hold(func(p packet) bool { return p.port == brokerPort && p.key == kmsg.Fetch && p.response })
 		c.must(errorOf(c.produce(1, "t", acksOne, "only the leader has this")))
 		c.request(metadata.MaintenanceKey, 1)
-		time.Sleep(8 * time.Second)
+		time.Sleep(time.Second)
+		held := make(chan error)
+		go func() { held <- errorOf(c.produce(1, "t", acksOne, "this is held back, and then refused")) }()
+		time.Sleep(7 * time.Second)
 		catchUp()
 		c.await("the follower leads", func() bool { return c.leader("t") == 2 })
-		if len(c.converged("t")) != 1 {
-			t.Error("SAFETY: the record is lost")
+		if err, records := <-held, c.converged("t"); !errors.Is(err, kerr.NotLeaderForPartition) || len(records) != 1 {
+			t.Errorf("SAFETY: the second write got %v, and the log has %v", err, records)
 		}
+	})
+}
+
+// The followers have the only record with acks=1, and never reach the end of the log.
+func TestMaintenanceDoesNotWaitForUnacknowledgedRecords(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.patience = 30 * time.Second
+		c.launch(3, "replica.lag.time.max.ms=30000")
+		c.heal()
+		c.must(c.create("t", []int32{1, 2, 3}))
+		c.heal()
+		c.must(errorOf(c.produce(1, "t", acksOne, "all have this")))
+		c.converged("t")
+		var writer sync.WaitGroup
+		defer writer.Wait()
+		defer c.net.hold(func(p packet) bool { return p.from == 1 && p.port == brokerPort && p.key == kmsg.Fetch && p.response })()
+		writer.Go(func() {
+			c.t.Log("the write with acks=all:", errorOf(c.produce(1, "t", plain, "only the leader has this")))
+		})
+		c.await("it is appended", func() bool { return c.replica(1, "t").Log().EndOffset() == 2 })
+		c.request(metadata.MaintenanceKey, 1)
+		c.awaitWithin(time.Second, "a follower leads", func() bool { return c.leader("t") != 1 })
 	})
 }
 

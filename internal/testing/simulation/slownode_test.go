@@ -121,6 +121,38 @@ func TestASlowNodeIsLeftOutOnceWritesWait(t *testing.T) {
 	})
 }
 
+// The producer gets its answers at once, but the leader's link cannot pass all records on. keeps fitness I7
+func TestAVerdictOnASlowLeaderLosesNoRecordWithAcksOne(t *testing.T) {
+	simulateSeeds(t, seeds.Plan{Default: 1, CI: 2, Long: 20}, nil, func(c *cluster) {
+		guardtest.Expect(c.t, guardtest.Unresponsive...)
+		c.launchForStalls()
+		slow, _ := othersThan(c.controller())
+		topic, acknowledged := stallTopics[slow-1], map[int64]string{}
+		writes := c.startSteadyWrites()
+		defer writes.stop()
+		stop := repeat(100*time.Millisecond, func() {
+			value := fmt.Sprint(len(acknowledged), strings.Repeat("x", 100))
+			if offset, err := c.produce(c.leader(topic), topic, acksOne, value); err == nil {
+				acknowledged[offset] = value
+			}
+		})
+		defer stop()
+		c.net.limitBandwidth(30_000+c.random.IntN(30_000), slow)
+		c.awaitWithin(5*stallMax, "the slow leader is replaced", func() bool { return c.image().IsUnfit(slow) && c.leader(topic) != slow })
+		c.net.limitBandwidth(0)
+		stop()
+		writes.stop()
+		for _, r := range c.converged(topic) {
+			if acknowledged[r.offset] == r.value {
+				delete(acknowledged, r.offset)
+			}
+		}
+		if len(acknowledged) > 0 {
+			c.t.Errorf("SAFETY: %d records are lost", len(acknowledged))
+		}
+	})
+}
+
 // keeps fitness I4
 func TestNodesThatAreEquallySlowGetNoVerdict(t *testing.T) {
 	eachGradedFault(t, 1, func(c *cluster, fault gradedFault) {
