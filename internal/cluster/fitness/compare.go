@@ -14,8 +14,9 @@ const (
 	muchSlower = 4
 	// quickFetch is a time below which the differences between fetches mean nothing.
 	quickFetch = 50 * time.Millisecond
-	// tripsPerFetch is the number of round trips that TCP may need for a fetch of several MB, after a quiet time. Forty are common.
-	tripsPerFetch = 64
+	// On a healthy link, a fetch takes up to tripsMin round trips, and one more for each windowBytes. TCP needs that many to open its window
+	// after a quiet time. tripsMax keeps a high rate from excusing a broker that is near.
+	tripsMin, tripsMax, windowBytes = 16, 128, 64 << 10
 	// sharedSlowness is the factor within which a leader's other fetches count as slow too.
 	sharedSlowness = 10
 )
@@ -78,12 +79,23 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 		s.peersLate = median(peers) >= j.lateAfter()
 	case !j.unfit(s.suspect) && j.worksMore(s, peers, f.Fetch): // an unfit one must not return because catching up is more work
 		s.outcome = Busy
-	case f.Fetch < tripsPerFetch*f.RoundTrip:
+	case j.distanceExplains(s, f):
 		s.outcome = NoSlower
 	case s.follows || slices.Contains(j.report(f.ID).Receiving, leader.ID): // or else the leader's records may only be costly to store
 		s.outcome = Slow
 	}
 	return s
+}
+
+// distanceExplains reports whether a fetch takes no more round trips than its size needs.
+func (j *Judge) distanceExplains(s suspicion, f Follower) bool {
+	rates, _ := j.measured.meanWork(s.suspect, f.Fetch+j.patience)
+	rate := rates[SentBytes]
+	if s.follows {
+		rate = rates[ReceivedBytes]
+	}
+	trips := min(tripsMin+float64(rate)*f.Fetch.Seconds()/windowBytes, tripsMax)
+	return f.Fetch.Seconds() < trips*f.RoundTrip.Seconds()
 }
 
 // peersOf returns the brokers that have exchanged records with one end of a pair, the quickest first. It leaves out the other end, and

@@ -78,6 +78,14 @@ func TestComparisons(t *testing.T) {
 		b.Awaited = []int32{}
 	}
 	distant := eachFollower(func(f *Follower) { f.RoundTrip = f.Fetch / 40 })
+	distantAndSlow := func(b *Broker) {
+		distant(b)
+		b.Work.Total[SentBytes], b.Work.Total[ReceivedBytes] = 50_000, 50_000
+	}
+	nearAndFast := func(b *Broker) {
+		eachFollower(func(f *Follower) { f.RoundTrip = 2 * time.Millisecond })(b)
+		b.Work.Total[SentBytes], b.Work.Total[ReceivedBytes] = 100e6, 100e6
+	}
 	onlyTwoLeads := func(leader, follower int32) time.Duration {
 		return map[pair]time.Duration{{2, 1}: long, {2, 3}: prompt}[pair{leader, follower}]
 	}
@@ -100,6 +108,8 @@ func TestComparisons(t *testing.T) {
 		"a busy one with a slow disk":    {3, slowNode(1, long), busySlowDisk, "[1]", Slow},
 		"it sends more, and promptly":    {3, slowPairs(long, prompt, toOne), more(SentBytes), "[1]", Slow},
 		"the third broker leads nothing": {3, slowNode(1, long), thirdOnlyFollows, "[1]", Slow},
+		"far away, and moving little":    {3, slowNode(1, long), distantAndSlow, "[1]", Slow},
+		"near, and moving much":          {3, slowNode(1, long), nearAndFast, "[1]", Slow},
 
 		"it sends more":                   {3, slowNode(1, long), more(SentBytes), "[]", Busy},
 		"the same with an idle slow disk": {3, slowNode(1, long), idleSlowDisk, "[]", Busy},

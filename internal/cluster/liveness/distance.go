@@ -13,6 +13,8 @@ const (
 	roundTripsKept = 150
 	// A longer route shows in the latest checks. The fewest of them take less time than a verdict.
 	routeChecksMin, routeChecksMax = 3, 12
+	// A step above routeStepMax is more likely a queue, so it needs the most checks.
+	routeStepMax = 120 * time.Millisecond
 	// jitterWeight is how many times their jitter is subtracted from the quickest of those checks. That leaves little or nothing of a queue.
 	jitterWeight = 6
 )
@@ -26,11 +28,14 @@ func (r roundTrips) with(took time.Duration) roundTrips {
 
 // distance returns the part of the round trip that no queue explains. There must have been a check.
 func (r roundTrips) distance() time.Duration {
-	distance := slices.Min(r)
+	shortest := slices.Min(r)
+	distance := shortest
 	for count := routeChecksMin; count <= min(routeChecksMax, len(r)); count++ {
 		latest := slices.Sorted(slices.Values(r[len(r)-count:]))
 		quickest, typical := latest[0], latest[max(count/2, routeChecksMin-1)]
-		distance = max(distance, quickest-jitterWeight*(typical-quickest))
+		if quickest-shortest <= routeStepMax || count == routeChecksMax {
+			distance = max(distance, quickest-jitterWeight*(typical-quickest))
+		}
 	}
 	return distance
 }

@@ -18,6 +18,8 @@ func TestDistanceIsToldFromAQueue(t *testing.T) {
 		"a longer route, and hiccups": {[]int{2, 0, 83, 83, 84, 102, 89, 81, 81, 85}, 50, 81},
 		"a shorter route":             {[]int{80, 80, 80, 1}, 1, 1},
 		"a new short queue":           {[]int{1, 69, 50, 52, 60}, 0, 5},
+		"a new queue that is even":    {[]int{1, 164, 165, 165}, 0, 5},
+		"a much longer route":         {slices.Concat([]int{1}, slices.Repeat([]int{200}, routeChecksMax)), 200, 200},
 		"a minute on an uneven route": {slices.Concat([]int{1}, slices.Repeat([]int{80, 120, 160}, roundTripsKept/3)), 80, 80},
 	} {
 		var took roundTrips
