@@ -16,7 +16,7 @@ const (
 	quickFetch = 50 * time.Millisecond
 	// On a healthy link, a fetch takes up to tripsMin round trips, and one more for each windowBytes. TCP needs that many to open its window
 	// after a quiet time. tripsMax keeps a high rate from excusing a broker that is near.
-	tripsMin, tripsMax, windowBytes = 16, 128, 64 << 10
+	tripsMin, tripsMax, windowBytes = 16, 128, 32 << 10
 	// sharedSlowness is the factor within which a leader's other fetches count as slow too.
 	sharedSlowness = 10
 )
