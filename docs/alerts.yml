@@ -56,7 +56,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Broker {{ $labels.node }} of {{ $labels.job }} is unavailable
-          description: Start it, read its log, and stop no other node meanwhile. If it will not return, run quire cluster decommission {{ $labels.node }}.
+          description: quire cluster status says whether it is down or unfit, and what to do. Stop no other node meanwhile.
           runbook_url: docs/how-to/troubleshoot.md#a-node-is-down
       - alert: QuirePartitionsRefuseWrites
         expr: max by (job) (quire_offline_partitions) + sum by (job) (quire_under_min_isr_partitions) > 0
@@ -130,7 +130,7 @@ groups:
           description: Durable writes wait for it. Check the device with dmesg and iostat -x.
           runbook_url: docs/how-to/troubleshoot.md#a-stalled-or-slow-disk
       - alert: QuireSlowWrites
-        expr: max by (job, node) (quire_finding{kind="slow_writes"})
+        expr: max by (job, node) (max_over_time(quire_finding{kind="slow_writes"}[2m]))
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -63,7 +63,7 @@ func delayFindings(delays []fitness.Delay) (all []Finding) {
 		switch d.Outcome {
 		case fitness.NoSlower:
 			why = "its peers are not much faster, or it is far from them"
-			fix = "lower the load, or add brokers or faster disks"
+			fix = "check the disks and the network of all brokers; if they are sound, lower the load, or add brokers"
 		case fitness.Busy:
 			why = "it does more work than its peers"
 			fix = "spread its load over more partitions, or set quotas; if that load is usual, " + slowFix

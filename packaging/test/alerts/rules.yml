@@ -15,6 +15,16 @@ tests:
     promql_expr_test:
       - {expr: ALERTS, eval_time: 70m, exp_samples: []}
 
+  - name: slow writes are reported although their finding has gaps, but not for a short delay
+    interval: 1m
+    input_series:
+      - {series: 'quire_finding{job="q", kind="slow_writes", level="warning", node="1"}', values: 1 1 1 stale 1 1 stale 1}
+      - {series: 'quire_finding{job="q", kind="slow_writes", level="warning", node="2"}', values: 1 1 stale}
+    promql_expr_test:
+      - expr: count by (node) (ALERTS{alertname="QuireSlowWrites", alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{labels: '{node="1"}', value: 1}]
+
   - name: a dead node is named, whatever its job is called
     interval: 1m
     input_series:
