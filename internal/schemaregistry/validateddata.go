@@ -96,7 +96,7 @@ func (d *dataCheck) check(f *validatedField, field *record.SchemaField) (mismatc
 	} else if field.InHeader {
 		payload = field.Data
 	}
-	if mismatch = f.validator.Validate(payload); errors.Is(mismatch, jsonschema.ErrSlow) {
+	if mismatch = f.validator.Validate(payload); errors.As(mismatch, new(*jsonschema.UncheckedError)) {
 		return nil, mismatch
 	}
 	return mismatch, nil

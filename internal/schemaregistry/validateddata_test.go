@@ -71,10 +71,12 @@ func TestACostlyCheckDelaysOnlyItsTopic(t *testing.T) {
 	})
 }
 
+var errSlow = &jsonschema.UncheckedError{Cause: errors.New("too slow")}
+
 // slowValidator never reaches a verdict.
 type slowValidator struct{}
 
-func (slowValidator) Validate([]byte) error { return jsonschema.ErrSlow }
+func (slowValidator) Validate([]byte) error { return errSlow }
 
 // keeps I11, I12
 func TestALargeRecordNeedsTheTurnAndASlowOneIsNotInvalid(t *testing.T) {
@@ -82,7 +84,7 @@ func TestALargeRecordNeedsTheTurnAndASlowOneIsNotInvalid(t *testing.T) {
 		d := &dataCheck{topic: &checkedTopic{turn: make(semaphore, 1)}, began: time.Now()}
 		d.topic.turn <- struct{}{}
 		f := &validatedField{version: &version{}, validator: &validator{Validator: slowValidator{}}}
-		for bytes, want := range map[int]error{fieldBytesFree: jsonschema.ErrSlow, fieldBytesFree + 1: errUnprepared} {
+		for bytes, want := range map[int]error{fieldBytesFree: errSlow, fieldBytesFree + 1: errUnprepared} {
 			d.unprepared = false
 			if mismatch, err := d.check(f, &record.SchemaField{Data: make([]byte, bytes)}); mismatch != nil || !errors.Is(err, want) {
 				t.Errorf("%d bytes: the mismatch is %v and the error %v, want only %v", bytes, mismatch, err, want)
@@ -100,7 +102,7 @@ func TestTheLogSaysOnceWhyBatchesGetNoVerdict(t *testing.T) {
 				t.Errorf("rule %v gives %v", rule, err)
 			}
 		}
-		if strings.Count(log.String(), jsonschema.ErrSlow.Error()) != 1 {
+		if strings.Count(log.String(), errSlow.Error()) != 1 {
 			t.Errorf("rule %v logs %q", rule, log.String())
 		}
 	}

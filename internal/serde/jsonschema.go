@@ -34,7 +34,7 @@ func (s *jsonSchema) encode(dst, text []byte, _ string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checker.Check(string(text)); err != nil {
+	if err := checker.Check(text); err != nil {
 		return nil, err
 	}
 	out := bytes.NewBuffer(dst)

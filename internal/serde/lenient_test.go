@@ -73,7 +73,7 @@ func TestWritingIsExact(t *testing.T) {
 		{sr.TypeJSON, cents, `{"p":19.99,"q":0.001}`, ""},
 		{sr.TypeJSON, cents, `{"p":19.995}`, "19.995 is not a multiple of 0.01"},
 		{sr.TypeJSON, cents, `{"p":19.990000000000000001}`, "not a multiple"},
-		{sr.TypeJSON, cents, `{"p":1e-99999999}`, "too large to be checked"},
+		{sr.TypeJSON, cents, `{"p":1e-99999999}`, "not a multiple"},
 		{sr.TypeJSON, `{"multipleOf":2}`, `9007199254740993`, "not a multiple"},
 		{sr.TypeJSON, either, `0.9`, ""},
 		{sr.TypeJSON, either, `1.5`, "oneOf"},

@@ -159,7 +159,7 @@ func TestEncodeAndDecode(t *testing.T) {
 		{"outside", "", `1`, "not among the schema's references"},
 		{"itself", "", `1`, "would not end"},
 		{"tree", "", `[[[]]]`, `json-schema [[[]]]`},
-		{"tree", "", strings.Repeat("[", 60) + strings.Repeat("]", 60), "would not end"},
+		{"tree", "", strings.Repeat("[", 60) + strings.Repeat("]", 60), "json-schema " + strings.Repeat("[", 60) + strings.Repeat("]", 60)},
 		{"absent", "", `1`, `has no subject "absent"`},
 		{"..", "", `1`, "not a subject"},
 	} {

@@ -14,12 +14,12 @@ import (
 
 // A Validator checks payloads against a schema. Unlike decoding, it is strict. It is safe for concurrent use. keeps I2
 type Validator interface {
-	// Validate returns why the bytes after a schema id do not fit, or nil. After jsonschema.ErrSlow, that is unknown.
+	// Validate returns why the bytes after a schema id do not fit, or nil. After a *jsonschema.UncheckedError, that is unknown.
 	Validate(payload []byte) error
 }
 
 // NewValidator takes the registry's name of a language, and the arguments of a schema.Parser.
-// For Avro and Protobuf, the Validator builds no values. For JSON Schema, it needs schema.ParsedBytes for each payload.
+// For Avro and Protobuf, the Validator builds no values. For JSON Schema, it needs jsonschema.CheckBytes for each payload.
 func NewValidator(ctx context.Context, language, text string, references []schema.Source) (Validator, error) {
 	sources := append(slices.Clip(references), source{Name: rootSource, Text: text})
 	switch language {
@@ -45,7 +45,7 @@ func (v jsonValidator) Validate(payload []byte) error {
 	if !utf8.Valid(payload) {
 		return errNotUTF8
 	}
-	return v.checker.Check(string(payload))
+	return v.checker.Check(payload)
 }
 
 var (

@@ -5,35 +5,49 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
+	"github.com/quire-log/quire/internal/serde/jsontape"
 	"github.com/quire-log/quire/internal/serde/orderedjson"
+	"github.com/quire-log/quire/internal/serde/patterns"
 	"github.com/quire-log/quire/internal/serde/schema"
 )
 
 // The check of a record may take checkSteps, and checkStepsPerByte more for each of its bytes, up to checkStepsMax.
+// A step applies one subschema, in some tens of nanoseconds.
 const (
-	checkSteps        = 1_000_000
-	checkStepsPerByte = 8
-	checkStepsMax     = 32_000_000
+	checkSteps        = 4_000_000
+	checkStepsPerByte = 64
+	checkStepsMax     = 100_000_000
+	// bytesPerCheckStep is how much text a check reads in one step.
+	bytesPerCheckStep = 16
+)
+
+const (
+	// A verdict that took rememberedSteps is kept, because each alternative of a recursive union asks for it again.
+	rememberedSteps = 128
+	rememberedMax   = 1 << 15
+	// pooledRecordMax bounds the records whose check leaves its memory to the next.
+	pooledRecordMax = 64 << 10
 )
 
 // ErrMismatch matches the error of a record that was checked, and does not fit.
 var ErrMismatch = errors.New("the record does not fit")
 
-// ErrSlow says that the patterns have used up a check's time. A stalled process can cause that, so it is no verdict on the record.
-var ErrSlow = errors.New("the schema's patterns take too long")
+// An UncheckedError says why there is no verdict on a record. Another attempt would end in the same way.
+type UncheckedError struct{ Cause error }
+
+func (e *UncheckedError) Error() string { return e.Cause.Error() }
 
 var errEndless = errors.New("checking it would not end, or take too long")
 
-// A Checker checks records against a schema. It ignores the keyword format. It is safe for concurrent use.
+// A Checker checks records against a schema. It is safe for concurrent use, and checks do not wait for each other.
 type Checker struct {
+	rule *rule
 	root location
 
-	mu       sync.Mutex // guards the caches below
+	mu       sync.Mutex // guards the resolver, which only Template uses
 	resolver *resolver
-	patterns map[string]*pattern
 }
 
 // NewChecker takes the arguments of Parse. keeps I5
@@ -42,221 +56,152 @@ func NewChecker(text string, references []schema.Source) (*Checker, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, root, err := newResolver(json, references)
-	return &Checker{root: root, resolver: r, patterns: map[string]*pattern{}}, err
+	r, root, err := newResolver(json, references, draft7) // JavaScript and Python know anchors in a schema that names no draft
+	if err != nil {
+		return nil, err
+	}
+	return &Checker{rule: compile(r, root), root: root, resolver: r}, nil
 }
 
-// Check returns why a JSON text does not fit the schema, or nil.
-func (c *Checker) Check(text string) error {
-	json, err := orderedjson.Parse(text, orderedjson.Options{Decimals: true})
-	if err != nil {
+// CheckBytes estimates the memory that Check takes for a record.
+func CheckBytes(record []byte) int64 {
+	const copiesOfText = 6 // for uniqueItems, and for the characters of a pattern that backtracks
+	return jsontape.MemoryBytes(record) + copiesOfText*int64(len(record))
+}
+
+var checks = sync.Pool{New: func() any { return new(check) }}
+
+// Check returns why a JSON text does not fit the schema, or an *UncheckedError, or nil.
+func (c *Checker) Check(record []byte) error {
+	run := checks.Get().(*check)
+	*run = check{tape: run.tape, stepsLeft: int(min(checkSteps+checkStepsPerByte*int64(len(record)), checkStepsMax))}
+	err := run.record(c.rule, record)
+	if len(record) <= pooledRecordMax {
+		run.tape.Forget()
+		checks.Put(run)
+	}
+	return err
+}
+
+// A check is the check of one record. Its methods return a fault, which a keyword such as anyOf may forgive.
+type check struct {
+	tape      jsontape.Tape
+	stepsLeft int
+	clock     patterns.Clock
+	depth     int
+	err       error // why there is no verdict
+
+	scopes  []*resource // those with dynamic anchors that are being applied, the outermost first
+	scopeID int32       // differs for each state of scopes
+	entries int32       // into a scope
+
+	remembered map[question]fault
+	savedSteps int // of the verdicts that were remembered
+}
+
+type value = jsontape.Value
+
+type question struct {
+	rule    *rule
+	value   value
+	scopeID int32
+	reading reading
+}
+
+func (c *check) record(r *rule, text []byte) error {
+	if err := c.tape.Parse(text); errors.Is(err, jsontape.ErrTooDeep) {
+		return &UncheckedError{err}
+	} else if err != nil {
 		return fmt.Errorf("it is not JSON: %w", err)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	steps := min(checkSteps+checkStepsPerByte*len(text), checkStepsMax)
-	run := &check{Checker: c, budget: schema.NewBudget(steps), patternBudget: schema.NewBudget(steps)}
-	_, mismatch := run.schema(c.root, value{Value: json})
-	return cmp.Or(run.err, mismatch)
-}
-
-// A check is the check of one record. Its methods return a mismatch, which a keyword such as anyOf may forgive.
-type check struct {
-	*Checker
-	// Only patterns are charged for their time. They have a budget of their own, so that no verdict depends on the machine's load.
-	budget, patternBudget *schema.Budget
-
-	scopes []string // the base address of each subschema that is being applied, the outermost first
-	err    error    // why there is no verdict
-}
-
-// A value is a part of a record.
-type value struct {
-	*orderedjson.Value
-	at *place
-}
-
-// A mismatch is put into words only if it is reported, because alternatives have many.
-type mismatch struct {
-	at     *place
-	format string
-	args   []any
-	parts  alternatives // of a combination
-}
-
-func (m *mismatch) Error() string {
-	text := m.at.String() + ": " + fmt.Sprintf(m.format, m.args...)
-	if len(m.parts) > 0 {
-		text += " (" + m.parts.String() + ")"
+	switch f := c.apply(r, jsontape.Root, someDialect, nil); {
+	case c.err != nil:
+		return &UncheckedError{c.err}
+	case f.found():
+		return mismatchError(c.explain(f, 0))
 	}
-	return text
+	return nil
 }
-
-func (m *mismatch) Unwrap() error { return ErrMismatch }
-
-func (v value) errorf(format string, args ...any) error {
-	return &mismatch{at: v.at, format: format, args: args}
-}
-
-// evaluated has the items or members of a value that a subschema has applied to, by their position.
-type evaluated []int
 
 // fail ends the check without a verdict.
-func (c *check) fail(err error) error {
-	c.err = cmp.Or(c.err, err)
-	return c.err
+func (c *check) fail(err error) { c.err, c.stepsLeft = cmp.Or(c.err, err), -1 }
+
+// spend reports whether the check goes on.
+func (c *check) spend(steps int) bool {
+	if c.stepsLeft -= steps; c.stepsLeft < 0 {
+		c.fail(errEndless)
+		return false
+	}
+	return true
 }
 
-func (c *check) spend(steps int) error {
-	if c.budget.Spend(steps) != nil || len(c.scopes) > CompareDepthMax {
-		return c.fail(errEndless)
+// apply applies a subschema to a value. If the value fits and seen is not nil, seen gets the parts that the subschema has evaluated.
+func (c *check) apply(r *rule, v value, how reading, seen evaluated) fault {
+	if r == nil {
+		return fault{}
 	}
-	return c.err
+	if r.err != nil {
+		c.fail(r.err)
+	}
+	if !c.spend(1) {
+		return fault{r, "", v, 0}
+	}
+	kind := c.tape.Kind(v)
+	if f := c.scalar(r, v, kind, how); f.found() || (kind < orderedjson.Array && r.inPlace == nil) {
+		return f
+	}
+	if kind < orderedjson.Array || seen != nil {
+		return c.descend(r, v, how, seen)
+	}
+	q := question{r, v, c.scopeID, how}
+	if f, known := c.remembered[q]; known {
+		return f
+	}
+	before := c.stepsLeft + c.savedSteps
+	f := c.descend(r, v, how, nil)
+	if steps := before - (c.stepsLeft + c.savedSteps); steps >= rememberedSteps {
+		if c.remembered == nil || len(c.remembered) == rememberedMax {
+			c.remembered = map[question]fault{}
+		}
+		c.remembered[q] = f
+		c.savedSteps += steps
+	}
+	return f
 }
 
-// keyword returns the argument of a keyword. Its json is nil if the subschema lacks the keyword, or its draft does.
-func (l location) keyword(name string) location {
-	if _, known := keywordsByDraft[l.draft][name]; !known || l.json.Get(name) == nil {
-		return location{}
+// descend applies the keywords that have subschemas.
+func (c *check) descend(r *rule, v value, how reading, seen evaluated) (f fault) {
+	if c.depth++; c.depth > CompareDepthMax {
+		c.fail(errEndless)
 	}
-	return l.member(name)
-}
-
-// schema applies a subschema to a value.
-func (c *check) schema(s location, v value) (seen evaluated, err error) {
-	if s.json.Kind() == orderedjson.Bool && s.json.Text() == "false" {
-		return nil, v.errorf("the schema allows nothing here")
+	scopes, scopeID := len(c.scopes), c.scopeID
+	if r.resource != nil && r.resource.dynamicAnchors != nil && c.spend(scopes) && !slices.Contains(c.scopes, r.resource) {
+		c.entries++
+		c.scopes, c.scopeID = append(c.scopes, r.resource), c.entries
 	}
-	if err := c.spend(1); err != nil || s.json.Kind() != orderedjson.Object {
-		return nil, err
+	kind := c.tape.Kind(v)
+	rest := r.inPlace.unevaluated(kind)
+	var own evaluated
+	if seen != nil || rest != nil {
+		own = c.newEvaluated(v)
 	}
-	if s, err = s.entered(); err != nil {
-		return nil, c.fail(err)
+	switch {
+	case c.err != nil:
+	case kind == orderedjson.Array && r.array != nil:
+		f = c.array(r, v, how, own)
+	case kind == orderedjson.Object && r.object != nil:
+		f = c.object(r, v, how, own)
 	}
-	c.scopes = append(c.scopes, s.base)
-	defer func() { c.scopes = c.scopes[:len(c.scopes)-1] }()
-
-	seen, err = c.references(s, v)
-	if onlyRefers := s.json.Get("$ref") != nil && s.draft < draft2020; err != nil || onlyRefers {
-		return seen, err
+	if !f.found() && r.inPlace != nil {
+		f = c.inPlace(r, v, how, own)
 	}
-	if err := c.scalar(s, v); err != nil {
-		return nil, err
+	if !f.found() && rest != nil {
+		f = c.unevaluated(rest, v, how, own)
 	}
-	for _, apply := range []func(location, value) (evaluated, error){c.array, c.object, c.dependencies, c.combinations, c.condition} {
-		more, err := apply(s, v)
-		if err = cmp.Or(err, c.spend(len(more)/8)); err != nil {
-			return nil, err
-		}
-		seen = append(seen, more...)
+	if !f.found() {
+		seen.addAll(own)
 	}
-	return c.unevaluated(s, v, seen)
-}
-
-func (c *check) references(s location, v value) (seen evaluated, _ error) {
-	for _, keyword := range []string{"$ref", "$dynamicRef", "$recursiveRef"} {
-		ref := s.json.Get(keyword)
-		if ref == nil || (keyword != "$ref" && s.draft < draft2020) {
-			continue
-		}
-		target, err := c.resolver.resolve(s, ref.Text())
-		if err != nil {
-			return nil, c.fail(s.errorf("%s %w", keyword, err))
-		}
-		if keyword != "$ref" {
-			target = c.dynamicTarget(target, fragmentOf(ref.Text()))
-		}
-		more, err := c.schema(target, v)
-		if err != nil {
-			return nil, err
-		}
-		seen = append(seen, more...)
-	}
-	return seen, nil
-}
-
-// dynamicTarget returns the outermost subschema that declares the same dynamic anchor as the target of a reference.
-func (c *check) dynamicTarget(target location, anchor string) location {
-	declares := func(l location) bool {
-		if anchor == "" {
-			return l.json.Get("$recursiveAnchor").Text() == "true"
-		}
-		return l.json.Get("$dynamicAnchor").Text() == anchor
-	}
-	if declares(target) && c.spend(len(c.scopes)) == nil {
-		for _, base := range c.scopes {
-			if outer := c.resolver.known[base+"#"+anchor]; declares(outer) {
-				return outer
-			}
-		}
-	}
-	return target
-}
-
-func (c *check) combinations(s location, v value) (seen evaluated, _ error) {
-	for _, k := range []kind{allOf, anyOf, oneOf} {
-		parts := s.keyword(string(k))
-		var mismatches alternatives
-		fitting := 0
-		for i := range parts.json.Items() {
-			more, err := c.schema(parts.item(i), v)
-			if err != nil && (k == allOf || c.err != nil) {
-				return nil, err
-			}
-			if err != nil {
-				mismatches = mismatches.with(err)
-			} else {
-				fitting++
-			}
-			seen = append(seen, more...)
-		}
-		switch {
-		case fitting == 0 && len(mismatches) > 0:
-			return nil, &mismatch{at: v.at, format: "it fits no part of %s", args: []any{k}, parts: mismatches}
-		case fitting > 1 && k == oneOf:
-			return nil, v.errorf("it fits %d parts of oneOf", fitting)
-		}
-	}
-	if forbidden := s.keyword("not"); forbidden.json != nil {
-		if _, err := c.schema(forbidden, v); err == nil {
-			return nil, v.errorf("it fits what the keyword not forbids")
-		}
-	}
-	return seen, nil
-}
-
-// alternatives are the mismatches of the parts of a combination.
-type alternatives []error
-
-// with keeps the first few mismatches, and only one part of each. The whole tree can grow exponentially with the record's depth.
-func (a alternatives) with(err error) alternatives {
-	const keptMax = 3
-	if len(a) == keptMax {
-		return a
-	}
-	if m, ok := errors.AsType[*mismatch](err); ok && len(m.parts) > 1 {
-		m.parts = alternatives{m.parts[len(m.parts)-1]} // the first is often just the null of an optional field
-	}
-	return append(a, err)
-}
-
-func (a alternatives) String() string {
-	var texts []string
-	for _, err := range a {
-		texts = append(texts, shortened(err.Error()))
-	}
-	return strings.Join(texts, "; ")
-}
-
-func (c *check) condition(s location, v value) (evaluated, error) {
-	test := s.keyword("if")
-	if test.json == nil {
-		return nil, nil
-	}
-	seen, err := c.schema(test, v)
-	if err != nil {
-		return c.schema(s.member("else"), v)
-	}
-	more, err := c.schema(s.member("then"), v)
-	return slices.Concat(seen, more), err
+	c.depth--
+	c.scopes, c.scopeID = c.scopes[:scopes], scopeID
+	return f
 }

@@ -1,186 +1,181 @@
 package jsonschema
 
 import (
-	"cmp"
-	"strconv"
+	"bytes"
+	"iter"
+	"slices"
 
+	"github.com/quire-log/quire/internal/serde/jsontape"
 	"github.com/quire-log/quire/internal/serde/orderedjson"
 )
 
-// part returns an item of an array, or a member of an object, by its position.
-func (v value) part(i int) value {
-	if v.Kind() == orderedjson.Array {
-		return value{v.Items()[i], v.at.then("/" + strconv.Itoa(i))}
-	}
-	name := v.Names()[i]
-	return value{v.Get(name), v.at.then("/" + name)}
-}
-
-// checkCount applies a pair of keywords such as minItems and maxItems. suffix is the end of their names.
-func checkCount(s location, v value, suffix string, count int) error {
-	if least, ok := floatOf(s.json.Get("min" + suffix)); ok && float64(count) < least {
-		return v.errorf("min%s is %v, but it has %d", suffix, least, count)
-	}
-	if most, ok := floatOf(s.json.Get("max" + suffix)); ok && float64(count) > most {
-		return v.errorf("max%s is %v, but it has %d", suffix, most, count)
-	}
-	return nil
-}
-
-func (c *check) array(s location, v value) (evaluated, error) {
-	if v.Kind() != orderedjson.Array {
-		return nil, nil
-	}
-	seen, err := c.contains(s, v)
-	if err = cmp.Or(checkCount(s, v, "Items", len(v.Items())), c.unique(s, v), err); err != nil {
-		return nil, err
-	}
-	tuple, others := s.keyword("prefixItems"), s.keyword("items")
-	if others.json.Kind() == orderedjson.Array { // before draft 2020-12
-		tuple, others = others, s.member("additionalItems")
-	}
-	for i := range v.Items() {
-		item := others
-		if i < len(tuple.json.Items()) {
-			item = tuple.item(i)
+// parts iterates over the items or members of a value, for a step each, until the check has failed.
+func (c *check) parts(v value) iter.Seq2[int, value] {
+	return func(yield func(int, value) bool) {
+		c.spend(c.tape.HiddenMembers(v))
+		for i, part := range c.tape.Parts(v) {
+			if !c.spend(1) || !yield(i, part) {
+				return
+			}
 		}
-		if item.json == nil {
+	}
+}
+
+func (c *check) array(r *rule, v value, how reading, seen evaluated) fault {
+	a := r.array
+	if count := c.tape.Len(v); !a.length.has(count) {
+		return countFault(r, v, "Items", count)
+	}
+	for i, item := range c.parts(v) {
+		itemRule := a.others
+		if i < len(a.tuple) {
+			itemRule = a.tuple[i]
+		} else if itemRule == nil {
 			break
 		}
-		if _, err := c.schema(item, v.part(i)); err != nil {
-			return nil, err
+		if f := c.apply(itemRule, item, how, nil); f.found() {
+			return f
 		}
-		seen = append(seen, i)
+		seen.add(i)
 	}
-	return seen, nil
+	if a.isUnique {
+		if f := c.unique(r, v); f.found() {
+			return f
+		}
+	}
+	if a.contains != nil {
+		return c.contains(r, v, how, seen)
+	}
+	return fault{}
 }
 
-func (c *check) unique(s location, v value) error {
-	if s.json.Get("uniqueItems").Text() != "true" {
-		return nil
-	}
+func (c *check) unique(r *rule, v value) fault {
 	earlier := map[string]bool{}
-	for i, item := range v.Items() {
-		identity := c.identity(item)
+	for _, item := range c.parts(v) {
+		identity := string(c.identity(item))
 		if earlier[identity] {
-			return v.part(i).errorf("it repeats an earlier item, and the array has uniqueItems")
+			return fault{r, "uniqueItems", item, 0}
 		}
 		earlier[identity] = true
 	}
-	return nil
+	return fault{}
 }
 
-func (c *check) contains(s location, v value) (seen evaluated, _ error) {
-	wanted := s.keyword("contains")
-	if wanted.json == nil {
-		return nil, nil
-	}
-	if err := c.spend(len(v.Items())); err != nil {
-		return nil, err
-	}
-	for i := range v.Items() {
-		if _, err := c.schema(wanted, v.part(i)); err == nil {
-			seen = append(seen, i)
-		}
-	}
-	switch counts := s.draft == draft2020; {
-	case len(seen) == 0 && (!counts || s.json.Get("minContains") == nil):
-		return nil, v.errorf("no item fits the keyword contains")
-	case counts:
-		return seen, checkCount(s, v, "Contains", len(seen))
-	}
-	return seen, nil
-}
-
-func (c *check) object(s location, v value) (seen evaluated, _ error) {
-	if v.Kind() != orderedjson.Object {
-		return nil, nil
-	}
-	if err := cmp.Or(checkCount(s, v, "Properties", len(v.Names())), c.required(s.json.Get("required"), v)); err != nil {
-		return nil, err
-	}
-	for i, name := range v.Names() {
-		member := v.part(i)
-		if _, err := c.schema(s.keyword("propertyNames"), value{orderedjson.NewString(name), member.at}); err != nil {
-			return nil, err
-		}
-		for _, property := range c.schemasOfProperty(s, name) {
-			if _, err := c.schema(property, member); err != nil {
-				return nil, err
+func (c *check) contains(r *rule, v value, how reading, seen evaluated) fault {
+	count := func(how reading, seen evaluated) (fitting int) {
+		for i, item := range c.parts(v) {
+			if c.fits(r.array.contains, item, how, nil) {
+				seen.add(i)
+				fitting++
 			}
-			seen = append(seen, i)
 		}
+		return fitting
 	}
-	return seen, nil
+	wanted, fitting := r.array.contained, count(how, seen)
+	if float64(fitting) >= wanted.least && wanted.most < float64(c.tape.Len(v)) {
+		fitting = max(count(how.opposite(), nil), int(wanted.least))
+	}
+	switch {
+	case wanted.has(fitting):
+		return fault{}
+	case fitting == 0:
+		return fault{r, "contains", v, 0}
+	}
+	return countFault(r, v, "Contains", fitting)
 }
 
-func (c *check) schemasOfProperty(s location, name string) (all []location) {
-	if properties := s.keyword("properties"); properties.json.Get(name) != nil {
-		all = append(all, properties.member(name))
+func (c *check) object(r *rule, v value, how reading, seen evaluated) fault {
+	o := r.object
+	if count := c.tape.Len(v); !o.size.has(count) {
+		return countFault(r, v, "Properties", count)
 	}
-	patterns := s.keyword("patternProperties")
-	for _, source := range patterns.json.Names() {
-		if c.matches(patterns, source, name) {
-			all = append(all, patterns.member(source))
+	required := 0
+	for i, member := range c.parts(v) {
+		name := c.tape.Text(jsontape.NameOf(member))
+		c.spend(len(name) / bytesPerCheckStep)
+		p := o.properties[string(name)]
+		if p.isRequired {
+			required++
 		}
-	}
-	if others := s.keyword("additionalProperties"); len(all) == 0 && others.json != nil {
-		all = append(all, others)
-	}
-	return all
-}
-
-func (c *check) required(names *orderedjson.Value, v value) error {
-	var missing []string
-	for _, name := range names.Items() {
-		if v.Get(name.Text()) == nil {
-			missing = append(missing, name.Text())
+		isCovered, f := c.member(o, p.rule, member, how)
+		if f.found() {
+			return f
 		}
-	}
-	if err := c.spend(len(names.Items())); err != nil || len(missing) == 0 {
-		return err
-	}
-	return v.errorf("it lacks the required properties %q", missing)
-}
-
-func (c *check) dependencies(s location, v value) (seen evaluated, _ error) {
-	for _, keyword := range []string{"dependencies", "dependentRequired", "dependentSchemas"} {
-		all := s.keyword(keyword)
-		for _, name := range v.Names() {
-			if all.json.Get(name) == nil {
-				continue
+		if isCovered {
+			seen.add(i)
+		}
+		for _, dependent := range o.dependents[string(name)] {
+			if f := c.apply(dependent, v, how, seen); f.found() {
+				return f
 			}
-			dependency := all.member(name) // a schema, or a list of names
-			more, err := c.schema(dependency, v)
-			if err = cmp.Or(err, c.required(dependency.json, v)); err != nil {
-				return nil, err
-			}
-			seen = append(seen, more...)
 		}
 	}
-	return seen, nil
+	if required < o.required {
+		return fault{r, "required", v, 0}
+	}
+	return fault{}
 }
 
-func (c *check) unevaluated(s location, v value, seen evaluated) (evaluated, error) {
-	rest, count := s.keyword("unevaluatedProperties"), len(v.Names())
-	if v.Kind() == orderedjson.Array {
-		rest, count = s.keyword("unevaluatedItems"), len(v.Items())
+// member applies all subschemas of a member, and reports whether it has any. listed is that under properties.
+func (c *check) member(o *objectRule, listed *rule, v value, how reading) (isCovered bool, f fault) {
+	name := jsontape.NameOf(v)
+	if f = c.apply(o.names, name, how, nil); f.found() {
+		return false, f
 	}
-	if rest.json == nil {
-		return seen, nil
+	if f = c.apply(listed, v, how, nil); f.found() {
+		return false, f
 	}
-	isSeen := make([]bool, count)
-	for _, i := range seen {
-		isSeen[i] = true
-	}
-	for i := range count {
-		if isSeen[i] {
+	isCovered = listed != nil
+	for _, p := range o.patterns {
+		if !c.matches(p.pattern, name, someDialect) {
 			continue
 		}
-		if _, err := c.schema(rest, v.part(i)); err != nil {
-			return nil, err
+		if f = c.apply(p.rule, v, how, nil); f.found() && (how == everyDialect || c.matches(p.pattern, name, everyDialect)) {
+			return false, f
 		}
-		seen = append(seen, i)
+		// A member that does not fit can still be one of the others, for the dialects in which its name does not match.
+		isCovered = isCovered || (!f.found() && (how == someDialect || c.matches(p.pattern, name, everyDialect)))
 	}
-	return seen, nil
+	if isCovered || o.others == nil {
+		return isCovered, fault{}
+	}
+	return true, c.apply(o.others, v, how, nil)
+}
+
+func (c *check) identity(v value) []byte {
+	const stepsPerByte = 2 // a token can be a single byte
+	if !c.spend(len(c.tape.Text(v)) * stepsPerByte) {
+		return nil
+	}
+	return appendIdentity(nil, &c.tape, v)
+}
+
+// appendIdentity appends the same for equal values, whatever the order of their members and the spelling of their numbers.
+func appendIdentity(dst []byte, tape *jsontape.Tape, v value) []byte {
+	switch tape.Kind(v) {
+	case orderedjson.Number:
+		dst = parseDecimal(string(tape.Text(v))).appendTo(dst)
+	case orderedjson.String:
+		dst = orderedjson.AppendString(dst, string(tape.Text(v)))
+	case orderedjson.Array:
+		dst = append(dst, '[')
+		for _, item := range tape.Parts(v) {
+			dst = appendIdentity(dst, tape, item)
+		}
+	case orderedjson.Object:
+		var members []value
+		for _, member := range tape.Parts(v) {
+			members = append(members, member)
+		}
+		slices.SortFunc(members, func(a, b value) int {
+			return bytes.Compare(tape.Text(jsontape.NameOf(a)), tape.Text(jsontape.NameOf(b)))
+		})
+		dst = append(dst, '{')
+		for _, member := range members {
+			dst = appendIdentity(appendIdentity(dst, tape, jsontape.NameOf(member)), tape, member)
+		}
+	default:
+		dst = append(dst, tape.Text(v)...)
+	}
+	return append(dst, ';')
 }

@@ -1,157 +1,163 @@
 package jsonschema
 
 import (
+	"cmp"
 	"fmt"
-	"math/big"
+	"math"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 	"unicode/utf8"
 
+	"github.com/quire-log/quire/internal/serde/jsontape"
 	"github.com/quire-log/quire/internal/serde/orderedjson"
+	"github.com/quire-log/quire/internal/serde/patterns"
 )
 
-// bytesPerCheckStep is how much text a check reads in one step.
-const bytesPerCheckStep = 16
+// The steps of reading a number as a float64 and as a decimal, and of a short match.
+const (
+	roundSteps = 2
+	exactSteps = 16
+	matchSteps = 4
+)
 
 // scalar applies the keywords that have no subschemas, except those of arrays and objects.
-func (c *check) scalar(s location, v value) error {
-	if types := s.json.Get("type"); types != nil && !c.hasType(v, types) {
-		return v.errorf("the type must be %v, but it is %v", types, v.Kind())
+func (c *check) scalar(r *rule, v value, kind orderedjson.Kind, how reading) fault {
+	if how == everyDialect && r.disputed&kindBit(kind) != 0 {
+		return fault{r, "", v, 0}
 	}
-	if allowed := s.keyword("enum").json; allowed != nil && !c.isAmong(v, allowed.Items()...) {
-		return v.errorf("%.100v is not in the enum %.200v", v.Value, allowed)
+	hasType := r.kinds&kindBit(kind) != 0 || (kind == orderedjson.Null && r.isNullable && how == someDialect)
+	if !hasType || (kind == orderedjson.Number && r.isInteger && !c.isInteger(v, how)) {
+		return fault{r, "type", v, 0}
 	}
-	if allowed := s.keyword("const").json; allowed != nil && !c.isAmong(v, allowed) {
-		return v.errorf("%.100v is not the const %.200v", v.Value, allowed)
+	for _, ch := range r.choices {
+		if !c.isAmong(ch, v, how) {
+			return fault{r, ch.keyword, v, 0}
+		}
 	}
-	switch v.Kind() {
-	case orderedjson.Number:
-		return c.number(s, v)
-	case orderedjson.String:
-		return c.text(s, v)
-	}
-	return nil
-}
-
-var typeOfKind = [...]kind{
-	orderedjson.Null: null, orderedjson.Bool: boolean, orderedjson.Number: number,
-	orderedjson.String: text, orderedjson.Array: array, orderedjson.Object: object,
-}
-
-func (c *check) hasType(v value, types *orderedjson.Value) bool {
 	switch {
-	case types.Kind() == orderedjson.Array:
-		is := func(t *orderedjson.Value) bool { return c.hasType(v, t) }
-		return c.spend(len(types.Items())) == nil && slices.ContainsFunc(types.Items(), is)
-	case types.Text() == "integer":
-		return v.IsInteger() || (v.Kind() == orderedjson.Number && c.exact(v.Value).IsInt())
+	case kind == orderedjson.Number && r.number != nil:
+		return c.number(r, v, how)
+	case kind == orderedjson.String && r.text != nil:
+		return c.text(r, v, how)
 	}
-	return kind(types.Text()) == typeOfKind[v.Kind()]
+	return fault{}
 }
 
-func (c *check) isAmong(v value, allowed ...*orderedjson.Value) bool {
-	if v.Kind() == orderedjson.String { // with a step for each member, a long enum would use up the budget of a valid record
-		const membersPerStep = 32
-		isSame := func(other *orderedjson.Value) bool { return other.Kind() == v.Kind() && other.Text() == v.Text() }
-		steps := (1 + len(allowed)/membersPerStep) * (1 + len(v.Text())/bytesPerCheckStep)
-		return c.spend(steps) == nil && slices.ContainsFunc(allowed, isSame)
-	}
-	identity := c.identity(v.Value)
-	return slices.ContainsFunc(allowed, func(other *orderedjson.Value) bool { return c.identity(other) == identity })
+// textOf returns a string or a number, and spends the steps for reading it.
+func (c *check) textOf(v value) []byte {
+	text := c.tape.Text(v)
+	c.spend(len(text) / bytesPerCheckStep)
+	return text
 }
 
-// identity is equal for equal values, whatever the order of their members and the spelling of their numbers.
-func (c *check) identity(v *orderedjson.Value) string { return string(c.appendIdentity(nil, v)) }
+func (c *check) rounded(v value) float64 {
+	c.spend(roundSteps + len(c.tape.Text(v))/4)
+	return roundNumber(c.tape.Text(v))
+}
 
-func (c *check) appendIdentity(dst []byte, v *orderedjson.Value) []byte {
-	if c.spend(1+len(v.Text())/bytesPerCheckStep) != nil {
-		return dst
+func (c *check) exact(v value) decimal {
+	c.spend(exactSteps)
+	return parseDecimal(string(c.textOf(v)))
+}
+
+// isInteger is disputed for 1.0, which Java takes for no integer.
+func (c *check) isInteger(v value, how reading) bool {
+	text := c.textOf(v)
+	if !slices.ContainsFunc(text, func(b byte) bool { return b == '.' || b > '9' }) {
+		return true
 	}
-	switch dst = append(dst, '(', byte(v.Kind())); v.Kind() {
+	isFinite := text[len(text)-1] <= '9'
+	return how == someDialect && isFinite && c.exact(v).scale() >= 0
+}
+
+// orders compares a number with a literal as Java does, and as JavaScript does, which rounds both. The two differ only for a number
+// that JavaScript can have written.
+func (c *check) orders(v value, rounded float64, with literal) (exactly, roughly int) {
+	if rounded != with.rounded {
+		order := cmp.Compare(rounded, with.rounded)
+		return order, order
+	}
+	n := c.exact(v)
+	if exactly = n.compare(with.exact); exactly == 0 || n.isDouble(rounded) {
+		return exactly, 0
+	}
+	return exactly, exactly
+}
+
+func (c *check) isAmong(ch *choice, v value, how reading) bool {
+	switch c.tape.Kind(v) {
+	case orderedjson.String:
+		return ch.texts[string(c.textOf(v))]
 	case orderedjson.Number:
-		dst = append(dst, c.exact(v).RatString()...)
-	case orderedjson.Array:
-		for _, item := range v.Items() {
-			dst = c.appendIdentity(dst, item)
-		}
-	case orderedjson.Object:
-		for _, name := range slices.Sorted(slices.Values(v.Names())) {
-			dst = c.appendIdentity(orderedjson.AppendString(dst, name), v.Get(name))
-		}
-	default:
-		dst = v.Append(dst)
+		rounded := c.rounded(v)
+		return slices.ContainsFunc(ch.numbers[rounded], func(allowed decimal) bool {
+			if c.err != nil {
+				return true
+			}
+			exactly, roughly := c.orders(v, rounded, literal{allowed, rounded})
+			return how.decides(exactly == 0, roughly == 0)
+		})
 	}
-	return append(dst, ')')
+	return len(ch.others) > 0 && ch.others[string(c.identity(v))]
 }
 
-// exact returns a number without rounding, so that 19.99 is a multiple of 0.01. It ends the check if the exponent is too large for that.
-func (c *check) exact(v *orderedjson.Value) *big.Rat {
-	const exponentDigitsMax = 3
-	if _, exponent, _ := strings.Cut(v.Text(), "E"); len(exponent) <= len("+")+exponentDigitsMax && c.err == nil {
-		if n, ok := new(big.Rat).SetString(v.Text()); ok && c.spend(1+(n.Num().BitLen()+n.Denom().BitLen())/strconv.IntSize) == nil {
-			return n
+func (c *check) number(r *rule, v value, how reading) fault {
+	rounded := c.rounded(v)
+	for _, l := range r.number.limits {
+		allows := func(order int) bool { return order == -l.beyond || (order == 0 && !l.isExclusive) }
+		exactly, roughly := c.orders(v, rounded, l.literal)
+		if !how.decides(allows(exactly), allows(roughly)) && !math.IsNaN(rounded) { // in Python, NaN is beyond no limit
+			return fault{r, l.keyword, v, 0}
 		}
 	}
-	c.err = c.fail(fmt.Errorf("the exponent of %.40v is too large to be checked", v))
-	return new(big.Rat)
+	if r.number.divisor != nil && !c.isMultiple(v, rounded, *r.number.divisor, how) {
+		return fault{r, multipleOf, v, 0}
+	}
+	return fault{}
 }
 
-// numberBounds lists the keywords that bound a number, each with the sign of the comparison that it refuses.
-var numberBounds = []struct {
-	inclusive, exclusive string
-	beyond               int
-}{{"minimum", "exclusiveMinimum", -1}, {"maximum", "exclusiveMaximum", 1}}
-
-func (c *check) number(s location, v value) error {
-	for _, b := range numberBounds {
-		inclusive, exclusive := s.json.Get(b.inclusive), s.json.Get(b.exclusive)
-		if exclusive.Text() == "true" { // in draft 4
-			exclusive = inclusive
-		}
-		if inclusive.Kind() == orderedjson.Number && c.exact(v.Value).Cmp(c.exact(inclusive)) == b.beyond {
-			return v.errorf("%.40v is beyond the %s %.40v", v.Value, b.inclusive, inclusive)
-		}
-		if exclusive.Kind() == orderedjson.Number && c.exact(v.Value).Cmp(c.exact(exclusive)) != -b.beyond {
-			return v.errorf("%.40v is not within the %s %.40v", v.Value, b.exclusive, exclusive)
-		}
+// isMultiple is disputed for 19.99 and 0.01: Java divides exactly, and the others divide floats.
+func (c *check) isMultiple(v value, rounded float64, divisor literal, how reading) bool {
+	const digitsPerStep = 4
+	n := c.exact(v)
+	if len(n.digits) > orderedjson.NumberDigitsMax {
+		c.fail(fmt.Errorf("a number has more than %d digits", orderedjson.NumberDigitsMax))
 	}
-	if divisor := s.json.Get(multipleOf); divisor.Kind() == orderedjson.Number {
-		if n, d := c.exact(v.Value), c.exact(divisor); d.Sign() == 0 || !n.Quo(n, d).IsInt() {
-			return v.errorf("%.40v is not a multiple of %.40v", v.Value, divisor)
-		}
-	}
-	return nil
-}
-
-func (c *check) text(s location, v value) error {
-	if err := c.spend(len(v.Text()) / bytesPerCheckStep); err != nil {
-		return err
-	}
-	if source := s.keyword("pattern"); source.json != nil && !c.matches(source, source.json.Text(), v.Text()) {
-		return v.errorf("%.100v does not match the pattern %.200v", v.Value, source.json)
-	}
-	return checkCount(s, v, "Length", utf8.RuneCountInString(v.Text()))
-}
-
-func (c *check) matches(at location, source, text string) bool {
-	if c.err == nil && c.patterns[source] == nil {
-		began := time.Now()
-		p, err := compileExactly(source)
-		if err != nil {
-			c.err = at.errorf("%w", err)
-		} else if c.patternBudget.Spend(int(time.Since(began).Microseconds())) != nil { // the next check goes on with the next pattern
-			c.err = ErrSlow
-		}
-		c.patterns[source] = p
-	}
-	if c.err != nil {
+	if !c.spend(2*exactSteps + len(n.digits)/digitsPerStep + len(divisor.exact.digits)*digitsPerStep) {
 		return false
 	}
-	found, err := c.patterns[source].matches(text, c.patternBudget)
+	exactly := n.isMultipleOf(divisor.exact)
+	if !n.isDouble(rounded) {
+		return exactly
+	}
+	quotient := rounded / divisor.rounded
+	return how.decides(exactly, quotient == math.Trunc(quotient) && !math.IsInf(quotient, 0))
+}
+
+func (c *check) text(r *rule, v value, how reading) fault {
+	length, size := r.text.length, len(c.tape.Text(v))
+	if fitsAnyway := length.has(size) && length.has((size+utf8.UTFMax-1)/utf8.UTFMax); !fitsAnyway {
+		if count := utf8.RuneCount(c.textOf(v)); !length.has(count) {
+			return countFault(r, v, "Length", count)
+		}
+	}
+	if r.text.pattern != nil && !c.matches(r.text.pattern, v, how) {
+		return fault{r, "pattern", v, 0}
+	}
+	return fault{}
+}
+
+func (c *check) matches(p *patterns.Pattern, v jsontape.Value, how reading) bool {
+	text := c.textOf(v)
+	if !c.spend(matchSteps) {
+		return false
+	}
+	search := p.InSome
+	if how == everyDialect {
+		search = p.InAll
+	}
+	found, err := search(text, &c.clock)
 	if err != nil {
-		c.err = at.errorf("%w; simplify %.200q", ErrSlow, source)
+		c.fail(fmt.Errorf("%s: %w", c.placeOf(v), err))
 	}
 	return found
 }

@@ -7,8 +7,13 @@
 //	I2  a $ref leads only into the schema itself or into one of its references
 //	I3  a comparison that ran out of steps or depth never reports that the schemas are compatible
 //	I4  a comparison skips a pair of subschemas only where Confluent's registry would find nothing new in it
-//	I5  a Checker reads drafts, references and patterns by the same code as Validate, so it can use every valid schema
+//	I5  a Checker resolves references by the same code as Validate, so it can use every valid schema
+//	I6  a Checker passes a record if the validator of one of Confluent's serializers does. dialects.go has the exceptions
+//	I7  a check takes bounded time and memory, and one that reaches a bound gives no verdict
 //
 // A loader turns the JSON into a graph of nodes, with a resolver for $ref. A comparison walks the writer's graph and the reader's
 // together, and collects findings. explain.go puts those into words.
+//
+// A compiler turns the same JSON into a graph of rules. A check walks that graph and a record's tokens together, and returns the first
+// fault. mismatch.go puts that into words.
 package jsonschema

@@ -19,7 +19,7 @@ type loader struct {
 }
 
 func load(root *orderedjson.Value, references []schema.Source) (*node, error) {
-	r, start, err := newResolver(root, references)
+	r, start, err := newResolver(root, references, draft2020)
 	l := &loader{resolver: r, digests: digests{}, patterns: map[string]*pattern{}, targets: map[*orderedjson.Value]*node{}, err: err}
 	if declared := start.member("$schema"); declared.json != nil {
 		l.expect(declared, aString)

@@ -51,35 +51,26 @@ var posixClasses = map[string]string{
 // asciiClasses are the classes of Java for which Unicode has no similar property.
 var asciiClasses = map[string]string{`\p{Alnum}`: `a-zA-Z0-9`, `\p{ASCII}`: `\x00-\x7F`, `\p{Graph}`: `!-~`, `\p{Print}`: `\x20-~`}
 
-// compilePattern compiles a pattern for the names of properties in a comparison.
+// compilePattern compiles a pattern for the names of properties in a comparison. Records are checked by package patterns.
 func compilePattern(source string) (*pattern, error) {
-	exactCase := inlineFlags().ReplaceAllStringFunc(source, withoutCaseFlag.Replace)
-	p, err := compileExactly(exactCase)
-	if reason, ok := errors.AsType[*syntax.Error](err); ok {
-		reason.Expr = shortened(source)
-	}
-	if err == nil {
-		p.ignoresCase = exactCase != source
-	}
-	return p, err
-}
-
-// compileExactly compiles a pattern with its flag i.
-func compileExactly(source string) (*pattern, error) {
 	if len(source) > PatternBytesMax {
 		return nil, fmt.Errorf("the pattern is longer than %d bytes", PatternBytesMax)
 	}
-	for _, token := range patternToken().FindAllString(source, -1) {
+	exactCase := inlineFlags().ReplaceAllStringFunc(source, withoutCaseFlag.Replace)
+	for _, token := range patternToken().FindAllString(exactCase, -1) {
 		if token == "{" {
 			return nil, errors.New(`the pattern has a { that begins no repetition; write \{ for the character`)
 		}
 	}
-	compiled, err := regexp2.Compile(patternToken().ReplaceAllStringFunc(source, translateToken))
+	compiled, err := regexp2.Compile(patternToken().ReplaceAllStringFunc(exactCase, translateToken))
+	if reason, ok := errors.AsType[*syntax.Error](err); ok {
+		reason.Expr = shortened(source)
+	}
 	if err != nil {
 		return nil, err
 	}
 	compiled.MatchTimeout = matchTimeMax
-	return &pattern{compiled: compiled}, nil
+	return &pattern{compiled: compiled, ignoresCase: exactCase != source}, nil
 }
 
 func translateToken(token string) string {

@@ -49,19 +49,20 @@ func (l location) entered() (location, error) {
 
 // A resolver finds the target of a $ref among the schema and its references. It knows no other source. keeps I2
 type resolver struct {
-	draft      draft
-	references map[string]schema.Source // by address
-	known      map[string]location      // documents and $id by "address#", and anchors by "address#name"
-	resolved   map[[2]string]location   // by base and $ref
-	count      int                      // against AddressesMax
+	draft        draft
+	anchorsSince draft                    // the first draft in which $anchor counts
+	references   map[string]schema.Source // by address
+	known        map[string]location      // documents and $id by "address#", and anchors by "address#name"
+	resolved     map[[2]string]location   // by base and $ref
+	count        int                      // against AddressesMax
 }
 
 // rootAddress is the address of a schema of the later drafts that has no $id. In the earlier drafts, it has none.
 const rootAddress = "registry:/schema/root"
 
-func newResolver(root *orderedjson.Value, references []schema.Source) (*resolver, location, error) {
+func newResolver(root *orderedjson.Value, references []schema.Source, anchorsSince draft) (*resolver, location, error) {
 	r := &resolver{
-		draft:      draftOf(root, draft7),
+		draft: draftOf(root, draft7), anchorsSince: anchorsSince,
 		references: map[string]schema.Source{}, known: map[string]location{}, resolved: map[[2]string]location{},
 	}
 	start := location{json: root, draft: r.draft, at: &place{step: "#"}}
@@ -103,7 +104,7 @@ func (r *resolver) index(l location) {
 		names = append(names, inside.base+"#"+fragmentOf(id.Text()))
 	}
 	for _, anchor := range []string{"$anchor", "$dynamicAnchor"} {
-		if name := l.json.Get(anchor).Text(); name != "" && l.draft == draft2020 {
+		if name := l.json.Get(anchor).Text(); name != "" && l.draft >= r.anchorsSince {
 			names = append(names, inside.base+"#"+name)
 		}
 	}

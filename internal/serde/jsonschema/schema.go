@@ -5,18 +5,19 @@ import (
 	"sync"
 
 	"github.com/quire-log/quire/internal/serde/orderedjson"
+	"github.com/quire-log/quire/internal/serde/patterns"
 	"github.com/quire-log/quire/internal/serde/schema"
 )
 
 // The limits, beside orderedjson.DepthMax and orderedjson.NumberDigitsMax.
 const (
-	SubschemasMax   = 200_000  // in a schema and its references. A $ref's target counts once, however many refer to it
-	TargetBytesMax  = 16 << 20 // of all targets of $ref together. A target inside another counts twice
-	AddressesMax    = 100_000  // each $id, each anchor, and each step of each distinct $ref
-	AddressBytesMax = 1024     // of an $id or a $ref
-	PatternBytesMax = 16_384   // of a regular expression
-	CompareDepthMax = 10_000   // subschemas inside each other, through $ref too. A deeper comparison is too costly
-	FindingsMax     = 100      // a comparison ends once it has found so many incompatibilities
+	SubschemasMax   = 200_000                 // in a schema and its references. A $ref's target counts once, however many refer to it
+	TargetBytesMax  = 16 << 20                // of all targets of $ref together. A target inside another counts twice
+	AddressesMax    = 100_000                 // each $id, each anchor, and each step of each distinct $ref
+	AddressBytesMax = 1024                    // of an $id or a $ref
+	PatternBytesMax = patterns.SourceBytesMax // of a regular expression
+	CompareDepthMax = 10_000                  // subschemas inside each other, through $ref too. A deeper comparison is too costly
+	FindingsMax     = 100                     // a comparison ends once it has found so many incompatibilities
 )
 
 // A document is a parsed schema.

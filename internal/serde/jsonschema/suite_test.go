@@ -82,7 +82,7 @@ func (g suiteGroup) check(t *testing.T, metaSchema string) (agreed int) {
 		return 0
 	}
 	for _, c := range g.Tests {
-		if err := must.Get(NewChecker(text, nil)).Check(string(c.Data)); (err == nil) == c.Valid {
+		if err := must.Get(NewChecker(text, nil)).Check(c.Data); (err == nil) == c.Valid {
 			agreed++
 		} else if !slices.Contains(departures, g.Description) {
 			t.Errorf("%s: %s gives %v", g.Description, strings.Fields(string(c.Data)), err)

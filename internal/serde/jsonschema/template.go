@@ -94,6 +94,14 @@ func givenValue(s *orderedjson.Value) *orderedjson.Value {
 	return cmp.Or(s.Get("enum").Items()...)
 }
 
+// keyword returns the argument of a keyword. Its json is nil if the subschema lacks the keyword, or its draft does.
+func (l location) keyword(name string) location {
+	if _, known := keywordsByDraft[l.draft][name]; !known || l.json.Get(name) == nil {
+		return location{}
+	}
+	return l.member(name)
+}
+
 // firstAlternative returns the first part of a combination whose type is not null.
 func firstAlternative(s location) location {
 	for _, k := range []kind{oneOf, anyOf, allOf} {
