@@ -327,7 +327,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Topic {{ $labels.topic }} refused or counted records that fit no registered schema
+          summary: Topic {{ $labels.topic }} refused or counted records that fit no registered schema, or cannot be checked
           description: Run quire cluster status for the reason.
           runbook_url: docs/how-to/schemas.md#refuse-records-without-a-schema
       - alert: QuireKeysMoved

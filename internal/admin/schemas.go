@@ -32,6 +32,9 @@ func (sc *selfCheck) schemaFindings() (all []Finding) {
 			"or remove a stray record with quire produce _schemas --key KEY --tombstone"
 		all = append(all, findings.New(false, findings.SchemaRegistry, text, fix).OnNode(sc.id))
 	}
+	for _, count := range s.Counts { // first, because only the first finding about a topic is shown
+		all = append(all, sc.uncheckedFindings(count)...)
+	}
 	if r := s.LastRefusal; r != nil && time.Since(r.At) < time.Hour { // only Java's producer shows the reason
 		text := fmt.Sprintf("a batch for %s from the client %.100q at %s was refused %s ago. %s",
 			r.Topic, r.Producer.ClientID, r.Producer.Host, units.FormatAge(time.Since(r.At).Milliseconds()), r.Reason)
@@ -45,12 +48,30 @@ func (sc *selfCheck) schemaFindings() (all []Finding) {
 	return all
 }
 
+// uncheckedFindings names the last record of the last hour on which the check of data had no verdict.
+func (sc *selfCheck) uncheckedFindings(count schemaregistry.Count) []Finding {
+	r := count.LastUnchecked
+	if r == nil || time.Since(r.At) >= time.Hour {
+		return nil
+	}
+	text := fmt.Sprintf("a record for %s from the client %.100q at %s could not be checked %s ago. %s",
+		r.Topic, r.Producer.ClientID, r.Producer.Host, units.FormatAge(time.Since(r.At).Milliseconds()), r.Reason)
+	const fix = "simplify the schema, or send smaller records and batches; with the data validation count, the topic takes such records"
+	f := findings.New(false, findings.SchemaValidation, text, fix)
+	f.Topic = r.Topic
+	return []Finding{f.OnNode(sc.id)}
+}
+
 // countedFindings names the clients that have written invalid data in the last hour.
 func (sc *selfCheck) countedFindings(count schemaregistry.Count) (all []Finding) {
+	skipped := ""
+	if count.Skipped > 0 {
+		skipped = fmt.Sprintf(", and had no time for %d of %d keys and values", count.Skipped, count.Taken()+count.Skipped)
+	}
 	for _, r := range count.Clients {
 		if age := time.Since(r.At); age < time.Hour {
-			text := fmt.Sprintf("the client %.100q at %s wrote invalid data to %s %s ago (node %d has counted %d from all clients). %s",
-				r.Producer.ClientID, r.Producer.Host, r.Topic, units.FormatAge(age.Milliseconds()), sc.id, count.Invalid, r.Reason)
+			text := fmt.Sprintf("the client %.100q at %s wrote invalid data to %s %s ago (node %d has counted %d from all clients%s). %s",
+				r.Producer.ClientID, r.Producer.Host, r.Topic, units.FormatAge(age.Milliseconds()), sc.id, count.Invalid, skipped, r.Reason)
 			f := findings.New(false, findings.SchemaValidation, text, "correct the producer before the topic refuses such data")
 			f.Topic = r.Topic
 			all = append(all, f.OnNode(sc.id))
@@ -73,6 +94,9 @@ var (
 	countedDesc = prometheus.NewDesc("quire_schema_validation_counted_total",
 		"Keys and values that a `topic` took only because its data validation is count, by `result`: invalid or unchecked.",
 		[]string{"topic", "result"}, nil)
+	sampledDesc = prometheus.NewDesc("quire_schema_validation_sampled_total",
+		"Keys and values of a `topic` whose data validation is count, by `result`: taken for a check, or skipped for lack of time.",
+		[]string{"topic", "result"}, nil)
 )
 
 // schemaMetrics has no series on a node that does not use the registry.
@@ -80,7 +104,7 @@ type schemaMetrics struct{ registry *schemaregistry.Registry }
 
 func (schemaMetrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		registryUpDesc, registrySubjectsDesc, registrySchemasDesc, registryRequestsDesc, validationDesc, countedDesc,
+		registryUpDesc, registrySubjectsDesc, registrySchemasDesc, registryRequestsDesc, validationDesc, countedDesc, sampledDesc,
 	} {
 		ch <- d
 	}
@@ -104,5 +128,7 @@ func (m schemaMetrics) Collect(ch chan<- prometheus.Metric) {
 	for _, count := range s.Counts {
 		ch <- constMetric(countedDesc, prometheus.CounterValue, float64(count.Invalid), count.Topic, "invalid")
 		ch <- constMetric(countedDesc, prometheus.CounterValue, float64(count.Unchecked), count.Topic, "unchecked")
+		ch <- constMetric(sampledDesc, prometheus.CounterValue, float64(count.Taken()), count.Topic, "taken")
+		ch <- constMetric(sampledDesc, prometheus.CounterValue, float64(count.Skipped), count.Topic, "skipped")
 	}
 }

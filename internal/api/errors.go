@@ -81,6 +81,7 @@ func errorCode(err error) (code int16, message string) {
 		epoch     *replica.EpochError
 		offline   *replica.OfflineError
 		few       *replica.NotEnoughReplicasError
+		unchecked *schemaregistry.UnavailableError
 	)
 	switch {
 	case errors.Is(err, storage.ErrRemotePending):
@@ -114,7 +115,9 @@ func errorCode(err error) (code int16, message string) {
 			return codeFencedLeaderEpoch, ""
 		}
 		return codeUnknownLeaderEpoch, ""
-	case errors.As(err, new(*schemaregistry.UnavailableError)): // as for a transaction's coordinator: every producer retries this code
+	case errors.As(err, &unchecked) && unchecked.IsBusy: // every producer retries this code and the next
+		return codeRequestTimedOut, err.Error()
+	case errors.As(err, &unchecked): // as for a transaction's coordinator
 		return codeNotEnoughReplicas, err.Error()
 	case errors.As(err, new(*replica.ReadOnlyError)):
 		return codePolicyViolation, err.Error()

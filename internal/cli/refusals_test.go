@@ -83,6 +83,16 @@ func TestToolsAndRestoresWarnOfValidation(t *testing.T) {
 	u.run("backup restore --dry-run --topic t=copy "+store, 0, "Topic copy "+warning)
 }
 
+func TestARestoreBringsBackRecordsThatValidationWouldRefuse(t *testing.T) {
+	u, _ := newUser(t, withRegistry, quiretest.WithTopic("t", 1))
+	u.pipe("before validation", "produce t", 0, "")
+	u.run("topic config t --yes schema.value.data.validation=refuse "+validatesValues, 0, "")
+	store := "file://" + t.TempDir()
+	u.run("backup create "+store, 0, "")
+	u.run("backup restore --yes --topic t=copy "+store, 0, "Topic copy will refuse every value...Restored 1 topic")
+	u.run("consume copy", 0, "before validation")
+}
+
 func TestCountingInvalidDataNamesItsClient(t *testing.T) {
 	u, address := newUser(t, withRegistry, quiretest.WithTopic("t", 1, "schema.value.data.validation=count"))
 	u.pipe(orderV1, "schema register t-value -", 0, "")
@@ -91,5 +101,13 @@ func TestCountingInvalidDataNamesItsClient(t *testing.T) {
 	defer cl.Close()
 	noID, unknownID, noData := kgo.StringRecord("text"), kgo.SliceRecord([]byte{0, 0, 0, 0, 9}), kgo.SliceRecord([]byte{0, 0, 0, 0, 1})
 	must.Succeed(t, cl.ProduceSync(t.Context(), noID, unknownID, noData).FirstErr())
+	must.Eventually(t, "the records are counted", func() bool { return strings.Contains(u.run("cluster status", 0, ""), "counted 3") })
 	u.run("cluster status", 0, `"billing"...counted 3...field total`)
+}
+
+func TestStatusNamesAPatternThatCannotBeChecked(t *testing.T) {
+	u, _ := newUser(t, withRegistry, quiretest.WithTopic("t", 1, validatesValues, "schema.value.data.validation=refuse"))
+	u.pipe(`{"$schema":"http://json-schema.org/draft-07/schema#","pattern":"^(?!b)(a|bb)*$"}`, "schema register t-value -", 0, "")
+	u.pipe("\x00\x00\x00\x00\x01\""+strings.Repeat("a", 900_000)+`"`, "produce t --whole", 1, "cannot be checked")
+	u.run("cluster status", 0, "a record for t ...could not be checked...^(?!b)(a|bb)*$")
 }

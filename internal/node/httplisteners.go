@@ -65,6 +65,7 @@ func (h *services) listenAdmin() (string, error) {
 // listenRegistry opens schema.registry.listener, if it is set.
 func (h *services) listenRegistry() (*httpserver.Server, error) {
 	h.run(h.registry.Refresh)
+	h.run(h.registry.CountSamples)
 	if !h.cfg.servesSchemas() {
 		return nil, nil
 	}

@@ -20,8 +20,9 @@
 //	I9  requests, their work and their waits are bounded
 //	I10 a validated record passes only if its id was registered under its subject when the copy was last read. It is refused for good
 //	    only under I3
-//	I11 a topic runs one costly check of data at a time, and its other batches wait without what other topics need
-//	I12 the mode count refuses no record
+//	I11 a topic runs few costly checks of data at a time, and its other batches wait without what other topics need
+//	I12 the mode count refuses no record and makes no producer wait: it checks copies after the append, and counts what it skips
+//	I13 a record that no attempt could check is refused for good, and a retriable error is only for a cause that can pass
 //
 // A Registry holds no copy until it is used. docs/decisions/0073 gives the reasons for this design.
 package schemaregistry

@@ -79,6 +79,7 @@ type Registry struct {
 	failure atomic.Pointer[readFailure]
 	counts  counts
 	checked checkedTopics
+	samples *sampleQueue
 	// needed is closed by startRefreshing, once the copy must be kept recent.
 	needed          chan struct{}
 	startRefreshing func()
@@ -89,7 +90,7 @@ func New(o Options) *Registry {
 	o.Memory = cmp.Or(o.Memory, memory.Process())
 	needed := make(chan struct{})
 	return &Registry{
-		needed: needed, startRefreshing: sync.OnceFunc(func() { close(needed) }),
+		needed: needed, startRefreshing: sync.OnceFunc(func() { close(needed) }), samples: newSampleQueue(),
 		options: o, copy: topicCopy{reading: make(semaphore, 1)}, checked: checkedTopics{byName: map[string]*checkedTopic{}},
 		cheap: make(semaphore, computingMax), costly: make(semaphore, computingMax), writing: make(semaphore, 1),
 	}

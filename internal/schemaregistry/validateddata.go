@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/memory"
@@ -16,7 +17,9 @@ import (
 const (
 	// checkedBytesMax bounds a record whose data is checked.
 	checkedBytesMax = 16 << 20
-	// A batch needs its topic's turn after batchTimeFree, and is given up after batchTimeMax.
+	// A batch needs a turn of its topic after batchTimeFree, and is given up after batchTimeMax.
+	// The time between two readings of the clock counts as stepTimeMax at most, so that a stall of the process refuses no batch.
+	stepTimeMax   = 2 * time.Second
 	batchTimeFree = 20 * time.Millisecond
 	batchTimeMax  = 5 * time.Second
 	// A field above fieldBytesFree can take longer than batchTimeFree by itself.
@@ -31,7 +34,22 @@ const (
 // errUnprepared means that a check needs something for which only prepare may wait.
 var errUnprepared = errors.New("the check is not prepared")
 
-// A dataCheck checks the data of one batch. Work that can be long needs the topic's turn: compiling, JSON Schema, a large record,
+var errSlowBatch = fmt.Errorf("checking the batch takes more than %v: send smaller batches, or simplify the schema", batchTimeMax)
+
+// An outcome is that of the check of a key or a value.
+type outcome int
+
+const (
+	fits outcome = iota
+	misfits
+	uncheckable // and so it would be in another attempt
+	postponed   // the check lacks something that it can get later
+)
+
+// turnsPerTopic leaves half of a large machine to the other topics.
+func turnsPerTopic() int { return max(2, runtime.GOMAXPROCS(0)/2) }
+
+// A dataCheck checks the data of one batch. Work that can be long needs one of the topic's turns: compiling, JSON Schema, a large record,
 // and the rest of a slow batch. A batch waits for that turn without a decompressor or a claim. keeps I11
 type dataCheck struct {
 	topic      *checkedTopic
@@ -39,8 +57,10 @@ type dataCheck struct {
 	unprepared bool
 	hasTurn    bool
 
-	began      time.Time
-	sinceClock int // bytes
+	began      time.Time     // of the pass
+	elapsed    time.Duration // at the last reading of the clock
+	spent      time.Duration // that without stalls
+	sinceClock int           // bytes
 
 	claim       memory.Claim
 	recordBytes int64 // the part of claim that is for a decompressed record
@@ -74,21 +94,29 @@ func (d *dataCheck) validatorOf(v *version) *validator {
 	return d.validators[v]
 }
 
-// check returns why a key or a value does not fit, or else an error if there is no verdict now.
-func (d *dataCheck) check(f *validatedField, field *record.SchemaField) (mismatch, _ error) {
+func (d *dataCheck) beginPass() { d.began, d.elapsed, d.spent = time.Now(), 0, 0 }
+
+func (d *dataCheck) isTooLarge(field *record.SchemaField) bool {
+	return len(field.Data) > checkedBytesMax || (field.IsCut && errors.Is(d.recordErr, memory.ErrTooLarge))
+}
+
+// check also returns the cause of each outcome other than fits.
+func (d *dataCheck) check(f *validatedField, field *record.SchemaField) (outcome, error) {
 	if f.validator == nil {
 		f.validator = d.validatorOf(f.version)
 	}
 	switch err := d.admit(f.validator, field); {
 	case err == nil:
 	case errors.Is(err, memory.ErrTooLarge):
-		return fmt.Errorf("the record exceeds %d MiB, or its check a third of the broker's memory", checkedBytesMax>>20), nil
+		return uncheckable, fmt.Errorf("the record exceeds %d MiB, or its check a third of the broker's memory", checkedBytesMax>>20)
+	case errors.Is(err, errSlowBatch):
+		return uncheckable, err
 	default:
 		d.unprepared = d.unprepared || errors.Is(err, errUnprepared)
-		return nil, err
+		return postponed, err
 	}
 	if f.validator.err != nil {
-		return fmt.Errorf("the schema cannot be used: %w", f.validator.err), nil
+		return uncheckable, fmt.Errorf("the schema cannot be used: %w", f.validator.err)
 	}
 	payload := field.ID[len(f.passed):]
 	if field.InHeader && len(payload) > 0 && f.version.language == protobuf { // the header has the message indexes too
@@ -96,34 +124,40 @@ func (d *dataCheck) check(f *validatedField, field *record.SchemaField) (mismatc
 	} else if field.InHeader {
 		payload = field.Data
 	}
-	if mismatch = f.validator.Validate(payload); errors.As(mismatch, new(*jsonschema.UncheckedError)) {
-		return nil, mismatch
+	err := f.validator.Validate(payload)
+	if err == nil {
+		return fits, nil
 	}
-	return mismatch, nil
+	if _, isUnchecked := errors.AsType[*jsonschema.UncheckedError](err); isUnchecked {
+		return uncheckable, err
+	}
+	return misfits, err
 }
 
 // admit returns nil if the batch has the time and the memory to check a field.
 func (d *dataCheck) admit(v *validator, field *record.SchemaField) error {
 	switch {
+	case d.isTooLarge(field):
+		return memory.ErrTooLarge
 	case field.IsCut:
 		return d.recordErr
-	case len(field.Data) > checkedBytesMax:
-		return memory.ErrTooLarge
 	case v == nil || d.unprepared:
 		return errUnprepared
 	}
 	if d.sinceClock += max(len(field.Data), recordBytesMin); d.sinceClock < clockBytes && !v.isJSON {
 		return nil
 	}
-	switch took := time.Since(d.began); {
-	case took > batchTimeMax:
-		return fmt.Errorf("checking the batch takes more than %v: send smaller batches, or simplify the schema", batchTimeMax)
-	case (v.isJSON || len(field.Data) > fieldBytesFree || took > batchTimeFree) && !d.tryTurn():
+	elapsed := time.Since(d.began)
+	d.elapsed, d.spent = elapsed, d.spent+min(elapsed-d.elapsed, stepTimeMax)
+	switch {
+	case d.spent > batchTimeMax:
+		return errSlowBatch
+	case (v.isJSON || len(field.Data) > fieldBytesFree || d.spent > batchTimeFree) && !d.tryTurn():
 		return errUnprepared
 	}
 	d.sinceClock = 0
 	if v.isJSON && len(field.Data) > clockBytes {
-		return d.claim.TryGrowTo(d.recordBytes + schema.ParsedBytes(jsonSchema, schema.Source{Text: string(field.Data)}))
+		return d.claim.TryGrowTo(d.recordBytes + jsonschema.CheckBytes(field.Data))
 	}
 	return nil
 }
@@ -139,7 +173,7 @@ func (d *dataCheck) tryTurn() bool {
 	return d.hasTurn
 }
 
-// prepare waits for the topic's turn, and compiles the versions that check has missed.
+// prepare waits for a turn of the topic, and compiles the versions that check has missed.
 func (d *dataCheck) prepare(ctx context.Context, s *state) error {
 	d.unprepared = false
 	if !d.tryTurn() {
@@ -156,13 +190,25 @@ func (d *dataCheck) prepare(ctx context.Context, s *state) error {
 		if d.validatorOf(v) != nil {
 			continue
 		}
-		compiled, err := d.compile(ctx, s, v)
+		compiled, err := d.compileOnce(ctx, s, v)
 		if err != nil {
 			return fmt.Errorf("%v is not compiled yet: %w", v, err)
 		}
 		d.validators[v] = compiled
 	}
 	return nil
+}
+
+// compileOnce takes the result of another batch that is compiling the version.
+func (d *dataCheck) compileOnce(ctx context.Context, s *state, v *version) (*validator, error) {
+	if d.topic.compiling.acquire(ctx) != nil {
+		return nil, errors.New("the topic's other schemas take too long")
+	}
+	defer d.topic.compiling.release()
+	if compiled := d.topic.cached(v); compiled != nil {
+		return compiled, nil
+	}
+	return d.compile(ctx, s, v)
 }
 
 func (d *dataCheck) compile(ctx context.Context, s *state, v *version) (*validator, error) {

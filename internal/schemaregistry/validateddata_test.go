@@ -3,18 +3,23 @@ package schemaregistry
 import (
 	"context"
 	"errors"
-	"io"
+	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/memory"
+	"github.com/quire-log/quire/internal/base/watch"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/security/acl"
-	"github.com/quire-log/quire/internal/serde/jsonschema"
+	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -23,88 +28,156 @@ var (
 	jsonValue = &record.SchemaField{Data: []byte("\x00\x00\x00\x00\x01{}"), ID: []byte("\x00\x00\x00\x00\x01{}")}
 )
 
-// checkJSON checks a valid record as the handler of a produce request does, and releases nothing.
-func checkJSON(t *testing.T, topic *checkedTopic, rule record.DataRule) (*Validation, error) {
-	return checkAndLogJSON(t, topic, rule, io.Discard)
+// A checkRig has a registry without a topic, and so every schema id must have passed before.
+type checkRig struct {
+	*Registry
+	log strings.Builder
 }
 
-func checkAndLogJSON(t *testing.T, topic *checkedTopic, rule record.DataRule, log io.Writer) (*Validation, error) {
-	v := &Validation{
-		registry: &Registry{options: Options{Log: slog.New(slog.NewTextHandler(log, nil))}},
-		value: validatedField{
-			SchemaRule: record.SchemaRule{Strategy: "any", Data: rule}, passed: jsonValue.ID[:idBytes], version: anyJSON,
-		},
-		data: &dataCheck{topic: topic, validators: map[*version]*validator{}, claim: memory.NewBudget(1 << 30).Schemas.Claim()},
+func newCheckRig() *checkRig {
+	r := &checkRig{}
+	r.Registry = New(Options{
+		Image: watch.New(&metadata.Image{}), Memory: memory.NewBudget(1 << 30), Log: slog.New(slog.NewTextHandler(&r.log, nil)),
+	})
+	return r
+}
+
+func newCheckedTopic(v serde.Validator) *checkedTopic {
+	topic := &checkedTopic{
+		name: "t", all: &checkedTopics{}, turn: make(semaphore, 2), compiling: make(semaphore, 1), validators: map[*version]*validator{},
 	}
+	if topic.warnings.First = 1; v != nil {
+		topic.validators[anyJSON] = &validator{Validator: v, isJSON: true}
+	}
+	return topic
+}
+
+// produce checks a batch as the handler of a produce request does, and releases nothing.
+func (r *checkRig) produce(t *testing.T, topic *checkedTopic, rule record.DataRule, values ...*record.SchemaField) (*Validation, error) {
+	v := r.newValidation("t", topic, record.SchemaRule{}, record.SchemaRule{Strategy: "any", Data: rule})
+	v.value.passed, v.value.version = jsonValue.ID[:idBytes], anyJSON
 	ctx, cancel := context.WithTimeout(t.Context(), ValidationPatience)
 	defer cancel()
-	problem := v.Check(0, &record.SchemaField{}, jsonValue)
-	for v.NeedsLookup() && v.Learn(ctx) {
-		problem = v.Check(0, &record.SchemaField{}, jsonValue)
+	for again := true; again; again = v.NeedsLookup() && v.Learn(ctx) {
+		for i, value := range values {
+			v.Check(int32(i), &record.SchemaField{}, value)
+		}
 	}
-	return v, v.Finish(acl.Session{}, problem == "")
+	if err := v.Finish(acl.Session{}, v.refusal == ""); err != nil || v.refusal == "" {
+		return v, err
+	}
+	return v, errors.New(v.refusal)
 }
 
-// keeps I11, I12
-func TestACostlyCheckDelaysOnlyItsTopic(t *testing.T) {
+type validatorFunc func([]byte) error
+
+func (f validatorFunc) Validate(payload []byte) error { return f(payload) }
+
+func taking(d time.Duration) validatorFunc {
+	return func([]byte) error {
+		time.Sleep(d)
+		return nil
+	}
+}
+
+// keeps I11, I13
+func TestCostlyChecksRunSideBySideAndDelayOnlyTheirTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		newTopic := func() *checkedTopic {
-			return &checkedTopic{all: &checkedTopics{}, turn: make(semaphore, 1), validators: map[*version]*validator{}}
+		r, costly, began := newCheckRig(), newCheckedTopic(nil), time.Now()
+		running := must.Get(r.produce(t, costly, record.RefuseData, jsonValue))
+		must.Get(r.produce(t, costly, record.RefuseData, jsonValue))
+		must.Get(r.produce(t, costly, record.CountData, jsonValue))
+		if must.Get(r.produce(t, newCheckedTopic(nil), record.RefuseData, jsonValue)); time.Since(began) > 0 {
+			t.Error("a batch has waited")
 		}
-		costly, began := newTopic(), time.Now()
-		running := must.Get(checkJSON(t, costly, record.RefuseData))
-		if must.Get(checkJSON(t, newTopic(), record.RefuseData)); time.Since(began) > 0 {
-			t.Error("another topic has waited")
+		for range 3 {
+			_, err := r.produce(t, costly, record.RefuseData, jsonValue)
+			if unavailable, ok := errors.AsType[*UnavailableError](err); !ok || !unavailable.IsBusy {
+				t.Errorf("a batch without a turn gets %v", err)
+			}
 		}
-		if _, err := checkJSON(t, costly, record.RefuseData); err == nil {
-			t.Error("a topic runs two costly checks")
-		}
-		if must.Get(checkJSON(t, costly, record.CountData)); costly.count.Unchecked != 1 {
-			t.Errorf("the mode count has found %+v", costly.count)
-		}
-		time.Sleep(batchTimeMax)
-		if running.Check(1, &record.SchemaField{}, jsonValue) == "" || running.Finish(acl.Session{}, false) == nil {
-			t.Error("a batch that takes too long gets no retriable error")
+		if strings.Count(r.log.String(), "other batches") != 1 || costly.count.LastUnchecked == nil {
+			t.Errorf("the log has %q, and the status %+v", r.log.String(), costly.count)
 		}
 		running.Release()
-		must.Get(checkJSON(t, costly, record.RefuseData))
+		must.Get(r.produce(t, costly, record.RefuseData, jsonValue))
 	})
 }
 
-var errSlow = &jsonschema.UncheckedError{Cause: errors.New("too slow")}
-
-// slowValidator never reaches a verdict.
-type slowValidator struct{}
-
-func (slowValidator) Validate([]byte) error { return errSlow }
-
-// keeps I11, I12
-func TestALargeRecordNeedsTheTurnAndASlowOneIsNotInvalid(t *testing.T) {
+// keeps I11
+func TestALargeRecordNeedsATurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &dataCheck{topic: &checkedTopic{turn: make(semaphore, 1)}, began: time.Now()}
-		d.topic.turn <- struct{}{}
-		f := &validatedField{version: &version{}, validator: &validator{Validator: slowValidator{}}}
-		for bytes, want := range map[int]error{fieldBytesFree: errSlow, fieldBytesFree + 1: errUnprepared} {
+		d := &dataCheck{topic: &checkedTopic{turn: make(semaphore)}, began: time.Now()}
+		f := &validatedField{version: &version{}, validator: &validator{Validator: taking(0)}}
+		for bytes, want := range map[int]outcome{fieldBytesFree: fits, fieldBytesFree + 1: postponed} {
 			d.unprepared = false
-			if mismatch, err := d.check(f, &record.SchemaField{Data: make([]byte, bytes)}); mismatch != nil || !errors.Is(err, want) {
-				t.Errorf("%d bytes: the mismatch is %v and the error %v, want only %v", bytes, mismatch, err, want)
+			if got, err := d.check(f, &record.SchemaField{Data: make([]byte, bytes)}); got != want {
+				t.Errorf("%d bytes give the outcome %v (%v), want %v", bytes, got, err, want)
 			}
 		}
 	})
 }
 
-func TestTheLogSaysOnceWhyBatchesGetNoVerdict(t *testing.T) {
-	for _, rule := range []record.DataRule{record.RefuseData, record.CountData} {
-		topic := &checkedTopic{validators: map[*version]*validator{anyJSON: {Validator: slowValidator{}}}}
-		var log strings.Builder
-		for range 3 {
-			if _, err := checkAndLogJSON(t, topic, rule, &log); (err == nil) != (rule == record.CountData) {
-				t.Errorf("rule %v gives %v", rule, err)
+// keeps I13
+func TestASlowBatchIsRefusedForGoodAndAStalledOneIsNot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, slow := newCheckRig(), newCheckedTopic(taking(time.Second))
+		_, err := r.produce(t, slow, record.RefuseData, slices.Repeat([]*record.SchemaField{jsonValue}, 100)...)
+		isRetriable := errors.As(err, new(*UnavailableError))
+		if isRetriable || !strings.Contains(fmt.Sprint(err), "cannot be checked") || slow.count.LastUnchecked == nil {
+			t.Errorf("got %v, and the status %+v", err, slow.count)
+		}
+		must.Get(r.produce(t, newCheckedTopic(taking(time.Minute)), record.RefuseData, jsonValue, jsonValue))
+	})
+}
+
+// keeps I12
+func TestCountingSkipsWhatItHasNoTimeFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const batches, records, checkTime = 1000, 1000, time.Millisecond
+		r := newCheckRig()
+		var checked atomic.Int64
+		busy, quiet := newCheckedTopic(nil), newCheckedTopic(nil)
+		ctx, cancel := context.WithCancel(t.Context())
+		var counting sync.WaitGroup
+		counting.Go(func() {
+			r.countSamples(ctx, func(_ context.Context, s *sample) tally {
+				time.Sleep(time.Duration(len(s.fields)) * checkTime)
+				checked.Add(int64(len(s.fields)))
+				return tally{valid: int64(len(s.fields))}
+			})
+		})
+		began := time.Now()
+		for i := range batches {
+			v, err := r.produce(t, busy, record.CountData, slices.Repeat([]*record.SchemaField{jsonValue}, records)...)
+			must.Succeed(t, err)
+			if v.Release(); i == batches/2 {
+				must.Get(r.produce(t, quiet, record.CountData, jsonValue)).Release()
 			}
 		}
-		if strings.Count(log.String(), errSlow.Error()) != 1 {
-			t.Errorf("rule %v logs %q", rule, log.String())
+		if time.Since(began) > 0 {
+			t.Error("a producer has waited")
 		}
+		time.Sleep(20 * time.Second)
+		if spent := time.Duration(checked.Load()) * checkTime; spent > 20*time.Second/countingShare+time.Second || quiet.counted().Valid != 1 {
+			t.Errorf("counting has taken %v, and found %+v in the quiet topic", spent, quiet.counted())
+		}
+		time.Sleep(time.Hour)
+		if count := busy.counted(); count.Skipped == 0 || count.Valid+count.Skipped != batches*records || r.samples.bytes != 0 {
+			t.Errorf("the count is %+v, and the queue holds %d bytes", count, r.samples.bytes)
+		}
+		cancel()
+		counting.Wait()
+	})
+}
+
+func TestAPanicInTheCheckOfASampleGivesNoVerdict(t *testing.T) {
+	rule := record.SchemaRule{Data: record.RefuseData}
+	v := newCheckRig().newValidation("t", newCheckedTopic(validatorFunc(func([]byte) error { panic("a bug") })), rule, rule)
+	defer v.Release()
+	v.value.passed, v.value.version = jsonValue.ID[:idBytes], anyJSON
+	if problem, isVerdict := v.checkAlone(t.Context(), &v.value, jsonValue); isVerdict || !strings.Contains(problem, "a bug") {
+		t.Errorf("got %q, %v", problem, isVerdict)
 	}
 }
 

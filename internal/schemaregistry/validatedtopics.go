@@ -11,6 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/acl"
 )
 
 const (
@@ -20,21 +21,28 @@ const (
 	namedClientsMax = 10
 )
 
-// A Count is what the mode count has found in the records that this node took for a topic.
+// A Count is what the check of data has found in the records that this node got for a topic.
 type Count struct {
-	Topic              string
-	Invalid, Unchecked int64
+	Topic string
+	// The keys and values of the mode count. It has had no time for the skipped ones, and refuse would not get a verdict on the unchecked.
+	Valid, Invalid, Unchecked, Skipped int64
 	// Clients has the last invalid record of each of the latest clients, the newest first.
 	Clients []Refusal
+	// LastUnchecked is the last record without a verdict in either mode, or nil.
+	LastUnchecked *Refusal
 }
 
-// A checkedTopic is a topic whose data this node checks. Topics share no validator, since that of a JSON Schema has a lock. keeps I11
+// Taken counts the keys and values that were not skipped.
+func (c Count) Taken() int64 { return c.Valid + c.Invalid + c.Unchecked }
+
+// A checkedTopic is a topic whose data this node checks. keeps I11
 type checkedTopic struct {
-	id   [16]byte
-	turn semaphore
-	all  *checkedTopics
-	// warnings limits those about batches without a verdict.
-	warnings rate.Sometimes
+	name            string
+	id              [16]byte
+	turn, compiling semaphore
+	all             *checkedTopics
+	// These limit the log lines about batches without a verdict, and about skipped records.
+	warnings, skips rate.Sometimes
 
 	mu             lock.Mutex
 	validators     map[*version]*validator
@@ -77,14 +85,32 @@ func (c *checkedTopics) makeRoom(bytes int64) {
 	}
 }
 
-func (t *checkedTopic) add(found tally, example Refusal) {
+func (t *checkedTopic) noteUnchecked(reason string, producer acl.Session) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.count.LastUnchecked = &Refusal{Topic: t.name, Reason: reason, Producer: producer, At: time.Now()}
+}
+
+func (t *checkedTopic) counted() Count {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.count
+}
+
+func (t *checkedTopic) add(found tally, producer acl.Session) {
+	if found.uncheckedReason != "" { // an unavailable registry has its own finding
+		t.noteUnchecked(found.uncheckedReason, producer)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.count.Valid += found.valid
+	t.count.Skipped += found.skipped
 	t.count.Invalid += found.invalid
 	t.count.Unchecked += found.unchecked
 	if found.invalid == 0 {
 		return
 	}
+	example := Refusal{Topic: t.name, Reason: found.invalidReason, Producer: producer, At: time.Now()}
 	clients := []Refusal{example} // a new slice, because Status hands out the old one
 	for _, other := range t.count.Clients {
 		isSame := other.Producer.ClientID == example.Producer.ClientID && other.Producer.Host == example.Producer.Host
@@ -110,8 +136,9 @@ func (c *checkedTopics) get(img *metadata.Image, name string) *checkedTopic {
 	if t := c.byName[name]; t == nil || t.id != id {
 		c.dropDeleted(img)
 		c.byName[name] = &checkedTopic{
-			id: id, turn: make(semaphore, 1), all: c, validators: map[*version]*validator{}, count: Count{Topic: name},
-			warnings: rate.Sometimes{Interval: time.Minute},
+			name: name, id: id, turn: make(semaphore, turnsPerTopic()), compiling: make(semaphore, 1), all: c,
+			warnings: rate.Sometimes{Interval: time.Minute}, skips: rate.Sometimes{Interval: time.Hour},
+			validators: map[*version]*validator{}, count: Count{Topic: name},
 		}
 	}
 	return c.byName[name]
@@ -127,9 +154,7 @@ func (c *checkedTopics) counts(img *metadata.Image) (all []Count) {
 	defer c.mu.Unlock()
 	c.dropDeleted(img)
 	for _, t := range c.byName {
-		t.mu.Lock()
-		all = append(all, t.count)
-		t.mu.Unlock()
+		all = append(all, t.counted())
 	}
 	slices.SortFunc(all, func(a, b Count) int { return strings.Compare(a.Topic, b.Topic) })
 	return all

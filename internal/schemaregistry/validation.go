@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/record"
@@ -24,7 +25,11 @@ const ValidationPatience = 2 * time.Second
 const idBytes = 5
 
 // An UnavailableError says that there is no verdict on a batch now, but may be one later.
-type UnavailableError struct{ message string }
+type UnavailableError struct {
+	message string
+	// IsBusy means that the check lacks time or memory. Otherwise the registry's topic is not available.
+	IsBusy bool
+}
 
 func (e *UnavailableError) Error() string { return e.message }
 
@@ -40,18 +45,14 @@ type Validation struct {
 	unparsed   []*version        // those whose record names Check has missed
 	tried      map[*version]bool // those that were ever in unparsed
 	data       *dataCheck        // nil if only ids are checked
+	sample     *sample           // nil without the mode count
 
 	refusal     string // the first reason of the last check
-	tally       tally  // of the last check
+	unchecked   string // why the last check has refused a record without a verdict on it
 	needsLookup bool   // Learn may admit a record that was refused
 	caughtUp    bool
+	confirmed   bool              // the copy is known to be that of the topic's leader
 	err         *UnavailableError // why the refusal is not final. Nothing more is learned then
-}
-
-// A tally has the keys and values that have passed only because of the mode count.
-type tally struct {
-	invalid, unchecked int64
-	reason             string // of an invalid one
 }
 
 type validatedField struct {
@@ -64,18 +65,28 @@ type validatedField struct {
 
 // Validation returns the check for a batch of a topic. The caller must release it.
 func (r *Registry) Validation(topic string, key, value record.SchemaRule) *Validation {
-	s, img := r.copy.current.Load(), r.options.Image.Load()
-	if s != nil && img.TopicByID(s.position().Topic) == nil {
+	var checked *checkedTopic
+	if key.Data != record.IgnoreData || value.Data != record.IgnoreData {
+		checked = r.checked.get(r.options.Image.Load(), topic)
+	}
+	return r.newValidation(topic, checked, key, value)
+}
+
+// newValidation takes nil for a topic that checks no data.
+func (r *Registry) newValidation(topic string, checked *checkedTopic, key, value record.SchemaRule) *Validation {
+	s := r.copy.current.Load()
+	if s != nil && r.options.Image.Load().TopicByID(s.position().Topic) == nil {
 		s = nil // the topic was deleted, and its ids may name other schemas now
 	}
 	v := &Validation{
 		registry: r, topic: topic, state: s,
 		key: validatedField{name: "key", SchemaRule: key}, value: validatedField{name: "value", SchemaRule: value},
 	}
-	if key.Data != record.IgnoreData || value.Data != record.IgnoreData {
-		v.data = &dataCheck{
-			topic: r.checked.get(img, topic), validators: map[*version]*validator{}, claim: r.options.Memory.Schemas.Claim(),
-		}
+	if checked != nil {
+		v.data = &dataCheck{topic: checked, validators: map[*version]*validator{}, claim: r.options.Memory.Schemas.Claim()}
+	}
+	if key.Data == record.CountData || value.Data == record.CountData {
+		v.sample = &sample{topic: checked, key: key, value: value, queue: r.samples, claim: r.options.Memory.Schemas.Claim()}
 	}
 	return v
 }
@@ -84,6 +95,9 @@ func (r *Registry) Validation(topic string, key, value record.SchemaRule) *Valid
 func (v *Validation) Release() {
 	if v.data != nil {
 		v.data.release()
+	}
+	if v.sample != nil {
+		v.sample.empty()
 	}
 }
 
@@ -107,55 +121,96 @@ func (v *Validation) Learn(ctx context.Context) (again bool) {
 		v.failLookup(err)
 		v.state, v.caughtUp = cmp.Or(s, v.state), true
 	default:
-		v.failLookup(v.registry.confirmLeader(ctx, v.state.position()))
+		if !v.confirmed {
+			v.failLookup(v.registry.confirmLeader(ctx, v.state.position()))
+			v.confirmed = v.err == nil
+		}
 		return false
 	}
-	if again = v.err == nil || v.key.Data == record.CountData || v.value.Data == record.CountData; again { // keeps I12
+	if v.err == nil {
 		v.refusal = ""
 	}
-	return again
+	return v.err == nil
 }
 
 func (v *Validation) failLookup(cause error) {
 	if cause != nil {
 		const format = "The schema ids cannot be validated now, because the topic %s is not available: %v"
-		v.err = &UnavailableError{fmt.Sprintf(format, Topic, cause)}
+		v.err = &UnavailableError{message: fmt.Sprintf(format, Topic, cause)}
 	}
 }
 
 func (v *Validation) failData(cause error) {
 	if cause != nil && v.err == nil {
-		v.err = &UnavailableError{"The records' data cannot be validated now: " + cause.Error()}
+		v.err = &UnavailableError{message: "The records' data cannot be validated now: " + cause.Error(), IsBusy: true}
 	}
 }
 
 // Finish counts the outcome. It returns an *UnavailableError if a refusal is not final.
 func (v *Validation) Finish(producer acl.Session, appended bool) error {
-	example := func(reason string) Refusal {
-		producer.ClientID = strings.Clone(producer.ClientID) // it points into the request
-		return Refusal{Topic: v.topic, Reason: reason, Producer: producer, At: time.Now()}
+	if v.refusal == "" && v.sample == nil {
+		return nil
 	}
-	if v.data != nil && v.err != nil { // clients retry without showing the cause
-		v.data.topic.warnings.Do(func() {
-			v.registry.options.Log.Warn("cannot check a batch's data: with refuse its producer retries, and with count it passes unchecked",
-				"topic", v.topic, "client", strings.Clone(producer.ClientID), "error", v.err)
-		})
-	}
+	producer.ClientID = strings.Clone(producer.ClientID) // it points into the request
 	switch {
 	case v.refusal != "" && v.err != nil:
 		v.registry.counts.deferredBatches.Add(1)
+		v.noteDeferral(producer)
 		return v.err
 	case v.refusal != "":
-		v.registry.counts.lastRefusal.Store(new(example(v.refusal)))
 		v.registry.counts.refusedBatches.Add(1)
-	case appended && v.tally != tally{}:
-		v.data.topic.add(v.tally, example(v.tally.reason))
+		if v.unchecked != "" {
+			v.data.topic.noteUnchecked(v.unchecked, producer)
+		} else {
+			v.registry.counts.lastRefusal.Store(&Refusal{Topic: v.topic, Reason: v.refusal, Producer: producer, At: time.Now()})
+		}
+	case appended:
+		v.submitSample(producer)
 	}
 	return nil
 }
 
+// noteDeferral tells the operator, because clients retry without showing the cause.
+func (v *Validation) noteDeferral(producer acl.Session) {
+	if v.data == nil {
+		return
+	}
+	if v.err.IsBusy {
+		v.data.topic.noteUnchecked(v.err.Error()+".", producer)
+	}
+	v.data.topic.warnings.Do(func() {
+		v.registry.options.Log.Warn("cannot check a batch now, so its producer retries",
+			"topic", v.topic, "client", producer.ClientID, "error", v.err)
+	})
+}
+
+func (v *Validation) submitSample(producer acl.Session) {
+	s := v.sample
+	if s.producer = producer; s.skipped > 0 {
+		s.topic.add(tally{skipped: s.skipped}, producer)
+		s.topic.skips.Do(func() {
+			count := s.topic.counted()
+			v.registry.options.Log.Info("the data validation count has no time for all keys and values, and checks a part",
+				"topic", v.topic, "taken", count.Taken(), "skipped", count.Skipped)
+		})
+	}
+	if len(s.fields) > 0 && s.queue.push(s) {
+		v.sample = nil
+	}
+}
+
 // Reserve implements record.SchemaCheck.
-func (v *Validation) Reserve(bytes int) bool { return v.data != nil && v.data.reserveRecord(bytes) }
+func (v *Validation) Reserve(bytes int) bool {
+	if v.data == nil {
+		return false
+	}
+	refuses := v.key.Data == record.RefuseData || v.value.Data == record.RefuseData
+	if !refuses && bytes <= checkedBytesMax && !v.sample.makeRoom(bytes) {
+		v.data.recordErr = memory.ErrBusy
+		return false
+	}
+	return v.data.reserveRecord(bytes)
+}
 
 // Check implements record.SchemaCheck.
 func (v *Validation) Check(index int32, key, value *record.SchemaField) (problem string) {
@@ -175,9 +230,12 @@ func (v *Validation) Check(index int32, key, value *record.SchemaField) (problem
 }
 
 func (v *Validation) beginPass() {
-	v.refusal, v.tally, v.needsLookup = "", tally{}, false
+	v.refusal, v.unchecked, v.needsLookup = "", "", false
 	if v.data != nil {
-		v.data.began = time.Now()
+		v.data.beginPass()
+	}
+	if v.sample != nil {
+		v.sample.rewind()
 	}
 }
 
@@ -190,57 +248,39 @@ func (f *validatedField) hasPassed(id []byte) bool {
 }
 
 func (v *Validation) check(f *validatedField, field *record.SchemaField) (problem string) {
-	if !f.hasPassed(field.ID) {
+	if needsID := f.NeedsID || f.Data == record.RefuseData; needsID && !f.hasPassed(field.ID) {
 		if problem, isUnknown := v.checkID(f, field.ID); problem != "" {
-			return v.judgeID(f, problem, isUnknown)
+			v.needsLookup = v.needsLookup || isUnknown
+			return problem
 		}
 	}
-	if f.Data == record.IgnoreData {
-		return ""
-	}
-	refuses := f.Data == record.RefuseData
-	switch mismatch, err := v.data.check(f, field); {
-	case errors.Is(err, errUnprepared):
-		return v.doubt(refuses, err.Error())
-	case err != nil:
-		v.failData(err)
-		return v.doubt(refuses, err.Error())
-	case mismatch != nil:
-		return v.invalid(refuses, fmt.Sprintf("The %s does not fit the schema with id %d: %.500v.", f.name, f.version.id, mismatch))
+	switch f.Data {
+	case record.CountData: // keeps I12
+		v.sample.add(field, f == &v.key, v.data.isTooLarge(field))
+	case record.RefuseData:
+		return v.checkData(f, field)
 	}
 	return ""
 }
 
-func (v *Validation) judgeID(f *validatedField, problem string, isUnknown bool) string {
-	switch {
-	case !isUnknown:
-	case !f.NeedsID && v.registry.failure.Load() != nil: // a count does not make each batch wait for a registry that is down
-		v.tally.unchecked++
+// checkData spends no more time on a batch that is refused because of its cost. keeps I13
+func (v *Validation) checkData(f *validatedField, field *record.SchemaField) (problem string) {
+	if v.unchecked != "" {
 		return ""
-	case f.NeedsID || !v.caughtUp || len(v.unparsed) > 0 || v.err != nil:
-		return v.doubt(f.NeedsID, problem)
 	}
-	return v.invalid(f.NeedsID, problem)
-}
-
-// doubt is the result of Check for a field without a verdict. keeps I12
-func (v *Validation) doubt(refuses bool, problem string) string {
-	if v.err == nil {
+	switch outcome, cause := v.data.check(f, field); outcome {
+	case misfits:
+		return fmt.Sprintf("The %s does not fit the schema with id %d: %.500v.", f.name, f.version.id, cause)
+	case uncheckable:
+		v.unchecked = fmt.Sprintf("The %s cannot be checked against the schema with id %d: %.500v.", f.name, f.version.id, cause)
+		return v.unchecked
+	case postponed:
+		if !errors.Is(cause, errUnprepared) {
+			v.failData(cause)
+		}
 		v.needsLookup = true
-	} else if !refuses {
-		v.tally.unchecked++
-		return ""
+		return cause.Error()
 	}
-	return problem
-}
-
-// invalid is the result of Check for a field that is wrong. keeps I12
-func (v *Validation) invalid(refuses bool, problem string) string {
-	if refuses {
-		return problem
-	}
-	v.tally.invalid++
-	v.tally.reason = problem
 	return ""
 }
 

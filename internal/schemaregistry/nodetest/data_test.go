@@ -40,6 +40,16 @@ func TestATopicRefusesDataThatDoesNotFit(t *testing.T) {
 	}
 }
 
+// keeps I13
+func TestARecordThatCannotBeCheckedIsRefusedAtOnce(t *testing.T) {
+	n := startOpen(t)
+	n.create("t", checksIDs, refusesData)
+	n.expect("", `POST /subjects/t-value/versions {"schemaType":"JSON","schema":"{\"pattern\":\"^(?!b)(a|bb)*$\"}"}`, 200, `"id":1`)
+	text := func(length int) []byte { return []byte("\x00\x00\x00\x00\x01\"" + strings.Repeat("a", length) + `"`) }
+	n.produce("t", record.Record{Value: text(50_000)}, "")
+	n.produce("t", record.Record{Value: text(900_000)}, "cannot be checked against the schema with id 1: the root: the pattern `^(?!b)")
+}
+
 func TestALargeCompressedRecordIsCheckedToItsEnd(t *testing.T) {
 	n := startOpen(t)
 	n.create("t", checksIDs, refusesData)
