@@ -20,7 +20,8 @@ const eraseTimeout = 20 * time.Second
 // A request to erase is a change of configs; see controller/erase.go.
 type Erase struct {
 	*Node
-	Eraser *erase.Eraser
+	Eraser         *erase.Eraser
+	CheckTombstone erase.TombstoneCheck
 }
 
 // API returns the row of the private API.
@@ -38,7 +39,7 @@ func (h *Erase) handle(ctx context.Context, req *wire.Request) wire.Response {
 	err := json.Unmarshal(req.Body, &q)
 	if err != nil {
 		a.Code, a.Message = kerr.InvalidRequest.Code, err.Error()
-	} else if a, err = h.Eraser.Answer(ctx, q, allowed); err != nil {
+	} else if a, err = h.Eraser.Answer(ctx, q, allowed, h.CheckTombstone); err != nil {
 		a.Code, _ = errorCode(err)
 		a.Message = err.Error()
 	}

@@ -111,3 +111,16 @@ func TestStatusNamesAPatternThatCannotBeChecked(t *testing.T) {
 	u.pipe("\x00\x00\x00\x00\x01\""+strings.Repeat("a", 900_000)+`"`, "produce t --whole", 1, "cannot be checked")
 	u.run("cluster status", 0, "a record for t ...could not be checked...^(?!b)(a|bb)*$")
 }
+
+func TestAnErasureKnowsThatItsTopicValidatesKeys(t *testing.T) {
+	u, _ := newUser(t, withRegistry, quiretest.WithTopic("t", 1, "cleanup.policy=compact", "confluent.key.schema.validation=true"))
+	u.pipe(`"string"`, "schema register t-key -", 0, "")
+	for _, key := range []string{"ann", "bob"} {
+		u.pipe(`{"key":"`+key+`","value":"Paris","headers":[{"key":"__key_schema_id","valueBase64":"AAAAAAE="}]}`, "produce t --json", 0, "")
+	}
+	u.run("erase --topic t --key ann --tombstone --yes", 0, "Wrote 1 tombstone")
+	u.run("consume t --json --format raw", 0, `"bob"...__key_schema_id..."ann"...__key_schema_id`)
+	u.run("schema delete t-key --yes", 0, "")
+	u.run("erase --topic t --key bob --tombstone --yes", 1, "nothing was erased...names no schema")
+	u.run("consume t --json --format raw", 0, `"bob"...Paris`)
+}

@@ -1,6 +1,7 @@
 package erase
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -31,18 +32,22 @@ func (e *Eraser) Count(ctx context.Context, name string, r *erasedkeys.Request) 
 // countReadable counts the records with the set's keys that a consumer can read from a log.
 func countReadable(ctx context.Context, log *storage.Log, set *erasedkeys.Set, pace func(int) error) Copy {
 	c := Copy{Partition: log.Partition().Partition, Place: PlaceReplica}
-	seen := map[erasedkeys.Digest]bool{}
+	positions := map[erasedkeys.Digest]int{} // in c.Keys
+	c.KeySchemas = map[int][]byte{}
 	start := log.StartOffset()
 	f := set.Filter(c.Partition)
 	f.Pace = pace
-	f.Found = func(d erasedkeys.Digest, at storage.Offset) {
+	f.Found = func(d erasedkeys.Digest, at storage.Offset, keySchema []byte) {
 		if at < start {
 			return
 		}
 		c.Records++
-		if !seen[d] {
-			seen[d] = true
+		if _, seen := positions[d]; !seen {
+			positions[d] = len(positions)
 			c.Keys = append(c.Keys, d[:]...)
+		}
+		if keySchema != nil && len(keySchema) <= keySchemaBytesMax {
+			c.KeySchemas[positions[d]] = bytes.Clone(keySchema)
 		}
 	}
 	err := readAll(ctx, log, f)

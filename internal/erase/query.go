@@ -20,6 +20,8 @@ const (
 	OpCount  = "count"  // Eraser.Count
 	OpVerify = "verify" // Eraser.Verify
 	OpStrays = "strays" // removes the directories in Query.Remove, and lists the partition directories that are not replicas
+
+	OpCheckTombstones = "check-tombstones" // fails if schema validation would refuse one of Query.Tombstones
 )
 
 // A Query is the JSON body of a private.EraseKey request.
@@ -30,6 +32,8 @@ type Query struct {
 	Salt    string   `json:"salt,omitempty"`
 	Digests []byte   `json:"digests,omitempty"`
 	Remove  []string `json:"remove,omitempty"` // the paths of stray directories
+
+	Tombstones []Tombstone `json:"tombstones,omitempty"`
 }
 
 // An Answer is the JSON body of the response to a Query.
@@ -53,7 +57,7 @@ type Summary struct {
 }
 
 // Answer answers a query. allowed says whether the client may erase from a topic.
-func (e *Eraser) Answer(ctx context.Context, q Query, allowed func(topic string) bool) (a Answer, err error) {
+func (e *Eraser) Answer(ctx context.Context, q Query, allowed func(topic string) bool, check TombstoneCheck) (a Answer, err error) {
 	if q.Op == OpStrays {
 		return e.answerStrays(q.Remove, allowed), nil
 	}
@@ -88,6 +92,8 @@ func (e *Eraser) Answer(ctx context.Context, q Query, allowed func(topic string)
 		a.Progress, err = e.Count(ctx, q.Scan, request)
 	case q.Op == OpVerify && len(q.Scan) <= nameMax:
 		a.Progress, err = e.Verify(ctx, q.Scan, topic, q.TopicID)
+	case q.Op == OpCheckTombstones:
+		err = check(ctx, topic, q.tombstoneKeys)
 	default:
 		err = fmt.Errorf("unknown or malformed erase operation %.64q: %w", q.Op, kerr.InvalidRequest)
 	}

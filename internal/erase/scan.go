@@ -26,6 +26,8 @@ type Copy struct {
 	Records   int64  `json:"records"`          // the number of records that have one of the keys
 	Keys      []byte `json:"keys,omitempty"`   // the distinct digests of those records' keys; only Count sets it
 	Error     string `json:"error,omitempty"`  // why Records may be too low
+	// KeySchemas has Tombstone.KeySchema for each key that has one, by the position of its digest among Keys. Only Count sets it.
+	KeySchemas map[int][]byte `json:"key_schemas,omitempty"`
 	// Whole means that a directory was also searched beyond the end positions of the requests. Older releases stop at them.
 	Whole bool `json:"whole,omitempty"`
 }

@@ -1,6 +1,9 @@
 package node
 
 import (
+	"context"
+	"iter"
+
 	"github.com/quire-log/quire/internal/api"
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/schemaregistry"
@@ -36,8 +39,11 @@ func (b *brokerRole) backupAPI() wire.API {
 }
 
 // eraseAPI serves quire erase.
-func (b *brokerRole) eraseAPI() wire.API {
-	return (&api.Erase{Node: b.apiNode(b.image), Eraser: b.eraser}).API()
+func (b *brokerRole) eraseAPI(schemas *schemaregistry.Registry) wire.API {
+	check := func(ctx context.Context, topic string, keys iter.Seq2[[]byte, []byte]) error {
+		return schemas.CheckKeys(ctx, topic, b.cfg.logConfig(b.image(), topic).Subjects.Key, keys)
+	}
+	return (&api.Erase{Node: b.apiNode(b.image), Eraser: b.eraser, CheckTombstone: check}).API()
 }
 
 // runRemoteLookups runs lookups by time side by side, because each may wait for remote storage.

@@ -52,7 +52,7 @@ func startServices(b *brokerRole) *services {
 	}
 	h.consoleAPI = h.newConsoleAPI()
 	h.served = h.apiTable()
-	apis := slices.Concat(h.served, h.relayAPIs(), []wire.API{b.backupAPI(), b.eraseAPI(), api.Link()})
+	apis := slices.Concat(h.served, h.relayAPIs(), []wire.API{b.backupAPI(), b.eraseAPI(h.registry), api.Link()})
 	h.server = h.newServer(apis, h.cfg.Network.RequestBytesMax)
 	h.quorum.sensor.WatchWork(h.work)
 	h.add(part{

@@ -108,6 +108,19 @@ func (s *Scanner) Offset() Offset  { return s.batch.BaseOffset() + Offset(s.rec.
 func (s *Scanner) Key() []byte     { return s.rec.key } // nil: null. See KeyIsCut
 func (s *Scanner) Tombstone() bool { return !s.rec.hasValue }
 
+// Header returns the last header of the current record that has a name and a value. It is nil in a batch that is too large to hold.
+func (s *Scanner) Header(name string) (value []byte) {
+	if s.stream != nil || s.general.parse(s.records[s.rec.body:s.rec.to]) != "" {
+		return nil
+	}
+	for _, h := range s.general.Record().Headers {
+		if h.Key == name && h.Value != nil {
+			value = h.Value
+		}
+	}
+	return value
+}
+
 func (s *Scanner) timestamp() int64 {
 	if s.batch.IsLogAppendTime() {
 		return s.batch.MaxTimestamp()

@@ -59,7 +59,7 @@ declare namespace Api {
   interface ConfigPreview extends Gaps { configs: Config[]; canDelete: boolean; warnings?: string[]; partitions: number; segments: number; offsets: number; bytes: number }
   interface Offsets extends Gaps { partitions: { partition: number; earliest: number; latest: number; atTime: number }[] }
   interface Erasure { id: string; time: number; keys: number }
-  interface KeyCount extends Gaps { records: number; partitions: number[] }
+  interface KeyCount extends Gaps { records: number; partitions: number[]; keySchema?: string }
   interface EraseReport { erased: boolean; copies: { partition: number | null; broker: number; place: string; records: number | null; problem?: string }[] }
   interface Commits extends Gaps { groups: { group: string; partition: number; offset: number }[] }
 

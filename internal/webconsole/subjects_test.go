@@ -128,3 +128,15 @@ func TestPagesWarnOfValidationThatNoRecordCanPass(t *testing.T) {
 	c.want("GET /subject?name=t-value", 200, `"validatedTopics":["t"]`)
 	c.want("GET /topics/_schemas", 200, `"internal":true`)
 }
+
+func TestAnErasureChecksItsTombstoneFirst(t *testing.T) {
+	n, c := start(t, withRegistry, quiretest.WithTopic("t", 1, "cleanup.policy=compact", "confluent.key.schema.validation=true"))
+	registerSchema(t, n, "t-key", `"string"`, "")
+	c.await(`POST /topics/t/partitions/0/records {"key":"aw==","value":"aw==","headers":[{"key":"__key_schema_id","value":"AAAAAAE="}]}`,
+		200, "")
+	c.await(`POST /topics/t/erasures/count {"key":"aw=="}`, 200, `"keySchema":"AAAAAAE="`)
+	c.want(`POST /topics/t/erasures {"key":"aw==","tombstones":[0]}`, 400, "nothing was erased")
+	c.want("GET /topics/t/erasures", 200, `"erasures":[]`)
+	c.want(`POST /topics/t/erasures {"key":"aw==","tombstones":[0],"keySchema":"AAAAAAE="}`, 200, `"id"`)
+	c.await("GET /topics/t/partitions/0/records/1", 200, "AAAAAAE=")
+}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/cli/connect"
@@ -168,7 +167,7 @@ func (e *eraseCommand) erase(ctx context.Context) (*eraseclient.Report, error) {
 		}
 	}
 	if e.tombstone {
-		if err := e.checkWrite(ctx); err != nil {
+		if err := e.checkTombstones(ctx, r, tombstones); err != nil {
 			return nil, err
 		}
 	}
@@ -207,7 +206,7 @@ func (e *eraseCommand) compacted(ctx context.Context) (bool, error) {
 }
 
 // count prints how many records have the keys, and returns a tombstone for each partition and key among them.
-func (e *eraseCommand) count(ctx context.Context, r *erasedkeys.Request) (tombstones []*kgo.Record, _ error) {
+func (e *eraseCommand) count(ctx context.Context, r *erasedkeys.Request) (tombstones []tombstone, _ error) {
 	counted, partitions, err := e.Count(ctx, r, e.connection.WaitEnd(ctx))
 	if err != nil {
 		return nil, err
@@ -224,9 +223,10 @@ func (e *eraseCommand) count(ctx context.Context, r *erasedkeys.Request) (tombst
 			fmt.Fprintf(e.env.Stderr, "Warning: the leader could not read all of partition %d: %s\n",
 				c.Partition, command.Printable(c.Error))
 		}
-		for ; len(c.Keys) >= erasedkeys.DigestSize; c.Keys = c.Keys[erasedkeys.DigestSize:] {
-			if i, known := byDigest[erasedkeys.Digest(c.Keys)]; known {
-				found[i], tombstones = true, append(tombstones, &kgo.Record{Topic: r.Topic, Partition: c.Partition, Key: e.keys[i].bytes})
+		for digest, keySchema := range c.FoundKeys {
+			if i, known := byDigest[digest]; known {
+				t := tombstone{erase.Tombstone{Key: e.keys[i].bytes, KeySchema: keySchema}, c.Partition}
+				found[i], tombstones = true, append(tombstones, t)
 			}
 		}
 	}
@@ -254,41 +254,4 @@ func (e *eraseCommand) count(ctx context.Context, r *erasedkeys.Request) (tombst
 		fmt.Fprintf(e.out, "No record has %d of the %d keys: %s.\n", n, len(e.keys), strings.Join(missing, ", "))
 	}
 	return tombstones, nil
-}
-
-// checkWrite fails before the erasure if the tombstones would be refused after it.
-func (e *eraseCommand) checkWrite(ctx context.Context) error {
-	req := client.NewMetadataRequest([]string{e.topic})
-	req.IncludeTopicAuthorizedOperations = true
-	resp, err := client.Call[*kmsg.MetadataResponse](ctx, e.admin, "describeTopics", req)
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		if t.ErrorCode == 0 && t.AuthorizedOperations&(1<<kmsg.ACLOperationWrite) == 0 {
-			return fmt.Errorf("tombstones need Write on topic %s, so nothing was erased", e.topic)
-		}
-	}
-	return nil
-}
-
-func (e *eraseCommand) writeTombstones(ctx context.Context, tombstones []*kgo.Record) error {
-	config, err := e.admin.Properties.ProducerConfig(client.Unobserved, "quire-erase")
-	if err != nil {
-		return err
-	}
-	producer, err := config.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.Dialer(e.admin.Dial))
-	if err != nil {
-		return err
-	}
-	defer producer.Close()
-	ctx, cancel := context.WithTimeout(ctx, e.admin.APITimeout)
-	defer cancel()
-	defer context.AfterFunc(ctx, producer.Close)() // franz-go waits for a batch in flight, whatever its context says
-	if err := producer.ProduceSync(ctx, tombstones...).FirstErr(); err != nil {
-		return fmt.Errorf("not all tombstones were written, and a second run finds no key: write them with quire produce --tombstone: %w", client.Needs(err, "Write on topic "+e.topic))
-	}
-	fmt.Fprintf(e.out, "Wrote %s. A tombstone holds its key until delete.retention.ms has passed, and the report does not count it.\n",
-		command.Count(int64(len(tombstones)), "tombstone"))
-	return nil
 }

@@ -18,8 +18,8 @@ const decompressMax = 256 << 20
 
 // A Filter finds and removes the records that a Set erases from one partition. It is not safe for concurrent use.
 type Filter struct {
-	// Found, if not nil, is called by Count and CountFile for each erased record.
-	Found func(Digest, Offset)
+	// Found, if not nil, is called by Count and CountFile for each erased record. keySchema is its record.KeySchemaHeader, or nil.
+	Found func(_ Digest, _ Offset, keySchema []byte)
 	// Pace, if not nil, is called with the size of each batch that is read from a file. If it returns an error, the reading ends.
 	Pace func(bytes int) error
 	// Fault is the error of the first batch whose records could not be decoded or rewritten. keeps I5
@@ -97,8 +97,12 @@ func (f *Filter) Count(e record.Entry) (n int) {
 			return
 		}
 		n++
-		if f.Found != nil {
-			f.Found(d, offset)
+		switch {
+		case f.Found == nil:
+		case e.Magic() < 2: // which has no headers
+			f.Found(d, offset, nil)
+		default:
+			f.Found(d, offset, f.scanner.Header(record.KeySchemaHeader))
 		}
 	}
 	if e.Magic() < 2 {

@@ -19,6 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
@@ -37,6 +38,7 @@ type eraseCall struct {
 	gaps    Gaps
 	body    struct {
 		Key        []byte
+		KeySchema  []byte
 		Tombstones []int32
 		Resume     *eraseclient.Unfinished
 	}
@@ -87,6 +89,8 @@ type keyCount struct {
 	Gaps
 	Records    int64   `json:"records"`
 	Partitions []int32 `json:"partitions"` // that have the key
+	// KeySchema is for the header of the key's tombstones.
+	KeySchema []byte `json:"keySchema,omitempty"`
 }
 
 func countKey(e *eraseCall) (any, error) {
@@ -100,6 +104,9 @@ func countKey(e *eraseCall) (any, error) {
 		c, ok := counted[n]
 		if v.Records += c.Records; c.Records > 0 {
 			v.Partitions = append(v.Partitions, n)
+		}
+		if keySchema := c.KeySchemas[0]; keySchema != nil {
+			v.KeySchema = keySchema
 		}
 		if !ok || c.Error != "" {
 			v.Missing = append(v.Missing, fmt.Sprintf("partition %d was not counted: %s", n, cmp.Or(c.Error, "no leader answers")))
@@ -123,12 +130,19 @@ func storeErasure(e *eraseCall) (any, error) {
 		} else if slices.Min(e.body.Tombstones) < 0 || int(slices.Max(e.body.Tombstones)) >= len(t.Partitions) {
 			return nil, badRequest("expected tombstones for partitions from 0 to %d", len(t.Partitions)-1)
 		}
+		if err := e.cluster.CheckTombstones(e.ctx, t.ID, []erase.Tombstone{{Key: e.body.Key, KeySchema: e.body.KeySchema}}); err != nil {
+			return nil, fmt.Errorf("topic %s would not take the tombstone, so nothing was erased: %w", t.Name, err)
+		}
 	}
 	defer e.detach()()
 	if err := e.cluster.Submit(e.ctx, r, false); err != nil {
 		return nil, err
 	}
-	tombstone, err := json.Marshal(map[string][]byte{"key": e.body.Key})
+	var headers []header
+	if e.body.KeySchema != nil {
+		headers = []header{{Key: record.KeySchemaHeader, Value: e.body.KeySchema}}
+	}
+	tombstone, err := json.Marshal(map[string]any{"key": e.body.Key, "headers": headers})
 	if err != nil {
 		return nil, err
 	}

@@ -123,7 +123,7 @@ function Erase({ name, cleanupPolicy, mirror, allowed }) {
     }
   });
   /** @param {Api.KeyCount} found */
-  const eraseButton = ({ records, partitions, missing }) => ask('Erase', {
+  const eraseButton = ({ records, partitions, keySchema, missing }) => ask('Erase', {
     title: `Erase this key from ${name}?`, confirm: 'Erase', danger: true,
     body: html`<p>This removes ${missing && 'at least '}${plural(records, 'record')}, and any that get this key until you confirm, from all replicas and the remote store. It cannot be undone or cancelled. The brokers finish it even if you close this page.</p>
       ${records === 0 && notice(noRecordHasIt, 'warn')}
@@ -132,7 +132,7 @@ function Erase({ name, cleanupPolicy, mirror, allowed }) {
       ${typedField('topic’s name')}`,
     async submit(values) {
       checkTyped(values, name);
-      await request('POST', path, { key, tombstones: values.tombstone ? partitions : [] });
+      await request('POST', path, { key, keySchema, tombstones: values.tombstone ? partitions : [] });
       counting.setJob(null);
       scan();
     },
