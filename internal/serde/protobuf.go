@@ -50,19 +50,33 @@ func (s *protobufSchema) findRedefinedAmong(messages protoreflect.MessageDescrip
 func (*protobufSchema) format() Format { return Protobuf }
 
 func (s *protobufSchema) decode(payload []byte) (text []byte, message string, err error) {
+	indexes, rest, err := readIndexes(payload)
+	var candidates []protoreflect.MessageDescriptor
+	if err == nil {
+		candidates, err = s.messagesAt(indexes)
+	}
+	if err == nil {
+		text, message, _, err = s.decodeAs(candidates, rest)
+		return text, message, err
+	}
+	// KafkaJS's serializer writes the first message without indexes. Its first tag reads as a path of at least four nested messages.
+	if first, noFirst := s.messagesAt([]int{0}); noFirst == nil {
+		if text, message, knowsAll, bareErr := s.decodeAs(first, payload); bareErr == nil && knowsAll {
+			return text, message, nil
+		}
+	}
+	return nil, "", err
+}
+
+// decodeAs also reports whether the message knows all fields of the payload.
+func (s *protobufSchema) decodeAs(
+	candidates []protoreflect.MessageDescriptor, payload []byte,
+) (text []byte, message string, knowsAll bool, err error) {
 	const messageMemory = 200
-	indexes, payload, err := readIndexes(payload)
-	if err != nil {
-		return nil, "", err
-	}
-	candidates, err := s.messagesAt(indexes)
-	if err != nil {
-		return nil, "", err
-	}
 	messagesMax := len(payload) / 2 // a nested message takes at least two bytes
 	memoryLeft := 2*outputMax - messagesMax*messageMemory
 	if memoryLeft < 0 {
-		return nil, "", errTooLarge
+		return nil, "", false, errTooLarge
 	}
 	// The first candidate that knows all fields of the payload wins. If none does, the first that can parse the payload wins.
 	for _, descriptor := range candidates {
@@ -74,16 +88,16 @@ func (s *protobufSchema) decode(payload []byte) (text []byte, message string, er
 		case p.err != nil:
 			err = p.err
 		case !p.hasUnknown:
-			return printed, string(descriptor.FullName()), nil
+			return printed, string(descriptor.FullName()), true, nil
 		case text == nil:
 			text = printed
 			message = string(descriptor.FullName())
 		}
 	}
 	if text != nil {
-		return text, message, nil
+		return text, message, false, nil
 	}
-	return nil, "", err
+	return nil, "", false, err
 }
 
 func (s *protobufSchema) encode(dst, text []byte, message string) ([]byte, error) {

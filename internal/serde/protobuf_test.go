@@ -29,6 +29,21 @@ func TestAWideMessageIsBoundedByWhatItPrints(t *testing.T) {
 	}
 }
 
+func TestRecordsOfKafkaJSHaveNoMessageIndexes(t *testing.T) {
+	const text = proto3 + `message Order { string item = 1; int32 n = 2; double total = 3; } message Other {}`
+	c := must.Get(compileProtobuf(t.Context(), []source{{Name: "root", Text: text}}))
+	for payload, want := range map[string]string{
+		"\x0a\x03tea\x10\x02": `"item":"tea"`, "\x10\x02": `"n":2`, "\x19\x00\x00\x00\x00\x00\x00\xf8\x3f": `"total":1.5`, "": "{",
+	} {
+		if got, message, err := c.decode([]byte(payload)); err != nil || message != "Order" || !strings.Contains(string(got), want) {
+			t.Errorf("%q gives the %s %s, %v", payload, message, got, err)
+		}
+	}
+	if got, _, err := c.decode([]byte("\x78\x01")); !errors.Is(err, errIndexes) {
+		t.Errorf("a payload with an unknown field gives %s, %v", got, err)
+	}
+}
+
 func TestBuiltInTypesNeedNoImport(t *testing.T) {
 	const text = proto3 + `package shop; message M {
 		google.protobuf.Timestamp at = 1; .google.type.DayOfWeek day = 2; google.protobuf.Field.Kind kind = 3; }`
