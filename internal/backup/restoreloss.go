@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/quire-log/quire/internal/backup/lostrecords"
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
@@ -280,11 +282,19 @@ func (r *lossRestore) produce(ctx context.Context, b record.Batch) error {
 	if answer.ErrorCode == kerr.InvalidTimestamp.Code {
 		return fmt.Errorf("%s refuses the records' timestamps: raise its message.timestamp.before.max.ms above their age", r.loss.Topic)
 	}
+	if answer.ErrorCode == kerr.InvalidRecord.Code && r.validatesSchemas() {
+		return fmt.Errorf("%s refuses a record: turn its schema validation off, and run the command again: %s", r.loss.Topic,
+			*cmp.Or(answer.ErrorMessage, new(kerr.InvalidRecord.Description)))
+	}
 	if err := transfer.ResponseError(answer.ErrorCode, answer.ErrorMessage, "writing to %s", r.live); err != nil {
 		return err
 	}
 	*r.written += int64(b.Count())
 	return transfer.ObeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
+}
+
+func (r *lossRestore) validatesSchemas() bool {
+	return slices.ContainsFunc(config.ValidationKeys, func(key string) bool { return metadata.IsTrue(r.live.topic.effective[key]) })
 }
 
 // LoadBefore returns the manifest of the newest finished backup whose point is before a time.

@@ -175,7 +175,9 @@ func (c *lossRestorer) restoreAll(ctx context.Context, losses []metadata.Inciden
 		topics = append(topics, loss.Topic)
 	}
 	slices.Sort(topics)
-	builtin.WarnOfTopics(ctx, c.env, c.admin, slices.Compact(topics)...)
+	for _, topic := range builtin.WarnOfTopics(ctx, c.env, c.admin, slices.Compact(topics)...) {
+		fmt.Fprintf(c.env.Stderr, "Warning: Topic %s validates schemas, so its restore stops at a record that it would refuse today.\n", topic)
+	}
 	failed := 0
 	for rest := losses; len(rest) > 0; {
 		round := c.nextRound(rest)

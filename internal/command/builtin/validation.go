@@ -52,8 +52,8 @@ func Warn(ctx context.Context, env command.Env, a *client.Admin, demands []schem
 	return len(warnings) > 0
 }
 
-// WarnOfTopics is Warn for the demands that topics have now.
-func WarnOfTopics(ctx context.Context, env command.Env, a *client.Admin, topics ...string) {
+// WarnOfTopics is Warn for the demands that topics have now. It returns the topics that have any.
+func WarnOfTopics(ctx context.Context, env command.Env, a *client.Admin, topics ...string) (validating []string) {
 	patient, cancel := withPatience(ctx)
 	defer cancel()
 	demands, err := demandsOf(patient, a, topics)
@@ -61,6 +61,10 @@ func WarnOfTopics(ctx context.Context, env command.Env, a *client.Admin, topics 
 		fmt.Fprintln(env.Stderr, "Warning: The topics' schema validation could not be checked:", command.Printable(err.Error()))
 	}
 	Warn(ctx, env, a, demands)
+	for _, d := range demands {
+		validating = append(validating, d.Topic())
+	}
+	return slices.Compact(validating)
 }
 
 // TopicsThatValidate returns the topics that may validate records by a subject, among those whose configs the user may see.

@@ -300,8 +300,15 @@ func TestARestoreNamesTheSettingThatRefusesOldRecords(t *testing.T) {
 		h.lose(h.writePlain)
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", setting, "1000"))
 		time.Sleep(2 * time.Second)
-		if _, err := c.newBackups().restoreAll(nil, backup.LossOptions{}); err == nil || !strings.Contains(err.Error(), setting) {
+		backups := c.newBackups()
+		if _, err := backups.restoreAll(nil, backup.LossOptions{}); err == nil || !strings.Contains(err.Error(), setting) {
 			t.Errorf("the restore ends with %v", err)
+		}
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", setting, "86400000"))
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "confluent.value.schema.validation", "true"))
+		time.Sleep(2 * time.Second)
+		if _, err := backups.restoreAll(nil, backup.LossOptions{}); err == nil || !strings.Contains(err.Error(), "schema validation off") {
+			t.Errorf("with validation, the restore ends with %v", err)
 		}
 	})
 }
