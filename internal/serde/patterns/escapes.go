@@ -62,6 +62,9 @@ func (t *translator) escapedSet() (_ runeSet, single rune) {
 		single = t.escapedRune()
 		return t.cased(only(single)), single
 	}
+	if t.ranges += len(set); t.ranges > namedRangesMax {
+		t.fail(errTooLarge)
+	}
 	if unicode.IsUpper(r) {
 		set = set.negated()
 	}

@@ -56,6 +56,7 @@ var cases = []struct{ pattern, text, foundIn string }{
 	{`^(?i:a)b$`, "AB", none},
 	{"(?x) a b # comment\n c", "abc", all},
 	{`^\Qa.b\E+$`, "a.bb", all},
+	{`^a{00,010}b{100}$`, "aa" + strings.Repeat("b", 100), all},
 	{`^a*+a$`, "aa", none},
 	{`^(?<x>a)\k<x>(b)\2$`, "aabb", all},
 	{`^(?P<x>a)(?P=x)\Z`, "ab", none},
@@ -120,8 +121,10 @@ func TestASetKeepsOnlySoManyPatterns(t *testing.T) {
 	if kept := set.keptBytes.Load(); kept > keptBytesMax || kept < keptBytesMax/2 {
 		t.Errorf("%d bytes are kept", kept)
 	}
-	if _, err := set.Add(strings.Repeat(`\p{L}`, 300)).InSome([]byte("ü"), new(Clock)); !errors.Is(err, errTooLarge) {
-		t.Errorf("a huge pattern gives %v", err)
+	for _, huge := range []string{strings.Repeat(`\p{L}`, 300), "[" + strings.Repeat(`\p{L}`, 400) + "]"} {
+		if _, err := set.Add(huge).InSome([]byte("ü"), new(Clock)); !errors.Is(err, errTooLarge) {
+			t.Errorf("a huge pattern gives %v", err)
+		}
 	}
 }
 

@@ -15,7 +15,9 @@ import (
 const (
 	// translationBytesMax allows about 200 classes as large as \p{L}.
 	translationBytesMax = 1 << 20
-	nestingMax          = 500
+	// namedRangesMax bounds the work for such classes, also where their union is small.
+	namedRangesMax = 200_000
+	nestingMax     = 500
 )
 
 var (
@@ -60,6 +62,7 @@ type translator struct {
 	out    []byte
 	groups []string // the names of those that capture
 	depth  int
+	ranges int // of all classes that escapes have named
 	err    error
 }
 
@@ -200,6 +203,9 @@ func (t *translator) atom() {
 
 var repetition = lazy.Regexp(`^(?:[*+?]|\{\d+(?:,\d*)?\})`)
 
+// leadingZeros would make Go's engine read a repetition as text.
+var leadingZeros = lazy.Regexp(`\b0+\B`)
+
 // quantifier translates one, if it follows. The atom begins at start in the output.
 func (t *translator) quantifier(start int) {
 	count := repetition().FindString(t.rest)
@@ -207,7 +213,7 @@ func (t *translator) quantifier(start int) {
 		return
 	}
 	t.take(count)
-	t.write(count)
+	t.write(leadingZeros().ReplaceAllString(count, ""))
 	switch {
 	case t.take("?"):
 		t.write("?")

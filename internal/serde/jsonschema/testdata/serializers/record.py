@@ -15,13 +15,14 @@ ID_BYTES = 5
 JAVA = ["java", "-Dfile.encoding=UTF-8", "Serializer.java"]
 NODE = ["node", "serializer.js"]
 TEXTS = [
-    "", "a", "ab", "A", "b", "abc123", "Ann", "Ünal", "ü", "Ü", "ß", "K", "\u212a", "12", "٣", "1.5", " ", "\u00a0", "\ufeff", "a\n", "a\r\n",
-    "a\nb", "a b", "2 + 2 costs $4", "राम", "用户ID号", "😀", "]", "-", "_", "&", "QUJD", "QUI=", "ann@example.com", "2020-01-02",
-    "2020-01-02T03:04:05Z", "P1D", "10.0.0.1", "example.com", "123e4567-e89b-42d3-a456-426614174000",
+    "", "a", "ab", "A", "b", "abc123", "Ann", "Ünal", "ü", "Ü", "ß", "K", "\u212a", "12", "٣", "1.5", " ", "\u00a0", "\ufeff",
+    "a\n", "a\r\n", "a\nb", "a b", "2 + 2 costs $4", "राम", "用户ID号", "😀", "]", "-", "_", "&", "QUJD", "QUI=",
+    "ann@example.com", "2020-01-02", "2020-01-02T03:04:05Z", "P1D", "10.0.0.1", "example.com", "123e4567-e89b-42d3-a456-426614174000",
 ]
 NUMBERS = [0, 1, 2, 3, -1, 1.0, 0.1, 0.3, 0.5, 0.9000000000000001, 19.99, 2**53 + 1, 2**63 - 1, 2**63, 1e21]
 ATOMS = r"""a b ü K . \d \D \w \W \s \S \b \B ^ $ [a-c] [^a] [\w-] [^\W\d] [\s\S] [[a-z][0-9]] [a-z&&[^b]] []a] \p{L} \P{Lu} \p{Alpha}
-    \p{Punct} \p{Lower} \p{IsLatin} \p{Script=Han} \p{InBasicLatin} \h \v \R \n \A \Z \z \u00fc \x41 (a|ü) (?=a) (?!\d) (?<!a) (.)\1""".split()
+    \p{Punct} \p{Lower} \p{IsLatin} \p{Script=Han} \p{InBasicLatin} \h \v \R \n \A \Z \z \u00fc \x41
+    (a|ü) (?=a) (?!\d) (?<!a) (.)\1""".split()
 DRAFTS = [None, None, "http://json-schema.org/draft-04/schema#", "http://json-schema.org/draft-07/schema#",
           "https://json-schema.org/draft/2019-09/schema", "https://json-schema.org/draft/2020-12/schema"]
 rng = random.Random(1)
@@ -81,7 +82,8 @@ def value_for(schema: Any, root: dict[str, Any], fitting: dict[str, list[str]], 
     match rng.choice(kind) if isinstance(kind := schema.get("type"), list) else kind:
         case "object":
             names = [name for name in schema.get("properties", {}) if name in schema.get("required", []) or rng.random() < 0.4]
-            return {name: inner(schema["properties"][name]) for name in names} or {rng.choice(TEXTS): inner(schema.get("additionalProperties"))}
+            members = {name: inner(schema["properties"][name]) for name in names}
+            return members or {rng.choice(TEXTS): inner(schema.get("additionalProperties"))}
         case "array":
             fixed = schema.get("prefixItems", schema.get("items"))
             return [inner(item) for item in (fixed if isinstance(fixed, list) else [fixed] * rng.randrange(3))]
