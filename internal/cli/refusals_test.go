@@ -116,7 +116,8 @@ func TestAnErasureKnowsThatItsTopicValidatesKeys(t *testing.T) {
 	u, _ := newUser(t, withRegistry, quiretest.WithTopic("t", 1, "cleanup.policy=compact", "confluent.key.schema.validation=true"))
 	u.pipe(`"string"`, "schema register t-key -", 0, "")
 	for _, key := range []string{"ann", "bob"} {
-		u.pipe(`{"key":"`+key+`","value":"Paris","headers":[{"key":"__key_schema_id","valueBase64":"AAAAAAE="}]}`, "produce t --json", 0, "")
+		const headers = `"headers":[{"key":"__key_schema_id","valueBase64":"AAAAAAE="}]`
+		u.pipe(`{"key":"`+key+`","value":"Paris",`+headers+"}", "produce t --json", 0, "")
 	}
 	u.run("erase --topic t --key ann --tombstone --yes", 0, "Wrote 1 tombstone")
 	u.run("consume t --json --format raw", 0, `"bob"...__key_schema_id..."ann"...__key_schema_id`)

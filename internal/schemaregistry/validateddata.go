@@ -128,7 +128,7 @@ func (d *dataCheck) check(f *validatedField, field *record.SchemaField) (outcome
 	if err == nil {
 		return fits, nil
 	}
-	if _, isUnchecked := errors.AsType[*jsonschema.UncheckedError](err); isUnchecked {
+	if errors.As(err, new(*jsonschema.UncheckedError)) {
 		return uncheckable, err
 	}
 	return misfits, err

@@ -159,7 +159,8 @@ func TestCountingSkipsWhatItHasNoTimeFor(t *testing.T) {
 			t.Error("a producer has waited")
 		}
 		time.Sleep(20 * time.Second)
-		if spent := time.Duration(checked.Load()) * checkTime; spent > 20*time.Second/countingShare+time.Second || quiet.counted().Valid != 1 {
+		spent := time.Duration(checked.Load()) * checkTime
+		if spent > 20*time.Second/countingShare+time.Second || quiet.counted().Valid != 1 {
 			t.Errorf("counting has taken %v, and found %+v in the quiet topic", spent, quiet.counted())
 		}
 		time.Sleep(time.Hour)

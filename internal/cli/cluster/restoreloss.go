@@ -176,7 +176,7 @@ func (c *lossRestorer) restoreAll(ctx context.Context, losses []metadata.Inciden
 	}
 	slices.Sort(topics)
 	for _, topic := range builtin.WarnOfTopics(ctx, c.env, c.admin, slices.Compact(topics)...) {
-		fmt.Fprintf(c.env.Stderr, "Warning: Topic %s validates schemas, so its restore stops at a record that it would refuse today.\n", topic)
+		fmt.Fprintf(c.env.Stderr, "Warning: Topic %s validates schemas, so its restore stops at a record that it refuses.\n", topic)
 	}
 	failed := 0
 	for rest := losses; len(rest) > 0; {

@@ -222,7 +222,8 @@ func (c *compiler) array(s location) *arrayRule {
 
 func (c *compiler) object(s location) *objectRule {
 	r := requiring(s.json.Get("required"))
-	r.size, r.others, r.names = c.countRange(s, "Properties"), c.rule(s.member("additionalProperties")), c.rule(c.agreed(s, "propertyNames"))
+	r.size = c.countRange(s, "Properties")
+	r.others, r.names = c.rule(s.member("additionalProperties")), c.rule(c.agreed(s, "propertyNames"))
 	properties, byPattern := s.member("properties"), s.member("patternProperties")
 	for _, name := range properties.json.Names() {
 		r.properties[name] = property{c.rule(properties.member(name)), r.properties[name].isRequired}

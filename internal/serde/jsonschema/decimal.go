@@ -43,7 +43,8 @@ func roundNumber(text []byte) float64 {
 }
 
 func (d decimal) compare(other decimal) int {
-	return cmp.Or(cmp.Compare(d.sign, other.sign), d.sign*cmp.Or(cmp.Compare(d.exponent, other.exponent), cmp.Compare(d.digits, other.digits)))
+	byMagnitude := cmp.Or(cmp.Compare(d.exponent, other.exponent), cmp.Compare(d.digits, other.digits))
+	return cmp.Or(cmp.Compare(d.sign, other.sign), d.sign*byMagnitude)
 }
 
 // scale is the power of ten of the last digit.
