@@ -17,7 +17,7 @@ const (
 	instructionBytes = 64
 	// rangeBytes is what Go's engine needs for each range of each instruction, if it makes a pattern deterministic.
 	rangeBytes    = 12
-	copiedRanges  = 20_000
+	copiedRanges  = 2000
 	backtrackTime = 500 * time.Millisecond
 	// backtrackSlots bounds the stack of a match, in integers.
 	backtrackSlots = 1 << 20

@@ -1,6 +1,7 @@
 package patterns
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,7 +22,7 @@ type Set struct{ keptBytes atomic.Int64 }
 type Pattern struct {
 	source      string
 	set         *Set
-	plain, wide atomic.Pointer[readings] // by target.plain
+	plain, wide [len(dialects)]atomic.Pointer[reading] // by target.plain
 }
 
 // Add returns a pattern of the set.
@@ -42,37 +43,51 @@ func (p *Pattern) InAll(text []byte, clock *Clock) (bool, error) {
 
 // anyGives goes on after an error, because a reading that matches can be quick where one that does not is slow.
 func (p *Pattern) anyGives(wanted bool, text []byte, clock *Clock) (bool, error) {
-	r := p.readingsFor(text, clock)
-	if r.isUnknown { // keeps I4
-		return true, nil
-	}
-	failure := r.err
-	for _, m := range r.matchers {
-		if found, err := m.match(text, clock); err != nil {
-			failure = err
-		} else if found == wanted {
+	plain := !slices.ContainsFunc(text, func(b byte) bool { return b < ' ' || b > '~' })
+	var (
+		earlier [len(dialects)]*reading
+		failure error
+		isRead  bool
+	)
+	for i := range dialects {
+		r := p.reading(earlier[:i], plain, clock)
+		earlier[i] = r
+		switch {
+		case errors.Is(r.err, errUnknownClass): // keeps I4
 			return true, nil
+		case r.matcher != nil:
+			found, err := r.matcher.match(text, clock)
+			if err == nil && found == wanted {
+				return true, nil
+			}
+			isRead, failure = true, cmp.Or(err, failure)
+		case !errors.Is(r.err, errSyntax):
+			failure = cmp.Or(r.err, failure)
 		}
 	}
 	if failure != nil {
 		return false, fmt.Errorf("the pattern %#.200q %w", p.source, failure)
 	}
-	return false, nil
+	return !isRead, nil // keeps I4
 }
 
-func (p *Pattern) readingsFor(text []byte, clock *Clock) *readings {
-	plain := !slices.ContainsFunc(text, func(b byte) bool { return b < ' ' || b > '~' })
-	kept := &p.wide
+// reading returns that of the dialect after the earlier ones. Most texts need only the first, and the later ones can be large.
+func (p *Pattern) reading(earlier []*reading, plain bool, clock *Clock) *reading {
+	kept := &p.wide[len(earlier)]
 	if plain {
-		kept = &p.plain
+		kept = &p.plain[len(earlier)]
 	}
 	if r := kept.Load(); r != nil {
 		return r
 	}
 	if !clock.read() {
-		return &readings{err: errSlow}
+		return &reading{err: errSlow}
 	}
-	r := read(p.source, plain)
+	d := dialects[len(earlier)]
+	r := read(p.source, d, target{plain: plain}, earlier)
+	if errors.Is(r.err, errNotLinear) { // keeps I2
+		r = read(p.source, d, target{plain: plain, backtracks: true}, earlier)
+	}
 	clock.read()
 	if p.set.keptBytes.Add(r.bytes) > keptBytesMax || !kept.CompareAndSwap(nil, r) {
 		p.set.keptBytes.Add(-r.bytes)
@@ -80,49 +95,26 @@ func (p *Pattern) readingsFor(text []byte, clock *Clock) *readings {
 	return r
 }
 
-// readings are the distinct meanings of a pattern.
-type readings struct {
-	matchers  []matcher
-	bytes     int64
-	isUnknown bool
-	err       error // why one is missing
+// A reading is the meaning of a pattern in one dialect. It has neither a matcher nor an error if an earlier dialect has the same.
+type reading struct {
+	matcher     matcher
+	translation string
+	bytes       int64
+	err         error
 }
 
-func read(source string, plain bool) *readings {
+func read(source string, d dialect, to target, earlier []*reading) *reading {
 	if len(source) > SourceBytesMax {
-		return &readings{err: errTooLarge}
+		return &reading{err: errTooLarge}
 	}
-	r := &readings{}
-	seen := map[string]bool{}
-	for _, d := range dialects {
-		err := r.add(source, d, target{plain: plain}, seen)
-		if errors.Is(err, errNotLinear) { // keeps I2
-			err = r.add(source, d, target{plain: plain, backtracks: true}, seen)
-		}
-		switch {
-		case errors.Is(err, errUnknownClass):
-			return &readings{isUnknown: true}
-		case errors.Is(err, errTooLarge):
-			r.err = err
-		}
-	}
-	r.isUnknown = len(r.matchers) == 0 && r.err == nil
-	return r
-}
-
-// add compiles a reading, unless its translation is among those seen.
-func (r *readings) add(source string, d dialect, to target, seen map[string]bool) error {
 	translation, err := translate(source, d, to)
-	if err != nil || seen[translation] {
-		return err
+	if err != nil || slices.ContainsFunc(earlier, func(r *reading) bool { return r.matcher != nil && r.translation == translation }) {
+		return &reading{err: err}
 	}
 	compile := compileLinear
 	if to.backtracks {
 		compile = compileBacktracking
 	}
 	m, bytes, err := compile(translation)
-	if err == nil {
-		r.matchers, r.bytes, seen[translation] = append(r.matchers, m), r.bytes+int64(bytes), true
-	}
-	return err
+	return &reading{matcher: m, translation: translation, bytes: int64(bytes), err: err}
 }

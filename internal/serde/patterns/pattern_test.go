@@ -82,8 +82,8 @@ func TestOrdinaryPatternsDoNotBacktrack(t *testing.T) {
 	const base64 = `^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$`
 	for _, source := range []string{base64, `^(a+)+$`, `(?i)^(\w+\s?)*$`, `^(?<n>\p{L}|[[a-c]&&[^b]])*?$`} {
 		for _, plain := range []bool{true, false} {
-			for _, m := range read(source, plain).matchers {
-				if _, isLinear := m.(*linear); !isLinear {
+			for _, d := range dialects {
+				if errors.Is(read(source, d, target{plain: plain}, nil).err, errNotLinear) {
 					t.Errorf("%s backtracks", source)
 				}
 			}
@@ -128,6 +128,21 @@ func TestASetKeepsOnlySoManyPatterns(t *testing.T) {
 	}
 }
 
+func TestASetKeepsManyOrdinaryPatternsWithLargeClasses(t *testing.T) {
+	for _, format := range []string{`^[\p{L} .'-]{1,20}x{0,%d}$`, `^[\w .'-]{1,20}x{0,%d}$`, `\bJ.+g\b|%d`} {
+		var set Set
+		for i := range 100 {
+			p := set.Add(fmt.Sprintf(format, i))
+			if !must.Get(p.InSome([]byte("Jürg"), new(Clock))) {
+				t.Errorf("%s does not match", p)
+			}
+		}
+		if kept := set.keptBytes.Load(); kept > keptBytesMax*3/4 {
+			t.Errorf("patterns like %s take %d bytes, so further ones are compiled for each match", format, kept)
+		}
+	}
+}
+
 // Both engines must agree on a reading, and so must the translations for plain and for any text.
 func FuzzTranslate(f *testing.F) {
 	for _, c := range cases {
@@ -138,9 +153,8 @@ func FuzzTranslate(f *testing.F) {
 		for _, d := range dialects {
 			verdicts := map[bool]target{}
 			for _, to := range []target{{}, {backtracks: true}, {plain: isPlain}} {
-				var r readings
-				if len(source) < 100 && r.add(source, d, to, map[string]bool{}) == nil {
-					if found, err := r.matchers[0].match([]byte(strings.ToValidUTF8(text, "?")), new(Clock)); err == nil {
+				if r := read(source, d, to, nil); len(source) < 100 && r.err == nil {
+					if found, err := r.matcher.match([]byte(strings.ToValidUTF8(text, "?")), new(Clock)); err == nil {
 						verdicts[found] = to
 					}
 				}

@@ -41,7 +41,7 @@ type dialect struct {
 	unicodeBoundary bool
 }
 
-var dialects = []dialect{{language: javaScript}, {language: java}, {language: java, unicodeBoundary: true}, {language: python}}
+var dialects = [...]dialect{{language: javaScript}, {language: java}, {language: java, unicodeBoundary: true}, {language: python}}
 
 type flags struct{ ignoreCase, multiline, dotAll, comments, unixLines, unicodeCase, unicodeClasses bool }
 
