@@ -34,6 +34,7 @@ const (
 // errUnprepared means that a check needs something for which only prepare may wait.
 var errUnprepared = errors.New("the check is not prepared")
 
+// errSlowBatch is retriable, because a broker that gets little CPU time needs as long for an ordinary batch. keeps I13
 var errSlowBatch = fmt.Errorf("checking the batch takes more than %v: send smaller batches, or simplify the schema", batchTimeMax)
 
 // An outcome is that of the check of a key or a value.
@@ -109,8 +110,6 @@ func (d *dataCheck) check(f *validatedField, field *record.SchemaField) (outcome
 	case err == nil:
 	case errors.Is(err, memory.ErrTooLarge):
 		return uncheckable, fmt.Errorf("the record exceeds %d MiB, or its check a third of the broker's memory", checkedBytesMax>>20)
-	case errors.Is(err, errSlowBatch):
-		return uncheckable, err
 	default:
 		d.unprepared = d.unprepared || errors.Is(err, errUnprepared)
 		return postponed, err

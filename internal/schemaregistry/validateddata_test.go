@@ -119,12 +119,12 @@ func TestALargeRecordNeedsATurn(t *testing.T) {
 }
 
 // keeps I13
-func TestASlowBatchIsRefusedForGoodAndAStalledOneIsNot(t *testing.T) {
+func TestASlowBatchCanBeRetriedAndAStalledOnePasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, slow := newCheckRig(), newCheckedTopic(taking(time.Second))
 		_, err := r.produce(t, slow, record.RefuseData, slices.Repeat([]*record.SchemaField{jsonValue}, 100)...)
-		isRetriable := errors.As(err, new(*UnavailableError))
-		if isRetriable || !strings.Contains(fmt.Sprint(err), "cannot be checked") || slow.count.LastUnchecked == nil {
+		unavailable, isRetriable := errors.AsType[*UnavailableError](err)
+		if !isRetriable || !unavailable.IsBusy || !strings.Contains(fmt.Sprint(err), "smaller batches") || slow.count.LastUnchecked == nil {
 			t.Errorf("got %v, and the status %+v", err, slow.count)
 		}
 		must.Get(r.produce(t, newCheckedTopic(taking(time.Minute)), record.RefuseData, jsonValue, jsonValue))
