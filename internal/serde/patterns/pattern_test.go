@@ -99,13 +99,24 @@ func TestOrdinaryPatternsDoNotBacktrack(t *testing.T) {
 func TestOnlyManyLongIntervalsUseUpAClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, text := new(Set).Add(`a{100}b`), []byte(strings.Repeat("a", 20_000))
-		var clock Clock
+		clock := Clock{allWork: workFree}
 		for range timeMax / backtrackTime {
 			must.Get(p.InSome(text, &clock))
 			time.Sleep(time.Hour)
 		}
 		if _, err := p.InSome(text, &clock); !errors.Is(err, errSlow) || !strings.Contains(err.Error(), p.source) {
 			t.Errorf("got %v", err)
+		}
+	})
+}
+
+func TestALackOfCPUTimeDoesNotEndOrdinaryMatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, text := new(Set).Add(`^[A-Za-z0-9+/]*={0,2}$`), []byte(strings.Repeat("QUJD", 50_000))
+		var clock Clock
+		for range 2 * timeMax / backtrackTime {
+			must.Get(p.InSome(text, &clock))
+			time.Sleep(time.Second)
 		}
 	})
 }
