@@ -54,16 +54,19 @@ func eachClusterOf(b *testing.B, size int, run func(*cluster)) {
 	}
 }
 
-// newCluster formats the nodes of "quire" or "kafka". The two can run at the same time.
+// newCluster formats the nodes of "quire" or "kafka", which can run at the same time, or of "previous", the binary QUIRE_PREVIOUS.
 func newCluster(b *testing.B, name string, size int) *cluster {
 	return newClusterAt(b, name, size, basePort)
 }
 
 func newClusterAt(b *testing.B, name string, size, port int) *cluster {
 	c := &cluster{b: b, owner: b, bin: os.Getenv("KAFKA_BIN"), dir: b.TempDir(), port: port + 50, nodes: make([]node, size)}
-	if name == "quire" {
+	if name != "kafka" {
 		quire, err := program()
 		c.must(err)
+		if name == "previous" {
+			quire = os.Getenv("QUIRE_PREVIOUS")
+		}
 		c.bin, c.port = filepath.Join(c.dir, "bin"), port
 		rig.Run(b, quire, "link", c.bin)
 		c.defaults = []string{"flush.messages=1"}

@@ -5,9 +5,11 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.CloseOptions;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -40,6 +42,8 @@ public class Clients {
                 case "open" -> open(words[1], words[2]);
                 case "produce" -> produce(Integer.parseInt(words[1]), 0, false);
                 case "produce-keyed" -> produce(Integer.parseInt(words[1]), 0, true);
+                case "flood" -> flood(
+                    words[1], words[2], Integer.parseInt(words[3]), Boolean.parseBoolean(words[4]), Integer.parseInt(words[5]));
                 case "consume" -> consume(Integer.parseInt(words[1])).length;
                 case "pace" -> pace(Integer.parseInt(words[1]), Integer.parseInt(words[2]));
                 case "close" -> close();
@@ -83,6 +87,26 @@ public class Clients {
             producer.send(new ProducerRecord<>(topic, key, value), (written, e) -> failure.compareAndSet(null, e));
         }
         producer.flush();
+        if (failure.get() != null) {
+            throw failure.get();
+        }
+        return count;
+    }
+
+    /** Sends random values through new producers, which take turns. Each has a buffer and connections of its own. */
+    private static int flood(String address, String name, int count, boolean keyed, int producers) throws Exception {
+        Map<String, Object> config = Map.of("bootstrap.servers", address);
+        List<KafkaProducer<byte[], byte[]>> all =
+            Stream.generate(() -> new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer())).limit(producers).toList();
+        AtomicReference<Exception> failure = new AtomicReference<>();
+        SplittableRandom random = new SplittableRandom(count);
+        byte[] value = new byte[VALUE_BYTES];
+        for (int i = 0; i < count; i++) {
+            random.nextBytes(value);
+            byte[] key = keyed ? Integer.toString(i).getBytes() : null;
+            all.get(i % producers).send(new ProducerRecord<>(name, key, value), (written, e) -> failure.compareAndSet(null, e));
+        }
+        all.forEach(KafkaProducer::close);
         if (failure.get() != null) {
             throw failure.get();
         }
