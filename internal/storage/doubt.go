@@ -8,6 +8,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/batchfile"
+	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -46,7 +47,7 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
 			return err
 		}
 		if unfinished, length, err := unfinishedBatch(f, pos, size, hasZeros); unfinished || err != nil {
-			if op.mayBypassJournal(max(length, size-pos)) {
+			if op.mayBypassJournal(next, max(length, size-pos)) {
 				op.tornAt = &next
 			}
 			return err
@@ -56,10 +57,14 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
 	return op.diskError(op.marks.add(doubtMark))
 }
 
-// mayBypassJournal is false for a write that the journal would have, had it been acknowledged.
-func (op *loader) mayBypassJournal(bytes int64) bool {
+// mayBypassJournal is false for bytes from an offset on that the journal would have, had they been acknowledged. A large write always
+// bypasses it. A smaller one does so in rounds, and the journal then lacks the records before it too.
+func (op *loader) mayBypassJournal(offset Offset, bytes int64) bool {
 	j := op.journal()
-	return bytes >= inPlaceBytesMin || j == nil || !j.Concerns(op.partition)
+	if j == nil || !j.Concerns(op.partition) || bytes >= journal.LargeRoundBytes/2 {
+		return true
+	}
+	return bytes >= journal.SmallRoundBytes/2 && j.LastEnd(op.partition, op.durable.mark.token) < offset
 }
 
 // endsBefore reports whether a file has only valid batches, which end at its own base offset. A crash during reuseActive leaves that.

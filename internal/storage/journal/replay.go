@@ -118,6 +118,20 @@ func (j *Journal) Concerns(tp TopicPartition) bool {
 	return j.streams[tp] != nil || damageMayHideEntries
 }
 
+// LastEnd returns the end of the last entry under token that Open has read, until the log is replayed. It is -1 if it knows none.
+func (j *Journal) LastEnd(tp TopicPartition, token Token) Offset {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if s := j.streams[tp]; s != nil && s.found != nil {
+		for _, e := range slices.Backward(s.found.entries) {
+			if e.token == token {
+				return e.end
+			}
+		}
+	}
+	return -1
+}
+
 // A Target is the log that Replay appends to.
 type Target struct {
 	End func() Offset
