@@ -4,6 +4,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+	"math"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
@@ -31,8 +32,9 @@ func (op *loader) fsyncsRecords() bool {
 	return op.FsyncMarked() || (op.Durable() && op.journal() != nil)
 }
 
-// noteCut is called before a segment of size bytes is cut at pos, where the batch of offset next belongs.
-func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
+// noteCut is called before a segment of size bytes is cut at pos, where the batch of offset next belongs. unjournaled is how many
+// bytes before pos lie beyond journaledEnd.
+func (op *loader) noteCut(f io.ReaderAt, pos, size, unjournaled int64, next Offset) error {
 	if !op.fsyncsRecords() || op.InDoubt() || pos == size {
 		return nil
 	}
@@ -47,7 +49,7 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
 			return err
 		}
 		if unfinished, length, err := unfinishedBatch(f, pos, size, hasZeros); unfinished || err != nil {
-			if op.mayBypassJournal(next, max(length, size-pos)) {
+			if op.mayBypassJournal(unjournaled + max(length, size-pos)) {
 				op.tornAt = &next
 			}
 			return err
@@ -57,14 +59,21 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
 	return op.diskError(op.marks.add(doubtMark))
 }
 
-// mayBypassJournal is false for bytes from an offset on that the journal would have, had they been acknowledged. A large write always
-// bypasses it. A smaller one does so in rounds, and the journal then lacks the records before it too.
-func (op *loader) mayBypassJournal(offset Offset, bytes int64) bool {
+// mayBypassJournal is false if the journal would have a cut write, had it been acknowledged. bytes are those of the write, and of the
+// batches between the log's last entry in the journal and it. Rounds leave many of those, however small each write is.
+func (op *loader) mayBypassJournal(bytes int64) bool {
 	j := op.journal()
-	if j == nil || !j.Concerns(op.partition) || bytes >= journal.LargeRoundBytes/2 {
-		return true
+	return bytes >= journal.LargeRoundBytes/2 || j == nil || !j.Concerns(op.partition)
+}
+
+// journaledEnd is the end of the log's last entry in the journal, or the highest offset if none is known.
+func (op *loader) journaledEnd() Offset {
+	if j := op.journal(); j != nil {
+		if end, known := j.LastEnd(op.partition, op.durable.mark.token); known {
+			return end
+		}
 	}
-	return bytes >= journal.SmallRoundBytes/2 && j.LastEnd(op.partition, op.durable.mark.token) < offset
+	return math.MaxInt64
 }
 
 // endsBefore reports whether a file has only valid batches, which end at its own base offset. A crash during reuseActive leaves that.

@@ -23,6 +23,8 @@ const (
 	// A verdict stands for about verdictMin. Each time that it is confirmed, it stands verdictGrowth times as long, up to verdictMax.
 	verdictMin, verdictMax = 10 * time.Second, 2 * time.Minute
 	verdictGrowth          = 4
+	// It also grows until it is trialsInVerdict times as long as its trial, so that a slow disk spends no more of its time on trials.
+	trialsInVerdict = 10
 )
 
 // A way says how the logs of a directory make their appends durable.
@@ -76,6 +78,7 @@ type chooser struct {
 	journal, inPlace result // of the last sample that judged each
 	misses           int    // consecutive samples in place that have not beaten the journal
 
+	trialBegan  time.Time     // when measuring did
 	inPlaceWon  bool          // the last verdict
 	verdictTime time.Duration // for how long it stands
 	verdictEnds time.Time
@@ -115,6 +118,7 @@ func (c *chooser) next(now time.Time, length time.Duration) way {
 	switch c.way {
 	case journaling:
 		if c.worthTrying(length) && (c.inPlaceWon || !verdictStands) {
+			c.trialBegan = now
 			return measuring
 		}
 		return journaling
@@ -156,7 +160,11 @@ func (c *chooser) decide(now time.Time, inPlaceWon bool) {
 		c.verdictTime = 0
 	}
 	c.inPlaceWon = inPlaceWon
-	c.verdictTime = min(max(verdictGrowth*c.verdictTime, verdictMin), verdictMax)
+	c.verdictTime = max(verdictGrowth*c.verdictTime, verdictMin)
+	for c.verdictTime < trialsInVerdict*now.Sub(c.trialBegan) {
+		c.verdictTime *= verdictGrowth
+	}
+	c.verdictTime = min(c.verdictTime, verdictMax)
 	// It ends at a multiple of that time on the wall clock, so that the replicas of a partition make their next trial together.
 	// Only a duration is taken from that clock, which may be set.
 	wallEnd := now.Add(c.verdictTime).Round(c.verdictTime)

@@ -44,6 +44,7 @@ func TestTheFasterWayIsKept(t *testing.T) {
 		"a peer holds the rate back": {steadyLoad{20 * ms, 5 * ms, 15 * ms, 100_000, 100_000}, 0.98, 1},
 		"both are level":             {steadyLoad{20 * ms, 20 * ms, 0, 100_000, 100_000}, 0.001, 0.01},
 		"rounds are quick but few":   {steadyLoad{20 * ms, 5 * ms, 15 * ms, 100_000, 70_000}, 0.001, 0.01},
+		"each trial takes seconds":   {steadyLoad{500 * ms, time.Second, 0, 100_000, 100_000}, 0.001, 0.04},
 		"groups do not queue":        {steadyLoad{2 * ms, 2 * ms, 0, 100_000, 180_000}, 0, 0},
 	} {
 		inRounds, _ := c.load.run(time.Unix(1e9, 0), duration)

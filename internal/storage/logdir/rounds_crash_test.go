@@ -25,8 +25,8 @@ func TestRoundHistories(t *testing.T) {
 		t.Skip("slow fsyncs on a fake clock need the tag invariants")
 	}
 	plan := seeds.Plan{Default: 2, CI: 8, Long: 200}
-	const won, lost = "rounds that are faster", "rounds that are slower"
-	tally := seeds.NewTally(t, seeds.Bounds{won: seeds.AtLeast(0.45), lost: seeds.AtLeast(0.2)})
+	const rounds, kept = "rounds", "rounds that beat the journal"
+	tally := seeds.NewTally(t, seeds.Bounds{rounds: seeds.AtLeast(0.3), kept: seeds.AtLeast(0.12)})
 	for _, seed := range plan.List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -44,8 +44,7 @@ func TestRoundHistories(t *testing.T) {
 				if err := h.recover(rand.New(rand.NewPCG(seed, 1))); err != nil {
 					t.Errorf("SAFETY: %v\nsteps: %s", err, strings.Join(h.steps, ", "))
 				}
-				tried := func(then string) bool { return strings.Contains(h.said(), "from=trying to="+then) }
-				tally.Add(map[string]bool{won: tried("in-place"), lost: tried("journaling")})
+				tally.Add(map[string]bool{rounds: strings.Contains(h.said(), "to=trying"), kept: strings.Contains(h.said(), "to=in-place")})
 			})
 		})
 	}

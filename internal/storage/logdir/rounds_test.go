@@ -252,7 +252,8 @@ func TestAHungLogHoldsUpOneRound(t *testing.T) {
 	})
 }
 
-// The last batch lacks its end, and is in no group. It may have been acknowledged only if the batch before it has bypassed the journal.
+// The last batch lacks its end, and the journal lacks it and the one before. That is what a power cut leaves of a group, unless the
+// journal lacks much more.
 func TestALogRemembersACutWriteOfARound(t *testing.T) {
 	for _, inRounds := range []bool{false, true} {
 		withLoadedDir(t, bytesLimited(), 2, func(t *testing.T, d *loadedDir) {
@@ -261,7 +262,9 @@ func TestALogRemembersACutWriteOfARound(t *testing.T) {
 			}
 			l, name := d.logs[0], d.journalFiles("/a")[0]
 			groups := storagetest.Get(t, d.fs, name)
-			storagetest.Must(t, storagetest.ErrOf(l.Append(batchOf(strings.Repeat("w", javaBatch)), storage.AppendOptions{})), l.MakeDurable())
+			for range 2 {
+				storagetest.Must(t, storagetest.ErrOf(l.Append(batchOf(strings.Repeat("w", javaBatch)), storage.AppendOptions{})), l.MakeDurable())
+			}
 			d.manager.Abort()
 			d.change(name, func([]byte) []byte { return []byte(groups) })
 			d.change(l.Dir()+"/00000000000000000000.log", func(b []byte) []byte { return b[:len(b)-1000] })
