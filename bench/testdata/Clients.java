@@ -96,8 +96,8 @@ public class Clients {
     /** Sends random values through new producers, which take turns. Each has a buffer and connections of its own. */
     private static int flood(String address, String name, int count, boolean keyed, int producers) throws Exception {
         Map<String, Object> config = Map.of("bootstrap.servers", address);
-        List<KafkaProducer<byte[], byte[]>> all =
-            Stream.generate(() -> new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer())).limit(producers).toList();
+        List<KafkaProducer<byte[], byte[]>> all = Stream
+            .generate(() -> new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer())).limit(producers).toList();
         AtomicReference<Exception> failure = new AtomicReference<>();
         SplittableRandom random = new SplittableRandom(count);
         byte[] value = new byte[VALUE_BYTES];

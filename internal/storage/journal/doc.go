@@ -5,7 +5,7 @@
 // a crash, Replay gives a log what its segments lack. docs/contributors/formats/journal.md has the format.
 //
 // That writes each byte twice. So a log whose appends are large bypasses the journal, and fsyncs its segment in place. While writes queue
-// for the disk, the journal measures whether that is faster for smaller appends too (way.go), and gathers their fsyncs in rounds (round.go).
+// for the disk, the journal measures whether that pays for smaller appends too (way.go), and gathers their fsyncs in rounds (round.go).
 //
 //	J1  Stream.Durable passes a record only if it and all before it are in fsynced segments or fsynced groups
 //	J2  a group whose write or fsync failed counts for nothing: its logs must flush their segments, and its file gets no other group

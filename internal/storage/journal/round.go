@@ -72,7 +72,7 @@ func (s *Stream) bypass(end Offset, bytes int) {
 // InRound reports whether the journal is going to flush the log, and to call Owner.Changed afterwards. keeps J12
 func (s *Stream) InRound() bool { return s.round.Load() != nil }
 
-// GatherTime is for how long appends are worth holding back, so that the next round covers them together. It is 0 while there are no rounds.
+// GatherTime is for how long appends are worth holding back, so that the next round covers them together. It is 0 without rounds.
 func (s *Stream) GatherTime() time.Duration {
 	if !way(s.j.way.Load()).hasRounds() {
 		return 0

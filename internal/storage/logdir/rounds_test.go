@@ -263,7 +263,8 @@ func TestALogRemembersACutWriteOfARound(t *testing.T) {
 			l, name := d.logs[0], d.journalFiles("/a")[0]
 			groups := storagetest.Get(t, d.fs, name)
 			for range 2 {
-				storagetest.Must(t, storagetest.ErrOf(l.Append(batchOf(strings.Repeat("w", javaBatch)), storage.AppendOptions{})), l.MakeDurable())
+				batch := batchOf(strings.Repeat("w", javaBatch))
+				storagetest.Must(t, storagetest.ErrOf(l.Append(batch, storage.AppendOptions{})), l.MakeDurable())
 			}
 			d.manager.Abort()
 			d.change(name, func([]byte) []byte { return []byte(groups) })

@@ -23,7 +23,7 @@ type VolumeLimits struct {
 	Merges bool
 	// Burst is for how long unused rates are saved up.
 	Burst time.Duration
-	// Latency is added to each write. The volume has no cache to flush, so the fsync of an append takes two writes on XFS and three on ext4.
+	// Latency is added to each write. There is no cache to flush, so the fsync of an append takes two writes on XFS and three on ext4.
 	Latency time.Duration
 }
 
