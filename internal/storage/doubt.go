@@ -4,12 +4,10 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
-	"math"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/batchfile"
-	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -32,9 +30,8 @@ func (op *loader) fsyncsRecords() bool {
 	return op.FsyncMarked() || (op.Durable() && op.journal() != nil)
 }
 
-// noteCut is called before a segment of size bytes is cut at pos, where the batch of offset next belongs. unjournaled is how many
-// bytes before pos lie beyond journaledEnd.
-func (op *loader) noteCut(f io.ReaderAt, pos, size, unjournaled int64, next Offset) error {
+// noteCut is called before a segment of size bytes is cut at pos, where the batch of offset next belongs.
+func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
 	if !op.fsyncsRecords() || op.InDoubt() || pos == size {
 		return nil
 	}
@@ -49,7 +46,7 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size, unjournaled int64, next Offs
 			return err
 		}
 		if unfinished, length, err := unfinishedBatch(f, pos, size, hasZeros); unfinished || err != nil {
-			if op.mayBypassJournal(unjournaled + max(length, size-pos)) {
+			if op.mayBypassJournal(max(length, size-pos)) {
 				op.tornAt = &next
 			}
 			return err
@@ -59,21 +56,10 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size, unjournaled int64, next Offs
 	return op.diskError(op.marks.add(doubtMark))
 }
 
-// mayBypassJournal is false if the journal would have a cut write, had it been acknowledged. bytes are those of the write, and of the
-// batches between the log's last entry in the journal and it. Rounds leave many of those, however small each write is.
+// mayBypassJournal is false for a write that the journal would have, had it been acknowledged.
 func (op *loader) mayBypassJournal(bytes int64) bool {
 	j := op.journal()
-	return bytes >= journal.LargeRoundBytes/2 || j == nil || !j.Concerns(op.partition)
-}
-
-// journaledEnd is the end of the log's last entry in the journal, or the highest offset if none is known.
-func (op *loader) journaledEnd() Offset {
-	if j := op.journal(); j != nil {
-		if end, known := j.LastEnd(op.partition, op.durable.mark.token); known {
-			return end
-		}
-	}
-	return math.MaxInt64
+	return bytes >= inPlaceBytesMin || j == nil || !j.Concerns(op.partition)
 }
 
 // endsBefore reports whether a file has only valid batches, which end at its own base offset. A crash during reuseActive leaves that.

@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/quire-log/quire/internal/storage/journal"
 )
@@ -45,14 +44,6 @@ func (l *Log) MakeDurable() error {
 
 // AwaitJournal slows down a writer that is faster than the journal. It follows an append, and no lock may be held.
 func (l *Log) AwaitJournal() { l.durable.awaitRoom() }
-
-// GatherTime is for how long a follower should let its leader gather records, because the log's disk is short of writes. It is mostly 0.
-func (l *Log) GatherTime() time.Duration {
-	if s := l.durable.stream.Load(); s != nil {
-		return s.GatherTime()
-	}
-	return 0
-}
 
 // journal is that of the log's directory, or nil.
 func (l *Log) journal() *journal.Journal { return l.placement.Load().Journal }
@@ -105,7 +96,7 @@ func (l *Log) leaveJournal() error {
 	return nil
 }
 
-// flushForJournal is the flush of the journal's checkpoint, and of its rounds.
+// flushForJournal is the flush of the journal's checkpoint.
 func (l *Log) flushForJournal() error {
 	err := l.keepMark()
 	if err == nil {

@@ -37,7 +37,6 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 	if i+1 < len(segs) {
 		limit = min(limit, segs[i+1].base)
 	}
-	journaledEnd, unjournaled := op.journaledEnd(), int64(0)
 	valid, fault, err := batchfile.Walk(f, size, func(pos int64, e record.Entry) error {
 		b := batchfile.Location{Pos: pos, Size: int64(len(e)), First: e.BaseOffset(), Last: e.LastOffset()}
 		switch {
@@ -65,9 +64,6 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 		}
 		expect = b.Last + 1
 		batches++
-		if b.First >= journaledEnd {
-			unjournaled += b.Size
-		}
 		if unflushed && b.Last >= op.recoveryPoint {
 			op.noteZeros(e, pos)
 		}
@@ -114,7 +110,7 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 			return err
 		}
 		if !follows {
-			if err := op.noteCut(f, valid, size, unjournaled, expect); err != nil {
+			if err := op.noteCut(f, valid, size, expect); err != nil {
 				return err
 			}
 		}

@@ -55,13 +55,8 @@ func (j *Journal) gathered() bool {
 // join counts a waiter of g. mu is held.
 func (j *Journal) join(g *group) {
 	g.waiters++
-	signal(j.joined)
-}
-
-// signal leaves a token in c, unless it has one.
-func signal(c chan<- struct{}) {
 	select {
-	case c <- struct{}{}:
+	case j.joined <- struct{}{}:
 	default:
 	}
 }

@@ -118,20 +118,6 @@ func (j *Journal) Concerns(tp TopicPartition) bool {
 	return j.streams[tp] != nil || damageMayHideEntries
 }
 
-// LastEnd returns the end of the last entry under token that Open has read, until the log is replayed.
-func (j *Journal) LastEnd(tp TopicPartition, token Token) (end Offset, known bool) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if s := j.streams[tp]; s != nil && s.found != nil {
-		for _, e := range slices.Backward(s.found.entries) {
-			if e.token == token {
-				return e.end, true
-			}
-		}
-	}
-	return 0, false
-}
-
 // A Target is the log that Replay appends to.
 type Target struct {
 	End func() Offset
