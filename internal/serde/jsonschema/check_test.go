@@ -147,6 +147,23 @@ func TestAMismatchNamesItsPlace(t *testing.T) {
 }
 
 // BenchmarkCheck has the JSON record of BenchmarkDataValidation.
+// pydantic puts the null of an optional field last, and other generators put it first.
+func TestANestedUnionNamesThePartThatTheValueWasMeantFor(t *testing.T) {
+	const (
+		cat  = `{"properties":{"kind":{"const":"cat"},"lives":{"maximum":9}}}`
+		dog  = `{"properties":{"kind":{"const":"dog"}}}`
+		null = `{"type":"null"}`
+	)
+	for _, parts := range [][]string{{cat, dog}, {dog, cat}, {cat, null}, {null, cat}} {
+		schema := `{"anyOf":[{"oneOf":[` + strings.Join(parts, ",") + `]}]}`
+		for _, record := range []string{`{"kind":"cat","lives":10}`, `{"lives":10,"kind":"cat"}`} {
+			if err := checkText(schema, record); err == nil || !strings.Contains(err.Error(), "/lives: 10 is beyond") {
+				t.Errorf("%s under %s: %v", record, schema, err)
+			}
+		}
+	}
+}
+
 func BenchmarkCheck(b *testing.B) {
 	checker := must.Get(NewChecker(`{"required":["id"],"properties":{"id":{"type":"integer"},"count":{"type":"integer"},
 		"paid":{"type":"boolean"},"total":{"type":"number"},"user":{"type":"string"},"note":{"type":"string"}}}`, nil))

@@ -1,7 +1,9 @@
 package jsonschema
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -106,26 +108,41 @@ func (c *check) missing(required *orderedjson.Value, object value) (names []stri
 	return names
 }
 
-// explainParts checks the first few parts of a combination again, for their faults. Inside another combination, it takes only the last
-// of those, because the first is often just the null of an optional field, and the whole tree can grow exponentially.
+// explainParts checks the first few parts of a combination again, for their faults. Inside another combination, it explains only the
+// part that the value was probably meant for, because the whole tree can grow exponentially.
 func (c *check) explainParts(parts []*rule, v value, nesting int) string {
 	const partsMax, nestingMax = 3, 3
-	if parts = parts[:min(len(parts), partsMax)]; nesting > 0 {
-		parts = parts[len(parts)-1:]
-	}
-	var texts []string
-	for _, part := range parts {
-		if nesting > nestingMax {
-			break
-		}
-		if f := c.apply(part, v, someDialect, nil); f.found() && c.err == nil {
-			texts = append(texts, shortened(c.explain(f, nesting+1)))
-		}
-	}
-	if len(texts) == 0 {
+	if nesting > nestingMax {
 		return ""
 	}
+	var faults []fault
+	for _, part := range parts[:min(len(parts), partsMax)] {
+		if f := c.apply(part, v, someDialect, nil); f.found() && c.err == nil {
+			faults = append(faults, f)
+		}
+	}
+	if len(faults) == 0 {
+		return ""
+	}
+	if nesting > 0 {
+		faults = []fault{slices.MaxFunc(faults, compareRelevance)}
+	}
+	var texts []string
+	for _, f := range faults {
+		texts = append(texts, shortened(c.explain(f, nesting+1)))
+	}
 	return " (" + strings.Join(texts, "; ") + ")"
+}
+
+// compareRelevance orders the faults of alternatives. A const or a type mostly says that the value was meant for another one.
+func compareRelevance(a, b fault) int {
+	isNot := func(f fault, keyword string) int {
+		if f.keyword == keyword {
+			return 0
+		}
+		return 1
+	}
+	return cmp.Or(isNot(a, "const")-isNot(b, "const"), cmp.Compare(a.at, b.at), isNot(a, "type")-isNot(b, "type"))
 }
 
 // placeOf returns the path of a value. That of a member's name is the member's.
