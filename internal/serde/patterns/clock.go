@@ -7,8 +7,8 @@ const (
 	timeMax = 4 * time.Second
 	// workPerRead is a few milliseconds of Go's engine at worst, in characters times instructions.
 	workPerRead = 1 << 20
-	// workFree is done however long it takes, so that a lack of CPU time refuses no ordinary record. It needs less than timeMax otherwise.
-	workFree = 256 * workPerRead
+	// workFree is done however long it takes, so that a lack of CPU time refuses no ordinary record, such as 16 MiB of base64.
+	workFree = 768 * workPerRead
 )
 
 // A Clock bounds the matches for one record. The engines do not count their steps, so it measures time. Its zero value is ready.

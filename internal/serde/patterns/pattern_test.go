@@ -79,7 +79,6 @@ func TestTheDialects(t *testing.T) {
 
 // keeps I2
 func TestOrdinaryPatternsDoNotBacktrack(t *testing.T) {
-	const base64 = `^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$`
 	for _, source := range []string{base64, `^(a+)+$`, `(?i)^(\w+\s?)*$`, `^(?<n>\p{L}|[[a-c]&&[^b]])*?$`} {
 		for _, plain := range []bool{true, false} {
 			for _, d := range dialects {
@@ -108,6 +107,17 @@ func TestOnlyManyLongIntervalsUseUpAClock(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	})
+}
+
+// base64 is the pattern of zod.
+const base64 = `^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$`
+
+func TestNoLoadEndsTheMatchOfTheLargestBase64Field(t *testing.T) {
+	const recordBytesMax = 16 << 20
+	r := new(Set).Add(base64).reading(nil, true, new(Clock))
+	if clock := (Clock{used: timeMax}); !clock.spend(recordBytesMax * r.matcher.(*linear).instructions) {
+		t.Errorf("its %d instructions depend on the clock", r.matcher.(*linear).instructions)
+	}
 }
 
 func TestALackOfCPUTimeDoesNotEndOrdinaryMatches(t *testing.T) {
