@@ -14,8 +14,8 @@ const (
 	muchSlower = 4
 	// quickFetch is a time below which the differences between fetches mean nothing.
 	quickFetch = 50 * time.Millisecond
-	// On a healthy link, a fetch takes up to tripsMin round trips, and one more for each windowBytes. TCP needs that many to open its window
-	// after a quiet time. tripsMax keeps a high rate from excusing a broker that is near.
+	// On a healthy link, a fetch takes up to tripsMin round trips, and one more for each windowBytes. TCP needs that many to open
+	// its window after a quiet time. tripsMax keeps a high rate from excusing a broker that is near.
 	tripsMin, tripsMax, windowBytes = 16, 128, 32 << 10
 	// sharedSlowness is the factor within which a leader's other fetches count as slow too.
 	sharedSlowness = 10

@@ -8,7 +8,8 @@
 //	I4  slow replication is a symptom of a broker only if its peers are much faster, and it does no more work than they do
 //	I5  the brokers that a verdict may replace as leaders are warned for the last fifth of the patience
 //	I6  no earlier verdict delays the next one by more than the notice, unless that is for a slow disk that serves the most old records
-//	I7  a verdict for slow replication waits while its broker reports acknowledged records that no follower has; the warning lasts meanwhile
+//	I7  a verdict for slow replication waits while its broker reports acknowledged records that no follower has;
+//	    the warning lasts meanwhile
 //
 // No record with acks=all depends on a verdict: it causes only clean elections, and ISR changes that a leader could also have proposed.
 //

@@ -15,7 +15,7 @@ const (
 	routeChecksMin, routeChecksMax = 3, 12
 	// A step above routeStepMax is more likely a queue, so it needs the most checks.
 	routeStepMax = 120 * time.Millisecond
-	// jitterWeight is how many times their jitter is subtracted from the quickest of those checks. That leaves little or nothing of a queue.
+	// jitterWeight is how many times their jitter is subtracted from the quickest of those checks. That leaves little of a queue.
 	jitterWeight = 6
 )
 

@@ -62,7 +62,7 @@ func TestABrokerOnProbationReplacesAFollowerThatHoldsUpTheLeader(t *testing.T) {
 			}
 
 			repairFirst()
-			c.awaitWithin(stallMax, "the repaired one replaces the other", func() bool { return !slices.Contains(c.partition("t").ISR, second) })
+			c.awaitWithin(stallMax, "it replaces the other", func() bool { return !slices.Contains(c.partition("t").ISR, second) })
 			c.must(errorOf(c.produce(leader, "t", plain, "is committed")))
 			if !c.image().IsUnfit(first) {
 				c.t.Error("its probation has ended too early for this test")
