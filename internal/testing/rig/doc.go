@@ -4,6 +4,7 @@
 //
 // A test calls [StartSandbox], which runs a copy of the test program. That copy calls [Enter], and gets a [Rig].
 // The methods of a Rig fail the copy's test if the machine does not do what they ask.
+// [MountVolume] needs no Rig, and removes its mounts in the test's cleanup.
 //
 // Invariants:
 //

@@ -27,7 +27,7 @@ type VolumeLimits struct {
 	Latency time.Duration
 }
 
-// A Volume is a file system on a block device in memory, which answers as a cloud volume does. It needs root and FUSE, but no sandbox.
+// A Volume is a file system on a block device in memory, which answers as a cloud volume does. It needs root and FUSE.
 // The throttle of a cgroup would not do: it adds no latency, and counts writes before the kernel has merged them.
 type Volume struct {
 	dir     string
