@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
@@ -360,11 +361,14 @@ func cleanCrash(t *testing.T, seeds, lots uint64, set func(*cleanRound)) {
 }
 
 // An operation that fails leaves the log as it was, or failed; and no half-made files once it is opened again.
-func TestCleanFaults(t *testing.T) {
+func TestCleanFaults(t *testing.T) { synctest.Test(t, testCleanFaults) }
+
+func testCleanFaults(t *testing.T) {
 	broken := errors.New("a bad disk")
 	for n := 1; ; n += golden.Scale(3, 1) {
 		k := newKeyedLog(t, 3)
 		k.write(60)
+		synctest.Wait() // or the background write of the segment list could take the fault
 		hit := false
 		k.mem.FailNth(n, broken, func(op, name string) bool {
 			hit = true
