@@ -64,6 +64,7 @@ func (h *history) count(request kmsg.Request, response fields) {
 // report prints each kind of difference once in a run. It ends the history if the clusters may now have different states.
 func (h *history) report(broker int32, request kmsg.Request, found []difference) {
 	const shownMax = 8
+	h.skipIfKafkaRepeatedMarker()
 	h.Fail()
 	var lines []string
 	kind, diverged := "", false

@@ -22,6 +22,8 @@ type history struct {
 	happened     map[string]bool
 	turns        map[versionRange]int
 
+	mayBeginAgain bool // see skipIfKafkaRepeatedMarker
+
 	partitions []*partition
 	// Records have times from firstTime to clock. Those are in the future, and so differ from any that a broker gives to a marker.
 	firstTime, clock int64
@@ -89,6 +91,7 @@ func (h *history) await(what string, poll func() (state any, ready bool)) {
 			return
 		}
 		if time.Since(began) > longWait {
+			h.skipIfKafkaRepeatedMarker()
 			h.Fatalf("waited in vain for %s: %+v", what, state)
 		}
 		time.Sleep(3*time.Millisecond + time.Since(began)/3)

@@ -72,6 +72,7 @@ func TestKafkaOracle(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) { r.play(t, s) })
 	}
+	t.Run("repeated-marker", r.testRepeatedMarker)
 	t.Logf("compared %d responses in %d histories", r.compared, r.played)
 	complete := r.played == len(scenarios)*len(plan.List()) && len(plan.List()) >= int(plan.CI)
 	if complete && !t.Failed() {
@@ -86,8 +87,10 @@ func (r *run) play(t *testing.T, s scenario) {
 	for _, seed := range plan.List() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			h := newHistory(t, r, seed)
-			s.play(h, seed)
+			h := r.playSeed(t, s, seed)
+			if h == nil {
+				return
+			}
 			maps.DeleteFunc(h.happened, func(situation string, _ bool) bool {
 				_, intended := s.floors[situation]
 				return !intended
@@ -99,6 +102,19 @@ func (r *run) play(t *testing.T, s scenario) {
 			tally.Add(h.happened)
 		})
 	}
+}
+
+// playSeed returns a history that has reached its end, or nil if it has failed before.
+func (r *run) playSeed(t *testing.T, s scenario, seed uint64) (complete *history) {
+	for attempt := 1; attempt <= 2 && complete == nil && !t.Failed(); attempt++ {
+		t.Run(fmt.Sprint("attempt=", attempt), func(t *testing.T) {
+			h := newHistory(t, r, seed)
+			h.mayBeginAgain = attempt == 1
+			s.play(h, seed)
+			complete = h
+		})
+	}
+	return complete
 }
 
 // checkVersions keeps I5.
