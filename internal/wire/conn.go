@@ -95,7 +95,7 @@ type Conn struct {
 	pipeline *pipeline      // nil until a response is deferred
 	outBuf   *memory.Buffer // the pooled buffer behind out
 	out      []byte         // buffered responses
-	paced    bool           // see prepareSend
+	way      sendWay        // see prepareSend
 }
 
 func newConn(s *Server, l Listener, nc net.Conn, ip netip.Addr) *Conn {

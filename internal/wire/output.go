@@ -51,7 +51,7 @@ func (c *Conn) appendBody(req *Request, b *Body) error {
 		}
 		done = p.at
 		var err error
-		if c.stream != c.nc || c.paced {
+		if c.stream != c.nc || c.way != spliced {
 			err = c.copyRegion(p.region)
 		} else if p.region.Len <= copyRegionBytesMax {
 			err = c.appendRegion(p.region)
@@ -113,9 +113,9 @@ func (c *Conn) appendRegion(r vfs.Region) error {
 // copyRegion sends a region in full TLS batches, or in the steps of a paced response. Its last part is sent with what follows.
 func (c *Conn) copyRegion(r vfs.Region) error {
 	batchBytes := tlsio.BatchMax
-	if c.paced && c.stream != c.nc {
+	if c.way == paced && c.stream != c.nc {
 		batchBytes = tlsio.RecordMax // encryption needs a second buffer
-	} else if c.paced {
+	} else if c.way == paced {
 		batchBytes = pacedStepBytes
 	}
 	for r.Len > 0 {

@@ -9,8 +9,8 @@ import (
 )
 
 // A socket holds megabytes of a response until the client reads them, and a consumer that pauses does not. The kernel can reclaim
-// neither those bytes nor the pages that sendfile has pinned. So a response fills its socket only if the pool Fetches has room.
-// Otherwise it is paced: it is copied in small steps, and the socket takes more only when it has sent nearly all.
+// neither those bytes nor the pages that sendfile has pinned. So a response pins pages, or fills its socket, only if the pool Fetches has
+// room for that. Otherwise it is paced: it is copied in small steps, and the socket takes more only when it has sent nearly all.
 // That does not limit the bytes in flight, so a distant client is as fast either way. keeps I11
 const (
 	// socketBytes is the size to which Linux lets a send buffer grow by default.
@@ -31,52 +31,64 @@ type sendQueue struct {
 	pins bool // a response has used sendfile
 }
 
-// heldBytes estimates what a response holds if it is not paced, and reports whether it pins pages. A shorter send queue would not
-// lower that, because the receive buffer of a client on the same host pins the same pages.
-func (c *Conn) heldBytes(size int64, regions []placed) (held int64, pins bool) {
-	held = min(size, socketBytes)
-	if c.stream != c.nc {
-		return held + 2*min(size, tlsio.BatchMax), false
-	}
+// A sendWay is how a response reaches its socket. Each takes less memory than the one before it, and more CPU time.
+type sendWay uint8
+
+const (
+	spliced sendWay = iota // its large regions are sent with sendfile
+	copied                 // in full TLS batches
+	paced
+)
+
+// pinnedBy estimates what sendfile pins beyond the bytes of a response. A shorter send queue would not lower that, because the receive
+// buffer of a client on the same host pins the same pages.
+func pinnedBy(regions []placed) (pinned int64) {
 	var queued int64
 	for _, p := range regions {
 		if p.region.Len > copyRegionBytesMax && queued < socketBytes {
 			queued += p.region.Len
-			held += pinnedBytes
+			pinned += pinnedBytes
 		}
 	}
-	return held, queued > 0
+	return pinned
 }
 
-// prepareSend decides whether a response is paced.
+// prepareSend chooses the way of a response.
 func (c *Conn) prepareSend(size int64, regions []placed) error {
 	if size <= copyRegionBytesMax || c.socket == nil {
 		return nil
 	}
-	paced := c.claimSend(size, regions)
-	if paced == c.paced {
-		return nil
-	}
-	c.paced = paced
-	if paced {
+	wasPaced := c.way == paced
+	c.way = c.claimSend(size, regions)
+	switch {
+	case c.way == paced && !wasPaced:
 		return limitUnsent(c.socket, pacedUnsentBytes)
+	case c.way != paced && wasPaced:
+		return limitUnsent(c.socket, socketBytes)
 	}
-	return limitUnsent(c.socket, socketBytes)
+	return nil
 }
 
-func (c *Conn) claimSend(size int64, regions []placed) (paced bool) {
-	held, pins := c.heldBytes(size, regions)
+// claimSend claims the memory of the fastest way for which the pool has room.
+func (c *Conn) claimSend(size int64, regions []placed) sendWay {
 	q := &c.sending
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.use(c.server.limits.Memory.Fetches)
-	// Paused consumers must not slow replication while memory is free.
-	if q.claim.GrowWithinShare(held) || (c.fromNode(&c.request) && q.claim.GrowAtOnce(held)) {
-		q.pins = q.pins || pins
-		return false
+	grow := func(bytes int64) bool {
+		// Paused consumers must not slow replication while memory is free.
+		return q.claim.GrowWithinShare(bytes) || (c.fromNode(&c.request) && q.claim.GrowAtOnce(bytes))
+	}
+	queued := min(size, socketBytes)
+	if pinned := pinnedBy(regions); c.stream == c.nc && grow(queued+pinned) {
+		q.pins = q.pins || pinned > 0
+		return spliced
+	}
+	if grow(queued + 2*min(size, tlsio.BatchMax)) {
+		return copied
 	}
 	q.claim.Set(max(q.claim.Bytes(), pacedBytes))
-	return true
+	return paced
 }
 
 func (q *sendQueue) release() {

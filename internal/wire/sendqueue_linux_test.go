@@ -12,6 +12,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/security/tlsio"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -22,6 +23,7 @@ func socketOption(t *testing.T, c *Conn, level, option int) (value int) {
 
 // keeps I10, I11
 func TestAResponseIsPacedWhileThePoolIsFull(t *testing.T) {
+	const copiedBytes = socketBytes + 2*tlsio.BatchMax
 	content := bytes.Repeat([]byte("0123456"), 1<<20)
 	handle := func(_ context.Context, req *Request) Response {
 		var body Body
@@ -39,6 +41,7 @@ func TestAResponseIsPacedWhileThePoolIsFull(t *testing.T) {
 	}{
 		{budget.Fetches.Share(), pacedBytes, pacedUnsentBytes, false},
 		{budget.Limit(), pacedBytes, pacedUnsentBytes, true},
+		{budget.Fetches.Share() - copiedBytes, copiedBytes, socketBytes, false},
 		{0, socketBytes + pinnedBytes, socketBytes, false},
 	} {
 		others.Release()
