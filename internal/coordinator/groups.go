@@ -59,8 +59,14 @@ type Pending[T any] struct{ op *operation[*groupMachine, T] }
 // Done delivers one value when the response is ready.
 func (p Pending[T]) Done() <-chan struct{} { return p.op.done }
 
-// Result returns the response if the caller has received from Done, and REQUEST_TIMED_OUT if it gave up.
-func (p Pending[T]) Result(done bool) (T, *kerr.Error) { return p.op.result(done) }
+// Result returns the response if the caller has received from Done. A caller gives up only when its node stops or its connection ends.
+// The client must then look for the coordinator again: a timeout of a join would end Java's consumer.
+func (p Pending[T]) Result(done bool) (answer T, _ *kerr.Error) {
+	if !done {
+		return answer, kerr.NotCoordinator
+	}
+	return p.op.result(true)
+}
 
 func (p Pending[T]) wait() (T, *kerr.Error) { return p.op.wait(context.Background()) }
 

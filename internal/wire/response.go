@@ -95,11 +95,17 @@ func (r Response) Await(ctx context.Context) Response {
 	return r
 }
 
+// await prefers an answer to the end of ctx. A stopping node first answers, and then ends ctx, so both may be ready.
 func (l *later) await(ctx context.Context) bool {
 	select {
 	case <-l.done:
 		return true
 	case <-ctx.Done():
+	}
+	select {
+	case <-l.done:
+		return true
+	default:
 		return false
 	}
 }

@@ -52,6 +52,18 @@ func TestRestingTakesSmallestStack(t *testing.T) {
 	}
 }
 
+func TestAnAnswerThatIsReadyOutlastsItsContext(t *testing.T) {
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	ready := make(chan struct{})
+	close(ready)
+	for range 100 { // a select takes any of its ready cases
+		if l := (later{done: ready}); !l.await(ended) {
+			t.Fatal("the answer was dropped")
+		}
+	}
+}
+
 // A Later is answered once what it waits for has come, or its server closes; requests behind it wait.
 func TestLater(t *testing.T) {
 	released, answered := make(chan struct{}), make(chan bool, 2)
