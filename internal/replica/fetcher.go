@@ -420,6 +420,9 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 		} else if !full && at == item.sent {
 			continue
 		}
+		if gather := f.gatherTime(item, at); gather > 0 {
+			req.MinBytes, wait = max(req.MinBytes, gatheredBytes), min(wait, gather)
+		}
 		item.sent, item.inSession = at, true
 		i, ok := topics[key.TopicID]
 		if !ok {
@@ -437,6 +440,19 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	f.forgotten = nil
 	req.MaxWaitMillis = int32(wait.Milliseconds())
 	return req
+}
+
+// gatheredBytes end the wait of a fetch that gathers, so that it does not slow down a follower that has a backlog.
+const gatheredBytes = 4 << 20
+
+// gatherTime is for how long the leader should hold a fetch that acknowledges records, or 0. Producers send more when they learn of those
+// records. While this broker's disk is short of writes, one fsync should cover that together with what the leader has now.
+func (f *fetcher) gatherTime(item *fetchItem, at position) time.Duration {
+	log, acknowledges := item.p.Log(), item.inSession && at.end > item.sent.end
+	if log == nil || !acknowledges || !slices.Contains(item.p.Metadata().ISR, f.m.o.NodeID) {
+		return 0
+	}
+	return log.GatherTime().Truncate(time.Millisecond)
 }
 
 func (f *fetcher) newRequest() *kmsg.FetchRequest {

@@ -8,6 +8,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/batchfile"
+	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -56,10 +57,11 @@ func (op *loader) noteCut(f io.ReaderAt, pos, size int64, next Offset) error {
 	return op.diskError(op.marks.add(doubtMark))
 }
 
-// mayBypassJournal is false for a write that the journal would have, had it been acknowledged.
+// mayBypassJournal is false for a write that the journal would have, had it been acknowledged, unless a round took it. Such a small end
+// of a segment is judged like the journal's own last group: if it looks unfinished, nobody has acknowledged it.
 func (op *loader) mayBypassJournal(bytes int64) bool {
 	j := op.journal()
-	return bytes >= inPlaceBytesMin || j == nil || !j.Concerns(op.partition)
+	return bytes >= journal.LargeRoundBytes/2 || j == nil || !j.Concerns(op.partition)
 }
 
 // endsBefore reports whether a file has only valid batches, which end at its own base offset. A crash during reuseActive leaves that.

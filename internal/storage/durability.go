@@ -23,13 +23,11 @@ type durability struct {
 	mark   journalMark
 	onSafe atomic.Pointer[func()] // see Log.OnSafe
 
-	// While inPlace is true, the log's appends are so many that they are left to fsyncs of its segment, and are written only once.
-	inPlace    bool
-	roundBytes int // appended since the last flush began
+	// While inPlaceAbove is not 0, the log's appends are left to fsyncs of its segment, and are written only once. It is the journal's
+	// LargeBytes that they have exceeded. The log returns to the journal after a flush of less than half of that, or when that rises.
+	inPlaceAbove int
+	roundBytes   int // appended since the last flush began
 }
-
-// inPlaceBytesMin is the size of a flush below which a log returns to the journal.
-const inPlaceBytesMin = journal.LargeRoundBytes / 2
 
 // A journalMark is the log's file that gives its journal entries their token.
 type journalMark struct {
@@ -50,7 +48,7 @@ func (d *durability) journaled() bool { return d.stream.Load() != nil }
 // sooner. It needs the log's lock.
 func (d *durability) wantsWriteback() bool {
 	s := d.stream.Load()
-	return s != nil && !d.inPlace && !s.Busy()
+	return s != nil && d.inPlaceAbove == 0 && !s.Busy()
 }
 
 // end is the offset below which no power cut loses a record.
@@ -61,10 +59,11 @@ func (d *durability) end() Offset {
 	return d.syncedEnd()
 }
 
-// needsFlush reports whether a log that ends at end has records that only an fsync of its segments makes durable.
+// needsFlush reports whether a log that ends at end has records that only an fsync of its segments makes durable, and that no round of
+// the journal is going to flush.
 func (d *durability) needsFlush(end Offset) bool {
 	if s := d.stream.Load(); s != nil {
-		end = s.Gap()
+		return d.syncedEnd() < s.Gap() && !s.InRound()
 	}
 	return d.syncedEnd() < end
 }
@@ -92,17 +91,33 @@ func (d *durability) add(j *journal.Journal, from, end Offset, batches []byte) (
 	}
 	d.roundBytes += len(batches)
 	switch {
-	case j != nil && d.syncedEnd() >= d.mark.syncedWith && !d.inPlace:
-		d.inPlace = s.Add(from, end, batches)
+	case j != nil && d.syncedEnd() >= d.mark.syncedWith:
+		d.addOrBypass(s, from, end, batches)
 	case s != nil:
 		s.LeaveOut(end)
 	}
 	return newMark
 }
 
+// addOrBypass is add for a log that may use the journal.
+func (d *durability) addOrBypass(s *journal.Stream, from, end Offset, batches []byte) {
+	large := s.LargeBytes()
+	if d.inPlaceAbove >= large {
+		d.inPlaceAbove = large
+		s.Bypass(end, len(batches))
+		return
+	}
+	d.inPlaceAbove = 0
+	if s.Add(from, end, batches) {
+		d.inPlaceAbove = large
+	}
+}
+
 // beginFlush is called when an fsync of all segments begins.
 func (d *durability) beginFlush() {
-	d.inPlace = d.inPlace && d.roundBytes >= inPlaceBytesMin
+	if d.roundBytes < d.inPlaceAbove/2 {
+		d.inPlaceAbove = 0
+	}
 	d.roundBytes = 0
 }
 
@@ -113,10 +128,11 @@ func (d *durability) commit() {
 	}
 }
 
-// awaitEntries returns when the log's entries were fsynced, or have failed.
+// awaitEntries returns when the log's entries were fsynced or have failed, and its round has ended.
 func (d *durability) awaitEntries() {
 	if s := d.stream.Load(); s != nil {
 		s.Sync()
+		s.AwaitRound()
 	}
 }
 

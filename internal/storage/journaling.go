@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/quire-log/quire/internal/storage/journal"
 )
@@ -44,6 +45,14 @@ func (l *Log) MakeDurable() error {
 
 // AwaitJournal slows down a writer that is faster than the journal. It follows an append, and no lock may be held.
 func (l *Log) AwaitJournal() { l.durable.awaitRoom() }
+
+// GatherTime is for how long a follower should let its leader gather records, because the log's disk is short of writes. It is mostly 0.
+func (l *Log) GatherTime() time.Duration {
+	if s := l.durable.stream.Load(); s != nil {
+		return s.GatherTime()
+	}
+	return 0
+}
 
 // journal is that of the log's directory, or nil.
 func (l *Log) journal() *journal.Journal { return l.placement.Load().Journal }
@@ -96,7 +105,7 @@ func (l *Log) leaveJournal() error {
 	return nil
 }
 
-// flushForJournal is the flush of the journal's checkpoint.
+// flushForJournal is the flush of the journal's checkpoint, and of its rounds.
 func (l *Log) flushForJournal() error {
 	err := l.keepMark()
 	if err == nil {

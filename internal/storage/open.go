@@ -34,7 +34,8 @@ func OpenLog(o LogOptions) (*Log, error) {
 	}
 	l.shared = segmentContext{dir: dir, config: &l.config, event: l.event}
 	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull, o.DiskFilling, o.Journal})
-	l.durable = durability{partition: o.Partition, dir: dir, owner: journal.Owner{Flush: l.flushForJournal, Changed: l.journalChanged}}
+	owner := journal.Owner{Flush: l.flushForJournal, Changed: l.journalChanged, StartWriteback: l.writeBackActive}
+	l.durable = durability{partition: o.Partition, dir: dir, owner: owner}
 	l.flushTimer = newFlushTimer(&l.config, &l.background, o.FlushSlots, l.flushOnTime)
 	l.marks.dir, l.filter.dir, l.remote.partition = dir, dir, o.Partition
 	l.active = activeWriter{

@@ -18,6 +18,18 @@ func (w *activeWriter) startWriteback(from, to int64) {
 	}
 }
 
+// writeBackActive has the kernel write all of the active segment. It waits for no lock of the log.
+func (l *Log) writeBackActive() {
+	segs := l.list()
+	active := segs[len(segs)-1]
+	f, err := active.Acquire()
+	if err != nil {
+		return // the flush that follows reports it
+	}
+	defer active.Release()
+	vfs.StartWriteback(f, 0, active.Size())
+}
+
 // stepStart returns where the step that contains pos begins. The steps of each partition are shifted by some pages, so that
 // partitions that grow at the same rate do not complete theirs together.
 func stepStart(partition int32, pos int64) int64 {

@@ -171,6 +171,7 @@ func (s *Stream) flush() error {
 	j := s.j
 	j.mu.Lock()
 	state, covered := s.state, j.taken
+	s.unflushed = 0
 	j.mu.Unlock()
 	if state != streamOpen {
 		return nil

@@ -35,11 +35,15 @@ func withRig(t *testing.T, logs, fileBytes int, test func(t *testing.T, r *rig))
 		must.Succeed(t, err)
 		r.Journal = j
 		for n := range int32(logs) {
-			r.streams = append(r.streams, j.Stream(TopicPartition{Topic: "t", Partition: n}, NewToken(), Owner{r.flush, func() {}}))
+			r.streams = append(r.streams, j.Stream(TopicPartition{Topic: "t", Partition: n}, NewToken(), r.owner()))
 		}
 		defer func() { must.Succeed(t, j.Close()) }()
 		test(t, r)
 	})
+}
+
+func (r *rig) owner() Owner {
+	return Owner{Flush: r.flush, Changed: func() {}, StartWriteback: func() {}}
 }
 
 func (r *rig) flush() error {

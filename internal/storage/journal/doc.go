@@ -4,6 +4,9 @@
 // fsynced while the next one fills. The checkpoint flushes one log after another, and releases the files that held their entries. After
 // a crash, Replay gives a log what its segments lack. docs/contributors/formats/journal.md has the format.
 //
+// That writes each byte twice. So a log whose appends are large bypasses the journal, and fsyncs its segment in place. While writes queue
+// for the disk, the journal measures whether that pays for smaller appends too (way.go), and gathers their fsyncs in rounds (round.go).
+//
 //	J1  Stream.Durable passes a record only if it and all before it are in fsynced segments or fsynced groups
 //	J2  a group whose write or fsync failed counts for nothing: its logs must flush their segments, and its file gets no other group
 //	J3  a file is released only after each stream with an entry in it was flushed, forgotten or parked, and after all older files
@@ -15,6 +18,8 @@
 //	J9  Replay reports a loss if damage, or a mark that someone else has removed, may have kept an acknowledged record from the log
 //	J10 an invalid last group puts the journal in doubt, unless the file ends within it or it has gained a blank sector;
 //	    one that this run has fsynced is always damage
+//	J11 rounds begin only after writes have queued for the disk, and go on only while they are faster than the journal was then
+//	J12 a round makes nothing durable by itself: it calls its logs' Flush, and when it ends or gives up, leaves the rest to each log
 //
 // The journal knows no truncations. A log that removes records takes a new Token, and its old entries then belong to nobody.
 package journal

@@ -55,8 +55,13 @@ func (j *Journal) gathered() bool {
 // join counts a waiter of g. mu is held.
 func (j *Journal) join(g *group) {
 	g.waiters++
+	signal(j.joined)
+}
+
+// signal leaves a token in c, unless it has one.
+func signal(c chan<- struct{}) {
 	select {
-	case j.joined <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

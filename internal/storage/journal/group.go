@@ -39,6 +39,18 @@ func newGroup(n serial) *group {
 	return &group{serial: n, bytes: b, taken: make(chan struct{}), done: make(chan struct{})}
 }
 
+// asCommit describes a group that was fsynced.
+func (g *group) asCommit(took time.Duration) commit {
+	done := commit{took: took}
+	for _, m := range g.members {
+		done.bytes += m.bytes
+		if m.bytes > trialRoundBytes {
+			done.movable += m.bytes
+		}
+	}
+	return done
+}
+
 // commitAll is the goroutine that writes groups until none is pending.
 func (j *Journal) commitAll() {
 	for {
@@ -134,6 +146,9 @@ func (j *Journal) finish(g *group, took time.Duration, err error) {
 	}
 	if !errors.Is(err, errFull) {
 		j.syncs.add(took)
+	}
+	if err == nil {
+		j.observe(g.asCommit(took))
 	}
 	j.expectWaiters(g, took)
 	j.finished = g.serial

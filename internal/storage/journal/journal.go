@@ -19,8 +19,6 @@ const (
 	filesMax     = 8
 	// groupBytesMax bounds the memory of a group.
 	groupBytesMax = 8 << 20
-	// LargeRoundBytes is the size of a log's appends in one group above which an fsync of its segment costs less than writing them twice.
-	LargeRoundBytes = 128 << 10
 )
 
 // Options configure Open.
@@ -55,6 +53,7 @@ type Journal struct {
 
 	joined chan struct{} // holds a token after a group has got a waiter
 	busy   atomic.Bool   // see Stream.Busy
+	way    atomic.Uint32 // a copy of chooser.way
 
 	mu      lock.Mutex // guards the fields below, and those of streams
 	streams map[TopicPartition]*Stream
@@ -66,6 +65,9 @@ type Journal struct {
 	pausedUntil time.Time // after a failed group, Add leaves everything out
 	committing  bool      // the goroutine of Commit runs
 	syncs       SyncStats
+
+	chooser chooser
+	rounds  rounds
 
 	sealed   []*file  // they get no more groups; the oldest first
 	obsolete []string // the paths of parked files that no log needs, and of the last run's spare files
@@ -99,6 +101,7 @@ func Open(o Options) (*Journal, error) {
 	j := &Journal{
 		o: o, turn: make(chan struct{}, 1), joined: make(chan struct{}, 1),
 		streams: map[TopicPartition]*Stream{}, former: map[TopicPartition]serial{},
+		rounds: rounds{gathered: make(chan struct{}, 1), slots: make(chan struct{}, roundFlushesMax)},
 	}
 	if err := j.load(); err != nil {
 		return nil, errors.Join(err, j.Abandon())

@@ -42,5 +42,6 @@ func (s *Stream) AwaitRoom() {
 // busyGroupBytes is the mean size of the current file's groups from which the journal is busy.
 const busyGroupBytes = 256 << 10
 
-// Busy reports whether so much arrives during each fsync that the disk should get no optional work.
-func (s *Stream) Busy() bool { return s.j.busy.Load() }
+// Busy reports whether so much arrives during each fsync that the disk should get no optional work. It is false while the journal
+// measures its rate, which must include the writes to the segments.
+func (s *Stream) Busy() bool { return s.j.busy.Load() && way(s.j.way.Load()) != measuring }

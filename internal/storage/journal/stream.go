@@ -11,8 +11,10 @@ import (
 type Owner struct {
 	// Flush fsyncs all that the log has. Its error wraps ErrLogFailed if no later call can succeed.
 	Flush func() error
-	// Changed is called after a group has changed the result of Durable or Gap. It must not block.
+	// Changed is called after a group or a round has changed the result of Durable, Gap or InRound. It must not block.
 	Changed func()
+	// StartWriteback has the kernel begin to write what Flush is going to fsync. Only a round calls it.
+	StartWriteback func()
 }
 
 // ErrLogFailed says that a log cannot be flushed until it is opened again.
@@ -39,6 +41,9 @@ type Stream struct {
 	gap    atomic.Int64 // changes under Journal.mu
 	synced atomic.Int64 // the end of the last entry in an fsynced group
 
+	round    atomic.Pointer[round] // the last one with an append of the log, until it has ended
+	flushing atomic.Bool           // a round's call of Owner.Flush runs
+
 	// These are guarded by Journal.mu.
 	state  streamState
 	added  Offset
@@ -47,6 +52,8 @@ type Stream struct {
 	last   serial      // of that group, also afterwards
 	found  *scannedLog // what Open has read of it, until an entry is parked
 	parked []fileID
+
+	unflushed int // about the bytes that were appended since the journal last flushed the log
 
 	phase, due cycles // see schedule
 	queued     bool
@@ -84,8 +91,8 @@ func (j *Journal) forget(s *Stream) {
 }
 
 // Add copies an append that took the log's end offset from from to end into the next group. Commit or Sync writes that group.
-// An append that is left out raises Gap. large means that it was left out because the log's part of the group would exceed
-// LargeRoundBytes. The log calls Add in the order of its appends. keeps J6
+// An append that is left out raises Gap. large means that it went to Bypass, because the log's part of the group would exceed
+// LargeBytes. The log calls Add in the order of its appends. keeps J6
 func (s *Stream) Add(from, end Offset, batches []byte) (large bool) {
 	j, e := s.j, entry{s.partition, s.token, from, end, batches}
 	j.mu.Lock()
@@ -94,10 +101,13 @@ func (s *Stream) Add(from, end Offset, batches []byte) (large bool) {
 	if s.group != nil && s.group == j.pending {
 		roundBytes += s.group.members[s.member].bytes
 	}
-	large = roundBytes > LargeRoundBytes
-	if large || s.state != streamOpen || !j.admits(e) {
+	if roundBytes > s.LargeBytes() {
+		s.bypass(end, len(batches))
+		return true
+	}
+	if s.state != streamOpen || !j.admits(e) {
 		s.gap.Store(int64(end))
-		return large
+		return false
 	}
 	if j.pending == nil {
 		j.pending = newGroup(j.taken + 1)
@@ -113,6 +123,7 @@ func (s *Stream) Add(from, end Offset, batches []byte) (large bool) {
 		s.gap.Store(int64(from))
 	}
 	s.added = end
+	s.unflushed += len(batches)
 	return false
 }
 

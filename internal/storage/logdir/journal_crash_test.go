@@ -49,6 +49,8 @@ type durableLife struct {
 	values  int
 	steps   []string
 	failing atomic.Bool // the fsyncs of the journal fail
+
+	valueBytesMax int
 	// wrap, if not nil, lies between the disk and a restarted Manager.
 	wrap func(vfs.FS) vfs.FS
 	// whileFailed, if not nil, is called while the entries of a log are parked.
@@ -66,7 +68,7 @@ type durableLog struct {
 func newDurableLife(t *testing.T, seed uint64) *durableLife {
 	d := &durableLife{world: durableWorld(t, "/a", "/b"), random: rand.New(rand.NewPCG(seed, 45)), logs: map[TopicPartition]*durableLog{}}
 	d.config = d.owner.ConfigFor("")
-	d.config.SegmentBytes = 1500
+	d.config.SegmentBytes, d.valueBytesMax = 1500, 800
 	d.owner.ConfigFor = func(string) storage.Config { return d.config }
 	d.o.JournalFileBytes = 1024 << (seed % 3)
 	d.o.RecoveryThreads = 1
@@ -205,7 +207,7 @@ func (d *durableLife) failAndReopen(l *storage.Log, known *durableLog) error {
 
 func (d *durableLife) nextBatch(known *durableLog) record.Batch {
 	d.values++
-	value := fmt.Sprint(d.values, " ", string(seeds.Payload(d.random, 800)))
+	value := fmt.Sprint(d.values, " ", string(seeds.Payload(d.random, d.valueBytesMax)))
 	b := batchOf(value)
 	b.SetBaseOffset(Offset(len(known.values)))
 	known.values = append(known.values, value)

@@ -24,6 +24,7 @@ type slowDisk struct {
 	vfs.FS
 	latency, delayed *atomic.Int64
 	writeTime        *atomic.Int64
+	volume           *volume
 	noPreallocation  bool
 }
 
@@ -60,6 +61,7 @@ func (f slowFile) WriteAt(p []byte, offset int64) (int, error) {
 		f.disk.wait()
 	}
 	time.Sleep(time.Duration(f.disk.writeTime.Load()))
+	f.disk.volume.wrote(f.Name(), len(p))
 	return f.File.WriteAt(p, offset)
 }
 
@@ -72,6 +74,7 @@ func (f slowFile) Preallocate(pos, n int64) error {
 
 func (f slowFile) Sync() error {
 	f.disk.wait()
+	f.disk.volume.sync(f.Name())
 	return f.File.Sync()
 }
 

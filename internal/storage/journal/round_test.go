@@ -1,0 +1,60 @@
+package journal
+
+import (
+	"testing"
+	"time"
+)
+
+// withRounds runs a test on logs that bypass the journal in rounds, and whose flush takes 40 ms.
+func withRounds(t *testing.T, logs int, test func(t *testing.T, r *rig)) {
+	withRig(t, logs, FileBytesMax, func(t *testing.T, r *rig) {
+		r.flushTime = 40 * time.Millisecond
+		r.chooser.way = inPlace
+		r.way.Store(uint32(inPlace))
+		test(t, r)
+	})
+}
+
+func TestARoundWaitsOnlyForWhatWasInFlight(t *testing.T) {
+	withRounds(t, 1, func(t *testing.T, r *rig) {
+		s := r.streams[0]
+		round := func(bytes int) (waited time.Duration) {
+			began := time.Now()
+			s.Bypass(s.Gap()+1, bytes)
+			s.AwaitRound()
+			return time.Since(began) - r.flushTime
+		}
+		if first, same := round(50_000), round(50_000); first != 0 || same != 0 {
+			t.Errorf("the first round waited %v, and one of the same size %v", first, same)
+		}
+		if smaller := round(20_000); smaller == 0 || smaller > r.flushTime/2 {
+			t.Errorf("a smaller round waited %v", smaller)
+		}
+		if s.InRound() || s.GatherTime() == 0 {
+			t.Errorf("afterwards, in a round: %v, gather time: %v", s.InRound(), s.GatherTime())
+		}
+	})
+}
+
+func TestALargeRoundIsFlushedInWaves(t *testing.T) {
+	withRounds(t, 6, func(t *testing.T, r *rig) {
+		r.Journal.mu.Lock()
+		for _, s := range r.streams {
+			s.bypass(1, groupBytesMax/2)
+		}
+		r.Journal.mu.Unlock()
+		r.streams[0].AwaitRound()
+		if len(r.flushed) != 6 || r.atOnce != 2 {
+			t.Errorf("%d logs were flushed, up to %d at once", len(r.flushed), r.atOnce)
+		}
+	})
+}
+
+func TestNothingGathersWhileTheDiskHasRoom(t *testing.T) {
+	withRig(t, 1, FileBytesMax, func(t *testing.T, r *rig) {
+		s := r.streams[0]
+		if large := s.Add(0, 1, make([]byte, LargeRoundBytes+1)); !large || s.InRound() || s.GatherTime() != 0 {
+			t.Errorf("large: %v, in a round: %v, gather time: %v", large, s.InRound(), s.GatherTime())
+		}
+	})
+}

@@ -1,0 +1,194 @@
+package journal
+
+import "time"
+
+// The journal writes each byte twice and saves fsyncs. Whether that pays depends on which of the two a disk is short of, and no disk
+// says so. So when writes queue for the disk, the logs try both ways, and keep the one that makes more bytes durable in a second.
+const (
+	// LargeRoundBytes is the size of a log's appends in one group above which it fsyncs its segment instead, while the disk has room.
+	LargeRoundBytes = 128 << 10
+	// SmallRoundBytes is that size while writes queue. Below it, the partial pages and the inode that an fsync writes exceed the saving.
+	SmallRoundBytes = 12 << 10
+	// trialRoundBytes is the size that is worth a trial. With less, a volume with the usual limit on writes is faster with the journal.
+	trialRoundBytes = 24 << 10
+
+	// A sample lasts sampleTime and has sampleCommits, unless it has lasted sampleTimeMax.
+	sampleTime, sampleTimeMax = 250 * time.Millisecond, 2 * time.Second
+	sampleCommits             = 4
+	// Writes queue if groups are written for busyShare of a sample, and on average take queuedFactor times as long as the quickest.
+	busyShare, queuedFactor = 0.8, 3
+	// Writing in place beats the journal if it has gainMin times its rate. But a replica's rate is that of its slowest peer, which may
+	// still use its journal. So it also wins with levelMin times the rate, if its commits take at most waitMax times as long.
+	gainMin, levelMin, waitMax = 1.1, 0.85, 2.0 / 3
+	// missesMax is how many samples in a row it must fail at that. The first also pays for what the segments were behind.
+	missesMax = 2
+	// A verdict stands for about verdictMin. Each time that it is confirmed, it stands verdictGrowth times as long, up to verdictMax.
+	verdictMin, verdictMax = 10 * time.Second, 2 * time.Minute
+	verdictGrowth          = 4
+	// It also grows until it is trialsInVerdict times as long as its trial, so that a slow disk spends no more of its time on trials.
+	trialsInVerdict = 10
+)
+
+// A way says how the logs of a directory make their appends durable.
+type way uint8
+
+const (
+	journaling way = iota
+	measuring      // like journaling, but the segments are written at once, so that the sample includes the second write
+	trying         // like inPlace, until there is a verdict
+	inPlace        // the logs fsync their segments in rounds, unless their appends are small
+)
+
+func (w way) String() string { return [...]string{"journaling", "measuring", "trying", "in-place"}[w] }
+
+func (w way) hasRounds() bool { return w >= trying }
+
+// A commit is a group or a round that has ended.
+type commit struct {
+	isRound bool
+	took    time.Duration
+	bytes   int // of batches
+	movable int // those of a group whose logs had more than trialRoundBytes in it
+}
+
+// A sample adds up consecutive commits.
+type sample struct {
+	began          time.Time
+	commits        int
+	busy           time.Duration
+	bytes, movable int
+	waited         float64 // the sum of each commit's bytes times its seconds
+}
+
+// A result is how a way has fared in a sample.
+type result struct {
+	rate float64 // bytes a second
+	wait float64 // the seconds of the commit in which the average byte was
+}
+
+func (r result) beats(journal result) bool {
+	level := r.rate > levelMin*journal.rate
+	return r.rate > gainMin*journal.rate || (level && r.wait < waitMax*journal.wait)
+}
+
+// A chooser picks the way. It does no I/O, and is guarded by Journal.mu. keeps J11
+type chooser struct {
+	way      way
+	sample   sample
+	quickest time.Duration // of all groups
+
+	journal, inPlace result // of the last sample that judged each
+	misses           int    // consecutive samples in place that have not beaten the journal
+
+	trialBegan  time.Time     // when measuring did
+	inPlaceWon  bool          // the last verdict
+	verdictTime time.Duration // for how long it stands
+	verdictEnds time.Time
+}
+
+// countUngathered counts bytes that a log fsyncs in place, outside a round.
+func (c *chooser) countUngathered(bytes int) { c.sample.bytes += bytes }
+
+// observe takes a commit that has succeeded now.
+func (c *chooser) observe(now time.Time, done commit) {
+	s := &c.sample
+	if s.began.IsZero() {
+		s.began = now.Add(-done.took)
+	}
+	if !done.isRound && (c.quickest == 0 || done.took < c.quickest) {
+		c.quickest = max(done.took, time.Nanosecond) // a coarse clock can give 0
+	}
+	s.bytes += done.bytes
+	s.movable += done.movable
+	s.waited += float64(done.bytes) * done.took.Seconds()
+	if done.isRound == c.way.hasRounds() {
+		s.commits++
+		s.busy += done.took
+	}
+	length := now.Sub(s.began)
+	if (length >= sampleTime && s.commits >= sampleCommits) || length >= sampleTimeMax {
+		c.way = c.next(now, length)
+		c.sample = sample{began: now}
+	}
+}
+
+// next returns the way that follows a complete sample.
+func (c *chooser) next(now time.Time, length time.Duration) way {
+	bytes := float64(c.sample.bytes)
+	got := result{rate: bytes / length.Seconds(), wait: c.sample.waited / max(bytes, 1)}
+	verdictStands := now.Before(c.verdictEnds)
+	switch c.way {
+	case journaling:
+		if c.worthTrying(length) && (c.inPlaceWon || !verdictStands) {
+			c.trialBegan = now
+			return measuring
+		}
+		return journaling
+	case measuring:
+		if c.worthTrying(length) {
+			c.journal, c.misses = got, 0
+			return trying
+		}
+		return journaling
+	}
+	c.inPlace = got
+	if c.misses++; got.beats(c.journal) {
+		c.misses = 0
+	}
+	switch {
+	case c.way == trying && c.misses == 0:
+		c.decide(now, true)
+		return inPlace
+	case c.way == trying && c.misses == missesMax:
+		c.decide(now, false)
+		return journaling
+	case c.way == inPlace && (c.misses == missesMax || !verdictStands):
+		return journaling // not measuring, which would count the burst that the disk has saved up
+	}
+	return c.way
+}
+
+// worthTrying reports whether the sample's groups have queued for the disk, and rounds would take a good part of its bytes.
+func (c *chooser) worthTrying(length time.Duration) bool {
+	s := c.sample
+	busy := s.busy.Seconds() >= busyShare*length.Seconds()
+	slow := s.busy > queuedFactor*c.quickest*time.Duration(s.commits)
+	return busy && slow && s.movable > s.bytes/4
+}
+
+// decide notes the result of a trial.
+func (c *chooser) decide(now time.Time, inPlaceWon bool) {
+	if inPlaceWon != c.inPlaceWon {
+		c.verdictTime = 0
+	}
+	c.inPlaceWon = inPlaceWon
+	c.verdictTime = max(verdictGrowth*c.verdictTime, verdictMin)
+	for c.verdictTime < trialsInVerdict*now.Sub(c.trialBegan) {
+		c.verdictTime *= verdictGrowth
+	}
+	c.verdictTime = min(c.verdictTime, verdictMax)
+	// It ends at a multiple of that time on the wall clock, so that the replicas of a partition make their next trial together.
+	// Only a duration is taken from that clock, which may be set.
+	wallEnd := now.Add(c.verdictTime).Round(c.verdictTime)
+	c.verdictEnds = now.Add(wallEnd.Sub(now))
+}
+
+// observe gives the chooser a commit that has just ended. mu is held.
+func (j *Journal) observe(done commit) {
+	before := j.chooser.way
+	j.chooser.observe(time.Now(), done)
+	now := j.chooser.way
+	j.way.Store(uint32(now))
+	if now != before {
+		j.o.Log.Debug("the journal changes its way", "directory", j.o.Dir, "from", before, "to", now,
+			"journal_bytes_per_second", int64(j.chooser.journal.rate), "in_place_bytes_per_second", int64(j.chooser.inPlace.rate))
+	}
+}
+
+// LargeBytes is the size of a log's appends in one group above which they bypass the journal now.
+func (s *Stream) LargeBytes() int {
+	if way(s.j.way.Load()).hasRounds() {
+		return SmallRoundBytes
+	}
+	return LargeRoundBytes
+}

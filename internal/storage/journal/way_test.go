@@ -1,0 +1,64 @@
+package journal
+
+import (
+	"testing"
+	"time"
+)
+
+// A steadyLoad gives a chooser commits of one kind for each way.
+type steadyLoad struct {
+	group, round time.Duration // how long each takes
+	pause        time.Duration // after a round
+	groupBytes   int
+	roundBytes   int
+}
+
+// run returns for how long the chooser had rounds, and when each of its trials began.
+func (l steadyLoad) run(began time.Time, duration time.Duration) (inRounds time.Duration, trials []time.Time) {
+	var c chooser
+	c.observe(began, commit{took: time.Millisecond})
+	for now := began; now.Sub(began) < duration; {
+		before := c.way
+		if before.hasRounds() {
+			now, inRounds = now.Add(l.round+l.pause), inRounds+l.round+l.pause
+			c.observe(now, commit{isRound: true, took: l.round, bytes: l.roundBytes})
+		} else {
+			now = now.Add(l.group)
+			c.observe(now, commit{took: l.group, bytes: l.groupBytes, movable: l.groupBytes})
+		}
+		if before != trying && c.way == trying {
+			trials = append(trials, now)
+		}
+	}
+	return inRounds, trials
+}
+
+// keeps J11
+func TestTheFasterWayIsKept(t *testing.T) {
+	const ms, duration = time.Millisecond, 10 * time.Minute
+	for name, c := range map[string]struct {
+		load     steadyLoad
+		min, max float64 // of the time in rounds
+	}{
+		"rounds are faster":          {steadyLoad{20 * ms, 20 * ms, 0, 100_000, 180_000}, 0.98, 1},
+		"a peer holds the rate back": {steadyLoad{20 * ms, 5 * ms, 15 * ms, 100_000, 100_000}, 0.98, 1},
+		"both are level":             {steadyLoad{20 * ms, 20 * ms, 0, 100_000, 100_000}, 0.001, 0.01},
+		"rounds are quick but few":   {steadyLoad{20 * ms, 5 * ms, 15 * ms, 100_000, 70_000}, 0.001, 0.01},
+		"each trial takes seconds":   {steadyLoad{500 * ms, time.Second, 0, 100_000, 100_000}, 0.001, 0.04},
+		"groups do not queue":        {steadyLoad{2 * ms, 2 * ms, 0, 100_000, 180_000}, 0, 0},
+	} {
+		inRounds, _ := c.load.run(time.Unix(1e9, 0), duration)
+		if share := inRounds.Seconds() / duration.Seconds(); share < c.min || share > c.max {
+			t.Errorf("%s: %.3f of the time has rounds, want %v to %v", name, share, c.min, c.max)
+		}
+	}
+}
+
+func TestNodesThatBeganApartTryTogether(t *testing.T) {
+	load := steadyLoad{group: 20 * time.Millisecond, round: 20 * time.Millisecond, groupBytes: 100_000, roundBytes: 100_000}
+	_, first := load.run(time.Unix(1e9+1, 0), time.Minute)
+	_, second := load.run(time.Unix(1e9+3, 0), time.Minute)
+	if apart := first[1].Sub(second[1]).Abs(); apart > sampleTime {
+		t.Errorf("their second trials are %v apart", apart)
+	}
+}
