@@ -28,6 +28,9 @@ type GroupLag struct {
 	Partition int32  `json:"partition"`
 	Committed int64  `json:"committed"`
 	Unread
+	// StuckSeconds is for how long a record has waited while the committed offset stayed, if that is at least stuckAfter.
+	// Only a measurement of one group has it. See IsStuck.
+	StuckSeconds float64 `json:"stuckSeconds,omitempty"`
 
 	// For a share group, Committed is the start offset, and Completed counts the acknowledged and archived offsets above it.
 	Share     bool  `json:"share,omitempty"`
@@ -43,6 +46,8 @@ type Unread struct {
 	// it is an upper bound: it counts offsets, which may be transaction markers, aborted records or gaps from compaction.
 	Records int64 `json:"records"`
 	Exact   bool  `json:"exact"`
+	// First is the offset of the first of them. It is 0 if there is none, or the leader runs Kafka or an earlier release.
+	First int64 `json:"firstUnreadOffset,omitempty"`
 	// Seconds is the age of the first unread record by its timestamp, which is what retention uses. It is 0 if there is none.
 	Seconds float64 `json:"seconds"`
 	// WaitSeconds is how long that record has been in the log. It is nil if there is none, or the leader runs Kafka.
@@ -183,6 +188,9 @@ func (lm *LagMeter) measureLags(scope lagScope) lagMeasurement {
 		l.subtractCompleted()
 		m.known = append(m.known, l)
 	}
+	if scope.only != "" {
+		lm.addStuckTimes(scope.only, m.known)
+	}
 	sortLags(m.known)
 	sortLags(m.unknown)
 	return m
@@ -277,7 +285,7 @@ func unreadIn(log *storage.Log, b storage.Bounds, offset int64, storedFor findin
 		*budget -= scanned
 	}
 	if u.Records > 0 {
-		u.Seconds = ageSeconds(next.Timestamp)
+		u.First, u.Seconds = int64(next.Offset), ageSeconds(next.Timestamp)
 		least, most := storedFor(next.Offset)
 		u.WaitSeconds = new(min(max(u.Seconds, least.Seconds()), most.Seconds()))
 	}

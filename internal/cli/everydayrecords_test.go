@@ -48,7 +48,12 @@ func TestEmptyResultsAndLikelyMistakesAreExplained(t *testing.T) {
 	u.atTerminal("", "consume t", 0, "0 records: nothing was written there yet")
 	u.pipe("a:1\rb:2\r", "produce t -K :", 0, "Warning: line 1 contains a carriage return...Wrote 1 record")
 	u.atTerminal("a\r\nb\r\n", "produce t", 0, "Wrote 2 records")
-	u.atTerminal("", "consume t --from 1767225600000", 0, "beyond the last offset, 2 (for a time, write 2026-01-01T00:00:00Z)")
+	u.atTerminal("", "consume t --from 99", 0, "beyond the last offset, 2")
+	for _, position := range []string{"--from 1767225600000", "--from 1767225600 --follow", "--until 1767225600000"} {
+		u.run("consume t "+position, 1, "beyond the end of the topic (for a time, write 2026-01-01T00:00:00Z)")
+	}
+	u.prints("consume t --from 1 --until 2147483647", "a\nb\n")
+	u.run("group reset --group g --topic t --to-datetime 2999-01-01", 0, "t-0 has no record at that time or later")
 	u.atTerminal("", "consume t --from 2020-01-31 --until 2019-01-01", 0, "--from is after --until")
 	u.atTerminal("", "consume t --key nobody", 0, "0 records, of 3 that were read")
 	u.pipe(`{"value":"v","timestamp":1767225600}`, "produce t --json", 0, "timestamps are in milliseconds, so 1767225600 is 1970-01-21")

@@ -87,3 +87,13 @@ func (g *Groups) CommittedOffsets(groups []group.Summary) (all []kmsg.OffsetFetc
 	}
 	return all, complete
 }
+
+// Moves says when each committed offset of a group last changed.
+func (g *Groups) Moves(name string) (_ []offsets.Move, complete bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), peekWait)
+	defer cancel()
+	moves, _, err := startPeek(g.shards, g.partitionFor(name), func(m *groupMachine, _ time.Time) []offsets.Move {
+		return m.Moves(name)
+	}).wait(ctx)
+	return moves, err == nil
+}

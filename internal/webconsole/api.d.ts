@@ -97,8 +97,10 @@ declare namespace Api {
 
   interface GroupRow { id: string; type: string; state: string }
   interface Groups extends Gaps { total: number; groups: GroupRow[] }
-  interface GroupSummary extends GroupRow { memberCount: number; topics: string[]; lagRecords: number; lagSeconds: number; waitSeconds: number; lagComplete: boolean; uncommittedPartitions: number; uncommittedRecords: number }
-  interface Group extends Gaps, GroupSummary, Allowed { coordinator: number; assignor: string; members: Member[]; offsets: Lag[]; deadLetterTopic?: string; lagHistory?: { ageMs: number; records: number }[] }
+  interface GroupSummary extends GroupRow { memberCount: number; topics: string[]; lagRecords: number; lagSeconds: number; waitSeconds: number; lagComplete: boolean; uncommittedPartitions: number; uncommittedRecords: number; stuckPartitions: number }
+  interface Group extends Gaps, GroupSummary, Allowed { coordinator: number; assignor: string; members: Member[]; offsets: Lag[]; stuck?: StuckRecord[]; deadLetterTopic?: string; lagHistory?: { ageMs: number; records: number }[] }
+  /** offset is that of the next record of a partition on which a group with members has not advanced for a minute. */
+  interface StuckRecord { topic: string; partition: number; committed: number; offset: number; seconds: number }
   interface Member { id: string; instanceId: string | null; clientId: string; host: string; assignment: Record<string, number[] | null> }
   interface Lag { topic: string; partition: number; committed: number; logStartOffset: number; lastStableOffset: number; logEndOffset: number; records: number; exact: boolean; seconds: number; waitSeconds?: number; beyondEnd?: boolean }
   interface GroupEvent { time: string; kind: string; generation: number; member?: string; client?: string; cause?: string }

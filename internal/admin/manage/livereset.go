@@ -21,7 +21,7 @@ type LiveReset struct {
 	Group string
 	// Describe returns the group as it is now.
 	Describe func(context.Context) (*client.ConsumerGroup, error)
-	// Warn receives the reasons why a member may have kept its position.
+	// Warn receives the reasons why a member may have kept its position, or a partition was left alone.
 	Warn func(text string)
 }
 
@@ -41,36 +41,43 @@ func (e *overwrittenError) Error() string {
 	return fmt.Sprintf("the reset did not hold: %s-%d is at offset %d, not %d", e.want.Topic, e.want.Partition, e.got, e.want.Offset)
 }
 
-// Apply resets the offsets and checks that they hold. It returns how many members it removed at first.
+// A ResetResult counts the partitions that a reset has moved, and the members that it removed at first.
+type ResetResult struct{ Partitions, Members int }
+
+// Apply resets the offsets and checks that they hold. If nothing of the plan is pending, it removes no member.
 // Its waits end early enough for the last requests to be answered before the deadline.
-func (r LiveReset) Apply(ctx context.Context, rows []client.PartitionOffset, timeout time.Duration) (int, error) {
+func (r LiveReset) Apply(ctx context.Context, plan []OffsetChange, timeout time.Duration) (ResetResult, error) {
 	end := time.Now().Add(min(deadline.Left(ctx), timeout) / 6 * 5)
-	removed, err := r.move(ctx, rows, end, min(timeout/2, time.Until(end)))
+	moved, removed, err := r.move(ctx, plan, end, min(timeout/2, time.Until(end)))
 	if err != nil {
-		return 0, err
+		return ResetResult{}, err
 	}
+	for _, note := range moved.Notes {
+		r.Warn(note)
+	}
+	rows, result := moved.Changes, ResetResult{len(moved.Changes), len(removed)}
 	// Only a classic member has a generation to forget, and so can commit as a non-member.
 	hadClassic := slices.ContainsFunc(removed, client.GroupMember.IsClassic)
-	for attempt := 1; hadClassic; attempt++ {
+	for attempt := 1; hadClassic && len(rows) > 0; attempt++ {
 		err := r.watch(ctx, rows, min(timeout/2, time.Until(end)))
 		if _, overwritten := errors.AsType[*overwrittenError](err); !overwritten {
-			return len(removed), err
+			return result, err
 		}
 		if attempt == resetAttemptsMax {
-			return 0, fmt.Errorf("%w. A consumer commits after it is removed; stop the consumers and reset again", err)
+			return result, fmt.Errorf("%w. A consumer commits after it is removed; stop the consumers and reset again", err)
 		}
 		r.Warn(err.Error() + ". Resetting again.")
 		// A member that is rejoining has made its last commit, and has not fetched its offsets yet. So this does not wait.
-		if _, again := r.move(ctx, rows, end, 0); again != nil {
-			return 0, fmt.Errorf("%w, and the next attempt failed: %w", err, again)
+		if _, _, again := r.move(ctx, rows, end, 0); again != nil {
+			return result, fmt.Errorf("%w, and the next attempt failed: %w", err, again)
 		}
 	}
-	return len(removed), nil
+	return result, nil
 }
 
 // watch checks the offsets until the group has a member again, or for at most wait. Until then the coordinator accepts commits
 // from non-members, and aiokafka sends one when it learns that it was removed.
-func (r LiveReset) watch(ctx context.Context, rows []client.PartitionOffset, wait time.Duration) error {
+func (r LiveReset) watch(ctx context.Context, rows []OffsetChange, wait time.Duration) error {
 	err := client.Retry{Every: resetRetryAfter, Until: time.Now().Add(wait)}.Do(ctx, func() error {
 		g, err := r.Describe(ctx) // before the offsets: if they are intact while the group has a member, they stay intact
 		var commits []client.CommittedOffset
@@ -102,32 +109,48 @@ func OffsetsByPartition(commits []client.CommittedOffset) map[client.TopicPartit
 }
 
 // checkOffsets returns an *overwrittenError for the first row that is not committed.
-func checkOffsets(rows []client.PartitionOffset, commits []client.CommittedOffset) error {
+func checkOffsets(rows []OffsetChange, commits []client.CommittedOffset) error {
 	at := OffsetsByPartition(commits)
 	for _, row := range rows {
 		got, ok := at[row.TopicPartition]
 		if !ok {
 			got = -1
 		}
-		if got != row.Offset {
-			return &overwrittenError{row, got}
+		if got != row.Offset && !row.isDone(got) {
+			return &overwrittenError{row.PartitionOffset, got}
 		}
 	}
 	return nil
 }
 
-// move removes the group's members and commits the offsets. It returns the removed members.
+// pending compares a plan with the group's offsets.
+func (r LiveReset) pending(ctx context.Context, plan []OffsetChange) (PendingChanges, error) {
+	if !slices.ContainsFunc(plan, func(c OffsetChange) bool { return c.From != nil }) {
+		return PendingChanges{Changes: plan}, nil
+	}
+	commits, err := r.Admin.CommittedOffsets(ctx, r.Group)
+	if err != nil {
+		return PendingChanges{}, err
+	}
+	return Pending(plan, OffsetsByPartition(commits))
+}
+
+// move removes the group's members and commits the pending offsets. It returns both.
 // It first waits at most settle for a rebalance to end.
 //
 // A coordinator accepts a commit from a non-member only while the group is empty. So once the commit succeeds, the coordinator
 // rejects the commits of all earlier members, and later members fetch the new offsets. If members rejoin before the commit, move
 // removes them again, until end.
 func (r LiveReset) move(
-	ctx context.Context, rows []client.PartitionOffset, end time.Time, settle time.Duration,
-) ([]client.GroupMember, error) {
+	ctx context.Context, plan []OffsetChange, end time.Time, settle time.Duration,
+) (PendingChanges, []client.GroupMember, error) {
+	pending, err := r.pending(ctx, plan)
+	if err != nil || len(pending.Changes) == 0 {
+		return pending, nil, err
+	}
 	out := map[string]client.GroupMember{}
 	began := time.Now()
-	err := client.Retry{Every: resetRetryAfter, Until: end}.Do(ctx, func() error {
+	err = client.Retry{Every: resetRetryAfter, Until: end}.Do(ctx, func() error {
 		g, err := r.Describe(ctx)
 		if err != nil {
 			return err
@@ -139,7 +162,11 @@ func (r LiveReset) move(
 		if err := r.fence(ctx, g, out); err != nil {
 			return err
 		}
-		err = r.Admin.CommitGroupOffsets(ctx, r.Group, rows)
+		// The members could commit until they were removed.
+		if pending, err = r.pending(ctx, plan); err != nil || len(pending.Changes) == 0 {
+			return err
+		}
+		err = r.Admin.CommitGroupOffsets(ctx, r.Group, pending.Offsets())
 		if client.Is(err, kerr.UnknownMemberID, kerr.NonEmptyGroup, kerr.RebalanceInProgress,
 			kerr.StaleMemberEpoch, kerr.IllegalGeneration) {
 			return client.Transient(errStillMembers)
@@ -150,10 +177,7 @@ func (r LiveReset) move(
 		}
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return slices.Collect(maps.Values(out)), nil
+	return pending, slices.Collect(maps.Values(out)), err
 }
 
 // resetRetryAfter is the pause between two looks at a group.

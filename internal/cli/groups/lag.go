@@ -101,6 +101,7 @@ func countRecords(ctx context.Context, a *client.Admin, groups []*groupSummary, 
 		if p := behind[place{l.Group, client.TopicPartition{Topic: l.Topic, Partition: l.Partition}}]; p != nil {
 			// The answer is newer, so its offsets are those that fit its count.
 			p.Committed, p.End, p.Lag = &l.Committed, new(max(l.LogEnd, ends[p.id()])), &l.Records
+			p.measured = l
 		}
 	}
 }

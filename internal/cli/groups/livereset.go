@@ -24,6 +24,9 @@ It prints the plan and asks; without a terminal or --yes it only prints the plan
 Then it removes the members and commits the new offsets. The members rejoin and continue from those offsets;
 their stale commits are rejected. As with any reset, consumers may reread or skip records.
 
+The group works on while the command asks. A partition without a change in the plan is then left alone, and so is one that
+has passed its new offset by itself.
+
 Some clients, such as aiokafka, commit once more after they are removed. So for the classic protocol the command watches
 the offsets until a member has rejoined, for at most half of --timeout. If they change, it resets them again, and fails
 after three attempts.
@@ -129,6 +132,8 @@ type liveReset struct {
 
 	yes, dryRun, asJSON bool
 	out                 io.Writer // for the plan as text
+
+	atEnd map[client.TopicPartition]bool // the partitions without a record at the target's time or later
 }
 
 // A resetReport is what --json prints.
@@ -193,7 +198,7 @@ func (r *liveReset) run(ctx context.Context, timeout time.Duration) error {
 	case !r.yes && !r.env.Terminal: // no failure, because scripts rely on getting the plan this way
 		fmt.Fprintln(r.out, "\nNothing was changed. Add --yes to apply the reset.")
 	default:
-		if report.RemovedMembers, err = r.confirmAndApply(ctx, rows, timeout); err != nil {
+		if report.RemovedMembers, err = r.confirmAndApply(ctx, r.changes(g, committed, rows), timeout); err != nil {
 			return err
 		}
 		report.Applied = true
@@ -204,23 +209,44 @@ func (r *liveReset) run(ctx context.Context, timeout time.Duration) error {
 	return nil
 }
 
+// changes ties the rows to the offsets of the plan where those can become stale: while a person reads the plan, and if a running
+// group's new offsets follow from its progress or from the end of the log.
+func (r *liveReset) changes(
+	g *client.ConsumerGroup, committed map[client.TopicPartition]int64, rows []client.PartitionOffset,
+) (all []manage.OffsetChange) {
+	relative := slices.Contains([]manage.ResetKind{manage.ResetShift, manage.ResetToCurrent, manage.ResetToLatest}, r.target.Kind)
+	for _, row := range rows {
+		change := manage.OffsetChange{PartitionOffset: row}
+		from, ok := committed[row.TopicPartition]
+		if !ok {
+			from = -1
+		}
+		outdatedByMembers := len(g.Members) > 0 && (relative || r.atEnd[row.TopicPartition])
+		if !r.yes || outdatedByMembers {
+			change.From = &from
+		}
+		all = append(all, change)
+	}
+	return all
+}
+
 // confirmAndApply returns how many members it removed.
-func (r *liveReset) confirmAndApply(ctx context.Context, rows []client.PartitionOffset, timeout time.Duration) (int, error) {
+func (r *liveReset) confirmAndApply(ctx context.Context, rows []manage.OffsetChange, timeout time.Duration) (int, error) {
 	partitions := command.Count(int64(len(rows)), "partition")
 	if err := command.Confirm(ctx, r.env, fmt.Sprintf("Reset %s of group %s on %s?", partitions, r.id, r.Address()), r.yes); err != nil {
 		return 0, err
 	}
 	warn := func(text string) { fmt.Fprintln(r.env.Stderr, command.Printable("Warning: "+text)) }
-	removed, err := manage.LiveReset{Admin: r.Admin, Group: r.id, Describe: r.group, Warn: warn}.Apply(ctx, rows, timeout)
+	done, err := manage.LiveReset{Admin: r.Admin, Group: r.id, Describe: r.group, Warn: warn}.Apply(ctx, rows, timeout)
 	if err != nil {
 		return 0, err
 	}
-	fmt.Fprintf(r.out, "\nDone: %s moved", partitions)
-	if removed > 0 {
-		fmt.Fprintf(r.out, ", %s removed and free to rejoin", command.Count(int64(removed), "member"))
+	fmt.Fprintf(r.out, "\nDone: %s moved", command.Count(int64(done.Partitions), "partition"))
+	if done.Members > 0 {
+		fmt.Fprintf(r.out, ", %s removed and free to rejoin", command.Count(int64(done.Members), "member"))
 	}
 	fmt.Fprintln(r.out, ".")
-	return removed, nil
+	return done.Members, nil
 }
 
 // group describes the group. A group that does not exist has no members; the commit creates it.

@@ -83,13 +83,14 @@ func timestampAgo(text string) (int64, error) {
 
 // plan returns the group's new offsets.
 func (r *liveReset) plan(ctx context.Context, commits []client.CommittedOffset) ([]client.PartitionOffset, error) {
+	r.atEnd = map[client.TopicPartition]bool{}
 	planner := manage.ResetPlanner{
 		ListOffsets: func(partitions []client.TopicPartition, timestamp int64) (map[client.TopicPartition]int64, error) {
 			return r.ListOffsets(ctx, partitions, timestamp)
 		},
 		NoRecord: func(p client.TopicPartition) {
-			fmt.Fprintf(r.out, "\nWarn: Partition %d from topic %s is empty. Falling back to latest known offset.\n",
-				p.Partition, p.Topic)
+			r.atEnd[p] = true
+			fmt.Fprintf(r.env.Stderr, "Warning: %s has no record at that time or later, so its new offset is its end.\n", p)
 		},
 		Clamped: func(wanted client.PartitionOffset, nearest int64) {
 			fmt.Fprintf(r.env.Stderr, "Warning: %s has no offset %d; %d is the nearest.\n", wanted.TopicPartition, wanted.Offset, nearest)

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -22,7 +23,8 @@ LAG is the number of records left to read, as in quire group lag.
 With Kafka, or if the cluster cannot count them, it is the end offset minus the committed offset.
 If a partition's leader is missing, it shows the rest, names the partition, and exits with 1.
 For a share group, COMMITTED is the start offset.
-A partition without a committed offset has no lag; its records are counted separately.`
+A partition without a committed offset has no lag; its records are counted separately.
+If the group has members, but has not advanced on a partition for a minute, it shows how to read and to skip the next record.`
 
 // A groupSummary is what `quire group describe` shows. What is not known is nil.
 type groupSummary struct {
@@ -38,6 +40,9 @@ type partitionSummary struct {
 	Committed *int64 `json:"committed"`
 	End       *int64 `json:"endOffset"`
 	Lag       *int64 `json:"lag"`
+	Stuck     *stuck `json:"stuck,omitempty"`
+
+	measured admin.GroupLag // zero unless the cluster has counted the lag
 }
 
 func (p partitionSummary) id() client.TopicPartition {
@@ -81,6 +86,7 @@ func groupDescribe(env command.Env) *cobra.Command {
 				return client.Needs(err, "Describe on group "+words[0]+" and on its topics")
 			}
 			missing := measureLag(ctx, a, s)
+			s.findStuck()
 			if *asJSON {
 				return errors.Join(command.WriteJSON(env.Stdout, s), missing)
 			}
@@ -257,6 +263,7 @@ func (s *groupSummary) write(w io.Writer) {
 	if slices.ContainsFunc(s.Partitions, partitionSummary.beyondEnd) {
 		fmt.Fprintln(w, "\nA negative lag is an offset beyond the log's end, so the group may skip new records. quire group reset moves it back.")
 	}
+	s.writeStuck(w)
 	if members != nil {
 		fmt.Fprintln(w)
 		command.WriteTable(w, header, members)

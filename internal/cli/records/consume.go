@@ -171,6 +171,9 @@ func (r *reading) run(ctx context.Context, env command.Env, a *client.Admin) err
 		if err != nil {
 			return err
 		}
+		if err := cmp.Or(r.from.checkNotTimestamp("--from", spans), r.until.checkNotTimestamp("--until", spans)); err != nil {
+			return err
+		}
 		beyond := r.beyondEnd(spans)
 		if r.follow && beyond != "" {
 			fmt.Fprintf(r.notes, "Following from the end: %s.\n", beyond)
@@ -222,7 +225,7 @@ func (r *reading) beyondEnd(spans map[int32]*span) string {
 	if r.from.kind != atOffset || end == 0 || r.from.n < end || isNextOffset {
 		return ""
 	}
-	return fmt.Sprintf("%d is beyond the last offset, %d%s", r.from.n, end-1, timestampHint(r.from.n))
+	return fmt.Sprintf("%d is beyond the last offset, %d", r.from.n, end-1)
 }
 
 // whyEmpty is the reason to give if all spans are empty.

@@ -51,12 +51,29 @@ func parsePosition(text string) (position, error) {
 	return position{atTime, max(at.UnixMilli(), 0)}, nil
 }
 
-// timestampHint returns a remark in parentheses if an offset looks like a time in milliseconds, or "".
+// timestampHint returns a remark in parentheses if an offset looks like a time since 1970, or "".
+// The range leaves out what scripts give for "no limit", such as 1000000000 and 2147483647.
 func timestampHint(offset int64) string {
-	if offset < 1e12 || offset >= 1e13 { // 2001 to 2286
-		return ""
+	const earliest, latest = 1_100_000_000, 2_100_000_000 // 2004 to 2036, in seconds
+	for _, unit := range []time.Duration{time.Second, time.Millisecond, time.Microsecond, time.Nanosecond} {
+		if seconds := offset / int64(time.Second/unit); seconds >= earliest && seconds < latest {
+			return " (for a time, write " + time.Unix(0, offset*int64(unit)).UTC().Format(time.RFC3339Nano) + ")"
+		}
 	}
-	return " (for a time, write " + time.UnixMilli(offset).UTC().Format(time.RFC3339Nano) + ")"
+	return ""
+}
+
+// checkNotTimestamp refuses an offset that is beyond the end of every span, and looks like a time. flag names the position.
+func (p position) checkNotTimestamp(flag string, spans map[int32]*span) error {
+	for _, s := range spans {
+		if p.n <= s.logEnd {
+			return nil
+		}
+	}
+	if hint := timestampHint(p.n); p.kind == atOffset && hint != "" {
+		return fmt.Errorf("%s %d is an offset, and is beyond the end of the topic%s", flag, p.n, hint)
+	}
+	return nil
 }
 
 func isNegative(partition int32) bool { return partition < 0 }

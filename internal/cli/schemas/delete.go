@@ -71,6 +71,11 @@ func remove(env command.Env) *cobra.Command {
 			if err := command.Confirm(ctx, env, question, *yes); err != nil {
 				return err
 			}
+			if !*yes {
+				if err := d.checkVersions(ctx, r); err != nil {
+					return err
+				}
+			}
 			if err := d.run(ctx, r); err != nil {
 				return err
 			}
@@ -123,6 +128,18 @@ func (d *deletion) findVersions(ctx context.Context, r registry) error {
 	d.Versions = slices.DeleteFunc(d.Versions, func(version int) bool { return d.version != 0 && version != d.version })
 	if len(d.Versions) == 0 {
 		return errors.New("it is soft-deleted already: --permanent deletes it permanently")
+	}
+	return nil
+}
+
+// checkVersions fails if the versions have changed since the question. A registry deletes all that a subject has by then.
+func (d *deletion) checkVersions(ctx context.Context, r registry) error {
+	shown := d.Versions
+	if err := d.findVersions(ctx, r); err != nil {
+		return err
+	}
+	if !slices.Equal(d.Versions, shown) {
+		return fmt.Errorf("the versions of subject %q have changed since they were shown; nothing was deleted", d.Subject)
 	}
 	return nil
 }

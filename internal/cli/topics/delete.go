@@ -38,6 +38,7 @@ func Delete(env command.Env) *cobra.Command {
 		names = slices.Compact(slices.Sorted(slices.Values(names)))
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
 			var victims []string
+			ids := map[string][16]byte{}
 			for _, name := range names {
 				t, err := connect.Topic(ctx, a, name)
 				if err != nil {
@@ -47,6 +48,7 @@ func Delete(env command.Env) *cobra.Command {
 					return fmt.Errorf("%s is an internal topic, which holds the state of groups or transactions; "+
 						"it cannot be deleted here", name)
 				}
+				ids[name] = t.TopicID
 				// The count only informs the question. Compaction and transaction markers make it an upper bound.
 				if !*yes || *dryRun {
 					if starts, ends, err := a.Offsets(ctx, t); err == nil && len(ends) == len(t.Partitions) {
@@ -69,6 +71,11 @@ func Delete(env command.Env) *cobra.Command {
 			if err := command.Confirm(ctx, env, question, *yes); err != nil {
 				return err
 			}
+			if !*yes {
+				if err := checkNotRecreated(ctx, a, ids); err != nil {
+					return err
+				}
+			}
 			failed, err := a.DeleteTopics(ctx, names)
 			if err != nil {
 				return err
@@ -86,4 +93,18 @@ func Delete(env command.Env) *cobra.Command {
 		})
 	}
 	return c
+}
+
+// checkNotRecreated fails unless the topics still have the ids that they had before the question.
+func checkNotRecreated(ctx context.Context, a *client.Admin, ids map[string][16]byte) error {
+	for name, id := range ids {
+		t, err := connect.Topic(ctx, a, name)
+		if err != nil {
+			return err
+		}
+		if t.TopicID != id {
+			return fmt.Errorf("topic %s was deleted and created again; nothing was changed", name)
+		}
+	}
+	return nil
 }

@@ -131,3 +131,11 @@ func (s *Shard) Summaries(only string) (all []Summary) {
 	}
 	return all
 }
+
+// Moves says when each committed offset of a group last changed.
+func (s *Shard) Moves(name string) []offsets.Move {
+	if g := s.groups[name]; g != nil {
+		return g.offsets.Moves()
+	}
+	return nil
+}

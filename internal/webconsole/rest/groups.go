@@ -3,6 +3,7 @@ package rest
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -134,6 +135,16 @@ type groupSummary struct {
 	// which is -1 if a leader did not say.
 	Uncommitted        int   `json:"uncommittedPartitions"`
 	UncommittedRecords int64 `json:"uncommittedRecords"`
+	StuckPartitions    int   `json:"stuckPartitions"`
+}
+
+// A stuckRecord is the next record of a partition on which a group with members does not advance.
+type stuckRecord struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Committed int64   `json:"committed"`
+	Offset    int64   `json:"offset"`
+	Seconds   float64 `json:"seconds"`
 }
 
 type groupDetail struct {
@@ -143,6 +154,7 @@ type groupDetail struct {
 	Assignor    string           `json:"assignor"`
 	Members     []member         `json:"members"`
 	Offsets     []admin.GroupLag `json:"offsets"`
+	Stuck       []stuckRecord    `json:"stuck,omitempty"`
 	// DeadLetterTopic is that of a share group, if the caller may see it.
 	DeadLetterTopic string     `json:"deadLetterTopic,omitempty"`
 	Allowed         []string   `json:"allowed"`
@@ -164,12 +176,28 @@ func (c *call) detail(row groupRow) *groupDetail {
 		g.WaitSeconds = max(g.WaitSeconds, l.Waited())
 	}
 	c.addUncommitted(g)
+	g.findStuck()
 	slices.Sort(g.Topics)
 	g.Topics = slices.Compact(g.Topics)
 	if topic := deadletter.Topic(c.img, g.ID); g.Type == "share" && deadletter.Enabled(c.img, g.ID) && c.seesTopic(topic) {
 		g.DeadLetterTopic = topic
 	}
 	return g
+}
+
+func (g *groupDetail) findStuck() {
+	var assigned []string
+	if g.Type != "streams" { // its members are assigned tasks
+		for _, m := range g.Members {
+			assigned = slices.AppendSeq(assigned, maps.Keys(m.Assignment))
+		}
+	}
+	for _, l := range g.Offsets {
+		if l.IsStuck(len(g.Members), assigned) {
+			g.Stuck = append(g.Stuck, stuckRecord{l.Topic, l.Partition, l.Committed, l.NextRecord(), l.StuckSeconds})
+		}
+	}
+	g.StuckPartitions = len(g.Stuck)
 }
 
 // addUncommitted accounts for the partitions that members are assigned, and for which the group has no offset.

@@ -23,7 +23,7 @@ import (
 type offsetChange struct {
 	Topic     string `json:"topic"`
 	Partition *int32 `json:"partition"`
-	Current   int64  `json:"current"` // -1: none
+	Current   *int64 `json:"current"` // -1: none; see manage.OffsetChange.From
 	Offset    *int64 `json:"offset"`
 }
 
@@ -79,7 +79,7 @@ func previewReset(c *call) (any, error) {
 		if !ok {
 			offset = -1
 		}
-		plan.Offsets = append(plan.Offsets, offsetChange{row.Topic, &row.Partition, offset, &row.Offset})
+		plan.Offsets = append(plan.Offsets, offsetChange{row.Topic, &row.Partition, &offset, &row.Offset})
 	}
 	return plan, nil
 }
@@ -141,7 +141,7 @@ func setOffsets(c *call) (any, error) {
 	if err = cmp.Or(err, c.invalid, c.decode(&body)); err != nil {
 		return nil, err
 	}
-	byTopic := map[*metadata.Topic][]offsetChange{}
+	var plan []manage.OffsetChange
 	for _, o := range body.Offsets {
 		t, err := c.topicNamed(o.Topic, acl.Read)
 		if err != nil {
@@ -150,26 +150,45 @@ func setOffsets(c *call) (any, error) {
 		if o.Partition == nil || o.Offset == nil || *o.Offset < 0 || *o.Partition < 0 || int(*o.Partition) >= len(t.Partitions) {
 			return nil, badRequest("each entry of %s needs a partition from 0 to %d and an offset of 0 or more", t.Name, len(t.Partitions)-1)
 		}
-		byTopic[t] = append(byTopic[t], o)
+		row := client.PartitionOffset{TopicPartition: client.TopicPartition{Topic: t.Name, Partition: *o.Partition}, Offset: *o.Offset}
+		plan = append(plan, manage.OffsetChange{PartitionOffset: row, From: o.Current})
 	}
+	if removeMembers && g.Type != "share" && g.Type != "streams" && len(plan) > 0 {
+		return c.resetRunning(plan)
+	}
+	return c.resetStopped(g, plan)
+}
+
+// resetStopped resets a group that must have no members.
+func (c *call) resetStopped(g *groupDetail, plan []manage.OffsetChange) (any, error) {
+	committed := map[client.TopicPartition]int64{}
+	for _, l := range g.Offsets {
+		committed[client.TopicPartition{Topic: l.Topic, Partition: l.Partition}] = l.Committed
+	}
+	pending, err := manage.Pending(plan, committed)
+	if err != nil && len(g.Missing) > 0 {
+		return nil, unavailable("the group's offsets are incomplete: %s", strings.Join(g.Missing, "; "))
+	} else if err != nil {
+		return nil, conflict("%v", err)
+	}
+	byTopic := map[*metadata.Topic][]client.PartitionOffset{}
+	for _, row := range pending.Offsets() {
+		t := c.img.Topic(row.Topic)
+		byTopic[t] = append(byTopic[t], row)
+	}
+	result := struct {
+		Warnings []string `json:"warnings,omitempty"`
+	}{pending.Notes}
 	if g.Type == "share" {
-		return done{}, c.alterShareOffsets(byTopic)
+		return result, c.alterShareOffsets(byTopic)
 	}
-	if removeMembers && g.Type != "streams" && len(body.Offsets) > 0 {
-		return c.resetRunning(body.Offsets)
-	}
-	return done{}, c.commitOffsets(byTopic)
+	return result, c.commitOffsets(byTopic)
 }
 
 // resetRunning resets a consumer group as quire group reset does. Its members rejoin at the new offsets.
-func (c *call) resetRunning(changes []offsetChange) (any, error) {
+func (c *call) resetRunning(plan []manage.OffsetChange) (any, error) {
 	if err := c.require(acl.Read, acl.Group, c.group()); err != nil {
 		return nil, err
-	}
-	var rows []client.PartitionOffset
-	for _, o := range changes {
-		partition := client.TopicPartition{Topic: o.Topic, Partition: *o.Partition}
-		rows = append(rows, client.PartitionOffset{TopicPartition: partition, Offset: *o.Offset})
 	}
 	local, warnings := client.CoordinatorAdmin(c.askCoordinator), []string{}
 	reset := manage.LiveReset{
@@ -179,13 +198,13 @@ func (c *call) resetRunning(changes []offsetChange) (any, error) {
 		},
 		Warn: func(text string) { warnings = append(warnings, text) },
 	}
-	removed, err := reset.Apply(c.ctx, rows, requestTimeout)
+	result, err := reset.Apply(c.ctx, plan, requestTimeout)
 	if refusal, ok := errors.AsType[*kerr.Error](err); ok {
 		return nil, kafkaError(refusal.Code, new(err.Error()))
 	} else if err != nil {
 		return nil, conflict("%v", err)
 	}
-	return map[string]any{"removedMembers": removed, "warnings": warnings}, nil
+	return map[string]any{"removedMembers": result.Members, "warnings": warnings}, nil
 }
 
 // askCoordinator sends a request of a reset to this broker. It translates between the names and ids of topics by the call's image:
@@ -215,13 +234,14 @@ func (c *call) askCoordinator(ctx context.Context, _ string, req kmsg.Request) (
 	return resp, err
 }
 
-func (c *call) commitOffsets(byTopic map[*metadata.Topic][]offsetChange) error {
+func (c *call) commitOffsets(byTopic map[*metadata.Topic][]client.PartitionOffset) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = c.group()
 	for t, changes := range byTopic {
 		topic := kmsg.OffsetCommitRequestTopic{Topic: t.Name, TopicID: t.ID}
 		for _, o := range changes {
-			topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: *o.Partition, Offset: *o.Offset, LeaderEpoch: -1})
+			row := kmsg.OffsetCommitRequestTopicPartition{Partition: o.Partition, Offset: o.Offset, LeaderEpoch: -1}
+			topic.Partitions = append(topic.Partitions, row)
 		}
 		req.Topics = append(req.Topics, topic)
 	}
@@ -240,12 +260,13 @@ func (c *call) commitOffsets(byTopic map[*metadata.Topic][]offsetChange) error {
 	return err
 }
 
-func (c *call) alterShareOffsets(byTopic map[*metadata.Topic][]offsetChange) error {
+func (c *call) alterShareOffsets(byTopic map[*metadata.Topic][]client.PartitionOffset) error {
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: c.group()}
 	for t, changes := range byTopic {
 		topic := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: t.Name}
 		for _, o := range changes {
-			topic.Partitions = append(topic.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: *o.Partition, StartOffset: *o.Offset})
+			row := kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: o.Partition, StartOffset: o.Offset}
+			topic.Partitions = append(topic.Partitions, row)
 		}
 		req.Topics = append(req.Topics, topic)
 	}

@@ -70,10 +70,16 @@ type cutPoint struct {
 
 // deleteRecords has each leader raise its log starts. A failure names the partitions that were not cut.
 func deleteRecords(c *call) (any, error) {
-	var body struct{ Partitions []cutPoint }
+	var body struct {
+		Partitions []cutPoint
+		TopicID    string // if it is not empty, that of the topic whose offsets the caller has seen
+	}
 	t, err := c.topic()
 	if err = cmp.Or(err, c.decode(&body)); err != nil {
 		return nil, err
+	}
+	if body.TopicID != "" && body.TopicID != t.ID.String() {
+		return nil, conflict("topic %s was deleted and created again since the preview; nothing was deleted", t.Name)
 	}
 	if admin.IsInternal(t.Name) {
 		return nil, badRequest("%s is an internal topic, and the brokers need its records", t.Name)

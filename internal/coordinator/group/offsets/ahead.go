@@ -127,6 +127,7 @@ func (s *Store) ReplayPrepared(p *Prepared, value []byte) bool {
 			k = t.add(p.partition)
 		}
 		if !k.noted {
+			k.heldSeconds = k.heldAfter(p.offset, p.commitMs)
 			k.offset = p.offset
 			k.commitMs = p.commitMs
 			k.at = p.at

@@ -178,3 +178,20 @@ func (g *Group) Count() (topics, partitions int, lastCommitMs int64) {
 	}
 	return len(g.offsets), partitions, lastCommitMs
 }
+
+// A Move says when a committed offset got its value. After a replay of a compacted log, that can be later than it was.
+type Move struct {
+	Topic        string
+	Partition    int32
+	Offset, AtMs int64
+}
+
+// Moves returns the last Move of each committed offset.
+func (g *Group) Moves() (all []Move) {
+	g.offsets.each(func(topic string, partition int32, c *committed) bool {
+		held := int64(g.offsets[topic].find(partition).heldSeconds)
+		all = append(all, Move{topic, partition, c.offset, c.commitMs - 1000*held})
+		return true
+	})
+	return all
+}

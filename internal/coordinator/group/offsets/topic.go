@@ -2,6 +2,7 @@ package offsets
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/quire-log/quire/internal/kmeta"
@@ -34,8 +35,17 @@ type kept struct {
 	commitMs    int64
 	at          int64 // the offset of its record in __consumer_offsets
 	leaderEpoch int32
-	there       bool // false if the partition has no offset in this slot
-	noted       bool // the partition has a note
+	there       bool   // false if the partition has no offset in this slot
+	noted       bool   // the partition has a note
+	heldSeconds uint16 // for how long the offset had had this value at commitMs; it stops at 18 hours
+}
+
+// heldAfter returns heldSeconds for a new commit. A consumer that is stuck keeps committing the same offset.
+func (k *kept) heldAfter(offset, commitMs int64) uint16 {
+	if k.commitMs == 0 || k.offset != offset {
+		return 0
+	}
+	return uint16(min(int64(k.heldSeconds)+max(commitMs/1000-k.commitMs/1000, 0), math.MaxUint16))
 }
 
 // A note holds the fields of a committed offset that most commits leave at their defaults.
@@ -103,8 +113,8 @@ func (t *topicOffsets) put(partition int32, c *committed, text []byte) {
 		}
 		k = t.add(partition)
 	}
-	noted := k.noted
-	*k = kept{offset: c.offset, commitMs: c.commitMs, at: c.at, leaderEpoch: c.leaderEpoch, there: true}
+	noted, held := k.noted, k.heldAfter(c.offset, c.commitMs)
+	*k = kept{offset: c.offset, commitMs: c.commitMs, at: c.at, leaderEpoch: c.leaderEpoch, there: true, heldSeconds: held}
 	if len(text) == 0 && c.metadata == "" && c.expireMs == -1 && c.topicID == t.id {
 		if noted {
 			*t.note(partition) = note{}

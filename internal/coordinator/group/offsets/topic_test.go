@@ -64,3 +64,16 @@ func TestTopicOffsets(t *testing.T) {
 		}
 	})
 }
+
+func TestARepeatedCommitIsNoMove(t *testing.T) {
+	g := Group{offsets: table{}}
+	for _, step := range []struct{ offset, commitMs, movedMs int64 }{
+		{0, 10_000, 10_000}, {0, 10_400, 10_400}, {0, 75_000, 10_000}, {6, 80_000, 80_000}, {6, 200_000, 80_000}, {5, 201_000, 201_000},
+		{5, 1e9, 1e9 - 1000*math.MaxUint16},
+	} {
+		g.offsets.topic(&topicName{name: "t"}).put(3, &committed{offset: step.offset, commitMs: step.commitMs, expireMs: -1}, nil)
+		if got := g.Moves(); !slices.Equal(got, []Move{{"t", 3, step.offset, step.movedMs}}) {
+			t.Errorf("after %+v: %+v", step, got)
+		}
+	}
+}

@@ -12,8 +12,9 @@ import { isCopy } from './mirror.js';
 
 const limits = [['time', 'Before a time'], ['offset', 'Before an offset'], ['all', 'All records']];
 
-/** What it shows is what is deleted: records that arrive meanwhile stay. @param {{name: string, partition: string, limit: string, at: number, close: () => void}} props */
-function Cut({ name, partition, limit, at, close }) {
+/** What it shows is what is deleted: records that arrive meanwhile stay. @param {{name: string, id: string, partition: string, limit: string, at: number, close: () => void}} props */
+function Cut({ name, id, partition, limit, at, close }) {
+  const [topicId] = useState(id); // of the topic whose offsets are shown
   /** @type {Resource<Api.Offsets>} */
   const offsets = useApi(withParams(`${topicPath(name)}/offsets`, { timestamp: limit === 'time' ? at : undefined }), { every: 0 });
   /** @type {Resource<Api.Commits>} */
@@ -38,13 +39,13 @@ function Cut({ name, partition, limit, at, close }) {
     ]),
     async submit(values) {
       checkTyped(values, name);
-      await request('POST', `${topicPath(name)}/delete-records`, { partitions: cuts.map((p) => ({ partition: p.partition, before: p.before })) });
+      await request('POST', `${topicPath(name)}/delete-records`, { topicId, partitions: cuts.map((p) => ({ partition: p.partition, before: p.before })) });
     },
   });
 }
 
 /** @param {Api.Topic} topic */
-function DeleteRecords({ name, partitionList, cleanupPolicy }) {
+function DeleteRecords({ name, id, partitionList, cleanupPolicy }) {
   const [partition, setPartition] = useState('');
   const [limit, setLimit] = useState('time');
   const [at, setAt] = useState(/** @type {number | null} */ (null));
@@ -55,7 +56,7 @@ function DeleteRecords({ name, partitionList, cleanupPolicy }) {
       ${select('Delete', limit, limits, setLimit)}${limit !== 'all' && positionField(limit, '')}
       <button>Preview</button>
     </form>
-    ${at !== null && h(Modal, { title: `Delete records of ${name}?`, close }, h(Cut, { name, partition, limit, at, close }))}`, muted('The oldest records of a partition'));
+    ${at !== null && h(Modal, { title: `Delete records of ${name}?`, close }, h(Cut, { name, id, partition, limit, at, close }))}`, muted('The oldest records of a partition'));
 }
 
 /**

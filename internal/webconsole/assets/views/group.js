@@ -6,8 +6,9 @@ import { count, plural, time } from '../lib/format.js';
 import { ask } from '../lib/forms.js';
 import { groupPath, navigate, partitionPath, topicPath } from '../lib/router.js';
 import { badge, bar, card, code, heading, html, link, loaded, muted, notice, pageOf, pager, stats, table, tabs } from '../lib/widgets.js';
-import { lagInTime, stateBadge, totalLag, waitAndAge } from './groups.js';
+import { lagInTime, stateBadge, stuckBadge, totalLag, waitAndAge } from './groups.js';
 import { Reset } from './reset.js';
+import { Stuck } from './stuck.js';
 import { countsOffsets } from './topics.js';
 
 /** @import { Resource } from '../lib/api.js' */
@@ -67,10 +68,11 @@ export function Group({ id, tab }) {
   return html`${heading(id || '(empty id)', [['/groups', 'Groups']], resource.data?.allowed.includes('Delete') && deleteButton(id))}
     ${loaded(resource, (g) => [
     stats({
-      State: stateBadge(g), Type: g.type, Members: count(g.memberCount), 'Lag in records': [g.lagComplete && g.offsets.some((l) => !l.exact) && atMost(), totalLag(g)],
+      State: [stateBadge(g), stuckBadge(g)], Type: g.type, Members: count(g.memberCount), 'Lag in records': [g.lagComplete && g.offsets.some((l) => !l.exact) && atMost(), totalLag(g)],
       'Lag in time': lagInTime(g), Coordinator: `Broker ${g.coordinator}`,
       ...(g.deadLetterTopic && { 'Dead letters': link(topicPath(g.deadLetterTopic), g.deadLetterTopic) }),
     }),
+    h(Stuck, g),
     tabs((rest) => groupPath(id, rest), tab, [
       ['', 'Lag', () => h(Lag, g)], ['members', 'Members', () => memberCard(g)], ['history', 'History', () => h(History, g)], ['reset', 'Reset offsets', () => h(Reset, g), g.allowed.includes('Read')],
     ]),

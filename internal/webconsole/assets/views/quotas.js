@@ -32,10 +32,11 @@ function SetQuotas({ quota, close }) {
   const types = quota ? Object.keys(quota.entity) : scope.split(' ');
   const kinds = types.includes('ip') ? addressKinds : clientKinds;
   const [change, setChange] = useState(''); // the request, as JSON
+  const [before] = useState(quota?.values ?? {}); // only what the user edits is sent, so that the changes of others stay
   const fields = useRef(/** @type {HTMLElement | null} */ (null));
   function read() {
     const values = valuesOf(/** @type {HTMLFormElement} */ (fields.current?.closest('form')));
-    const limits = kinds.filter(([key]) => key in (quota?.values ?? {}) || values[key].trim()).map(([key]) => [key, values[key].trim() || null]);
+    const limits = kinds.filter(([key]) => values[key].trim() !== String(before[key] ?? '')).map(([key]) => [key, values[key].trim() || null]);
     const entity = quota?.entity ?? Object.fromEntries(types.map((type) => [type, values[type].trim() || null]));
     setChange(limits.length > 0 ? JSON.stringify({ entity, values: Object.fromEntries(limits) }) : '');
   }
@@ -49,7 +50,7 @@ function SetQuotas({ quota, close }) {
     body: html`${!quota && select('For', scope, scopes, setScope)}
       <div class="stack" ref=${fields} onInput=${read}>
         ${!quota && html`<div class="row">${types.map((type) => field(entityNames[type], { key: type, name: type, placeholder: 'Empty: the default for each' }))}</div>`}
-        <div class="pairs">${kinds.map(([key, title, , example]) => field(title, { key, name: key, placeholder: example, defaultValue: quota?.values[key] }))}</div>
+        <div class="pairs">${kinds.map(([key, title, , example]) => field(title, { key, name: key, placeholder: example, defaultValue: before[key] }))}</div>
       </div>
       <p class="muted">Each broker applies a quota by itself, and slows a client that exceeds it.</p>
       <div class="stack preview">${change && loaded(shown, (p) => [

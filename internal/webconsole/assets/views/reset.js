@@ -21,20 +21,36 @@ function effect(o) {
   return move(o) < 0 ? badge(`reads ${count(-move(o))} again`, 'info') : badge(`skips ${count(move(o))}`, 'warn');
 }
 
-/** Only the members of a consumer group can be made to rejoin. @param {Api.Group} group */
-const mustStop = (group) => group.memberCount > 0 && !['classic', 'consumer'].includes(group.type);
+/** @param {Api.OffsetChange} o */
+const changes = (o) => o.offset !== o.current;
 
-/** Returns the warnings, or the error. @param {string} id @param {Api.OffsetChange[]} offsets @returns {Promise<string[]>} */
-const resetRunning = (id, offsets) => request('PUT', withParams(groupPath(id, '/offsets'), { removeMembers: 'true' }), { offsets })
-  .then(({ warnings }) => warnings.map((/** @type {string} */ text) => `The offsets were reset. Warning: ${text}`), (error) => [sentence(error.message)]);
+/** Only the members of a consumer group can be made to rejoin. @param {Api.Group} group */
+export const mustStop = (group) => group.memberCount > 0 && !['classic', 'consumer'].includes(group.type);
+
+/** Returns the warnings. @param {Api.Group} group @param {Api.OffsetChange[]} offsets @returns {Promise<string[]>} */
+export const setOffsets = (group, offsets) => request('PUT', withParams(groupPath(group.id, '/offsets'), { removeMembers: group.memberCount > 0 ? 'true' : '' }), { offsets })
+  .then(({ warnings = [] }) => warnings.map((/** @type {string} */ text) => `The offsets were reset. Warning: ${text}`));
+
+export const rebalanceNotice = () => notice('The group is running. All its members pause for a rebalance, and continue from the committed offsets.', 'warn');
+
+/** Counts from the offsets that the group has now, which may be beyond those of the preview. @param {Api.Group} group @param {Api.OffsetChange[]} rows */
+function totalEffect(group, rows) {
+  const committed = new Map(group.offsets.map((l) => [`${l.topic}-${l.partition}`, l.committed]));
+  /** @param {Api.OffsetChange} o */
+  const left = (o) => o.offset - (committed.get(`${o.topic}-${o.partition}`) ?? o.offset);
+  const again = sum(rows.filter((o) => move(o) < 0), (o) => Math.max(0, -left(o)));
+  const skipped = sum(rows.filter((o) => move(o) >= 0), (o) => Math.max(0, left(o)));
+  return `On ${plural(rows.length, 'partition')}, the group will read ${plural(again, 'offset')} again and skip ${count(skipped)}.`;
+}
 
 /**
- * The preview, with each offset editable. What it shows is what is committed. It is replaced when the members leave, so its parent shows the warnings.
+ * The preview, with each offset editable. Only the rows with a change are committed. It is replaced when the members leave, so its parent shows the warnings.
  * @param {{group: Api.Group, planned: Api.OffsetChange[], warn: (texts: string[]) => void}} props
  */
 function Plan({ group, planned, warn }) {
   const [texts, setTexts] = useState(planned.map((o) => String(o.offset)));
   const offsets = planned.map((o, i) => ({ ...o, offset: texts[i] === '' ? NaN : Number(texts[i]) }));
+  const changed = offsets.filter(changes);
   return html`${table('Preview of the reset', [...offsets.entries()], [
     ['Partition', ([, o]) => `${o.topic}-${o.partition}`, 'name'], ['Committed', ([, o]) => count(o.current), 'num'],
     ['New offset', ([i, o]) => html`<input type="number" min="0" aria-label="New offset of ${o.topic}-${o.partition}" value=${texts[i]} onInput=${withValue((text) => setTexts(texts.with(i, text)))} />`, 'num'],
@@ -42,12 +58,10 @@ function Plan({ group, planned, warn }) {
   ], { none: 'The group has no committed offsets.' })}
     <footer>${muted('This is a preview. Nothing has changed.')}${ask('Reset offsets', {
   title: `Reset the offsets of ${group.id}?`, confirm: 'Reset', danger: true,
-  body: html`<p>On ${plural(offsets.length, 'partition')}, the group will read ${plural(sum(offsets, (o) => Math.max(0, -move(o))), 'offset')} again and skip ${count(sum(offsets, (o) => Math.max(0, move(o))))}.</p>
-    ${group.memberCount > 0 && notice('The group is running. All its members pause for a rebalance, and continue from the new offsets.', 'warn')}`,
-  submit: () => group.memberCount > 0
-    ? resetRunning(group.id, offsets).then((warnings) => warnings.length > 0 ? warn(warnings) : navigate(groupPath(group.id)))
-    : request('PUT', groupPath(group.id, '/offsets'), { offsets }).then(() => navigate(groupPath(group.id))),
-}, 'primary', mustStop(group) || offsets.length === 0 || !offsets.every(isValid))}</footer>`;
+  body: html`<p>${totalEffect(group, changed)}${changed.length < offsets.length && ' The other partitions are left alone.'}</p>
+    ${group.memberCount > 0 && rebalanceNotice()}`,
+  submit: () => setOffsets(group, changed).catch((error) => [sentence(error.message)]).then((warnings) => warnings.length > 0 ? warn(warnings) : navigate(groupPath(group.id))),
+}, 'primary', mustStop(group) || changed.length === 0 || !offsets.every(isValid))}</footer>`;
 }
 
 /** @param {Api.Group} group */
