@@ -4,7 +4,7 @@
 //
 // A Server routes the requests, and combines the results of its parts:
 //
-//	Observer   counts the broker's requests and each topic's bytes, and records fetches that are out of range
+//	Observer   counts the broker's requests and each topic's bytes, keeps the table of clients, and records fetches that are out of range
 //	LagMeter   measures the lag of the groups that this broker coordinates
 //	selfCheck  finds what is wrong with this node's disks, logs, groups and certificates; package findings has the rules
 //	viewer     builds a health.View of the cluster from the metadata and from the answers of the other nodes

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -10,9 +11,11 @@ import (
 
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/clients"
 )
 
-// An Observer counts the requests that the broker handles and the bytes of each topic. It also records fetches that are out of range.
+// An Observer counts the requests that the broker handles and the bytes of each topic. It also keeps the table of clients,
+// and records fetches that are out of range.
 type Observer struct {
 	requests *prometheus.CounterVec
 	errors   *prometheus.CounterVec
@@ -22,13 +25,14 @@ type Observer struct {
 	seconds  *prometheus.HistogramVec
 
 	traffic topicTraffic
+	clients *clients.Table
 
 	storageEvents *storage.EventRing
 	groupEvents   *GroupEvents
 }
 
 func newObserver(o Options) *Observer {
-	ob := &Observer{storageEvents: o.StorageEvents, groupEvents: o.GroupEvents}
+	ob := &Observer{storageEvents: o.StorageEvents, groupEvents: o.GroupEvents, clients: clients.NewTable(clientsMax())}
 	ob.traffic.image = o.Image
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, append([]string{"api"}, labels...))
@@ -53,31 +57,60 @@ func (ob *Observer) register(registry *prometheus.Registry) {
 // Measure wraps a handler so that /metrics counts its requests. The series are looked up once, not per request.
 func (ob *Observer) Measure(key kmsg.Key, handle wire.Handler) wire.Handler {
 	name := key.Name()
-	countError := func(code int16) { ob.errors.WithLabelValues(name, kerr.TypedErrorForCode(code).Message).Inc() }
+	countError := func(client *clients.Client, code *kerr.Error) {
+		ob.errors.WithLabelValues(name, code.Message).Inc()
+		if code != kerr.MemberIDRequired && code != kerr.RebalanceInProgress { // these are steps of every join
+			client.Failed(name, code.Message)
+		}
+	}
 	requests := ob.requests.WithLabelValues(name)
 	closed := ob.closed.WithLabelValues(name)
 	in := ob.bytesIn.WithLabelValues(name)
 	out := ob.bytesOut.WithLabelValues(name)
 	seconds := ob.seconds.WithLabelValues(name)
-	record := func(resp wire.Response, received time.Time) wire.Response {
+	record := func(resp wire.Response, client *clients.Client, received time.Time) wire.Response {
 		requests.Inc()
-		resp.ErrorCodes(countError)
+		resp.ErrorCodes(func(code int16) { countError(client, kerr.TypedErrorForCode(code)) })
 		if b := resp.Body(); b != nil {
 			out.Add(float64(b.Len()))
 		}
-		if _, closes := resp.Closes(); closes {
+		if reason, closes := resp.Closes(); closes {
 			closed.Inc()
+			if reason != nil && !errors.Is(reason, context.Canceled) { // otherwise the client has left during a wait
+				client.Failed(name, "disconnected: "+reason.Error())
+			}
 		}
 		seconds.Observe(time.Since(received).Seconds())
 		return resp
 	}
 	return func(ctx context.Context, req *wire.Request) wire.Response {
 		in.Add(float64(len(req.Body)))
+		client := ob.countForClient(key, req)
 		resp := handle(ctx, req)
 		received := req.Received // copied, because a deferred response outlives req
 		if !resp.Pending() {
-			return record(resp, received) // this path allocates no closure
+			return record(resp, client, received) // this path allocates no closure
 		}
-		return resp.After(func(resp wire.Response) wire.Response { return record(resp, received) })
+		return resp.After(func(resp wire.Response) wire.Response { return record(resp, client, received) })
 	}
+}
+
+// countForClient returns the row of a request's sender, or nil. The requests before a login have no user yet, and get no row.
+func (ob *Observer) countForClient(key kmsg.Key, req *wire.Request) *clients.Client {
+	conn := req.Conn
+	if conn == nil || key == kmsg.ApiVersions || key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate {
+		return nil
+	}
+	who := clients.Key{User: conn.Identity().Name, Host: conn.RemoteIP()}
+	who.Software, who.Version = conn.ClientSoftware()
+	if req.ClientID != nil {
+		who.ID = *req.ClientID
+	}
+	var produceBytes int64
+	if key == kmsg.Produce {
+		produceBytes = int64(len(req.Body))
+	}
+	conn.Client = ob.clients.Bind(conn.Client, who, req.Received)
+	conn.Client.Requested(req.Received, produceBytes)
+	return conn.Client
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -22,7 +21,7 @@ func (h *Groups) handleConsumerGroupHeartbeat(_ context.Context, req *wire.Reque
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
 		return wire.Reply(resp)
 	}
-	if !req.Allowed(acl.Read, acl.Group, r.Group) {
+	if !mayUseGroup(req, r.Group) {
 		return wire.Reply(errorResponse(&r, kerr.GroupAuthorizationFailed))
 	}
 	if !mayDescribeAll(req, r.SubscribedTopicNames) {

@@ -14,7 +14,13 @@ func (h *Data) observeFetch(req *wire.Request, img *metadata.Image, s *fetchStat
 	for i := range s.parts {
 		switch p := &s.parts[i]; {
 		case p.result.data.Size > 0:
-			h.Observer.Fetched(s.head.topic(img, p.key), p.result.data.Size)
+			t := s.head.topic(img, p.key)
+			h.Observer.Fetched(t, p.result.data.Size)
+			req.Client().Fetched(t.Name, p.result.data.Size)
+		case p.result.code == codeNone && (i == 0 || !p.sameTopic(&s.parts[i-1])): // a consumer at the end reads the topic too
+			if t := s.head.topic(img, p.key); t != nil {
+				req.Client().Fetched(t.Name, 0)
+			}
 		case p.result.code == codeOffsetOutOfRange && outOfRange < outOfRangeMax:
 			outOfRange++
 			if r := h.partition(&s.head, p.key); r != nil {

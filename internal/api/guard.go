@@ -148,6 +148,15 @@ func topicDenial(req *wire.Request, img *metadata.Image, op acl.Operation, byID 
 	return codeNone
 }
 
+// mayUseGroup authorizes the request of a group's member, and notes the group in the table of clients.
+func mayUseGroup(req *wire.Request, group string) bool {
+	allowed := req.Allowed(acl.Read, acl.Group, group)
+	if allowed {
+		req.Client().UsedGroup(group)
+	}
+	return allowed
+}
+
 // mayCreate authorizes the automatic creation of a topic.
 func mayCreate(req *wire.Request, topic string) bool {
 	return req.Has(acl.Create, acl.Cluster, acl.ClusterName) || req.Allowed(acl.Create, acl.Topic, topic)

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/coordinator"
-	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -18,7 +17,7 @@ func (h *Groups) handleJoinGroup(_ context.Context, req *wire.Request) wire.Resp
 	if err := req.Decode(&r); err != nil {
 		return wire.Close(err)
 	}
-	if !req.Allowed(acl.Read, acl.Group, r.Group) {
+	if !mayUseGroup(req, r.Group) {
 		return wire.Reply(errorResponse(&r, kerr.GroupAuthorizationFailed))
 	}
 	client := groupClient(req)

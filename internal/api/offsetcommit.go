@@ -154,7 +154,7 @@ func (h *Groups) removeDenied(req *wire.Request, r *kmsg.OffsetCommitRequest) *k
 		return nil
 	}
 	var denied []kmsg.OffsetCommitResponseTopic
-	img, readsGroup := h.Image(), req.Allowed(acl.Read, acl.Group, r.Group)
+	img, readsGroup := h.Image(), mayUseGroup(req, r.Group)
 	r.Topics = slices.DeleteFunc(r.Topics, func(t kmsg.OffsetCommitRequestTopic) bool {
 		code := codeGroupAuthorization
 		if readsGroup {

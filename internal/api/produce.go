@@ -341,6 +341,7 @@ func (h *Data) produce(ctx context.Context, req *wire.Request, w *produceWalk, t
 	}
 	if !a.Duplicate {
 		h.Observer.Produced(t, int64(len(batch)))
+		req.Client().Appended(t.Name, int64(len(batch)))
 		h.warnOfExpired(t.Name, batch, &cfg, req.Received)
 	}
 	r := produced{partition: p, epoch: epoch, base: int64(a.BaseOffset), time: a.LogAppendTime, logStart: int64(a.LogStart)}

@@ -60,6 +60,7 @@ func (h *Shares) encodeFetch(req *wire.Request, result sharefetch.Response, err 
 		body.Buf = wire.AppendNoTags(body.Buf, true)
 		if topic := h.Image().TopicByID(t[0].TopicID); topic != nil && size > 0 {
 			h.Observer.Fetched(topic, size)
+			req.Client().Fetched(topic.Name, size)
 		}
 	}
 	b := kbin.AppendCompactArrayLen(body.Buf, len(leaders.endpoints))

@@ -66,6 +66,9 @@ func (h *Shares) admitMember(req *wire.Request, group, member *string) error {
 	if err == nil && (member == nil || *member == "" || utf8.RuneCountInString(*member) > 36) {
 		return invalidShareRequest("The member id must have 1 to 36 characters.")
 	}
+	if err == nil {
+		req.Client().UsedGroup(*group)
+	}
 	return err
 }
 

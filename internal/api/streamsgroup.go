@@ -71,7 +71,7 @@ func (h *streamsGroups) checkHeartbeat(req *wire.Request, r *kmsg.StreamsGroupHe
 	switch {
 	case !h.enabled():
 		return group.Refusal{Code: codeUnsupportedVersion}
-	case !req.Allowed(acl.Read, acl.Group, r.Group):
+	case !mayUseGroup(req, r.Group):
 		return group.Refusal{Code: codeGroupAuthorization}
 	case r.Topology == nil:
 		return group.Refusal{}
@@ -158,7 +158,7 @@ func (h *streamsGroups) handleDescriptionUpdate(_ context.Context, req *wire.Req
 		return wire.Close(err)
 	}
 	resp := &kmsg.StreamsGroupTopologyDescriptionUpdateResponse{ErrorCode: codeUnsupportedVersion}
-	if h.enabled() && !req.Allowed(acl.Read, acl.Group, r.Group) {
+	if h.enabled() && !mayUseGroup(req, r.Group) {
 		resp.ErrorCode = codeGroupAuthorization
 	} else if h.enabled() {
 		resp.ErrorMessage = new("The broker has no streams group topology description plugin configured.")

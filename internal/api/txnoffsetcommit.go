@@ -22,7 +22,7 @@ func (h *Transactions) handleTxnOffsetCommit(ctx context.Context, req *wire.Requ
 	switch {
 	case !req.Allowed(acl.Write, acl.TransactionalID, m.TransactionalID):
 		return wire.Reply(refuseTxnOffsets(&m, codeTransactionalIDAuthorization))
-	case !req.Allowed(acl.Read, acl.Group, m.Group):
+	case !mayUseGroup(req, m.Group):
 		return wire.Reply(refuseTxnOffsets(&m, codeGroupAuthorization))
 	}
 	denied := h.denyTxnOffsets(req, &m)

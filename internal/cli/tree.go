@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cli/acls"
 	"github.com/quire-log/quire/internal/cli/backup"
+	"github.com/quire-log/quire/internal/cli/clients"
 	"github.com/quire-log/quire/internal/cli/cluster"
 	"github.com/quire-log/quire/internal/cli/dev"
 	"github.com/quire-log/quire/internal/cli/doctor"
@@ -64,7 +65,7 @@ func sections() []section {
 			{"profile", profiles.Command}, {"user", users.Command}, {"acl", acls.Command}, {"quota", quotas.Command},
 		}},
 		{"Operate and diagnose", []declaration{
-			{"cluster", clusterCommand}, {"backup", backup.Command}, {"mirror", mirrorCommand},
+			{"cluster", clusterCommand}, {"client", clients.Command}, {"backup", backup.Command}, {"mirror", mirrorCommand},
 			{"doctor", doctor.Command}, {"explain", explain.Command}, {"config", serve.ConfigCommand},
 			{"repair", repair.Command}, {"verify", verify.Command}, {"migrate", migrate.Command},
 		}},
@@ -143,6 +144,7 @@ func mirrorCommand(env command.Env) *cobra.Command { return mirror.Command(env, 
 var triedCommands = map[string]string{
 	"status": "quire cluster status", "health": "quire cluster status", "rebalance": "quire cluster rebalance", "lag": "quire group lag",
 	"topics": "quire topic or kafka-topics", "groups": "quire group or kafka-groups", "acls": "quire acl or kafka-acls",
+	"clients": "quire client list", "connections": "quire client list",
 	"start": "quire serve", "login": "quire profile save", "security": "quire acl or quire user",
 	"registry": "quire schema", "schema-registry": "quire schema", "subjects": "quire schema list",
 }

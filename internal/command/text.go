@@ -1,6 +1,7 @@
 package command
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -34,3 +35,6 @@ func TrimFileName(err error, name string) string { return strings.TrimPrefix(err
 func JoinIDs(ids []int32, separator string) string { return units.JoinIDs(ids, separator) }
 
 func Count(n int64, thing string) string { return units.Count(n, thing) }
+
+// ByteRate formats bytes per second, such as 1.5 MiB/s.
+func ByteRate(rate float64) string { return units.FormatSize(int64(math.Round(rate))) + "/s" }

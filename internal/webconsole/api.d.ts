@@ -40,6 +40,17 @@ declare namespace Api {
   /** state is ready, running or idle. absence says why a node is not back from its maintenance. */
   interface Plan { state: string; says: string[]; obstacles: Obstacle[]; risks: Obstacle[]; absence: Obstacle[]; brokers: BrokerShare[]; moves: Move[]; moveCount: number }
 
+  /** Bytes per second. */
+  interface Rates { produceRate: number; consumeRate: number }
+  /** The rates, the mean and the longest throttle time are those of the last 30 to 60 seconds. */
+  interface Client extends Rates {
+    user: string; clientId: string; host: string; software: string; softwareVersion: string; connections: number; brokers: number[]; idleMs: number;
+    requestRate: number; batchRate: number; meanBatchBytes: number; throttleMs: number; producedBytes: number; consumedBytes: number;
+    topics: (Rates & { name: string; writes?: boolean; reads?: boolean })[]; moreTopics?: boolean; groups: string[]; lastError?: { api: string; text: string; ageMs: number };
+  }
+  /** total and the rates cover all clients that match. With a topic, the rates are those of that topic. */
+  interface Clients extends Gaps, Rates { total: number; clients: Client[]; truncated?: boolean }
+
   interface User { name: string; mechanisms: string[] }
   interface ACL { principal: string; permission: string; operation: string; type: string; name: string; pattern: string; host: string }
   interface Decision { principal: string; host: string; operation: string; resourceType: string; resource: string; allowed: boolean; reason: string }

@@ -45,7 +45,7 @@ func contentType(name string) string {
 func servePage(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimPrefix(r.URL.Path, "/")
 	section, _, _ := strings.Cut(name, "/")
-	if slices.Contains([]string{"", "topics", "groups", "schemas", "brokers", "security", returnPage}, section) {
+	if slices.Contains([]string{"", "topics", "groups", "clients", "schemas", "brokers", "security", returnPage}, section) {
 		name = "assets/index.html"
 	}
 	content, err := assets.ReadFile(name)

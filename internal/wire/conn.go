@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/tlsio"
+	"github.com/quire-log/quire/internal/wire/clients"
 )
 
 const (
@@ -38,6 +39,8 @@ const (
 type Conn struct {
 	// HandlerState is what the handlers keep between requests. A deferred response must not use it.
 	HandlerState any
+	// Client is the connection's row in the table of clients, or nil. A deferred response must not use the field.
+	Client *clients.Client
 
 	id       uint64
 	server   *Server
@@ -223,6 +226,7 @@ func (c *Conn) end(handOver *bool) {
 	c.parked.release()
 	c.sending.release()
 	c.state.release()
+	c.Client.Disconnect()
 	c.server.forget(c)
 }
 

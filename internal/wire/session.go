@@ -6,6 +6,7 @@ import (
 
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth"
+	"github.com/quire-log/quire/internal/wire/clients"
 )
 
 // RemoteIP is the client's address. It is invalid if the connection is not TCP.
@@ -24,6 +25,14 @@ func (r *Request) Session() acl.Session {
 		s.ClientID = *r.ClientID
 	}
 	return s
+}
+
+// Client returns the sender's row in the table of clients. It is nil, and counts nothing, for a request without a connection.
+func (r *Request) Client() *clients.Client {
+	if r.Conn == nil {
+		return nil
+	}
+	return r.Conn.Client
 }
 
 // Allowed authorizes an operation that the client asked for. A denial is audited.

@@ -9,6 +9,7 @@ import (
 func (r *Request) Throttle(d time.Duration) {
 	if r.Conn != nil {
 		r.Conn.muted = max(r.Conn.muted, d)
+		r.Conn.Client.Throttled(d)
 	}
 }
 

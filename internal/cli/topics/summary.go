@@ -22,7 +22,8 @@ import (
 )
 
 const describeAbout = `Shows each partition's leader, replicas, offsets and size on the leader's disk, and the configs that the topic sets.
-Sizes need Describe on the cluster, and configs need DescribeConfigs on the topic; without these they are left out.`
+If clients use the topic, it shows its rates, and the busiest of those that write and read it.
+Sizes and clients need Describe on the cluster, and configs need DescribeConfigs on the topic; otherwise they are left out.`
 
 // A summary is what `quire topic describe` shows. What is not known is nil.
 type summary struct {
@@ -35,7 +36,8 @@ type summary struct {
 	SilentBrokers []int32 `json:"silentBrokers,omitempty"`
 	NoController  bool    `json:"noController,omitempty"`
 	// Mirror is set if a mirror keeps the topic read-only.
-	Mirror private.MirrorState `json:"mirror,omitempty"`
+	Mirror  private.MirrorState `json:"mirror,omitempty"`
+	Traffic *traffic            `json:"traffic,omitempty"`
 }
 
 type partitionSummary struct {
@@ -122,23 +124,30 @@ func summarize(ctx context.Context, a *client.Admin, name string) (*summary, err
 			Start: known(starts), End: known(ends), Bytes: known(sizes),
 		})
 	}
-	s.Mirror, err = readOnlyState(ctx, a, name)
+	state, isQuire, err := mirrorState(ctx, a, name)
+	if state.ReadOnly() {
+		s.Mirror = state
+	}
+	if isQuire && s.outage() == nil {
+		s.Traffic = trafficOf(ctx, a, name)
+	}
 	return s, err
 }
 
-func readOnlyState(ctx context.Context, a *client.Admin, name string) (state private.MirrorState, _ error) {
+// mirrorState also tells Quire from Kafka, which does not answer the tag.
+func mirrorState(ctx context.Context, a *client.Admin, name string) (state private.MirrorState, answered bool, _ error) {
 	req := client.NewMetadataRequest([]string{name})
 	req.UnknownTags.Set(private.MirrorStateTag, []byte{1})
 	resp, err := client.Call[*kmsg.MetadataResponse](ctx, a.Requests, "describeTopics", req)
 	if err != nil || len(resp.Topics) == 0 {
-		return "", err
+		return "", false, err
 	}
 	resp.Topics[0].UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == private.MirrorStateTag && private.MirrorState(value).ReadOnly() {
-			state = private.MirrorState(value)
+		if tag == private.MirrorStateTag {
+			state, answered = private.MirrorState(value), true
 		}
 	})
-	return state, nil
+	return state, answered, nil
 }
 
 func membersOfISRs(t *kmsg.MetadataResponseTopic) (ids []int32) {
@@ -248,5 +257,8 @@ func (s *summary) write(w io.Writer) {
 	if len(s.Configs) > 0 {
 		fmt.Fprintln(w)
 		writeSettings(w, s.Configs)
+	}
+	if s.Traffic != nil {
+		s.Traffic.write(w, s.Name)
 	}
 }

@@ -65,6 +65,7 @@ var rows = []row{
 	{command: "acl list"},
 	{command: "acl add", args: "renewed --producer --topic new"},
 	{command: "acl remove", args: "deleted --all --yes"},
+	{command: "client list"},
 	{command: "quota list"},
 	{command: "quota set", args: "--user renewed --produce 1MiB --yes"},
 	{command: "quota delete", args: "--user deleted --yes"},

@@ -5,6 +5,7 @@ import { nodeDown, refresh, request, useApi } from './lib/api.js';
 import { navigate, param, useRoute } from './lib/router.js';
 import { button, empty, heading, html, link, loaded, notice } from './lib/widgets.js';
 import { Broker, Brokers } from './views/brokers.js';
+import { Clients } from './views/clients.js';
 import { Group } from './views/group.js';
 import { Groups } from './views/groups.js';
 import { Overview } from './views/overview.js';
@@ -20,6 +21,7 @@ const sections = [
   { slug: '', name: 'Overview', offered: () => may('Describe'), icon: 'M3 12h4l3-8 4 16 3-8h4' },
   { slug: 'topics', name: 'Topics', icon: 'M12 3 3 8l9 5 9-5zM3 12.5l9 5 9-5M3 17l9 5 9-5' },
   { slug: 'groups', name: 'Groups', icon: 'M9 11a4 4 0 1 0 0-8 4 4 0 0 0 0 8M2 21a7 6 0 0 1 14 0M17 4a4 4 0 0 1 0 7M19 15a6 6 0 0 1 3 6' },
+  { slug: 'clients', name: 'Clients', offered: () => may('Describe'), icon: 'M4 5h16v11H4zM9 20h6M12 16v4' },
   { slug: 'schemas', name: 'Schemas', icon: 'M9 4C5 4 8 12 4 12c4 0 1 8 5 8M15 4c4 0 1 8 5 8-4 0-1 8-5 8' },
   { slug: 'brokers', name: 'Brokers', offered: () => may('Describe'), icon: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01' },
   { slug: 'security', name: 'Security', offered: () => may('Describe') || may('DescribeConfigs'), icon: 'M12 3 4 6v6c0 5 4 8 8 9 4-1 8-4 8-9V6z' },
@@ -32,6 +34,7 @@ function viewOf([section, name, tab = '', partition, partitionTab = '']) {
   if (section === 'topics' && partition) return h(Partition, { key: `${name}/${partition}`, topic: name, partition, tab: partitionTab });
   if (section === 'topics' && tab === 'schema') return h(Schema, { key: `${name} schema`, topic: name });
   if (section === 'topics') return h(Topic, { key: name, name, tab });
+  if (section === 'clients') return h(Clients, { key: section });
   if (section === 'schemas' && !name) return h(Subjects, { key: section });
   if (section === 'schemas' && name === 'subject') return h(Subject, { key: `subject ${param('name')}`, name: param('name') });
   if (section === 'brokers') return name ? h(Broker, { key: `broker ${name}`, id: name, tab }) : h(Brokers, { key: section });

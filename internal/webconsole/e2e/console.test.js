@@ -349,7 +349,7 @@ test('the lag of a backdated record has both its ages', async () => {
   const group = { id: 'nightly-export', topics: [], memberCount: 0, lagComplete: true, lagRecords: 1, waitSeconds: 5, lagSeconds: 3000 };
   await page.route(/group-summaries/, (route) => route.fulfill({ json: { groups: [group] } }));
   await open('/groups');
-  await see(/^5 ?s \(50 ?m.* by timestamp\)$/, rows('Groups'));
+  await see(/^5 ?s ?50 ?m.* by timestamp$/, rows('Groups'));
   await page.unrouteAll({ behavior: 'wait' });
 });
 

@@ -120,6 +120,7 @@ func endpoints() []endpoint {
 		{"GET", "/events", anyBroker, listEvents},
 		{"GET", "/timeline", anyBroker, showTimeline},
 		{"GET", "/permissions", anyBroker, listPermissions},
+		{"GET", "/clients", anyBroker, listClients},
 		{"GET", "/brokers/{broker}/configs", namedBroker, describeBrokerConfigs},
 		{"GET", "/operations", anyBroker, listOperations},
 		{"GET", "/operations/{kind}", anyBroker, planOperation},

@@ -26,9 +26,12 @@ const scopes = [['user', 'A user'], ['client-id', 'A client id'], ['user client-
 /** @param {Api.Quota} q */
 const nameOf = ({ entity }) => Object.keys(entityNames).filter((type) => type in entity).map((type) => `${entityNames[type]} ${entity[type] ?? '(default)'}`).join(', ');
 
-/** Adds quotas, or edits those of one entity. It can be confirmed only while its preview is shown. @param {{quota?: Api.Quota, close: () => void}} props */
-function SetQuotas({ quota, close }) {
-  const [scope, setScope] = useState('user');
+/**
+ * Adds quotas, or edits those of one entity. It can be confirmed only while its preview is shown.
+ * @param {{quota?: Api.Quota, names?: Record<string, string>, close: () => void}} props names suggests whom new quotas are for
+ */
+export function SetQuotas({ quota, names = {}, close }) {
+  const [scope, setScope] = useState(Object.keys(names).join(' ') || 'user');
   const types = quota ? Object.keys(quota.entity) : scope.split(' ');
   const kinds = types.includes('ip') ? addressKinds : clientKinds;
   const [change, setChange] = useState(''); // the request, as JSON
@@ -49,7 +52,7 @@ function SetQuotas({ quota, close }) {
     close, confirm: 'Save', danger: shown.data?.limitsEverybody, blocked: !shown.data, submit: () => request('PATCH', '/quotas', JSON.parse(change)),
     body: html`${!quota && select('For', scope, scopes, setScope)}
       <div class="stack" ref=${fields} onInput=${read}>
-        ${!quota && html`<div class="row">${types.map((type) => field(entityNames[type], { key: type, name: type, placeholder: 'Empty: the default for each' }))}</div>`}
+        ${!quota && html`<div class="row">${types.map((type) => field(entityNames[type], { key: type, name: type, defaultValue: names[type], placeholder: 'Empty: the default for each' }))}</div>`}
         <div class="pairs">${kinds.map(([key, title, , example]) => field(title, { key, name: key, placeholder: example, defaultValue: before[key] }))}</div>
       </div>
       <p class="muted">Each broker applies a quota by itself, and slows a client that exceeds it.</p>

@@ -8,6 +8,7 @@ import { ask, checkTyped, field, typedField } from '../lib/forms.js';
 import { menu } from '../lib/menu.js';
 import { groupPath, navigate, partitionPath, subjectPath, topicPath } from '../lib/router.js';
 import { badge, bar, card, heading, html, link, loaded, muted, notice, stats, table, tabs } from '../lib/widgets.js';
+import { ClientTable } from './clients.js';
 import { Configs } from './configs.js';
 import { DeleteData } from './deletedata.js';
 import { Elections } from './elections.js';
@@ -117,7 +118,8 @@ export function Topic({ name, tab }) {
     topic.partitionList.some((p) => p.leader < 0) && topic.allowed.includes('DescribeConfigs') && h(Elections, { topic: name }),
     tabs((rest) => topicPath(name) + rest, tab, [
       ['', 'Records', () => h(Records, { ...topic, key: topic.id }), topic.allowed.includes('Read')], ['partitions', 'Partitions', () => [partitionCard(topic), rateCard(rates)]],
-      ['groups', 'Groups', () => h(Consumers, topic)], ['configs', 'Configs', () => h(Configs, topic), topic.allowed.includes('DescribeConfigs')],
+      ['groups', 'Groups', () => h(Consumers, topic)], ['clients', 'Clients', () => h(ClientTable, { topic: name }), may('Describe')],
+      ['configs', 'Configs', () => h(Configs, topic), topic.allowed.includes('DescribeConfigs')],
       ['produce', 'Produce', () => h(Produce, { topic, subjects }), mayChange(topic, 'Write') && !topic.mirror], ['delete', 'Delete data', () => h(DeleteData, topic), mayChange(topic, 'Delete')],
     ]),
   ])}`;

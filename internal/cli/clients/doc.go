@@ -1,0 +1,2 @@
+// Package clients is `quire client`, which shows who sends requests to a cluster.
+package clients
