@@ -48,6 +48,7 @@ type Options struct {
 	Brokers       coordinator.Brokers // nil: no other broker can be reached
 	ShareProgress func(ctx context.Context, only string, limit int) []coordinator.ShareProgress
 	ShareStats    func() sharefetch.Stats
+	GivenUp       func() []sharefetch.GivenUp
 	DeadLetters   func() []deadletter.Stats
 	Tiered        *tiered.Manager // nil if tiered storage is off
 	StorageEvents *storage.EventRing

@@ -25,6 +25,7 @@ import (
 	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 	"github.com/quire-log/quire/internal/share/deadletter"
+	"github.com/quire-log/quire/internal/share/sharefetch"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/tiered"
 )
@@ -41,6 +42,7 @@ type selfCheck struct {
 	logs             Logs
 	replicas         Replicas
 	deadLetters      func() []deadletter.Stats
+	givenUp          func() []sharefetch.GivenUp
 	tiered           *tiered.Manager
 	quorum           *quorum.Quorum
 	history          *history.History
@@ -61,7 +63,7 @@ func newSelfCheck(o Options, lag *LagMeter) *selfCheck {
 	return &selfCheck{
 		lag: lag,
 		id:  o.ID, image: o.Image, outdated: o.Outdated, config: o.Config, logs: o.Logs, delays: o.Delays,
-		replicas: o.Replicas, deadLetters: o.DeadLetters, tiered: o.Tiered, quorum: o.Quorum,
+		replicas: o.Replicas, deadLetters: o.DeadLetters, givenUp: o.GivenUp, tiered: o.Tiered, quorum: o.Quorum,
 		history: o.History, scrub: o.Scrub, strays: o.Strays, tls: o.TLS, schemas: o.Schemas,
 		isBroker: o.IsBroker, unreportedLosses: o.UnreportedLosses, connections: o.Connections, blocking: o.Blocking, log: o.Log,
 	}
@@ -126,7 +128,7 @@ func (sc *selfCheck) dataFindings() []Finding {
 		img := sc.image()
 		return findings.Merge(slices.Concat(sc.strayFindings(), sc.logFindings(img), sc.failedLogFindings(), sc.writeFindings(),
 			sc.holdFindings(), sc.groupFindings(img), findings.DeadLetterWrites(sc.deadLetters(), sc.id, time.Now()),
-			findings.Misspellings(sc.id, sc.config(img).Static)))
+			findings.GivenUp(img, sc.givenUp(), sc.id, time.Now()), findings.Misspellings(sc.id, sc.config(img).Static)))
 	})
 	if !ok {
 		text := fmt.Sprintf("broker %d is still checking its logs and groups", sc.id)

@@ -65,6 +65,7 @@ func (m shareMetrics) Collect(ch chan<- prometheus.Metric) {
 	show("quire_share_sessions", gauge, s.Sessions, "Open share sessions.")
 	show("quire_share_partitions", gauge, s.Partitions, "Share partitions in memory.")
 	show("quire_share_locked_records", gauge, s.Locked, "Records that share consumers hold.")
+	show("quire_share_backoff_records", gauge, s.BackingOff, "Records that wait for their next delivery to a share consumer.")
 	show("quire_share_acquired_records_total", counter, s.Acquired, "Delivery attempts to share consumers.")
 	show("quire_share_expired_locks_total", counter, s.Expired, "Records whose acquisition lock expired.")
 	show("quire_share_delivery_limit_records_total", counter, s.Undelivered, "Records archived because they reached the delivery limit.")

@@ -59,7 +59,7 @@ func sections() []section {
 		}},
 		{"Work with topics and records", []declaration{
 			{"topic", topicCommand}, {"produce", records.Produce}, {"consume", records.Consume},
-			{"group", groups.Command}, {"schema", schemas.Command}, {"erase", erase.Command},
+			{"group", groupCommand}, {"schema", schemas.Command}, {"erase", erase.Command},
 		}},
 		{"Connect and control access", []declaration{
 			{"profile", profiles.Command}, {"user", users.Command}, {"acl", acls.Command}, {"quota", quotas.Command},
@@ -127,6 +127,12 @@ func topicCommand(env command.Env) *cobra.Command {
 	return command.Group(c, elsewhere,
 		topics.List(env), topics.Create(env), topics.Describe(env), topics.Config(env), topics.Delete(env), records.Trim(env),
 		topics.AddPartitions(env), repartition.Command(env), cluster.SetReplication(env))
+}
+
+func groupCommand(env command.Env) *cobra.Command {
+	c := groups.Command(env)
+	c.AddCommand(topics.GroupConfig(env, groups.Names))
+	return c
 }
 
 func clusterCommand(env command.Env) *cobra.Command {

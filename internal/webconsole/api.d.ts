@@ -115,5 +115,8 @@ declare namespace Api {
   interface Member { id: string; instanceId: string | null; clientId: string; host: string; assignment: Record<string, number[] | null> }
   interface Lag { topic: string; partition: number; committed: number; logStartOffset: number; lastStableOffset: number; logEndOffset: number; records: number; exact: boolean; seconds: number; waitSeconds?: number; beyondEnd?: boolean }
   interface GroupEvent { time: string; kind: string; generation: number; member?: string; client?: string; cause?: string }
+  /** records and copies count dead letters by the original topic. ends has an offset for each partition of the dead-letter topic. */
+  interface Redrive { records: Record<string, number>; gone: number; firstGone: string[]; copies: Record<string, number>; sent: number; ends: Record<string, number>; unfinished?: boolean }
+  interface RedrivePlan extends Gaps, Redrive { otherGroups: string[] }
   interface OffsetChange { topic: string; partition: number; current: number; offset: number }
 }

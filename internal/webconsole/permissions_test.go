@@ -161,6 +161,8 @@ func TestPermissionsOfConsoleRoutes(t *testing.T) {
 		{"GET /groups/g", "group.describe"},
 		{"DELETE /groups/absent", "group.delete group.describe"},
 		{"GET /groups/g/events", "group.describe"},
+		{"GET /groups/g/redrive", "group.describe group.read"},
+		{"POST /groups/g/redrive", "group.describe group.read"},
 		{"GET /groups/g/reset", "group.describe"},
 		{`PUT /groups/g/offsets {"offsets":[{"topic":"t","partition":0,"offset":0}]}`, readLog + " group.describe group.read"},
 	} {

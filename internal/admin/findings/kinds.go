@@ -36,6 +36,7 @@ var (
 	Backup             = declare("backup")
 	Mirror             = declare("mirror")
 	DeadLetters        = declare("dead_letters")
+	RecordsGivenUp     = declare("records_given_up")
 	StrayDirectories   = declare("stray_directories")
 	DeletionsWait      = declare("deletions_wait")
 	NoCommits          = declare("no_commits")

@@ -12,15 +12,16 @@ import (
 	"github.com/quire-log/quire/internal/command"
 )
 
-// Command is `quire group`.
+// Command is `quire group`, without `quire group config`, which is with the other commands for configs.
 func Command(env command.Env) *cobra.Command {
-	c := &cobra.Command{Use: "group", Short: "list, describe and delete groups; show lag and events; reset offsets"}
+	c := &cobra.Command{Use: "group", Short: "describe, configure, reset and delete groups; send dead letters back"}
 	elsewhere := map[string]string{
 		"seek": "quire group reset", "reset-offsets": "quire group reset", "ls": "quire group list",
-		"offset-delete": "quire kafka-consumer-groups --delete-offsets",
+		"offset-delete": "quire kafka-consumer-groups --delete-offsets", "skip": "quire group reset",
+		"dead-letters": "quire group redrive", "resend": "quire group redrive", "retry": "quire group redrive",
 	}
 	return command.Group(c, elsewhere,
-		groupList(env), groupDescribe(env), groupReset(env), groupDelete(env), groupLag(env), groupEvents(env))
+		groupList(env), groupDescribe(env), groupReset(env), groupDelete(env), groupLag(env), groupEvents(env), groupRedrive(env))
 }
 
 // Complete completes the names of groups.

@@ -82,7 +82,7 @@ func groupRows(ctx context.Context, a *client.Admin, groups []listedGroup) (rows
 		}
 		var err error
 		summaries[i], err = loadGroup(ctx, a, g)
-		if client.IsDenied(err) || errors.Is(err, client.ErrArgument) || client.Is(err, kerr.GroupIDNotFound) {
+		if cannotBeDescribed(err) {
 			skipped = cmp.Or(skipped, fmt.Errorf("group %s: %w", g.Name, err))
 		} else if err != nil {
 			failure = cmp.Or(failure, fmt.Errorf("group %s: %w", g.Name, err))
@@ -97,6 +97,11 @@ func groupRows(ctx context.Context, a *client.Admin, groups []listedGroup) (rows
 		}
 	}
 	return rows, skipped, failure
+}
+
+// cannotBeDescribed reports whether loadGroup has failed for a group that is gone, is denied or has no consumers' protocol.
+func cannotBeDescribed(err error) bool {
+	return client.IsDenied(err) || errors.Is(err, client.ErrArgument) || client.Is(err, kerr.GroupIDNotFound)
 }
 
 func listedGroups(ctx context.Context, a *client.Admin) ([]listedGroup, error) {

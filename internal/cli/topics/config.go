@@ -45,30 +45,10 @@ func Config(env command.Env) *cobra.Command {
 	asJSON, yes := command.JSONFlag(c), command.YesFlag(c)
 	dryRun := command.DryRunFlag(c)
 	c.RunE = func(_ *cobra.Command, words []string) error {
-		topic, keys := words[0], words[1:]
-		changes := map[string]*string{} // nil resets
-		if len(*resets) > 0 || slices.ContainsFunc(keys, func(w string) bool { return strings.Contains(w, "=") }) {
-			values, err := parseConfigs(keys)
-			if err != nil {
-				return command.Usagef("%v", err)
-			}
-			for key, value := range values {
-				changes[key] = &value
-			}
-			for _, key := range *resets {
-				if changes[key] != nil {
-					return command.Usagef("%s is both set and reset", key)
-				}
-				changes[key] = nil
-			}
-			keys = slices.Sorted(maps.Keys(changes))
-		}
-		for i, key := range keys {
-			if _, err := topicOption(key); err != nil && i > 0 && len(changes) == 0 {
-				return command.Usagef("%v\nTo set a value, write %s=%s", err, keys[i-1], key)
-			} else if err != nil {
-				return command.Usagef("%v", err)
-			}
+		topic := words[0]
+		keys, changes, err := parseConfigWords(words[1:], *resets, topicOption)
+		if err != nil {
+			return command.Usagef("%v", err)
 		}
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
 			if _, err := connect.Topic(ctx, a, topic); err != nil {
@@ -136,6 +116,7 @@ const ownSource = "topic"
 var sources = map[kmsg.ConfigSource]string{
 	kmsg.ConfigSourceDynamicTopicConfig: ownSource, kmsg.ConfigSourceDynamicBrokerConfig: "broker",
 	kmsg.ConfigSourceDynamicDefaultBrokerConfig: "cluster", kmsg.ConfigSourceStaticBrokerConfig: "server.properties",
+	kmsg.ConfigSourceGroupConfig: groupSource,
 }
 
 func settingsOf(ctx context.Context, a *client.Admin, topic string) ([]setting, error) {
@@ -193,6 +174,7 @@ func completeTopicAndKeys(c *cobra.Command, args []string, typed string) ([]stri
 // configWords are the values of all configs that take one of a few words. Each config's own check picks among them.
 var configWords = []string{
 	"true", "false", "delete", "compact", "CreateTime", "LogAppendTime", "producer", "uncompressed", "gzip", "snappy", "lz4", "zstd",
+	"earliest", "latest", "read_committed", "read_uncommitted",
 }
 
 // completeConfigs completes a key, and after KEY= its value.
@@ -232,6 +214,37 @@ func topicOption(key string) (*config.Option, error) {
 		return nil, fmt.Errorf("no topic config %q; did you mean %s?", key, near)
 	}
 	return nil, fmt.Errorf("no topic config %q; quire topic config TOPIC lists them", key)
+}
+
+// parseConfigWords reads either keys to show, or KEY=VALUE words and keys to reset. It returns all keys. In changes, nil resets.
+func parseConfigWords(
+	words, resets []string, option func(key string) (*config.Option, error),
+) (keys []string, changes map[string]*string, _ error) {
+	keys, changes = words, map[string]*string{}
+	if len(resets) > 0 || slices.ContainsFunc(words, func(w string) bool { return strings.Contains(w, "=") }) {
+		values, err := parsePairs(words, option)
+		if err != nil {
+			return nil, nil, err
+		}
+		for key, value := range values {
+			changes[key] = &value
+		}
+		for _, key := range resets {
+			if changes[key] != nil {
+				return nil, nil, fmt.Errorf("%s is both set and reset", key)
+			}
+			changes[key] = nil
+		}
+		keys = slices.Sorted(maps.Keys(changes))
+	}
+	for i, key := range keys {
+		if _, err := option(key); err != nil && i > 0 && len(changes) == 0 {
+			return nil, nil, fmt.Errorf("%w\nTo set a value, write %s=%s", err, keys[i-1], key)
+		} else if err != nil {
+			return nil, nil, err
+		}
+	}
+	return keys, changes, nil
 }
 
 func parseConfigs(pairs []string) (map[string]string, error) { return parsePairs(pairs, topicOption) }

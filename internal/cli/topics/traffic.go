@@ -20,8 +20,8 @@ import (
 
 const (
 	trafficClientsMax = 5
-	// trafficPatience bounds the wait for what a description can do without.
-	trafficPatience = 3 * time.Second
+	// extrasPatience bounds the wait for what a command can do without.
+	extrasPatience = 3 * time.Second
 )
 
 // traffic has a topic's rates, and its busiest clients.
@@ -29,7 +29,7 @@ type traffic admin.ClientReport
 
 // trafficOf returns nil if no client uses the topic, or the cluster does not say.
 func trafficOf(ctx context.Context, a *client.Admin, topic string) *traffic {
-	ctx, cancel := context.WithTimeout(ctx, min(trafficPatience, deadline.Left(ctx)/2))
+	ctx, cancel := context.WithTimeout(ctx, min(extrasPatience, deadline.Left(ctx)/2))
 	defer cancel()
 	var t traffic
 	body, status, err := a.QueryAdmin(ctx, "/clients", url.Values{"topic": {topic}, "limit": {strconv.Itoa(trafficClientsMax)}})

@@ -40,6 +40,7 @@ var (
 
 	describeGroup = on(acl.Group, acl.Describe)
 	explainGroup  = describeGroup.orUnnamed(Permission{}).andByHandler(leavesOut)
+	redrive       = describeGroup.andByHandler("Read on the group GROUP.redrive and on the topics; to send, Write on the original topics")
 	filtered      = byHandler(leavesOut)
 
 	readSubject = byHandler("Describe on the subject's topic, or Read on the topic _schemas")
@@ -135,6 +136,8 @@ var table = []Route{
 	{private.ConsoleKey, "GET /groups/{group}/events", describeGroup.andByHandler(leavesOut)},
 	{private.ConsoleKey, "GET /groups/{group}/reset", describeGroup.andByHandler(leavesOut)},
 	{private.ConsoleKey, "PUT /groups/{group}/offsets", describeGroup.andByHandler("Read on the group and on the topics")},
+	{private.ConsoleKey, "GET /groups/{group}/redrive", redrive},
+	{private.ConsoleKey, "POST /groups/{group}/redrive", redrive},
 	{private.ConsoleKey, "GET /subjects", byHandler("Leaves out the subjects that GET /subject would refuse")},
 	{private.ConsoleKey, "GET /subject", readSubject},
 	{private.ConsoleKey, "GET /subject/diff", readSubject},

@@ -33,10 +33,10 @@ func newLetter(group string, source storage.TopicPartition, of sharepartition.Le
 		cause = "Offset rejected by client."
 	}
 	return letter{Record: record.Record{Offset: record.Offset(offset), Headers: []record.Header{
-		{Key: "__dlq.errors.topic", Value: []byte(source.Topic)},
-		{Key: "__dlq.errors.partition", Value: strconv.AppendInt(nil, int64(source.Partition), 10)},
-		{Key: "__dlq.errors.offset", Value: strconv.AppendInt(nil, offset, 10)},
-		{Key: "__dlq.errors.group", Value: []byte(group)},
+		{Key: topicHeader, Value: []byte(source.Topic)},
+		{Key: partitionHeader, Value: strconv.AppendInt(nil, int64(source.Partition), 10)},
+		{Key: offsetHeader, Value: strconv.AppendInt(nil, offset, 10)},
+		{Key: groupHeader, Value: []byte(group)},
 		{Key: "__dlq.errors.delivery.count", Value: strconv.AppendInt(nil, int64(of.DeliveryCount), 10)},
 		{Key: "__dlq.errors.message", Value: []byte(cause)},
 	}}}

@@ -9,8 +9,10 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
+// TopicKey is the group config that names the dead-letter topic.
+const TopicKey = "errors.deadletterqueue.topic.name"
+
 const (
-	topicKey      = "errors.deadletterqueue.topic.name"
 	copyKey       = "errors.deadletterqueue.copy.record.enable"
 	enableKey     = "errors.deadletterqueue.group.enable"
 	prefixKey     = "errors.deadletterqueue.topic.name.prefix"
@@ -19,7 +21,7 @@ const (
 
 // Topic returns the dead-letter topic that a group names, or "".
 func Topic(img *metadata.Image, group string) string {
-	name, _ := img.Config(metadata.GroupResource, group, topicKey)
+	name, _ := img.Config(metadata.GroupResource, group, TopicKey)
 	return strings.TrimSpace(name)
 }
 
@@ -55,16 +57,16 @@ func Check(img *metadata.Image, settings config.Layers, group string) *Refusal {
 	}
 	switch exists := img.Topic(topic) != nil; {
 	case topic == "":
-		return refuse("Configured DLQ topic name is empty in", "", "set the group's "+topicKey)
+		return refuse("Configured DLQ topic name is empty in", "", "set the group's "+TopicKey)
 	case strings.HasPrefix(topic, "__"):
-		return refuse("Configured DLQ topic name cannot start with __ in", "", "change the group's "+topicKey)
+		return refuse("Configured DLQ topic name cannot start with __ in", "", "change the group's "+TopicKey)
 	case exists && !isTrue(img, metadata.TopicResource, topic, enableKey):
 		return refuse("DLQ is not enabled on configured DLQ topic for", "", "set "+enableKey+"=true on the topic")
 	case !exists && !settings.Of(autoCreateKey).Bool():
 		return refuse("DLQ topic does not exist and auto create is disabled on cluster for", "", "create the topic with "+enableKey+"=true")
 	case !strings.HasPrefix(topic, prefix):
 		return refuse("Configured DLQ topic name does not comply with the DLQ topic prefix in", ", prefix: "+prefix,
-			"change the group's "+topicKey+", or the brokers' "+prefixKey)
+			"change the group's "+TopicKey+", or the brokers' "+prefixKey)
 	}
 	return nil
 }

@@ -205,7 +205,7 @@ func (x *write) create(ctx context.Context, name string) error {
 	err := fmt.Errorf("creating the topic: %w", described(code, t.ErrorMessage))
 	switch code {
 	case kerr.InvalidTopicException, kerr.TopicAuthorizationFailed, kerr.PolicyViolation, kerr.InvalidConfig:
-		return &Refusal{err, "check the group's " + topicKey + ", and create the topic with " + enableKey + "=true"}
+		return &Refusal{err, "check the group's " + TopicKey + ", and create the topic with " + enableKey + "=true"}
 	}
 	return err
 }

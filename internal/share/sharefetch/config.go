@@ -33,6 +33,9 @@ func (b bounded) of(text string) int64 {
 	return min(max(n, b.low), b.high)
 }
 
+// The back-off has no settings of the broker.
+var backoffMs, backoffMaxMs = bounded{0, 0, math.MaxInt32}, bounded{300_000, 1, math.MaxInt32}
+
 func limitsOf(settings config.Layers) limits {
 	n := func(key string) int64 { return settings.Of(key).Int64() }
 	return limits{
@@ -63,6 +66,8 @@ func (m *Manager) configOf(group string) groupConfig {
 			MaxInFlight:   m.limits.inFlight.of(own("share.partition.max.record.locks")),
 			Renewable:     own("share.renew.acknowledge.enable") != "false",
 			DeadLetters:   deadletter.Enabled(img, group),
+			Backoff:       time.Duration(backoffMs.of(own("share.delivery.backoff.ms"))) * time.Millisecond,
+			BackoffMax:    time.Duration(backoffMaxMs.of(own("share.delivery.backoff.max.ms"))) * time.Millisecond,
 		},
 		readCommitted: own("share.isolation.level") == "read_committed",
 		offsetReset:   own("share.auto.offset.reset"),

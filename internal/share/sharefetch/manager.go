@@ -49,6 +49,7 @@ type Undelivered struct {
 type Stats struct {
 	Sessions, Partitions, Locked   int64
 	Archiving                      int64 // records that wait for their dead letter
+	BackingOff                     int64 // records that wait for their next delivery
 	Acquired, Expired, Undelivered int64
 	Acknowledged                   [sharepartition.Renew + 1]int64 // by type
 }
@@ -67,6 +68,7 @@ type Manager struct {
 	loads  chan struct{} // a semaphore
 
 	resumer resumer
+	givenUp givenUpTally
 
 	acquired, expired, undelivered atomic.Int64
 	acknowledged                   [sharepartition.Renew + 1]atomic.Int64
@@ -133,7 +135,13 @@ func (m *Manager) leave(p *partition) {
 	defer p.mu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if p.users--; p.users == 0 {
+	p.users--
+	m.forgetUnused(p)
+}
+
+// forgetUnused removes a share partition that nothing needs. p.mu and mu are held. keeps I4, I7
+func (m *Manager) forgetUnused(p *partition) {
+	if p.users == 0 && !p.backsOff() && m.partitions[p.key] == p {
 		delete(m.partitions, p.key)
 		p.unload()
 	}
@@ -150,6 +158,8 @@ func (m *Manager) Stats() Stats {
 		if p.state != nil {
 			locked, _ := p.state.Locks()
 			s.Partitions, s.Locked = s.Partitions+1, s.Locked+locked
+			waiting, _ := p.state.Backoffs()
+			s.BackingOff += waiting
 			for _, l := range p.state.DeadLetters() {
 				s.Archiving += l.Len()
 			}

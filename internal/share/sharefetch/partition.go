@@ -33,7 +33,7 @@ type partition struct {
 	loadErr                error
 	retryAt                time.Time // until then, loadErr stands
 
-	timer   *time.Timer // expires locks, and saves changes that no request waits for
+	timer   *time.Timer // ends locks and back-offs, and saves changes that no request waits for
 	timerAt time.Time   // zero: not set
 	ticking bool        // the timer's save is in progress
 
@@ -45,6 +45,7 @@ type loadedState struct {
 	*sharepartition.Partition
 	leaderEpoch replica.Epoch
 	stateEpoch  int32
+	topic       string
 	savedStart  int64
 	meter       storage.BacklogMeter
 }
@@ -130,7 +131,7 @@ func (p *partition) acquire(c groupConfig, d sharepartition.Demand, v *logView) 
 		return nil, err
 	}
 	s, end := p.state, visibleEnd(r, c)
-	s.Config = c.Config
+	p.configure(c.Config)
 	if next, ok := s.NextOffset(); !ok || next >= int64(end) {
 		return nil, nil
 	}
@@ -184,13 +185,14 @@ func (p *partition) backlog(c groupConfig, enough int64) int64 {
 // acknowledge applies valid acknowledgements and waits until they are saved. keeps I3
 func (p *partition) acknowledge(c groupConfig, member string, acks []sharepartition.Ack) error {
 	return p.change(func(s *loadedState) error {
-		s.Config = c.Config
+		p.configure(c.Config)
 		now := time.Now()
 		p.schedule(now.Add(c.LockDuration)) // for renewals
 		counts, err := s.Acknowledge(now, member, acks)
 		for kind, n := range counts {
 			p.m.acknowledged[kind].Add(n)
 		}
+		p.m.givenUp.add(now, GivenUp{Group: p.key.GroupID, Topic: s.topic, Rejected: counts[sharepartition.Reject]})
 		return err
 	})
 }
@@ -216,6 +218,7 @@ func (p *partition) change(f func(*loadedState) error) error {
 		p.wake()
 	}
 	p.startArchiving()
+	p.scheduleBackoffs()
 	version := s.Version()
 	p.mu.Unlock()
 	return p.save(s, version)
@@ -224,8 +227,8 @@ func (p *partition) change(f func(*loadedState) error) error {
 // release frees a member's records. A failure loses only delivery counts: locks are not stored, and they expire. keeps I5
 func (p *partition) release(member string) {
 	err := p.change(func(s *loadedState) error {
-		s.Config = p.m.configOf(p.key.GroupID).Config
-		s.ReleaseMember(member)
+		p.configure(p.m.configOf(p.key.GroupID).Config)
+		s.ReleaseMember(time.Now(), member)
 		return nil
 	})
 	if err != nil && err != errNotLoaded {
@@ -237,6 +240,30 @@ func (p *partition) holds(member string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.state != nil && p.state.Holds(member)
+}
+
+// configure applies the group's present configs, which may end a back-off sooner. mu is held, and the state is loaded.
+func (p *partition) configure(c sharepartition.Config) {
+	if p.state.Config != c {
+		p.state.Config = c
+		p.scheduleBackoffs()
+	}
+}
+
+// scheduleBackoffs has tick run when the first back-off ends. mu is held, and the state is loaded.
+func (p *partition) scheduleBackoffs() {
+	if waiting, end := p.state.Backoffs(); waiting > 0 {
+		p.schedule(end)
+	}
+}
+
+// backsOff reports whether a record waits for its next delivery. mu is held.
+func (p *partition) backsOff() bool {
+	if p.state == nil {
+		return false
+	}
+	waiting, _ := p.state.Backoffs()
+	return waiting > 0
 }
 
 // schedule has tick run no later than at. mu is held.
@@ -254,6 +281,11 @@ func (p *partition) schedule(at time.Time) {
 func (p *partition) tick() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	defer func() { // a back-off may have kept the partition after its last session
+		p.m.mu.Lock()
+		defer p.m.mu.Unlock()
+		p.m.forgetUnused(p)
+	}()
 	p.timerAt = time.Time{}
 	_, notLeading := p.leader()
 	s, now := p.state, time.Now()
@@ -264,8 +296,11 @@ func (p *partition) tick() {
 	if n := s.Expire(now); n > 0 {
 		p.m.expired.Add(n)
 		p.startArchiving()
+	}
+	if _, ok := s.NextOffset(); ok {
 		p.wake()
 	}
+	p.scheduleBackoffs()
 	if locked, expiry := s.Locks(); locked > 0 {
 		p.schedule(expiry)
 	}

@@ -20,6 +20,8 @@ const (
 	retryDelay = 500 * time.Millisecond
 	// saveTimeout bounds the wait for earlier writes and one's own.
 	saveTimeout = 15 * time.Second
+	// beforeAnyRecord is an offset that every leader has had since its leadership began.
+	beforeAnyRecord = -1
 )
 
 // stateError is what a client is told of a share coordinator's result.
@@ -76,14 +78,18 @@ func (p *partition) load(r *replica.Partition) {
 	if p.state == nil || !p.state.continues(s) {
 		p.state = s
 	}
+	p.scheduleBackoffs()
 	p.startArchiving()
 }
 
 // continues reports whether s is the stored state with later changes. A group that was deleted and created again can have the same
-// epochs and start offset, but has none of the dead letters that kept s in memory.
+// epochs and start offset, but has none of the dead letters and back-offs that kept s in memory.
 func (s *loadedState) continues(stored *loadedState) bool {
 	lostLetters := s.IsSaved(s.Version()) && len(s.DeadLetters()) > 0 && len(stored.DeadLetters()) == 0
-	return s.leaderEpoch == stored.leaderEpoch && s.stateEpoch == stored.stateEpoch && s.savedStart <= stored.savedStart && !lostLetters
+	waiting, _ := s.Backoffs()
+	lostDeliveries := s.IsSaved(s.Version()) && waiting > 0 && !stored.HasDeliveries()
+	sameEpochs := s.leaderEpoch == stored.leaderEpoch && s.stateEpoch == stored.stateEpoch
+	return sameEpochs && s.savedStart <= stored.savedStart && !lostLetters && !lostDeliveries
 }
 
 // read returns the stored state. If that has no start offset yet, it stores one. keeps I1, I2
@@ -114,10 +120,14 @@ func (p *partition) read(r *replica.Partition) (s *loadedState, err error) {
 	}
 	s = &loadedState{
 		Partition:   sharepartition.New(c.Config, max(stored.StartOffset, 0), stored.Batches),
-		leaderEpoch: epoch, stateEpoch: stored.StateEpoch, savedStart: stored.StartOffset,
+		leaderEpoch: epoch, stateEpoch: stored.StateEpoch, savedStart: stored.StartOffset, topic: tp.Topic,
 	}
+	// Counting from the load instead would starve workers that connect for less than the back-off. keeps I7
+	ledFor, _ := r.StoredFor(beforeAnyRecord)
+	s.ResumeBackoffs(time.Now().Add(-ledFor), time.Now())
 	s.OnDeliveryLimit = func(records sharepartition.Range, member string) {
 		p.m.undelivered.Add(records.Len())
+		p.m.givenUp.add(time.Now(), GivenUp{Group: p.key.GroupID, Topic: tp.Topic, AtLimit: records.Len()})
 		p.m.options.OnDeliveryLimit(Undelivered{p.key.GroupID, member, tp.Topic, tp.Partition, records})
 	}
 	return s, nil

@@ -95,6 +95,7 @@ func (p *Partition) Acknowledge(now time.Time, member string, acks []Ack) (count
 					runs[i].deadline = now.Add(p.Config.LockDuration)
 				} else {
 					p.settle(&runs[i], outcome[kind])
+					p.beginBackoff(&runs[i], now)
 				}
 			}
 		}

@@ -36,7 +36,7 @@ type Demand struct {
 // available returns the first available offsets from an offset on. It returns false if MaxInFlight allows none.
 func (p *Partition) available(from int64) (Range, bool) {
 	for _, r := range p.runs[p.index(from):] {
-		if r.state == share.Available {
+		if r.deliverable() {
 			return Range{max(r.First, from), r.Last, r.DeliveryCount}, true
 		}
 	}

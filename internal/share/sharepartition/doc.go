@@ -11,6 +11,8 @@
 //	I5  in a group with a dead-letter topic, a record that is rejected or reaches the delivery limit is archiving: it is not
 //	    delivered again, counts as in flight, and becomes complete only by Archive
 //	I6  the lots ascend without overlap, and cover each offset in flight that has been delivered. None ends below the start offset
+//	I7  with a back-off, a record whose delivery has failed is not acquired before Expire has found that its back-off is over.
+//	    It counts as in flight, is stored as available, and holds up no other record
 //
 // A change takes effect in memory at once. The caller confirms an acknowledgement only when its Version is saved.
 package sharepartition

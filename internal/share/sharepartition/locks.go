@@ -7,21 +7,23 @@ import (
 	"github.com/quire-log/quire/internal/coordinator/share"
 )
 
-// Expire releases the records whose locks have run out, and returns their number.
+// Expire releases the records whose locks have run out, and returns their number. It also ends the back-offs that are over.
 func (p *Partition) Expire(now time.Time) int64 {
-	return p.release(func(r *run) bool { return !r.deadline.After(now) })
+	p.endBackoffs(now)
+	return p.release(now, func(r *run) bool { return !r.deadline.After(now) })
 }
 
 // ReleaseMember releases all records that a member holds.
-func (p *Partition) ReleaseMember(member string) {
-	p.release(func(r *run) bool { return r.member == member })
+func (p *Partition) ReleaseMember(now time.Time, member string) {
+	p.release(now, func(r *run) bool { return r.member == member })
 }
 
-func (p *Partition) release(chosen func(*run) bool) (released int64) {
+func (p *Partition) release(now time.Time, chosen func(*run) bool) (released int64) {
 	for i := range p.runs {
 		if r := &p.runs[i]; r.state == share.Acquired && chosen(r) {
 			released += r.Len()
 			p.settle(r, share.Available)
+			p.beginBackoff(r, now)
 		}
 	}
 	p.compact()

@@ -1,10 +1,6 @@
 package sharepartition
 
-import (
-	"sort"
-
-	"github.com/quire-log/quire/internal/coordinator/share"
-)
+import "sort"
 
 // A lot is offsets that were first acquired as one range, with the rest of their last batch, or that were loaded as one range.
 // They are delivered together again. Kafka calls it an in-flight batch.
@@ -23,7 +19,7 @@ func (p *Partition) mostDeliveries(l lot) (most int16) {
 		if r.First > l.last {
 			break
 		}
-		if r.state == share.Available {
+		if r.deliverable() {
 			most = max(most, r.DeliveryCount)
 		}
 	}

@@ -44,6 +44,7 @@ func (l *memoryLog) Take() bool {
 //	held twice  no record is delivered while a member's lock on it is valid
 //	repeated    no record is delivered after its acceptance was confirmed
 //	lost        with a dead-letter topic, a record whose rejection was confirmed gets a dead letter
+//	too early   a leader does not deliver a record again before its back-off is over
 type model struct {
 	*testing.T
 	*rand.Rand
@@ -63,8 +64,9 @@ type model struct {
 	inFlight []func() // writes on their way to the coordinator
 
 	locks                        map[int64]modelLock
-	deliveries                   []delivery      // what members believe they hold
-	accepted                     map[int64]int64 // by this leader, with the version that confirms it
+	failedAt                     map[int64]time.Time // under this leader
+	deliveries                   []delivery          // what members believe they hold
+	accepted                     map[int64]int64     // by this leader, with the version that confirms it
 	finished, confirmed          map[int64]bool
 	rejected                     map[int64]int64 // like accepted
 	owed, lettered, everAccepted map[int64]bool
@@ -115,7 +117,8 @@ func (m *model) crashLeader() {
 		m.Fatal(stored.Reason())
 	}
 	m.leader, m.locks, m.accepted = New(m.config, stored.StartOffset, stored.Batches), map[int64]modelLock{}, map[int64]int64{}
-	m.rejected = map[int64]int64{}
+	m.rejected, m.failedAt = map[int64]int64{}, map[int64]time.Time{}
+	m.leader.ResumeBackoffs(m.now, m.now)
 	m.leader.OnDeliveryLimit = func(r Range, _ string) {
 		if r.DeliveryCount != m.config.DeliveryLimit {
 			m.Fatalf("%v was given up, and the limit is %d", r, m.config.DeliveryLimit)
@@ -156,6 +159,8 @@ func (m *model) fetch() {
 			switch {
 			case m.confirmed[o]:
 				m.Fatalf("repeated: offset %d", o)
+			case m.now.Sub(m.failedAt[o]) < min(m.config.Backoff<<max(r.DeliveryCount-2, 0), m.config.BackoffMax):
+				m.Fatalf("too early: offset %d", o)
 			case m.locks[o].until.After(m.now):
 				m.Fatalf("held twice: offset %d", o)
 			case !slices.ContainsFunc(log.taken, func(b LogBatch) bool { return !b.Skip && b.First <= o && o <= b.Last }):
@@ -199,6 +204,8 @@ func (m *model) acknowledge(d delivery, types ...int8) {
 	for o := d.First; owned && o <= d.Last; o++ {
 		delete(m.locks, o)
 		switch types[int(o-d.First)%len(types)] {
+		case Release:
+			m.failedAt[o] = m.now
 		case Renew:
 			m.locks[o] = modelLock{d.member, m.now.Add(m.config.LockDuration)}
 		case Accept:
@@ -213,7 +220,12 @@ func (m *model) acknowledge(d delivery, types ...int8) {
 
 func (m *model) disconnect() {
 	member := m.member()
-	m.leader.ReleaseMember(member)
+	m.leader.ReleaseMember(m.now, member)
+	for o, l := range m.locks {
+		if l.member == member && l.until.After(m.now) {
+			m.failedAt[o] = m.now
+		}
+	}
 	maps.DeleteFunc(m.locks, func(_ int64, l modelLock) bool { return l.member == member })
 }
 
@@ -305,7 +317,10 @@ func TestModel(t *testing.T) {
 	for _, seed := range plan.List() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			m := &model{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1e9, 0)}
-			m.config = Config{time.Minute, int16(2 + m.IntN(6)), 10 + m.Int64N(60), true, seed%2 == 0}
+			m.config = Config{time.Minute, int16(2 + m.IntN(6)), 10 + m.Int64N(60), true, seed%2 == 0, 0, 2 * time.Minute}
+			if seed%3 == 0 {
+				m.config.Backoff = 10 * time.Second
+			}
 			common := []func(){m.produce, m.fetch, m.fetch, m.acknowledgeAny, m.acknowledgeAny, m.acknowledgeAny, m.startWrite, m.deliverWrite, m.writeLetters}
 			steps := append(slices.Repeat(common, 4), m.wait, m.clean, m.disconnect, m.prune, m.crashLeader, m.crashCoordinator)
 			m.crashCoordinator()

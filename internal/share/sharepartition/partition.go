@@ -16,6 +16,8 @@ type Config struct {
 	MaxInFlight   int64         // share.partition.max.record.locks
 	Renewable     bool          // share.renew.acknowledge.enable
 	DeadLetters   bool          // the group has a dead-letter topic
+	Backoff       time.Duration // share.delivery.backoff.ms
+	BackoffMax    time.Duration // share.delivery.backoff.max.ms
 }
 
 // A Range is the offsets from First to Last, both included, with their delivery count.
@@ -39,8 +41,11 @@ type run struct {
 	state    int8
 	member   string    // if acquired
 	deadline time.Time // of the acquisition lock
+	failedAt time.Time // if available: when its back-off began; zero if there is none
 	rejected bool      // if archiving: by a member, and not at the delivery limit
 }
+
+func (r *run) deliverable() bool { return r.state == share.Available && !r.backsOff() }
 
 func (r *run) complete() bool { return r.state == share.Acknowledged || r.state == share.Archived }
 
@@ -120,7 +125,7 @@ func (p *Partition) compact() {
 		case n < 0 && r.complete():
 			p.start = r.Last + 1
 		case n >= 0 && kept[n].state == r.state && kept[n].DeliveryCount == r.DeliveryCount && kept[n].rejected == r.rejected &&
-			kept[n].member == r.member && kept[n].deadline.Equal(r.deadline):
+			kept[n].member == r.member && kept[n].deadline.Equal(r.deadline) && kept[n].failedAt.Equal(r.failedAt):
 			kept[n].Last = r.Last
 		default:
 			kept = append(kept, r)

@@ -48,7 +48,7 @@ func TestOnlyThePoisonRecordReachesTheLimit(t *testing.T) {
 	for p.start < 64 {
 		for _, r := range acquire(p, Demand{Member: "a", MaxRecords: 500}, LogBatch{Last: 63}) {
 			if r.First <= poison && poison <= r.Last {
-				p.ReleaseMember("a")
+				p.ReleaseMember(time.Time{}, "a")
 			} else if _, err := p.Acknowledge(time.Time{}, "a", []Ack{{r.First, r.Last, []int8{Accept}}}); err != nil {
 				t.Fatal(err)
 			}
@@ -67,7 +67,7 @@ func TestFailingRecordsComeInHalvesOfTheirLot(t *testing.T) {
 		for _, r := range acquire(p, Demand{Member: "a", MaxRecords: 500, BatchSize: 500}, LogBatch{Last: 2}, LogBatch{First: 3, Last: 7}) {
 			got = append(got, r.Len())
 		}
-		p.ReleaseMember("a")
+		p.ReleaseMember(time.Time{}, "a")
 	}
 	want := []int64{8, 8, 8, 8, 4, 2, 1, 1, 2, 1, 1, 4, 2, 1, 1, 2, 1, 1}
 	if !slices.Equal(got, want) || len(p.lots) > 0 {
@@ -79,7 +79,7 @@ func TestALotIsRedeliveredWhole(t *testing.T) {
 	p := New(testConfig, 0, nil)
 	log := []LogBatch{{Last: 2}, {First: 3, Last: 7}, {First: 8, Last: 9}}
 	acquire(p, Demand{Member: "a", MaxRecords: 500, BatchSize: 5}, log...)
-	p.ReleaseMember("a")
+	p.ReleaseMember(time.Time{}, "a")
 	if got := acquire(p, Demand{Member: "a", MaxRecords: 1, BatchSize: 1}, log...); !slices.Equal(got, []Range{{0, 7, 2}}) {
 		t.Errorf("acquired %v", got)
 	}
@@ -113,5 +113,37 @@ func TestBadAcknowledgementsChangeNothing(t *testing.T) {
 		if locked, _ := p.Locks(); !errors.Is(err, c.want) || locked != 20 {
 			t.Errorf("%s: %v, and %d records are locked", name, err, locked)
 		}
+	}
+}
+
+func TestTheBackoffDoublesUpToItsLimitWhileOtherRecordsFlow(t *testing.T) {
+	c := testConfig
+	c.Backoff, c.BackoffMax = 10*time.Second, 30*time.Second
+	p, began := New(c, 0, nil), time.Unix(1e9, 0)
+	var deliveredAt []int64
+	var log []LogBatch
+	for second := range int64(200) {
+		now := began.Add(time.Duration(second) * time.Second)
+		log = append(log, LogBatch{First: second, Last: second})
+		p.Expire(now)
+		var got []Range
+		for range 2 { // a suspect record is delivered without others
+			got = append(got, p.Acquire(now, Demand{Member: "a", MaxRecords: 500}, &memoryLog{batches: log, room: -1})...)
+		}
+		if len(got) == 0 || got[len(got)-1].Last != second {
+			t.Fatalf("second %d: the new record is not in %v", second, got)
+		}
+		for _, r := range got {
+			outcome := Accept
+			if r.First == 0 {
+				outcome, deliveredAt = Release, append(deliveredAt, second)
+			}
+			if _, err := p.Acknowledge(now, "a", []Ack{{r.First, r.Last, []int8{outcome}}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if want := []int64{0, 10, 30, 60, 90}; !slices.Equal(deliveredAt, want) || p.start != 200 {
+		t.Errorf("delivered after %v seconds, want %v; the start offset is %d", deliveredAt, want, p.start)
 	}
 }

@@ -45,6 +45,8 @@ var rows = []row{
 	{command: "group describe", args: "a"},
 	{command: "group reset", args: "b --topic orders --to-earliest --yes"},
 	{command: "group delete", args: "c --yes"},
+	{command: "group config", args: "a share.delivery.backoff.ms=1s"},
+	{command: "group redrive", args: "a --dead-letter-topic orders --yes", bound: steps},
 	{command: "group lag"},
 	{command: "group events"},
 	{command: "schema list", bound: steps},

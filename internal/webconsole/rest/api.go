@@ -175,6 +175,8 @@ func endpoints() []endpoint {
 		{"GET", group + "/events", groupCoordinator, listGroupEvents},
 		{"GET", group + "/reset", groupCoordinator, previewReset},
 		{"PUT", group + "/offsets", groupCoordinator, setOffsets},
+		{"GET", group + "/redrive", anyBroker, withKafkaRelay(planRedrive)},
+		{"POST", group + "/redrive", anyBroker, withKafkaRelay(runRedrive)},
 		{"GET", "/subjects", anyBroker, searchSubjects},
 		{"GET", "/subject", anyBroker, describeSubject},
 		{"GET", "/subject/diff", anyBroker, compareVersions},

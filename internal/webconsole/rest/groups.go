@@ -274,12 +274,12 @@ func summarizeGroups(c *call) (any, error) {
 	return gatherGroups(c, share, groupsOf)
 }
 
-func groupsOf[T any](all []T, gaps Gaps) (any, error) {
-	return struct {
-		Gaps
-		Groups []T `json:"groups"`
-	}{gaps, all}, nil
+type groupsAnswer[T any] struct {
+	Gaps
+	Groups []T `json:"groups"`
 }
+
+func groupsOf[T any](all []T, gaps Gaps) (any, error) { return groupsAnswer[T]{gaps, all}, nil }
 
 func listCommits(c *call) (any, error) {
 	topic, err := c.topic()

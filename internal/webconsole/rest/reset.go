@@ -207,30 +207,13 @@ func (c *call) resetRunning(plan []manage.OffsetChange) (any, error) {
 	return map[string]any{"removedMembers": result.Members, "warnings": warnings}, nil
 }
 
-// askCoordinator sends a request of a reset to this broker. It translates between the names and ids of topics by the call's image:
-// the handler of Metadata needs a connection, and an OffsetFetch response has only ids.
+// askCoordinator sends a request of a reset to this broker.
 func (c *call) askCoordinator(ctx context.Context, _ string, req kmsg.Request) (kmsg.Response, error) {
 	if asked, ok := req.(*kmsg.MetadataRequest); ok {
-		resp := kmsg.NewPtrMetadataResponse()
-		for _, topic := range asked.Topics {
-			t, err := c.topicNamed(*topic.Topic)
-			if err != nil {
-				return nil, err
-			}
-			resp.Topics = append(resp.Topics, kmsg.MetadataResponseTopic{Topic: topic.Topic, TopicID: t.ID})
-		}
-		return resp, nil
+		return c.describeLeaders(asked), nil
 	}
 	resp, err := c.client.Request(ctx, req)
-	if fetched, ok := resp.(*kmsg.OffsetFetchResponse); ok {
-		for _, g := range fetched.Groups {
-			for i := range g.Topics {
-				if t := c.img.TopicByID(g.Topics[i].TopicID); t != nil {
-					g.Topics[i].Topic = t.Name
-				}
-			}
-		}
-	}
+	c.nameTopics(resp)
 	return resp, err
 }
 

@@ -6,6 +6,7 @@ import { count, plural, time } from '../lib/format.js';
 import { ask } from '../lib/forms.js';
 import { groupPath, navigate, partitionPath, topicPath } from '../lib/router.js';
 import { badge, bar, card, code, heading, html, link, loaded, muted, notice, pageOf, pager, stats, table, tabs } from '../lib/widgets.js';
+import { redriveButton } from './deadletters.js';
 import { lagInTime, stateBadge, stuckBadge, totalLag, waitAndAge } from './groups.js';
 import { Reset } from './reset.js';
 import { Stuck } from './stuck.js';
@@ -65,7 +66,7 @@ const deleteButton = (id) => ask('Delete group', {
 export function Group({ id, tab }) {
   /** @type {Resource<Api.Group>} */
   const resource = useApi(groupPath(id));
-  return html`${heading(id || '(empty id)', [['/groups', 'Groups']], resource.data?.allowed.includes('Delete') && deleteButton(id))}
+  return html`${heading(id || '(empty id)', [['/groups', 'Groups']], [resource.data?.deadLetterTopic && redriveButton(id), resource.data?.allowed.includes('Delete') && deleteButton(id)])}
     ${loaded(resource, (g) => [
     stats({
       State: [stateBadge(g), stuckBadge(g)], Type: g.type, Members: count(g.memberCount), 'Lag in records': [g.lagComplete && g.offsets.some((l) => !l.exact) && atMost(), totalLag(g)],

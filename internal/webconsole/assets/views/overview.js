@@ -46,6 +46,7 @@ const kinds = {
   records_too_large: ['Records were refused as too large'],
   keys_moved: ['Added partitions moved keys', ''],
   dead_letters: ['Dead letters are not written'],
+  records_given_up: ['A share group gave up records'],
   too_many_groups: ['Some groups are not monitored'],
   schema_registry: ['The schema registry needs attention'],
   schema_validation: ['Records fit no registered schema'],

@@ -7,6 +7,7 @@ import { count, sentence, size, time } from '../lib/format.js';
 import { ask, copyButton, Modal } from '../lib/forms.js';
 import { param, partitionPath, setParams, topicPath, withParams } from '../lib/router.js';
 import { badge, button, code, html, link, loaded, muted, notice, stats, table } from '../lib/widgets.js';
+import { deadLetterActions, originOf } from './deadletters.js';
 import { schemaFormats, schemaPath } from './schema.js';
 
 const shownBytes = 64 << 10;
@@ -114,13 +115,19 @@ export function RecordDetail({ topic: about, position }) {
   const path = partitionPath(topic, partition);
   /** @type {import('../lib/api.js').Resource<Api.LogRecord>} */
   const resource = useApi(withParams(`${path}/records/${offset}`, { keyFormat: param('keyFormat'), valueFormat: param('valueFormat') }), { every: 0 });
+  /** A dead letter goes back to its own topic. @param {Omit<Api.LogRecord, 'batch'>} r */
+  function sendActions(r) {
+    const origin = originOf(r.headers);
+    if (origin) return deadLetterActions(origin, r);
+    return !r.marker && writable && [sendAgain(about, path, r), html`<a class="button" href=${withParams(`${topicPath(topic)}/produce`, { copyOf: position })}>Edit and send</a>`];
+  }
   return h(Modal, { title: `${topic}-${partition} at offset ${offset}`, style: 'drawer', close: () => setParams({ record: '' }) }, loaded(resource, ({ batch, ...r }) => html`<div class="stack">
     <p class="muted">${time(r.timestamp)} ${r.marker && badge(`${r.marker} marker`, 'info')}${transactionBadge({ batch, ...r })}</p>
     ${h(Payload, { title: 'Value', base64: r.value, decoded: r.decodedValue, file: `${topic}-${partition}-${offset}.value`, schema: schemaPath(topic, position, 'value') })}
     ${h(Payload, { title: 'Key', base64: r.key, decoded: r.decodedKey, file: `${topic}-${partition}-${offset}.key`, schema: schemaPath(topic, position, 'key') })}
     ${r.headers.length > 0 && table('Headers', r.headers, [['Header', (x) => code(x.key)], ['Value', (x) => preview(x.value), 'text']])}
     <div class="actions">
-      ${!r.marker && writable && [sendAgain(about, path, r), html`<a class="button" href=${withParams(`${topicPath(topic)}/produce`, { copyOf: position })}>Edit and send</a>`]}
+      ${sendActions(r)}
       <a class="button" href="${path}/find?at=${offset}">Find this record on disk</a>
     </div>
     ${batchFacts(batch)}

@@ -1,0 +1,191 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/admin/redrive"
+	"github.com/quire-log/quire/internal/base/deadline"
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/share/deadletter"
+)
+
+const groupRedriveAbout = `Sends the dead letters of a share group back to their topic, with the original key, value and headers.
+It first says how many there are, which other groups will get the records again, and which originals are gone. Then it asks.
+The dead letters stay in their topic. The consumer group GROUP.redrive remembers which have been sent, so the next run
+continues there. An interrupted run loses no record, but the next may send some twice.
+It needs DescribeConfigs on the group, Read on GROUP.redrive and on both topics, and Write on the original topic.`
+
+const groupRedriveExample = `  quire group redrive workers --dry-run
+  quire group redrive workers --yes`
+
+// A redriveReport is what --json prints.
+type redriveReport struct {
+	Group           string `json:"group"`
+	DeadLetterTopic string `json:"deadLetterTopic"`
+	redrive.Report
+	OtherGroups []string `json:"otherGroups"`
+	Applied     bool     `json:"applied"`
+}
+
+func groupRedrive(env command.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:               "redrive GROUP [--copies] [--dry-run] [--yes]",
+		Short:             "send a share group's dead letters back to their topic",
+		Long:              groupRedriveAbout,
+		Example:           groupRedriveExample,
+		Args:              command.Args(1, 1, "a group"),
+		ValidArgsFunction: command.ByPosition(Complete),
+	}
+	conn, yes, dryRun, asJSON := connect.FlagsWithStepTimeout(c), command.YesFlag(c), command.DryRunFlag(c), command.JSONFlag(c)
+	copies := c.Flags().Bool("copies", false, "if an original is gone, send the key and value of its dead letter, without headers")
+	topic := c.Flags().String("dead-letter-topic", "", "read this `TOPIC` instead of the one in the group's configs")
+	c.RunE = func(_ *cobra.Command, words []string) error {
+		out := env.Stdout
+		if *asJSON {
+			out = env.Stderr
+		}
+		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			r := redrive.Redrive{Admin: a, Group: words[0], Topic: *topic, Copies: *copies}
+			report, err := planRedrive(ctx, &r, out)
+			switch {
+			case err != nil:
+			case len(report.Records) == 0 && report.Gone == 0:
+			case *dryRun:
+				fmt.Fprintln(out, "Nothing was changed.")
+			default:
+				if err = command.Confirm(ctx, env, "Send the dead letters back on "+a.Address()+"?", *yes); err == nil {
+					err = report.send(ctx, r, out)
+				}
+			}
+			if err == nil && *asJSON {
+				return command.WriteJSON(env.Stdout, report)
+			}
+			return err
+		})
+	}
+	return c
+}
+
+// planRedrive finds the dead-letter topic if r has none, and prints the plan.
+func planRedrive(ctx context.Context, r *redrive.Redrive, out io.Writer) (_ *redriveReport, err error) {
+	if r.Topic == "" {
+		if r.Topic, err = deadLetterTopic(ctx, r.Admin, r.Group); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := connect.Topic(ctx, r.Admin, r.Topic); err != nil {
+		return nil, err
+	}
+	plan, err := r.Plan(ctx)
+	if err != nil {
+		return nil, err
+	}
+	report := &redriveReport{Group: r.Group, DeadLetterTopic: r.Topic, Report: plan, OtherGroups: []string{}}
+	say := func(format string, args ...any) { fmt.Fprintln(out, command.Printable(fmt.Sprintf(format, args...))) }
+	if len(plan.Records) == 0 && plan.Gone == 0 {
+		say("Group %s has no dead letters in %s that have not been sent back.", r.Group, r.Topic)
+		return report, nil
+	}
+	for _, topic := range slices.Sorted(maps.Keys(plan.Records)) {
+		say("This sends %s from %s back to %s.", command.Count(plan.Records[topic], "record"), r.Topic, topic)
+	}
+	for _, line := range goneLines(plan, r.Copies) {
+		say("%s", line)
+	}
+	unknown := report.findOtherGroups(ctx, r.Admin)
+	if len(report.OtherGroups) > 0 {
+		say("These other groups will get the records again: %s.", units.Some(report.OtherGroups))
+	} else if unknown == nil && len(plan.Topics()) > 0 {
+		say("No other group that you may describe reads %s.", strings.Join(plan.Topics(), " or "))
+	}
+	if unknown != nil {
+		say("Further groups may get them again, because not all could be checked: %v.", unknown)
+	}
+	return report, nil
+}
+
+func goneLines(plan redrive.Report, sendsCopies bool) (lines []string) {
+	if plan.Gone == 0 {
+		return nil
+	}
+	named := strings.Join(plan.FirstGone, ", ")
+	if more := plan.Gone - int64(len(plan.FirstGone)); more > 0 {
+		named += fmt.Sprintf(" and %d more", more)
+	}
+	lines = append(lines, fmt.Sprintf("The original is gone for %s: %s.", command.Count(plan.Gone, "dead letter"), named))
+	for _, topic := range slices.Sorted(maps.Keys(plan.Copies)) {
+		format := "With --copies, it would send the key and value of %d of them to %s, without headers."
+		if sendsCopies {
+			format = "This sends the key and value of %d of them to %s, without headers."
+		}
+		lines = append(lines, fmt.Sprintf(format, plan.Copies[topic], topic))
+	}
+	return append(lines, "Later runs pass over these dead letters.")
+}
+
+func deadLetterTopic(ctx context.Context, a *client.Admin, group string) (string, error) {
+	configs, err := a.Configs(ctx, kmsg.ConfigResourceTypeGroupConfig, group)
+	if err != nil {
+		return "", client.Needs(err, "DescribeConfigs on group "+group+", or --dead-letter-topic")
+	}
+	for _, c := range configs {
+		if c.Name == deadletter.TopicKey && c.Value != nil && strings.TrimSpace(*c.Value) != "" {
+			return strings.TrimSpace(*c.Value), nil
+		}
+	}
+	if _, err := findGroup(ctx, a, group); err != nil {
+		return "", err
+	}
+	return "", fmt.Errorf("group %s has no dead-letter topic; quire group config sets one with %s", group, deadletter.TopicKey)
+}
+
+// findOtherGroups lists the groups that have offsets or members on the topics of the plan. An error says that some may be missing.
+func (r *redriveReport) findOtherGroups(ctx context.Context, a *client.Admin) error {
+	all, err := listedGroups(ctx, a)
+	if err != nil {
+		return err
+	}
+	topics := r.Topics()
+	for _, g := range all {
+		if g.Name == r.Group {
+			continue
+		}
+		s, err := loadGroup(ctx, a, g)
+		if cannotBeDescribed(err) {
+			continue
+		} else if err != nil {
+			return fmt.Errorf("group %s: %w", g.Name, err)
+		}
+		deadline.Renew(ctx)
+		if slices.ContainsFunc(s.Partitions, func(p partitionSummary) bool { return slices.Contains(topics, p.Topic) }) {
+			r.OtherGroups = append(r.OtherGroups, g.Name)
+		}
+	}
+	return nil
+}
+
+func (r *redriveReport) send(ctx context.Context, run redrive.Redrive, out io.Writer) error {
+	deadline.Renew(ctx)
+	done, err := run.Send(ctx, r.Ends)
+	sent := command.Count(done.Sent, "record")
+	if err != nil {
+		return fmt.Errorf("%w\nSent %s back before that. No dead letter is lost: run the command again to continue", err, sent)
+	}
+	fmt.Fprintf(out, "Sent %s back.\n", sent)
+	if done.Gone > r.Gone {
+		fmt.Fprintf(out, "Since the plan, the original has gone for %s.\n", command.Count(done.Gone-r.Gone, "more dead letter"))
+	}
+	r.Report, r.Applied = done, true
+	return nil
+}

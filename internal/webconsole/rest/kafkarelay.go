@@ -1,0 +1,152 @@
+package rest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/security/acl"
+)
+
+// A kafkaMessage is an encoded request or response of Kafka's protocol, on its way between two nodes.
+type kafkaMessage struct {
+	Key, Version int16
+	Bytes        []byte
+}
+
+// relayedKeys are the APIs that a route may send to another broker.
+var relayedKeys = []kmsg.Key{kmsg.Fetch, kmsg.Produce, kmsg.ListOffsets, kmsg.OffsetFetch, kmsg.OffsetCommit}
+
+// withKafkaRelay is for a route that uses clusterAdmin. The other brokers get the same route with Local set, and a kafkaMessage as
+// its body. So they serve that with the caller's ACLs and quotas.
+func withKafkaRelay(handle func(*call) (any, error)) func(*call) (any, error) {
+	return func(c *call) (any, error) {
+		if !c.request.Local {
+			return handle(c)
+		}
+		var m kafkaMessage
+		if err := c.decode(&m); err != nil {
+			return nil, err
+		}
+		if !slices.Contains(relayedKeys, kmsg.Key(m.Key)) {
+			return nil, badRequest("API %d is not relayed", m.Key)
+		}
+		req := kmsg.RequestForKey(m.Key)
+		req.SetVersion(m.Version)
+		if err := req.ReadFrom(m.Bytes); err != nil {
+			return nil, badRequest("invalid relayed request: %v", err)
+		}
+		resp, err := c.client.Request(c.ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		return kafkaMessage{m.Key, resp.GetVersion(), resp.AppendTo(nil)}, nil
+	}
+}
+
+// clusterAdmin returns a client.CoordinatorAdmin that reaches every broker as the caller. A ListOffsets must have one partition.
+func (c *call) clusterAdmin() *client.Admin {
+	return client.CoordinatorAdmin(func(ctx context.Context, _ string, req kmsg.Request) (kmsg.Response, error) {
+		now := *c // the call follows changes of leaders
+		now.img = c.node.Image()
+		return now.route(ctx, req)
+	})
+}
+
+func (c *call) route(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	var broker int32
+	var err error
+	switch r := req.(type) {
+	case *kmsg.MetadataRequest:
+		return c.describeLeaders(r), nil
+	case *client.BrokerRequest:
+		broker, req = r.Broker, r.Request
+	case *kmsg.OffsetFetchRequest:
+		broker, err = c.coordinatorOf(r.Groups[0].Group)
+	case *kmsg.OffsetCommitRequest:
+		broker, err = c.coordinatorOf(r.Group)
+	case *kmsg.ListOffsetsRequest:
+		t, n := c.img.Topic(r.Topics[0].Topic), r.Topics[0].Partitions[0].Partition
+		if t == nil || int(n) >= len(t.Partitions) || t.Partitions[n].Leader < 0 {
+			return nil, kerr.LeaderNotAvailable
+		}
+		broker = t.Partitions[n].Leader
+	default:
+		err = fmt.Errorf("%s has no route", kmsg.NameForKey(req.Key()))
+	}
+	if err != nil {
+		return nil, err
+	}
+	resp, err := c.askBroker(ctx, broker, req)
+	if refusal, ok := errors.AsType[*statusError](err); ok && refusal.status == http.StatusServiceUnavailable {
+		return nil, client.Transient(err)
+	}
+	c.nameTopics(resp)
+	return resp, err
+}
+
+func (c *call) askBroker(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+	if broker == c.node.ID {
+		return c.client.Request(ctx, req)
+	}
+	req.SetVersion(req.MaxVersion())
+	r, err := c.request, error(nil)
+	r.Local = true
+	if r.Body, err = json.Marshal(kafkaMessage{req.Key(), req.GetVersion(), req.AppendTo(nil)}); err != nil {
+		return nil, err
+	}
+	body, err := c.relay(ctx, broker, r)
+	if err != nil {
+		return nil, err
+	}
+	var m kafkaMessage
+	if err := json.Unmarshal(body, &m); err != nil {
+		return nil, err
+	}
+	resp := req.ResponseKind()
+	resp.SetVersion(m.Version)
+	return resp, resp.ReadFrom(m.Bytes)
+}
+
+// describeLeaders answers Metadata by the call's image, because its handler needs a connection. keeps I3
+func (c *call) describeLeaders(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+	resp := kmsg.NewPtrMetadataResponse()
+	for _, asked := range req.Topics {
+		described := kmsg.MetadataResponseTopic{Topic: asked.Topic}
+		switch t := c.img.Topic(*asked.Topic); {
+		case !c.session.Allowed(acl.Describe, acl.Topic, *asked.Topic):
+			described.ErrorCode = kerr.TopicAuthorizationFailed.Code
+		case t == nil:
+			described.ErrorCode = kerr.UnknownTopicOrPartition.Code
+		default:
+			described.TopicID = t.ID
+			for n, p := range t.Partitions {
+				described.Partitions = append(described.Partitions, kmsg.MetadataResponseTopicPartition{Partition: int32(n), Leader: p.Leader})
+			}
+		}
+		resp.Topics = append(resp.Topics, described)
+	}
+	return resp
+}
+
+// nameTopics completes an OffsetFetch response, which has only the ids of topics.
+func (c *call) nameTopics(resp kmsg.Response) {
+	fetched, ok := resp.(*kmsg.OffsetFetchResponse)
+	if !ok {
+		return
+	}
+	for _, g := range fetched.Groups {
+		for i := range g.Topics {
+			if t := c.img.TopicByID(g.Topics[i].TopicID); t != nil {
+				g.Topics[i].Topic = t.Name
+			}
+		}
+	}
+}
