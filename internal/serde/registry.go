@@ -57,6 +57,7 @@ type codec interface {
 	// encode appends the payload for a JSON text. message names a message of a Protobuf schema; "" means the first.
 	encode(dst, text []byte, message string) ([]byte, error)
 	template(message string) ([]byte, error)
+	columns(message string) (Columns, error)
 }
 
 // A loadedSchema is a compiled schema with its texts. The schema's own text is the last source, after those of its references.

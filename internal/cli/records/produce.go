@@ -32,11 +32,16 @@ import (
 )
 
 const produceAbout = `Writes each line of standard input that is not empty as a record, and waits until all in-sync replicas have it.
-The topic must exist. Keys go to the same partitions as with Kafka's producer. It stops at the first failure.`
+The topic must exist. Keys go to the same partitions as with Kafka's producer. It stops at the first failure,
+names its line, and says how many records it has written.
+
+With --csv, the first row names the columns, and each other row becomes a JSON object. Its cells are strings, or with --subject
+have the types of the schema's fields. The separator, line ends and encoding are recognised as spreadsheets save them.`
 
 const produceExample = `  echo hello | quire produce greetings
   quire produce orders --key-separator : <orders.txt
   quire produce orders --subject orders-value <orders.jsonl
+  quire produce customers --csv --key-field id <customers.csv
   quire consume orders --json | quire produce orders-copy --json`
 
 // recordBytesMax bounds a record, whatever its topic allows.
@@ -58,6 +63,9 @@ type feed struct {
 	asJSON, whole, tombstone bool
 	keepPartitions           bool
 	encoder                  encoder
+	asCSV                    bool
+	csvSeparator             rune // 0: that of the header
+	fields                   fieldMapper
 
 	stderr                      io.Writer
 	warnedOfCR, warnedOfSeconds bool
@@ -76,7 +84,7 @@ type feed struct {
 func Produce(env command.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:               "produce TOPIC",
-		Short:             "write lines of standard input to a topic",
+		Short:             "write lines of standard input, or rows of CSV, to a topic",
 		Long:              produceAbout,
 		Example:           produceExample,
 		Args:              command.Args(1, 1, "a topic"),
@@ -85,6 +93,9 @@ func Produce(env command.Env) *cobra.Command {
 	conn, f := connect.FlagsWithStepTimeout(c), &feed{stderr: env.Stderr}
 	key := c.Flags().StringP("key", "k", "", "give every record this `KEY`")
 	c.Flags().StringVarP(&f.separator, "key-separator", "K", "", "the key is what precedes `TEXT` in each line; \\t is a tab")
+	c.Flags().StringVar(&f.fields.keyField, "key-field", "", "the key is the field `NAME` of each row of CSV or line of JSON; a.b is nested")
+	c.Flags().BoolVar(&f.asCSV, "csv", false, "read CSV with a header, and write each row as a JSON object")
+	csvSeparator := c.Flags().String("csv-separator", "", "the `CHARACTER` between cells, if the header does not show it; \\t is a tab")
 	headers := c.Flags().StringArrayP("header", "H", nil, "add the header `KEY=VALUE`; may be repeated")
 	c.Flags().Int32VarP(&f.partition, "partition", "p", 0, "write to partition `N`")
 	c.Flags().BoolVar(&f.asJSON, "json", false, "read the lines of quire consume --json: keys, values, headers and timestamps")
@@ -98,7 +109,8 @@ func Produce(env command.Env) *cobra.Command {
 		f.topic, f.separator = words[0], strings.ReplaceAll(f.separator, `\t`, "\t")
 		for _, exclusive := range [][]string{
 			{"key", "key-separator", "json"}, {"key-separator", "json", "whole", "tombstone"}, {"json", "subject"}, {"json", "key-subject"},
-			{"partition", "keep-partitions"},
+			{"partition", "keep-partitions"}, {"key-field", "key", "key-separator", "json"}, {"key-field", "whole", "tombstone"},
+			{"csv", "key-separator", "json", "whole", "tombstone"},
 		} {
 			if given := slices.DeleteFunc(exclusive, func(name string) bool { return !c.Flags().Changed(name) }); len(given) > 1 {
 				return command.Usagef("give either --%s or --%s", given[0], given[1])
@@ -115,10 +127,19 @@ func Produce(env command.Env) *cobra.Command {
 			return command.Usagef("the subject is empty")
 		case f.encoder.message != "" && f.encoder.valueSubject == "":
 			return command.Usagef("--message needs --subject")
+		case c.Flags().Changed("key-field") && f.fields.keyField == "":
+			return command.Usagef("--key-field is empty")
 		case f.keepPartitions && !f.asJSON:
 			return command.Usagef("--keep-partitions needs --json")
 		case !c.Flags().Changed("partition"):
 			f.partition = -1
+		}
+		if c.Flags().Changed("csv-separator") {
+			letters := []rune(strings.ReplaceAll(*csvSeparator, `\t`, "\t"))
+			if !f.asCSV || len(letters) != 1 || strings.ContainsRune("\"\r\n\uFFFD", letters[0]) {
+				return command.Usagef("--csv-separator needs --csv, and one character")
+			}
+			f.csvSeparator = letters[0]
 		}
 		if c.Flags().Changed("key") {
 			f.key = []byte(*key)
@@ -132,6 +153,9 @@ func Produce(env command.Env) *cobra.Command {
 		}
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
 			if err := f.encoder.open(ctx, a); err != nil {
+				return err
+			}
+			if err := f.fields.open(&f.encoder, f.asCSV); err != nil {
 				return err
 			}
 			p, err := f.open(ctx, a, *codec)
@@ -286,6 +310,9 @@ func (f *feed) read(in io.Reader, p *client.Producer) error {
 	if in = text; first[0] >= 0xef { // a byte order mark may follow; other input is not kept waiting for more bytes
 		in = transform.NewReader(text, unicode.BOMOverride(transform.Nop))
 	}
+	if f.asCSV {
+		return f.readCSV(in, p, limit)
+	}
 	longest := limit
 	if f.asJSON {
 		longest = min(limit, recordBytesMax/6) * 6 // an escaped byte takes up to six
@@ -320,13 +347,45 @@ func (f *feed) read(in io.Reader, p *client.Producer) error {
 	return nil
 }
 
+func (f *feed) readCSV(in io.Reader, p *client.Producer, limit int) error {
+	table, err := openCSV(in, f.csvSeparator, limit+bufio.MaxScanTokenSize, func(line int) {
+		fmt.Fprintf(f.stderr, "Warning: line %d is not UTF-8, so the input is read as Windows-1252. "+
+			"Convert any other encoding first, for example with iconv.\n", line)
+	})
+	if err == nil {
+		err = f.fields.checkHeader(table)
+	}
+	for err == nil {
+		err = f.sendRow(table, p)
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
+func (f *feed) sendRow(table *csvTable, p *client.Producer) error {
+	cells, line, err := table.next()
+	if err != nil {
+		return err
+	}
+	r, err := f.fields.fromRow(table, cells)
+	if err != nil {
+		return fmt.Errorf("line %d: %w", line, err)
+	}
+	if f.key != nil {
+		r.Key = f.key
+	}
+	return f.send(p, r, line)
+}
+
 // skips reports whether a line is empty, or is blank where that cannot be a record.
 func (f *feed) skips(line []byte) bool {
 	if len(bytes.TrimSpace(line)) > 0 {
 		return false
 	}
 	lacksSeparator := !bytes.Contains(line, []byte(f.separator))
-	return len(line) == 0 || f.asJSON || f.encoder.valueSubject != "" || lacksSeparator
+	return len(line) == 0 || f.asJSON || f.encoder.valueSubject != "" || f.fields.keyField != "" || lacksSeparator
 }
 
 // warnOfCR warns once if the first line of the input has a carriage return inside it, as a file with CR line endings does.
@@ -354,6 +413,8 @@ func (f *feed) record(line []byte) (*kgo.Record, error) {
 		return fromJSON(line)
 	case f.tombstone:
 		return &kgo.Record{Key: line}, nil
+	case f.fields.keyField != "":
+		return f.fields.fromLine(line)
 	case f.separator == "":
 		return &kgo.Record{Key: f.key, Value: line}, nil
 	}

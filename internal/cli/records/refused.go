@@ -44,7 +44,7 @@ func (f *feed) invalid(r *kgo.Record, where string, err error) error {
 	case client.Is(err, kerr.InvalidTimestamp):
 		advice = "; see the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms"
 	case f.compacted && r.Key == nil:
-		advice = "; a compacted topic needs --key or --key-separator"
+		advice = "; a compacted topic needs --key, --key-separator or --key-field"
 	case strings.Contains(reason, "has no schema id") && !f.asJSON:
 		advice = "; name the topic's subjects with --subject and --key-subject"
 	}
