@@ -338,6 +338,14 @@ groups:
           summary: Added partitions moved the keys of topic {{ $labels.topic }}
           description: Where order per key matters, let consumers finish the older records first.
           runbook_url: docs/how-to/repartition.md
+      - alert: QuireRecordsGivenUp
+        expr: max by (job, group, topic) (quire_finding{kind="records_given_up"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Share group {{ $labels.group }} has given up records of topic {{ $labels.topic }}
+          description: Repair its consumers. If it has a dead-letter topic, quire group redrive sends the records back.
+          runbook_url: docs/how-to/share-groups.md#outlast-an-outage
       - alert: QuireDeadLetters
         expr: max by (job, group) (quire_finding{kind="dead_letters"})
         for: 5m

@@ -231,3 +231,16 @@ func TestClosedWhereListenersNeedCertificates(t *testing.T) {
 		c.want("GET /topics", status, map[int]string{401: "a client certificate"}[status])
 	}
 }
+
+func TestClientsShowOnlyWhatTheCallerMayDescribe(t *testing.T) {
+	n, c := start(t, secured)
+	root, client := c.as("root", "pw"), kafka(t, n.Addr(), asRoot())
+	root.want(`POST /topics {"name":"secret"}`, 200, "")
+	must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "secret"}).FirstErr())
+	commit(t, client, "secret", "secret", 1)
+	allow := kadm.NewACLs().Clusters().Allow("User:bob").AllowHosts("*").ResourcePatternType(kadm.ACLPatternLiteral)
+	must.Get(kadm.NewClient(client).CreateACLs(t.Context(), allow.Operations(kadm.OpDescribe)))
+	root.want("GET /clients?search=secret", 200, `"user":"root"`)
+	c.as("bob", "pw").await("GET /clients?user=root", 200, `"topics":[],"groups":[]`)
+	c.as("bob", "pw").want("GET /clients?search=secret", 200, `"total":0`)
+}

@@ -384,6 +384,60 @@ test('groups show lag, members and history, and offsets are reset', async () => 
   assert.deepEqual(await committed(), [3000, 2999, 3000]);
 });
 
+test('a stuck group links to its record, and skips only that', async () => {
+  const before = await api('GET', '/groups/nightly-export');
+  const [other, { topic, partition, committed }] = before.offsets;
+  const stuck = [{ topic, partition, committed, offset: committed, seconds: 90 }];
+  await page.route(/v1\/groups\/nightly-export$/, (route) => route.fulfill({ json: { ...before, stuck, stuckPartitions: 1 } }));
+  await open('/groups/nightly-export');
+  await see('Stuck on 1 partition');
+  await audit('stuck');
+  await api('PUT', '/groups/nightly-export/offsets', { offsets: [{ topic, partition: 0, offset: other.committed + 9 }] });
+  await press('Skip this record');
+  await confirm('Skip');
+  const { offsets } = await api('GET', '/groups/nightly-export');
+  assert.deepEqual(offsets.slice(0, 2).map((o) => o.committed), [other.committed + 9, committed + 1]);
+  await rows('Stuck partitions').getByRole('link').click();
+  await see(`${topic}-${partition} at offset ${committed}`, dialog());
+  await page.unrouteAll({ behavior: 'wait' });
+});
+
+test('clients are listed, and lead to a quota', async () => {
+  await open('/clients');
+  await see('billing', rows('Clients').filter({ hasText: 'billing-1' }));
+  await audit('clients');
+  await fill('Search clients', 'too_large');
+  await see('MESSAGE_TOO_LARGE', rows('Clients'));
+  await rows('Clients').nth(1).waitFor({ state: 'detached' });
+  await press('Set quota');
+  assert.equal(await dialog().getByRole('textbox', { name: 'Client id' }).inputValue(), 'image-resizer');
+  await open('/topics/page-views/clients');
+  await see('reads page-views', rows('Clients').filter({ hasText: 'analytics-1' }));
+  await audit('topic-clients');
+});
+
+test('dead letters are sent back to their topic', async () => {
+  const quire = (...args) => execFileSync(binary, args, { stdio: 'pipe', env: { QUIRE_BOOTSTRAP_SERVER: cluster.address } });
+  quire('kafka-features', '--bootstrap-server', cluster.address, 'upgrade', '--feature', 'share.version=2');
+  await Promise.all(['jobs', 'dlq.jobs'].map((name) => api('POST', '/topics', { name, partitions: 1 })));
+  quire('group', 'config', 'packing', 'errors.deadletterqueue.topic.name=dlq.jobs');
+  await api('POST', '/topics/jobs/partitions/0/records', { value: base64('job'), headers: [{ key: 'trace', value: null }] });
+  const headers = Object.entries({ group: 'packing', topic: 'jobs', partition: '0', offset: '0' })
+    .map(([name, value]) => ({ key: `__dlq.errors.${name}`, value: base64(value) }));
+  await api('POST', '/topics/dlq.jobs/partitions/0/records', { headers });
+  await open('/topics/dlq.jobs?record=0:0');
+  await press('Send back');
+  await press('Send back', dialog().last().locator('form'));
+  await see('jobs-0 at offset 1');
+  await open('/groups/packing');
+  await press('Send dead letters back');
+  await see('This sends 1 record back to jobs');
+  await audit('redrive');
+  await press('Send back');
+  await see('Sent 1 record back.');
+  assert.equal((await api('GET', '/topics/jobs/partitions/0/records/2')).headers[0].key, 'trace');
+});
+
 test('a topic shows its write rate', async () => {
   await open('/topics/page-views/partitions');
   await see(/^[1-9][\d,.]*\/s$/, page.locator('.figures'));

@@ -1,0 +1,74 @@
+package cli_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/quiretest"
+)
+
+func TestGroupConfig(t *testing.T) {
+	u, _ := newUser(t)
+	u.run("group config w", 0, "share.delivery.backoff.ms 0 default\nshare.delivery.count.limit 5 default")
+	u.run("group config w share.delivery.backoff.ms=5s --dry-run", 0, "Nothing was changed")
+	u.run("group config w share.delivery.backoff.ms", 0, "backoff.ms 0 default")
+	u.run("group config w share.delivery.backoff.ms=5s share.auto.offset.reset=earliest", 0, "earliest group...5000 (5s) group")
+	u.run("group config w --reset share.delivery.backoff.ms", 0, "backoff.ms 0 default")
+	u.run("group config w share.delivery.count.limit=99", 1, "must be")
+	u.run("group config w share.delivery.backof.ms=1", command.ExitUsage, "did you mean share.delivery.backoff.ms?")
+	u.run("group config share.delivery.backoff.ms=1", command.ExitUsage, "expected a group")
+}
+
+func TestRedrive(t *testing.T) {
+	u, _ := newUser(t, quiretest.WithTopic("jobs", 1), quiretest.WithTopic("dlq.jobs", 1))
+	const job = `{"key":"k%d","value":"v%[1]d","headers":[{"key":"trace","value":"t%[1]d"}]}`
+	const letter = `{"key":"k%d","value":"v%[1]d","headers":[{"key":"__dlq.errors.offset","value":"%[1]d"}]}`
+	const origin = " -H __dlq.errors.topic=jobs -H __dlq.errors.partition=0 -H __dlq.errors.group=w"
+	for n := range 2 {
+		u.pipe(fmt.Sprintf(job, n), "produce jobs --json", 0, "")
+		u.pipe(fmt.Sprintf(letter, n), "produce dlq.jobs --json"+origin, 0, "")
+	}
+	u.run("group reset --group audit --topic jobs --to-latest --yes", 0, "")
+	u.run("topic trim jobs --before 1 --yes", 0, "")
+	u.run("group redrive audit", 1, "has no dead-letter topic")
+	u.run("group config w errors.deadletterqueue.topic.name=dlq.jobs", 0, "")
+	u.run("group redrive w", 1,
+		"1 record from dlq.jobs back to jobs...gone for 1 dead letter: jobs-0 at offset 0...again: audit...add --yes")
+
+	u.run("topic config jobs max.message.bytes=20", 0, "")
+	u.run("group redrive w --copies --yes", 1, "Sent 0 records back before that. No dead letter is lost")
+	u.run("topic config jobs --reset max.message.bytes", 0, "")
+	u.run("group redrive w --copies --yes", 0, "Sent 2 records back.")
+	u.prints("consume jobs --from 2 --show key,value,headers", "k0\tv0\t\nk1\tv1\ttrace=t1\n")
+	u.run("group redrive w --yes", 0, "no dead letters in dlq.jobs that have not been sent back")
+
+	u.pipe(fmt.Sprintf(letter, 0), "produce dlq.jobs --json"+origin, 0, "")
+	u.run("topic delete jobs --yes", 0, "")
+	u.run("topic create jobs", 0, "")
+	u.pipe("another job", "produce jobs", 0, "")
+	u.run("group redrive w --dry-run --json", 0, `"records": {},..."gone": 1`)
+}
+
+func TestClientList(t *testing.T) {
+	u, _ := newUser(t, quiretest.WithTopic("t", 1))
+	as := func(id string) string {
+		return " --command-config " + clitest.File(t, "client.properties", "client.id="+id)
+	}
+	u.pipe("v", "produce t"+as(`small\u001b[2J`), 0, "")
+	u.pipe(fmt.Sprintf("%100000d", 1), "produce t"+as("it's large"), 0, "")
+	u.run("consume t --group billing --count 1"+as("reader"), 0, "")
+	u.run("client list --sort produce", 0,
+		"LAST-ERROR\nit's large ANONYMOUS 127.0.0.1 quire-tools..."+`small\x1b[2J...quota set --client-id 'it'\''s large' --produce SIZE`)
+	u.run("client list --group billing", 0, "LAST-ERROR\nreader ... t billing ...In all, 1 client:")
+	u.run("topic describe t", 0, "Clients write ...WRITES READS...it's large")
+
+	u.run("quota set --client-id slow --produce 1KiB", 0, "")
+	u.pipe(fmt.Sprintf("%11000d", 1), "produce t"+as("slow"), 0, "")
+	u.run("client list --sort throttle --limit 1 --json", 0, `"clientId": "slow"`)
+	u.run("topic config t max.message.bytes=2000", 0, "")
+	u.pipe(fmt.Sprintf("%3000d", 1), "produce t"+as("refused\nmax.request.size=9000"), 1, "too large")
+	u.run("client list --search too_large", 0, "LAST-ERROR\nrefused ...MESSAGE_TOO_LARGE (Produce, ")
+	u.run("client list --sort size", command.ExitUsage, "expected one of")
+}

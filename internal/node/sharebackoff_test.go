@@ -1,0 +1,38 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/share/sharepartition"
+	"github.com/quire-log/quire/internal/testing/must"
+)
+
+func TestABackoffOutlastsItsWorkerAndFollowsTheConfig(t *testing.T) {
+	n, c := shareNode(t)
+	stats := n.broker.coordinators.shares.fetches.Stats
+	c.put("t", pack(t, nil, "a"))
+	crashing := joinShare(t, n, "crashing", fromEarliest, "share.delivery.backoff.ms=3600000", "share.delivery.count.limit=2")
+	crashing.gets("0-0x1")
+	must.Succeed(t, crashing.nc.Close())
+	must.Eventually(t, "the record backs off without a session", func() bool { return stats().Sessions == 0 && stats().BackingOff == 1 })
+
+	c.put("t", pack(t, nil, "b"))
+	m := joinShare(t, n, "m", fromEarliest)
+	m.gets("1-1x1")
+	m.expects(m.ackRequest(1, sharepartition.Accept), nil)
+	pageHas(t, n, "/metrics", "quire_share_backoff_records 1", `quire_findings{kind="records_given_up"} 0`)
+
+	if code, message := alter(n, kmsg.ConfigResourceTypeGroupConfig, "q", false, "share.delivery.backoff.ms=1"); code != 0 {
+		t.Fatal(message)
+	}
+	m.gets("0-0x2")
+	m.expects(m.ackRequest(0, sharepartition.Release), nil)
+	pageHas(t, n, "/health", "gave up 1 record of t on broker 1", "1 at the delivery limit")
+
+	c.put("t", pack(t, nil, "c"))
+	m.gets("2-2x1")
+	must.Succeed(t, m.nc.Close())
+	must.Eventually(t, "nothing is left in memory after the back-off", func() bool { return stats().Partitions == 0 })
+}
