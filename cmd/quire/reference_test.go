@@ -146,6 +146,11 @@ var routes = map[string][2]string{
 	"GET /debug/pprof/goroutine": {"optional `node`, `debug=1` for text", "Go's profile of the goroutines."},
 	"GET /debug/pprof/heap":      {"optional `node`, `debug=1` for text, `gc=1` to collect first", "Go's profile of the heap."},
 	"GET /debug/pprof/profile":   {"optional `node`, `seconds` up to 20", "Go's CPU profile of the next 10 seconds."},
+
+	"GET /clients": {
+		"optional `topic`, `group`, `user`, `search`, `sort`, `reverse=true`, `offset`, `limit`",
+		"JSON: the clients of all brokers, as in `quire client list --json`. `missing` names the brokers that did not answer.",
+	},
 }
 
 // monitoringPage reads the declarations in package admin. A scrape would miss the metrics that only appear after a failure.

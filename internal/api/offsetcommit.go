@@ -150,11 +150,12 @@ func (c *commitCall) walk(req *wire.Request) bool {
 
 // removeDenied takes the topics that the client may not commit out of r, and returns the response for them. It is nil if all is allowed.
 func (h *Groups) removeDenied(req *wire.Request, r *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
+	readsGroup := mayUseGroup(req, r.Group)
 	if req.Authorizer == nil {
 		return nil
 	}
 	var denied []kmsg.OffsetCommitResponseTopic
-	img, readsGroup := h.Image(), mayUseGroup(req, r.Group)
+	img := h.Image()
 	r.Topics = slices.DeleteFunc(r.Topics, func(t kmsg.OffsetCommitRequestTopic) bool {
 		code := codeGroupAuthorization
 		if readsGroup {

@@ -100,7 +100,7 @@ func TestCompletions(t *testing.T) {
 		{"verify --h", "--help"},
 		{"config check --eff", "--effective"},
 		{"kafka-groups --con", "--consumer"},
-		{"group ", "list describe reset delete lag events"},
+		{"group ", "list describe reset delete lag events redrive config"},
 		{"topic cr", "create"},
 		{"topic create --ret", "--retention"},
 		{"topic create ", ""},

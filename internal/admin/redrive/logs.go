@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/deadline"
+	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/record"
 )
@@ -18,7 +19,7 @@ import (
 const (
 	fetchBytes = 128 << 10
 	fetchWait  = 500 * time.Millisecond
-	// inflatedBytesMax bounds the decompressed size of a batch.
+	// inflatedBytesMax bounds the decompressed size of a batch. So does a sixteenth of the memory limit.
 	inflatedBytesMax = 64 << 20
 	produceTimeout   = 10 * time.Second
 )
@@ -125,7 +126,7 @@ func (l *logs) read(
 			break
 		}
 		if err == nil {
-			err = cmp.Or(e.Check(), l.reader.ResetEntry(e, inflatedBytesMax))
+			err = cmp.Or(e.Check(), l.reader.ResetEntry(e, int(min(inflatedBytesMax, memory.Limit()/16))))
 		}
 		for err == nil && l.reader.Next() {
 			r := l.reader.Record()

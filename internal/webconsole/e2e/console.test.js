@@ -385,10 +385,10 @@ test('groups show lag, members and history, and offsets are reset', async () => 
 });
 
 test('a stuck group links to its record, and skips only that', async () => {
-  const before = await api('GET', '/groups/nightly-export');
-  const [other, { topic, partition, committed }] = before.offsets;
+  const group = await api('GET', '/groups/nightly-export');
+  const [other, { topic, partition, committed }] = group.offsets;
   const stuck = [{ topic, partition, committed, offset: committed, seconds: 90 }];
-  await page.route(/v1\/groups\/nightly-export$/, (route) => route.fulfill({ json: { ...before, stuck, stuckPartitions: 1 } }));
+  await page.route(/v1\/groups\/nightly-export$/, (route) => route.fulfill({ json: { ...group, stuck, stuckPartitions: 1 } }));
   await open('/groups/nightly-export');
   await see('Stuck on 1 partition');
   await audit('stuck');

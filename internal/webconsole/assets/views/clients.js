@@ -39,7 +39,7 @@ function quotaButton({ user, clientId }) {
   return opens('Set quota', 'Set a quota', (close) => h(SetQuotas, { names, close }), 'quiet');
 }
 
-/** @param {string | undefined} topic whose rates are shown instead of all @returns {Column<Api.Client>[]} */
+/** @param {string} topic whose rates are shown instead of all @returns {Column<Api.Client>[]} */
 function columnsOf(topic) {
   /** @param {Api.Client} c @param {'produceRate' | 'consumeRate'} of */
   function rate(c, of) {
@@ -57,7 +57,7 @@ function columnsOf(topic) {
   return may('AlterConfigs') ? [...columns, ['Change', quotaButton, 'num']] : columns;
 }
 
-/** The clients of the cluster, or those that write or read a topic. @param {{topic?: string}} props */
+/** The clients of the cluster, or those that write or read a topic. @param {{topic: string}} props topic is empty for all */
 export function ClientTable({ topic }) {
   const path = withParams('/clients', { topic, search: param('search'), sort: param('sort'), reverse: param('reverse'), offset: pageStart(), limit: pageSize });
   /** @type {import('../lib/api.js').Resource<Api.Clients>} */
@@ -73,4 +73,4 @@ export function ClientTable({ topic }) {
     </section>`;
 }
 
-export const Clients = () => html`${heading('Clients', [])}${h(ClientTable, {})}`;
+export const Clients = () => html`${heading('Clients', [])}${h(ClientTable, { topic: '' })}`;
