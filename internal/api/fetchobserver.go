@@ -10,16 +10,19 @@ const outOfRangeMax = 32
 
 // observeFetch reports the bytes and the out-of-range offsets of a fetch.
 func (h *Data) observeFetch(req *wire.Request, img *metadata.Image, s *fetchState) {
-	outOfRange := 0
+	client, outOfRange := req.Client(), 0
+	if s.head.replica == debuggingReplica && fromNode(req) { // a node that compares its replica is no consumer
+		client = nil
+	}
 	for i := range s.parts {
 		switch p := &s.parts[i]; {
 		case p.result.data.Size > 0:
 			t := s.head.topic(img, p.key)
 			h.Observer.Fetched(t, p.result.data.Size)
-			req.Client().Fetched(t.Name, p.result.data.Size)
+			client.Fetched(t.Name, p.result.data.Size)
 		case p.result.code == codeNone && (i == 0 || !p.sameTopic(&s.parts[i-1])): // a consumer at the end reads the topic too
 			if t := s.head.topic(img, p.key); t != nil {
-				req.Client().Fetched(t.Name, 0)
+				client.Fetched(t.Name, 0)
 			}
 		case p.result.code == codeOffsetOutOfRange && outOfRange < outOfRangeMax:
 			outOfRange++

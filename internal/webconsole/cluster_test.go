@@ -45,6 +45,7 @@ func TestRedriveAndClientsCoverTheCluster(t *testing.T) {
 
 	c.want("GET /clients?topic=jobs", 200, `"brokers":[1,2,3]`)
 	c.want("GET /clients?topic=jobs&group=audit", 200, `"total":1`)
+	c.want("GET /clients?topic=jobs", 200, `"total":1`)
 	c.want("GET /clients?sort=size", 400, "expected one of")
 	cluster.Kill(3)
 	c.want("GET /clients", 200, "broker 3")

@@ -23,15 +23,15 @@ const some = (names, more = names.length - namesShown) => [names.slice(0, namesS
 const who = (c) => html`<b>${c.clientId || '(no id)'}</b>${c.connections === 0 && [' ', badge('disconnected')]}
   <small>${c.user} at ${c.host || 'this process'}</small><small>${`${c.software} ${c.softwareVersion}`.trim() || 'Unknown library'}</small>`;
 
-/** @param {Api.Client} c */
-const uses = ({ topics, groups, moreTopics }) => [
-  some(topics.map((t) => [muted(t.writes && t.reads ? 'writes, reads ' : t.writes ? 'writes ' : 'reads '), link(topicPath(t.name), t.name)])),
+/** @param {Api.Client} c @param {string} first the topic to begin with */
+const uses = ({ topics, groups, moreTopics }, first) => [
+  some(topics.toSorted((a, b) => Number(b.name === first) - Number(a.name === first)).map((t) => [muted(t.writes && t.reads ? 'writes, reads ' : t.writes ? 'writes ' : 'reads '), link(topicPath(t.name), t.name)])),
   moreTopics && html`<small>and topics that are not counted</small>`,
   some(groups.map((id) => [muted('in group '), link(groupPath(id), id || '(empty id)')])),
 ];
 
 /** @param {Api.Client} c */
-const lastError = ({ lastError: e }) => e ? html`<span class="bad">${e.text}</span><small>${e.api}, ${duration(e.ageMs)} ago</small>` : muted(unknown);
+const lastError = ({ lastError: e }) => e ? html`<span class="bad">${e.text.split(/(?<=_)/).map((part) => [part, html`<wbr />`])}</span><small>${e.api}, ${duration(e.ageMs)} ago</small>` : muted(unknown);
 
 /** A quota for the anonymous user would be one for everybody without a login. @param {Api.Client} c */
 function quotaButton({ user, clientId }) {
@@ -52,7 +52,7 @@ function columnsOf(topic) {
     ['Requests', (c) => `${count(Number(c.requestRate.toFixed(c.requestRate < 10 ? 1 : 0)))}/s`, 'num', 'requests'],
     ['Mean batch', (c) => c.batchRate > 0 ? size(Math.round(c.meanBatchBytes)) : muted(unknown), 'num', 'batch'],
     ['Throttled', (c) => c.throttleMs > 0 ? badge(explained(duration(c.throttleMs), 'The longest delay by a quota'), 'warn') : muted(unknown), 'num', 'throttle'],
-    ['Topics and groups', uses, 'name'], ['Last error', lastError, 'error', 'error'],
+    ['Topics and groups', (c) => uses(c, topic), 'name'], ['Last error', lastError, 'error', 'error'],
   ];
   return may('AlterConfigs') ? [...columns, ['Change', quotaButton, 'num']] : columns;
 }
