@@ -3,10 +3,6 @@ package objectstore
 import (
 	"cmp"
 	"context"
-	"crypto/md5"
-	"encoding/base64"
-	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -18,7 +14,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	minio "github.com/minio/minio-go/v7"
@@ -37,7 +32,7 @@ type bucket struct {
 	credentials  *credentialChain
 	encryption   encrypt.ServerSide // nil: the bucket's default
 	name, prefix string
-	checksCRC    atomic.Bool // the server confirmed the CRC-32C of the last object
+	checks       atomic.Int32 // an uploadCheck
 }
 
 // openBucket opens the store of a URL of the form
@@ -61,6 +56,7 @@ func openBucket(u *url.URL) (Store, error) {
 		return nil, errors.New("path-style must be true or false")
 	}
 	b := &bucket{name: u.Host, prefix: strings.Trim(u.Path, "/")}
+	b.checks.Store(int32(firstUploadCheck(endpoint.Hostname())))
 	secure := endpoint.Scheme == "https"
 	if b.transport, err = minio.DefaultTransport(secure); err != nil {
 		return nil, err
@@ -150,55 +146,6 @@ func (b *bucket) run(ctx context.Context, verb, key string, call func(ctx contex
 		}
 	}
 	return err
-}
-
-// Put uploads an object in one request: a segment has at most 2 GiB, and S3 accepts 5 GiB. It verifies the upload by the CRC-32C that
-// the server confirms. Without that it uses the ETag, if that is the content's MD5, and otherwise it reads the object back. keeps I1
-func (b *bucket) Put(ctx context.Context, key string, content *io.SectionReader, checksum uint32) error {
-	var etag string
-	var hashing sync.WaitGroup
-	defer hashing.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if !b.checksCRC.Load() {
-		hashing.Go(func() { etag = etagOf(ctx, content, checksum) })
-	}
-	var stored minio.UploadInfo
-	crc := base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, checksum))
-	options := minio.PutObjectOptions{
-		DisableContentSha256: true,
-		ServerSideEncryption: b.encryption,
-		UserMetadata:         map[string]string{minio.ChecksumCRC32C.Key(): crc},
-	}
-	err := b.run(ctx, "writing", key, func(ctx context.Context, progress func()) (err error) {
-		body := io.NewSectionReader(progressReaderAt{content, ctx, progress}, 0, content.Size())
-		stored, err = b.client.PutObject(ctx, b.name, path.Join(b.prefix, key), body, content.Size(), "", "", options)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	crcConfirmed := stored.ChecksumCRC32C == crc
-	b.checksCRC.Store(crcConfirmed)
-	if crcConfirmed {
-		return nil
-	}
-	hashing.Wait()
-	if etag != "" && strings.EqualFold(stored.ETag, etag) {
-		return nil
-	}
-	return b.readBack(ctx, key, content.Size(), checksum)
-}
-
-// etagOf returns the MD5 of content. It returns "" if content cannot be read or does not match checksum; Put then reads the object back.
-func etagOf(ctx context.Context, content *io.SectionReader, checksum uint32) string {
-	sum := md5.New()
-	crc := crc32.New(crc32.MakeTable(crc32.Castagnoli))
-	in := io.NewSectionReader(progressReaderAt{content, ctx, func() {}}, 0, content.Size())
-	if _, err := io.Copy(io.MultiWriter(sum, crc), in); err != nil || crc.Sum32() != checksum {
-		return ""
-	}
-	return hex.EncodeToString(sum.Sum(nil))
 }
 
 // readBack downloads an object in one request, and checks its size and checksum.
