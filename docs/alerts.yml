@@ -225,6 +225,14 @@ groups:
           summary: Files that one broker of {{ $labels.job }} loses can delete records on all replicas
           description: Run quire cluster status. It names the node to upgrade, or the metadata.version to raise.
           runbook_url: docs/how-to/migrating.md#4-raise-the-metadata-version
+      - alert: QuireSignOnGivesWrongRights
+        expr: max by (job) (quire_finding{kind="sign_on"})
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Accounts of the identity provider may get the wrong rights in {{ $labels.job }}
+          description: Run quire cluster status. It names the users or the ACLs, and the setting to add.
+          runbook_url: docs/how-to/console.md#single-sign-on
       - alert: QuireMisspeltSetting
         expr: max by (job, node) (quire_finding{kind="misspelt_setting"})
         for: 30m

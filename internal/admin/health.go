@@ -118,7 +118,7 @@ func (a *Server) clusterFindings(ctx context.Context, view *health.View, ofNodes
 	img := view.Image
 	return slices.Concat(voterFindings(view, ofNodes), brokerFindings(view), a.partitionFindings(ctx, view), internalTopicFindings(img),
 		a.backupFindings(img), findings.Mirrors(img), findings.DeadLetterTopics(img, a.node.Config(img)), findings.Losses(img.Losses()),
-		clockFindings(view), a.restartFindings(view))
+		clockFindings(view), a.restartFindings(view), findings.GroupACLs(img))
 }
 
 // restartFindings reports the nodes that keep restarting. It counts no crashes for a node that reports a clean start,

@@ -54,6 +54,7 @@ type selfCheck struct {
 	blocking         func() map[string]string
 	outdated         func() bool
 	delays           func() []fitness.Delay
+	overlaps         func(*metadata.Image) []findings.Overlap
 	isBroker         bool
 	unreportedLosses func() []metadata.Loss
 	log              *slog.Logger
@@ -64,7 +65,7 @@ func newSelfCheck(o Options, lag *LagMeter) *selfCheck {
 		lag: lag,
 		id:  o.ID, image: o.Image, outdated: o.Outdated, config: o.Config, logs: o.Logs, delays: o.Delays,
 		replicas: o.Replicas, deadLetters: o.DeadLetters, givenUp: o.GivenUp, tiered: o.Tiered, quorum: o.Quorum,
-		history: o.History, scrub: o.Scrub, strays: o.Strays, tls: o.TLS, schemas: o.Schemas,
+		history: o.History, scrub: o.Scrub, strays: o.Strays, tls: o.TLS, schemas: o.Schemas, overlaps: o.Overlaps,
 		isBroker: o.IsBroker, unreportedLosses: o.UnreportedLosses, connections: o.Connections, blocking: o.Blocking, log: o.Log,
 	}
 }
@@ -128,13 +129,21 @@ func (sc *selfCheck) dataFindings() []Finding {
 		img := sc.image()
 		return findings.Merge(slices.Concat(sc.strayFindings(), sc.logFindings(img), sc.failedLogFindings(), sc.writeFindings(),
 			sc.holdFindings(), sc.groupFindings(img), findings.DeadLetterWrites(sc.deadLetters(), sc.id, time.Now()),
-			findings.GivenUp(img, sc.givenUp(), sc.id, time.Now()), findings.Misspellings(sc.id, sc.config(img).Static)))
+			findings.GivenUp(img, sc.givenUp(), sc.id, time.Now()), findings.Misspellings(sc.id, sc.config(img).Static),
+			sc.overlapFindings(img)))
 	})
 	if !ok {
 		text := fmt.Sprintf("broker %d is still checking its logs and groups", sc.id)
 		return []Finding{findings.New(false, findings.Pending, text, "retry shortly").OnNode(sc.id)}
 	}
 	return all
+}
+
+func (sc *selfCheck) overlapFindings(img *metadata.Image) []Finding {
+	if sc.overlaps == nil {
+		return nil
+	}
+	return findings.Overlaps(sc.id, sc.overlaps(img))
 }
 
 // diskFindings checks the log directories and the metadata directory. It never waits for a disk, and is not cached,

@@ -23,7 +23,11 @@ func Protects(key string) bool {
 }
 
 // openIfMisspelt are the settings without which a node works as usual, so that nobody notices their loss.
-var openIfMisspelt = []string{"authorizer.class.name", "ssl.client.auth", "ssl.crl.location", "admin.users", "sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.expected.audience", "sasl.oauthbearer.expected.issuer"}
+var openIfMisspelt = []string{
+	"authorizer.class.name", "ssl.client.auth", "ssl.crl.location", "admin.users",
+	"sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.expected.audience", "sasl.oauthbearer.expected.issuer",
+	"sasl.oauthbearer.groups.claim.name", "sasl.oauthbearer.user.prefix", "console.oidc.user.prefix", "console.oidc.allowed.groups",
+}
 
 // lossyIfMisspelt are the settings whose defaults keep fewer durable copies of a record, which shows only after a failure.
 var lossyIfMisspelt = []string{"min.insync.replicas", "default.replication.factor", "log.flush.interval.messages", "log.flush.interval.ms"}

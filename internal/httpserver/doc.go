@@ -3,6 +3,6 @@
 //
 //	I1  a server needs a login if any Kafka listener does or it has single sign-on, and is closed if it can check no login
 //	I2  connections and sessions are bounded
-//	I3  a session ends when the credential that began it is deleted or replaced, or its ID token expires
+//	I3  a session ends when the credential that began it is deleted or replaced, or the identity provider no longer vouches for it
 //	I4  a password, a token or a certificate gives the user that a Kafka listener would give for it alone
 package httpserver

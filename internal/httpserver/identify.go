@@ -16,24 +16,24 @@ import (
 )
 
 // Identify returns the user that a request proves by its Authorization header, or else by its client certificate.
-// It returns "" if the request has neither. keeps I4
-func (l *Logins) Identify(r *http.Request, listeners []Listener) (user string, _ error) {
+// It returns the zero value if the request has neither. keeps I4
+func (l *Logins) Identify(r *http.Request, listeners []Listener) (auth.Principal, error) {
 	if user, password, given := r.BasicAuth(); given {
-		return user, l.checkOnce(r, listeners, user, password)
+		return auth.User(user), l.checkOnce(r, listeners, user, password)
 	}
 	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
 		return l.checkToken(r, listeners, strings.TrimSpace(token))
 	}
 	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
-		return "", nil
+		return auth.Principal{}, nil
 	}
 	for _, kafka := range certificateListeners(listeners) {
 		// A browser may send a certificate that is meant for something else. Its user can still sign in.
 		if user, err := kafka.Clients.Authenticate(r.TLS.PeerCertificates); err == nil {
-			return user, nil
+			return auth.User(user), nil
 		}
 	}
-	return "", nil
+	return auth.Principal{}, nil
 }
 
 // Ways says how a client can identify itself, as the object of "send".
@@ -103,7 +103,8 @@ func tokenListeners(all []Listener) []Listener {
 }
 
 // checkToken runs a listener's own SASL exchange for each request, so that a token ends with its expiry or its key.
-func (l *Logins) checkToken(r *http.Request, listeners []Listener, token string) (user string, _ error) {
+func (l *Logins) checkToken(r *http.Request, listeners []Listener, token string) (auth.Principal, error) {
+	var user string
 	var delay time.Duration
 	told := errors.New("no Kafka listener takes signed OAuth tokens: send " + Ways(listeners))
 	cause := told
@@ -111,7 +112,7 @@ func (l *Logins) checkToken(r *http.Request, listeners []Listener, token string)
 		exchange := kafka.oauth().Begin()
 		_, _, cause = exchange.Step([]byte("n,,\x01auth=Bearer " + token + "\x01\x01"))
 		if cause == nil {
-			return exchange.Result().Principal.Name, nil
+			return exchange.Result().Principal, nil
 		}
 		user, delay = exchange.Result().Claimed, max(delay, kafka.Login.FailedDelay)
 		if failure, ok := errors.AsType[*auth.Failure](cause); ok {
@@ -120,5 +121,5 @@ func (l *Logins) checkToken(r *http.Request, listeners []Listener, token string)
 	}
 	l.audit.Login(l.listener, RemoteAddress(r), oauth.Name, user, cause)
 	timing.Sleep(serverContext(r), delay)
-	return "", told
+	return auth.Principal{}, told
 }

@@ -50,9 +50,12 @@ func (l *Logins) Begin(r *http.Request, listeners []Listener, user, password str
 	return token, nil
 }
 
-// User returns "" for the token of no valid session.
-func (l *Logins) User(token string, listeners []Listener) string {
-	return l.sessions.user(token, listeners)
+// Principal returns the zero value for the token of no valid session.
+func (l *Logins) Principal(token string, listeners []Listener) auth.Principal {
+	if user := l.sessions.user(token, listeners); user != "" {
+		return auth.User(user)
+	}
+	return auth.Principal{}
 }
 
 // End ends a session, if there is one.

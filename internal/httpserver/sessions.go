@@ -27,6 +27,7 @@ type session struct {
 	expires  time.Time
 	listener string        // whose login it passed
 	exchange auth.Exchange // nil after single sign-on
+	signOn   *signOn       // nil after a password
 }
 
 // valid reports whether the login behind a session would still succeed. keeps I3
@@ -63,15 +64,26 @@ func hasToken(token string) func(session) bool {
 	return func(x session) bool { return x.token == hashed }
 }
 
-// user returns "" for the token of no valid session.
-func (s *sessions) user(token string, listeners []Listener) string {
+// find returns the zero value for the token of no valid session.
+func (s *sessions) find(token string, listeners []Listener) session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if i := slices.IndexFunc(s.all, hasToken(token)); i >= 0 && s.all[i].valid(listeners) {
-		return s.all[i].user
+		return s.all[i]
 	}
 	s.all = slices.DeleteFunc(s.all, hasToken(token))
-	return ""
+	return session{}
+}
+
+// user returns "" for the token of no valid session.
+func (s *sessions) user(token string, listeners []Listener) string {
+	return s.find(token, listeners).user
+}
+
+func (s *sessions) has(user string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.all, func(x session) bool { return x.user == user && time.Now().Before(x.expires) })
 }
 
 func (s *sessions) end(token string) {

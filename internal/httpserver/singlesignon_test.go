@@ -1,84 +1,164 @@
 package httpserver
 
 import (
-	"crypto/ed25519"
-	"encoding/json"
-	"maps"
-	"net/http"
-	"net/http/httptest"
-	"net/url"
+	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/go-jose/go-jose/v4"
-	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/quire-log/quire/internal/security/auth/oauth"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
-// startProvider returns a function that logs in with a token of an hour, some of whose claims are replaced.
-func startProvider(t *testing.T) (*SingleSignOn, func(changed map[string]any) (string, error)) {
-	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		self := "http://" + r.Host
-		w.Header().Set("Content-Type", "application/json")
-		must.Succeed(t, json.NewEncoder(w).Encode(map[string]any{ // one response for all endpoints. The code is the token
-			"issuer": self, "authorization_endpoint": self, "token_endpoint": self, "jwks_uri": self,
-			"keys": []jose.JSONWebKey{{Key: key.Public()}}, "access_token": "a", "id_token": r.FormValue("code"),
-		}))
-	}))
-	t.Cleanup(server.Close)
-	sasl := map[string]string{"sasl.oauthbearer.sub.claim.name": "email"}
-	s := &SingleSignOn{Provider: must.Get(oauth.NewOpenID(oauth.OpenIDOptions{Issuer: server.URL, ClientID: "quire"}, sasl))}
-	signer := must.Get(jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: key}, nil))
-	return s, func(changed map[string]any) (string, error) {
-		now := time.Now().Unix()
-		claims := map[string]any{"iss": server.URL, "aud": "quire", "email": "ann", "nonce": "n", "iat": now, "exp": now + 3600}
-		maps.Copy(claims, changed)
-		query := url.Values{"state": {"s"}, "code": {must.Get(jwt.Signed(signer).Claims(claims).Serialize())}}
-		return s.Finish(httptest.NewRequest(http.MethodPut, "/", nil), "", oauth.Attempt{State: "s", Nonce: "n"}, query)
-	}
+const nobody = "[]"
+
+// inSession runs a test in a bubble, after a login of ann, whose tokens last an hour and have the group ops.
+func inSession(t *testing.T, prepare func(*testProvider), test func(p *testProvider, c *testConsole, token string)) {
+	p := startProvider(t)
+	p.change(func() {
+		p.id = object{"groups": []string{"ops"}}
+		if prepare != nil {
+			prepare(p)
+		}
+	})
+	synctest.Test(t, func(t *testing.T) {
+		c := p.console(t, oauth.OpenIDOptions{AllowedGroups: []string{"ops", "staff"}}, "groups")
+		test(p, c, must.Get(c.signIn()))
+	})
 }
 
-func TestSingleSignOnEndsWithItsToken(t *testing.T) {
-	s, login := startProvider(t)
-	synctest.Test(t, func(t *testing.T) {
-		token := must.Get(login(nil))
-		time.Sleep(time.Hour - time.Second)
-		before := s.User(token)
-		time.Sleep(time.Second)
-		if after := s.User(token); before != "ann" || after != "" {
-			t.Errorf("the user is %q before the expiry, and %q after it", before, after)
+func TestASessionOutlastsItsTokensUntilItsLifeEnds(t *testing.T) {
+	inSession(t, nil, func(_ *testProvider, c *testConsole, token string) {
+		for range 3 {
+			c.expect(2*time.Hour, token, "ann[ops]")
+		}
+		c.expect(2*time.Hour, token, nobody)
+	})
+}
+
+func TestWithoutARefreshTokenASessionEndsWithItsToken(t *testing.T) {
+	noRefreshToken := func(p *testProvider) { p.response = object{"refresh_token": ""} }
+	inSession(t, noRefreshToken, func(_ *testProvider, c *testConsole, token string) {
+		c.expect(time.Hour-time.Second, token, "ann[ops]")
+		c.expect(time.Second, token, nobody)
+		if !strings.Contains(c.logged.String(), "no refresh token") {
+			c.t.Errorf("the log has %q", &c.logged)
 		}
 	})
 }
 
-func TestSingleSignOnRefusesWrongClaims(t *testing.T) {
-	_, login := startProvider(t)
-	for want, claims := range map[string]map[string]any{
-		"console.oidc.issuer.url": {"iss": "other"},
-		"console.oidc.client.id":  {"aud": []string{}},
-		"issued to the client":    {"aud": []string{"quire", "other"}, "azp": "other"},
-		"nonce":                   {"nonce": nil},
-		"expired":                 {"exp": 1},
-		"no email claim":          {"email": nil},
-		"not verified":            {"email_verified": false},
+func TestWithoutARefreshTokenUserInfoTellsOfChanges(t *testing.T) {
+	inSession(t, func(p *testProvider) {
+		p.response, p.id, p.info["groups"] = object{"refresh_token": ""}, nil, "ops"
+	}, func(p *testProvider, c *testConsole, token string) {
+		p.change(func() { p.info["groups"] = "staff" })
+		c.expect(renewAfterMax, token, "ann[staff]")
+		c.expect(time.Hour, token, nobody)
+	})
+}
+
+// keeps I3
+func TestARenewalAppliesWhatTheProviderSays(t *testing.T) {
+	noIDToken := object{"id_token": "", "expires_in": 3600}
+	for name, row := range map[string]struct {
+		change      func(*testProvider)
+		soon, later string // within minutes, and after the first token has expired
+	}{
+		"another group":    {func(p *testProvider) { p.id["groups"] = "staff" }, "ann[staff]", "ann[staff]"},
+		"no allowed group": {func(p *testProvider) { p.id["groups"] = "other" }, nobody, nobody},
+		"a removed user":   {func(p *testProvider) { p.refusal = "invalid_grant" }, nobody, nobody},
+		"another subject":  {func(p *testProvider) { p.id["sub"] = "8" }, nobody, nobody},
+		"another name":     {func(p *testProvider) { p.id["email"] = "admin" }, nobody, nobody},
+		"another audience": {func(p *testProvider) { p.id["aud"] = "other" }, nobody, nobody},
+		"a changed secret": {func(p *testProvider) { p.refusal = "invalid_client" }, "ann[ops]", nobody},
+		"only UserInfo":    {func(p *testProvider) { p.response, p.info["groups"] = noIDToken, "staff" }, "ann[staff]", "ann[staff]"},
+		"unknown groups":   {func(p *testProvider) { p.response = noIDToken }, "ann[ops]", nobody},
 	} {
-		if _, err := login(claims); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v: got %v, want %q", claims, err, want)
+		t.Run(name, func(t *testing.T) {
+			inSession(t, nil, func(p *testProvider, c *testConsole, token string) {
+				p.change(func() { row.change(p) })
+				c.expect(renewAfterMax, token, row.soon)
+				c.expect(time.Hour, token, row.later)
+			})
+		})
+	}
+}
+
+// The provider takes each refresh token once.
+func TestASessionSurvivesConcurrentRequestsAndAnOutage(t *testing.T) {
+	inSession(t, nil, func(p *testProvider, c *testConsole, token string) {
+		var requests sync.WaitGroup
+		for range 8 {
+			requests.Go(func() { c.expect(2*time.Hour, token, "ann[ops]") })
 		}
+		requests.Wait()
+		p.change(func() { p.id, p.info = nil, nil }) // the refresh succeeds, and then UserInfo fails
+		c.expect(renewAfterMax, token, "ann[ops]")
+		c.expect(time.Hour, token, nobody)
+		p.change(func() { p.info = object{"sub": "7", "groups": "staff"} })
+		c.expect(renewRetryPause, token, "ann[staff]")
+	})
+}
+
+func TestWhatALoginMakesOfClaims(t *testing.T) {
+	noEmail := object{"email": nil}
+	for _, row := range []struct {
+		id, info, access, response object
+		want                       string
+	}{
+		{id: object{"groups": "a"}, info: object{"groups": "b", "email": "bob"}, want: "sso/ann[a]"},
+		{id: noEmail, info: object{"groups": "b", "email": "bob"}, want: "sso/bob[b]"},
+		{access: object{"groups": "c"}, want: "sso/ann[c]"},
+		{access: object{"groups": "c", "sub": "8"}, want: "sso/ann[]"},
+		{response: object{"scope": "openid profile"}, want: "sso/ann[]"},
+		{response: object{"scope": "openid"}, want: "has not granted the scope profile"},
+		{info: object{"sub": "8", "groups": "b"}, want: "not about the subject"},
+		{id: object{"iss": "other"}, want: "console.oidc.issuer.url"},
+		{id: object{"aud": []string{}}, want: "console.oidc.client.id"},
+		{id: object{"aud": []string{"quire", "other"}, "azp": "other"}, want: "issued to the client"},
+		{id: object{"nonce": nil}, want: "nonce"},
+		{id: object{"exp": 1}, want: "expired"},
+		{id: noEmail, want: "no email claim"},
+		{id: object{"email_verified": false}, want: "not verified"},
+		{id: noEmail, info: object{"email": "bob", "email_verified": "false"}, want: "not verified"},
+	} {
+		p := startProvider(t)
+		p.change(func() { p.id, p.info, p.access, p.response = row.id, with(p.info, row.info), row.access, row.response })
+		c := p.console(t, oauth.OpenIDOptions{UserPrefix: "sso/", Scopes: []string{"profile"}}, "groups")
+		token, err := c.signIn()
+		if got := fmt.Sprint(c.who(token), err); !strings.Contains(got, row.want) {
+			t.Errorf("%+v: got %s", row, got)
+		}
+	}
+}
+
+func TestARefusedSecretIsLoggedOnce(t *testing.T) {
+	for refusal, want := range map[string]int{"invalid_client": 1, "invalid_grant": 0} {
+		p := startProvider(t)
+		p.change(func() { p.refusal = refusal })
+		synctest.Test(t, func(t *testing.T) {
+			c := p.console(t, oauth.OpenIDOptions{ClientSecret: "s3cret"}, "")
+			for range 2 {
+				if _, err := c.signIn(); err == nil {
+					t.Error("the login succeeded")
+				}
+			}
+			if log := c.logged.String(); strings.Count(log, "nobody can use") != want || strings.Contains(log, "s3cret") {
+				t.Errorf("%s: the log has %q", refusal, log)
+			}
+		})
 	}
 }
 
 func TestSingleSignOnRefusesWrongSettings(t *testing.T) {
 	for want, o := range map[string]oauth.OpenIDOptions{
-		"needs console.oidc.client.id": {Issuer: "https://login.example"},
-		"expected https":               {Issuer: "http://login.example", ClientID: "quire"},
-		"expected a URL":               {Issuer: "login.example", ClientID: "quire"},
-		"absent.pem":                   {Issuer: "https://login.example", ClientID: "quire", Truststore: "absent.pem"},
+		"needs console.oidc.client.id":  {Issuer: "https://login.example"},
+		"expected https":                {Issuer: "http://login.example", ClientID: "quire"},
+		"needs sasl.oauthbearer.groups": {Issuer: "https://login.example", ClientID: "quire", AllowedGroups: []string{"a"}},
+		"expected a URL":                {Issuer: "login.example", ClientID: "quire"},
+		"absent.pem":                    {Issuer: "https://login.example", ClientID: "quire", Truststore: "absent.pem"},
 	} {
 		if _, err := oauth.NewOpenID(o, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: got %v, want %q", o, err, want)

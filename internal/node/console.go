@@ -13,7 +13,6 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/security/acl"
-	"github.com/quire-log/quire/internal/security/auth/oauth"
 	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/webconsole/rest"
 	"github.com/quire-log/quire/internal/wire"
@@ -41,8 +40,7 @@ func (h *services) newConsoleAPI() *rest.API {
 	return rest.New(rest.Node{
 		ID: h.id, ClusterID: h.clusterID, IsBroker: h.broker.isBroker(), Image: h.broker.image, Config: h.cfg.layers,
 		Server: func() *wire.Server { return h.server }, Authorizer: h.access.authorizer, Memory: h.memory, Log: h.log,
-		NeedsLogin:          func() bool { return httpserver.NeedsLogin(h.consoleLogins()) },
-		SingleSignOn:        h.singleSignOn,
+		Listeners: h.consoleLogins, Passwords: h.passwords, SingleSignOn: h.singleSignOn,
 		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(),
 		Admin:               h.admin, Logs: h.logs, Replicas: h.broker.replicas, Brokers: h.broker.peers, Schemas: h.schemaRegistry,
 		LogConfig: h.cfg.logConfigWith, ConsoleURL: h.advertisedConsoleURL, BuiltInRegistry: h.builtInRegistry,
@@ -94,18 +92,6 @@ func (w *ports) withSingleSignOn(listeners []httpserver.Listener) []httpserver.L
 		return listeners
 	}
 	return append(listeners, httpserver.Listener{SingleSignOn: true})
-}
-
-// singleSignOn returns nil unless the settings name a provider.
-func (c *configuration) singleSignOn() (*oauth.OpenID, error) {
-	console := c.Console
-	if console.Issuer == "" && console.ClientID == "" {
-		return nil, nil
-	}
-	return oauth.NewOpenID(oauth.OpenIDOptions{
-		Issuer: console.Issuer, ClientID: console.ClientID, ClientSecret: strings.TrimSpace(console.ClientSecret),
-		Scopes: console.Scopes, UserClaim: console.UserClaim, Truststore: console.Truststore,
-	}, c.saslSettings(config.ConsoleListener, oauth.Name))
 }
 
 func (c *configuration) consoleConfigured() bool {

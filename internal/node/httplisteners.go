@@ -98,8 +98,8 @@ func (h *services) listenConsole(byDefault bool) (*httpserver.Server, error) {
 	}
 	o := webconsole.Options{
 		NodeID: h.id, API: h.consoleAPI, Listeners: h.consoleLogins, Exposure: h.net.consoleExposure(),
-		ClusterID: h.clusterID, SingleSignOn: h.singleSignOn,
-		TLS: h.net.httpTLS(config.ConsoleListener), Hosts: h.net.consoleHosts(), Audit: h.access.audit, Log: h.log, Memory: h.memory,
+		ClusterID: h.clusterID, Passwords: h.passwords, SingleSignOn: h.singleSignOn,
+		TLS: h.net.httpTLS(config.ConsoleListener), Hosts: h.net.consoleHosts(), Log: h.log, Memory: h.memory,
 	}
 	server := webconsole.Start(l, o)
 	h.closeFirst(server.Close)

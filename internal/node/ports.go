@@ -188,6 +188,9 @@ func (w *ports) registration(id int32, clusterID string, dirs [][16]byte) kmsg.B
 	if w.cfg.servesSchemas() {
 		features = append(features, metadata.RangeOf(private.RegistryFeature))
 	}
+	if w.cfg.namesGroupsClaim() {
+		features = append(features, metadata.RangeOf(private.GroupsClaimFeature))
+	}
 	for _, f := range features {
 		r.Features = append(r.Features, kmsg.BrokerRegistrationRequestFeature{
 			Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max,

@@ -36,6 +36,7 @@ type services struct {
 	consoleAPI   *rest.API
 	consoleURL   atomic.Pointer[string] // for the consoles of other nodes, which may ask before this one listens
 	schemas      serde.Switch
+	passwords    *httpserver.Logins       // of the console
 	singleSignOn *httpserver.SingleSignOn // nil without it
 }
 
@@ -47,8 +48,10 @@ func startServices(b *brokerRole) *services {
 	if h.cfg.servesSchemas() {
 		h.schemas.BuiltIn = h.builtInRegistry(acl.Session{})
 	}
+	h.passwords = httpserver.NewLogins(config.ConsoleListener, h.access.audit)
 	if h.net.openID != nil {
-		h.singleSignOn = &httpserver.SingleSignOn{Provider: h.net.openID, Listener: config.ConsoleListener, Audit: h.access.audit}
+		h.singleSignOn = httpserver.NewSingleSignOn(h.net.openID, config.ConsoleListener, h.access.audit, h.log)
+		h.onClose(h.singleSignOn.Close)
 	}
 	h.consoleAPI = h.newConsoleAPI()
 	h.served = h.apiTable()
@@ -126,7 +129,7 @@ func (h *services) newAdmin() *admin.Server {
 		Controller: toController, Controllers: toController.RequestNode, Elections: toController.Elections,
 		Authorizer: h.access.authorizer, Quotas: h.access.quotas, TLS: h.net.tls, Access: login, Schemas: h.registry,
 		Connections: func() int { return h.server.Connections() }, Reaches: h.quorum.sensor.Reaches,
-		Hears: h.local.monitor.Hears, Delays: h.local.monitor.Delays,
+		Hears: h.local.monitor.Hears, Delays: h.local.monitor.Delays, Overlaps: h.userOverlaps,
 		Blocking: func() map[string]string { return h.server.BlockingLimits() },
 	})
 }

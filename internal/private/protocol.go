@@ -70,6 +70,15 @@ const (
 	MirrorStateTag = 30120
 )
 
+// A node that knows no groups would ignore those of a forwarded request, and with them their Deny ACLs. So a request of a user with
+// groups has a form that such a node refuses.
+const (
+	// GroupsPrincipalVersion is the version of an Envelope's principal that has a compact string with the groups before its tags.
+	GroupsPrincipalVersion = 10000
+	// GroupsMark comes before the JSON of ConsoleKey and SchemaLeaderKey if the caller has groups.
+	GroupsMark = "groups "
+)
+
 // A Feature is an ability that a node of a cluster announces in its registration, with the levels 0 to FeatureLevel.
 type Feature string
 
@@ -87,6 +96,10 @@ const (
 	RulesFeature Feature = "quire.limits.version"
 	// RegistryFeature says that the broker has schema.registry.listener. A single node announces it too.
 	RegistryFeature Feature = "quire.registry.version"
+	// GroupsFeature says that the broker applies the groups of a request that another node relays.
+	GroupsFeature Feature = "quire.groups.version"
+	// GroupsClaimFeature says that the broker has sasl.oauthbearer.groups.claim.name. A single node announces it too.
+	GroupsClaimFeature Feature = "quire.groups.claim.version"
 )
 
 // The features that each role announces. Only 0.6.0 reads those that have no constant.
@@ -97,6 +110,6 @@ var (
 	}
 	BrokerFeatures = append([]Feature{
 		PingFeature, "quire.restore.version", "quire.retention.version", "quire.erase.version", "quire.validation.version",
-		"quire.mirror.version",
+		"quire.mirror.version", GroupsFeature,
 	}, ControllerFeatures...)
 )

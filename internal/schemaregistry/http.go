@@ -137,10 +137,10 @@ func (h *handler) session(r *http.Request) (acl.Session, error) {
 	if err != nil {
 		return s, errorf(http.StatusUnauthorized, "%v", err)
 	}
-	if user == "" {
+	if user.Name == "" {
 		return s, errorf(http.StatusUnauthorized, "Send %s", httpserver.Ways(listeners))
 	}
-	s.Principal = auth.User(user)
+	s.Principal = user
 	return s, nil
 }
 

@@ -72,7 +72,8 @@ func (r *Registry) serveNode(ctx context.Context, req *wire.Request) Response {
 			"and CLUSTER_ACTION and ALTER on the cluster: add the nodes to super.users"))
 	}
 	var request leaderRequest
-	if err := json.Unmarshal(req.Body, &request); err != nil || (request.Read == nil && request.Change == nil) {
+	body := bytes.TrimPrefix(req.Body, []byte(private.GroupsMark))
+	if err := json.Unmarshal(body, &request); err != nil || (request.Read == nil && request.Change == nil) {
 		return failure(errorf(http.StatusBadRequest, "The request of another node cannot be read"))
 	}
 	if request.Change != nil {
@@ -113,6 +114,10 @@ func (r *Registry) readFrom(ctx context.Context, l leader, from position) (c chu
 // relay has the leader run a request.
 func (r *Registry) relay(ctx context.Context, l leader, c *call) (Response, error) {
 	s := c.session
+	if b := r.options.Image.Load().Broker(l.broker); s.Principal.Groups != "" && b != nil && !b.Has(private.GroupsFeature) {
+		return Response{}, errorf(codeStoreFailed, "Broker %d leads the topic %s, and cannot apply the ACLs of your groups: "+
+			"upgrade it to Quire 0.8.0 or later", l.broker, Topic)
+	}
 	request := leaderRequest{Change: &c.request, Principal: s.Principal, Host: s.Host, Internal: s == acl.Session{}}
 	response, err := r.ask(ctx, l, request)
 	if err != nil {
@@ -129,6 +134,9 @@ func (r *Registry) ask(ctx context.Context, l leader, request leaderRequest) (Re
 	body, err := json.Marshal(request)
 	if err != nil {
 		return Response{}, err
+	}
+	if request.Principal.Groups != "" {
+		body = append([]byte(private.GroupsMark), body...)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup

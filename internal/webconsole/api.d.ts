@@ -6,7 +6,7 @@ declare namespace Api {
   interface Gaps { missing?: string[] }
   /** unknown counts the partitions whose metadata may be old, and that have no known fault. */
   interface Replication { underReplicated: number; offline: number; refusingWrites: number; unknown: number }
-  interface Session { node: number; login: boolean; user: string; singleSignOn: boolean; passwords: boolean }
+  interface Session { node: number; login: boolean; user: string; groups?: string[]; singleSignOn: boolean; passwords: boolean }
   type Operation = 'Read' | 'Write' | 'Create' | 'Delete' | 'Alter' | 'Describe' | 'ClusterAction' | 'DescribeConfigs' | 'AlterConfigs' | 'IdempotentWrite';
   /** What the user may do on the topic or group. */
   interface Allowed { allowed: Operation[] }
@@ -53,7 +53,7 @@ declare namespace Api {
 
   interface User { name: string; mechanisms: string[] }
   interface ACL { principal: string; permission: string; operation: string; type: string; name: string; pattern: string; host: string }
-  interface Decision { principal: string; host: string; operation: string; resourceType: string; resource: string; allowed: boolean; reason: string }
+  interface Decision { principal: string; host: string; operation: string; resourceType: string; resource: string; allowed: boolean; reason: string; groups?: string[]; warning?: string }
   /** The keys of entity are user, client-id and ip. null is the default of that type. */
   interface Quota { entity: Record<string, string | null>; values: Record<string, number> }
   interface QuotaPreview { says: string; limitsEverybody: boolean }

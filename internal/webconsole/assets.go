@@ -50,7 +50,7 @@ func servePage(w http.ResponseWriter, r *http.Request) {
 	}
 	content, err := assets.ReadFile(name)
 	if err != nil || r.Method != http.MethodGet && r.Method != http.MethodHead {
-		http.NotFound(w, r)
+		http.Error(w, "The Quire console has no such page. It does not work under a path prefix of a proxy.", http.StatusNotFound)
 		return
 	}
 	w.Header().Set("Content-Type", contentType(name))

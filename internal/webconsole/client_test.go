@@ -58,6 +58,9 @@ func (c console) with(headers ...string) console {
 }
 
 func (c console) as(user, password string) console {
+	if groups, isMember := strings.CutPrefix(user, memberOf); isMember {
+		return c.with("Authorization", "Bearer "+tokenOf(groups))
+	}
 	return c.with("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user+":"+password)))
 }
 

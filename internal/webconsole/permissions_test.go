@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/private"
@@ -20,6 +19,7 @@ import (
 )
 
 // These tests find the permissions of a route by trying it as several users, each of whom is denied one of them.
+// They try it again as one user in several groups, which have the same ACLs.
 
 type permission struct {
 	resource  acl.ResourceType
@@ -43,7 +43,7 @@ var (
 
 // startWithUsers starts a node with the topic t, the group g, and a user for each permission. Each has all the other granted ones.
 func startWithUsers(t *testing.T, granted []permission) (*quire.Node, console) {
-	n, c := start(t, secured, func(o *quire.Options) {
+	n, c := start(t, secured, takingTokens(t), func(o *quire.Options) {
 		const key = "listener.name.sasl_plaintext.plain.sasl.jaas.config"
 		users := strings.TrimSuffix(o.Properties[key], ";")
 		for _, p := range permissions {
@@ -55,21 +55,25 @@ func startWithUsers(t *testing.T, granted []permission) (*quire.Node, console) {
 	c.as("root", "pw").want(`POST /topics {"name":"t"}`, 200, "")
 	commit(t, client, "g", "t", 1)
 	req := kmsg.NewPtrCreateACLsRequest()
-	add := func(user, p permission, kind kmsg.ACLPermissionType) {
+	add := func(principal string, p permission, kind kmsg.ACLPermissionType) {
 		name := "*"
 		if p.resource == acl.Cluster {
 			name = acl.ClusterName
 		}
 		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
 			ResourceType: p.resource, ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
-			Principal: "User:" + user.String(), Host: "*", Operation: p.operation, PermissionType: kind,
+			Principal: principal, Host: "*", Operation: p.operation, PermissionType: kind,
 		})
 	}
 	for _, user := range permissions {
-		add(user, user, kmsg.ACLPermissionTypeDeny)
+		add("User:"+user.String(), user, kmsg.ACLPermissionTypeDeny)
+		add("Group:"+user.String(), user, kmsg.ACLPermissionTypeDeny)
 		for _, p := range granted {
-			add(user, p, kmsg.ACLPermissionTypeAllow)
+			add("User:"+user.String(), p, kmsg.ACLPermissionTypeAllow)
 		}
+	}
+	for _, p := range granted {
+		add("Group:staff", p, kmsg.ACLPermissionTypeAllow)
 	}
 	resp, err := req.RequestWith(t.Context(), client)
 	must.Succeed(t, err)
@@ -79,12 +83,16 @@ func startWithUsers(t *testing.T, granted []permission) (*quire.Node, console) {
 	return n, c
 }
 
-// needed lists the permissions whose users are refused.
+// needed lists the permissions whose users are refused. It marks one for which the member of a group gets another answer.
 func needed(refuses func(user string) bool) string {
 	var names []string
 	for _, p := range permissions {
-		if refuses(p.String()) {
+		refused := refuses(p.String())
+		if refused {
 			names = append(names, p.String())
+		}
+		if refuses(memberOf+p.String()) != refused {
+			names = append(names, "(differs for a "+memberOf+p.String()+")")
 		}
 	}
 	return strings.Join(names, " ")
@@ -180,11 +188,12 @@ func TestPermissionsOfConsoleRoutes(t *testing.T) {
 func connectUsers(t *testing.T, n *quire.Node) func(user string, req *private.Message) (kmsg.Response, error) {
 	conns := map[string]*peer.Conn{}
 	for _, p := range permissions {
-		dialer := &peer.Dialer{SASL: plain.Auth{User: p.String(), Pass: "pw"}.AsMechanism()}
-		conn, err := dialer.Connect(t.Context(), n.Addr())
-		must.Succeed(t, err)
-		t.Cleanup(conn.Close)
-		conns[p.String()] = conn
+		for _, user := range []string{p.String(), memberOf + p.String()} {
+			conn, err := (&peer.Dialer{SASL: loginOf(user)}).Connect(t.Context(), n.Addr())
+			must.Succeed(t, err)
+			t.Cleanup(conn.Close)
+			conns[user] = conn
+		}
 	}
 	return func(user string, req *private.Message) (kmsg.Response, error) {
 		return conns[user].Request(t.Context(), req)
@@ -245,7 +254,8 @@ func TestPermissionsOfAdminRoutes(t *testing.T) {
 		if got := needed(func(user string) bool { return refused(askWithoutAlter(user, req)) }); got != row[1] {
 			t.Errorf("%s needs %q, want %q", row[0], got, row[1])
 		}
-		if got := needed(func(user string) bool { return user != alterCluster.String() && refused(askWithAlter(user, req)) }); got != "" {
+		hasAlter := func(user string) bool { return !strings.HasSuffix(user, alterCluster.String()) }
+		if got := needed(func(user string) bool { return hasAlter(user) && refused(askWithAlter(user, req)) }); got != "" {
 			t.Errorf("%s needs %q besides Alter on the cluster", row[0], got)
 		}
 	}

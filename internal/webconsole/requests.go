@@ -2,7 +2,6 @@ package webconsole
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"net/http"
 
@@ -16,18 +15,20 @@ func (s *handler) serveAPI(w http.ResponseWriter, r *http.Request) error {
 	if err := cmp.Or(checkOrigin(r), s.closed(listeners)); err != nil {
 		return err
 	}
-	if r.URL.Path == rest.Prefix+"/session/oidc" {
+	switch r.URL.Path {
+	case rest.Prefix + "/session/oidc":
 		return s.serveSignOn(w, r)
+	case rest.Prefix + "/session":
+		return s.serveSession(w, r, listeners)
 	}
-	caller, err := s.caller(r, listeners)
-	switch {
-	case err != nil:
+	user, err := s.identify(r, listeners)
+	if err != nil {
 		return err
-	case r.URL.Path == rest.Prefix+"/session":
-		return s.serveSession(w, r, listeners, caller)
-	case caller.User == "" && httpserver.NeedsLogin(listeners):
+	}
+	if user.Name == "" && httpserver.NeedsLogin(listeners) {
 		return rest.Errorf(http.StatusUnauthorized, "sign in, or send %s", httpserver.Ways(listeners))
 	}
+	caller := rest.Caller{User: user.Name, Groups: user.Groups, Address: httpserver.RemoteAddress(r)}
 	body, claim, err := s.readBody(w, r, rest.BodyBytesMax)
 	defer claim.Release()
 	if err != nil {
@@ -55,60 +56,6 @@ func (s *handler) run(r *http.Request, request rest.Request) (status int, body [
 	}
 	defer s.slots.Release(1)
 	return s.options.API.Serve(r.Context(), request)
-}
-
-func (s *handler) caller(r *http.Request, listeners []httpserver.Listener) (rest.Caller, error) {
-	c := rest.Caller{Address: httpserver.RemoteAddress(r), User: s.logins.User(cookieValue(r, s.cookie), listeners)}
-	if c.User == "" {
-		var err error
-		if c.User, err = s.askForSignOn(r, http.MethodGet); err != nil { // the user can sign in again at this node
-			s.options.Log.Debug("cannot check a session of single sign-on", "error", err)
-		}
-	}
-	if c.User == "" && httpserver.NeedsLogin(listeners) {
-		user, err := s.logins.Identify(r, listeners)
-		if err != nil {
-			return c, rest.Errorf(http.StatusUnauthorized, "%v", err)
-		}
-		c.User = user
-	}
-	return c, nil
-}
-
-func (s *handler) serveSession(w http.ResponseWriter, r *http.Request, listeners []httpserver.Listener, caller rest.Caller) error {
-	switch r.Method {
-	case http.MethodGet:
-	case http.MethodPost:
-		var given struct{ User, Password string }
-		body, claim, err := s.readBody(w, r, httpserver.CredentialBytesMax)
-		defer claim.Release()
-		if err = cmp.Or(err, rest.Decode(body, &given)); err != nil {
-			return err
-		}
-		token, err := s.logins.Begin(r, listeners, given.User, given.Password)
-		if err != nil {
-			return rest.Errorf(http.StatusUnauthorized, "%v", err)
-		}
-		caller.User = given.User
-		setCookie(w, r, s.cookie, token, untilBrowserCloses)
-	case http.MethodDelete:
-		s.logins.End(cookieValue(r, s.cookie))
-		caller.User = ""
-		setCookie(w, r, s.cookie, "", deleteCookie)
-		if err := s.endSignOn(w, r); err != nil {
-			return err
-		}
-	default:
-		return rest.Errorf(http.StatusMethodNotAllowed, "expected GET, POST or DELETE")
-	}
-	body, err := json.Marshal(map[string]any{
-		"node": s.options.NodeID, "login": httpserver.NeedsLogin(listeners), "user": caller.User,
-		"singleSignOn": s.options.SingleSignOn != nil, "passwords": httpserver.TakesPasswords(listeners),
-	})
-	if err == nil {
-		writeJSON(w, http.StatusOK, body)
-	}
-	return err
 }
 
 func (s *handler) readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, memory.Claim, error) {

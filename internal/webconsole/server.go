@@ -10,9 +10,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/quire-log/quire/internal/base/memory"
-	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/httpserver"
-	"github.com/quire-log/quire/internal/security/audit"
 	"github.com/quire-log/quire/internal/webconsole/rest"
 )
 
@@ -26,6 +24,7 @@ type Options struct {
 	NodeID       int32
 	ClusterID    string
 	API          *rest.API
+	Passwords    *httpserver.Logins
 	SingleSignOn *httpserver.SingleSignOn // nil without it
 	// Listeners is called for each request, because brokers join and ssl.client.auth can change.
 	Listeners func() []httpserver.Listener
@@ -33,25 +32,18 @@ type Options struct {
 	TLS       *tls.Config // nil: plain HTTP
 	Hosts     []string    // allowed besides localhost and IP addresses
 	Memory    *memory.Budget
-	Audit     *audit.Log
 	Log       *slog.Logger
 }
 
 // A handler serves the requests of a console.
 type handler struct {
 	options Options
-	cookie  string // its name has the port, because the ports of a host share their cookies
-	logins  *httpserver.Logins
 	slots   *semaphore.Weighted
 }
 
 // Start serves the console on l until the server is closed.
 func Start(l net.Listener, o Options) *httpserver.Server {
-	_, port, _ := net.SplitHostPort(l.Addr().String()) // a TCP address
-	s := &handler{
-		options: o, cookie: "quire-session-" + port, logins: httpserver.NewLogins(config.ConsoleListener, o.Audit),
-		slots: semaphore.NewWeighted(requestsMax),
-	}
+	s := &handler{options: o, slots: semaphore.NewWeighted(requestsMax)}
 	if err := o.Exposure.Closed(o.Listeners()); err != nil {
 		o.Log.Warn(err.Error())
 	}

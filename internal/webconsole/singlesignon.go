@@ -3,9 +3,9 @@ package webconsole
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,11 +19,37 @@ const (
 	returnPage = "signed-in"
 	// attemptSeconds is how long a user may take at the identity provider.
 	attemptSeconds = 15 * 60
+	// attemptsMax is how many logins a browser can have in progress. Each has its own cookie, so that tabs do not disturb each other.
+	attemptsMax = 8
 )
 
-// The names of these cookies are the same at all nodes of a cluster.
-func (s *handler) signOnCookie() string  { return "quire-sso-" + url.QueryEscape(s.options.ClusterID) }
-func (s *handler) attemptCookie() string { return s.signOnCookie() + "-attempt" }
+// attemptPrefix begins the names of the attempts' cookies, at all nodes of a cluster.
+func (s *handler) attemptPrefix() string { return s.sessionCookie(rest.BySignOn) + "-attempt" }
+
+// attemptCookies returns the oldest first, as browsers send them.
+func (s *handler) attemptCookies(r *http.Request) []*http.Cookie {
+	return slices.DeleteFunc(r.Cookies(), func(c *http.Cookie) bool { return !strings.HasPrefix(c.Name, s.attemptPrefix()) })
+}
+
+func (s *handler) keepAttempt(w http.ResponseWriter, r *http.Request, a oauth.Attempt) {
+	earlier := s.attemptCookies(r)
+	for _, c := range earlier[:max(0, len(earlier)+1-attemptsMax)] {
+		setCookie(w, r, c.Name, "", deleteCookie)
+	}
+	value := strings.Join([]string{a.State, a.Nonce, a.Verifier, strconv.FormatBool(a.Online)}, ".")
+	setCookie(w, r, s.attemptPrefix()+"-"+a.State, value, attemptSeconds)
+}
+
+// takeAttempt removes the attempt with a state from the browser. It returns the zero value if there is none.
+func (s *handler) takeAttempt(w http.ResponseWriter, r *http.Request, state string) oauth.Attempt {
+	for _, c := range s.attemptCookies(r) {
+		if parts := strings.Split(c.Value, "."); len(parts) >= 3 && parts[0] == state {
+			setCookie(w, r, c.Name, "", deleteCookie)
+			return oauth.Attempt{State: state, Nonce: parts[1], Verifier: parts[2], Online: slices.Contains(parts[3:], "true")}
+		}
+	}
+	return oauth.Attempt{}
+}
 
 func (s *handler) serveSignOn(w http.ResponseWriter, r *http.Request) error {
 	// Unlike Host, it has the scheme of a proxy. checkOrigin has passed it, and the provider takes only addresses that are registered.
@@ -36,13 +62,13 @@ func (s *handler) serveSignOn(w http.ResponseWriter, r *http.Request) error {
 	case origin == "":
 		return rest.Errorf(http.StatusBadRequest, "single sign-on needs the header Origin, which a browser sends")
 	case r.Method == http.MethodPost:
-		return s.beginSignOn(w, r, origin+"/"+returnPage)
+		return s.beginSignOn(w, r, origin+"/"+returnPage, oauth.NewAttempt())
 	}
 	return s.finishSignOn(w, r, origin+"/"+returnPage)
 }
 
-func (s *handler) beginSignOn(w http.ResponseWriter, r *http.Request, redirectURL string) error {
-	page, a, err := s.options.SingleSignOn.Provider.Begin(r.Context(), redirectURL)
+func (s *handler) beginSignOn(w http.ResponseWriter, r *http.Request, redirectURL string, a oauth.Attempt) error {
+	page, err := s.options.SingleSignOn.Begin(r, redirectURL, a)
 	if err != nil {
 		return rest.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
@@ -50,7 +76,7 @@ func (s *handler) beginSignOn(w http.ResponseWriter, r *http.Request, redirectUR
 	if err != nil {
 		return err
 	}
-	setCookie(w, r, s.attemptCookie(), a.State+"."+a.Nonce+"."+a.Verifier, attemptSeconds)
+	s.keepAttempt(w, r, a)
 	writeJSON(w, http.StatusOK, body)
 	return nil
 }
@@ -66,35 +92,17 @@ func (s *handler) finishSignOn(w http.ResponseWriter, r *http.Request, redirectU
 	if err != nil {
 		return rest.Errorf(http.StatusBadRequest, "invalid query: %v", err)
 	}
-	var attempt oauth.Attempt
-	if parts := strings.Split(cookieValue(r, s.attemptCookie()), "."); len(parts) == 3 {
-		attempt = oauth.Attempt{State: parts[0], Nonce: parts[1], Verifier: parts[2]}
+	attempt := s.takeAttempt(w, r, query.Get("state"))
+	if s.options.SingleSignOn.Provider.MayRetryOnline(attempt, query) {
+		retry := oauth.NewAttempt()
+		retry.Online = true
+		return s.beginSignOn(w, r, redirectURL, retry)
 	}
 	token, err := s.options.SingleSignOn.Finish(r, redirectURL, attempt, query)
 	if err != nil {
 		return rest.Errorf(http.StatusUnauthorized, "%v", err)
 	}
-	setCookie(w, r, s.attemptCookie(), "", deleteCookie)
-	setCookie(w, r, s.signOnCookie(), fmt.Sprint(s.options.NodeID, ".", token), untilBrowserCloses)
+	s.setSession(w, r, rest.BySignOn, token)
 	writeJSON(w, http.StatusOK, []byte("{}"))
 	return nil
-}
-
-// askForSignOn is AskForSession for the session in a request's cookie. It returns "" if there is none.
-func (s *handler) askForSignOn(r *http.Request, method string) (user string, _ error) {
-	node, token, _ := strings.Cut(cookieValue(r, s.signOnCookie()), ".")
-	if keeper, err := strconv.ParseInt(node, 10, 32); err == nil && s.options.SingleSignOn != nil {
-		return s.options.API.AskForSession(r.Context(), method, int32(keeper), token)
-	}
-	return "", nil
-}
-
-// endSignOn removes the browser's cookie even if the session's node cannot be told.
-func (s *handler) endSignOn(w http.ResponseWriter, r *http.Request) error {
-	if s.options.SingleSignOn == nil {
-		return nil
-	}
-	setCookie(w, r, s.signOnCookie(), "", deleteCookie)
-	_, err := s.askForSignOn(r, http.MethodDelete)
-	return err
 }

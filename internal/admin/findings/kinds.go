@@ -16,6 +16,7 @@ var (
 	DiskUnavailable    = declare("disk_unavailable")
 	DiskSlow           = declare("disk_slow")
 	Certificate        = declare("certificate")
+	SignOn             = declare("sign_on")
 	Clock              = declare("clock")
 	Restarting         = declare("restarting")
 	DiskFilling        = declare("disk_filling")

@@ -31,7 +31,7 @@ const aclListAbout = `Lists ACLs: all, or those that apply to a user or to resou
 const aclListExample = `  quire acl list
   quire acl list shop --topic orders`
 
-const aclAddAbout = `Adds ACLs. USER is a name, a principal such as User:CN=shop, or '*' for everyone.
+const aclAddAbout = `Adds ACLs. USER is a name, a principal such as User:CN=shop or Group:ops, or '*' for everyone.
 A resource named '*' is every one of its type.
 A denial wins over a permission. quire explain acl names the rule that decides.`
 
@@ -102,6 +102,8 @@ func aclAdd(env command.Env) *cobra.Command {
 			}
 			if name, isUser := strings.CutPrefix(manage.PrincipalOf(words[0]), "User:"); isUser {
 				connect.NoteUnknownUser(ctx, env, a, name)
+			} else if warning := principalWarning(ctx, a, words[0]); warning != "" {
+				fmt.Fprintln(env.Stderr, command.Printable("Warning: "+warning+"."))
 			}
 			return writeACLs(env.Stdout, rules, *asJSON)
 		})

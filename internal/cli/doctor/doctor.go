@@ -260,6 +260,7 @@ func (d *doctor) node(ctx context.Context, file *serverconfig.File, clients []cl
 		d.sizes(brokerSizesOf(layers), nil, clients)
 	}
 	d.remoteStore(ctx, layers)
+	d.singleSignOn(ctx, layers)
 	advertised, _ := config.Listeners(static, "advertised.listeners") // Validate has parsed it
 	name := layers.InterBrokerListener()
 	i := slices.IndexFunc(advertised, func(a config.ListenerAddress) bool { return a.Name == name })

@@ -18,5 +18,8 @@ func showACL(w io.Writer, body []byte) error {
 		verdict = "ALLOWED"
 	}
 	_, err := fmt.Fprintf(w, "%s: %s on %s %q for %q from %s\nReason: %s\n", verdict, r.Operation, r.ResourceType, r.Resource, r.Principal, r.Host, r.Reason)
+	if err == nil && r.Warning != "" {
+		_, err = fmt.Fprintf(w, "Warning: %s\n", r.Warning)
+	}
 	return err
 }

@@ -104,14 +104,17 @@ func (e *explainer) events() *cobra.Command {
 }
 
 func (e *explainer) acl() *cobra.Command {
-	return &cobra.Command{
-		Use:   "acl PRINCIPAL OPERATION RESOURCE [--host IP]",
+	var groups []string
+	c := &cobra.Command{
+		Use:   "acl PRINCIPAL OPERATION RESOURCE [--host IP] [--member-of NAME]",
 		Short: "name the ACL or setting that allows or denies an operation",
 		Long:  "Names the ACL or setting that allows or denies an operation. RESOURCE is TYPE:NAME, or Cluster.",
 		Args:  command.ArgsOr(cobra.ExactArgs(3), "expected acl PRINCIPAL OPERATION RESOURCE, such as: acl User:alice Read Topic:orders"),
 		RunE: func(c *cobra.Command, args []string) error {
-			query := url.Values{"principal": {args[0]}, "operation": {args[1]}, "resource": {args[2]}, "host": {*e.host}}
+			query := url.Values{"principal": {args[0]}, "operation": {args[1]}, "resource": {args[2]}, "host": {*e.host}, "group": groups}
 			return e.explain(c, "/explain/acl", query, showACL)
 		},
 	}
+	c.Flags().StringArrayVar(&groups, "member-of", nil, "the `NAME` of a group that the user's token has; may be repeated")
+	return c
 }

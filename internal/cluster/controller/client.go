@@ -53,6 +53,8 @@ func (c *Client) Forward(ctx context.Context, req kmsg.Request, from acl.Session
 	if envelope, ok := resp.(*kmsg.EnvelopeResponse); ok {
 		if err = kerr.ErrorForCode(envelope.ErrorCode); err == nil {
 			resp, err = peer.DecodeResponse(req, 0, envelope.ResponseData)
+		} else if errors.Is(err, kerr.PrincipalDeserializationFailure) && from.Principal.Groups != "" {
+			err = errors.New("the active controller cannot apply the ACLs of this user's groups: upgrade it to Quire 0.8.0 or later")
 		} else { // this broker is at fault, so the error code is not passed on to the client
 			err = fmt.Errorf("the controller refused the request that this broker forwarded: %v", err)
 		}

@@ -95,10 +95,13 @@ func (c *Controller) createToken(ctx context.Context, r *kmsg.CreateDelegationTo
 func newToken(
 	session acl.Session, owner auth.Principal, renewers []kmsg.CreateDelegationTokenRequestRenewer,
 ) (*metadata.DelegationToken, error) {
+	isOwn := owner.String() == session.Principal.String()
 	switch {
 	case !session.Principal.MayManageTokens():
 		return nil, kerr.DelegationTokenRequestNotAllowed
-	case owner != session.Principal && !session.Allowed(acl.CreateTokens, acl.User, owner.String()):
+	case isOwn && session.Principal.Groups != "": // a login with the token would have no groups, and so escape their Deny ACLs
+		return nil, kerr.DelegationTokenRequestNotAllowed
+	case !isOwn && !session.Allowed(acl.CreateTokens, acl.User, owner.String()):
 		return nil, kerr.DelegationTokenAuthorizationFailed
 	}
 	t := &metadata.DelegationToken{TokenID: kmeta.RandomUUID().String(), Owner: owner.String(), Requester: session.Principal.String()}

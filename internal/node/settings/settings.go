@@ -105,6 +105,10 @@ type Static struct {
 		Scopes       []string `key:"console.oidc.scopes"`
 		UserClaim    string   `key:"console.oidc.user.claim"`
 		Truststore   string   `key:"console.oidc.ssl.truststore.location"`
+
+		ConfiguredScopes string   `key:"console.oidc.scopes" read:"raw"`
+		UserPrefix       string   `key:"console.oidc.user.prefix"`
+		AllowedGroups    []string `key:"console.oidc.allowed.groups"`
 	}
 	SchemaRegistry struct {
 		Listener      string `key:"schema.registry.listener"`

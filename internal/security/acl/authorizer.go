@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/auth"
 )
 
 // Options configure an Authorizer.
@@ -50,6 +51,18 @@ func New(o Options) *Authorizer {
 		}
 	}
 	return a
+}
+
+func (a *Authorizer) isSuperUser(p auth.Principal) bool {
+	if a.superUsers[principal{p.Type, p.Name}] {
+		return true
+	}
+	for group := range p.Groups.All() {
+		if a.superUsers[principal{auth.GroupType, group}] {
+			return true
+		}
+	}
+	return false
 }
 
 func (a *Authorizer) isLoaded() bool {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/auth"
 )
 
 // An index has the ACLs of one image, arranged for lookup. keeps I4
@@ -94,9 +95,23 @@ func (x *index) remove(a *metadata.ACL) {
 	}
 }
 
+// appendRulesOf appends the rules of a user, of all users, and of each of the user's groups that has some.
+func (x *index) appendRulesOf(all []map[pattern][]rule, who auth.Principal) []map[pattern][]rule {
+	all = append(all, x.rules[principal{who.Type, who.Name}], x.rules[anyUser])
+	for group := range who.Groups.All() {
+		if rules := x.rules[principal{auth.GroupType, group}]; rules != nil {
+			all = append(all, rules)
+		}
+	}
+	return all
+}
+
 // find returns the deciding ACL, if any, and whether the resource has an ACL for anybody.
-func (x *index) find(who principal, host netip.Addr, op Operation, resource ResourceType, name string) (deciding *metadata.ACL, covered bool) {
-	candidates := [...]map[pattern][]rule{x.rules[who], x.rules[anyUser]}
+func (x *index) find(
+	who auth.Principal, host netip.Addr, op Operation, resource ResourceType, name string,
+) (deciding *metadata.ACL, covered bool) {
+	var room [8]map[pattern][]rule // so that a decision allocates nothing
+	candidates := x.appendRulesOf(room[:0], who)
 	try := func(p pattern) {
 		if x.patterns[p] == 0 {
 			return

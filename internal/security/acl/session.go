@@ -38,11 +38,9 @@ func (d Decision) Reason() string {
 	return d.reason
 }
 
-func (s Session) who() principal { return principal{s.Principal.Type, s.Principal.Name} }
-
 // Ready reports whether decisions about this session are final, which they are not while the ACLs load.
 func (s Session) Ready() bool {
-	return s.Authorizer == nil || s.Authorizer.isLoaded() || s.Authorizer.superUsers[s.who()]
+	return s.Authorizer == nil || s.Authorizer.isLoaded() || s.Authorizer.isSuperUser(s.Principal)
 }
 
 // Decide decides one operation. keeps I1, I2
@@ -51,14 +49,14 @@ func (s Session) Decide(op Operation, resource ResourceType, name string) Decisi
 	switch {
 	case a == nil:
 		return Decision{Allowed: true, reason: "authorizer.class.name is not set, so every operation is allowed"}
-	case a.superUsers[s.who()]:
+	case a.isSuperUser(s.Principal):
 		return Decision{Allowed: true, reason: "the principal is in super.users"}
 	case !a.isLoaded():
 		return Decision{reason: "the ACLs are not loaded yet, and the principal is not in super.users"}
 	}
 	var rule *metadata.ACL
 	var covered bool
-	a.withIndex(func(x *index) { rule, covered = x.find(s.who(), s.Host, op, resource, name) })
+	a.withIndex(func(x *index) { rule, covered = x.find(s.Principal, s.Host, op, resource, name) })
 	switch {
 	case rule != nil:
 		return Decision{Allowed: rule.PermissionType == allow, Rule: rule}
@@ -92,7 +90,9 @@ func (s Session) HasAny(op Operation, resource ResourceType) bool {
 	}
 	var patterns []pattern
 	s.Authorizer.withIndex(func(x *index) {
-		patterns = slices.AppendSeq(slices.Collect(maps.Keys(x.rules[s.who()])), maps.Keys(x.rules[anyUser]))
+		for _, rules := range x.appendRulesOf(nil, s.Principal) {
+			patterns = slices.AppendSeq(patterns, maps.Keys(rules))
+		}
 	})
 	return slices.ContainsFunc(patterns, func(p pattern) bool {
 		return p.resource == resource && (s.Has(op, resource, p.name) || (p.kind == prefixed && s.Has(op, resource, p.name+other)))

@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/auth"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
@@ -38,6 +39,7 @@ func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 func TestDecisionsMatchAScan(t *testing.T) {
 	const here = "0:0:0:0:0:0:0:1" // as Java writes it
 	ops, names := []Operation{Read, Write, Describe, DescribeConfigs, AlterConfigs}, []string{"a", "ab", "abc", "b", "*"}
+	principals := []string{"User:a", "User:b", "User:*", "Group:a", "Group:b", "Group:c"}
 	implies := map[Operation]Operation{Read: Describe, Write: Describe, AlterConfigs: DescribeConfigs}
 	tally := seeds.NewTally(t, seeds.Bounds{
 		"a rule allows":             seeds.AtLeast(0.2),
@@ -48,13 +50,17 @@ func TestDecisionsMatchAScan(t *testing.T) {
 		var acls []*metadata.ACL
 		for range r.IntN(10) {
 			acls = append(acls, &metadata.ACL{
-				ResourceName: pick(r, names...), PatternType: pick(r, literal, prefixed), Principal: pick(r, "User:a", "User:b", "User:*", "Group:a"),
+				ResourceName: pick(r, names...), PatternType: pick(r, literal, prefixed), Principal: pick(r, principals...),
 				Host: pick(r, "*", here, "10.0.0.1", "localhost"), Operation: int8(pick(r, append(ops, kmsg.ACLOperationAll)...)), PermissionType: pick(r, allow, allow, deny),
 			})
 		}
 		var anyAllowed, anyOverridden bool
 		open := seed%2 == 0
 		s, anyWrite := sessionOver(t, Options{AllowIfNoACLs: open}, acls...), false
+		own := []string{"User:a", "User:*"}
+		if seed%4 >= 2 {
+			s.Principal.Groups, own = must.Get(auth.NewGroups("b", "c", "d")), append(own, "Group:b", "Group:c")
+		}
 		for _, name := range slices.Concat(names, []string{"x", "ax", "abx", "abcx", "bx", "*x"}) {
 			for _, op := range ops {
 				var covered, allowed, denied bool
@@ -63,7 +69,7 @@ func TestDecisionsMatchAScan(t *testing.T) {
 					if f := (Filter{ResourceType: Topic, ResourceName: &name, ResourcePatternType: 2, Operation: 1, PermissionType: 1}); f.Matches(a) != on {
 						t.Fatalf("seed %d: a MATCH filter for %s is wrong about %+v", seed, name, a)
 					}
-					if covered = covered || on; on && (a.Principal == "User:a" || a.Principal == "User:*") && (a.Host == "*" || a.Host == here) {
+					if covered = covered || on; on && slices.Contains(own, a.Principal) && (a.Host == "*" || a.Host == here) {
 						exact := Operation(a.Operation) == op || Operation(a.Operation) == kmsg.ACLOperationAll
 						denied = denied || exact && a.PermissionType == deny
 						allowed = allowed || (exact || implies[Operation(a.Operation)] == op) && a.PermissionType == allow
@@ -94,6 +100,16 @@ func TestOnlySuperUsersBeforeLoading(t *testing.T) {
 	}
 	if loaded = true; !s.Ready() || !s.Has(Read, Topic, "t") {
 		t.Error("denied after loading")
+	}
+}
+
+func TestAGroupOfSuperUsers(t *testing.T) {
+	s := sessionOver(t, Options{SuperUsers: "Group:a;User:b"})
+	for groups, want := range map[auth.Groups]bool{"": false, "a": true, "b": false} {
+		s.Principal.Groups = groups
+		if s.Has(Read, Topic, "t") != want {
+			t.Errorf("the user a in the groups %q: want %v", groups, want)
+		}
 	}
 }
 

@@ -7,6 +7,8 @@ type Principal struct {
 	Type, Name string
 	// TokenAuthenticated means that the client logged in with a delegation token of this principal.
 	TokenAuthenticated bool
+	// Groups are those that an identity provider has signed for this login.
+	Groups Groups `json:",omitempty"`
 }
 
 // UserType is the type of every principal that a login gives.
@@ -28,5 +30,5 @@ func (p Principal) String() string { return p.Type + ":" + p.Name }
 
 // MayManageTokens reports whether p may use the delegation token APIs: it has authenticated, and not with a token.
 func (p Principal) MayManageTokens() bool {
-	return p.Name != "" && p != Anonymous && !p.TokenAuthenticated
+	return p.Name != "" && p.String() != Anonymous.String() && !p.TokenAuthenticated
 }

@@ -133,7 +133,7 @@ func (e *scramExchange) Result() (r Result) {
 	}
 	switch {
 	case e.done && e.first.tokenAuth:
-		r.Principal, r.Expires = Principal{UserType, e.token.Owner, true}, e.token.Expires
+		r.Principal, r.Expires = Principal{Type: UserType, Name: e.token.Owner, TokenAuthenticated: true}, e.token.Expires
 	case e.done:
 		r.Principal = User(e.first.user)
 	}

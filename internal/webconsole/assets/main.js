@@ -12,7 +12,7 @@ import { Overview } from './views/overview.js';
 import { Partition } from './views/partition.js';
 import { Schema } from './views/schema.js';
 import { Security } from './views/security.js';
-import { isReturning, SignIn } from './views/signin.js';
+import { isReturning, SignIn, SignInAgain } from './views/signin.js';
 import { Subject, Subjects } from './views/subjects.js';
 import { Topic } from './views/topic.js';
 import { Topics } from './views/topics.js';
@@ -63,8 +63,8 @@ const sidebar = (current, session) => html`<header class="sidebar">
     <a href="/${slug}" aria-current=${slug === current ? 'page' : undefined}><svg viewBox="0 0 24 24" aria-hidden="true"><path d=${icon} /></svg>${name}</a>`)}
   </nav>
   <div class="account">
-    ${session && html`<span>Node ${session.node}${session.user && ` · ${session.user}`}</span>`}
-    ${session?.user && button('Sign out', () => request('DELETE', '/session').then(refresh, refresh))}
+    ${session && html`<span title=${session.groups && `Groups: ${session.groups.join(', ')}`}>Node ${session.node}${session.user && ` · ${session.user}`}</span>`}
+    ${session?.user && button('Sign out', () => request('DELETE', '/session').then(() => location.reload(), refresh))}
     <${ThemeButton} />
   </div>
 </header>`;
@@ -89,8 +89,12 @@ function App() {
   const session = useApi('/session', { version: refusals });
   useEffect(() => addEventListener('quire:signed-out', () => setRefusals((n) => n + 1)), []);
   const signedIn = session.data && (!session.data.login || session.data.user);
+  // The page of a session that has ended stays open, until another user signs in.
+  const pageUser = useRef('');
+  if (signedIn) pageUser.current = session.data?.user ?? '';
+  const lapsed = !signedIn && pageUser.current !== '';
   /** @type {import('./lib/api.js').Resource<Api.Permissions>} */
-  const permissions = useApi(signedIn ? '/permissions' : null, { every: 5000, version: session.data?.user });
+  const permissions = useApi(signedIn || lapsed ? '/permissions' : null, { every: 5000, version: pageUser.current });
   Object.assign(access, { session: session.data, permissions: permissions.current ? permissions.data : undefined });
   /** @type {import('./lib/api.js').Resource<Api.Cluster>} */
   const cluster = useApi(permissions.current && may('Describe') ? '/cluster' : null, { every: 60_000 });
@@ -109,10 +113,11 @@ function App() {
     <main id="main" tabindex="-1" class=${down ? 'stale' : ''}>
       ${down && session.data && downBanner(session.data.node, cluster.data?.brokers ?? [])}
       ${!session.data && session.error && heading('Console unavailable', [])}
-      ${loaded(session, (data) => !signedIn || isReturning()
+      ${loaded(session, (data) => (!signedIn && !lapsed) || isReturning()
         ? h(SignIn, { session: data })
         : loaded({ data: permissions.current && !startsAtTopics ? view : undefined, current: true }, () => view))}
-    </main>`;
+    </main>
+    ${lapsed && session.data && !isReturning() && h(SignInAgain, { session: session.data })}`;
 }
 
 render(h(App, {}), document.body);

@@ -104,7 +104,7 @@ test('a provider that is down ends no session, and may return with new keys', as
   await provider.stop();
   assert.deepEqual(await statuses(await cookies()), [200, 200]);
   await begin();
-  await see('cannot reach the identity provider');
+  await see('cannot use the identity provider');
   await provider.start();
   await signIn('ann');
   await see('ann@example.com');

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -52,8 +53,23 @@ func listACLs(c *call) (any, error) {
 		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Operation, b.Operation),
 			cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Host, b.Host))
 	})
-	list := map[string]any{"total": len(all), "acls": page(c, all)}
+	shown := page(c, all)
+	list := map[string]any{"total": len(all), "acls": shown}
+	if warnings := aclWarnings(c.img, shown); warnings != nil {
+		list["warnings"] = warnings
+	}
 	return list, cmp.Or(c.invalid, kafkaError(resp.ErrorCode, resp.ErrorMessage))
+}
+
+// aclWarnings says why some of the first principals match nobody.
+func aclWarnings(img *metadata.Image, rows []aclRow) (warnings []string) {
+	const warningsMax = 5
+	for _, row := range rows {
+		if w := findings.ACLWarning(img, row.Principal); w != "" && len(warnings) < warningsMax && !slices.Contains(warnings, w) {
+			warnings = append(warnings, w)
+		}
+	}
+	return warnings
 }
 
 func resourceType(text string) (acl.ResourceType, error) {
@@ -126,6 +142,9 @@ func addACLs(c *call) (any, error) {
 			return nil, badRequest("a network as the host needs metadata.version %d: give one address, or raise the level with kafka-features upgrade", metadata.CIDRLevel)
 		}
 		err = cmp.Or(err, kafkaError(r.ErrorCode, r.ErrorMessage))
+	}
+	if warning := findings.ACLWarning(c.img, body.Principal); warning != "" {
+		return map[string]string{"warning": warning}, err
 	}
 	return done{}, err
 }

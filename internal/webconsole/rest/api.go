@@ -42,8 +42,13 @@ const detachedTimeout = 10 * time.Second
 
 // A Caller is who a request acts as.
 type Caller struct {
-	User    string // empty without a login
+	User    string      // empty without a login
+	Groups  auth.Groups `json:",omitempty"`
 	Address netip.Addr
+}
+
+func (c Caller) principal() auth.Principal {
+	return auth.Principal{Type: auth.UserType, Name: cmp.Or(c.User, auth.Anonymous.Name), Groups: c.Groups}
 }
 
 // A Node holds the parts of a node that the routes use.
@@ -55,7 +60,8 @@ type Node struct {
 	Config              func(*metadata.Image) config.Layers
 	Server              func() *wire.Server
 	Authorizer          *acl.Authorizer
-	NeedsLogin          func() bool
+	Listeners           func() []httpserver.Listener // whose logins the console demands
+	Passwords           *httpserver.Logins
 	SingleSignOn        *httpserver.SingleSignOn // nil without it
 	InterBrokerListener string
 	Admin               *admin.Server
@@ -243,7 +249,9 @@ func (a *API) run(ctx context.Context, r Request, claim *memory.Claim) (any, err
 	if c.query, err = url.ParseQuery(parsed.URL.RawQuery); err != nil {
 		return nil, badRequest("invalid query: %v", err)
 	}
-	c.session = acl.Session{Authorizer: a.node.Authorizer, Principal: auth.User(cmp.Or(r.Caller.User, auth.Anonymous.Name)), Host: r.Caller.Address, ClientID: "quire-console"}
+	c.session = acl.Session{
+		Authorizer: a.node.Authorizer, Principal: r.Caller.principal(), Host: r.Caller.Address, ClientID: "quire-console",
+	}
 	c.client = wire.LocalClient{Server: a.node.Server(), Session: c.session}
 	owner, err := m.endpoint.owner(c)
 	switch {

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -43,11 +45,11 @@ func (a *API) serveRelayed(ctx context.Context, req *wire.Request) (status int, 
 	switch {
 	case !fromNode:
 		return Encode(Errorf(http.StatusForbidden, "a relayed console request needs the inter-broker listener, and CLUSTER_ACTION and ALTER on the cluster: add the nodes to super.users"))
-	case len(req.Body) > 2*BodyBytesMax || json.Unmarshal(req.Body, &r) != nil:
+	case len(req.Body) > 2*BodyBytesMax || json.Unmarshal(bytes.TrimPrefix(req.Body, []byte(private.GroupsMark)), &r) != nil:
 		return Encode(badRequest("invalid relayed console request"))
-	case r.URL == sessionURL:
-		return a.serveRelayedSession(r)
-	case r.Caller.User == "" && a.node.NeedsLogin():
+	case isSessionURL(r.URL):
+		return a.serveRelayedSession(ctx, r)
+	case r.Caller.User == "" && httpserver.NeedsLogin(a.node.Listeners()):
 		return Encode(Errorf(http.StatusForbidden, "the users of broker %d need a login: use its console", a.node.ID))
 	}
 	return a.Serve(ctx, r)
@@ -57,6 +59,12 @@ func (a *API) relay(ctx context.Context, broker int32, r Request) (json.RawMessa
 	encoded, err := json.Marshal(r)
 	if err != nil {
 		return nil, err
+	}
+	if r.Caller.Groups != "" {
+		if b := a.node.Image().Broker(broker); b != nil && !b.Has(private.GroupsFeature) {
+			return nil, unavailable("broker %d cannot apply the ACLs of your groups: upgrade it to Quire 0.8.0 or later", broker)
+		}
+		encoded = append([]byte(private.GroupsMark), encoded...)
 	}
 	req := &private.Message{APIKey: private.ConsoleKey, Body: encoded}
 	body, status, err := private.ReadAdminResponse(a.node.Brokers.Request(ctx, broker, req))

@@ -5,4 +5,5 @@
 //	I2  a SASL login with a known key never waits for the JWKS endpoint, and no client causes more than one fetch a second
 //	I3  every HTTP request is bounded in time and size
 //	I4  no error holds a token or a client secret
+//	I5  a user's groups come only from the provider, and a login fails if they are known to be incomplete
 package oauth

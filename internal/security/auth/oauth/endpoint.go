@@ -54,10 +54,11 @@ func (s *settings) endpoint(key string) *endpoint {
 	return &endpoint{u, client}
 }
 
-// checkRedirect lets only a GET, which asks for public keys, go to another server. A request for a token holds credentials.
+// checkRedirect lets only a request for public documents go to another server. Those for a token and for UserInfo hold credentials.
 func checkRedirect(next *http.Request, via []*http.Request) error {
 	first := via[0]
-	leaksCredentials := first.Method != http.MethodGet && next.URL.Host != first.URL.Host
+	hasCredentials := first.Method != http.MethodGet || first.Header.Get("Authorization") != ""
+	leaksCredentials := hasCredentials && next.URL.Host != first.URL.Host
 	if next.URL.Scheme != first.URL.Scheme || leaksCredentials || len(via) > redirectsMax {
 		return errors.New("redirected to another protocol or server, or too often: configure the final URL")
 	}
@@ -117,7 +118,18 @@ func (e *endpoint) do(req *http.Request) ([]byte, error) {
 		if json.Unmarshal(body, &refusal) != nil || refusal.Error == "" {
 			refusal.Error = http.StatusText(resp.StatusCode)
 		}
-		return nil, fmt.Errorf("%s answered %d %.64q", e.url.Redacted(), resp.StatusCode, refusal.Error)
+		return nil, &statusError{e.url.Redacted(), resp.StatusCode, refusal.Error}
 	}
 	return body, nil
+}
+
+// A statusError is a response that is not a success.
+type statusError struct {
+	url    string
+	status int
+	code   string
+}
+
+func (e *statusError) Error() string {
+	return fmt.Sprintf("%s answered %d %.64q", e.url, e.status, e.code)
 }

@@ -9,29 +9,31 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/go-jose/go-jose/v4/json"
 	"golang.org/x/oauth2"
-
-	"github.com/quire-log/quire/internal/base/watch"
-	"github.com/quire-log/quire/internal/config"
 )
 
-const issuerKey = "console.oidc.issuer.url"
+const (
+	issuerKey        = "console.oidc.issuer.url"
+	allowedGroupsKey = "console.oidc.allowed.groups"
+)
 
 // OpenIDOptions are the console.oidc.* settings.
 type OpenIDOptions struct {
 	Issuer, ClientID, ClientSecret string
 	Scopes                         []string
-	UserClaim                      string
-	Truststore                     string // a PEM file, or ""
+	// AddScopes means that Scopes is the default. The scopes for refresh tokens and groups are then added if the provider has them.
+	AddScopes             bool
+	UserClaim, UserPrefix string
+	AllowedGroups         []string
+	Truststore            string // a PEM file, or ""
 }
 
 // An OpenID logs people in by OpenID Connect's authorization code flow with PKCE. Logins are rare, so each one reads the provider's
 // endpoints and keys anew, and nothing is cached.
 type OpenID struct {
 	options   OpenIDOptions
+	naming    Naming
 	discovery *endpoint
 	validator Server // without keys
 }
@@ -52,141 +54,118 @@ func NewOpenID(o OpenIDOptions, properties map[string]string) (*OpenID, error) {
 		own.jaas = map[string]string{"ssl.truststore.location": o.Truststore, "ssl.truststore.type": "PEM"}
 	}
 	sasl := &settings{properties: properties}
-	p := &OpenID{options: o, discovery: own.endpoint(issuerKey), validator: Server{
-		subjectClaim: cmp.Or(o.UserClaim, sasl.subjectClaim()), skew: sasl.clockSkew(),
+	naming := sasl.naming()
+	naming.UserClaim, naming.UserPrefix = cmp.Or(o.UserClaim, naming.UserClaim), cmp.Or(o.UserPrefix, naming.UserPrefix)
+	if len(o.AllowedGroups) > 0 && naming.GroupsClaim == "" {
+		return nil, errors.New(allowedGroupsKey + " needs " + GroupsClaimKey)
+	}
+	p := &OpenID{options: o, naming: naming, discovery: own.endpoint(issuerKey), validator: Server{
+		skew:   sasl.clockSkew(),
 		issuer: o.Issuer, issuerKey: issuerKey, audiences: []string{o.ClientID}, audienceKey: "console.oidc.client.id",
 	}}
 	return p, cmp.Or(own.err, sasl.err)
 }
 
-func parseProviderURL(text string) (*url.URL, error) {
-	u, err := url.Parse(text)
-	if err != nil || u.Hostname() == "" || u.User != nil {
-		return nil, errors.New("expected a URL such as https://login.example.com")
+// Naming says how the provider's accounts become principals.
+func (p *OpenID) Naming() Naming { return p.naming }
+
+// Rules is equal on nodes that have the same prefix, groups claim and allowed groups. It is empty without those settings.
+func (p *OpenID) Rules() string {
+	if p.naming.UserPrefix == "" && p.naming.GroupsClaim == "" {
+		return ""
 	}
-	if isLocal := u.Scheme == "http" && config.IsLoopback(u.Hostname()); u.Scheme != "https" && !isLocal {
-		return nil, errors.New("expected https, or http on a loopback address")
-	}
-	return u, nil
+	allowed := slices.Sorted(slices.Values(p.options.AllowedGroups))
+	return url.Values{"prefix": {p.naming.UserPrefix}, "groups": {p.naming.GroupsClaim}, "allowed": allowed}.Encode()
 }
 
 // An Attempt has the secrets of one login. The browser keeps it meanwhile, so that any node can finish the login.
-type Attempt struct{ State, Nonce, Verifier string }
+type Attempt struct {
+	State, Nonce, Verifier string
+	// Online means that offline_access is not added to the scopes, because the provider has refused it to this client.
+	Online bool
+}
+
+// NewAttempt returns an attempt with new secrets.
+func NewAttempt() Attempt {
+	return Attempt{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier()}
+}
 
 // Begin returns the provider's page for a login. That sends the browser back to redirectURL, with a code and the attempt's state.
-func (p *OpenID) Begin(ctx context.Context, redirectURL string) (page string, _ Attempt, _ error) {
-	flow, _, err := p.discover(ctx, redirectURL)
+func (p *OpenID) Begin(ctx context.Context, redirectURL string, a Attempt) (page string, _ error) {
+	at, err := discover(ctx, p.discovery, p.options.Issuer)
 	if err != nil {
-		return "", Attempt{}, err
+		return "", err
 	}
-	a := Attempt{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier()}
-	return flow.AuthCodeURL(a.State, oauth2.S256ChallengeOption(a.Verifier), oauth2.SetAuthURLParam("nonce", a.Nonce)), a, nil
+	return p.loginPage(at, redirectURL, a), nil
 }
 
-// Finish takes the query with which the browser came back. It returns the user, as far as that is known, and the token's expiry.
-func (p *OpenID) Finish(ctx context.Context, redirectURL string, a Attempt, query url.Values) (user string, expires time.Time, _ error) {
+func (p *OpenID) loginPage(at *provider, redirectURL string, a Attempt) string {
+	flow := p.flow(redirectURL)
+	flow.Scopes = p.scopes(at)
+	if p.options.AddScopes && !a.Online && at.needsOfflineScope() {
+		flow.Scopes = append(flow.Scopes, offlineScope)
+	}
+	return at.loginPage(flow, a)
+}
+
+// MayRetryOnline reports whether the provider may have refused a login only for the offline_access that Begin has added.
+func (p *OpenID) MayRetryOnline(a Attempt, query url.Values) bool {
+	return p.options.AddScopes && a.State != "" && !a.Online && query.Get("error") == "invalid_scope"
+}
+
+func (p *OpenID) flow(redirectURL string) oauth2.Config {
+	return oauth2.Config{ClientID: p.options.ClientID, ClientSecret: p.options.ClientSecret, RedirectURL: redirectURL}
+}
+
+// scopes returns those for the user's claims.
+func (p *OpenID) scopes(at *provider) []string {
+	scopes := slices.Clone(p.options.Scopes)
+	if p.options.AddScopes && p.naming.GroupsClaim != "" && slices.Contains(at.Scopes, "groups") {
+		scopes = append(scopes, "groups")
+	}
+	return scopes
+}
+
+// Finish takes the query with which the browser came back. If it fails, the login has only the user's name, as far as that is known.
+func (p *OpenID) Finish(ctx context.Context, redirectURL string, a Attempt, query url.Values) (Login, error) {
 	switch {
 	case a.State == "" || a.Nonce == "" || query.Get("state") != a.State:
-		return "", expires, errors.New("this browser did not begin this login, or began it too long ago: sign in again")
+		return Login{}, errors.New("this browser did not begin this login, or began it too long ago: sign in again")
+	case query.Get("error") == "invalid_scope":
+		return Login{}, errors.New(`the identity provider refused the login with "invalid_scope": set console.oidc.scopes`)
 	case query.Has("error"):
-		return "", expires, fmt.Errorf("the identity provider refused the login: %.64q", query.Get("error"))
+		return Login{}, fmt.Errorf("the identity provider refused the login: %.64q", query.Get("error"))
 	}
-	flow, jwks, err := p.discover(ctx, redirectURL)
+	at, err := discover(ctx, p.discovery, p.options.Issuer)
 	if err != nil {
-		return "", expires, err
+		return Login{}, err
 	}
-	token, err := p.redeem(ctx, flow, query.Get("code"), a.Verifier)
+	tokens, err := at.tokens(ctx, p.flow(redirectURL), redeem(query.Get("code"), a.Verifier))
 	if err != nil {
-		return "", expires, err
+		return Login{}, err
 	}
-	validator := p.validator
-	if validator.keys, err = fetchKeys(ctx, jwks); err != nil {
-		return "", expires, fmt.Errorf("cannot fetch the identity provider's keys: %w", err)
-	}
-	if user, expires, err = validator.validate(token); err != nil {
-		return user, expires, err
-	}
-	return user, expires, p.checkIDClaims(token, a.Nonce)
+	return p.newLogin(ctx, at, tokens, a.Nonce)
 }
 
-func (p *OpenID) discover(ctx context.Context, redirectURL string) (_ *oauth2.Config, jwks *endpoint, _ error) {
-	body, err := p.discovery.get(ctx)
+func redeem(code, verifier string) tokenRequest {
+	return func(ctx context.Context, flow *oauth2.Config) (*oauth2.Token, error) {
+		return flow.Exchange(ctx, code, oauth2.VerifierOption(verifier))
+	}
+}
+
+// Check tests what a login needs and no user takes part in: the issuer, its keys, and the client's secret.
+func (p *OpenID) Check(ctx context.Context) error {
+	at, err := discover(ctx, p.discovery, p.options.Issuer)
 	if err != nil {
-		return nil, nil, fmt.Errorf("cannot reach the identity provider: %w", err)
+		return err
 	}
-	var found struct {
-		Issuer        string `json:"issuer"`
-		Authorization string `json:"authorization_endpoint"`
-		Token         string `json:"token_endpoint"`
-		Keys          string `json:"jwks_uri"`
-
-		Methods []string `json:"token_endpoint_auth_methods_supported"`
+	if _, err := at.keys(ctx); err != nil {
+		return err
 	}
-	if json.Unmarshal(body, &found) != nil {
-		return nil, nil, fmt.Errorf("%s is not an OpenID configuration: check %s", p.discovery.url, issuerKey)
-	}
-	if found.Issuer != p.options.Issuer {
-		return nil, nil, fmt.Errorf("the identity provider calls itself %.200q, but %s is %q", found.Issuer, issuerKey, p.options.Issuer)
-	}
-	_, authorizationErr := parseProviderURL(found.Authorization)
-	_, tokenErr := parseProviderURL(found.Token)
-	keysURL, keysErr := parseProviderURL(found.Keys)
-	if err := cmp.Or(authorizationErr, tokenErr, keysErr); err != nil {
-		return nil, nil, fmt.Errorf("%s has an invalid endpoint: %w", p.discovery.url, err)
-	}
-	flow := &oauth2.Config{
-		ClientID: p.options.ClientID, ClientSecret: p.options.ClientSecret, Scopes: p.options.Scopes, RedirectURL: redirectURL,
-		Endpoint: oauth2.Endpoint{AuthURL: found.Authorization, TokenURL: found.Token},
-	}
-	// By default the library tries HTTP Basic first, and a provider that refuses it may use up the code.
-	onlyPost := slices.Contains(found.Methods, "client_secret_post") && !slices.Contains(found.Methods, "client_secret_basic")
-	if p.options.ClientSecret == "" || onlyPost {
-		flow.Endpoint.AuthStyle = oauth2.AuthStyleInParams
-	}
-	return flow, &endpoint{keysURL, p.discovery.client}, nil
-}
-
-// redeem exchanges a code for an ID token.
-func (p *OpenID) redeem(ctx context.Context, flow *oauth2.Config, code, verifier string) (string, error) {
-	tokens, err := flow.Exchange(context.WithValue(ctx, oauth2.HTTPClient, p.discovery.client), code, oauth2.VerifierOption(verifier))
-	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text may quote the request. keeps I4
-		return "", fmt.Errorf("the identity provider gave no token: it answered %d %.64q", refusal.Response.StatusCode, refusal.ErrorCode)
-	} else if err != nil {
-		return "", fmt.Errorf("the identity provider gave no token: %w", err)
-	}
-	token, ok := tokens.Extra("id_token").(string)
-	if !ok {
-		return "", errors.New("the identity provider's response has no id_token")
-	}
-	return token, nil
-}
-
-// fetchKeys returns a set that does not follow its endpoint.
-func fetchKeys(ctx context.Context, jwks *endpoint) (*keySet, error) {
-	body, err := jwks.get(ctx)
-	if err != nil {
-		return nil, err
-	}
-	keys, err := parseKeys(body)
-	return &keySet{state: watch.New(keyState{keys: keys, stopped: true})}, err
-}
-
-// checkIDClaims applies what OpenID Connect demands beyond a Kafka login, to a token that has been validated.
-func (p *OpenID) checkIDClaims(token, nonce string) error {
-	var claims struct {
-		Nonce         string `json:"nonce"`
-		Party         string `json:"azp"`
-		EmailVerified any    `json:"email_verified"` // some providers send a string
-	}
-	switch err := json.Unmarshal(decodePart(token, 1), &claims); {
-	case err != nil:
-		return errors.New("the token's claims are malformed")
-	case claims.Nonce != nonce:
-		return errors.New("the token's nonce is not that of this login")
-	case claims.Party != "" && claims.Party != p.options.ClientID:
-		return fmt.Errorf("the token was issued to the client %.100q", claims.Party)
-	case p.validator.subjectClaim == "email" && fmt.Sprint(claims.EmailVerified) == "false":
-		return errors.New("the identity provider has not verified the email address")
+	// The provider refuses this code in any case. The kind of its refusal shows whether it has accepted the client.
+	made := NewAttempt()
+	if _, err := at.tokens(ctx, p.flow("http://localhost/"), redeem(made.State, made.Verifier)); errors.Is(err, ErrClientRefused) {
+		return err
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/quire-log/quire/internal/testing/must"
@@ -34,8 +36,35 @@ func TestOpenIDRedeemsACodeAtTheFirstTry(t *testing.T) {
 		}))
 		t.Cleanup(server.Close)
 		p := must.Get(NewOpenID(OpenIDOptions{Issuer: server.URL, ClientID: "quire", ClientSecret: c.secret}, nil))
-		flow, _, err := p.discover(t.Context(), "")
-		must.Succeed(t, err)
-		must.Get(p.redeem(t.Context(), flow, "code", "verifier"))
+		at := must.Get(discover(t.Context(), p.discovery, server.URL))
+		must.Get(at.tokens(t.Context(), p.flow(""), redeem("code", "verifier")))
+	}
+}
+
+func TestEachProviderIsAskedForARefreshTokenInItsWay(t *testing.T) {
+	offline, standard := []string{offlineScope, "groups"}, "https://a.example/auth"
+	for _, c := range []struct {
+		at              provider
+		configured      bool
+		online, grouped bool
+		want            string // scope, prompt and access_type
+	}{
+		{at: provider{Authorization: standard, Scopes: offline}, want: "openid offline_access,consent,"},
+		{at: provider{Authorization: standard, Scopes: offline}, grouped: true, want: "openid groups offline_access,consent,"},
+		{at: provider{Authorization: standard, Scopes: offline}, grouped: true, online: true, want: "openid groups,,"},
+		{at: provider{Authorization: standard, Scopes: offline}, grouped: true, configured: true, want: "openid,,"},
+		{at: provider{Authorization: standard}, grouped: true, want: "openid,,"},
+		{at: provider{Authorization: "https://a.example/realms/r/protocol/openid-connect/auth", Scopes: offline}, want: "openid,,"},
+		{at: provider{Authorization: "https://login.microsoftonline.com/t/authorize", Scopes: offline}, want: "openid offline_access,,"},
+		{at: provider{Authorization: standard, Issuer: "https://accounts.google.com"}, want: "openid,consent,offline"},
+	} {
+		p := &OpenID{options: OpenIDOptions{Scopes: []string{"openid"}, AddScopes: !c.configured}}
+		if c.grouped {
+			p.naming.GroupsClaim = "groups"
+		}
+		query := must.Get(url.Parse(p.loginPage(&c.at, "", Attempt{Online: c.online}))).Query()
+		if got := strings.Join([]string{query.Get("scope"), query.Get("prompt"), query.Get("access_type")}, ","); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
 	}
 }

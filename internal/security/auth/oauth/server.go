@@ -18,11 +18,11 @@ import (
 
 // A Server is the mechanism of one listener.
 type Server struct {
-	keys         *keySet // nil: Kafka's unsecured mode
-	subjectClaim string
-	skew         time.Duration
-	issuer       string
-	audiences    []string
+	keys      *keySet // nil: Kafka's unsecured mode
+	naming    Naming
+	skew      time.Duration
+	issuer    string
+	audiences []string
 	// issuerKey and audienceKey name the settings of these two, for errors.
 	issuerKey, audienceKey string
 	// anyIssuer and anyAudience mean that the expected value is left out on purpose.
@@ -40,14 +40,16 @@ func NewServer(properties, jaas map[string]string) (*Server, error) {
 	var server Server
 	if handler == unsecured || handler == "" && s.get("sasl.oauthbearer.jwks.endpoint.url") == "" && jaas != nil {
 		server = Server{
-			subjectClaim: cmp.Or(jaas["unsecuredValidatorPrincipalClaimName"], "sub"),
-			skew:         s.jaasDuration("unsecuredValidatorAllowableClockSkewMs", 0, time.Millisecond),
-			scopeClaim:   cmp.Or(jaas["unsecuredValidatorScopeClaimName"], "scope"), scopes: strings.Fields(jaas["unsecuredValidatorRequiredScope"]),
+			// Anybody can make an unsigned token, so it gives no groups. keeps I5
+			naming:     Naming{UserClaim: cmp.Or(jaas["unsecuredValidatorPrincipalClaimName"], "sub"), UserPrefix: s.get(UserPrefixKey)},
+			skew:       s.jaasDuration("unsecuredValidatorAllowableClockSkewMs", 0, time.Millisecond),
+			scopeClaim: cmp.Or(jaas["unsecuredValidatorScopeClaimName"], "scope"),
+			scopes:     strings.Fields(jaas["unsecuredValidatorRequiredScope"]),
 		}
 		return &server, s.err
 	}
 	server = Server{
-		keys: newKeySet(s), subjectClaim: s.subjectClaim(), skew: s.clockSkew(), issuer: s.get("sasl.oauthbearer.expected.issuer"),
+		keys: newKeySet(s), naming: s.naming(), skew: s.clockSkew(), issuer: s.get("sasl.oauthbearer.expected.issuer"),
 		issuerKey: keyPrefix + "expected.issuer", audienceKey: keyPrefix + "expected.audience",
 	}
 	for audience := range strings.SplitSeq(s.get("sasl.oauthbearer.expected.audience"), ",") {
@@ -58,10 +60,6 @@ func NewServer(properties, jaas map[string]string) (*Server, error) {
 	server.anyIssuer = strings.EqualFold(s.get("sasl.oauthbearer.allow.unverified.issuer"), "true")
 	server.anyAudience = strings.EqualFold(s.get("sasl.oauthbearer.allow.unverified.audience"), "true") && server.audiences == nil
 	return &server, s.err
-}
-
-func (s *settings) subjectClaim() string {
-	return cmp.Or(s.get("sasl.oauthbearer.sub.claim.name"), "sub")
 }
 
 func (s *settings) clockSkew() time.Duration {
@@ -87,8 +85,11 @@ func (s *Server) Begin() auth.Exchange { return &exchange{server: s} }
 // ChecksSignatures is false for Kafka's default validator, which takes unsigned tokens.
 func (s *Server) ChecksSignatures() bool { return s.keys != nil }
 
-// validate returns a token's subject, as far as it is known, and its expiry.
-func (s *Server) validate(token string) (subject string, expires time.Time, err error) {
+// Naming says how tokens become principals.
+func (s *Server) Naming() Naming { return s.naming }
+
+// validate returns a token's claims, as far as they are known, and its expiry.
+func (s *Server) validate(token string) (all claims, expires time.Time, err error) {
 	var payload []byte
 	if s.keys != nil {
 		payload, err = s.keys.verify(token)
@@ -96,38 +97,33 @@ func (s *Server) validate(token string) (subject string, expires time.Time, err 
 		payload, err = unsecuredPayload(token)
 	}
 	if err != nil {
-		return "", expires, err
+		return nil, expires, err
 	}
-	var claims jwt.Claims
-	var all map[string]any
-	if json.Unmarshal(payload, &claims) != nil || json.Unmarshal(payload, &all) != nil {
-		return "", expires, errors.New("the token's claims are malformed")
+	var standard jwt.Claims
+	if json.Unmarshal(payload, &standard) != nil || json.Unmarshal(payload, &all) != nil {
+		return nil, expires, errors.New("the token's claims are malformed")
 	}
-	subject, _ = all[s.subjectClaim].(string)
-	subject = strings.TrimFunc(subject, func(r rune) bool { return r <= ' ' })
 	switch now := time.Now(); {
-	case subject == "":
-		err = fmt.Errorf("the token has no %s claim", s.subjectClaim)
-	case claims.Expiry == nil:
+	case standard.Expiry == nil:
 		err = errors.New("the token has no exp claim")
-	case !now.Add(-s.skew).Before(claims.Expiry.Time()):
+	case !now.Add(-s.skew).Before(standard.Expiry.Time()):
 		err = errors.New("the token has expired")
-	case now.Add(s.skew).Before(claims.NotBefore.Time()):
+	case now.Add(s.skew).Before(standard.NotBefore.Time()):
 		err = errors.New("the token is not valid yet")
 	case s.keys == nil:
 		err = checkScopes(all[s.scopeClaim], s.scopes)
-	case claims.IssuedAt == nil:
+	case standard.IssuedAt == nil:
 		err = errors.New("the token has no iat claim")
-	case s.issuer != "" && claims.Issuer != s.issuer:
-		err = fmt.Errorf("the token's issuer %q is not %s", claims.Issuer, s.issuerKey)
-	case !s.anyAudience && len(s.audiences)+len(claims.Audience) > 0 && !slices.ContainsFunc(s.audiences, claims.Audience.Contains):
-		err = fmt.Errorf("the token's audience %q is not in %s", claims.Audience, s.audienceKey)
+	case s.issuer != "" && standard.Issuer != s.issuer:
+		err = fmt.Errorf("the token's issuer %q is not %s", standard.Issuer, s.issuerKey)
+	case !s.anyAudience && len(s.audiences)+len(standard.Audience) > 0 && !slices.ContainsFunc(s.audiences, standard.Audience.Contains):
+		err = fmt.Errorf("the token's audience %q is not in %s", standard.Audience, s.audienceKey)
 	}
-	expires = claims.Expiry.Time()
+	expires = standard.Expiry.Time()
 	if time.Until(expires) <= 0 { // accepted for the clock skew, so the session must last as long
 		expires = expires.Add(s.skew)
 	}
-	return subject, expires, err
+	return all, expires, err
 }
 
 type exchange struct {
@@ -144,8 +140,17 @@ func (e *exchange) Step(message []byte) (answer []byte, done bool, err error) {
 	if !ok {
 		return nil, false, auth.Refuse(Name, "invalid client first message")
 	}
-	subject, expires, err := e.server.validate(token)
+	naming := e.server.naming
+	all, expires, err := e.server.validate(token)
+	subject := all.text(naming.UserClaim)
 	e.result.Claimed = subject
+	var user auth.Principal
+	if err == nil {
+		user, err = naming.user(all)
+	}
+	if err == nil {
+		user.Groups, err = naming.groups(all)
+	}
 	if err == nil && authzid != "" && authzid != subject {
 		err = errors.New("the authorization id is not the token's subject")
 	}
@@ -158,7 +163,7 @@ func (e *exchange) Step(message []byte) (answer []byte, done bool, err error) {
 		challenge := fmt.Sprintf(`{"status":"invalid_token", "error_description":%s}`, description)
 		return []byte(challenge), false, &auth.Failure{Message: challenge, Reason: Name + ": " + err.Error()}
 	}
-	e.result.Principal, e.result.Expires = auth.User(subject), expires
+	e.result.Principal, e.result.Expires = user, expires
 	return []byte{}, true, nil
 }
 

@@ -58,7 +58,7 @@ export async function pause(ms) {
  */
 
 /**
- * Loads a route and polls it. The last data stays while another path loads, and during a transient failure.
+ * Loads a route and polls it. The last data stays while another path loads, during a transient failure, and until a new login.
  * @template T
  * @param {string | null} path null loads nothing
  * @param {{every?: number, body?: unknown, version?: unknown}} [options] every: 0 loads once per path and version; a body is POSTed
@@ -74,17 +74,20 @@ export function useApi(path, { every = pollMs, body, version } = {}) {
     const { signal } = controller;
     if (every) addEventListener('quire:changed', () => setChanges((n) => n + 1), { signal });
     (async () => {
+      let signedOut;
       do {
+        signedOut = false;
         try {
           const data = await request(body ? 'POST' : 'GET', path, body, signal);
           if (!signal.aborted) setState({ data, key });
         } catch (thrown) {
           const error = asApiError(thrown);
-          if (!signal.aborted) setState((old) => ({ error, key, data: error.transient && old.key === key ? old.data : undefined }));
+          signedOut = error.status === 401 && path !== '/session';
+          if (!signal.aborted && !signedOut) setState((old) => ({ error, key, data: error.transient && old.key === key ? old.data : undefined }));
           if (error.status === 403) return; // each denial is audited
         }
-        await pause(every);
-      } while (every && !signal.aborted);
+        await pause(signedOut ? pollMs : every);
+      } while ((every || signedOut) && !signal.aborted);
     })();
     return () => controller.abort();
   }, [key, changes]);

@@ -34,7 +34,7 @@ function AddACLs({ close }) {
   const nameField = (kind, required) => field(`${types[kind][0]}${required ? '' : ' (optional)'}`, { key: kind, name: kind, required, placeholder: 'A name, or * for all' });
   return h(DialogForm, {
     close, confirm: 'Add', danger: role === 'deny',
-    body: html`<div class="row">${field('User', { name: 'principal', required: true, placeholder: 'A name, or * for everyone' })}${select('Rule', role, roles, setRole)}</div>
+    body: html`<div class="row">${field('User', { name: 'principal', required: true, placeholder: 'A name, Group:NAME, or * for everyone' })}${select('Rule', role, roles, setRole)}</div>
       <div class="row">${named ? named.map((kind, i) => nameField(kind, i === 0)) : [select('Resource', type, typeOptions, setType), type !== 'cluster' && nameField(type, true)]}</div>
       ${(named || type !== 'cluster') && tick('The names are prefixes', 'prefix')}
       ${!named && html`<fieldset key=${type}><legend>Operations</legend>${operations.map((operation) => tick(operation, operation))}</fieldset>`}
@@ -74,6 +74,10 @@ async function deleteACLs({ operations, ...acl }, values) {
   }
 }
 
+/** @param {string} principal */
+const appliesToUser = (principal) => [`User:${access.session?.user}`, 'User:*'].includes(principal)
+  || access.session?.groups?.some((name) => principal === `Group:${name}`);
+
 /** @param {Grant} g */
 const deleteButton = (g, one = g.operations.length === 1) => ask('Delete', {
   title: one ? 'Delete this ACL?' : 'Delete these ACLs?', confirm: 'Delete', danger: true, submit: (values) => deleteACLs(g, values),
@@ -82,12 +86,12 @@ const deleteButton = (g, one = g.operations.length === 1) => ask('Delete', {
       ${g.operations.map((operation) => html`<label class="check" key=${operation}><input type="checkbox" name=${operation} defaultChecked />${operation}</label>`)}
     </fieldset>`}
     ${ifOpen('a resource is open to everyone when its last ACL is deleted.')}
-    ${[`User:${access.session?.user}`, 'User:*'].includes(g.principal) && g.permission === 'allow' && notice('It applies to you, so you may lose this permission.', 'warn')}`,
+    ${appliesToUser(g.principal) && g.permission === 'allow' && notice('It applies to you, so you may lose this permission.', 'warn')}`,
 }, 'quiet');
 
 export function ACLs() {
   const enabled = access.permissions?.authorizer ?? true;
-  /** @type {Resource<{total: number, acls: Api.ACL[]}>} */
+  /** @type {Resource<{total: number, acls: Api.ACL[], warnings?: string[]}>} */
   const resource = useApi(enabled ? withParams('/acls', { search: param('search'), limit: aclsMax }) : null);
   if (!enabled) return html`<section class="card">${empty(['This cluster has no authorizer, so it allows everything. Set ', code('authorizer.class.name'), ' to use ACLs.'])}</section>`;
   /** @type {import('../lib/widgets.js').Column<Grant>[]} */
@@ -99,7 +103,8 @@ export function ACLs() {
   if (may('Alter')) columns.push(['Change', (g) => deleteButton(g), 'num']);
   return html`<section class="card">
     <div class="toolbar">${searchField('Search ACLs')}${may('Alter') && html`<div class="last">${opens('Add ACLs', 'Add ACLs', (close) => h(AddACLs, { close }), 'primary')}</div>`}</div>
-    ${loaded(resource, ({ acls, total }) => [
+    ${loaded(resource, ({ acls, total, warnings }) => [
+    warnings?.map((warning) => notice(sentence(warning), 'warn')),
     total > acls.length && notice(`These are the first ${count(acls.length)} of ${count(total)} ACLs. Search to see the others.`, 'warn'),
     table('ACLs', grantsOf(acls), columns, {
       key: grantKey, paged: true, none: param('search') ? 'No ACL matches.' : 'No ACLs yet.',

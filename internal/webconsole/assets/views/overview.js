@@ -23,6 +23,7 @@ const kinds = {
   internal_replicas: ['An internal topic has too few replicas'],
   no_log_limits: ['A migration or an upgrade is not finished'],
   misspelt_setting: ['A durability setting is misspelt'],
+  sign_on: ['Accounts of the identity provider may get the wrong rights'],
   corruption: ['A segment is corrupt'],
   records_lost: ['Acknowledged records may be lost', ''],
   disk_unavailable: ['A disk takes no writes'],

@@ -72,6 +72,9 @@ quire/layout: {{ printf "separate=%t,tls=%t,domain=%s" .Values.controllers.separ
 {{- $_ := set $s "console.oidc.issuer.url" (required "console.oidc needs issuerUrl" $oidc.issuerUrl) }}
 {{- $_ := set $s "console.oidc.client.id" (required "console.oidc needs clientId" $oidc.clientId) }}
 {{- $_ := set $s "console.oidc.user.claim" ($oidc.userClaim | default "") }}
+{{- with $oidc.userPrefix }}{{ $_ := set $s "console.oidc.user.prefix" . }}{{ end }}
+{{- with $oidc.groupsClaim }}{{ $_ := set $s "sasl.oauthbearer.groups.claim.name" . }}{{ end }}
+{{- with $oidc.allowedGroups }}{{ $_ := set $s "console.oidc.allowed.groups" (join "," .) }}{{ end }}
 {{- end }}
 {{- if (.Values.schemaRegistry).enabled }}{{/* helm upgrade --reuse-values of an earlier chart has no such value. */}}
 {{- $_ := set $s "schema.registry.listener" ":8081" }}

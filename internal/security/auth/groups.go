@@ -1,0 +1,54 @@
+package auth
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+)
+
+// GroupType is the type by which ACLs and super.users name a group of users.
+const GroupType = "Group"
+
+// GroupsMax and groupsBytesMax bound the groups of one user, which every decision reads and every forwarded request carries.
+const (
+	GroupsMax      = 1000
+	groupsBytesMax = 64 << 10
+)
+
+const groupSeparator = "\x00"
+
+// Groups is a set of group names. It is a string, so that principals and sessions can be compared. The zero value is the empty set.
+type Groups string
+
+// NewGroups returns the set of the names that are not empty. It fails rather than leave one out, because a Deny may name that group.
+func NewGroups(names ...string) (Groups, error) {
+	if slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, groupSeparator) }) {
+		return "", errors.New("the name of a group has a NUL character")
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "" })
+	joined := strings.Join(names, groupSeparator)
+	if len(names) > GroupsMax || len(joined) > groupsBytesMax {
+		return "", fmt.Errorf("%d groups of %d bytes exceed the limit of %d groups and %d bytes",
+			len(names), len(joined), GroupsMax, groupsBytesMax)
+	}
+	return Groups(joined), nil
+}
+
+// All yields the names in ascending order.
+func (g Groups) All() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for rest := string(g); rest != ""; {
+			var name string
+			name, rest, _ = strings.Cut(rest, groupSeparator)
+			if !yield(name) {
+				return
+			}
+		}
+	}
+}
+
+// Names returns the names in ascending order. The result is not nil.
+func (g Groups) Names() []string { return slices.AppendSeq([]string{}, g.All()) }
