@@ -33,7 +33,7 @@ var brokerNode = []Option{
 	{Key: "console.oidc.issuer.url", Type: String, NoDefault: true, Own: true,
 		Doc: "The issuer of an OpenID Connect provider. It turns on single sign-on for the web console."},
 	{Key: "console.oidc.scopes", Type: List, Default: "openid,profile,email", Own: true,
-		Doc: "The scopes that single sign-on requests. If not set, offline_access and groups are added where the provider needs them."},
+		Doc: "The scopes that single sign-on requests. If not set, a groups claim adds groups and offline_access where they are needed."},
 	{Key: "console.oidc.ssl.truststore.location", Type: String, NoDefault: true, Own: true,
 		Doc: "A PEM file with the identity provider's certificate authority."},
 	{Key: "console.oidc.user.claim", Type: String, NoDefault: true, Own: true,

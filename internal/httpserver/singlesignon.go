@@ -51,8 +51,8 @@ type SingleSignOn struct {
 type signOn struct {
 	login  oauth.Login // zero once the provider has ended it
 	host   netip.Addr
-	due    time.Time
-	failed bool // the last renewal had no result
+	due    time.Time // when the next renewal may begin, or when the running one began
+	failed bool      // the last renewal had no result
 	// renewed is closed when the running renewal ends, and nil if none runs. A provider may revoke a refresh token that is used twice.
 	renewed chan struct{}
 }
@@ -92,7 +92,7 @@ func (s *SingleSignOn) Finish(r *http.Request, redirectURL string, a oauth.Attem
 	if !login.HasRefreshToken() {
 		life = min(life, time.Until(login.Expires))
 		s.warn("the identity provider gave no refresh token, so a session of single sign-on ends with its ID token: " +
-			"let the client use refresh tokens and the scope offline_access")
+			"let the client use refresh tokens there, and add offline_access to console.oidc.scopes")
 	}
 	token = rand.Text()
 	state := &signOn{login: login, host: RemoteAddress(r), due: nextRenewal(login)}
@@ -112,10 +112,10 @@ func (s *SingleSignOn) Principal(ctx context.Context, token string) auth.Princip
 	if state == nil {
 		return auth.Principal{}
 	}
-	if renewed := s.renewIfDue(token, state); renewed != nil {
+	if renewed, wait := s.renewIfDue(token, state); wait > 0 {
 		select {
 		case <-renewed:
-		case <-time.After(renewWaitMax):
+		case <-time.After(wait):
 		case <-ctx.Done():
 			return auth.Principal{}
 		}
@@ -128,20 +128,25 @@ func (s *SingleSignOn) Principal(ctx context.Context, token string) auth.Princip
 	return state.login.Principal
 }
 
-// renewIfDue returns what a request must wait for, or nil. The renewal does not end with the request, because the provider may
-// already have replaced the refresh token.
-func (s *SingleSignOn) renewIfDue(token string, state *signOn) <-chan struct{} {
+// renewIfDue returns what a request must wait for, and for how long. A provider that hangs delays a valid session only once.
+// The renewal does not end with the request, because the provider may already have replaced the refresh token.
+func (s *SingleSignOn) renewIfDue(token string, state *signOn) (renewed <-chan struct{}, wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now, old := time.Now(), state.login
 	if state.renewed == nil && !now.Before(state.due) && old.Renewable() && s.running.Err() == nil {
-		state.renewed = make(chan struct{})
+		state.due, state.renewed = now, make(chan struct{})
 		s.renewals.Go(func() { s.renew(token, state, old) })
 	}
-	if state.failed && now.Before(old.Expires) { // a provider that hangs must not delay every request
-		return nil
+	switch {
+	case state.renewed == nil:
+		return nil, 0
+	case !now.Before(old.Expires):
+		return state.renewed, renewWaitMax
+	case state.failed:
+		return nil, 0
 	}
-	return state.renewed
+	return state.renewed, renewWaitMax - now.Sub(state.due)
 }
 
 func (s *SingleSignOn) renew(token string, state *signOn, old oauth.Login) {

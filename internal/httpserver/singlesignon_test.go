@@ -74,6 +74,8 @@ func TestARenewalAppliesWhatTheProviderSays(t *testing.T) {
 		"another audience": {func(p *testProvider) { p.id["aud"] = "other" }, nobody, nobody},
 		"a changed secret": {func(p *testProvider) { p.refusal = "invalid_client" }, "ann[ops]", nobody},
 		"only UserInfo":    {func(p *testProvider) { p.response, p.info["groups"] = noIDToken, "staff" }, "ann[staff]", "ann[staff]"},
+		"no name":          {func(p *testProvider) { p.id["email"] = nil }, "ann[ops]", "ann[ops]"},
+		"only the subject": {func(p *testProvider) { p.id = object{"email": nil} }, "ann[ops]", nobody},
 		"unknown groups":   {func(p *testProvider) { p.response = noIDToken }, "ann[ops]", nobody},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -99,6 +101,25 @@ func TestASessionSurvivesConcurrentRequestsAndAnOutage(t *testing.T) {
 		c.expect(time.Hour, token, nobody)
 		p.change(func() { p.info = object{"sub": "7", "groups": "staff"} })
 		c.expect(renewRetryPause, token, "ann[staff]")
+	})
+}
+
+func TestARenewalThatHangsDelaysAValidSessionOnce(t *testing.T) {
+	inSession(t, nil, func(_ *testProvider, c *testConsole, token string) {
+		state := c.sessions.find(token, nil).signOn
+		state.due, state.renewed = time.Now(), make(chan struct{}) // a request that really hung would stop the bubble's clock
+		began := time.Now()
+		for range 3 {
+			c.expect(0, token, "ann[ops]")
+		}
+		if waited := time.Since(began); waited != renewWaitMax {
+			c.t.Errorf("the requests waited %v", waited)
+		}
+		began = time.Now()
+		c.expect(time.Hour, token, nobody)
+		if waited := time.Since(began) - time.Hour; waited != renewWaitMax {
+			c.t.Errorf("after the token's expiry, a request waited %v", waited)
+		}
 	})
 }
 

@@ -23,32 +23,34 @@ const (
 	attemptsMax = 8
 )
 
-// attemptPrefix begins the names of the attempts' cookies, at all nodes of a cluster.
+// attemptPrefix begins the names of the attempts' cookies, at all nodes of a cluster. It is also the whole name of a copy of the
+// newest attempt, which is the only one that a node of 0.7.0 reads or writes.
 func (s *handler) attemptPrefix() string { return s.sessionCookie(rest.BySignOn) + "-attempt" }
 
-// attemptCookies returns the oldest first, as browsers send them.
-func (s *handler) attemptCookies(r *http.Request) []*http.Cookie {
-	return slices.DeleteFunc(r.Cookies(), func(c *http.Cookie) bool { return !strings.HasPrefix(c.Name, s.attemptPrefix()) })
+// cookiesBeginning returns the oldest first, as browsers send them.
+func cookiesBeginning(r *http.Request, prefix string) []*http.Cookie {
+	return slices.DeleteFunc(r.Cookies(), func(c *http.Cookie) bool { return !strings.HasPrefix(c.Name, prefix) })
 }
 
 func (s *handler) keepAttempt(w http.ResponseWriter, r *http.Request, a oauth.Attempt) {
-	earlier := s.attemptCookies(r)
+	earlier := cookiesBeginning(r, s.attemptPrefix()+"-")
 	for _, c := range earlier[:max(0, len(earlier)+1-attemptsMax)] {
 		setCookie(w, r, c.Name, "", deleteCookie)
 	}
-	value := strings.Join([]string{a.State, a.Nonce, a.Verifier, strconv.FormatBool(a.Online)}, ".")
-	setCookie(w, r, s.attemptPrefix()+"-"+a.State, value, attemptSeconds)
+	secrets := a.State + "." + a.Nonce + "." + a.Verifier
+	setCookie(w, r, s.attemptPrefix()+"-"+a.State, secrets+"."+strconv.FormatBool(a.Online), attemptSeconds)
+	setCookie(w, r, s.attemptPrefix(), secrets, attemptSeconds)
 }
 
 // takeAttempt removes the attempt with a state from the browser. It returns the zero value if there is none.
-func (s *handler) takeAttempt(w http.ResponseWriter, r *http.Request, state string) oauth.Attempt {
-	for _, c := range s.attemptCookies(r) {
+func (s *handler) takeAttempt(w http.ResponseWriter, r *http.Request, state string) (a oauth.Attempt) {
+	for _, c := range cookiesBeginning(r, s.attemptPrefix()) {
 		if parts := strings.Split(c.Value, "."); len(parts) >= 3 && parts[0] == state {
 			setCookie(w, r, c.Name, "", deleteCookie)
-			return oauth.Attempt{State: state, Nonce: parts[1], Verifier: parts[2], Online: slices.Contains(parts[3:], "true")}
+			a = oauth.Attempt{State: state, Nonce: parts[1], Verifier: parts[2], Online: a.Online || slices.Contains(parts[3:], "true")}
 		}
 	}
-	return oauth.Attempt{}
+	return a
 }
 
 func (s *handler) serveSignOn(w http.ResponseWriter, r *http.Request) error {

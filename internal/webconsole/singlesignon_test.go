@@ -7,6 +7,7 @@ import (
 	"net/http/cookiejar"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -65,13 +66,28 @@ func TestABrowserKeepsItsNewestLogins(t *testing.T) {
 	}
 	c.want(comeBack(logins[0], ""), 401, "did not begin this login")
 	c.want(comeBack(logins[8], ""), 200, "")
+	c.want(comeBack(logins[8], ""), 401, "did not begin this login")
 	c.want(comeBack(logins[1], ""), 200, "")
 	c.want(comeBack(logins[1], ""), 401, "did not begin this login")
 	c.await("GET /findings", 200, `local user of the same name: [\"root\"]`) // the claim sub was no opaque id
 }
 
-func TestALoginIsRepeatedOnceWithoutOfflineAccess(t *testing.T) {
+// Behind a proxy, a login may begin at a node of one version and end at a node of another.
+func TestALoginInProgressHasTheCookieOfVersion070(t *testing.T) {
 	_, c := startWithSignOn(t)
+	c.toProvider(beginSignOn)
+	login := c.toProvider(beginSignOn)
+	cookies := c.client.Jar.Cookies(must.Get(url.Parse(c.url + rest.Prefix)))
+	i := slices.IndexFunc(cookies, func(cookie *http.Cookie) bool { return strings.HasSuffix(cookie.Name, "-attempt") })
+	if i < 0 || strings.Count(cookies[i].Value, ".") != 2 || !strings.HasPrefix(cookies[i].Value, login.Get("state")+".") {
+		t.Fatalf("the cookies are %v", cookies)
+	}
+	c.client = &http.Client{}
+	c.with("Origin", c.url, "Cookie", cookies[i].String()).want(comeBack(login, ""), 200, "")
+}
+
+func TestALoginIsRepeatedOnceWithoutOfflineAccess(t *testing.T) {
+	_, c := startWithSignOn(t, quiretest.With("sasl.oauthbearer.groups.claim.name", "groups"))
 	const refused = "&error=invalid_scope"
 	first := c.toProvider(beginSignOn)
 	second := c.toProvider(comeBack(first, refused))

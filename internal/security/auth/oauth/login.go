@@ -24,7 +24,7 @@ type Login struct {
 
 	provider *provider
 	tokens   oauth2.Token // without the ID token
-	// fixed has the claims of the last ID token that a renewal without a new one may use again: the subject and the user's name.
+	// fixed has the claims of the first ID token that a renewal may use again: the subject and the user's name.
 	fixed      claims
 	groupsFrom claimSource
 	askedInfo  bool // UserInfo has answered for this login
@@ -68,9 +68,9 @@ func (p *OpenID) newLogin(ctx context.Context, at *provider, tokens *oauth2.Toke
 	if err != nil {
 		return Login{}, err
 	}
-	l := Login{provider: at}
+	id, expires, err := p.readIDToken(keys, idToken)
+	l := Login{Expires: expires, provider: at, fixed: claims{"sub": id["sub"], p.naming.UserClaim: id[p.naming.UserClaim]}}
 	l.keep(tokens)
-	id, err := p.readIDToken(&l, keys, idToken)
 	if err == nil && id.text("nonce") != nonce {
 		err = errors.New("the token's nonce is not that of this login")
 	}
@@ -122,12 +122,18 @@ func (p *OpenID) Renew(ctx context.Context, old Login) (Login, error) {
 	next, id := old, old.fixed
 	next.Expires = expires
 	if idToken != "" {
-		id, err = p.readIDToken(&next, keys, idToken)
+		id, next.Expires, err = p.readIDToken(keys, idToken)
+	}
+	// The ID token of a refresh need not repeat the user's claims. One that lacks the name says nothing about the groups either.
+	nameKey := p.naming.UserClaim
+	dropsName := err == nil && nameKey != "sub" && id.text(nameKey) == "" && old.fixed.text(nameKey) != ""
+	if dropsName {
+		id[nameKey] = old.fixed[nameKey]
 	}
 	if err == nil {
 		err = p.identify(ctx, &next, keys, id)
 	}
-	groupsUnknown := idToken == "" && old.groupsFrom == inIDToken && next.groupsFrom == nowhere
+	groupsUnknown := (idToken == "" || dropsName) && old.groupsFrom == inIDToken && next.groupsFrom == nowhere
 	switch {
 	case errors.Is(err, ErrProvider), errors.Is(err, ErrRevoked):
 		return old, err
@@ -135,7 +141,7 @@ func (p *OpenID) Renew(ctx context.Context, old Login) (Login, error) {
 		return old, fmt.Errorf("%w: neither a refresh nor UserInfo gives the claim %s", ErrProvider, p.naming.GroupsClaim)
 	case err != nil:
 		return old, fmt.Errorf("%w: %w", ErrRevoked, err)
-	case next.fixed.text("sub") != old.fixed.text("sub") || next.Principal.Name != old.Principal.Name:
+	case id.text("sub") != old.fixed.text("sub") || next.Principal.Name != old.Principal.Name:
 		return old, fmt.Errorf("%w: it now names another user", ErrRevoked)
 	}
 	return next, nil
@@ -147,16 +153,15 @@ func refresh(refreshToken string) tokenRequest {
 	}
 }
 
-// readIDToken validates a token, and gives a login its expiry and its fixed claims.
-func (p *OpenID) readIDToken(l *Login, keys *keySet, token string) (claims, error) {
+// readIDToken validates a token. It returns the claims, as far as they are known, and the expiry.
+func (p *OpenID) readIDToken(keys *keySet, token string) (claims, time.Time, error) {
 	validator := p.validator
 	validator.keys = keys
 	id, expires, err := validator.validate(token)
 	if party := id.text("azp"); err == nil && party != "" && party != p.options.ClientID {
 		err = fmt.Errorf("the token was issued to the client %.100q", party)
 	}
-	l.Expires, l.fixed = expires, claims{"sub": id["sub"], p.naming.UserClaim: id[p.naming.UserClaim]}
-	return id, err
+	return id, expires, err
 }
 
 // identify gives a login its principal. It asks UserInfo for what the ID token lacks.

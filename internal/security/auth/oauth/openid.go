@@ -22,7 +22,7 @@ const (
 type OpenIDOptions struct {
 	Issuer, ClientID, ClientSecret string
 	Scopes                         []string
-	// AddScopes means that Scopes is the default. The scopes for refresh tokens and groups are then added if the provider has them.
+	// AddScopes means that Scopes is the default. With a groups claim, the scopes for groups and refresh tokens are then added.
 	AddScopes             bool
 	UserClaim, UserPrefix string
 	AllowedGroups         []string
@@ -102,7 +102,10 @@ func (p *OpenID) Begin(ctx context.Context, redirectURL string, a Attempt) (page
 func (p *OpenID) loginPage(at *provider, redirectURL string, a Attempt) string {
 	flow := p.flow(redirectURL)
 	flow.Scopes = p.scopes(at)
-	if p.options.AddScopes && !a.Online && at.needsOfflineScope() {
+	// For offline_access, a provider may ask for consent at each login, or refuse the client on a page of its own. So a console that
+	// has no groups to keep current must ask for it in its settings.
+	wantsOffline := p.options.AddScopes && (p.naming.GroupsClaim != "" || at.isEntra())
+	if wantsOffline && !a.Online && at.needsOfflineScope() {
 		flow.Scopes = append(flow.Scopes, offlineScope)
 	}
 	return at.loginPage(flow, a)

@@ -2,11 +2,14 @@ package oauth
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
+
+	"golang.org/x/oauth2"
 
 	"github.com/quire-log/quire/internal/testing/must"
 )
@@ -41,22 +44,40 @@ func TestOpenIDRedeemsACodeAtTheFirstTry(t *testing.T) {
 	}
 }
 
+// A provider that takes only HTTP Basic would refuse the secret in the form, and the operator would be told to correct it.
+func TestABusyProviderHasNotRefusedTheSecret(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, _, isBasic := r.BasicAuth(); isBasic {
+			w.WriteHeader(http.StatusTooManyRequests)
+		} else {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	t.Cleanup(server.Close)
+	at := &provider{Token: server.URL, client: server.Client()}
+	if _, err := at.tokens(t.Context(), oauth2.Config{ClientID: "quire", ClientSecret: "s"}, refresh("r")); !errors.Is(err, ErrProvider) {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestEachProviderIsAskedForARefreshTokenInItsWay(t *testing.T) {
 	offline, standard := []string{offlineScope, "groups"}, "https://a.example/auth"
+	const keycloak = "https://a.example/realms/r/protocol/openid-connect/auth"
 	for _, c := range []struct {
 		at              provider
 		configured      bool
 		online, grouped bool
 		want            string // scope, prompt and access_type
 	}{
-		{at: provider{Authorization: standard, Scopes: offline}, want: "openid offline_access,consent,"},
+		{at: provider{Authorization: standard, Scopes: offline}, want: "openid,,"},
 		{at: provider{Authorization: standard, Scopes: offline}, grouped: true, want: "openid groups offline_access,consent,"},
 		{at: provider{Authorization: standard, Scopes: offline}, grouped: true, online: true, want: "openid groups,,"},
 		{at: provider{Authorization: standard, Scopes: offline}, grouped: true, configured: true, want: "openid,,"},
 		{at: provider{Authorization: standard}, grouped: true, want: "openid,,"},
-		{at: provider{Authorization: "https://a.example/realms/r/protocol/openid-connect/auth", Scopes: offline}, want: "openid,,"},
+		{at: provider{Authorization: keycloak, Scopes: offline}, grouped: true, want: "openid groups,,"},
 		{at: provider{Authorization: "https://login.microsoftonline.com/t/authorize", Scopes: offline}, want: "openid offline_access,,"},
-		{at: provider{Authorization: standard, Issuer: "https://accounts.google.com"}, want: "openid,consent,offline"},
+		{at: provider{Authorization: standard, Issuer: "https://accounts.google.com"}, want: "openid,,"},
+		{at: provider{Authorization: standard, Issuer: "https://accounts.google.com"}, grouped: true, want: "openid,consent,offline"},
 	} {
 		p := &OpenID{options: OpenIDOptions{Scopes: []string{"openid"}, AddScopes: !c.configured}}
 		if c.grouped {

@@ -84,7 +84,7 @@ func (p *provider) isKeycloak() bool {
 // isGoogle: it refuses offline_access, and has the parameter access_type instead.
 func (p *provider) isGoogle() bool { return p.Issuer == "https://accounts.google.com" }
 
-// isEntra: it needs no prompt for consent, and many tenants let only administrators answer one.
+// isEntra: it grants offline_access with any other scope, and many tenants let only administrators answer a prompt for consent.
 func (p *provider) isEntra() bool {
 	return strings.HasPrefix(p.Authorization, "https://login.microsoftonline.")
 }
@@ -127,11 +127,18 @@ func (p *provider) tokens(ctx context.Context, flow oauth2.Config, ask tokenRequ
 		return tokens, tokenError(err)
 	}
 	tokens, err := try(oauth2.AuthStyleInHeader)
-	refusal, answered := errors.AsType[*oauth2.RetrieveError](err)
-	if answered && refusal.Response.StatusCode < http.StatusInternalServerError && !errors.Is(tokenError(err), ErrRevoked) {
+	if mayRefuseBasic(err) {
 		tokens, err = try(oauth2.AuthStyleInParams)
 	}
 	return tokens, tokenError(err)
+}
+
+func mayRefuseBasic(err error) bool {
+	refusal, answered := errors.AsType[*oauth2.RetrieveError](err)
+	if !answered || errors.Is(tokenError(err), ErrRevoked) {
+		return false
+	}
+	return refusal.Response.StatusCode < http.StatusInternalServerError && refusal.Response.StatusCode != http.StatusTooManyRequests
 }
 
 // tokenError leaves out the text of a refusal, which may quote the request. keeps I4
