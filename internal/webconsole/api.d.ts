@@ -53,7 +53,10 @@ declare namespace Api {
 
   interface User { name: string; mechanisms: string[] }
   interface ACL { principal: string; permission: string; operation: string; type: string; name: string; pattern: string; host: string }
-  interface Decision { principal: string; host: string; operation: string; resourceType: string; resource: string; allowed: boolean; reason: string; groups?: string[]; warning?: string }
+  interface Decision {
+    principal: string; host: string; operation: string; resourceType: string; resource: string; allowed: boolean; reason: string;
+    groups?: string[]; warning?: string;
+  }
   /** The keys of entity are user, client-id and ip. null is the default of that type. */
   interface Quota { entity: Record<string, string | null>; values: Record<string, number> }
   interface QuotaPreview { says: string; limitsEverybody: boolean }

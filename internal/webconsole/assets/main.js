@@ -55,6 +55,9 @@ function ThemeButton() {
   return button(`Theme: ${theme}`, () => setTheme(themes[(themes.indexOf(theme) + 1) % themes.length]));
 }
 
+/** @param {Api.Session} session */
+const groupsOf = ({ groups }) => groups && `Groups: ${groups.join(', ')}`;
+
 /** @param {string} current @param {Api.Session | undefined} session */
 const sidebar = (current, session) => html`<header class="sidebar">
   <a class="skip" href="#main">Skip to content</a>
@@ -63,7 +66,7 @@ const sidebar = (current, session) => html`<header class="sidebar">
     <a href="/${slug}" aria-current=${slug === current ? 'page' : undefined}><svg viewBox="0 0 24 24" aria-hidden="true"><path d=${icon} /></svg>${name}</a>`)}
   </nav>
   <div class="account">
-    ${session && html`<span title=${session.groups && `Groups: ${session.groups.join(', ')}`}>Node ${session.node}${session.user && ` · ${session.user}`}</span>`}
+    ${session && html`<span title=${groupsOf(session)}>Node ${session.node}${session.user && ` · ${session.user}`}</span>`}
     ${session?.user && button('Sign out', () => request('DELETE', '/session').then(() => location.reload(), refresh))}
     <${ThemeButton} />
   </div>

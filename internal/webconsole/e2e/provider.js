@@ -64,7 +64,8 @@ export class TestProvider {
       claims: { email: ['email', 'email_verified'], profile: ['name'], groups: ['groups'] },
       features: { devInteractions: { enabled: false } },
       ttl: {
-        AccessToken: () => this.tokenSeconds, IdToken: () => this.tokenSeconds, RefreshToken: 3600, Grant: 3600, Interaction: 3600, Session: 3600,
+        AccessToken: () => this.tokenSeconds, IdToken: () => this.tokenSeconds,
+        RefreshToken: 3600, Grant: 3600, Interaction: 3600, Session: 3600,
       },
       findAccount: (_, sub) => this.removed.has(sub) ? undefined : {
         accountId: sub, claims: () => ({ sub, email: `${sub}@example.com`, email_verified: true, groups: this.groups[sub] }),

@@ -20,7 +20,8 @@ let turn = 0;
 /** Passes each request to the next node. Like many proxies, it takes the prefix /quire off a path. */
 const proxy = createServer((from, to) => {
   const { port } = new URL(nodes[turn++ % nodes.length].url);
-  const options = { host: '127.0.0.1', port, method: from.method, path: from.url.replace(/^\/quire\//, '/'), headers: from.headers, agent: false };
+  const path = from.url.replace(/^\/quire\//, '/');
+  const options = { host: '127.0.0.1', port, method: from.method, path, headers: from.headers, agent: false };
   const passed = request(options, (response) => response.pipe(to.writeHead(response.statusCode, response.headers)));
   from.pipe(passed.on('error', () => to.destroy()));
 });
@@ -38,12 +39,15 @@ before(async () => {
   const controller = await reserveAddress();
   const serve = (id, settings, ...args) => start('serve', ...args, ...[
     `node.id=${id}`, `log.dirs=${join(directory, id)}`, 'admin.listener=', 'console.listener=127.0.0.1:0', 'disk.reserve.bytes=0',
-    'schema.registry.listener=', 'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users=User:ANONYMOUS',
-    `console.oidc.issuer.url=${provider.url}`, `console.oidc.client.id=${client.client_id}`, `console.oidc.client.secret=${client.client_secret}`,
+    'schema.registry.listener=', 'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users=User:ANONYMOUS', `console.oidc.issuer.url=${provider.url}`,
+    `console.oidc.client.id=${client.client_id}`, `console.oidc.client.secret=${client.client_secret}`,
     'console.oidc.user.claim=email', 'console.oidc.user.prefix=sso/', 'console.oidc.allowed.groups=staff',
     'sasl.oauthbearer.groups.claim.name=groups', ...settings,
   ].flatMap((setting) => ['--override', setting]));
-  const first = await serve('1', [`listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://${controller}`, `controller.quorum.voters=1@${controller}`]);
+  const first = await serve('1', [
+    `listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://${controller}`, `controller.quorum.voters=1@${controller}`,
+  ]);
   const joinAs = (id) => serve(id, ['process.roles=broker', 'listeners=PLAINTEXT://127.0.0.1:0'], '--join', controller);
   nodes = [first, ...await Promise.all(['2', '3'].map(joinAs))];
   await quire('topic', 'create', 'orders', '--partitions', '3');

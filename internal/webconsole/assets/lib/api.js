@@ -83,7 +83,9 @@ export function useApi(path, { every = pollMs, body, version } = {}) {
         } catch (thrown) {
           const error = asApiError(thrown);
           signedOut = error.status === 401 && path !== '/session';
-          if (!signal.aborted && !signedOut) setState((old) => ({ error, key, data: error.transient && old.key === key ? old.data : undefined }));
+          if (!signal.aborted && !signedOut) {
+            setState((old) => ({ error, key, data: error.transient && old.key === key ? old.data : undefined }));
+          }
           if (error.status === 403) return; // each denial is audited
         }
         await pause(signedOut ? pollMs : every);

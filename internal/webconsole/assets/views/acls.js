@@ -34,7 +34,10 @@ function AddACLs({ close }) {
   const nameField = (kind, required) => field(`${types[kind][0]}${required ? '' : ' (optional)'}`, { key: kind, name: kind, required, placeholder: 'A name, or * for all' });
   return h(DialogForm, {
     close, confirm: 'Add', danger: role === 'deny',
-    body: html`<div class="row">${field('User', { name: 'principal', required: true, placeholder: 'A name, Group:NAME, or * for everyone' })}${select('Rule', role, roles, setRole)}</div>
+    body: html`<div class="row">
+        ${field('User', { name: 'principal', required: true, placeholder: 'A name, Group:NAME, or * for everyone' })}
+        ${select('Rule', role, roles, setRole)}
+      </div>
       <div class="row">${named ? named.map((kind, i) => nameField(kind, i === 0)) : [select('Resource', type, typeOptions, setType), type !== 'cluster' && nameField(type, true)]}</div>
       ${(named || type !== 'cluster') && tick('The names are prefixes', 'prefix')}
       ${!named && html`<fieldset key=${type}><legend>Operations</legend>${operations.map((operation) => tick(operation, operation))}</fieldset>`}

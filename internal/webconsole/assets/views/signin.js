@@ -68,7 +68,10 @@ export function SignIn({ session }) {
   </form>`;
 }
 
-/** Covers a page whose session has ended. Single sign-on runs in another tab, so the page keeps its forms. @param {{session: Api.Session}} props */
+/**
+ * Covers a page whose session has ended. Single sign-on runs in another tab, so the page keeps its forms.
+ * @param {{session: Api.Session}} props
+ */
 export function SignInAgain({ session }) {
   const { run, failure } = useAction();
   return h(Modal, { title: 'Your session has ended', style: 'covering', close: () => location.reload() }, html`
