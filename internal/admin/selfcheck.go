@@ -152,10 +152,12 @@ func (sc *selfCheck) diskFindings() (all []Finding) {
 	offline := sc.logs.OfflineCauses()
 	ofMetadata := sc.logs.MetadataDiskState()
 	metadataIsSeparate := true
+	img := sc.image()
+	standby := img != nil && findings.IsStandby(img)
 	for i, state := range sc.logs.DiskStates() {
 		disk := findings.Disk{
 			DiskState: state, Broker: sc.id, Offline: offline[i], Fastest: sc.logs.FastestTopics(1),
-			Data: sc.isBroker, Metadata: state.Path == ofMetadata.Path,
+			Data: sc.isBroker, Metadata: state.Path == ofMetadata.Path, Standby: standby,
 		}
 		if disk.Metadata {
 			metadataIsSeparate = false

@@ -11,8 +11,8 @@ import (
 const (
 	// MirrorConfig is like RestoreConfig, but creates the topic read-only. Its value is a private.Mirror, as JSON.
 	MirrorConfig = "quire.mirror"
-	// MirrorTopic holds the progress of the mirror into this cluster. Only package mirror reads it.
-	MirrorTopic = "__quire_mirror"
+	// MirrorTopic is private.MirrorTopic.
+	MirrorTopic = private.MirrorTopic
 	// OwnProducerIDs is an id that no cluster reaches by counting. The target of a mirror counts on from a random id between it and
 	// twice as much, so that a producer which comes over from another cluster shares its id with none of the target.
 	OwnProducerIDs = 1 << 46

@@ -2,6 +2,9 @@ package private
 
 import "encoding/json"
 
+// MirrorTopic holds the progress of the mirror into a cluster. Only package mirror reads it.
+const MirrorTopic = "__quire_mirror"
+
 // A MirrorState says who may write to a topic. It is empty for a topic that no mirror has touched.
 type MirrorState string
 

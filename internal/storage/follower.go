@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
@@ -29,7 +31,7 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 		end := l.EndOffset()
 		return AppendInfo{BaseOffset: end, LastOffset: end - 1, LogAppendTime: -1, LogStart: l.StartOffset()}, l.Err()
 	}
-	if !l.metadata && l.DiskFull() {
+	if l.DiskFull() && !l.holdsState() {
 		return AppendInfo{}, &DiskFullError{l.partition, ErrDiskWatermark}
 	}
 	l.mu.Lock()
@@ -49,6 +51,16 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 		return AppendInfo{}, err
 	}
 	return AppendInfo{BaseOffset: sets[0].first, LastOffset: end - 1, LogAppendTime: -1, LogStart: l.StartOffset()}, nil
+}
+
+// holdsState reports whether the log has the state of the cluster, of its coordinators or of its mirror. Those logs grow slowly, and may
+// use the space below the watermark: consumers need them to keep reading, and a mirror to lower its retention.
+func (l *Log) holdsState() bool {
+	switch l.partition.Topic {
+	case kmeta.OffsetsLog.String(), kmeta.TransactionsLog.String(), kmeta.SharesLog.String(), private.MirrorTopic:
+		return true
+	}
+	return l.metadata
 }
 
 // A batchSet is consecutive batches that fit one segment, or one larger batch.

@@ -49,10 +49,13 @@ func TestFollowerTrimsAndSplits(t *testing.T) {
 }
 
 func TestFollowerOnFullDisk(t *testing.T) {
-	for _, metadata := range []bool{false, true} {
+	for topic, accepted := range map[string]bool{
+		"orders": false, "__orders": false, "__cluster_metadata": true,
+		"__consumer_offsets": true, "__transaction_state": true, "__share_group_state": true, "__quire_mirror": true,
+	} {
 		mem := newMem(t)
 		o := testOptions(mem, testConfig())
-		o.Metadata, o.DiskFull = metadata, new(atomic.Bool)
+		o.Partition.Topic, o.Metadata, o.DiskFull = topic, topic == "__cluster_metadata", new(atomic.Bool)
 		l, err := OpenLog(o)
 		must.Succeed(t, err)
 		mem.SetCapacity(0)
@@ -61,8 +64,8 @@ func TestFollowerOnFullDisk(t *testing.T) {
 		}
 		mem.SetCapacity(-1)
 		o.DiskFull.Store(true)
-		if _, err := l.AppendAsFollower(leaderBatches(0, 1, 7)); (err == nil) != metadata {
-			t.Errorf("below the watermark, metadata=%v: %v", metadata, err)
+		if _, err := l.AppendAsFollower(leaderBatches(0, 1, 7)); (err == nil) != accepted {
+			t.Errorf("%s, below the watermark: %v", topic, err)
 		}
 		l.Abandon()
 	}

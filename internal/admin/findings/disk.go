@@ -23,6 +23,8 @@ type Disk struct {
 	// Data means that the directory is in a broker's log.dirs. Metadata means that it has the metadata log.
 	Data, Metadata bool
 	Fastest        []logdir.TopicGrowth
+	// Standby means that the cluster has a mirror's copies, which refuse a trim and get their retention from the mirror.
+	Standby bool
 }
 
 // Check reports a disk that is offline, takes no writes, is slow or is filling.
@@ -37,6 +39,9 @@ func (d Disk) Check() []Finding {
 		StopsMetadata: d.Metadata && d.Stalled(),
 		Text:          fmt.Sprintf("%s on %s %d ", d.Path, role, d.Broker),
 		Fix:           "enlarge the volume, delete a topic, trim whole segments, or lower a topic's retention or end its hold",
+	}
+	if d.Standby {
+		f.Fix += "; for a mirrored topic, lower its retention at the source, or restart quire mirror run with a shorter --retention"
 	}
 	switch {
 	case d.Offline != nil:

@@ -24,3 +24,13 @@ func Mirrors(img *metadata.Image) (all []Finding) {
 	}
 	return all
 }
+
+// IsStandby reports whether the cluster has copies.
+func IsStandby(img *metadata.Image) bool {
+	for _, m := range img.ReadOnlyTopics {
+		if m.State.IsCopy() {
+			return true
+		}
+	}
+	return false
+}

@@ -186,7 +186,7 @@ func (p *trimPlan) apply(ctx context.Context, a *client.Admin) error {
 				err = errors.New("the topic holds the schemas of the schema registry; quire schema delete removes one")
 			} else if client.Is(err, kerr.PolicyViolation) {
 				err = errors.New("the topic's cleanup.policy must include delete, and it must not be a mirror; " +
-					"quire erase removes single keys")
+					"quire erase removes single keys, and quire mirror run --retention shortens a mirror")
 			}
 			if err != nil {
 				failures = append(failures, fmt.Errorf("partition %d: %w", part.Partition, err))
