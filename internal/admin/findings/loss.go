@@ -7,7 +7,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-const lossFix = "quire cluster losses lists the offsets; reset the groups that are beyond the log's end, " +
+const lossFix = "quire cluster losses lists the offsets; reset the groups that had read the lost offsets, " +
 	"run quire cluster restore-loss ID or produce the records again, and run quire cluster losses --acknowledge"
 
 // Losses returns one finding for each topic with losses that are not acknowledged. It describes the first certain loss, if there is one.

@@ -92,11 +92,13 @@ func (c *clusterCommand) elect(ctx context.Context, chosen partitionSet) error {
 	if !reflect.DeepEqual(now.outcomes(), plan.outcomes()) {
 		return errors.New("the replicas have changed since they were shown, and nothing was elected: run the command again")
 	}
-	if err := c.force(ctx, plan.possible); err != nil {
+	showSkipping := c.watchGroups(ctx, now)
+	err = c.force(ctx, plan.possible)
+	showSkipping()
+	if err != nil {
 		return errors.Join(client.Needs(err, "Alter on the cluster"), plan.left)
 	}
 	if plan.mayLose() {
-		c.say("A group that had read dropped records would skip new ones. Before producers resume, check it with quire group describe.")
 		if plan.possible[0].Loss != nil { // an earlier release stores none
 			c.say("quire cluster losses lists what may be lost, until you acknowledge it.")
 		}
