@@ -166,18 +166,23 @@ func (r *lossRestore) backupCopy() ([]lostCopy, error) {
 			if err != nil {
 				return err
 			}
-			writes := []private.RestoreWrite{{TopicID: r.live.topic.id, Partition: r.live.number, Size: len(batches)}}
-			resp, err := r.cluster.AskPrivate(ctx, r.live.leader, private.BackupRequest{Op: private.BackupFilter, Writes: writes}, batches)
-			if err != nil {
-				return err
-			}
-			if err := eachBatch(resp.Batches, each); err != nil {
+			if err := r.eachUnerased(ctx, batches, each); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
 	return []lostCopy{{read: read}}, nil
+}
+
+// eachUnerased is eachBatch without the records that were erased from the partition.
+func (r *lossRestore) eachUnerased(ctx context.Context, batches []byte, each func(record.Batch) error) error {
+	writes := []private.RestoreWrite{{TopicID: r.live.topic.id, Partition: r.live.number, Size: len(batches)}}
+	resp, err := r.cluster.AskPrivate(ctx, r.live.leader, private.BackupRequest{Op: private.BackupFilter, Writes: writes}, batches)
+	if err != nil {
+		return err
+	}
+	return eachBatch(resp.Batches, each)
 }
 
 func eachBatch(batches []byte, each func(record.Batch) error) error {

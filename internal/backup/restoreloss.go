@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/backup/lostrecords"
 	"github.com/quire-log/quire/internal/client"
@@ -31,6 +30,8 @@ type LossOptions struct {
 	Uncertain lostrecords.Choice
 	// Show, unless it is nil, gets each batch of a dry run.
 	Show func(record.Batch) error
+
+	tail *transfer.Tail // see RestoreTail
 }
 
 // A lossRestore is one attempt of RestoreLoss, in one leader epoch.
@@ -130,9 +131,12 @@ func (r *lossRestore) choose(ctx context.Context) (_ *lostrecords.Selection, cop
 	if err != nil {
 		return nil, nil, err
 	}
-	if r.o.Backup != nil {
+	switch {
+	case r.o.Backup != nil:
 		copies, err = r.backupCopy()
-	} else {
+	case r.o.tail != nil:
+		copies = []lostCopy{{read: r.readTail}}
+	default:
 		copies = r.brokerCopies(ctx, v)
 	}
 	if err != nil {
@@ -151,7 +155,7 @@ func (r *lossRestore) choose(ctx context.Context) (_ *lostrecords.Selection, cop
 			return nil, nil, err
 		}
 	}
-	if !r.found && r.o.Backup == nil {
+	if !r.found && r.o.Backup == nil && r.o.tail == nil {
 		return nil, nil, ErrNoCopy
 	}
 	if missing := max(r.reached, r.loss.From, record.Offset(start)); r.loss.Certain && missing < r.loss.To {
@@ -206,6 +210,7 @@ func (r *lossRestore) readLive(ctx context.Context, selection *lostrecords.Selec
 		for log.Offset < log.End {
 			e, err := log.Next(ctx)
 			if err == nil {
+				r.markCommon(e)
 				err = eachBatch(e, selection.AddLive)
 			}
 			if err != nil {
@@ -260,25 +265,16 @@ func (r *lossRestore) write(ctx context.Context, selection *lostrecords.Selectio
 }
 
 func (r *lossRestore) produce(ctx context.Context, b record.Batch) error {
-	const timeoutMs = 20_000
 	if r.o.DryRun && r.o.Show != nil {
 		return r.o.Show(b)
 	}
 	if r.o.DryRun {
 		return nil
 	}
-	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: timeoutMs, Topics: []kmsg.ProduceRequestTopic{{
-		Topic: r.loss.Topic, TopicID: r.live.topic.id,
-		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: r.live.number, Records: b}},
-	}}}
-	resp, err := client.Ask[*kmsg.ProduceResponse](ctx, r.cluster.Direct, r.live.leader, req)
+	answer, err := r.cluster.Produce(ctx, r.live.log(), b)
 	if err != nil {
 		return err
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return fmt.Errorf("%s has not answered for %s", r.live.leader, r.live)
-	}
-	answer := resp.Topics[0].Partitions[0]
 	if answer.ErrorCode == kerr.InvalidTimestamp.Code {
 		return fmt.Errorf("%s refuses the records' timestamps: raise its message.timestamp.before.max.ms above their age", r.loss.Topic)
 	}
@@ -290,7 +286,7 @@ func (r *lossRestore) produce(ctx context.Context, b record.Batch) error {
 		return err
 	}
 	*r.written += int64(b.Count())
-	return transfer.ObeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
+	return nil
 }
 
 func (r *lossRestore) validatesSchemas() bool {

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/quire-log/quire/internal/config"
@@ -22,6 +23,14 @@ var inheritedConfigs = map[string]func(target, source string) bool{
 	"message.timestamp.type":          differs,
 	"message.timestamp.before.max.ms": lowerLimit,
 	"message.timestamp.after.max.ms":  lowerLimit,
+}
+
+// Stricter reports whether a topic with the first Defining configs deletes or refuses records that one with the second would keep,
+// as far as that depends on one key.
+func Stricter(key string, configs, than map[string]string) bool {
+	option, _ := config.Lookup(config.Topic(), key)
+	stricter := inheritedConfigs[key]
+	return stricter != nil && stricter(cmp.Or(configs[key], option.Default), cmp.Or(than[key], option.Default))
 }
 
 func differs(target, source string) bool { return target != source }

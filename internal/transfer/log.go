@@ -2,8 +2,12 @@ package transfer
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -76,6 +80,34 @@ func (c *Cluster) ListOffsets(ctx context.Context, logs []Log, b client.Bound) (
 func (c *Cluster) ListOffset(ctx context.Context, l Log, b client.Bound) (int64, error) {
 	offsets, err := c.ListOffsets(ctx, []Log{l}, b)
 	return offsets[l.TopicPartition], err
+}
+
+// A Tail is a partition of a former main cluster, which has records that its successor lacks.
+type Tail struct {
+	From       *Cluster
+	Log        Log
+	Start, End int64
+	Fork       int64 // the successor has had the records below it
+
+	Successor [16]byte // the id of its topic
+	CreatedMs int64    // when it became a copy
+	OpenedMs  int64    // when it was opened to producers
+}
+
+// Produce appends a batch as a client does, and returns the leader's answer, whose error code the caller checks.
+func (c *Cluster) Produce(ctx context.Context, l Log, b record.Batch) (answer kmsg.ProduceResponseTopicPartition, _ error) {
+	const timeoutMs = 20_000
+	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: timeoutMs, Topics: []kmsg.ProduceRequestTopic{{
+		Topic: l.Topic, TopicID: l.TopicID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: l.Partition, Records: b}},
+	}}}
+	resp, err := client.Ask[*kmsg.ProduceResponse](ctx, c.Direct, l.Leader, req)
+	if err != nil {
+		return answer, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return answer, fmt.Errorf("%s has not answered for %s", l.Leader, l)
+	}
+	return resp.Topics[0].Partitions[0], ObeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
 }
 
 // ShowsGap reports whether offsets are missing inside a batch, or between the expected offset and the batch.

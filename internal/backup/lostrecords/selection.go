@@ -69,6 +69,20 @@ const (
 	dispositions
 )
 
+var leftOutBecause = [dispositions]string{
+	Present:         "that the partition already has",
+	Aborted:         "whose transaction was aborted",
+	Undecided:       "whose transaction has no marker",
+	LikelyCommitted: "whose transaction was likely committed, as inferred from its producer's next marker",
+	LikelyAborted:   "whose transaction was likely aborted, as inferred from its producer's next marker",
+	Skipped:         "as --uncertain says",
+	Replaced:        "whose key has a newer value",
+	Deleted:         "below the log start offset",
+}
+
+// Reason continues the sentence "Left out 3 records". It is empty for Restored and Unfinished.
+func (v Disposition) Reason() string { return leftOutBecause[v] }
+
 // A Choice says what becomes of the records that are Undecided, LikelyCommitted or LikelyAborted. The zero value leaves them so.
 type Choice string
 
@@ -199,7 +213,7 @@ func (s *Selection) addLost(b record.Batch, r *record.Record) {
 	}
 	if s.o.Compacted {
 		key := sha256.Sum256(r.Key)
-		l.newest = cmp.Or(s.newest[key], &position{-1, -1})
+		l.newest = cmp.Or(s.newest[key], &position{math.MinInt32, -1})
 		s.newest[key] = l.newest
 	}
 	if b.HasProducer() && !isRestorer(b.ProducerID()) {

@@ -283,26 +283,15 @@ func whyIncomplete(loss metadata.Incident, result backup.LossResult) error {
 	return nil
 }
 
-var leftOutBecause = [...]string{
-	lostrecords.Present:         "that the partition already has",
-	lostrecords.Aborted:         "whose transaction was aborted",
-	lostrecords.Undecided:       "whose transaction has no marker",
-	lostrecords.LikelyCommitted: "whose transaction was likely committed, as inferred from its producer's next marker",
-	lostrecords.LikelyAborted:   "whose transaction was likely aborted, as inferred from its producer's next marker",
-	lostrecords.Skipped:         "as --uncertain says",
-	lostrecords.Replaced:        "whose key has a newer value",
-	lostrecords.Deleted:         "below the log start offset",
-}
-
 func (c *clusterCommand) showRestored(loss metadata.Incident, counts lostrecords.Counts, o backup.LossOptions) {
 	verb := "Wrote"
 	if o.DryRun {
 		verb = "Would write"
 	}
 	c.say("%s %s to the end of %s-%d.", verb, command.Count(counts[lostrecords.Restored], "record"), loss.Topic, loss.Partition)
-	for verdict, reason := range leftOutBecause {
-		if reason != "" && counts[verdict] > 0 {
-			c.say("Left out %s %s.", command.Count(counts[verdict], "record"), reason)
+	for disposition, n := range counts {
+		if reason := lostrecords.Disposition(disposition).Reason(); reason != "" && n > 0 {
+			c.say("Left out %s %s.", command.Count(n, "record"), reason)
 		}
 	}
 	if o.Backup != nil {

@@ -1,0 +1,79 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/quire-log/quire/internal/backup/lostrecords"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+// What a failover leaves behind is a loss of the new main cluster, and the old one has its copy. Package lostrecords identifies and orders
+// records by leader epoch and offset, but the epochs of two clusters are unrelated. So the old cluster's batches, and those that both have,
+// get one epoch that precedes all of the new cluster's.
+
+// RestoreTail is RestoreLoss for the records that only a former main cluster has. c is its successor.
+func RestoreTail(ctx context.Context, c *Cluster, t transfer.Tail) (LossResult, error) {
+	loss := metadata.Loss{
+		Topic: t.Log.Topic, TopicID: kmeta.UUID(t.Successor).String(), Partition: t.Log.Partition,
+		From: record.Offset(t.Fork), To: record.Offset(t.End), Epoch: tailEpoch(t), TimeMs: t.OpenedMs,
+	}
+	incident := metadata.Incident{StoredLoss: metadata.StoredLoss{Loss: loss, ID: loss.ID()}}
+	return RestoreLoss(ctx, c, &Inventory{}, incident, LossOptions{tail: &t})
+}
+
+// CoversTail reports whether the result of RestoreTail has left out only records that are obsolete. It fails if another run can write more.
+func (r LossResult) CoversTail(t transfer.Tail) (bool, error) {
+	if r.TooLarge > 0 {
+		return false, fmt.Errorf("%d records are above the size limit with the header %s: "+
+			"run quire topic config %s max.message.bytes=%d in the new main cluster", r.TooLarge, lostrecords.Header, t.Log.Topic, r.BytesNeeded)
+	}
+	if n := r.Counts[lostrecords.Unfinished]; n > 0 {
+		return false, client.Transientf("an open transaction in the new main cluster may replace %d records", n)
+	}
+	n := r.Counts
+	return n[lostrecords.Deleted]+n[lostrecords.Undecided] == 0, nil
+}
+
+// tailEpoch is negative, and rises from one failover to the next, so that the restored records of each keep their identity and order.
+func tailEpoch(t transfer.Tail) record.Epoch {
+	const msPerEpoch = 2000 // enough until the year 2106
+	return record.Epoch(math.MinInt32 + t.CreatedMs/msPerEpoch)
+}
+
+// markCommon gives a batch of the partition the tail's epoch, if the former main cluster has it too.
+func (r *lossRestore) markCommon(e record.Entry) {
+	if t := r.o.tail; t != nil && e.Magic() == 2 && int64(e.BaseOffset()) < t.Fork {
+		e.Batch().SetLeaderEpoch(tailEpoch(*t))
+	}
+}
+
+// readTail is the read function of a lostCopy.
+func (r *lossRestore) readTail(ctx context.Context, each func(record.Batch) error) error {
+	const bytesPerRequest = 512 << 10
+	t := r.o.tail
+	log := t.From.ReadLog(t.Log, max(min(r.liveFrom, t.Fork), t.Start), t.End, nil)
+	for log.Offset < log.End {
+		var batches []byte
+		for log.Offset < log.End && len(batches) < bytesPerRequest {
+			e, err := log.Next(ctx)
+			if err != nil {
+				return fmt.Errorf("the old main cluster: %w", err)
+			}
+			if e.Magic() < 2 {
+				return fmt.Errorf("%s has messages of an old format at offset %d, which can only be exported", t.Log, e.BaseOffset())
+			}
+			e.Batch().SetLeaderEpoch(tailEpoch(*t))
+			batches = append(batches, e...)
+		}
+		if err := r.eachUnerased(ctx, batches, each); err != nil {
+			return err
+		}
+	}
+	return nil
+}
