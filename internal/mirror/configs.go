@@ -55,10 +55,11 @@ func (l *link) newConfigFit(ctx context.Context) (*configFit, error) {
 }
 
 // wanted returns the configs of a copy.
-func (f *configFit) wanted(topic string, source transfer.TopicConfigs) map[string]string {
+func (f *configFit) wanted(topic string, source transfer.TopicConfigs, h home) map[string]string {
 	configs := map[string]string{}
 	if !f.NoConfigs {
 		configs = f.translate(source)
+		h.keepUnchanged(configs, source)
 	} else if topic == metadata.SchemasTopic {
 		configs["cleanup.policy"] = "compact"
 	}
@@ -175,7 +176,13 @@ func (c *copier) copyConfigs(ctx context.Context) error {
 }
 
 func (c *copier) copyTopicConfigs(ctx context.Context, fit *configFit, name string, original, copied transfer.TopicConfigs) (err error) {
-	wanted := fit.wanted(name, original)
+	var h home
+	c.locked(func() {
+		if t := c.topics[name]; t != nil {
+			h = t.home
+		}
+	})
+	wanted := fit.wanted(name, original, h)
 	changes, accepted := configChanges(wanted, original, copied), wanted
 	if len(changes) > 0 {
 		if accepted, err = fit.accepted(ctx, wanted); err != nil {

@@ -10,19 +10,23 @@
 //	I3  before batches that follow a gap are written, the partition is marked as unchecked, and so it is after a loss in the target.
 //	    Only a comparison of all its records removes the mark, and a promotion waits for that
 //	I4  a stopped partition gets no batches, log start offsets or group offsets
-//	I5  a group's offset is never set beyond the copy's end, nor while the group has members. It is lowered only if a mirror had set it,
-//	    or if it is from before a reversal
+//	I5  a group's offset is never set beyond the copy's end, nor while the group has members. One that others have committed in
+//	    the target is replaced only by a higher one that is new at the source, or if it is from before a reversal
 //	I6  run.Whole means that every transaction has all its markers in the copy or none, and that the group offsets match
-//	I7  a promotion opens a topic only after it has reached the source's end of one idle moment. It reports what the source got
-//	    later, and warns of records that have expired only in the copy
+//	I7  a promotion opens a topic only after it has reached the source's end of one idle moment, and each group has the source's
+//	    offset or one of its own. It reports what the source got later, and warns of records that have expired only in the copy
 //	I8  safety does not depend on the lease: appends, changes of state and consumers' offsets are conditional at the brokers
-//	I9  a chosen topic of the source has a copy, is reserved for one, or is handed over. No check of all topics passes without the copy
+//	I9  a chosen topic of the source has a copy, is reserved for one, or is handed over. No check of all topics passes without the copy,
+//	    unless the source's topic has been out of use since it was handed over
 //	I10 what is handed over is not copied again. From then on, no ACL or user is added a second time, and a group that reads such a
 //	    topic keeps what others change in the target. A deleted one returns when it moves at the source, or with a promotion
 //	I11 a check reads each partition at the leader with the highest epoch that any broker of the source names.
 //	    Each live broker must answer. A Quire source is instead believed by the newest metadata that arrives within a second
 //	I12 a reversal turns a topic into a copy only if its logs are prefixes of their successors. It deletes any other only after it has
-//	    exported each committed record that the successor has never had, or that lies below the successor's start
+//	    exported or restored each committed record that the successor has never had, and exported those below the successor's start
+//	I13 after a rehearsal, a switch or a failover and the way back, the main cluster has the records, topic configs, group offsets,
+//	    schemas, users and ACLs that it would have had without them, but for those that a command has named
+//	I14 a mirror copies nothing into its source's main cluster, nor into the former one before a reversal
 //
 // A copier has goroutines that fetch from each source broker, one that writes to each target broker, and a few periodic ones.
 // All end with its context. Batches wait between them in memory, which queuedBytesMax, heldBytesMax and windowMax bound.

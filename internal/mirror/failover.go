@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/transfer"
@@ -73,7 +74,15 @@ func (f *Failover) plan(ctx context.Context, topics []string) error {
 	f.Status, last, err = f.link.status(ctx, survey{}, target, slices.Concat(f.copies, f.moved, f.reserved))
 	f.Expected = FailoverResult{Whole: last.Whole && len(f.reserved) == 0, OffsetsAhead: last.OffsetsAhead}
 	f.Expected.Transactions = slices.ContainsFunc(f.Topics, func(t TopicStatus) bool { return t.transactions })
-	return err
+	if err != nil {
+		return err
+	}
+	return f.link.state.read(ctx, func(t *table) {
+		if groups := pendingGroups(t, f.copies); len(groups) > 0 {
+			f.TargetWarnings = append(f.TargetWarnings, "The mirror may not have set the last offsets of these groups, "+
+				"as it cannot while they have members here: "+units.Some(groups)+". Check them with quire group describe.")
+		}
+	})
 }
 
 // split separates the topics in one state from the others.

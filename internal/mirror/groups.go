@@ -63,10 +63,11 @@ type groupCopier struct {
 	copiedAt time.Time
 }
 
-// A groupsResult names the groups that do not have the source's offsets, and need not.
+// A groupsResult names the groups that do not have the source's offsets.
 type groupsResult struct {
 	active []string // they have members in the target
-	ahead  []string // they have read further in the target
+	unset  []string // those of active that have committed no offset of their own instead
+	ahead  []string // they have read further in the target, or were reset there
 	taken  []string // they read a topic that was handed over, and were changed in the target
 }
 
@@ -75,13 +76,22 @@ func (r groupsResult) warnings() (all []string) {
 		all = append(all, "These groups have members in the target, so their offsets are not set: "+units.Some(r.active)+".")
 	}
 	if len(r.ahead) > 0 {
-		all = append(all, "These groups have read further in the target, and keep those offsets: "+units.Some(r.ahead)+".")
+		all = append(all, "These groups have read further or were reset in the target, and keep those offsets: "+units.Some(r.ahead)+".")
 	}
 	if len(r.taken) > 0 {
 		all = append(all, "These groups read a promoted topic, and keep what was changed or deleted in the target: "+
 			units.Some(r.taken)+".")
 	}
 	return all
+}
+
+// checkSet returns a transient error if a group would not continue where it was.
+func (r groupsResult) checkSet() error {
+	if len(r.unset) == 0 {
+		return nil
+	}
+	return client.Transientf("the offsets of these groups cannot be set while they have members in the target: %s. Stop those consumers; "+
+		"one that was killed stays a member for its session timeout", units.Some(r.unset))
 }
 
 func (c *groupCopier) due(groups []transfer.Group, ends transfer.Offsets) bool {
@@ -99,16 +109,17 @@ func (c *groupCopier) copy(ctx context.Context, groups []transfer.Group, ends tr
 		return result, err
 	}
 	var changes []transfer.Group
+	needed := map[string]bool{}
 	err = c.state.update(ctx, func(t *table) {
 		changes, result = nil, groupsResult{}
 		for _, g := range wanted {
-			change, kept := c.planGroup(t, g, present[g.Name])
-			if len(change.Offsets) > 0 {
-				changes = append(changes, change)
+			plan := c.planGroup(t, g, present[g.Name])
+			if needed[g.Name] = plan.needed; len(plan.change.Offsets) > 0 {
+				changes = append(changes, plan.change)
 			}
-			if kept && isTaken(t, g.Name) {
+			if plan.kept && isTaken(t, g.Name) {
 				result.taken = append(result.taken, g.Name)
-			} else if kept {
+			} else if plan.kept {
 				result.ahead = append(result.ahead, g.Name)
 			}
 		}
@@ -128,10 +139,12 @@ func (c *groupCopier) copy(ctx context.Context, groups []transfer.Group, ends tr
 		}
 	})
 	for _, answer := range answers {
-		if errors.Is(answer.Err, transfer.ErrHasMembers) {
-			result.active = append(result.active, answer.From.Name)
-		} else {
+		if !errors.Is(answer.Err, transfer.ErrHasMembers) {
 			err = transfer.Worse(err, c.target.blame(answer.Err))
+			continue
+		}
+		if result.active = append(result.active, answer.From.Name); needed[answer.From.Name] {
+			result.unset = append(result.unset, answer.From.Name)
 		}
 	}
 	if err == nil {
@@ -142,18 +155,18 @@ func (c *groupCopier) copy(ctx context.Context, groups []transfer.Group, ends tr
 
 type groupOffsets map[client.TopicPartition]transfer.GroupOffset
 
-func (c *groupCopier) targetOffsets(ctx context.Context, wanted []transfer.Group) (map[string]groupOffsets, error) {
+func (l *link) targetOffsets(ctx context.Context, wanted []transfer.Group) (map[string]groupOffsets, error) {
 	topics := map[string]bool{}
 	for _, g := range wanted {
 		for _, o := range g.Offsets {
 			topics[o.Topic] = true
 		}
 	}
-	brokers, err := c.target.view(ctx, metadata.MirrorTopic)
+	brokers, err := l.target.view(ctx, metadata.MirrorTopic)
 	if err != nil {
 		return nil, err
 	}
-	groups, err := c.target.groups(ctx, brokers.Addresses(), slices.Collect(maps.Keys(topics)))
+	groups, err := l.target.groups(ctx, brokers.Addresses(), slices.Collect(maps.Keys(topics)))
 	present := map[string]groupOffsets{}
 	for _, g := range groups {
 		present[g.Name] = groupOffsets{}
@@ -166,10 +179,15 @@ func (c *groupCopier) targetOffsets(ctx context.Context, wanted []transfer.Group
 
 func isTaken(t *table, group string) bool { return get[bool](t, takenPrefix+group) }
 
-// planGroup returns the offsets to commit, and notes in the table that they are a mirror's. kept means that the group keeps some
-// that differ. keeps I5, I10
-func (c *groupCopier) planGroup(t *table, wanted transfer.Group, present groupOffsets) (change transfer.Group, kept bool) {
-	change = transfer.Group{Name: wanted.Name, Share: wanted.Share}
+type groupPlan struct {
+	change transfer.Group // the offsets to commit
+	needed bool           // without them, the group has no offset in some partition, or an earlier one of a mirror
+	kept   bool           // the group keeps some offsets that differ
+}
+
+// planGroup also notes in the table that the offsets to commit are a mirror's. keeps I5, I10
+func (c *groupCopier) planGroup(t *table, wanted transfer.Group, present groupOffsets) (plan groupPlan) {
+	plan.change = transfer.Group{Name: wanted.Name, Share: wanted.Share}
 	own, taken := ownOffsets{}, isTaken(t, wanted.Name)
 	maps.Copy(own, get[ownOffsets](t, groupPrefix+wanted.Name))
 	// A group that has expired looks the same. So it returns when the source's offsets move, and with a promotion.
@@ -177,27 +195,47 @@ func (c *groupCopier) planGroup(t *table, wanted transfer.Group, present groupOf
 	for _, o := range wanted.Offsets {
 		key := partitionOf(o).String()
 		was, committed := present[partitionOf(o)]
-		switch isOwn := committed && slices.Contains(own[key], was.Offset); {
+		isOwn := committed && slices.Contains(own[key], was.Offset)
+		sourceMoved := !slices.Equal(own[key], []int64{o.Offset})
+		switch {
 		case committed && was == o:
-			if isOwn {
+			if isOwn || !taken {
 				own[key] = []int64{o.Offset}
 			}
 			continue
 		case isOwn:
 			own[key] = []int64{o.Offset, was.Offset}
-		case taken && (committed || (deleted && slices.Equal(own[key], []int64{o.Offset}))):
-			kept = kept || !committed || was.Offset != o.Offset
+		case taken && (committed || (deleted && !sourceMoved)):
+			plan.kept = plan.kept || !committed || was.Offset != o.Offset
 			continue
-		case !committed || was.Offset < o.Offset:
+		case !committed || (was.Offset < o.Offset && sourceMoved):
 			own[key] = []int64{o.Offset, noOffset}
 		default:
-			kept = kept || was.Offset > o.Offset
+			own[key] = []int64{o.Offset}
+			plan.kept = plan.kept || was.Offset != o.Offset
 			continue
 		}
-		change.Offsets = append(change.Offsets, o)
+		plan.needed = plan.needed || !committed || (isOwn && was.Offset != o.Offset)
+		plan.change.Offsets = append(plan.change.Offsets, o)
 	}
 	t.set(groupPrefix+wanted.Name, own)
-	return change, kept
+	return plan
+}
+
+// pendingGroups returns the groups whose last offsets in some sorted topics a mirror has failed to commit.
+func pendingGroups(t *table, topics []string) (groups []string) {
+	for key := range t.values {
+		group, found := strings.CutPrefix(key, groupPrefix)
+		if !found {
+			continue
+		}
+		for partition, offsets := range get[ownOffsets](t, key) {
+			if len(offsets) > 1 && isPartitionOf(partition, topics) {
+				groups = append(groups, group)
+			}
+		}
+	}
+	return sorted(groups)
 }
 
 // noteOwnOffsets notes that a mirror may replace these offsets of a group.

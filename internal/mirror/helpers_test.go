@@ -315,6 +315,7 @@ type pair struct {
 	options  Options
 	mirror   *Mirror
 	process  *process
+	shown    []string // the warnings of verify
 }
 
 func newPair(from, to *place) *pair {
@@ -385,7 +386,8 @@ func (p *pair) wantState(state, reason string) {
 
 func (p *pair) verify() (differences string) {
 	p.t.Helper()
-	o := VerifyOptions{Each: func(c Comparison) { differences += c.Difference }}
+	p.shown = nil
+	o := VerifyOptions{Each: func(c Comparison) { differences += c.Difference }, Warn: func(w []string) { p.shown = append(p.shown, w...) }}
 	must.Succeed(p.t, Verify(p.t.Context(), p.from.cluster(), p.to.cluster(), o))
 	return differences
 }

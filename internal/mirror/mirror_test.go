@@ -192,7 +192,7 @@ func TestGroupOffsets(t *testing.T) {
 		same(t, "the offset, leader epoch and metadata", []any{got.At, got.LeaderEpoch, got.Metadata}, []any{int64(3), int32(-1), "note"})
 
 		p.kill()
-		p.to.newClient(kgo.ConsumerGroup("active"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+		member := p.to.newClient(kgo.ConsumerGroup("active"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 		p.to.WaitForGroup("active", 1)
 		p.to.commit("moved", 4)
 		for _, group := range []string{"reset", "active", "moved"} {
@@ -202,9 +202,10 @@ func TestGroupOffsets(t *testing.T) {
 		for group, want := range map[string]int64{"reset": 2, "beyond": 4, "active": 1, "moved": 4, "left out": 0} {
 			same(t, group, p.to.committed(group).At, want)
 		}
-		warnings := p.promote().Warnings
-		contains(t, warnings, "are not set: active")
-		contains(t, warnings, "keep those offsets: moved")
+		contains(t, p.tryPromote(), "members in the target: active")
+		member.Close()
+		contains(t, p.promote().Warnings, "keep those offsets: moved")
+		same(t, "the offset once the member has left", p.to.committed("active").At, int64(2))
 	})
 }
 
@@ -294,7 +295,10 @@ func TestWrongClustersAndNamesAreRefused(t *testing.T) {
 
 		p.options.Topics = []string{"t", "u"}
 		p.start()
-		contains(t, newPair(p.to, p.from).tryStart(), "a loop: t")
+		back := newPair(p.to, p.from)
+		back.start()
+		waiting, _ := back.mirror.Status()
+		contains(t, waiting.Warnings, "copies nothing until")
 		other := newPair(newPlace(t, 1), p.to)
 		contains(t, other.tryStart(), "is a copy from cluster")
 		contains(t, other.tryPromote(), "is a copy from cluster")

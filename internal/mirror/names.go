@@ -24,7 +24,6 @@ type uncopied struct {
 	taken      []string // it has another one
 	handedOver []string // the copy was deleted after its promotion
 	recreated  []string // likewise, but the source has a new topic of that name
-	loops      []string // they are copies from the target
 }
 
 func (l *link) findUncopied(source, target survey, chooses func(string) bool) (u uncopied) {
@@ -35,10 +34,9 @@ func (l *link) findUncopied(source, target survey, chooses func(string) bool) (u
 		handedOver := isHandedOver(target.kept[name], l.source.id) && !existing.Mirror.State.ReadOnly()
 		switch {
 		case hasCopy || t.IsInternal || len(t.Partitions) == 0 || original.Origin != nil || !chooses(name):
+		case l.followsTarget(original.Mirror): // copying it back would be a loop
 		case handedOver && isSourceOf(t, target.kept[name]):
 			u.handedOver = append(u.handedOver, name)
-		case original.Mirror.State.IsCopy() && original.Mirror.Cluster == l.target.id && l.source.id != l.target.id:
-			u.loops = append(u.loops, name)
 		case handedOver:
 			u.recreated = append(u.recreated, name)
 		case exists:
@@ -62,16 +60,38 @@ func isHandedOver(m private.Mirror, source string) bool {
 
 // handedOver returns the sorted names that a source has handed over, whether their topics still exist or not.
 func (s survey) handedOver(source string) []string {
-	names := sorted(slices.Collect(maps.Keys(s.described)), slices.Collect(maps.Keys(s.kept)))
-	return slices.DeleteFunc(names, func(name string) bool { return !isHandedOver(s.mirrorOf(name), source) })
+	return slices.DeleteFunc(s.allNames(), func(name string) bool { return !isHandedOver(s.mirrorOf(name), source) })
+}
+
+// allNames returns the sorted names of the topics, and those that are kept.
+func (s survey) allNames() []string {
+	return sorted(slices.Collect(maps.Keys(s.described)), slices.Collect(maps.Keys(s.kept)))
+}
+
+// followsTarget reports whether a topic or a name of the source is a copy from the target, or waits for one.
+func (l *link) followsTarget(m private.Mirror) bool {
+	return m.State.IsCopy() && m.Cluster == l.target.id && l.source.id != l.target.id
+}
+
+const otherWayNotice = "The source is this cluster's standby, or has taken over its topics. " +
+	"This mirror copies nothing until quire mirror reverse has made this cluster the standby."
+
+// runsOtherWay reports whether the target is not the source's standby, but its main cluster or its former one. keeps I14
+func (l *link) runsOtherWay(source, target survey) bool {
+	awaitsSource := func(name string) bool {
+		m := target.mirrorOf(name)
+		return m.State.IsCopy() && m.Cluster == l.source.id && l.topic(name)
+	}
+	cameFromTarget := func(name string) bool {
+		m := source.mirrorOf(name)
+		tookOver := isHandedOver(m, l.target.id) && target.has(name) && l.source.id != l.target.id
+		return (tookOver || l.followsTarget(m)) && l.topic(name)
+	}
+	return !slices.ContainsFunc(target.allNames(), awaitsSource) && slices.ContainsFunc(source.allNames(), cameFromTarget)
 }
 
 // obstacles returns a sentence for each kind of topic that cannot be copied.
 func (u uncopied) obstacles() (all []string) {
-	if len(u.loops) > 0 {
-		all = append(all, "The source mirrors these topics from the target, so copying them back would be a loop: "+
-			units.Some(u.loops)+". Promote them there, or leave them out with --exclude-topic.")
-	}
 	if len(u.taken) > 0 {
 		all = append(all, "These topics already exist in the target, and a mirror never overwrites: "+units.Some(u.taken)+". "+
 			"Delete them there, or leave them out with --exclude-topic. If they have moved to the source, run quire mirror reverse.")
@@ -158,8 +178,10 @@ func Reserve(ctx context.Context, target *transfer.Cluster, names []string) (res
 	if err := cmp.Or(err, now.checkKeepsNames()); err != nil {
 		return nil, nil, err
 	}
+	var recreated []string
 	if len(names) == 0 {
 		names = slices.DeleteFunc(now.keptNames(private.Promoted), now.has)
+		recreated = without(now.keptNames(private.Promoted), names)
 	}
 	for _, name := range names {
 		if state := now.described[name].Mirror.State; state != "" {
@@ -167,15 +189,27 @@ func Reserve(ctx context.Context, target *transfer.Cluster, names []string) (res
 		}
 	}
 	left = without(now.handedOver(last.Source), names)
-	if last.ID != "" {
-		err = target.Retry(ctx, nil, func() error {
-			return l.state.update(ctx, func(t *table) { releaseGroups(t, left) })
-		})
-	}
-	if err != nil {
+	if err := l.reserve(ctx, names, left, last); err != nil {
 		return nil, nil, err
 	}
-	return names, left, l.target.changeNames(ctx, names, private.Mirroring, last.Source)
+	if len(recreated) > 0 {
+		err = fmt.Errorf("these topics were created again after their deletion, so they are not copied: %s. "+
+			"Stop their clients, and add --from SOURCE --delete", units.Some(recreated))
+	}
+	return names, left, err
+}
+
+// reserve gives names and their groups to the last mirror. left has the sorted names that stay handed over.
+func (l *link) reserve(ctx context.Context, names, left []string, last run) error {
+	if last.ID != "" {
+		err := l.target.Retry(ctx, nil, func() error {
+			return l.state.update(ctx, func(t *table) { releaseGroups(t, left) })
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return l.target.changeNames(ctx, names, private.Mirroring, last.Source)
 }
 
 func (s survey) checkKeepsNames() error {
@@ -209,4 +243,12 @@ func without(names, others []string) []string {
 		_, found := slices.BinarySearch(others, name)
 		return found
 	})
+}
+
+// naming returns a sentence with some of the names in place of its %s, unless there are none.
+func naming(format string, names []string) []string {
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf(format, units.Some(sorted(names)))}
 }

@@ -31,7 +31,7 @@ func (l *link) preflight(ctx context.Context, retentionMs *int64) (warnings []st
 	if err := l.checkSource(source, target, copies); err != nil {
 		return nil, err
 	}
-	copies = slices.DeleteFunc(copies, func(name string) bool { return !l.topic(name) })
+	copies = slices.DeleteFunc(copies, l.leavesOut)
 	u := l.findUncopied(source, target, l.topic)
 	missing, obstacles := u.missing, u.obstacles()
 	last, err := l.lastRun(ctx)
@@ -43,10 +43,12 @@ func (l *link) preflight(ctx context.Context, retentionMs *int64) (warnings []st
 	} else if last.Source == l.source.id { // a forgotten flag must not delete records
 		l.RetentionMs = last.Selection.RetentionMs
 	}
-	// What a running mirror would only report must not keep it from starting again.
-	if len(copies) > 0 && reflect.DeepEqual(last.Selection, l.Selection) {
-		missing = nil
-	} else if len(obstacles) > 0 {
+	switch {
+	case l.runsOtherWay(source, target): // the rights are checked for the topics that it will copy
+		copies, missing = slices.DeleteFunc(source.names(func(s private.MirrorState) bool { return s != "" }), l.leavesOut), nil
+	case len(copies) > 0 && reflect.DeepEqual(last.Selection, l.Selection):
+		missing = nil // what a running mirror would only report must not keep it from starting again
+	case len(obstacles) > 0:
 		return nil, errors.New("nothing was copied. " + strings.Join(obstacles, " "))
 	}
 	topics := slices.Concat(copies, missing)

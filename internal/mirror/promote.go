@@ -146,7 +146,7 @@ func (p *Promotion) copyRest(ctx context.Context, result *PromotionResult) error
 			result.Warnings = append(result.Warnings, fmt.Sprintf("Topic %s: %s.", name, t.withFinding().Finding))
 		}
 	}
-	return cmp.Or(err, p.addNewTopics(ctx))
+	return cmp.Or(err, groups.checkSet(), p.addNewTopics(ctx))
 }
 
 func errStillWritten(p client.TopicPartition) error {
@@ -159,14 +159,19 @@ func (p *Promotion) awaitEquality(ctx context.Context, c *copier) (*transfer.Cut
 	if err != nil {
 		return nil, err
 	}
-	ends, err := p.source.offsets(ctx, v, client.HighWatermark, p.copying...)
-	if err != nil {
+	groups, groupsErr := p.source.groups(ctx, v.Addresses(), p.copying)
+	ends, endsErr := p.source.offsets(ctx, v, client.HighWatermark, p.copying...)
+	if err := cmp.Or(groupsErr, endsErr); err != nil {
 		return nil, err
 	}
 	watch := &idleWatch{Promotion: p}
 	steps := []func() error{
 		func() error { return c.checkReached(ends) },
 		func() error { return cmp.Or(c.copyConfigs(ctx), c.copySecurity(ctx)) },
+		func() error { // a group's members may take long to leave, and the source is still open
+			result, err := (&groupCopier{link: p.link, origin: private.Promoting}).copy(ctx, groups, ends)
+			return cmp.Or(err, result.checkSet())
+		},
 		func() error { return p.closeSource(ctx) },
 		func() error {
 			if err := watch.check(ctx); err != nil {

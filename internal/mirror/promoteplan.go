@@ -26,6 +26,14 @@ func NewPromotion(ctx context.Context, source, target *transfer.Cluster, c Choic
 	return p, target.Retry(ctx, nil, func() error { return p.plan(ctx, c) })
 }
 
+// CanReverse fails unless a reversal can follow.
+func (p *Promotion) CanReverse() error {
+	if p.source.brokers == 0 {
+		return cmp.Or(p.source.blame(p.source.denial), errors.New("only a source that runs Quire can become the standby"))
+	}
+	return nil
+}
+
 func (p *Promotion) plan(ctx context.Context, c Choice) error {
 	source, target, err := p.survey(ctx)
 	if err == nil {
@@ -47,6 +55,9 @@ func (p *Promotion) plan(ctx context.Context, c Choice) error {
 		if err != nil {
 			return err
 		}
+		if err := p.checkNotAbandoned(ctx, source, target, u.handedOver); err != nil {
+			return err
+		}
 		p.New, p.Warnings = u.missing, append(p.Warnings, u.obstacles()...)
 	}
 	p.Closes = p.source.brokers > 0
@@ -62,6 +73,9 @@ func (p *Promotion) plan(ctx context.Context, c Choice) error {
 	}
 	if len(copies) == 0 {
 		return nil
+	}
+	if p.RetentionMs != 0 {
+		p.Warnings = append(p.Warnings, "The topics keep the mirror's --retention here. quire topic config changes it once they are open.")
 	}
 	if err := p.source.blame(cmp.Or(p.source.checkTopics(ctx, copies, false), p.checkGroupsVisible(ctx))); err != nil {
 		return err

@@ -66,6 +66,11 @@ func (c *copier) refresh(ctx context.Context) error {
 
 // createMissing creates the copies of new topics, and gives the grown ones their partitions.
 func (c *copier) createMissing(ctx context.Context, source, target survey, grown map[string]int) (err error) {
+	if c.origin == private.Mirroring && c.runsOtherWay(source, target) {
+		c.warn("direction", otherWayNotice)
+		return nil
+	}
+	c.warn("direction")
 	u := c.findUncopied(source, target, c.chooses)
 	waiting := u.taken
 	if len(u.missing)+len(grown) > 0 {
@@ -116,6 +121,7 @@ func (c *copier) addTopics(names []string, source, target survey, stored *table)
 		if t == nil {
 			t = &topic{BackupTopic: target.described[name]}
 			t.stored = get[progress](stored, progressKey(t.ID))
+			t.home = homeOf(stored, name, t.Mirror.TopicID)
 			c.topics[name] = t
 		}
 		complete := t.complete()
@@ -178,9 +184,10 @@ func (c *copier) connect(ctx context.Context, p *partition, source, target *clie
 		p.fail(err)
 	} else if !time.Now().Before(p.retryAt) {
 		p.stream = &stream{
-			p: p, from: from, to: transfer.Sink{Log: to, Origin: string(c.origin)}, ownRetention: c.RetentionMs != 0,
-			fetcher: c.worker(ctx, c.fetchers, c.window.fetcherOf(from), c.runFetcher),
-			writer:  c.worker(ctx, c.writers, workerKey{address: to.Leader}, c.runWriter),
+			p: p, from: from, to: transfer.Sink{Log: to, Origin: string(c.origin)},
+			ownRetention: c.RetentionMs != 0 || p.topic.home.KeepsRecords,
+			fetcher:      c.worker(ctx, c.fetchers, c.window.fetcherOf(from), c.runFetcher),
+			writer:       c.worker(ctx, c.writers, workerKey{address: to.Leader}, c.runWriter),
 		}
 		p.stream.schedule()
 		return

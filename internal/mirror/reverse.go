@@ -10,11 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/private"
-	"github.com/quire-log/quire/internal/transfer"
 )
 
 // A ReversalResult describes what a reversal has done, also if it has failed after that.
@@ -30,6 +27,10 @@ type Exported struct {
 	Records int64
 	Where   string
 	Older   string // where the records are that the successor has deleted
+	// Restored means that the successor has got the records, so that none were exported.
+	Restored bool
+	// Original is where the records of the schema registry are as they were written, if those in Where differ.
+	Original string
 }
 
 // Run closes the topics, and then turns or replaces each. It tries until ctx ends, and can be repeated after any step. keeps I12
@@ -70,6 +71,9 @@ func (r *Reversal) turnOrReplace(ctx context.Context, names []string, export Exp
 		return err
 	}
 	equal := without(names, diverged)
+	if err := r.storeOwn(ctx, source, target, names); err != nil {
+		return err
+	}
 	if err := r.prepareState(ctx, source, target, equal); err != nil {
 		return err
 	}
@@ -83,17 +87,20 @@ func (r *Reversal) turnOrReplace(ctx context.Context, names []string, export Exp
 		return err
 	}
 	result.Turned = sorted(result.Turned, equal)
-	for _, name := range diverged {
-		e := Exported{Topic: name}
-		if e.Where, err = export(name, r.former.ownRecords(ctx, forks[name], &e.Records)); err != nil {
+	if err := r.rescueGroups(ctx, source, target, diverged, forks); err != nil {
+		return err
+	}
+	if r.Restore != nil && len(diverged) > 0 {
+		if err := r.restoreSchemas(ctx, source, target); err != nil {
 			return err
 		}
-		if hasOlder(forks[name]) {
-			if e.Older, err = export(name+"+older", r.former.olderRecords(ctx, forks[name])); err != nil {
-				return err
-			}
+	}
+	for _, name := range diverged {
+		e, err := r.saveRecords(ctx, source, target, forks[name], export)
+		if err != nil {
+			return err
 		}
-		if err := (client.Retry{}).Do(ctx, func() error { return r.replace(ctx, target.described[name]) }); err != nil {
+		if err := r.target.deleteForCopy(ctx, target.described[name], r.source.id); err != nil {
 			return err
 		}
 		result.Deleted = append(result.Deleted, e)
@@ -172,25 +179,4 @@ func (r *Reversal) turn(ctx context.Context, source, target survey, names []stri
 		return errChanged(others[0])
 	}
 	return err
-}
-
-// replace deletes a topic that was exported, and keeps its name for the new copy.
-func (r *Reversal) replace(ctx context.Context, t private.BackupTopic) error {
-	now, err := r.target.survey(ctx)
-	if err != nil || now.described[t.Name].ID != t.ID {
-		return err
-	}
-	if now.described[t.Name].Mirror != t.Mirror {
-		return errChanged(t.Name)
-	}
-	if err := r.target.storeNames(ctx, now, []string{t.Name}, private.Mirroring, r.source.id); err != nil {
-		return err
-	}
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: t.ID}}
-	resp, err := client.AskAny[*kmsg.DeleteTopicsResponse](ctx, r.target.Direct, req)
-	for i := 0; err == nil && i < len(resp.Topics); i++ {
-		err = transfer.ResponseError(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage, "deleting topic %s, which needs Delete", t.Name)
-	}
-	return r.target.blame(err)
 }

@@ -151,10 +151,9 @@ func TestAReversalExportsWhatAShorterRetentionHasDeleted(t *testing.T) {
 		time.Sleep(time.Second)
 		p.to.failOver()
 		p.from.write("a=late")
-		plan, err := NewReversal(t.Context(), p.to.cluster(), p.from.cluster(), Choice{})
-		must.Succeed(t, err)
-		contains(t, plan.Warnings, "oldest records of: u.")
-		_, exported := p.reverse()
+		back, exported := p.reverse()
+		back.start()
+		same(t, "the records of a topic that was turned", valuesIn(p.from, "u"), []string{"old"})
 		same(t, "the export", exported, exports{"t": {"late"}, "t+older": {"old"}})
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/transfer"
 )
@@ -20,13 +19,18 @@ type Reversal struct {
 	Alone    []string // the new source has no such topic, so they are only closed
 	Done     []string // they are copies already
 	Warnings []string
+	Running  bool // a mirror from the new source runs
+	// Restore, unless it is nil, gets the late records before their topic is deleted. Their schemas are added first.
+	Restore Restorer
 	// Waiting, which may be nil, is told what Run waits for.
 	Waiting func(reason string)
 
 	*link        // from the new source to the former one
 	former *link // the other way
 	all    bool
-	ids    map[string][16]byte // of the planned topics in the target
+	// hadRetention means that the target has been the source's standby before, with a --retention of its own.
+	hadRetention bool
+	ids          map[string][16]byte // of the planned topics in the target
 }
 
 // NewReversal plans to turn around the named topics, or all that the source has taken over from the target.
@@ -78,23 +82,25 @@ func (r *Reversal) plan(ctx context.Context, c Choice) error {
 		}
 	}
 	forks, diverged, err := r.findDiverged(ctx, source, target, succeeded, false)
+	if err != nil {
+		return err
+	}
 	r.Equal, r.Diverged = without(succeeded, diverged), diverged
-	r.findWarnings(source, target, forks)
-	return err
+	ofRights, rightsErr := r.warnOfRights(ctx)
+	ofGroups, groupsErr := r.warnOfGroups(ctx, target)
+	ofSchemas, schemasErr := r.warnOfSchemas(ctx, source, target)
+	r.Warnings = slices.Concat(ofRights, ofGroups, ofSchemas)
+	r.warnOfTopics(source, target, forks)
+	return cmp.Or(rightsErr, groupsErr, schemasErr)
 }
 
-func (r *Reversal) findWarnings(source, target survey, forks map[string][]*fork) {
-	r.Warnings = nil
+func (r *Reversal) warnOfTopics(source, target survey, forks map[string][]*fork) {
 	warn := func(names []string, applies func(name string) bool, format string) {
-		if names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !applies(name) }); len(names) > 0 {
-			r.Warnings = append(r.Warnings, fmt.Sprintf(format, units.Some(names)))
-		}
+		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !applies(name) })
+		r.Warnings = append(r.Warnings, naming(format, names)...)
 	}
-	warn(r.Equal, func(name string) bool { return r.former.ownRetention() && hasOlder(forks[name]) },
-		"The new main cluster has its own retention, and lacks the oldest records of: %s. "+
-			"The mirror deletes them here too, unless you start it with --retention.")
-	warn(r.Equal, func(string) bool { return r.former.NoConfigs },
-		"The new main cluster never got the configs of: %s. The mirror replaces them here too, unless you start it with --no-configs.")
+	warn(r.Diverged, func(name string) bool { return len(forks[name]) > len(partitionsOf(source.View, name)) },
+		"The new main cluster has fewer partitions of these topics, and so will their copies: %s.")
 	warn(r.Diverged, func(name string) bool { return len(target.described[name].Losses) > 0 },
 		"quire cluster losses names lost records of: %s. What can be restored of them is not exported, and is deleted with the topic.")
 	warn(source.names(private.MirrorState.IsCopy), target.has, "These topics are not promoted yet, and stay as they are: %s.")
@@ -110,6 +116,7 @@ func (r *Reversal) takeSelection(ctx context.Context) error {
 	if own.isRunning() && own.Source != r.source.id {
 		return fmt.Errorf("a target has one source at a time: stop the mirror from %s, which runs as %s", own.From, own.Process)
 	}
+	r.Running, r.hadRetention = own.isRunning(), own.Source == r.source.id && own.Selection.RetentionMs != 0
 	s := former.Selection
 	s.RetentionMs, s.NoConfigs, s.Replicas = 0, false, 0
 	if former.ID != "" && former.Source == r.target.id {
@@ -138,6 +145,11 @@ func (r *Reversal) chooseTopics(source, target survey, c Choice) ([]string, erro
 	return slices.DeleteFunc(all, func(name string) bool { return !included(name) }), err
 }
 
+// isSuccessor reports whether the source's topic was copied from the target's. It was not if either has been recreated.
+func isSuccessor(source, target survey, name string) bool {
+	return source.described[name].Mirror.TopicID == idText(target.described[name].ID)
+}
+
 // hasOlder reports whether a topic has records that its successor has deleted.
 func hasOlder(forks []*fork) bool {
 	return slices.ContainsFunc(forks, func(f *fork) bool { return f.original.start < min(f.copied.start, f.at) })
@@ -151,8 +163,8 @@ func (r *Reversal) findDiverged(
 	err := r.former.state.read(ctx, func(t *table) {
 		for _, name := range names {
 			endings[name] = nil
-			if successor := source.described[name]; successor.Mirror.TopicID == idText(target.described[name].ID) {
-				endings[name] = get[ending](t, endingKey(successor.ID))
+			if isSuccessor(source, target, name) {
+				endings[name] = get[ending](t, endingKey(source.described[name].ID))
 			}
 		}
 	})

@@ -40,40 +40,54 @@ func (c *copier) copySecurity(ctx context.Context) error {
 // rights are the ACLs or the users of both clusters.
 type rights[T comparable] struct {
 	kind           string
+	describe       func(T) string
 	source, target map[T]bool
 }
 
-func (r rights[T]) key(right T) string {
+// id follows the prefix in the keys of a right's marks.
+func (r rights[T]) id(right T) string {
 	sum := sha256.Sum256(fmt.Append(nil, right))
-	return fmt.Sprintf("%s%s/%x", rightPrefix, r.kind, sum[:16])
+	return fmt.Sprintf("%s/%x", r.kind, sum[:16])
 }
 
-// note marks the rights that both clusters have. It returns those that only the source has, and for each whether the target once had it.
-func (r rights[T]) note(ctx context.Context, l *link) (missing map[T]bool, _ error) {
+// note marks the rights that both clusters have. It returns those that only the source has and that are not withheld, and for each
+// whether the target once had it. outdated describes those that the source has removed.
+func (r rights[T]) note(ctx context.Context, l *link) (missing map[T]bool, outdated []string, _ error) {
 	err := l.state.update(ctx, func(t *table) {
 		current := map[string]bool{}
-		missing = map[T]bool{}
+		missing, outdated = map[T]bool{}, nil
 		for right := range r.source {
-			key := r.key(right)
+			key, withheld := rightPrefix+r.id(right), withheldPrefix+r.id(right)
 			current[key] = true
-			if r.target[right] {
+			switch {
+			case r.target[right]:
 				t.set(key, true)
-			} else {
+			case get[bool](t, withheld):
+				current[withheld] = true
+			default:
 				missing[right] = get[bool](t, key)
 			}
 		}
+		for right := range r.target {
+			if key := rightPrefix + r.id(right); !r.source[right] && get[bool](t, key) {
+				current[key], outdated = true, append(outdated, r.describe(right))
+			}
+		}
 		for key := range t.values {
-			if strings.HasPrefix(key, rightPrefix+r.kind) && !current[key] {
+			isMark := strings.HasPrefix(key, rightPrefix+r.kind) || strings.HasPrefix(key, withheldPrefix+r.kind)
+			if isMark && !current[key] {
 				t.set(key, nil)
 			}
 		}
 	})
-	return missing, err
+	return missing, outdated, err
 }
 
 // copy passes the missing rights to add, which returns those that the target then has. keeps I10
-func (r rights[T]) copy(ctx context.Context, l *link, add func(missing []T, handedOver []string) ([]T, error)) error {
-	missing, err := r.note(ctx, l)
+func (r rights[T]) copy(ctx context.Context, p *securityPass, add func(missing []T, handedOver []string) ([]T, error)) error {
+	l := p.link
+	missing, outdated, err := r.note(ctx, l)
+	p.warnings = append(p.warnings, naming("The source has removed these, so remove them in the target too: %s.", outdated)...)
 	if err != nil || len(missing) == 0 {
 		return err
 	}
@@ -90,17 +104,17 @@ func (r rights[T]) copy(ctx context.Context, l *link, add func(missing []T, hand
 	for _, right := range added {
 		r.target[right] = true
 	}
-	_, err = r.note(ctx, l)
+	_, _, err = r.note(ctx, l)
 	return transfer.Worse(addErr, err)
 }
 
-func (p *securityPass) copyACLs(ctx context.Context) error {
-	source, target, warnings, err := p.readACLs(ctx)
-	if err != nil {
-		return err
-	}
-	p.warnings = append(p.warnings, warnings...)
-	r := rights[client.ACL]{"acl", map[client.ACL]bool{}, map[client.ACL]bool{}}
+func describeACL(rule client.ACL) string {
+	return fmt.Sprintf("the ACL of %s on %s %s", rule.Principal, strings.ToLower(rule.Type.String()), rule.Name)
+}
+
+func (l *link) acls(ctx context.Context) (r rights[client.ACL], warnings []string, _ error) {
+	source, target, warnings, err := l.readACLs(ctx)
+	r = rights[client.ACL]{"acl", describeACL, map[client.ACL]bool{}, map[client.ACL]bool{}}
 	for _, rule := range target {
 		r.target[rule] = true
 	}
@@ -109,7 +123,16 @@ func (p *securityPass) copyACLs(ctx context.Context) error {
 			r.source[rule] = true
 		}
 	}
-	return r.copy(ctx, p.link, func(rules []client.ACL, handedOver []string) (added []client.ACL, failure error) {
+	return r, warnings, err
+}
+
+func (p *securityPass) copyACLs(ctx context.Context) error {
+	r, warnings, err := p.acls(ctx)
+	if err != nil {
+		return err
+	}
+	p.warnings = append(p.warnings, warnings...)
+	return r.copy(ctx, p, func(rules []client.ACL, handedOver []string) (added []client.ACL, failure error) {
 		copies := without(p.topics, handedOver)
 		var withheld []string
 		rules = slices.DeleteFunc(rules, func(rule client.ACL) bool {
@@ -180,26 +203,34 @@ func (s selector) concerns(p client.ACLPattern, topics []string) bool {
 	return len(s.Topics) == 0
 }
 
-func (p *securityPass) copyUsers(ctx context.Context) error {
-	if len(p.Topics) > 0 {
-		return nil
+// users returns nil maps if the users are not copied, or the source does not list them.
+func (l *link) users(ctx context.Context) (r rights[transfer.Credential], _ error) {
+	r = rights[transfer.Credential]{kind: "user", describe: func(c transfer.Credential) string { return "user " + c.User }}
+	if len(l.Topics) > 0 {
+		return r, nil
 	}
-	apis, err := p.source.quick.AnyBroker().APIs(ctx, "apiVersions")
+	apis, err := l.source.quick.AnyBroker().APIs(ctx, "apiVersions")
 	if _, served := apis[kmsg.DescribeUserSCRAMCredentials]; err != nil || !served {
-		return p.source.blame(err)
+		return r, l.source.blame(err)
 	}
-	r := rights[transfer.Credential]{kind: "user"}
-	r.source, err = p.source.quick.Users(ctx)
-	if err != nil && !p.source.quire && !client.IsTransient(err) { // the list would only have served a warning
-		return nil
+	source, err := l.source.quick.Users(ctx)
+	if err != nil && !l.source.quire && !client.IsTransient(err) { // the list would only have served a warning
+		return r, nil
 	}
 	if err != nil {
-		return p.source.blame(err)
+		return r, l.source.blame(err)
 	}
-	if r.target, err = p.target.quick.Users(ctx); err != nil {
-		return p.target.blame(err)
+	r.source = source
+	r.target, err = l.target.quick.Users(ctx)
+	return r, l.target.blame(err)
+}
+
+func (p *securityPass) copyUsers(ctx context.Context) error {
+	r, err := p.users(ctx)
+	if err != nil || r.source == nil {
+		return err
 	}
-	return r.copy(ctx, p.link, func(missing []transfer.Credential, _ []string) ([]transfer.Credential, error) {
+	return r.copy(ctx, p, func(missing []transfer.Credential, _ []string) ([]transfer.Credential, error) {
 		return p.addUsers(ctx, missing)
 	})
 }

@@ -53,6 +53,8 @@ type selector struct {
 	topic, group func(name string) bool
 }
 
+func (s selector) leavesOut(topic string) bool { return !s.topic(topic) }
+
 func (s Selection) compile() (selector, error) {
 	topic, topicErr := matcher(s.Topics, s.ExcludedTopics)
 	group, groupErr := matcher(s.Groups, s.ExcludedGroups)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/quire-log/quire/internal/private"
 )
 
 // These are the records of metadata.MirrorTopic. Their values are JSON, and their times are in ms.
@@ -17,8 +19,13 @@ const (
 	// takenPrefix marks a group that reads a topic which was handed over. The mark and the group's record stay until a reservation
 	// or a reversal gives that topic back to the mirror. keeps I10
 	takenPrefix = "taken/"
-	// rightPrefix marks an ACL or a user that both clusters have had. The mark stays while the source has it. keeps I10
+	// rightPrefix marks an ACL or a user that both clusters have had. The mark stays while either has it. keeps I10
 	rightPrefix = "right/"
+	// withheldPrefix marks one that this cluster had removed before a reversal. The mark stays while only the source has it. keeps I13
+	withheldPrefix = "withheld/"
+	// These are followed by the name of a topic, because they outlast its deletion. The running mirror deletes them with the name.
+	openingPrefix = "opening/"
+	homePrefix    = "home/"
 )
 
 func progressKey(id [16]byte) string { return topicPrefix + idText(id) + "/progress" }
@@ -98,7 +105,23 @@ func (m missed) String() string {
 // An ending has the offsets at which the copied part of each partition of a topic ends, once the topic is being opened.
 type ending []int64
 
-// ownOffsets has, by partition, the offsets of a group that a mirror may have committed last. keeps I5
+// An opening describes a copy at the time of its promotion or failover.
+type opening struct {
+	Created int64             `json:"created"` // that of its private.Mirror, which tells it from other topics of that name
+	Time    int64             `json:"time"`
+	Ends    ending            `json:"ends"`
+	Configs map[string]string `json:"configs,omitzero"` // its Defining ones; nil if the client could not read them
+}
+
+// openingOf returns the zero value for a topic that 0.7.0 has opened, and for a name that was handed over without a copy.
+func openingOf(t *table, name string, m private.Mirror) opening {
+	if o := get[opening](t, openingPrefix+name); o.Created == m.Created {
+		return o
+	}
+	return opening{}
+}
+
+// ownOffsets has, by partition, the source's offset that a mirror has committed last, or has left out because the group was ahead. keeps I5
 // There are two while a commit is under way: the new one, and the one before or noOffset.
 type ownOffsets map[string][]int64
 

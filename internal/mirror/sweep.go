@@ -28,6 +28,9 @@ func (s *sweeper) sweep(ctx context.Context) error {
 	for _, t := range target.described {
 		used[topicPrefix+idText(t.ID)] = true
 	}
+	for _, name := range target.allNames() {
+		used[openingPrefix+name], used[homePrefix+name] = true, true
+	}
 	for _, g := range groups {
 		for _, o := range g.Offsets {
 			used[groupPrefix+g.Name+"/"+partitionOf(o).String()] = true
@@ -46,6 +49,8 @@ func (s *sweeper) sweep(ctx context.Context) error {
 				maps.DeleteFunc(own, func(partition string, _ []int64) bool { return isGone(key + "/" + partition) })
 				t.set(key, own)
 			} else if strings.HasPrefix(key, topicPrefix) && isGone(path.Dir(key)) {
+				t.set(key, nil)
+			} else if byName := strings.HasPrefix(key, openingPrefix) || strings.HasPrefix(key, homePrefix); byName && isGone(key) {
 				t.set(key, nil)
 			}
 		}

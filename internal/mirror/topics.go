@@ -37,8 +37,24 @@ func (l *link) planCopies(
 	if err != nil {
 		return nil, err
 	}
+	homes := map[string]home{}
+	err = l.state.read(ctx, func(t *table) {
+		for _, name := range names {
+			homes[name] = homeOf(t, name, idText(source.Topics[name].TopicID))
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
 	wanted := map[string]map[string]string{}
-	unread := l.source.readConfigs(ctx, names, func(name string, c transfer.TopicConfigs) { wanted[name] = fit.wanted(name, c) })
+	unread := l.source.readConfigs(ctx, names, func(name string, c transfer.TopicConfigs) {
+		wanted[name] = fit.wanted(name, c, homes[name])
+		for key, value := range homes[name].Configs {
+			if _, set := wanted[name][key]; !set && (l.NoConfigs || !isCopied(key)) {
+				wanted[name][key] = value
+			}
+		}
+	})
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		configs, err := fit.accepted(ctx, wanted[name])
 		if err != nil {
@@ -49,13 +65,45 @@ func (l *link) planCopies(
 		if configs[metadata.MirrorConfig], err = m.Encode(); err != nil {
 			return nil, err
 		}
-		replicas := l.target.brokers
-		for _, p := range t.Partitions { // the minimum, since a reassignment adds replicas for a while
-			replicas = min(replicas, len(p.Replicas))
-		}
-		topics = append(topics, transfer.NewTopic(name, len(t.Partitions), cmp.Or(l.Replicas, max(replicas, fit.replicas, 1)), configs))
+		replicas := max(min(replicationFactor(t), l.target.brokers), fit.replicas, 1)
+		replicas = cmp.Or(l.Replicas, min(homes[name].Replicas, l.target.brokers), replicas)
+		topics = append(topics, transfer.NewTopic(name, len(t.Partitions), replicas, configs))
 	}
 	return topics, l.source.blame(unread)
+}
+
+// replicationFactor returns the lowest of a topic's partitions, since a reassignment adds replicas for a while.
+func replicationFactor(t *kmsg.MetadataResponseTopic) (replicas int) {
+	for i, p := range t.Partitions {
+		if i == 0 || len(p.Replicas) < replicas {
+			replicas = len(p.Replicas)
+		}
+	}
+	return replicas
+}
+
+// deleteForCopy deletes a closed topic, and keeps its name for a copy from a cluster.
+func (s *site) deleteForCopy(ctx context.Context, t private.BackupTopic, cluster string) error {
+	return client.Retry{}.Do(ctx, func() error {
+		now, err := s.survey(ctx)
+		if err != nil || now.described[t.Name].ID != t.ID {
+			return err
+		}
+		if now.described[t.Name].Mirror != t.Mirror {
+			return errChanged(t.Name)
+		}
+		if err := s.storeNames(ctx, now, []string{t.Name}, private.Mirroring, cluster); err != nil {
+			return err
+		}
+		req := kmsg.NewPtrDeleteTopicsRequest()
+		req.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: t.ID}}
+		resp, err := client.AskAny[*kmsg.DeleteTopicsResponse](ctx, s.Direct, req)
+		for i := 0; err == nil && i < len(resp.Topics); i++ {
+			r := resp.Topics[i]
+			err = transfer.ResponseError(r.ErrorCode, r.ErrorMessage, "deleting topic %s, which needs Delete", t.Name)
+		}
+		return s.blame(err)
+	})
 }
 
 // createTopics ignores those that exist.

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/ratelimit"
-	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/transfer"
@@ -21,7 +20,8 @@ type VerifyOptions struct {
 	BytesPerSecond int64 // 0: no limit
 	// Each is called with the result for each partition. A result for a whole topic has the partition -1.
 	Each func(Comparison)
-	Warn func([]string) // may be nil
+	// Warn is told what is not compared, and which configs, users and ACLs differ. It may be nil.
+	Warn func([]string)
 }
 
 // Verify compares the records of copies with their source. It compares a promoted topic up to where it was opened.
@@ -30,34 +30,45 @@ func Verify(ctx context.Context, source, target *transfer.Cluster, o VerifyOptio
 	if err != nil {
 		return err
 	}
+	if o.Warn == nil {
+		o.Warn = func([]string) {}
+	}
 	v := &verification{link: l, rate: transfer.NewLimit(o.BytesPerSecond), each: o.Each}
 	var names []string
 	var u uncopied
+	var abandoned []string
+	var last run
 	err = v.retry(ctx, func() (err error) {
 		if names, err = l.copiesNamed(v.from, v.to, o.Choice); err != nil {
 			return err
 		}
-		last, err := l.lastRun(ctx)
+		last, err = l.lastRun(ctx)
 		err = cmp.Or(err, l.choose(last.Selection.without(o.ExcludedTopics)))
 		if err == nil && o.all() && last.ID != "" && last.Source == l.source.id {
 			u = l.findUncopied(v.from, v.to, l.topic)
+			abandoned, err = l.findAbandoned(ctx, v.from, v.to, u.handedOver)
 		}
 		return err
 	})
 	for _, name := range sorted(u.missing, u.recreated) {
 		o.Each(Comparison{Topic: name, Partition: -1, Difference: "the target has no copy"})
 	}
-	if len(u.handedOver) > 0 && o.Warn != nil {
-		o.Warn([]string{"These topics are not compared, because they were deleted after their promotion: " +
-			units.Some(u.handedOver) + "."})
+	for _, name := range abandoned {
+		const cause = "the target has deleted its promoted copy, and the source's topic is still in use; see quire mirror reserve"
+		o.Each(Comparison{Topic: name, Partition: -1, Difference: cause})
 	}
+	o.Warn(naming("These topics are not compared, because they were deleted after their promotion: %s.", without(u.handedOver, abandoned)))
 	for _, name := range u.taken {
 		o.Each(Comparison{Topic: name, Partition: -1, Difference: "the target has another topic of that name, and no copy"})
 	}
 	for i := 0; i < len(names) && err == nil; i++ {
 		err = v.compareTopic(ctx, names[i])
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !isSourceOf(v.from.Topics[name], v.to.described[name].Mirror) })
+	return cmp.Or(v.checkGroups(ctx, names, last.isRunning()), v.showDifferences(ctx, names, o))
 }
 
 type verification struct {
@@ -181,5 +192,18 @@ func (l *link) copiesNamed(source, target survey, c Choice) ([]string, error) {
 	if l.source == nil {
 		return names, nil
 	}
-	return names, l.checkSource(source, target, names)
+	if err := l.checkSource(source, target, names); err != nil {
+		return nil, err
+	}
+	unturned := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return target.described[name].Mirror.State == private.Promoted && l.followsTarget(source.mirrorOf(name))
+	})
+	if turned := without(names, unturned); len(unturned) == 0 || (len(turned) > 0 && !c.all()) {
+		return nil, fmt.Errorf("%w: the cluster of --from copies topic %s from that of --bootstrap-server. Exchange the two addresses",
+			ErrTurned, turned[0])
+	}
+	return unturned, nil
 }
+
+// ErrTurned means that a reversal has made the source the standby.
+var ErrTurned = errors.New("the clusters have been turned around")

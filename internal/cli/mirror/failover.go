@@ -111,7 +111,8 @@ func (c *openCommand) showMissing(result mirror.FailoverResult) {
 	command.WriteTable(c.env.Stdout, []string{"TOPIC", "ABORTED-TRANSACTIONS", "MISSING-FROM (PARTITION:OFFSET)"}, rows)
 	c.showConsistency(result)
 	c.say("If the source comes back, keep producers away from it. quire mirror verify then names what is missing, " +
-		"and quire mirror reverse closes a Quire source and exports that.")
+		"and quire mirror reverse closes a Quire source and restores that. " +
+		"To end a rehearsal instead, run quire mirror reserve --delete.")
 }
 
 func (c *openCommand) showConsistency(result mirror.FailoverResult) {

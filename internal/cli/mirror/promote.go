@@ -21,6 +21,8 @@ import (
 const promoteAbout = `Waits until the copies have all that the source has, sets the group offsets, and opens the topics to producers.
 Stop the applications first. A source that runs Quire is made read-only. Any other must get no records for two seconds.
 If the source gets records afterwards, the command names their offsets and exits with 1. Run it again to repeat that check.
+It also waits while a group's offsets cannot be set, because the group has members in the target and no offsets of its own.
+With --reverse, it then makes a Quire source the standby, as quire mirror reverse does.
 It copies the last records itself, so no mirror needs to run. After a crash, run it again.`
 
 const promoteExample = `  quire mirror promote --from kafka:9092 --bootstrap-server quire:9092 --all
@@ -94,13 +96,14 @@ func (c *openCommand) carryOut(ctx context.Context, run func(context.Context) er
 // Promote is `quire mirror promote`.
 func Promote(env command.Env) *cobra.Command {
 	c := newOpenCommand(env, &cobra.Command{
-		Use:     "promote --from SOURCE (TOPIC... | --all [--exclude-topic PATTERN]) [--dry-run] [--yes] [--timeout DURATION]",
+		Use:     "promote --from SOURCE (TOPIC... | --all [--exclude-topic PATTERN]) [--reverse] [--dry-run] [--yes] [--timeout DURATION]",
 		Short:   "open copies to producers, once nothing is missing",
 		Long:    promoteAbout,
 		Example: promoteExample,
 	})
 	c.source = connect.SourceFlags(c.Flags())
 	readChoice := c.choiceFlag()
+	reverses := c.Flags().Bool("reverse", false, "then make the source the standby")
 	c.RunE = func(_ *cobra.Command, topics []string) error {
 		choice, err := readChoice(topics)
 		if err := cmp.Or(c.needSource(), c.check(topics), err); err != nil {
@@ -108,10 +111,21 @@ func Promote(env command.Env) *cobra.Command {
 		}
 		return c.connect(func(ctx context.Context, source, target *transfer.Cluster) error {
 			p, err := mirror.NewPromotion(ctx, source, target, choice)
+			if *reverses && errors.Is(err, mirror.ErrTurned) { // an earlier run may have turned only some of the topics
+				if resumed, reversalErr := c.reverseAfterPromotion(ctx, source, target, choice); resumed || reversalErr != nil {
+					return reversalErr
+				}
+			}
+			if err == nil && *reverses {
+				err = p.CanReverse()
+			}
 			if err != nil {
 				return err
 			}
 			c.showPromotion(p)
+			if *reverses {
+				c.say("The source then becomes the standby.")
+			}
 			c.warnOfValidation(ctx, p.Topics)
 			if *c.dryRun {
 				return nil
@@ -120,7 +134,12 @@ func Promote(env command.Env) *cobra.Command {
 			if err := command.Confirm(ctx, env, question, *c.yes || len(p.Topics)+len(p.New) == 0); err != nil {
 				return err
 			}
-			return c.promote(ctx, p)
+			return c.promote(ctx, p, func(ctx context.Context) (err error) {
+				if *reverses {
+					_, err = c.reverseAfterPromotion(ctx, source, target, choice)
+				}
+				return err
+			})
 		})
 	}
 	return c.Command
@@ -155,16 +174,25 @@ func (c *openCommand) showWaiting() func(reason string) {
 	}
 }
 
-func (c *openCommand) promote(ctx context.Context, p *mirror.Promotion) error {
+// promote runs a promotion, and then the step that follows one without late records.
+func (c *openCommand) promote(ctx context.Context, p *mirror.Promotion, then func(context.Context) error) error {
 	p.Waiting = c.showWaiting()
-	var result mirror.PromotionResult
-	err := c.carryOut(ctx, func(ctx context.Context) (err error) {
-		result, err = p.Run(ctx)
-		return err
+	var late error
+	err := c.carryOut(ctx, func(ctx context.Context) error {
+		result, err := p.Run(ctx)
+		if err != nil {
+			return err
+		}
+		if late = c.showPromoted(result); late != nil {
+			return nil // running the command again does not help
+		}
+		return then(ctx)
 	})
-	if err != nil {
-		return err
-	}
+	return cmp.Or(err, late)
+}
+
+// showPromoted fails if the source has late records.
+func (c *openCommand) showPromoted(result mirror.PromotionResult) error {
 	c.warn(result.Warnings)
 	if result.Topics > 0 {
 		c.say("Promoted %s, with the offsets of %s.", count(result.Topics, "topic"), count(result.Groups, "group"))
@@ -176,5 +204,6 @@ func (c *openCommand) promote(ctx context.Context, p *mirror.Promotion) error {
 	for _, late := range result.Late {
 		c.say("%s: offsets %d to %d came late, and are only at the source.", late.TopicPartition, late.From, late.To-1)
 	}
-	return errors.New("the topics are open, but lack those records: stop their producers, and write the records to the target")
+	return errors.New("the topics are open, but lack those records: stop their producers, and write the records to the target. " +
+		"For a Quire source, quire mirror reverse --restore does that")
 }

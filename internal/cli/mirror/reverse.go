@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/backup/lostrecords"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
@@ -17,21 +19,25 @@ import (
 
 const reverseAbout = `Makes the old main cluster the standby, after a promotion or a failover between two Quire clusters.
 --from is the new main cluster, and --bootstrap-server the old one, whose topics first become read-only.
-A topic that has no records of its own becomes a copy as it is. For any other, the committed records that only the old
-main cluster has are written to DIR/TOPIC.jsonl, which quire produce --json reads. That topic is then deleted, to be copied anew.
-Afterwards, start quire mirror run with the same addresses. After a crash, run it again.`
+A topic that has no records of its own becomes a copy as it is. Any other is deleted, to be copied anew,
+once its late records are saved: those that are committed, and that only the old main cluster has.
+--restore adds their schemas to the new main cluster, and writes them to the end of their partitions, as quire cluster restore-loss does.
+It leaves out records that were erased, replaced or sent again. --export writes the records that are not restored to DIR/TOPIC.jsonl,
+which quire produce --json reads. The topics keep their own configs, except those that you change in the new main cluster.
+A mirror with the same addresses then copies the topics. It may run already. After a crash, run the command again.`
 
 // Reverse is `quire mirror reverse`.
 func Reverse(env command.Env, marshal Marshal) *cobra.Command {
 	c := newOpenCommand(env, &cobra.Command{
-		Use:     "reverse --from SOURCE (TOPIC... | --all) [--export DIR] [--dry-run] [--yes] [--timeout DURATION]",
+		Use:     "reverse --from SOURCE (TOPIC... | --all) [--restore] [--export DIR] [--dry-run] [--yes] [--timeout DURATION]",
 		Short:   "make the old main cluster the standby",
 		Long:    reverseAbout,
-		Example: "  quire mirror reverse --from standby:9092 --bootstrap-server main:9092 --all --export late",
+		Example: "  quire mirror reverse --from standby:9092 --bootstrap-server main:9092 --all --restore",
 	})
 	c.source = connect.SourceFlags(c.Flags())
 	readChoice, files := c.choiceFlag(), &exportDir{marshal: marshal}
 	c.Flags().StringVar(&files.path, "export", "", "write the records that only the old main cluster has into this `DIR`")
+	restores := c.Flags().Bool("restore", false, "write those records and their schemas to the new main cluster")
 	c.RunE = func(_ *cobra.Command, topics []string) error {
 		choice, err := readChoice(topics)
 		if err := cmp.Or(c.needSource(), c.check(topics), err); err != nil {
@@ -42,9 +48,11 @@ func Reverse(env command.Env, marshal Marshal) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			c.showReversal(r)
-			if len(r.Diverged) > 0 && files.path == "" {
-				c.warn([]string{"Without --export DIR, the command stops at the first topic that has records of its own."})
+			c.showReversal(r, *restores)
+			if *restores {
+				r.Restore = c.restorer(source)
+			} else if len(r.Diverged) > 0 && files.path == "" {
+				c.warn([]string{"Without --restore or --export DIR, the command stops at the first topic that has records of its own."})
 			}
 			changed := len(r.Equal) + len(r.Diverged) + len(r.Alone)
 			if *c.dryRun {
@@ -55,21 +63,56 @@ func Reverse(env command.Env, marshal Marshal) *cobra.Command {
 			if err := command.Confirm(ctx, env, question, *c.yes || changed == 0); err != nil {
 				return err
 			}
-			r.Waiting = c.showWaiting()
-			return c.carryOut(ctx, func(ctx context.Context) error {
-				result, err := r.Run(ctx, files.export)
-				c.showReversed(result)
-				if err == nil {
-					c.say("Next, start quire mirror run with the same addresses as this command.")
-				}
-				return err
-			})
+			return c.carryOut(ctx, func(ctx context.Context) error { return c.reverse(ctx, r, source, target, files) })
 		})
 	}
 	return c.Command
 }
 
-func (c *openCommand) showReversal(r *mirror.Reversal) {
+func (c *openCommand) reverse(ctx context.Context, r *mirror.Reversal, source, target *transfer.Cluster, files *exportDir) error {
+	r.Waiting = c.showWaiting()
+	result, err := r.Run(ctx, files.export)
+	c.showReversed(result)
+	if err == nil && !r.Running {
+		c.say("Next, start quire mirror run --from %s --bootstrap-server %s.", source.Seeds[0], target.Seeds[0])
+	}
+	return err
+}
+
+// reverseAfterPromotion makes the source of a promotion the standby. It returns false if that had been done before.
+func (c *openCommand) reverseAfterPromotion(ctx context.Context, source, target *transfer.Cluster, choice mirror.Choice) (bool, error) {
+	r, err := mirror.NewReversal(ctx, target, source, choice)
+	if err != nil || len(r.Equal)+len(r.Diverged) == 0 {
+		return false, err
+	}
+	if len(r.Diverged) > 0 {
+		return false, fmt.Errorf("the topics are open, but these have diverged, so run quire mirror reverse: %s", units.Some(r.Diverged))
+	}
+	c.showReversal(r, false)
+	if *c.dryRun {
+		return true, nil
+	}
+	return true, c.reverse(ctx, r, target, source, &exportDir{})
+}
+
+// restorer writes late records to the new main cluster, and says what it has left out.
+func (c *openCommand) restorer(successor *transfer.Cluster) mirror.Restorer {
+	return func(ctx context.Context, t transfer.Tail) (complete bool, _ error) {
+		result, err := backup.RestoreTail(ctx, successor, t)
+		if err != nil {
+			return false, err
+		}
+		c.say("Wrote %s to the end of %s.", command.Count(result.Counts[lostrecords.Restored], "late record"), t.Log)
+		for disposition, n := range result.Counts {
+			if reason := lostrecords.Disposition(disposition).Reason(); reason != "" && n > 0 {
+				c.say("Left out %s %s.", command.Count(n, "record"), reason)
+			}
+		}
+		return result.CoversTail(t)
+	}
+}
+
+func (c *openCommand) showReversal(r *mirror.Reversal, restores bool) {
 	list := func(title string, names []string) {
 		if len(names) > 0 {
 			c.say("%s: %s.", title, units.Some(names))
@@ -77,8 +120,12 @@ func (c *openCommand) showReversal(r *mirror.Reversal) {
 	}
 	list("Already copies", r.Done)
 	list("To become copies as they are", r.Equal)
+	saved := "exported"
+	if restores {
+		saved = "restored"
+	}
 	if len(r.Diverged) > 0 {
-		c.say("Diverged, to be exported, deleted and copied anew: %s.", strings.Join(r.Diverged, ", "))
+		c.say("Diverged, to be %s, deleted and copied anew: %s.", saved, strings.Join(r.Diverged, ", "))
 	}
 	list("Only in the old main cluster, to be kept read-only", r.Alone)
 	c.warn(r.Warnings)
@@ -89,10 +136,16 @@ func (c *openCommand) showReversed(result mirror.ReversalResult) {
 		c.say("The topics are read-only. Turned into copies: %s.", count(len(result.Turned), "topic"))
 	}
 	for _, e := range result.Deleted {
-		if e.Records == 0 {
+		switch {
+		case e.Restored:
+			c.say("Deleted %s, after restoring its late records.", e.Topic)
+		case e.Records == 0:
 			c.say("Deleted %s, which had no committed records of its own.", e.Topic)
-		} else {
+		default:
 			c.say("Deleted %s, after exporting %s to %s.", e.Topic, command.Count(e.Records, "record"), e.Where)
+		}
+		if e.Original != "" {
+			c.say("Its records as they were written are in %s. Do not produce those: they would replace schemas.", e.Original)
 		}
 		if e.Older != "" {
 			c.say("Its records that the new main cluster has already deleted are in %s.", e.Older)

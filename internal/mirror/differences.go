@@ -1,0 +1,174 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+// This file compares all but the records: group offsets, topic configs, users and ACLs.
+
+// checkGroups reports the groups that have an offset at the source, and none in the copy. A mirror that runs gets time to set it.
+func (v *verification) checkGroups(ctx context.Context, names []string, running bool) error {
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		m := v.to.described[name].Mirror
+		return !m.State.IsCopy() || m.Stopped || v.leavesOut(name)
+	})
+	if len(names) == 0 || v.NoGroups {
+		return nil
+	}
+	until := time.Now()
+	if running {
+		until = until.Add(groupReviewInterval + quickTimeout)
+	}
+	var groups []transfer.Group
+	err := v.retry(ctx, func() (err error) {
+		groups, err = v.source.groups(ctx, v.from.Addresses(), names)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	copied := transfer.Offsets{}
+	for _, name := range names {
+		for _, p := range partitionsOf(v.to.View, name) {
+			copied[p] = math.MaxInt64
+		}
+	}
+	var unset map[string][]string
+	client.Retry{Until: until}.Poll(ctx, func() bool {
+		err = v.retry(ctx, func() (err error) {
+			unset, err = v.findUnset(ctx, within(groups, copied))
+			return err
+		})
+		return err != nil || len(unset) == 0
+	})
+	for _, name := range slices.Sorted(maps.Keys(unset)) {
+		const cause = "these groups have no offset in the copy, which the mirror sets only while they have no members there: "
+		v.each(Comparison{Topic: name, Partition: -1, Difference: cause + units.Some(sorted(unset[name]))})
+	}
+	return err
+}
+
+// findUnset returns, by topic, the groups that lack one of the wanted offsets in the target. One that was deleted there may stay so.
+func (l *link) findUnset(ctx context.Context, wanted []transfer.Group) (map[string][]string, error) {
+	present, err := l.targetOffsets(ctx, wanted)
+	if err != nil {
+		return nil, err
+	}
+	unset := map[string][]string{}
+	return unset, l.state.read(ctx, func(t *table) {
+		for _, g := range wanted {
+			for _, o := range g.Offsets {
+				deleted := len(present[g.Name]) == 0 && isTaken(t, g.Name)
+				if _, set := present[g.Name][partitionOf(o)]; !set && !deleted {
+					unset[o.Topic] = append(unset[o.Topic], g.Name)
+				}
+			}
+		}
+	})
+}
+
+// showDifferences names the configs of some topics that differ. For all topics, it also names the users and ACLs.
+func (v *verification) showDifferences(ctx context.Context, names []string, o VerifyOptions) error {
+	return v.retry(ctx, func() error {
+		found, err := v.compareConfigs(ctx, names)
+		var d rightsDifference
+		if err == nil && o.all() {
+			d, err = v.compareRights(ctx)
+		}
+		if client.IsDenied(err) {
+			found, err = append(found, fmt.Sprintf("The users and ACLs are not compared: %v.", err)), nil
+		}
+		if err == nil {
+			o.Warn(slices.Concat(found,
+				naming("Only the source has: %s.", valuesOf(d.onlySource)), naming("Only the target has: %s.", valuesOf(d.onlyTarget)),
+				naming("The passwords of these users were set separately, and may differ: %s.", d.otherPassword)))
+		}
+		return err
+	})
+}
+
+// compareConfigs returns a sentence for each pair of values, with the topics that have it.
+func (l *link) compareConfigs(ctx context.Context, names []string) (sentences []string, _ error) {
+	originals, topics := map[string]transfer.TopicConfigs{}, map[string][]string{}
+	sourceErr := l.source.readConfigs(ctx, names, func(name string, c transfer.TopicConfigs) { originals[name] = c })
+	targetErr := l.target.ReadConfigs(ctx, names, func(name string, copied transfer.TopicConfigs) {
+		for key, value := range originals[name].Effective {
+			_, setAtSource := originals[name].Defining[key]
+			_, setInTarget := copied.Defining[key]
+			if other, known := copied.Effective[key]; known && other != value && (setAtSource || setInTarget) {
+				text := fmt.Sprintf("%s is %q at the source, and %q in the target", key, value, other)
+				topics[text] = append(topics[text], name)
+			}
+		}
+	})
+	for _, text := range slices.Sorted(maps.Keys(topics)) {
+		sentences = append(sentences, text+": "+units.Some(sorted(topics[text]))+".")
+	}
+	return sentences, cmp.Or(l.source.blame(sourceErr), l.target.blame(targetErr))
+}
+
+// A rightsDifference describes the users and ACLs that one cluster has, by their ids. It is empty if the mirror copies none.
+type rightsDifference struct {
+	onlySource, onlyTarget map[string]string
+	otherPassword          []string // users
+}
+
+func valuesOf(m map[string]string) []string { return slices.Collect(maps.Values(m)) }
+
+func (r rights[T]) addTo(d rightsDifference) {
+	for right := range r.source {
+		if !r.target[right] {
+			d.onlySource[r.id(right)] = r.describe(right)
+		}
+	}
+	for right := range r.target {
+		if !r.source[right] {
+			d.onlyTarget[r.id(right)] = r.describe(right)
+		}
+	}
+}
+
+func (l *link) compareRights(ctx context.Context) (rightsDifference, error) {
+	d := rightsDifference{onlySource: map[string]string{}, onlyTarget: map[string]string{}}
+	if l.NoSecurity {
+		return d, nil
+	}
+	acls, _, aclsErr := l.acls(ctx)
+	users, usersErr := l.users(ctx)
+	if err := cmp.Or(aclsErr, usersErr); err != nil {
+		return d, err
+	}
+	acls.addTo(d)
+	users.addTo(d)
+	if !l.source.quire || len(users.source) == 0 {
+		return d, nil
+	}
+	list := private.BackupRequest{Op: private.BackupUsers}
+	originals, sourceErr := l.source.quick.AskPrivate(ctx, transfer.AnyAddress, list)
+	copies, targetErr := l.target.quick.AskPrivate(ctx, transfer.AnyAddress, list)
+	if err := cmp.Or(l.source.blame(sourceErr), l.target.blame(targetErr)); err != nil {
+		return d, err
+	}
+	keys := map[transfer.Credential][]byte{}
+	for _, u := range originals.Users {
+		keys[transfer.Credential{User: u.User, Mechanism: u.Mechanism}] = u.StoredKey
+	}
+	for _, u := range copies.Users {
+		if key, both := keys[transfer.Credential{User: u.User, Mechanism: u.Mechanism}]; both && !bytes.Equal(key, u.StoredKey) {
+			d.otherPassword = append(d.otherPassword, u.User)
+		}
+	}
+	return d, nil
+}

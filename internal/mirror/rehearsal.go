@@ -1,0 +1,185 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+// A rehearsal opens copies while their source stays in use. This file ends one, and notices one that was ended halfway. keeps I9
+
+// findAbandoned returns those of some names that are handed over and have no copy, although their source's topic is still in use.
+// A source that a promotion would have closed is in use while it is open and not empty. Any other is if it has grown.
+func (l *link) findAbandoned(ctx context.Context, source, target survey, names []string) (abandoned []string, _ error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	ends, err := l.source.offsets(ctx, source.View, client.HighWatermark, names...)
+	if err != nil {
+		return nil, err
+	}
+	err = l.state.read(ctx, func(t *table) {
+		for p, end := range ends {
+			state, opened := source.described[p.Topic].Mirror.State, openingOf(t, p.Topic, target.kept[p.Topic]).Ends
+			if l.source.brokers > 0 && !state.ReadOnly() {
+				opened = nil
+			}
+			if state != private.Moved && end > opened.of(p.Partition) {
+				abandoned = append(abandoned, p.Topic)
+			}
+		}
+	})
+	return sorted(abandoned), err
+}
+
+func (l *link) checkNotAbandoned(ctx context.Context, source, target survey, handedOver []string) error {
+	abandoned, err := l.findAbandoned(ctx, source, target, handedOver)
+	if err != nil || len(abandoned) == 0 {
+		return err
+	}
+	return fmt.Errorf("these topics are in use at the source, but were deleted in the target after their promotion: %s. "+
+		"Have them copied with quire mirror reserve, or leave them out with --exclude-topic", units.Some(abandoned))
+}
+
+// checkHandedOver is checkNotAbandoned as a task of the running mirror.
+func (c *copier) checkHandedOver(ctx context.Context) error {
+	target, err := c.target.survey(ctx)
+	if err != nil || len(target.keptNames(private.Promoted)) == 0 {
+		return err
+	}
+	source, err := c.source.survey(ctx)
+	if err != nil {
+		return err
+	}
+	return c.checkNotAbandoned(ctx, source, target, c.findUncopied(source, target, c.chooses).handedOver)
+}
+
+// A Rehearsal is promoted topics that are to be deleted and copied anew. It has changed nothing until End.
+type Rehearsal struct {
+	Topics   []string // with those that are deleted already
+	Written  int64    // the offsets that they have got since they were opened
+	Warnings []string
+
+	*link
+	last run
+	ids  map[string][16]byte
+	left []string // the names that stay handed over
+}
+
+// NewRehearsal plans to give the named topics back to the mirror, or all that the target has taken over and the source has.
+func NewRehearsal(ctx context.Context, source, target *transfer.Cluster, names []string) (*Rehearsal, error) {
+	l, err := openLink(ctx, source, target)
+	if err != nil {
+		return nil, err
+	}
+	r := &Rehearsal{link: l}
+	return r, target.Retry(ctx, nil, func() error { return r.plan(ctx, names) })
+}
+
+func (r *Rehearsal) plan(ctx context.Context, names []string) error {
+	source, target, err := r.survey(ctx)
+	if err != nil {
+		return err
+	}
+	r.last, err = r.lastRun(ctx)
+	if err := cmp.Or(err, target.checkKeepsNames(), r.checkSource(source, target, target.names(private.MirrorState.IsCopy))); err != nil {
+		return err
+	}
+	if r.last.Source != r.source.id {
+		return errors.New("the last mirror into the cluster of --bootstrap-server, if it had one, was not from the cluster of --from")
+	}
+	closed := slices.DeleteFunc(target.allNames(), func(name string) bool { // by an earlier run
+		m := target.described[name].Mirror
+		return m.State != private.Moved || m.Cluster != r.source.id
+	})
+	handedOver := target.handedOver(r.source.id)
+	r.Topics = slices.DeleteFunc(sorted(handedOver, closed), func(name string) bool { return source.Topics[name] == nil })
+	for _, name := range without(names, r.Topics) {
+		if !target.mirrorOf(name).State.IsCopy() {
+			return fmt.Errorf("topic %q was not promoted from the cluster of --from, or that has no such topic", name)
+		}
+	}
+	if len(names) > 0 {
+		r.Topics = without(r.Topics, without(r.Topics, names))
+	}
+	r.left, r.ids = without(handedOver, r.Topics), map[string][16]byte{}
+	for _, name := range r.Topics {
+		if err := r.checkRehearsed(source, target, name); err != nil {
+			return err
+		}
+		r.ids[name] = target.described[name].ID
+	}
+	own := slices.DeleteFunc(target.names(func(s private.MirrorState) bool { return s == "" }), func(name string) bool {
+		return transfer.IsInternal(name) || target.kept[name].State == private.Promoted
+	})
+	r.Warnings = slices.Concat(
+		naming("These topics stay promoted, and are not copied: %s.", r.left),
+		naming("These topics were created in the standby, and stay there: %s.", own))
+	return r.countWritten(ctx, target)
+}
+
+// checkRehearsed fails unless the source is still the main cluster of a topic, as far as the clusters know.
+func (r *Rehearsal) checkRehearsed(source, target survey, name string) error {
+	original := source.mirrorOf(name)
+	created := max(target.described[name].Mirror.Created, target.kept[name].Created)
+	switch {
+	case original.State == private.Moved:
+		return fmt.Errorf("topic %s has moved away from the cluster of --from, so nothing was deleted. "+
+			"If that was a rehearsal, first run quire mirror failover %[1]s in that cluster", name)
+	case r.followsTarget(original):
+		return fmt.Errorf("%w: the cluster of --bootstrap-server is the main cluster of topic %s, so nothing was deleted", ErrTurned, name)
+	case isHandedOver(original, r.target.id) && original.Created > created:
+		return fmt.Errorf("topic %s was opened last in the cluster of --from, so nothing was deleted. "+
+			"If that was the rehearsal, exchange the two addresses. Otherwise run quire mirror reverse", name)
+	}
+	return nil
+}
+
+func (r *Rehearsal) countWritten(ctx context.Context, target survey) error {
+	existing := slices.DeleteFunc(slices.Clone(r.Topics), func(name string) bool { return !target.has(name) })
+	ends, err := r.target.offsets(ctx, target.View, client.HighWatermark, existing...)
+	if err != nil {
+		return err
+	}
+	return r.state.read(ctx, func(t *table) {
+		r.Written = 0
+		for p, end := range ends {
+			if p.Topic != metadata.SchemasTopic { // it has the record that skips ids
+				r.Written += max(end-get[ending](t, endingKey(r.ids[p.Topic])).of(p.Partition), 0)
+			}
+		}
+	})
+}
+
+// End closes the topics, reserves their names, and deletes them. It tries until ctx ends, and can be repeated after any step.
+func (r *Rehearsal) End(ctx context.Context) error {
+	described, err := r.target.changeMirrors(ctx, r.Topics, func(t *private.BackupTopic) {
+		if t.ID == r.ids[t.Name] {
+			closeTopic(t, r.source.id)
+		}
+	})
+	if err == nil {
+		err = r.reserve(ctx, r.Topics, r.left, r.last)
+	}
+	for i := 0; i < len(r.Topics) && err == nil; i++ {
+		switch t, exists := described[r.Topics[i]]; {
+		case !exists:
+		case t.Mirror.State != private.Moved:
+			err = errChanged(t.Name)
+		default:
+			err = r.target.deleteForCopy(ctx, t, r.source.id)
+		}
+	}
+	if err == nil {
+		r.target.awaitBrokers(ctx)
+	}
+	return err
+}

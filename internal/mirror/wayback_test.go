@@ -1,0 +1,289 @@
+package mirror
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/transfer"
+)
+
+// restoreAs reverses a pair, restores the late records, and fails if any would have to be exported.
+func (p *pair) restoreAs(ctx context.Context, pr *process) (*Reversal, ReversalResult, error) {
+	r, err := NewReversal(ctx, pr.to(p.to), pr.to(p.from), Choice{})
+	if err != nil {
+		return nil, ReversalResult{}, err
+	}
+	r.Restore = func(ctx context.Context, t transfer.Tail) (bool, error) {
+		result, err := backup.RestoreTail(ctx, pr.to(p.to), t)
+		if err != nil {
+			return false, err
+		}
+		return result.CoversTail(t)
+	}
+	exported := exports{}
+	result, err := r.Run(ctx, exported.store)
+	same(p.t, "the exported records", exported, exports{})
+	return r, result, err
+}
+
+func (p *pair) restore() (warnings []string) {
+	p.t.Helper()
+	r, _, err := p.restoreAs(p.t.Context(), newProcess(math.MaxInt64))
+	must.Succeed(p.t, err)
+	p.from.reconnect()
+	return r.Warnings
+}
+
+func (p *pair) endRehearsalAs(ctx context.Context, pr *process) error {
+	r, err := NewRehearsal(ctx, pr.to(p.from), pr.to(p.to), nil)
+	if err != nil {
+		return err
+	}
+	return r.End(ctx)
+}
+
+func (p *pair) endRehearsal() error {
+	return p.endRehearsalAs(p.t.Context(), newProcess(math.MaxInt64))
+}
+
+// registerField registers a version of the subject s that is compatible with all others, and returns its id.
+func (p *place) registerField(name string) string {
+	schema := fmt.Sprintf(`{"type":"record","name":"R","fields":[{"name":%q,"type":"int","default":0}]}`, name)
+	var answer struct{ ID int }
+	text := p.callRegistry("POST", "/subjects/s/versions", fmt.Sprintf(`{"schema":%q}`, schema))
+	must.Succeed(p.t, json.Unmarshal([]byte(text), &answer))
+	contains(p.t, text, `"id":`)
+	return fmt.Sprint(answer.ID)
+}
+
+// keeps I9
+func TestATopicThatARehearsalLeftWithoutACopyPassesNoCheck(t *testing.T) {
+	withEachKind(t, func(t *testing.T, p *pair) {
+		p.from.CreateTopic("u", 1)
+		p.from.write("a=1")
+		p.from.register("", "int")
+		p.start()
+		p.to.failOver()
+		p.to.deleteTopic("t")
+		p.to.CreateTopic("t", 1)
+		_, _, err := Reserve(t.Context(), p.to.cluster(), nil)
+		contains(t, err, "created again after their deletion, so they are not copied: t")
+		same(t, "whether the check passes before the source grows", p.verify() == "", p.from.kind != quire)
+		p.from.write("a=2")
+		contains(t, p.verify(), "still in use")
+		contains(t, p.tryPromote(), "deleted in the target after their promotion: t")
+		time.Sleep(time.Minute)
+		status, _ := p.mirror.Status()
+		same(t, "the mirror's failures", status.Failures, 1)
+
+		must.Succeed(t, errors.Join(p.endRehearsal(), p.endRehearsal()))
+		time.Sleep(time.Minute)
+		p.wantEqual()
+		status, _ = p.mirror.Status()
+		same(t, "the failures and the topics", []int{status.Failures, len(status.Topics)}, []int{0, 3})
+	})
+}
+
+func TestOnlyARehearsalIsEnded(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		back := newPair(p.to, p.from)
+		p.from.write("a=1")
+		p.start()
+		p.promote()
+		contains(t, p.endRehearsal(), "has moved away")
+		p.restore()
+		contains(t, p.endRehearsal(), "turned around")
+		contains(t, p.tryPromote(), "Exchange the two addresses")
+		back.promote()
+		contains(t, p.endRehearsal(), "opened last in the cluster of --from")
+		back.restore()
+		p.to.failOver()
+		contains(t, back.endRehearsal(), "opened last in the cluster of --from")
+		same(t, "the records", []string{p.from.values(), p.to.values()}, []string{"1", "1"})
+		must.Succeed(t, p.endRehearsal())
+	})
+}
+
+// keeps I14
+func TestAMirrorInTheOtherDirectionWaits(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		back := newPair(p.to, p.from)
+		p.start()
+		back.start()
+		p.to.CreateTopic("own", 1)
+		settle()
+		p.to.failOver()
+		settle()
+		same(t, "the main cluster's topics", p.from.topics(), []string{metadata.MirrorTopic, "t"})
+		p.restore()
+		settle()
+		same(t, "the new standby's topics", p.from.topics(), []string{metadata.MirrorTopic, "own", "t"})
+		for _, m := range []*Mirror{p.mirror, back.mirror} {
+			status, _ := m.Status()
+			same(t, "the failures", status.Failures, 0)
+		}
+	})
+}
+
+// keeps I13
+func TestTheMainClusterKeepsWhatTheStandbyHasExpired(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.configure("retention.ms", new("-1"))
+		p.from.write("a=old")
+		p.options.Retention = new(int64(15_000))
+		p.start()
+		time.Sleep(time.Minute)
+		p.promote()
+		back, _ := p.reverse()
+		back.start()
+		contains(t, []any{back.verify(), back.shown}, `retention.ms is "15000" at the source, and "-1" in the target: t.`)
+		back.promote()
+		same(t, "the records of both", []string{p.from.values(), p.to.values()}, []string{"old", ""})
+		same(t, "the configs", p.from.configs(), map[string]string{"retention.ms": "-1"})
+
+		p, _ = back.reverse()
+		p.options.Retention = new(int64(0))
+		p.start()
+		same(t, "the standby's configs without --retention", p.to.configs(), map[string]string{"retention.ms": "-1"})
+	})
+}
+
+// keeps I7
+func TestAPromotionWaitsForAGroupWithoutOffsets(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.write("a=1", "a=2")
+		p.start()
+		member := p.to.newClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+		p.to.WaitForGroup("g", 1)
+		p.from.commit("g", 1)
+		contains(t, p.verify(), "no offset in the copy")
+		failover, err := NewFailover(t.Context(), p.to.cluster(), nil)
+		must.Succeed(t, err)
+		contains(t, failover.TargetWarnings, "members here: g.")
+		time.AfterFunc(5*time.Second, func() { p.from.write("a=while it waits") })
+		contains(t, p.tryPromote(), "nothing was promoted: the offsets of these groups cannot be set")
+		time.AfterFunc(5*time.Second, member.Close)
+		same(t, "the result", p.promote(), PromotionResult{Topics: 1, Groups: 1})
+		same(t, "the offset", p.to.committed("g").At, int64(1))
+	})
+}
+
+// keeps I5
+func TestAGroupThatIsResetInTheTargetStaysThere(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.write("a=1", "a=2", "a=3", "a=4")
+		p.from.commit("g", 2)
+		p.start()
+		p.to.commit("g", 4)
+		p.from.commit("g", 3)
+		settle()
+		p.to.commit("g", 1)
+		time.Sleep(2 * groupReviewInterval)
+		p.to.newClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+		p.to.WaitForGroup("g", 1)
+		contains(t, p.promote().Warnings, "keep those offsets: g")
+		same(t, "the offset", p.to.committed("g").At, int64(1))
+	})
+}
+
+// keeps I13
+func TestARemovedUserDoesNotReturn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(newPlace(t, 1, asSuperUser...), newPlace(t, 1, asSuperUser...))
+		p.from.CreateTopic("t", 1)
+		p.from.grant("intern", "t")
+		p.from.grant("changed", "t")
+		p.start()
+		p.from.revoke("intern", "t")
+		p.from.grant("changed", "t")
+		settle()
+		same(t, "the differences", p.verify(), "")
+		contains(t, p.shown, "Only the target has: the ACL of User:intern on topic t, user intern.")
+		contains(t, p.shown, "may differ: changed.")
+		contains(t, p.promote().Warnings, "remove them in the target too: user intern.")
+		p.to.grant("new", "t")
+		contains(t, p.restore(), "Remove them in the new one too: the ACL of User:intern on topic t, user intern.")
+		newPair(p.to, p.from).start()
+		same(t, "the rights", p.from.rights(), []string{"User:changed", "User:new", "changed", "new"})
+	})
+}
+
+// keeps I12
+func TestLateRecordsAreRestoredByTheRulesOfALoss(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.configure("cleanup.policy", new("compact"))
+		p.from.CreateTopic("u", 1)
+		early, open := p.from.begin("early"), p.from.begin("open")
+		produce(t, open, "t", 0, "open=begun")
+		produce(t, early, "t", 0, "early=copied")
+		p.from.end(early, kgo.TryCommit)
+		p.from.write("kept=copied")
+		p.start()
+		p.kill()
+		p.from.end(open, kgo.TryCommit)
+		p.from.write("kept=late", "replaced=late", "deleted=late")
+		retrying := newSurvivor(p.from)
+		retrying.write(p.from, "u", "acknowledged")
+		retrying.write(p.from, "u", "sent again")
+		p.from.commit("only here", 3)
+		p.to.failOver()
+		p.to.write("replaced=new", "deleted")
+		retrying.sequences["u"]--
+		retrying.write(p.to, "u", "sent again")
+
+		p.restore()
+		same(t, "the compacted topic", p.to.values(), "copied copied new  begun late")
+		same(t, "the other", valuesIn(p.to, "u"), []string{"sent again", "acknowledged"})
+		newPair(p.to, p.from).start()
+		p.from.reconnect()
+		same(t, "the offset of a group that was never copied", p.from.committed("only here").At, int64(3))
+	})
+}
+
+// keeps I13
+func TestLateSchemasReplaceNone(t *testing.T) {
+	for _, restores := range []bool{true, false} {
+		withPair(t, quire, func(t *testing.T, p *pair) {
+			p.from.registerField("first")
+			p.from.register("", "int")
+			p.start()
+			p.kill()
+			late := p.from.registerField("late")
+			p.from.callRegistry("DELETE", "/subjects/int", "")
+			p.to.failOver()
+			live := p.to.registerField("live")
+			if restores {
+				warnings := p.restore()
+				contains(t, warnings, "version 2 of subject 's' becomes version 3")
+				contains(t, warnings, "left out: the deletion of subject 'int'")
+			} else {
+				must.Succeed(t, p.reverseAs(newProcess(math.MaxInt64), func(topic string, records iter.Seq2[*kgo.Record, error]) (string, error) {
+					for r, err := range records {
+						if must.Succeed(t, err); topic == metadata.SchemasTopic {
+							must.Succeed(t, p.to.client.ProduceSync(t.Context(), r).FirstErr())
+						}
+					}
+					return topic, nil
+				}))
+			}
+			for path, want := range map[string]string{
+				"/schemas/ids/" + late: "late", "/schemas/ids/" + live: "live", "/subjects/int/versions": "[1]",
+				"/subjects/s/versions/2": "live", "/subjects/s/versions/3": "late", "/subjects/s/versions/latest": `"id":` + live,
+			} {
+				contains(t, p.to.callRegistry("GET", path, ""), want)
+			}
+		})
+	}
+}
