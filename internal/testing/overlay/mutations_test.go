@@ -168,6 +168,13 @@ var mirrorMutations = []mutation{
 	{"a mirror follows the reset of a group", "mirror/groups.go", "case isOwn:", "case isOwn && false:"},
 }
 
+// roundTripMutations must be noticed by the histories of round trips.
+var roundTripMutations = []mutation{
+	{"a topic keeps its own configs", "mirror/home.go", `if h.Successor == "" {`, "if true {"},
+	{"a reversal adds the groups that were never copied", "mirror/late.go", "return set || wasSet", "return set || wasSet || true"},
+	{"a late schema gets a free version", "schemaregistry/merge.go", "m.live.state.nextVersion(v.subject), ", ""},
+}
+
 // takeoverMutations must be noticed by the histories of a mirror's operator.
 var takeoverMutations = []mutation{
 	{"a target has its own producer ids", "cluster/controller/producerids.go", "return ok && c.Value", "return false && ok && c.Value"},
@@ -206,5 +213,6 @@ var suites = []suite{
 	{"", registryMutations, "100", "testing/simulation", "-test.run TestSchemaRegistryHistories"},
 	{"", mirrorMutations, "200", "mirror", "-test.run Histories"},
 	{"takeover: ", takeoverMutations, "100", "mirror", "-test.run OperatorHistories"},
+	{"round trip: ", roundTripMutations, "100", "mirror", "-test.run RoundTripHistories"},
 	{"", clockMutations, "300", "testing/simulation", "-test.run Seeds -clock-steps"},
 }
