@@ -31,7 +31,8 @@ func RestoreTail(ctx context.Context, c *Cluster, t transfer.Tail) (LossResult, 
 func (r LossResult) CoversTail(t transfer.Tail) (bool, error) {
 	if r.TooLarge > 0 {
 		return false, fmt.Errorf("%d records are above the size limit with the header %s: "+
-			"run quire topic config %s max.message.bytes=%d in the new main cluster", r.TooLarge, lostrecords.Header, t.Log.Topic, r.BytesNeeded)
+			"run quire topic config %s max.message.bytes=%d in the new main cluster",
+			r.TooLarge, lostrecords.Header, t.Log.Topic, r.BytesNeeded)
 	}
 	if n := r.Counts[lostrecords.Unfinished]; n > 0 {
 		return false, client.Transientf("an open transaction in the new main cluster may replace %d records", n)

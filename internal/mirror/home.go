@@ -21,13 +21,11 @@ type home struct {
 	Replicas  int               `json:"replicas"`
 	// Opened has the Defining configs with which the successor was opened. Only changes to those are copied.
 	Opened map[string]string `json:"opened,omitempty"`
-	// FollowsRetention means that the retention in Configs is from a mirror's --retention, and so not the topic's own.
-	FollowsRetention bool `json:"follows_retention,omitempty"`
+	// Follows has the Configs that are not the topic's own: it got them as a standby, and the main cluster has declined them.
+	Follows []string `json:"follows,omitempty"`
 	// KeepsRecords means that the successor deletes records earlier, so that its log start offset is not copied.
 	KeepsRecords bool `json:"keeps_records,omitempty"`
 }
-
-var retentionKeys = []string{"retention.ms", "retention.bytes"}
 
 // homeOf returns the zero value unless a topic was turned around to follow the one with that id.
 func homeOf(t *table, name, sourceID string) home {
@@ -37,23 +35,27 @@ func homeOf(t *table, name, sourceID string) home {
 	return home{}
 }
 
-// keepUnchanged gives a copy its own value for each config that the successor has not changed since it was opened.
+// keeps reports whether the topic keeps its own value of a config, or its lack of one.
+func (h home) keeps(key string, successor transfer.TopicConfigs) bool {
+	was, wasSet := h.Opened[key]
+	is, isSet := successor.Defining[key]
+	unchanged := is == was && isSet == wasSet
+	return h.Successor != "" && unchanged && isCopied(key) && !slices.Contains(h.Follows, key)
+}
+
+// keepUnchanged replaces those configs of a copy that the topic keeps.
 func (h home) keepUnchanged(configs map[string]string, successor transfer.TopicConfigs) {
-	if h.Successor == "" {
-		return
-	}
-	for _, key := range sorted(slices.Collect(maps.Keys(configs)), slices.Collect(maps.Keys(h.Configs))) {
-		was, wasSet := h.Opened[key]
-		is, isSet := successor.Defining[key]
-		changed := is != was || isSet != wasSet
-		if changed || !isCopied(key) || (h.FollowsRetention && slices.Contains(retentionKeys, key)) {
-			continue
-		}
-		delete(configs, key)
-		if own, set := h.Configs[key]; set {
+	for _, key := range keysOf(configs, h.Configs) {
+		if own, set := h.Configs[key]; set && h.keeps(key, successor) {
 			configs[key] = own
+		} else if h.keeps(key, successor) {
+			delete(configs, key)
 		}
 	}
+}
+
+func keysOf(a, b map[string]string) []string {
+	return sorted(slices.Collect(maps.Keys(a)), slices.Collect(maps.Keys(b)))
 }
 
 // storeOwn precedes each step that lets a mirror change the target.
@@ -75,7 +77,9 @@ func (r *Reversal) storeOwn(ctx context.Context, source, target survey, names []
 			if opened == nil {
 				opened = r.guessOpened(own[name], successors[name])
 			}
-			homes[name] = r.newHome(source, target, name, own[name], opened)
+			h := newHome(own[name], opened, homeOf(t, name, idText(target.described[name].ID)))
+			h.Successor, h.Replicas = idText(source.described[name].ID), replicationFactor(target.Topics[name])
+			homes[name] = h
 		}
 	})
 	if err != nil {
@@ -91,16 +95,18 @@ func (r *Reversal) storeOwn(ctx context.Context, source, target survey, names []
 	})
 }
 
-func (r *Reversal) newHome(source, target survey, name string, own transfer.TopicConfigs, opened map[string]string) home {
-	h := home{
-		Successor: idText(source.described[name].ID), Configs: own.Own, Opened: opened, FollowsRetention: r.hadRetention,
-	}
-	if t := target.Topics[name]; t != nil {
-		h.Replicas = replicationFactor(t)
-	}
+// newHome describes a topic whose successor was opened with some configs, and has a home of its own if it is the main cluster's again.
+func newHome(own transfer.TopicConfigs, opened map[string]string, ofSuccessor home) home {
+	h := home{Configs: own.Own, Opened: opened}
 	maps.DeleteFunc(h.Configs, func(key, _ string) bool { return strings.HasSuffix(key, ".throttled.replicas") }) // they name replicas
-	deletesEarlier := func(key string) bool { return transfer.Stricter(key, opened, own.Defining) }
-	h.KeepsRecords = !r.hadRetention && (slices.ContainsFunc(retentionKeys, deletesEarlier) || deletesEarlier("cleanup.policy"))
+	for _, key := range keysOf(ofSuccessor.Configs, ofSuccessor.Opened) {
+		if declined := ofSuccessor.keeps(key, own) && ofSuccessor.Configs[key] != ofSuccessor.Opened[key]; declined {
+			h.Follows = append(h.Follows, key)
+		}
+	}
+	h.KeepsRecords = slices.ContainsFunc([]string{"retention.ms", "retention.bytes", "cleanup.policy"}, func(key string) bool {
+		return transfer.Stricter(key, opened, own.Defining) && !slices.Contains(h.Follows, key)
+	})
 	return h
 }
 
@@ -134,7 +140,8 @@ func (r *Reversal) warnOfRights(ctx context.Context) ([]string, error) {
 	err = r.former.state.read(ctx, func(t *table) { removed = d.removedInTarget(t) })
 	maps.DeleteFunc(d.onlySource, func(id, _ string) bool { return removed[id] != "" })
 	return slices.Concat(
-		naming("The old main cluster has removed these, and does not get them back. Remove them in the new one too: %s.", valuesOf(removed)),
+		naming("The old main cluster has removed these, and does not get them back. Remove them in the new one too: %s.",
+			valuesOf(removed)),
 		naming("Only the new main cluster has these, and the mirror may add them to the old one: %s.", valuesOf(d.onlySource)),
 		naming("Only the old main cluster has these, and it keeps them: %s.", valuesOf(d.onlyTarget)),
 		naming("The passwords of these users were set separately, and each cluster keeps its own: %s.", d.otherPassword),

@@ -145,7 +145,8 @@ func (r *Reversal) restoreSchemas(ctx context.Context, source, target survey) er
 	}
 	answer, err := r.source.Produce(ctx, m.live.log, batch)
 	if err == nil {
-		err = transfer.ResponseError(answer.ErrorCode, answer.ErrorMessage, "adding the late schemas, which needs Write on %s", m.live.log.Topic)
+		const what = "adding the late schemas, which needs Write on " + metadata.SchemasTopic
+		err = transfer.ResponseError(answer.ErrorCode, answer.ErrorMessage, what)
 	}
 	if err == nil && answer.BaseOffset != m.live.end {
 		err = errors.New("its schemas were changed at the same moment as the late ones were added. " +
@@ -154,7 +155,7 @@ func (r *Reversal) restoreSchemas(ctx context.Context, source, target survey) er
 	return r.source.blame(err)
 }
 
-// exportSchemas writes records that replace no schema of the new main cluster. If they leave anything out, it also writes the original ones.
+// exportSchemas writes records that replace no schema of the new main cluster. If they differ, it also writes the original ones.
 func (r *Reversal) exportSchemas(ctx context.Context, source, target survey, export Exporter, e *Exported) error {
 	m, err := r.mergeSchemas(ctx, source, target)
 	if err != nil {

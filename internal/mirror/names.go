@@ -83,11 +83,14 @@ func (l *link) runsOtherWay(source, target survey) bool {
 		return m.State.IsCopy() && m.Cluster == l.source.id && l.topic(name)
 	}
 	cameFromTarget := func(name string) bool {
-		m := source.mirrorOf(name)
-		tookOver := isHandedOver(m, l.target.id) && target.has(name) && l.source.id != l.target.id
-		return (tookOver || l.followsTarget(m)) && l.topic(name)
+		states := []private.Mirror{source.described[name].Mirror, source.kept[name]}
+		return l.topic(name) && slices.ContainsFunc(states, func(m private.Mirror) bool {
+			wasCopy := isHandedOver(m, l.target.id) || (m.State == private.Moved && m.FormerSource == l.target.id)
+			return l.followsTarget(m) || (wasCopy && target.has(name))
+		})
 	}
-	return !slices.ContainsFunc(target.allNames(), awaitsSource) && slices.ContainsFunc(source.allNames(), cameFromTarget)
+	isStandby := slices.ContainsFunc(target.allNames(), awaitsSource)
+	return !isStandby && l.source.id != l.target.id && slices.ContainsFunc(source.allNames(), cameFromTarget)
 }
 
 // obstacles returns a sentence for each kind of topic that cannot be copied.

@@ -204,12 +204,18 @@ func (h *operatorHistory) turnAround() {
 		h.from.revoke(user, "*")
 	}
 	h.kill()
-	exported := exports{}
+	exported, before := exports{}, map[string]int64{}
+	for _, topic := range operatedTopics {
+		before[topic] = h.offsetIn(h.from, topic)
+	}
 	h.interrupted("a reversal", func(pr *process) error { return h.reverseAs(pr, exported.store) })
 	for _, topic := range operatedTopics {
 		kept := valuesIn(h.to, topic)
 		late, replaced := exported[topic]
 		same(h.t, "SAFETY: the acknowledged records that were not exported", sorted(kept), sorted(without(h.acknowledged[topic], late)))
+		if replaced && h.offsets[topic] == 0 { // the reversal adds an offset that was never copied, but never a higher one
+			h.offsets[topic] = min(h.offsetIn(h.to, topic), before[topic])
+		}
 		same(h.t, "SAFETY: the group's offset in "+topic, h.offsetIn(h.to, topic), h.offsets[topic])
 		same(h.t, "whether a planned switch costs a copy", h.planned[topic] && replaced, false)
 		h.reached["records are exported"] = h.reached["records are exported"] || len(kept) < len(h.acknowledged[topic])

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
@@ -56,7 +57,7 @@ func (c *copier) checkHandedOver(ctx context.Context) error {
 		return err
 	}
 	source, err := c.source.survey(ctx)
-	if err != nil {
+	if err != nil || c.runsOtherWay(source, target) {
 		return err
 	}
 	return c.checkNotAbandoned(ctx, source, target, c.findUncopied(source, target, c.chooses).handedOver)
@@ -176,6 +177,7 @@ func (r *Rehearsal) End(ctx context.Context) error {
 			err = errChanged(t.Name)
 		default:
 			err = r.target.deleteForCopy(ctx, t, r.source.id)
+			deadline.Renew(ctx)
 		}
 	}
 	if err == nil {

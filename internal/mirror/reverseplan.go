@@ -28,9 +28,7 @@ type Reversal struct {
 	*link        // from the new source to the former one
 	former *link // the other way
 	all    bool
-	// hadRetention means that the target has been the source's standby before, with a --retention of its own.
-	hadRetention bool
-	ids          map[string][16]byte // of the planned topics in the target
+	ids    map[string][16]byte // of the planned topics in the target
 }
 
 // NewReversal plans to turn around the named topics, or all that the source has taken over from the target.
@@ -116,7 +114,7 @@ func (r *Reversal) takeSelection(ctx context.Context) error {
 	if own.isRunning() && own.Source != r.source.id {
 		return fmt.Errorf("a target has one source at a time: stop the mirror from %s, which runs as %s", own.From, own.Process)
 	}
-	r.Running, r.hadRetention = own.isRunning(), own.Source == r.source.id && own.Selection.RetentionMs != 0
+	r.Running = own.isRunning()
 	s := former.Selection
 	s.RetentionMs, s.NoConfigs, s.Replicas = 0, false, 0
 	if former.ID != "" && former.Source == r.target.id {

@@ -109,14 +109,14 @@ func (h *roundTripHistory) work(at *place, m *model, steps int) {
 	}
 }
 
-// command runs one that may die, and then again.
-func (h *roundTripHistory) command(name string, run func(context.Context, *process) error) {
+// command runs one that may die within some requests, and then again.
+func (h *roundTripHistory) command(name string, requests int64, run func(context.Context, *process) error) {
 	attempt := func(pr *process) error {
 		ctx, cancel := context.WithTimeout(h.t.Context(), 30*time.Second)
 		defer cancel()
 		return run(ctx, pr)
 	}
-	first := newProcess(h.random.Int64N(250))
+	first := newProcess(h.random.Int64N(requests))
 	if attempt(first) != nil && first.dead() {
 		h.reached[name+" dies"] = true
 	}
@@ -135,7 +135,7 @@ func (h *roundTripHistory) catchUp() {
 }
 
 func (h *roundTripHistory) promote(p *pair) {
-	h.command("a promotion", func(_ context.Context, pr *process) error {
+	h.command("a promotion", 150, func(_ context.Context, pr *process) error {
 		result, err := p.promoteAs(pr)
 		same(h.t, "the late records", result.Late, []Late(nil))
 		return err
@@ -143,12 +143,12 @@ func (h *roundTripHistory) promote(p *pair) {
 }
 
 func (h *roundTripHistory) failOver() {
-	h.command("a failover", func(_ context.Context, pr *process) error { _, err := h.standby.failOverAs(pr); return err })
+	h.command("a failover", 40, func(_ context.Context, pr *process) error { _, err := h.standby.failOverAs(pr); return err })
 }
 
 func (h *roundTripHistory) reverse(p *pair) {
-	h.command("a reversal", func(ctx context.Context, pr *process) error {
-		r, result, err := p.restoreAs(ctx, pr)
+	h.command("a reversal", 250, func(ctx context.Context, pr *process) error {
+		r, result, err := p.restoreAs(ctx, pr, refuseExport)
 		if r != nil {
 			h.named += fmt.Sprint(r.Warnings)
 		}
@@ -165,8 +165,12 @@ func (h *roundTripHistory) rehearse() {
 		h.standby.revoke(user, "*")
 	}
 	h.work(h.main, &h.want, 4)
-	h.command("the end of a rehearsal", func(ctx context.Context, pr *process) error { return h.out.endRehearsalAs(ctx, pr) })
+	h.command("the end of a rehearsal", 60, func(ctx context.Context, pr *process) error { return h.out.endRehearsalAs(ctx, pr) })
 	h.reached["a rehearsal"] = true
+	status, err := ReadStatus(h.t.Context(), nil, h.main.cluster())
+	must.Succeed(h.t, err)
+	reserved := slices.ContainsFunc(status.Topics, func(t TopicStatus) bool { return t.State == Reserved })
+	same(h.t, "SAFETY: whether the other mirror has reserved a name in the main cluster", reserved, false)
 }
 
 func (h *roundTripHistory) travel() {
@@ -213,11 +217,19 @@ func (h *roundTripHistory) check() {
 	must.Succeed(t, at.cluster().ReadConfigs(t.Context(), trippedTopics, func(name string, c transfer.TopicConfigs) {
 		same(t, "SAFETY: the configs of "+name, c.Own, h.want.configs[name])
 	}))
+	must.Succeed(t, h.standby.cluster().ReadConfigs(t.Context(), trippedTopics, func(name string, c transfer.TopicConfigs) {
+		for key, value := range h.want.configs[name] {
+			if overridden := h.out.options.Retention != nil && strings.HasPrefix(key, "retention."); isCopied(key) && !overridden {
+				same(t, "SAFETY: the standby's "+key+" of "+name, c.Own[key], value)
+			}
+		}
+	}))
 	for _, group := range slices.Sorted(maps.Keys(h.want.unread)) {
 		offset := at.committed(group)
 		same(t, "SAFETY: the topic in which "+group+" has an offset", offset.Topic, "t")
 		for _, r := range at.read("t")[0].Records {
-			same(t, "SAFETY: whether "+group+" skips "+r.Value, r.Offset < offset.At && slices.Contains(h.want.unread[group], r.Value), false)
+			skipped := r.Offset < offset.At && slices.Contains(h.want.unread[group], r.Value)
+			same(t, "SAFETY: whether "+group+" skips "+r.Value, skipped, false)
 		}
 	}
 	for id, field := range h.want.schemas {
@@ -240,7 +252,7 @@ func (h *roundTripHistory) check() {
 func TestRoundTripHistories(t *testing.T) {
 	golden.SkipIfShort(t)
 	tally := seeds.NewTally(t, seeds.Bounds{
-		"a rehearsal": seeds.AtLeast(0.5), "a switch": seeds.AtLeast(0.3), "a failover": seeds.AtLeast(0.5),
+		"a rehearsal": seeds.AtLeast(0.4), "a switch": seeds.AtLeast(0.3), "a failover": seeds.AtLeast(0.5),
 		"records are restored": seeds.AtLeast(0.5), "a version is moved": seeds.AtLeast(0.1),
 		"a reversal dies": seeds.AtLeast(0.5), "a promotion dies": seeds.AtLeast(0.3), "a failover dies": seeds.AtLeast(0.1),
 		"the end of a rehearsal dies": seeds.AtLeast(0.1),

@@ -51,11 +51,12 @@ func (r rights[T]) id(right T) string {
 }
 
 // note marks the rights that both clusters have. It returns those that only the source has and that are not withheld, and for each
-// whether the target once had it. outdated describes those that the source has removed.
-func (r rights[T]) note(ctx context.Context, l *link) (missing map[T]bool, outdated []string, _ error) {
+// whether the target once had it. The warnings name those that one cluster has removed.
+func (r rights[T]) note(ctx context.Context, l *link) (missing map[T]bool, warnings []string, _ error) {
 	err := l.state.update(ctx, func(t *table) {
 		current := map[string]bool{}
-		missing, outdated = map[T]bool{}, nil
+		missing = map[T]bool{}
+		var outdated, declined []string
 		for right := range r.source {
 			key, withheld := rightPrefix+r.id(right), withheldPrefix+r.id(right)
 			current[key] = true
@@ -63,7 +64,7 @@ func (r rights[T]) note(ctx context.Context, l *link) (missing map[T]bool, outda
 			case r.target[right]:
 				t.set(key, true)
 			case get[bool](t, withheld):
-				current[withheld] = true
+				current[withheld], declined = true, append(declined, r.describe(right))
 			default:
 				missing[right] = get[bool](t, key)
 			}
@@ -79,15 +80,17 @@ func (r rights[T]) note(ctx context.Context, l *link) (missing map[T]bool, outda
 				t.set(key, nil)
 			}
 		}
+		warnings = slices.Concat(naming("The source has removed these, so remove them in the target too: %s.", outdated),
+			naming("The target had removed these before the reversal. Remove them at the source, or add them to the target: %s.", declined))
 	})
-	return missing, outdated, err
+	return missing, warnings, err
 }
 
 // copy passes the missing rights to add, which returns those that the target then has. keeps I10
 func (r rights[T]) copy(ctx context.Context, p *securityPass, add func(missing []T, handedOver []string) ([]T, error)) error {
 	l := p.link
-	missing, outdated, err := r.note(ctx, l)
-	p.warnings = append(p.warnings, naming("The source has removed these, so remove them in the target too: %s.", outdated)...)
+	missing, warnings, err := r.note(ctx, l)
+	p.warnings = append(p.warnings, warnings...)
 	if err != nil || len(missing) == 0 {
 		return err
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/quire-log/quire/internal/transfer"
 )
 
-// restoreAs reverses a pair, restores the late records, and fails if any would have to be exported.
-func (p *pair) restoreAs(ctx context.Context, pr *process) (*Reversal, ReversalResult, error) {
+// restoreAs reverses a pair, and restores the late records.
+func (p *pair) restoreAs(ctx context.Context, pr *process, export Exporter) (*Reversal, ReversalResult, error) {
 	r, err := NewReversal(ctx, pr.to(p.to), pr.to(p.from), Choice{})
 	if err != nil {
 		return nil, ReversalResult{}, err
@@ -32,15 +32,17 @@ func (p *pair) restoreAs(ctx context.Context, pr *process) (*Reversal, ReversalR
 		}
 		return result.CoversTail(t)
 	}
-	exported := exports{}
-	result, err := r.Run(ctx, exported.store)
-	same(p.t, "the exported records", exported, exports{})
+	result, err := r.Run(ctx, export)
 	return r, result, err
+}
+
+func refuseExport(topic string, _ iter.Seq2[*kgo.Record, error]) (string, error) {
+	return "", fmt.Errorf("%s is exported", topic)
 }
 
 func (p *pair) restore() (warnings []string) {
 	p.t.Helper()
-	r, _, err := p.restoreAs(p.t.Context(), newProcess(math.MaxInt64))
+	r, _, err := p.restoreAs(p.t.Context(), newProcess(math.MaxInt64), refuseExport)
 	must.Succeed(p.t, err)
 	p.from.reconnect()
 	return r.Warnings
@@ -233,13 +235,14 @@ func TestLateRecordsAreRestoredByTheRulesOfALoss(t *testing.T) {
 		p.start()
 		p.kill()
 		p.from.end(open, kgo.TryCommit)
-		p.from.write("kept=late", "replaced=late", "deleted=late")
+		p.from.write("kept=late", "replaced=late", "deleted=late", "erased=late")
 		retrying := newSurvivor(p.from)
 		retrying.write(p.from, "u", "acknowledged")
 		retrying.write(p.from, "u", "sent again")
 		p.from.commit("only here", 3)
 		p.to.failOver()
 		p.to.write("replaced=new", "deleted")
+		p.to.erase("erased")
 		retrying.sequences["u"]--
 		retrying.write(p.to, "u", "sent again")
 
@@ -249,6 +252,30 @@ func TestLateRecordsAreRestoredByTheRulesOfALoss(t *testing.T) {
 		newPair(p.to, p.from).start()
 		p.from.reconnect()
 		same(t, "the offset of a group that was never copied", p.from.committed("only here").At, int64(3))
+	})
+}
+
+// keeps I12
+func TestLateRecordsThatCannotBeRestoredAreExported(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.CreateTopic("recreated", 1)
+		p.options.ExcludedGroups = []string{"local"}
+		p.start()
+		p.to.failOver()
+		p.from.write("a=trimmed", "a=late")
+		p.from.commit("local", 1)
+		produce(t, p.from.client, "recreated", 0, "a=late")
+		p.to.write("a=new")
+		must.Succeed(t, p.to.trim("t", 0, 1))
+		p.to.deleteTopic("recreated")
+		p.to.CreateTopic("recreated", 1)
+
+		exported := exports{}
+		r, _, err := p.restoreAs(t.Context(), newProcess(math.MaxInt64), exported.store)
+		must.Succeed(t, err)
+		contains(t, r.Warnings, "lose their offsets in the diverged topics: local.")
+		same(t, "the export", exported, exports{"t": {"trimmed", "late"}, "recreated": {"late"}})
+		same(t, "the restored records", []any{p.to.values(), valuesIn(p.to, "recreated")}, []any{"late", []string(nil)})
 	})
 }
 
@@ -269,14 +296,15 @@ func TestLateSchemasReplaceNone(t *testing.T) {
 				contains(t, warnings, "version 2 of subject 's' becomes version 3")
 				contains(t, warnings, "left out: the deletion of subject 'int'")
 			} else {
-				must.Succeed(t, p.reverseAs(newProcess(math.MaxInt64), func(topic string, records iter.Seq2[*kgo.Record, error]) (string, error) {
+				replay := func(topic string, records iter.Seq2[*kgo.Record, error]) (string, error) {
 					for r, err := range records {
 						if must.Succeed(t, err); topic == metadata.SchemasTopic {
 							must.Succeed(t, p.to.client.ProduceSync(t.Context(), r).FirstErr())
 						}
 					}
 					return topic, nil
-				}))
+				}
+				must.Succeed(t, p.reverseAs(newProcess(math.MaxInt64), replay))
 			}
 			for path, want := range map[string]string{
 				"/schemas/ids/" + late: "late", "/schemas/ids/" + live: "live", "/subjects/int/versions": "[1]",

@@ -93,8 +93,8 @@ func (c *clusterCommand) elect(ctx context.Context, chosen partitionSet) error {
 		return errors.New("the replicas have changed since they were shown, and nothing was elected: run the command again")
 	}
 	showSkipping := c.watchGroups(ctx, now)
-	err = c.force(ctx, plan.possible)
-	showSkipping()
+	elected, err := c.force(ctx, plan.possible)
+	showSkipping(elected)
 	if err != nil {
 		return errors.Join(client.Needs(err, "Alter on the cluster"), plan.left)
 	}
@@ -211,7 +211,7 @@ func choosePartitions(existing []kmsg.MetadataResponseTopic, names, topics []str
 	return chosen, nil
 }
 
-func (c *clusterCommand) force(ctx context.Context, elections []logelection.Status) (failed error) {
+func (c *clusterCommand) force(ctx context.Context, elections []logelection.Status) (elected []client.TopicPartition, failed error) {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.ElectionType = 1 // unclean
 	req.UnknownTags.Set(private.ForceTag, nil)
@@ -220,13 +220,16 @@ func (c *clusterCommand) force(ctx context.Context, elections []logelection.Stat
 	}
 	resp, err := client.Call[*kmsg.ElectLeadersResponse](ctx, c.admin, "electLeaders", req)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return err
+		return nil, err
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 {
+				elected = append(elected, client.TopicPartition{Topic: t.Topic, Partition: p.Partition})
+			}
 			if err := kerr.ErrorForCode(p.ErrorCode); err == nil || errors.Is(err, kerr.ElectionNotNeeded) {
 				c.say("%s-%d has a leader.", t.Topic, p.Partition)
 			} else {
@@ -234,7 +237,7 @@ func (c *clusterCommand) force(ctx context.Context, elections []logelection.Stat
 			}
 		}
 	}
-	return failed
+	return elected, failed
 }
 
 func (c *clusterCommand) showElection(e logelection.Status) {

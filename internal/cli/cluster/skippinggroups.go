@@ -17,18 +17,27 @@ const groupsWaitBefore, groupsWaitAfter = 2 * time.Second, 10 * time.Second
 
 // watchGroups precedes an election, because producers and consumers resume with it, and the lag then shows nothing.
 // The function that it returns names the groups whose offsets lie beyond the elected logs.
-func (c *clusterCommand) watchGroups(ctx context.Context, plan electionPlan) (show func()) {
+func (c *clusterCommand) watchGroups(ctx context.Context, plan electionPlan) (show func(elected []client.TopicPartition)) {
 	if !plan.mayLose() {
-		return func() {}
+		return func([]client.TopicPartition) {}
 	}
 	ends := transfer.Offsets{}
 	for _, e := range plan.possible {
-		if elected := e.Replica(e.Best).Log; elected != nil {
-			ends[client.TopicPartition{Topic: e.Topic, Partition: e.Partition}] = int64(elected.End)
+		if best := e.Replica(e.Best).Log; best != nil {
+			ends[client.TopicPartition{Topic: e.Topic, Partition: e.Partition}] = int64(best.End)
 		}
 	}
 	groups, err := c.readGroups(ctx, ends, groupsWaitBefore)
-	return func() {
+	return func(elected []client.TopicPartition) {
+		electedEnds := transfer.Offsets{}
+		for _, p := range elected {
+			if end, known := ends[p]; known {
+				electedEnds[p] = end
+			}
+		}
+		if len(electedEnds) == 0 {
+			return
+		}
 		if err != nil {
 			groups, err = c.readGroups(ctx, ends, groupsWaitAfter)
 		}
@@ -37,7 +46,7 @@ func (c *clusterCommand) watchGroups(ctx context.Context, plan electionPlan) (sh
 			c.say("A group that had read dropped records skips new ones. Compare its offset with those in quire cluster losses.")
 			return
 		}
-		c.showSkipping(groups, ends)
+		c.showSkipping(groups, electedEnds)
 	}
 }
 

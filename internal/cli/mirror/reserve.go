@@ -34,7 +34,7 @@ func Reserve(env command.Env) *cobra.Command {
 		Args:    cobra.ArbitraryArgs,
 	}
 	c := &openCommand{mirrorCommand: mirrorCommand{env: env, Command: cmd}, dryRun: command.DryRunFlag(cmd), yes: command.YesFlag(cmd)}
-	c.target, c.source = connect.FlagsWithTimeout(cmd), connect.SourceFlags(c.Flags())
+	c.target, c.source = connect.FlagsWithStepTimeout(cmd), connect.SourceFlags(c.Flags())
 	all := c.Flags().Bool("all", false, "choose all promoted topics that were deleted, or with --delete all promoted ones")
 	deletes := c.Flags().Bool("delete", false, "delete the promoted topics first, which ends a rehearsal")
 	c.RunE = func(_ *cobra.Command, topics []string) error {

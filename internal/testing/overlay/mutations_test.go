@@ -170,7 +170,8 @@ var mirrorMutations = []mutation{
 
 // roundTripMutations must be noticed by the histories of round trips.
 var roundTripMutations = []mutation{
-	{"a topic keeps its own configs", "mirror/home.go", `if h.Successor == "" {`, "if true {"},
+	{"a topic keeps its own configs", "mirror/home.go", "&& unchanged &&", "&& unchanged && false &&"},
+	{"a standby follows the main cluster again", "mirror/home.go", "; declined {", "; declined && false {"},
 	{"a reversal adds the groups that were never copied", "mirror/late.go", "return set || wasSet", "return set || wasSet || true"},
 	{"a late schema gets a free version", "schemaregistry/merge.go", "m.live.state.nextVersion(v.subject), ", ""},
 }
