@@ -62,6 +62,7 @@ class Application:
     def drain(self, at: Cluster) -> None:
         decode = AvroDeserializer(at.registry())
         consumer = Consumer({"bootstrap.servers": at.address, "group.id": "billing", "auto.offset.reset": "earliest", "log_level": 0})
+        consumer.subscribe([TOPIC])
 
         def has_all() -> bool:
             for message in consumer.consume(1000, 0.1):
@@ -140,8 +141,8 @@ def part(checks: Checks, work: str) -> None:
             node.kill()
         follow("Fail over")
         application.write(standby, "new")
-        for node in primary.nodes:
-            node.start()
+        for node in primary.nodes:  # together, because none listens without a quorum
+            node.process = Process(node.process.p.args, node.process.log)
         wait("the old main cluster is back", lambda: len(offsets(primary)) == PARTITIONS)
         mirror = Process(outward, work + "/outward.log")
         said = follow("Turn around")
