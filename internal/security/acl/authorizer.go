@@ -57,7 +57,9 @@ func (a *Authorizer) isSuperUser(p auth.Principal) bool {
 	if a.superUsers[principal{p.Type, p.Name}] {
 		return true
 	}
-	for group := range p.Groups.All() {
+	for rest := p.Groups; rest != ""; {
+		var group string
+		group, rest = rest.Cut()
 		if a.superUsers[principal{auth.GroupType, group}] {
 			return true
 		}

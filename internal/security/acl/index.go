@@ -98,7 +98,9 @@ func (x *index) remove(a *metadata.ACL) {
 // appendRulesOf appends the rules of a user, of all users, and of each of the user's groups that has some.
 func (x *index) appendRulesOf(all []map[pattern][]rule, who auth.Principal) []map[pattern][]rule {
 	all = append(all, x.rules[principal{who.Type, who.Name}], x.rules[anyUser])
-	for group := range who.Groups.All() {
+	for rest := who.Groups; rest != ""; {
+		var group string
+		group, rest = rest.Cut()
 		if rules := x.rules[principal{auth.GroupType, group}]; rules != nil {
 			all = append(all, rules)
 		}

@@ -113,6 +113,19 @@ func TestAGroupOfSuperUsers(t *testing.T) {
 	}
 }
 
+// Each produce and fetch request has a decision for each topic.
+func TestADecisionAllocatesNothing(t *testing.T) {
+	s := sessionOver(t, Options{}, &metadata.ACL{
+		ResourceName: "t", PatternType: literal, Principal: "Group:b", Host: "*", Operation: int8(Read), PermissionType: allow,
+	})
+	for _, groups := range []auth.Groups{"", must.Get(auth.NewGroups("a", "b", "c"))} {
+		s.Principal.Groups = groups
+		if n := testing.AllocsPerRun(100, func() { s.Has(Read, Topic, "t") }); n != 0 {
+			t.Errorf("with the groups %q: %v allocations", groups, n)
+		}
+	}
+}
+
 func BenchmarkDecideAmong10000(b *testing.B) {
 	var acls []*metadata.ACL
 	for i := range 10000 {

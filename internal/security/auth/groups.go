@@ -37,12 +37,18 @@ func NewGroups(names ...string) (Groups, error) {
 	return Groups(joined), nil
 }
 
+// Cut returns the first name and the others. A loop over it never allocates, which one over All does unless it is inlined.
+func (g Groups) Cut() (first string, others Groups) {
+	first, rest, _ := strings.Cut(string(g), groupSeparator)
+	return first, Groups(rest)
+}
+
 // All yields the names in ascending order.
 func (g Groups) All() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for rest := string(g); rest != ""; {
+		for rest := g; rest != ""; {
 			var name string
-			name, rest, _ = strings.Cut(rest, groupSeparator)
+			name, rest = rest.Cut()
 			if !yield(name) {
 				return
 			}
