@@ -4,6 +4,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/vfs"
 )
 
 // failurePause is how long the logs fsync their own segments after a group has failed, unless a checkpoint makes room sooner.
@@ -20,6 +22,7 @@ type group struct {
 	waiters int           // calls of Stream.Sync; guarded by Journal.mu
 	taken   chan struct{} // closed when it gets no more entries
 	done    chan struct{} // closed when it was fsynced or has failed
+	probe   time.Duration // see commit.probe
 
 	waitEnds time.Time // of AwaitRoom; zero until the group is crowded; guarded by Journal.mu
 }
@@ -41,7 +44,7 @@ func newGroup(n serial) *group {
 
 // asCommit describes a group that was fsynced.
 func (g *group) asCommit(took time.Duration) commit {
-	done := commit{took: took}
+	done := commit{took: took, probe: g.probe}
 	for _, m := range g.members {
 		done.bytes += m.bytes
 		if m.bytes > trialRoundBytes {
@@ -110,7 +113,13 @@ func (j *Journal) write(g *group) error {
 	j.countWritten(padded(len(*g.bytes)))
 	j.mu.Unlock()
 	*g.bytes = sealGroup(*g.bytes, f.id.salt, j.number+1)
-	if err := f.append(*g.bytes, j.o.FileBytes); err != nil {
+	err = f.append(*g.bytes, j.o.FileBytes)
+	if err == nil && way(j.way.Load()) == probing {
+		began := time.Now()
+		err = vfs.SyncData(f.File)
+		g.probe = time.Since(began)
+	}
+	if err != nil {
 		j.sealEarly() // keeps J2
 		return err
 	}

@@ -34,12 +34,15 @@ type way uint8
 
 const (
 	journaling way = iota
+	probing        // like journaling, but each group is fsynced twice, to learn what an fsync costs without any bytes
 	measuring      // like journaling, but the segments are written at once, so that the sample includes the second write
 	trying         // like inPlace, until there is a verdict
 	inPlace        // the logs fsync their segments in rounds, unless their appends are small
 )
 
-func (w way) String() string { return [...]string{"journaling", "measuring", "trying", "in-place"}[w] }
+func (w way) String() string {
+	return [...]string{"journaling", "probing", "measuring", "trying", "in-place"}[w]
+}
 
 func (w way) hasRounds() bool { return w >= trying }
 
@@ -47,8 +50,9 @@ func (w way) hasRounds() bool { return w >= trying }
 type commit struct {
 	isRound bool
 	took    time.Duration
-	bytes   int // of batches
-	movable int // those of a group whose logs had more than trialRoundBytes in it
+	bytes   int           // of batches
+	probe   time.Duration // the part of took for a second fsync, which had nothing to write
+	movable int           // those of a group whose logs had more than trialRoundBytes in it
 }
 
 // A sample adds up consecutive commits.
@@ -78,9 +82,9 @@ type chooser struct {
 	quickest time.Duration // of all groups
 
 	journal, inPlace result // of the last sample that judged each
-	misses           int    // consecutive samples in place that have not beaten the journal
+	misses           int    // consecutive probes that were slow, or samples in place that have not beaten the journal
 
-	trialBegan  time.Time     // when measuring did
+	trialBegan  time.Time     // when probing did
 	inPlaceWon  bool          // the last verdict
 	verdictTime time.Duration // for how long it stands
 	verdictEnds time.Time
@@ -91,6 +95,10 @@ func (c *chooser) countUngathered(bytes int) { c.sample.bytes += bytes }
 
 // observe takes a commit that has succeeded now.
 func (c *chooser) observe(now time.Time, done commit) {
+	if c.way == probing && !done.isRound {
+		c.way, c.sample = c.afterProbe(now, done), sample{began: now}
+		return
+	}
 	s := &c.sample
 	if s.began.IsZero() {
 		s.began = now.Add(-done.took)
@@ -112,6 +120,18 @@ func (c *chooser) observe(now time.Time, done commit) {
 	}
 }
 
+// afterProbe ends a trial if the fsync itself takes most of a group's time. Rounds need more fsyncs, so writes would wait far longer.
+func (c *chooser) afterProbe(now time.Time, group commit) way {
+	if group.probe <= (group.took-group.probe)/2 {
+		return measuring
+	}
+	if c.misses++; c.misses < missesMax {
+		return probing
+	}
+	c.decide(now, false)
+	return journaling
+}
+
 // next returns the way that follows a complete sample.
 func (c *chooser) next(now time.Time, length time.Duration) way {
 	bytes := float64(c.sample.bytes)
@@ -120,10 +140,12 @@ func (c *chooser) next(now time.Time, length time.Duration) way {
 	switch c.way {
 	case journaling:
 		if c.worthTrying(length) && (c.inPlaceWon || !verdictStands) {
-			c.trialBegan = now
-			return measuring
+			c.trialBegan, c.misses = now, 0
+			return probing
 		}
 		return journaling
+	case probing:
+		return probing
 	case measuring:
 		if c.worthTrying(length) {
 			c.journal, c.misses = got, 0
@@ -143,7 +165,7 @@ func (c *chooser) next(now time.Time, length time.Duration) way {
 		c.decide(now, false)
 		return journaling
 	case c.way == inPlace && (c.misses == missesMax || !verdictStands):
-		return journaling // not measuring, which would count the burst that the disk has saved up
+		return journaling // not probing, after which the sample would count the burst that the disk has saved up
 	}
 	return c.way
 }

@@ -11,6 +11,7 @@ type steadyLoad struct {
 	pause        time.Duration // after a round
 	groupBytes   int
 	roundBytes   int
+	emptySync    time.Duration
 }
 
 // run returns for how long the chooser had rounds, and when each of its trials began.
@@ -23,8 +24,12 @@ func (l steadyLoad) run(began time.Time, duration time.Duration) (inRounds time.
 			now, inRounds = now.Add(l.round+l.pause), inRounds+l.round+l.pause
 			c.observe(now, commit{isRound: true, took: l.round, bytes: l.roundBytes})
 		} else {
-			now = now.Add(l.group)
-			c.observe(now, commit{took: l.group, bytes: l.groupBytes, movable: l.groupBytes})
+			group := commit{took: l.group, bytes: l.groupBytes, movable: l.groupBytes}
+			if before == probing {
+				group.took, group.probe = l.group+l.emptySync, l.emptySync
+			}
+			now = now.Add(group.took)
+			c.observe(now, group)
 		}
 		if before != trying && c.way == trying {
 			trials = append(trials, now)
@@ -40,12 +45,14 @@ func TestTheFasterWayIsKept(t *testing.T) {
 		load     steadyLoad
 		min, max float64 // of the time in rounds
 	}{
-		"rounds are faster":          {steadyLoad{20 * ms, 20 * ms, 0, 100_000, 180_000}, 0.98, 1},
-		"a peer holds the rate back": {steadyLoad{20 * ms, 5 * ms, 15 * ms, 100_000, 100_000}, 0.98, 1},
-		"both are level":             {steadyLoad{20 * ms, 20 * ms, 0, 100_000, 100_000}, 0.001, 0.01},
-		"rounds are quick but few":   {steadyLoad{20 * ms, 5 * ms, 15 * ms, 100_000, 70_000}, 0.001, 0.01},
-		"each trial takes seconds":   {steadyLoad{500 * ms, time.Second, 0, 100_000, 100_000}, 0.001, 0.04},
-		"groups do not queue":        {steadyLoad{2 * ms, 2 * ms, 0, 100_000, 180_000}, 0, 0},
+		"rounds are faster":          {steadyLoad{20 * ms, 20 * ms, 0, 100_000, 180_000, 0}, 0.98, 1},
+		"a peer holds the rate back": {steadyLoad{20 * ms, 5 * ms, 15 * ms, 100_000, 100_000, 0}, 0.98, 1},
+		"both are level":             {steadyLoad{20 * ms, 20 * ms, 0, 100_000, 100_000, 0}, 0.001, 0.01},
+		"rounds are quick but few":   {steadyLoad{20 * ms, 5 * ms, 15 * ms, 100_000, 70_000, 0}, 0.001, 0.01},
+		"each trial takes seconds":   {steadyLoad{500 * ms, time.Second, 0, 100_000, 100_000, 0}, 0.001, 0.04},
+		"the fsync has become slow":  {steadyLoad{400 * ms, 1600 * ms, 0, 100_000, 100_000, 390 * ms}, 0, 0},
+		"a probe meets other writes": {steadyLoad{20 * ms, 20 * ms, 0, 100_000, 180_000, 8 * ms}, 0.98, 1},
+		"groups do not queue":        {steadyLoad{2 * ms, 2 * ms, 0, 100_000, 180_000, 0}, 0, 0},
 	} {
 		inRounds, _ := c.load.run(time.Unix(1e9, 0), duration)
 		if share := inRounds.Seconds() / duration.Seconds(); share < c.min || share > c.max {

@@ -61,7 +61,7 @@ func newRoundHistory(t *testing.T, seed uint64) *roundHistory {
 	h.o.Log = slog.New(slog.NewTextHandler(h.world, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	slowSegments := h.wrap
 	h.wrap = func(disk vfs.FS) vfs.FS {
-		return storagetest.SlowSyncFS{FS: slowSegments(disk), Delay: func(name string) time.Duration {
+		return storagetest.SlowSyncFS{FS: slowSegments(disk), OnlyIfWritten: true, Delay: func(name string) time.Duration {
 			switch {
 			case isJournalFile(name):
 				return time.Duration(h.journalDelay.Load())

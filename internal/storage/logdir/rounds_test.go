@@ -28,13 +28,14 @@ type limitedFS struct {
 	vfs.FS
 	latency time.Duration // of each fsync; it holds up no other
 	perByte time.Duration
-	perSync time.Duration // the least for which an fsync holds up others
+	perSync time.Duration // the least for which an fsync that writes holds up others
 
 	journaled, segmentSyncs atomic.Int64
 
-	mu   sync.Mutex
-	free time.Time
-	hung string // the fsyncs of files with this in their names take a minute
+	mu           sync.Mutex
+	free         time.Time
+	extraLatency time.Duration
+	hung         string // the fsyncs of files with this in their names take a minute
 }
 
 type limitedFile struct {
@@ -72,8 +73,11 @@ func (f *limitedFile) Sync() error {
 		d.segmentSyncs.Add(1)
 	}
 	d.mu.Lock()
-	wait := max(0, time.Until(d.free)) + max(d.perSync, time.Duration(f.unsynced.Swap(0))*d.perByte)
-	d.free = time.Now().Add(wait)
+	wait := d.extraLatency
+	if bytes := f.unsynced.Swap(0); bytes > 0 {
+		queued := max(0, time.Until(d.free)) + max(d.perSync, time.Duration(bytes)*d.perByte)
+		d.free, wait = time.Now().Add(queued), wait+queued
+	}
 	if d.hung != "" && strings.Contains(f.name, d.hung) {
 		wait = time.Minute
 	}
@@ -190,6 +194,19 @@ func TestLogsStayInTheJournal(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The groups then take long and grow, as if they queued. keeps J11
+func TestLogsStayInTheJournalWhenTheFsyncBecomesSlow(t *testing.T) {
+	disk := &limitedFS{latency: time.Millisecond}
+	withLoadedDir(t, disk, 2, func(t *testing.T, d *loadedDir) {
+		disk.mu.Lock()
+		disk.extraLatency = 400 * time.Millisecond
+		disk.mu.Unlock()
+		if got := d.load(javaBatch, time.Millisecond, 20*time.Second); got.journaled < got.bytes {
+			t.Errorf("%+v", got)
+		}
+	})
 }
 
 // keeps J11

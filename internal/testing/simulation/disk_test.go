@@ -74,7 +74,9 @@ func (f slowFile) Preallocate(pos, n int64) error {
 
 func (f slowFile) Sync() error {
 	f.disk.wait()
-	f.disk.volume.sync(f.Name())
+	if wait := f.disk.volume.sync(f.Name()); wait > 0 {
+		time.Sleep(wait)
+	}
 	return f.File.Sync()
 }
 

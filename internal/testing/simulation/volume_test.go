@@ -42,14 +42,18 @@ func (v *volume) wrote(name string, bytes int) {
 	v.unsynced[name] += bytes
 }
 
-// sync waits until the volume has taken what a file was written with.
-func (v *volume) sync(name string) {
+// sync returns how long the volume takes for what was written to a file.
+func (v *volume) sync(name string) time.Duration {
 	rate := v.bytesPerSecond.Load()
 	if rate == 0 {
-		return
+		return 0
 	}
 	v.mu.Lock()
-	bytes := v.unsynced[name]
+	defer v.mu.Unlock()
+	bytes, written := v.unsynced[name]
+	if !written {
+		return 0
+	}
 	delete(v.unsynced, name)
 	if strings.Contains(name, ".quire-journal-") {
 		v.prepaid += bytes
@@ -60,8 +64,7 @@ func (v *volume) sync(name string) {
 	}
 	wait := max(-volumeBurst, time.Until(v.free)) + time.Duration(max(bytes, syncBytes))*time.Second/time.Duration(rate)
 	v.free = time.Now().Add(wait)
-	v.mu.Unlock()
-	time.Sleep(max(0, wait) + time.Millisecond)
+	return max(0, wait) + time.Millisecond
 }
 
 // saturatingWrites has five batches of a partition in flight, as Java's producer does.

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"path"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -44,6 +45,8 @@ func isReadAtStart(name string) bool {
 type SlowSyncFS struct {
 	vfs.FS
 	Delay func(name string) time.Duration
+	// OnlyIfWritten spares an fsync that has nothing to write, as a disk does that limits bytes.
+	OnlyIfWritten bool
 }
 
 func (s SlowSyncFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
@@ -51,17 +54,26 @@ func (s SlowSyncFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File,
 	if err != nil {
 		return nil, err
 	}
-	return &slowSyncFile{f, func() time.Duration { return s.Delay(name) }}, nil
+	return &slowSyncFile{File: f, disk: s, name: name}, nil
 }
 
 type slowSyncFile struct {
 	vfs.File
-	delay func() time.Duration
+	disk    SlowSyncFS
+	name    string
+	written atomic.Bool // since the last fsync
+}
+
+func (f *slowSyncFile) WriteAt(p []byte, pos int64) (int, error) {
+	f.written.Store(true)
+	return f.File.WriteAt(p, pos)
 }
 
 func (f *slowSyncFile) Sync() error {
-	if delay := f.delay(); delay > 0 {
-		time.Sleep(delay)
+	if f.written.Swap(false) || !f.disk.OnlyIfWritten {
+		if delay := f.disk.Delay(f.name); delay > 0 {
+			time.Sleep(delay)
+		}
 	}
 	return f.File.Sync()
 }
