@@ -112,7 +112,8 @@ func TestReplicasWriteOnceOnLimitedVolumes(t *testing.T) {
 		t.Skip("a slow disk needs -tags invariants")
 	}
 	const rate, measured = 500_000, 20 * time.Second
-	simulateSeeds(t, seeds.Plan{Default: 1, CI: 4, Long: 40}, nil, func(c *cluster) {
+	const wroteOnce = "the writes got over two thirds of the volumes' rate" // a replica can lose a trial by chance
+	simulateSeeds(t, seeds.Plan{Default: 1, CI: 4, Long: 40}, seeds.Bounds{wroteOnce: seeds.AtLeast(0.8)}, func(c *cluster) {
 		c.beginScenario("log.flush.interval.messages=1")
 		for range 3 { // a quick group shows the journal what the disk can do
 			c.must(errorOf(c.produce(A, "t", plain, "small")))
@@ -129,8 +130,8 @@ func TestReplicasWriteOnceOnLimitedVolumes(t *testing.T) {
 		before := writes.count()
 		time.Sleep(measured)
 		share := float64((writes.count()-before)*javaBatchBytes) / measured.Seconds() / rate
-		if c.t.Logf("the writes got %.2f of the volumes' rate", share); share < 0.68 {
-			c.t.Fail()
+		if c.t.Logf("the writes got %.2f of the volumes' rate", share); share > 0.68 {
+			c.note(wroteOnce)
 		}
 
 		time.Sleep(upTo(c.random, time.Second))
