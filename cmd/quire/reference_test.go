@@ -148,8 +148,9 @@ var routes = map[string][2]string{
 	"GET /debug/pprof/profile":   {"optional `node`, `seconds` up to 20", "Go's CPU profile of the next 10 seconds."},
 
 	"GET /clients": {
-		"optional `topic`, `group`, `user`, `search`, `sort`, `reverse=true`, `offset`, `limit`",
-		"JSON: the clients of all brokers, as in `quire client list --json`. `missing` names the brokers that did not answer.",
+		"optional `topic`, `group`, `user`, `search`, `sort`, `reverse=true`, `offset`, `limit`, `brief=true`",
+		"JSON: the clients of all brokers, as in `quire client list --json`. `missing` names the brokers that did not answer. " +
+			"`brief=true` asks only the topic's in-sync replicas.",
 	},
 }
 

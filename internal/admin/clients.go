@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/memory"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire/clients"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -45,10 +46,27 @@ type clientQuery struct {
 	// share, if it is not 0, is how many rows another broker wants. It gets those that do not match too, as far as they fit:
 	// one broker may know a client's group, and another its topic.
 	share int
+	// brief asks only the topic's in-sync replicas, and only for the rows that match. So no other broker can delay the answer,
+	// but a row lacks what only they know, such as its groups.
+	brief bool
+}
+
+// covers reports whether the query needs the table of a broker.
+func (q clientQuery) covers(img *metadata.Image, broker int32) bool {
+	if !q.brief {
+		return true
+	}
+	t := img.Topic(q.Topic)
+	for i := 0; t != nil && i < len(t.Partitions); i++ {
+		if slices.Contains(t.Partitions[i].ISR, broker) {
+			return true
+		}
+	}
+	return false
 }
 
 func parseClientQuery(values url.Values) (clientQuery, error) {
-	q := clientQuery{limit: math.MaxInt32, Query: clients.Query{
+	q := clientQuery{limit: math.MaxInt32, brief: values.Get("brief") == "true", Query: clients.Query{
 		Search: strings.TrimSpace(values.Get("search")), User: values.Get("user"), Topic: values.Get("topic"), Group: values.Get("group"),
 		Sort: cmp.Or(values.Get("sort"), clients.Orders[0]), Reverse: values.Get("reverse") == "true",
 	}}
@@ -103,7 +121,7 @@ func (a *Server) clientReport(r *http.Request) (ClientReport, error) {
 	if err != nil {
 		return ClientReport{}, err
 	}
-	report := a.gatherClients(r)
+	report := a.gatherClients(r, q)
 	chosen, others := make([]clients.Row, 0, len(report.Clients)), []clients.Row(nil)
 	for _, row := range report.Clients {
 		row.Topics = slices.DeleteFunc(row.Topics, func(t clients.Topic) bool { return hidden(r, acl.Topic, t.Name) })
@@ -114,7 +132,7 @@ func (a *Server) clientReport(r *http.Request) (ClientReport, error) {
 		if q.Matches(&row) {
 			chosen = append(chosen, row)
 			report.Add(q.RatesOf(&row))
-		} else if q.share > 0 {
+		} else if q.share > 0 && !q.brief {
 			others = append(others, row)
 		}
 	}
@@ -131,8 +149,9 @@ func (a *Server) clientReport(r *http.Request) (ClientReport, error) {
 }
 
 // gatherClients merges the tables of the brokers. keeps I5
-func (a *Server) gatherClients(r *http.Request) (report ClientReport) {
-	peers := a.peers.of(r)
+func (a *Server) gatherClients(r *http.Request, q clientQuery) (report ClientReport) {
+	img := a.node.Image()
+	peers := slices.DeleteFunc(a.peers.of(r), func(id int32) bool { return !q.covers(img, id) })
 	others := ask[ClientReport](a.peers, r, peers, func(_ int32, query url.Values) {
 		query.Set("share", strconv.Itoa(max(gatheredClientsMax()/len(peers), 1)))
 	})
@@ -145,8 +164,8 @@ func (a *Server) gatherClients(r *http.Request) (report ClientReport) {
 		}
 		rows, report.Truncated = append(rows, got.Value.Clients...), report.Truncated || got.Value.Truncated
 	}
-	for b := range a.node.Image().Brokers() {
-		if !isLocal(r) && b.ID != a.node.ID && !slices.Contains(peers, b.ID) {
+	for b := range img.Brokers() {
+		if !isLocal(r) && b.ID != a.node.ID && !slices.Contains(peers, b.ID) && q.covers(img, b.ID) {
 			report.Missing = append(report.Missing, fmt.Sprintf("broker %d is fenced or cannot be reached, so it was not asked", b.ID))
 		}
 	}

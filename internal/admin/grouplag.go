@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/share/deadletter"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/inspect"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
@@ -113,7 +114,7 @@ func newLagMeter(o Options, peers *peerSet, diskWait *DiskWait) *LagMeter {
 // GroupLags returns the lag of the groups that this broker coordinates, on at most limit partitions. only, if not empty, names one group.
 // complete is false if there are more, if groups are still loading, or if a partition's leader did not answer.
 func (lm *LagMeter) GroupLags(limit int, only string) (lags []GroupLag, complete bool) {
-	m := lm.measureLags(lagScope{only, limit, unlimited})
+	m := lm.measureLags(lagScope{only: only, partitionsMax: limit, topicsMax: unlimited})
 	defer m.claim.Release()
 	return m.known, m.complete()
 }
@@ -158,6 +159,7 @@ func (lm *LagMeter) measureLags(scope lagScope) lagMeasurement {
 	add := func(topic *metadata.Topic, l GroupLag) {
 		switch {
 		case topic == nil || l.Partition < 0 || int(l.Partition) >= len(topic.Partitions): // the partition does not exist
+		case scope.monitored && deadletter.IsProgress(img, l.Group, topic.Name):
 		case len(lags) == scope.partitionsMax:
 			m.truncated = true
 		default:
@@ -313,7 +315,7 @@ func (a *Server) showLags(w http.ResponseWriter, r *http.Request) {
 	// The others are asked first. Two brokers that each held their claim and asked the other would wait until their timeouts.
 	others := ask[response](a.peers, r, a.peers.of(r), nil)
 	shownMax := min(lagsShownMax, a.Lag.rowsMax())
-	m := a.Lag.measureLags(lagScope{r.FormValue("group"), shownMax, unlimited})
+	m := a.Lag.measureLags(lagScope{only: r.FormValue("group"), partitionsMax: shownMax, topicsMax: unlimited})
 	defer m.claim.Release()
 	lags, complete, missing := m.known, m.complete(), a.Lag.explainGaps(m)
 	for _, got := range others {
@@ -354,7 +356,7 @@ type Position struct {
 func (lm *LagMeter) Positions(topic *metadata.Topic) (all []Position, err error) {
 	claim := lm.memory.Lag.Claim()
 	defer claim.Release()
-	stored := lm.groupPositions(lagScope{"", min(lagsShownMax, lm.rowsMax()), unlimited}, &claim)
+	stored := lm.groupPositions(lagScope{partitionsMax: min(lagsShownMax, lm.rowsMax()), topicsMax: unlimited}, &claim)
 	for _, g := range stored.offsets {
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {

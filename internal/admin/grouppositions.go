@@ -30,11 +30,13 @@ type lagScope struct {
 	only string // if not empty, the one group
 	// The limits count a partition or a topic once for each group that has offsets for it.
 	partitionsMax, topicsMax int
+	// monitored leaves out the progress of redrives, whose lag is no fault.
+	monitored bool
 }
 
 // monitoredScope is that of the metrics and the findings.
 func monitoredScope(settings config.Layers) lagScope {
-	return lagScope{partitionsMax: unlimited, topicsMax: int(settings.Of("metrics.groups.max").Int64())}
+	return lagScope{partitionsMax: unlimited, topicsMax: int(settings.Of("metrics.groups.max").Int64()), monitored: true}
 }
 
 // choose returns the groups that fit the limits, and the number of their offsets. Groups with members come first, by name so that

@@ -118,13 +118,19 @@ func (ps *peerSet) query(ctx context.Context, broker int32, req *private.Message
 	return decodeAnswer(resp, value)
 }
 
+// noRoute is the body of http.NotFound. A route that does not find its subject names it instead.
+const noRoute = "404 page not found"
+
 func decodeAnswer(resp kmsg.Response, value any) error {
 	body, status, err := private.ReadAdminResponse(resp, nil)
 	if err != nil {
 		return err
 	}
-	if status != http.StatusOK {
-		return refusedError(strings.TrimSpace(string(body)))
+	switch text := strings.TrimSpace(string(body)); {
+	case text == noRoute:
+		return refusedError("it runs an earlier release, which cannot answer this")
+	case status != http.StatusOK:
+		return refusedError(text)
 	}
 	decoder := json.NewDecoder(bytes.NewReader(body))
 	decoder.UseNumber() // a float64 would round large offsets

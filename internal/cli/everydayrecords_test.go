@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -43,16 +44,27 @@ func TestConsumeFilters(t *testing.T) {
 	u.run("consume t --where stauts=PAID --follow --timeout 1s", 1, "did you mean status?...no record arrived for 1s")
 }
 
+func TestTimestampsAsPositions(t *testing.T) {
+	u, _ := newUser(t, quiretest.WithTopic("t", 1))
+	u.run("topic config t retention.ms=-1", 0, "")
+	for i, value := range []string{"a", "b", "c"} {
+		u.pipe(fmt.Sprintf(`{"value":%q,"timestamp":%d}`, value, 1577836800000+1000*int64(i)), "produce t --json", 0, "")
+	}
+	u.prints("consume t --from 1577836801000", "b\nc\n")
+	u.prints("consume t --from 1577836800500 --until 1577836802000", "b\n")
+	u.run("consume t --from 1577836800 --follow", 1, "beyond the end of the topic (for a time, write 2020-01-01T00:00:00Z)")
+	u.run("consume t --until 1577836800", 0, "Warning: --until 1577836800 is an offset")
+	for _, noLimit := range []string{"1500000000", "2000000000", "2147483647", "1000000000000", "9999999999999"} {
+		u.run("consume t --from 1 --until "+noLimit, 0, "b\nc\n")
+	}
+}
+
 func TestEmptyResultsAndLikelyMistakesAreExplained(t *testing.T) {
 	u, _ := newUser(t, quiretest.WithTopic("t", 1))
 	u.atTerminal("", "consume t", 0, "0 records: nothing was written there yet")
 	u.pipe("a:1\rb:2\r", "produce t -K :", 0, "Warning: line 1 contains a carriage return...Wrote 1 record")
 	u.atTerminal("a\r\nb\r\n", "produce t", 0, "Wrote 2 records")
 	u.atTerminal("", "consume t --from 99", 0, "beyond the last offset, 2")
-	for _, position := range []string{"--from 1767225600000", "--from 1767225600 --follow", "--until 1767225600000"} {
-		u.run("consume t "+position, 1, "beyond the end of the topic (for a time, write 2026-01-01T00:00:00Z)")
-	}
-	u.prints("consume t --from 1 --until 2147483647", "a\nb\n")
 	u.run("group reset --group g --topic t --to-datetime 2999-01-01", 0, "t-0 has no record at that time or later")
 	u.atTerminal("", "consume t --from 2020-01-31 --until 2019-01-01", 0, "--from is after --until")
 	u.atTerminal("", "consume t --key nobody", 0, "0 records, of 3 that were read")

@@ -107,6 +107,6 @@ func (m *groupMachine) effect(e group.Effect) effect {
 
 func (o *Options) groupConfig(img *metadata.Image) group.Config {
 	c := GroupConfig(o.Config(img))
-	c.Offsets.AgreedTime = o.AgreedTime
+	c.Offsets.AgreedTime, c.KeepsOffsets = o.AgreedTime, o.KeepsOffsets
 	return c
 }

@@ -37,6 +37,8 @@ type Options struct {
 	Brokers  Brokers // nil: no other broker can be reached
 	// AgreedTime is offsets.Config.AgreedTime.
 	AgreedTime func() time.Time
+	// KeepsOffsets is group.Config.KeepsOffsets.
+	KeepsOffsets func(img *metadata.Image, group, topic string) bool
 	// CleanStart is set if the broker was shut down cleanly before this start.
 	CleanStart bool
 	Log        *slog.Logger

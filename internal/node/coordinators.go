@@ -21,7 +21,7 @@ func (b *replicaSet) startCoordinators() *coordinators {
 	c := &coordinators{}
 	o := coordinator.Options{
 		NodeID: b.id, Image: b.newest.Load, Config: b.cfg.layers, Replicas: b.replicas, Brokers: b.peers,
-		AgreedTime: b.quorum.clocks.Now, Log: b.loggers.named(loggerGroup),
+		AgreedTime: b.quorum.clocks.Now, KeepsOffsets: deadletter.IsProgress, Log: b.loggers.named(loggerGroup),
 	}
 	c.groups = coordinator.StartGroups(o, c.groupEvents.Add)
 	c.shares = b.startShares(o, c.groups, &c.groupEvents)

@@ -1,10 +1,14 @@
 package node
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/share/sharefetch"
 	"github.com/quire-log/quire/internal/share/sharepartition"
 	"github.com/quire-log/quire/internal/testing/must"
 )
@@ -29,10 +33,38 @@ func TestABackoffOutlastsItsWorkerAndFollowsTheConfig(t *testing.T) {
 	}
 	m.gets("0-0x2")
 	m.expects(m.ackRequest(0, sharepartition.Release), nil)
-	pageHas(t, n, "/health", "gave up 1 record of t on broker 1", "1 at the delivery limit")
+	pageHas(t, n, "/health", "gave up 1 record of t on broker 1", "at the delivery limit")
 
 	c.put("t", pack(t, nil, "c"))
 	m.gets("2-2x1")
 	must.Succeed(t, m.nc.Close())
 	must.Eventually(t, "nothing is left in memory after the back-off", func() bool { return stats().Partitions == 0 })
+}
+
+func TestAWorkingJobQueueNeedsNoAttention(t *testing.T) {
+	n, c := deadLetterNode(t, "errors.deadletterqueue.auto.create.topics.enable", "true")
+	c.put("t", pack(t, nil, "a"))
+	m := joinShare(t, n, "m", fromEarliest, toLetters)
+	m.gets("0-0x1")
+	m.expects(m.ackRequest(0, sharepartition.Reject), nil)
+	if got := n.broker.coordinators.shares.fetches.GivenUp(); len(got) > 0 {
+		t.Errorf("a rejected record counts as given up: %+v", got)
+	}
+
+	must.Eventually(t, "the dead letter is written", func() bool { return strings.HasSuffix(m.progress()[0], " 0") })
+	c.ask(commitOf("q.redrive", "dlq.t", 0))
+	c.ask(commitOf("other.redrive", "dlq.t", 0))
+	pageHas(t, n, "/metrics", `quire_group_topic_lag_records{group="other.redrive",topic="dlq.t"} 1`)
+	pageHas(t, n, "/groups/lag", `"q.redrive"`)
+	if strings.Contains(adminPage(n, "/metrics"), `"q.redrive"`) {
+		t.Error("the progress of a redrive has a lag in the metrics, which raises an alert")
+	}
+
+	now := time.Now()
+	counts := []sharefetch.GivenUp{{Group: "q", Topic: "t", Records: 1, Last: now}, {Group: "loses", Topic: "t", Records: 1, Last: now}}
+	img := n.broker.newest.Load()
+	soon, later := findings.GivenUp(img, counts, 1, now), findings.GivenUp(img, counts, 1, now.Add(2*time.Hour))
+	if len(soon) != 2 || len(later) != 1 || later[0].Group != "loses" {
+		t.Errorf("the findings are %+v, and two hours later %+v", soon, later)
+	}
 }

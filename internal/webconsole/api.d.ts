@@ -44,9 +44,11 @@ declare namespace Api {
   interface Rates { produceRate: number; consumeRate: number }
   /** The rates, the mean and the longest throttle time are those of the last 30 to 60 seconds. */
   interface Client extends Rates {
-    user: string; clientId: string; host: string; software: string; softwareVersion: string; connections: number; brokers: number[]; idleMs: number;
+    user: string; clientId: string; host: string; software: string; softwareVersion: string; connections: number;
+    brokers: number[]; idleMs: number;
     requestRate: number; batchRate: number; meanBatchBytes: number; throttleMs: number; producedBytes: number; consumedBytes: number;
-    topics: (Rates & { name: string; writes?: boolean; reads?: boolean })[]; moreTopics?: boolean; groups: string[]; lastError?: { api: string; text: string; ageMs: number };
+    topics: (Rates & { name: string; writes?: boolean; reads?: boolean })[]; moreTopics?: boolean;
+    groups: string[]; lastError?: { api: string; text: string; ageMs: number };
   }
   /** total and the rates cover all clients that match. With a topic, the rates are those of that topic. */
   interface Clients extends Gaps, Rates { total: number; clients: Client[]; truncated?: boolean }
@@ -111,15 +113,24 @@ declare namespace Api {
 
   interface GroupRow { id: string; type: string; state: string }
   interface Groups extends Gaps { total: number; groups: GroupRow[] }
-  interface GroupSummary extends GroupRow { memberCount: number; topics: string[]; lagRecords: number; lagSeconds: number; waitSeconds: number; lagComplete: boolean; uncommittedPartitions: number; uncommittedRecords: number; stuckPartitions: number }
-  interface Group extends Gaps, GroupSummary, Allowed { coordinator: number; assignor: string; members: Member[]; offsets: Lag[]; stuck?: StuckRecord[]; deadLetterTopic?: string; lagHistory?: { ageMs: number; records: number }[] }
+  interface GroupSummary extends GroupRow {
+    memberCount: number; topics: string[]; lagRecords: number; lagSeconds: number; waitSeconds: number; lagComplete: boolean;
+    uncommittedPartitions: number; uncommittedRecords: number; stuckPartitions: number;
+  }
+  interface Group extends Gaps, GroupSummary, Allowed {
+    coordinator: number; assignor: string; members: Member[]; offsets: Lag[]; stuck?: StuckRecord[]; deadLetterTopic?: string;
+    lagHistory?: { ageMs: number; records: number }[];
+  }
   /** offset is that of the next record of a partition on which a group with members has not advanced for a minute. */
   interface StuckRecord { topic: string; partition: number; committed: number; offset: number; seconds: number }
   interface Member { id: string; instanceId: string | null; clientId: string; host: string; assignment: Record<string, number[] | null> }
   interface Lag { topic: string; partition: number; committed: number; logStartOffset: number; lastStableOffset: number; logEndOffset: number; records: number; exact: boolean; seconds: number; waitSeconds?: number; beyondEnd?: boolean }
   interface GroupEvent { time: string; kind: string; generation: number; member?: string; client?: string; cause?: string }
   /** records and copies count dead letters by the original topic. ends has an offset for each partition of the dead-letter topic. */
-  interface Redrive { records: Record<string, number>; gone: number; firstGone: string[]; copies: Record<string, number>; sent: number; ends: Record<string, number>; unfinished?: boolean }
+  interface Redrive {
+    records: Record<string, number>; gone: number; firstGone: string[]; copies: Record<string, number>; sent: number;
+    ends: Record<string, number>; unfinished?: boolean;
+  }
   interface RedrivePlan extends Gaps, Redrive { otherGroups: string[] }
   interface OffsetChange { topic: string; partition: number; current: number; offset: number }
 }

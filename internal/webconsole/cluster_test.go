@@ -47,6 +47,12 @@ func TestRedriveAndClientsCoverTheCluster(t *testing.T) {
 	c.want("GET /clients?topic=jobs&group=audit", 200, `"total":1`)
 	c.want("GET /clients?topic=jobs", 200, `"total":1`)
 	c.want("GET /clients?sort=size", 400, "expected one of")
+	c.want("GET /clients?topic=jobs&brief=true", 200, `"brokers":[1,2,3]`)
+	alone := kmsg.CreateTopicsRequestTopic{Topic: "alone", NumPartitions: -1, ReplicationFactor: -1}
+	alone.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1}}}
+	create := &kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{alone}}
+	must.Get(create.RequestWith(t.Context(), producer))
 	cluster.Kill(3)
 	c.want("GET /clients", 200, "broker 3")
+	c.want("GET /clients?topic=alone&brief=true", 200, `"total":0,"produceRate":0,"consumeRate":0}`) // nothing is missing
 }

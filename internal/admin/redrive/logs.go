@@ -47,7 +47,8 @@ func (l *logs) topic(ctx context.Context, name string) (*kmsg.MetadataResponseTo
 		return nil, fmt.Errorf("the broker described %d topics instead of one", len(meta.Topics))
 	}
 	t := &meta.Topics[0]
-	if err := client.BrokerError(t.ErrorCode, nil); err != nil && !client.Is(err, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException) {
+	err = client.BrokerError(t.ErrorCode, nil)
+	if err != nil && !client.Is(err, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException) {
 		return nil, client.Needs(err, "Describe on topic "+name)
 	}
 	l.topics[name] = t

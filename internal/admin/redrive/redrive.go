@@ -24,9 +24,6 @@ const (
 	namedMax = 10
 )
 
-// ProgressGroup names the consumer group whose offsets say which dead letters of a share group have been sent back.
-func ProgressGroup(group string) string { return group + ".redrive" }
-
 // A Redrive sends the dead letters of a group back.
 type Redrive struct {
 	// Admin needs only the methods of a client.CoordinatorAdmin, and must route a client.BrokerRequest.
@@ -109,9 +106,9 @@ func (w *walk) partition(n int32) client.TopicPartition {
 }
 
 func (w *walk) run(ctx context.Context, ends map[int32]int64) error {
-	commits, err := w.Admin.CommittedOffsets(ctx, ProgressGroup(w.Group))
+	commits, err := w.Admin.CommittedOffsets(ctx, deadletter.ProgressGroup(w.Group))
 	if err != nil {
-		return client.Needs(err, "Read on group "+ProgressGroup(w.Group))
+		return client.Needs(err, "Read on group "+deadletter.ProgressGroup(w.Group))
 	}
 	progress := manage.OffsetsByPartition(commits)
 	for _, n := range slices.Sorted(maps.Keys(ends)) {
@@ -207,7 +204,7 @@ func (w *walk) commit(ctx context.Context, p client.TopicPartition, offset int64
 	if !w.sends {
 		return nil
 	}
-	group := ProgressGroup(w.Group)
+	group := deadletter.ProgressGroup(w.Group)
 	err := client.Retry{}.Do(ctx, func() error {
 		err := w.Admin.CommitGroupOffsets(ctx, group, []client.PartitionOffset{{TopicPartition: p, Offset: offset}})
 		if client.Is(err, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress) {

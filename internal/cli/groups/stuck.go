@@ -44,4 +44,7 @@ func (s *groupSummary) writeStuck(w io.Writer) {
 	if more := len(all) - stuckShownMax; more > 0 {
 		fmt.Fprintf(w, "\nIt is also stuck on %s.\n", command.Count(int64(more), "other partition"))
 	}
+	if len(all) > 0 {
+		fmt.Fprintln(w, "Check the consumers' logs before you skip: one that commits seldom, or has just started, looks the same.")
+	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/oserror"
@@ -30,8 +31,9 @@ import (
 const consumeAbout = `Prints the values of a topic's committed records, up to its present end.
 A terminal is shown control characters as escapes.
 POSITION is start, end, an offset, -N for the last N records of each partition, a time such as 2026-01-31T12:00:00Z, or an
-age such as 1h. With --group it continues at the group's offsets, commits what it printed, and follows; --from then applies
-only to partitions without a committed offset.
+age such as 1h. A number of 13 digits that is far beyond the topic's offsets is a time in milliseconds since 1970.
+With --group it continues at the group's offsets, commits what it printed, and follows; --from then applies only to partitions
+without a committed offset.
 
 A key or a value that names a schema is printed as JSON, by the cluster's schema registry or the configured one. On a terminal,
 or with a configured registry, so are Protobuf, MessagePack, numbers and internal topics. Otherwise it prints the bytes as they
@@ -167,11 +169,8 @@ func (r *reading) run(ctx context.Context, env command.Env, a *client.Admin) err
 	if r.group != "" {
 		opts = append(append(opts, kgo.ConsumeTopics(r.topic), kgo.ConsumeStartOffset(r.from.offset())), config.GroupOptions(r.group)...)
 	} else {
-		spans, err := spansOf(ctx, a, t, r.partitions, r.from, r.until, !r.uncommitted)
+		spans, err := r.findSpans(ctx, env, a, t)
 		if err != nil {
-			return err
-		}
-		if err := cmp.Or(r.from.checkNotTimestamp("--from", spans), r.until.checkNotTimestamp("--until", spans)); err != nil {
 			return err
 		}
 		beyond := r.beyondEnd(spans)
@@ -213,6 +212,26 @@ func (r *reading) run(ctx context.Context, env command.Env, a *client.Admin) err
 		return &command.ExitError{Code: command.SignalCode(sig)}
 	}
 	return err
+}
+
+// findSpans also finds out whether a number is an offset or a timestamp, which only the ends of the partitions can tell.
+func (r *reading) findSpans(ctx context.Context, env command.Env, a *client.Admin, t *kmsg.MetadataResponseTopic) (map[int32]*span, error) {
+	spans, err := spansOf(ctx, a, t, r.partitions, r.from, r.until, !r.uncommitted)
+	if err != nil {
+		return nil, err
+	}
+	from, until := r.from.resolveTimestamp(spans), r.until.resolveTimestamp(spans)
+	if from.looksLikeTime(spans) {
+		return nil, fmt.Errorf("--from %d is an offset beyond the end of the topic%s", from.n, timestampHint(from.n))
+	}
+	if until.looksLikeTime(spans) { // no error, because a script may give such a number for "no limit"
+		fmt.Fprintf(env.Stderr, "Warning: --until %d is an offset beyond the end of the topic%s.\n", until.n, timestampHint(until.n))
+	}
+	if from == r.from && until == r.until {
+		return spans, nil
+	}
+	r.from, r.until = from, until
+	return spansOf(ctx, a, t, r.partitions, from, until, !r.uncommitted)
 }
 
 // beyondEnd explains a --from that is an offset beyond the records of every partition. Otherwise it returns "".

@@ -63,17 +63,22 @@ func timestampHint(offset int64) string {
 	return ""
 }
 
-// checkNotTimestamp refuses an offset that is beyond the end of every span, and looks like a time. flag names the position.
-func (p position) checkNotTimestamp(flag string, spans map[int32]*span) error {
+// looksLikeTime reports whether an offset is in the range of timestamps, and is too far beyond the ends to be meant as an offset.
+func (p position) looksLikeTime(spans map[int32]*span) bool {
 	for _, s := range spans {
-		if p.n <= s.logEnd {
-			return nil
+		if p.n/2 <= s.logEnd {
+			return false
 		}
 	}
-	if hint := timestampHint(p.n); p.kind == atOffset && hint != "" {
-		return fmt.Errorf("%s %d is an offset, and is beyond the end of the topic%s", flag, p.n, hint)
+	return p.kind == atOffset && timestampHint(p.n) != ""
+}
+
+// resolveTimestamp turns an offset that looks like a time in milliseconds, which is Kafka's unit, into that time.
+func (p position) resolveTimestamp(spans map[int32]*span) position {
+	if inMilliseconds := p.n >= 1e12 && p.n < 1e13; inMilliseconds && p.looksLikeTime(spans) {
+		p.kind = atTime
 	}
-	return nil
+	return p
 }
 
 func isNegative(partition int32) bool { return partition < 0 }

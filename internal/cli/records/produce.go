@@ -93,7 +93,7 @@ func Produce(env command.Env) *cobra.Command {
 	conn, f := connect.FlagsWithStepTimeout(c), &feed{stderr: env.Stderr}
 	key := c.Flags().StringP("key", "k", "", "give every record this `KEY`")
 	c.Flags().StringVarP(&f.separator, "key-separator", "K", "", "the key is what precedes `TEXT` in each line; \\t is a tab")
-	c.Flags().StringVar(&f.fields.keyField, "key-field", "", "the key is the field `NAME` of each row of CSV or line of JSON; a.b is nested")
+	c.Flags().StringVar(&f.fields.keyField, "key-field", "", "the key is the field `NAME` of each CSV row or JSON line; a.b is nested")
 	c.Flags().BoolVar(&f.asCSV, "csv", false, "read CSV with a header, and write each row as a JSON object")
 	csvSeparator := c.Flags().String("csv-separator", "", "the `CHARACTER` between cells, if the header does not show it; \\t is a tab")
 	headers := c.Flags().StringArrayP("header", "H", nil, "add the header `KEY=VALUE`; may be repeated")

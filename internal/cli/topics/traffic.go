@@ -32,7 +32,8 @@ func trafficOf(ctx context.Context, a *client.Admin, topic string) *traffic {
 	ctx, cancel := context.WithTimeout(ctx, min(extrasPatience, deadline.Left(ctx)/2))
 	defer cancel()
 	var t traffic
-	body, status, err := a.QueryAdmin(ctx, "/clients", url.Values{"topic": {topic}, "limit": {strconv.Itoa(trafficClientsMax)}})
+	query := url.Values{"topic": {topic}, "brief": {"true"}, "limit": {strconv.Itoa(trafficClientsMax)}}
+	body, status, err := a.QueryAdmin(ctx, "/clients", query)
 	if err != nil || status != http.StatusOK || json.Unmarshal(body, &t) != nil || t.Total == 0 {
 		return nil
 	}

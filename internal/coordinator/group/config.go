@@ -11,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/coordinator/group/offsets"
 	"github.com/quire-log/quire/internal/coordinator/group/share"
 	"github.com/quire-log/quire/internal/coordinator/group/streams"
+	"github.com/quire-log/quire/internal/metadata"
 )
 
 // Config is the broker's settings for groups. A group's own configs are looked up in the image.
@@ -20,6 +21,8 @@ type Config struct {
 	Share    share.Config
 	Streams  streams.Config
 	Offsets  offsets.Config
+	// KeepsOffsets, if not nil, reports whether a group's offsets on a topic never expire.
+	KeepsOffsets func(img *metadata.Image, group, topic string) bool
 }
 
 // ConfigOf parses a broker's settings.

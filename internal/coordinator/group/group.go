@@ -117,6 +117,9 @@ func (g *group) tombstones(recs []Record) []Record {
 
 // retention is the group's offsets.Retention.
 func (g *group) retention(topic string) (keep bool, sinceMs int64) {
+	if keeps := g.s.config.KeepsOffsets; keeps != nil && keeps(g.s.env.Image(), g.name(), topic) {
+		return true, -1
+	}
 	if g.classic != nil {
 		return g.classic.Retention(topic)
 	}

@@ -171,6 +171,19 @@ func TestExpiry(t *testing.T) {
 	}
 }
 
+func TestKeptOffsetsDoNotExpire(t *testing.T) {
+	w := newWorld(t)
+	w.config.Offsets.Retention = time.Hour
+	w.config.KeepsOffsets = func(_ *metadata.Image, group, topic string) bool { return group == "g" && topic == "orders" }
+	w.s.SetConfig(w.config)
+	w.commit("g", "", -1, "orders", 0, 5)
+	w.commit("g", "", -1, "payments", 0, 5)
+	w.pass(3 * time.Hour)
+	kept, _ := w.committed("g", "orders", 0, false)
+	other, _ := w.committed("g", "payments", 0, false)
+	w.want("the kept offset, and the other", fmt.Sprint(kept, other), "5 -1")
+}
+
 func TestDeletedTopic(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		w := newWorld(t)

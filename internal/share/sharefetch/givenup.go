@@ -15,11 +15,12 @@ const (
 	givenUpMax = 1000
 )
 
-// GivenUp counts the records of a topic that a group has given up on this broker.
+// GivenUp counts the records of a topic that have reached a group's delivery limit on this broker.
+// A rejected record does not count, because the application has decided that.
 type GivenUp struct {
-	Group, Topic      string
-	AtLimit, Rejected int64
-	Last              time.Time
+	Group, Topic string
+	Records      int64
+	Last         time.Time
 }
 
 type givenUpTally struct {
@@ -28,9 +29,6 @@ type givenUpTally struct {
 }
 
 func (t *givenUpTally) add(now time.Time, more GivenUp) {
-	if more.AtLimit+more.Rejected == 0 {
-		return
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.counts == nil {
@@ -43,8 +41,7 @@ func (t *givenUpTally) add(now time.Time, more GivenUp) {
 		delete(t.counts, [2]string{oldest.Group, oldest.Topic})
 	}
 	if now.Sub(before.Last) < givenUpKept {
-		more.AtLimit += before.AtLimit
-		more.Rejected += before.Rejected
+		more.Records += before.Records
 	}
 	more.Last = now
 	t.counts[key] = more

@@ -45,7 +45,6 @@ type loadedState struct {
 	*sharepartition.Partition
 	leaderEpoch replica.Epoch
 	stateEpoch  int32
-	topic       string
 	savedStart  int64
 	meter       storage.BacklogMeter
 }
@@ -192,7 +191,6 @@ func (p *partition) acknowledge(c groupConfig, member string, acks []sharepartit
 		for kind, n := range counts {
 			p.m.acknowledged[kind].Add(n)
 		}
-		p.m.givenUp.add(now, GivenUp{Group: p.key.GroupID, Topic: s.topic, Rejected: counts[sharepartition.Reject]})
 		return err
 	})
 }

@@ -120,14 +120,14 @@ func (p *partition) read(r *replica.Partition) (s *loadedState, err error) {
 	}
 	s = &loadedState{
 		Partition:   sharepartition.New(c.Config, max(stored.StartOffset, 0), stored.Batches),
-		leaderEpoch: epoch, stateEpoch: stored.StateEpoch, savedStart: stored.StartOffset, topic: tp.Topic,
+		leaderEpoch: epoch, stateEpoch: stored.StateEpoch, savedStart: stored.StartOffset,
 	}
 	// Counting from the load instead would starve workers that connect for less than the back-off. keeps I7
 	ledFor, _ := r.StoredFor(beforeAnyRecord)
 	s.ResumeBackoffs(time.Now().Add(-ledFor), time.Now())
 	s.OnDeliveryLimit = func(records sharepartition.Range, member string) {
 		p.m.undelivered.Add(records.Len())
-		p.m.givenUp.add(time.Now(), GivenUp{Group: p.key.GroupID, Topic: tp.Topic, AtLimit: records.Len()})
+		p.m.givenUp.add(time.Now(), GivenUp{Group: p.key.GroupID, Topic: tp.Topic, Records: records.Len()})
 		p.m.options.OnDeliveryLimit(Undelivered{p.key.GroupID, member, tp.Topic, tp.Partition, records})
 	}
 	return s, nil

@@ -103,7 +103,9 @@ func (c *call) askBroker(ctx context.Context, broker int32, req kmsg.Request) (k
 		return nil, err
 	}
 	body, err := c.relay(ctx, broker, r)
-	if err != nil {
+	if refusal, ok := errors.AsType[*statusError](err); ok && refusal.status == http.StatusNotFound { // it lacks the route
+		return nil, conflict("broker %d runs an earlier release: upgrade it, or use quire group redrive", broker)
+	} else if err != nil {
 		return nil, err
 	}
 	var m kafkaMessage
@@ -128,7 +130,8 @@ func (c *call) describeLeaders(req *kmsg.MetadataRequest) *kmsg.MetadataResponse
 		default:
 			described.TopicID = t.ID
 			for n, p := range t.Partitions {
-				described.Partitions = append(described.Partitions, kmsg.MetadataResponseTopicPartition{Partition: int32(n), Leader: p.Leader})
+				partition := kmsg.MetadataResponseTopicPartition{Partition: int32(n), Leader: p.Leader}
+				described.Partitions = append(described.Partitions, partition)
 			}
 		}
 		resp.Topics = append(resp.Topics, described)

@@ -32,7 +32,7 @@ type redrivePlan struct {
 }
 
 func (c *call) redrive() (r redrive.Redrive, _ error) {
-	if err := c.require(acl.Read, acl.Group, redrive.ProgressGroup(c.group())); err != nil {
+	if err := c.require(acl.Read, acl.Group, deadletter.ProgressGroup(c.group())); err != nil {
 		return r, err
 	}
 	topic := deadletter.Topic(c.img, c.group())
@@ -86,7 +86,8 @@ func runRedrive(c *call) (any, error) {
 	r.Copies = body.Copies
 	report, err := r.Send(c.ctx, body.Ends)
 	if err != nil {
-		return nil, withStatus(fmt.Errorf("%w. No dead letter is lost, and %s went back before that", err, units.Count(report.Sent, "record")))
+		sent := units.Count(report.Sent, "record")
+		return nil, withStatus(fmt.Errorf("%w. No dead letter is lost, and %s went back before that", err, sent))
 	}
 	return report, nil
 }

@@ -62,8 +62,9 @@ func (q Query) Order(rows []Row) {
 		if order != 0 {
 			return order
 		}
-		return cmp.Or(cmp.Compare(b.ProducedBytes+b.ConsumedBytes, a.ProducedBytes+a.ConsumedBytes), cmp.Compare(a.ID, b.ID),
-			cmp.Compare(a.User, b.User), cmp.Compare(a.Host, b.Host), cmp.Compare(a.Software, b.Software), cmp.Compare(a.Version, b.Version))
+		return cmp.Or(cmp.Compare(b.ProducedBytes+b.ConsumedBytes, a.ProducedBytes+a.ConsumedBytes),
+			cmp.Compare(a.ID, b.ID), cmp.Compare(a.User, b.User), cmp.Compare(a.Host, b.Host),
+			cmp.Compare(a.Software, b.Software), cmp.Compare(a.Version, b.Version))
 	})
 }
 

@@ -93,7 +93,10 @@ export function Modal({ title, close, style, children }) {
 
 /** @typedef {{confirm: string, danger?: boolean, body: Content, submit: (values: Values) => Promise<unknown>}} Answer */
 
-/** The form of a dialog. While it is blocked, it cannot be confirmed. If it stays, a success does not close it. @param {Answer & {close: () => void, blocked?: boolean, stays?: boolean}} props */
+/**
+ * The form of a dialog. While it is blocked, it cannot be confirmed. If it stays, a success does not close it.
+ * @param {Answer & {close: () => void, blocked?: boolean, stays?: boolean}} props
+ */
 export function DialogForm({ confirm, danger, body, submit, close, blocked, stays }) {
   const { run, busy, failure } = useAction();
   return html`<form class="stack" onSubmit=${withValues((values) => run(() => submit(values).then(() => stays || close())))}>

@@ -20,8 +20,11 @@ function othersNotice(groups) {
 }
 
 /** @param {Api.Redrive} report */
-const goneNotice = ({ gone, firstGone }) => gone > 0 && notice(
-  `The original is gone for ${plural(gone, 'dead letter')}: ${firstGone.join(', ')}${gone > firstGone.length ? ` and ${count(gone - firstGone.length)} more` : ''}. Later runs pass over these.`, 'warn');
+function goneNotice({ gone, firstGone }) {
+  const more = gone > firstGone.length ? ` and ${count(gone - firstGone.length)} more` : '';
+  const text = `The original is gone for ${plural(gone, 'dead letter')}: ${firstGone.join(', ')}${more}. Later runs pass over these.`;
+  return gone > 0 && notice(text, 'warn');
+}
 
 /** @param {{id: string, close: () => void}} props */
 function Redrive({ id, close }) {
@@ -51,22 +54,27 @@ function Redrive({ id, close }) {
   const isEmpty = (p) => Object.keys(p.records).length === 0 && p.gone === 0;
   /** @param {Api.RedrivePlan} p */
   const preview = (p) => isEmpty(p) && !p.unfinished ? html`<p>The group has no dead letters that have not been sent back.</p>` : [
-    Object.entries(p.records).map(([topic, n]) => html`<p>This sends <b>${plural(n, 'record')}</b> back to <b>${topic}</b>, with the original key, value and headers.</p>`),
+    Object.entries(p.records).map(([topic, n]) =>
+      html`<p>This sends <b>${plural(n, 'record')}</b> back to <b>${topic}</b>, with the original key, value and headers.</p>`),
     goneNotice(p),
-    Object.keys(p.copies).length > 0 && checkbox(`Send the key and value of ${count(sum(Object.values(p.copies), (n) => n))} of them, without headers`, copies, setCopies),
+    Object.keys(p.copies).length > 0 &&
+      checkbox(`Send the key and value of ${count(sum(Object.values(p.copies), (n) => n))} of them, without headers`, copies, setCopies),
     othersNotice(p.otherGroups), p.unfinished && notice('There are more dead letters. Send them in another run.'),
   ];
-  return h(DialogForm, { close, stays: true, confirm: 'Send back', submit, body: loaded(plan, preview), blocked: !plan.data || (isEmpty(plan.data) && !plan.data.unfinished) });
+  return h(DialogForm, { close, stays: true, confirm: 'Send back', submit,
+    body: loaded(plan, preview), blocked: !plan.data || (isEmpty(plan.data) && !plan.data.unfinished) });
 }
 
 /** @param {string} id of a share group with a dead-letter topic */
-export const redriveButton = (id) => opens('Send dead letters back', `Send the dead letters of ${id} back?`, (close) => h(Redrive, { id, close }));
+export const redriveButton = (id) =>
+  opens('Send dead letters back', `Send the dead letters of ${id} back?`, (close) => h(Redrive, { id, close }));
 
 /** Returns null unless the record is a dead letter. @param {Api.LogRecord['headers']} headers @returns {Origin | null} */
 export function originOf(headers) {
   const [group, topic, partition, offset] = ['group', 'topic', 'partition', 'offset']
     .map((name) => asText(decode(headers.findLast(({ key }) => key === `__dlq.errors.${name}`)?.value ?? '')) ?? '');
-  return topic && /^\d+$/.test(partition) && /^\d+$/.test(offset) ? { group, topic, partition: Number(partition), offset: Number(offset) } : null;
+  return topic && /^\d+$/.test(partition) && /^\d+$/.test(offset)
+    ? { group, topic, partition: Number(partition), offset: Number(offset) } : null;
 }
 
 /** @param {{origin: Origin, letter: Pick<Api.LogRecord, 'key' | 'value' | 'timestamp'>, close: () => void}} props */
@@ -78,12 +86,16 @@ function SendOneBack({ origin: { group, topic, partition, offset }, letter, clos
   const commits = useApi(`${topicPath(topic)}/groups`, { every: 0 });
   const r = original.data;
   // After a topic was created again, the offset may have another record.
-  const isOther = r && (letter.key === null && letter.value === null ? r.timestamp > letter.timestamp + 3_600_000 : r.key !== letter.key || r.value !== letter.value);
+  const isOther = r && (letter.key === null && letter.value === null
+    ? r.timestamp > letter.timestamp + 3_600_000
+    : r.key !== letter.key || r.value !== letter.value);
   const gone = original.error?.status === 404 || isOther;
+  const whyGone = `The original is gone from ${topic}-${partition}. The page of group ${group} can send the copy in this dead letter.`;
   return h(DialogForm, {
     close, confirm: 'Send back', blocked: !r || gone || !commits.data,
-    body: gone ? notice(`The original is gone from ${topic}-${partition}. The page of group ${group} can send the copy in this dead letter.`, 'warn') : loaded(original, () => [
-      html`<p>Appends the original key, value and headers to ${topic}-${partition}. Sending all dead letters of ${group} back will send it once more.</p>`,
+    body: gone ? notice(whyGone, 'warn') : loaded(original, () => [
+      html`<p>Appends the original key, value and headers to ${topic}-${partition}.</p>`,
+      html`<p>Sending all dead letters of ${group} back will send it once more.</p>`,
       loaded(commits, ({ groups }) => othersNotice([...new Set(groups.map((c) => c.group))].filter((id) => id !== group))),
     ]),
     async submit() {

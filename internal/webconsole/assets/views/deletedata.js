@@ -12,7 +12,10 @@ import { isCopy } from './mirror.js';
 
 const limits = [['time', 'Before a time'], ['offset', 'Before an offset'], ['all', 'All records']];
 
-/** What it shows is what is deleted: records that arrive meanwhile stay. @param {{name: string, id: string, partition: string, limit: string, at: number, close: () => void}} props */
+/**
+ * What it shows is what is deleted: records that arrive meanwhile stay.
+ * @param {{name: string, id: string, partition: string, limit: string, at: number, close: () => void}} props
+ */
 function Cut({ name, id, partition, limit, at, close }) {
   const [topicId] = useState(id); // of the topic whose offsets are shown
   /** @type {Resource<Api.Offsets>} */
@@ -39,7 +42,8 @@ function Cut({ name, id, partition, limit, at, close }) {
     ]),
     async submit(values) {
       checkTyped(values, name);
-      await request('POST', `${topicPath(name)}/delete-records`, { topicId, partitions: cuts.map((p) => ({ partition: p.partition, before: p.before })) });
+      const partitions = cuts.map((p) => ({ partition: p.partition, before: p.before }));
+      await request('POST', `${topicPath(name)}/delete-records`, { topicId, partitions });
     },
   });
 }
@@ -56,7 +60,8 @@ function DeleteRecords({ name, id, partitionList, cleanupPolicy }) {
       ${select('Delete', limit, limits, setLimit)}${limit !== 'all' && positionField(limit, '')}
       <button>Preview</button>
     </form>
-    ${at !== null && h(Modal, { title: `Delete records of ${name}?`, close }, h(Cut, { name, id, partition, limit, at, close }))}`, muted('The oldest records of a partition'));
+    ${at !== null && h(Modal, { title: `Delete records of ${name}?`, close }, h(Cut, { name, id, partition, limit, at, close }))}`,
+  muted('The oldest records of a partition'));
 }
 
 /**

@@ -66,10 +66,12 @@ const deleteButton = (id) => ask('Delete group', {
 export function Group({ id, tab }) {
   /** @type {Resource<Api.Group>} */
   const resource = useApi(groupPath(id));
-  return html`${heading(id || '(empty id)', [['/groups', 'Groups']], [resource.data?.deadLetterTopic && redriveButton(id), resource.data?.allowed.includes('Delete') && deleteButton(id)])}
+  const actions = [resource.data?.deadLetterTopic && redriveButton(id), resource.data?.allowed.includes('Delete') && deleteButton(id)];
+  return html`${heading(id || '(empty id)', [['/groups', 'Groups']], actions)}
     ${loaded(resource, (g) => [
     stats({
-      State: [stateBadge(g), stuckBadge(g)], Type: g.type, Members: count(g.memberCount), 'Lag in records': [g.lagComplete && g.offsets.some((l) => !l.exact) && atMost(), totalLag(g)],
+      State: [stateBadge(g), stuckBadge(g)], Type: g.type, Members: count(g.memberCount),
+      'Lag in records': [g.lagComplete && g.offsets.some((l) => !l.exact) && atMost(), totalLag(g)],
       'Lag in time': lagInTime(g), Coordinator: `Broker ${g.coordinator}`,
       ...(g.deadLetterTopic && { 'Dead letters': link(topicPath(g.deadLetterTopic), g.deadLetterTopic) }),
     }),

@@ -23,7 +23,8 @@ export function totalLag(g) {
 }
 
 /** Retention and its findings go by the timestamp, so a record that was old when it arrived gets both ages. @param {number} waited @param {number} age */
-export const waitAndAge = (waited, age) => [duration(waited * 1000), age - waited >= 60 && html`<small>${duration(age * 1000)} by timestamp</small>`];
+export const waitAndAge = (waited, age) => [duration(waited * 1000),
+  age - waited >= 60 && html`<small>${duration(age * 1000)} by timestamp</small>`];
 
 /** @param {Api.GroupSummary} g */
 export const lagInTime = (g) => g.lagComplete || g.lagRecords > 0 ? waitAndAge(g.waitSeconds || g.lagSeconds, g.lagSeconds) : unknown;
@@ -40,7 +41,9 @@ export function Groups() {
       ${!list.error && !list.data?.missing && gaps(summaries.error ? [summaries.error.message] : summaries.data?.missing)}
       ${loaded(list, ({ groups, total }) => [table('Groups', groups, [
     ['Group', (g) => link(groupPath(g.id), g.id || '(empty id)'), 'name', 'id'], ['Lag in records', summary(totalLag), 'num', 'lagRecords'],
-    ['Lag in time', summary(lagInTime), 'num', 'waitSeconds'], ['State', (g) => [stateBadge(g), stuckBadge(summaries.data?.groups.find(({ id }) => id === g.id))], '', 'state'], ['Type', (g) => g.type, '', 'type'],
+    ['Lag in time', summary(lagInTime), 'num', 'waitSeconds'],
+    ['State', (g) => [stateBadge(g), stuckBadge(summaries.data?.groups.find(({ id }) => id === g.id))], '', 'state'],
+    ['Type', (g) => g.type, '', 'type'],
     ['Members', summary((g) => count(g.memberCount)), 'num', 'memberCount'],
     ['Topics', summary(({ topics }) => topics.slice(0, topicsShown).join(', ') + (topics.length > topicsShown ? ` and ${topics.length - topicsShown} more` : ''))],
   ], { key: (g) => g.id, none: list.data?.missing ? 'The groups are unknown.' : param('search') ? 'No group matches.' : 'No groups yet. One appears when a consumer joins or commits an offset.' }), pager(total)])}

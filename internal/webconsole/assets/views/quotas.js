@@ -39,7 +39,8 @@ export function SetQuotas({ quota, names = {}, close }) {
   const fields = useRef(/** @type {HTMLElement | null} */ (null));
   function read() {
     const values = valuesOf(/** @type {HTMLFormElement} */ (fields.current?.closest('form')));
-    const limits = kinds.filter(([key]) => values[key].trim() !== String(before[key] ?? '')).map(([key]) => [key, values[key].trim() || null]);
+    const limits = kinds.filter(([key]) => values[key].trim() !== String(before[key] ?? ''))
+      .map(([key]) => [key, values[key].trim() || null]);
     const entity = quota?.entity ?? Object.fromEntries(types.map((type) => [type, values[type].trim() || null]));
     setChange(limits.length > 0 ? JSON.stringify({ entity, values: Object.fromEntries(limits) }) : '');
   }
@@ -52,8 +53,10 @@ export function SetQuotas({ quota, names = {}, close }) {
     close, confirm: 'Save', danger: shown.data?.limitsEverybody, blocked: !shown.data, submit: () => request('PATCH', '/quotas', JSON.parse(change)),
     body: html`${!quota && select('For', scope, scopes, setScope)}
       <div class="stack" ref=${fields} onInput=${read}>
-        ${!quota && html`<div class="row">${types.map((type) => field(entityNames[type], { key: type, name: type, defaultValue: names[type], placeholder: 'Empty: the default for each' }))}</div>`}
-        <div class="pairs">${kinds.map(([key, title, , example]) => field(title, { key, name: key, placeholder: example, defaultValue: before[key] }))}</div>
+        ${!quota && html`<div class="row">${types.map((type) =>
+    field(entityNames[type], { key: type, name: type, defaultValue: names[type], placeholder: 'Empty: the default for each' }))}</div>`}
+        <div class="pairs">${kinds.map(([key, title, , example]) =>
+    field(title, { key, name: key, placeholder: example, defaultValue: before[key] }))}</div>
       </div>
       <p class="muted">Each broker applies a quota by itself, and slows a client that exceeds it.</p>
       <div class="stack preview">${change && loaded(shown, (p) => [

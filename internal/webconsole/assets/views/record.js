@@ -119,7 +119,8 @@ export function RecordDetail({ topic: about, position }) {
   function sendActions(r) {
     const origin = originOf(r.headers);
     if (origin) return deadLetterActions(origin, r);
-    return !r.marker && writable && [sendAgain(about, path, r), html`<a class="button" href=${withParams(`${topicPath(topic)}/produce`, { copyOf: position })}>Edit and send</a>`];
+    const editor = withParams(`${topicPath(topic)}/produce`, { copyOf: position });
+    return !r.marker && writable && [sendAgain(about, path, r), html`<a class="button" href=${editor}>Edit and send</a>`];
   }
   return h(Modal, { title: `${topic}-${partition} at offset ${offset}`, style: 'drawer', close: () => setParams({ record: '' }) }, loaded(resource, ({ batch, ...r }) => html`<div class="stack">
     <p class="muted">${time(r.timestamp)} ${r.marker && badge(`${r.marker} marker`, 'info')}${transactionBadge({ batch, ...r })}</p>

@@ -28,12 +28,17 @@ const changes = (o) => o.offset !== o.current;
 export const mustStop = (group) => group.memberCount > 0 && !['classic', 'consumer'].includes(group.type);
 
 /** Returns the warnings. @param {Api.Group} group @param {Api.OffsetChange[]} offsets @returns {Promise<string[]>} */
-export const setOffsets = (group, offsets) => request('PUT', withParams(groupPath(group.id, '/offsets'), { removeMembers: group.memberCount > 0 ? 'true' : '' }), { offsets })
-  .then(({ warnings = [] }) => warnings.map((/** @type {string} */ text) => `The offsets were reset. Warning: ${text}`));
+export const setOffsets = (group, offsets) =>
+  request('PUT', withParams(groupPath(group.id, '/offsets'), { removeMembers: group.memberCount > 0 ? 'true' : '' }), { offsets })
+    .then(({ warnings = [] }) => warnings.map((/** @type {string} */ text) => `The offsets were reset. Warning: ${text}`));
 
-export const rebalanceNotice = () => notice('The group is running. All its members pause for a rebalance, and continue from the committed offsets.', 'warn');
+export const rebalanceNotice = () =>
+  notice('The group is running. All its members pause for a rebalance, and continue from the committed offsets.', 'warn');
 
-/** Counts from the offsets that the group has now, which may be beyond those of the preview. @param {Api.Group} group @param {Api.OffsetChange[]} rows */
+/**
+ * Counts from the offsets that the group has now, which may be beyond those of the preview.
+ * @param {Api.Group} group @param {Api.OffsetChange[]} rows
+ */
 function totalEffect(group, rows) {
   const committed = new Map(group.offsets.map((l) => [`${l.topic}-${l.partition}`, l.committed]));
   /** @param {Api.OffsetChange} o */
@@ -44,7 +49,8 @@ function totalEffect(group, rows) {
 }
 
 /**
- * The preview, with each offset editable. Only the rows with a change are committed. It is replaced when the members leave, so its parent shows the warnings.
+ * The preview, with each offset editable. Only the rows with a change are committed.
+ * It is replaced when the members leave, so its parent shows the warnings.
  * @param {{group: Api.Group, planned: Api.OffsetChange[], warn: (texts: string[]) => void}} props
  */
 function Plan({ group, planned, warn }) {
@@ -60,7 +66,8 @@ function Plan({ group, planned, warn }) {
   title: `Reset the offsets of ${group.id}?`, confirm: 'Reset', danger: true,
   body: html`<p>${totalEffect(group, changed)}${changed.length < offsets.length && ' The other partitions are left alone.'}</p>
     ${group.memberCount > 0 && rebalanceNotice()}`,
-  submit: () => setOffsets(group, changed).catch((error) => [sentence(error.message)]).then((warnings) => warnings.length > 0 ? warn(warnings) : navigate(groupPath(group.id))),
+  submit: () => setOffsets(group, changed).catch((error) => [sentence(error.message)])
+    .then((warnings) => warnings.length > 0 ? warn(warnings) : navigate(groupPath(group.id))),
 }, 'primary', mustStop(group) || changed.length === 0 || !offsets.every(isValid))}</footer>`;
 }
 
