@@ -12,6 +12,14 @@ import (
 	"github.com/quire-log/quire/quiretest"
 )
 
+func nameDeadLetterTopic(t *testing.T, client *kgo.Client, group, topic string) {
+	alter := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "errors.deadletterqueue.topic.name", Value: &topic}},
+	}}}
+	must.Get(alter.RequestWith(t.Context(), client))
+}
+
 // Each broker leads a partition, so one console needs the others.
 func TestRedriveAndClientsCoverTheCluster(t *testing.T) {
 	guardtest.Expect(t, guardtest.Kill...)
@@ -30,11 +38,7 @@ func TestRedriveAndClientsCoverTheCluster(t *testing.T) {
 	}
 	commit(t, producer, "audit", "jobs", 1)
 	c.want("GET /groups/w/redrive", 404, "no dead-letter topic")
-	alter := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "w",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.jobs")}},
-	}}}
-	must.Get(alter.RequestWith(t.Context(), producer))
+	nameDeadLetterTopic(t, producer, "w", "dlq.jobs")
 	c.await("GET /groups/w/redrive", 200, `"ends":{"0":1,"1":1,"2":1},"otherGroups":["audit"]`)
 	const send = `POST /groups/w/redrive {"ends":{"0":1,"1":1,"2":1}}`
 	c.want(send, 200, `"sent":3`)

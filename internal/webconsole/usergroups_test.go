@@ -126,6 +126,33 @@ func TestATeamAtEveryNode(t *testing.T) {
 		}
 	})
 
+	t.Run("a redrive and the table of clients", func(t *testing.T) {
+		cluster.CreateTopic("jobs", 1)
+		cluster.CreateTopic("dlq.jobs", 1)
+		root, producer := consoles[0].as("root", "pw"), kafka(t, cluster.Addr(1), kgo.SASL(loginOf("root")))
+		root.t = t
+		root.want(`POST /acls {"principal":"Group:ops","operations":["Read"],"resources":[{"type":"group","name":"*"}]}`, 200, "{}")
+		const theCluster = `"resources":[{"type":"cluster","name":"kafka-cluster"}]`
+		root.want(`POST /acls {"principal":"Group:staff","operations":["Describe"],`+theCluster+`}`, 200, "{}")
+		letter := &kgo.Record{Topic: "dlq.jobs"}
+		for name, value := range map[string]string{"group": "w", "topic": "jobs", "partition": "0", "offset": "0"} {
+			letter.Headers = append(letter.Headers, kgo.RecordHeader{Key: "__dlq.errors." + name, Value: []byte(value)})
+		}
+		must.Succeed(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "jobs"}, letter).FirstErr())
+		commit(t, producer, "audit", "jobs", 1)
+		nameDeadLetterTopic(t, producer, "w", "dlq.jobs")
+		const send = `POST /groups/w/redrive {"ends":{"0":1}}`
+		for _, c := range consoles {
+			c.t = t
+			c.as(member, "").await("GET /groups/w/redrive", 200, `"records":{"jobs":1}`)
+			c.as(intern, "").want(send, 403, "Write on topic jobs")
+			c.as(stranger, "").want(send, 403, "")
+			c.as(member, "").want("GET /clients?topic=jobs&user=root", 200, `"total":1`)
+			c.as(stranger, "").want("GET /clients?topic=jobs", 200, `"total":0`)
+		}
+		root.as(member, "").want(send, 200, `"sent":1`)
+	})
+
 	t.Run("changes of the schema registry", func(t *testing.T) {
 		for i, url := range cluster.SchemaRegistryURLs() {
 			for groups, want := range map[string]int{"ops": 200, "ops,interns": 403, "other": 403} {

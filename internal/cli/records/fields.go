@@ -66,6 +66,10 @@ func (m *fieldMapper) fromRow(t *csvTable, cells []string) (*kgo.Record, error) 
 		if m.valueColumns != nil {
 			column = m.valueColumns.Fields[name]
 		}
+		if number := strings.TrimSpace(cells[i]); decimalComma && column.Number && !column.Text && groupedDigits().MatchString(number) {
+			return nil, fmt.Errorf("%s in column %q is ambiguous in a file with semicolons: write %s or %s",
+				number, name, strings.Replace(number, ".", "", 1), strings.Replace(number, ".", ",", 1))
+		}
 		if value := cellJSON(cells[i], column, decimalComma); name != "" && value != nil {
 			if len(r.Value) > 1 {
 				r.Value = append(r.Value, ',')
@@ -95,6 +99,9 @@ func (m *fieldMapper) keyJSON(value func(serde.Column) []byte) []byte {
 	}
 	return slices.Concat([]byte("{"), orderedjson.AppendString(nil, m.keyField), []byte(":"), value(column), []byte("}"))
 }
+
+// groupedDigits matches a number whose point may separate thousands, as it does where the comma is the decimal sign.
+var groupedDigits = lazy.Regexp(`^[+-]?[1-9]\d{0,2}\.\d{3}$`)
 
 // spreadsheetNumber has the sign, and the rest without leading zeros.
 var spreadsheetNumber = lazy.Regexp(`^(?:\+|(-))?0*((?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)$`)
