@@ -60,7 +60,11 @@ func (h *services) userOverlaps(img *metadata.Image) (all []findings.Overlap) {
 		}
 		for _, m := range l.login.Mechanisms {
 			if server, ok := m.(*oauth.Server); ok && server.ChecksSignatures() {
-				check("OAuth at the listener "+l.name, oauth.UserPrefixKey, server.Naming().CanYield)
+				// An operator who keeps the console's accounts apart has forgotten that they can also log in here.
+				forgotten := h.cfg.Console.UserPrefix != "" && server.Naming().UserPrefix == ""
+				check("OAuth at the listener "+l.name, oauth.UserPrefixKey, func(user string) bool {
+					return forgotten || server.Naming().CanYield(user)
+				})
 			}
 		}
 	}

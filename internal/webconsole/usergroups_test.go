@@ -209,3 +209,9 @@ func TestWhatMatchesNobodyOrALocalUserIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestAPrefixForTheConsoleAloneIsReported(t *testing.T) {
+	_, c := start(t, secured, takingTokens(t), quiretest.With("console.oidc.issuer.url", "http://127.0.0.1:0"), // nobody signs in
+		quiretest.With("console.oidc.client.id", "quire"), quiretest.With("console.oidc.user.prefix", "sso/"))
+	c.as("root", "pw").await("GET /findings", 200, "set sasl.oauthbearer.user.prefix")
+}
