@@ -31,7 +31,7 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 		end := l.EndOffset()
 		return AppendInfo{BaseOffset: end, LastOffset: end - 1, LogAppendTime: -1, LogStart: l.StartOffset()}, l.Err()
 	}
-	if l.DiskFull() && !l.holdsState() {
+	if l.DiskFull() && !l.mayPassWatermark(len(batches)) {
 		return AppendInfo{}, &DiskFullError{l.partition, ErrDiskWatermark}
 	}
 	l.mu.Lock()
@@ -53,12 +53,13 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 	return AppendInfo{BaseOffset: sets[0].first, LastOffset: end - 1, LogAppendTime: -1, LogStart: l.StartOffset()}, nil
 }
 
-// holdsState reports whether the log has the state of the cluster, of its coordinators or of its mirror. Those logs grow slowly, and may
-// use the space below the watermark: consumers need them to keep reading, and a mirror to lower its retention.
-func (l *Log) holdsState() bool {
+// mayPassWatermark reports whether an append has the state of the cluster, of its coordinators or of its mirror. Those logs grow slowly,
+// and consumers need them to keep reading, and a mirror to lower its retention. A replica that catches up would fill the disk at once.
+func (l *Log) mayPassWatermark(bytes int) bool {
+	const backlogBytes = 512 << 10 // half of a full fetch
 	switch l.partition.Topic {
 	case kmeta.OffsetsLog.String(), kmeta.TransactionsLog.String(), kmeta.SharesLog.String(), private.MirrorTopic:
-		return true
+		return bytes < backlogBytes
 	}
 	return l.metadata
 }

@@ -67,6 +67,10 @@ func TestFollowerOnFullDisk(t *testing.T) {
 		if _, err := l.AppendAsFollower(leaderBatches(0, 1, 7)); (err == nil) != accepted {
 			t.Errorf("%s, below the watermark: %v", topic, err)
 		}
+		backlog := leaderBatches(l.EndOffset(), 1<<20/len(leaderBatches(0, 1, 7)), 7)
+		if _, err := l.AppendAsFollower(backlog); (err == nil) != o.Metadata {
+			t.Errorf("a backlog of %s, below the watermark: %v", topic, err)
+		}
 		l.Abandon()
 	}
 }
