@@ -38,7 +38,8 @@ func (r LossResult) CoversTail(t transfer.Tail) (bool, error) {
 		return false, client.Transientf("an open transaction in the new main cluster may replace %d records", n)
 	}
 	n := r.Counts
-	return n[lostrecords.Deleted]+n[lostrecords.Undecided] == 0, nil
+	uncertain := n[lostrecords.Undecided] + n[lostrecords.LikelyCommitted] + n[lostrecords.LikelyAborted]
+	return n[lostrecords.Deleted]+uncertain == 0, nil
 }
 
 // tailEpoch is negative, and rises from one failover to the next, so that the restored records of each keep their identity and order.

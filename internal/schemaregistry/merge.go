@@ -63,7 +63,7 @@ func NewMerge(late, live *Branch) (*Merge, error) {
 			} else {
 				m.LeftOut = append(m.LeftOut, fmt.Sprintf("the deletion of version %d of subject '%s'", k.Version, k.Subject))
 			}
-		case deleteSubjectKey:
+		case deleteSubjectKey, clearSubjectKey:
 			m.LeftOut = append(m.LeftOut, fmt.Sprintf("the deletion of subject '%s'", k.Subject))
 		case configKey, modeKey:
 			m.addSetting(k)
