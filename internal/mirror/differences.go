@@ -19,7 +19,8 @@ import (
 // This file compares all but the records: group offsets, topic configs, users and ACLs.
 
 // checkGroups reports the groups that have an offset at the source, and none in the copy. A mirror that runs gets time to set it.
-func (v *verification) checkGroups(ctx context.Context, names []string, running bool) error {
+// A group that the mirror has not reached yet is no difference, since a copy may be behind.
+func (v *verification) checkGroups(ctx context.Context, names []string, running bool, warn func([]string)) error {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		m := v.to.described[name].Mirror
 		return !m.State.IsCopy() || m.Stopped || v.leavesOut(name)
@@ -45,38 +46,46 @@ func (v *verification) checkGroups(ctx context.Context, names []string, running 
 			copied[p] = math.MaxInt64
 		}
 	}
-	var unset map[string][]string
+	var refused map[string][]string
+	var behind []string
 	client.Retry{Until: until}.Poll(ctx, func() bool {
 		err = v.retry(ctx, func() (err error) {
-			unset, err = v.findUnset(ctx, within(groups, copied))
+			refused, behind, err = v.findUnset(ctx, within(groups, copied))
 			return err
 		})
-		return err != nil || len(unset) == 0
+		return err != nil || len(refused)+len(behind) == 0
 	})
-	for _, name := range slices.Sorted(maps.Keys(unset)) {
+	for _, name := range slices.Sorted(maps.Keys(refused)) {
 		const cause = "these groups have no offset in the copy, which the mirror sets only while they have no members there: "
-		v.each(Comparison{Topic: name, Partition: -1, Difference: cause + units.Some(sorted(unset[name]))})
+		v.each(Comparison{Topic: name, Partition: -1, Difference: cause + units.Some(sorted(refused[name]))})
 	}
+	warn(naming("The mirror has not copied the offsets of these groups yet: %s.", behind))
 	return err
 }
 
-// findUnset returns, by topic, the groups that lack one of the wanted offsets in the target. One that was deleted there may stay so.
-func (l *link) findUnset(ctx context.Context, wanted []transfer.Group) (map[string][]string, error) {
+// findUnset returns the groups that lack one of the wanted offsets in the target: by topic those for which the mirror has tried, and the
+// others. One that was deleted there may stay so.
+func (l *link) findUnset(ctx context.Context, wanted []transfer.Group) (refused map[string][]string, behind []string, _ error) {
 	present, err := l.targetOffsets(ctx, wanted)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	unset := map[string][]string{}
-	return unset, l.state.read(ctx, func(t *table) {
+	refused = map[string][]string{}
+	err = l.state.read(ctx, func(t *table) {
 		for _, g := range wanted {
+			own, deleted := get[ownOffsets](t, groupPrefix+g.Name), len(present[g.Name]) == 0 && isTaken(t, g.Name)
 			for _, o := range g.Offsets {
-				deleted := len(present[g.Name]) == 0 && isTaken(t, g.Name)
-				if _, set := present[g.Name][partitionOf(o)]; !set && !deleted {
-					unset[o.Topic] = append(unset[o.Topic], g.Name)
+				switch _, set := present[g.Name][partitionOf(o)]; {
+				case set || deleted:
+				case len(own[partitionOf(o).String()]) > 1:
+					refused[o.Topic] = append(refused[o.Topic], g.Name)
+				default:
+					behind = append(behind, g.Name)
 				}
 			}
 		}
 	})
+	return refused, behind, err
 }
 
 // showDifferences names the configs of some topics that differ. For all topics, it also names the users and ACLs.

@@ -27,6 +27,7 @@
 //	I13 after a rehearsal, a switch or a failover and the way back, the main cluster has the records, topic configs, group offsets,
 //	    schemas, users and ACLs that it would have had without them, but for those that a command has named
 //	I14 a mirror copies nothing into its source's main cluster, nor into the former one before a reversal
+//	I15 the end of a rehearsal deletes only what was written since the topics were opened, and what a new copy gets again or would drop
 //
 // A copier has goroutines that fetch from each source broker, one that writes to each target broker, and a few periodic ones.
 // All end with its context. Batches wait between them in memory, which queuedBytesMax, heldBytesMax and windowMax bound.

@@ -28,6 +28,11 @@ func openLink(ctx context.Context, source, target *transfer.Cluster) (l *link, e
 	return l, err
 }
 
+// turned returns the link in the other direction, which has no selection.
+func (l *link) turned() *link {
+	return &link{source: l.target, target: l.source, state: newStateLog(l.source)}
+}
+
 // choose sets what is copied, before any goroutine starts.
 func (l *link) choose(s Selection) (err error) {
 	l.selector, err = s.compile()

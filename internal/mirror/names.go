@@ -73,26 +73,6 @@ func (l *link) followsTarget(m private.Mirror) bool {
 	return m.State.IsCopy() && m.Cluster == l.target.id && l.source.id != l.target.id
 }
 
-const otherWayNotice = "The source is this cluster's standby, or has taken over its topics. " +
-	"This mirror copies nothing until quire mirror reverse has made this cluster the standby."
-
-// runsOtherWay reports whether the target is not the source's standby, but its main cluster or its former one. keeps I14
-func (l *link) runsOtherWay(source, target survey) bool {
-	awaitsSource := func(name string) bool {
-		m := target.mirrorOf(name)
-		return m.State.IsCopy() && m.Cluster == l.source.id && l.topic(name)
-	}
-	cameFromTarget := func(name string) bool {
-		states := []private.Mirror{source.described[name].Mirror, source.kept[name]}
-		return l.topic(name) && slices.ContainsFunc(states, func(m private.Mirror) bool {
-			wasCopy := isHandedOver(m, l.target.id) || (m.State == private.Moved && m.FormerSource == l.target.id)
-			return l.followsTarget(m) || (wasCopy && target.has(name))
-		})
-	}
-	isStandby := slices.ContainsFunc(target.allNames(), awaitsSource)
-	return !isStandby && l.source.id != l.target.id && slices.ContainsFunc(source.allNames(), cameFromTarget)
-}
-
 // obstacles returns a sentence for each kind of topic that cannot be copied.
 func (u uncopied) obstacles() (all []string) {
 	if len(u.taken) > 0 {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -191,6 +192,24 @@ func (h *operatorHistory) step() {
 	time.Sleep(time.Duration(1+h.random.IntN(100)) * time.Millisecond)
 }
 
+// uncopiedOffsets returns the source's offsets that the target lacks, each at most that at which its topic was opened.
+func (h *operatorHistory) uncopiedOffsets() map[string]int64 {
+	ctx, offsets := h.t.Context(), map[string]int64{}
+	present, presentErr := h.to.admin.FetchOffsets(ctx, "g")
+	l, linkErr := openLink(ctx, nil, h.to.cluster())
+	must.Succeed(h.t, errors.Join(presentErr, linkErr))
+	target, err := l.target.survey(ctx)
+	must.Succeed(h.t, err)
+	must.Succeed(h.t, l.state.read(ctx, func(t *table) {
+		for _, topic := range operatedTopics {
+			if _, set := present.Lookup(topic, 0); !set {
+				offsets[topic] = min(h.offsetIn(h.from, topic), get[ending](t, endingKey(target.described[topic].ID)).of(0))
+			}
+		}
+	}))
+	return offsets
+}
+
 // turnAround completes the move, and exchanges the clusters.
 func (h *operatorHistory) turnAround() {
 	for _, topic := range operatedTopics {
@@ -204,17 +223,14 @@ func (h *operatorHistory) turnAround() {
 		h.from.revoke(user, "*")
 	}
 	h.kill()
-	exported, before := exports{}, map[string]int64{}
-	for _, topic := range operatedTopics {
-		before[topic] = h.offsetIn(h.from, topic)
-	}
+	exported, rescued := exports{}, h.uncopiedOffsets()
 	h.interrupted("a reversal", func(pr *process) error { return h.reverseAs(pr, exported.store) })
 	for _, topic := range operatedTopics {
 		kept := valuesIn(h.to, topic)
 		late, replaced := exported[topic]
 		same(h.t, "SAFETY: the acknowledged records that were not exported", sorted(kept), sorted(without(h.acknowledged[topic], late)))
-		if replaced && h.offsets[topic] == 0 { // the reversal adds an offset that was never copied, but never a higher one
-			h.offsets[topic] = min(h.offsetIn(h.to, topic), before[topic])
+		if offset, uncopied := rescued[topic]; uncopied && replaced {
+			h.offsets[topic] = offset
 		}
 		same(h.t, "SAFETY: the group's offset in "+topic, h.offsetIn(h.to, topic), h.offsets[topic])
 		same(h.t, "whether a planned switch costs a copy", h.planned[topic] && replaced, false)

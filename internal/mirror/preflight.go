@@ -43,8 +43,14 @@ func (l *link) preflight(ctx context.Context, retentionMs *int64) (warnings []st
 	} else if last.Source == l.source.id { // a forgotten flag must not delete records
 		l.RetentionMs = last.Selection.RetentionMs
 	}
+	idle := l.runsOtherWay(source, target)
+	if restarts := last.Source == l.source.id; idle && !restarts { // two mirrors restart in any order
+		if err := l.turned().checkRuns(ctx); err != nil {
+			return nil, fmt.Errorf("nothing was copied: %w", err)
+		}
+	}
 	switch {
-	case l.runsOtherWay(source, target): // the rights are checked for the topics that it will copy
+	case idle: // the rights are checked for the topics that it will copy
 		copies, missing = slices.DeleteFunc(source.names(func(s private.MirrorState) bool { return s != "" }), l.leavesOut), nil
 	case len(copies) > 0 && reflect.DeepEqual(last.Selection, l.Selection):
 		missing = nil // what a running mirror would only report must not keep it from starting again

@@ -66,12 +66,12 @@ func (c *copier) refresh(ctx context.Context) error {
 
 // createMissing creates the copies of new topics, and gives the grown ones their partitions.
 func (c *copier) createMissing(ctx context.Context, source, target survey, grown map[string]int) (err error) {
+	u := c.findUncopied(source, target, c.chooses)
 	if c.origin == private.Mirroring && c.runsOtherWay(source, target) {
-		c.warn("direction", otherWayNotice)
+		c.warn("direction", append(naming("Only the source has: %s.", u.missing), otherWayNotice)...)
 		return nil
 	}
 	c.warn("direction")
-	u := c.findUncopied(source, target, c.chooses)
 	waiting := u.taken
 	if len(u.missing)+len(grown) > 0 {
 		err = errors.Join(c.createCopies(ctx, source, u.missing, c.origin), c.target.addPartitions(ctx, grown, c.origin))

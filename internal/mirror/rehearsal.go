@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/units"
@@ -15,10 +16,10 @@ import (
 	"github.com/quire-log/quire/internal/transfer"
 )
 
-// A rehearsal opens copies while their source stays in use. This file ends one, and notices one that was ended halfway. keeps I9
+// A rehearsal opens copies while their source stays in use. This file ends one, and notices one that was ended halfway. keeps I9, I15
 
 // findAbandoned returns those of some names that are handed over and have no copy, although their source's topic is still in use.
-// A source that a promotion would have closed is in use while it is open and not empty. Any other is if it has grown.
+// A source that a promotion would have closed is in use while it is open and not empty. Any other is if it is known to have grown.
 func (l *link) findAbandoned(ctx context.Context, source, target survey, names []string) (abandoned []string, _ error) {
 	if len(names) == 0 {
 		return nil, nil
@@ -29,11 +30,17 @@ func (l *link) findAbandoned(ctx context.Context, source, target survey, names [
 	}
 	err = l.state.read(ctx, func(t *table) {
 		for p, end := range ends {
-			state, opened := source.described[p.Topic].Mirror.State, openingOf(t, p.Topic, target.kept[p.Topic]).Ends
-			if l.source.brokers > 0 && !state.ReadOnly() {
+			state, kept := source.described[p.Topic].Mirror.State, target.kept[p.Topic]
+			opened := openingOf(t, p.Topic, kept).Ends
+			switch {
+			case state == private.Moved:
+				continue
+			case l.source.brokers > 0 && !state.ReadOnly():
 				opened = nil
+			case opened == nil && kept.TopicID != "": // 0.7.0 has opened its copy, and has not stored where
+				continue
 			}
-			if state != private.Moved && end > opened.of(p.Partition) {
+			if end > opened.of(p.Partition) {
 				abandoned = append(abandoned, p.Topic)
 			}
 		}
@@ -99,7 +106,7 @@ func (r *Rehearsal) plan(ctx context.Context, names []string) error {
 	}
 	closed := slices.DeleteFunc(target.allNames(), func(name string) bool { // by an earlier run
 		m := target.described[name].Mirror
-		return m.State != private.Moved || m.Cluster != r.source.id
+		return m.State != private.Moved || m.Cluster != r.source.id || m.FormerSource != r.source.id
 	})
 	handedOver := target.handedOver(r.source.id)
 	r.Topics = slices.DeleteFunc(sorted(handedOver, closed), func(name string) bool { return source.Topics[name] == nil })
@@ -124,7 +131,7 @@ func (r *Rehearsal) plan(ctx context.Context, names []string) error {
 	r.Warnings = slices.Concat(
 		naming("These topics stay promoted, and are not copied: %s.", r.left),
 		naming("These topics were created in the standby, and stay there: %s.", own))
-	return r.countWritten(ctx, target)
+	return r.compareLogs(ctx, source, target)
 }
 
 // checkRehearsed fails unless the source is still the main cluster of a topic, as far as the clusters know.
@@ -140,31 +147,59 @@ func (r *Rehearsal) checkRehearsed(source, target survey, name string) error {
 	case isHandedOver(original, r.target.id) && original.Created > created:
 		return fmt.Errorf("topic %s was opened last in the cluster of --from, so nothing was deleted. "+
 			"If that was the rehearsal, exchange the two addresses. Otherwise run quire mirror reverse", name)
+	case !isSourceOf(source.Topics[name], target.described[name].Mirror):
+		return errOnlyHere("recreated", name)
 	}
 	return nil
 }
 
-func (r *Rehearsal) countWritten(ctx context.Context, target survey) error {
+func errOnlyHere(verb string, topics ...string) error {
+	return fmt.Errorf("nothing was deleted, because only the standby has records from before the rehearsal. The main cluster has %s: %s. "+
+		"Save what you need, delete those topics with quire topic delete, and run the command again. Or name only the other topics",
+		verb, strings.Join(topics, ", "))
+}
+
+// compareLogs counts what was written, and fails if the source lacks earlier records that a running mirror would have kept.
+func (r *Rehearsal) compareLogs(ctx context.Context, source, target survey) error {
 	existing := slices.DeleteFunc(slices.Clone(r.Topics), func(name string) bool { return !target.has(name) })
-	ends, err := r.target.offsets(ctx, target.View, client.HighWatermark, existing...)
-	if err != nil {
-		return err
-	}
-	return r.state.read(ctx, func(t *table) {
-		r.Written = 0
-		for p, end := range ends {
-			if p.Topic != metadata.SchemasTopic { // it has the record that skips ids
-				r.Written += max(end-get[ending](t, endingKey(r.ids[p.Topic])).of(p.Partition), 0)
-			}
+	endings, keepsOlder := map[string]ending{}, map[string]bool{}
+	ends, endsErr := r.target.offsets(ctx, target.View, client.HighWatermark, existing...)
+	err := r.state.read(ctx, func(t *table) {
+		for _, name := range existing {
+			endings[name] = get[ending](t, endingKey(r.ids[name]))
+			keepsOlder[name] = r.last.Selection.RetentionMs != 0 || homeOf(t, name, target.described[name].Mirror.TopicID).KeepsRecords
 		}
 	})
+	if err := cmp.Or(endsErr, err); err != nil {
+		return err
+	}
+	r.Written = 0
+	for p, end := range ends {
+		if p.Topic != metadata.SchemasTopic { // it has the record that skips ids
+			r.Written += max(end-endings[p.Topic].of(p.Partition), 0)
+		}
+	}
+	forks, err := r.findForks(ctx, source, target, endings, false)
+	var lacking []string
+	for _, f := range forks {
+		name := f.original.log.Topic
+		opened := min(endings[name].of(f.original.log.Partition), f.copied.end)
+		lost, expired := max(f.at, f.copied.start) < opened, f.copied.start < min(f.original.start, opened)
+		if lost || (expired && keepsOlder[name]) {
+			lacking = append(lacking, name)
+		}
+	}
+	if len(lacking) > 0 {
+		return errOnlyHere("lost or deleted some of", sorted(lacking)...)
+	}
+	return err
 }
 
 // End closes the topics, reserves their names, and deletes them. It tries until ctx ends, and can be repeated after any step.
 func (r *Rehearsal) End(ctx context.Context) error {
 	described, err := r.target.changeMirrors(ctx, r.Topics, func(t *private.BackupTopic) {
-		if t.ID == r.ids[t.Name] {
-			closeTopic(t, r.source.id)
+		if t.ID == r.ids[t.Name] && !t.Mirror.State.ReadOnly() {
+			t.Mirror.State, t.Mirror.Cluster, t.Mirror.FormerSource = private.Moved, r.source.id, r.source.id
 		}
 	})
 	if err == nil {

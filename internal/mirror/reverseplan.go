@@ -41,8 +41,7 @@ func NewReversal(ctx context.Context, source, target *transfer.Cluster, c Choice
 		return nil, cmp.Or(l.source.blame(l.source.denial),
 			errors.New("--from must be the Quire cluster in which the topics were promoted"))
 	}
-	r := &Reversal{link: l, all: c.all() && len(c.ExcludedTopics) == 0}
-	r.former = &link{source: l.target, target: l.source, state: newStateLog(l.source)}
+	r := &Reversal{link: l, former: l.turned(), all: c.all() && len(c.ExcludedTopics) == 0}
 	return r, target.Retry(ctx, nil, func() error { return r.plan(ctx, c) })
 }
 

@@ -98,6 +98,7 @@ func (m *Mirror) startTasks(ctx context.Context) {
 	c.repeat(ctx, task{"Reporting findings", time.Second / 2, nil, c.publishFindings})
 	c.repeat(ctx, task{"Checking the copies' ends", time.Minute, c.state.failed, c.checkEnds})
 	c.repeat(ctx, task{"Checking the promoted topics", 30 * time.Second, nil, c.checkHandedOver})
+	c.repeat(ctx, task{"Waiting for a reversal", 2 * time.Second, nil, c.watchOtherWay()})
 	c.repeat(ctx, task{"Removing old state", 10 * time.Minute, nil, (&sweeper{link: c.link}).sweep})
 	c.work.Go(func() {
 		for timing.Sleep(ctx, heartbeatInterval) {

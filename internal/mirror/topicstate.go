@@ -92,15 +92,13 @@ func (s *site) awaitBrokers(ctx context.Context) {
 
 // closeTopics makes topics read-only, because they move to another cluster. A topic that is a copy belongs to its own mirror.
 func (s *site) closeTopics(ctx context.Context, names []string, successor string) (closed []string, _ error) {
-	described, err := s.changeMirrors(ctx, names, func(t *private.BackupTopic) { closeTopic(t, successor) })
+	described, err := s.changeMirrors(ctx, names, func(t *private.BackupTopic) {
+		if !t.Mirror.State.ReadOnly() {
+			t.Mirror.State, t.Mirror.FormerSource, t.Mirror.Cluster = private.Moved, t.Mirror.Cluster, successor
+		}
+	})
 	closed, _ = survey{described: described}.split(names, private.Moved)
 	return closed, err
-}
-
-func closeTopic(t *private.BackupTopic, successor string) {
-	if !t.Mirror.State.ReadOnly() {
-		t.Mirror.State, t.Mirror.FormerSource, t.Mirror.Cluster = private.Moved, t.Mirror.Cluster, successor
-	}
 }
 
 // setStates changes the state of those of the named topics that are in one of the states from.

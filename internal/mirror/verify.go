@@ -68,7 +68,7 @@ func Verify(ctx context.Context, source, target *transfer.Cluster, o VerifyOptio
 		return err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return !isSourceOf(v.from.Topics[name], v.to.described[name].Mirror) })
-	return cmp.Or(v.checkGroups(ctx, names, last.isRunning()), v.showDifferences(ctx, names, o))
+	return cmp.Or(v.checkGroups(ctx, names, last.isRunning(), o.Warn), v.showDifferences(ctx, names, o))
 }
 
 type verification struct {

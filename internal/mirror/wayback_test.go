@@ -118,6 +118,99 @@ func TestOnlyARehearsalIsEnded(t *testing.T) {
 	})
 }
 
+// keeps I15
+func TestTheEndOfARehearsalDeletesNothingFromBeforeIt(t *testing.T) {
+	for want, lose := range map[string]func(*testing.T, *pair){
+		"has recreated": func(_ *testing.T, p *pair) {
+			p.from.deleteTopic("t")
+			p.from.CreateTopic("t", 1)
+		},
+		"has lost or deleted": func(t *testing.T, p *pair) { must.Succeed(t, p.from.trim("t", 0, 1)) },
+	} {
+		withPair(t, quire, func(t *testing.T, p *pair) {
+			p.from.write("a=1", "a=2")
+			p.options.Retention = new(int64(-1))
+			p.start()
+			lose(t, p)
+			p.to.failOver()
+			contains(t, p.endRehearsal(), want)
+			same(t, "the standby's records", p.to.values(), "1 2")
+			p.to.deleteTopic("t")
+			must.Succeed(t, p.endRehearsal())
+			settle()
+			p.to.reconnect()
+			same(t, "the new copy", p.to.values(), p.from.values())
+		})
+	}
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.write("a=1", "a=2")
+		p.start()
+		p.to.failOver()
+		must.Succeed(t, p.from.trim("t", 0, 1))
+		must.Succeed(t, p.endRehearsal()) // the mirror would have deleted that record too
+	})
+}
+
+// keeps I15
+func TestTheEndOfARehearsalLeavesATopicThatWasNeverCopied(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.start()
+		p.kill()
+		p.from.CreateTopic("alone", 1)
+		produce(t, p.from.client, "alone", 0, "a=1")
+		p.to.failOver()
+		back, _ := p.reverse()
+		back.start()
+		p.to.CreateTopic("alone", 1)
+		p.from.failOver("t")
+		must.Succeed(t, back.endRehearsal())
+		p.from.reconnect()
+		same(t, "the topics", p.from.topics(), []string{metadata.MirrorTopic, "alone"})
+	})
+}
+
+// forgetOpening leaves the target as 0.7.0 does after it has opened t.
+func (p *pair) forgetOpening() {
+	must.Succeed(p.t, p.mirror.c.state.read(p.t.Context(), func(*table) {}))
+	must.Succeed(p.t, p.mirror.c.state.update(p.t.Context(), func(t *table) { t.set(openingPrefix+"t", nil) }))
+}
+
+func TestATopicThatAnOlderReleaseHasOpened(t *testing.T) {
+	withPair(t, kafka, func(t *testing.T, p *pair) {
+		p.from.CreateTopic("u", 1)
+		p.from.write("a=1")
+		p.start()
+		p.to.failOver("t")
+		p.forgetOpening()
+		p.to.deleteTopic("t")
+		same(t, "the differences", p.verify(), "")
+		contains(t, p.shown, "deleted after their promotion: t.")
+		p.promote()
+	})
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.configure("retention.ms", new("-1"))
+		p.options.Retention = new(int64(3600_000))
+		p.start()
+		p.promote()
+		p.forgetOpening()
+		p.to.configure("max.message.bytes", new("5000"))
+		back, _ := p.reverse()
+		back.start()
+		same(t, "the configs", p.from.configs(), map[string]string{"retention.ms": "-1", "max.message.bytes": "5000"})
+	})
+}
+
+func TestAGroupMayBeBehindLikeTheRecords(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.start()
+		p.kill()
+		p.from.write("a=1")
+		p.from.commit("g", 1)
+		same(t, "the differences", p.verify(), "")
+		contains(t, p.shown, "has not copied the offsets of these groups yet: g.")
+	})
+}
+
 // keeps I14
 func TestAMirrorInTheOtherDirectionWaits(t *testing.T) {
 	withPair(t, quire, func(t *testing.T, p *pair) {
@@ -129,6 +222,15 @@ func TestAMirrorInTheOtherDirectionWaits(t *testing.T) {
 		p.to.failOver()
 		settle()
 		same(t, "the main cluster's topics", p.from.topics(), []string{metadata.MirrorTopic, "t"})
+		p.kill()
+		back.kill()
+		time.Sleep(2 * abandonedAfter)
+		back.start()
+		time.Sleep(time.Minute)
+		alone, _ := back.mirror.Status()
+		same(t, "the failures while neither copies", alone.Failures, 1)
+		contains(t, alone.Warnings, "Only the source has: own.")
+		p.start()
 		p.restore()
 		settle()
 		same(t, "the new standby's topics", p.from.topics(), []string{metadata.MirrorTopic, "own", "t"})

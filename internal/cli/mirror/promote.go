@@ -21,7 +21,7 @@ import (
 const promoteAbout = `Waits until the copies have all that the source has, sets the group offsets, and opens the topics to producers.
 Stop the applications first. A source that runs Quire is made read-only. Any other must get no records for two seconds.
 If the source gets records afterwards, the command names their offsets and exits with 1. Run it again to repeat that check.
-It also waits while a group's offsets cannot be set, because the group has members in the target and no offsets of its own.
+It also waits while a group's offsets cannot be set, because the group has members in the target and has not committed there.
 With --reverse, it then makes a Quire source the standby, as quire mirror reverse does.
 It copies the last records itself, so no mirror needs to run. After a crash, run it again.`
 
@@ -112,9 +112,7 @@ func Promote(env command.Env) *cobra.Command {
 		return c.connect(func(ctx context.Context, source, target *transfer.Cluster) error {
 			p, err := mirror.NewPromotion(ctx, source, target, choice)
 			if *reverses && errors.Is(err, mirror.ErrTurned) { // an earlier run may have turned only some of the topics
-				if resumed, reversalErr := c.reverseAfterPromotion(ctx, source, target, choice); resumed || reversalErr != nil {
-					return reversalErr
-				}
+				return c.reverseAfterPromotion(ctx, source, target, choice)
 			}
 			if err == nil && *reverses {
 				err = p.CanReverse()
@@ -134,11 +132,11 @@ func Promote(env command.Env) *cobra.Command {
 			if err := command.Confirm(ctx, env, question, *c.yes || len(p.Topics)+len(p.New) == 0); err != nil {
 				return err
 			}
-			return c.promote(ctx, p, func(ctx context.Context) (err error) {
-				if *reverses {
-					_, err = c.reverseAfterPromotion(ctx, source, target, choice)
+			return c.promote(ctx, p, func(ctx context.Context) error {
+				if !*reverses {
+					return nil
 				}
-				return err
+				return c.reverseAfterPromotion(ctx, source, target, choice)
 			})
 		})
 	}

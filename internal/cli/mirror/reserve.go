@@ -18,8 +18,8 @@ import (
 const reserveAbout = `Gives topic names to the mirror, so that it copies them and no client can create them.
 A promoted topic is never copied again without this, even after its deletion.
 With --delete, it ends a rehearsal: it first deletes the promoted topics that the main cluster at --from has, with all that
-was written to them. It refuses if that cluster has closed them or has become the standby. After a crash, run it again.
-Without --delete, it deletes nothing. quire mirror failover gives a name back to the clients.`
+was written to them. It refuses if that cluster has closed them, has become the standby, or lacks their earlier records.
+After a crash, run it again. Without --delete, it deletes nothing. quire mirror failover gives a name back to the clients.`
 
 const reserveExample = `  quire mirror reserve --bootstrap-server standby:9092 orders
   quire mirror reserve --from main:9092 --bootstrap-server standby:9092 --all --delete`

@@ -79,20 +79,23 @@ func (c *openCommand) reverse(ctx context.Context, r *mirror.Reversal, source, t
 	return err
 }
 
-// reverseAfterPromotion makes the source of a promotion the standby. It returns false if that had been done before.
-func (c *openCommand) reverseAfterPromotion(ctx context.Context, source, target *transfer.Cluster, choice mirror.Choice) (bool, error) {
+// reverseAfterPromotion makes the source of a promotion the standby.
+func (c *openCommand) reverseAfterPromotion(ctx context.Context, source, target *transfer.Cluster, choice mirror.Choice) error {
 	r, err := mirror.NewReversal(ctx, target, source, choice)
-	if err != nil || len(r.Equal)+len(r.Diverged) == 0 {
-		return false, err
-	}
-	if len(r.Diverged) > 0 {
-		return false, fmt.Errorf("the topics are open, but these have diverged, so run quire mirror reverse: %s", units.Some(r.Diverged))
+	switch {
+	case err != nil:
+		return err
+	case len(r.Diverged) > 0:
+		return fmt.Errorf("the topics are open, but these have diverged, so run quire mirror reverse: %s", units.Some(r.Diverged))
+	case len(r.Equal) == 0:
+		c.say("Nothing is left to do: %s is the main cluster, and %s its standby.", target.Seeds[0], source.Seeds[0])
+		return nil
 	}
 	c.showReversal(r, false)
 	if *c.dryRun {
-		return true, nil
+		return nil
 	}
-	return true, c.reverse(ctx, r, target, source, &exportDir{})
+	return c.reverse(ctx, r, target, source, &exportDir{})
 }
 
 // restorer writes late records to the new main cluster, and says what it has left out.

@@ -25,7 +25,7 @@ const runAbout = `Copies topics from another cluster until it is stopped, with t
 The source may run Apache Kafka. The copies can be read, and refuse producers until they are promoted.
 It follows new topics and partitions, topic configs, group offsets, ACLs and schemas.
 All its state is in the target, so it can be killed and started again anywhere. Only one mirror can run into a cluster.
-If the source is the target's standby, it waits until quire mirror reverse has turned the clusters around.
+If the source is the target's standby, it waits for quire mirror reverse. For that, the mirror in the other direction must run.
 A PATTERN is a regular expression for a whole name; repeat the flag or use commas.
 
 At the source it needs Read and DescribeConfigs on the topics, and Describe on the groups and the cluster.

@@ -17,7 +17,7 @@ import (
 const verifyAbout = `Reads the copies and their source, and names the first difference in each partition. It exits with 1 if there is any.
 A copy may be behind, and either side may lack records that compaction or retention has removed.
 A promoted topic is compared up to where it was opened, and later records of the source are a difference.
-Without a TOPIC, so is a topic that the mirror has chosen and that has no copy. So is a group that has no offset in a copy.
+Without a TOPIC, so is a topic that the mirror has chosen and that has no copy. So is a group whose offset it could not set.
 It also names the topic configs, users and ACLs that differ. Those do not change the exit code, since a standby may have its own.`
 
 // Verify is `quire mirror verify`.
