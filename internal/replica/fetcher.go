@@ -421,7 +421,9 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 			continue
 		}
 		if gather := f.gatherTime(item, at); gather > 0 {
-			req.MinBytes, wait = max(req.MinBytes, gatheredBytes), min(wait, gather)
+			// A leader counts no more than PartitionMaxBytes of a partition, and a backlog must end the wait.
+			req.MinBytes = int32(min(int64(req.MinBytes)+int64(o.PartitionMaxBytes/2), max(int64(o.MinBytes), gatheredBytes)))
+			wait = min(wait, gather)
 		}
 		item.sent, item.inSession = at, true
 		i, ok := topics[key.TopicID]
@@ -442,7 +444,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	return req
 }
 
-// gatheredBytes end the wait of a fetch that gathers, so that it does not slow down a follower that has a backlog.
+// gatheredBytes is the most for which a fetch waits while it gathers.
 const gatheredBytes = 4 << 20
 
 // gatherTime is for how long the leader should hold a fetch that acknowledges records, or 0. Producers send more when they learn of those

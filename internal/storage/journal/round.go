@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -57,6 +58,7 @@ func (s *Stream) bypass(end Offset, bytes int) {
 	}
 	r := rs.pending
 	s.unflushed += bytes
+	s.gathers.Store(true)
 	if s.round.Swap(r) != r {
 		r.streams = append(r.streams, s)
 	}
@@ -72,9 +74,10 @@ func (s *Stream) bypass(end Offset, bytes int) {
 // InRound reports whether the journal is going to flush the log, and to call Owner.Changed afterwards. keeps J12
 func (s *Stream) InRound() bool { return s.round.Load() != nil }
 
-// GatherTime is for how long appends are worth holding back, so that the next round covers them together. It is 0 without rounds.
+// GatherTime is for how long appends are worth holding back, so that the next round covers them together. It is 0 for a log that
+// takes no part in rounds.
 func (s *Stream) GatherTime() time.Duration {
-	if !way(s.j.way.Load()).hasRounds() {
+	if !s.gathers.Load() || !way(s.j.way.Load()).hasRounds() {
 		return 0
 	}
 	return time.Duration(s.j.rounds.gatherTime.Load())
@@ -147,14 +150,14 @@ func (j *Journal) firstWave(streams []*Stream) []*Stream {
 func (j *Journal) flushWave(streams []*Stream) (inTime bool) {
 	timeUp := time.NewTimer(waveWaitMax)
 	defer timeUp.Stop()
+	streams = slices.DeleteFunc(slices.Clone(streams), func(s *Stream) bool {
+		return s.flushing.Load() // since an earlier round, which has given up on it
+	})
 	for _, s := range streams {
 		s.owner.StartWriteback()
 	}
 	ended, running := make(chan struct{}, len(streams)), 0
 	for _, s := range streams {
-		if s.flushing.Load() { // since an earlier round, which has given up on it
-			continue
-		}
 		select {
 		case j.rounds.slots <- struct{}{}:
 		case <-timeUp.C:

@@ -9,7 +9,7 @@ import (
 func withRounds(t *testing.T, logs int, test func(t *testing.T, r *rig)) {
 	withRig(t, logs, FileBytesMax, func(t *testing.T, r *rig) {
 		r.flushTime = 40 * time.Millisecond
-		r.chooser.way = inPlace
+		r.chooser.way, r.chooser.lastCommit = inPlace, time.Now()
 		r.way.Store(uint32(inPlace))
 		test(t, r)
 	})

@@ -42,6 +42,7 @@ type Stream struct {
 	synced atomic.Int64 // the end of the last entry in an fsynced group
 
 	round    atomic.Pointer[round] // the last one with an append of the log, until it has ended
+	gathers  atomic.Bool           // the log's last append went to a round
 	flushing atomic.Bool           // a round's call of Owner.Flush runs
 
 	// These are guarded by Journal.mu.
@@ -105,6 +106,7 @@ func (s *Stream) Add(from, end Offset, batches []byte) (large bool) {
 		s.bypass(end, len(batches))
 		return true
 	}
+	s.gathers.Store(false)
 	if s.state != streamOpen || !j.admits(e) {
 		s.gap.Store(int64(end))
 		return false
@@ -131,6 +133,7 @@ func (s *Stream) Add(from, end Offset, batches []byte) (large bool) {
 func (s *Stream) LeaveOut(end Offset) {
 	s.j.mu.Lock()
 	defer s.j.mu.Unlock()
+	s.gathers.Store(false)
 	s.gap.Store(int64(end))
 }
 

@@ -77,9 +77,10 @@ func (r result) beats(journal result) bool {
 
 // A chooser picks the way. It does no I/O, and is guarded by Journal.mu. keeps J11
 type chooser struct {
-	way      way
-	sample   sample
-	quickest time.Duration // of all groups
+	way        way
+	sample     sample
+	quickest   time.Duration // of all groups
+	lastCommit time.Time     // its end
 
 	journal, inPlace result // of the last sample that judged each
 	misses           int    // consecutive probes that were slow, or samples in place that have not beaten the journal
@@ -95,6 +96,10 @@ func (c *chooser) countUngathered(bytes int) { c.sample.bytes += bytes }
 
 // observe takes a commit that has succeeded now.
 func (c *chooser) observe(now time.Time, done commit) {
+	pause := now.Sub(c.lastCommit) - done.took
+	if c.lastCommit = now; pause > sampleTimeMax { // the load has ended, which says nothing about either way
+		c.way, c.sample = journaling, sample{}
+	}
 	if c.way == probing && !done.isRound {
 		c.way, c.sample = c.afterProbe(now, done), sample{began: now}
 		return

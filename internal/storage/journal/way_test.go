@@ -69,3 +69,18 @@ func TestNodesThatBeganApartTryTogether(t *testing.T) {
 		t.Errorf("their second trials are %v apart", apart)
 	}
 }
+
+func TestAPauseEndsATrialWithoutAVerdict(t *testing.T) {
+	var c chooser
+	now, group := time.Unix(1e9, 0), commit{took: 20 * time.Millisecond, bytes: 100_000, movable: 100_000}
+	c.observe(now, commit{took: time.Millisecond})
+	for i := 0; i < 1000 && c.way != trying; i++ {
+		now = now.Add(group.took)
+		c.observe(now, group)
+	}
+	began := c.way
+	c.observe(now.Add(time.Minute), commit{isRound: true, took: group.took, bytes: 15_000})
+	if began != trying || c.way != journaling || !c.verdictEnds.IsZero() {
+		t.Errorf("the way changed from %v to %v, with a verdict until %v", began, c.way, c.verdictEnds)
+	}
+}

@@ -225,6 +225,18 @@ func TestLogsReturnToTheJournalIfTheDiskLimitsWrites(t *testing.T) {
 	})
 }
 
+func TestASmallWriterGathersNothingBesideRounds(t *testing.T) {
+	withLoadedDir(t, bytesLimited(), 3, func(t *testing.T, d *loadedDir) {
+		small := d.logs[2]
+		d.logs = d.logs[:2]
+		d.saturate()
+		storagetest.Must(t, storagetest.ErrOf(small.Append(batchOf("a commit"), storage.AppendOptions{})), small.MakeDurable())
+		if bulk := d.logs[0]; bulk.GatherTime() == 0 || small.GatherTime() != 0 {
+			t.Errorf("the bulk load gathers for %v, and the small writer for %v", bulk.GatherTime(), small.GatherTime())
+		}
+	})
+}
+
 func TestAFollowerWaitsForTheRound(t *testing.T) {
 	withLoadedDir(t, bytesLimited(), 2, func(t *testing.T, d *loadedDir) {
 		d.saturate()
