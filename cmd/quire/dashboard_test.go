@@ -47,8 +47,8 @@ func TestEveryAlertNamesItsSubjectAndItsRemedy(t *testing.T) {
 		}
 		page, err := os.ReadFile("../../" + link[1])
 		heading := "# " + strings.ReplaceAll(link[2], "-", " ")
-		withoutDots := strings.ReplaceAll(string(page), ".", "") // an anchor has none
-		if err != nil || !strings.Contains(strings.ToLower(withoutDots), heading) {
+		words := strings.NewReplacer(".", "", "-", " ").Replace(string(page)) // an anchor has no dots, and hyphens for spaces
+		if err != nil || !strings.Contains(strings.ToLower(words), heading) {
 			t.Errorf("%s: no heading %q in %s (%v)", name, heading, link[1], err)
 		}
 	}
