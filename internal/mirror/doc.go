@@ -23,7 +23,8 @@
 //	I11 a check reads each partition at the leader with the highest epoch that any broker of the source names.
 //	    Each live broker must answer. A Quire source is instead believed by the newest metadata that arrives within a second
 //	I12 a reversal turns a topic into a copy only if its logs are prefixes of their successors. It deletes any other only after it has
-//	    exported or restored each committed record that the successor has never had, and exported those below the successor's start
+//	    exported or restored each committed record that the successor has never had, and exported those below the successor's start.
+//	    If the successor deletes records sooner, it exports them all
 //	I13 after a rehearsal, a switch or a failover and the way back, the main cluster has the records, topic configs, group offsets,
 //	    schemas, users and ACLs that it would have had without them, but for those that a command has named
 //	I14 a mirror copies nothing into its source's main cluster, nor into the former one before a reversal

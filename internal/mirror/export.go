@@ -43,12 +43,12 @@ func (l *link) ownRecords(ctx context.Context, forks []*fork, count *int64) iter
 	}
 }
 
-// olderRecords yields the committed records of one topic that lie below the start of its copy.
+// olderRecords yields the committed records of one topic that its copy has got, and has deleted or will delete sooner.
 func (l *link) olderRecords(ctx context.Context, forks []*fork) iter.Seq2[*kgo.Record, error] {
 	return func(yield func(*kgo.Record, error) bool) {
 		for _, f := range forks {
 			for r, err := range l.ownRecords(ctx, []*fork{{original: f.original}}, new(int64)) {
-				if err == nil && r.Offset >= min(f.copied.start, f.at) {
+				if err == nil && r.Offset >= f.keptFrom() {
 					break
 				}
 				if !yield(r, err) {

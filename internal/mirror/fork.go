@@ -13,6 +13,15 @@ import (
 type fork struct {
 	original, copied span  // copied is zero if there is no such partition
 	at               int64 // the copy has had the source's records below it
+	expires          bool  // the copy deletes records sooner than the source; only a reversal sets it
+}
+
+// keptFrom returns the offset from which a new copy in the other direction would surely get the common records again.
+func (f *fork) keptFrom() int64 {
+	if f.expires {
+		return f.at
+	}
+	return min(f.copied.start, f.at)
 }
 
 // diverged reports whether the source has offsets of its own.

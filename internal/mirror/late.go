@@ -63,7 +63,7 @@ func (r *Reversal) restoreRecords(ctx context.Context, successor private.BackupT
 		if err != nil {
 			return false, fmt.Errorf("restoring %s: %w", f.original.log, err)
 		}
-		complete = complete && whole
+		complete = complete && whole && !f.expires
 	}
 	return complete, nil
 }

@@ -26,8 +26,8 @@ type Exported struct {
 	Topic   string
 	Records int64
 	Where   string
-	Older   string // where the records are that the successor has deleted
-	// Restored means that the successor has got the records, so that none were exported.
+	Older   string // where the records are that the successor has deleted, or will delete sooner
+	// Restored means that the successor has got the records and keeps them as long, so that none were exported.
 	Restored bool
 	// Original is where the records of the schema registry are as they were written, if those in Where differ.
 	Original string

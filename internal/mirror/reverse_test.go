@@ -154,6 +154,38 @@ func TestAReversalExportsWhatAShorterRetentionHasDeleted(t *testing.T) {
 		back, exported := p.reverse()
 		back.start()
 		same(t, "the records of a topic that was turned", valuesIn(p.from, "u"), []string{"old"})
-		same(t, "the export", exported, exports{"t": {"late"}, "t+older": {"old"}})
+		same(t, "the export", exported, exports{"t": {"late"}, "t+older": {"old", "copied"}})
+	})
+}
+
+// keeps I12
+func TestRecordsThatTheSuccessorDeletesSoonerAreExported(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		topics := map[string]string{
+			"forever": "retention.ms=-1", "brief": "retention.ms=600000", "compacted": "cleanup.policy=compact",
+			"limited": "retention.ms=600000", "compacts": "retention.ms=600000",
+		}
+		for topic, config := range topics {
+			p.from.CreateTopic(topic, 1, config)
+			produce(t, p.from.client, topic, 0, "a=copied")
+		}
+		p.options.Retention = new(int64(3600_000))
+		p.start()
+		p.to.failOver()
+		p.to.configureTopic("limited", "retention.bytes", new("1000000"))
+		p.to.configureTopic("compacts", "cleanup.policy", new("compact"))
+		for topic := range topics {
+			produce(t, p.from.client, topic, 0, "b=late")
+		}
+		exported := exports{}
+		_, _, err := p.restoreAs(t.Context(), newProcess(math.MaxInt64), exported.store)
+		must.Succeed(t, err)
+		same(t, "the export", exported, exports{
+			"forever": {"late"}, "limited": {"late"}, "compacts": {"late"},
+			"forever+older": {"copied"}, "limited+older": {"copied"}, "compacts+older": {"copied"},
+		})
+		for topic := range topics {
+			same(t, "the records of "+topic, valuesIn(p.to, topic), []string{"copied", "late"})
+		}
 	})
 }

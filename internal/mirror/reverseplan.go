@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/transfer"
@@ -147,9 +148,28 @@ func isSuccessor(source, target survey, name string) bool {
 	return source.described[name].Mirror.TopicID == idText(target.described[name].ID)
 }
 
-// hasOlder reports whether a topic has records that its successor has deleted.
+// hasOlder reports whether a topic has records that its successor has deleted, or will delete sooner.
 func hasOlder(forks []*fork) bool {
-	return slices.ContainsFunc(forks, func(f *fork) bool { return f.original.start < min(f.copied.start, f.at) })
+	return slices.ContainsFunc(forks, func(f *fork) bool { return f.original.start < f.keptFrom() })
+}
+
+// deletesSooner reports whether a topic can delete a record that one with the other configs would still keep.
+func deletesSooner(configs, than transfer.TopicConfigs) bool {
+	stricter := func(key string) bool { return transfer.Stricter(key, configs.Effective, than.Effective) }
+	expires := strings.Contains(configs.Effective["cleanup.policy"], "delete")
+	return stricter("cleanup.policy") || (expires && (stricter("retention.ms") || stricter("retention.bytes")))
+}
+
+// markExpiring sets expires in the forks of some topics. keeps I12
+func (r *Reversal) markExpiring(ctx context.Context, forks map[string][]*fork, names []string) error {
+	own := map[string]transfer.TopicConfigs{}
+	ownErr := r.target.ReadConfigs(ctx, names, func(name string, c transfer.TopicConfigs) { own[name] = c })
+	successorsErr := r.source.ReadConfigs(ctx, names, func(name string, c transfer.TopicConfigs) {
+		for _, f := range forks[name] {
+			f.expires = deletesSooner(c, own[name])
+		}
+	})
+	return cmp.Or(r.target.blame(ownErr), r.source.blame(successorsErr))
 }
 
 // findDiverged returns the forks of each topic by partition, and the topics that cannot become copies. keeps I12
@@ -169,6 +189,9 @@ func (r *Reversal) findDiverged(
 		return nil, nil, err
 	}
 	all, err := r.former.findForks(ctx, target, source, endings, thorough)
+	if err != nil {
+		return nil, nil, err
+	}
 	forks = map[string][]*fork{}
 	for _, f := range all {
 		name := f.original.log.Topic
@@ -177,5 +200,6 @@ func (r *Reversal) findDiverged(
 			diverged = append(diverged, name)
 		}
 	}
-	return forks, sorted(diverged), err
+	diverged = sorted(diverged)
+	return forks, diverged, r.markExpiring(ctx, forks, diverged)
 }

@@ -147,8 +147,13 @@ func (h *roundTripHistory) failOver() {
 }
 
 func (h *roundTripHistory) reverse(p *pair) {
+	expires := transfer.Stricter("retention.ms", p.to.configs(), p.from.configs())
 	h.command("a reversal", 250, func(ctx context.Context, pr *process) error {
-		r, result, err := p.restoreAs(ctx, pr, refuseExport)
+		r, result, err := p.restoreAs(ctx, pr, exports{}.store)
+		for _, e := range result.Deleted {
+			exported := e.Topic == "t" && expires
+			same(h.t, "SAFETY: whether "+e.Topic+" is exported", []bool{!e.Restored, e.Older != "" && !exported}, []bool{exported, false})
+		}
 		if r != nil {
 			h.named += fmt.Sprint(r.Warnings)
 		}

@@ -151,7 +151,7 @@ func (c *openCommand) showReversed(result mirror.ReversalResult) {
 			c.say("Its records as they were written are in %s. Do not produce those: they would replace schemas.", e.Original)
 		}
 		if e.Older != "" {
-			c.say("Its records that the new main cluster has already deleted are in %s.", e.Older)
+			c.say("Its earlier records, which the new main cluster has deleted or will delete sooner, are in %s.", e.Older)
 		}
 	}
 }
