@@ -14,7 +14,8 @@
 //	    the target is replaced only by a higher one that is new at the source, or if it is from before a reversal
 //	I6  run.Whole means that every transaction has all its markers in the copy or none, and that the group offsets match
 //	I7  a promotion opens a topic only after it has reached the source's end of one idle moment, and each group has the source's
-//	    offset or one of its own. It reports what the source got later, and warns of records that have expired only in the copy
+//	    offset or one of its own. It reports the records that the source got later, and warns of those that have expired only in
+//	    the copy. For topics that were open before, it also reports the groups that have since moved at a source that is not closed
 //	I8  safety does not depend on the lease: appends, changes of state and consumers' offsets are conditional at the brokers
 //	I9  a chosen topic of the source has a copy, is reserved for one, or is handed over. No check of all topics passes without the copy,
 //	    unless the source's topic has been out of use since it was handed over

@@ -40,6 +40,8 @@ type Promotion struct {
 	names   []string // sorted, with New and Open
 	copying []string // those in the state Promoting
 	closed  []string // those whose source is read-only
+	// unclosed has those of Open whose source still accepts writes. If that runs Quire, a failover has opened them.
+	unclosed []string
 }
 
 // A Late is offsets that the source has, and its promoted copy lacks.
@@ -52,6 +54,7 @@ type Late struct {
 type PromotionResult struct {
 	Topics, Groups int
 	Late           []Late
+	LateGroups     []string // they have moved at the source since their topics were opened, and the target has not followed
 	Warnings       []string
 }
 
@@ -320,8 +323,46 @@ func (p *Promotion) findLate(ctx context.Context, result *PromotionResult) error
 			result.Late = append(result.Late, Late{f.original.log.TopicPartition, f.at, f.original.end})
 		}
 	}
+	if result.LateGroups, err = p.findLateGroups(ctx, source, forks); err != nil {
+		return err
+	}
 	if len(unknown) > 0 {
 		result.Warnings = append(result.Warnings, "These topics can no longer be checked for late records: "+units.Some(unknown)+".")
 	}
 	return nil
+}
+
+// findLateGroups leaves out a group that has read further in the target, or that was only reset or deleted there.
+func (p *Promotion) findLateGroups(ctx context.Context, source survey, forks []*fork) (late []string, _ error) {
+	common := transfer.Offsets{}
+	for _, f := range forks {
+		if _, unclosed := slices.BinarySearch(p.unclosed, f.original.log.Topic); unclosed && f.copied != (span{}) {
+			common[f.original.log.TopicPartition] = f.at
+		}
+	}
+	if len(common) == 0 || p.NoGroups {
+		return nil, nil
+	}
+	groups, err := p.source.groups(ctx, source.Addresses(), p.unclosed)
+	if groups = within(groups, common); err != nil || len(groups) == 0 {
+		return nil, err
+	}
+	present, err := p.targetOffsets(ctx, groups)
+	if err != nil {
+		return nil, err
+	}
+	err = p.state.read(ctx, func(t *table) {
+		for _, g := range groups {
+			own := get[ownOffsets](t, groupPrefix+g.Name)
+			for _, o := range g.Offsets {
+				copied := own[partitionOf(o).String()]
+				was, committed := present[g.Name][partitionOf(o)]
+				lags := !committed || was.Offset < o.Offset || (was.Offset > o.Offset && slices.Contains(copied, was.Offset))
+				if lags && !slices.Equal(copied, []int64{o.Offset}) {
+					late = append(late, g.Name)
+				}
+			}
+		}
+	})
+	return sorted(late), err
 }

@@ -261,3 +261,39 @@ func TestACopyThatHasLostRecordsIsNotPromoted(t *testing.T) {
 		contains(t, p.tryPromote(), "the copy lacks the record at offset 1")
 	})
 }
+
+// keeps I7
+func TestAPromotionAfterAFailoverNamesWhatItDoesNotMove(t *testing.T) {
+	withEachKind(t, func(t *testing.T, p *pair) {
+		p.from.write("a=1", "a=2", "a=3")
+		for _, group := range []string{"idle", "advanced", "rewound", "overtaken", "reset"} {
+			p.from.commit(group, 1)
+		}
+		p.start()
+		p.to.failOver()
+		p.to.write("a=rehearsed")
+		p.to.commit("reset", 0)
+		p.from.commit("overtaken", 2)
+		p.to.commit("overtaken", 4)
+		same(t, "the result while nothing is missing", p.promote(), PromotionResult{})
+		p.from.commit("advanced", 3)
+		p.from.commit("rewound", 0)
+		p.from.commit("new", 2)
+		same(t, "the late groups", p.promote().LateGroups, []string{"advanced", "new", "rewound"})
+		if p.from.kind != quire {
+			return
+		}
+		plan, err := NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), Choice{})
+		must.Succeed(t, err)
+		contains(t, plan.Warnings, "still accepts writes to them: t. If that was a rehearsal")
+		contains(t, plan.CanReverse(), "quire mirror reserve --delete")
+
+		must.Succeed(t, p.endRehearsal())
+		settle()
+		same(t, "the result after the rehearsal's end", p.promote(), PromotionResult{Topics: 1, Groups: 6})
+		plan, err = NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), Choice{})
+		must.Succeed(t, err)
+		must.Succeed(t, plan.CanReverse())
+		same(t, "the warnings of a repeated promotion", plan.Warnings, []string(nil))
+	})
+}

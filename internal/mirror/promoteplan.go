@@ -31,8 +31,15 @@ func (p *Promotion) CanReverse() error {
 	if p.source.brokers == 0 {
 		return cmp.Or(p.source.blame(p.source.denial), errors.New("only a source that runs Quire can become the standby"))
 	}
+	if len(p.unclosed) > 0 {
+		return fmt.Errorf(failedOver+" Otherwise run quire mirror reverse, with the two addresses exchanged", units.Some(p.unclosed))
+	}
 	return nil
 }
+
+const failedOver = "a failover has opened these topics, and the source still accepts writes to them: %s. " +
+	"If that was a rehearsal, its records are still in the target: end it with quire mirror reserve --delete, " +
+	"and promote when the mirror has copied the topics anew."
 
 func (p *Promotion) plan(ctx context.Context, c Choice) error {
 	source, target, err := p.survey(ctx)
@@ -49,6 +56,12 @@ func (p *Promotion) plan(ctx context.Context, c Choice) error {
 		return err
 	}
 	p.Topics, p.Warnings = status.Topics, target.warnIfOld()
+	p.unclosed = slices.DeleteFunc(sorted(p.Open), func(name string) bool {
+		return !isSourceOf(source.Topics[name], target.described[name].Mirror) || source.described[name].Mirror.State.ReadOnly()
+	})
+	if p.source.brokers > 0 {
+		p.Warnings = append(p.Warnings, naming("This command does not switch over, because "+failedOver, p.unclosed)...)
+	}
 	p.all = p.all && last.ID != ""
 	if p.all {
 		u, err := p.findNew(source, target)

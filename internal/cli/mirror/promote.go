@@ -189,19 +189,26 @@ func (c *openCommand) promote(ctx context.Context, p *mirror.Promotion, then fun
 	return cmp.Or(err, late)
 }
 
-// showPromoted fails if the source has late records.
+// showPromoted fails if the source has late records or group offsets.
 func (c *openCommand) showPromoted(result mirror.PromotionResult) error {
 	c.warn(result.Warnings)
 	if result.Topics > 0 {
 		c.say("Promoted %s, with the offsets of %s.", count(result.Topics, "topic"), count(result.Groups, "group"))
 	}
+	var ofGroups error
+	if len(result.LateGroups) > 0 {
+		ofGroups = fmt.Errorf("the target lacks the offsets that these groups have since committed at the source: %s. "+
+			"Stop their consumers there. Unless this was a rehearsal, set the offsets with quire group reset, or let them read again",
+			units.Some(result.LateGroups))
+	}
 	if len(result.Late) == 0 {
 		c.say("The source has no later records.")
-		return nil
+		return ofGroups
 	}
 	for _, late := range result.Late {
 		c.say("%s: offsets %d to %d came late, and are only at the source.", late.TopicPartition, late.From, late.To-1)
 	}
-	return errors.New("the topics are open, but lack those records: stop their producers, and write the records to the target. " +
-		"For a Quire source, quire mirror reverse --restore does that")
+	const ofRecords = "the topics are open, but lack those records: stop their producers, and write the records to the target. " +
+		"For a Quire source, quire mirror reverse --restore does that"
+	return errors.Join(errors.New(ofRecords), ofGroups)
 }
