@@ -178,8 +178,11 @@ func TestRecordsThatTheSuccessorDeletesSoonerAreExported(t *testing.T) {
 			produce(t, p.from.client, topic, 0, "b=late")
 		}
 		exported := exports{}
-		_, _, err := p.restoreAs(t.Context(), newProcess(math.MaxInt64), exported.store)
+		r, _, err := p.restoreAs(t.Context(), newProcess(math.MaxInt64), exported.store)
 		must.Succeed(t, err)
+		same(t, "the planned exports", r.NeedsExport(), []string{"compacts", "forever", "limited"})
+		contains(t, r.Warnings, "even if they are restored: compacts, forever, limited.")
+		contains(t, r.Warnings, "the new one still has: compacts, forever, limited.")
 		same(t, "the export", exported, exports{
 			"forever": {"late"}, "limited": {"late"}, "compacts": {"late"},
 			"forever+older": {"copied"}, "limited+older": {"copied"}, "compacts+older": {"copied"},

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/transfer"
 )
@@ -30,6 +31,16 @@ type Reversal struct {
 	former *link // the other way
 	all    bool
 	ids    map[string][16]byte // of the planned topics in the target
+	// These have the diverged topics that need an Exporter: always, and in spite of Restore.
+	older, unrestorable []string
+}
+
+// NeedsExport returns the topics that are known to need an Exporter. Without Restore, so does each that has late records.
+func (r *Reversal) NeedsExport() []string {
+	if r.Restore == nil {
+		return r.older
+	}
+	return sorted(r.older, r.unrestorable)
 }
 
 // NewReversal plans to turn around the named topics, or all that the source has taken over from the target.
@@ -89,6 +100,7 @@ func (r *Reversal) plan(ctx context.Context, c Choice) error {
 	ofSchemas, schemasErr := r.warnOfSchemas(ctx, source, target)
 	r.Warnings = slices.Concat(ofRights, ofGroups, ofSchemas)
 	r.warnOfTopics(source, target, forks)
+	r.planExports(forks)
 	return cmp.Or(rightsErr, groupsErr, schemasErr)
 }
 
@@ -102,6 +114,39 @@ func (r *Reversal) warnOfTopics(source, target survey, forks map[string][]*fork)
 	warn(r.Diverged, func(name string) bool { return len(target.described[name].Losses) > 0 },
 		"quire cluster losses names lost records of: %s. What can be restored of them is not exported, and is deleted with the topic.")
 	warn(source.names(private.MirrorState.IsCopy), target.has, "These topics are not promoted yet, and stay as they are: %s.")
+}
+
+// planExports names the topics whose records only a file can keep.
+func (r *Reversal) planExports(forks map[string][]*fork) {
+	var expiring []string
+	r.older, r.unrestorable = nil, nil
+	for _, name := range r.Diverged {
+		if hasOlder(forks[name]) {
+			r.older = append(r.older, name)
+		}
+		if name == metadata.SchemasTopic { // it is merged
+			continue
+		}
+		if forks[name][0].expires {
+			expiring = append(expiring, name)
+		}
+		if slices.ContainsFunc(forks[name], isUnrestorable) {
+			r.unrestorable = append(r.unrestorable, name)
+		}
+	}
+	r.Warnings = slices.Concat(r.Warnings,
+		naming("The new main cluster deletes the records of these topics sooner than the old one, so they are exported even if they are "+
+			"restored: %s. To avoid that, first give them the same retention and cleanup policy there, with quire topic config.", expiring),
+		naming("The earlier records of these topics leave the old main cluster, and their new copies get only what the new one still has: "+
+			"%s. --export writes them to TOPIC+older.jsonl, which quire produce --json can write to another topic. "+
+			"To keep such a topic as it is, leave it out with --exclude-topic.", r.older),
+		naming("The late records of these topics must be exported, because the new main cluster has recreated the topic, "+
+			"lacks a partition, or has deleted records beyond the failover: %s.", without(r.unrestorable, expiring)))
+}
+
+// isUnrestorable reports whether the successor would not take or keep all late records of a partition.
+func isUnrestorable(f *fork) bool {
+	return f.diverged() && (f.expires || f.copied == span{} || max(f.at, f.original.start) < f.copied.start)
 }
 
 // takeSelection chooses what the former mirror has chosen.

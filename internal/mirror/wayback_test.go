@@ -376,6 +376,8 @@ func TestLateRecordsThatCannotBeRestoredAreExported(t *testing.T) {
 		r, _, err := p.restoreAs(t.Context(), newProcess(math.MaxInt64), exported.store)
 		must.Succeed(t, err)
 		contains(t, r.Warnings, "lose their offsets in the diverged topics: local.")
+		contains(t, r.Warnings, "beyond the failover: recreated, t.")
+		same(t, "the planned exports", r.NeedsExport(), []string{"recreated", "t"})
 		same(t, "the export", exported, exports{"t": {"trimmed", "late"}, "recreated": {"late"}})
 		same(t, "the restored records", []any{p.to.values(), valuesIn(p.to, "recreated")}, []any{"late", []string(nil)})
 	})

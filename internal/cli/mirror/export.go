@@ -12,6 +12,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -30,8 +31,10 @@ type exportDir struct {
 // export is a mirror.Exporter. It never replaces a file that has other records.
 func (d *exportDir) export(topic string, records iter.Seq2[*kgo.Record, error]) (name string, failure error) {
 	if d.path == "" {
+		topic, _, _ = strings.Cut(topic, "+") // the rest tells its files apart
 		for _, err := range records {
-			return "", cmp.Or(err, fmt.Errorf("topic %s has records that the new main cluster lacks: add --export DIR", topic))
+			const format = "topic %s has records that the new main cluster lacks or will not keep: add --export DIR"
+			return "", cmp.Or(err, fmt.Errorf(format, topic))
 		}
 		return "", nil
 	}

@@ -37,3 +37,10 @@ func TestAnExportReplacesNoOtherRecords(t *testing.T) {
 		t.Errorf("got %q and the files %v: %v", text, files, err)
 	}
 }
+
+func TestARefusedExportNamesTheTopic(t *testing.T) {
+	_, err := (&exportDir{}).export("t+older", func(yield func(*kgo.Record, error) bool) { yield(kgo.StringRecord("a"), nil) })
+	if !strings.HasPrefix(fmt.Sprint(err), "topic t has") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -54,6 +54,10 @@ func Reverse(env command.Env, marshal Marshal) *cobra.Command {
 			} else if len(r.Diverged) > 0 && files.path == "" {
 				c.warn([]string{"Without --restore or --export DIR, the command stops at the first topic that has records of its own."})
 			}
+			if names := r.NeedsExport(); len(names) > 0 && files.path == "" {
+				return fmt.Errorf("nothing was changed, because records of these topics would be lost without --export DIR: %s",
+					units.Some(names))
+			}
 			changed := len(r.Equal) + len(r.Diverged) + len(r.Alone)
 			if *c.dryRun {
 				return nil
