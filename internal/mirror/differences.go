@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/units"
@@ -132,14 +133,17 @@ func (l *link) compareConfigs(ctx context.Context, names []string) (sentences []
 type rightsDifference struct {
 	onlySource, onlyTarget map[string]string
 	otherPassword          []string // users
+	common                 []string // the ids of those that both have
 }
 
 func valuesOf(m map[string]string) []string { return slices.Collect(maps.Values(m)) }
 
-func (r rights[T]) addTo(d rightsDifference) {
+func (r rights[T]) addTo(d *rightsDifference) {
 	for right := range r.source {
 		if !r.target[right] {
 			d.onlySource[r.id(right)] = r.describe(right)
+		} else {
+			d.common = append(d.common, r.id(right))
 		}
 	}
 	for right := range r.target {
@@ -147,6 +151,28 @@ func (r rights[T]) addTo(d rightsDifference) {
 			d.onlyTarget[r.id(right)] = r.describe(right)
 		}
 	}
+}
+
+// namingAll is naming for a list that the operator must work through.
+func namingAll(format string, names []string) []string {
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf(format, strings.Join(sorted(names), ", "))}
+}
+
+// warnOfRehearsedRights names each user and ACL in which the clusters differ after a failover that may have been a rehearsal.
+func (l *link) warnOfRehearsedRights(ctx context.Context) ([]string, error) {
+	d, err := l.compareRights(ctx)
+	if client.IsDenied(err) {
+		return []string{fmt.Sprintf("The users and ACLs are not compared: %v.", err)}, nil
+	}
+	return slices.Concat(
+		namingAll("Only the standby has these, and it keeps them. Remove those of a rehearsal, "+
+			"or a later reversal copies them to the main cluster: %s.", valuesOf(d.onlyTarget)),
+		namingAll("Only the main cluster has these, and the mirror may add them once a rehearsal has ended: %s.", valuesOf(d.onlySource)),
+		namingAll("The passwords of these users were set separately, and each cluster keeps its own: %s.", d.otherPassword),
+	), err
 }
 
 func (l *link) compareRights(ctx context.Context) (rightsDifference, error) {
@@ -159,8 +185,8 @@ func (l *link) compareRights(ctx context.Context) (rightsDifference, error) {
 	if err := cmp.Or(aclsErr, usersErr); err != nil {
 		return d, err
 	}
-	acls.addTo(d)
-	users.addTo(d)
+	acls.addTo(&d)
+	users.addTo(&d)
 	if !l.source.quire || len(users.source) == 0 {
 		return d, nil
 	}

@@ -92,6 +92,9 @@ func (r *Reversal) storeOwn(ctx context.Context, source, target survey, names []
 		for id := range removed {
 			t.set(withheldPrefix+id, true)
 		}
+		for _, id := range rights.common { // one may be removed before a mirror has seen it
+			t.set(rightPrefix+id, true)
+		}
 	})
 }
 
@@ -140,10 +143,10 @@ func (r *Reversal) warnOfRights(ctx context.Context) ([]string, error) {
 	err = r.former.state.read(ctx, func(t *table) { removed = d.removedInTarget(t) })
 	maps.DeleteFunc(d.onlySource, func(id, _ string) bool { return removed[id] != "" })
 	return slices.Concat(
-		naming("The old main cluster has removed these, and does not get them back. Remove them in the new one too: %s.",
+		namingAll("The old main cluster has removed these, and does not get them back. Remove them in the new one too: %s.",
 			valuesOf(removed)),
-		naming("Only the new main cluster has these, and the mirror may add them to the old one: %s.", valuesOf(d.onlySource)),
-		naming("Only the old main cluster has these, and it keeps them: %s.", valuesOf(d.onlyTarget)),
-		naming("The passwords of these users were set separately, and each cluster keeps its own: %s.", d.otherPassword),
+		namingAll("Only the new main cluster has these, and the mirror may add them to the old one: %s.", valuesOf(d.onlySource)),
+		namingAll("Only the old main cluster has these, and it keeps them: %s.", valuesOf(d.onlyTarget)),
+		namingAll("The passwords of these users were set separately, and each cluster keeps its own: %s.", d.otherPassword),
 	), err
 }

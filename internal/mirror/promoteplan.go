@@ -59,8 +59,12 @@ func (p *Promotion) plan(ctx context.Context, c Choice) error {
 	p.unclosed = slices.DeleteFunc(sorted(p.Open), func(name string) bool {
 		return !isSourceOf(source.Topics[name], target.described[name].Mirror) || source.described[name].Mirror.State.ReadOnly()
 	})
-	if p.source.brokers > 0 {
-		p.Warnings = append(p.Warnings, naming("This command does not switch over, because "+failedOver, p.unclosed)...)
+	if p.source.brokers > 0 && len(p.unclosed) > 0 {
+		ofRights, err := p.warnOfRehearsedRights(ctx)
+		if err != nil {
+			return err
+		}
+		p.Warnings = slices.Concat(p.Warnings, naming("This command does not switch over, because "+failedOver, p.unclosed), ofRights)
 	}
 	p.all = p.all && last.ID != ""
 	if p.all {

@@ -128,9 +128,16 @@ func (r *Rehearsal) plan(ctx context.Context, names []string) error {
 	own := slices.DeleteFunc(target.names(func(s private.MirrorState) bool { return s == "" }), func(name string) bool {
 		return transfer.IsInternal(name) || target.kept[name].State == private.Promoted
 	})
+	if err := r.choose(r.last.Selection); err != nil {
+		return err
+	}
+	ofRights, err := r.warnOfRehearsedRights(ctx)
+	if err != nil {
+		return err
+	}
 	r.Warnings = slices.Concat(
 		naming("These topics stay promoted, and are not copied: %s.", r.left),
-		naming("These topics were created in the standby, and stay there: %s.", own))
+		naming("These topics were created in the standby, and stay there: %s.", own), ofRights)
 	return r.compareLogs(ctx, source, target)
 }
 

@@ -324,6 +324,47 @@ func TestARemovedUserDoesNotReturn(t *testing.T) {
 	})
 }
 
+// keeps I13
+func TestTheEndOfARehearsalNamesTheRightsThatDiffer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(newPlace(t, 1, asSuperUser...), newPlace(t, 1, asSuperUser...))
+		p.from.CreateTopic("t", 1)
+		p.from.grant("removed", "t")
+		p.start()
+		p.to.failOver()
+		p.to.revoke("removed", "t")
+		for i := range 6 {
+			p.to.grant(fmt.Sprint("tester", i), "t")
+		}
+		r, rehearsalErr := NewRehearsal(t.Context(), p.from.cluster(), p.to.cluster(), nil)
+		promotion, promotionErr := NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), Choice{})
+		must.Succeed(t, errors.Join(rehearsalErr, promotionErr))
+		for _, warnings := range [][]string{r.Warnings, promotion.Warnings} {
+			contains(t, warnings, "to the main cluster: the ACL of User:tester0 on topic t,")
+			contains(t, warnings, "user tester5.")
+			contains(t, warnings, "has ended: the ACL of User:removed on topic t, user removed.")
+		}
+	})
+}
+
+// keeps I13
+func TestAUserThatThePromotedStandbyHasRemovedIsNamedOnTheWayBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(newPlace(t, 1, asSuperUser...), newPlace(t, 1, asSuperUser...))
+		back := newPair(p.to, p.from)
+		p.from.CreateTopic("t", 1)
+		p.from.grant("intern", "t")
+		p.start()
+		p.promote()
+		p.restore()
+		p.to.revoke("intern", "t")
+		contains(t, back.promote().Warnings, "remove them in the target too: user intern.")
+		contains(t, back.restore(), "Remove them in the new one too: the ACL of User:intern on topic t, user intern.")
+		settle()
+		same(t, "the standby's rights", p.to.rights(), []string(nil))
+	})
+}
+
 // keeps I12
 func TestLateRecordsAreRestoredByTheRulesOfALoss(t *testing.T) {
 	withPair(t, quire, func(t *testing.T, p *pair) {
