@@ -51,8 +51,8 @@ func (r *Reversal) restoreRecords(ctx context.Context, successor private.BackupT
 		return false, err
 	}
 	forks = slices.DeleteFunc(slices.Clone(forks), func(f *fork) bool { return !f.diverged() })
-	if i := slices.IndexFunc(forks, func(f *fork) bool { return f.copied == span{} }); i >= 0 {
-		return false, fmt.Errorf("the new main cluster lacks the partition %s: add it there, or export the topic", forks[i].original.log)
+	if slices.ContainsFunc(forks, func(f *fork) bool { return f.copied == span{} }) { // the successor lacks a partition
+		return false, nil
 	}
 	complete = true
 	for _, f := range forks {
@@ -128,7 +128,8 @@ func (r *Reversal) warnOfSchemas(ctx context.Context, source, target survey) ([]
 func (r *Reversal) restoreSchemas(ctx context.Context, source, target survey) error {
 	m, err := r.mergeSchemas(ctx, source, target)
 	if err == nil && len(m.Clashes) > 0 {
-		err = fmt.Errorf("the late records can only be exported, because the new main cluster cannot have %s", m.Clashes[0])
+		err = fmt.Errorf("leave out --restore: the late records can only be exported, because the new main cluster cannot have %s",
+			m.Clashes[0])
 	}
 	if err != nil || len(m.Records) == 0 {
 		return err

@@ -110,7 +110,8 @@ func (r *Reversal) warnOfTopics(source, target survey, forks map[string][]*fork)
 		r.Warnings = append(r.Warnings, naming(format, names)...)
 	}
 	warn(r.Diverged, func(name string) bool { return len(forks[name]) > len(partitionsOf(source.View, name)) },
-		"The new main cluster has fewer partitions of these topics, and so will their copies: %s.")
+		"The new main cluster has fewer partitions of these topics, and so will their copies: %s. "+
+			"To restore the records of the other partitions, add those there first.")
 	warn(r.Diverged, func(name string) bool { return len(target.described[name].Losses) > 0 },
 		"quire cluster losses names lost records of: %s. What can be restored of them is not exported, and is deleted with the topic.")
 	warn(source.names(private.MirrorState.IsCopy), target.has, "These topics are not promoted yet, and stay as they are: %s.")

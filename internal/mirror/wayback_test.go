@@ -424,6 +424,22 @@ func TestLateRecordsThatCannotBeRestoredAreExported(t *testing.T) {
 	})
 }
 
+// keeps I12
+func TestATopicWithALatePartitionIsExported(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.start()
+		p.to.failOver()
+		p.from.grow("t")
+		p.from.write("a=first")
+		produce(t, p.from.client, "t", 1, "a=second")
+		exported := exports{}
+		r, _, err := p.restoreAs(t.Context(), newProcess(math.MaxInt64), exported.store)
+		must.Succeed(t, err)
+		same(t, "the planned exports", r.NeedsExport(), []string{"t"})
+		same(t, "the export and the restored records", []any{exported, p.to.values()}, []any{exports{"t": {"first", "second"}}, ""})
+	})
+}
+
 // keeps I13
 func TestLateSchemasReplaceNone(t *testing.T) {
 	for _, restores := range []bool{true, false} {
