@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
@@ -182,9 +183,13 @@ func (r *Rehearsal) compareLogs(ctx context.Context, source, target survey) erro
 	}
 	r.Written = 0
 	for p, end := range ends {
-		if p.Topic != metadata.SchemasTopic { // it has the record that skips ids
-			r.Written += max(end-endings[p.Topic].of(p.Partition), 0)
+		written := max(end-endings[p.Topic].of(p.Partition), 0)
+		if p.Topic == metadata.SchemasTopic {
+			if written, err = r.countSchemaChanges(ctx, target, p, end-written); err != nil {
+				return err
+			}
 		}
+		r.Written += written
 	}
 	forks, err := r.findForks(ctx, source, target, endings, false)
 	var lacking []string
@@ -200,6 +205,22 @@ func (r *Rehearsal) compareLogs(ctx context.Context, source, target survey) erro
 		return errOnlyHere("lost or deleted some of", sorted(lacking)...)
 	}
 	return err
+}
+
+// countSchemaChanges counts the records from an offset on, but for the one that skips ids.
+func (r *Rehearsal) countSchemaChanges(ctx context.Context, target survey, p client.TopicPartition, from int64) (n int64, _ error) {
+	log, err := r.target.span(ctx, p, target.View)
+	if err != nil {
+		return 0, err
+	}
+	var skip schemaregistry.IDSkip
+	c := newCursor(r.target, log.log, max(from, log.start), log.end, nil)
+	for err = c.advance(ctx); c.record != nil; err = c.advance(ctx) {
+		if skip.See(c.record); !skip.Done && !c.Control {
+			n++
+		}
+	}
+	return n, err
 }
 
 // End closes the topics, reserves their names, and deletes them. It tries until ctx ends, and can be repeated after any step.

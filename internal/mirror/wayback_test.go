@@ -98,6 +98,23 @@ func TestATopicThatARehearsalLeftWithoutACopyPassesNoCheck(t *testing.T) {
 	})
 }
 
+func TestTheEndOfARehearsalCountsItsSchemas(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		written := func() int64 {
+			r, err := NewRehearsal(t.Context(), p.from.cluster(), p.to.cluster(), nil)
+			must.Succeed(t, err)
+			return r.Written
+		}
+		p.from.registerField("first")
+		p.start()
+		p.to.failOver()
+		same(t, "the offsets of an idle rehearsal", written(), int64(0))
+		p.to.write("a=1")
+		p.to.registerField("rehearsed")
+		same(t, "the offsets with a record and a schema", written(), int64(2))
+	})
+}
+
 func TestOnlyARehearsalIsEnded(t *testing.T) {
 	withPair(t, quire, func(t *testing.T, p *pair) {
 		back := newPair(p.to, p.from)

@@ -22,7 +22,8 @@ const reverseAbout = `Makes the old main cluster the standby, after a promotion 
 A topic that has no records of its own becomes a copy as it is. Any other is deleted, to be copied anew,
 once its late records are saved: those that are committed, and that only the old main cluster has.
 --restore adds their schemas to the new main cluster, and writes them to the end of their partitions, as quire cluster restore-loss does.
-It leaves out records that were erased, replaced or sent again. --export writes the records that are not restored to DIR/TOPIC.jsonl,
+It leaves out records that were erased or replaced, or that an idempotent producer has retried. One that an application has sent
+again is then there twice. --export writes the records that are not restored, or would expire sooner, to DIR/TOPIC.jsonl,
 which quire produce --json reads. The topics keep their own configs, except those that you change in the new main cluster.
 A mirror with the same addresses then copies the topics. It may run already. After a crash, run the command again.`
 
