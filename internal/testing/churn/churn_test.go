@@ -98,7 +98,9 @@ var ignored = regexp.MustCompile(strings.Join([]string{
 	`api\.\(\*fetchState|base/memnet\.|memory\.GetBuffer|peer\.\(\*Conn\)\.exchange`,
 	// Histories of a fixed length.
 	`GroupEvents|Env\)\.Emit|EventRing|dirSet\)\.event|stray\.\(\*Deletions`,
-	// The names that those histories and the last changes of ACLs refer to.
+	// The table of clients, which has a capacity and remembers each for ten minutes.
+	`wire/clients\.`,
+	// The names that the histories and the last changes of ACLs refer to.
 	`internal/kmeta\.`,
 }, "|"))
 
