@@ -45,6 +45,7 @@ func TestImportAFileByASchema(t *testing.T) {
 		line := "produce " + format + " --csv --key-field id --subject " + format + "-value --key-subject " + format + "-key"
 		u.pipe("id;zip;total;paid;age\n7;01234;2,5;TRUE;\n8;1;much;FALSE;3\n", line, 1, "Wrote 1 record...line 3: it does not fit schema")
 		u.prints("consume "+format+" --show key,value", "7\t"+c.want+"\n")
-		u.pipe("id;zip;total;paid;age\n8;1.200;0.125;TRUE;\n9;1;1.200;TRUE;\n", line, 1, "Wrote 1 record...line 3: 1.200 in...1200 or 1,200")
+		u.pipe("id;zip;total;paid;age\n8;1.200;0.125;TRUE;\n9;1;1.200;TRUE;\n", line, 1,
+			"Wrote 1 record...line 3: 1.200 in...1200 or 1,200")
 	}
 }
