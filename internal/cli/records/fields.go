@@ -156,7 +156,7 @@ func findField(object []byte, name string) ([]byte, error) {
 	for rest := name; ; {
 		var members map[string]json.RawMessage
 		err := json.Unmarshal(object, &members)
-		if _, malformed := errors.AsType[*json.SyntaxError](err); malformed {
+		if errors.As(err, new(*json.SyntaxError)) {
 			return nil, fmt.Errorf("it is not JSON: %w; for CSV, add --csv", err)
 		}
 		if value, ok := members[rest]; ok {
