@@ -87,12 +87,12 @@ def part(checks: Checks, work: str) -> None:
     addresses = {"main:9092": primary.address, "standby:9092": standby.address, ":9640": f"127.0.0.1:{free_port()}"}
 
     def commands(heading: str) -> list[list[str]]:
-        section = GUIDE.split(f"\n## {heading}\n")[1].split("\n## ")[0]
+        section = GUIDE.split(f"\n## {heading}\n")[1].split("\n##")[0]
         return [[quire, *(addresses.get(word, word) for word in line.split())] for line in re.findall(r"^\$ quire (.*)", section, re.MULTILINE)]
 
-    def follow(heading: str) -> str:
+    def follow(heading: str, *flags: str) -> str:
         [command] = commands(heading)
-        done = subprocess.run([*command, "--yes"], text=True, capture_output=True, timeout=PATIENCE, check=False)
+        done = subprocess.run([*command, *flags, "--yes"], text=True, capture_output=True, timeout=PATIENCE, check=False)
         if done.returncode != 0:
             raise Failed(f"{heading}: {done.stdout[-1000:]}{done.stderr[-1000:]}")
         return done.stdout + done.stderr
@@ -145,7 +145,7 @@ def part(checks: Checks, work: str) -> None:
             node.process = Process(node.process.p.args, node.process.log)
         wait("the old main cluster is back", lambda: len(offsets(primary)) == PARTITIONS)
         mirror = Process(outward, work + "/outward.log")
-        said = follow("Turn around")
+        said = follow("Turn around", "--export", work + "/late")  # as the guide says for a shorter retention
         same("whether the command names the late schema", f"of subject '{TOPIC}-value' becomes version" in said, True)
         same("whether the new schema is the latest", '"new"' in standby.registry().get_latest_version(TOPIC + "-value").schema.schema_str, True)
         application.work(standby, "new")
