@@ -48,9 +48,9 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	var (
 		copied   = desc("quire_mirror_copied_bytes_total", "Bytes of batches that this process has written to the target.")
 		failures = desc("quire_mirror_failures", "Kinds of work that keep failing, such as creating topics or copying group offsets.")
-		groups   = desc("quire_mirror_group_offsets_age_seconds", "Age of the last moment of which the target has all group offsets.")
+		groups   = desc("quire_mirror_group_offsets_age_seconds", "Seconds by which the target's group offsets are behind the source's.")
 		records  = desc("quire_mirror_lag_records", "Offsets that a copy lacks. Absent while that is not known.", "topic")
-		seconds  = desc("quire_mirror_lag_seconds", "Age of the last moment of which a copy has all records.", "topic")
+		seconds  = desc("quire_mirror_lag_seconds", "Seconds by which a copy is behind its source.", "topic")
 		stopped  = desc("quire_mirror_stopped", "1 if a partition of a copy has stopped and needs an operator.", "topic")
 	)
 	status, bytes := m.Status()

@@ -16,7 +16,7 @@ import (
 )
 
 const statusAbout = `Shows the state and the lag of each mirrored topic, and why one has stopped.
-The lag in seconds is the age of the last moment of which the copy has all records.
+The lag in seconds is how far the copy is behind: it has all records that the source had that many seconds ago.
 It needs only the target. With --from, it reads the lag in records from the source, also while no mirror runs.`
 
 // Status is `quire mirror status`.
