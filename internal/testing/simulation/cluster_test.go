@@ -99,6 +99,11 @@ func runInBubble(t *testing.T, seed uint64, test func(*cluster)) string {
 	skipped := false
 	var log bytes.Buffer
 	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { // registered first, so that it runs after the guards are judged
+			if t.Failed() {
+				t.Log(log.String())
+			}
+		})
 		c := &cluster{t: t, random: rand.New(rand.NewPCG(seed, 0)), net: newNetwork(seed), hosts: map[int32]*host{}, voters: 3, remote: vfs.NewMem(), log: slog.New(slog.NewTextHandler(&log, nil))}
 		guardtest.JudgeTiming(t) // with -clock-steps, guardtest takes this clock for the real one
 		c.net.onFault = func() { guardtest.Expect(t, guardtest.Unresponsive...) }
@@ -108,11 +113,6 @@ func runInBubble(t *testing.T, seed uint64, test func(*cluster)) string {
 			c.abort(c.ids()...)
 			skipped = t.Skipped()
 		}()
-		t.Cleanup(func() { // it runs after the guards are judged
-			if t.Failed() {
-				t.Log(log.String())
-			}
-		})
 		test(c)
 	})
 	if skipped {
