@@ -37,8 +37,11 @@ const (
 	UnregisterControllerLevel int16 = 33 // 4.4-IV2: UnregisterControllerRecord
 )
 
+// DeadLettersLevel is the first share.version with dead-letter queues.
+const DeadLettersLevel = 2
+
 // DeadLettersEnabled reports whether share groups may have dead-letter queues: from share.version 2, at any metadata.version.
-func (i *Image) DeadLettersEnabled() bool { return i.Feature(ShareVersion) >= 2 }
+func (i *Image) DeadLettersEnabled() bool { return i.Feature(ShareVersion) >= DeadLettersLevel }
 
 // A Feature is a row of the table of features.
 type Feature struct {

@@ -26,14 +26,21 @@ func deadLetters(problem bool, group, text, fix string) Finding {
 // DeadLetterTopics reports the groups whose next dead letter would be lost.
 func DeadLetterTopics(img *metadata.Image, settings config.Layers) (all []Finding) {
 	for _, group := range deadletter.Groups(img) {
-		if !img.DeadLettersEnabled() {
-			all = append(all, deadLetters(false, group, "names a dead-letter topic, which gets no records below share.version 2",
-				"finalize it with `kafka-features.sh upgrade --feature share.version=2`, once no node has to go back to an older release"))
-		} else if refusal := deadletter.Check(img, settings, group); refusal != nil {
-			all = append(all, deadLetters(true, group, "cannot write dead letters: "+refusal.Error(), refusal.Fix))
-		}
+		all = append(all, DeadLetterSetup(deadletter.SetupOf(img, settings, group))...)
 	}
 	return Merge(all)
+}
+
+// DeadLetterSetup is DeadLetterTopics for one group.
+func DeadLetterSetup(s deadletter.Setup) []Finding {
+	if !s.Enabled {
+		return []Finding{deadLetters(false, s.Group, "names a dead-letter topic, which gets no records below share.version 2",
+			"finalize it with `kafka-features.sh upgrade --feature share.version=2`, once no node has to go back to an older release")}
+	}
+	if refusal := s.Check(); refusal != nil {
+		return []Finding{deadLetters(true, s.Group, "cannot write dead letters: "+refusal.Error(), refusal.Fix)}
+	}
+	return nil
 }
 
 // DeadLetterWrites reports the dead letters that a broker has lost, or cannot write.
@@ -51,7 +58,7 @@ func DeadLetterWrites(groups []deadletter.Stats, broker int32, now time.Time) (a
 		if d := g.Stall.Lasted(now); d >= stallShown {
 			text := fmt.Sprintf("has not been able to write dead letters of %s for %s: %s",
 				g.Stall.Where, units.FormatAge(d.Milliseconds()), g.Stall.Cause)
-			all = append(all, deadLetters(true, g.Group, text, "make the dead-letter topic writable; "+
+			all = append(all, deadLetters(true, g.Group, text, "make the dead-letter topic writable and the source readable; "+
 				"they are retried, and delivery pauses when share.partition.max.record.locks is reached"))
 		}
 	}

@@ -5,4 +5,6 @@
 //	    that a retry cannot cure
 //	I2  a dead letter that is dropped, or lacks the copy that the group asks for, is logged and counted in Stats
 //	I3  nothing is written to a topic that lacks errors.deadletterqueue.group.enable or the cluster's prefix
+//	I4  a dead letter lacks its copy only if the leader's log has no such record, if an intact batch cannot be decoded, or if the
+//	    topic refuses its size. It waits while the record is damaged or cannot be read
 package deadletter

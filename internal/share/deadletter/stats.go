@@ -1,7 +1,6 @@
 package deadletter
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -96,11 +95,8 @@ func (x *write) dropped(first, last int64, cause *Refusal) {
 }
 
 // lose reports a loss. keeps I2
-func (x *write) lose(message string, kind func(*Stats) *Tally, first, last int64, cause error) {
-	source, fix := x.source.TopicPartition().String(), "raise the retention of the source topic, and check it with `quire doctor`"
-	if refusal, ok := errors.AsType[*Refusal](cause); ok {
-		fix = refusal.Fix
-	}
+func (x *write) lose(message string, kind func(*Stats) *Tally, first, last int64, cause *Refusal) {
+	source, fix := x.source.TopicPartition().String(), cause.Fix
 	guard.DeadLetterLoss.Error(x.options.Log, message,
 		"group", x.group, "partition", source, "first_offset", first, "last_offset", last, "error", cause, "fix", fix)
 	x.count(func(s *Stats) {

@@ -37,8 +37,10 @@ func Groups(img *metadata.Image) []string {
 
 func isTrue(img *metadata.Image, resource int8, name, key string) bool {
 	text, _ := img.Config(resource, name, key)
-	return strings.EqualFold(strings.TrimSpace(text), "true")
+	return saysTrue(text)
 }
+
+func saysTrue(text string) bool { return strings.EqualFold(strings.TrimSpace(text), "true") }
 
 // A Refusal is a failure that a retry cannot cure.
 type Refusal struct {
@@ -49,23 +51,50 @@ type Refusal struct {
 func (r *Refusal) Error() string { return r.Err.Error() }
 func (r *Refusal) Unwrap() error { return r.Err }
 
-// Check returns why a group's dead letters cannot go to its topic, in Kafka's words, or nil. keeps I3
-func Check(img *metadata.Image, settings config.Layers, group string) *Refusal {
-	topic, prefix := Topic(img, group), settings.Of(prefixKey).Text
-	refuse := func(cause, more, fix string) *Refusal {
-		return &Refusal{fmt.Errorf("%s share group: %s, topic: %s%s.", cause, group, topic, more), fix} //lint:ignore ST1005 Kafka's words
+// A Setup is all that decides whether a group's dead letters can go to its topic.
+type Setup struct {
+	Group, Topic string
+	Enabled      bool // the cluster's share.version has dead letters
+
+	topicExists, topicAllows, autoCreate bool
+	prefix                               string
+}
+
+// NewSetup returns an enabled Setup from the configs that a client can describe. ofTopic is nil if the topic does not exist.
+func NewSetup(group, topic string, ofTopic, ofBroker map[string]string) Setup {
+	return Setup{
+		Group: group, Topic: topic, Enabled: true, topicExists: ofTopic != nil,
+		topicAllows: saysTrue(ofTopic[enableKey]), autoCreate: saysTrue(ofBroker[autoCreateKey]), prefix: ofBroker[prefixKey],
 	}
-	switch exists := img.Topic(topic) != nil; {
-	case topic == "":
+}
+
+// SetupOf returns a group's Setup on a broker.
+func SetupOf(img *metadata.Image, settings config.Layers, group string) Setup {
+	topic := Topic(img, group)
+	return Setup{
+		Group: group, Topic: topic, Enabled: img.DeadLettersEnabled(), topicExists: img.Topic(topic) != nil,
+		topicAllows: isTrue(img, metadata.TopicResource, topic, enableKey),
+		autoCreate:  settings.Of(autoCreateKey).Bool(), prefix: settings.Of(prefixKey).Text,
+	}
+}
+
+// Check returns why the topic cannot take dead letters, in Kafka's words, or nil. keeps I3
+func (s Setup) Check() *Refusal {
+	refuse := func(cause, more, fix string) *Refusal {
+		//lint:ignore ST1005 Kafka's words
+		return &Refusal{fmt.Errorf("%s share group: %s, topic: %s%s.", cause, s.Group, s.Topic, more), fix}
+	}
+	switch {
+	case s.Topic == "":
 		return refuse("Configured DLQ topic name is empty in", "", "set the group's "+TopicKey)
-	case strings.HasPrefix(topic, "__"):
+	case strings.HasPrefix(s.Topic, "__"):
 		return refuse("Configured DLQ topic name cannot start with __ in", "", "change the group's "+TopicKey)
-	case exists && !isTrue(img, metadata.TopicResource, topic, enableKey):
+	case s.topicExists && !s.topicAllows:
 		return refuse("DLQ is not enabled on configured DLQ topic for", "", "set "+enableKey+"=true on the topic")
-	case !exists && !settings.Of(autoCreateKey).Bool():
+	case !s.topicExists && !s.autoCreate:
 		return refuse("DLQ topic does not exist and auto create is disabled on cluster for", "", "create the topic with "+enableKey+"=true")
-	case !strings.HasPrefix(topic, prefix):
-		return refuse("Configured DLQ topic name does not comply with the DLQ topic prefix in", ", prefix: "+prefix,
+	case !strings.HasPrefix(s.Topic, s.prefix):
+		return refuse("Configured DLQ topic name does not comply with the DLQ topic prefix in", ", prefix: "+s.prefix,
 			"change the group's "+TopicKey+", or the brokers' "+prefixKey)
 	}
 	return nil

@@ -97,7 +97,7 @@ func (w *Writer) Write(ctx context.Context, group string, source *replica.Partit
 func (x *write) run(ctx context.Context, due []sharepartition.Letters) error {
 	img := x.options.Image()
 	settings, name := x.options.Config(img), Topic(img, x.group)
-	if refusal := Check(img, settings, x.group); refusal != nil {
+	if refusal := SetupOf(img, settings, x.group).Check(); refusal != nil {
 		return refusal
 	}
 	if x.topic = img.Topic(name); x.topic == nil {
@@ -117,7 +117,9 @@ func (x *write) run(ctx context.Context, due []sharepartition.Letters) error {
 
 // compose returns the first letters, as many as fit into a batch. An error is about the one after them.
 func (x *write) compose(due []sharepartition.Letters, copies bool, limit int) (letters []letter, err error) {
-	c, size := copier{log: x.source.Log()}, record.HeaderSize
+	_, epoch := x.source.Leader()
+	hasLoss := x.options.Image().HasNewLoss(x.source.TopicID().String(), x.source.TopicPartition().Partition)
+	c, size := copier{log: x.source.Log(), hasLoss: hasLoss}, record.HeaderSize
 	if c.log == nil {
 		return nil, kerr.NotLeaderForPartition
 	}
@@ -128,7 +130,7 @@ func (x *write) compose(due []sharepartition.Letters, copies bool, limit int) (l
 				if err := c.fill(&l); err != nil {
 					return letters, err
 				}
-				if err := x.source.CheckLeader(-1); err != nil { // a follower's log may lack the record
+				if err := x.source.CheckLeader(epoch); err != nil { // as a follower, even briefly, it may lack the record
 					return nil, err
 				}
 			}

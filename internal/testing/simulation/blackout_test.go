@@ -37,6 +37,7 @@ func (s *schedule) blackout() {
 		}
 		time.Sleep(time.Duration(s.random.Int64N(int64(300 * time.Millisecond))))
 	}
+	excuseLostJobs := s.watchForLostJobs()
 	s.cutPower(s.ids()...)
 
 	var survived []stored
@@ -48,6 +49,7 @@ func (s *schedule) blackout() {
 		time.Sleep(time.Duration(s.random.Int64N(int64(10*time.Second) >> s.random.IntN(8))))
 	}
 	s.heal()
+	excuseLostJobs()
 	log := s.converged(blackoutTopic)
 	for _, r := range survived {
 		if acknowledged[r.offset] == r.value && !slices.Contains(log, r) {

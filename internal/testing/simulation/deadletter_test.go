@@ -3,6 +3,7 @@ package simulation
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,6 +83,30 @@ func (w *workload) giveUpJobs() func() {
 	}
 }
 
+// jobsEnd returns the end offset of t, or 0 if the seed has no such topic.
+func (c *cluster) jobsEnd() (end int64) {
+	if c.image().Topic("t") == nil {
+		return 0
+	}
+	c.await("t has an end offset", func() bool {
+		var err error
+		end, err = c.latest(c.leader("t"), "t")
+		return err == nil
+	})
+	return end
+}
+
+// watchForLostJobs precedes a fault that may lose acknowledged records. The share state may survive it, and ask for their dead letters.
+// The result allows dead letters without a copy, but only if jobs were lost, and if no copy was missing before the fault.
+func (c *cluster) watchForLostJobs() (afterwards func()) {
+	end, firedBefore := c.jobsEnd(), guardtest.Fired(c.t, guard.DeadLetterLoss) > 0
+	return func() {
+		if !firedBefore && c.jobsEnd() < end {
+			guardtest.Expect(c.t, guard.DeadLetterLoss)
+		}
+	}
+}
+
 func TestDeadLettersOutliveTheLeaderAndTheConsumer(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
 		c.launch(4, shareSettings...)
@@ -106,6 +131,99 @@ func TestDeadLettersOutliveTheLeaderAndTheConsumer(t *testing.T) {
 		if job := c.withoutLetter(c.converged("t")); job != nil {
 			c.t.Errorf("SAFETY: %+v has no dead letter", *job)
 		}
+	})
+}
+
+// expectLetters waits for dead letters, and compares their values. A new leader may repeat them.
+func (c *cluster) expectLetters(want ...string) {
+	c.t.Helper()
+	c.await("the dead letters are written", func() bool { return len(c.converged(deadLetterTopic)) >= len(want) })
+	var got []string
+	for _, l := range c.converged(deadLetterTopic)[:len(want)] {
+		got = append(got, l.value)
+	}
+	if !slices.Equal(got, want) {
+		c.t.Errorf("SAFETY: the dead letters have the values %.10q, want %.10q", got, want)
+	}
+}
+
+// rejectDamaged rejects two records, of which the first is damaged on broker 1, its leader, some time after its delivery.
+func (c *cluster) rejectDamaged(after time.Duration) (values []string) {
+	values = []string{strings.Repeat("a", 2*inValue), "b"}
+	c.put(values...)
+	s := &shareConsumer{c: c, id: "m"}
+	defer s.disconnect()
+	held, _ := s.exchange(2, 0)
+	time.Sleep(after)
+	c.rot(1, inValue)
+	if _, confirmed := s.exchange(0, sharepartition.Reject, held...); !confirmed || len(held) != 2 {
+		c.t.Fatalf("the rejection of %v is not confirmed", held)
+	}
+	return values
+}
+
+// The log verifies an older batch when it is read, and trusts a recent one.
+func TestADeadLetterWaitsForTheRepairOfItsRecord(t *testing.T) {
+	for _, age := range []time.Duration{0, 20 * time.Second} {
+		t.Run(age.String(), func(t *testing.T) {
+			simulate(t, 1, func(c *cluster) {
+				c.launch(3, shareSettings...)
+				c.openDeadLetterQueue([]int32{1, 2, 3}, []int32{2, 3})
+				c.expectLetters(c.rejectDamaged(age)...)
+			})
+		})
+	}
+}
+
+func TestADeadLetterDoesNotWaitForARecordThatNoReplicaHas(t *testing.T) {
+	guardtest.Require(t, guard.DeadLetterLoss, guard.LossReport)
+	simulate(t, 1, func(c *cluster) {
+		c.launch(3, append(shareSettings, "min.insync.replicas=1")...)
+		c.openDeadLetterQueue([]int32{1}, []int32{2, 3})
+		c.rejectDamaged(20 * time.Second)
+		c.expectLetters("", "b")
+		c.await("the records are archived", c.queueIsDrained)
+		time.Sleep(10 * time.Second) // the findings are cached
+		c.shows(1, "/health", "offset 0 of t-0: the partition has lost records")
+	})
+}
+
+// Without fsync, the share state can outlast the records that it describes.
+func TestDeadLettersOfRecordsThatAPowerCutTookNameTheLoss(t *testing.T) {
+	guardtest.Require(t, guard.DeadLetterLoss)
+	guardtest.Expect(t, guardtest.LostWrites...)
+	simulate(t, 1, func(c *cluster) {
+		source := []int32{1, 2, 3}
+		flush := func(topic string) {
+			for _, id := range source {
+				if p := c.replica(id, topic); p != nil {
+					c.must(p.Log().Flush())
+				}
+			}
+		}
+		c.launch(4, shareSettings...)
+		c.openDeadLetterQueue(source, []int32{4})
+		c.stop(4)
+		c.put("a")
+		flush("t")
+		c.put("b", "c")
+		s := &shareConsumer{c: c, id: "m"}
+		held, _ := s.exchange(3, 0)
+		if _, confirmed := s.exchange(0, sharepartition.Reject, held...); !confirmed || len(held) != 3 {
+			c.t.Fatalf("the rejection of %v is not confirmed", held)
+		}
+		s.disconnect()
+		flush(coordinator.ShareStateTopic)
+		flush(coordinator.OffsetsTopic)
+		for _, id := range source {
+			c.hosts[id].fs = c.hosts[id].fs.Synced()
+		}
+		c.kill(source...)
+		c.heal()
+		leader := c.leader("t")
+		c.expectLetters("a", "", "")
+		time.Sleep(10 * time.Second) // the findings are cached
+		c.shows(leader, "/health", "offset 2 of t-0: the partition has lost records")
 	})
 }
 
