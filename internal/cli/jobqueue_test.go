@@ -2,8 +2,11 @@ package cli_test
 
 import (
 	"fmt"
+	"io"
+	"strings"
 	"testing"
 
+	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/quiretest"
@@ -19,6 +22,35 @@ func TestGroupConfig(t *testing.T) {
 	u.run("group config w share.delivery.count.limit=99", 1, "must be")
 	u.run("group config w share.delivery.backof.ms=1", command.ExitUsage, "did you mean share.delivery.backoff.ms?")
 	u.run("group config share.delivery.backoff.ms=1", command.ExitUsage, "expected a group")
+
+	u.run("group config w share.delivery.backoff.ms=10m", 0, "") // above the default of the maximum
+	u.run("group config w share.delivery.backoff.max.ms=1m", 1, "max.ms (60000) must be at least share.delivery.backoff.ms (600000)")
+	u.run("group config w share.delivery.backoff.max.ms=10m", 0, "")
+	u.run("group config w share.delivery.backoff.ms=11m", 1, "must be at least")
+}
+
+func TestGroupConfigWarnsOfADeadLetterTopicThatCannotWork(t *testing.T) {
+	u, address := newUser(t, quiretest.WithTopic("dlq.closed", 1))
+	const name, allow = "group config w errors.deadletterqueue.topic.name=", " -c errors.deadletterqueue.group.enable=true"
+	u.run("topic create dlq.open letters"+allow, 0, "")
+	u.run(name+"dlq.open", 0, "Warning: ...below share.version 2")
+
+	features := user{T: t, flags: "--bootstrap-server " + address + " upgrade --feature share.version=2"}
+	features.run("kafka-features", 0, "")
+	u.run(name+"dlq.missing", 0, "Warning: ...does not exist...create the topic with errors.deadletterqueue.group.enable=true")
+	u.run(name+"dlq.closed --dry-run", 0, "Warning: ...set errors.deadletterqueue.group.enable=true on the topic")
+	u.run(name+"letters", 0, "Warning: ...prefix: dlq.")
+	quiet := func(line string) {
+		t.Helper()
+		var stderr strings.Builder
+		if code := cli.Main(strings.Fields("quire "+line+" "+u.flags), nil, io.Discard, &stderr); code != 0 || stderr.Len() > 0 {
+			t.Errorf("%s: code %d, and %q", line, code, stderr.String())
+		}
+	}
+	quiet(name + "dlq.open")
+	quiet(name)
+	u.run("cluster config errors.deadletterqueue.auto.create.topics.enable=true", 0, "")
+	quiet(name + "dlq.missing")
 }
 
 func TestRedrive(t *testing.T) {

@@ -212,6 +212,18 @@ func ValidateGroup(overrides map[string]string, l Layers) error {
 	if name := overrides[deadLetters]; strings.HasPrefix(trim(name), "__") {
 		return &InvalidError{Key: deadLetters, Value: name, Message: deadLetters + ": DLQ topic name must not start with '__'"}
 	}
+	return checkBackoffs(overrides, l)
+}
+
+// checkBackoffs refuses a maximum that would have no effect. The default maximum refuses nothing: a longer back-off just does not grow.
+func checkBackoffs(overrides map[string]string, l Layers) error {
+	first, _ := Lookup(Group(), "share.delivery.backoff.ms")
+	longest, _ := Lookup(Group(), "share.delivery.backoff.max.ms")
+	firstMs, longestMs := GroupValue(first, overrides, l).Int64(), GroupValue(longest, overrides, l).Int64()
+	if text, set := overrides[longest.Key]; set && longestMs < firstMs {
+		message := fmt.Sprintf("%s (%d) must be at least %s (%d)", longest.Key, longestMs, first.Key, firstMs)
+		return &InvalidError{Key: longest.Key, Value: text, Message: message}
+	}
 	return nil
 }
 

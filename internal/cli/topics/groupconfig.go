@@ -59,6 +59,7 @@ func GroupConfig(env command.Env, groups connect.NameLister) *cobra.Command {
 		}
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
 			if len(changes) > 0 && *dryRun {
+				warnOfDeadLetterTopic(ctx, env, a, group, changes)
 				return change.preview(ctx, env, a, *asJSON)
 			}
 			if err := change.apply(ctx, env, a, true); err != nil {
@@ -69,6 +70,7 @@ func GroupConfig(env command.Env, groups connect.NameLister) *cobra.Command {
 				return err
 			}
 			warnOfMisspeltGroup(ctx, env, a, groups, group)
+			warnOfDeadLetterTopic(ctx, env, a, group, changes)
 			if *asJSON {
 				return command.WriteJSON(env.Stdout, settings)
 			}
