@@ -47,5 +47,9 @@ func TestImportAFileByASchema(t *testing.T) {
 		u.prints("consume "+format+" --show key,value", "7\t"+c.want+"\n")
 		u.pipe("id;zip;total;paid;age\n8;1.200;0.125;TRUE;\n9;1;1.200;TRUE;\n", line, 1,
 			"Wrote 1 record...line 3: 1.200 in...1200 or 1,200")
+		u.pipe("id;zip;total;paid;age\n8;1;1,23E+11;TRUE;1,2E+1\n9;1;1;TRUE;1,23E+8\n", line, 1,
+			`Wrote 1 record...line 3: 1,23E+8 in column "age" looks rounded by a spreadsheet`)
+		u.pipe("id\n1.23457E+11\n", "produce "+format+" --csv --key-field id --key-subject "+format+"-key", 1,
+			`line 2: 1.23457E+11 in column "id" looks rounded by a spreadsheet`)
 	}
 }

@@ -11,6 +11,7 @@ import (
 type Column struct {
 	Text    bool // any string
 	Number  bool
+	Float   bool // a number that may be rounded, unlike an integer or a decimal
 	Boolean bool
 	Nested  bool // an object or an array
 	// Nullable means that it takes null, and Optional that it can be left out.
@@ -46,6 +47,7 @@ func (t *avroType) column() (c Column) {
 		case slices.Contains([]string{"record", "array", "map"}, branch.Kind):
 			c.Nested = true
 		}
+		c.Float = c.Float || branch.Kind == "float" || branch.Kind == "double"
 		c.Text = c.Text || branch.Kind == "string"
 		c.Boolean = c.Boolean || branch.Kind == "boolean"
 		c.Nullable = c.Nullable || branch.Kind == "null"
@@ -81,7 +83,7 @@ func protobufColumn(f protoreflect.FieldDescriptor) Column {
 	case f.Kind() == protoreflect.BoolKind:
 		return Column{Boolean: true}
 	}
-	return Column{Number: true}
+	return Column{Number: true, Float: f.Kind() == protoreflect.FloatKind || f.Kind() == protoreflect.DoubleKind}
 }
 
 func (s *jsonSchema) columns(string) (Columns, error) {
@@ -102,7 +104,7 @@ func (s *jsonSchema) columns(string) (Columns, error) {
 func jsonColumn(types []string) Column {
 	has := func(name string) bool { return slices.Contains(types, name) }
 	return Column{
-		Text: has("string"), Number: has("number") || has("integer"), Boolean: has("boolean"),
+		Text: has("string"), Number: has("number") || has("integer"), Float: has("number"), Boolean: has("boolean"),
 		Nested: has("object") || has("array"), Nullable: has("null"),
 	}
 }

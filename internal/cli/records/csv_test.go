@@ -89,6 +89,22 @@ func TestCellsTakeTheTypeOfTheirColumn(t *testing.T) {
 	}
 }
 
+func TestRoundedNumbers(t *testing.T) {
+	for number, want := range map[string]bool{
+		"1,23E+11": true, "-1.23457E+11": true, "1E+11": true, "1E+99999999999999999999": true,
+		"1,23456789012E+11": false, "1e+05": false, "1.23E11": false, "1,5E-03": false, "123000000000": false,
+	} {
+		if err := checkNumber(number, "id", serde.Column{Number: true}, true); (err != nil) != want {
+			t.Errorf("%s as an integer: %v", number, err)
+		}
+		for _, column := range []serde.Column{{Number: true, Float: true}, {Number: true, Text: true}} {
+			if err := checkNumber(number, "id", column, true); err != nil {
+				t.Errorf("%s as %+v: %v", number, column, err)
+			}
+		}
+	}
+}
+
 func FuzzCSV(f *testing.F) {
 	f.Add("sep=;\r\na;\"b\"\"\"\r1;\xfc\n")
 	f.Add("\",\n\"\na\t\n\t\t\n1")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -66,9 +67,8 @@ func (m *fieldMapper) fromRow(t *csvTable, cells []string) (*kgo.Record, error) 
 		if m.valueColumns != nil {
 			column = m.valueColumns.Fields[name]
 		}
-		if number := strings.TrimSpace(cells[i]); decimalComma && column.Number && !column.Text && groupedDigits().MatchString(number) {
-			return nil, fmt.Errorf("%s in column %q is ambiguous in a file with semicolons: write %s or %s",
-				number, name, strings.Replace(number, ".", "", 1), strings.Replace(number, ".", ",", 1))
+		if err := checkNumber(cells[i], name, column, decimalComma); err != nil {
+			return nil, err
 		}
 		if value := cellJSON(cells[i], column, decimalComma); name != "" && value != nil {
 			if len(r.Value) > 1 {
@@ -86,18 +86,59 @@ func (m *fieldMapper) fromRow(t *csvTable, cells []string) (*kgo.Record, error) 
 		return nil, fmt.Errorf("the key's column %q is empty", m.keyField)
 	}
 	if r.Key = []byte(cell); m.keyColumns != nil {
-		r.Key = m.keyJSON(func(column serde.Column) []byte { return cellJSON(cell, column, decimalComma) })
+		column, _ := m.keyColumn()
+		if err := checkNumber(cell, m.keyField, column, decimalComma); err != nil {
+			return nil, err
+		}
+		r.Key = m.keyJSON(cell, decimalComma)
 	}
 	return r, nil
 }
 
-// keyJSON returns the input of the key's encoder. If the key's schema is a record with the field, that is an object with it.
-func (m *fieldMapper) keyJSON(value func(serde.Column) []byte) []byte {
-	column, isField := m.keyColumns.Fields[m.keyField]
-	if !isField {
-		return value(m.keyColumns.Root)
+// keyColumn returns the type of the key's cell. isField means that the key's schema is a record with that field.
+func (m *fieldMapper) keyColumn() (_ serde.Column, isField bool) {
+	if column, isField := m.keyColumns.Fields[m.keyField]; isField {
+		return column, true
 	}
-	return slices.Concat([]byte("{"), orderedjson.AppendString(nil, m.keyField), []byte(":"), value(column), []byte("}"))
+	return m.keyColumns.Root, false
+}
+
+// keyJSON returns the input of the key's encoder: the cell's value, or an object with it.
+func (m *fieldMapper) keyJSON(cell string, decimalComma bool) []byte {
+	column, isField := m.keyColumn()
+	value := cellJSON(cell, column, decimalComma)
+	if !isField {
+		return value
+	}
+	return slices.Concat([]byte("{"), orderedjson.AppendString(nil, m.keyField), []byte(":"), value, []byte("}"))
+}
+
+// checkNumber refuses a cell that its column would take, but perhaps as another number than the spreadsheet had.
+func checkNumber(cell, name string, column serde.Column, decimalComma bool) error {
+	switch number := strings.TrimSpace(cell); {
+	case !column.Number || column.Text:
+	case decimalComma && groupedDigits().MatchString(number):
+		return fmt.Errorf("%s in column %q is ambiguous in a file with semicolons: write %s or %s",
+			number, name, strings.Replace(number, ".", "", 1), strings.Replace(number, ".", ",", 1))
+	case !column.Float && lacksDigits(number):
+		return fmt.Errorf("%s in column %q looks rounded by a spreadsheet: "+
+			"format the column as text or as a number with all its digits, and export it again", number, name)
+	}
+	return nil
+}
+
+// scientificNumber matches how spreadsheets shorten a number, and has its decimals and its exponent. Programs that write an exact
+// number with an exponent use a small e, or no plus sign.
+var scientificNumber = lazy.Regexp(`^[+-]?\d+(?:[.,](\d+))?E\+(\d+)$`)
+
+// lacksDigits reports whether a number has the form of scientificNumber, and its exponent stands for digits that are not written.
+func lacksDigits(number string) bool {
+	parts := scientificNumber().FindStringSubmatch(number)
+	if parts == nil {
+		return false
+	}
+	exponent, err := strconv.Atoi(parts[2])
+	return err != nil || exponent > len(parts[1])
 }
 
 // groupedDigits matches a number whose point may separate thousands, as it does where the comma is the decimal sign.
@@ -148,7 +189,7 @@ func (m *fieldMapper) fromLine(line []byte) (*kgo.Record, error) {
 	case m.keyColumns == nil:
 		return &kgo.Record{Key: []byte(text), Value: line}, nil
 	}
-	return &kgo.Record{Key: m.keyJSON(func(column serde.Column) []byte { return cellJSON(text, column, false) }), Value: line}, nil
+	return &kgo.Record{Key: m.keyJSON(text, false), Value: line}, nil
 }
 
 // findField returns the compact JSON of a member. A name with dots that is no member's is a path.
