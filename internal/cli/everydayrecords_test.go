@@ -52,7 +52,8 @@ func TestTimestampsAsPositions(t *testing.T) {
 	}
 	u.prints("consume t --from 1577836801000", "b\nc\n")
 	u.prints("consume t --from 1577836800500 --until 1577836802000", "b\n")
-	u.run("consume t --from 1577836800 --follow", 1, "beyond the end of the topic (for a time, write 2020-01-01T00:00:00Z)")
+	u.run("consume t --from 1577836800", 0, "Warning: --from 1577836800 is an offset...(for a time, write 2020-01-01T00:00:00Z)")
+	u.run("consume t --from 1577836800 --follow --timeout 1s", 1, "Warning: --from 1577836800...no record arrived for 1s")
 	u.run("consume t --until 1577836800", 0, "Warning: --until 1577836800 is an offset")
 	for _, noLimit := range []string{"1500000000", "2000000000", "2147483647", "1000000000000", "9999999999999"} {
 		u.run("consume t --from 1 --until "+noLimit, 0, "b\nc\n")

@@ -221,12 +221,13 @@ func (r *reading) findSpans(ctx context.Context, env command.Env, a *client.Admi
 		return nil, err
 	}
 	from, until := r.from.resolveTimestamp(spans), r.until.resolveTimestamp(spans)
-	if from.looksLikeTime(spans) {
-		return nil, fmt.Errorf("--from %d is an offset beyond the end of the topic%s", from.n, timestampHint(from.n))
+	warn := func(flag string, p position) { // no error, because a script may give such a number for "now" or for "no limit"
+		if p.looksLikeTime(spans) {
+			fmt.Fprintf(env.Stderr, "Warning: %s %d is an offset beyond the end of the topic%s.\n", flag, p.n, timestampHint(p.n))
+		}
 	}
-	if until.looksLikeTime(spans) { // no error, because a script may give such a number for "no limit"
-		fmt.Fprintf(env.Stderr, "Warning: --until %d is an offset beyond the end of the topic%s.\n", until.n, timestampHint(until.n))
-	}
+	warn("--from", from)
+	warn("--until", until)
 	if from == r.from && until == r.until {
 		return spans, nil
 	}
