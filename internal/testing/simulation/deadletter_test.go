@@ -190,7 +190,6 @@ func TestADeadLetterDoesNotWaitForARecordThatNoReplicaHas(t *testing.T) {
 
 // Without fsync, the share state can outlast the records that it describes.
 func TestDeadLettersOfRecordsThatAPowerCutTookNameTheLoss(t *testing.T) {
-	guardtest.Require(t, guard.DeadLetterLoss)
 	guardtest.Expect(t, guardtest.LostWrites...)
 	simulate(t, 1, func(c *cluster) {
 		source := []int32{1, 2, 3}
@@ -215,11 +214,13 @@ func TestDeadLettersOfRecordsThatAPowerCutTookNameTheLoss(t *testing.T) {
 		s.disconnect()
 		flush(coordinator.ShareStateTopic)
 		flush(coordinator.OffsetsTopic)
+		excuseLostJobs := c.watchForLostJobs()
 		for _, id := range source {
 			c.hosts[id].fs = c.hosts[id].fs.Synced()
 		}
 		c.kill(source...)
 		c.heal()
+		excuseLostJobs()
 		leader := c.leader("t")
 		c.expectLetters("a", "", "")
 		time.Sleep(10 * time.Second) // the findings are cached
