@@ -27,7 +27,7 @@ func Listen(network, address string) (net.Listener, error) {
 // would conclude that the server is ready.
 func Probe(network, address string) (net.Listener, error) {
 	config := net.ListenConfig{Control: dropAllPackets}
-	config.SetMultipathTCP(false) // it takes no packet filter
+	config.SetMultipathTCP(false) // it takes few socket options
 	return listen(config, network, address)
 }
 

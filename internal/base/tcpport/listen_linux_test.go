@@ -54,3 +54,14 @@ func TestAProbeTakesNoConnection(t *testing.T) {
 	}
 	must.Succeed(t, l.Close())
 }
+
+func TestAProbeOfAllAddressesTakesNoConnection(t *testing.T) {
+	l := must.Get(tcpport.Probe("tcp", ":0"))
+	for _, loopback := range []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback} {
+		address := &net.TCPAddr{IP: loopback, Port: l.Addr().(*net.TCPAddr).Port}
+		if conn, err := net.DialTimeout("tcp", address.String(), 100*time.Millisecond); err == nil {
+			t.Error("a client has connected to", address, conn.Close())
+		}
+	}
+	must.Succeed(t, l.Close())
+}

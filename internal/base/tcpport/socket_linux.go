@@ -23,9 +23,14 @@ func stopListening(l *net.TCPListener) error {
 	return errors.Join(err, os.NewSyscallError("shutdown", failure))
 }
 
-func dropAllPackets(_, _ string, raw syscall.RawConn) error {
-	filter := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+// dropAllPackets demands a time to live that no client sends. A packet filter would need root on recent kernels.
+func dropAllPackets(network, _ string, raw syscall.RawConn) error {
+	const hopsMax = 255
 	return raw.Control(func(fd uintptr) {
-		unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, filter) //nolint:errcheck // the probe works without it
+		// An IPv6 socket also takes IPv4.
+		unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_MINTTL, hopsMax) //nolint:errcheck // the probe works without it
+		if network == "tcp6" {
+			unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_MINHOPCOUNT, hopsMax) //nolint:errcheck // the same
+		}
 	})
 }
