@@ -21,6 +21,7 @@ const (
 	// still use its journal. So it also wins with levelMin times the rate, if its commits take at most waitMax times as long.
 	gainMin, levelMin, waitMax = 1.1, 0.85, 2.0 / 3
 	// missesMax is how many samples in a row it must fail at that. The first also pays for what the segments were behind.
+	// A trial is short, and can be wrong. So it is repeated if the journal stays that long below the rate that it is said to beat.
 	missesMax = 2
 	// A verdict stands for about verdictMin. Each time that it is confirmed, it stands verdictGrowth times as long, up to verdictMax.
 	verdictMin, verdictMax = 10 * time.Second, 2 * time.Minute
@@ -83,7 +84,7 @@ type chooser struct {
 	lastCommit time.Time     // its end
 
 	journal, inPlace result // of the last sample that judged each
-	misses           int    // consecutive probes that were slow, or samples in place that have not beaten the journal
+	misses           int    // consecutive probes that were slow, or samples in which the way has not kept its lead over the other
 
 	trialBegan  time.Time     // when probing did
 	inPlaceWon  bool          // the last verdict
@@ -101,10 +102,14 @@ func (c *chooser) observe(now time.Time, done commit) {
 		c.way, c.sample = journaling, sample{}
 	}
 	if c.way == probing && !done.isRound {
-		c.way, c.sample = c.afterProbe(now, done), sample{began: now}
+		c.way, c.sample = c.afterProbe(now, done), sample{}
 		return
 	}
 	s := &c.sample
+	if s.began.IsZero() && c.way == measuring { // this group was filled earlier, so its second copy would be missing from the sample
+		s.began = now
+		return
+	}
 	if s.began.IsZero() {
 		s.began = now.Add(-done.took)
 	}
@@ -133,6 +138,7 @@ func (c *chooser) afterProbe(now time.Time, group commit) way {
 	if c.misses++; c.misses < missesMax {
 		return probing
 	}
+	c.inPlace = result{}
 	c.decide(now, false)
 	return journaling
 }
@@ -144,7 +150,10 @@ func (c *chooser) next(now time.Time, length time.Duration) way {
 	verdictStands := now.Before(c.verdictEnds)
 	switch c.way {
 	case journaling:
-		if c.worthTrying(length) && (c.inPlaceWon || !verdictStands) {
+		if c.misses++; c.inPlace.rate < gainMin*got.rate {
+			c.misses = 0
+		}
+		if c.worthTrying(length) && (c.inPlaceWon || !verdictStands || c.misses >= missesMax) {
 			c.trialBegan, c.misses = now, 0
 			return probing
 		}
@@ -188,7 +197,7 @@ func (c *chooser) decide(now time.Time, inPlaceWon bool) {
 	if inPlaceWon != c.inPlaceWon {
 		c.verdictTime = 0
 	}
-	c.inPlaceWon = inPlaceWon
+	c.inPlaceWon, c.misses = inPlaceWon, 0
 	c.verdictTime = max(verdictGrowth*c.verdictTime, verdictMin)
 	for c.verdictTime < trialsInVerdict*now.Sub(c.trialBegan) {
 		c.verdictTime *= verdictGrowth

@@ -84,3 +84,33 @@ func TestAPauseEndsATrialWithoutAVerdict(t *testing.T) {
 		t.Errorf("the way changed from %v to %v, with a verdict until %v", began, c.way, c.verdictEnds)
 	}
 }
+
+// A volume takes 20 MB a second. The journal seems to have all of that until the segments' second copy is due.
+func TestAJournalThatWasOnlyBrieflyFastLoses(t *testing.T) {
+	for name, test := range map[string]struct {
+		isFast func(c *chooser, trials int) bool
+		trials int
+	}{
+		"in the group that was filled before the trial": {func(c *chooser, _ int) bool { return c.sample.began.IsZero() }, 1},
+		"throughout the first trial":                    {func(_ *chooser, trials int) bool { return trials == 0 }, 2},
+	} {
+		var c chooser
+		now, trials := time.Unix(1e9, 0), 0
+		c.observe(now, commit{took: time.Millisecond})
+		for end := now.Add(verdictMin / 2); c.way != inPlace && now.Before(end); {
+			done, before := commit{took: 100 * time.Millisecond, bytes: 1e6, movable: 1e6}, c.way
+			if before.hasRounds() {
+				done = commit{isRound: true, took: done.took, bytes: 1.3e6}
+			} else if before == measuring && test.isFast(&c, trials) {
+				done.bytes, done.movable = 2e6, 2e6
+			}
+			now = now.Add(done.took)
+			if c.observe(now, done); before == measuring && c.way == trying {
+				trials++
+			}
+		}
+		if c.way != inPlace || trials != test.trials {
+			t.Errorf("%s: the way is %v after %d trials", name, c.way, trials)
+		}
+	}
+}
