@@ -67,7 +67,9 @@ func (osFS) Usage(name string) (Usage, error) {
 	return Usage{Total: int64(st.Blocks) * unit, Usable: int64(st.Bavail) * unit, Volume: uint64(uint32(st.Fsid.Val[0]))}, nil
 }
 
-// startWriteback, dropCache, fallocate and sendfile are implemented only on Linux. Here, regions are copied.
+// keepAccessTime, startWriteback, dropCache, fallocate and sendfile are implemented only on Linux. Here, regions are copied.
+func keepAccessTime(int, int) {}
+
 func startWriteback(*osFile, int64, int64) {}
 
 func dropCache(*osFile, int64) error { return nil }

@@ -59,6 +59,12 @@ func (osFS) Usage(name string) (Usage, error) {
 	return Usage{Total: int64(st.Blocks) * unit, Usable: int64(st.Bavail) * unit, Volume: uint64(file.Dev)}, nil
 }
 
+// keepAccessTime makes reads leave the file's access time alone. Otherwise the first read after each append would change the inode,
+// and so write to the file system's journal. Only the owner of a file may ask for that, so it is not a flag of the open itself.
+func keepAccessTime(fd, flag int) {
+	_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flag|unix.O_NOATIME) // a refusal only loses the saving
+}
+
 func startWriteback(f *osFile, pos, n int64) {
 	c, err := f.SyscallConn()
 	if err != nil {

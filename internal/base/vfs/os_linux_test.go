@@ -212,3 +212,17 @@ func TestAllocateTakesSpace(t *testing.T) {
 		t.Errorf("the file has %d bytes in %d blocks", stat.Size, stat.Blocks)
 	}
 }
+
+func TestReadingAWritableFileKeepsItsAccessTime(t *testing.T) {
+	name, long := t.TempDir()+"/segment", time.Unix(1e9, 0)
+	f, err := OS().OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+	must.Succeed(t, err)
+	_, err = f.WriteAt([]byte("batch"), 0)
+	must.Succeed(t, err, os.Chtimes(name, long, time.Time{}))
+	_, err = f.ReadAt(make([]byte, 5), 0)
+	var stat unix.Stat_t
+	must.Succeed(t, err, f.Close(), unix.Stat(name, &stat))
+	if accessed := time.Unix(stat.Atim.Unix()); !accessed.Equal(long) {
+		t.Errorf("the read set the access time to %v", accessed)
+	}
+}

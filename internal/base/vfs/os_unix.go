@@ -16,6 +16,9 @@ func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
 	}
+	if flag&os.O_RDWR != 0 {
+		keepAccessTime(fd, flag)
+	}
 	return &osFile{os.NewFile(uintptr(fd), name)}, nil
 }
 
