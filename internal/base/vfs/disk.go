@@ -151,11 +151,19 @@ func (c *calls) run(call func() error) error {
 	return call()
 }
 
-func (c *calls) oldest() (age time.Duration) {
+// oldest returns the age of the oldest running call, or 0. Each produce asks for it, so it is cheap while no call runs.
+func (c *calls) oldest() time.Duration {
+	if len(c.free) == callsMax {
+		return 0
+	}
+	var first int64
 	for i := range c.began {
-		if began := c.began[i].Load(); began != 0 {
-			age = max(age, time.Since(c.epoch)-time.Duration(began))
+		if began := c.began[i].Load(); began != 0 && (first == 0 || began < first) {
+			first = began
 		}
 	}
-	return age
+	if first == 0 {
+		return 0
+	}
+	return time.Since(c.epoch) - time.Duration(first)
 }

@@ -30,6 +30,7 @@ type dataDir struct {
 
 	found         dirContents // at the start
 	disk          diskWatch
+	calls         *vfs.Disk // how the calls below path fare
 	growth        growth
 	recoverySlots chan struct{} // see storage.LogOptions
 	// journal is nil while the directory was never online, and in one that holds only the metadata log.

@@ -45,13 +45,13 @@ func (ds *dirSet) MetadataDiskState() DiskState { return ds.diskState(ds.metadat
 
 // MetadataSpeed is the speed of that directory.
 func (ds *dirSet) MetadataSpeed() vfs.Speed {
-	return ds.watched.Disk(ds.metadataDir.path).Activity().Speed
+	return ds.metadataDir.calls.Activity().Speed
 }
 
 // DataSpeed is the speed of the slowest data directory.
 func (ds *dirSet) DataSpeed() (slowest vfs.Speed) {
 	for _, d := range ds.dirs[:len(ds.o.Dirs)] {
-		slowest = max(slowest, ds.watched.Disk(d.path).Activity().Speed)
+		slowest = max(slowest, d.calls.Activity().Speed)
 	}
 	return slowest
 }
@@ -60,13 +60,13 @@ func (ds *dirSet) DataSpeed() (slowest vfs.Speed) {
 func (ds *dirSet) ProbeDisks(ctx context.Context, fsys vfs.FS, always func() bool) {
 	var probes sync.WaitGroup
 	for _, d := range ds.dirs {
-		probes.Go(func() { ds.watched.Disk(d.path).Probe(ctx, fsys, always) })
+		probes.Go(func() { d.calls.Probe(ctx, fsys, always) })
 	}
 	probes.Wait()
 }
 
 func (ds *dirSet) diskState(d *dataDir) DiskState {
-	s := DiskState{Path: d.path, Full: d.disk.full.Load(), DiskActivity: ds.watched.Disk(d.path).Activity()}
+	s := DiskState{Path: d.path, Full: d.disk.full.Load(), DiskActivity: d.calls.Activity()}
 	if f := d.disk.forecast.Load(); f != nil {
 		s.FullIn, s.Filling, s.Foreign = f.fullIn, f.filling, f.foreign
 	}
@@ -118,8 +118,7 @@ func (ds *dirSet) retestRefusal(d *dataDir) {
 	if d.disk.full.Load() {
 		d.disk.refusedAt.Store(new(time.Now()))
 	}
-	disk := ds.watched.Disk(d.path)
-	refusal := disk.Activity().Refused
+	refusal := d.calls.Activity().Refused
 	if refusal == nil {
 		return
 	}
@@ -134,7 +133,7 @@ func (ds *dirSet) retestRefusal(d *dataDir) {
 	case err != nil:
 		ds.log.Warn("cannot write a test file to a log directory that has refused a write", "directory", d.path, "error", err)
 	case time.Since(refusal.At) >= millis(ds.o.Disk.CheckMs):
-		disk.ForgetRefusal(refusal)
+		d.calls.ForgetRefusal(refusal)
 	}
 }
 
