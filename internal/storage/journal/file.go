@@ -14,6 +14,9 @@ import (
 // within these bounds.
 const growthMin, growthMax = 16 << 10, 1 << 20
 
+// zeroBytes is never written, so it takes no memory.
+var zeroBytes [growthMax]byte
+
 // smallGroupBytes is the mean size of a file's groups up to which it gets zeros. They double the bytes that are written.
 const smallGroupBytes = 16 << 10
 
@@ -67,7 +70,7 @@ func (f *file) append(group []byte, limit int) error {
 			zeros = 0
 		}
 		if zeros > 0 {
-			if _, err := f.WriteAt(make([]byte, zeros), int64(end)); err != nil {
+			if _, err := f.WriteAt(zeroBytes[:zeros], int64(end)); err != nil {
 				return err
 			}
 		}

@@ -36,10 +36,11 @@ type member struct {
 
 var groupBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-func newGroup(n serial) *group {
+// newGroup returns an empty group with room for some members.
+func newGroup(n serial, members int) *group {
 	b := groupBuffers.Get().(*[]byte)
 	*b = append((*b)[:0], make([]byte, groupHeaderBytes)...)
-	return &group{serial: n, bytes: b, taken: make(chan struct{}), done: make(chan struct{})}
+	return &group{serial: n, bytes: b, members: make([]member, 0, members), taken: make(chan struct{}), done: make(chan struct{})}
 }
 
 // asCommit describes a group that was fsynced.
@@ -83,7 +84,7 @@ func (j *Journal) await(g *group) {
 	}
 	j.gather()
 	j.mu.Lock()
-	j.pending, j.taken = nil, g.serial
+	j.pending, j.taken, j.lastMembers = nil, g.serial, len(g.members)
 	j.mu.Unlock()
 	close(g.taken)
 	began := time.Now()

@@ -61,6 +61,7 @@ type Journal struct {
 
 	pending     *group    // nil if no entry waits
 	taken       serial    // the last group that gets no more entries
+	lastMembers int       // how many that group has
 	finished    serial    // the last group that was fsynced or has failed
 	pausedUntil time.Time // after a failed group, Add leaves everything out
 	committing  bool      // the goroutine of Commit runs

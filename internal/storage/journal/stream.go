@@ -112,7 +112,7 @@ func (s *Stream) Add(from, end Offset, batches []byte) (large bool) {
 		return false
 	}
 	if j.pending == nil {
-		j.pending = newGroup(j.taken + 1)
+		j.pending = newGroup(j.taken+1, j.lastMembers)
 	}
 	g := j.pending
 	if s.group != g {
