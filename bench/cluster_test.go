@@ -108,6 +108,7 @@ controller.listener.names=CONTROLLER
 controller.quorum.voters=%s
 offsets.topic.replication.factor=%[6]d
 share.coordinator.state.topic.replication.factor=%[6]d
+transaction.state.log.replication.factor=%[6]d
 min.insync.replicas=2
 log.segment.delete.delay.ms=100
 log.initial.task.delay.ms=500

@@ -36,6 +36,7 @@ func BenchmarkCompare(b *testing.B) {
 			{"Java clients, full rate", java.fullRate},
 			{"Java clients, 10,000 records/s", java.fixedRate},
 			{"Commit offsets, 64 groups", commitOffsets},
+			{"Transactions, 8 producers", transactions},
 			{"Create 1,000 topics", createTopics},
 		})
 	})

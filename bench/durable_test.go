@@ -331,7 +331,8 @@ func (c *cluster) transactionRound(producers []*kgo.Client) []figure {
 	})
 	o.latencies = slices.Concat(latencies...)
 	slices.Sort(o.latencies)
-	return []figure{{"transactions/s", float64(len(o.latencies)) / o.seconds}, o.p50(), o.p99()}
+	count := float64(len(o.latencies))
+	return []figure{{"transactions/s", count / o.seconds}, {"CPU µs/transaction", o.cpu * 1e6 / count}, o.p50(), o.p99()}
 }
 
 // transact commits the nth transaction.

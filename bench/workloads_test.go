@@ -172,6 +172,19 @@ func commitOffsets(c *cluster) []figure {
 	return c.drive(streams, 1).perRequest()
 }
 
+// transactions has eight producers commit transactions of four records each.
+func transactions(c *cluster) []figure {
+	c.createWritten("t", 8, nil)
+	defer c.delete("t")
+	producers := make([]*kgo.Client, 8)
+	for i := range producers {
+		producers[i] = c.producer(kgo.TransactionalID(fmt.Sprint("producer-", i)), kgo.ProducerLinger(0))
+		defer producers[i].Close()
+		c.must(c.transact(producers[i], i)) // gets the producer id
+	}
+	return c.transactionRound(producers)
+}
+
 // createTopics creates 1,000 topics, 100 in a request, and waits until all answer ListOffsets.
 func createTopics(c *cluster) []figure {
 	var names []string
