@@ -21,7 +21,7 @@ const (
 	// still use its journal. So it also wins with levelMin times the rate, if its commits take at most waitMax times as long.
 	gainMin, levelMin, waitMax = 1.1, 0.85, 2.0 / 3
 	// missesMax is how many samples in a row it must fail at that. The first also pays for what the segments were behind.
-	// A trial is short, and can be wrong. So it is repeated if the journal stays that long below the rate that it is said to beat.
+	// A trial is short, and can be wrong. So it is repeated once if the journal stays that long below the rate that it is said to beat.
 	missesMax = 2
 	// A verdict stands for about verdictMin. Each time that it is confirmed, it stands verdictGrowth times as long, up to verdictMax.
 	verdictMin, verdictMax = 10 * time.Second, 2 * time.Minute
@@ -90,6 +90,7 @@ type chooser struct {
 	inPlaceWon  bool          // the last verdict
 	verdictTime time.Duration // for how long it stands
 	verdictEnds time.Time
+	rateToKeep  float64 // the rounds' rate in the trial that the journal has won; 0 if that trial is not to be repeated
 }
 
 // countUngathered counts bytes that a log fsyncs in place, outside a round.
@@ -107,7 +108,7 @@ func (c *chooser) observe(now time.Time, done commit) {
 	}
 	s := &c.sample
 	if s.began.IsZero() && c.way == measuring { // this group was filled earlier, so its second copy would be missing from the sample
-		s.began = now
+		*s = sample{began: now}
 		return
 	}
 	if s.began.IsZero() {
@@ -138,8 +139,7 @@ func (c *chooser) afterProbe(now time.Time, group commit) way {
 	if c.misses++; c.misses < missesMax {
 		return probing
 	}
-	c.inPlace = result{}
-	c.decide(now, false)
+	c.decide(now, false, 0)
 	return journaling
 }
 
@@ -150,7 +150,7 @@ func (c *chooser) next(now time.Time, length time.Duration) way {
 	verdictStands := now.Before(c.verdictEnds)
 	switch c.way {
 	case journaling:
-		if c.misses++; c.inPlace.rate < gainMin*got.rate {
+		if c.misses++; c.rateToKeep < gainMin*got.rate {
 			c.misses = 0
 		}
 		if c.worthTrying(length) && (c.inPlaceWon || !verdictStands || c.misses >= missesMax) {
@@ -173,10 +173,10 @@ func (c *chooser) next(now time.Time, length time.Duration) way {
 	}
 	switch {
 	case c.way == trying && c.misses == 0:
-		c.decide(now, true)
+		c.decide(now, true, 0)
 		return inPlace
 	case c.way == trying && c.misses == missesMax:
-		c.decide(now, false)
+		c.decide(now, false, got.rate)
 		return journaling
 	case c.way == inPlace && (c.misses == missesMax || !verdictStands):
 		return journaling // not probing, after which the sample would count the burst that the disk has saved up
@@ -193,11 +193,15 @@ func (c *chooser) worthTrying(length time.Duration) bool {
 }
 
 // decide notes the result of a trial.
-func (c *chooser) decide(now time.Time, inPlaceWon bool) {
+func (c *chooser) decide(now time.Time, inPlaceWon bool, rateToKeep float64) {
+	if !inPlaceWon && !c.inPlaceWon && now.Before(c.verdictEnds) { // a repeat, which must not move the next trial with the other replicas
+		c.rateToKeep, c.misses = 0, 0
+		return
+	}
 	if inPlaceWon != c.inPlaceWon {
 		c.verdictTime = 0
 	}
-	c.inPlaceWon, c.misses = inPlaceWon, 0
+	c.inPlaceWon, c.rateToKeep, c.misses = inPlaceWon, rateToKeep, 0
 	c.verdictTime = max(verdictGrowth*c.verdictTime, verdictMin)
 	for c.verdictTime < trialsInVerdict*now.Sub(c.trialBegan) {
 		c.verdictTime *= verdictGrowth

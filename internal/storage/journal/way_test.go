@@ -114,3 +114,36 @@ func TestAJournalThatWasOnlyBrieflyFastLoses(t *testing.T) {
 		}
 	}
 }
+
+// Each 2 seconds have a lull, in which the journal's rate falls below that of the rounds. At the full load, the journal is faster.
+func TestLullsRepeatATrialOnlyOnceInAVerdict(t *testing.T) {
+	const period, lull, took = 2 * time.Second, 600 * time.Millisecond, 20 * time.Millisecond
+	var c chooser
+	began, trials := time.Unix(1e9, 0), 0
+	c.observe(began, commit{took: time.Millisecond})
+	for now := began; now.Sub(began) < verdictMin-time.Second; {
+		done, before := commit{took: took, bytes: 100_000, movable: 100_000}, c.way
+		if before.hasRounds() {
+			done = commit{isRound: true, took: took, bytes: 70_000}
+		} else if now.Sub(began)%period >= period-lull {
+			done.bytes, done.movable = 50_000, 50_000
+		}
+		now = now.Add(took)
+		if c.observe(now, done); before == measuring && c.way == trying {
+			trials++
+		}
+	}
+	// The other replicas have not repeated their trials, and make the next one at that time.
+	if ends := c.verdictEnds.Sub(began); trials != 2 || c.way != journaling || ends != verdictMin {
+		t.Errorf("after %d trials the way is %v, with a verdict that ends after %v", trials, c.way, ends)
+	}
+}
+
+func TestTheJournalsSampleHasNoBytesFromBeforeIt(t *testing.T) {
+	c := chooser{way: measuring, lastCommit: time.Unix(1e9, 0)}
+	c.countUngathered(1e6)
+	c.observe(c.lastCommit.Add(time.Second), commit{took: time.Second, bytes: 1e6})
+	if want := (sample{began: c.lastCommit}); c.sample != want {
+		t.Errorf("the sample begins as %+v", c.sample)
+	}
+}
