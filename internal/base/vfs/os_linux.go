@@ -62,7 +62,7 @@ func (osFS) Usage(name string) (Usage, error) {
 // keepAccessTime makes reads leave the file's access time alone. Otherwise the first read after each append would change the inode,
 // and so write to the file system's journal. Only the owner of a file may ask for that, so it is not a flag of the open itself.
 func keepAccessTime(fd, flag int) {
-	_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flag|unix.O_NOATIME) // a refusal only loses the saving
+	unix.FcntlInt(uintptr(fd), unix.F_SETFL, flag|unix.O_NOATIME) //nolint:errcheck // a refusal only loses the saving
 }
 
 func startWriteback(f *osFile, pos, n int64) {

@@ -81,8 +81,8 @@ func SetupOf(img *metadata.Image, settings config.Layers, group string) Setup {
 // Check returns why the topic cannot take dead letters, in Kafka's words, or nil. keeps I3
 func (s Setup) Check() *Refusal {
 	refuse := func(cause, more, fix string) *Refusal {
-		//lint:ignore ST1005 Kafka's words
-		return &Refusal{fmt.Errorf("%s share group: %s, topic: %s%s.", cause, s.Group, s.Topic, more), fix}
+		err := fmt.Errorf("%s share group: %s, topic: %s%s.", cause, s.Group, s.Topic, more) //lint:ignore ST1005 Kafka's words
+		return &Refusal{err, fix}
 	}
 	switch {
 	case s.Topic == "":
