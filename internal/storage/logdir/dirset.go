@@ -57,7 +57,10 @@ func (ds *dirSet) openDirs(onFailure func()) error {
 		if err != nil {
 			return err
 		}
-		d.onFailure, d.calls = onFailure, ds.watched.Disk(p)
+		d.onFailure = onFailure
+		if ds.watched != nil { // Check makes no call that needs watching
+			d.calls = ds.watched.Disk(p)
+		}
 		d.recoverySlots = make(chan struct{}, max(1, ds.o.RecoveryThreads))
 		if i >= len(ds.o.Dirs) {
 			d.metadataOnly = true
