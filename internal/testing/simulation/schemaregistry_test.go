@@ -120,6 +120,7 @@ func runRegistryHistory(c *cluster) {
 	}
 	stop()
 	clients.Wait()
+	c.keepLeader(schemasTopic)
 
 	// The highest id is deleted and compacted away before all nodes forget what they knew.
 	highest := c.expectOfRegistry(1, "POST", "/subjects/last/versions", numberedSchema(-1), http.StatusOK).ID
