@@ -366,9 +366,6 @@ func (f *fetcher) applyResponse(ctx context.Context, resp *kmsg.FetchResponse) (
 // startPauseMax bounds the pause between fetches that only wait for a new log start offset.
 const startPauseMax = 30 * time.Millisecond
 
-// expectedItemsMax bounds the room that a request allocates in advance, for as many partitions as the last response had.
-const expectedItemsMax = 256
-
 // request builds a fetch request with the partitions whose position has changed. It examines the partitions of the last
 // response and those outside the ISR or the session. Retention or a failure also changes a position, so after either it
 // examines all partitions within replica.fetch.wait.max.ms.
@@ -382,8 +379,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	topics := map[kmeta.UUID]int{}
 	items := f.due
 	changes, since := f.m.rareChanges.Load(), now.Sub(f.reviewed)
-	expected := min(len(items), expectedItemsMax)
-	f.due = make(map[kmeta.TopicIDPartition]*fetchItem, expected)
+	f.due = map[kmeta.TopicIDPartition]*fetchItem{}
 	mayHaveMoved := since >= o.MaxWait && changes != f.rareChanges
 	if full || mayHaveMoved || since >= checkAllInterval {
 		items = f.items
@@ -434,7 +430,6 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 		if !ok {
 			i, topics[key.TopicID] = len(req.Topics), len(req.Topics)
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{TopicID: key.TopicID})
-			req.Topics[i].Partitions = make([]kmsg.FetchRequestTopicPartition, 0, expected/len(req.Topics))
 		}
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, f.askFor(item))
 	}
