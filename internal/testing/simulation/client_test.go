@@ -125,10 +125,6 @@ func (c *cluster) configureVia(via route, kind kmsg.ConfigResourceType, name, ke
 // reassign cancels the reassignment if there are no replicas.
 func (c *cluster) reassign(topic string, replicas ...int32) error {
 	guardtest.Expect(c.t, guardtest.Reassignment...)
-	return c.alterReplicas(topic, replicas)
-}
-
-func (c *cluster) alterReplicas(topic string, replicas []int32) error {
 	resp, err := (&kmsg.AlterPartitionAssignmentsRequest{AllowReplicationFactorChange: true, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
 		{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: replicas}}},
 	}}).RequestWith(c.t.Context(), c.anyBroker())
@@ -141,17 +137,19 @@ func (c *cluster) alterReplicas(topic string, replicas []int32) error {
 	return failure(resp.Topics[0].Partitions[0].ErrorCode, resp.Topics[0].Partitions[0].ErrorMessage)
 }
 
-// keepLeader makes a topic's leader its preferred replica. Otherwise, for a while after a restart of all nodes or a broker's recovery,
-// the controller may elect the former preferred replica at any moment, and a write that meets that election has an unknown outcome.
-func (c *cluster) keepLeader(topic string) {
+// electPreferred returns every partition of a healthy cluster to its preferred replica, and waits until all nodes know that.
+func (c *cluster) electPreferred() {
 	c.t.Helper()
-	c.await("the leader is the preferred replica", func() bool {
-		p := c.partition(topic)
-		if p.Leader != p.Replicas[0] {
-			others := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == p.Leader })
-			c.must(c.alterReplicas(topic, append([]int32{p.Leader}, others...)))
+	isDisplaced := func(p *metadata.Partition) bool { return p.Leader != p.Replicas[0] }
+	c.await("the preferred replicas lead", func() bool {
+		for t := range c.image().Topics() {
+			if slices.ContainsFunc(t.Partitions, isDisplaced) {
+				err := errorOf(kmsg.NewPtrElectLeadersRequest().RequestWith(c.t.Context(), c.anyBroker()))
+				c.log.Info("SIMULATION: elect the preferred replicas", "error", err)
+				return false
+			}
 		}
-		return p.Leader == p.Replicas[0] && c.healthy()
+		return c.healthy()
 	})
 }
 

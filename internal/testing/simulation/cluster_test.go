@@ -121,6 +121,14 @@ func runInBubble(t *testing.T, seed uint64, test func(*cluster)) string {
 	return log.String()
 }
 
+// A controller elects the preferred replicas on timers of its own: at the interval of imbalanceCheckKey, and within seconds of a restart
+// of all brokers or the end of a verdict. Such an election can fail any single write, and outdate any leader that a test has looked up.
+// So add turns these elections off, unless a test sets the interval. That test must retry its requests, or wait for the election.
+const (
+	imbalanceCheckKey      = "leader.imbalance.check.interval.seconds"
+	withPreferredElections = imbalanceCheckKey + "=300" // the default
+)
+
 // add formats a node: a combined one if its id is among the voters, else a broker. Settings are KEY=VALUE, or KEY for its default.
 func (c *cluster) add(id int32, settings ...string) {
 	var voters []string
@@ -141,6 +149,9 @@ func (c *cluster) add(id int32, settings ...string) {
 		} else {
 			delete(p, key)
 		}
+	}
+	if _, set := p[imbalanceCheckKey]; !set {
+		p["auto.leader.rebalance.enable"] = "false"
 	}
 	p["listeners"] = strings.NewReplacer("broker", "PLAINTEXT://"+address(id, brokerPort), "controller", "CONTROLLER://"+address(id, controllerPort)).Replace(p["process.roles"])
 	c.hosts[id] = &host{properties: p}

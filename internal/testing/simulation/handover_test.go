@@ -154,7 +154,7 @@ func TestTwoSickNodesOfFiveDoNotStopTheCluster(t *testing.T) {
 	plan := seeds.Plan{Default: 1, CI: 6, Long: 4 * uint64(len(names))}
 	simulateSeeds(t, plan, seeds.Bounds{metWait: seeds.AtLeast(0.8)}, func(c *cluster) {
 		c.voters, c.patience = 5, 30*time.Second
-		c.launch(5, "log.flush.interval.messages=1", "replica.lag.time.max.ms",
+		c.launch(5, "log.flush.interval.messages=1", "replica.lag.time.max.ms", withPreferredElections,
 			"offsets.topic.replication.factor=5", "transaction.state.log.replication.factor=5")
 		c.heal()
 		for i, replicas := range [][]int32{{1, 2, 3, 4, 5}, {2, 4, 5}, {3, 1, 4}} {

@@ -186,7 +186,7 @@ func TestAnAccidentDuringAMigrationCostsNothing(t *testing.T) {
 					unregister()
 					c.expectStart(0)
 					c.expect("a", "b", "c")
-				})
+				}, withPreferredElections)
 			})
 		}
 	}

@@ -83,7 +83,7 @@ func TestLossIsRestoredFromWhatWasSetAside(t *testing.T) {
 		time.Sleep(20 * time.Second) // the sweeper has seen the copy
 		c.newBackups().restoreLoss(nil)
 		c.expect("x", "z", largeValue)
-	}, withFsync)
+	}, withFsync, withPreferredElections)
 }
 
 func TestLossIsRestoredFromABackup(t *testing.T) {
@@ -249,7 +249,7 @@ func TestLostRecordsOutliveTheRepairOfTheirReplica(t *testing.T) {
 		c.awaitCopy()
 		c.newBackups().restoreLoss(nil)
 		c.expect("x", "1", "2", "3", "y")
-	})
+	}, withPreferredElections)
 }
 
 func TestLostRecordsAreRestoredAroundALargeAndACorruptOne(t *testing.T) {
@@ -265,7 +265,7 @@ func TestLostRecordsAreRestoredAroundALargeAndACorruptOne(t *testing.T) {
 		time.Sleep(time.Second)
 		b.restoreLoss(nil)
 		c.expect("x", "y", large)
-	})
+	}, withPreferredElections)
 }
 
 func TestLostRecordsAreErasedAndOtherwiseKept(t *testing.T) {
@@ -285,7 +285,7 @@ func TestLostRecordsAreErasedAndOtherwiseKept(t *testing.T) {
 		c.strays(A, dir)
 		c.newBackups().restoreLoss(nil)
 		c.expect("y")
-	})
+	}, withPreferredElections)
 }
 
 func TestLostRecordsOfARollbackAreSetAside(t *testing.T) {
@@ -315,7 +315,7 @@ func TestLostRecordsOfARollbackAreSetAside(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		c.must(errorOf(c.newBackups().restoreAll(nil, backup.LossOptions{})))
 		c.expect("x", "y")
-	}, withFsync)
+	}, withFsync, withPreferredElections)
 }
 
 func TestLostRecordsOfADamagedLastWriteAreReported(t *testing.T) {
@@ -331,7 +331,7 @@ func TestLostRecordsOfADamagedLastWriteAreReported(t *testing.T) {
 			c.heal()
 			time.Sleep(5 * time.Second)
 			c.expectIncidents(1)
-		}, withFsync)
+		}, withFsync, withPreferredElections)
 	}
 }
 

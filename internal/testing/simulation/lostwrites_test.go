@@ -37,6 +37,9 @@ func TestRestoreHistoriesOfDisks(t *testing.T) {
 				options := diskLosses[name].lose(h)
 				c.heal()
 				h.writeSome()
+				if c.net.seed%2 == 0 { // after an election without A, the replica that has set records aside leads again
+					c.electPreferred()
+				}
 				if len(h.readCommitted()) >= len(h.committed) {
 					c.t.Fatal("no record was lost")
 				}

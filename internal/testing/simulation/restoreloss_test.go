@@ -270,7 +270,7 @@ func TestAWriteThatADiskForgetsCanBeRestored(t *testing.T) {
 				c.expectIncidents(tc.losses)
 				c.must(errorOf(c.newBackups().restoreAll(c.image().Losses(), backup.LossOptions{})))
 				c.expect("x", value)
-			}, withFsync)
+			}, withFsync, withPreferredElections)
 		})
 	}
 }

@@ -146,7 +146,8 @@ func TestHoldAcrossFailovers(t *testing.T) {
 		time.Sleep(200 * time.Second)
 		expectStart(4)
 		c.shows(B, "/events?kind=hold-overridden", "retention.hold.max.ms 300000 is reached: offsets 3 to 3 are deleted")
-	}, "log.retention.ms=5000", "log.roll.ms=1000", "log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=0")
+	}, "log.retention.ms=5000", "log.roll.ms=1000", "log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=0",
+		withPreferredElections)
 }
 
 func TestRetentionSettingsAreRefused(t *testing.T) {

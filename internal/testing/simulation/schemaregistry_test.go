@@ -113,14 +113,16 @@ func runRegistryHistory(c *cluster) {
 		})
 	}
 	c.await("the topic exists", func() bool { return c.leader(schemasTopic) > 0 })
-	for range 4 {
+	for round := range 4 {
 		time.Sleep(time.Second)
 		h.injectFault()
 		c.heal()
+		if round%2 == 0 {
+			c.electPreferred()
+		}
 	}
 	stop()
 	clients.Wait()
-	c.keepLeader(schemasTopic)
 
 	// The highest id is deleted and compacted away before all nodes forget what they knew.
 	highest := c.expectOfRegistry(1, "POST", "/subjects/last/versions", numberedSchema(-1), http.StatusOK).ID

@@ -114,7 +114,7 @@ func (c *cluster) launchForStalls(settings ...string) {
 	c.patience = 30 * time.Second
 	for id := int32(1); id <= 3; id++ {
 		own := []string{"log.flush.interval.messages=1", "replica.lag.time.max.ms", "schema.registry.listener=" + address(id, 8081)}
-		c.add(id, append(own, settings...)...)
+		c.add(id, slices.Concat(own, []string{withPreferredElections}, settings)...)
 	}
 	c.heal()
 	for i, topic := range stallTopics {
