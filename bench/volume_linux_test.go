@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -145,16 +146,16 @@ func (c *cluster) end() {
 
 // fillVolumes ends when the page cache is written out. Its figures are those of the first node's volume, for the bytes of its segments.
 func (j *javaClients) fillVolumes(c *cluster, volumes []*rig.Volume, keyed bool, producers int) []figure {
+	isKafka := len(c.defaults) == 0
 	flood := func(records int) {
-		j.do(c, "flood", c.nodes[0].addr, "t", records, keyed, producers)
-		var syncs errgroup.Group
-		for _, v := range volumes {
-			syncs.Go(v.Sync)
+		if isKafka {
+			defer keepWriting(c, volumes)()
 		}
-		c.must(syncs.Wait())
+		j.do(c, "flood", c.nodes[0].addr, "t", records, keyed, producers)
+		c.must(syncAll(volumes))
 	}
 	records := int(*volumeRate * 1e6 * volumeTime.Seconds() / valueBytes)
-	if isKafka := len(c.defaults) == 0; isKafka {
+	if isKafka {
 		flood(records) // compiles its code
 	}
 	flood(producers) // starts the clients' JVM
@@ -166,4 +167,33 @@ func (j *javaClients) fillVolumes(c *cluster, volumes []*rig.Volume, keyed bool,
 	bytes, writes := volumes[0].Written()
 	return append(o.perByte(int(stored)), figure{"bytes/byte", float64(bytes-bytesBefore) / stored},
 		figure{"writes/s", float64(writes-writesBefore) / o.seconds}, figure{"idle cores", idle})
+}
+
+// keepWriting writes out the page cache all the time, as the kernel does once a long run has filled it. A short round would otherwise
+// leave the volumes idle until its last record.
+func keepWriting(c *cluster, volumes []*rig.Volume) (stop func()) {
+	var stopped atomic.Bool
+	var writers errgroup.Group
+	for _, v := range volumes {
+		writers.Go(func() error {
+			for ; !stopped.Load(); time.Sleep(100 * time.Millisecond) {
+				if err := v.Sync(); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return func() {
+		stopped.Store(true)
+		c.must(writers.Wait())
+	}
+}
+
+func syncAll(volumes []*rig.Volume) error {
+	var syncs errgroup.Group
+	for _, v := range volumes {
+		syncs.Go(v.Sync)
+	}
+	return syncs.Wait()
 }
