@@ -11,11 +11,13 @@ quick test test-package: build_flags += $(less_inlining)
 quick test test-package: export QUIRE_TEST_INLINING = $(if $(less_inlining),off)
 endif
 # The tag synctests is franz-go's. With it, a wait for one of its mutexes does not stop the simulated clock.
-test_flags = -tags invariants,synctests -vet=off -timeout 30m
+test_tags = -tags invariants,synctests
+test_flags = $(test_tags) -vet=off -timeout 30m
 # TEST_EXEC, if set, starts each test binary. CI measures their CPU time with it.
 go_test = $(test_env) $(GO) test $(test_flags) $(if $(TEST_EXEC),-exec $(TEST_EXEC))
 # The race detector needs cgo. The programs that tests build do not. Some races need more threads than a small machine has cores.
-go_test_race = $(test_env) CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(GO) test $(test_flags) -race -exec 'env CGO_ENABLED=0 GOMAXPROCS=8 $(TEST_EXEC) $(1)'
+race_env = $(test_env) CGO_ENABLED=1
+go_test_race = $(race_env) GORACE=atexit_sleep_ms=50 $(GO) test $(test_flags) -race -exec 'env CGO_ENABLED=0 GOMAXPROCS=8 $(TEST_EXEC) $(1)'
 release_locks = $(CURDIR)/.ci/release-locks
 # The goroutines of these packages share memory. The tests of the first three run whole nodes, and so reach most other packages.
 concurrent = ./internal/testing/simulation ./quiretest ./internal/node ./internal/replica/... ./internal/wire/... ./internal/base/... \
@@ -46,9 +48,12 @@ test: ## the Go tests; with QUIRE_TEST_LONG=ci, as CI runs them, they include th
 test-package: ## the tests of PACKAGES, compiled as for make test; takes RUN
 	@$(go_test) -run '$(value RUN)' $(PACKAGES)
 
-.PHONY: test-race test-race-all test-seeds-all cross-build
+.PHONY: test-race compile-race test-race-all test-seeds-all cross-build
 test-race: ## the short tests of the concurrent packages, under the race detector and with the locks of a release
 	$(call go_test_race,$(release_locks)) -short $(concurrent)
+
+compile-race: ## put what test-race compiles into the build cache
+	$(race_env) $(GO) list $(test_tags) -race -test -export $(concurrent) >/dev/null
 
 test-race-all: ## all tests under the race detector, but for the table of all commands
 	@status=0; \
