@@ -47,7 +47,8 @@ def part(checks, work):
     def run(tests):
         """What became of each test and subtest, and what they printed."""
         pattern = "^(" + "|".join("Test" + t for t in tests) + ")$"
-        out = subprocess.run(["go", "test", "-json", "-count=1", "-timeout=9m", "-run", pattern, MODULE], cwd=node.here, env=env, capture_output=True, text=True, timeout=600)
+        command = ["go", "test", "-json", "-vet=off", "-count=1", "-timeout=9m", "-run", pattern, MODULE]
+        out = subprocess.run(command, cwd=node.here, env=env, capture_output=True, text=True, timeout=600)
         ends, said = {}, {}
         for line in out.stdout.splitlines():
             if line.startswith("{"):

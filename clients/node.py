@@ -13,6 +13,7 @@ quire = os.environ.get("QUIRE", built)
 tools = os.environ.get("QUIRE_TOOLS", built if quire == "kafka" else quire)  # the binary for commands
 class_path = ":".join(os.path.join(cache, "java", d) for d in ("libs/*", "classes"))
 PATIENCE = 180  # seconds that anything may take: a machine under load is slow, not wrong
+QUICK_JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"]
 expected_guards: set[str] = set()  # any other that fires fails the part
 
 
@@ -21,7 +22,7 @@ class Failed(Exception):
 
 
 def java(main, *args, heap="128M", properties=()):
-    return ["java", "-Xmx" + heap, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", *properties, "-cp", class_path, main, *args]
+    return ["java", "-Xmx" + heap, *QUICK_JVM, *properties, "-cp", class_path, main, *args]
 
 
 def free_port() -> int:
