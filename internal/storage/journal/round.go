@@ -13,6 +13,8 @@ const (
 	roundGatherMax = 100 * time.Millisecond
 	// waveWaitMax bounds the time for which the fsync of one log holds up the others.
 	waveWaitMax = 5 * time.Second
+	// firstFlushWaitMax bounds the time for which the first fsync of a wave runs alone. It is also at most twice the time of a round.
+	firstFlushWaitMax = 500 * time.Millisecond
 	// roundFlushesMax bounds the logs that rounds flush at once.
 	roundFlushesMax = 16
 )
@@ -145,8 +147,9 @@ func (j *Journal) firstWave(streams []*Stream) []*Stream {
 	return streams
 }
 
-// flushWave reports whether the flushes have ended within waveWaitMax. It has the kernel write all segments before it fsyncs the first,
-// so that one commit of the file system covers them.
+// flushWave reports whether the flushes have ended within waveWaitMax. It has the kernel write all segments, and first fsyncs the one
+// that is last in the disk's queue. The file system then commits its own journal once, when all data has arrived, and the other fsyncs
+// find little to do. An earlier fsync would make it commit twice.
 func (j *Journal) flushWave(streams []*Stream) (inTime bool) {
 	timeUp := time.NewTimer(waveWaitMax)
 	defer timeUp.Stop()
@@ -156,25 +159,19 @@ func (j *Journal) flushWave(streams []*Stream) (inTime bool) {
 	for _, s := range streams {
 		s.owner.StartWriteback()
 	}
-	ended, running := make(chan struct{}, len(streams)), 0
-	for _, s := range streams {
+	var flushes []<-chan struct{}
+	for _, s := range slices.Backward(streams) {
 		select {
 		case j.rounds.slots <- struct{}{}:
 		case <-timeUp.C:
 			return false
 		}
-		running++
-		s.flushing.Store(true)
-		j.background.Go(func() {
-			if err := s.flush(); err != nil {
-				j.o.Log.Debug("a log repeats its fsync by itself", "partition", s.partition.String(), "error", err)
-			}
-			s.flushing.Store(false)
-			<-j.rounds.slots
-			ended <- struct{}{}
-		})
+		flushes = append(flushes, j.startFlush(s))
+		if len(flushes) == 1 {
+			j.awaitFirstFlush(flushes[0])
+		}
 	}
-	for range running {
+	for _, ended := range flushes {
 		select {
 		case <-ended:
 		case <-timeUp.C:
@@ -182,6 +179,33 @@ func (j *Journal) flushWave(streams []*Stream) (inTime bool) {
 		}
 	}
 	return true
+}
+
+// startFlush flushes a log in the background, and then frees the slot that the caller has taken.
+func (j *Journal) startFlush(s *Stream) <-chan struct{} {
+	ended := make(chan struct{})
+	s.flushing.Store(true)
+	j.background.Go(func() {
+		defer close(ended)
+		if err := s.flush(); err != nil {
+			j.o.Log.Debug("a log repeats its fsync by itself", "partition", s.partition.String(), "error", err)
+		}
+		s.flushing.Store(false)
+		<-j.rounds.slots
+	})
+	return ended
+}
+
+// awaitFirstFlush gives up when the flush takes unusually long, because its log may be blocked or every fsync may have become slow.
+func (j *Journal) awaitFirstFlush(ended <-chan struct{}) {
+	j.mu.Lock()
+	timeUp := time.NewTimer(min(2*j.rounds.meanTime, firstFlushWaitMax))
+	j.mu.Unlock()
+	defer timeUp.Stop()
+	select {
+	case <-ended:
+	case <-timeUp.C:
+	}
 }
 
 // finishRound says what the next round waits for, and leaves to each log what is still to be flushed. keeps J12

@@ -38,12 +38,7 @@ func TestARoundWaitsOnlyForWhatWasInFlight(t *testing.T) {
 
 func TestALargeRoundIsFlushedInWaves(t *testing.T) {
 	withRounds(t, 6, func(t *testing.T, r *rig) {
-		r.Journal.mu.Lock()
-		for _, s := range r.streams {
-			s.bypass(1, groupBytesMax/2)
-		}
-		r.Journal.mu.Unlock()
-		r.streams[0].AwaitRound()
+		r.runRound(groupBytesMax / 2)
 		if len(r.flushed) != 6 || r.atOnce != 2 {
 			t.Errorf("%d logs were flushed, up to %d at once", len(r.flushed), r.atOnce)
 		}
@@ -57,4 +52,38 @@ func TestNothingGathersWhileTheDiskHasRoom(t *testing.T) {
 			t.Errorf("large: %v, in a round: %v, gather time: %v", large, s.InRound(), s.GatherTime())
 		}
 	})
+}
+
+// runRound has all logs of the rig take part in one round.
+func (r *rig) runRound(bytes int) {
+	r.Journal.mu.Lock()
+	for _, s := range r.streams {
+		s.bypass(s.Gap()+1, bytes)
+	}
+	r.Journal.mu.Unlock()
+	r.streams[0].AwaitRound()
+}
+
+func TestTheLastLogOfAWaveIsFlushedFirst(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct{ usualRound, lastFlush, othersWait time.Duration }{
+		"the others wait for it":          {40 * ms, 30 * ms, 30 * ms},
+		"but not if it is unusually slow": {40 * ms, time.Second, 80 * ms},
+		"nor for long on a slow disk":     {3 * time.Second, 4 * time.Second, 500 * ms},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRounds(t, 4, func(t *testing.T, r *rig) {
+				r.rounds.meanTime = c.usualRound
+				r.streams[3].owner.Flush = func() error {
+					time.Sleep(c.lastFlush)
+					return nil
+				}
+				began := time.Now()
+				r.runRound(50_000)
+				if waited := r.flushed[0].Sub(began); waited != c.othersWait || r.atOnce != 3 {
+					t.Errorf("the other logs waited %v, and %d were flushed at once; want %v and 3", waited, r.atOnce, c.othersWait)
+				}
+			})
+		})
+	}
 }
