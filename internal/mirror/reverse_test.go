@@ -192,3 +192,26 @@ func TestRecordsThatTheSuccessorDeletesSoonerAreExported(t *testing.T) {
 		}
 	})
 }
+
+func TestAReversalNamesATopicThatItLeavesOpen(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		plan := func() *Reversal {
+			pr := newProcess(math.MaxInt64)
+			r, err := NewReversal(t.Context(), pr.to(p.to), pr.to(p.from), Choice{})
+			must.Succeed(t, err)
+			return r
+		}
+		p.from.CreateTopic("later", 1)
+		p.start()
+		p.promoteOnly("t")
+		p.kill()
+		p.from.CreateTopic("alone", 1)
+		r := plan()
+		contains(t, r.Warnings, "stay open to producers in the old main cluster: alone.")
+		same(t, "the topics to close while one copy is left", r.Alone, []string(nil))
+
+		p.to.failOver()
+		r = plan()
+		same(t, "the topics to close, and the warnings", []any{r.Alone, len(r.Warnings)}, []any{[]string{"alone"}, 0})
+	})
+}

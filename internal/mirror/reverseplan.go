@@ -115,6 +115,11 @@ func (r *Reversal) warnOfTopics(source, target survey, forks map[string][]*fork)
 	warn(r.Diverged, func(name string) bool { return len(target.described[name].Losses) > 0 },
 		"quire cluster losses names lost records of: %s. What can be restored of them is not exported, and is deleted with the topic.")
 	warn(source.names(private.MirrorState.IsCopy), target.has, "These topics are not promoted yet, and stay as they are: %s.")
+	if movesInStages(source) {
+		warn(r.neverCopied(source, target), func(name string) bool { return !target.described[name].Mirror.State.ReadOnly() },
+			"These topics have no copy, and stay open to producers in the old main cluster: %s. "+
+				"To close them, run quire mirror reverse --all when all copies are promoted.")
+	}
 }
 
 // planExports names the topics whose records only a file can keep.
@@ -175,9 +180,8 @@ func (r *Reversal) chooseTopics(source, target survey, c Choice) ([]string, erro
 		return nil, errors.New("the cluster of --from has promoted no topic of this cluster: " +
 			"--from is the new main cluster, and --bootstrap-server the old one. After a rehearsal, see quire mirror reserve")
 	}
-	if knowsSelection := r.former.topic != nil; knowsSelection && len(source.names(private.MirrorState.IsCopy)) == 0 {
-		u := r.former.findUncopied(target, source, r.former.topic)
-		all = sorted(all, u.missing, u.taken)
+	if !movesInStages(source) {
+		all = sorted(all, r.neverCopied(source, target))
 	}
 	if unknown := without(c.Topics, all); len(unknown) > 0 {
 		return nil, fmt.Errorf("the cluster of --from has not promoted topic %q from this cluster", unknown[0])
@@ -187,6 +191,18 @@ func (r *Reversal) chooseTopics(source, target survey, c Choice) ([]string, erro
 	}
 	included, err := matcher(nil, c.ExcludedTopics)
 	return slices.DeleteFunc(all, func(name string) bool { return !included(name) }), err
+}
+
+// movesInStages reports whether the new source has copies that are not promoted, so that applications may still use the former one.
+func movesInStages(source survey) bool { return len(source.names(private.MirrorState.IsCopy)) > 0 }
+
+// neverCopied returns the topics that the former mirror would have copied, but has not. It returns none if its selection is unknown.
+func (r *Reversal) neverCopied(source, target survey) []string {
+	if r.former.topic == nil {
+		return nil
+	}
+	u := r.former.findUncopied(target, source, r.former.topic)
+	return sorted(u.missing, u.taken)
 }
 
 // isSuccessor reports whether the source's topic was copied from the target's. It was not if either has been recreated.
