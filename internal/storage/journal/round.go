@@ -221,6 +221,7 @@ func (j *Journal) finishRound(r *round, took time.Duration) {
 		inFlight += rs.pending.bytes
 	}
 	rs.expected = inFlight - inFlight/16 // batches differ in size
+	j.syncs.add(took)
 	j.observe(commit{isRound: true, took: took, bytes: r.bytes})
 	j.mu.Unlock()
 	for _, s := range r.streams {

@@ -87,3 +87,12 @@ func TestTheLastLogOfAWaveIsFlushedFirst(t *testing.T) {
 		})
 	}
 }
+
+func TestARoundCountsInTheTimeOfFsyncs(t *testing.T) {
+	withRounds(t, 1, func(t *testing.T, r *rig) {
+		r.runRound(50_000)
+		if got := r.Stats().Syncs.Total; got != r.flushTime {
+			t.Errorf("the fsyncs took %v, want %v", got, r.flushTime)
+		}
+	})
+}

@@ -19,7 +19,7 @@ type Stats struct {
 	Syncs      SyncStats
 }
 
-// SyncStats are a histogram of the time that it took to write and fsync a group.
+// SyncStats are a histogram of the time that it took to write and fsync a group or a round.
 type SyncStats struct {
 	Counts [len(SyncBuckets) + 1]uint64 // for each bucket alone; the last has no bound
 	Total  time.Duration
