@@ -13,7 +13,8 @@ import (
 // fillingWithin is how soon a disk must be full for a finding.
 const fillingWithin = 6 * time.Hour
 
-const checkDevice = "check the device with dmesg and iostat -x, and whether a snapshot has frozen the volume"
+// CheckDevice is the advice for a disk that is slow or stalled.
+const CheckDevice = "check the device with dmesg and iostat -x: it may be failing, at the limit of its rate, or frozen by a snapshot"
 
 // A Disk is a log directory, or the metadata directory.
 type Disk struct {
@@ -49,7 +50,7 @@ func (d Disk) Check() []Finding {
 		f.Fix = "check that the right volume is mounted and writable, or else repair or replace the disk"
 	case d.Stalled():
 		f.Text += "is stalled: a write or an fsync has not returned for " + units.FormatAge(d.Waiting.Milliseconds())
-		f.Fix = checkDevice
+		f.Fix = CheckDevice
 	case d.Full && !d.Data:
 		f.Text += "is nearly full, and the metadata log needs space"
 		f.Fix = "free disk space"
@@ -61,7 +62,7 @@ func (d Disk) Check() []Finding {
 	case d.Speed == vfs.Slow:
 		f.Problem = false
 		f.Kind = DiskSlow
-		f.Fix = checkDevice
+		f.Fix = CheckDevice
 		f.Text += "is slow: for " + units.FormatAge(d.SlowFor.Milliseconds()) + ", no fsync of one byte has finished within a second"
 	case d.Filling && d.FullIn < fillingWithin:
 		f.Problem = false

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
@@ -165,7 +166,7 @@ func (d *doctor) syncTime(dir string, measure func(dir string) ([]time.Duration,
 	}()
 	select {
 	case <-time.After(limit):
-		d.problem("disk", "check the device with dmesg and iostat -x, and whether a snapshot has frozen the volume",
+		d.problem("disk", findings.CheckDevice,
 			"%s is stalled or very slow: %d syncs of 4 KiB have not finished within %s", dir, syncProbes, limit)
 	case err := <-done:
 		switch {
