@@ -249,6 +249,18 @@ func expectFaults(t *testing.T, command string) {
 	}
 }
 
+// progressReport is what a command prints now and then while it waits. Whether it does so depends on the machine's speed.
+var progressReport = regexp.MustCompile(`(?m)^Waiting: .*\n(.* See quire cluster status\n)*`)
+
+func TestAStepMayReportProgress(t *testing.T) {
+	const silent = "Broker 1 (localhost:9092) does not answer. See quire cluster status\n"
+	const result = "The cluster survives 1 failure.\n" + silent
+	out := "Waiting: 1 of 3 brokers are up\nWaiting: 2 of 3 brokers are up\n" + silent + result
+	if got := progressReport.ReplaceAllString(out, ""); got != result {
+		t.Errorf("the page is compared with %q, want %q", got, result)
+	}
+}
+
 // check runs a step. It must succeed and print what the page shows, in which "..." matches anything.
 // <ID> matches one word, which takes its place in later commands.
 func (sh *shell) check(s step) {
@@ -264,7 +276,8 @@ func (sh *shell) check(s step) {
 	deadline := time.Now().Add(stepTimeout)
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
 		out, status := sh.run(command)
-		if match := output.FindStringSubmatch(oneLine(out)); status == wantStatus && match != nil {
+		result := oneLine(progressReport.ReplaceAllString(out, ""))
+		if match := output.FindStringSubmatch(result); status == wantStatus && match != nil {
 			if len(match) > 1 {
 				sh.id = match[1]
 			}
