@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -246,8 +247,9 @@ func (h *roundTripHistory) check() {
 	}
 	for _, user := range without(has, h.want.users) {
 		if !strings.HasPrefix(user, "User:") {
-			same(t, "SAFETY: whether a command has named the removed "+user, strings.Contains(h.named, "it keeps them"), true)
-			contains(t, h.named, user)
+			// The first warning is for a user who was removed before the first reversal, and the second for one who was removed after it.
+			warning := regexp.MustCompile(`(and it keeps them|Remove them in the new one too): [^.]*user ` + user)
+			same(t, "SAFETY: whether a command has named the removed "+user, warning.MatchString(h.named), true)
 			at.revoke(user, "*")
 		}
 	}
@@ -262,7 +264,7 @@ func TestRoundTripHistories(t *testing.T) {
 		"a reversal dies": seeds.AtLeast(0.5), "a promotion dies": seeds.AtLeast(0.3), "a failover dies": seeds.AtLeast(0.1),
 		"the end of a rehearsal dies": seeds.AtLeast(0.1),
 	})
-	for _, seed := range (seeds.Plan{Default: 1, CI: 12, Long: 200}).List() {
+	for _, seed := range (seeds.Plan{Default: 1, CI: 12, Long: 200, Failed: []uint64{13}}).List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := &roundTripHistory{
