@@ -20,6 +20,7 @@
 //	    one that this run has fsynced is always damage
 //	J11 rounds begin only after writes have queued for the disk, and go on only while they are faster than the journal was then
 //	J12 a round makes nothing durable by itself: it calls its logs' Flush, and when it ends or gives up, leaves the rest to each log
+//	J13 rounds lower the size from which a log bypasses the journal only while a file or a group has an entry of that log
 //
 // The journal knows no truncations. A log that removes records takes a new Token, and its old entries then belong to nobody.
 package journal

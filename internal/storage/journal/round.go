@@ -11,10 +11,9 @@ import (
 const (
 	// roundGatherMax bounds that wait. It is also at most half of the time that a round takes.
 	roundGatherMax = 100 * time.Millisecond
-	// waveWaitMax bounds the time for which the fsync of one log holds up the others.
-	waveWaitMax = 5 * time.Second
-	// firstFlushWaitMax bounds the time for which the first fsync of a wave runs alone. It is also at most twice the time of a round.
-	firstFlushWaitMax = 500 * time.Millisecond
+	// A wave is late if it takes lateAfter longer than the journal would have, or waveWaitMax. That ends the rounds, because one log
+	// is blocked or every fsync has become slow.
+	lateAfter, waveWaitMax = 250 * time.Millisecond, 5 * time.Second
 	// roundFlushesMax bounds the logs that rounds flush at once.
 	roundFlushesMax = 16
 )
@@ -97,8 +96,8 @@ func (s *Stream) AwaitRound() {
 func (j *Journal) flushRounds() {
 	for r := j.gatherRound(); r != nil; r = j.gatherRound() {
 		began := time.Now()
-		j.flushRound(r)
-		j.finishRound(r, time.Since(began))
+		inTime := j.flushRound(r)
+		j.finishRound(r, commit{isRound: true, late: !inTime, took: time.Since(began), bytes: r.bytes})
 	}
 }
 
@@ -124,34 +123,39 @@ func (j *Journal) gatherRound() *round {
 
 // flushRound flushes the logs in waves of at most groupBytesMax, so that other writes never queue behind more than a group or one log.
 // That matters most in the first round, which also writes what the checkpoint has not reached.
-func (j *Journal) flushRound(r *round) {
+func (j *Journal) flushRound(r *round) (inTime bool) {
 	for rest := r.streams; len(rest) > 0; {
-		wave := j.firstWave(rest)
-		if !j.flushWave(wave) {
-			return
+		wave, journalTime := j.firstWave(rest)
+		if !j.flushWave(wave, journalTime) {
+			return false
 		}
 		rest = rest[len(wave):]
 	}
+	return true
 }
 
-// firstWave returns at least one of the streams.
-func (j *Journal) firstWave(streams []*Stream) []*Stream {
+// firstWave returns at least one of the streams, and how long the journal would take for their bytes.
+func (j *Journal) firstWave(streams []*Stream) ([]*Stream, time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	bytes := 0
 	for i, s := range streams {
-		if bytes += s.unflushed; bytes > groupBytesMax && i > 0 {
-			return streams[:i]
+		if bytes+s.unflushed > groupBytesMax && i > 0 {
+			streams = streams[:i]
+			break
 		}
+		bytes += s.unflushed
 	}
-	return streams
+	return streams, j.chooser.journal.timeFor(bytes)
 }
 
-// flushWave reports whether the flushes have ended within waveWaitMax. It has the kernel write all segments, and first fsyncs the one
+// flushWave reports whether the flushes have ended in time. It has the kernel write all segments, and first fsyncs the one
 // that is last in the disk's queue. The file system then commits its own journal once, when all data has arrived, and the other fsyncs
 // find little to do. An earlier fsync would make it commit twice.
-func (j *Journal) flushWave(streams []*Stream) (inTime bool) {
-	timeUp := time.NewTimer(waveWaitMax)
+func (j *Journal) flushWave(streams []*Stream, journalTime time.Duration) (inTime bool) {
+	journalTime = min(journalTime, waveWaitMax-lateAfter)
+	dataDue, timeUp := time.NewTimer(journalTime), time.NewTimer(journalTime+lateAfter)
+	defer dataDue.Stop()
 	defer timeUp.Stop()
 	streams = slices.DeleteFunc(slices.Clone(streams), func(s *Stream) bool {
 		return s.flushing.Load() // since an earlier round, which has given up on it
@@ -168,7 +172,10 @@ func (j *Journal) flushWave(streams []*Stream) (inTime bool) {
 		}
 		flushes = append(flushes, j.startFlush(s))
 		if len(flushes) == 1 {
-			j.awaitFirstFlush(flushes[0])
+			select {
+			case <-flushes[0]:
+			case <-dataDue.C:
+			}
 		}
 	}
 	for _, ended := range flushes {
@@ -196,23 +203,11 @@ func (j *Journal) startFlush(s *Stream) <-chan struct{} {
 	return ended
 }
 
-// awaitFirstFlush gives up when the flush takes unusually long, because its log may be blocked or every fsync may have become slow.
-func (j *Journal) awaitFirstFlush(ended <-chan struct{}) {
-	j.mu.Lock()
-	timeUp := time.NewTimer(min(2*j.rounds.meanTime, firstFlushWaitMax))
-	j.mu.Unlock()
-	defer timeUp.Stop()
-	select {
-	case <-ended:
-	case <-timeUp.C:
-	}
-}
-
 // finishRound says what the next round waits for, and leaves to each log what is still to be flushed. keeps J12
-func (j *Journal) finishRound(r *round, took time.Duration) {
+func (j *Journal) finishRound(r *round, done commit) {
 	j.mu.Lock()
 	rs, now := &j.rounds, time.Now()
-	rs.meanTime += (took - rs.meanTime) / 4
+	rs.meanTime += (done.took - rs.meanTime) / 4
 	gatherTime := min(rs.meanTime/2, roundGatherMax)
 	rs.gatherTime.Store(int64(gatherTime))
 	rs.until = now.Add(gatherTime)
@@ -221,8 +216,8 @@ func (j *Journal) finishRound(r *round, took time.Duration) {
 		inFlight += rs.pending.bytes
 	}
 	rs.expected = inFlight - inFlight/16 // batches differ in size
-	j.syncs.add(took)
-	j.observe(commit{isRound: true, took: took, bytes: r.bytes})
+	j.syncs.add(done.took)
+	j.observe(done)
 	j.mu.Unlock()
 	for _, s := range r.streams {
 		s.round.CompareAndSwap(r, nil)

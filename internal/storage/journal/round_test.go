@@ -10,6 +10,7 @@ func withRounds(t *testing.T, logs int, test func(t *testing.T, r *rig)) {
 	withRig(t, logs, FileBytesMax, func(t *testing.T, r *rig) {
 		r.flushTime = 40 * time.Millisecond
 		r.chooser.way, r.chooser.lastCommit = inPlace, time.Now()
+		r.chooser.journal.rate = 1e9
 		r.way.Store(uint32(inPlace))
 		test(t, r)
 	})
@@ -66,14 +67,13 @@ func (r *rig) runRound(bytes int) {
 
 func TestTheLastLogOfAWaveIsFlushedFirst(t *testing.T) {
 	const ms = time.Millisecond
-	for name, c := range map[string]struct{ usualRound, lastFlush, othersWait time.Duration }{
+	for name, c := range map[string]struct{ journalTime, lastFlush, othersWait time.Duration }{
 		"the others wait for it":          {40 * ms, 30 * ms, 30 * ms},
-		"but not if it is unusually slow": {40 * ms, time.Second, 80 * ms},
-		"nor for long on a slow disk":     {3 * time.Second, 4 * time.Second, 500 * ms},
+		"but not if it is unusually slow": {40 * ms, time.Second, 40 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRounds(t, 4, func(t *testing.T, r *rig) {
-				r.rounds.meanTime = c.usualRound
+				r.chooser.journal.wait = c.journalTime.Seconds()
 				r.streams[3].owner.Flush = func() error {
 					time.Sleep(c.lastFlush)
 					return nil
@@ -95,4 +95,17 @@ func TestARoundCountsInTheTimeOfFsyncs(t *testing.T) {
 			t.Errorf("the fsyncs took %v, want %v", got, r.flushTime)
 		}
 	})
+}
+
+// keeps J11
+func TestOnlyALateWaveEndsTheRounds(t *testing.T) {
+	const journalTime = time.Second
+	for flushTime, want := range map[time.Duration]way{journalTime + lateAfter/2: inPlace, journalTime + 2*lateAfter: journaling} {
+		withRounds(t, 1, func(t *testing.T, r *rig) {
+			r.flushTime, r.chooser.journal.rate = flushTime, 50_000
+			if r.runRound(50_000); way(r.way.Load()) != want {
+				t.Errorf("after a flush of %v the way is %v, want %v", flushTime, way(r.way.Load()), want)
+			}
+		})
+	}
 }

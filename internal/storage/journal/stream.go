@@ -102,7 +102,7 @@ func (s *Stream) Add(from, end Offset, batches []byte) (large bool) {
 	if s.group != nil && s.group == j.pending {
 		roundBytes += s.group.members[s.member].bytes
 	}
-	if roundBytes > s.LargeBytes() {
+	if roundBytes > s.largeBytes() {
 		s.bypass(end, len(batches))
 		return true
 	}

@@ -50,6 +50,7 @@ func (w way) hasRounds() bool { return w >= trying }
 // A commit is a group or a round that has ended.
 type commit struct {
 	isRound bool
+	late    bool // a round has given up waiting for its flushes
 	took    time.Duration
 	bytes   int           // of batches
 	probe   time.Duration // the part of took for a second fsync, which had nothing to write
@@ -76,6 +77,12 @@ func (r result) beats(journal result) bool {
 	return r.rate > gainMin*journal.rate || (level && r.wait < waitMax*journal.wait)
 }
 
+// timeFor is how long the way would take to make some bytes durable.
+func (r result) timeFor(bytes int) time.Duration {
+	seconds := max(r.wait, float64(bytes)/max(r.rate, 1))
+	return time.Duration(seconds * float64(time.Second))
+}
+
 // A chooser picks the way. It does no I/O, and is guarded by Journal.mu. keeps J11
 type chooser struct {
 	way        way
@@ -96,11 +103,19 @@ type chooser struct {
 // countUngathered counts bytes that a log fsyncs in place, outside a round.
 func (c *chooser) countUngathered(bytes int) { c.sample.bytes += bytes }
 
-// observe takes a commit that has succeeded now.
+// observe takes a commit that has ended now.
 func (c *chooser) observe(now time.Time, done commit) {
 	pause := now.Sub(c.lastCommit) - done.took
 	if c.lastCommit = now; pause > sampleTimeMax { // the load has ended, which says nothing about either way
 		c.way, c.sample = journaling, sample{}
+	}
+	if done.late && c.way.hasRounds() { // all writes would be slow until a sample has shown the same
+		if c.way == inPlace {
+			c.trialBegan = now.Add(-done.took) // the verdict rests on this round alone
+		}
+		c.decide(now, false, 0)
+		c.way, c.sample = journaling, sample{}
+		return
 	}
 	if c.way == probing && !done.isRound {
 		c.way, c.sample = c.afterProbe(now, done), sample{}
@@ -227,7 +242,18 @@ func (j *Journal) observe(done commit) {
 
 // LargeBytes is the size of a log's appends in one group above which they bypass the journal now.
 func (s *Stream) LargeBytes() int {
-	if way(s.j.way.Load()).hasRounds() {
+	if !way(s.j.way.Load()).hasRounds() {
+		return LargeRoundBytes
+	}
+	s.j.mu.Lock()
+	defer s.j.mu.Unlock()
+	return s.largeBytes()
+}
+
+// largeBytes is LargeBytes with mu held. Recovery distrusts the unfinished end of a log that the journal does not know. So when its last
+// entry has been released, a log in rounds adds another one. keeps J13
+func (s *Stream) largeBytes() int {
+	if s.j.chooser.way.hasRounds() && s.last >= s.j.oldestGroup() {
 		return SmallRoundBytes
 	}
 	return LargeRoundBytes

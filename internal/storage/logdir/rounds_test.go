@@ -271,13 +271,50 @@ func TestAHungLogHoldsUpOneRound(t *testing.T) {
 			}
 			storagetest.Must(t, d.logs[1].MakeDurable())
 		}
-		if took := time.Since(began); took > 6*time.Second {
+		if took := time.Since(began); took > 2*time.Second {
 			t.Errorf("the other log took %v", took)
 		}
 		time.Sleep(3 * time.Minute)
 		synctest.Wait()
 		if l := d.logs[0]; l.SafeEnd() != l.EndOffset() {
 			t.Errorf("the hung log is safe below %d, and ends at %d", l.SafeEnd(), l.EndOffset())
+		}
+	})
+}
+
+// keeps J11
+func TestRoundsEndWhenTheFsyncBecomesSlow(t *testing.T) {
+	withLoadedDir(t, bytesLimited(), 2, func(t *testing.T, d *loadedDir) {
+		d.saturate()
+		d.disk.mu.Lock()
+		d.disk.extraLatency = time.Second
+		d.disk.mu.Unlock()
+		l := d.logs[0]
+		write := func() (journaled bool) {
+			before := d.disk.journaled.Load()
+			storagetest.Must(t, storagetest.ErrOf(l.Append(batchOf(strings.Repeat("v", javaBatch)), storage.AppendOptions{})))
+			storagetest.Must(t, l.MakeDurable())
+			return d.disk.journaled.Load() > before
+		}
+		if first, second := write(), write(); first || !second {
+			t.Errorf("the journal took the first write: %v, and the second: %v", first, second)
+		}
+	})
+}
+
+// keeps J13
+func TestATornWriteIsNotRememberedAfterALongTimeInRounds(t *testing.T) {
+	withLoadedDir(t, bytesLimited(), 2, func(t *testing.T, d *loadedDir) {
+		d.load(javaBatch, 0, 110*time.Second) // the last trial is then older than any entry of the journal
+		l, journaled := d.logs[0], d.disk.journaled.Load()
+		storagetest.Must(t, storagetest.ErrOf(l.Append(batchOf(strings.Repeat("w", javaBatch)), storage.AppendOptions{})), l.MakeDurable())
+		if d.disk.journaled.Load() > journaled {
+			t.Fatal("the write went through the journal")
+		}
+		d.manager.Abort()
+		d.change(l.Dir()+"/00000000000000000000.log", func(b []byte) []byte { return b[:len(b)-1000] })
+		if d.start().Log(l.Partition()).Torn() {
+			t.Error("the log is torn")
 		}
 	})
 }
