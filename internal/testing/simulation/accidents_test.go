@@ -78,7 +78,7 @@ func TestAForeignFileInPlaceOfAnEmptySegment(t *testing.T) {
 					}
 					end(c, follower)
 					for topic, base := range bases {
-						a.putForeignSegment("data/"+topic+"-0", base)
+						a.putForeignSegment("data/"+topic+"-0", base, base+1)
 						a.want[topic] = append(a.want[topic], a.produceUntilAcknowledged(topic, plain, "last", "record"))
 					}
 					c.start(follower)
@@ -262,18 +262,38 @@ func (a *accident) copyForeignSegment() {
 		inventory, err := logfile.TakeInventory(logfile.NewDir(a.disk, dir))
 		a.must(err)
 		segments := inventory.Segments
-		a.putForeignSegment(dir, segments[len(segments)-1-a.random.IntN(2)*a.random.IntN(len(segments))].Base)
+		at := len(segments) - 1 - a.random.IntN(2)*a.random.IntN(len(segments))
+		end := segments[at].Base + 1
+		if at+1 < len(segments) && a.random.IntN(3) > 0 { // then no gap shows it, but only the list of segments
+			end = segments[at+1].Base
+		}
+		a.putForeignSegment(dir, segments[at].Base, end)
 	}
 }
 
-// putForeignSegment replaces a segment by the first batch of plainTopic's second partition.
-func (a *accident) putForeignSegment(dir string, base storage.Offset) {
-	foreign := a.read("data/" + plainTopic + "-1")["data/"+plainTopic+"-1/"+path.Base(firstSegment)]
-	batch, err := record.FirstBatch(foreign)
-	a.must(err)
-	batch.SetBaseOffset(base)
+// putForeignSegment replaces a segment by copies of the first batch of plainTopic's second partition, one for each offset up to end.
+func (a *accident) putForeignSegment(dir string, base, end storage.Offset) {
+	batch := a.foreignBatch()
+	var content []byte
+	for offset := base; offset < end; offset++ {
+		batch.SetBaseOffset(offset)
+		content = append(content, batch...)
+	}
 	name := path.Join(dir, logfile.Name(base, logfile.LogSuffix))
-	a.copy(map[string][]byte{name: batch}, []string{name})
+	a.copy(map[string][]byte{name: content}, []string{name})
+}
+
+// foreignBatch looks on all nodes, because the accident's node may have ended before it fetched the batch.
+func (a *accident) foreignBatch() record.Batch {
+	for _, id := range a.ids() {
+		content, err := vfs.ReadFile(a.hosts[id].fs, "data/"+plainTopic+"-1/"+path.Base(firstSegment))
+		a.must(err)
+		if batch, err := record.FirstBatch(content); err == nil {
+			return batch
+		}
+	}
+	a.t.Fatal("no node has a batch of the second partition")
+	return nil
 }
 
 func (a *accident) changeEpoch() {
