@@ -135,6 +135,7 @@ func (j *Journal) flushRound(r *round) (inTime bool) {
 }
 
 // firstWave returns at least one of the streams, and how long the journal would take for their bytes.
+// Those are at least the bytes in flight, because a flush also covers what arrives meanwhile.
 func (j *Journal) firstWave(streams []*Stream) ([]*Stream, time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -146,7 +147,7 @@ func (j *Journal) firstWave(streams []*Stream) ([]*Stream, time.Duration) {
 		}
 		bytes += s.unflushed
 	}
-	return streams, j.chooser.journal.timeFor(bytes)
+	return streams, j.chooser.journal.timeFor(max(bytes, j.rounds.expected))
 }
 
 // flushWave reports whether the flushes have ended in time. It has the kernel write all segments, and first fsyncs the one

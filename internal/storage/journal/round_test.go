@@ -99,12 +99,20 @@ func TestARoundCountsInTheTimeOfFsyncs(t *testing.T) {
 
 // keeps J11
 func TestOnlyALateWaveEndsTheRounds(t *testing.T) {
-	const journalTime = time.Second
-	for flushTime, want := range map[time.Duration]way{journalTime + lateAfter/2: inPlace, journalTime + 2*lateAfter: journaling} {
+	const journalRate, ms = 100_000, time.Millisecond
+	for _, c := range []struct {
+		inFlight  int
+		flushTime time.Duration
+		want      way
+	}{
+		{0, 700 * ms, inPlace},
+		{0, 800 * ms, journaling},
+		{journalRate, 800 * ms, inPlace},
+	} {
 		withRounds(t, 1, func(t *testing.T, r *rig) {
-			r.flushTime, r.chooser.journal.rate = flushTime, 50_000
-			if r.runRound(50_000); way(r.way.Load()) != want {
-				t.Errorf("after a flush of %v the way is %v, want %v", flushTime, way(r.way.Load()), want)
+			r.flushTime, r.chooser.journal.rate, r.rounds.expected = c.flushTime, journalRate, c.inFlight
+			if r.runRound(journalRate / 2); way(r.way.Load()) != c.want {
+				t.Errorf("%+v: the way is %v", c, way(r.way.Load()))
 			}
 		})
 	}
