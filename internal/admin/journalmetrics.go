@@ -14,7 +14,7 @@ func newJournalDescs() journalDescs {
 		fill:   desc("quire_journal_fill_ratio", "Share of a log directory's journal that is in use. At 1, durable writes are slower."),
 		oldest: desc("quire_journal_oldest_entry_seconds", "Age of the oldest entry of a journal; 0 if it is empty. Normally below 70."),
 		parked: desc("quire_journal_parked_partitions", "Partitions that are offline, and whose last records the journal keeps for them."),
-		fsyncs: desc("quire_journal_fsync_seconds", "Histogram of the time to write and fsync one group of durable writes."),
+		fsyncs: desc("quire_journal_fsync_seconds", "Histogram of the time to write and fsync one group or round of durable writes."),
 	}
 }
 

@@ -219,7 +219,16 @@ func (j *Journal) finishRound(r *round, done commit) {
 	rs.expected = inFlight - inFlight/16 // batches differ in size
 	j.syncs.add(done.took)
 	j.observe(done)
+	if done.late && rs.pending != nil { // it would only be late too
+		defer rs.pending.end()
+		rs.pending = nil
+	}
 	j.mu.Unlock()
+	r.end()
+}
+
+// end wakes the round's logs, and whoever waits for it. Journal.mu is not held.
+func (r *round) end() {
 	for _, s := range r.streams {
 		s.round.CompareAndSwap(r, nil)
 		s.owner.Changed()

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -116,4 +117,19 @@ func TestOnlyALateWaveEndsTheRounds(t *testing.T) {
 			}
 		})
 	}
+}
+
+// keeps J12
+func TestALateRoundAlsoEndsThePendingOne(t *testing.T) {
+	withRounds(t, 2, func(t *testing.T, r *rig) {
+		r.flushTime = time.Minute
+		began := time.Now()
+		r.streams[0].Bypass(1, 50_000)
+		synctest.Wait()
+		r.streams[1].Bypass(1, 50_000)
+		r.streams[1].AwaitRound()
+		if waited := time.Since(began); waited > lateAfter+time.Millisecond || r.streams[1].InRound() {
+			t.Errorf("the log of the pending round waited %v; it is in a round: %v", waited, r.streams[1].InRound())
+		}
+	})
 }

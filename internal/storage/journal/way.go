@@ -111,7 +111,7 @@ func (c *chooser) observe(now time.Time, done commit) {
 	}
 	if done.late && c.way.hasRounds() { // all writes would be slow until a sample has shown the same
 		if c.way == inPlace {
-			c.trialBegan = now.Add(-done.took) // the verdict rests on this round alone
+			c.trialBegan = now // this verdict has cost no trial, so it is a short one
 		}
 		c.decide(now, false, 0)
 		c.way, c.sample = journaling, sample{}

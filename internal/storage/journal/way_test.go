@@ -151,7 +151,7 @@ func TestTheJournalsSampleHasNoBytesFromBeforeIt(t *testing.T) {
 func TestALateRoundIsAShortVerdictForTheJournal(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	c := chooser{way: inPlace, inPlaceWon: true, verdictTime: verdictMax, trialBegan: now.Add(-time.Minute), lastCommit: now}
-	c.observe(now, commit{isRound: true, late: true, took: 300 * time.Millisecond})
+	c.observe(now, commit{isRound: true, late: true, took: 1500 * time.Millisecond})
 	if stands := c.verdictEnds.Sub(now); c.way != journaling || c.inPlaceWon || stands != verdictMin {
 		t.Errorf("the way is %v, and the verdict stands for %v; it is for rounds: %v", c.way, stands, c.inPlaceWon)
 	}
