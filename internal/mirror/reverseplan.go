@@ -118,7 +118,7 @@ func (r *Reversal) warnOfTopics(source, target survey, forks map[string][]*fork)
 	if movesInStages(source) {
 		warn(r.neverCopied(source, target), func(name string) bool { return !target.described[name].Mirror.State.ReadOnly() },
 			"These topics have no copy, and stay open to producers in the old main cluster: %s. "+
-				"To close them, run quire mirror reverse --all when all copies are promoted.")
+				"When all copies are promoted, run quire mirror reverse --all, which shows what it will do with them.")
 	}
 }
 
