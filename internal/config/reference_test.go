@@ -89,9 +89,13 @@ Each section ends with the keys that Quire accepts only for compatibility.
 		}
 		return o.Mode.String()
 	}
-	section("Brokers", "Read-only keys are set in `server.properties` and need a restart. The others may change at run time: "+
-		"per broker, for the whole cluster (or one broker), or per listener, with the prefix `listener.name.NAME.`.\n"+
-		"These are read-only in Quire, although Kafka changes them at run time: `"+strings.Join(atStart, "`, `")+"`.", Broker(), "Changes", changes)
+	section("Brokers", "The column Changes says how you change a key:\n\n"+
+		"- `read-only`: edit `server.properties`, and restart the node.\n"+
+		"- `per-broker`: also at run time, for one broker.\n"+
+		"- `cluster-wide`: also at run time, for all brokers or for one.\n"+
+		"- `per-listener`: also at run time, with the prefix `listener.name.NAME.`.\n\n"+
+		"Kafka can change the following keys at run time, but Quire cannot: `"+strings.Join(atStart, "`, `")+"`.",
+		Broker(), "Changes", changes)
 	section("Groups", "Set on a group, of the consumer, share or streams protocol.", Group(), "From the broker", twins)
 	section("Client metrics", "Set on a subscription.", ClientMetrics(), "From the broker", twins)
 	return b.Bytes()
