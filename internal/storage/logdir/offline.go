@@ -85,7 +85,7 @@ func (p *prober) notify() {
 	}
 }
 
-// logFailed is called by a log that has failed, with that log locked.
+// logFailed has the prober try to reopen a log. The caller may hold that log's lock.
 func (p *prober) logFailed(tp TopicPartition) {
 	p.mu.Lock()
 	p.failed[tp] = true
@@ -214,7 +214,7 @@ func (p *prober) checkLog(m *Manager, tp TopicPartition, every time.Duration) bo
 	return true
 }
 
-// failureOf returns the directory and the error of a log that has failed, or that a disk error kept from opening.
+// failureOf returns the directory and the error of a log that has failed, or that an error which can pass kept from opening.
 // Otherwise both are nil.
 func (lt *logTable) failureOf(tp TopicPartition) (*dataDir, error) {
 	lt.mu.RLock()
@@ -225,10 +225,15 @@ func (lt *logTable) failureOf(tp TopicPartition) (*dataDir, error) {
 		}
 		return nil, nil
 	}
-	if f, ok := lt.failed[tp]; ok && isDirFault(f.err) && !errors.Is(f.err, fs.ErrNotExist) {
+	if f, ok := lt.failed[tp]; ok && f.mayOpenLater() {
 		return f.dir, f.err
 	}
 	return nil, nil
+}
+
+// mayOpenLater reports whether the cause is the disk, or a lack of space or file descriptors, and not the log's own files.
+func (f failedLog) mayOpenLater() bool {
+	return storage.IsTemporary(f.err) || (isDirFault(f.err) && !errors.Is(f.err, fs.ErrNotExist))
 }
 
 // failLogs reports that a directory is offline, and fails its logs.
@@ -358,8 +363,8 @@ func (m *Manager) bringOnline(ctx context.Context, d *dataDir) error {
 	for _, f := range found {
 		present[f.tp] = true
 		group.Go(func() error {
-			if ctx.Err() == nil {
-				m.reopenFailed(d, f, keep)
+			if ctx.Err() == nil && !m.reopenFailed(d, f, keep) {
+				m.prober.logFailed(f.tp)
 			}
 			return nil
 		})

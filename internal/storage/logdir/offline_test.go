@@ -542,3 +542,42 @@ func (m *Manager) awaitOffline(t *testing.T, dir string) {
 
 // patience is how long something is waited for that takes a moment, on however busy a machine.
 const patience = time.Minute
+
+func TestALogThatCannotBeReopenedOnAFullDiskReturnsWithSpace(t *testing.T) {
+	for name, wholeDirectory := range map[string]bool{"the log has failed": false, "its directory has failed": true} {
+		t.Run(name, func(t *testing.T) {
+			w := twoDirectories(t)
+			w.bubble(func(t *testing.T) {
+				var returned atomic.Int32
+				w.owner.BackOnline = func() { returned.Add(1) }
+				m := w.start()
+				m.Start()
+				l := w.create(m, "t", 0)
+				var full atomic.Bool
+				w.fs.FailEvery(syscall.ENOSPC, func(op, name string) bool {
+					return full.Load() && op == "create" && strings.HasSuffix(name, logfile.LogSuffix)
+				})
+				broken := w.breakDir("/a", syscall.EIO)
+				full.Store(true)
+				if err := l.TruncateFullyAndStartAt(10); !errors.Is(err, syscall.ENOSPC) {
+					t.Fatalf("emptying the log on a full disk: %v", err)
+				}
+				broken.Store(wholeDirectory)
+				time.Sleep(5 * time.Second)
+				broken.Store(false)
+				time.Sleep(probePauseMax)
+				if offline := len(w.causes("dir-offline")) > 0; offline != wholeDirectory || m.Log(l.Partition()) != nil {
+					t.Fatalf("the directory was offline: %v; the log is open: %v", offline, m.Log(l.Partition()) != nil)
+				}
+
+				before := returned.Load()
+				full.Store(false)
+				time.Sleep(2 * probePauseMax)
+				if m.Log(l.Partition()) == nil || returned.Load() == before {
+					t.Errorf("the log is open: %v; its owner was told: %v", m.Log(l.Partition()) != nil, returned.Load() > before)
+				}
+				must.Succeed(t, m.Close(1))
+			})
+		})
+	}
+}

@@ -37,7 +37,7 @@ var fullDiskBounds = seeds.Bounds{
 
 // Another program takes every free block, also those that the nodes free.
 func TestFullDisks(t *testing.T) {
-	simulateSeeds(t, seeds.Plan{Default: 4, CI: 16, Long: 200}, fullDiskBounds, func(c *cluster) {
+	simulateSeeds(t, seeds.Plan{Default: 4, CI: 16, Long: 200, Failed: []uint64{71, 88}}, fullDiskBounds, func(c *cluster) {
 		c.voters = []int32{1, 3, 3}[c.random.IntN(3)]
 		c.launchOnSmallDisks(c.voters, "metadata.log.segment.ms=5000", "metadata.log.max.record.bytes.between.snapshots=2000",
 			"log.flush.interval.messages=1")
