@@ -29,6 +29,19 @@ func leaderOf(img *metadata.Image, topic string, partition int32) (leader int32,
 // request for no longer than its failover takes.
 func requestLeader[R kmsg.Response](
 	ctx context.Context, o *Options, timeout time.Duration, leader int32, topic string, partition int32, req kmsg.Request,
+) (R, error) {
+	return requestUntil[R](ctx, o, timeout, leader, req, func() bool { return !leads(o.Image(), leader, topic, partition) })
+}
+
+// leads reports whether a broker is the leader of a partition.
+func leads(img *metadata.Image, broker int32, topic string, partition int32) bool {
+	leader, _ := leaderOf(img, topic, partition)
+	return leader == broker
+}
+
+// requestUntil sends a request to a leader, and gives up when its answer has become useless.
+func requestUntil[R kmsg.Response](
+	ctx context.Context, o *Options, timeout time.Duration, leader int32, req kmsg.Request, useless func() bool,
 ) (none R, err error) {
 	if leader < 0 || o.Brokers == nil {
 		return none, kerr.LeaderNotAvailable
@@ -39,7 +52,7 @@ func requestLeader[R kmsg.Response](
 	defer cancel()
 	watcher.Go(func() {
 		for timing.Sleep(ctx, leaderCheckInterval) {
-			if now, _ := leaderOf(o.Image(), topic, partition); now != leader {
+			if useless() {
 				cancel()
 			}
 		}

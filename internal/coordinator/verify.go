@@ -44,7 +44,9 @@ func (t *Transactions) verifyAt(
 		one.Topics = append(one.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: topic.Topic, Partitions: topic.PartitionIDs})
 	}
 	req := &kmsg.AddPartitionsToTxnRequest{Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{one}}
-	resp, err := request[*kmsg.AddPartitionsToTxnResponse](ctx, t, leader, TransactionsTopic, t.partitionFor(p.TransactionalID), req)
+	resp, err := requestUntil[*kmsg.AddPartitionsToTxnResponse](ctx, &t.options, t.requestTimeout, leader, req, func() bool {
+		return !leads(t.options.Image(), leader, TransactionsTopic, t.partitionFor(p.TransactionalID)) || t.mayBeReplaced(partitions)
+	})
 	codes := map[storage.TopicPartition]int16{}
 	if err != nil {
 		t.options.Log.Debug("failed to reach a transaction coordinator", "transactional id", p.TransactionalID, "error", err)
@@ -64,6 +66,17 @@ func (t *Transactions) verifyAt(
 		each = append(each, code)
 	}
 	return each
+}
+
+// mayBeReplaced reports whether another broker may lead one of the partitions by now. A broker that is cut off learns of no new leader,
+// and would keep the producer waiting for a write that it must then refuse.
+func (t *Transactions) mayBeReplaced(partitions []kmeta.TxnPartitions) bool {
+	for tp := range eachPartition(partitions) {
+		if p := t.options.Replicas.Partition(tp.Topic, tp.Partition); p != nil && p.MayBeReplaced() {
+			return true
+		}
+	}
+	return false
 }
 
 func eachPartition(topics []kmeta.TxnPartitions) iter.Seq[storage.TopicPartition] {

@@ -96,7 +96,7 @@ func repeat(pause time.Duration, step func()) (stop func()) {
 // Consecutive seeds go through the sicknesses, on the active controller and on another node.
 func TestNoSickNodeStopsTheCluster(t *testing.T) {
 	names := slices.Sorted(maps.Keys(sicknesses))
-	plan := seeds.Plan{Default: 2, CI: 2 * uint64(len(names)), Long: 20 * uint64(len(names)), Failed: []uint64{1, 4, 8}}
+	plan := seeds.Plan{Default: 2, CI: 2 * uint64(len(names)), Long: 20 * uint64(len(names)), Failed: []uint64{1, 4, 8, 86, 138}}
 	simulateSeeds(t, plan, seeds.Bounds{metWait: seeds.AtLeast(0.8)}, func(c *cluster) {
 		c.launchForStalls()
 		name, node := names[c.net.seed/2%uint64(len(names))], (c.controller()-1+int32(c.net.seed%2))%3+1
