@@ -57,6 +57,7 @@ type backoff struct {
 	next     time.Time
 	pause    time.Duration
 	reported bool // the log's failure was reported
+	diskFull bool // the log's disk was full at the last check
 }
 
 func (p *backoff) due() bool { return !time.Now().Before(p.next) }
@@ -180,6 +181,10 @@ func (p *prober) checkLog(m *Manager, tp TopicPartition, every time.Duration) bo
 	if retry == nil {
 		retry = &backoff{}
 		p.logs[tp] = retry
+	}
+	wasFull := retry.diskFull
+	if retry.diskFull = d.disk.full.Load(); wasFull && !retry.diskFull {
+		retry.next = time.Now() // space was freed, so the rest of the pause is not needed
 	}
 	first := !retry.reported
 	if first {
@@ -464,6 +469,9 @@ func (m *Manager) reopenFailed(d *dataDir, f foundDir, keep keepFunc) bool {
 	if closed {
 		return false
 	}
+	if known := failed.dir == d || (old != nil && old.dir == d); !known && d.lacks(f.name) {
+		return false // it was deleted or set aside after the caller found it
+	}
 	if old != nil && (old.dir != d || old.log.Err() == nil) {
 		if old.dir == d {
 			return true
@@ -492,6 +500,15 @@ func (m *Manager) reopenFailed(d *dataDir, f foundDir, keep keepFunc) bool {
 	d.mu.Unlock()
 	m.loadAs(d, f, keep, clean, afterFailure)
 	return m.Log(f.tp) != nil
+}
+
+// lacks reports whether the directory has no entry of that name. It looks twice, because an unmounted volume has no entries either.
+func (d *dataDir) lacks(name string) bool {
+	missing := func() bool {
+		_, err := d.fs.Stat(path.Join(d.path, name))
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	return missing() && d.checkMounted() == nil && missing()
 }
 
 // keepEntries moves a failed log's checkpoint entries to those of the logs that are not open.
