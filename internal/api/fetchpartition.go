@@ -1,8 +1,8 @@
 package api
 
 import (
+	"cmp"
 	"errors"
-	"slices"
 	"syscall"
 	"time"
 
@@ -31,14 +31,7 @@ type partitionRead struct {
 func (h *Data) readPartition(head *fetchRequest, img *metadata.Image, part *fetchPart, limit int64, first bool) fetched {
 	p := h.partition(head, part.key)
 	if p == nil || p.Gone() {
-		meta := head.topic(img, part.key).Partitions[part.key.partition]
-		switch {
-		case !slices.Contains(meta.Replicas, h.ID):
-			return fetchFailed(codeNotLeaderOrFollower)
-		case head.byIDs: // the topic is being deleted: replicas are removed before the image is published
-			return fetchFailed(codeUnknownTopicID)
-		}
-		return fetchFailed(codeUnknownTopicOrPartition)
+		return fetchFailed(h.noReplicaCode(head, part.key))
 	}
 	read := partitionRead{head: head, part: part, partition: p, changes: p.Changes()}
 	read.leader, read.epoch = p.Leader()
@@ -57,6 +50,12 @@ func (h *Data) readPartition(head *fetchRequest, img *metadata.Image, part *fetc
 		return h.readForConsumer(&read, img)
 	}
 	return h.readForTool(&read)
+}
+
+// noReplicaCode tells a replica that is on another broker from a deleted topic. A replica is removed before clients see the image
+// that removes it, so only the newest image has the cause.
+func (h *Data) noReplicaCode(head *fetchRequest, key partitionKey) int16 {
+	return cmp.Or(head.known(h.NewestImage(), key), codeNotLeaderOrFollower)
 }
 
 // readForTool serves a negative replica id other than the consumer's. Repairs use debuggingReplica, which sees the whole log.
@@ -172,7 +171,7 @@ func (h *Data) readFailed(read *partitionRead, r fetched, err error) fetched {
 	p, log := read.partition, read.log
 	code := readErrorCode(err)
 	if p.Gone() {
-		code = codeUnknownTopicOrPartition
+		code = h.noReplicaCode(read.head, read.part.key)
 	}
 	if errors.As(err, new(*storage.CorruptError)) && !log.Whole() { // the log has reported it
 		if read.head.replica == debuggingReplica && !errors.Is(err, syscall.EIO) {

@@ -59,6 +59,8 @@ type Data struct {
 	Transactions TransactionVerifier
 	Observer     Observer
 	Schemas      *schemaregistry.Registry
+	// NewestImage returns the metadata that the replicas are being made to follow. Image returns it once they do.
+	NewestImage func() *metadata.Image
 	// RemoteLookups runs lookups by time side by side, within remote.log.reader.threads and the memory for their batches.
 	RemoteLookups func(lookups []func(), batchBytesMax int32)
 

@@ -17,7 +17,7 @@ func (b *brokerRole) kafkaAPIs(observer api.Observer, schemas *schemaregistry.Re
 	return api.Broker{
 		Data: &api.Data{
 			Node: self, Replicas: b.replicas, LogDirs: b.logs.Dirs, Mover: b.mover, Transactions: c.transactions, Observer: observer,
-			Schemas: schemas, RemoteLookups: b.runRemoteLookups,
+			Schemas: schemas, NewestImage: b.newest.Load, RemoteLookups: b.runRemoteLookups,
 		},
 		Metadata: &api.Metadata{Node: self, CreateTopics: b.createTopics, Loggers: b.loggers},
 		Groups:   &api.Groups{Image: b.image, Coordinator: c.groups, Shares: c.shares.groups},

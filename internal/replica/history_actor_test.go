@@ -59,7 +59,7 @@ func newActorPool() *actorPool {
 	// Without fetch sessions the handlers keep no state, so one set serves every broker.
 	layers := config.Layers{Static: map[string]string{"max.incremental.fetch.session.cache.slots": "0"}}
 	node := &api.Node{Log: discard, Image: metadata.Empty, Config: func(*metadata.Image) config.Layers { return layers }}
-	data := &api.Data{Node: node, Observer: noObserver{}}
+	data := &api.Data{Node: node, Observer: noObserver{}, NewestImage: func() *metadata.Image { return node.Image() }}
 	table := api.Broker{Data: data, Metadata: &api.Metadata{Node: node}, Groups: &api.Groups{}, Transactions: &api.Transactions{}, Shares: &api.Shares{}}.Table()
 	return &actorPool{server: wire.NewServer(table, wire.Limits{}, discard), node: node, data: data}
 }
