@@ -62,14 +62,16 @@ func (r Requests) Bounds(
 // newLeaderPatience is how long a new leader may take to learn its high watermark. It needs a fetch of each member of the ISR.
 const newLeaderPatience = 3 * time.Second
 
-// listOffsets asks again while a new leader cannot tell an offset yet.
+// listOffsets asks again while a new leader cannot tell an offset yet, or if a leader has moved and the caller accepts any.
+// franz-go follows only one of two leaders of a topic that move at once.
 func (r Requests) listOffsets(
 	ctx context.Context, partitions []TopicPartition, b Bound, epochs map[TopicPartition]int32,
 ) (found map[TopicPartition]int64, err error) {
 	retry := Retry{Until: time.Now().Add(min(newLeaderPatience, deadline.Left(ctx)/2))}
 	retry.Poll(ctx, func() bool {
 		found, err = r.listOffsetsOnce(ctx, partitions, b, epochs)
-		return !errors.Is(err, kerr.OffsetNotAvailable)
+		moved := epochs == nil && errors.Is(err, kerr.NotLeaderForPartition)
+		return !moved && !errors.Is(err, kerr.OffsetNotAvailable)
 	})
 	return found, err
 }
