@@ -90,7 +90,10 @@ func (a *Admin) request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 	if group, ok := groupRoutedHere(req); ok {
 		return a.requestCoordinator(ctx, group, req)
 	}
-	if _, forLeaders := req.(*kmsg.ListOffsetsRequest); a.usesQuickest && !forLeaders {
+	if key := kmsg.Key(req.Key()); key == kmsg.ListOffsets || key == kmsg.DeleteRecords {
+		return a.requestLeaders(ctx, req)
+	}
+	if a.usesQuickest {
 		return a.askWhoAnswers(ctx, req)
 	}
 	return a.Client.Request(ctx, req)

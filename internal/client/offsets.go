@@ -9,8 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/quire-log/quire/internal/base/deadline"
 )
 
 // OffsetSpecs are the names of ListOffsets' negative timestamps.
@@ -59,19 +57,13 @@ func (r Requests) Bounds(
 	return offsets, nil
 }
 
-// newLeaderPatience is how long a new leader may take to learn its high watermark. It needs a fetch of each member of the ISR.
-const newLeaderPatience = 3 * time.Second
-
-// listOffsets asks again while a new leader cannot tell an offset yet, or if a leader has moved and the caller accepts any.
-// franz-go follows only one of two leaders of a topic that move at once.
+// listOffsets asks again while a new leader cannot tell an offset yet.
 func (r Requests) listOffsets(
 	ctx context.Context, partitions []TopicPartition, b Bound, epochs map[TopicPartition]int32,
 ) (found map[TopicPartition]int64, err error) {
-	retry := Retry{Until: time.Now().Add(min(newLeaderPatience, deadline.Left(ctx)/2))}
-	retry.Poll(ctx, func() bool {
+	duringLeaderChange(ctx).Poll(ctx, func() bool {
 		found, err = r.listOffsetsOnce(ctx, partitions, b, epochs)
-		moved := epochs == nil && errors.Is(err, kerr.NotLeaderForPartition)
-		return !moved && !errors.Is(err, kerr.OffsetNotAvailable)
+		return !errors.Is(err, kerr.OffsetNotAvailable)
 	})
 	return found, err
 }

@@ -1,0 +1,59 @@
+package nodetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/quiretest"
+)
+
+// Both leaders of a topic refuse a request at the same time.
+func TestAdminRequestsOutlastAChangeOfLeaders(t *testing.T) {
+	var faults quiretest.Faults
+	c := quiretest.StartCluster(t, 2, quiretest.WithFaults(&faults), quiretest.WithTopic("t", 2))
+	if c.Leader("t", 0) == c.Leader("t", 1) {
+		t.Fatal("the partitions have the same leader")
+	}
+	admin := must.Get(client.NewAdmin(client.Unobserved, client.Properties{"bootstrap.servers": c.Addrs()[0]}, "test"))
+	defer admin.Close()
+
+	requests := map[kmsg.Key]func() []int16{
+		kmsg.ListOffsets: func() []int16 {
+			both := []kmsg.ListOffsetsRequestTopicPartition{
+				{Partition: 0, CurrentLeaderEpoch: -1, Timestamp: -1}, {Partition: 1, CurrentLeaderEpoch: -1, Timestamp: -1},
+			}
+			req := &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: both}}}
+			got := must.Get(client.Call[*kmsg.ListOffsetsResponse](t.Context(), admin, "listOffsets", req)).Topics[0].Partitions
+			return []int16{got[0].ErrorCode, got[1].ErrorCode}
+		},
+		kmsg.DeleteRecords: func() []int16 {
+			both := []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 0}, {Partition: 1}}
+			req := &kmsg.DeleteRecordsRequest{TimeoutMillis: 30_000, Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: "t", Partitions: both}}}
+			got := must.Get(client.Call[*kmsg.DeleteRecordsResponse](t.Context(), admin, "deleteRecords", req)).Topics[0].Partitions
+			return []int16{got[0].ErrorCode, got[1].ErrorCode}
+		},
+	}
+	for _, tt := range []struct {
+		api     kmsg.Key
+		refusal *kerr.Error
+		want    int16
+	}{
+		{kmsg.ListOffsets, kerr.NotLeaderForPartition, 0},
+		{kmsg.ListOffsets, kerr.OffsetNotAvailable, 0},
+		{kmsg.DeleteRecords, kerr.NotLeaderForPartition, 0},
+		{kmsg.DeleteRecords, kerr.OffsetOutOfRange, kerr.OffsetOutOfRange.Code},
+	} {
+		for partition := range int32(2) {
+			leader := c.Leader("t", partition)
+			faults.Inject(quiretest.Fault{API: tt.api, Topic: "t", Node: leader, Times: 1, Err: tt.refusal, Delay: 50 * time.Millisecond})
+		}
+		if codes := requests[tt.api](); codes[0] != tt.want || codes[1] != tt.want {
+			t.Errorf("%s after %s has the error codes %v", tt.api.Name(), tt.refusal.Message, codes)
+		}
+	}
+}
