@@ -30,7 +30,9 @@ func (r *run) createOnAllDisks(topic string) {
 		}
 		return replicas
 	})
-	r.write(topic, r.nodes, fillingBytes*r.nodes/r.replicas)
+	for range r.nodes { // with slow fsyncs, one step for all nodes would take too long
+		r.write(topic, r.nodes, fillingBytes/r.replicas)
+	}
 }
 
 // changeMetadata keeps changing a setting, so that the metadata log needs new blocks, as it does in a longer incident.
