@@ -116,9 +116,11 @@ func TestDelaysAddUpAndOutcomesTakeTurns(t *testing.T) {
 // An error whose response is lost keeps its partition from being written, and is still there for the retry.
 func TestAnErrorInALostResponseIsNotUsedUp(t *testing.T) {
 	withRig(t, 1, func(t *testing.T, r *rig) {
-		r.Inject(quiretest.Fault{Topic: "a", Err: kerr.InvalidRecord, Times: 1})
+		// It selects one partition, because the client may retry each in a request of its own.
+		r.Inject(quiretest.Fault{Topic: "a", Partition: new(0), Err: kerr.InvalidRecord, Times: 1})
 		lost := r.Inject(quiretest.Fault{Topic: "b", Disconnect: true, AfterHandling: true, Times: 1})
-		if refused := r.sendToAll(kerr.InvalidRecord); len(refused) != 2 || r.stored() != "b0 b1" || lost.Hits() != 1 {
+		refused := r.sendToAll(kerr.InvalidRecord)
+		if !slices.Equal(refused, []string{"a0"}) || r.stored() != "a1 b0 b1" || lost.Hits() != 1 {
 			t.Errorf("%v refused, %q stored, %d lost", refused, r.stored(), lost.Hits())
 		}
 	})
