@@ -33,7 +33,8 @@ func TestAdminRequestsOutlastAChangeOfLeaders(t *testing.T) {
 		},
 		kmsg.DeleteRecords: func() []int16 {
 			both := []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 0}, {Partition: 1}}
-			req := &kmsg.DeleteRecordsRequest{TimeoutMillis: 30_000, Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: "t", Partitions: both}}}
+			topics := []kmsg.DeleteRecordsRequestTopic{{Topic: "t", Partitions: both}}
+			req := &kmsg.DeleteRecordsRequest{TimeoutMillis: 30_000, Topics: topics}
 			got := must.Get(client.Call[*kmsg.DeleteRecordsResponse](t.Context(), admin, "deleteRecords", req)).Topics[0].Partitions
 			return []int16{got[0].ErrorCode, got[1].ErrorCode}
 		},

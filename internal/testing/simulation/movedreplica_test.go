@@ -35,9 +35,8 @@ func TestAFetchTellsAMovedReplicaFromADeletedTopic(t *testing.T) {
 			scenario(t, func(c *cluster) {
 				req := kmsg.NewPtrFetchRequest()
 				req.MinBytes, req.MaxWaitMillis = 1, 1000
-				req.Topics = []kmsg.FetchRequestTopic{
-					{Topic: "t", TopicID: c.topicID("t"), Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}},
-				}
+				partitions := []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}
+				req.Topics = []kmsg.FetchRequestTopic{{Topic: "t", TopicID: c.topicID("t"), Partitions: partitions}}
 				fetch := func() error {
 					resp, err := route{c, A}.Request(c.t.Context(), client.UpTo{Request: req, Version: tt.version})
 					if err != nil {
