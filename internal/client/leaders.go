@@ -19,13 +19,24 @@ func duringLeaderChange(ctx context.Context) Retry {
 }
 
 // requestLeaders sends a request that franz-go divides among the leaders of its partitions, and repeats it while one of them changes.
-// franz-go follows only one of two leaders of a topic that move at once. The last response is returned in any case.
-func (a *Admin) requestLeaders(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
-	duringLeaderChange(ctx).Poll(ctx, func() bool {
-		resp, err = a.Client.Request(ctx, req)
-		return err != nil || !leaderChanges(resp)
+// franz-go follows only one of two leaders of a topic that move at once. If a repeat fails, the response before it is returned.
+//
+// Like the retries of franz-go and of call, a repeat includes partitions that have succeeded. So a deletion must name fixed offsets.
+func (a *Admin) requestLeaders(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := a.Client.Request(ctx, req)
+	if err != nil || !leaderChanges(resp) {
+		return resp, err
+	}
+	repeats, cancel := context.WithTimeout(ctx, deadline.Left(ctx)/2)
+	defer cancel()
+	duringLeaderChange(ctx).Poll(repeats, func() bool {
+		newer, err := a.Client.Request(repeats, req)
+		if err == nil {
+			resp = newer
+		}
+		return !leaderChanges(resp)
 	})
-	return resp, err
+	return resp, nil
 }
 
 func leaderChanges(resp kmsg.Response) bool {

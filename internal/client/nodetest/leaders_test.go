@@ -58,3 +58,24 @@ func TestAdminRequestsOutlastAChangeOfLeaders(t *testing.T) {
 		}
 	}
 }
+
+// The first response refuses one partition, and the repeated request gets no response.
+func TestAFailedRepeatKeepsTheEarlierAnswers(t *testing.T) {
+	var faults quiretest.Faults
+	c := quiretest.StartCluster(t, 1, quiretest.WithFaults(&faults), quiretest.WithTopic("t", 2))
+	properties := client.Properties{"bootstrap.servers": c.Addr(1), "default.api.timeout.ms": "4000", "request.timeout.ms": "4000"}
+	admin := must.Get(client.NewAdmin(client.Unobserved, properties, "test"))
+	defer admin.Close()
+	faults.Inject(quiretest.Fault{API: kmsg.ListOffsets, Topic: "t", Partition: new(1), Times: 1, Err: kerr.OffsetNotAvailable})
+	lost := faults.Inject(quiretest.Fault{API: kmsg.ListOffsets, Topic: "t", Partition: new(1), Disconnect: true})
+
+	both := []kmsg.ListOffsetsRequestTopicPartition{
+		{Partition: 0, CurrentLeaderEpoch: -1, Timestamp: -1}, {Partition: 1, CurrentLeaderEpoch: -1, Timestamp: -1},
+	}
+	req := &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: both}}}
+	resp, err := client.Call[*kmsg.ListOffsetsResponse](t.Context(), admin, "listOffsets", req)
+	must.Succeed(t, err)
+	if got := resp.Topics[0].Partitions; got[0].ErrorCode != 0 || got[1].ErrorCode != kerr.OffsetNotAvailable.Code || lost.Hits() == 0 {
+		t.Errorf("after %d lost requests, the partitions are %+v", lost.Hits(), got)
+	}
+}

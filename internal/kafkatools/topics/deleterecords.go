@@ -3,7 +3,9 @@ package topics
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -114,79 +116,112 @@ func parseOffsetFile(text []byte) ([]client.PartitionOffset, error) {
 	return rows, nil
 }
 
+// highWatermark is the offset in the file that asks to delete all records of a partition.
+const highWatermark = -1
+
+// findDeletionLeaders is the name of the call that a timeout reports.
+const findDeletionLeaders = "topicMetadata"
+
+// A deletion moves each partition from pending to results.
+type deletion struct {
+	admin   *client.Admin
+	pending map[client.TopicPartition]int64  // the new start offset
+	results map[client.TopicPartition]string // the output
+}
+
 func requestDeletion(ctx context.Context, a *client.Admin, env command.Env, wanted []client.PartitionOffset) error {
 	fmt.Fprintln(env.Stdout, "Executing records delete operation")
-	result := make(map[client.TopicPartition]string, len(wanted))
-	req := kmsg.NewPtrDeleteRecordsRequest()
-	req.TimeoutMillis = a.TimeoutMillis()
-	unknown, err := unknownTopics(ctx, a, wanted)
-	if err != nil {
-		for _, w := range wanted {
-			result[w.TopicPartition] = "error: " + javacompat.AsException(err).Error()
-		}
-	}
+	d := deletion{admin: a, pending: map[client.TopicPartition]int64{}, results: map[client.TopicPartition]string{}}
 	for _, w := range wanted {
-		switch {
-		case err != nil:
-			continue
-		case unknown[w.Topic]:
-			// Java's client asks for the partition's leader until its time is over.
-			result[w.TopicPartition] = "error: " + javacompat.Throw(javacompat.KafkaErrors+"TimeoutException", fmt.Sprintf("Call(callName=topicMetadata) timed out after %d ms", a.APITimeout.Milliseconds())).Error()
-			continue
-		}
-		i := slices.IndexFunc(req.Topics, func(t kmsg.DeleteRecordsRequestTopic) bool { return t.Topic == w.Topic })
-		if i < 0 {
-			i = len(req.Topics)
-			t := kmsg.NewDeleteRecordsRequestTopic()
-			t.Topic = w.Topic
-			req.Topics = append(req.Topics, t)
-		}
-		p := kmsg.NewDeleteRecordsRequestTopicPartition()
-		p.Partition, p.Offset = w.Partition, w.Offset
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
+		d.pending[w.TopicPartition] = w.Offset
 	}
-	if len(req.Topics) > 0 {
-		resp, err := client.Call[*kmsg.DeleteRecordsResponse](ctx, a, "deleteRecords", req)
-		if err != nil {
-			for _, w := range wanted {
-				if !unknown[w.Topic] {
-					result[w.TopicPartition] = "error: " + javacompat.AsException(err).Error()
-				}
-			}
-		} else {
-			noteDeleted(env, resp, result)
-		}
+	if err := d.run(ctx, env); err != nil {
+		d.fail(err, d.partitions()...)
 	}
 	fmt.Fprintln(env.Stdout, "Records delete operation completed:")
 	slices.SortFunc(wanted, client.ComparePartitionOffsets)
 	for _, w := range wanted {
-		fmt.Fprintf(env.Stdout, "partition: %s\t%s\n", w.TopicPartition, result[w.TopicPartition])
+		fmt.Fprintf(env.Stdout, "partition: %s\t%s\n", w.TopicPartition, d.results[w.TopicPartition])
 	}
 	return nil
 }
 
-// unknownTopics are those that the cluster does not have.
-func unknownTopics(ctx context.Context, a *client.Admin, wanted []client.PartitionOffset) (map[string]bool, error) {
-	var topics []string
-	for _, w := range wanted {
-		if !slices.Contains(topics, w.Topic) {
-			topics = append(topics, w.Topic)
+func (d deletion) partitions() []client.TopicPartition { return slices.Collect(maps.Keys(d.pending)) }
+
+func (d deletion) fail(err error, partitions ...client.TopicPartition) {
+	for _, p := range partitions {
+		d.results[p] = "error: " + javacompat.AsException(err).Error()
+		delete(d.pending, p)
+	}
+}
+
+// run returns an error that applies to all pending partitions.
+func (d deletion) run(ctx context.Context, env command.Env) error {
+	if err := d.failLeaderless(ctx); err != nil {
+		return err
+	}
+	if err := d.resolveHighWatermarks(ctx); err != nil || len(d.pending) == 0 {
+		return err
+	}
+	req := kmsg.NewPtrDeleteRecordsRequest()
+	req.TimeoutMillis = d.admin.TimeoutMillis()
+	for topic, numbers := range client.ByTopic(d.partitions()) {
+		t := kmsg.DeleteRecordsRequestTopic{Topic: topic}
+		for _, number := range numbers {
+			offset := d.pending[client.TopicPartition{Topic: topic, Partition: number}]
+			t.Partitions = append(t.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: number, Offset: offset})
 		}
+		req.Topics = append(req.Topics, t)
 	}
-	if topics == nil {
-		return nil, nil
-	}
-	resp, err := a.Metadata(ctx, "topicMetadata", topics)
+	resp, err := client.Call[*kmsg.DeleteRecordsResponse](ctx, d.admin, "deleteRecords", req)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	unknown := map[string]bool{}
+	noteDeleted(env, resp, d.results)
+	return nil
+}
+
+// failLeaderless ends the partitions that no broker can answer for. franz-go would fail the whole request for one of them.
+func (d deletion) failLeaderless(ctx context.Context) error {
+	if len(d.pending) == 0 {
+		return nil
+	}
+	byTopic := maps.Collect(client.ByTopic(d.partitions()))
+	resp, err := d.admin.Metadata(ctx, findDeletionLeaders, slices.Collect(maps.Keys(byTopic)))
+	if err != nil {
+		return err
+	}
 	for _, t := range resp.Topics {
-		if t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
-			unknown[*t.Topic] = true
+		leaders := map[int32]int32{}
+		for _, p := range t.Partitions {
+			leaders[p.Partition] = p.Leader
+		}
+		for _, number := range byTopic[*t.Topic] {
+			p := client.TopicPartition{Topic: *t.Topic, Partition: number}
+			switch leader, exists := leaders[number]; {
+			case t.ErrorCode == kerr.UnknownTopicOrPartition.Code: // Java's client asks for the leader until its time is over
+				d.fail(&client.TimeoutError{Call: findDeletionLeaders, After: d.admin.APITimeout}, p)
+			case !exists:
+				d.fail(client.BrokerError(cmp.Or(t.ErrorCode, kerr.UnknownTopicOrPartition.Code), nil), p)
+			case leader < 0:
+				d.fail(client.BrokerError(kerr.LeaderNotAvailable.Code, nil), p)
+			}
 		}
 	}
-	return unknown, nil
+	return nil
+}
+
+// resolveHighWatermarks replaces highWatermark with offsets. Otherwise a repeated request would delete the records written since the first.
+func (d deletion) resolveHighWatermarks(ctx context.Context) error {
+	unresolved := slices.DeleteFunc(d.partitions(), func(p client.TopicPartition) bool { return d.pending[p] != highWatermark })
+	ends, err := d.admin.ListOffsets(ctx, unresolved, client.OffsetSpecs["latest"])
+	if partial, ok := errors.AsType[*client.PartialError](err); ok {
+		d.fail(partial.First, partial.Missing...)
+	} else if err != nil {
+		return err
+	}
+	maps.Copy(d.pending, ends)
+	return nil
 }
 
 // noteDeleted turns a response into the output line of each partition.
