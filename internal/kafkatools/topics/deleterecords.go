@@ -211,7 +211,7 @@ func (d deletion) failLeaderless(ctx context.Context) error {
 	return nil
 }
 
-// resolveHighWatermarks replaces highWatermark with offsets. Otherwise a repeated request would delete the records written since the first.
+// resolveHighWatermarks replaces highWatermark with offsets. Otherwise a retry would delete the records written since the first try.
 func (d deletion) resolveHighWatermarks(ctx context.Context) error {
 	unresolved := slices.DeleteFunc(d.partitions(), func(p client.TopicPartition) bool { return d.pending[p] != highWatermark })
 	ends, err := d.admin.ListOffsets(ctx, unresolved, client.OffsetSpecs["latest"])

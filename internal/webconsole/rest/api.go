@@ -215,12 +215,13 @@ func newMux() *http.ServeMux {
 func (a *API) Serve(ctx context.Context, r Request) (status int, body []byte) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	claim := a.node.Memory.Reports.Claim()
+	pool := a.node.Memory.Reports
 	if r.Local { // the node that asks holds a claim on its own Reports
-		claim = a.node.Memory.PeerReports.Claim()
+		pool = a.node.Memory.PeerReports
 	}
-	defer claim.Release()
-	result, err := a.run(ctx, r, &claim)
+	ctx, claim := newRequestClaim(ctx, pool)
+	defer claim.release()
+	result, err := a.run(ctx, r, claim)
 	guard.NoteMemoryRefusal(ctx, a.node.Log, err)
 	if err == nil {
 		body, err = json.Marshal(result)
@@ -231,7 +232,7 @@ func (a *API) Serve(ctx context.Context, r Request) (status int, body []byte) {
 	return http.StatusOK, body
 }
 
-func (a *API) run(ctx context.Context, r Request, claim *memory.Claim) (any, error) {
+func (a *API) run(ctx context.Context, r Request, claim *requestClaim) (any, error) {
 	parsed, err := http.NewRequestWithContext(ctx, r.Method, r.URL, nil)
 	if err != nil {
 		return nil, badRequest("%v", err)

@@ -16,7 +16,6 @@ import (
 
 	"github.com/quire-log/quire/internal/admin/health"
 	"github.com/quire-log/quire/internal/admin/manage"
-	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 )
@@ -26,7 +25,7 @@ type call struct {
 	*API
 	ctx     context.Context
 	request Request
-	claim   *memory.Claim // until the response is encoded
+	claim   *requestClaim // until the response is encoded
 	session acl.Session
 	client  kmsg.Requestor // this broker, as the caller
 	img     *metadata.Image

@@ -4,7 +4,8 @@
 //	I2  a handler runs only for a caller with the route's permission in package routeacl; for more, it sends Kafka requests as the caller
 //	I3  a caller who may not describe a topic or group does not learn whether it exists
 //	I4  a list includes what the reachable brokers know, and names the others
-//	I5  no work outlives its request: a long task is a state in the metadata, or a scan that the caller resumes
+//	I5  only a report that waits for a disk outlives its request, and it keeps no claim on memory. A long task is a state in the
+//	    metadata, or a scan that the caller resumes
 //
 // Passwords, cookies and the checks of a browser's headers are not known here.
 package rest

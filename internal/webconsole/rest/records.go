@@ -200,7 +200,7 @@ func readRecord(c *call) (any, error) {
 	d := c.decoding(c.path("topic"))
 	defer d.end()
 	return c.withRecord(func(t *metadata.Topic, n int32, e record.Entry, r *record.Record) (_ any, err error) {
-		if err := c.claim.GrowTo(c.ctx, recordCopies*int64(len(r.Key)+len(r.Value))); err != nil {
+		if err := c.claim.growTo(c.ctx, recordCopies*int64(len(r.Key)+len(r.Value))); err != nil {
 			return nil, err
 		}
 		v := viewRecord(n, e, r, inflatedBytesMax, headersMax).withDecoded(r, d.decode(e, r, true), d.decode(e, r, false), inflatedBytesMax)
