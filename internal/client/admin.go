@@ -90,8 +90,8 @@ func (a *Admin) request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 	if group, ok := groupRoutedHere(req); ok {
 		return a.requestCoordinator(ctx, group, req)
 	}
-	if key := kmsg.Key(req.Key()); key == kmsg.ListOffsets || key == kmsg.DeleteRecords {
-		return a.requestLeaders(ctx, req)
+	if r, ok := req.(*kmsg.ListOffsetsRequest); ok {
+		return a.requestOffsets(ctx, r)
 	}
 	if a.usesQuickest {
 		return a.askWhoAnswers(ctx, req)

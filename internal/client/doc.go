@@ -9,4 +9,5 @@
 //	I6  a broker is avoided as silent only while another one is not, and only until it answers again
 //	I7  every request ends with its context
 //	I8  closing a Consumer takes a bounded time, whatever its coordinator does
+//	I9  DeleteRecords never asks again for a partition whose deletion was confirmed
 package client

@@ -18,20 +18,17 @@ func duringLeaderChange(ctx context.Context) Retry {
 	return Retry{Until: time.Now().Add(min(newLeaderPatience, deadline.Left(ctx)/2))}
 }
 
-// requestLeaders sends a request that franz-go divides among the leaders of its partitions, and repeats it while one of them changes.
+// requestOffsets lets franz-go divide a request among the leaders of its partitions, and repeats it while one of them changes.
 // franz-go follows only one of two leaders of a topic that move at once. If a repeat fails, the response before it is returned.
-//
-// Like the retries of franz-go and of call, a repeat includes partitions that have succeeded. So a deletion must name fixed offsets.
-func (a *Admin) requestLeaders(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	resp, err := a.Client.Request(ctx, req)
+func (a *Admin) requestOffsets(ctx context.Context, req *kmsg.ListOffsetsRequest) (kmsg.Response, error) {
+	resp, err := req.RequestWith(ctx, a.Client)
 	if err != nil || !leaderChanges(resp) {
 		return resp, err
 	}
 	repeats, cancel := context.WithTimeout(ctx, deadline.Left(ctx)/2)
 	defer cancel()
 	duringLeaderChange(ctx).Poll(repeats, func() bool {
-		newer, err := a.Client.Request(repeats, req)
-		if err == nil {
+		if newer, err := req.RequestWith(repeats, a.Client); err == nil {
 			resp = newer
 		}
 		return !leaderChanges(resp)
@@ -39,21 +36,13 @@ func (a *Admin) requestLeaders(ctx context.Context, req kmsg.Request) (kmsg.Resp
 	return resp, nil
 }
 
-func leaderChanges(resp kmsg.Response) bool {
-	codes := map[int16]bool{}
-	switch resp := resp.(type) {
-	case *kmsg.ListOffsetsResponse:
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				codes[p.ErrorCode] = true
-			}
-		}
-	case *kmsg.DeleteRecordsResponse:
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				codes[p.ErrorCode] = true
+func leaderChanges(resp *kmsg.ListOffsetsResponse) bool {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == kerr.NotLeaderForPartition.Code || p.ErrorCode == kerr.OffsetNotAvailable.Code {
+				return true
 			}
 		}
 	}
-	return codes[kerr.NotLeaderForPartition.Code] || codes[kerr.OffsetNotAvailable.Code]
+	return false
 }

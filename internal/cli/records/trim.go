@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
@@ -166,35 +165,31 @@ func (p *trimPlan) apply(ctx context.Context, a *client.Admin) error {
 	if t.TopicID != p.topicID {
 		return fmt.Errorf("topic %s was deleted and created again; nothing was changed", p.Topic)
 	}
-	topic := kmsg.DeleteRecordsRequestTopic{Topic: p.Topic}
+	offsets := map[client.TopicPartition]int64{}
 	for _, row := range p.Partitions {
 		if row.NewStart > row.Start {
-			part := kmsg.DeleteRecordsRequestTopicPartition{Partition: row.Partition, Offset: row.NewStart}
-			topic.Partitions = append(topic.Partitions, part)
+			offsets[client.TopicPartition{Topic: p.Topic, Partition: row.Partition}] = row.NewStart
 		}
 	}
-	req := &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{topic}, TimeoutMillis: a.TimeoutMillis()}
-	resp, err := client.Call[*kmsg.DeleteRecordsResponse](ctx, a, "deleteRecords", req)
-	if err != nil {
-		return fmt.Errorf("%w\nSome partitions may have been trimmed; see quire topic describe %s", err, p.Topic)
-	}
+	outcomes := a.DeleteRecords(ctx, offsets)
 	var failures []error
-	for _, answer := range resp.Topics {
-		for _, part := range answer.Partitions {
-			err := client.Needs(client.BrokerError(part.ErrorCode, nil), "Delete on topic "+p.Topic)
-			if client.Is(err, kerr.PolicyViolation) && p.Topic == metadata.SchemasTopic {
-				err = errors.New("the topic holds the schemas of the schema registry; quire schema delete removes one")
-			} else if client.Is(err, kerr.PolicyViolation) {
-				err = errors.New("the topic's cleanup.policy must include delete, and it must not be a mirror; " +
-					"quire erase removes single keys, and quire mirror run --retention shortens a mirror")
-			}
-			if err != nil {
-				failures = append(failures, fmt.Errorf("partition %d: %w", part.Partition, err))
-			}
+	for _, row := range p.Partitions {
+		err := client.Needs(outcomes[client.TopicPartition{Topic: p.Topic, Partition: row.Partition}].Err, "Delete on topic "+p.Topic)
+		switch {
+		case err == nil:
+			continue
+		case client.Is(err, kerr.PolicyViolation) && p.Topic == metadata.SchemasTopic:
+			err = errors.New("the topic holds the schemas of the schema registry; quire schema delete removes one")
+		case client.Is(err, kerr.PolicyViolation):
+			err = errors.New("the topic's cleanup.policy must include delete, and it must not be a mirror; " +
+				"quire erase removes single keys, and quire mirror run --retention shortens a mirror")
+		case client.MayPass(err) || ctx.Err() != nil:
+			err = fmt.Errorf("%w\nIt may have been trimmed; see quire topic describe %s", err, p.Topic)
 		}
+		failures = append(failures, fmt.Errorf("partition %d: %w", row.Partition, err))
 	}
 	if len(failures) > 0 {
-		return fmt.Errorf("%d of %s failed; %w", len(failures), command.Count(int64(len(topic.Partitions)), "partition"), failures[0])
+		return fmt.Errorf("%d of %s failed; %w", len(failures), command.Count(int64(len(offsets)), "partition"), failures[0])
 	}
 	p.Applied = true
 	return nil

@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -11,6 +12,8 @@ import (
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
+
+var first, second = client.TopicPartition{Topic: "t"}, client.TopicPartition{Topic: "t", Partition: 1}
 
 // Both leaders of a topic refuse a request at the same time.
 func TestAdminRequestsOutlastAChangeOfLeaders(t *testing.T) {
@@ -31,12 +34,15 @@ func TestAdminRequestsOutlastAChangeOfLeaders(t *testing.T) {
 			got := must.Get(client.Call[*kmsg.ListOffsetsResponse](t.Context(), admin, "listOffsets", req)).Topics[0].Partitions
 			return []int16{got[0].ErrorCode, got[1].ErrorCode}
 		},
-		kmsg.DeleteRecords: func() []int16 {
-			both := []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 0}, {Partition: 1}}
-			topics := []kmsg.DeleteRecordsRequestTopic{{Topic: "t", Partitions: both}}
-			req := &kmsg.DeleteRecordsRequest{TimeoutMillis: 30_000, Topics: topics}
-			got := must.Get(client.Call[*kmsg.DeleteRecordsResponse](t.Context(), admin, "deleteRecords", req)).Topics[0].Partitions
-			return []int16{got[0].ErrorCode, got[1].ErrorCode}
+		kmsg.DeleteRecords: func() (codes []int16) {
+			for _, outcome := range admin.DeleteRecords(t.Context(), map[client.TopicPartition]int64{first: 0, second: 0}) {
+				var code int16
+				if outcome.Err != nil {
+					code = client.AsError(outcome.Err).Kind.(*kerr.Error).Code
+				}
+				codes = append(codes, code)
+			}
+			return codes
 		},
 	}
 	for _, tt := range []struct {
@@ -77,5 +83,34 @@ func TestAFailedRepeatKeepsTheEarlierAnswers(t *testing.T) {
 	must.Succeed(t, err)
 	if got := resp.Topics[0].Partitions; got[0].ErrorCode != 0 || got[1].ErrorCode != kerr.OffsetNotAvailable.Code || lost.Hits() == 0 {
 		t.Errorf("after %d lost requests, the partitions are %+v", lost.Hits(), got)
+	}
+}
+
+func TestADeletionReportsEachPartitionBesideAFailedLeader(t *testing.T) {
+	for name, tt := range map[string]struct {
+		fault quiretest.Fault
+		want  error
+	}{
+		"a lost response":    {quiretest.Fault{Disconnect: true, AfterHandling: true, Times: 1}, nil},
+		"no response":        {quiretest.Fault{Delay: time.Hour}, kerr.RequestTimedOut},
+		"a lasting refusal":  {quiretest.Fault{Err: kerr.NotLeaderForPartition}, kerr.RequestTimedOut},
+		"a failed directory": {quiretest.Fault{Err: kerr.KafkaStorageError, Times: 1}, kerr.KafkaStorageError},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var faults quiretest.Faults
+			c := quiretest.StartCluster(t, 2, quiretest.WithFaults(&faults), quiretest.WithTopic("t", 2))
+			properties := client.Properties{"bootstrap.servers": c.Addr(1), "default.api.timeout.ms": "5000", "request.timeout.ms": "5000"}
+			admin := must.Get(client.NewAdmin(client.Unobserved, properties, "test"))
+			defer admin.Close()
+			tt.fault.API, tt.fault.Node = kmsg.DeleteRecords, c.Leader("t", 1)
+			faults.Inject(tt.fault)
+			healthy := faults.Inject(quiretest.Fault{API: kmsg.DeleteRecords, Node: c.Leader("t", 0), Delay: time.Nanosecond})
+
+			got := admin.DeleteRecords(t.Context(), map[client.TopicPartition]int64{first: -1, second: -1})
+			if len(got) != 2 || got[first].Err != nil || !errors.Is(got[second].Err, tt.want) || healthy.Hits() != 1 {
+				t.Errorf("the healthy leader got %d requests, and the outcomes are %v", healthy.Hits(), got)
+			}
+		})
 	}
 }

@@ -5,12 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/client"
@@ -68,7 +66,8 @@ func deleteRecords(ctx context.Context, env command.Env, args []string) error {
 	if err != nil {
 		return err
 	}
-	return requestDeletion(ctx, admin, env, wanted)
+	requestDeletion(ctx, admin, env, wanted)
+	return nil
 }
 
 // parseOffsetFile reads the new start offset of each partition. A partition may be named only once.
@@ -116,128 +115,29 @@ func parseOffsetFile(text []byte) ([]client.PartitionOffset, error) {
 	return rows, nil
 }
 
-// highWatermark is the offset in the file that asks to delete all records of a partition.
-const highWatermark = -1
-
-// findDeletionLeaders is the name of the call that a timeout reports.
-const findDeletionLeaders = "topicMetadata"
-
-// A deletion moves each partition from pending to results.
-type deletion struct {
-	admin   *client.Admin
-	pending map[client.TopicPartition]int64  // the new start offset
-	results map[client.TopicPartition]string // the output
-}
-
-func requestDeletion(ctx context.Context, a *client.Admin, env command.Env, wanted []client.PartitionOffset) error {
+func requestDeletion(ctx context.Context, a *client.Admin, env command.Env, wanted []client.PartitionOffset) {
 	fmt.Fprintln(env.Stdout, "Executing records delete operation")
-	d := deletion{admin: a, pending: map[client.TopicPartition]int64{}, results: map[client.TopicPartition]string{}}
+	offsets := make(map[client.TopicPartition]int64, len(wanted))
 	for _, w := range wanted {
-		d.pending[w.TopicPartition] = w.Offset
+		offsets[w.TopicPartition] = w.Offset
 	}
-	if err := d.run(ctx, env); err != nil {
-		d.fail(err, d.partitions()...)
-	}
+	outcomes := a.DeleteRecords(ctx, offsets)
 	fmt.Fprintln(env.Stdout, "Records delete operation completed:")
 	slices.SortFunc(wanted, client.ComparePartitionOffsets)
 	for _, w := range wanted {
-		fmt.Fprintf(env.Stdout, "partition: %s\t%s\n", w.TopicPartition, d.results[w.TopicPartition])
-	}
-	return nil
-}
-
-func (d deletion) partitions() []client.TopicPartition { return slices.Collect(maps.Keys(d.pending)) }
-
-func (d deletion) fail(err error, partitions ...client.TopicPartition) {
-	for _, p := range partitions {
-		d.results[p] = "error: " + javacompat.AsException(err).Error()
-		delete(d.pending, p)
-	}
-}
-
-// run returns an error that applies to all pending partitions.
-func (d deletion) run(ctx context.Context, env command.Env) error {
-	if err := d.failLeaderless(ctx); err != nil {
-		return err
-	}
-	if err := d.resolveHighWatermarks(ctx); err != nil || len(d.pending) == 0 {
-		return err
-	}
-	req := kmsg.NewPtrDeleteRecordsRequest()
-	req.TimeoutMillis = d.admin.TimeoutMillis()
-	for topic, numbers := range client.ByTopic(d.partitions()) {
-		t := kmsg.DeleteRecordsRequestTopic{Topic: topic}
-		for _, number := range numbers {
-			offset := d.pending[client.TopicPartition{Topic: topic, Partition: number}]
-			t.Partitions = append(t.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: number, Offset: offset})
+		outcome := outcomes[w.TopicPartition]
+		if outcome.Err == nil {
+			fmt.Fprintf(env.Stdout, "partition: %s\tlow_watermark: %d\n", w.TopicPartition, outcome.LowWatermark)
+			continue
 		}
-		req.Topics = append(req.Topics, t)
-	}
-	resp, err := client.Call[*kmsg.DeleteRecordsResponse](ctx, d.admin, "deleteRecords", req)
-	if err != nil {
-		return err
-	}
-	noteDeleted(env, resp, d.results)
-	return nil
-}
-
-// failLeaderless ends the partitions that no broker can answer for. franz-go would fail the whole request for one of them.
-func (d deletion) failLeaderless(ctx context.Context) error {
-	if len(d.pending) == 0 {
-		return nil
-	}
-	byTopic := maps.Collect(client.ByTopic(d.partitions()))
-	resp, err := d.admin.Metadata(ctx, findDeletionLeaders, slices.Collect(maps.Keys(byTopic)))
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		leaders := map[int32]int32{}
-		for _, p := range t.Partitions {
-			leaders[p.Partition] = p.Leader
+		if client.Is(outcome.Err, kerr.UnknownTopicOrPartition) { // Java's client asks for the leader until its time is over
+			outcome.Err = &client.TimeoutError{Call: client.FindLeadersCall, After: a.APITimeout}
 		}
-		for _, number := range byTopic[*t.Topic] {
-			p := client.TopicPartition{Topic: *t.Topic, Partition: number}
-			switch leader, exists := leaders[number]; {
-			case t.ErrorCode == kerr.UnknownTopicOrPartition.Code: // Java's client asks for the leader until its time is over
-				d.fail(&client.TimeoutError{Call: findDeletionLeaders, After: d.admin.APITimeout}, p)
-			case !exists:
-				d.fail(client.BrokerError(cmp.Or(t.ErrorCode, kerr.UnknownTopicOrPartition.Code), nil), p)
-			case leader < 0:
-				d.fail(client.BrokerError(kerr.LeaderNotAvailable.Code, nil), p)
-			}
+		if refusal, ok := errors.AsType[*kerr.Error](outcome.Err); ok && !refusal.Retriable {
+			message := fmt.Sprintf("DeleteRecords request for topic partition %s failed due to an unexpected error %s",
+				w.TopicPartition, refusal.Message)
+			toolclient.AdminLog(env).Unexpected("DeleteRecordsHandler", message)
 		}
-	}
-	return nil
-}
-
-// resolveHighWatermarks replaces highWatermark with offsets. Otherwise a retry would delete the records written since the first try.
-func (d deletion) resolveHighWatermarks(ctx context.Context) error {
-	unresolved := slices.DeleteFunc(d.partitions(), func(p client.TopicPartition) bool { return d.pending[p] != highWatermark })
-	ends, err := d.admin.ListOffsets(ctx, unresolved, client.OffsetSpecs["latest"])
-	if partial, ok := errors.AsType[*client.PartialError](err); ok {
-		d.fail(partial.First, partial.Missing...)
-	} else if err != nil {
-		return err
-	}
-	maps.Copy(d.pending, ends)
-	return nil
-}
-
-// noteDeleted turns a response into the output line of each partition.
-func noteDeleted(env command.Env, resp *kmsg.DeleteRecordsResponse, result map[client.TopicPartition]string) {
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			at := client.TopicPartition{Topic: t.Topic, Partition: p.Partition}
-			switch e := javacompat.BrokerError(p.ErrorCode, nil); {
-			case e == nil:
-				result[at] = fmt.Sprintf("low_watermark: %d", p.LowWatermark)
-			default:
-				message := fmt.Sprintf("DeleteRecords request for topic partition %s failed due to an unexpected error %s",
-					at, kerr.TypedErrorForCode(p.ErrorCode).Message)
-				toolclient.AdminLog(env).Unexpected("DeleteRecordsHandler", message)
-				result[at] = "error: " + e.Error()
-			}
-		}
+		fmt.Fprintf(env.Stdout, "partition: %s\terror: %s\n", w.TopicPartition, javacompat.AsException(outcome.Err).Error())
 	}
 }
