@@ -100,7 +100,10 @@ func TestADeletionReportsEachPartitionBesideAFailedLeader(t *testing.T) {
 			t.Parallel()
 			var faults quiretest.Faults
 			c := quiretest.StartCluster(t, 2, quiretest.WithFaults(&faults), quiretest.WithTopic("t", 2))
-			properties := client.Properties{"bootstrap.servers": c.Addr(1), "default.api.timeout.ms": "5000", "request.timeout.ms": "5000"}
+			properties := client.Properties{"bootstrap.servers": c.Addr(1)}
+			if errors.Is(tt.want, kerr.RequestTimedOut) {
+				properties["default.api.timeout.ms"], properties["request.timeout.ms"] = "5000", "5000"
+			}
 			admin := must.Get(client.NewAdmin(client.Unobserved, properties, "test"))
 			defer admin.Close()
 			tt.fault.API, tt.fault.Node = kmsg.DeleteRecords, c.Leader("t", 1)
@@ -112,5 +115,24 @@ func TestADeletionReportsEachPartitionBesideAFailedLeader(t *testing.T) {
 				t.Errorf("the healthy leader got %d requests, and the outcomes are %v", healthy.Hits(), got)
 			}
 		})
+	}
+}
+
+func TestASilentLeaderDelaysNoRetryOfADeletion(t *testing.T) {
+	var faults quiretest.Faults
+	c := quiretest.StartCluster(t, 2, quiretest.WithFaults(&faults), quiretest.WithTopic("t", 2))
+	admin := must.Get(client.NewAdmin(client.Unobserved, client.Properties{"bootstrap.servers": c.Addr(1)}, "test"))
+	defer admin.Close()
+	silent := faults.Inject(quiretest.Fault{API: kmsg.DeleteRecords, Node: c.Leader("t", 1), Delay: time.Hour})
+	refused := faults.Inject(quiretest.Fault{API: kmsg.DeleteRecords, Node: c.Leader("t", 0), Times: 2, Err: kerr.NotLeaderForPartition})
+
+	outcomes := make(chan map[client.TopicPartition]client.Deletion, 1)
+	go func() {
+		outcomes <- admin.DeleteRecords(t.Context(), map[client.TopicPartition]int64{first: -1, second: -1})
+	}()
+	must.Eventually(t, "the refused partition is asked again", func() bool { return refused.Hits() == 2 && silent.Hits() > 0 })
+	faults.Clear()
+	if got := <-outcomes; got[first].Err != nil || got[second].Err != nil || silent.Hits() != 1 {
+		t.Errorf("the silent leader got %d requests, and the outcomes are %v", silent.Hits(), got)
 	}
 }

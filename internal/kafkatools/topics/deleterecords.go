@@ -133,7 +133,7 @@ func requestDeletion(ctx context.Context, a *client.Admin, env command.Env, want
 		if client.Is(outcome.Err, kerr.UnknownTopicOrPartition) { // Java's client asks for the leader until its time is over
 			outcome.Err = &client.TimeoutError{Call: client.FindLeadersCall, After: a.APITimeout}
 		}
-		if refusal, ok := errors.AsType[*kerr.Error](outcome.Err); ok && !refusal.Retriable {
+		if refusal, ok := errors.AsType[*kerr.Error](outcome.Err); ok && outcome.FromLeader {
 			message := fmt.Sprintf("DeleteRecords request for topic partition %s failed due to an unexpected error %s",
 				w.TopicPartition, refusal.Message)
 			toolclient.AdminLog(env).Unexpected("DeleteRecordsHandler", message)
