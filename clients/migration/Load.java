@@ -236,7 +236,10 @@ public class Load {
     static void checkOffsets() throws Exception {
         for (var group : committed.keySet()) {
             var floors = new HashMap<>(committedBy(group));
-            var stored = admin.listConsumerGroupOffsets(group).partitionsToOffsetAndMetadata().get();
+            // A new Kafka coordinator shows the last commit only to a stable read, as consumers make it, until its high watermark advances.
+            // The groups of transactions are hardly ever stable, and their floors are older than that commit.
+            var options = new ListConsumerGroupOffsetsOptions().requireStable(received.containsKey(group));
+            var stored = admin.listConsumerGroupOffsets(group, options).partitionsToOffsetAndMetadata().get();
             floors.forEach((tp, floor) -> {
                 if (stored.get(tp) == null || stored.get(tp).offset() < floor) failures.add(group + " " + tp + " went back from " + floor + " to " + stored.get(tp));
             });
