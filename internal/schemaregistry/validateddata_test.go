@@ -164,6 +164,7 @@ func TestCountingSkipsWhatItHasNoTimeFor(t *testing.T) {
 			t.Errorf("counting has taken %v, and found %+v in the quiet topic", spent, quiet.counted())
 		}
 		time.Sleep(time.Hour)
+		synctest.Wait()
 		if count := busy.counted(); count.Skipped == 0 || count.Valid+count.Skipped != batches*records || r.samples.bytes != 0 {
 			t.Errorf("the count is %+v, and the queue holds %d bytes", count, r.samples.bytes)
 		}
