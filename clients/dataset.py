@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from confluent_kafka import KafkaError, Message, Producer, TopicPartition
+from confluent_kafka import IsolationLevel, KafkaError, Message, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
 from drivers import CODECS, COMMON_CODECS, PRODUCERS, Record, Settings, expect
@@ -88,8 +88,8 @@ class Dataset:
 
         self.opening, *shares = [records[i::8] for i in range(8)]
         # kafkajs returns aborted records if two aborted transactions overlap, also from Kafka. So they do only where it lacks a codec.
-        may_overlap = not set(codecs) <= set(COMMON_CODECS)
-        outcomes = [(True, False), (False, True), (False, False), (True, may_overlap)]
+        self.may_overlap = not set(codecs) <= set(COMMON_CODECS)
+        outcomes = [(True, False), (False, True), (False, False), (True, self.may_overlap)]
         self.rounds = [self.draw_round(share, [False, *aborts]) for share, aborts in zip(shares, seeded.sample(outcomes * 2, len(shares)))]
         # A consumer that stops at a count must pass all aborted records to reach these.
         closing = [self.draw_record(partition, b"last") for partition in used]
@@ -142,6 +142,19 @@ class Dataset:
             producer.init_transactions(PATIENCE)
         for each in self.rounds:
             self.write_round(producers, each)
+            if not self.may_overlap:
+                self.await_markers(bootstrap)
+
+    def await_markers(self, bootstrap: str) -> None:
+        """A producer learns that its transaction has ended before the partitions do, so the next one of another could overlap it."""
+        admin = AdminClient({"bootstrap.servers": bootstrap, "log_level": 0})
+        latest = {TopicPartition(self.topic, partition): OffsetSpec.latest() for partition in range(self.partitions)}
+
+        def ends(isolation: IsolationLevel) -> dict[int, int]:
+            answers = admin.list_offsets(latest, isolation_level=isolation, request_timeout=5)
+            return {at.partition: end.result(PATIENCE).offset for at, end in answers.items()}
+
+        wait("no transaction is open", lambda: ends(IsolationLevel.READ_COMMITTED) == ends(IsolationLevel.READ_UNCOMMITTED))
 
     def write_round(self, producers: list[Producer], each: Round) -> None:
         errors: list[KafkaError] = []
