@@ -201,9 +201,11 @@ func (i *Image) Config(resourceType int8, name, key string) (string, bool) {
 	return "", false
 }
 
+// Configs returns the dynamic values of a resource. The caller must not change the map, which the image shares: a cluster has state
+// configs for each mirrored topic, so a copy for each partition would take quadratic time.
 func (i *Image) Configs(resourceType int8, name string) map[string]string {
 	if r, ok := i.configs.Get(configKey(resourceType, name)); ok {
-		return maps.Clone(r.values)
+		return r.values
 	}
 	return nil
 }

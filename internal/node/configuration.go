@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"path"
+	"reflect"
 	"slices"
 	"sync/atomic"
 
@@ -88,7 +89,7 @@ type dynamicConfig struct {
 // dynamic returns the settings under img. They are parsed again only when the dynamic configs differ from those of the last call.
 func (c *configuration) dynamic(img *metadata.Image) *dynamicConfig {
 	l, d := c.layers(img), c.lastDynamic.Load()
-	if d == nil || !maps.Equal(d.layers.DynamicBroker, l.DynamicBroker) || !maps.Equal(d.layers.DynamicDefault, l.DynamicDefault) {
+	if d == nil || !sameConfigs(d.layers.DynamicBroker, l.DynamicBroker) || !sameConfigs(d.layers.DynamicDefault, l.DynamicDefault) {
 		cfg := settings.Parse[settings.Dynamic](l)
 		erasures, err := erasedkeys.LoadRegistry(l.DynamicDefault, cmp.Or(d, &dynamicConfig{}).erasures)
 		if err != nil {
@@ -98,6 +99,11 @@ func (c *configuration) dynamic(img *metadata.Image) *dynamicConfig {
 		c.lastDynamic.Store(d)
 	}
 	return d
+}
+
+// sameConfigs compares no values if two images share the map, as they do until one of its values changes.
+func sameConfigs(a, b map[string]string) bool {
+	return reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer() || maps.Equal(a, b)
 }
 
 func (c *configuration) eraseRequests(img *metadata.Image) *erasedkeys.Registry {
