@@ -76,7 +76,7 @@ func (s summary) keepsUp() bool { return s.unknown == 0 && s.seconds <= steadyLa
 
 func (s summary) String() string {
 	if s.topics == 0 {
-		return "no topic to copy (promoted ones are left alone)"
+		return "no topic is being copied (new ones are first created at the target, and promoted ones are left alone)"
 	}
 	text := count(s.topics, "topic")
 	if s.stopped > 0 {
