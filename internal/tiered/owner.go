@@ -63,7 +63,7 @@ func (e foreignError) Error() string {
 
 func isForeign(err error) bool { return errors.As(err, new(foreignError)) }
 
-// errClaimPending delays deletions until a running broker holds the claim. It is not a failure.
+// errClaimPending delays deletions until a running broker holds the claim, and uploads until this broker can check it. It is no failure.
 var errClaimPending = errors.New("no running broker holds the claim on the remote store yet")
 
 // An ownership is one broker's part in its cluster's claim on the store.
@@ -163,6 +163,8 @@ func (o *ownership) check(c claim, topic *metadata.Topic) error {
 	switch {
 	case c.ClusterID != o.clusterID:
 		return foreignError{"cluster " + c.ClusterID, c.Token}
+	case topic == nil && c.Broker != o.broker && c.held(o.image()): // this broker's metadata is behind that of the holder
+		return errClaimPending
 	case topic == nil || c.TopicID != topic.ID.String():
 		return foreignError{"a cluster with the same id and another " + MetadataTopic, c.Token}
 	}

@@ -114,6 +114,23 @@ func TestOwnership(t *testing.T) {
 		"a new cluster with the same id": func(t *testing.T, store objectstore.Store, _ *cluster) {
 			refused(t, cluster{id: "A", topicID: kmeta.UUID{2}}.start(t, store), "another "+MetadataTopic)
 		},
+		"a broker that does not know the topic yet": func(t *testing.T, store objectstore.Store, original *cluster) {
+			withoutTopic := func(broker int32, holderEpoch int64) *cluster {
+				records := []kmeta.Record{&kmeta.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: holderEpoch}}
+				img, _, err := metadata.NewReplayer(metadata.Empty()).Replay(records, 9, 0)
+				must(t, err)
+				c := original.start(t, store)
+				c.broker, c.image = broker, func() *metadata.Image { return img }
+				return c
+			}
+			for _, deleting := range []bool{false, true} {
+				if err := withoutTopic(2, original.epoch).permit(deleting); !errors.Is(err, errClaimPending) {
+					t.Errorf("deleting %v in the holder's cluster: %v", deleting, err)
+				}
+			}
+			refused(t, withoutTopic(2, original.epoch+1), "another "+MetadataTopic)
+			refused(t, withoutTopic(1, original.epoch), "another "+MetadataTopic) // a new cluster can repeat an epoch
+		},
 		"clusters that already share a prefix": func(t *testing.T, store objectstore.Store, original *cluster) {
 			other := cluster{id: "B", topicID: kmeta.UUID{2}, uploaded: true}.start(t, store)
 			must(t, other.permit(true), original.permit(true))
