@@ -30,7 +30,7 @@ func (c *growingCluster) produce(topic string, partition, bytes int) {
 }
 
 func (c *growingCluster) state() map[string]string {
-	state := c.nodes[2].Image().Configs(metadata.BrokerResource, "")
+	state := maps.Clone(c.nodes[2].Image().Configs(metadata.BrokerResource, ""))
 	maps.DeleteFunc(state, func(key, _ string) bool { return !metadata.IsState(key) })
 	return state
 }
