@@ -94,6 +94,14 @@ func (o *ownership) permit(deleting bool) error {
 	return err
 }
 
+// refusal returns why this broker may not upload, unless it only has to wait for its metadata.
+func (o *ownership) refusal() error {
+	if err := o.permit(false); !errors.Is(err, errClaimPending) {
+		return err
+	}
+	return nil
+}
+
 // current returns this cluster's claim on the store. Concurrent calls share one read.
 func (o *ownership) current() (claim, error) {
 	c, err, _ := o.reading.Do("", func() (any, error) { return o.readOrClaim() })

@@ -128,6 +128,9 @@ func TestOwnership(t *testing.T) {
 					t.Errorf("deleting %v in the holder's cluster: %v", deleting, err)
 				}
 			}
+			if must(t, withoutTopic(2, original.epoch).refusal()); !isForeign(withoutTopic(2, original.epoch+1).refusal()) {
+				t.Error("the health check misses a foreign store")
+			}
 			refused(t, withoutTopic(2, original.epoch+1), "another "+MetadataTopic)
 			refused(t, withoutTopic(1, original.epoch), "another "+MetadataTopic) // a new cluster can repeat an epoch
 		},

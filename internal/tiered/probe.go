@@ -20,7 +20,7 @@ func (m *Manager) Probe(ctx context.Context) error {
 		if time.Since(m.probedAt) > probeInterval {
 			m.probeErr = objectstore.Probe(m.ctx, m.store, fmt.Sprint("broker-", m.o.NodeID))
 			if m.probeErr == nil {
-				m.probeErr = cmp.Or(m.owner.permit(false), m.probeSegment())
+				m.probeErr = cmp.Or(m.owner.refusal(), m.probeSegment())
 			}
 			m.probedAt = time.Now()
 		}
