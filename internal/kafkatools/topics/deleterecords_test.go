@@ -15,6 +15,7 @@ import (
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	_ "github.com/quire-log/quire/internal/testing/guardtest" // watches the nodes of quiretest
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
