@@ -103,6 +103,15 @@ func (w *world) open(records []*kgo.Record) (end func(kgo.TransactionEndTry)) {
 	}
 }
 
+// awaitState waits for the last marker of a run. Until then, the first checks of the next run see the state before that transaction.
+func (w *world) awaitState() {
+	ctx, topic := w.t.Context(), progressPrefix+w.target
+	end := must.Get(w.admin.ListEndOffsets(ctx, topic))[topic][statePartition].Offset
+	must.Eventually(w.t, "the marker of the state", func() bool {
+		return must.Get(w.admin.ListCommittedOffsets(ctx, topic))[topic][statePartition].Offset >= end
+	})
+}
+
 // addGroup commits the share that read returns of each partition, or no offset if that is negative.
 func (w *world) addGroup(name string, read func(partition int32) float64) string {
 	name = w.source + "-" + name

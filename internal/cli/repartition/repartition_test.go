@@ -214,6 +214,7 @@ func TestPartitioners(t *testing.T) {
 			first.Key = nil
 			w.produce(first)
 			w.run("-p 4", 0, "No record has a key yet")
+			w.awaitState()
 			w.produce(w.random(20)...)
 			w.run("", 1, "name the producers' partitioner")
 			w.check(4, w.run("--finish --yes --partitioner fnv1a", 0, ""))
