@@ -68,9 +68,14 @@ type segment struct {
 	state      int8
 	abandoned  bool           // its deletion began before its upload had finished
 	recordedAt storage.Offset // the offset of its first record in __remote_log_metadata
+	// firstDeleted is when this broker first deleted the objects of an abandoned upload. No record has it, so each broker waits anew.
+	firstDeleted time.Time
 }
 
 func (s segment) isFinished() bool { return s.state == copyFinished }
+
+// isUnfinished reports whether the segment's upload is still under way, has failed, or was abandoned.
+func (s segment) isUnfinished() bool { return s.state == copyStarted || s.abandoned }
 
 // lastEpoch returns the leader epoch of the segment's last offset.
 func (s segment) lastEpoch() storage.Epoch { return s.EpochAt(s.End - 1) }

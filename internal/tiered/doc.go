@@ -18,8 +18,10 @@
 //	I9  a segment with erased records is deleted only after a copy without them is recorded as finished
 //	I10 records of __remote_log_metadata are deleted only before a snapshot that all replicas have, and that says the same.
 //	    No broker acts on a part of one
+//	I11 an abandoned upload stays recorded until one broker has deleted its objects twice, lateArrivalWait apart. So an object that
+//	    arrives within that time is deleted, whichever brokers stop
 //
 // Until the node stops, Manager.Run schedules the tasks, and a second goroutine maintains the claim on the store. Further goroutines
-// end with their work: one per partition that is being checked, one per object that is being uploaded, one per cache entry that is
+// end with their work: one per partition that is being checked, one per upload and for each of its objects, one per cache entry that is
 // loading, and the tests of the store.
 package tiered

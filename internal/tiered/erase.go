@@ -99,8 +99,8 @@ func (t *tier) erase(c *catalog, l leadership, progress *eraseProgress) (more bo
 	var failed error
 	mayMark := len(segments) > 0
 	for _, s := range segments {
-		// deleteAndUpload removes an unfinished segment. A segment of a later epoch means that this leader was replaced.
-		if !s.isFinished() || s.lastEpoch() > l.epoch {
+		// deleteAndUpload abandons an upload, and finishes a deletion. A segment of a later epoch means that this leader was replaced.
+		if !(s.isFinished() || s.abandoned) || s.lastEpoch() > l.epoch {
 			mayMark = false
 			continue
 		}
@@ -109,6 +109,9 @@ func (t *tier) erase(c *catalog, l leadership, progress *eraseProgress) (more bo
 		}
 		err := t.eraseFrom(c, l, s, set)
 		progress.clean[s.ID] = err == nil
+		if err == nil && s.abandoned { // no reason for another round, which could leave another failed upload at once
+			continue
+		}
 		if err == nil || err == errOutdated {
 			return true, nil
 		}
@@ -127,6 +130,12 @@ func (t *tier) erase(c *catalog, l leadership, progress *eraseProgress) (more bo
 
 // eraseFrom replaces a remote segment by a copy without the records that set erases, if it has any. keeps I9
 func (t *tier) eraseFrom(c *catalog, l leadership, s segment, set *erasedkeys.Set) error {
+	if s.abandoned { // its objects may have arrived since their first deletion, and the erasure does not wait for the second
+		if err := t.permit(true); err != nil {
+			return err
+		}
+		return t.deleteObjects(l.namedPartition, s.Segment)
+	}
 	f := set.Filter(l.Partition)
 	in, n, err := t.countErased(t.ctx, l.namedPartition, s.Segment, f)
 	if err != nil || n == 0 {
@@ -239,12 +248,22 @@ func (m *Manager) CountErased(
 	if c == nil || err != nil {
 		return 0, err != nil, err
 	}
+	return m.countErasedSegments(ctx, c, id, set, f)
+}
+
+func (t *tier) countErasedSegments(
+	ctx context.Context, c *catalog, id namedPartition, set *erasedkeys.Set, f *erasedkeys.Filter,
+) (total int64, tiered bool, failed error) {
 	for _, s := range c.segments(id, func(segment) bool { return true }) {
 		tiered = true
 		if !s.coveredBy(set, id.Partition) {
 			continue
 		}
-		_, n, err := m.countErased(ctx, id, s.Segment, f)
+		if s.abandoned {
+			failed = cmp.Or(failed, t.checkDeleted(ctx, id, s))
+			continue
+		}
+		_, n, err := t.countErased(ctx, id, s.Segment, f)
 		deletedMeanwhile := err != nil && c.refresh(ctx) == nil && c.state(id, s.ID) == deleteFinished
 		if deletedMeanwhile {
 			continue

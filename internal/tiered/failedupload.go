@@ -9,7 +9,8 @@ import (
 )
 
 // A failedUpload is an upload of this broker whose objects may appear in the store after they were deleted. That happens if another
-// broker abandoned the upload while it ran, or if the store completes a request that timed out. Only this broker knows of that risk.
+// broker abandoned the upload while it ran, or if the store completes a request that timed out.
+// The catalog remembers that risk too (I11), but only this broker knows if it lasts longer, as after its process was suspended.
 type failedUpload struct {
 	catalog   *catalog
 	partition namedPartition
@@ -17,9 +18,6 @@ type failedUpload struct {
 	failedAt  time.Time
 	deleted   time.Time // when its objects were first deleted
 }
-
-// lateArrivalWait is the time between the two deletions of a failed upload's objects.
-const lateArrivalWait = 5 * time.Minute
 
 // failedUploadLifetime bounds how long the cleanup of a failed upload is retried, since MetadataTopic may have been deleted.
 const failedUploadLifetime = 24 * time.Hour

@@ -103,6 +103,7 @@ func (m *Manager) maintain(p *replica.Partition, id namedPartition, log *storage
 		err := remotelog.Of(log).SetSegments(c.finishedSegments(id, reader{m.tier, id}, m.o.Image.Load))
 		return errors.Join(err, log.CommitLimits(m.ctx))
 	}
+	leads := func() bool { return p.CheckCurrentLeader(-1) == nil && m.o.Image.Load().Tiered(id.topicID) }
 	var uploadErr, eraseErr error
 	for more := true; ; {
 		publishErr := publish()
@@ -121,7 +122,7 @@ func (m *Manager) maintain(p *replica.Partition, id namedPartition, log *storage
 		slots <- struct{}{} // held for one segment only, so that partitions take turns
 		var uploaded, erasing bool
 		if p.CheckLeader(epoch) == nil && m.ctx.Err() == nil {
-			l := leadership{id, log, epoch, p.HighWatermark, img.Offset(), publish}
+			l := leadership{id, log, epoch, p.HighWatermark, img.Offset(), publish, leads}
 			uploaded, uploadErr = m.deleteAndUpload(c, l)
 			if eraseErr == nil {
 				erasing, eraseErr = m.erase(c, l, erasure)

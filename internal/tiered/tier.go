@@ -1,6 +1,7 @@
 package tiered
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,6 +73,7 @@ type leadership struct {
 	highWatermark func() storage.Offset
 	tieredAt      metadata.Offset // for the locators of its uploads
 	publish       func() error    // tells the log of its remote segments
+	leads         func() bool     // whether the partition is still tiered, and this broker still leads it, in any epoch
 }
 
 // leftoversMax is the number of a partition's failed uploads that may wait for their deletion before uploads are paused.
@@ -88,7 +90,7 @@ func (t *tier) deleteAndUpload(c *catalog, l leadership) (uploaded bool, _ error
 	if isForeign(deleteErr) {
 		return false, deleteErr
 	}
-	isLeftover := func(s segment) bool { return s.abandoned || s.state == copyStarted }
+	isLeftover := func(s segment) bool { return s.isUnfinished() && s.firstDeleted.IsZero() }
 	if deleteErr != nil && len(c.segments(l.namedPartition, isLeftover)) >= leftoversMax {
 		return false, fmt.Errorf("uploads are paused while the store fails, and resume by themselves: %w", deleteErr)
 	}
@@ -156,16 +158,18 @@ func (t *tier) upload(c *catalog, l leadership, u *remotelog.Upload) (err error)
 			t.addFailedUploads(failedUpload{catalog: c, partition: l.namedPartition, segment: failed, failedAt: time.Now()})
 		}
 	}()
+	ctx, stop := l.whileLeading(t.ctx)
+	defer stop()
 	var puts errgroup.Group
-	puts.Go(func() error { return t.store.Put(t.ctx, l.key(s, logSuffix), counted(u.Content, &t.sentBytes), crc) })
-	puts.Go(func() error { return objectstore.PutBytes(t.ctx, t.store, l.key(s, manifestSuffix), manifest) })
+	puts.Go(func() error { return t.store.Put(ctx, l.key(s, logSuffix), counted(u.Content, &t.sentBytes), crc) })
+	puts.Go(func() error { return objectstore.PutBytes(ctx, t.store, l.key(s, manifestSuffix), manifest) })
 	if len(u.ProducerSnapshot) > 0 {
 		puts.Go(func() error {
-			return objectstore.PutBytes(t.ctx, t.store, l.key(s, snapshotSuffix), u.ProducerSnapshot)
+			return objectstore.PutBytes(ctx, t.store, l.key(s, snapshotSuffix), u.ProducerSnapshot)
 		})
 	}
 	if err := puts.Wait(); err != nil {
-		return err
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	switch state, err := c.update(t.ctx, l.namedPartition, s.ID, copyFinished, s.Locator); {
 	case err != nil:
@@ -211,8 +215,12 @@ func (t *tier) findCopy(p namedPartition, s *remotelog.Segment) (err error) {
 }
 
 // remove records the deletion of a segment with the given custom metadata, and deletes its objects. It deletes nothing if the catalog
-// ignores that record: when an unfinished segment has finished meanwhile, or this broker is a fenced sweeper. keeps I2, I8
+// ignores that record: when an unfinished segment has finished meanwhile, or this broker is a fenced sweeper.
+// The deletion of an unfinished upload is finished by a later call. keeps I2, I8, I11
 func (t *tier) remove(c *catalog, p namedPartition, s segment, custom []byte) error {
+	if s.awaitsLateObjects() {
+		return nil
+	}
 	if err := t.permit(true); err != nil {
 		return err
 	}
@@ -226,6 +234,10 @@ func (t *tier) remove(c *catalog, p namedPartition, s segment, custom []byte) er
 	}
 	if err := t.deleteObjects(p, s.Segment); err != nil {
 		return err
+	}
+	if s.isUnfinished() && s.firstDeleted.IsZero() {
+		c.setFirstDeleted(p, s.ID)
+		return nil
 	}
 	t.deletedSegments.Add(1)
 	_, err := c.update(t.ctx, p, s.ID, deleteFinished, nil)

@@ -3,6 +3,7 @@ package tiered
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"reflect"
 	"strings"
@@ -49,6 +50,9 @@ func TestCrashAtEveryStep(t *testing.T) {
 					w.commit(w.late)
 				}
 				must(t, run())
+				maps.Copy(w.objects, w.inFlight)
+				b.skipLateArrivalWait()
+				must(t, b.work())
 				b.compare()
 				left := b.catalog.segments(b.namedPartition, func(segment) bool { return true })
 				if len(w.objects) != 3*len(left) || len(b.log.Segments()) != 1 || b.log.StartOffset() != middle {

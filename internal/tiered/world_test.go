@@ -35,13 +35,16 @@ type world struct {
 	mu        sync.Mutex
 	batches   [][]byte
 	objects   map[string][]byte
-	stepsLeft int    // until the crash; negative for never
-	late      []byte // an append that a crash left in flight
+	stepsLeft int               // until the crash; negative for never
+	late      []byte            // an append that a crash left in flight
+	inFlight  map[string][]byte // the objects that a crash left in flight
 	reads     int
 	hang      chan struct{}
 }
 
-func newWorld() *world { return &world{objects: map[string][]byte{}, stepsLeft: -1} }
+func newWorld() *world {
+	return &world{objects: map[string][]byte{}, inFlight: map[string][]byte{}, stepsLeft: -1}
+}
 
 // step can crash before and after a change.
 func (w *world) step(change func()) error {
@@ -80,7 +83,12 @@ func (w *world) Put(_ context.Context, key string, content *io.SectionReader, cr
 	if err != nil || objectstore.Checksum(0, p) != crc {
 		return errors.Join(err, errors.New("wrong checksum"))
 	}
-	return w.step(func() { w.objects[key] = p })
+	if err = w.step(func() { w.objects[key] = p }); err != nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.inFlight[key] = p
+	}
+	return err
 }
 
 func (w *world) Read(_ context.Context, key string, pos int64, parts ...[]byte) error {
@@ -90,7 +98,7 @@ func (w *world) Read(_ context.Context, key string, pos int64, parts ...[]byte) 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.objects[key] == nil {
-		return fs.ErrNotExist
+		return objectstore.DamagedError{Err: fs.ErrNotExist}
 	}
 	w.reads++
 	for _, p := range parts {
@@ -119,6 +127,7 @@ type broker struct {
 	twin    *storage.Log
 
 	diskFilling atomic.Bool
+	deposed     atomic.Bool
 }
 
 func (w *world) newBroker(t *testing.T) *broker {
@@ -148,6 +157,7 @@ func (b *broker) start(w *world) {
 	b.log = log
 	b.Cleanup(b.log.Abandon)
 	b.TopicPartition, b.highWatermark, b.catalog = b.log.Partition(), b.log.EndOffset, newCatalog(w, 1)
+	b.leads = func() bool { return !b.deposed.Load() }
 	b.tier = newTier(b.Context(), w, func() config.Layers { return config.Layers{} }, func(namedPartition, error) {}, func(bool) error {
 		return nil
 	})
@@ -214,6 +224,17 @@ func (b *broker) work() (err error) {
 		must(b, b.catalog.refresh(b.ctx), b.inform(), storagetest.ErrOf(b.log.DeleteOldSegments(b.log.EndOffset())))
 	}
 	return err
+}
+
+// skipLateArrivalWait acts as if lateArrivalWait had passed, for a test with a real clock.
+func (b *broker) skipLateArrivalWait() {
+	segments := b.catalog.partition(b.namedPartition).segments
+	for id, s := range segments {
+		if s.awaitsLateObjects() {
+			s.firstDeleted = s.firstDeleted.Add(-lateArrivalWait)
+			segments[id] = s
+		}
+	}
 }
 
 // readAt also reports whether a read_committed consumer would drop the records of the first batch.

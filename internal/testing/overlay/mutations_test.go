@@ -103,6 +103,7 @@ var simulationMutations = []mutation{
 	{"a follower keeps what its leader holds", "hold/rule.go", "case f.diskFilling:", "case f.diskFilling || !f.leads:"},
 	{"a read leaves erased records out", "storage/read.go", "(pending || (filter != nil && d.Remote()))", "(false && pending)"},
 	{"remote segments are erased", "tiered/erase.go", "if err != nil || n == 0 {\n\t\treturn err\n\t}\n\tif err := storage.CheckRoom", "if true || n == 0 {\n\t\treturn err\n\t}\n\tif err := storage.CheckRoom"},
+	{"an abandoned upload stays recorded", "tiered/tier.go", "if s.isUnfinished() && s.firstDeleted.IsZero() {", "if false {"},
 	{"an erasure unlinks the segments that it replaced", "storage/filter.go", "err = l.removeUnused(name)", "_ = name"},
 	{"a stray is compared with the leader", "replica/stray/evidence.go", "!sameBatch(last, leaders)", "leaders == nil"},
 	{"a stray is compared by its last segment", "replica/stray/content.go", "s.last.LastOffset() > last.", "s.last.LastOffset() < last."},

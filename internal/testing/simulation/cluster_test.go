@@ -49,6 +49,7 @@ type cluster struct {
 	dialer  *peer.Dialer // of clients
 	remote  *vfs.Mem     // the remote store of all brokers
 	outage  atomic.Pointer[storeOutage]
+	uploads atomic.Int32 // the segments that are on their way into a fakeS3
 
 	patience      time.Duration // of clients; 0: requestTimeout
 	topicDefaults []string      // KEY=VALUE for each topic that a client creates

@@ -111,6 +111,8 @@ func (e *erasing) erase() func() {
 		e.request(e.ctx)
 	}
 	return func() {
+		// What arrives after an erasure stays for up to five minutes, and a scan reports it.
+		e.await("no late upload is on its way", func() bool { return e.uploads.Load() == 0 })
 		e.await("an erase request is stored", func() bool { return e.request(e.t.Context()) })
 		e.await("all nodes have the same metadata offset", e.healthy)
 		for _, r := range e.requests {

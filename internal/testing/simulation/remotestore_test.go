@@ -147,6 +147,11 @@ func (s fakeS3) RoundTrip(req *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 	}
+	isSegment := req.Method == http.MethodPut && strings.HasSuffix(req.URL.Path, ".log")
+	if isSegment {
+		s.c.uploads.Add(1)
+		defer s.c.uploads.Add(-1)
+	}
 	w := httptest.NewRecorder()
 	err := s.c.callStore(req.Context(), req.URL.Path, func() ([]byte, error) {
 		err := s.serve(w, req, body)
@@ -156,9 +161,28 @@ func (s fakeS3) RoundTrip(req *http.Request) (*http.Response, error) {
 		w = httptest.NewRecorder()
 		w.WriteHeader(http.StatusServiceUnavailable)
 	} else if err != nil {
+		if isSegment {
+			s.c.uploads.Add(1)
+			go s.completeLate(req.URL.Path, body)
+		}
 		return nil, err
 	}
 	return w.Result(), nil
+}
+
+// completeLate stores an object some time after its client has given up the request.
+func (s fakeS3) completeLate(name string, body []byte) {
+	defer s.c.uploads.Add(-1)
+	if timing.Sleep(s.c.t.Context(), 5*time.Second) {
+		s.c.log.Info("SIMULATION: the remote store completes an upload late", "key", name)
+		if err := s.put(name, body); err != nil {
+			s.c.t.Error(err)
+		}
+	}
+}
+
+func (s fakeS3) put(name string, body []byte) error {
+	return cmp.Or(s.c.remote.MkdirAll(path.Dir(name), 0o755), vfs.WriteFile(s.c.remote, name, body))
 }
 
 func (s fakeS3) serve(w http.ResponseWriter, req *http.Request, body []byte) error {
@@ -171,7 +195,7 @@ func (s fakeS3) serve(w http.ResponseWriter, req *http.Request, body []byte) err
 		case 1:
 			w.Header().Set("ETag", fmt.Sprintf(`"%x"`, md5.Sum(body)))
 		}
-		return cmp.Or(files.MkdirAll(path.Dir(name), 0o755), vfs.WriteFile(files, name, body))
+		return s.put(name, body)
 	}
 	object, err := vfs.ReadFile(files, name)
 	switch {
