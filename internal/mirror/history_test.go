@@ -169,7 +169,7 @@ func TestHistories(t *testing.T) {
 		"a new partition": seeds.AtLeast(0.5), "compaction passes the mirror": seeds.AtLeast(0.2),
 		"retention passes the mirror": seeds.AtLeast(0.1),
 	})
-	for _, seed := range (seeds.Plan{Default: 2, CI: 24, Long: 300}).List() {
+	for _, seed := range (seeds.Plan{Default: 2, CI: 24, Long: 300, Failed: []uint64{132}}).List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := &history{

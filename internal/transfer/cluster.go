@@ -115,8 +115,9 @@ func (c *Cluster) ViewBy(ctx context.Context, broker client.Requests) (*client.V
 }
 
 // FindUnsupportedBroker returns the address of a broker that does not support private.BackupKey, or "" if all brokers do.
-// Such a broker closes the connection. So does a broker that crashes, but not twice in a row while it answers ApiVersions.
+// Such a broker closes the connection. So can a crash or a bad network, but hardly several times in a row while ApiVersions is answered.
 func (c *Cluster) FindUnsupportedBroker(ctx context.Context, v *client.View) (string, error) {
+	const disconnectsMax = 4
 	for _, address := range v.Addresses() {
 		for disconnects := 1; ; disconnects++ {
 			_, err := c.AskPrivate(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
@@ -129,7 +130,7 @@ func (c *Cluster) FindUnsupportedBroker(ctx context.Context, v *client.View) (st
 			if _, err := c.At(address).APIs(ctx, "apiVersions"); err != nil {
 				return "", RequestError(err, "listing the APIs")
 			}
-			if disconnects == 2 {
+			if disconnects == disconnectsMax {
 				return address, nil
 			}
 		}
