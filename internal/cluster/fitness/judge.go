@@ -123,10 +123,8 @@ func (j *Judge) currentSymptoms() (all []symptom) {
 				all = append(all, symptom{metadata.UnfitLink, leader, b.ID})
 			}
 		}
-		for _, follower := range j.report(b.ID).Overdue {
-			if j.runs(follower) && j.lastReport(follower).Work.At == 0 {
-				all = append(all, symptom{metadata.UnfitLink, b.ID, follower})
-			}
+		for _, follower := range j.stoppedFollowers(b.ID) {
+			all = append(all, symptom{metadata.UnfitLink, b.ID, follower})
 		}
 	}
 	all = slices.DeleteFunc(all, func(s symptom) bool { return j.slowLink(s.reporter, s.subject) })
@@ -141,6 +139,19 @@ func (j *Judge) currentSymptoms() (all []symptom) {
 		}
 	}
 	return all
+}
+
+// stoppedFollowers returns the followers that hold a leader up, and cannot report its silence: their pings are missing, or they run 0.7.0.
+func (j *Judge) stoppedFollowers(leader int32) (ids []int32) {
+	report := j.report(leader)
+	for _, b := range j.brokers {
+		overdue := slices.Contains(report.Overdue, b.ID)
+		awaited := slices.Contains(report.Awaited, b.ID) && !report.KeepsLag // one that has never fetched from it is not overdue
+		if (b.Silent && (overdue || awaited)) || (b.Work.At == 0 && overdue) {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
 }
 
 func (j *Judge) note(s symptom, step time.Duration) {

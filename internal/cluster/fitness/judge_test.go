@@ -72,6 +72,7 @@ var (
 	unanswered     = Broker{Report: Report{SilentLeaders: []int32{2}}}
 	misses070      = Broker{Report: Report{Awaited: []int32{1}, Overdue: []int32{1}}}
 	current        = Broker{Report: Report{Work: Reading{Total: Work{1e6}}}}
+	silent         = Broker{Silent: true, Report: current.Report}
 	patient        = Broker{Report: Report{Awaited: []int32{1}, KeepsLag: true}}
 	slowButCopying = Broker{Report: Report{SlowDisk: true, Awaited: []int32{}, Copying: []int32{1}}}
 	slowButIdle    = Broker{Report: Report{SlowDisk: true, Awaited: []int32{}}}
@@ -106,6 +107,10 @@ func TestVerdicts(t *testing.T) {
 		"a follower of 0.7.0 stops":       {3, map[int32]Broker{2: misses070}, "[1]"},
 		"it is still copying":             {3, map[int32]Broker{1: {Report: Report{Copying: []int32{2}}}, 2: misses070}, "[]"},
 		"a newer one speaks for itself":   {3, map[int32]Broker{1: current, 2: misses070}, "[]"},
+		"a silent one cannot":             {3, map[int32]Broker{1: silent, 2: misses070}, "[1]"},
+		"it has never fetched":            {3, map[int32]Broker{1: silent, 2: {Report: Report{Awaited: []int32{1}}}}, "[1]"},
+		"a silent one with a set lag":     {3, map[int32]Broker{1: silent, 2: patient}, "[]"},
+		"a silent one that still fetches": {3, map[int32]Broker{1: silent}, "[]"},
 		"two awaited disks of five":       {5, map[int32]Broker{1: slow, 2: slow, 3: misses(1, 2), 4: misses(1, 2)}, "[1 2]"},
 		"two unreached brokers of five":   {5, map[int32]Broker{3: misses(1, 2), 4: misses(1, 2), 5: misses(1, 2)}, "[1 2]"},
 		"the only broker":                 {1, map[int32]Broker{1: slow}, "[]"},

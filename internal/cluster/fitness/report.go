@@ -11,7 +11,8 @@ type Report struct {
 	Unreached []int32
 	// SilentLeaders leave a fetch unanswered.
 	SilentLeaders []int32
-	// Overdue followers hold its records up, and have stopped fetching. That stands in for SilentLeaders, which 0.7.0 does not report.
+	// Overdue followers hold its records up, and have stopped fetching. That stands in for the SilentLeaders of a follower
+	// whose pings are missing, or that runs 0.7.0.
 	Overdue []int32
 	// Receiving are the leaders from which a response is arriving slowly. Copying also has those whose response it is storing slowly.
 	// Both only tell a slow link or disk from a dead one.

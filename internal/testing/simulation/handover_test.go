@@ -151,7 +151,7 @@ func TestTheLongestLogSucceedsAnUnfitLeader(t *testing.T) {
 // Consecutive seeds go through the sicknesses of the first node. The second has the same one, or any.
 func TestTwoSickNodesOfFiveDoNotStopTheCluster(t *testing.T) {
 	names := slices.Sorted(maps.Keys(sicknesses))
-	plan := seeds.Plan{Default: 1, CI: 6, Long: 4 * uint64(len(names))}
+	plan := seeds.Plan{Default: 1, CI: 6, Long: 4 * uint64(len(names)), Failed: []uint64{30}}
 	simulateSeeds(t, plan, seeds.Bounds{metWait: seeds.AtLeast(0.8)}, func(c *cluster) {
 		c.voters, c.patience = 5, 30*time.Second
 		c.launch(5, "log.flush.interval.messages=1", "replica.lag.time.max.ms", withPreferredElections,
