@@ -147,7 +147,9 @@ func (j *Judge) stoppedFollowers(leader int32) (ids []int32) {
 	for _, b := range j.brokers {
 		overdue := slices.Contains(report.Overdue, b.ID)
 		awaited := slices.Contains(report.Awaited, b.ID) && !report.KeepsLag // one that has never fetched from it is not overdue
-		if (b.Silent && (overdue || awaited)) || (b.Work.At == 0 && overdue) {
+		// A long response can keep pings from arriving. If the broker has failed instead, its session expires.
+		cutOff := b.Silent && !slices.Contains(b.Copying, leader)
+		if (cutOff && (overdue || awaited)) || (b.Work.At == 0 && overdue) {
 			ids = append(ids, b.ID)
 		}
 	}

@@ -76,6 +76,8 @@ var (
 	patient        = Broker{Report: Report{Awaited: []int32{1}, KeepsLag: true}}
 	slowButCopying = Broker{Report: Report{SlowDisk: true, Awaited: []int32{}, Copying: []int32{1}}}
 	slowButIdle    = Broker{Report: Report{SlowDisk: true, Awaited: []int32{}}}
+
+	silentWhileCopying = Broker{Silent: true, Report: Report{Work: current.Work, Copying: []int32{2}}}
 )
 
 func misses(ids ...int32) Broker { return Broker{Report: Report{Unreached: ids, Awaited: ids}} }
@@ -110,6 +112,7 @@ func TestVerdicts(t *testing.T) {
 		"a silent one cannot":             {3, map[int32]Broker{1: silent, 2: misses070}, "[1]"},
 		"it has never fetched":            {3, map[int32]Broker{1: silent, 2: {Report: Report{Awaited: []int32{1}}}}, "[1]"},
 		"a silent one with a set lag":     {3, map[int32]Broker{1: silent, 2: patient}, "[]"},
+		"a silent one that was copying":   {3, map[int32]Broker{1: silentWhileCopying, 2: misses070}, "[]"},
 		"a silent one that still fetches": {3, map[int32]Broker{1: silent}, "[]"},
 		"two awaited disks of five":       {5, map[int32]Broker{1: slow, 2: slow, 3: misses(1, 2), 4: misses(1, 2)}, "[1 2]"},
 		"two unreached brokers of five":   {5, map[int32]Broker{3: misses(1, 2), 4: misses(1, 2), 5: misses(1, 2)}, "[1 2]"},
