@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"errors"
 	"iter"
 	"slices"
 	"testing/synctest"
@@ -18,7 +19,7 @@ func (s *schedule) checkReplicas() {
 	}
 	for _, id := range s.brokers {
 		if s.node(id) != nil && s.replica(id, ledgerTopic) != nil && s.replica(id, ledgerTopic).Log() != nil {
-			s.must(s.checkAborts(id, s.replica(id, ledgerTopic).Log(), s.logOf(id, ledgerTopic)))
+			s.checkLedgerReplica(id)
 		}
 	}
 	for _, topic := range topics {
@@ -35,6 +36,19 @@ func (s *schedule) checkReplicas() {
 			}
 		}
 	}
+}
+
+// checkLedgerReplica checks the abort indexes of a compacted log. A failing disk leaves segments that count as damaged until their repair.
+// A read cannot pass a gap at the end of such a segment, because it cannot know that compaction has made it.
+func (s *schedule) checkLedgerReplica(id int32) {
+	log := s.replica(id, ledgerTopic).Log()
+	awaitsRepair := !log.Whole()
+	records, err := readLog(log, log.LocalStartOffset())
+	if awaitsRepair && errors.As(err, new(*storage.CorruptError)) {
+		return
+	}
+	s.must(err)
+	s.must(s.checkAborts(id, log, records))
 }
 
 // checkReplica returns the replica's log.
