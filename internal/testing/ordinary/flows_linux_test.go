@@ -24,7 +24,7 @@ type flow struct {
 // applications are the flows beside that of franz-go, which each situation has.
 func applications() []part {
 	return []part{
-		{name: "java", needs: []feature{java}, prepare: (*run).startJava},
+		{name: "java", needs: []feature{java}, fits: without("new-addresses"), prepare: (*run).startJava},
 		{name: "librdkafka", needs: []feature{librdkafka}, prepare: (*run).startLibrdkafka},
 		{name: "acks-1", prepare: (*run).startLeaderAcks},
 		{name: "transactions", prepare: (*run).startTransactions},

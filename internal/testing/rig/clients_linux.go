@@ -71,8 +71,7 @@ const (
 // StartClient runs a client until the test ends, with its defaults but for the settings.
 func (r *Rig) StartClient(client Program, s Stream, settings ...string) *History {
 	name := string(client)
-	// A JVM would keep a name's old address for 30 s, and its client would then stay connected to the wrong broker.
-	process := exec.Command("java", "-Xmx4G", "-XX:+UseSerialGC", "-Dsun.net.inetaddr.ttl=0", name)
+	process := exec.Command("java", "-Xmx4G", "-XX:+UseSerialGC", name)
 	if filepath.Ext(name) == ".py" {
 		process = exec.Command("python3", program(r.tb, name))
 	}
