@@ -43,7 +43,8 @@ type fetcher struct {
 	sessionID, sessionEpoch int32
 	version                 int16 // of the session
 	asked                   time.Time
-	// generation rises whenever the broker could have got other logs without the fetcher seeing an error. keeps I2
+	// generation rises whenever the broker could have got other logs without the fetcher seeing an error.
+	// It begins at 1, so that no new stream counts as confirmed. keeps I2
 	generation int
 }
 
@@ -63,7 +64,7 @@ func responseKeys(l transfer.Log) []responseKey {
 }
 
 func (c *copier) runFetcher(ctx context.Context, w *worker) {
-	f := &fetcher{copier: c, w: w, streams: map[responseKey]*stream{}, size: c.window.nextSize(1, 0, 0)}
+	f := &fetcher{copier: c, w: w, streams: map[responseKey]*stream{}, size: c.window.nextSize(1, 0, 0), generation: 1}
 	for c.await(ctx, func() bool { return c.queuedBytes < queuedBytesMax+c.window.bytes }) && ctx.Err() == nil {
 		c.locked(f.takeChanges)
 		if len(f.streams) == 0 {

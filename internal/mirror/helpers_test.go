@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -73,6 +74,26 @@ type place struct {
 	admin  *kadm.Client
 	kind   kind
 	hook   atomic.Pointer[hook]
+	burst  burst
+}
+
+// A burst counts the requests of one instant. A loop of requests that never waits would stop the simulated clock for ever.
+type burst struct {
+	mu       sync.Mutex
+	at       time.Time
+	requests int
+}
+
+func (b *burst) add(req kmsg.Request) {
+	const requestsMax = 10_000
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if now := time.Now(); !now.Equal(b.at) {
+		b.at, b.requests = now, 0
+	}
+	if b.requests++; b.requests > requestsMax {
+		panic(fmt.Sprintf("LIVENESS: %d requests without a pause, of which the last is %s", requestsMax, kmsg.NameForKey(req.Key())))
+	}
 }
 
 var quickCleaning = []quiretest.Option{
@@ -107,6 +128,7 @@ func (p *place) newClient(options ...kgo.Opt) *kgo.Client {
 func (p *place) setHook(h hook) { p.hook.Store(&h) }
 
 func (p *place) request(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+	p.burst.add(req)
 	if p.kind != quire && req.Key() == private.BackupKey {
 		return nil, io.EOF
 	}

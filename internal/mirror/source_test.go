@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"os"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -89,6 +91,57 @@ func TestASourceThatWasTruncatedStopsItsPartition(t *testing.T) {
 			p.from.write("a=4")
 			settle()
 			same(t, "the partition whose source is back", p.to.read("t")[0], p.from.read("t")[0])
+		})
+	}
+}
+
+// firstFetches covers the fetches of a mirror's preflight checks, and the first ones of its fetcher.
+const firstFetches = 4
+
+// failFetch makes one fetch fail, counted from 0, and each other take a millisecond. It returns the number of fetches so far.
+func (p *place) failFetch(n int64) *atomic.Int64 {
+	var fetches atomic.Int64
+	p.setHook(func(req kmsg.Request, send func() (kmsg.Response, error)) (kmsg.Response, error) {
+		if req.Key() != kmsg.Fetch.Int16() {
+			return send()
+		}
+		if fetches.Add(1) == n+1 {
+			return nil, io.ErrUnexpectedEOF
+		}
+		time.Sleep(time.Millisecond)
+		return send()
+	})
+	return &fetches
+}
+
+// keeps I2
+func TestTheLastBatchIsComparedAfterAFailedFetch(t *testing.T) {
+	for n := range int64(firstFetches) {
+		withPair(t, oldKafka, func(t *testing.T, p *pair) {
+			p.from.write("a=1", "a=2")
+			p.start()
+			p.kill()
+			p.from.deleteTopic("t")
+			p.from.CreateTopic("t", 1)
+			p.from.write("a=x", "a=y", "a=z")
+			p.from.failFetch(n)
+			p.start()
+			same(t, "the copy", p.to.values(), "1 2")
+			p.wantState(Stopped, "recreated")
+		})
+	}
+}
+
+func TestAnIdleSourceGetsFewFetchesAfterAFailedOne(t *testing.T) {
+	for n := range int64(firstFetches) {
+		withEachKind(t, func(t *testing.T, p *pair) {
+			p.from.write("a=1")
+			fetches, began := p.from.failFetch(n), time.Now()
+			p.start()
+			if got, most := fetches.Load(), 2*int64(time.Since(began)/fetchWait); got <= n || got > most {
+				t.Fatalf("the source got %d fetches, want %d to %d", got, n+1, most)
+			}
+			p.wantEqual()
 		})
 	}
 }
