@@ -88,7 +88,7 @@ type worker struct {
 	due     []*stream // new or closed ones for a fetcher, and those with work for a writer
 	wake    chan struct{}
 	stop    context.CancelFunc
-	seen    time.Time // when a fetcher sent the last request that was answered
+	seen    time.Time // when a fetcher sent the last request that was answered for all its streams
 	asking  time.Time // when it sent the request that it waits for
 }
 

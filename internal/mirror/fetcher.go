@@ -151,9 +151,9 @@ func (f *fetcher) fetch(ctx context.Context) error {
 
 // send returns a response that is valid until the next call. keeps I2
 func (f *fetcher) send(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
-	askedBefore := f.asked
+	var seenBefore time.Time
 	f.asked = time.Now()
-	f.locked(func() { f.w.asking = f.asked })
+	f.locked(func() { seenBefore, f.w.asking = f.w.seen, f.asked })
 	resp, err := f.source.Fetch(ctx, f.w.address, &f.buffer, req)
 	f.locked(func() { f.w.asking = time.Time{} })
 	if err != nil {
@@ -161,7 +161,7 @@ func (f *fetcher) send(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.Fetch
 	}
 	newSession := req.SessionEpoch == 0 && resp.SessionID != 0
 	sameLogs := req.SessionEpoch > 0 && req.Version > transfer.FetchByNameMax // the same process, leader epochs and topic ids
-	if newSession || (!sameLogs && time.Since(askedBefore) > unwatchedMax) {
+	if newSession || (!sameLogs && time.Since(seenBefore) > unwatchedMax) {
 		f.generation++
 	}
 	return resp, nil

@@ -132,6 +132,28 @@ func TestTheLastBatchIsComparedAfterAFailedFetch(t *testing.T) {
 	}
 }
 
+// A throttled response has no partitions, and so no error for a topic that is being replaced. keeps I2
+func TestTheLastBatchIsComparedAfterThrottledFetches(t *testing.T) {
+	withPair(t, oldKafka, func(t *testing.T, p *pair) {
+		p.from.write("a=1", "a=2")
+		p.start()
+		p.from.setHook(func(req kmsg.Request, send func() (kmsg.Response, error)) (kmsg.Response, error) {
+			if req.Key() == kmsg.Fetch.Int16() {
+				return &kmsg.FetchResponse{ThrottleMillis: 300}, nil
+			}
+			return send()
+		})
+		time.Sleep(2 * unwatchedMax)
+		p.from.deleteTopic("t")
+		p.from.CreateTopic("t", 1)
+		p.from.write("a=x", "a=y", "a=z")
+		p.from.setHook(nil)
+		settle()
+		same(t, "the copy", p.to.values(), "1 2")
+		p.wantState(Stopped, "recreated")
+	})
+}
+
 func TestAnIdleSourceGetsFewFetchesAfterAFailedOne(t *testing.T) {
 	for n := range int64(firstFetches) {
 		withEachKind(t, func(t *testing.T, p *pair) {
