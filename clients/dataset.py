@@ -2,6 +2,7 @@
 import base64
 import math
 import random
+import time
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -16,6 +17,8 @@ from node import PATIENCE, Failed, wait
 KIB, MIB = 1 << 10, 1 << 20
 VALUE_MAX = 4 * MIB
 BATCH_MAX = 6 * MIB
+# The timestamps skip ahead by more than this after each round. As segment.ms, it makes segments roll on a machine of any speed.
+ROUND_MS = 200
 
 
 def draw_size(seeded: random.Random, least: int, most: int) -> int:
@@ -140,8 +143,8 @@ class Dataset:
             producer.list_topics(self.topic, PATIENCE)  # or librdkafka asks for the topic only after a second
         for producer in producers[1:]:
             producer.init_transactions(PATIENCE)
-        for each in self.rounds:
-            self.write_round(producers, each)
+        for number, each in enumerate(self.rounds, 1):
+            self.write_round(producers, each, ahead_ms=number * (ROUND_MS + 1))
             if not self.may_overlap:
                 self.await_markers(bootstrap)
 
@@ -156,7 +159,7 @@ class Dataset:
 
         wait("no transaction is open", lambda: ends(IsolationLevel.READ_COMMITTED) == ends(IsolationLevel.READ_UNCOMMITTED))
 
-    def write_round(self, producers: list[Producer], each: Round) -> None:
+    def write_round(self, producers: list[Producer], each: Round, ahead_ms: int) -> None:
         errors: list[KafkaError] = []
 
         def delivered(record: Record, error: KafkaError | None, message: Message) -> None:
@@ -168,7 +171,9 @@ class Dataset:
             producer.begin_transaction()
         for start in range(0, len(each.records), 50):
             for index, r in each.records[start:start + 50]:
-                producers[index].produce(self.topic, r.value, r.key, r.partition, headers=r.headers, on_delivery=partial(delivered, r))
+                timestamp = int(time.time() * 1000) + ahead_ms
+                producers[index].produce(
+                    self.topic, r.value, r.key, r.partition, timestamp=timestamp, headers=r.headers, on_delivery=partial(delivered, r))
             if any(producer.flush(PATIENCE) for producer in producers) or errors:
                 raise Failed(f"records were not written: {errors[0] if errors else 'timed out'}")
         for producer, aborts in zip(producers[1:], each.aborts[1:]):

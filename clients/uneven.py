@@ -15,7 +15,7 @@ from pathlib import Path
 from confluent_kafka.admin import AdminClient
 
 from backup import run, server, start_cluster
-from dataset import KIB, MIB, Dataset, draw_fetch_settings, draw_size
+from dataset import KIB, MIB, ROUND_MS, Dataset, draw_fetch_settings, draw_size
 from drivers import CODECS, COMMON_CODECS, CONSUMERS, Settings, expect
 from node import Checks, Failed, Node, Process, main, quire, tools, wait
 
@@ -63,7 +63,7 @@ class Scenario:
         self.config |= {
             "compression.type": seeded.choice(["producer", "producer", "uncompressed", seeded.choice(codecs[1:])]),
             "segment.bytes": seeded.randint(6 * MIB, 8 * MIB),
-            "segment.ms": seeded.choice([200, 3_600_000]),
+            "segment.ms": seeded.choice([ROUND_MS, 3_600_000]),
             "index.interval.bytes": seeded.choice([4096, draw_size(seeded, 1, MIB)]),
         }
         if self.is_tiered():
@@ -73,7 +73,7 @@ class Scenario:
                 "remote.log.manager.task.interval.ms": 200, "log.retention.check.interval.ms": 200, "log.initial.task.delay.ms": 0,
                 "rlmm.config.remote.log.metadata.topic.num.partitions": 1, "rlmm.config.remote.log.metadata.topic.replication.factor": 1,
             }
-            self.config |= {"remote.storage.enable": "true", "local.retention.bytes": 1, "segment.ms": 200}
+            self.config |= {"remote.storage.enable": "true", "local.retention.bytes": 1, "segment.ms": ROUND_MS}
 
     def is_tiered(self) -> bool:
         return self.shape == "tiered" and quire != "kafka"  # Kafka comes without a remote store
