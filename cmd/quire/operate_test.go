@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -118,10 +119,11 @@ const (
 // transact writes each number to all partitions in one transaction, until stop is set. It returns the outcomes that it was told.
 func (c *operatedCluster) transact(stop *atomic.Bool, commits *atomic.Int64) (committed map[string]bool) {
 	committed = map[string]bool{}
-	var client *kgo.Client
+	var producer *kgo.Client
 	for n, last := 0, false; !last; n++ {
-		if client == nil { // a new one ends the transaction of the one before
-			client = must.Get(kgo.NewClient(kgo.SeedBrokers(c.brokers...), kgo.TransactionalID("clerk"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		if producer == nil { // a new one ends the transaction of the one before
+			producer = must.Get(kgo.NewClient(kgo.SeedBrokers(c.brokers...), kgo.TransactionalID("clerk"),
+				kgo.RecordPartitioner(kgo.ManualPartitioner()),
 				kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(50*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond })))
 		}
 		ctx, cancel := context.WithTimeout(c.Context(), 20*time.Second)
@@ -130,16 +132,16 @@ func (c *operatedCluster) transact(stop *atomic.Bool, commits *atomic.Int64) (co
 			records = append(records, &kgo.Record{Topic: ledger, Partition: p, Key: fmt.Append(nil, n), Value: make([]byte, 8000*max(0, min(1, 100-n)))})
 		}
 		commit, stopping := n%5 > 0, stop.Load()
-		err := client.BeginTransaction()
+		err := producer.BeginTransaction()
 		if err == nil {
-			err = client.ProduceSync(ctx, records...).FirstErr()
+			err = producer.ProduceSync(ctx, records...).FirstErr()
 		}
 		if err == nil {
-			err = client.EndTransaction(ctx, kgo.TransactionEndTry(commit))
+			err = client.EndTransaction(ctx, producer, ledger, kgo.TransactionEndTry(commit))
 		}
 		if cancel(); err != nil {
-			client.Close()
-			client, last = nil, c.Context().Err() != nil
+			producer.Close()
+			producer, last = nil, c.Context().Err() != nil
 			continue
 		}
 		committed[fmt.Sprint(n)], last = commit, stopping && commit
@@ -148,8 +150,8 @@ func (c *operatedCluster) transact(stop *atomic.Bool, commits *atomic.Int64) (co
 			time.Sleep(20 * time.Millisecond)
 		}
 	}
-	if client != nil {
-		client.Close()
+	if producer != nil {
+		producer.Close()
 	}
 	return committed
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/cli"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -41,7 +42,7 @@ func TestGroupBeforeACommitMarkerHasNoLag(t *testing.T) {
 	producer := must.Get(kgo.NewClient(kgo.SeedBrokers(address), kgo.TransactionalID("writer"), kgo.DefaultProduceTopic("orders")))
 	defer producer.Close()
 	must.Succeed(t, producer.BeginTransaction(), producer.ProduceSync(t.Context(), kgo.StringRecord("x")).FirstErr())
-	must.Succeed(t, producer.EndTransaction(t.Context(), kgo.TryCommit))
+	must.Succeed(t, client.EndTransaction(t.Context(), producer, "orders", kgo.TryCommit))
 	must.Eventually(t, "the marker is written", func() bool {
 		text, _ := output(address, "topic describe orders --json")
 		return strings.Contains(text, `"endOffset": 2`)

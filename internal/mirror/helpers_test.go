@@ -204,6 +204,7 @@ func (p *place) begin(id string) *kgo.Client {
 
 func (p *place) end(c *kgo.Client, commit kgo.TransactionEndTry) {
 	p.t.Helper()
+	synctest.Wait() // until franz-go has stored a new topic; see client.EndTransaction
 	must.Succeed(p.t, c.EndTransaction(p.t.Context(), commit))
 	c.Close()
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
@@ -39,18 +40,6 @@ func newClient(t testing.TB, n *Node, opts ...kgo.Opt) *kgo.Client {
 	}
 	t.Cleanup(c.Close)
 	return c
-}
-
-// end ends the transaction in which c had records taken for topic. See endTransaction of package tools for what it waits for.
-func end(ctx context.Context, c *kgo.Client, topic string, how kgo.TransactionEndTry) error {
-	for begin := time.Now(); ; time.Sleep(time.Millisecond) {
-		if leader, _, _ := c.PartitionLeader(topic, 0); leader != -1 {
-			return c.EndTransaction(ctx, how)
-		}
-		if time.Since(begin) > time.Minute {
-			return fmt.Errorf("the client does not know %s after a minute", topic)
-		}
-	}
 }
 
 // committed reads a topic to its end as read_committed consumers do.
@@ -107,7 +96,7 @@ func TestCommitAndAbort(t *testing.T) {
 				if err := c.Flush(ctx); err != nil {
 					t.Fatal(err)
 				}
-				if err := end(ctx, c, "t", how); err != nil {
+				if err := client.EndTransaction(ctx, c, "t", how); err != nil {
 					t.Fatalf("transaction %d: %v", i, err)
 				}
 			}
@@ -132,10 +121,10 @@ func TestCommitAndAbort(t *testing.T) {
 			if err := d.ProduceSync(ctx, kgo.StringRecord("kept")).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
-			if err := end(ctx, c, "t", kgo.TryCommit); err == nil {
+			if err := client.EndTransaction(ctx, c, "t", kgo.TryCommit); err == nil {
 				t.Error("a fenced producer commits")
 			}
-			if err := end(ctx, d, "t", kgo.TryCommit); err != nil {
+			if err := client.EndTransaction(ctx, d, "t", kgo.TryCommit); err != nil {
 				t.Fatal(err)
 			}
 			if got := committed(t, n, "t", len(want)+1); !slices.Contains(got, "kept") || slices.Contains(got, "lost") {
@@ -227,7 +216,7 @@ func TestDecisionOutlivesTheNode(t *testing.T) {
 		want := "PrepareAbort" // by its timeout
 		if commit {
 			want = "PrepareCommit"
-			if err := end(t.Context(), c, "t", kgo.TryCommit); err != nil {
+			if err := client.EndTransaction(t.Context(), c, "t", kgo.TryCommit); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -402,7 +391,7 @@ func BenchmarkTransactions(b *testing.B) {
 							err = c.ProduceSync(context.Background(), &kgo.Record{Partition: int32(i), Value: []byte("v")}).FirstErr()
 						}
 						if err == nil {
-							err = end(context.Background(), c, "t", kgo.TryCommit)
+							err = client.EndTransaction(context.Background(), c, "t", kgo.TryCommit)
 						}
 						if err != nil {
 							done <- err

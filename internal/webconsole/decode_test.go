@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -229,12 +230,12 @@ func TestSearchStepEndsWithinABatch(t *testing.T) {
 
 func TestRecordsOfTransactions(t *testing.T) {
 	n, c := start(t, quiretest.WithTopic("t", 1), quiretest.With("transaction.state.log.num.partitions", "1"))
-	client := kafka(t, n.Addr(), kgo.TransactionalID("x"))
+	producer := kafka(t, n.Addr(), kgo.TransactionalID("x"))
 	for i, commits := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit, false} {
-		must.Succeed(t, client.BeginTransaction())
-		must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+		must.Succeed(t, producer.BeginTransaction())
+		must.Succeed(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
 		if i < 3 {
-			must.Succeed(t, client.EndTransaction(t.Context(), commits))
+			must.Succeed(t, client.EndTransaction(t.Context(), producer, "t", commits))
 		}
 	}
 	c.want(`POST /topics/t/partitions/0/records {"value":""}`, 200, `"offset":7`)

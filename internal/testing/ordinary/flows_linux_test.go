@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/testing/rig"
 )
 
@@ -107,21 +108,21 @@ func (r *run) startTransactions() {
 }
 
 // transact writes one record to each partition.
-func transact(ctx context.Context, client *kgo.Client, s rig.Stream, number int, written *rig.History) error {
-	if err := client.BeginTransaction(); err != nil {
+func transact(ctx context.Context, producer *kgo.Client, s rig.Stream, number int, written *rig.History) error {
+	if err := producer.BeginTransaction(); err != nil {
 		return err
 	}
 	var records []*kgo.Record
 	for partition := range int32(s.Partitions) {
 		records = append(records, s.NewRecord(rig.Record{Partition: partition, Number: number}))
 	}
-	if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+	if err := producer.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		return err
 	}
 	if number == abortedNumber {
-		return client.EndTransaction(ctx, kgo.TryAbort)
+		return client.EndTransaction(ctx, producer, s.Topic, kgo.TryAbort)
 	}
-	if err := client.EndTransaction(ctx, kgo.TryCommit); err != nil {
+	if err := client.EndTransaction(ctx, producer, s.Topic, kgo.TryCommit); err != nil {
 		return err
 	}
 	for _, record := range records {
