@@ -11,12 +11,12 @@ import (
 // knownTopicMax bounds how long a client may take to store what it already uses.
 const knownTopicMax = 10 * time.Second
 
-// EndTransaction ends the transaction of client, in which a broker has taken records for topic and nothing waits for an answer.
+// EndTransaction ends the client's transaction. A broker has acknowledged its records for topic, and no request is in flight.
 //
-// franz-go (v1.22.3) takes a partition for a part of the transaction only if it finds it in its table of topics. To the records that
-// waited for a topic's first metadata it gives their partitions before it stores that table: a broker that answers quickly enough has
-// taken them while the table is still empty. EndTransaction then finds nothing to end. It aborts what it was told to commit, or leaves
-// the transaction open, and reports no error. So this waits for the table, which is a matter of microseconds.
+// It avoids a race in franz-go (v1.22.3), which finds the partitions of a transaction in its table of topics. The client sends a topic's
+// first records before it stores that topic in the table, so a fast broker can acknowledge them first. kgo's EndTransaction then finds
+// no partition. It aborts instead of committing, or leaves the transaction open, and reports no error.
+// So this function first waits until the table has the topic, which takes microseconds.
 func EndTransaction(ctx context.Context, client *kgo.Client, topic string, end kgo.TransactionEndTry) error {
 	for begin := time.Now(); ; {
 		if leader, _, _ := client.PartitionLeader(topic, 0); leader != -1 { // -1: the table has no such partition

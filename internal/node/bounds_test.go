@@ -3,6 +3,7 @@ package node
 import (
 	"encoding/binary"
 	"net"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -106,4 +107,16 @@ func TestPartitionsOfARequestAreBounded(t *testing.T) {
 			t.Errorf("%s of one partition more is answered with %d bytes", q.name, len(b))
 		}
 	}
+}
+
+// An error message that quotes a name can be longer than any string of a request. From kmsg 1.15.2 on, AppendTo then returns nil,
+// which would end the process. See docs/decisions/0104.
+func TestErrorThatQuotesTheLongestName(t *testing.T) {
+	c := dialNode(t, dataNode(t, ""))
+	topic := kmsg.CreateTopicsRequestTopic{Topic: strings.Repeat("x", kmeta.MaxPlainString), NumPartitions: 1, ReplicationFactor: 1}
+	req := &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{topic}}
+	if code := c.ask(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode; code != kerr.InvalidTopicException.Code {
+		t.Errorf("error %d, want %d", code, kerr.InvalidTopicException.Code)
+	}
+	c.topic("t", 1)
 }
