@@ -10,10 +10,12 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -30,6 +32,32 @@ type history struct {
 	written    int
 	writer     *kgo.Client // of the open transaction
 	reached    map[string]bool
+	faults     fetchFaults
+}
+
+// fetchFaults fail or throttle the fetches from a source.
+type fetchFaults struct {
+	random            *rand.Rand // for the test's goroutine
+	toFail            atomic.Int64
+	throttledUntil    atomic.Int64 // in Unix nanoseconds
+	failed, throttled atomic.Int64
+}
+
+func (f *fetchFaults) throttle(d time.Duration) { f.throttledUntil.Store(time.Now().Add(d).UnixNano()) }
+
+func (f *fetchFaults) before(next hook) hook {
+	return func(req kmsg.Request, send func() (kmsg.Response, error)) (kmsg.Response, error) {
+		switch fetch, ok := req.(*kmsg.FetchRequest); {
+		case !ok || fetch.MaxBytes == 1: // a preflight check
+		case fetch.MaxWaitMillis == 0 && f.toFail.Add(-1) >= 0: // only a new stream is fetched without a wait
+			f.failed.Add(1)
+			return nil, io.ErrUnexpectedEOF
+		case time.Now().UnixNano() < f.throttledUntil.Load():
+			f.throttled.Add(1)
+			return &kmsg.FetchResponse{ThrottleMillis: 300}, nil
+		}
+		return next(req, send)
+	}
 }
 
 // delay makes requests slow, so that a kill finds some under way, and loses some responses.
@@ -78,7 +106,57 @@ func (h *history) killNode(p *place, situation string) {
 	h.reached[situation] = h.reached[situation] || h.mirror != nil
 }
 
+// restart starts the mirror, and makes some of its first fetches fail. It has a fetcher for each of the three brokers.
+func (h *history) restart(failedFetches int64) {
+	h.faults.toFail.Store(failedFetches)
+	must.Succeed(h.t, h.tryStart())
+}
+
+// createR always gives topic r the same leader, so that a new leader does not reveal a recreation.
+func (h *history) createR(records ...string) {
+	topic := kmsg.CreateTopicsRequestTopic{Topic: "r", NumPartitions: -1, ReplicationFactor: -1}
+	topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2, 3}}}
+	req := kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 10_000}
+	resp, err := req.RequestWith(h.t.Context(), h.from.client)
+	must.Succeed(h.t, err)
+	must.Succeed(h.t, kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+	produce(h.t, h.from.client, "r", 0, records...)
+}
+
+// recreate replaces a third topic while the mirror is throttled or dead. Then it deletes the copy, as an operator would. keeps I2
+func (h *history) recreate() {
+	if h.mirror == nil {
+		h.restart(0)
+	}
+	h.createR("a=1", "a=2")
+	settle()
+	old := h.from.read("r")
+	if h.faults.random.IntN(2) == 0 {
+		h.noteGaps()
+		h.kill()
+		h.reached["a topic is recreated while the mirror is dead"] = true
+	} else {
+		before := h.faults.throttled.Load()
+		h.faults.throttle(time.Hour)
+		time.Sleep(2 * unwatchedMax)
+		h.reached["a topic is recreated behind throttled fetches"] = h.faults.throttled.Load() > before
+	}
+	h.from.deleteTopic("r")
+	h.createR("a=x", "a=y", "a=z")
+	h.faults.throttle(0)
+	if h.mirror == nil {
+		h.restart(3)
+	}
+	settle()
+	same(h.t, "SAFETY: the copy of a recreated topic", h.to.read("r"), old)
+	h.to.deleteTopic("r")
+	settle()
+}
+
 func (h *history) step() {
+	if h.faults.random.IntN(20) == 0 {
+		h.faults.throttle(time.Duration(h.faults.random.IntN(4000)) * time.Millisecond)
+	}
 	switch roll := h.random.IntN(100); {
 	case roll < 25:
 		h.write(h.from.client)
@@ -111,7 +189,7 @@ func (h *history) step() {
 		h.kill()
 		h.reached["the mirror is killed"] = true
 	default:
-		must.Succeed(h.t, h.tryStart())
+		h.restart(h.faults.random.Int64N(4))
 	}
 	time.Sleep(time.Duration(h.random.IntN(40)) * time.Millisecond)
 }
@@ -160,7 +238,7 @@ func (h *history) wantEqualReads(retention time.Duration) {
 	same(h.t, "SAFETY: the differences", h.verify(), "")
 }
 
-// keeps I1, I5, I7
+// keeps I1, I2, I5, I7
 func TestHistories(t *testing.T) {
 	golden.SkipIfShort(t)
 	tally := seeds.NewTally(t, seeds.Bounds{
@@ -168,6 +246,9 @@ func TestHistories(t *testing.T) {
 		"a source node is killed": seeds.AtLeast(0.4), "a target node is killed": seeds.AtLeast(0.4),
 		"a new partition": seeds.AtLeast(0.5), "compaction passes the mirror": seeds.AtLeast(0.2),
 		"retention passes the mirror": seeds.AtLeast(0.1),
+		"a first fetch fails":         seeds.AtLeast(0.5), "a fetch is throttled": seeds.AtLeast(0.5),
+		"a topic is recreated while the mirror is dead": seeds.AtLeast(0.25),
+		"a topic is recreated behind throttled fetches": seeds.AtLeast(0.25),
 	})
 	for _, seed := range (seeds.Plan{Default: 2, CI: 24, Long: 300, Failed: []uint64{132}}).List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -175,6 +256,7 @@ func TestHistories(t *testing.T) {
 				h := &history{
 					pair: newPair(newPlace(t, 3), newPlace(t, 3)), random: rand.New(rand.NewPCG(seed, 0)),
 					partitions: map[string]int32{"t": 2, "c": 1}, reached: map[string]bool{},
+					faults: fetchFaults{random: rand.New(rand.NewPCG(seed, 2))},
 				}
 				h.from.kind = kind(seed % 3)
 				retention := []time.Duration{time.Hour, 40 * time.Second}[seed%2]
@@ -182,8 +264,13 @@ func TestHistories(t *testing.T) {
 				h.from.CreateTopic("c", 1, "cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0")
 				h.start()
 				h.from.delay(seed, 200)
+				h.from.setHook(h.faults.before(*h.from.hook.Load()))
 				h.to.delay(seed, 200)
-				for range 80 {
+				recreateAt := h.faults.random.IntN(80)
+				for n := range 80 {
+					if n == recreateAt {
+						h.recreate()
+					}
 					h.step()
 				}
 				h.endTransaction()
@@ -196,6 +283,8 @@ func TestHistories(t *testing.T) {
 				}
 				same(t, "the late records", h.promote().Late, []Late(nil))
 				h.wantEqualReads(retention)
+				h.reached["a first fetch fails"] = h.faults.failed.Load() > 0
+				h.reached["a fetch is throttled"] = h.faults.throttled.Load() > 0
 				tally.Add(h.reached)
 			})
 		})
