@@ -167,6 +167,11 @@ var mirrorMutations = []mutation{
 	{"a mirror holds markers until a cut", "mirror/hold.go", "isMarker && c.hold.on &&", "isMarker && false &&"},
 	{"a mirror follows the log start offset", "mirror/writer.go", "start := min(s.p.sourceStart, end)", "start := min(0, end)"},
 	{"a mirror follows the reset of a group", "mirror/groups.go", "case isOwn:", "case isOwn && false:"},
+	{"a failed first fetch confirms no stream", "mirror/fetcher.go", "return nil, f.source.blame(err)",
+		"if seenBefore.IsZero() { f.locked(func() { f.generation, f.w.seen = 0, f.asked }) }\nreturn nil, f.source.blame(err)"},
+	{"a throttled fetch is no look at the source", "mirror/fetcher.go",
+		"var seenBefore time.Time\n\tf.asked = time.Now()\n\tf.locked(func() { seenBefore,",
+		"seenBefore := f.asked\nf.asked = time.Now()\nf.locked(func() { _,"},
 }
 
 // roundTripMutations must be noticed by the histories of round trips.
