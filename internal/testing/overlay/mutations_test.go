@@ -155,6 +155,12 @@ var accidentMutations = []mutation{
 	{"a log from before a purge is copied anew", "replica/removallimits.go", "end < limits.PurgedTo", "end < min(limits.PurgedTo, 0)"},
 }
 
+// powerCutMutations must be noticed by the power cut histories of the cluster simulation.
+var powerCutMutations = []mutation{
+	{"one intact member rules out a loss", "metadata/logelection/loss.go", "return vouch(e.undisputedMembers())",
+		"return vouch(e.undisputedMembers()) && len(keep(e.Replicas, Replica.intactMember)) >= 2"},
+}
+
 // registryMutations must be noticed by the histories of the schema registry.
 var registryMutations = []mutation{
 	{"a change is committed first", "schemaregistry/write.go", "p.AwaitCommit(ctx, epoch, next)", "p.AwaitCommit(ctx, epoch, 0)"},
@@ -217,6 +223,7 @@ var suites = []suite{
 	{"", simulationMutations, "300", "testing/simulation", "-test.run Seeds"},
 	{"damage: ", damageMutations, "100", "testing/simulation", "-test.run TestDamageHistories"},
 	{"accident: ", accidentMutations, "100", "testing/simulation", "-test.run TestAccidentHistories"},
+	{"power cuts: ", powerCutMutations, "500", "testing/simulation", "-test.run TestPowerCutHistories"},
 	{"", registryMutations, "100", "testing/simulation", "-test.run TestSchemaRegistryHistories"},
 	{"", mirrorMutations, "200", "mirror", "-test.run Histories"},
 	{"takeover: ", takeoverMutations, "100", "mirror", "-test.run OperatorHistories"},

@@ -66,6 +66,7 @@ type host struct {
 	latency         atomic.Int64 // of an fsync
 	writeTime       atomic.Int64
 	volume          volume
+	marks           markHistory
 	delayed         atomic.Int64 // counts the calls that waited for latency
 	noPreallocation bool         // its file system cannot preallocate
 	starts          int          // of its process
@@ -210,7 +211,7 @@ func (c *cluster) boot(ids ...int32) {
 		h.started, h.cancel = make(chan error, 1), cancel
 		h.starts++
 		o := node.Options{
-			Properties: h.properties, FS: slowDisk{h.fs, &h.latency, &h.delayed, &h.writeTime, &h.volume, h.noPreallocation},
+			Properties: h.properties, FS: slowDisk{h.fs, &h.latency, &h.delayed, &h.writeTime, &h.volume, &h.marks, h.noPreallocation},
 			Log:    c.log.With("node", id),
 			Listen: c.net.listen, Dial: c.net.dialer(id),
 		}

@@ -25,6 +25,7 @@ type slowDisk struct {
 	latency, delayed *atomic.Int64
 	writeTime        *atomic.Int64
 	volume           *volume
+	marks            *markHistory
 	noPreallocation  bool
 }
 
@@ -48,7 +49,16 @@ func (d slowDisk) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, e
 	if err != nil {
 		return nil, err
 	}
+	d.marks.opened(name)
 	return slowFile{f, d}, nil
+}
+
+func (d slowDisk) Remove(name string) error {
+	err := d.FS.Remove(name)
+	if err == nil {
+		d.marks.removed(name)
+	}
+	return err
 }
 
 type slowFile struct {

@@ -45,6 +45,9 @@ var scheduleBounds = seeds.Bounds{
 	"rehearse a recovery":                seeds.AtLeast(0.05),
 	"administer":                         seeds.AtLeast(0.5),
 	"backup and restore":                 seeds.AtLeast(0.4),
+	metDoubtOfAll:                        seeds.AtMost(0.02),
+	metTornWriteElsewhere:                seeds.AtMost(0.005),
+	metDoubtOfOnlyReplica:                seeds.AtMost(0.07),
 }
 
 func TestSeeds(t *testing.T) {
@@ -130,6 +133,7 @@ func runSchedule(c *cluster) {
 		s.finishOperations()
 	}
 	s.expectNoOutage()
+	s.settleLosses()
 	checkStrays()
 	s.damageSegment()
 	if c.random.IntN(6) == 0 {

@@ -97,17 +97,6 @@ func (c *cluster) otherBatch(offset record.Offset, epoch record.Epoch, at time.T
 	return batch
 }
 
-// acknowledgeLosses is the operator's step after a power cut that has left a possible loss. Until then, stray copies stay.
-func (c *cluster) acknowledgeLosses() (err error) {
-	for _, l := range c.image().Losses() {
-		if !l.Acknowledged {
-			change := metadata.AcknowledgeConfig(l.ID)
-			err = errors.Join(err, c.setDefault(change.Key, change.Value))
-		}
-	}
-	return err
-}
-
 // plantStrays gives a broker a copy of a replica, the only copy of other records at the same offset and leader epoch,
 // and a copy with later records of its own.
 // The function that it returns checks I1 to I3 of package stray, in a healthy cluster.
@@ -118,9 +107,7 @@ func (s *schedule) plantStrays() (check func()) {
 	const beyondEveryLog = 1 << 30
 	longer := s.plantStray(id, "a", first, s.otherBatch(beyondEveryLog, first.LeaderEpoch(), time.Now()))
 	return func() {
-		s.await("a stray copy of a replica is removed", func() bool {
-			return s.acknowledgeLosses() == nil && !slices.Contains(s.leftovers(id), copied)
-		})
+		s.await("a stray copy of a replica is removed", func() bool { return !slices.Contains(s.leftovers(id), copied) })
 		if left := s.leftovers(id); !slices.Contains(left, only) || !slices.Contains(left, longer) {
 			s.t.Fatalf("SAFETY: stray I2: broker %d has removed the only copy of a record", id)
 		}
