@@ -48,8 +48,8 @@ func (f *fetchFaults) throttle(d time.Duration) { f.throttledUntil.Store(time.No
 func (f *fetchFaults) before(next hook) hook {
 	return func(req kmsg.Request, send func() (kmsg.Response, error)) (kmsg.Response, error) {
 		switch fetch, ok := req.(*kmsg.FetchRequest); {
-		case !ok || fetch.MaxBytes == 1: // a preflight check
-		case fetch.MaxWaitMillis == 0 && f.toFail.Add(-1) >= 0: // only a new stream is fetched without a wait
+		case !ok || fetch.MaxBytes == 1: // not a fetch, or that of the preflight check
+		case fetch.MaxWaitMillis == 0 && f.toFail.Add(-1) >= 0: // a new stream is fetched without a wait
 			f.failed.Add(1)
 			return nil, io.ErrUnexpectedEOF
 		case time.Now().UnixNano() < f.throttledUntil.Load():
@@ -106,7 +106,7 @@ func (h *history) killNode(p *place, situation string) {
 	h.reached[situation] = h.reached[situation] || h.mirror != nil
 }
 
-// restart starts the mirror, and makes some of its first fetches fail. It has a fetcher for each of the three brokers.
+// restart starts the mirror, and makes some of its first fetches fail. Its fetchers share the count.
 func (h *history) restart(failedFetches int64) {
 	h.faults.toFail.Store(failedFetches)
 	must.Succeed(h.t, h.tryStart())
@@ -120,6 +120,7 @@ func (h *history) createR(records ...string) {
 	resp, err := req.RequestWith(h.t.Context(), h.from.client)
 	must.Succeed(h.t, err)
 	must.Succeed(h.t, kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+	time.Sleep(100 * time.Millisecond) // simulated time, in which all brokers learn of the topic
 	produce(h.t, h.from.client, "r", 0, records...)
 }
 
@@ -131,6 +132,7 @@ func (h *history) recreate() {
 	h.createR("a=1", "a=2")
 	settle()
 	old := h.from.read("r")
+	same(h.t, "the first copy", h.to.read("r"), old)
 	if h.faults.random.IntN(2) == 0 {
 		h.noteGaps()
 		h.kill()

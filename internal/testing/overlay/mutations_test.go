@@ -175,7 +175,7 @@ var mirrorMutations = []mutation{
 	{"a mirror follows the reset of a group", "mirror/groups.go", "case isOwn:", "case isOwn && false:"},
 	{"a failed first fetch confirms no stream", "mirror/fetcher.go", "return nil, f.source.blame(err)",
 		"if seenBefore.IsZero() { f.locked(func() { f.generation, f.w.seen = 0, f.asked }) }\nreturn nil, f.source.blame(err)"},
-	{"a throttled fetch is no look at the source", "mirror/fetcher.go",
+	{"a throttled fetch does not show that the log is unchanged", "mirror/fetcher.go",
 		"var seenBefore time.Time\n\tf.asked = time.Now()\n\tf.locked(func() { seenBefore,",
 		"seenBefore := f.asked\nf.asked = time.Now()\nf.locked(func() { _,"},
 }
