@@ -74,6 +74,7 @@ func names(kind findings.Kind, node int32) func(admin.Status) bool {
 
 // expectNoOutage is for a cluster whose faults have all been repaired.
 func (s *schedule) expectNoOutage() {
+	s.net.endSilence() // an idle connection that is still dead would delay the status
 	s.awaitReport(s.brokers[0], clearWithin, "the end of its outages", func(s admin.Status) bool { return len(s.Health.Outages) == 0 })
 }
 

@@ -118,6 +118,18 @@ func (n *network) silence(match func(packet) bool, both bool) {
 	}
 }
 
+// endSilence breaks the connections that silence has left dead, as TCP's keepalive does after a few seconds.
+func (n *network) endSilence() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.conns {
+		if c.dead || c.other.dead {
+			c.inbox = []packet{c.other.out}
+			c.wake()
+		}
+	}
+}
+
 // draw depends on the packet and the time, and not on the order in which goroutines run.
 func (n *network) draw(p packet) uint64 {
 	return rand.NewPCG(n.seed^uint64(time.Now().UnixNano()), uint64(p.from)<<48|uint64(p.to)<<32|uint64(p.port)<<16|uint64(uint16(p.key))).Uint64()
