@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"path"
 	"regexp"
 	"slices"
@@ -17,15 +18,16 @@ import (
 	"github.com/quire-log/quire/internal/testing/seeds"
 )
 
-// A power cut loses no acknowledged record of a durable topic, so a report of a loss is a false alarm. It is excused only where
-// a replica cannot know that, because its last write looks damaged. The simulated disk leaves such writes more often than a real one:
-// it tears a write at any byte, and can show old data. See docs/decisions/0076.
+// A power cut loses no acknowledged record of a durable topic, so a report of a loss is a false alarm. It is excused only where the
+// replicas cannot tell whether a write was acknowledged. The simulated disk causes that more often than a real one: it tears a write
+// at any byte, and can show old data. See docs/decisions/0076.
 
 const (
 	metDoubt              = "a replica is in doubt"
 	metDoubtOfAll         = "the whole last ISR of a durable partition is in doubt"
 	metDoubtOfOnlyReplica = "the only replica of a durable partition is in doubt"
-	metTornWriteElsewhere = "a replica has a write that was torn on the elected one"
+	metTornWriteElsewhere = "a replica has a write that was torn on another"
+	metCrashesAtCreation  = "crashes interrupt the creation of a durable partition"
 )
 
 // The files of the marks, in a log's directory.
@@ -36,6 +38,7 @@ const (
 
 // A markHistory has the doubt marks and torn marks that one host's disk has had, by their paths. Recovery also creates a doubt mark
 // and removes it at the same simulated instant, if the journal restores the damaged write. Such a mark does not count.
+// A mark from an earlier power cut of the same history does.
 type markHistory struct {
 	present sync.Map // when each was created
 	ended   sync.Map
@@ -66,32 +69,42 @@ func (h *markHistory) has(topic string, partition int32, mark string) bool {
 	return present || ended
 }
 
-func (c *cluster) anyHadMark(topic string, partition int32, mark string) bool {
-	return slices.ContainsFunc(c.ids(), func(id int32) bool { return c.hosts[id].marks.has(topic, partition, mark) })
-}
-
 // lastISR finds the brokers that had all records, in the text of an election's loss.
 var lastISR = regexp.MustCompile(`the last ISR was ([\d,]+)`)
 
-// checkFalseAlarm checks that a reported loss of a durable partition has one of the excuses.
+// checkFalseAlarm checks that a reported loss of a durable partition has one of the excuses. Those without a check of the marks are
+// limited only by their ceilings.
 func (c *cluster) checkFalseAlarm(l metadata.Incident) {
 	election := slices.IndexFunc(l.Reports, func(r metadata.StoredLoss) bool { return r.Cause == metadata.LossElection })
+	tornElsewhere := func(id int32) bool {
+		return id != l.SetAside.Broker && c.hosts[id].marks.has(l.Topic, l.Partition, tornMark)
+	}
 	switch {
 	case l.Certain:
 		c.t.Fatalf("REPORT: a durable partition has a certain loss: %+v", l)
+	case election >= 0 && l.From == 0:
+		c.note(metCrashesAtCreation)
 	case election >= 0:
-		for id := range strings.SplitSeq(lastISR.FindStringSubmatch(l.Reports[election].Detail)[1], ",") {
-			if !c.hosts[int32(must.Get(strconv.Atoi(id)))].marks.has(l.Topic, l.Partition, doubtMark) {
-				c.t.Fatalf("REPORT: broker %s was not in doubt, so this report is needless: %+v", id, l)
-			}
-		}
+		c.checkLastISRWasInDoubt(l.Reports[election])
 		c.note(metDoubtOfAll)
 	case strings.HasSuffix(l.Detail, "the only replica: the last write before a crash is damaged"):
 		c.note(metDoubtOfOnlyReplica)
-	case l.Cause == metadata.LossTruncation && c.anyHadMark(l.Topic, l.Partition, tornMark):
+	case l.Cause == metadata.LossTruncation && slices.ContainsFunc(c.ids(), tornElsewhere):
 		c.note(metTornWriteElsewhere)
 	default:
 		c.t.Fatalf("REPORT: this report is needless: %+v", l)
+	}
+}
+
+func (c *cluster) checkLastISRWasInDoubt(l metadata.StoredLoss) {
+	found := lastISR.FindStringSubmatch(l.Detail)
+	if found == nil {
+		c.t.Fatalf("REPORT: this report names no last ISR: %+v", l)
+	}
+	for id := range strings.SplitSeq(found[1], ",") {
+		if !c.hosts[int32(must.Get(strconv.Atoi(id)))].marks.has(l.Topic, l.Partition, doubtMark) {
+			c.t.Fatalf("REPORT: broker %s was not in doubt, so this report is needless: %+v", id, l)
+		}
 	}
 }
 
@@ -101,23 +114,30 @@ func (s *schedule) isDurable(topic string) bool {
 	return s.durability == durableBrokers || (s.durability == durableTopics && !ownConfigs)
 }
 
-// settleLosses checks the losses of a healthy cluster, and acknowledges them as an operator does. Until then, stray copies stay.
-func (s *schedule) settleLosses() {
+// settleLosses checks the new losses, and acknowledges them as an operator does.
+func (s *schedule) settleLosses() (err error) {
 	for _, l := range metadata.Incidents(s.image().Losses()) {
+		if l.Acknowledged {
+			continue
+		}
 		if s.isDurable(l.Topic) {
 			s.checkFalseAlarm(l)
 		}
 		for _, report := range l.Reports {
 			change := metadata.AcknowledgeConfig(report.ID)
-			s.await("the loss is acknowledged", func() bool { return s.setDefault(change.Key, change.Value) == nil })
+			err = errors.Join(err, s.setDefault(change.Key, change.Value))
 		}
 	}
+	return err
 }
 
 // The power fails again while the nodes recover.
 func TestPowerCutHistories(t *testing.T) {
 	plan := seeds.Plan{Default: 2, CI: 20, Long: 500, Failed: []uint64{2728}}
-	bounds := seeds.Bounds{metDoubt: seeds.AtLeast(0.15), metDoubtOfAll: seeds.AtMost(0.025), metTornWriteElsewhere: seeds.AtMost(0.005)}
+	bounds := seeds.Bounds{
+		metDoubt: seeds.AtLeast(0.15), metDoubtOfAll: seeds.AtMost(0.025),
+		metTornWriteElsewhere: seeds.AtMost(0.005), metCrashesAtCreation: seeds.AtMost(0.005),
+	}
 	simulateSeeds(t, plan, bounds, func(c *cluster) {
 		s := &schedule{cluster: c, durability: durableTopics}
 		c.topicDefaults = []string{"flush.messages=1"}
@@ -149,10 +169,10 @@ func TestPowerCutHistories(t *testing.T) {
 		for i, topic := range topics {
 			w.logs[topic] = c.converged(topic)
 			checks[i]()
-			if c.anyHadMark(topic, 0, doubtMark) {
+			if slices.ContainsFunc(c.ids(), func(id int32) bool { return c.hosts[id].marks.has(topic, 0, doubtMark) }) {
 				c.note(metDoubt)
 			}
 		}
-		s.settleLosses()
+		c.await("the losses are acknowledged", func() bool { return s.settleLosses() == nil })
 	})
 }

@@ -47,11 +47,12 @@ var scheduleBounds = seeds.Bounds{
 	"backup and restore":                 seeds.AtLeast(0.4),
 	metDoubtOfAll:                        seeds.AtMost(0.02),
 	metTornWriteElsewhere:                seeds.AtMost(0.005),
+	metCrashesAtCreation:                 seeds.AtMost(0.005),
 	metDoubtOfOnlyReplica:                seeds.AtMost(0.07),
 }
 
 func TestSeeds(t *testing.T) {
-	plan := seeds.Plan{Default: 2, CI: 12, Long: 100, Failed: []uint64{19, 101, 236, 672, 775, 891, 1107, 1283, 1532}}
+	plan := seeds.Plan{Default: 2, CI: 12, Long: 100, Failed: []uint64{19, 101, 236, 310, 356, 672, 775, 891, 1107, 1283, 1532}}
 	simulateSeeds(t, plan, scheduleBounds, runSchedule)
 }
 
@@ -133,7 +134,6 @@ func runSchedule(c *cluster) {
 		s.finishOperations()
 	}
 	s.expectNoOutage()
-	s.settleLosses()
 	checkStrays()
 	s.damageSegment()
 	if c.random.IntN(6) == 0 {

@@ -107,7 +107,10 @@ func (s *schedule) plantStrays() (check func()) {
 	const beyondEveryLog = 1 << 30
 	longer := s.plantStray(id, "a", first, s.otherBatch(beyondEveryLog, first.LeaderEpoch(), time.Now()))
 	return func() {
-		s.await("a stray copy of a replica is removed", func() bool { return !slices.Contains(s.leftovers(id), copied) })
+		s.await("a stray copy of a replica is removed", func() bool {
+			// A broker keeps stray copies while a loss is not acknowledged, and can report one at any time.
+			return s.settleLosses() == nil && !slices.Contains(s.leftovers(id), copied)
+		})
 		if left := s.leftovers(id); !slices.Contains(left, only) || !slices.Contains(left, longer) {
 			s.t.Fatalf("SAFETY: stray I2: broker %d has removed the only copy of a record", id)
 		}
