@@ -11,7 +11,7 @@ import (
 // knownTopicMax bounds how long a client may take to store what it already uses.
 const knownTopicMax = 10 * time.Second
 
-// EndTransaction ends the client's transaction. A broker has acknowledged its records for topic, and no request is in flight.
+// EndTransaction ends the client's transaction. Call it after a broker has acknowledged records for topic, with no request in flight.
 //
 // It avoids a race in franz-go (v1.22.3), which finds the partitions of a transaction in its table of topics. The client sends a topic's
 // first records before it stores that topic in the table, so a fast broker can acknowledge them first. kgo's EndTransaction then finds
