@@ -91,7 +91,7 @@ func readPlainNullableArray[T any](d *decoder, least int, elem func(*decoder) T)
 const MaxPlainString = math.MaxInt16
 
 func appendPlainString(dst []byte, s string) []byte {
-	// A flexible request can have a longer string. A coordinator must refuse it first, but InitProducerId does not (docs/decisions/0104).
+	// A flexible request can have a longer string. The coordinators refuse it before they write a record.
 	s = s[:min(len(s), MaxPlainString)]
 	return append(binary.BigEndian.AppendUint16(dst, uint16(len(s))), s...)
 }

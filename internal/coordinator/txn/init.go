@@ -3,6 +3,8 @@ package txn
 import (
 	"strings"
 	"time"
+
+	"github.com/quire-log/quire/internal/kmeta"
 )
 
 // An Init is an InitProducerId request with a transactional id.
@@ -32,7 +34,7 @@ func (s *Shard) InitProducerID(now time.Time, req Init, freshID int64, reply fun
 		return answer(func() { reply(Initialised{ProducerID: noProducer, ProducerEpoch: noEpoch, NeedsID: true}) })
 	}
 	switch {
-	case req.TransactionalID == "":
+	case req.TransactionalID == "" || len(req.TransactionalID) > kmeta.MaxPlainString:
 		return fail(codeInvalidRequest)
 	case req.TimeoutMs <= 0 || time.Duration(req.TimeoutMs)*time.Millisecond > s.opts.Config.MaxTimeout:
 		return fail(codeInvalidTimeout)
