@@ -41,6 +41,12 @@ func newMarker(m txn.Markers, coordinatorEpoch replica.Epoch) marker {
 	return out
 }
 
+// wouldCommitEarlier reports whether the marker would commit an earlier transaction of its producer, whose own marker the partition
+// has lost. From version 2, a marker has the epoch after that of its records.
+func (m marker) wouldCommitEarlier(state storage.ProducerInfo) bool {
+	return m.commit && m.version >= txn.V2 && state.CurrentTxnStart >= 0 && int(state.ProducerEpoch)+1 < int(m.producer.epoch)
+}
+
 func (m marker) encode(partitions []storage.TopicPartition) kmsg.WriteTxnMarkersRequestMarker {
 	r := kmsg.WriteTxnMarkersRequestMarker{
 		ProducerID: m.producer.id, ProducerEpoch: m.producer.epoch, Committed: m.commit,
@@ -122,6 +128,11 @@ func (t *Transactions) appendMarker(p *replica.Partition, m marker) (position, e
 	if found, err := hasMarker(log, m); found || err != nil || refusedAllRecords(p, log, m) {
 		log.Producers().RevokeVerification(m.producer.id, m.producer.epoch, m.version >= txn.V2)
 		return position{p, epoch, log.EndOffset()}, err
+	}
+	if state, known := log.Producers().Get(m.producer.id); known && m.wouldCommitEarlier(state) { // keeps I10
+		if err := t.abortHanging(p, state); err != nil {
+			return position{}, err
+		}
 	}
 	timestamp := cmp.Or(m.decidedMs, time.Now().UnixMilli())
 	batch := record.Batch(record.AppendEndTxnMarker(make([]byte, 0, 96), m.producer.id, m.producer.epoch, m.commit,

@@ -11,9 +11,11 @@ import (
 	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/coordinator/txn"
+	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/internal/testing/storagetest"
@@ -21,6 +23,7 @@ import (
 
 // Each seed ends transactions on a leader with a slow disk and a slow follower, and sends a marker again whenever its request has timed
 // out. When a marker is confirmed, the follower has it. An abort marker, and any marker of a durable log, is also synced by then.
+// Some markers are those of the producer's next transaction, as after the loss of a marker. They must not commit the record. keeps I10
 func TestMarkerHistories(t *testing.T) {
 	if !invariants.Enabled {
 		t.Skip("slow fsyncs on a fake clock need the tag invariants")
@@ -31,6 +34,7 @@ func TestMarkerHistories(t *testing.T) {
 	for _, seed := range plan.List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
+				guardtest.Expect(t, guard.HangingTransaction)
 				h, repeated := newMarkerHistory(t, seed), 0
 				for producer := range int64(10) {
 					repeated += h.endTransaction(producer)
@@ -78,8 +82,18 @@ func (h *markerHistory) endTransaction(producer int64) (repeated int) {
 	if h.random.IntN(2) == 0 {
 		m.producer.epoch, m.version = 1, txn.V2
 	}
-	for ; !h.send(m, record.Batch(batch).LastOffset()+1); m.resent = true {
+	ownMarkerIsLost := m.version == txn.V2 && h.random.IntN(4) == 0
+	if ownMarkerIsLost {
+		m.producer.epoch += 1 + int16(h.random.IntN(2))
+	}
+	offset := record.Batch(batch).LastOffset()
+	for ; !h.send(m, offset+1); m.resent = true {
 		repeated++
+	}
+	aborts, err := h.partition.Log().AbortedTransactions(offset, offset+1)
+	must.Succeed(h.t, err)
+	if aborted := len(aborts) > 0; aborted != (!m.commit || ownMarkerIsLost) {
+		h.t.Fatalf("SAFETY: the record at offset %d and epoch 0 has the aborts %v after %+v", offset, aborts, m)
 	}
 	return repeated
 }

@@ -181,8 +181,7 @@ func (s *suspect) open() bool {
 // a partition from before the first write until after the marker, so a healthy transaction is never aborted. It returns false
 // if the suspect must be checked again.
 func (r *recovery) settle(s *suspect, d txn.Description) bool {
-	t, tp := r.transactions, s.partition.TopicPartition()
-	if slices.Contains(slices.Collect(eachPartition(d.Partitions)), tp) {
+	if slices.Contains(slices.Collect(eachPartition(d.Partitions)), s.partition.TopicPartition()) {
 		if d.State != txn.Ongoing {
 			s.prepared = true
 			return false
@@ -194,22 +193,28 @@ func (r *recovery) settle(s *suspect, d txn.Description) bool {
 	if d.Code != 0 { // the coordinator's state is not committed. keeps I9
 		return false
 	}
+	return r.transactions.abortHanging(s.partition, s.state) == nil
+}
+
+// abortHanging aborts a producer's open transaction, which no coordinator will end. After an error, the caller tries again.
+func (t *Transactions) abortHanging(p *replica.Partition, state storage.ProducerInfo) error {
 	// The epoch is raised because the coordinator may give out the old one again. New batches would then be dropped as
 	// duplicates of the aborted ones.
-	epoch := min(s.state.ProducerEpoch, math.MaxInt16-1) + 1
-	_, err := t.appendMarker(s.partition, marker{
-		producer: coordProducer{s.producerID, epoch}, coordinatorEpoch: max(s.state.CoordinatorEpoch, 0),
+	epoch := min(state.ProducerEpoch, math.MaxInt16-1) + 1
+	_, err := t.appendMarker(p, marker{
+		producer: coordProducer{state.ProducerID, epoch}, coordinatorEpoch: max(state.CoordinatorEpoch, 0),
 	})
 	if err == nil {
-		err = syncLog(s.partition)
+		err = syncLog(p)
 	}
-	log := t.options.Log.With("partition", tp.String(), "producer", s.producerID, "first_offset", int64(s.state.CurrentTxnStart))
+	log := t.options.Log.With(
+		"partition", p.TopicPartition().String(), "producer", state.ProducerID, "first_offset", int64(state.CurrentTxnStart))
 	if err != nil {
 		log.Warn("failed to abort a hanging transaction: retrying", "error", err)
-		return false
+		return err
 	}
 	guard.HangingTransaction.Warn(log, "aborted a hanging transaction: its coordinator does not know it")
-	return true
+	return nil
 }
 
 // Recovering reports whether a producer must not write to a partition yet, because its open transaction there is still being

@@ -152,7 +152,7 @@ func (h *lossHistory) readCommitted() (values []string) {
 func TestRestoreHistories(t *testing.T) {
 	const openAtElection, withoutTable = "a transaction is open at an election", "the restore has no table of losses"
 	bounds := seeds.Bounds{openAtElection: seeds.AtLeast(0.3), withoutTable: seeds.AtLeast(0.1)}
-	simulateSeeds(t, seeds.Plan{Default: 8, CI: 32, Long: 400}, bounds, func(c *cluster) {
+	simulateSeeds(t, seeds.Plan{Default: 8, CI: 32, Long: 400, Failed: []uint64{369}}, bounds, func(c *cluster) {
 		guardtest.Expect(c.t, guardtest.LostWrites...)
 		c.beginScenario([]string{withFsync}[:c.random.IntN(2)]...)
 		h := newLossHistory(c)
@@ -228,6 +228,33 @@ func TestALostAbortMarkerExposesARecordBeforeTransactionVersion2(t *testing.T) {
 		c.must(errorOf(c.newBackups().restoreAll(nil, backup.LossOptions{Uncertain: lostrecords.Infer})))
 		if got := h.readCommitted(); !slices.Equal(got, []string{"aborted", "committed"}) {
 			t.Errorf("a consumer gets %q", got)
+		}
+	})
+}
+
+// The commit marker of the next transaction is still due, and goes to the new leader, where the aborted transaction is open.
+// keeps coordinator I10
+func TestALostAbortMarkerExposesNoRecord(t *testing.T) {
+	guardtest.Expect(t, guardtest.LostWrites...)
+	scenario(t, func(c *cluster) {
+		h := newLossHistory(c)
+		h.write(0)
+		h.stop(B)
+		h.awaitISR(A, A)
+		h.must(h.endTransaction(C, &h.producers[0], false))
+		h.open[0], h.producers[0].sequence = nil, 0
+		h.write(0)
+		release := c.net.hold(func(p packet) bool { return p.key == kmsg.WriteTxnMarkers })
+		h.must(h.endTransaction(C, &h.producers[0], true))
+		h.kill(A)
+		release()
+		h.start(B)
+		h.awaitLeaderless()
+		h.electUnclean()
+		h.awaitISR(B, B)
+		h.heal()
+		if got := h.readCommitted(); len(got) > 0 {
+			c.t.Fatalf("SAFETY: a consumer gets the aborted %.3q", got)
 		}
 	})
 }
