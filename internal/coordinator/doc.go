@@ -13,7 +13,7 @@
 //	I8  from the return of PauseCommits until the pause ends, no commit is decided here and none lacks a marker
 //	I9  a shard whose records are not committed fails no request to other shards. Listings include its latest state, which is the
 //	    exception to I2. That state can confirm an open transaction, but never causes an abort
-//	I10 from transaction version 2, a commit marker commits no earlier transaction of its producer; that one is aborted first
+//	I10 from transaction version 2, no write or commit marker joins an earlier transaction of its producer; that is aborted first
 //
 // Connections, request decoding and the controller are not known here.
 package coordinator

@@ -41,12 +41,6 @@ func newMarker(m txn.Markers, coordinatorEpoch replica.Epoch) marker {
 	return out
 }
 
-// wouldCommitEarlier reports whether the marker would commit an earlier transaction of its producer, whose own marker the partition
-// has lost. From version 2, a marker has the epoch after that of its records.
-func (m marker) wouldCommitEarlier(state storage.ProducerInfo) bool {
-	return m.commit && m.version >= txn.V2 && state.CurrentTxnStart >= 0 && int(state.ProducerEpoch)+1 < int(m.producer.epoch)
-}
-
 func (m marker) encode(partitions []storage.TopicPartition) kmsg.WriteTxnMarkersRequestMarker {
 	r := kmsg.WriteTxnMarkersRequestMarker{
 		ProducerID: m.producer.id, ProducerEpoch: m.producer.epoch, Committed: m.commit,
@@ -129,9 +123,11 @@ func (t *Transactions) appendMarker(p *replica.Partition, m marker) (position, e
 		log.Producers().RevokeVerification(m.producer.id, m.producer.epoch, m.version >= txn.V2)
 		return position{p, epoch, log.EndOffset()}, err
 	}
-	if state, known := log.Producers().Get(m.producer.id); known && m.wouldCommitEarlier(state) { // keeps I10
-		if err := t.abortHanging(p, state); err != nil {
-			return position{}, err
+	if m.commit && m.version >= txn.V2 { // its records have the epoch before its own. keeps I10
+		if state, found := earlierTransaction(p, m.producer.id, m.producer.epoch-1); found {
+			if err := t.abortHanging(p, state); err != nil {
+				return position{}, err
+			}
 		}
 	}
 	timestamp := cmp.Or(m.decidedMs, time.Now().UnixMilli())

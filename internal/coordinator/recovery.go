@@ -94,13 +94,21 @@ func (t *Transactions) RecoveryUnfinished() bool {
 	return t.recovery.active.Load() && t.recovery.singleBroker()
 }
 
+// logToCheck returns the log of a partition that this broker leads, or nil. It leaves out a restored or mirrored log, whose open
+// transactions have their coordinators in another cluster. p may be nil.
+func logToCheck(p *replica.Partition) *storage.Log {
+	if p == nil || p.CheckLeader(-1) != nil || p.Restoring() || p.Mirror().IsCopy() {
+		return nil
+	}
+	return p.Log()
+}
+
 // inspect makes a suspect of each open transaction in those partitions that this broker leads.
 func (r *recovery) inspect(partitions []*replica.Partition) {
 	var found []*suspect
 	for _, p := range partitions {
-		log := p.Log()
-		// The open transactions of a restored or mirrored log have their coordinators in another cluster.
-		if log == nil || p.CheckLeader(-1) != nil || p.Restoring() || p.Mirror().IsCopy() {
+		log := logToCheck(p)
+		if log == nil {
 			continue
 		}
 		for _, state := range log.Producers().All() {
@@ -196,6 +204,17 @@ func (r *recovery) settle(s *suspect, d txn.Description) bool {
 	return r.transactions.abortHanging(s.partition, s.state) == nil
 }
 
+// earlierTransaction returns a producer's open transaction if that is from before the epoch of its present one. A coordinator begins
+// a transaction only after the markers of the last, so the partition has lost a marker. The check may not have found that yet.
+func earlierTransaction(p *replica.Partition, producerID int64, epoch int16) (_ storage.ProducerInfo, found bool) {
+	log := logToCheck(p)
+	if log == nil {
+		return storage.ProducerInfo{}, false
+	}
+	state, known := log.Producers().Get(producerID)
+	return state, known && state.CurrentTxnStart >= 0 && state.ProducerEpoch < epoch
+}
+
 // abortHanging aborts a producer's open transaction, which no coordinator will end. After an error, the caller tries again.
 func (t *Transactions) abortHanging(p *replica.Partition, state storage.ProducerInfo) error {
 	// The epoch is raised because the coordinator may give out the old one again. New batches would then be dropped as
@@ -204,6 +223,9 @@ func (t *Transactions) abortHanging(p *replica.Partition, state storage.Producer
 	_, err := t.appendMarker(p, marker{
 		producer: coordProducer{state.ProducerID, epoch}, coordinatorEpoch: max(state.CoordinatorEpoch, 0),
 	})
+	if isOldProducerEpoch(err) { // another caller has ended it, and the producer has gone on
+		return nil
+	}
 	if err == nil {
 		err = syncLog(p)
 	}

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"iter"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,7 +16,26 @@ import (
 // VerifyWrite asks a producer's coordinator, on whichever broker it runs, whether partitions belong to its transaction, or with
 // add set, adds them. It returns a code for each partition, in order. renew is passed to AddPartitions as before.
 func (t *Transactions) VerifyWrite(ctx context.Context, p txn.Producer, partitions []kmeta.TxnPartitions, add bool, renew func()) []int16 {
-	var each []int16
+	codes := t.askCoordinator(ctx, p, partitions, add, renew)
+	for i, tp := range slices.Collect(eachPartition(partitions)) {
+		if codes[i] != 0 {
+			continue
+		}
+		// The write would make the records of a hanging transaction part of this one. keeps I10
+		partition := t.options.Replicas.Partition(tp.Topic, tp.Partition)
+		if state, found := earlierTransaction(partition, p.ID, p.Epoch); found {
+			codes[i] = kerr.ConcurrentTransactions.Code
+			if partition.MayBeReplaced() || t.abortHanging(partition, state) != nil { // a new leader may have the marker
+				codes[i] = kerr.CoordinatorNotAvailable.Code
+			}
+		}
+	}
+	return codes
+}
+
+func (t *Transactions) askCoordinator(
+	ctx context.Context, p txn.Producer, partitions []kmeta.TxnPartitions, add bool, renew func(),
+) (each []int16) {
 	var all int16
 	switch leader, _ := leaderOf(t.options.Image(), TransactionsTopic, t.partitionFor(p.TransactionalID)); {
 	case leader != t.options.NodeID:
@@ -33,7 +53,7 @@ func (t *Transactions) VerifyWrite(ctx context.Context, p txn.Producer, partitio
 	return each
 }
 
-// verifyAt is VerifyWrite for a coordinator on another broker.
+// verifyAt is askCoordinator for a coordinator on another broker.
 func (t *Transactions) verifyAt(
 	ctx context.Context, leader int32, p txn.Producer, partitions []kmeta.TxnPartitions, add bool,
 ) (each []int16) {

@@ -57,7 +57,7 @@ var journalMutations = []mutation{
 
 // markerMutations must be noticed by the marker histories.
 var markerMutations = []mutation{
-	{"a commit marker commits no earlier transaction", "coordinator/markers.go", "known && m.wouldCommitEarlier(state)", "known && false"},
+	{"a commit marker commits no earlier transaction", "coordinator/markers.go", "if m.commit && m.version >= txn.V2 {", "if false {"},
 	{"a repeated marker waits for the ISR", "coordinator/markers.go", "if errs[i] == nil {", "if errs[i] == nil && !m.resent {"},
 	{"an abort marker is synced", "coordinator/markers.go", "if errs[i] == nil && !m.commit {", "if false {"},
 }
