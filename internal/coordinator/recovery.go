@@ -218,10 +218,10 @@ func earlierTransaction(p *replica.Partition, producerID int64, epoch int16) (_ 
 // abortHanging aborts a producer's open transaction, which no coordinator will end. After an error, the caller tries again.
 func (t *Transactions) abortHanging(p *replica.Partition, state storage.ProducerInfo) error {
 	// The epoch is raised because the coordinator may give out the old one again. New batches would then be dropped as
-	// duplicates of the aborted ones.
+	// duplicates of the aborted ones. At version 2, the log refuses the marker if a transaction has begun in that epoch meanwhile.
 	epoch := min(state.ProducerEpoch, math.MaxInt16-1) + 1
 	_, err := t.appendMarker(p, marker{
-		producer: coordProducer{state.ProducerID, epoch}, coordinatorEpoch: max(state.CoordinatorEpoch, 0),
+		producer: coordProducer{state.ProducerID, epoch}, coordinatorEpoch: max(state.CoordinatorEpoch, 0), version: txn.V2,
 	})
 	if isOldProducerEpoch(err) { // another caller has ended it, and the producer has gone on
 		return nil

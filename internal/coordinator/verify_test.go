@@ -45,7 +45,9 @@ func TestAWriteJoinsNoEarlierTransaction(t *testing.T) {
 		}
 		aborts := func() int { return len(must.Get(partition.Log().AbortedTransactions(0, partition.Log().EndOffset()))) }
 
-		write(initProducer())
+		first := initProducer()
+		write(first)
+		hanging, _ := partition.Log().Producers().Get(first.ID)
 		next := initProducer()
 		unknown := next
 		unknown.Epoch++
@@ -57,6 +59,7 @@ func TestAWriteJoinsNoEarlierTransaction(t *testing.T) {
 		want(t, "its retry", verify(next), 0)
 		write(next)
 		want(t, "a further write", verify(next), 0)
+		want(t, "an abort by a caller that was slower", c.abortHanging(partition, hanging), nil)
 		want(t, "the aborts at the end", aborts(), 1)
 	})
 }
