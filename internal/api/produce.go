@@ -230,7 +230,7 @@ func (h *Data) handleProduce(ctx context.Context, req *wire.Request) wire.Respon
 // surveyProduce checks that the request is well-formed before anything is appended. code is an error that applies to all partitions.
 func surveyProduce(req *wire.Request) (code int16, transactional bool, err error) {
 	w := walkProduce(req)
-	producer, several := int64(-1), false
+	producer, producerEpoch, several := int64(-1), int16(-1), false
 	if w.topics > requestPartitionsMax {
 		return 0, false, errManyPartitions
 	}
@@ -242,9 +242,9 @@ func surveyProduce(req *wire.Request) (code int16, transactional bool, err error
 				return 0, false, errManyPartitions
 			}
 			if b := w.records; transactionalBatch(b) {
-				id := record.Batch(b).ProducerID()
-				several = several || (transactional && id != producer)
-				transactional, producer = true, id
+				id, epoch := record.Batch(b).ProducerID(), record.Batch(b).ProducerEpoch()
+				several = several || (transactional && (id != producer || epoch != producerEpoch))
+				transactional, producer, producerEpoch = true, id, epoch
 			}
 		}
 	}

@@ -92,3 +92,26 @@ func TestUnverifiedBatchIsNotAppended(t *testing.T) {
 		}
 	}
 }
+
+// The coordinator is asked about one epoch, so a batch of another would go in unverified. Kafka refuses such a request too.
+func TestTransactionalBatchesHaveOneProducerAndEpoch(t *testing.T) {
+	for second, want := range map[txn.Producer]int16{
+		{ID: 7, Epoch: 1}: codeNone, {ID: 7, Epoch: 0}: codeInvalidProducerIDMapping, {ID: 8, Epoch: 1}: codeInvalidProducerIDMapping,
+	} {
+		topic := kmsg.ProduceRequestTopic{Topic: "t"}
+		for i, p := range []txn.Producer{{ID: 7, Epoch: 1}, second} {
+			b := record.NewBuilder()
+			b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Attributes = p.ID, p.Epoch, 0, record.AttrTransactional
+			b.Add(record.Record{})
+			batch, err := b.Batch(nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: int32(i), Records: batch})
+		}
+		m := kmsg.ProduceRequest{Version: produceAddsMin, TransactionID: new("x"), Acks: -1, Topics: []kmsg.ProduceRequestTopic{topic}}
+		if code, _, err := surveyProduce(wire.NewRequest(m.Key(), m.Version, nil, m.AppendTo(nil))); code != want || err != nil {
+			t.Errorf("with %+v: code %d and %v, want %d", second, code, err, want)
+		}
+	}
+}
