@@ -379,22 +379,40 @@ func (j *Judge) nextScope() (_ Verdict, due bool) {
 		if !b.unfit() {
 			continue
 		}
-		v := Verdict{b.ID, b.Verdict}
-		widest, narrowest := scopeOf(v, j.recent()), scopeOf(v, j.reportedFor(j.patience))
-		if v.Scope = min(max(v.Scope, widest), narrowest); v.Scope != b.Verdict.Scope {
+		v := j.withFitPeer(Verdict{b.ID, b.Verdict})
+		widest, narrowest := j.scopeOf(v, j.recent()), j.scopeOf(v, j.reportedFor(j.patience))
+		v.Scope = min(max(v.Scope, widest), narrowest)
+		if v.Scope != b.Verdict.Scope || (v.Scope == metadata.HoldsUpPeer && v.Peer != b.Verdict.Peer) {
 			return v, true
 		}
 	}
 	return Verdict{}, false
 }
 
-func scopeOf(v Verdict, symptoms []symptom) metadata.UnfitScope {
+// withFitPeer replaces a peer that is unfit itself by a fit one with which the broker has a lasting symptom, if there is one. keeps I8
+func (j *Judge) withFitPeer(v Verdict) Verdict {
+	if v.Peer == v.Broker || !j.unfit(v.Peer) {
+		return v
+	}
+	for _, s := range j.reportedFor(j.patience) {
+		if peer := s.unfitness(v.Broker).Peer; s.involves(v.Broker) && !j.unfit(peer) {
+			v.Peer = peer
+			break
+		}
+	}
+	return v
+}
+
+// scopeOf returns the scope that the symptoms justify. A broken link to another unfit broker does not show that this one would hold up
+// the fit ones. keeps I8
+func (j *Judge) scopeOf(v Verdict, symptoms []symptom) metadata.UnfitScope {
 	scope := metadata.HoldsUpNone
 	for _, s := range symptoms {
 		switch {
 		case !s.involves(v.Broker):
 		case v.Peer != v.Broker && s.involves(v.Peer):
 			scope = metadata.HoldsUpPeer
+		case s.reporter != s.subject && j.unfit(s.reporter) && j.unfit(s.subject):
 		default:
 			return metadata.HoldsUpAll
 		}

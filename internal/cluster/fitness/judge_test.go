@@ -138,6 +138,46 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
+// Broker 3 has a verdict for one link, and then broker 1 loses all of its links. keeps I8
+func TestALinkToAnotherUnfitBrokerDoesNotCount(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after map[int32]Broker
+		want          metadata.Unfitness
+	}{
+		"its own link is still broken": {
+			map[int32]Broker{2: misses(3)}, map[int32]Broker{2: misses(3)},
+			metadata.Unfitness{Cause: metadata.UnfitLink, Peer: 2, Scope: metadata.HoldsUpPeer},
+		},
+		"its own link is repaired": {
+			map[int32]Broker{2: misses(3)}, map[int32]Broker{},
+			metadata.Unfitness{Cause: metadata.UnfitLink, Peer: 2, Scope: metadata.HoldsUpNone},
+		},
+		"its verdict names broker 1, and another link is broken": {
+			map[int32]Broker{1: misses(3)}, map[int32]Broker{2: misses(3)},
+			metadata.Unfitness{Cause: metadata.UnfitLink, Peer: 2, Scope: metadata.HoldsUpPeer},
+		},
+		"two more links are broken": {
+			map[int32]Broker{1: misses(3)}, map[int32]Broker{2: misses(3), 4: misses(3)},
+			metadata.Unfitness{Cause: metadata.UnfitLink, Scope: metadata.HoldsUpAll},
+		},
+		"its disk is slow too": {
+			map[int32]Broker{2: misses(3)}, map[int32]Broker{3: slow},
+			metadata.Unfitness{Cause: metadata.UnfitLink, Scope: metadata.HoldsUpAll},
+		},
+	} {
+		court := newCourt(5)
+		court.run(2*patience, c.before)
+		c.after[1] = misses(2, 3, 4, 5)
+		unfit, got := court.run(4*patience, c.after), court.unfit[3]
+		if got.Scope == metadata.HoldsUpAll {
+			got.Peer = 0 // any of its peers will do
+		}
+		if fmt.Sprint(unfit) != "[1 3]" || got != c.want || court.unfit[1].Scope != metadata.HoldsUpAll {
+			t.Errorf("%s: the verdicts are %#v", name, court.unfit)
+		}
+	}
+}
+
 func TestWhateverWasReported(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		size := rapid.Int32Range(2, 5).Draw(t, "size")

@@ -151,7 +151,7 @@ func TestTheLongestLogSucceedsAnUnfitLeader(t *testing.T) {
 // Consecutive seeds go through the sicknesses of the first node. The second has the same one, or any.
 func TestTwoSickNodesOfFiveDoNotStopTheCluster(t *testing.T) {
 	names := slices.Sorted(maps.Keys(sicknesses))
-	plan := seeds.Plan{Default: 1, CI: 6, Long: 4 * uint64(len(names)), Failed: []uint64{30}}
+	plan := seeds.Plan{Default: 1, CI: 6, Long: 4 * uint64(len(names)), Failed: []uint64{30, 33, 40, 42, 92, 128, 150, 480}}
 	simulateSeeds(t, plan, seeds.Bounds{metWait: seeds.AtLeast(0.8)}, func(c *cluster) {
 		c.voters, c.patience = 5, 30*time.Second
 		c.launch(5, "log.flush.interval.messages=1", "replica.lag.time.max.ms", withPreferredElections,
@@ -169,12 +169,32 @@ func TestTwoSickNodesOfFiveDoNotStopTheCluster(t *testing.T) {
 		second := []string{first, names[c.random.IntN(len(names))]}[c.random.IntN(2)]
 		c.t.Logf("with controller %d, node 1: %s; node 2: %s", c.controller(), first, second)
 		repairs := []func(){sicknesses[first](c, 1, 5), sicknesses[second](c, 2, 3)}
-		time.Sleep(15 * time.Second)
+		time.Sleep(twoSickFor)
+		load.allowance = unavoidableStalls(c, first, second)
 		for _, repair := range repairs {
 			repair()
 		}
 		load.finish(2 * stallMax)
 	})
+}
+
+const twoSickFor = 15 * time.Second
+
+// unavoidableStalls returns how much longer some clients may wait. The sicknesses of nodes 1 and 2 must still last.
+func unavoidableStalls(c *cluster, first, second string) map[string]time.Duration {
+	const cut, sessionTimeout = "one link is cut", 9 * time.Second
+	// The other end of a cut link to the active controller cannot serve, so its partition has two of three replicas out of service.
+	switch controller := c.controller(); {
+	case first == cut && second != cut && controller == 1:
+		return map[string]time.Duration{"led-by-2": twoSickFor, "transactions": twoSickFor}
+	case second == cut && first != cut && controller == 2:
+		return map[string]time.Duration{"led-by-3": twoSickFor, "transactions": twoSickFor}
+	// Node 2 can inherit node 1's leaderships before its silence shows. It never learns of them, and has them until its session ends.
+	case second == "it reaches no peer" && c.image().Broker(1).Fenced:
+		return map[string]time.Duration{"led-by-1": sessionTimeout - stallMax, "a group": sessionTimeout - stallMax,
+			"transactions": sessionTimeout - stallMax}
+	}
+	return nil
 }
 
 // The first follower is in the ISR, and stays behind. keeps controller I16

@@ -168,7 +168,7 @@ func (l *stallLoad) finish(gapMax time.Duration) {
 	l.heal()
 	l.t.Log("the longest gaps:", l.gaps)
 	for name, gap := range l.gaps {
-		if gap > gapMax {
+		if gap > gapMax+l.allowance[name] {
 			l.t.Errorf("LIVENESS: %s stopped for %v", name, gap)
 		} else if gap > time.Second {
 			l.note(metWait)
@@ -180,7 +180,8 @@ func (l *stallLoad) finish(gapMax time.Duration) {
 // A stallLoad has a client for each partition, for a group, for transactions and for schemas.
 type stallLoad struct {
 	*cluster
-	stops []func()
+	stops     []func()
+	allowance map[string]time.Duration // added to the longest gap that a client may have
 
 	mu           sync.Mutex
 	gaps         map[string]time.Duration    // the longest time between two successes of each client
