@@ -1,9 +1,11 @@
 package coordinator
 
 import (
+	"context"
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/config"
@@ -79,6 +81,16 @@ func (b *broker) createTopic(name string, partitions int32, followers ...int32) 
 
 func (b *broker) options() Options {
 	return Options{NodeID: b.id, Image: b.image.Load, Config: func(*metadata.Image) config.Layers { return config.Layers{} }, Replicas: b.replicas, Log: b.log}
+}
+
+// startTransactions starts both coordinators, and waits until they have loaded their partitions. It needs a simulated clock.
+func (b *broker) startTransactions(t *testing.T) *Transactions {
+	groups := StartGroups(b.options(), nil)
+	t.Cleanup(groups.Close)
+	c := StartTransactions(b.options(), groups, func(context.Context) (int64, int32, error) { return 0, 10, nil })
+	t.Cleanup(c.Close)
+	synctest.Wait()
+	return c
 }
 
 // groupsOnDisk starts a group coordinator with one partition, and a topic "t".

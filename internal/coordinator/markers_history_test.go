@@ -61,11 +61,7 @@ func newMarkerHistory(t *testing.T, seed uint64) *markerHistory {
 	syncTime := time.Duration(h.random.IntN(8)) * time.Millisecond
 	h.broker = newBroker(t, storagetest.SlowSyncFS{FS: h.disk, Delay: func(string) time.Duration { return syncTime }}, "data", config)
 	h.createTopic("t", 1, 2)
-	groups := StartGroups(h.options(), nil)
-	t.Cleanup(groups.Close)
-	h.coordinator = StartTransactions(h.options(), groups, func(context.Context) (int64, int32, error) { return 0, 10, nil })
-	t.Cleanup(h.coordinator.Close)
-	h.partition = h.replicas.Partition("t", 0)
+	h.coordinator, h.partition = h.startTransactions(t), h.replicas.Partition("t", 0)
 	return h
 }
 

@@ -2,11 +2,14 @@ package coordinator
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 	"math"
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/timing"
@@ -22,7 +25,8 @@ import (
 // partition, or a transaction coordinator moves, the open transactions are checked with their coordinators. keeps I7
 type recovery struct {
 	transactions *Transactions
-	active       atomic.Bool // there are suspects, and a goroutine checks them; stored under mu
+	active       atomic.Bool    // there are suspects, and a goroutine checks them; stored under mu
+	failures     rate.Sometimes // limits the warnings, because each retry of a producer or a coordinator can repeat a failing abort
 
 	// mu guards the fields below. Nothing is taken under it.
 	mu       lock.Mutex
@@ -220,7 +224,7 @@ func (t *Transactions) abortHanging(p *replica.Partition, state storage.Producer
 	// The epoch is raised because the coordinator may give out the old one again. New batches would then be dropped as
 	// duplicates of the aborted ones. At version 2, the log refuses the marker if a transaction has begun in that epoch meanwhile.
 	epoch := min(state.ProducerEpoch, math.MaxInt16-1) + 1
-	_, err := t.appendMarker(p, marker{
+	end, err := t.appendMarker(p, marker{
 		producer: coordProducer{state.ProducerID, epoch}, coordinatorEpoch: max(state.CoordinatorEpoch, 0), version: txn.V2,
 	})
 	if isOldProducerEpoch(err) { // another caller has ended it, and the producer has gone on
@@ -232,11 +236,34 @@ func (t *Transactions) abortHanging(p *replica.Partition, state storage.Producer
 	log := t.options.Log.With(
 		"partition", p.TopicPartition().String(), "producer", state.ProducerID, "first_offset", int64(state.CurrentTxnStart))
 	if err != nil {
-		log.Warn("failed to abort a hanging transaction: retrying", "error", err)
+		t.recovery.failures.Do(func() { log.Warn("failed to abort a hanging transaction: retrying", "error", err) })
 		return err
 	}
-	guard.HangingTransaction.Warn(log, "aborted a hanging transaction: its coordinator does not know it")
+	t.recovery.inBackground(func() { reportAbort(t.shards.ctx, log, end) })
 	return nil
+}
+
+// reportAbort warns of an abort once its marker is committed. A deposed leader may only lack a marker that its successor has, and its
+// own is then truncated. The wait ends with the leader epoch at the latest.
+func reportAbort(ctx context.Context, log *slog.Logger, marker position) {
+	if err := marker.partition.AwaitCommit(ctx, marker.epoch, marker.end); err != nil {
+		log.Info("wrote an abort marker for a transaction that seemed to hang, but did not see it committed", "error", err)
+		return
+	}
+	guard.HangingTransaction.Warn(log, "aborted a hanging transaction: its coordinator does not know it")
+}
+
+// inBackground runs a task that ends with the coordinator's context. During Close, the caller runs it.
+func (r *recovery) inBackground(task func()) {
+	r.mu.Lock()
+	closed := r.closed
+	if !closed {
+		r.transactions.shards.work.Go(task)
+	}
+	r.mu.Unlock()
+	if closed {
+		task()
+	}
 }
 
 // Recovering reports whether a producer must not write to a partition yet, because its open transaction there is still being

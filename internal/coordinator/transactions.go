@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/time/rate"
 
 	"github.com/quire-log/quire/internal/coordinator/txn"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -40,7 +41,7 @@ func StartTransactions(o Options, groups *Groups, allocate func(context.Context)
 	}
 	t.requestTimeout = ms("request.timeout.ms")
 	t.markers = markerSender{transactions: t, inFlight: map[string]chan struct{}{}}
-	t.recovery = recovery{transactions: t, suspects: map[suspectKey]*suspect{}}
+	t.recovery = recovery{transactions: t, suspects: map[suspectKey]*suspect{}, failures: rate.Sometimes{Interval: time.Second}}
 	options := txn.Options{
 		Config: txn.Config{
 			MaxTimeout:     ms("transaction.max.timeout.ms"),

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -75,12 +74,7 @@ func TestTransactionsAreCheckedBesideAnUncommittedShard(t *testing.T) {
 		b := newBroker(t, vfs.NewMem(), "data", storage.DefaultConfig())
 		b.createTopic("t", 1)
 		b.createHalfReplicated(TransactionsTopic)
-		g := StartGroups(b.options(), nil)
-		defer g.Close()
-		c := StartTransactions(b.options(), g, func(context.Context) (int64, int32, error) { return 0, 10, nil })
-		defer c.Close()
-		synctest.Wait()
-		partition := b.replicas.Partition("t", 0)
+		c, partition := b.startTransactions(t), b.replicas.Partition("t", 0)
 		replicated := func(request func()) {
 			go request()
 			b.replicate(TransactionsTopic)
