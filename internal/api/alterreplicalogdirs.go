@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -54,9 +53,7 @@ func (h *Data) alterReplicaLogDirs(_ context.Context, r *kmsg.AlterReplicaLogDir
 
 // moveReplica checks in Kafka's order. dir is nil if it is not in log.dirs.
 func (h *Data) moveReplica(tp storage.TopicPartition, dir *logdir.DirInfo) int16 {
-	img := h.Image()
-	self := img.Broker(h.ID)
-	topic := img.Topic(tp.Topic)
+	topic := h.Image().Topic(tp.Topic)
 	p := h.Replicas.Partition(tp.Topic, tp.Partition)
 	switch {
 	case len(tp.Topic) > fileNameMax || len(logfile.FormatDirName(tp, logfile.DirFuture)) > fileNameMax:
@@ -65,7 +62,7 @@ func (h *Data) moveReplica(tp storage.TopicPartition, dir *logdir.DirInfo) int16
 		return kerr.LogDirNotFound.Code
 	case dir.Err != nil:
 		return codeKafkaStorageError
-	case self != nil && slices.Contains(self.CordonedDirectories, kmeta.UUID(dir.ID)):
+	case dir.Cordoned:
 		return kerr.InvalidReplicaAssignment.Code
 	case topic == nil || tp.Partition < 0 || int(tp.Partition) >= len(topic.Partitions):
 		h.Mover.Prefer(tp, dir.Path)

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -34,10 +34,7 @@ func (h *Data) handleDescribeLogDirs(_ context.Context, req *wire.Request) wire.
 			slices.Sort(partitions)
 		}
 	}
-	var cordoned []kmeta.UUID
-	if self := h.Image().Broker(h.ID); self != nil {
-		cordoned = self.CordonedDirectories
-	}
+	showsCordons := h.Image().MetadataVersion() >= metadata.CordonLevel
 	for _, d := range h.LogDirs() {
 		rd := kmsg.NewDescribeLogDirsResponseDir()
 		rd.Dir = d.Path
@@ -46,7 +43,6 @@ func (h *Data) handleDescribeLogDirs(_ context.Context, req *wire.Request) wire.
 		if abs, err := filepath.Abs(d.Path); err == nil { // Kafka reports absolute paths
 			rd.Dir = abs
 		}
-		rd.IsCordoned = slices.Contains(cordoned, kmeta.UUID(d.ID))
 		if d.Err != nil {
 			rd.ErrorCode = kerr.KafkaStorageError.Code
 			rd.TotalBytes = -1
@@ -54,6 +50,7 @@ func (h *Data) handleDescribeLogDirs(_ context.Context, req *wire.Request) wire.
 			resp.Dirs = append(resp.Dirs, rd)
 			continue
 		}
+		rd.IsCordoned = d.Cordoned && showsCordons
 		rd.Topics = h.describeLogs(d.Path, wanted)
 		resp.Dirs = append(resp.Dirs, rd)
 	}

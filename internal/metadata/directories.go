@@ -9,6 +9,9 @@ import (
 // DirectoriesLevel is the first metadata.version, 3.7-IV2, that records directories.
 const DirectoriesLevel = 17
 
+// CordonLevel is the first metadata.version, 4.3-IV0, at which a broker reports its cordoned log directories.
+const CordonLevel = 30
+
 // Directory is the id of the directory that holds a broker's replica, zero if it has none.
 func (p *Partition) Directory(brokerID int32) kmeta.UUID {
 	if i := slices.Index(p.Replicas, brokerID); i >= 0 && i < len(p.Directories) {

@@ -102,7 +102,7 @@ func checkRecords(img *metadata.Image, ch *configChange, recs []kmeta.Record) er
 			return refuse(kerr.InvalidConfig, "Broker-level min.insync.replicas cannot be altered while ELR is enabled.")
 		case elr && r.Name == minISR && ch.resource == metadata.BrokerResource && r.Value == nil:
 			return refuse(kerr.InvalidConfig, "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.")
-		case r.Name == cordonedDirs && ch.resource == metadata.BrokerResource && img.MetadataVersion() < levelCordonedDirectories:
+		case r.Name == cordonedDirs && ch.resource == metadata.BrokerResource && img.MetadataVersion() < metadata.CordonLevel:
 			return refuse(kerr.InvalidConfig,
 				"The cordoned.log.dirs configuration value cannot be set because it requires metadata.version >= 4.3-IV0")
 		case r.Value != nil:

@@ -82,7 +82,7 @@ func (c *Controller) heartbeatSteps(r *kmsg.BrokerHeartbeatRequest) []heartbeatS
 		due: func(b *metadata.Broker) bool {
 			neverReported := b.CordonedDirectories == nil
 			changed := r.CordonedLogDirs != nil && !slices.Equal(cordoned, b.CordonedDirectories)
-			return c.Image().MetadataVersion() >= levelCordonedDirectories && (neverReported || changed)
+			return c.Image().MetadataVersion() >= metadata.CordonLevel && (neverReported || changed)
 		},
 		records: func(_ *metadata.Image, b *metadata.Broker) []kmeta.Record {
 			return []kmeta.Record{&kmeta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, CordonedLogDirs: cordoned}}

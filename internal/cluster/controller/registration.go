@@ -13,12 +13,8 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-const (
-	// RegistrationLevel is the first metadata.version, 3.7-IV0, at which controllers register.
-	RegistrationLevel = 15
-	// levelCordonedDirectories is 4.3-IV0, the first metadata.version at which a broker reports its cordoned log directories.
-	levelCordonedDirectories = 30
-)
+// RegistrationLevel is the first metadata.version, 3.7-IV0, at which controllers register.
+const RegistrationLevel = 15
 
 // RegisterBroker registers a new broker process as fenced, or updates the registration of the same process.
 func (c *Controller) RegisterBroker(ctx context.Context, r *kmsg.BrokerRegistrationRequest) *kmsg.BrokerRegistrationResponse {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"path"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -152,6 +153,8 @@ type DirInfo struct {
 	Failed map[TopicPartition]error // partitions whose log could not be opened, and why
 	// Freeing is the size of the deleted logs whose files are not removed yet.
 	Freeing int64
+	// Cordoned means that it takes no new logs. The controller learns of that with the next heartbeat.
+	Cordoned bool
 }
 
 // Dirs describes the data directories, in the order of log.dirs.
@@ -171,6 +174,7 @@ func (m *Manager) Dirs() []DirInfo {
 			info.Logs = append(info.Logs, h.log)
 		}
 		m.mu.RLock()
+		info.Cordoned = slices.Contains(m.cordoned, d)
 		for tp, f := range m.failed {
 			if f.dir == d {
 				info.Failed[tp] = f.err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -148,6 +149,25 @@ func TestCordonedDirectories(t *testing.T) {
 		c.await("both are cordoned", func() bool { return len(c.image().Broker(1).CordonedDirectories) == 2 })
 		c.must(cordon(""))
 		c.await("none is cordoned", func() bool { return len(c.image().Broker(1).CordonedDirectories) == 0 })
+	})
+}
+
+func TestABrokerKnowsItsCordonsBeforeTheController(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.voters = 1
+		c.launch(2, "log.dirs=a,b")
+		c.heal()
+		defer c.net.hold(func(p packet) bool { return p.from == 2 && p.key == kmsg.BrokerHeartbeat })()
+		for dirs, want := range map[string]string{"a": "[true false]", "b": "[false true]", "*": "[true true]"} {
+			c.must(c.configure(kmsg.ConfigResourceTypeBroker, "2", "cordoned.log.dirs", dirs))
+			c.await("the broker has the config", func() bool { return c.hosts[2].node.Load().Image().Offset() == c.image().Offset() })
+			synctest.Wait()
+			resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(c.t.Context(), route{c, 2})
+			c.must(err)
+			if got := fmt.Sprint([]bool{resp.Dirs[0].IsCordoned, resp.Dirs[1].IsCordoned}); got != want {
+				c.t.Errorf("DescribeLogDirs shows %s with cordoned.log.dirs=%s", got, dirs)
+			}
+		}
 	})
 }
 

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"log/slog"
 	"path"
-	"slices"
 	"sync"
 	"time"
 
@@ -67,7 +66,7 @@ func (a *Agent) Load() *balancer.Load {
 			}
 		}
 		if info.Err == nil {
-			load.Directories = append(load.Directories, a.describe(img, info))
+			load.Directories = append(load.Directories, a.describe(info))
 		}
 	}
 	return load
@@ -75,13 +74,11 @@ func (a *Agent) Load() *balancer.Load {
 
 func (a *Agent) moving() bool { return len(a.o.Mover.FutureLogs()) > 0 }
 
-func (a *Agent) describe(img *metadata.Image, info logdir.DirInfo) balancer.Directory {
-	self := img.Broker(a.o.NodeID)
-	cordoned := self != nil && slices.Contains(self.CordonedDirectories, kmeta.UUID(info.ID))
+func (a *Agent) describe(info logdir.DirInfo) balancer.Directory {
 	_, refused := a.refused.Load(info.Path)
 	d := balancer.Directory{
 		Path: info.Path, Volume: info.Usage.Volume, Total: info.Usage.Total, Free: info.Usage.Usable, Freeing: info.Freeing,
-		Sizes: map[string]map[int32]int64{}, Closed: refused || cordoned, Unwritable: !info.Disk.TakesWrites(),
+		Sizes: map[string]map[int32]int64{}, Closed: refused || info.Cordoned, Unwritable: !info.Disk.TakesWrites(),
 	}
 	for _, log := range info.Logs {
 		tp := log.Partition()
