@@ -10,7 +10,7 @@
 //	I6  no earlier verdict delays the next one by more than the notice, unless that is for a slow disk that serves the most old records
 //	I7  a verdict for slow replication waits while its broker reports acknowledged records that no follower has;
 //	    the warning lasts meanwhile
-//	I8  a broken link between two unfit brokers keeps neither of them out of the ISR of a fit leader
+//	I8  a broken link between two unfit brokers keeps neither of them out of the ISR of a fit leader, and prolongs no probation
 //
 // No record with acks=all depends on a verdict: it causes only clean elections, and ISR changes that a leader could also have proposed.
 //

@@ -271,7 +271,13 @@ func (j *Judge) reportedFor(age time.Duration) (all []symptom) {
 }
 
 func (j *Judge) hasSymptom(id int32, age time.Duration) bool {
-	return slices.ContainsFunc(j.reportedFor(age), func(s symptom) bool { return s.involves(id) })
+	return slices.ContainsFunc(j.reportedFor(age), func(s symptom) bool { return s.involves(id) && !j.betweenUnfit(s) })
+}
+
+// betweenUnfit reports whether a symptom is a broken link between two unfit brokers. It does not show that either of them would hold up
+// the fit ones. keeps I8
+func (j *Judge) betweenUnfit(s symptom) bool {
+	return s.reporter != s.subject && !s.compared() && j.unfit(s.reporter) && j.unfit(s.subject)
 }
 
 // explained reports whether a symptom involves a broker that is unfit already.
@@ -382,7 +388,10 @@ func (j *Judge) nextScope() (_ Verdict, due bool) {
 		v := j.withFitPeer(Verdict{b.ID, b.Verdict})
 		widest, narrowest := j.scopeOf(v, j.recent()), j.scopeOf(v, j.reportedFor(j.patience))
 		v.Scope = min(max(v.Scope, widest), narrowest)
-		if v.Scope != b.Verdict.Scope || (v.Scope == metadata.HoldsUpPeer && v.Peer != b.Verdict.Peer) {
+		if v.Peer != b.Verdict.Peer && b.Verdict.Scope != metadata.HoldsUpAll { // like a new verdict, so that its leaderships move
+			v.Scope = metadata.HoldsUpAll
+		}
+		if v.Scope != b.Verdict.Scope {
 			return v, true
 		}
 	}
@@ -403,8 +412,7 @@ func (j *Judge) withFitPeer(v Verdict) Verdict {
 	return v
 }
 
-// scopeOf returns the scope that the symptoms justify. A broken link to another unfit broker does not show that this one would hold up
-// the fit ones. keeps I8
+// scopeOf returns the scope that the symptoms justify.
 func (j *Judge) scopeOf(v Verdict, symptoms []symptom) metadata.UnfitScope {
 	scope := metadata.HoldsUpNone
 	for _, s := range symptoms {
@@ -412,7 +420,7 @@ func (j *Judge) scopeOf(v Verdict, symptoms []symptom) metadata.UnfitScope {
 		case !s.involves(v.Broker):
 		case v.Peer != v.Broker && s.involves(v.Peer):
 			scope = metadata.HoldsUpPeer
-		case s.reporter != s.subject && j.unfit(s.reporter) && j.unfit(s.subject):
+		case j.betweenUnfit(s):
 		default:
 			return metadata.HoldsUpAll
 		}

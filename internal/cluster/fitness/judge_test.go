@@ -2,6 +2,7 @@ package fitness
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -173,6 +174,43 @@ func TestALinkToAnotherUnfitBrokerDoesNotCount(t *testing.T) {
 			got.Peer = 0 // any of its peers will do
 		}
 		if fmt.Sprint(unfit) != "[1 3]" || got != c.want || court.unfit[1].Scope != metadata.HoldsUpAll {
+			t.Errorf("%s: the verdicts are %#v", name, court.unfit)
+		}
+	}
+}
+
+// The controller moves leaderships away only for the widest scope. keeps I8
+func TestANewLinkOfAnUnfitBrokerGetsTheWidestScopeFirst(t *testing.T) {
+	c := newCourt(5)
+	c.run(2*patience, map[int32]Broker{1: misses(3)})
+	c.run(4*patience, map[int32]Broker{1: misses(2, 3, 4, 5)})
+	want := []metadata.Unfitness{
+		{Cause: metadata.UnfitLink, Peer: 1, Scope: metadata.HoldsUpPeer},
+		{Cause: metadata.UnfitLink, Peer: 2, Scope: metadata.HoldsUpAll},
+		{Cause: metadata.UnfitLink, Peer: 2, Scope: metadata.HoldsUpPeer},
+	}
+	var got []metadata.Unfitness
+	for range 4 * patience / step {
+		got = append(got, c.unfit[3])
+		c.run(step, map[int32]Broker{1: misses(2, 3, 4, 5), 2: misses(3)})
+	}
+	if got = slices.Compact(got); !slices.Equal(got, want) {
+		t.Errorf("the verdicts on broker 3 were %#v", got)
+	}
+}
+
+// The status tells the operator to wait for a broker on probation, so that must end. keeps I8
+func TestALinkToAnotherUnfitBrokerProlongsNoProbation(t *testing.T) {
+	for name, last := range map[string]Broker{
+		"the other one still reaches nobody": misses(2, 3, 4, 5),
+		"only their common link is broken":   misses(3),
+	} {
+		court := newCourt(5)
+		court.run(2*patience, map[int32]Broker{2: misses(3)})
+		court.run(4*patience, map[int32]Broker{1: misses(2, 3, 4, 5), 2: misses(3)})
+		court.run(2*patience, map[int32]Broker{1: misses(2, 3, 4, 5)})
+		unfit := court.run(3*probation, map[int32]Broker{1: last})
+		if fmt.Sprint(unfit) != "[1]" || !court.unfit[1].HoldsUp(3) {
 			t.Errorf("%s: the verdicts are %#v", name, court.unfit)
 		}
 	}
