@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/guard"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/guardtest"
@@ -169,10 +170,12 @@ func TestTwoSickNodesOfFiveDoNotStopTheCluster(t *testing.T) {
 		second := []string{first, names[c.random.IntN(len(names))]}[c.random.IntN(2)]
 		c.t.Logf("with controller %d, node 1: %s; node 2: %s", c.controller(), first, second)
 		repairs := []func(){sicknesses[first](c, 1, 5), sicknesses[second](c, 2, 3)}
-		time.Sleep(twoSickFor)
-		load.allowance = unavoidableStalls(c, first, second)
+		load.allowance = awaitKnownStalls(c, first, second)
 		for _, repair := range repairs {
 			repair()
+		}
+		if len(load.allowance) > 0 { // so that a client that never recovers exceeds its allowance
+			time.Sleep(2 * stallMax)
 		}
 		load.finish(2 * stallMax)
 	})
@@ -180,21 +183,35 @@ func TestTwoSickNodesOfFiveDoNotStopTheCluster(t *testing.T) {
 
 const twoSickFor = 15 * time.Second
 
-// unavoidableStalls returns how much longer some clients may wait. The sicknesses of nodes 1 and 2 must still last.
-func unavoidableStalls(c *cluster, first, second string) map[string]time.Duration {
-	const cut, sessionTimeout = "one link is cut", 9 * time.Second
-	// The other end of a cut link to the active controller cannot serve, so its partition has two of three replicas out of service.
-	switch controller := c.controller(); {
-	case first == cut && second != cut && controller == 1:
-		return map[string]time.Duration{"led-by-2": twoSickFor, "transactions": twoSickFor}
-	case second == cut && first != cut && controller == 2:
-		return map[string]time.Duration{"led-by-3": twoSickFor, "transactions": twoSickFor}
-	// Node 2 can inherit node 1's leaderships before its silence shows. It never learns of them, and has them until its session ends.
-	case second == "it reaches no peer" && c.image().Broker(1).Fenced:
-		return map[string]time.Duration{"led-by-1": sessionTimeout - stallMax, "a group": sessionTimeout - stallMax,
-			"transactions": sessionTimeout - stallMax}
+// awaitKnownStalls waits while the sicknesses of nodes 1 and 2 last. It returns how much longer some clients may wait because of
+// the limits in decision 0080.
+func awaitKnownStalls(c *cluster, first, second string) map[string]time.Duration {
+	const sessionTimeout = 9 * time.Second
+	allowance := map[string]time.Duration{}
+	clients := map[string][]string{
+		"led-by-1": {"led-by-1", "transactions"}, coordinator.OffsetsTopic: {"a group"}, coordinator.TransactionsTopic: {"transactions"},
 	}
-	return nil
+	maps.DeleteFunc(clients, func(topic string, _ []string) bool { return c.leader(topic) != 1 })
+	for began := time.Now(); time.Since(began) < twoSickFor; time.Sleep(100 * time.Millisecond) {
+		// Node 2 can inherit node 1's leaderships before its silence shows. It never learns of them, and has them until its session ends.
+		for topic, names := range clients {
+			if second == "it reaches no peer" && c.leader(topic) == 2 {
+				for _, name := range names {
+					allowance[name] = sessionTimeout - stallMax
+				}
+			}
+		}
+	}
+	// The other end of a cut link to the active controller cannot serve, so its partition has two of three replicas out of service.
+	const cut = "one link is cut"
+	disables := func(name string) bool { return name != cut && name != "one peer cannot reach its broker port" }
+	switch controller := c.controller(); {
+	case controller == 1 && first == cut && disables(second):
+		allowance["led-by-2"], allowance["transactions"] = twoSickFor, twoSickFor
+	case controller == 2 && second == cut && disables(first):
+		allowance["led-by-3"], allowance["transactions"] = twoSickFor, twoSickFor
+	}
+	return allowance
 }
 
 // The first follower is in the ISR, and stays behind. keeps controller I16
