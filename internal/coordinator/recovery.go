@@ -244,10 +244,10 @@ func (t *Transactions) abortHanging(p *replica.Partition, state storage.Producer
 }
 
 // reportAbort warns of an abort once its marker is committed. A deposed leader may only lack a marker that its successor has, and its
-// own is then truncated. The wait ends with the leader epoch at the latest.
+// own is then truncated. The wait ends with the leadership at the latest.
 func reportAbort(ctx context.Context, log *slog.Logger, marker position) {
 	if err := marker.partition.AwaitCommit(ctx, marker.epoch, marker.end); err != nil {
-		log.Info("wrote an abort marker for a transaction that seemed to hang, but did not see it committed", "error", err)
+		log.Warn("wrote an abort marker for a transaction that seemed to hang: the next leader may keep or drop it", "error", err)
 		return
 	}
 	guard.HangingTransaction.Warn(log, "aborted a hanging transaction: its coordinator does not know it")

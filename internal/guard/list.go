@@ -130,7 +130,7 @@ var List = []Description{
 	{RepeatedRefusal, "A batch of a new idempotent producer would overtake one that was refused.",
 		"The broker refuses it with the same retriable error."},
 	{HangingTransaction, "A partition has an open transaction that its coordinator does not know.",
-		"The leader aborts it."},
+		"The leader aborts it, and counts that once it sees the abort marker committed."},
 
 	{UncleanElection, "The controller elects a replica that may lack acknowledged records.",
 		"It stores a loss until an operator acknowledges it."},
