@@ -158,9 +158,12 @@ func TestABrokerKnowsItsCordonsBeforeTheController(t *testing.T) {
 		c.launch(2, "log.dirs=a,b")
 		c.heal()
 		defer c.net.hold(func(p packet) bool { return p.from == 2 && p.key == kmsg.BrokerHeartbeat })()
-		for dirs, want := range map[string]string{"a": "[true false]", "b": "[false true]", "*": "[true true]"} {
+		for _, step := range [][2]string{{"a", "[true false]"}, {"b", "[false true]"}, {"*", "[true true]"}} {
+			dirs, want := step[0], step[1]
 			c.must(c.configure(kmsg.ConfigResourceTypeBroker, "2", "cordoned.log.dirs", dirs))
-			c.await("the broker has the config", func() bool { return c.hosts[2].node.Load().Image().Offset() == c.image().Offset() })
+			c.await("the broker has the config", func() bool {
+				return c.hosts[2].node.Load().Image().Configs(metadata.BrokerResource, "2")["cordoned.log.dirs"] == dirs
+			})
 			synctest.Wait()
 			resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(c.t.Context(), route{c, 2})
 			c.must(err)
