@@ -58,6 +58,7 @@ var journalMutations = []mutation{
 // markerMutations must be noticed by the marker histories.
 var markerMutations = []mutation{
 	{"a commit marker commits no earlier transaction", "coordinator/markers.go", "if m.commit && m.version >= txn.V2 {", "if false {"},
+	{"a write joins no earlier transaction", "coordinator/verify.go", "p.ID, p.Epoch); found {", "p.ID, p.Epoch); false && found {"},
 	{"a repeated marker waits for the ISR", "coordinator/markers.go", "if errs[i] == nil {", "if errs[i] == nil && !m.resent {"},
 	{"an abort marker is synced", "coordinator/markers.go", "if errs[i] == nil && !m.commit {", "if false {"},
 }
@@ -217,7 +218,7 @@ type suite struct {
 var suites = []suite{
 	{"", slices.Concat(historyMutations, electionMutations), "50000", "replica", "-test.run TestHistories$ -noshrink"},
 	{"", journalMutations, "2000", "storage/logdir", "-test.run TestJournalHistories"},
-	{"", markerMutations, "500", "coordinator", "-test.run TestMarkerHistories"},
+	{"", markerMutations, "500", "coordinator", "-test.run MarkerHistories"},
 	{"", quorumMutations, "5000", "cluster/quorum", "-test.run TestHistories$ -noshrink"},
 	{"", cleanerMutations, "2000", "storage/cleaner", "-test.run TestHistories$"},
 	{"", snapshotMutations, "2000", "tiered", "-test.run TestSnapshotHistories"},
