@@ -191,11 +191,16 @@ func awaitKnownStalls(c *cluster, first, second string) map[string]time.Duration
 	clients := map[string][]string{
 		"led-by-1": {"led-by-1", "transactions"}, coordinator.OffsetsTopic: {"a group"}, coordinator.TransactionsTopic: {"transactions"},
 	}
-	maps.DeleteFunc(clients, func(topic string, _ []string) bool { return c.leader(topic) != 1 })
+	inheritable := slices.DeleteFunc(slices.Collect(maps.Keys(clients)), func(topic string) bool { return c.leader(topic) != 1 })
+	ledBy2 := func(topic string) bool { return c.leader(topic) == 2 }
 	for began := time.Now(); time.Since(began) < twoSickFor; time.Sleep(100 * time.Millisecond) {
-		// Node 2 can inherit node 1's leaderships before its silence shows. It never learns of them, and has them until its session ends.
+		// Node 2 can inherit node 1's leaderships before its silence shows. No leader waits for it then, so it gets no verdict.
+		// Until its session ends, it learns neither of those leaderships, nor that node 1 has left the ISRs of its own partitions.
+		if second != "it reaches no peer" || !slices.ContainsFunc(inheritable, ledBy2) {
+			continue
+		}
 		for topic, names := range clients {
-			if second == "it reaches no peer" && c.leader(topic) == 2 {
+			if ledBy2(topic) {
 				for _, name := range names {
 					allowance[name] = sessionTimeout - stallMax
 				}
