@@ -93,7 +93,8 @@ func (r *Rig) DelayWrites(pid int, delay time.Duration) DiskDelay {
 
 func (r *Rig) delayCalls(pid int, calls string, delay time.Duration) DiskDelay {
 	trace := r.CreateLog(fmt.Sprint("strace-", pid))
-	strace := exec.Command("strace", "-f", "-tt", "-p", fmt.Sprint(pid), "-e", "signal=none",
+	// Every system call of the process waits for strace. Without a high priority, a busy machine would pause the whole process.
+	strace := exec.Command("nice", "-n", "-20", "strace", "-f", "-tt", "-p", fmt.Sprint(pid), "-e", "signal=none",
 		"-e", "trace="+calls, "-e", fmt.Sprintf("inject=%s:delay_enter=%dms", calls, delay.Milliseconds()))
 	strace.Stderr = trace
 	return DiskDelay{End: r.Start(strace), rig: r, trace: trace.Name()}
