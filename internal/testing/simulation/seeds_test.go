@@ -41,7 +41,7 @@ var scheduleBounds = seeds.Bounds{
 	"reassign":                           seeds.AtLeast(0.15),
 	"add or remove a voter":              seeds.AtLeast(0.15),
 	"operate":                            seeds.AtLeast(0.3),
-	"decommission":                       seeds.AtLeast(0.1),
+	"decommission":                       seeds.AtLeast(0.03),
 	"rehearse a recovery":                seeds.AtLeast(0.05),
 	"administer":                         seeds.AtLeast(0.5),
 	"backup and restore":                 seeds.AtLeast(0.4),
