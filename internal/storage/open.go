@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"math"
 	"path"
+	"slices"
 	"sort"
 	"strings"
 
@@ -382,18 +383,21 @@ func (op *loader) loadSegments() error {
 	return err
 }
 
-// removeAfter durably removes the segments after number i. It runs before segment i is cut: otherwise an interruption would
-// leave a gap that looks like one of compaction.
+// removeAfter removes the segments after number i, newest first and each durably. It runs before segment i is cut. In any other
+// order, an interruption could leave a gap that looks like one of compaction. keeps I41
 func (op *loader) removeAfter(segs []*Segment, i int) error {
 	op.event(EventRecover, segs[i+1].base, "%d segments from %s on removed: they follow the truncation point",
 		len(segs)-i-1, segs[i+1].FileName())
-	for _, gone := range segs[i+1:] {
+	for _, gone := range slices.Backward(segs[i+1:]) {
 		if err := op.removeFiles(gone); err != nil {
+			return err
+		}
+		if err := op.dir.Sync(); err != nil {
 			return err
 		}
 	}
 	op.segments.Store(segs[: i+1 : i+1])
-	return op.dir.Sync()
+	return nil
 }
 
 // removeFiles unlinks a segment at once. The log has no readers yet.

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -35,6 +36,39 @@ func TestPowerCutDuringRollLeavesNoGap(t *testing.T) {
 			after.Abandon()
 			if end != Offset(2*batches) {
 				t.Fatalf("step %d (%v), seed %d: the log ends at %d with %d batches of two records", step, rollErr, seed, end, batches)
+			}
+		}
+	}
+}
+
+// The first of five unflushed segments lacks its end, so recovery removes the other four. The power fails again meanwhile. keeps I41
+func TestPowerCutDuringRecoveryLeavesNoGap(t *testing.T) {
+	const segments, kept = 5, 2 // each segment has two batches of two records
+	for _, tornBytes := range []int64{0, 10} {
+		for step, recovered := 1, false; !recovered; step++ {
+			mem := newMem(t)
+			l := openTest(t, mem, testConfig())
+			l.background.Stop()
+			for range segments {
+				must.Succeed(t, l.Roll())
+				must.Succeed(t, errOf(l.Append(batch(2, 1000), AppendOptions{})))
+				must.Succeed(t, errOf(l.Append(batch(2, 1000), AppendOptions{})))
+			}
+			l.Abandon()
+			first := must.Get(mem.OpenFile(firstSegment, os.O_RDWR, 0))
+			must.Succeed(t, cutDurably(first, must.Get(first.Size())/2+tornBytes), first.Close())
+			mem.CrashAfter(step)
+			if l, err := OpenLog(testOptions(mem, testConfig())); err == nil {
+				recovered = true
+				l.Abandon()
+			}
+			for seed := range uint64(20) {
+				after := openTest(t, mem.AfterCrash(seed), testConfig())
+				end := after.EndOffset()
+				after.Abandon()
+				if end != kept {
+					t.Fatalf("%d torn bytes, step %d, seed %d: the log ends at %d, but lacks offset %d", tornBytes, step, seed, end, kept)
+				}
 			}
 		}
 	}

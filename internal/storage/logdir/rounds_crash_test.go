@@ -24,7 +24,7 @@ func TestRoundHistories(t *testing.T) {
 	if !invariants.Enabled {
 		t.Skip("slow fsyncs on a fake clock need the tag invariants")
 	}
-	plan := seeds.Plan{Default: 2, CI: 8, Long: 200}
+	plan := seeds.Plan{Default: 2, CI: 8, Long: 200, Failed: []uint64{84}}
 	const rounds, kept = "rounds", "rounds that beat the journal"
 	tally := seeds.NewTally(t, seeds.Bounds{rounds: seeds.AtLeast(0.2), kept: seeds.AtLeast(0.09)})
 	for _, seed := range plan.List() {
