@@ -81,7 +81,7 @@ type mutant struct {
 }
 
 var (
-	violationLine = regexp.MustCompile(`(SAFETY|LIVENESS|REPORT): .{0,100}`)
+	violationLine = regexp.MustCompile(`((SAFETY|LIVENESS|REPORT):|the guard \S+ fired in) .{0,100}`)
 	seedLine      = regexp.MustCompile(`(?:=== RUN   Test(?:Seeds|\w*Histories)/|history_test.go:\d+: seed )(\d+)`)
 )
 
