@@ -231,12 +231,12 @@ func (l *Log) deleteOldest(causes []string, onlyCopies bool) (int, error) {
 	}
 	deleted := 0
 	err := l.replaceSegments(segs[:n], func() (err error) {
-		if onlyCopies {
+		deleted = n
+		switch {
+		case onlyCopies, l.metadata && n < len(segs): // no stored start offset hides these segments if they come back
 			deleted, err = l.discardInOrder(n)
 			return err
-		}
-		deleted = n
-		if n == len(segs) {
+		case n == len(segs):
 			return l.discardAll()
 		}
 		l.segments.Store(segs[n:len(segs):len(segs)])
@@ -245,7 +245,7 @@ func (l *Log) deleteOldest(causes []string, onlyCopies bool) (int, error) {
 	return deleted, err
 }
 
-// discardInOrder keeps a power loss from bringing back a segment without its successor: readers would skip the hole.
+// discardInOrder keeps a power loss from bringing back a segment without its successor: readers would skip the hole. keeps I41
 func (l *Log) discardInOrder(n int) (int, error) {
 	for i := range n {
 		if err := l.dir.Sync(); err != nil {

@@ -19,7 +19,8 @@
 //	    for older segments, by CheckEpochs, which EndOffsetForEpoch calls first and Epochs does not
 //	I30 a closed segment is trimmed and has complete indexes on disk, or it has a roll mark, and the next start makes it so
 //	I40 a read is empty or begins with a whole batch; clients take a fragment alone for a record that they can never read
-//	I41 truncation and recovery remove segments from the log's end one by one, so that a crash during either leaves no gap
+//	I41 no crash leaves a gap where segments were being removed: truncation and recovery remove them one by one from the end, and
+//	    retention from the start, if they are local copies or belong to the metadata log
 //
 // # The segment API
 //
