@@ -389,15 +389,15 @@ func (op *loader) removeAfter(segs []*Segment, i int) error {
 	op.event(EventRecover, segs[i+1].base, "%d segments from %s on removed: they follow the truncation point",
 		len(segs)-i-1, segs[i+1].FileName())
 	for _, gone := range slices.Backward(segs[i+1:]) {
-		if err := op.removeFiles(gone); err != nil {
+		if err := op.dir.Sync(); err != nil { // an earlier start may have made the previous removal
 			return err
 		}
-		if err := op.dir.Sync(); err != nil {
+		if err := op.removeFiles(gone); err != nil {
 			return err
 		}
 	}
 	op.segments.Store(segs[: i+1 : i+1])
-	return nil
+	return op.dir.Sync()
 }
 
 // removeFiles unlinks a segment at once. The log has no readers yet.

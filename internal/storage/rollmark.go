@@ -22,6 +22,10 @@ func rollMarkName(base, end Offset) string {
 	return logfile.Name(base, rollMarkInfix) + logfile.Name(end, "")
 }
 
+func isRollMarkOf(name string, base Offset) bool {
+	return strings.HasPrefix(name, logfile.Name(base, rollMarkInfix))
+}
+
 // markRoll marks the active segment for a roll at next. mu is held.
 func (l *Log) markRoll(next Offset) error {
 	s, end := l.active.seg, next
@@ -39,6 +43,13 @@ func (l *Log) markRoll(next Offset) error {
 		}
 	}
 	name := rollMarkName(s.base, end)
+	for _, earlier := range l.rollMarks { // a segment that was truncated since its last roll may now end elsewhere
+		if earlier != name && isRollMarkOf(earlier, s.base) {
+			if err := l.dir.Remove(earlier); err != nil {
+				return l.diskError(err)
+			}
+		}
+	}
 	created, err := logfile.Touch(l.dir.FS, l.dir.Path(name))
 	if created {
 		l.rollMarks = append(l.rollMarks, name)
@@ -66,7 +77,7 @@ func (l *Log) syncBeforeGap() error {
 
 // hasRollMark reports whether the segment at base was closed and perhaps not fsynced since.
 func (op *loader) hasRollMark(base Offset) bool {
-	return slices.ContainsFunc(op.rollMarks, func(name string) bool { return strings.HasPrefix(name, logfile.Name(base, rollMarkInfix)) })
+	return slices.ContainsFunc(op.rollMarks, func(name string) bool { return isRollMarkOf(name, base) })
 }
 
 // finishRoll rebuilds the indexes of a marked segment whose records were fsynced, and trims it. It cuts no record: damage is left to the scrub.

@@ -3,12 +3,14 @@ package storage
 import (
 	"errors"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -41,36 +43,75 @@ func TestPowerCutDuringRollLeavesNoGap(t *testing.T) {
 	}
 }
 
-// The first of five unflushed segments lacks its end, so recovery removes the other four. The power fails again meanwhile. keeps I41
+// cutShort returns a disk with a log of unflushed segments that have four offsets each. The first has lost the offsets from 2 on.
+func cutShort(t *testing.T, segments int, tornBytes int64) *vfs.Mem {
+	mem := newMem(t)
+	l := openTest(t, mem, testConfig())
+	l.background.Stop()
+	for range segments {
+		must.Succeed(t, l.Roll())
+		must.Succeed(t, errOf(l.Append(batch(2, 1000), AppendOptions{})))
+		must.Succeed(t, errOf(l.Append(batch(2, 1000), AppendOptions{})))
+	}
+	l.Abandon()
+	first := must.Get(mem.OpenFile(firstSegment, os.O_RDWR, 0))
+	must.Succeed(t, cutDurably(first, must.Get(first.Size())/2+tornBytes), first.Close(), mem.SyncDir(path.Dir(firstSegment)))
+	return mem
+}
+
+// Recovery removes the segments after one that lacks its end. The power fails again meanwhile. keeps I41
 func TestPowerCutDuringRecoveryLeavesNoGap(t *testing.T) {
-	const segments, kept = 5, 2 // each segment has two batches of two records
-	for _, tornBytes := range []int64{0, 10} {
-		for step, recovered := 1, false; !recovered; step++ {
-			mem := newMem(t)
-			l := openTest(t, mem, testConfig())
-			l.background.Stop()
-			for range segments {
-				must.Succeed(t, l.Roll())
-				must.Succeed(t, errOf(l.Append(batch(2, 1000), AppendOptions{})))
-				must.Succeed(t, errOf(l.Append(batch(2, 1000), AppendOptions{})))
+	for name, disk := range map[string]func() *vfs.Mem{
+		"a lost batch": func() *vfs.Mem { return cutShort(t, 5, 0) },
+		"a torn batch": func() *vfs.Mem { return cutShort(t, 5, 10) },
+		"an earlier recovery has ended before its fsync": func() *vfs.Mem {
+			mem := cutShort(t, 3, 0)
+			mem.FailNth(1, syscall.EMFILE, func(op, name string) bool { return op == "remove" && strings.HasSuffix(name, "08.index") })
+			if _, err := OpenLog(testOptions(mem, testConfig())); !errors.Is(err, syscall.EMFILE) {
+				t.Fatalf("the earlier recovery has ended with %v", err)
 			}
-			l.Abandon()
-			first := must.Get(mem.OpenFile(firstSegment, os.O_RDWR, 0))
-			must.Succeed(t, cutDurably(first, must.Get(first.Size())/2+tornBytes), first.Close())
+			return mem
+		},
+	} {
+		for step, recovered := 1, false; !recovered; step++ {
+			mem := disk()
 			mem.CrashAfter(step)
 			if l, err := OpenLog(testOptions(mem, testConfig())); err == nil {
 				recovered = true
 				l.Abandon()
 			}
-			for seed := range uint64(20) {
+			for seed := range uint64(30) {
 				after := openTest(t, mem.AfterCrash(seed), testConfig())
 				end := after.EndOffset()
 				after.Abandon()
-				if end != kept {
-					t.Fatalf("%d torn bytes, step %d, seed %d: the log ends at %d, but lacks offset %d", tornBytes, step, seed, end, kept)
+				if end != 2 {
+					t.Fatalf("%s, step %d, seed %d: the log ends at %d, but lacks offset 2", name, step, seed, end)
 				}
 			}
 		}
+	}
+}
+
+// A follower rolls at 4, truncates to 2, and rolls at 4 again because compaction has removed the offsets 2 and 3 from its leader.
+func TestAnOutdatedRollMarkCutsNothing(t *testing.T) {
+	o := testOptions(newMem(t), testConfig())
+	o.Config.SegmentBytes, o.Config.Compact = 200, true
+	l := must.Get(OpenLog(o))
+	l.background.Stop()
+	copyBatch := func(base Offset, records int) {
+		must.Succeed(t, errOf(l.AppendAsFollower(batch(records, 1000, func(b *record.Builder) { b.BaseOffset = base }))))
+	}
+	for _, base := range []Offset{0, 2, 4} {
+		copyBatch(base, 2)
+	}
+	must.Succeed(t, l.Truncate(2))
+	copyBatch(4, 6)
+	copyBatch(10, 6)
+	l.Abandon()
+	after := must.Get(OpenLog(o))
+	defer after.Abandon()
+	if end := after.EndOffset(); end != 16 {
+		t.Errorf("after a kill, the log ends at %d, want 16", end)
 	}
 }
 
