@@ -36,7 +36,8 @@ func TestDurabilityJoinsSegmentsAndJournal(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	d := &durability{dir: dir, owner: journal.Owner{Flush: func() error { return nil }, Changed: func() {}}}
+	owner := journal.Owner{Flush: func() error { return nil }, Changed: func() {}, StartWriteback: func() {}}
+	d := &durability{dir: dir, owner: owner}
 	expect := func(when string, logEnd, end Offset, needsFlush bool) {
 		t.Helper()
 		d.awaitEntries()

@@ -18,9 +18,9 @@ func BenchmarkSerialWork(b *testing.B) {
 		b.Run(fmt.Sprint("batch=", batchBytes), func(b *testing.B) {
 			j := must.Get(Open(Options{FS: vfs.OS(), Dir: b.TempDir(), Log: slog.New(slog.DiscardHandler)}))
 			defer func() { must.Succeed(b, j.Close()) }()
-			streams, owner := make([]*Stream, 256), Owner{Flush: func() error { return nil }, Changed: func() {}}
+			streams := make([]*Stream, 256)
 			for n := range streams {
-				streams[n] = j.Stream(TopicPartition{Topic: "t", Partition: int32(n)}, NewToken(), owner)
+				streams[n] = j.Stream(TopicPartition{Topic: "t", Partition: int32(n)}, NewToken(), idleOwner)
 			}
 			batch, rounds := slices.Repeat([]byte{'x'}, batchBytes), Offset(crowdedBytes/batchBytes/len(streams))
 			var adding, writing time.Duration

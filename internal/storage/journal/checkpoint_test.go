@@ -192,3 +192,6 @@ func TestOnePurgeServesAllEarlierPositions(t *testing.T) {
 		}
 	})
 }
+
+// idleOwner does nothing. It needs all its functions, because a busy disk can make any journal begin rounds.
+var idleOwner = Owner{Flush: func() error { return nil }, Changed: func() {}, StartWriteback: func() {}}

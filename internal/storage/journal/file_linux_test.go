@@ -15,7 +15,7 @@ import (
 
 func TestFsyncedGroupsLeaveThePageCache(t *testing.T) {
 	j := must.Get(Open(Options{FS: vfs.OS(), Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler)}))
-	s := j.Stream(TopicPartition{Topic: "t"}, NewToken(), Owner{Flush: func() error { return nil }, Changed: func() {}})
+	s := j.Stream(TopicPartition{Topic: "t"}, NewToken(), idleOwner)
 	const written = 8 * cachedBytes
 	for offset := range Offset(written / LargeRoundBytes) {
 		s.Add(offset, offset+1, make([]byte, LargeRoundBytes))

@@ -37,8 +37,7 @@ func onSlowDisk(t *testing.T, test func(t *testing.T, write func(partition int) 
 		must.Succeed(t, err)
 		var streams [2]*Stream
 		for i := range streams {
-			owner := Owner{Flush: func() error { return nil }, Changed: func() {}}
-			streams[i] = j.Stream(TopicPartition{Topic: "t", Partition: int32(i)}, NewToken(), owner)
+			streams[i] = j.Stream(TopicPartition{Topic: "t", Partition: int32(i)}, NewToken(), idleOwner)
 		}
 		test(t, func(partition int) time.Duration {
 			s, began := streams[partition], time.Now()

@@ -13,9 +13,9 @@ import (
 
 // writeBurst adds three groups' worth of appends, one to each of many logs, and makes room after each.
 func writeBurst(j *Journal) (streams []*Stream) {
-	batch, owner := make([]byte, LargeRoundBytes), Owner{Flush: func() error { return nil }, Changed: func() {}}
+	batch := make([]byte, LargeRoundBytes)
 	for partition := range int32(3 * groupBytesMax / LargeRoundBytes) {
-		s := j.Stream(TopicPartition{Topic: "t", Partition: partition}, NewToken(), owner)
+		s := j.Stream(TopicPartition{Topic: "t", Partition: partition}, NewToken(), idleOwner)
 		s.Add(0, 1, batch)
 		s.AwaitRoom()
 		streams = append(streams, s)
