@@ -19,8 +19,8 @@
 //	    for older segments, by CheckEpochs, which EndOffsetForEpoch calls first and Epochs does not
 //	I30 a closed segment is trimmed and has complete indexes on disk, or it has a roll mark, and the next start makes it so
 //	I40 a read is empty or begins with a whole batch; clients take a fragment alone for a record that they can never read
-//	I41 no crash leaves a gap where segments were being removed: truncation and recovery remove them one by one from the end, and
-//	    retention from the start, if they are local copies or belong to the metadata log
+//	I41 truncation and recovery remove segments one by one from the end, so that no crash leaves a gap; retention does so from the
+//	    start for local copies and the metadata log, and otherwise relies on the stored log start offset
 //
 // # The segment API
 //
