@@ -51,6 +51,8 @@ type cluster struct {
 	outage  atomic.Pointer[storeOutage]
 	uploads atomic.Int32 // the segments that are on their way into a fakeS3
 
+	holdNextUpload atomic.Bool // of erasedTopic: a fakeS3 does not answer it, and resets this
+
 	patience      time.Duration // of clients; 0: requestTimeout
 	topicDefaults []string      // KEY=VALUE for each topic that a client creates
 }

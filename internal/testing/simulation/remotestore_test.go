@@ -23,12 +23,14 @@ import (
 // The remote store is the directory /store of cluster.remote. Brokers reach it as a directory or through a fakeS3.
 const bucketURL = "s3://store?endpoint=http://s3.invalid&path-style=true&region=test&sse=AES256"
 
+const bucketSetting = "remote.log.storage.url=" + bucketURL
+
 // storeSettings makes half of the seeds use S3.
 func (c *cluster) storeSettings() []string {
 	if c.random.IntN(2) == 0 {
 		return nil
 	}
-	return []string{"remote.log.storage.url=" + bucketURL}
+	return []string{bucketSetting}
 }
 
 // useFakeCredentials keeps the S3 client from looking for real ones.
@@ -81,6 +83,17 @@ func (w *workload) storeOutages() func() func() {
 		}
 		return func() {}
 	}
+}
+
+// killDuringUpload kills the leader of erasedTopic while a fakeS3 holds its upload. The next leader abandons that upload, and the
+// store then completes it. The checks of the erasure find its records unless a broker deletes them again.
+func (s *schedule) killDuringUpload() {
+	s.heal()
+	s.holdNextUpload.Store(true)
+	s.await("a segment of "+erasedTopic+" is uploaded", func() bool { return !s.holdNextUpload.Load() })
+	s.note("kill during an upload")
+	s.kill(s.leader(erasedTopic))
+	s.heal()
 }
 
 // callStore runs a call under the present outage. The call returns the bytes that it has read.
@@ -151,6 +164,9 @@ func (s fakeS3) RoundTrip(req *http.Request) (*http.Response, error) {
 	if isSegment {
 		s.c.uploads.Add(1)
 		defer s.c.uploads.Add(-1)
+	}
+	if isSegment && strings.Contains(req.URL.Path, "/"+erasedTopic+"-") && s.c.holdNextUpload.CompareAndSwap(true, false) {
+		<-req.Context().Done()
 	}
 	w := httptest.NewRecorder()
 	err := s.c.callStore(req.Context(), req.URL.Path, func() ([]byte, error) {

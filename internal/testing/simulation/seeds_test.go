@@ -28,6 +28,7 @@ var scheduleBounds = seeds.Bounds{
 	"failing disk":                       seeds.AtLeast(0.25),
 	"slow disk":                          seeds.AtLeast(0.15),
 	"all disks are slow":                 seeds.AtLeast(0.05),
+	"kill during an upload":              seeds.AtLeast(0.05),
 	"damage a segment":                   seeds.AtLeast(0.4),
 	"pause a":                            seeds.AtLeast(0.15),
 	"isolate a":                          seeds.AtLeast(0.15),
@@ -136,6 +137,9 @@ func runSchedule(c *cluster) {
 	s.expectNoOutage()
 	checkStrays()
 	s.damageSegment()
+	if shrinking == tieredTopic && slices.Contains(settings, bucketSetting) {
+		s.killDuringUpload()
+	}
 	if c.random.IntN(6) == 0 {
 		s.roundBesideARehearsal()
 	}
