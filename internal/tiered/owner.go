@@ -77,6 +77,7 @@ type ownership struct {
 	catalog     func(topicID kmeta.UUID) *catalog // of partition 0 of MetadataTopic
 	adopt       func() string                     // the value of AdoptKey
 	hasSegments func() bool                       // whether any log of this broker has remote segments
+	outdated    func(*metadata.Image) bool        // see Options.Outdated
 
 	reading singleflight.Group
 
@@ -111,7 +112,8 @@ func (o *ownership) current() (claim, error) {
 // readOrClaim reads and checks the store's claim. It claims a store that has no owner, unless no topic was ever tiered.
 // It also claims the store of another cluster if AdoptKey names that owner's token.
 func (o *ownership) readOrClaim() (claim, error) {
-	topic := o.image().Topic(MetadataTopic)
+	img := o.image()
+	topic := img.Topic(MetadataTopic)
 	c, err := o.find(topic)
 	if err != nil {
 		return c, err
@@ -123,6 +125,10 @@ func (o *ownership) readOrClaim() (claim, error) {
 		return o.renew(c.key)
 	}
 	err = o.check(c, topic)
+	// Outdated metadata can lack the topic, or name a deposed leader of it, which lacks the latest tokens.
+	if isForeign(err) && c.ClusterID == o.clusterID && o.outdated(img) {
+		return c, errClaimPending
+	}
 	if isForeign(err) && o.adopt() == c.Token {
 		return o.renew(c.key)
 	}

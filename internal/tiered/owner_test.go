@@ -23,6 +23,7 @@ type cluster struct {
 	remoteMetadata *world
 	epoch          int64
 	uploaded       bool
+	cutOff         bool // from the controller quorum
 }
 
 func (c cluster) start(t *testing.T, store objectstore.Store) *cluster {
@@ -39,6 +40,7 @@ func (c cluster) start(t *testing.T, store objectstore.Store) *cluster {
 	c.ownership = &ownership{
 		ctx: t.Context(), store: store, clusterID: c.id, broker: 1, poll: time.Second, image: func() *metadata.Image { return img },
 		catalog: func(kmeta.UUID) *catalog { return replayed }, adopt: func() string { return c.adoptToken }, hasSegments: func() bool { return c.uploaded },
+		outdated: func(*metadata.Image) bool { return c.cutOff },
 	}
 	return &c
 }
@@ -133,6 +135,19 @@ func TestOwnership(t *testing.T) {
 			}
 			refused(t, withoutTopic(2, original.epoch+1), "another "+MetadataTopic)
 			refused(t, withoutTopic(1, original.epoch), "another "+MetadataTopic) // a new cluster can repeat an epoch
+		},
+		"a broker that is cut off refuses only another cluster's id": func(t *testing.T, store objectstore.Store, original *cluster) {
+			withoutToken := cluster{id: original.id, topicID: original.topicID, cutOff: true}.start(t, store)
+			withoutTopic := original.start(t, store)
+			withoutTopic.cutOff, withoutTopic.image = true, metadata.Empty
+			for _, c := range []*cluster{withoutToken, withoutTopic} {
+				if err := c.permit(false); !errors.Is(err, errClaimPending) {
+					t.Errorf("got %v", err)
+				}
+				c.cutOff = false
+				refused(t, c, "a cluster with the same id")
+			}
+			refused(t, cluster{id: "B", topicID: original.topicID, cutOff: true}.start(t, store), "cluster A")
 		},
 		"clusters that already share a prefix": func(t *testing.T, store objectstore.Store, original *cluster) {
 			other := cluster{id: "B", topicID: kmeta.UUID{2}, uploaded: true}.start(t, store)
