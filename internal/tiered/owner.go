@@ -66,6 +66,11 @@ func isForeign(err error) bool { return errors.As(err, new(foreignError)) }
 // errClaimPending delays deletions until a running broker holds the claim, and uploads until this broker can check it. It is no failure.
 var errClaimPending = errors.New("no running broker holds the claim on the remote store yet")
 
+// errOwnerUnknown replaces a foreignError that may be wrong: outdated metadata can lack MetadataTopic, or name a deposed leader of it,
+// which lacks the latest tokens.
+var errOwnerUnknown = errors.New("this broker cannot confirm that the remote store belongs to its cluster, because its metadata may be " +
+	"outdated. It uploads and deletes nothing there until it has caught up with the controller quorum")
+
 // An ownership is one broker's part in its cluster's claim on the store.
 type ownership struct {
 	ctx         context.Context
@@ -125,12 +130,12 @@ func (o *ownership) readOrClaim() (claim, error) {
 		return o.renew(c.key)
 	}
 	err = o.check(c, topic)
-	// Outdated metadata can lack the topic, or name a deposed leader of it, which lacks the latest tokens.
-	if isForeign(err) && c.ClusterID == o.clusterID && o.outdated(img) {
-		return c, errClaimPending
-	}
-	if isForeign(err) && o.adopt() == c.Token {
+	switch {
+	case !isForeign(err):
+	case o.adopt() == c.Token:
 		return o.renew(c.key)
+	case c.ClusterID == o.clusterID && o.outdated(img):
+		return c, errOwnerUnknown
 	}
 	return c, err
 }

@@ -141,13 +141,20 @@ func TestOwnership(t *testing.T) {
 			withoutTopic := original.start(t, store)
 			withoutTopic.cutOff, withoutTopic.image = true, metadata.Empty
 			for _, c := range []*cluster{withoutToken, withoutTopic} {
-				if err := c.permit(false); !errors.Is(err, errClaimPending) {
+				if err := c.refusal(); !errors.Is(err, errOwnerUnknown) {
 					t.Errorf("got %v", err)
 				}
 				c.cutOff = false
 				refused(t, c, "a cluster with the same id")
 			}
 			refused(t, cluster{id: "B", topicID: original.topicID, cutOff: true}.start(t, store), "cluster A")
+		},
+		"outdated metadata delays no adoption": func(t *testing.T, store objectstore.Store, original *cluster) {
+			clone := cluster{id: original.id, topicID: original.topicID}.start(t, store)
+			clone.adoptToken = refused(t, clone, "a copy")
+			clone.cutOff = true
+			must(t, clone.permit(true))
+			refused(t, original, "a copy")
 		},
 		"clusters that already share a prefix": func(t *testing.T, store objectstore.Store, original *cluster) {
 			other := cluster{id: "B", topicID: kmeta.UUID{2}, uploaded: true}.start(t, store)
