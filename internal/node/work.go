@@ -14,5 +14,6 @@ func (h *services) work() (total fitness.Work, err error) {
 	uploaded, downloaded := h.broker.tiered.Traffic()
 	total[fitness.SentBytes] = sent + uploaded
 	total[fitness.ReceivedBytes] = received + downloaded + h.broker.replicas.FetchedBytes()
+	total[fitness.ReplicatedBytes] = h.broker.replicas.ReplicatedBytes()
 	return total, err
 }

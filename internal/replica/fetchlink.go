@@ -74,6 +74,9 @@ func (f *fetcher) noteBytes(count int) {
 // FetchedBytes returns how much this broker has received as a follower.
 func (m *Manager) FetchedBytes() int64 { return m.fetchedBytes.Load() }
 
+// ReplicatedBytes returns how many bytes of records this broker has sent to its followers.
+func (m *Manager) ReplicatedBytes() int64 { return m.replicatedBytes.Load() }
+
 // addLinks adds what the fetchers know of their leaders.
 func (m *Manager) addLinks(r *Replication) {
 	m.fetchersMu.Lock()

@@ -107,8 +107,9 @@ func (p *Partition) Throttled(follower int32) bool {
 	return p.m.leaderThrottle.holds(p, follower) || p.m.movesOut.holds(p, follower)
 }
 
-// SentToFollower counts bytes towards the throttles.
+// SentToFollower counts bytes towards the throttles and ReplicatedBytes.
 func (p *Partition) SentToFollower(follower int32, from Offset, bytes int64) {
+	p.m.replicatedBytes.Add(bytes)
 	p.m.leaderThrottle.record(p.tp, bytes)
 	p.m.movesOut.record(p, follower, bytes, from, p.HighWatermark())
 }

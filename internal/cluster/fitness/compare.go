@@ -77,6 +77,9 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 	case f.Fetch < muchSlower*max(median(peers), quickFetch):
 		s.outcome = NoSlower
 		s.peersLate = median(peers) >= j.lateAfter()
+	case s.follows && f.Fetch >= muchSlower*slowest(ofFollower) && j.clientsMayFillLink(leader.ID, f):
+		s.suspect, s.witness, s.follows = leader.ID, f.ID, false
+		s.outcome = Busy
 	case !j.unfit(s.suspect) && j.worksMore(s, peers, f.Fetch): // an unfit one must not return because catching up is more work
 		s.outcome = Busy
 	case j.distanceExplains(s, f):
@@ -85,6 +88,16 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 		s.outcome = Slow
 	}
 	return s
+}
+
+// clientsMayFillLink reports whether a leader sends more than a fit follower does, and most of that to clients. Its other followers then
+// show nothing by being prompt: small responses pass a full link quickly, while a large one gets only its share.
+func (j *Judge) clientsMayFillLink(leader int32, f Follower) bool {
+	own, span := j.measured.meanWork(leader, f.Fetch+j.patience)
+	follower, _ := j.measured.meanWork(f.ID, span)
+	toClients := own[SentBytes] - own[ReplicatedBytes]
+	mostlyToClients := toClients > own[ReplicatedBytes]+negligibleWork[SentBytes]
+	return !j.unfit(f.ID) && mostlyToClients && own.exceeds(follower, SentBytes)
 }
 
 // distanceExplains reports whether a fetch takes no more round trips than its size needs.
@@ -124,7 +137,7 @@ func slowest(peers []peer) time.Duration {
 func (j *Judge) worksMore(s suspicion, peers []peer, fetch time.Duration) bool {
 	own, span := j.measured.meanWork(s.suspect, fetch+j.patience)
 	limit := muchSlower * max(peers[0].fetch, quickFetch)
-	for resource := range own {
+	for resource := range resources {
 		matches := func(p peer) bool {
 			other, known := j.measured.meanWork(p.id, span) // work comes in bursts, so the spans must be alike
 			return known > 0 && p.fetch < limit && !own.exceeds(other, resource)

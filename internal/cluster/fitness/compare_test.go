@@ -31,7 +31,7 @@ func slowPairs(fetch, others time.Duration, match func(leader, follower int32) b
 func replication(size int32, times fetchTimes) map[int32]Broker {
 	reports := map[int32]Broker{}
 	for id := int32(1); id <= size; id++ {
-		r := Report{Work: Reading{Total: Work{1e6, 1e6, 200_000, 0}}}
+		r := Report{Work: Reading{Total: Work{SentBytes: 1e6, ReceivedBytes: 1e6, CPUMicros: 200_000, ReplicatedBytes: 1e6}}}
 		for other := int32(1); other <= size; other++ {
 			if fetch := times(id, other); other != id && fetch > 0 {
 				r.Followers = append(r.Followers, Follower{ID: other, Lag: fetch, Wait: fetch, Fetch: fetch})
@@ -92,6 +92,32 @@ func TestComparisons(t *testing.T) {
 	unfairCard := func(leader, follower int32) time.Duration {
 		return max(prompt, map[pair]time.Duration{{1, 2}: long, {1, 3}: long / 8}[pair{leader, follower}])
 	}
+	// Small fetches wait only for the queue of a card that consumers fill. The follower of the busy partition gets a small share of it.
+	fullCard := func(leader, follower int32) time.Duration {
+		if (pair{leader, follower}) == (pair{1, 2}) {
+			return long
+		}
+		return slowNode(1, 45*time.Millisecond)(leader, follower)
+	}
+	fullCardOfOnlyLeader := func(leader, follower int32) time.Duration {
+		if leader != 1 {
+			return 0
+		}
+		return fullCard(leader, follower)
+	}
+	servesConsumers := func(id int32) func(*Broker) {
+		return func(b *Broker) {
+			if b.ID == id {
+				b.Work.Total[SentBytes] = 6e6
+			}
+		}
+	}
+	allServeConsumers := func(b *Broker) { servesConsumers(b.ID)(b) }
+	replicatesMuch := func(b *Broker) {
+		if b.ID == 2 {
+			b.Work.Total[SentBytes], b.Work.Total[ReplicatedBytes] = 6e6, 4e6
+		}
+	}
 	for name, c := range map[string]struct {
 		size    int32
 		times   fetchTimes
@@ -110,7 +136,13 @@ func TestComparisons(t *testing.T) {
 		"the third broker leads nothing": {3, slowNode(1, long), thirdOnlyFollows, "[1]", Slow},
 		"far away, and moving little":    {3, slowNode(1, long), distantAndSlow, "[1]", Slow},
 		"near, and moving much":          {3, slowNode(1, long), nearAndFast, "[1]", Slow},
+		"its leader serves consumers":    {3, slowPairs(long, prompt, toOne), servesConsumers(2), "[1]", Slow},
+		"all serve as many consumers":    {3, onlyTwoLeads, allServeConsumers, "[1]", Slow},
+		"its leader mostly replicates":   {3, onlyTwoLeads, replicatesMuch, "[1]", Slow},
 
+		"consumers fill its card":         {3, fullCard, servesConsumers(1), "[]", Busy},
+		"the same with six brokers":       {6, fullCard, servesConsumers(1), "[]", Busy},
+		"the same as the only leader":     {3, fullCardOfOnlyLeader, servesConsumers(1), "[]", Busy},
 		"it sends more":                   {3, slowNode(1, long), more(SentBytes), "[]", Busy},
 		"the same with an idle slow disk": {3, slowNode(1, long), idleSlowDisk, "[]", Busy},
 		"it receives more":                {3, slowNode(1, long), more(ReceivedBytes), "[]", Busy},

@@ -45,7 +45,7 @@ type Follower struct {
 }
 
 // Work is what a broker does for clients and other brokers, by resource.
-type Work [resources]int64
+type Work [ReplicatedBytes + 1]int64
 
 // The resources. Their order is a part of the pings.
 const (
@@ -56,6 +56,9 @@ const (
 	DiskWrittenBytes
 	resources
 )
+
+// ReplicatedBytes is the part of SentBytes that went to followers. It follows the resources in a Work.
+const ReplicatedBytes = resources
 
 // negligibleWork is a difference between the rates of two brokers, per second, that overloads neither.
 var negligibleWork = Work{

@@ -22,7 +22,7 @@ const suspectsMax = 32
 //	wrong clock bool | keeps lag bool | unreached brokers | overdue brokers |
 //	awaited brokers | copying brokers | published offset int64 | disk hangs bool |
 //	count int8 | count times: follower id int32, and its lag, wait, fetch and round trip as int32 in milliseconds |
-//	uptime in nanoseconds int64 | five times: total work int64 | receiving brokers | silent leaders | sole records bool
+//	uptime in nanoseconds int64 | six times: total work int64 | receiving brokers | silent leaders | sole records bool
 //
 // A list of brokers is: count int8 | count times: broker id int32
 type ping struct {
