@@ -100,7 +100,7 @@ func (o *ownership) permit(deleting bool) error {
 	return err
 }
 
-// refusal returns why this broker may not upload, unless it only has to wait for its metadata.
+// refusal returns why this broker may not upload, unless it only has to learn that the first topic was tiered.
 func (o *ownership) refusal() error {
 	if err := o.permit(false); !errors.Is(err, errClaimPending) {
 		return err

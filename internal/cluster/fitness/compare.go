@@ -25,7 +25,7 @@ const (
 type Outcome int8
 
 const (
-	NoPeer   Outcome = iota // there is nothing to compare it with
+	NoPeer   Outcome = iota // there is nothing to compare it with, or a comparison would prove nothing
 	NoSlower                // its peers are slow too, or it is only far away
 	Busy                    // it is much slower, and does more work
 	Slow                    // it is much slower, and does no more work
@@ -77,9 +77,8 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 	case f.Fetch < muchSlower*max(median(peers), quickFetch):
 		s.outcome = NoSlower
 		s.peersLate = median(peers) >= j.lateAfter()
-	case s.follows && f.Fetch >= muchSlower*slowest(ofFollower) && j.clientsMayFillLink(leader.ID, f):
-		s.suspect, s.witness, s.follows = leader.ID, f.ID, false
-		s.outcome = Busy
+	case s.follows && j.clientsMayFillLink(leader.ID, f) && !j.showsOwnFault(s, peers, ofFollower):
+		s.outcome = NoPeer
 	case !j.unfit(s.suspect) && j.worksMore(s, peers, f.Fetch): // an unfit one must not return because catching up is more work
 		s.outcome = Busy
 	case j.distanceExplains(s, f):
@@ -90,14 +89,22 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 	return s
 }
 
-// clientsMayFillLink reports whether a leader sends more than a fit follower does, and most of that to clients. Its other followers then
+// clientsMayFillLink reports whether a leader sends more than a follower does, and most of that to clients. Its other followers then
 // show nothing by being prompt: small responses pass a full link quickly, while a large one gets only its share.
 func (j *Judge) clientsMayFillLink(leader int32, f Follower) bool {
 	own, span := j.measured.meanWork(leader, f.Fetch+j.patience)
 	follower, _ := j.measured.meanWork(f.ID, span)
 	toClients := own[SentBytes] - own[ReplicatedBytes]
 	mostlyToClients := toClients > own[ReplicatedBytes]+negligibleWork[SentBytes]
-	return !j.unfit(f.ID) && mostlyToClients && own.exceeds(follower, SentBytes)
+	return mostlyToClients && own.exceeds(follower, SentBytes)
+}
+
+// showsOwnFault reports whether a late follower is slow in a way that its leader's link cannot explain.
+func (j *Judge) showsOwnFault(s suspicion, ofLeader, ofFollower []peer) bool {
+	report := j.report(s.suspect)
+	storesSlowly := slices.Contains(report.Copying, s.witness) && !slices.Contains(report.Receiving, s.witness)
+	slowWithOthers := slowest(ofFollower) >= muchSlower*max(slowest(ofLeader), quickFetch)
+	return storesSlowly || slowWithOthers || j.unfit(s.suspect)
 }
 
 // distanceExplains reports whether a fetch takes no more round trips than its size needs.

@@ -37,7 +37,7 @@ func replication(size int32, times fetchTimes) map[int32]Broker {
 				r.Followers = append(r.Followers, Follower{ID: other, Lag: fetch, Wait: fetch, Fetch: fetch})
 			}
 			if other != id && times(other, id) >= time.Second {
-				r.Receiving = append(r.Receiving, other)
+				r.Receiving, r.Copying = append(r.Receiving, other), append(r.Copying, other)
 			}
 		}
 		reports[id] = Broker{Report: r}
@@ -92,18 +92,15 @@ func TestComparisons(t *testing.T) {
 	unfairCard := func(leader, follower int32) time.Duration {
 		return max(prompt, map[pair]time.Duration{{1, 2}: long, {1, 3}: long / 8}[pair{leader, follower}])
 	}
-	// Small fetches wait only for the queue of a card that consumers fill. The follower of the busy partition gets a small share of it.
+	// Consumers fill the card of broker 2. Small fetches wait only for its queue, but broker 1 gets a small share of it for a busy partition.
 	fullCard := func(leader, follower int32) time.Duration {
-		if (pair{leader, follower}) == (pair{1, 2}) {
+		if (pair{leader, follower}) == (pair{2, 1}) {
 			return long
 		}
-		return slowNode(1, 45*time.Millisecond)(leader, follower)
+		return slowNode(2, 45*time.Millisecond)(leader, follower)
 	}
-	fullCardOfOnlyLeader := func(leader, follower int32) time.Duration {
-		if leader != 1 {
-			return 0
-		}
-		return fullCard(leader, follower)
+	lessSlowWithOthers := func(leader, follower int32) time.Duration {
+		return max(prompt, map[pair]time.Duration{{2, 1}: long, {3, 1}: long / 5}[pair{leader, follower}])
 	}
 	servesConsumers := func(id int32) func(*Broker) {
 		return func(b *Broker) {
@@ -111,6 +108,10 @@ func TestComparisons(t *testing.T) {
 				b.Work.Total[SentBytes] = 6e6
 			}
 		}
+	}
+	storesSlowly := func(b *Broker) {
+		servesConsumers(2)(b)
+		b.Receiving = nil
 	}
 	allServeConsumers := func(b *Broker) { servesConsumers(b.ID)(b) }
 	replicatesMuch := func(b *Broker) {
@@ -136,13 +137,11 @@ func TestComparisons(t *testing.T) {
 		"the third broker leads nothing": {3, slowNode(1, long), thirdOnlyFollows, "[1]", Slow},
 		"far away, and moving little":    {3, slowNode(1, long), distantAndSlow, "[1]", Slow},
 		"near, and moving much":          {3, slowNode(1, long), nearAndFast, "[1]", Slow},
-		"its leader serves consumers":    {3, slowPairs(long, prompt, toOne), servesConsumers(2), "[1]", Slow},
+		"its leader serves consumers":    {3, lessSlowWithOthers, servesConsumers(2), "[1]", Slow},
+		"the same with slow writes":      {3, onlyTwoLeads, storesSlowly, "[1]", Slow},
 		"all serve as many consumers":    {3, onlyTwoLeads, allServeConsumers, "[1]", Slow},
 		"its leader mostly replicates":   {3, onlyTwoLeads, replicatesMuch, "[1]", Slow},
 
-		"consumers fill its card":         {3, fullCard, servesConsumers(1), "[]", Busy},
-		"the same with six brokers":       {6, fullCard, servesConsumers(1), "[]", Busy},
-		"the same as the only leader":     {3, fullCardOfOnlyLeader, servesConsumers(1), "[]", Busy},
 		"it sends more":                   {3, slowNode(1, long), more(SentBytes), "[]", Busy},
 		"the same with an idle slow disk": {3, slowNode(1, long), idleSlowDisk, "[]", Busy},
 		"it receives more":                {3, slowNode(1, long), more(ReceivedBytes), "[]", Busy},
@@ -155,6 +154,9 @@ func TestComparisons(t *testing.T) {
 		"two brokers":                     {2, slowNode(1, long), nil, "[]", NoPeer},
 		"the only leader":                 {3, slowPairs(long, 0, fromOne), nil, "[]", NoPeer},
 		"its records are costly to store": {3, slowPairs(long, prompt, fromOne), func(b *Broker) { b.Receiving = nil }, "[]", NoPeer},
+		"its leader's card is full":       {3, fullCard, servesConsumers(2), "[]", NoPeer},
+		"the same with six brokers":       {6, fullCard, servesConsumers(2), "[]", NoPeer},
+		"the same with no other leader":   {3, onlyTwoLeads, servesConsumers(2), "[]", NoPeer},
 		"an operator has set the lag":     {3, slowNode(1, long), func(b *Broker) { b.KeepsLag = true }, "[]", Slow},
 	} {
 		court, reports := newCourt(c.size), replication(c.size, c.times)
