@@ -1,8 +1,11 @@
 package scoreboard
 
 import (
+	"context"
 	"fmt"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
@@ -35,6 +38,7 @@ func cells() (all []cell) {
 		severe := f.steps[2]
 		name, play := fmt.Sprintf("lasting/"+f.name, severe), f.lasting(severe)
 		all = append(all, cell{name, skewed, true, play}, cell{name, followed, true, play})
+		all = append(all, cell{fmt.Sprintf("consumed/"+f.name, severe), followed, true, withConsumers(play)})
 		name, play = fmt.Sprintf("repeated/"+f.name, severe), f.repeated(severe)
 		all = append(all, cell{name, even, true, play}, cell{name, light, false, play})
 	}
@@ -46,6 +50,20 @@ func cells() (all []cell) {
 		all = append(all, cell{"healthy/" + s.name, even, true, play}, cell{"healthy/" + s.name, light, false, play})
 	}
 	return all
+}
+
+// withConsumers has four consumers read the load, so that leaders send more to clients than to followers.
+func withConsumers(play func(*cluster)) func(*cluster) {
+	return func(c *cluster) {
+		for range 4 {
+			consumer := c.client("readers", kgo.ConsumeTopics("orders"))
+			c.repeat(20*time.Millisecond, func(ctx context.Context) error {
+				consumer.PollFetches(ctx) // a fetch may fail during the fault
+				return nil
+			})
+		}
+		play(c)
+	}
 }
 
 func (f fault) lasting(step int) func(*cluster) {
