@@ -101,10 +101,10 @@ func (j *Judge) clientsMayFillLink(leader int32, f Follower) bool {
 
 // showsOwnFault reports whether a late follower is slow in a way that its leader's link cannot explain.
 func (j *Judge) showsOwnFault(s suspicion, ofLeader, ofFollower []peer) bool {
-	report := j.report(s.suspect)
-	storesSlowly := slices.Contains(report.Copying, s.witness) && !slices.Contains(report.Receiving, s.witness)
+	report := j.lastReport(s.suspect)
+	waitsForBytes := slices.Contains(report.Receiving, s.witness) || slices.Contains(report.SilentLeaders, s.witness)
 	slowWithOthers := slowest(ofFollower) >= muchSlower*max(slowest(ofLeader), quickFetch)
-	return storesSlowly || slowWithOthers || j.unfit(s.suspect)
+	return !waitsForBytes || slowWithOthers || j.unfit(s.suspect)
 }
 
 // distanceExplains reports whether a fetch takes no more round trips than its size needs.

@@ -37,7 +37,7 @@ func replication(size int32, times fetchTimes) map[int32]Broker {
 				r.Followers = append(r.Followers, Follower{ID: other, Lag: fetch, Wait: fetch, Fetch: fetch})
 			}
 			if other != id && times(other, id) >= time.Second {
-				r.Receiving, r.Copying = append(r.Receiving, other), append(r.Copying, other)
+				r.Receiving = append(r.Receiving, other)
 			}
 		}
 		reports[id] = Broker{Report: r}
@@ -113,6 +113,10 @@ func TestComparisons(t *testing.T) {
 		servesConsumers(2)(b)
 		b.Receiving = nil
 	}
+	getsNoBytes := func(b *Broker) {
+		servesConsumers(2)(b)
+		b.Receiving, b.SilentLeaders = nil, b.Receiving
+	}
 	allServeConsumers := func(b *Broker) { servesConsumers(b.ID)(b) }
 	replicatesMuch := func(b *Broker) {
 		if b.ID == 2 {
@@ -155,6 +159,7 @@ func TestComparisons(t *testing.T) {
 		"the only leader":                 {3, slowPairs(long, 0, fromOne), nil, "[]", NoPeer},
 		"its records are costly to store": {3, slowPairs(long, prompt, fromOne), func(b *Broker) { b.Receiving = nil }, "[]", NoPeer},
 		"its leader's card is full":       {3, fullCard, servesConsumers(2), "[]", NoPeer},
+		"the same while no bytes arrive":  {3, fullCard, getsNoBytes, "[]", NoPeer},
 		"the same with six brokers":       {6, fullCard, servesConsumers(2), "[]", NoPeer},
 		"the same with no other leader":   {3, onlyTwoLeads, servesConsumers(2), "[]", NoPeer},
 		"an operator has set the lag":     {3, slowNode(1, long), func(b *Broker) { b.KeepsLag = true }, "[]", Slow},
