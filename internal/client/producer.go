@@ -181,6 +181,11 @@ func (p *Producer) requestID() error {
 func (p *Producer) awaitTopic(topic string) error {
 	ctx, cancel := context.WithTimeout(p.Client.Context(), p.Config.MaxBlock)
 	defer cancel()
+	if !p.known && p.Config.dial.encrypts { // a request would retry for long if a listener without TLS closes each connection
+		if err := CheckLogin(ctx, p.Client); err != nil {
+			return err
+		}
+	}
 	req := NewMetadataRequest([]string{topic})
 	req.AllowAutoTopicCreation = true
 	err := Retry{Every: min(max(p.Config.RetryBackoff, time.Millisecond), time.Second)}.Do(ctx, func() error {

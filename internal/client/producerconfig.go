@@ -143,6 +143,7 @@ func (p *ProducerConfig) NewClient(more ...kgo.Opt) (*kgo.Client, error) {
 	batchMax := int32(max(p.MaxRequest, batchBytesLeast))
 	opts := append(p.ConnectionOptions,
 		kgo.AllowAutoTopicCreation(),
+		kgo.AlwaysRetryEOF(), // as in Java; franz-go would take a broker that crashes before its first response for a missing login
 		kgo.RequiredAcks(p.Acks),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), // producerConn compresses
 		kgo.ProducerLinger(min(p.Linger, time.Minute)),    // franz-go takes no more; it is flushed at the end anyway
