@@ -14,7 +14,8 @@ func TestOnlyRecordsForFollowersCountAsReplicated(t *testing.T) {
 	onSite(t, func(s site) {
 		leader, follower := s.start(1), s.start(2)
 		topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}
-		topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{leader.broker.id, follower.broker.id}}}
+		replicas := []int32{leader.broker.id, follower.broker.id}
+		topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
 		create := &kmsg.CreateTopicsRequest{Version: 5, TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}
 		s.await(func() bool { return call[*kmsg.CreateTopicsResponse](leader, create).Topics[0].ErrorCode == 0 })
 

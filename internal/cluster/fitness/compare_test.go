@@ -92,7 +92,7 @@ func TestComparisons(t *testing.T) {
 	unfairCard := func(leader, follower int32) time.Duration {
 		return max(prompt, map[pair]time.Duration{{1, 2}: long, {1, 3}: long / 8}[pair{leader, follower}])
 	}
-	// Consumers fill the card of broker 2. Small fetches wait only for its queue, but broker 1 gets a small share of it for a busy partition.
+	// Consumers fill the card of broker 2. Small fetches wait only for its queue, but broker 1's large ones get a small share of it.
 	fullCard := func(leader, follower int32) time.Duration {
 		if (pair{leader, follower}) == (pair{2, 1}) {
 			return long

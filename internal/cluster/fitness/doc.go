@@ -6,7 +6,7 @@
 //	    so nobody is unfit when all are slow, and at most one broker of three is
 //	I3  a verdict ends after a time without a symptom, which doubles with each relapse; it ends sooner if it prevents another one
 //	I4  slow replication is a symptom of a broker only if its peers are much faster, and it does no more work than they do;
-//	    a leader whose clients may fill its link is never the only witness against a follower
+//	    a leader whose clients may fill its link is never the only witness against a follower that waits for its response
 //	I5  the brokers that a verdict may replace as leaders are warned for the last fifth of the patience
 //	I6  no earlier verdict delays the next one by more than the notice, unless that is for a slow disk that serves the most old records
 //	I7  a verdict for slow replication waits while its broker reports acknowledged records that no follower has;
