@@ -181,11 +181,18 @@ func (r *run) useManyFetchers() {
 	r.settings = append(r.settings, fmt.Sprint("num.replica.fetchers=", fetchers))
 }
 
-// spreadOverFetchers creates enough partitions for a follower to use several fetchers for each leader.
+// spreadOverFetchers creates enough partitions for a follower to use several fetchers for each leader. It adds them in steps,
+// because twenty nodes that share two cores delay their pings by over a second if they all start their fetchers at once.
 func (r *run) spreadOverFetchers() {
-	partitions := 2 * fetchers * r.nodes
-	r.createTopic("wide", partitions)
-	r.write("wide", partitions, partitions*bulkRecordBytes)
+	const topic = "wide"
+	step := 2 * r.nodes
+	r.createTopic(topic, step)
+	partitions := step
+	for range fetchers - 1 {
+		partitions += step
+		r.growTopic(topic, partitions)
+	}
+	r.write(topic, partitions, partitions*bulkRecordBytes)
 	r.administer("a setting is described", func(ctx context.Context, admin *kadm.Client) error {
 		described, err := admin.DescribeBrokerConfigs(ctx, 1)
 		if err != nil {

@@ -67,13 +67,27 @@ func (r *run) createTopic(name string, partitions int, settings ...string) {
 		_, err := admin.CreateTopic(ctx, int32(partitions), int16(r.replicas), configs, name)
 		return ignore(err, kerr.TopicAlreadyExists)
 	})
+	r.awaitPartitions(name, partitions)
+}
+
+func (r *run) growTopic(name string, partitions int) {
+	r.administer("partitions are added", func(ctx context.Context, admin *kadm.Client) error {
+		grown, err := admin.UpdatePartitions(ctx, partitions, name)
+		return ignore(cmp.Or(err, grown.Error()), kerr.InvalidPartitions)
+	})
+	r.awaitPartitions(name, partitions)
+}
+
+// awaitPartitions returns when every node knows that a topic has at least so many partitions.
+func (r *run) awaitPartitions(name string, partitions int) {
 	for _, n := range r.cluster {
-		r.await("a topic is created", func(ctx context.Context) error {
+		r.await("new partitions are known", func(ctx context.Context) error {
 			resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).RequestWith(ctx, n)
 			if err != nil {
 				return err
 			}
-			return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+			known := len(resp.Topics[0].Partitions)
+			return cmp.Or(kerr.ErrorForCode(resp.Topics[0].ErrorCode), unless(known >= partitions, "%s knows %d", n.name(), known))
 		})
 	}
 }
