@@ -239,7 +239,7 @@ func (r *run) background(work func(context.Context)) (stop func()) {
 }
 
 // watchMachine notices if the machine stands still for half a second, which is the shortest symptom of any guard,
-// or has no idle CPU time for two seconds. The returned function ends that.
+// or has no idle CPU time for a second, which can delay a ping beyond a leader's lease. The returned function ends that.
 func (r *run) watchMachine() (wasOverloaded func() bool) {
 	var overloaded bool
 	stop := r.background(func(ctx context.Context) {
@@ -254,7 +254,7 @@ func (r *run) watchMachine() (wasOverloaded func() bool) {
 			if _, idle, _ := strings.Cut(string(uptime), " "); idle != idleTime {
 				idleTime, lastIdle = idle, time.Now()
 			}
-			overloaded = overloaded || time.Since(last) > tick+500*time.Millisecond || time.Since(lastIdle) > 2*time.Second
+			overloaded = overloaded || time.Since(last) > tick+500*time.Millisecond || time.Since(lastIdle) > time.Second
 		}
 	})
 	return func() bool {
