@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/health"
@@ -19,7 +17,6 @@ import (
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/storage"
 )
 
 var errNoLeader = errors.New("the controller quorum has no leader")
@@ -200,17 +197,8 @@ func (vw *viewer) metadataPatience() time.Duration {
 func (vw *viewer) describeQuorum(ctx context.Context) (*kmsg.DescribeQuorumResponseTopicPartition, error) {
 	ctx, cancel := context.WithTimeout(ctx, vw.metadataPatience())
 	defer cancel()
-	resp, err := (&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
-		{Topic: storage.MetadataPartition.Topic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
-	}}).RequestWith(ctx, vw.controller)
-	if err != nil {
-		return nil, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the response lacks the metadata partition"))
-	}
-	q := &resp.Topics[0].Partitions[0]
-	return q, kerr.ErrorForCode(q.ErrorCode)
+	q, _, err := quorum.Ask(ctx, vw.controller)
+	return &q, err
 }
 
 // awaitMetadata waits until reportImage has reached an offset. It does not wait for a metadata transaction that is still open.

@@ -120,7 +120,7 @@ func askClusterID(ctx context.Context, d *peer.Dialer, address string, controlle
 			c.LeaderAddress = peer.Address(b.Host, uint16(b.Port))
 		}
 	}
-	if _, _, err := askQuorum(ctx, conn); err == nil { // only the leader answers, and this address is known to work
+	if _, _, err := Ask(ctx, conn); err == nil { // only the leader answers, and this address is known to work
 		c.LeaderAddress = address
 	}
 	return c, nil
@@ -129,7 +129,7 @@ func askClusterID(ctx context.Context, d *peer.Dialer, address string, controlle
 // adviseControllers returns advice for a user who gave a broker's address instead of a controller's. It asks that broker for the
 // controllers' addresses.
 func adviseControllers(ctx context.Context, broker *peer.Conn) string {
-	_, voters, err := askQuorum(ctx, broker)
+	_, voters, err := Ask(ctx, broker)
 	if err != nil {
 		return "give the address of a listener in controller.listener.names, usually on port 9093"
 	}
@@ -146,13 +146,14 @@ func adviseControllers(ctx context.Context, broker *peer.Conn) string {
 	return "the controllers are at " + strings.Join(addresses, ",")
 }
 
-func askQuorum(
-	ctx context.Context, conn *peer.Conn,
+// Ask sends DescribeQuorum to a node, and returns the state of the quorum and the addresses of its voters.
+func Ask(
+	ctx context.Context, node kmsg.Requestor,
 ) (p kmsg.DescribeQuorumResponseTopicPartition, voters []kmsg.DescribeQuorumResponseNode, err error) {
 	req := &kmsg.DescribeQuorumRequest{
 		Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: metadataTopic, Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}},
 	}
-	resp, err := req.RequestWith(ctx, conn)
+	resp, err := req.RequestWith(ctx, node)
 	if err != nil {
 		return p, nil, err
 	}
@@ -172,7 +173,7 @@ func (c *Cluster) read(ctx context.Context, d *peer.Dialer) error {
 		return fmt.Errorf("the active controller: %w", err)
 	}
 	defer conn.Close()
-	c.Quorum, _, err = askQuorum(ctx, conn)
+	c.Quorum, _, err = Ask(ctx, conn)
 	scan := metalog.NewScan()
 	for end := Offset(0); err == nil && int64(end) < c.Quorum.HighWatermark; {
 		err = c.fetch(ctx, conn, scan)
