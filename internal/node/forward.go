@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/controller"
+	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 )
@@ -21,6 +22,16 @@ func (b *session) forward(ctx context.Context, req kmsg.Request, from acl.Sessio
 		b.log.Debug("answering before this broker shows the change", "error", err) // the response holds anyway
 	}
 	return resp
+}
+
+// catchUp waits until this broker has published all metadata that the active controller had committed before the call.
+func (b *session) catchUp(ctx context.Context) error {
+	q, _, err := quorum.Ask(ctx, b.toController)
+	if err != nil {
+		return err
+	}
+	_, err = b.published.Await(ctx, func(img *metadata.Image) bool { return img.Offset()+1 >= metadata.Offset(q.HighWatermark) })
+	return err
 }
 
 // forClient returns the context of a request to the active controller for which a client waits.

@@ -56,7 +56,7 @@ func (b *replicaSet) newTiered(store objectstore.Store) *tiered.Manager {
 	return tiered.NewManager(b.running, tiered.Options{
 		NodeID: b.id, ClusterID: b.clusterID, Store: store, Image: b.published, Config: b.cfg.internalTopicLayers(),
 		Replicas: b.replicas, Brokers: b.peers, CreateTopics: b.createTopics, Log: b.loggers.named(loggerStorage),
-		Outdated: b.quorum.mayBeOutdated,
+		CatchUp: b.catchUp,
 	})
 }
 

@@ -35,7 +35,7 @@ type Options struct {
 	ClusterID    string
 	Store        objectstore.Store
 	Image        *watch.Value[*metadata.Image] // the latest image that Replicas has applied
-	Outdated     func(*metadata.Image) bool    // whether other brokers may know of changes that an image lacks
+	CatchUp      func(context.Context) error   // waits until Image has all metadata that was committed before the call
 	Config       func(*metadata.Image) config.Layers
 	Replicas     *replica.Manager
 	Brokers      *peer.Brokers
@@ -75,9 +75,9 @@ func NewManager(ctx context.Context, o Options) *Manager {
 	}
 	m.owner = &ownership{
 		ctx: ctx, store: o.Store, clusterID: o.ClusterID, broker: o.NodeID, poll: min(m.interval, ownerPollMax), image: o.Image.Load,
-		catalog:  func(topicID kmeta.UUID) *catalog { return m.catalog(metadataPartition{&m.o, topicID, 0}) },
-		adopt:    func() string { return settings().Of(AdoptKey).Text },
-		outdated: o.Outdated,
+		catalog: func(topicID kmeta.UUID) *catalog { return m.catalog(metadataPartition{&m.o, topicID, 0}) },
+		adopt:   func() string { return settings().Of(AdoptKey).Text },
+		catchUp: o.CatchUp,
 		hasSegments: func() bool {
 			return slices.ContainsFunc(o.Replicas.Partitions(), func(p *replica.Partition) bool {
 				log := p.Log()

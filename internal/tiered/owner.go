@@ -30,6 +30,7 @@ const (
 	challengeSuffix = ".challenge"
 	tokenPrefix     = "quire-owner:" // begins the key of a token's record; the value is null, so other readers skip the record
 	ownerPollMax    = 10 * time.Second
+	catchUpTimeout  = 2 * time.Second // a health check waits for it
 )
 
 // A claim is the content of the owner object. The zero claim stands for a store without one.
@@ -66,10 +67,9 @@ func isForeign(err error) bool { return errors.As(err, new(foreignError)) }
 // errClaimPending delays deletions until a running broker holds the claim, and uploads until this broker can check it. It is no failure.
 var errClaimPending = errors.New("no running broker holds the claim on the remote store yet")
 
-// errOwnerUnknown replaces a foreignError that may be wrong: outdated metadata can lack MetadataTopic, or name a deposed leader of it,
-// which lacks the latest tokens.
-var errOwnerUnknown = errors.New("this broker cannot confirm that the remote store belongs to its cluster, because its metadata may be " +
-	"outdated. It uploads and deletes nothing there until it has caught up with the controller quorum")
+// errOwnerUnknown replaces a foreignError that this broker could not confirm.
+var errOwnerUnknown = errors.New("this broker cannot confirm that the remote store belongs to its cluster. " +
+	"It uploads and deletes nothing there until it has caught up with the controller quorum")
 
 // An ownership is one broker's part in its cluster's claim on the store.
 type ownership struct {
@@ -82,7 +82,7 @@ type ownership struct {
 	catalog     func(topicID kmeta.UUID) *catalog // of partition 0 of MetadataTopic
 	adopt       func() string                     // the value of AdoptKey
 	hasSegments func() bool                       // whether any log of this broker has remote segments
-	outdated    func(*metadata.Image) bool        // see Options.Outdated
+	catchUp     func(context.Context) error       // see Options.CatchUp
 
 	reading singleflight.Group
 
@@ -117,8 +117,7 @@ func (o *ownership) current() (claim, error) {
 // readOrClaim reads and checks the store's claim. It claims a store that has no owner, unless no topic was ever tiered.
 // It also claims the store of another cluster if AdoptKey names that owner's token.
 func (o *ownership) readOrClaim() (claim, error) {
-	img := o.image()
-	topic := img.Topic(MetadataTopic)
+	topic := o.image().Topic(MetadataTopic)
 	c, err := o.find(topic)
 	if err != nil {
 		return c, err
@@ -134,10 +133,21 @@ func (o *ownership) readOrClaim() (claim, error) {
 	case !isForeign(err):
 	case o.adopt() == c.Token:
 		return o.renew(c.key)
-	case c.ClusterID == o.clusterID && o.outdated(img):
-		return c, errOwnerUnknown
+	case c.ClusterID == o.clusterID:
+		return c, o.checkWithCurrentMetadata(c)
 	}
 	return c, err
+}
+
+// checkWithCurrentMetadata repeats check with metadata that is newer than c. Older metadata can lack MetadataTopic, or name a deposed
+// leader of it, which lacks the latest tokens. A broker that has just been cut off does not know yet that its metadata is old.
+func (o *ownership) checkWithCurrentMetadata(c claim) error {
+	ctx, cancel := context.WithTimeout(o.ctx, catchUpTimeout)
+	defer cancel()
+	if err := o.catchUp(ctx); err != nil {
+		return fmt.Errorf("%w: %v", errOwnerUnknown, err)
+	}
+	return o.check(c, o.image().Topic(MetadataTopic))
 }
 
 // find reads the owner object that applies to this cluster. Unrelated clusters may have shared a prefix before stores had owners.

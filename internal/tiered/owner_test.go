@@ -40,7 +40,12 @@ func (c cluster) start(t *testing.T, store objectstore.Store) *cluster {
 	c.ownership = &ownership{
 		ctx: t.Context(), store: store, clusterID: c.id, broker: 1, poll: time.Second, image: func() *metadata.Image { return img },
 		catalog: func(kmeta.UUID) *catalog { return replayed }, adopt: func() string { return c.adoptToken }, hasSegments: func() bool { return c.uploaded },
-		outdated: func(*metadata.Image) bool { return c.cutOff },
+		catchUp: func(context.Context) error {
+			if c.cutOff {
+				return context.DeadlineExceeded
+			}
+			return nil
+		},
 	}
 	return &c
 }
@@ -148,6 +153,14 @@ func TestOwnership(t *testing.T) {
 				refused(t, c, "a cluster with the same id")
 			}
 			refused(t, cluster{id: "B", topicID: original.topicID, cutOff: true}.start(t, store), "cluster A")
+		},
+		"a broker that is only behind catches up": func(t *testing.T, store objectstore.Store, original *cluster) {
+			c := cluster{id: original.id, topicID: original.topicID}.start(t, store)
+			c.catchUp = func(context.Context) error {
+				c.catalog = original.catalog
+				return nil
+			}
+			must(t, c.permit(false))
 		},
 		"outdated metadata delays no adoption": func(t *testing.T, store objectstore.Store, original *cluster) {
 			clone := cluster{id: original.id, topicID: original.topicID}.start(t, store)
