@@ -64,14 +64,23 @@ func (c *Controller) heartbeat(ctx context.Context, r *kmsg.BrokerHeartbeatReque
 		if b, err = registeredBroker(c.Image(), r.BrokerID, r.BrokerEpoch); err != nil {
 			return nil, err
 		}
-		if b.InControlledShutdown && !b.Fenced {
-			c.awaitBrokers(ctx) // the new leaders must be serving before this broker stops
+		if b.InControlledShutdown && c.shutdownAwaitsBrokers(b) {
+			c.awaitBrokers(ctx)
 		}
 	}
 	if r.WantShutdown {
 		c.sessions.end(b.ID)
 	}
 	return b, nil
+}
+
+// shutdownAwaitsBrokers reports whether b's shutdown has reached the step at which it waits for the other brokers. The new leaders must be
+// serving before b stops. If the only controller stops with b, the wait includes b's fencing, because nobody can tell the brokers later.
+func (c *Controller) shutdownAwaitsBrokers(b *metadata.Broker) bool {
+	if c.quorum.Sole() && c.options.Liveness.Local(b) {
+		return b.Fenced
+	}
+	return !b.Fenced
 }
 
 // heartbeatSteps lists the changes that a heartbeat can cause, in order: cordon directories, fail offline directories, begin a

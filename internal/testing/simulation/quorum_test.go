@@ -376,3 +376,38 @@ func TestNoSplitVoteOnASlowNetwork(t *testing.T) {
 		}
 	})
 }
+
+func TestBrokersLearnThatTheNodeOfTheOnlyControllerHasStopped(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.voters = 1
+		c.launch(3)
+		c.heal()
+		time.Sleep(100 * time.Millisecond)
+		// The fetch that is already waiting brings the start of the shutdown. The one for its end comes late.
+		release := c.net.hold(func(p packet) bool { return p.from == 3 && p.port == controllerPort && p.key == kmsg.Fetch })
+		time.AfterFunc(300*time.Millisecond, release)
+		c.stop(1)
+		time.Sleep(time.Second)
+		for _, id := range []int32{2, 3} {
+			if !c.node(id).Image().Broker(1).Fenced {
+				c.t.Errorf("broker %d still names broker 1 to its clients", id)
+			}
+		}
+	})
+}
+
+func TestTheNodeOfTheOnlyControllerWaitsOnceForABrokerThatIsBehind(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.voters = 1
+		c.launch(3)
+		c.heal()
+		release := c.net.hold(func(p packet) bool { return p.from == 3 && p.port == controllerPort && p.key == kmsg.Fetch })
+		defer release()
+		time.Sleep(time.Second) // the fetch that was already waiting ends
+		began := time.Now()
+		c.stop(1)
+		if took := time.Since(began); took < 2*time.Second || took > 3*time.Second {
+			c.t.Errorf("the stop took %v, and one wait for a broker takes 2s", took)
+		}
+	})
+}
