@@ -138,7 +138,7 @@ final class LoginRelay implements Closeable {
 
     private static int freePort() throws IOException {
         try (var socket = new ServerSocket(0, 1, LOOPBACK)) {
-            return socket.getLocalPort();
+            return Ports.reserve(socket.getLocalPort());
         }
     }
 }
