@@ -15,12 +15,19 @@ func (l *Log) derivedWithout(s *Segment) bool {
 	return s.health() >= logfile.Skipped || (s.Damaged() && l.txnsUnchecked)
 }
 
+// damageHidesFirstEpoch reports whether the leader epoch of the first local offset may be known only after a repair.
+// That happens if the checkpoint was lost together with the first batches.
+func (l *Log) damageHidesFirstEpoch() bool {
+	return !l.Whole() && l.Epochs().At(l.LocalStartOffset()) < 0
+}
+
 // replaceSegments runs a change that takes segments out of the log, to repair or to delete them. mu is held. keeps I36
 func (l *Log) replaceSegments(old []*Segment, change func() error) error {
-	if slices.ContainsFunc(old, (*Segment).Damaged) {
-		defer l.notifyChange()
+	if !slices.ContainsFunc(old, (*Segment).Damaged) {
+		return change()
 	}
-	if !slices.ContainsFunc(old, l.derivedWithout) {
+	defer l.notifyChange()
+	if !slices.ContainsFunc(old, l.derivedWithout) && !l.damageHidesFirstEpoch() {
 		return change()
 	}
 	l.shared.rederiving.Store(true)

@@ -149,6 +149,9 @@ func (l *Log) leaveRemote() {
 // RestoreRemoteEpochs replaces the leader epochs below the local segments by those that remote storage has for these offsets.
 func (h Locked) RestoreRemoteEpochs(remote EpochHistory) error {
 	l := h.log
+	if l.damageHidesFirstEpoch() { // the last remote epoch would seem to continue in the local segments
+		return nil
+	}
 	was, local := l.epochs.list(), l.FirstBaseOffset()
 	now := remote.Below(local)
 	for _, e := range startingAt(was, local) {

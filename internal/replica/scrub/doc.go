@@ -12,4 +12,5 @@
 //	I9  a compacted log takes batches from another stage of compaction only if no copy is whole, and after recording a possible loss
 //	I10 a segment whose first batch the other replicas contradict is not kept; unless it is damaged anyway, that takes two in the ISR
 //	I11 a pass goes on after a restart where it was; replicas that did not answer a question are asked again within askPause
+//	I12 a repair changes the leader epoch of an intact batch only if no in-sync replica contradicts the new epoch
 package scrub

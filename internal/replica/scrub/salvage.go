@@ -233,10 +233,27 @@ func (m *merger) readIntact(b batchfile.Location) (record.Entry, error) {
 	if e.Magic() == 2 {
 		e.Batch().SetBaseOffset(b.First)
 		if m.l.CheckEpochOf(e) != nil {
+			if err := m.confirmEpochAt(b.First); err != nil {
+				return nil, err
+			}
 			e.Batch().SetLeaderEpoch(m.l.Epochs().At(b.Last))
 		}
 	}
 	return e, nil
+}
+
+// confirmEpochAt fails if an in-sync source contradicts the leader epoch cache at an offset, or does not answer.
+// The cache can be wrong, because it may have been rebuilt from damaged segments. keeps I12
+func (m *merger) confirmEpochAt(offset storage.Offset) error {
+	for i, source := range m.sources {
+		if !source.InSync {
+			continue
+		}
+		if _, err := m.fetchFrom(i, &m.readers[i], offset); err != nil && !errors.Is(err, ErrLacks) {
+			return err
+		}
+	}
+	return nil
 }
 
 // intactBatches are the batches with a valid CRC in a CorruptRange.

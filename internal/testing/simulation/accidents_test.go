@@ -38,7 +38,7 @@ func TestAccidentHistories(t *testing.T) {
 	for name := range accidents {
 		bounds[name] = seeds.AtLeast(0.2)
 	}
-	simulateSeeds(t, seeds.Plan{Default: 2, CI: 12, Long: 100, Failed: []uint64{0, 1, 4, 5, 16, 17}}, bounds, func(c *cluster) {
+	simulateSeeds(t, seeds.Plan{Default: 2, CI: 12, Long: 100, Failed: []uint64{0, 1, 4, 5, 16, 17, 34}}, bounds, func(c *cluster) {
 		s := newDamageSchedule(c)
 		for range 5 {
 			s.causeAccident()
