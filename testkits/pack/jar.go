@@ -61,7 +61,7 @@ func compileJava(pom []byte) (_ files, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(classes)) }()
-	options := []string{"--release", "11", "-g", "-cp", filepath.Join(junit, "*"), "-d", classes}
+	options := []string{"--release", "25", "-g", "-cp", filepath.Join(junit, "*"), "-d", classes}
 	if err := command("javac", append(options, sources...)...).Run(); err != nil {
 		return nil, fmt.Errorf("javac: %w", err)
 	}

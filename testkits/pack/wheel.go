@@ -42,7 +42,7 @@ func writeWheel(r *release, p platform, binary []byte) error {
 
 	metadata := []string{
 		"Metadata-Version: 2.4", "Name: quiretest", "Version: " + version, "Summary: A real Kafka broker for tests, with injected faults",
-		"Classifier: Framework :: Pytest", "Classifier: Typing :: Typed", "Requires-Python: >=3.10", "License-Expression: Apache-2.0",
+		"Classifier: Framework :: Pytest", "Classifier: Typing :: Typed", "Requires-Python: >=3.15", "License-Expression: Apache-2.0",
 	}
 	for _, name := range r.notices.names() {
 		metadata = append(metadata, "License-File: "+name)

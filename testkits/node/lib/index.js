@@ -45,7 +45,7 @@ class Quire {
   #hasFaults = false;
 
   /**
-   * @param {Process} child
+   * @param {InstanceType<typeof Process>} child
    * @param {import('./process.js').Addresses} addresses
    */
   constructor(child, addresses) {

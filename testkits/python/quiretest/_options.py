@@ -1,7 +1,5 @@
 """The options of a cluster, and the command line that they lead to."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field

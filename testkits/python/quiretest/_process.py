@@ -1,7 +1,5 @@
 """Runs `quire dev`, and keeps the end of its log."""
 
-from __future__ import annotations
-
 import collections
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """The broker as a test sees it."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import http.client
@@ -13,14 +11,11 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypedDict
+from typing import Any, TypedDict, Unpack
 from urllib.parse import urlsplit
 
 from ._options import Acl, Settings, Topic, acl_flags, texts, topic_flags, user_flags
 from ._process import Process, QuireError
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 CALL_TIMEOUT = 45.0  # longer than the broker's own limit, whose error says more
 ROUTE_NAMES = {"client_id": "clientId", "after_handling": "afterHandling", "replication_factor": "replicationFactor"}

@@ -3,8 +3,6 @@
 For every broker, the plugin also resets it after each test, shows its log with a failed test, and interrupts a test whose broker dies.
 """
 
-from __future__ import annotations
-
 import signal
 import sys
 import threading
