@@ -17,7 +17,7 @@ class Result:
     id: str  # JUnit's, which tells the cases of a method apart
     message: str
     folder: Path
-    earlier_failure: "Result | None" = None
+    earlier_failure: Result | None = None
 
     @property
     def test_class(self) -> str:
