@@ -71,7 +71,7 @@ def class_path(patched: bool) -> str:
     """With the patched classes, which come first, the tests start Quire. Without them they start Kafka."""
     for tool in ("javac", "mvn"):
         if not shutil.which(tool):
-            raise SystemExit(f"{tool} is missing. On Debian: apt-get install default-jdk-headless maven")
+            raise SystemExit(f"{tool} is missing. Install JDK 25 and Maven 3.10.")
     shim = cached("shim", [POM, *SOURCES], compile_shim)
     plugins = cached("plugins", [POM], unpack_plugins)
     path = f"{shim}/own:{HERE}/resources:{plugins}:{jars()}"

@@ -90,7 +90,7 @@
       <groupId>org.junit.platform</groupId><artifactId>junit-platform-console</artifactId><version>1.13.1</version>
     </dependency>
     <dependency>
-      <groupId>org.mockito</groupId><artifactId>mockito-junit-jupiter</artifactId><version>5.18.0</version>
+      <groupId>org.mockito</groupId><artifactId>mockito-junit-jupiter</artifactId><version>5.25.0</version>
     </dependency>
     <dependency>
       <groupId>org.junit.jupiter</groupId><artifactId>junit-jupiter-api</artifactId><version>5.13.1</version>
@@ -99,13 +99,17 @@
       <groupId>org.hamcrest</groupId><artifactId>hamcrest</artifactId><version>3.0</version>
     </dependency>
     <dependency>
-      <groupId>org.bouncycastle</groupId><artifactId>bcpkix-jdk18on</artifactId><version>1.80</version>
+      <groupId>org.bouncycastle</groupId><artifactId>bcpkix-jdk18on</artifactId><version>1.87</version>
     </dependency>
     <dependency>
-      <groupId>org.javassist</groupId><artifactId>javassist</artifactId><version>3.30.2-GA</version>
+      <groupId>org.objenesis</groupId><artifactId>objenesis</artifactId><version>3.7</version>
     </dependency>
     <dependency>
-      <groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.25.1</version>
+      <groupId>org.javassist</groupId><artifactId>javassist</artifactId><version>3.33.0-GA</version>
+    </dependency>
+    <!-- The version of the log4j-core that Kafka brings -->
+    <dependency>
+      <groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.25.4</version>
     </dependency>
     <dependency>
       <groupId>junit</groupId><artifactId>junit</artifactId><version>4.13.2</version>
