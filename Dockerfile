@@ -1,6 +1,6 @@
 # A replacement for apache/kafka, cp-kafka, confluent-local and bitnami/kafka; see docs/how-to/containers.md.
-ARG BUILD_IMAGE=docker.io/library/golang:1.26-alpine
-ARG BASE_IMAGE=docker.io/library/alpine:3.22
+ARG BUILD_IMAGE=docker.io/library/golang:1.27-alpine
+ARG BASE_IMAGE=docker.io/library/alpine:3.24
 
 FROM ${BUILD_IMAGE} AS build
 WORKDIR /src

@@ -11,7 +11,7 @@ jobs:
     name: ${{ matrix.targets }}
     runs-on: ubuntu-24.04
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged # the packaging tests run a Docker engine
     timeout-minutes: 240
     strategy:
@@ -52,6 +52,7 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0 # for the charts and the image of earlier releases
+      - uses: ./.github/actions/toolchains
       - uses: azure/setup-helm@v5
       - run: |
           export KUBECONFIG=$RUNNER_TEMP/kubeconfig
@@ -69,7 +70,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
+      - uses: ./.github/actions/toolchains
       - run: make dist
       - uses: actions/upload-artifact@v6
         with:

@@ -20,9 +20,10 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false
+      - uses: ./.github/actions/toolchains
       - uses: azure/setup-helm@v5
       - name: Name the version
         run: echo "VERSION=${GITHUB_REF_NAME#v}" >>"$GITHUB_ENV"

@@ -19,19 +19,10 @@ jobs:
         with:
           name: dist
           path: dist
-      - uses: actions/setup-python@v6
-        with:
-          python-version: "3.11"
-      - uses: actions/setup-node@v7
-        with:
-          node-version: 20
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 17
+      - uses: ./.github/actions/toolchains
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - run: python packaging/systems/installed.py dist
       - run: go test -tags synctests ./quiretest ./internal/base/oserror ./internal/base/fileurl

@@ -14,7 +14,7 @@ jobs:
     name: ${{ matrix.targets }}
     runs-on: ubuntu-24.04
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged # the packaging tests create namespaces
     timeout-minutes: 60
     strategy:

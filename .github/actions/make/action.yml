@@ -7,17 +7,22 @@ inputs:
 runs:
   using: composite
   steps:
-    - uses: actions/setup-node@v7
-      with:
-        node-version: 20
     - shell: bash
       run: |
         apt-get update -qq
-        apt-get install -y -qq default-jdk-headless e2fsprogs iproute2 maven python3-venv xfsprogs zstd
+        apt-get install -y -qq e2fsprogs iproute2 maven xfsprogs zstd
         git config --global --add safe.directory "$PWD"
     - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
+    - uses: ./.github/actions/toolchains
+    - name: Install Python
+      shell: bash
+      run: |
+        micromamba create --quiet --yes --prefix /opt/python --override-channels --channel conda-forge "python=$(cat .python-version)" pip
+        mkdir /opt/python-bin # the rest of the environment would hide the system's programs
+        ln -s /opt/python/bin/python3 /opt/python-bin
+        echo /opt/python-bin >>"$GITHUB_PATH"
     - shell: bash
       env:
         TARGETS_TO_MAKE: ${{ inputs.targets }}
