@@ -1,6 +1,6 @@
 """Usage: installed.py DIST. Tries this system's archive, wheel, npm package and jar outside the checkout, on Linux, macOS or Windows.
 
-Each test package runs its example project. Needs Python 3.10, Node.js 20, JDK 17 and Maven.
+Each test package runs its example project. Needs Python 3.15, Node.js 26, JDK 25 and Maven 3.10.
 """
 import os
 import platform
