@@ -29,21 +29,19 @@ final class Json {
 
     /** Writes strings, numbers, booleans, arrays of int, and maps and collections of these. */
     static String write(Object value) {
-        if (value instanceof int[]) {
-            return Arrays.toString((int[]) value);
-        }
-        if (value instanceof Map) {
-            return ((Map<?, ?>) value).entrySet().stream().map(field -> write(field.getKey()) + ":" + write(field.getValue()))
+        return switch (value) {
+            case int[] numbers -> Arrays.toString(numbers);
+            case Map<?, ?> map -> map.entrySet().stream().map(field -> write(field.getKey()) + ":" + write(field.getValue()))
                 .collect(Collectors.joining(",", "{", "}"));
-        }
-        if (value instanceof Collection) {
-            return ((Collection<?>) value).stream().map(Json::write).collect(Collectors.joining(",", "[", "]"));
-        }
-        if (!(value instanceof String)) {
-            return String.valueOf(value);
-        }
+            case Collection<?> items -> items.stream().map(Json::write).collect(Collectors.joining(",", "[", "]"));
+            case String text -> quote(text);
+            case null, default -> String.valueOf(value);
+        };
+    }
+
+    private static String quote(String value) {
         StringBuilder text = new StringBuilder("\"");
-        for (char c : ((String) value).toCharArray()) {
+        for (char c : value.toCharArray()) {
             text.append(c < ' ' || c == '"' || c == '\\' ? String.format("\\u%04x", (int) c) : String.valueOf(c));
         }
         return text.append('"').toString();

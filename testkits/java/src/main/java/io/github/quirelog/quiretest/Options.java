@@ -101,8 +101,8 @@ public final class Options {
         if (value == null) {
             throw new QuireException(name + " is null: expected a value");
         }
-        if (value instanceof Collection) {
-            return ((Collection<?>) value).stream().map(String::valueOf).collect(Collectors.joining(","));
+        if (value instanceof Collection<?> items) {
+            return items.stream().map(String::valueOf).collect(Collectors.joining(","));
         }
         return value.toString();
     }
