@@ -86,7 +86,7 @@ notices: ## regenerate THIRD_PARTY_NOTICES.txt
 	text=$$(GO=$(GO) packaging/notices) && printf '%s\n' "$$text" >THIRD_PARTY_NOTICES.txt
 
 vulncheck: ## look for known vulnerabilities in the code that the binary calls; needs the internet, or VULNDB
-	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 $(if $(VULNDB),-db $(VULNDB)) ./...
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(if $(VULNDB),-db $(VULNDB)) ./...
 
 docs: ## regenerate the reference pages
 	$(GO) test ./internal/api ./internal/config ./internal/security/routeacl ./cmd/quire -run ReferencePage -update

@@ -37,7 +37,7 @@ func (n *Network) Dial(network, address string) (net.Conn, error) {
 //   - Close clients before a long sleep, because every timer that fires costs real time.
 //   - The nodes of a cluster exchange heartbeats ten times a second, so let minutes pass there, not days.
 //   - S3, OAuth and Kerberos servers are not reached through n.
-//   - Do not consume zstd batches with franz-go 1.22. Its decoder has a finalizer that crashes the test.
+//   - To consume zstd batches with franz-go, use 1.22.6 or later. The decoder of 1.22.3 has a finalizer that crashes the test.
 //   - For Sarama, first set UseNilMetrics of github.com/rcrowley/go-metrics. Its meters use a real ticker, which hangs the bubble.
 func OnNetwork(n *Network) Option {
 	return func(o *quire.Options) {

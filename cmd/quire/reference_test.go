@@ -61,6 +61,7 @@ func commandsPage(t *testing.T) string {
 	section = func(c *cobra.Command) {
 		var help strings.Builder
 		c.SetOut(&help)
+		command.SetUsage(c)
 		if err := c.Help(); err != nil {
 			t.Fatal(err)
 		}

@@ -194,7 +194,7 @@ func (config *ConsumerConfig) GroupOptions(id string) []kgo.Opt {
 		kgo.ConsumerGroup(id),
 		JavaAssignors(kgo.RangeBalancer(), kgo.CooperativeStickyBalancer()),
 		kgo.SessionTimeout(config.session),
-		kgo.HeartbeatInterval(config.heartbeat),
+		kgo.HeartbeatInterval(max(config.heartbeat, time.Millisecond)),
 		kgo.RebalanceTimeout(config.maxPoll),
 		kgo.AutoCommitInterval(max(config.CommitInterval, 100*time.Millisecond)),
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // cobra's options are global, so they are set once, before any command runs.
@@ -22,6 +23,7 @@ func Execute(root *cobra.Command, env Env, args []string) int {
 	root.SetErr(env.Stderr)
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetFlagErrorFunc(FlagError)
+	SetUsage(root)
 	root.CompletionOptions.DisableDefaultCmd = true
 
 	args = respell(root, args)
@@ -30,6 +32,22 @@ func Execute(root *cobra.Command, env Env, args []string) int {
 	}
 	root.SetArgs(append([]string{}, args...)) // with nil, cobra would read os.Args
 	return Report(root.ExecuteC())
+}
+
+// SetUsage makes the help of a tree of commands list a switch as --json. pflag would write --json[=true|false].
+func SetUsage(root *cobra.Command) {
+	type plain struct{ pflag.Value } // hides the method IsBoolFlag
+	printUsage := root.UsageFunc()
+	root.SetUsageFunc(func(c *cobra.Command) error {
+		for _, flags := range []*pflag.FlagSet{c.LocalFlags(), c.InheritedFlags()} {
+			flags.VisitAll(func(f *pflag.Flag) {
+				if f.Value.Type() == "bool" {
+					f.Value = plain{f.Value}
+				}
+			})
+		}
+		return printUsage(c)
+	})
 }
 
 // respell rewrites two released forms that cobra does not know. "help" after any group, as in quire topic help list, stands for

@@ -150,8 +150,11 @@ func zstdError(err error) error {
 	return &FormatError{fmt.Sprintf("zstd: %v", err)}
 }
 
-// Kafka's levels go from -131072 to 22; the library has four, which these stand for (zstd.EncoderLevelFromZstd).
-var zstdCompressors [zstd.SpeedBestCompression + 1]pool[*zstdCompressor]
+// zstdLevelMax is the library's highest level that is used. The next one is 5 to 40 times slower, and takes 30 MB for each compressor.
+const zstdLevelMax = zstd.SpeedBestCompression
+
+// Kafka's levels go from -131072 to 22; the library has a few, which these stand for (zstd.EncoderLevelFromZstd).
+var zstdCompressors [zstdLevelMax + 1]pool[*zstdCompressor]
 
 // zstdDefaultLevel is Kafka's.
 const zstdDefaultLevel = 3
@@ -193,7 +196,7 @@ func openZstdCompressor(level int, dst []byte) compressor {
 	if level == DefaultLevel {
 		level = zstdDefaultLevel
 	}
-	z := zstdCompressors[zstd.EncoderLevelFromZstd(level)].get()
+	z := zstdCompressors[min(zstd.EncoderLevelFromZstd(level), zstdLevelMax)].get()
 	z.out.b, z.start = dst, len(dst)
 	z.w.Reset(&z.out)
 	return z

@@ -49,11 +49,21 @@ func decodeObject(text []byte, into any) error {
 	}
 	err := json.Unmarshal(text, into)
 	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		name := mismatch.Field[strings.LastIndexByte(mismatch.Field, '.')+1:]
+		name := innermostField(mismatch.Field)
 		expected := cmp.Or(expectations[name], kindNames[mismatch.Type.Kind()], "a whole number")
 		return fmt.Errorf("%s: expected %s, not %.60s", name, expected, cmp.Or(string(given[name]), mismatch.Value))
 	}
 	return cmp.Or(err, refuseZeros(reflect.TypeOf(into).Elem(), given))
+}
+
+// innermostField returns the last name in a path such as acls.0.operations.1.
+func innermostField(path string) string {
+	for _, name := range slices.Backward(strings.Split(path, ".")) {
+		if strings.Trim(name, "0123456789") != "" {
+			return name
+		}
+	}
+	return path
 }
 
 // refuseZeros refuses 0 and "" for the fields with the tag zero:"refused", where they would silently mean all, or the default.

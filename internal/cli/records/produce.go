@@ -210,7 +210,7 @@ func (f *feed) open(ctx context.Context, a *client.Admin, codec string) (*client
 	if err != nil {
 		return nil, err
 	}
-	// franz-go's delivery timeout starts at a record's timestamp, which may be old, and spares a batch in flight; see await.
+	// franz-go's delivery timeout spares a batch in flight; see await.
 	opts := []kgo.Opt{kgo.RecordDeliveryTimeout(0), kgo.ProducerBatchMaxBytes(int32(min(max(config.MaxRequest, 1024), recordBytesMax)))}
 	config.DialWith(f.refusals.Watch(a.Dial))
 	if f.partition >= 0 || f.keepPartitions {

@@ -75,7 +75,7 @@ func jacksonComplaint(text string, err error) string {
 	switch {
 	case is("unexpected end"):
 		return jacksonEnd(text)
-	case is("in string literal"):
+	case is("invalid character") && is("in string"):
 		return fmt.Sprintf("Illegal unquoted character ((CTRL-CHAR, code %d)): has to be escaped using backslash to be included in string value", r)
 	case is("object key string"):
 		return odd("was expecting double-quote to start field name")

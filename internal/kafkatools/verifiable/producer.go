@@ -58,11 +58,7 @@ func verifiableProduce(ctx context.Context, env command.Env, values *argparse.Va
 	if err != nil {
 		return 1, err
 	}
-	var opts []kgo.Opt
-	if created, _ := values.Number("message-create-time"); created >= 0 {
-		opts = append(opts, kgo.RecordDeliveryTimeout(0)) // franz-go counts from the record's own time
-	}
-	producer, err := config.NewProducer(opts...)
+	producer, err := config.NewProducer()
 	if err != nil {
 		return 1, err
 	}

@@ -2,10 +2,12 @@ package keystore
 
 import (
 	"bytes"
+	"crypto/sha1"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"unicode"
 
 	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
@@ -43,12 +45,28 @@ func loadJKS(b []byte, password string) (jks.KeyStore, error) {
 	}
 }
 
+// withoutPassword returns a well-formed store with the digest that the empty password gives. The library loads no entry unless
+// the digest matches.
+func withoutPassword(b []byte) []byte {
+	r := bytes.NewReader(b)
+	if jks.New().Load(r, nil) == nil {
+		return b
+	}
+	entries := b[:len(b)-r.Len()-sha1.Size] // the digest is the last that was read, and other bytes may follow it
+	const salt = "Mighty Aphrodite"         // of the format
+	digest := sha1.Sum(append([]byte(salt), entries...))
+	return slices.Concat(entries, digest[:])
+}
+
 // JKSCertificates returns the certificates of a truststore, including the certificate of each key.
 // As in Java, the store's integrity is not checked without a password.
 func JKSCertificates(b []byte, password string) (certs []*x509.Certificate, err error) {
 	defer recoverAsError(&err)
 	store, err := loadJKS(b, password)
-	if err != nil && (err != errJKSDigest || password != "") {
+	if err == errJKSDigest && password == "" {
+		store, err = loadJKS(withoutPassword(b), "")
+	}
+	if err != nil {
 		return nil, err
 	}
 	unusable := errors.New("it holds no certificate")

@@ -43,13 +43,14 @@ func TestStores(t *testing.T) {
 	ca, dir := authority(), t.TempDir()
 	own := must.Get(ca.Issue("node", time.Hour, "host"))
 	for name, b := range map[string][]byte{
-		"jks": sampleJKS(ca, own), "cut": sampleJKS(ca, own)[:100],
+		"jks": sampleJKS(ca, own), "cut": sampleJKS(ca, own)[:100], "padded": append(sampleJKS(ca, own), "\r\n"...),
 		"p12": must.Get(pkcs12.Modern.WithIterations(1).Encode(own.Key, own.Cert, []*x509.Certificate{ca.Cert, ca.Cert}, "store-secret")),
 	} {
 		must.Get(0, os.WriteFile(dir+"/"+name, b, 0o600))
 	}
 	for _, c := range []struct{ file, key, value, cause string }{
 		{"jks", "", "", ""}, {"p12", "", "", ""}, {"jks", "ssl.truststore.password", "", ""}, {"cut", "ssl.truststore.password", "", "damaged"},
+		{"padded", "ssl.truststore.password", "", ""},
 		{"jks", "ssl.truststore.password", "bad-secret", "password is incorrect"}, {"jks", "ssl.keystore.password", "", "password is incorrect"},
 		{"p12", "ssl.keystore.password", "bad-secret", "password incorrect"}, {"jks", "ssl.key.password", "bad-secret", "ssl.key.password"},
 	} {

@@ -1,6 +1,7 @@
 package orderedjson
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -48,6 +49,12 @@ func Parse(text string, options Options) (*Value, error) {
 
 func (p parser) parse(text string) (*Value, error) {
 	v, err := p.value(1)
+	if errors.As(err, new(*json.SyntaxError)) { // Decode tells the place and the cause more exactly than Token
+		err = cmp.Or(json.NewDecoder(strings.NewReader(text)).Decode(new(json.RawMessage)), err)
+	}
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return nil, fmt.Errorf("%s: %w", place(text[:max(syntax.Offset-1, 0)]), err)
+	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, fmt.Errorf("%s: the JSON ends too early", place(text))
 	}
