@@ -27,7 +27,11 @@ func (h *Controller) envelope(ctx context.Context, r *kmsg.EnvelopeRequest) *kms
 		resp.ErrorCode = refused.Code
 		return resp
 	}
-	resp.ResponseData = answer.AppendTo(wire.AppendNoTags(binary.BigEndian.AppendUint32(nil, uint32(req.CorrelationID)), req.Flexible()))
+	header := wire.AppendNoTags(binary.BigEndian.AppendUint32(nil, uint32(req.CorrelationID)), req.Flexible())
+	var err error
+	if resp.ResponseData, err = wire.AppendResponse(header, answer); err != nil {
+		resp.ErrorCode = kerr.UnknownServerError.Code
+	}
 	return resp
 }
 

@@ -65,8 +65,8 @@ func (h *Shares) encodeFetch(req *wire.Request, result sharefetch.Response, err 
 	}
 	b := kbin.AppendCompactArrayLen(body.Buf, len(leaders.endpoints))
 	for _, e := range leaders.endpoints {
-		b = kbin.AppendCompactString(kbin.AppendInt32(b, e.NodeID), e.Host)
-		b = kbin.AppendCompactNullableString(kbin.AppendInt32(b, e.Port), e.Rack)
+		b = wire.AppendString(kbin.AppendInt32(b, e.NodeID), e.Host, true)
+		b = appendCompactNullableString(kbin.AppendInt32(b, e.Port), e.Rack)
 		b = wire.AppendNoTags(b, true)
 	}
 	body.Buf = wire.AppendNoTags(b, true)
@@ -76,8 +76,15 @@ func (h *Shares) encodeFetch(req *wire.Request, result sharefetch.Response, err 
 func appendShareError(body *wire.Body, err error) int16 {
 	code, message := shareError(err)
 	body.NoteError(code)
-	body.Buf = kbin.AppendCompactNullableString(kbin.AppendInt16(body.Buf, code), message)
+	body.Buf = appendCompactNullableString(kbin.AppendInt16(body.Buf, code), message)
 	return code
+}
+
+func appendCompactNullableString(dst []byte, s *string) []byte {
+	if s == nil {
+		return wire.AppendNullableString(dst, "", true, true)
+	}
+	return wire.AppendString(dst, *s, true)
 }
 
 // appendSharePartition returns the size of the partition's records.

@@ -109,8 +109,7 @@ func TestPartitionsOfARequestAreBounded(t *testing.T) {
 	}
 }
 
-// An error message that quotes a name can be longer than any string of a request. From kmsg 1.15.2 on, AppendTo then returns nil,
-// which would end the process. See docs/decisions/0104.
+// An error message that quotes a name can be longer than any string of a request.
 func TestErrorThatQuotesTheLongestName(t *testing.T) {
 	c := dialNode(t, dataNode(t, ""))
 	topic := kmsg.CreateTopicsRequestTopic{Topic: strings.Repeat("x", kmeta.MaxPlainString), NumPartitions: 1, ReplicationFactor: 1}

@@ -22,7 +22,9 @@ func AppendNullArray(dst []byte, flexible bool) []byte {
 // AppendBytesLen appends the length prefix of bytes that the caller adds.
 func AppendBytesLen(dst []byte, n int, flexible bool) []byte { return AppendArrayLen(dst, n, flexible) }
 
+// AppendString appends s, and shortens it if the protocol requires that. keeps I12
 func AppendString(dst []byte, s string, flexible bool) []byte {
+	s = shorten(s)
 	if flexible {
 		dst = binary.AppendUvarint(dst, uint64(len(s))+1)
 	} else {

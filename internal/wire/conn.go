@@ -305,7 +305,12 @@ func (c *Conn) respond(resp Response) error {
 		}
 		at := c.begin()
 		c.out = appendResponseHeader(c.out, req.CorrelationID, resp.message.Key(), resp.message.IsFlexible())
-		c.out = resp.message.AppendTo(c.out)
+		out, err := AppendResponse(c.out, resp.message)
+		if err != nil {
+			c.out = c.out[:at]
+			return &closeError{err}
+		}
+		c.out = out
 		c.finish(at, 0)
 		resp.message = nil // only its encoding waits for the client
 		c.holdResponse(int64(len(c.out)))

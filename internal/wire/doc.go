@@ -16,6 +16,7 @@
 //	I9  a client's large frames, decoded requests and responses draw on the memory budget. Those of other nodes never wait for it
 //	I10 a connection is closed if its client makes no progress while it holds memory that others lack
 //	I11 what a socket holds of a large response is counted, and is small once the pool for it is full
+//	I12 a request with a string of more than StringBytesMax bytes is refused, and no response has one
 //
 // One goroutine serves a connection: it reads a frame, handles it and writes the response. A second one runs only while Deferred
 // responses are pending. The sweeper periodically closes idle and stalled connections, and cancels handlers whose client is gone.

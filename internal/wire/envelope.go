@@ -18,27 +18,31 @@ import (
 const principalVersion = 0
 
 // NewEnvelope wraps a client's request for forwarding.
-func NewEnvelope(req kmsg.Request, from acl.Session) *kmsg.EnvelopeRequest {
+func NewEnvelope(req kmsg.Request, from acl.Session) (*kmsg.EnvelopeRequest, error) {
 	const lengthBytes = 4
-	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(from.ClientID)).AppendRequest(nil, req, 0)
+	frame, err := AppendRequest(nil, kmsg.NewRequestFormatter(kmsg.FormatterClientID(from.ClientID)), req, 0)
+	if err != nil {
+		return nil, err
+	}
 	return &kmsg.EnvelopeRequest{
 		RequestData:       frame[lengthBytes:],
 		RequestPrincipal:  encodePrincipal(from.Principal),
 		ClientHostAddress: cmp.Or(from.Host, netip.IPv4Unspecified()).AsSlice(),
-	}
+	}, nil
 }
 
 // encodePrincipal writes Kafka's format, unless the principal has groups.
+// A name or the groups can exceed the limit of a string, so it writes them as bytes, which have the same encoding.
 func encodePrincipal(p auth.Principal) []byte {
 	version := int16(principalVersion)
 	if p.Groups != "" {
 		version = private.GroupsPrincipalVersion
 	}
-	b := kbin.AppendCompactString(kbin.AppendInt16(nil, version), p.Type)
-	b = kbin.AppendCompactString(b, p.Name)
+	b := kbin.AppendCompactBytes(kbin.AppendInt16(nil, version), []byte(p.Type))
+	b = kbin.AppendCompactBytes(b, []byte(p.Name))
 	b = kbin.AppendBool(b, p.TokenAuthenticated)
 	if p.Groups != "" {
-		b = kbin.AppendCompactString(b, string(p.Groups))
+		b = kbin.AppendCompactBytes(b, []byte(p.Groups))
 	}
 	return AppendNoTags(b, true)
 }

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -25,7 +26,11 @@ func (c LocalClient) Request(ctx context.Context, m kmsg.Request) (kmsg.Response
 		return nil, fmt.Errorf("this node does not serve %s", kmsg.NameForKey(m.Key()))
 	}
 	m.SetVersion(min(api.Max, m.MaxVersion()))
-	req := NewRequest(m.Key(), m.GetVersion(), &c.Session.ClientID, m.AppendTo(nil))
+	body, err := Encode(m)
+	if err != nil {
+		return nil, err
+	}
+	req := NewRequest(m.Key(), m.GetVersion(), &c.Session.ClientID, body)
 	req.OnBehalfOf(c.Session.Principal, c.Session.Host)
 	resp := m.ResponseKind()
 	if err := api.Handle(ctx, req).Await(ctx).Decode(resp); err != nil {
@@ -55,7 +60,8 @@ func (r Response) Decode(m kmsg.Response) error {
 func (r Response) encode() (out []byte, _ error) {
 	defer r.done()
 	if r.message != nil {
-		return r.message.AppendTo(nil), r.reason
+		body, err := AppendResponse(nil, r.message)
+		return body, cmp.Or(r.reason, err)
 	}
 	if r.body == nil {
 		return nil, r.reason

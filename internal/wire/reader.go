@@ -1,30 +1,31 @@
 package wire
 
-import "encoding/binary"
+import (
+	"cmp"
+	"encoding/binary"
+)
 
 // A Reader decodes the primitive types of a request without copying. After truncated or invalid input, every read
 // returns zero and Err reports it.
 type Reader struct {
 	Src      []byte // what is left
 	Flexible bool   // lengths are compact, and structures end in tags
-	bad      bool
+	err      error
 }
 
 // Reader returns a Reader of the request's body.
 func (r *Request) Reader() Reader { return Reader{Src: r.Body, Flexible: r.flexible} }
 
 // Err is nil if everything read so far was valid. Bytes after the end of a request are not an error.
-func (r *Reader) Err() error {
-	if r.bad {
-		return errShort
-	}
-	return nil
-}
+func (r *Reader) Err() error { return r.err }
+
+// fail keeps the first error.
+func (r *Reader) fail(err error) { r.err, r.Src = cmp.Or(r.err, err), nil }
 
 // Bytes takes the next n bytes.
 func (r *Reader) Bytes(n int) []byte {
 	if n < 0 || n > len(r.Src) {
-		r.bad, r.Src = true, nil
+		r.fail(errShort)
 		return nil
 	}
 	b := r.Src[:n:n]
@@ -69,7 +70,7 @@ func (r *Reader) UUID() (id [16]byte) {
 func (r *Reader) Uvarint() uint32 {
 	v, n := binary.Uvarint(r.Src)
 	if n <= 0 || n > 5 || v > 1<<32-1 {
-		r.bad, r.Src = true, nil
+		r.fail(errShort)
 		return 0
 	}
 	r.Src = r.Src[n:]
@@ -83,7 +84,7 @@ func (r *Reader) length() int {
 	}
 	n := int(r.Int32())
 	if n < -1 {
-		r.bad, r.Src = true, nil
+		r.fail(errShort)
 		return 0
 	}
 	return n
@@ -94,7 +95,7 @@ func (r *Reader) length() int {
 func (r *Reader) ArrayLen(elementMin int) int {
 	n := r.length()
 	if n > 0 && n > len(r.Src)/elementMin {
-		r.bad, r.Src = true, nil
+		r.fail(errShort)
 		return 0
 	}
 	return max(n, 0)
@@ -103,7 +104,7 @@ func (r *Reader) ArrayLen(elementMin int) int {
 // NullableBytes returns the bytes without copying. They are nil only for null.
 func (r *Reader) NullableBytes() []byte {
 	n := r.length()
-	if r.bad || n < 0 {
+	if r.err != nil || n < 0 {
 		return nil
 	}
 	if n == 0 {
@@ -120,7 +121,10 @@ func (r *Reader) NullableString() (string, bool) {
 	} else {
 		n = int(r.Int16())
 	}
-	if r.bad || n < 0 {
+	if n > StringBytesMax {
+		r.fail(ErrLongString) // keeps I12
+	}
+	if r.err != nil || n < 0 {
 		return "", false
 	}
 	return viewString(r.Bytes(n)), true
@@ -130,7 +134,7 @@ func (r *Reader) NullableString() (string, bool) {
 func (r *Reader) String() string {
 	s, ok := r.NullableString()
 	if !ok {
-		r.bad, r.Src = true, nil
+		r.fail(errShort)
 	}
 	return s
 }
@@ -140,10 +144,10 @@ func (r *Reader) Tags(each func(tag uint32, value []byte)) {
 	if !r.Flexible {
 		return
 	}
-	for n := r.Uvarint(); n > 0 && !r.bad; n-- {
+	for n := r.Uvarint(); n > 0 && r.err == nil; n-- {
 		tag := r.Uvarint()
 		value := r.Bytes(int(r.Uvarint()))
-		if !r.bad && each != nil {
+		if r.err == nil && each != nil {
 			each(tag, value)
 		}
 	}
@@ -151,7 +155,7 @@ func (r *Reader) Tags(each func(tag uint32, value []byte)) {
 
 // SkipTags skips the tagged fields of a structure, whether or not Flexible is set.
 func (r *Reader) SkipTags() {
-	for n := r.Uvarint(); n > 0 && !r.bad; n-- {
+	for n := r.Uvarint(); n > 0 && r.err == nil; n-- {
 		r.Uvarint()
 		r.Bytes(int(r.Uvarint()))
 	}

@@ -79,8 +79,8 @@ func (r *Request) Keep() {
 // kmsg sizes its slices and tag maps by the counts in a request, so decoding can take about eighty times the size of the body.
 // Produce and Fetch are decoded in place and have their own limit.
 const (
-	// uncountedMax is the largest body that is decoded without counting its entries first.
-	uncountedMax = 2 << 20
+	// uncountedMax is the largest body that is decoded without checking it first. It has no room for a string that is too long.
+	uncountedMax = StringBytesMax
 	// entriesMax limits the array elements (topics, partitions, configs and so on) of a larger body.
 	entriesMax = 1 << 20
 )
@@ -120,7 +120,7 @@ func (r *Request) decode(m kmsg.Request) error {
 	return nil
 }
 
-// boundBody refuses a body that would cost too much memory to decode.
+// boundBody refuses a body that has too long a string, or would cost too much memory to decode.
 func (r *Request) boundBody() error {
 	if len(r.Body) <= uncountedMax {
 		return nil
@@ -147,7 +147,7 @@ func (r *Request) parseHeader(frame []byte, flexibleFrom func(key int16) (int16,
 	p := Reader{Src: frame}
 	r.Key, r.Version, r.CorrelationID = p.Int16(), p.Int16(), p.Int32()
 	from, known := flexibleFrom(r.Key)
-	if p.bad {
+	if p.err != nil {
 		return errShort
 	}
 	if !known {
@@ -162,7 +162,7 @@ func (r *Request) parseHeader(frame []byte, flexibleFrom func(key int16) (int16,
 	if r.flexible {
 		p.SkipTags()
 	}
-	if p.bad {
+	if p.err != nil {
 		return errShort
 	}
 	r.Body = p.Src

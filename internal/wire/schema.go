@@ -40,7 +40,7 @@ func (s schema) count(r *Reader) (entries int) {
 		r.NullableBytes()
 	case arrayValue:
 		entries = r.ArrayLen(1)
-		for n := entries; n > 0 && !r.bad; n-- {
+		for n := entries; n > 0 && r.err == nil; n-- {
 			entries += s.fields[0].count(r)
 		}
 	case nullableStruct:

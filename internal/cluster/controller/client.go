@@ -47,7 +47,11 @@ func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 func (c *Client) Forward(ctx context.Context, req kmsg.Request, from acl.Session) kmsg.Response {
 	remote := req
 	if from != (acl.Session{}) {
-		remote = wire.NewEnvelope(req, from)
+		envelope, err := wire.NewEnvelope(req, from)
+		if err != nil {
+			return Refuse(req, err)
+		}
+		remote = envelope
 	}
 	resp, err := c.send(acl.NewContext(ctx, from), req, remote)
 	if envelope, ok := resp.(*kmsg.EnvelopeResponse); ok {

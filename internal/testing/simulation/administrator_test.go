@@ -88,7 +88,10 @@ func (a *administrator) Request(ctx context.Context, req kmsg.Request) (kmsg.Res
 	defer a.noteEpoch()
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	envelope := wire.NewEnvelope(req, acl.Session{Principal: auth.User("admin")})
+	envelope, err := wire.NewEnvelope(req, acl.Session{Principal: auth.User("admin")})
+	if err != nil {
+		return nil, err
+	}
 	resp, err := a.hosts[id].clients.Load().Request(ctx, address(id, controllerPort), envelope)
 	if err != nil {
 		return nil, err

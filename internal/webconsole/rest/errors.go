@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/inspect"
+	"github.com/quire-log/quire/internal/wire"
 )
 
 type statusError struct {
@@ -43,6 +44,8 @@ func Encode(err error) (status int, body []byte) {
 		e.status, e.Code = known.status, known.Code
 	} else if _, ok := errors.AsType[*storage.OutOfRangeError](err); ok || errors.Is(err, inspect.ErrOnlyRemote) {
 		e.status = http.StatusNotFound
+	} else if errors.Is(err, wire.ErrLongString) {
+		e.status = http.StatusBadRequest
 	} else if errors.Is(err, memory.ErrTooLarge) {
 		e.status = http.StatusRequestEntityTooLarge
 	} else if errors.Is(err, memory.ErrBusy) {

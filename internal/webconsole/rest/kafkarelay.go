@@ -13,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/wire"
 )
 
 // A kafkaMessage is an encoded request or response of Kafka's protocol, on its way between two nodes.
@@ -97,9 +98,13 @@ func (c *call) askBroker(ctx context.Context, broker int32, req kmsg.Request) (k
 		return c.client.Request(ctx, req)
 	}
 	req.SetVersion(req.MaxVersion())
-	r, err := c.request, error(nil)
+	encoded, err := wire.Encode(req)
+	if err != nil {
+		return nil, err
+	}
+	r := c.request
 	r.Local = true
-	if r.Body, err = json.Marshal(kafkaMessage{req.Key(), req.GetVersion(), req.AppendTo(nil)}); err != nil {
+	if r.Body, err = json.Marshal(kafkaMessage{req.Key(), req.GetVersion(), encoded}); err != nil {
 		return nil, err
 	}
 	body, err := c.relay(ctx, broker, r)

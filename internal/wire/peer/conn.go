@@ -23,6 +23,7 @@ import (
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 	"github.com/quire-log/quire/internal/security/tlsio"
+	"github.com/quire-log/quire/internal/wire"
 )
 
 const (
@@ -211,8 +212,10 @@ func (c *Conn) write(req kmsg.Request) error {
 		_, err := frame.WriteTo(c.conn)
 		return err
 	}
-	c.out = c.format.AppendRequest(c.out[:0], req, c.correlation)
-	_, err := c.conn.Write(c.out)
+	var err error
+	if c.out, err = wire.AppendRequest(c.out[:0], c.format, req, c.correlation); err == nil {
+		_, err = c.conn.Write(c.out)
+	}
 	return err
 }
 
