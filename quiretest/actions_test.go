@@ -18,7 +18,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	kafkaclient "github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -177,7 +176,7 @@ func TestRecordsIncludeThoseThatWereJustWritten(t *testing.T) {
 			check(t, inTransaction.BeginTransaction())
 			check(t, inTransaction.ProduceSync(t.Context(), &kgo.Record{Topic: "a"}).FirstErr())
 			open := len(r.Records("a", 0))
-			check(t, kafkaclient.EndTransaction(t.Context(), inTransaction, "a", kgo.TryCommit))
+			check(t, inTransaction.EndTransaction(t.Context(), kgo.TryCommit))
 			committed := len(r.Records("a", 0))
 			check(t, leaderOnly.ProduceSync(t.Context(), &kgo.Record{Topic: "b"}).FirstErr())
 			if b := len(r.Records("b", 0)); open != want-1 || committed != want || b != want {
@@ -201,7 +200,7 @@ func TestRecordsAreThoseOfACommittedRead(t *testing.T) {
 		for value, end := range map[string]kgo.TransactionEndTry{"kept": kgo.TryCommit, "aborted": kgo.TryAbort} {
 			check(t, c.BeginTransaction())
 			check(t, c.ProduceSync(t.Context(), &kgo.Record{Topic: "a", Value: []byte(value)}).FirstErr())
-			check(t, kafkaclient.EndTransaction(t.Context(), c, "a", end))
+			check(t, c.EndTransaction(t.Context(), end))
 		}
 		large := r.client("", kgo.ProducerBatchCompression(kgo.NoCompression()))
 		for range 5 { // they take several fetches

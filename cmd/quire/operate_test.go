@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/admin"
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -137,7 +136,7 @@ func (c *operatedCluster) transact(stop *atomic.Bool, commits *atomic.Int64) (co
 			err = producer.ProduceSync(ctx, records...).FirstErr()
 		}
 		if err == nil {
-			err = client.EndTransaction(ctx, producer, ledger, kgo.TransactionEndTry(commit))
+			err = producer.EndTransaction(ctx, kgo.TransactionEndTry(commit))
 		}
 		if cancel(); err != nil {
 			producer.Close()

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/transfer"
 )
@@ -100,7 +99,7 @@ func TestCompareDoesNotDoubtWhatCompactionReplaced(t *testing.T) {
 		c := s.newClient(kgo.TransactionalID("a"))
 		ok(t, c.BeginTransaction())
 		produce(t, c, "t", 0, "c=2")
-		ok(t, client.EndTransaction(t.Context(), c, "t", kgo.TryCommit))
+		ok(t, c.EndTransaction(t.Context(), kgo.TryCommit))
 		s.compactUntilGone("c=1")
 		same(t, "replaced after the backup", s.compare(store, ""), []Comparison{{Topic: "t", Outcome: Equal, Records: 1, Replaced: 4}})
 	})
@@ -150,7 +149,7 @@ func TestCompareNamesWhatTheBackupLacks(t *testing.T) {
 			for _, partition := range partitions {
 				produce(t, c, "t", partition, "k=v")
 			}
-			ok(t, client.EndTransaction(t.Context(), c, "t", kgo.TryCommit))
+			ok(t, c.EndTransaction(t.Context(), kgo.TryCommit))
 			time.Sleep(time.Second)
 		}
 		commit("a", 0, 1)

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/seeds"
@@ -74,7 +73,7 @@ func (h *randomHistory) endTransaction() {
 	if h.writer == nil {
 		return
 	}
-	ok(h.t, client.EndTransaction(h.t.Context(), h.writer, "t", h.random.IntN(2) == 0))
+	ok(h.t, h.writer.EndTransaction(h.t.Context(), h.random.IntN(2) == 0))
 	h.writer.Close()
 	h.writer = nil
 	time.Sleep(100 * time.Millisecond)

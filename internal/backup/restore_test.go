@@ -42,7 +42,7 @@ func TestRoundTrip(t *testing.T) {
 		for _, commit := range []bool{true, false, true} {
 			ok(t, c.BeginTransaction())
 			produce(t, c, "t", 0, "k=txn")
-			ok(t, client.EndTransaction(t.Context(), c, "t", kgo.TransactionEndTry(commit)))
+			ok(t, c.EndTransaction(t.Context(), kgo.TransactionEndTry(commit)))
 		}
 		ok(t, c.BeginTransaction())
 		produce(t, c, "t", 0, "k=open")

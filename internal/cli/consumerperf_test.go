@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -77,7 +76,7 @@ func transact(t *testing.T, address, topic string, end kgo.TransactionEndTry, n 
 			t.Fatal(err)
 		}
 	}
-	if err := client.EndTransaction(ctx, cl, topic, end); err != nil {
+	if err := cl.EndTransaction(ctx, end); err != nil {
 		t.Fatal(err)
 	}
 }

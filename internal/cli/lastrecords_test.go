@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -31,7 +30,7 @@ func TestRelativePositionsCountRecords(t *testing.T) {
 				committed = append(committed, value+"\n")
 			}
 		}
-		must.Succeed(t, client.EndTransaction(t.Context(), cl, "t", commits))
+		must.Succeed(t, cl.EndTransaction(t.Context(), commits))
 	}
 	must.Succeed(t, cl.BeginTransaction()) // its record follows all earlier markers
 	must.Succeed(t, cl.ProduceSync(t.Context(), kgo.StringRecord("open")).FirstErr())

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/cli"
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -42,7 +41,7 @@ func TestGroupBeforeACommitMarkerHasNoLag(t *testing.T) {
 	producer := must.Get(kgo.NewClient(kgo.SeedBrokers(address), kgo.TransactionalID("writer"), kgo.DefaultProduceTopic("orders")))
 	defer producer.Close()
 	must.Succeed(t, producer.BeginTransaction(), producer.ProduceSync(t.Context(), kgo.StringRecord("x")).FirstErr())
-	must.Succeed(t, client.EndTransaction(t.Context(), producer, "orders", kgo.TryCommit))
+	must.Succeed(t, producer.EndTransaction(t.Context(), kgo.TryCommit))
 	must.Eventually(t, "the marker is written", func() bool {
 		text, _ := output(address, "topic describe orders --json")
 		return strings.Contains(text, `"endOffset": 2`)

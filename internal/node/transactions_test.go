@@ -22,7 +22,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
@@ -96,7 +95,7 @@ func TestCommitAndAbort(t *testing.T) {
 				if err := c.Flush(ctx); err != nil {
 					t.Fatal(err)
 				}
-				if err := client.EndTransaction(ctx, c, "t", how); err != nil {
+				if err := c.EndTransaction(ctx, how); err != nil {
 					t.Fatalf("transaction %d: %v", i, err)
 				}
 			}
@@ -121,10 +120,10 @@ func TestCommitAndAbort(t *testing.T) {
 			if err := d.ProduceSync(ctx, kgo.StringRecord("kept")).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
-			if err := client.EndTransaction(ctx, c, "t", kgo.TryCommit); err == nil {
+			if err := c.EndTransaction(ctx, kgo.TryCommit); err == nil {
 				t.Error("a fenced producer commits")
 			}
-			if err := client.EndTransaction(ctx, d, "t", kgo.TryCommit); err != nil {
+			if err := d.EndTransaction(ctx, kgo.TryCommit); err != nil {
 				t.Fatal(err)
 			}
 			if got := committed(t, n, "t", len(want)+1); !slices.Contains(got, "kept") || slices.Contains(got, "lost") {
@@ -216,7 +215,7 @@ func TestDecisionOutlivesTheNode(t *testing.T) {
 		want := "PrepareAbort" // by its timeout
 		if commit {
 			want = "PrepareCommit"
-			if err := client.EndTransaction(t.Context(), c, "t", kgo.TryCommit); err != nil {
+			if err := c.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -391,7 +390,7 @@ func BenchmarkTransactions(b *testing.B) {
 							err = c.ProduceSync(context.Background(), &kgo.Record{Partition: int32(i), Value: []byte("v")}).FirstErr()
 						}
 						if err == nil {
-							err = client.EndTransaction(context.Background(), c, "t", kgo.TryCommit)
+							err = c.EndTransaction(context.Background(), kgo.TryCommit)
 						}
 						if err != nil {
 							done <- err

@@ -21,7 +21,6 @@ import (
 	"github.com/quire-log/quire/internal/base/tcpport"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli"
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/node/localcluster"
 	"github.com/quire-log/quire/internal/testing/guardtest"
@@ -222,7 +221,7 @@ func TestACountWithMarkersSaysSo(t *testing.T) {
 	producer := kafka(t, n.Addr(), kgo.TransactionalID("x"))
 	must.Succeed(t, producer.BeginTransaction())
 	must.Succeed(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
-	must.Succeed(t, client.EndTransaction(t.Context(), producer, "t", kgo.TryCommit))
+	must.Succeed(t, producer.EndTransaction(t.Context(), kgo.TryCommit))
 	c.await("GET /topics?internal=false", 200, `"transactional":true`)
 	c.want("GET /topics/t", 200, `"transactional":true`)
 }

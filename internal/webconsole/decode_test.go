@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -235,7 +234,7 @@ func TestRecordsOfTransactions(t *testing.T) {
 		must.Succeed(t, producer.BeginTransaction())
 		must.Succeed(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
 		if i < 3 {
-			must.Succeed(t, client.EndTransaction(t.Context(), producer, "t", commits))
+			must.Succeed(t, producer.EndTransaction(t.Context(), commits))
 		}
 	}
 	c.want(`POST /topics/t/partitions/0/records {"value":""}`, 200, `"offset":7`)

@@ -384,6 +384,9 @@ func (b *importBatch) addEntry(item kafka07.Item, skip int) (fault, err error) {
 	return nil, nil
 }
 
+// endTimeout bounds the wait for the coordinator at the end of a transaction.
+const endTimeout = time.Minute
+
 // send produces what was gathered as one transaction, and waits for it.
 func (b *importBatch) send() error {
 	if len(b.records) == 0 {
@@ -405,9 +408,9 @@ func (b *importBatch) send() error {
 		return err
 	}
 	if first != nil {
-		return errors.Join(first, b.producer.EndTransaction(b.ctx, kgo.TryAbort))
+		return errors.Join(first, client.EndTransaction(b.ctx, b.producer, kgo.TryAbort, endTimeout))
 	}
-	if err := client.EndTransaction(b.ctx, b.producer, b.topic, kgo.TryCommit); err != nil {
+	if err := client.EndTransaction(b.ctx, b.producer, kgo.TryCommit, endTimeout); err != nil {
 		return fmt.Errorf("the transaction of %d messages has an unknown outcome: %w", len(b.records), err)
 	}
 	b.sent += int64(len(b.records))

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/record/partitioner"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -93,7 +92,7 @@ func (w *world) open(records []*kgo.Record) (end func(kgo.TransactionEndTry)) {
 	cl, ctx := w.newClient(kgo.TransactionalID(w.source)), w.t.Context()
 	must.Succeed(w.t, cl.BeginTransaction(), cl.ProduceSync(ctx, records...).FirstErr())
 	return func(commit kgo.TransactionEndTry) {
-		if must.Succeed(w.t, client.EndTransaction(ctx, cl, w.source, commit)); commit {
+		if must.Succeed(w.t, cl.EndTransaction(ctx, commit)); commit {
 			w.records = append(w.records, records...)
 		}
 		must.Eventually(w.t, "the markers", func() bool {

@@ -245,10 +245,10 @@ func (j *job) transact(entry *state, write func(context.Context) error) (*kgo.Re
 	ctx, cancel := context.WithTimeout(j.writes, j.patience)
 	defer cancel()
 	entry.Format, entry.Run = progressFormat, j.run
-	r, written := &kgo.Record{Topic: j.progressTopic.name, Partition: statePartition}, j.progressTopic.name
+	r := &kgo.Record{Topic: j.progressTopic.name, Partition: statePartition}
 	err := j.producer.BeginTransaction()
 	if err == nil && write != nil {
-		err, written = write(ctx), j.Target
+		err = write(ctx)
 	}
 	if err == nil {
 		r.Value, err = json.Marshal(entry)
@@ -258,7 +258,7 @@ func (j *job) transact(entry *state, write func(context.Context) error) (*kgo.Re
 		err = j.flush(ctx)
 	}
 	if err == nil {
-		err = client.EndTransaction(ctx, j.producer, written, kgo.TryCommit)
+		err = j.producer.EndTransaction(ctx, kgo.TryCommit)
 	}
 	if err == nil {
 		return r, nil

@@ -3,16 +3,44 @@ package nodetest
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/client"
 	_ "github.com/quire-log/quire/internal/testing/guardtest" // watches the nodes of quiretest
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
 
+func TestEndTransactionWithoutCoordinator(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := quiretest.NewNetwork()
+		node := quiretest.Start(t, quiretest.OnNetwork(network), quiretest.WithTopic("t", 1))
+		cl, err := kgo.NewClient(kgo.SeedBrokers(node.Addr()), kgo.Dialer(network.DialContext), kgo.TransactionalID("x"))
+		must.Succeed(t, err)
+		defer cl.Close()
+		write := func() {
+			must.Succeed(t, cl.BeginTransaction())
+			must.Succeed(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+		}
+		write()
+		must.Succeed(t, client.EndTransaction(t.Context(), cl, kgo.TryCommit, time.Minute))
+
+		write()
+		must.Succeed(t, node.Close(t.Context()))
+		began := time.Now()
+		err = client.EndTransaction(t.Context(), cl, kgo.TryCommit, time.Minute)
+		if waited := time.Since(began); !client.Is(err, kerr.RequestTimedOut) || waited != time.Minute {
+			t.Errorf("after %v: %v", waited, err)
+		}
+	})
+}
+
 // A transaction is committed, although its records were taken before the client has stored what it knows of their topic.
+// franz-go aborted such a transaction before 1.22.6, and reported no error.
 func TestEndTransactionOfNewTopic(t *testing.T) {
 	address := quiretest.Start(t).Addr()
 	release := make(chan struct{})
@@ -41,11 +69,11 @@ func TestEndTransactionOfNewTopic(t *testing.T) {
 	taken, refused := make(chan error, 1), make(chan error, 1)
 	cl.Produce(t.Context(), &kgo.Record{Topic: "t", Value: []byte("taken")}, func(_ *kgo.Record, err error) { taken <- err })
 	cl.Produce(t.Context(), &kgo.Record{Topic: "t", Value: []byte("refused")}, func(_ *kgo.Record, err error) { refused <- err })
+	time.AfterFunc(200*time.Millisecond, func() { close(release) })
 	if err := <-taken; err != nil {
 		t.Fatal(err)
 	}
-	time.AfterFunc(20*time.Millisecond, func() { close(release) })
-	if err := client.EndTransaction(t.Context(), cl, "t", kgo.TryCommit); err != nil {
+	if err := cl.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-refused; err == nil {

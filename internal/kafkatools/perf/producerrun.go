@@ -160,16 +160,7 @@ func (p *perfRun) commit(ctx context.Context) error {
 	if err := p.producer.Flush(ctx); err != nil {
 		return javacompat.AsException(err)
 	}
-	p.mu.Lock()
-	taken := p.stats.count > 0
-	p.mu.Unlock()
-	err := error(nil)
-	if taken {
-		err = client.EndTransaction(ctx, p.producer.Client, p.o.topic, kgo.TryCommit)
-	} else {
-		err = p.producer.Client.EndTransaction(ctx, kgo.TryCommit)
-	}
-	if err != nil {
+	if err := client.EndTransaction(ctx, p.producer.Client, kgo.TryCommit, p.producer.Config.MaxBlock); err != nil {
 		return javacompat.AsException(err)
 	}
 	return nil

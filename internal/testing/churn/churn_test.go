@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/testing/golden"
 	_ "github.com/quire-log/quire/internal/testing/guardtest" // watches the nodes of quiretest
 	"github.com/quire-log/quire/internal/testing/must"
@@ -66,7 +65,7 @@ func (w workload) transaction(string) {
 	}
 	must.Succeed(w.t, w.producer.BeginTransaction())
 	must.Succeed(w.t, w.producer.ProduceSync(w.t.Context(), records...).FirstErr())
-	must.Succeed(w.t, client.EndTransaction(w.t.Context(), w.producer, "wide", kgo.TryCommit))
+	must.Succeed(w.t, w.producer.EndTransaction(w.t.Context(), kgo.TryCommit))
 }
 
 func (w workload) acl(name string) {

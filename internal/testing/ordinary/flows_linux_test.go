@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/testing/rig"
 )
 
@@ -120,9 +119,9 @@ func transact(ctx context.Context, producer *kgo.Client, s rig.Stream, number in
 		return err
 	}
 	if number == abortedNumber {
-		return client.EndTransaction(ctx, producer, s.Topic, kgo.TryAbort)
+		return producer.EndTransaction(ctx, kgo.TryAbort)
 	}
-	if err := client.EndTransaction(ctx, producer, s.Topic, kgo.TryCommit); err != nil {
+	if err := producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		return err
 	}
 	for _, record := range records {

@@ -21,7 +21,6 @@ import (
 
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/storage/kafka07"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
@@ -164,7 +163,7 @@ func (t releasedTest) checkTopics(addr string) {
 	successor := t.client(addr, kgo.TransactionalID("writer")) // aborts the open transaction
 	t.must(successor.BeginTransaction())
 	t.produce(successor, "payments", 0, "end=1")
-	t.must(client.EndTransaction(t.ctx, successor, "payments", kgo.TryCommit))
+	t.must(successor.EndTransaction(t.ctx, kgo.TryCommit))
 
 	admin := kadm.NewClient(t.client(addr))
 	offsets, err := admin.FetchOffsets(t.ctx, "readers")
@@ -263,7 +262,7 @@ func (t releasedTest) writeTopics(addr string, replicas int16) {
 		t.must(writer.BeginTransaction())
 		t.produce(writer, "payments", 0, outcome+"=1")
 		if outcome != "open" {
-			t.must(client.EndTransaction(t.ctx, writer, "payments", outcome == "committed"))
+			t.must(writer.EndTransaction(t.ctx, outcome == "committed"))
 		}
 	}
 }
