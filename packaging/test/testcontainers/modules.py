@@ -1,7 +1,7 @@
 """Writes and reads a record on Testcontainers' Kafka container, in both of its modes."""
 
 from kafka import KafkaConsumer, KafkaProducer
-from testcontainers.kafka import KafkaContainer
+from testcontainers.community.kafka import KafkaContainer
 
 for name, container in ("ZooKeeper", KafkaContainer("quire:local")), ("KRaft", KafkaContainer("quire:8.0.0").with_kraft()):
     with container:
