@@ -134,7 +134,6 @@ test-oracle: test-wire-oracle ## also the same random operations on Quire's log 
 		$(go_test) -count=1 -timeout 60m ./internal/coordinator/group -run KafkaOracle -first $(FIRST) -seeds $(SEQUENCES)
 
 test-wire-oracle: $(if $(TESTED),,build) ## the same random requests to a cluster of Quire and one of Kafka; takes FIRST, SEEDS and TESTED
-	command -v mvn >/dev/null || clients/install
 	libs=$$(clients/migration/jars 4.4.0) && QUIRE_KAFKA_BROKER_LIBS=$$libs QUIRE_TEST_LONG=ci $(go_test) -count=1 -timeout 60m -parallel 8 \
 		./internal/testing/wireoracle -first $(FIRST) -seeds $(SEEDS) -tested '$(abspath $(or $(TESTED),bin/quire))'
 
