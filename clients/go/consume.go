@@ -162,7 +162,7 @@ func (r reading) readWithSarama(consumer sarama.Consumer, id int32) error {
 			return err
 		case m, open := <-reader.Messages():
 			if !open {
-				return fmt.Errorf("sarama gave up partition %d: %w", id, <-reader.Errors())
+				return fmt.Errorf("sarama gave up partition %d: %w", id, error(<-reader.Errors()))
 			}
 			next := newRow(id, m.Offset, m.Key, m.Value)
 			for _, h := range m.Headers {

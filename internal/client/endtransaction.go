@@ -16,7 +16,7 @@ func EndTransaction(ctx context.Context, client *kgo.Client, end kgo.Transaction
 	defer cancel()
 	err := client.EndTransaction(limited, end)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		return NewError(kerr.RequestTimedOut, "The coordinator did not confirm the end of the transaction within %d ms.", timeout.Milliseconds())
+		return NewError(kerr.RequestTimedOut, "No coordinator confirmed the transaction's end within %d ms.", timeout.Milliseconds())
 	}
 	return err
 }

@@ -45,7 +45,7 @@ func (t releasedTest) fakeController(fetchError int16, privateKeys ...int16) (ad
 	go func() { served <- server.Serve(wire.Listener{Name: "CONTROLLER", Listener: l}) }()
 	t.Cleanup(func() {
 		t.must(server.Shutdown(context.Background()))
-		<-served
+		t.must(<-served)
 	})
 	return l.Addr().String()
 }
