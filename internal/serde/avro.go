@@ -18,6 +18,8 @@ type avroSchema struct {
 	wire *avro.Schema
 	// A decoded value takes at most about baseMemory bytes, plus memoryPerByte for each byte of input.
 	baseMemory, memoryPerByte float64
+	// valueMemoryMax is about the most that one value takes. It is 0 unless the input can repeat a value that takes no bytes.
+	valueMemoryMax float64
 }
 
 // compileAvro compiles the last source. A source must come after the sources that it refers to.
@@ -29,6 +31,9 @@ func compileAvro(sources []source) (codec, error) {
 	cost := avroCost{sizes: map[*avroType]avroSize{}, visiting: map[*avroType]bool{}, recursive: map[*avroType]bool{}}
 	size := cost.measure(root)
 	s := &avroSchema{root: root, baseMemory: size.memory, memoryPerByte: cost.memoryPerByte}
+	if cost.hasEmptyItems {
+		s.valueMemoryMax = recordMemory + float64(cost.nameBytesMax)
+	}
 	if s.baseMemory > outputMax {
 		return nil, errors.New("its smallest value is too large to decode")
 	}
@@ -46,10 +51,15 @@ func (*avroSchema) format() Format { return Avro }
 // so a small input can decode into many values. keeps I2
 type avroCost struct {
 	memoryPerByte float64 // the most memory that one byte of input can add, through a union, an array or a map
+	hasEmptyItems bool    // the items of an array can take no bytes, so that the input's length does not bound them
+	nameBytesMax  int     // of a field
 	sizes         map[*avroType]avroSize
 	visiting      map[*avroType]bool // the records that are being measured
 	recursive     map[*avroType]bool // the records that contain themselves
 }
+
+// The memory of a decoded value, and of a record without its fields.
+const valueMemory, recordMemory = 24, 8 * 24
 
 // An avroSize describes the values of one type.
 type avroSize struct {
@@ -59,7 +69,6 @@ type avroSize struct {
 
 // measure returns the size of a type, and raises c.memoryPerByte for the unions, arrays and maps in it.
 func (c *avroCost) measure(t *avroType) avroSize {
-	const valueMemory = 24
 	size := avroSize{memory: valueMemory, inputMin: 1}
 	if known, ok := c.sizes[t]; ok {
 		return known
@@ -87,11 +96,12 @@ func (c *avroCost) measure(t *avroType) avroSize {
 		}
 	case "record":
 		c.visiting[t] = true
-		size = avroSize{memory: 8 * valueMemory}
+		size = avroSize{memory: recordMemory}
 		for _, f := range t.fields {
 			s := c.measure(f.typ)
 			size.memory = size.memory + s.memory + float64(len(f.name))
 			size.inputMin += s.inputMin
+			c.nameBytesMax = max(c.nameBytesMax, len(f.name))
 		}
 		if c.recursive[t] {
 			c.addElement(size, 0)
@@ -103,16 +113,36 @@ func (c *avroCost) measure(t *avroType) avroSize {
 
 // addElement accounts for a value that the input can repeat or choose. prefixBytes is the size of its map key or union index.
 func (c *avroCost) addElement(s avroSize, prefixBytes float64) {
-	const emptyItemsMax = 4096 // the library's limit for an array whose items take zero bytes
-	c.memoryPerByte = max(c.memoryPerByte, s.memory/max(s.inputMin+prefixBytes, 1.0/emptyItemsMax))
+	if inputMin := s.inputMin + prefixBytes; inputMin > 0 {
+		c.memoryPerByte = max(c.memoryPerByte, s.memory/inputMin)
+	} else {
+		c.hasEmptyItems = true
+	}
+}
+
+// checkMemory refuses a payload whose decoded value would be too large. keeps I2
+func (s *avroSchema) checkMemory(payload []byte) error {
+	left := outputMax - s.baseMemory - s.memoryPerByte*float64(len(payload))
+	if left < 0 {
+		return errTooLarge
+	}
+	if s.valueMemoryMax == 0 {
+		return nil
+	}
+	w := avroWalk{data: payload, valuesLeft: int(left / s.valueMemoryMax)}
+	err := w.value(s.root, 0)
+	if w.valuesLeft < 0 {
+		return errTooLarge
+	}
+	return err
 }
 
 func (s *avroSchema) decode(payload []byte) (text []byte, message string, _ error) {
 	if s.root.Kind == "bytes" { // Confluent's serializers write a top-level bytes value without its length
 		return s.root.appendJSON(nil, payload), "", nil
 	}
-	if s.baseMemory+s.memoryPerByte*float64(len(payload)) > outputMax {
-		return nil, "", errTooLarge
+	if err := s.checkMemory(payload); err != nil {
+		return nil, "", err
 	}
 	var v any
 	rest, err := s.wire.Decode(payload, &v, avro.TaggedUnions())

@@ -244,6 +244,12 @@ func TestValuesAndSchemasWithoutEnd(t *testing.T) {
 	f.fails(append(list, bytes.Repeat([]byte{2}, 100_000)...), "does not decode")
 	nulls := f.register("nulls", sr.TypeAvro, `{"type":"array","items":{"type":"array","items":"null"}}`)
 	f.fails(append(binary.AppendVarint(nulls, 300_000), bytes.Repeat(append(binary.AppendVarint(nil, 4000), 0), 300_000)...), "too large")
+	empty := f.register("empty", sr.TypeAvro, `{"type":"array","items":{"type":"record","name":"E","fields":[{"name":"a","type":"null"}]}}`)
+	f.fails(append(binary.AppendVarint(bytes.Clone(empty), 1_000_000), 0), "too large")
+	two := append(binary.AppendVarint(empty, 2), 0)
+	if d := f.client.Decode(t.Context(), Field{Data: two}, Schema); string(d.JSON) != `[{"a":null},{"a":null}]` {
+		t.Errorf("two empty items: %s", describe(d))
+	}
 	doubling := `{"type":"record","name":"R0","fields":[]}`
 	for i := 1; i < 60; i++ {
 		doubling = fmt.Sprintf(`{"type":"record","name":"R%d","fields":[{"name":"a","type":%s},{"name":"b","type":"R%d"}]}`, i, doubling, i-1)
