@@ -3,8 +3,10 @@ package client
 import (
 	"context"
 	"errors"
+	"iter"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -56,10 +58,15 @@ func (config *ConsumerConfig) open(more []kgo.Opt) (*Consumer, error) {
 
 // PollRecords is franz-go's. The result may hold retriable errors, which callers ignore.
 func (c *Consumer) PollRecords(ctx context.Context, most int) kgo.Fetches {
-	if c.limits != nil && c.limits.grown.Swap(false) {
-		c.renewFetchSessions()
-	}
 	fetches := c.Client.PollRecords(ctx, most)
+	if c.limits != nil {
+		c.UpdateFetchMaxBytes(c.limits.notePoll(fetches))
+	}
+	for _, p := range polledPartitions(fetches) {
+		if p.Err = WithoutAdvice(p.Err); errors.Is(p.Err, ErrOverBudget) {
+			p.Err = nil
+		}
+	}
 	if fetches.NumRecords() == 0 && fetches.Err() != nil {
 		defer timing.Sleep(ctx, idleAfterError)
 	}
@@ -73,11 +80,27 @@ func (c *Consumer) PollRecords(ctx context.Context, most int) kgo.Fetches {
 	return fetches
 }
 
-// renewFetchSessions sends the size limits of all partitions again, which franz-go otherwise does only with a new offset.
-// It has no call for that, but any purge begins new sessions. No topic has the empty name.
-func (c *Consumer) renewFetchSessions() {
-	c.AllowRebalance() // a purge waits for it
-	c.PurgeTopicsFromConsuming("")
+// polledPartitions yields each partition of a poll with its topic, so that the caller can change it.
+func polledPartitions(fetches kgo.Fetches) iter.Seq2[string, *kgo.FetchPartition] {
+	return func(yield func(string, *kgo.FetchPartition) bool) {
+		for _, f := range fetches {
+			for _, t := range f.Topics {
+				for i := range t.Partitions {
+					if !yield(t.Topic, &t.Partitions[i]) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// WithoutAdvice removes from the error of a batch that does not decode what franz-go tells programmers to do about it.
+func WithoutAdvice(err error) error {
+	if cause := errors.Unwrap(err); cause != nil && strings.HasSuffix(err.Error(), "use SetOffsets to move past it") {
+		return cause
+	}
+	return err
 }
 
 // idleAfterError keeps a failing fetch from being repeated in a tight loop.

@@ -1,12 +1,11 @@
 package client
 
 import (
-	"fmt"
-	"math"
+	"errors"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -17,8 +16,9 @@ const (
 	recordOverhead   = 256 // memory of a kgo.Record besides its key and value
 )
 
-// errOverBudget is retriable, so franz-go fetches the batch again later.
-var errOverBudget = fmt.Errorf("batch left for the next fetch: %w", kerr.RequestTimedOut)
+// ErrOverBudget follows the records of a partition whose next batch is left for the next fetch. It is no failure.
+// It must not be a retriable error of Kafka's, because franz-go may drop the records before such an error.
+var ErrOverBudget = errors.New("the batch is left for the next fetch")
 
 // A fetchBudget bounds a consumer's memory, since franz-go decodes a whole fetch response at once. It stops decompressing when a
 // response has used the budget, and sizes the next fetch by the expansion it saw, so that little is fetched twice.
@@ -29,6 +29,7 @@ type fetchBudget struct {
 	limits      fetchLimits
 
 	fetched, decoded atomic.Int64 // bytes since the last response arrived
+	refused          atomic.Bool  // a batch, since franz-go last asked for a backoff
 }
 
 // FetchBudgetOptions returns the options that give one client a fetchBudget.
@@ -36,7 +37,18 @@ func FetchBudgetOptions() []kgo.Opt { return new(fetchBudget).options() }
 
 func (b *fetchBudget) options() []kgo.Opt {
 	b.Decompressor = kgo.DefaultDecompressor()
-	return []kgo.Opt{kgo.WithDecompressor(b), kgo.WithHooks(b)}
+	b.limits.fragments = map[TopicPartition]int{}
+	return []kgo.Opt{kgo.WithDecompressor(b), kgo.WithHooks(b), kgo.RetryBackoffFn(b.backoff)}
+}
+
+// backoff is like franz-go's own, except after a refused batch. franz-go takes that for a failure, and asks at once how long to pause.
+func (b *fetchBudget) backoff(failures int) time.Duration {
+	const first, longest, doublingsMax = 250 * time.Millisecond, 5 * time.Second, 5
+	if b.refused.Swap(false) {
+		return 0
+	}
+	pause := first << min(max(failures-1, 0), doublingsMax)
+	return min(pause*4/5+rand.N(pause*2/5), longest)
 }
 
 func (b *fetchBudget) OnNewClient(cl *kgo.Client) {
@@ -50,11 +62,10 @@ func (b *fetchBudget) resize(bytes int64) {
 	b.cl.UpdateFetchMaxBytes(b.limits.resize(int32(min(max(bytes, int64(b.least), 1), int64(b.most)))))
 }
 
-func (b *fetchBudget) OnBrokerRead(_ kgo.BrokerMetadata, key int16, bytes int, _, _ time.Duration, _ error) {
+func (b *fetchBudget) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
 	if kmsg.Key(key) == kmsg.Fetch {
 		b.fetched.Store(0)
 		b.decoded.Store(0)
-		b.limits.noteResponse(bytes)
 	}
 }
 
@@ -69,8 +80,8 @@ func (b *fetchBudget) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, 
 
 func (b *fetchBudget) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	if b.decoded.Load() >= FetchBudgetBytes {
-		b.limits.noteBatch(math.MaxInt32) // what the budget leaves undecoded is no fragment
-		return nil, errOverBudget
+		b.refused.Store(true)
+		return nil, ErrOverBudget
 	}
 	return b.Decompressor.Decompress(src, codec)
 }

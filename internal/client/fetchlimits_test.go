@@ -1,39 +1,63 @@
 package client
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/record"
+)
+
+func pollOf(p kgo.FetchPartition) kgo.Fetches {
+	return kgo.Fetches{{Topics: []kgo.FetchTopic{{Topic: "t", Partitions: []kgo.FetchPartition{p}}}}}
+}
+
+func fragmentPoll() kgo.Fetches {
+	cut := &kmsg.FetchResponseTopicPartition{RecordBatches: record.AppendGap(nil, 1)[:record.HeaderSize-1]}
+	p, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, cut, kgo.DefaultDecompressor(), nil)
+	return pollOf(p)
+}
 
 func TestFetchLimitsGrowOnlyUntilAFragmentedBatchFits(t *testing.T) {
 	const limit, small, large = 1 << 20, 500, 3 << 20
 	for name, c := range map[string]struct {
-		respond func(round, room int) (whole, fragment int)
+		respond func(round, room int) (whole int)
 		want    int32
 	}{
-		"a quiet topic": {func(_, _ int) (int, int) { return 0, 100 }, limit},
-		"a backlog":     {func(_, room int) (int, int) { return room - small, small }, limit},
-		"each large batch is cut once": {func(round, room int) (int, int) {
-			if round%2 == 0 {
-				return small, room - small
-			}
-			return room, 0
-		}, limit},
-		"a batch is cut in each response": {func(_, room int) (int, int) {
-			if room < large {
-				return small, room
-			}
-			return small + large, 0
-		}, 4 * limit},
+		"a backlog":                   {func(_, _ int) int { return small }, limit},
+		"two of three responses cut":  {func(round, _ int) int { return round % 3 / 2 * small }, limit},
+		"a long run of cut responses": {func(round, _ int) int { return round % 7 / 6 * small }, limit},
+		"batches above the limit":     {func(_, room int) int { return min(room/large, 1) * large }, large},
 	} {
-		limits := fetchLimits{partition: limit}
-		var room int32
-		for round := range 10 * judgedResponses {
-			response, partition := limits.resize(limit)
-			room = min(response, partition)
-			whole, fragment := c.respond(round, int(room))
-			limits.noteResponse(whole + fragment)
-			limits.noteBatch(whole)
+		limits := fetchLimits{response: limit, partition: limit, fragments: map[TopicPartition]int{}}
+		room := int32(limit)
+		for round := range 21 {
+			poll := fragmentPoll()
+			if whole := c.respond(round, int(room)); whole > 0 {
+				limits.noteBatch(whole - record.HeaderSize)
+				poll = pollOf(kgo.FetchPartition{Records: []*kgo.Record{{}}})
+			}
+			if room = min(limits.notePoll(poll)); poll.Err() != nil {
+				t.Fatalf("%s: %v", name, poll.Err())
+			}
 		}
-		if room != c.want || limits.grown.Load() != (room > limit) {
+		if room != c.want || len(limits.fragments) != 0 {
 			t.Errorf("%s: a partition may have %d bytes, want %d", name, room, c.want)
 		}
+	}
+}
+
+func TestAFragmentUnderTheLargestLimitIsAnError(t *testing.T) {
+	limits := fetchLimits{partition: 1, fragments: map[TopicPartition]int{}}
+	room := int32(1)
+	for range 100 {
+		poll, wantError := fragmentPoll(), room == raisedLimitMax
+		if _, room = limits.notePoll(poll); (poll.Err() != nil) != wantError {
+			t.Fatalf("before a limit of %d: %v", room, poll.Err())
+		}
+	}
+	if room != raisedLimitMax {
+		t.Errorf("the limit is %d", room)
 	}
 }

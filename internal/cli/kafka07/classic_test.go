@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/kafka07"
@@ -414,4 +415,26 @@ func TestClassicServe(t *testing.T) {
 	if c := <-code; c != 0 {
 		t.Errorf("exit code %d:\n%s", c, stderr.String())
 	}
+}
+
+// The search for the last imported message reads more than one fetch may decode.
+func TestClassicImportResumesBeforeManyOtherRecords(t *testing.T) {
+	address := quiretest.Start(t).Addr()
+	dir := filepath.Join(t.TempDir(), "my_topic-0")
+	want := len(makeClassic(t, dir, 3))
+	imports := func(n int) {
+		t.Helper()
+		code, stdout, stderr := clitest.Run(Run, "", "import", dir, "--topic", "t", "--bootstrap-server", address)
+		if code != 0 || !strings.HasPrefix(stdout, fmt.Sprintf("my_topic_0: imported %d messages", n)) {
+			t.Fatalf("exit code %d, want %d messages\n%s%s", code, n, stdout, stderr)
+		}
+	}
+	imports(want)
+	c := must.Get(kgo.NewClient(kgo.SeedBrokers(address), kgo.ProducerBatchCompression(kgo.Lz4Compression())))
+	defer c.Close()
+	const size = 512 << 10
+	for range 2 * client.FetchBudgetBytes / size {
+		must.Succeed(t, c.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, size)}).FirstErr())
+	}
+	imports(0)
 }

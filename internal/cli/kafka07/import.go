@@ -531,8 +531,8 @@ func (i *importer) lastWithin(ctx context.Context, admin *kadm.Client, job impor
 			continue
 		}
 		silences = 0
-		if err := fetches.Err(); err != nil {
-			return last, false, err
+		if err := fetches.Err(); err != nil && !errors.Is(err, client.ErrOverBudget) {
+			return last, false, client.WithoutAdvice(err)
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
 			if r.Offset < to {

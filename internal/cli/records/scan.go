@@ -151,7 +151,7 @@ func (sc *scanner) scan(ctx context.Context, partition int32, s *span, fetchByte
 		opts := kgo.ProcessFetchPartitionOpts{Offset: s.next, IsolationLevel: isolation}
 		read, next := kgo.ProcessFetchPartition(opts, answer, kgo.DefaultDecompressor(), nil)
 		if read.Err != nil {
-			return fmt.Errorf("%s at offset %d: %w", p, s.next, read.Err)
+			return fmt.Errorf("%s at offset %d: %w", p, s.next, client.WithoutAdvice(read.Err))
 		}
 		if next <= s.next { // nothing more can be read, unless the broker throttles this client
 			behindOpenTransaction := sc.committed && answer.LastStableOffset <= s.next

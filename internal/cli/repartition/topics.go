@@ -220,7 +220,7 @@ func decode(s span, fetched *kmsg.FetchResponseTopicPartition) (p page, _ error)
 		}
 	})
 	if got.Err != nil && !d.refused {
-		return p, got.Err
+		return p, client.WithoutAdvice(got.Err)
 	} else if next <= s.from {
 		return p, client.Transient(errors.New("the broker returns no records there; a transaction may be open"))
 	}

@@ -3,11 +3,13 @@ package nodetest
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -51,4 +53,31 @@ func TestFetchBudgetBoundsMemoryAndLosesNothing(t *testing.T) {
 			read++
 		}
 	}
+}
+
+// The budget ends the decoding of a response with an error, after which franz-go would pause as after a failure.
+func TestFetchBudgetCausesNoPauseAndNoError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const records, size = 120, 512 << 10
+		network := quiretest.NewNetwork()
+		address := quiretest.Start(t, quiretest.OnNetwork(network), quiretest.WithTopic("t", 1)).Addr()
+		producer := must.Get(kgo.NewClient(kgo.SeedBrokers(address), kgo.Dialer(network.DialContext),
+			kgo.ProducerBatchCompression(kgo.Lz4Compression())))
+		defer producer.Close()
+		for range records {
+			must.Succeed(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, size)}).FirstErr())
+		}
+		config := must.Get(client.Properties{"bootstrap.servers": address}.ConsumerConfig(client.Unobserved, "test"))
+		consumer := must.Get(config.NewConsumer(kgo.ConsumeTopics("t"), kgo.Dialer(network.DialContext)))
+		defer consumer.Close()
+		first := consumer.PollRecords(t.Context(), 0)
+		must.Succeed(t, first.Err())
+		if first.NumRecords() != client.FetchBudgetBytes/size {
+			t.Fatalf("the budget did not end the first poll, which has %d records", first.NumRecords())
+		}
+		began := time.Now()
+		if next := consumer.PollRecords(t.Context(), 0); next.NumRecords() == 0 || time.Since(began) > 10*time.Millisecond {
+			t.Errorf("%d records after %v", next.NumRecords(), time.Since(began))
+		}
+	})
 }

@@ -3,6 +3,7 @@ package nodetest
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -13,54 +14,102 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/quiretest"
 )
 
-// A limitSpy notes a fetch that allows a partition 2 MiB. That field follows a log start offset of -1.
-type limitSpy struct {
+// A cuttingConn cuts the records of partition 1 at the limit that its fetch session has, as a node of 0.7.0 does if others are busy.
+type cuttingConn struct {
 	net.Conn
-	seen *atomic.Bool
+	limit, fetchVersion, cuts *atomic.Int32
+	unread                    bytes.Buffer
 }
 
-func (c limitSpy) Write(p []byte) (int, error) {
-	if bytes.Contains(p, []byte("\xff\xff\xff\xff\x00\x20\x00\x00")) {
-		c.seen.Store(true)
+func (c *cuttingConn) Write(p []byte) (int, error) {
+	r := wire.Reader{Src: p[4:]}
+	key, version, _ := r.Int16(), r.Int16(), r.Int32()
+	if key == kmsg.Fetch.Int16() {
+		r.NullableString()
+		r.SkipTags()
+		req := kmsg.FetchRequest{Version: version}
+		if err := req.ReadFrom(r.Src); err != nil {
+			return 0, err
+		}
+		c.fetchVersion.Store(int32(version))
+		for _, topic := range req.Topics {
+			for _, partition := range topic.Partitions {
+				if partition.Partition == 1 {
+					c.limit.Store(partition.PartitionMaxBytes)
+				}
+			}
+		}
 	}
 	return c.Conn.Write(p)
 }
 
-// franz-go does not promise this, so a new version of it could break the test.
-func TestARaisedLimitReachesAPartitionThatDoesNotAdvance(t *testing.T) {
+func (c *cuttingConn) Read(p []byte) (int, error) {
+	if c.unread.Len() == 0 {
+		frame, err := kafkatest.ReadFrame(c.Conn)
+		if err != nil {
+			return 0, err
+		}
+		if version := c.fetchVersion.Load(); version > 0 {
+			if frame, err = c.cut(frame, int16(version)); err != nil {
+				return 0, err
+			}
+		}
+		c.unread.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
+	}
+	return c.unread.Read(p)
+}
+
+func (c *cuttingConn) cut(frame []byte, version int16) ([]byte, error) {
+	const headerBytes = 5
+	resp := kmsg.FetchResponse{Version: version}
+	if err := resp.ReadFrom(frame[headerBytes:]); err != nil {
+		return nil, err
+	}
+	for _, topic := range resp.Topics {
+		for i, p := range topic.Partitions {
+			if limit := int(c.limit.Load()); p.Partition == 1 && len(p.RecordBatches) > limit {
+				topic.Partitions[i].RecordBatches = p.RecordBatches[:limit]
+				c.cuts.Add(1)
+			}
+		}
+	}
+	return resp.AppendTo(bytes.Clone(frame[:headerBytes])), nil
+}
+
+// franz-go does not promise to send a partition's limit again after an error, so a new version of it could break the test.
+func TestAConsumerGetsABatchThatTheBrokerCuts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		const size = 3 << 20
 		network := quiretest.NewNetwork()
-		cluster := quiretest.StartCluster(t, 1, quiretest.OnNetwork(network))
-		cluster.CreateTopic("t", 1)
-		var seen atomic.Bool
+		address := quiretest.Start(t, quiretest.OnNetwork(network), quiretest.WithTopic("t", 2, "max.message.bytes=4000000")).Addr()
+		producer := must.Get(kgo.NewClient(kgo.SeedBrokers(address), kgo.Dialer(network.DialContext), kgo.ProducerBatchMaxBytes(2*size),
+			kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner())))
+		defer producer.Close()
+		must.Succeed(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: 1, Value: make([]byte, size)}).FirstErr())
+
+		var limit, cuts atomic.Int32
 		dial := func(ctx context.Context, kind, address string) (net.Conn, error) {
 			conn, err := network.DialContext(ctx, kind, address)
-			return limitSpy{conn, &seen}, err
+			return &cuttingConn{Conn: conn, limit: &limit, cuts: &cuts, fetchVersion: new(atomic.Int32)}, err
 		}
-		config := must.Get(client.Properties{"bootstrap.servers": cluster.Addrs()[0]}.ConsumerConfig(client.Unobserved, "test"))
+		config := must.Get(client.Properties{"bootstrap.servers": address}.ConsumerConfig(client.Unobserved, "test"))
 		consumer := must.Get(config.NewConsumer(kgo.ConsumeTopics("t"), kgo.Dialer(dial)))
 		defer consumer.Close()
-		raised := func() bool {
-			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-			defer cancel()
-			consumer.PollRecords(ctx, 0)
-			return seen.Load()
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		for read := 0; read == 0; {
+			fetches := consumer.PollRecords(ctx, 0)
+			must.Succeed(t, fetches.Err())
+			read = fetches.NumRecords()
 		}
-		if raised() {
-			t.Fatal("the limit grew without a fragment")
-		}
-		budget := consumer.OptValue(kgo.WithDecompressor)
-		for range 20 { // responses with a small batch and a fragment
-			budget.(kgo.HookBrokerRead).OnBrokerRead(kgo.BrokerMetadata{}, kmsg.Fetch.Int16(), 1<<20, 0, 0, nil)
-			budget.(kgo.HookFetchBatchRead).OnFetchBatchRead(kgo.BrokerMetadata{}, "t", 0,
-				kgo.FetchBatchMetrics{NumRecords: 1, CompressedBytes: 200, UncompressedBytes: 200})
-		}
-		if !raised() {
-			t.Error("the fetch session keeps the old limit")
+		if cuts.Load() == 0 {
+			t.Error("no response was cut")
 		}
 	})
 }

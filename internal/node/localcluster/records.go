@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
 )
@@ -192,5 +193,5 @@ func (r *reading) fetch(ctx context.Context, leader kmsg.Requestor, partition in
 	fetched, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
 		Topic: r.topic.Name, Partition: partition, Offset: p.FetchOffset, IsolationLevel: kgo.ReadCommitted(),
 	}, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
-	return fetched, next, fetched.Err
+	return fetched, next, client.WithoutAdvice(fetched.Err)
 }
