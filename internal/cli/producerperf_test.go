@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -70,4 +71,15 @@ func sumOffsets(t *testing.T, address, topic string) (sum int) {
 		sum += n
 	}
 	return sum
+}
+
+func TestTransactionalProducerPerfNamesAMissingLogin(t *testing.T) {
+	t.Parallel()
+	address := quiretest.StartCluster(t, 1, quiretest.WithUser("app", "secret")).Addrs()[0]
+	args := strings.Fields("kafka-producer-perf-test --topic t --num-records 1 --record-size 1 --throughput -1 " +
+		"--transactional-id x --command-property max.block.ms=200 --bootstrap-server " + address)
+	var out strings.Builder
+	if code := cli.Main(args, strings.NewReader(""), &out, &out); code != 1 || !strings.Contains(out.String(), "it may need a SASL login") {
+		t.Errorf("exit code %d: %s", code, out.String())
+	}
 }

@@ -2,6 +2,7 @@ package perf
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -112,11 +113,19 @@ func (p *perfRun) all(ctx context.Context) error {
 // initTransactions asks for the transactional id's producer id, for max.block.ms at most.
 func (p *perfRun) initTransactions(ctx context.Context) error {
 	wait := p.producer.Config.MaxBlock
-	ctx, cancel := context.WithTimeout(ctx, wait)
+	limited, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	_, _, err := p.producer.Client.ProducerID(ctx)
-	if err != nil && ctx.Err() != nil {
-		return javacompat.Throw(javacompat.KafkaErrors+"TimeoutException", fmt.Sprintf("Timeout expired after %dms while awaiting InitProducerId", wait.Milliseconds()))
+	_, _, err := p.producer.Client.ProducerID(limited)
+	if err != nil && limited.Err() != nil {
+		message := fmt.Sprintf("Timeout expired after %dms while awaiting InitProducerId", wait.Milliseconds())
+		timeout := javacompat.Throw(javacompat.KafkaErrors+"TimeoutException", message)
+		// The retries hide that the broker closes each connection, as it does if a login is missing.
+		probe, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		if errors.As(p.producer.Client.Ping(probe), new(*kgo.ErrFirstReadEOF)) {
+			return timeout.CausedBy(errors.New("the broker closes each connection; it may need a SASL login: check security.protocol"))
+		}
+		return timeout
 	}
 	if err != nil {
 		return javacompat.AsException(err)
