@@ -15,6 +15,10 @@ func TestSSL(t *testing.T) {
 		`RULE:CN=(?!Ann)(.*)/$1/,RULE:^.*$/other/`:        "other",
 		`RULE:.*/x/`:      "xx", // Java also replaces the empty match at the end
 		`RULE:CN=Bob/b/,`: "",
+
+		`RULE:(?U)^CN=(\w+?).*$/$1/`:     "A",
+		`RULE:(?iU:cn=(\w+)).*$/$1/`:     "Ann",
+		`RULE:^CN=(\w+),O[(?U)]=.*$/$1/`: "Ann",
 	} {
 		r, err := ParseSSL(rules)
 		if err != nil {

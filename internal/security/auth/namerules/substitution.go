@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"github.com/dlclark/regexp2/v2"
+
+	"github.com/quire-log/quire/internal/base/lazy"
 )
 
 // A substitution is a Java pattern with its replacement.
@@ -12,7 +14,17 @@ type substitution struct {
 	replacement string
 }
 
+// inlineFlags also matches escapes and character classes, so that what only looks like flags in them is left alone.
+var inlineFlags = lazy.Regexp(`(?s)\\.|\[(?:\\.|[^\]\\])*\]|\(\?[a-zA-Z-]+[:)]`)
+
 func compile(pattern string) (*regexp2.Regexp, error) {
+	// Java's flag U selects Unicode. The library calls that u, and its U would make lazy quantifiers greedy.
+	pattern = inlineFlags().ReplaceAllStringFunc(pattern, func(token string) string {
+		if token[0] != '(' {
+			return token
+		}
+		return strings.ReplaceAll(token, "U", "u")
+	})
 	return regexp2.Compile(pattern, regexp2.RE2, regexp2.OptionMaintainCaptureOrder())
 }
 
