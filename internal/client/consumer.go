@@ -97,6 +97,9 @@ func polledPartitions(fetches kgo.Fetches) iter.Seq2[string, *kgo.FetchPartition
 
 // WithoutAdvice removes from the error of a batch that does not decode what franz-go tells programmers to do about it.
 func WithoutAdvice(err error) error {
+	if isFragment(err) {
+		return errors.New("the broker sends only a part of the batch, which may be damaged")
+	}
 	if cause := errors.Unwrap(err); cause != nil && strings.HasSuffix(err.Error(), "use SetOffsets to move past it") {
 		return cause
 	}

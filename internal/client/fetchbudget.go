@@ -13,7 +13,8 @@ import (
 const (
 	FetchBudgetBytes = 24 << 20 // of decoded records per fetch response, exceeded by one batch at most
 	firstFetchBytes  = 1 << 20
-	recordOverhead   = 256 // memory of a kgo.Record besides its key and value
+	recordOverhead   = 256      // memory of a kgo.Record besides its key and value
+	dataResponseMin  = 64 << 10 // a smaller response is taken to have no fragment
 )
 
 // ErrOverBudget follows the records of a partition whose next batch is left for the next fetch. It is no failure.
@@ -30,6 +31,7 @@ type fetchBudget struct {
 
 	fetched, decoded atomic.Int64 // bytes since the last response arrived
 	refused          atomic.Bool  // a batch, since franz-go last asked for a backoff
+	hadData          atomic.Bool  // the last response was not one of errors alone
 }
 
 // FetchBudgetOptions returns the options that give one client a fetchBudget.
@@ -41,11 +43,15 @@ func (b *fetchBudget) options() []kgo.Opt {
 	return []kgo.Opt{kgo.WithDecompressor(b), kgo.WithHooks(b), kgo.RetryBackoffFn(b.backoff)}
 }
 
-// backoff is like franz-go's own, except after a refused batch. franz-go takes that for a failure, and asks at once how long to pause.
+// backoff is franz-go's pause after a failure of any kind. It takes each batch that it could not decode for one, and then asks at once.
+// So there is no pause after a refused batch, and the pauses begin shorter after a response that may have had a fragment.
 func (b *fetchBudget) backoff(failures int) time.Duration {
-	const first, longest, doublingsMax = 250 * time.Millisecond, 5 * time.Second, 5
+	const longest, doublingsMax = 5 * time.Second, 10
+	first := 250 * time.Millisecond // as franz-go's own
 	if b.refused.Swap(false) {
 		return 0
+	} else if b.hadData.Load() {
+		first = 8 * time.Millisecond // a raised limit reaches the broker only after a fetch without the paused partition
 	}
 	pause := first << min(max(failures-1, 0), doublingsMax)
 	return min(pause*4/5+rand.N(pause*2/5), longest)
@@ -62,10 +68,11 @@ func (b *fetchBudget) resize(bytes int64) {
 	b.cl.UpdateFetchMaxBytes(b.limits.resize(int32(min(max(bytes, int64(b.least), 1), int64(b.most)))))
 }
 
-func (b *fetchBudget) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+func (b *fetchBudget) OnBrokerRead(_ kgo.BrokerMetadata, key int16, bytes int, _, _ time.Duration, _ error) {
 	if kmsg.Key(key) == kmsg.Fetch {
 		b.fetched.Store(0)
 		b.decoded.Store(0)
+		b.hadData.Store(bytes >= dataResponseMin)
 	}
 }
 

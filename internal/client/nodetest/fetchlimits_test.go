@@ -101,7 +101,7 @@ func TestAConsumerGetsABatchThatTheBrokerCuts(t *testing.T) {
 		config := must.Get(client.Properties{"bootstrap.servers": address}.ConsumerConfig(client.Unobserved, "test"))
 		consumer := must.Get(config.NewConsumer(kgo.ConsumeTopics("t"), kgo.Dialer(dial)))
 		defer consumer.Close()
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second) // each pause lasts for a fetch of the idle partition
 		defer cancel()
 		for read := 0; read == 0; {
 			fetches := consumer.PollRecords(ctx, 0)
