@@ -198,8 +198,20 @@ func (c *cluster) createUnwritten(topic string, partitions, first int32, configs
 	}
 	resp, err := (&kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{t}}).RequestWith(c.b.Context(), c.nodes[0])
 	c.must(err)
-	c.must(kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+	c.mustApply(resp.Topics[0].ErrorCode, kerr.TopicAlreadyExists)
 }
+
+// mustApply checks the error code of a request that a broker forwards to the controller. Kafka forwards it again if the active
+// controller changes meanwhile, and then answers with ifRepeated although the request took effect.
+func (c *cluster) mustApply(code int16, ifRepeated *kerr.Error) {
+	c.b.Helper()
+	if c.isKafka() && code == ifRepeated.Code {
+		return
+	}
+	c.must(kerr.ErrorForCode(code))
+}
+
+func (c *cluster) isKafka() bool { return len(c.defaults) == 0 }
 
 // write repeats an acks=all produce at one node until it is acknowledged.
 func (c *cluster) write(id int, topic string, partition int32) {

@@ -34,7 +34,9 @@ func (c *cluster) delete(topics ...string) {
 	}
 	resp, err := req.RequestWith(c.b.Context(), c.nodes[0])
 	c.must(err)
-	c.must(kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+	for _, topic := range resp.Topics {
+		c.mustApply(topic.ErrorCode, kerr.UnknownTopicOrPartition)
+	}
 	time.Sleep(300*time.Millisecond + 2*time.Millisecond*time.Duration(len(topics))) // the files are removed
 }
 
