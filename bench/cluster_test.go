@@ -283,12 +283,14 @@ func BenchmarkClusterFailover(b *testing.B) {
 	})
 }
 
-func (c *cluster) controller() int {
+func (c *cluster) controller() int { return int(c.quorum().LeaderID) }
+
+func (c *cluster) quorum() kmsg.DescribeQuorumResponseTopicPartition {
 	resp, err := (&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
 	}}).RequestWith(c.b.Context(), c.nodes[0])
 	c.must(err)
-	return int(resp.Topics[0].Partitions[0].LeaderID)
+	return resp.Topics[0].Partitions[0]
 }
 
 // warmPageCache writes and removes a file. In a virtual machine the first use of a page costs more than a broker's work on it.

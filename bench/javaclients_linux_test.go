@@ -55,6 +55,7 @@ func BenchmarkJavaClients(b *testing.B) {
 }
 
 // alternate returns a round that measures each contender. Each call reverses the order.
+// It also counts the elections of the quorum, which show that a contender's nodes had too little of the machine.
 func alternate(b *testing.B, contenders []contender, measure func(*cluster, []string) []figure) func() []figure {
 	reversed := false
 	return func() []figure {
@@ -67,7 +68,10 @@ func alternate(b *testing.B, contenders []contender, measure func(*cluster, []st
 			awaitQuietDisk(b)
 			c := *who.cluster
 			c.b = b
-			for _, f := range measure(&c, who.configs) {
+			epoch := c.quorum().LeaderEpoch
+			figures := measure(&c, who.configs)
+			elections := figure{"controller elections", float64(c.quorum().LeaderEpoch - epoch)}
+			for _, f := range append(figures, elections) {
 				results[i] = append(results[i], figure{who.name + " " + f.unit, f.value})
 			}
 		}
