@@ -31,6 +31,7 @@ import (
 type cluster struct {
 	// defaults are the topic configs that give what the broker does by default. The nodes themselves have Kafka's settings.
 	defaults []string
+	isKafka  bool
 
 	b         *testing.B
 	owner     *testing.B // its end kills the nodes, also if b was one of its cases when they started
@@ -61,7 +62,8 @@ func newCluster(b *testing.B, name string, size int) *cluster {
 
 func newClusterAt(b *testing.B, name string, size, port int) *cluster {
 	c := &cluster{b: b, owner: b, bin: os.Getenv("KAFKA_BIN"), dir: b.TempDir(), port: port + 50, nodes: make([]node, size)}
-	if name != "kafka" {
+	c.isKafka = name == "kafka"
+	if !c.isKafka {
 		quire, err := program()
 		c.must(err)
 		if name == "previous" {
@@ -205,13 +207,11 @@ func (c *cluster) createUnwritten(topic string, partitions, first int32, configs
 // controller changes meanwhile, and then answers with ifRepeated although the request took effect.
 func (c *cluster) mustApply(code int16, ifRepeated *kerr.Error) {
 	c.b.Helper()
-	if c.isKafka() && code == ifRepeated.Code {
+	if c.isKafka && code == ifRepeated.Code {
 		return
 	}
 	c.must(kerr.ErrorForCode(code))
 }
-
-func (c *cluster) isKafka() bool { return len(c.defaults) == 0 }
 
 // write repeats an acks=all produce at one node until it is acknowledged.
 func (c *cluster) write(id int, topic string, partition int32) {
@@ -285,12 +285,20 @@ func BenchmarkClusterFailover(b *testing.B) {
 
 func (c *cluster) controller() int { return int(c.quorum().LeaderID) }
 
-func (c *cluster) quorum() kmsg.DescribeQuorumResponseTopicPartition {
-	resp, err := (&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
-		{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
-	}}).RequestWith(c.b.Context(), c.nodes[0])
-	c.must(err)
-	return resp.Topics[0].Partitions[0]
+// quorum waits for the end of an election, during which a node answers with an error.
+func (c *cluster) quorum() (state kmsg.DescribeQuorumResponseTopicPartition) {
+	c.await(func(ctx context.Context) bool {
+		resp, err := (&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
+			{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
+		}}).RequestWith(ctx, c.nodes[0])
+		c.must(err)
+		if resp.ErrorCode != 0 {
+			return false
+		}
+		state = resp.Topics[0].Partitions[0]
+		return state.ErrorCode == 0
+	})
+	return state
 }
 
 // warmPageCache writes and removes a file. In a virtual machine the first use of a page costs more than a broker's work on it.

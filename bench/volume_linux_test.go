@@ -147,14 +147,14 @@ func (c *cluster) end() {
 // fillVolumes ends when the page cache is written out. Its figures are those of the first node's volume, for the bytes of its segments.
 func (j *javaClients) fillVolumes(c *cluster, volumes []*rig.Volume, keyed bool, producers int) []figure {
 	flood := func(records int) {
-		if c.isKafka() {
+		if c.isKafka {
 			defer keepWriting(c, volumes)()
 		}
 		j.do(c, "flood", c.nodes[0].addr, "t", records, keyed, producers)
 		c.must(syncAll(volumes))
 	}
 	records := int(*volumeRate * 1e6 * volumeTime.Seconds() / valueBytes)
-	if c.isKafka() {
+	if c.isKafka {
 		flood(records) // compiles its code
 	}
 	flood(producers) // starts the clients' JVM
