@@ -29,8 +29,9 @@ var sections = []struct {
 	title, text string
 }{
 	{private.AdminKey, "Admin routes",
-		"Alter or ClusterAction on the cluster opens every route. The parameters `topic` and `group` name the\n" +
-			"resource. The admin listener serves the same routes under [its own login](../how-to/security.md), without ACLs."},
+		"A user with Alter or ClusterAction on the cluster may call every route in this table. Where a row needs a\n" +
+			"permission on the topic or the group, it means the one in the request's parameter `topic` or `group`.\n" +
+			"The admin listener serves the same routes under [its own login](../how-to/security.md), without ACLs."},
 	{private.ConsoleKey, "Console routes",
 		"The row `*` applies to the node that relays a request, which must use the inter-broker listener.\n" +
 			"The others apply to the console's user. [The console's API](console-api.md) describes them."},
