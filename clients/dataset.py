@@ -125,8 +125,16 @@ class Dataset:
         config = {"max.message.bytes": BATCH_MAX, **(config or {})}
         topic = NewTopic(self.topic, self.partitions, replicas, config={name: str(value) for name, value in config.items()})
         admin.create_topics([topic])[self.topic].result(PATIENCE)
-        ends = {TopicPartition(self.topic, partition): OffsetSpec.latest() for partition in range(self.partitions)}
-        wait("all leaders answer", lambda: [end.result(PATIENCE) for end in admin.list_offsets(ends, request_timeout=5).values()])
+        wait("all leaders answer", lambda: self.end_offsets(admin, IsolationLevel.READ_UNCOMMITTED))
+
+    def end_offsets(self, admin: AdminClient, isolation: IsolationLevel) -> dict[int, int]:
+        """Returns the end offset of each partition, or raises an exception. The caller may try again with the same client."""
+        # list_offsets uses librdkafka's cached metadata and does not refresh it. Without list_topics, one answer
+        # from a broker that does not know the new topic yet would make every later call fail too.
+        admin.list_topics(timeout=10)
+        latest = {TopicPartition(self.topic, partition): OffsetSpec.latest() for partition in range(self.partitions)}
+        answers = admin.list_offsets(latest, isolation_level=isolation, request_timeout=5)
+        return {at.partition: end.result(PATIENCE).offset for at, end in answers.items()}
 
     def write(self, bootstrap: str) -> None:
         """Writes all records to the empty topic, and notes their offsets."""
@@ -151,12 +159,7 @@ class Dataset:
     def await_markers(self, bootstrap: str) -> None:
         """A producer learns that its transaction has ended before the partitions do, so the next one of another could overlap it."""
         admin = AdminClient({"bootstrap.servers": bootstrap, "log_level": 0})
-        latest = {TopicPartition(self.topic, partition): OffsetSpec.latest() for partition in range(self.partitions)}
-
-        def ends(isolation: IsolationLevel) -> dict[int, int]:
-            answers = admin.list_offsets(latest, isolation_level=isolation, request_timeout=5)
-            return {at.partition: end.result(PATIENCE).offset for at, end in answers.items()}
-
+        ends = partial(self.end_offsets, admin)
         wait("no transaction is open", lambda: ends(IsolationLevel.READ_COMMITTED) == ends(IsolationLevel.READ_UNCOMMITTED))
 
     def write_round(self, producers: list[Producer], each: Round, ahead_ms: int) -> None:
