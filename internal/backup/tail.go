@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 
@@ -17,14 +18,23 @@ import (
 // records by leader epoch and offset, but the epochs of two clusters are unrelated. So the old cluster's batches, and those that both have,
 // get one epoch that precedes all of the new cluster's.
 
+// A tailError is a failure of the former main cluster. It has no Unwrap method, so RestoreLoss does not retry it:
+// a Tail describes one leader epoch, and only the caller can describe the next one.
+type tailError struct{ error }
+
 // RestoreTail is RestoreLoss for the records that only a former main cluster has. c is its successor.
+// It retries only the successor's failures. After a transient error, call it again with a Tail from new metadata.
 func RestoreTail(ctx context.Context, c *Cluster, t transfer.Tail) (LossResult, error) {
 	loss := metadata.Loss{
 		Topic: t.Log.Topic, TopicID: kmeta.UUID(t.Successor).String(), Partition: t.Log.Partition,
 		From: record.Offset(t.Fork), To: record.Offset(t.End), Epoch: tailEpoch(t), TimeMs: t.OpenedMs,
 	}
 	incident := metadata.Incident{StoredLoss: metadata.StoredLoss{Loss: loss, ID: loss.ID()}}
-	return RestoreLoss(ctx, c, &Inventory{}, incident, LossOptions{tail: &t})
+	result, err := RestoreLoss(ctx, c, &Inventory{}, incident, LossOptions{tail: &t})
+	if failure, ok := errors.AsType[tailError](err); ok {
+		return result, fmt.Errorf("the old main cluster: %w", failure.error)
+	}
+	return result, err
 }
 
 // CoversTail reports whether the result of RestoreTail has left out only records that are obsolete. It fails if another run can write more.
@@ -65,7 +75,7 @@ func (r *lossRestore) readTail(ctx context.Context, each func(record.Batch) erro
 		for log.Offset < log.End && len(batches) < bytesPerRequest {
 			e, err := log.Next(ctx)
 			if err != nil {
-				return fmt.Errorf("the old main cluster: %w", err)
+				return tailError{err}
 			}
 			if e.Magic() < 2 {
 				return fmt.Errorf("%s has messages of an old format at offset %d, which can only be exported", t.Log, e.BaseOffset())

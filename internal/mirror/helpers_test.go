@@ -150,7 +150,10 @@ func (p *place) request(ctx context.Context, address string, req kmsg.Request) (
 }
 
 // A process is the connections of one command. Once it is dead, it sends nothing more.
-type process struct{ requestsLeft atomic.Int64 }
+type process struct {
+	requestsLeft atomic.Int64
+	before       func(*place, kmsg.Request) // unless it is nil, it runs before each request
+}
 
 func newProcess(requests int64) *process {
 	p := &process{}
@@ -160,10 +163,27 @@ func newProcess(requests int64) *process {
 
 func (pr *process) dead() bool { return pr.requestsLeft.Load() < 0 }
 
+// restartAt restarts a single node, which gives its partitions a new leader epoch. It does so just before one of the fetch and
+// produce requests that the process sends there, counted from 0. The result reports whether that has happened.
+func (pr *process) restartAt(at *place, n int64) (restarted func() bool) {
+	var sent atomic.Int64
+	pr.before = func(to *place, req kmsg.Request) {
+		movesRecords := req.Key() == kmsg.Fetch.Int16() || req.Key() == kmsg.Produce.Int16()
+		if to == at && movesRecords && sent.Add(1) == n+1 {
+			at.Stop(1)
+			at.Restart(1)
+		}
+	}
+	return func() bool { return sent.Load() > n }
+}
+
 func (pr *process) to(p *place) *transfer.Cluster {
 	return transfer.NewCluster(poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
 		if pr.requestsLeft.Add(-1) < 0 {
 			return nil, net.ErrClosed
+		}
+		if pr.before != nil {
+			pr.before(p, req)
 		}
 		return p.request(ctx, address, req)
 	}), p.Addrs())

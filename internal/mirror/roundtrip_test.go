@@ -40,6 +40,7 @@ type roundTripHistory struct {
 	main, standby *place
 	out, back     *pair
 	random        *rand.Rand
+	restarts      *rand.Rand // apart from random, so that restarts do not change which steps a seed takes
 	want          model
 	count         int
 	named         string // the warnings of all commands
@@ -150,7 +151,12 @@ func (h *roundTripHistory) failOver() {
 func (h *roundTripHistory) reverse(p *pair) {
 	expires := transfer.Stricter("retention.ms", p.to.configs(), p.from.configs())
 	h.command("a reversal", 250, func(ctx context.Context, pr *process) error {
+		restarted := pr.restartAt([]*place{p.from, p.from, p.to}[h.restarts.IntN(3)], h.restarts.Int64N(20))
 		r, result, err := p.restoreAs(ctx, pr, exports{}.store)
+		if restarted() && !pr.dead() {
+			h.reached["a leader changes during a reversal"] = true
+			same(h.t, "LIVENESS: the error of a reversal with a change of leader", fmt.Sprint(err), "<nil>")
+		}
 		for _, e := range result.Deleted {
 			exported := e.Topic == "t" && expires
 			same(h.t, "SAFETY: whether "+e.Topic+" is exported", []bool{!e.Restored, e.Older != "" && !exported}, []bool{exported, false})
@@ -262,13 +268,14 @@ func TestRoundTripHistories(t *testing.T) {
 		"a rehearsal": seeds.AtLeast(0.4), "a switch": seeds.AtLeast(0.3), "a failover": seeds.AtLeast(0.5),
 		"records are restored": seeds.AtLeast(0.5), "a version is moved": seeds.AtLeast(0.1),
 		"a reversal dies": seeds.AtLeast(0.5), "a promotion dies": seeds.AtLeast(0.3), "a failover dies": seeds.AtLeast(0.1),
-		"the end of a rehearsal dies": seeds.AtLeast(0.1),
+		"the end of a rehearsal dies": seeds.AtLeast(0.1), "a leader changes during a reversal": seeds.AtLeast(0.3),
 	})
 	for _, seed := range (seeds.Plan{Default: 1, CI: 12, Long: 200, Failed: []uint64{13}}).List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := &roundTripHistory{
-					t: t, random: rand.New(rand.NewPCG(seed, 0)), want: newModel(), reached: map[string]bool{},
+					t: t, want: newModel(), reached: map[string]bool{},
+					random: rand.New(rand.NewPCG(seed, 0)), restarts: rand.New(rand.NewPCG(seed, 1)),
 					main:    newPlace(t, 1, asSuperUser...),
 					standby: newPlace(t, 1, append(slices.Clone(asSuperUser), quiretest.With("log.retention.hours", "100"))...),
 				}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -413,6 +414,44 @@ func TestLateRecordsAreRestoredByTheRulesOfALoss(t *testing.T) {
 		p.from.reconnect()
 		same(t, "the offset of a group that was never copied", p.from.committed("only here").At, int64(3))
 	})
+}
+
+// keeps I12
+func TestAReversalContinuesAfterAChangeOfLeader(t *testing.T) {
+	for _, side := range []string{"old main", "new main"} {
+		for request, restarted := int64(0), true; restarted; request++ {
+			restarted = false
+			t.Run(fmt.Sprint(side, " ", request), func(t *testing.T) {
+				withPair(t, quire, func(t *testing.T, p *pair) {
+					p.from.CreateTopic("u", 2)
+					p.from.write("a=copied")
+					p.start()
+					p.kill()
+					p.from.write("a=late")
+					produce(t, p.from.client, "u", 0, "a=first")
+					produce(t, p.from.client, "u", 1, "a=second")
+					p.to.failOver()
+					p.to.write("a=new")
+
+					pr := newProcess(math.MaxInt64)
+					hasRestarted := pr.restartAt(map[string]*place{"old main": p.from, "new main": p.to}[side], request)
+					_, _, err := p.restoreAs(t.Context(), pr, refuseExport)
+					restarted = hasRestarted()
+					must.Succeed(t, err)
+					if request == 0 && !restarted {
+						t.Fatal("the node was never restarted")
+					}
+					var values []string
+					for _, partition := range slices.Concat(p.to.read("t"), p.to.read("u")) {
+						for _, r := range partition.Records {
+							values = append(values, r.Value)
+						}
+					}
+					same(t, "the records", values, []string{"copied", "new", "late", "first", "second"})
+				})
+			})
+		}
+	}
 }
 
 // keeps I12

@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/backup/lostrecords"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/mirror"
 	"github.com/quire-log/quire/internal/transfer"
@@ -103,20 +104,30 @@ func (c *openCommand) reverseAfterPromotion(ctx context.Context, source, target 
 	return c.reverse(ctx, r, target, source, &exportDir{})
 }
 
-// restorer writes late records to the new main cluster, and says what it has left out.
+// restorer writes late records to the new main cluster. After a transient error, a reversal restores all partitions of the topic again.
+// A partition that was finished is then reported only if more records were written.
 func (c *openCommand) restorer(successor *transfer.Cluster) mirror.Restorer {
+	finished := map[client.TopicPartition]bool{}
 	return func(ctx context.Context, t transfer.Tail) (complete bool, _ error) {
 		result, err := backup.RestoreTail(ctx, successor, t)
 		if err != nil {
 			return false, err
 		}
-		c.say("Wrote %s to the end of %s.", command.Count(result.Counts[lostrecords.Restored], "late record"), t.Log)
-		for disposition, n := range result.Counts {
-			if reason := lostrecords.Disposition(disposition).Reason(); reason != "" && n > 0 {
-				c.say("Left out %s %s.", command.Count(n, "record"), reason)
-			}
+		if !finished[t.Log.TopicPartition] || result.Counts[lostrecords.Restored] > 0 {
+			c.showRestored(t.Log, result.Counts)
 		}
-		return result.CoversTail(t)
+		complete, err = result.CoversTail(t)
+		finished[t.Log.TopicPartition] = err == nil
+		return complete, err
+	}
+}
+
+func (c *openCommand) showRestored(log transfer.Log, counts lostrecords.Counts) {
+	c.say("Wrote %s to the end of %s.", command.Count(counts[lostrecords.Restored], "late record"), log)
+	for disposition, n := range counts {
+		if reason := lostrecords.Disposition(disposition).Reason(); reason != "" && n > 0 {
+			c.say("Left out %s %s.", command.Count(n, "record"), reason)
+		}
 	}
 }
 
