@@ -51,7 +51,12 @@ def fill(nodes: list[Node]) -> None:
 
 
 def produce(nodes: list[Node], first: int, end: int) -> None:
-    run("kafka-console-producer", *server(nodes), "--topic", "in", "--reader-property", "parse.key=true", text="".join(f"{i}\t{i}\n" for i in range(first, end)))
+    send(nodes, "in", "".join(f"{i}\t{i}\n" for i in range(first, end)), "--reader-property", "parse.key=true")
+
+
+def send(nodes: list[Node], topic: str, lines: str, *more: str) -> None:
+    # By default the console producer drops a record after three retries, and exits with 0. A new leader can take longer to be ready.
+    run("kafka-console-producer", *server(nodes), "--topic", topic, "--command-property", "retries=1000", *more, text=lines)
 
 
 def start_copier(nodes: list[Node], size: int, *more: str) -> Process:
@@ -128,7 +133,7 @@ def part(checks: Checks, work: str) -> None:
         kafka[0].start_kafka()
         nodes = start_cluster(work + "/moved", "YmFja3VwLWNsdXN0ZXItNA", 1)
         run("kafka-topics", *server(kafka), "--create", "--topic", "trimmed")
-        run("kafka-console-producer", *server(kafka), "--topic", "trimmed", text="gone\ngone\n")
+        send(kafka, "trimmed", "gone\ngone\n")
         with open(work + "/trim.json", "w") as f:
             f.write('{"version": 1, "partitions": [{"topic": "trimmed", "partition": 0, "offset": 2}]}')
         run("kafka-delete-records", *server(kafka), "--offset-json-file", work + "/trim.json")
@@ -149,7 +154,7 @@ def part(checks: Checks, work: str) -> None:
         nodes[0].start_kafka()
         if read(nodes, "in", RECORDS + 1000) != source or read(nodes, "out", RECORDS + 1000) != output:
             raise Failed("Kafka serves other records from the restored directory")
-        run("kafka-console-producer", *server(nodes), "--topic", "trimmed", text="next\n")
+        send(nodes, "trimmed", "next\n")
         if (ends := run("kafka-get-offsets", *server(nodes), "--topic", "trimmed").strip()) != "trimmed:0:3":
             raise Failed(ends)
 

@@ -346,6 +346,7 @@ class Run:
         self.decoded()
         with self.checks.check("Apache Kafka starts in its place"):
             self.node.start_kafka()
+        self.each("Apache Kafka has loaded what is committed", self.committed)  # until then it lists no groups, without an error
         self.tools("Apache Kafka in its place")
         with self.checks.check("Apache Kafka stops"):
             self.node.stop()

@@ -143,6 +143,7 @@ def part(checks: Checks, work: str) -> None:
         application.write(standby, "new")
         for node in primary.nodes:  # together, because none listens without a quorum
             node.process = Process(node.process.p.args, node.process.log)
+        primary.run("cluster", "status", "--wait", "--brokers", "3")  # or a late broker would keep the deleted topics as strays
         wait("the old main cluster is back", lambda: len(offsets(primary)) == PARTITIONS)
         mirror = Process(outward, work + "/outward.log")
         said = follow("Turn around", "--export", work + "/late")  # as the guide says for a shorter retention

@@ -57,6 +57,7 @@ def part(checks: Checks, work: str) -> None:
 
     settings = ["remote.storage.enable=true", "local.retention.bytes=1", "segment.bytes=1048576"]
     wait("the topic exists", lambda: tool("kafka-topics", "--create", "--if-not-exists", "--replication-factor", "3", *("--config=" + s for s in settings)) or True)
+    wait("every node has the topic", local_starts)
     with checks.check("tiered: records are taken and kept while the store is down"):
         produce(0, 10_000)
         wait("an upload fails", lambda: any("s3://quire/test" in n.process.tail(100) for n in nodes.values()))

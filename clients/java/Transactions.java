@@ -3,6 +3,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.Set;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -73,6 +74,20 @@ public class Transactions {
         return values;
     }
 
+    /** readEnded is read_committed once no transaction is open. A commit or an abort returns before its markers are written. */
+    static List<String> readEnded(String topic) throws InterruptedException {
+        TopicPartition tp = new TopicPartition(topic, 0);
+        try (KafkaConsumer<String, String> all = consumer("read_uncommitted", null, "classic");
+             KafkaConsumer<String, String> stable = consumer("read_committed", null, "classic")) {
+            long end = all.endOffsets(List.of(tp), Duration.ofMinutes(1)).get(tp);
+            for (long by = System.currentTimeMillis() + 120000; stable.endOffsets(List.of(tp), Duration.ofMinutes(1)).get(tp) < end; ) {
+                if (System.currentTimeMillis() > by) throw new IllegalStateException("a transaction stays open in " + topic);
+                Thread.sleep(50);
+            }
+        }
+        return read(topic, "read_committed");
+    }
+
     static void send(KafkaProducer<String, String> p, String topic, String... values) {
         for (String v : values) p.send(new ProducerRecord<>(topic, 0, null, v));
     }
@@ -106,12 +121,13 @@ public class Transactions {
                     p.flush(); // of what still lingers an abort sends nothing
                     p.sendOffsetsToTransaction(Map.of(tp, new OffsetAndMetadata(c.position(tp))), c.groupMetadata());
                     if (commits) p.commitTransaction(); else p.abortTransaction();
+                    c.committed(Set.of(tp), Duration.ofMinutes(2)); // unlike Admin, a consumer waits for the transaction's marker
                 }
                 Map<TopicPartition, OffsetAndMetadata> at = admin.listConsumerGroupOffsets(group).partitionsToOffsetAndMetadata().get();
                 want(at.get(tp) == null ? -1L : at.get(tp).offset(), commits ? 4L : -1L); // three records and the marker
             }
         }
-        want(read(out, "read_committed"), List.of("1!", "2!", "3!"));
+        want(readEnded(out), List.of("1!", "2!", "3!"));
         want(read(out, "read_uncommitted"), List.of("1!", "2!", "3!", "1!", "2!", "3!"));
     }
 
@@ -126,14 +142,14 @@ public class Transactions {
                 p.beginTransaction();
                 send(p, "transactions", "a", "b");
                 p.commitTransaction();
-                want(read("transactions", "read_committed"), List.of("a", "b"));
+                want(readEnded("transactions"), List.of("a", "b"));
             });
             check("what is aborted is not", () -> {
                 p.beginTransaction();
                 send(p, "transactions", "c");
                 p.flush();
                 p.abortTransaction();
-                want(read("transactions", "read_committed"), List.of("a", "b"));
+                want(readEnded("transactions"), List.of("a", "b"));
                 want(read("transactions", "read_uncommitted"), List.of("a", "b", "c"));
             });
             check("what is open is not yet, nor what comes after it", () -> {
@@ -147,7 +163,7 @@ public class Transactions {
                 }
                 want(read("transactions", "read_committed"), List.of("a", "b"));
                 p.commitTransaction();
-                want(read("transactions", "read_committed"), List.of("a", "b", "d", "e"));
+                want(readEnded("transactions"), List.of("a", "b", "d", "e"));
             });
         }
         check("a producer is fenced by the next one of its id", () -> {
@@ -167,7 +183,7 @@ public class Transactions {
                     send(next, "fencing", "kept");
                     next.commitTransaction();
                 }
-                want(read("fencing", "read_committed"), List.of("kept"));
+                want(readEnded("fencing"), List.of("kept"));
             }
         });
         for (String protocol : new String[] {"classic", "consumer"})
