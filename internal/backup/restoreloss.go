@@ -31,7 +31,7 @@ type LossOptions struct {
 	// Show, unless it is nil, gets each batch of a dry run.
 	Show func(record.Batch) error
 
-	tail *transfer.Tail // see RestoreTail
+	tail *transfer.Tail // see TailRestorer
 }
 
 // A lossRestore is one attempt of RestoreLoss, in one leader epoch.
@@ -42,7 +42,6 @@ type lossRestore struct {
 	loss      metadata.Incident
 	from      record.Offset
 	live      *source
-	written   *int64        // records, by all attempts
 	liveFrom  int64         // where the reading of the partition begins
 	copiedMs  int64         // the time of the oldest copy
 	found     bool          // a copy reaches the loss
@@ -62,6 +61,8 @@ type LossResult struct {
 	Warnings []string
 	// Unavailable means that the cluster has failed for longer than its Patience.
 	Unavailable bool
+
+	written int64 // records, by all attempts
 }
 
 func (r *lossRestore) warn(format string, args ...any) {
@@ -76,22 +77,19 @@ func RestoreLoss(ctx context.Context, c *Cluster, inv *Inventory, loss metadata.
 	if loss.Topic == "" {
 		return result, errors.New("the loss is not of one partition")
 	}
-	var written int64
-	err = c.Retry(ctx, func() int64 { return written }, func() (err error) {
+	err = c.Retry(ctx, func() int64 { return result.written }, func() (err error) {
 		defer func() {
 			if result.Unavailable = client.IsTransient(err); result.Unavailable {
 				inv.routes.Store(nil)
 			}
 		}()
-		r := &lossRestore{
-			cluster: c, inventory: inv, o: o, loss: loss, from: max(loss.FirstOffset(), 0), written: &written, result: &result,
-		}
+		r := &lossRestore{cluster: c, inventory: inv, o: o, loss: loss, from: max(loss.FirstOffset(), 0), result: &result}
 		r.copiedMs, result.Warnings = loss.TimeMs, nil
 		selection, copies, err := r.choose(ctx)
 		if err != nil {
 			return err
 		}
-		if decided := selection.Decide(); written == 0 { // a later attempt finds this call's own records
+		if decided := selection.Decide(); result.written == 0 { // a later attempt finds this call's own records
 			result.Counts, result.AwaitsMarker = decided, selection.AwaitsMarker()
 		}
 		return r.write(ctx, selection, copies)
@@ -285,7 +283,7 @@ func (r *lossRestore) produce(ctx context.Context, b record.Batch) error {
 	if err := transfer.ResponseError(answer.ErrorCode, answer.ErrorMessage, "writing to %s", r.live); err != nil {
 		return err
 	}
-	*r.written += int64(b.Count())
+	r.result.written += int64(b.Count())
 	return nil
 }
 

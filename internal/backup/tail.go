@@ -22,22 +22,39 @@ import (
 // a Tail describes one leader epoch, and only the caller can describe the next one.
 type tailError struct{ error }
 
-// RestoreTail is RestoreLoss for the records that only a former main cluster has. c is its successor.
-// It retries only the successor's failures. After a transient error, call it again with a Tail from new metadata.
-func RestoreTail(ctx context.Context, c *Cluster, t transfer.Tail) (LossResult, error) {
+// A TailRestorer restores the records that only a former main cluster has. It is not safe for concurrent use.
+type TailRestorer struct {
+	successor *Cluster
+	written   map[client.TopicPartition]int64 // records, by all calls of Restore
+}
+
+// NewTailRestorer returns a TailRestorer for one command.
+func NewTailRestorer(successor *Cluster) *TailRestorer {
+	return &TailRestorer{successor: successor, written: map[client.TopicPartition]int64{}}
+}
+
+// Restore is RestoreLoss for one partition. It retries only the successor's failures. After a transient error, call it again
+// with a Tail from new metadata. The records that earlier calls have written still count as Restored.
+func (r *TailRestorer) Restore(ctx context.Context, t transfer.Tail) (LossResult, error) {
 	loss := metadata.Loss{
 		Topic: t.Log.Topic, TopicID: kmeta.UUID(t.Successor).String(), Partition: t.Log.Partition,
 		From: record.Offset(t.Fork), To: record.Offset(t.End), Epoch: tailEpoch(t), TimeMs: t.OpenedMs,
 	}
 	incident := metadata.Incident{StoredLoss: metadata.StoredLoss{Loss: loss, ID: loss.ID()}}
-	result, err := RestoreLoss(ctx, c, &Inventory{}, incident, LossOptions{tail: &t})
+	result, err := RestoreLoss(ctx, r.successor, &Inventory{}, incident, LossOptions{tail: &t})
+
+	earlier := min(r.written[t.Log.TopicPartition], result.Counts[lostrecords.Present])
+	result.Counts[lostrecords.Present] -= earlier
+	result.Counts[lostrecords.Restored] += earlier
+	r.written[t.Log.TopicPartition] += result.written
+
 	if failure, ok := errors.AsType[tailError](err); ok {
 		return result, fmt.Errorf("the old main cluster: %w", failure.error)
 	}
 	return result, err
 }
 
-// CoversTail reports whether the result of RestoreTail has left out only records that are obsolete. It fails if another run can write more.
+// CoversTail reports whether a TailRestorer has left out only records that are obsolete. It fails if another run can write more.
 func (r LossResult) CoversTail(t transfer.Tail) (bool, error) {
 	if r.TooLarge > 0 {
 		return false, fmt.Errorf("%d records are above the size limit with the header %s: "+

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/backup/lostrecords"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -358,7 +359,8 @@ type pair struct {
 	options  Options
 	mirror   *Mirror
 	process  *process
-	shown    []string // the warnings of verify
+	shown    []string                      // the warnings of verify
+	restored map[string]lostrecords.Counts // by partition, of the last reversal
 }
 
 func newPair(from, to *place) *pair {

@@ -2,11 +2,13 @@ package mirror
 
 import (
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -15,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/backup/lostrecords"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/transfer"
@@ -26,11 +29,14 @@ func (p *pair) restoreAs(ctx context.Context, pr *process, export Exporter) (*Re
 	if err != nil {
 		return nil, ReversalResult{}, err
 	}
+	tails := backup.NewTailRestorer(pr.to(p.to))
+	p.restored = map[string]lostrecords.Counts{}
 	r.Restore = func(ctx context.Context, t transfer.Tail) (bool, error) {
-		result, err := backup.RestoreTail(ctx, pr.to(p.to), t)
+		result, err := tails.Restore(ctx, t)
 		if err != nil {
 			return false, err
 		}
+		p.restored[t.Log.String()] = result.Counts
 		return result.CoversTail(t)
 	}
 	result, err := r.Run(ctx, export)
@@ -418,6 +424,11 @@ func TestLateRecordsAreRestoredByTheRulesOfALoss(t *testing.T) {
 
 // keeps I12
 func TestAReversalContinuesAfterAChangeOfLeader(t *testing.T) {
+	// A record with this key takes a fetch of its own, so a leader can also change when a partition is partly restored.
+	random := make([]byte, 300<<10)
+	_, err := rand.NewChaCha8([32]byte{}).Read(random)
+	must.Succeed(t, err)
+	largeKey := hex.EncodeToString(random)
 	for _, side := range []string{"old main", "new main"} {
 		for request, restarted := int64(0), true; restarted; request++ {
 			restarted = false
@@ -427,7 +438,7 @@ func TestAReversalContinuesAfterAChangeOfLeader(t *testing.T) {
 					p.from.write("a=copied")
 					p.start()
 					p.kill()
-					p.from.write("a=late")
+					p.from.write(largeKey+"=late", largeKey+"=later", largeKey+"=last")
 					produce(t, p.from.client, "u", 0, "a=first")
 					produce(t, p.from.client, "u", 1, "a=second")
 					p.to.failOver()
@@ -447,7 +458,10 @@ func TestAReversalContinuesAfterAChangeOfLeader(t *testing.T) {
 							values = append(values, r.Value)
 						}
 					}
-					same(t, "the records", values, []string{"copied", "new", "late", "first", "second"})
+					same(t, "the records", values, []string{"copied", "new", "late", "later", "last", "first", "second"})
+					same(t, "the counts", p.restored, map[string]lostrecords.Counts{
+						"t-0": {lostrecords.Restored: 3}, "u-0": {lostrecords.Restored: 1}, "u-1": {lostrecords.Restored: 1},
+					})
 				})
 			})
 		}

@@ -104,21 +104,20 @@ func (c *openCommand) reverseAfterPromotion(ctx context.Context, source, target 
 	return c.reverse(ctx, r, target, source, &exportDir{})
 }
 
-// restorer writes late records to the new main cluster. After a transient error, a reversal restores all partitions of the topic again.
-// A partition that was finished is then reported only if more records were written.
+// restorer writes late records to the new main cluster. After a transient error, a reversal restores all partitions of the topic again,
+// so a partition is reported a second time only if its counts have changed.
 func (c *openCommand) restorer(successor *transfer.Cluster) mirror.Restorer {
-	finished := map[client.TopicPartition]bool{}
+	tails, shown := backup.NewTailRestorer(successor), map[client.TopicPartition]lostrecords.Counts{}
 	return func(ctx context.Context, t transfer.Tail) (complete bool, _ error) {
-		result, err := backup.RestoreTail(ctx, successor, t)
+		result, err := tails.Restore(ctx, t)
 		if err != nil {
 			return false, err
 		}
-		if !finished[t.Log.TopicPartition] || result.Counts[lostrecords.Restored] > 0 {
+		if counts, ok := shown[t.Log.TopicPartition]; !ok || counts != result.Counts {
+			shown[t.Log.TopicPartition] = result.Counts
 			c.showRestored(t.Log, result.Counts)
 		}
-		complete, err = result.CoversTail(t)
-		finished[t.Log.TopicPartition] = err == nil
-		return complete, err
+		return result.CoversTail(t)
 	}
 }
 
