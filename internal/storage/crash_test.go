@@ -74,6 +74,8 @@ func transactional(b *record.Builder) { b.Attributes |= record.AttrTransactional
 type workload struct {
 	rng      *rand.Rand
 	l        *Log
+	epoch    [3]int16
+	newest   int16 // the highest epoch that any producer has had
 	sequence [3]int32
 	open     [3]bool
 	time     int64
@@ -123,14 +125,14 @@ func (w *workload) step() error {
 		if !w.open[p] {
 			return nil
 		}
-		m := record.AppendEndTxnMarker(nil, int64(p), 0, w.rng.IntN(2) == 0, 1, w.time)
+		m := record.AppendEndTxnMarker(nil, int64(p), w.epoch[p], w.rng.IntN(2) == 0, 1, w.time)
 		if _, err := w.l.Append(m, AppendOptions{LeaderEpoch: 1, Origin: FromCoordinator}); err != nil {
 			return err
 		}
 		w.open[p], w.end = false, w.l.EndOffset()
 	default:
 		n := 1 + w.rng.IntN(4)
-		change := []func(*record.Builder){by(int64(p), 0, w.sequence[p])}
+		change := []func(*record.Builder){by(int64(p), w.epoch[p], w.sequence[p])}
 		if p == 2 || w.open[p] {
 			change = append(change, transactional)
 		}
@@ -152,10 +154,16 @@ func (w *workload) step() error {
 	return nil
 }
 
-// resync makes the producers go on from what the log knows of them.
+// resync makes the producers go on from what the log knows of them. One that starts again at sequence 0 takes a new epoch, as a real
+// producer does. Otherwise a crash could bring back a snapshot with its earlier batches, and the new ones would be their duplicates.
 func (w *workload) resync() {
 	w.sequence, w.open = [3]int32{}, [3]bool{}
+	w.newest++
+	w.epoch = [3]int16{w.newest, w.newest, w.newest}
 	for _, p := range w.l.Producers().All() {
+		if p.LastSequence >= 0 {
+			w.epoch[p.ProducerID] = p.ProducerEpoch
+		}
 		w.sequence[p.ProducerID] = p.LastSequence + 1
 		w.open[p.ProducerID] = p.CurrentTxnStart >= 0
 	}
