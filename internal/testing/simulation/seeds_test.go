@@ -116,7 +116,7 @@ func runSchedule(c *cluster) {
 	if c.random.IntN(4) == 0 {
 		roundTrip := time.Duration(c.random.IntN(301)) * time.Millisecond
 		c.log.Info("SIMULATION", "round trip", roundTrip, "dedicated controllers", dedicated)
-		c.net.setRoundTrip(roundTrip)
+		c.slowDownLinks(roundTrip)
 	}
 	if *clockSteps {
 		s.quietClockSteps()
