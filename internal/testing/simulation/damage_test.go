@@ -47,9 +47,20 @@ func (s *schedule) damageSegment() {
 	s.must(err)
 	s.must(errorOf(f.WriteAt(damaged, int64(at))))
 	s.must(f.Close())
-	s.await("the segment is repaired", func() bool {
+	// A pass of the scrub asks another replica about each segment in turn, and the logs grow meanwhile.
+	limit := livenessLimit + s.net.roundTrips(2*s.countSegments(id))
+	s.awaitWithin(limit, "the segment is repaired", func() bool {
 		time.Sleep(200 * time.Millisecond)
 		now, _ := vfs.ReadFile(files, name) // it is absent for a moment during a repair
 		return bytes.Equal(now, intact) || own.partition.Gone()
 	})
+}
+
+func (c *cluster) countSegments(id int32) (count int64) {
+	for _, p := range c.node(id).Replicas().Partitions() {
+		if log := p.Log(); log != nil {
+			count += int64(len(log.LogSegments()))
+		}
+	}
+	return count
 }
