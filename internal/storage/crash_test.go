@@ -81,8 +81,8 @@ type workload struct {
 	time     int64
 	acked    Offset // a flush covered everything below, and nothing took it back
 	start    Offset // the log start that was asked for last
-	// forgotten is start at the last crash that kept a recovery point. The producers of the deleted batches that it has brought back
-	// may be unknown, because recovery begins at a later snapshot.
+	// forgotten is start at the last crash. The producers of the deleted batches that it has brought back may be unknown, because
+	// recovery begins at a later snapshot. That needs no checkpoint: the log's own files show how far it was flushed.
 	forgotten Offset
 	end       Offset // of the last batch, at least: a truncation inside a batch leaves offsets without records behind
 }
@@ -214,8 +214,9 @@ func TestCrashAnywhere(t *testing.T) {
 				}
 				tell(Event{Kind: "crash", Offset: l.EndOffset(), Cause: fmt.Sprintf("life %d, acknowledged %d: %v", life, w.acked, err)})
 				l.Abandon()
+				w.forgotten = w.start
 				if seed%2 == 1 {
-					flushed, w.forgotten = l.StoredRecoveryPoint(), w.start
+					flushed = l.StoredRecoveryPoint()
 				}
 				if seed%4 > 1 {
 					start = l.StartOffset()

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -40,5 +41,25 @@ func TestCrashWhileTruncatingInsideTheFirstBatch(t *testing.T) {
 			}
 			l.Abandon()
 		}
+	}
+}
+
+// The first truncation writes a snapshot at offset 8. The third must not load it, because the second has removed a batch below it.
+func TestTruncationRemovesLaterProducerSnapshots(t *testing.T) {
+	const kept, removed, replacing = 1, 2, 3
+	l, err := OpenLog(testOptions(newMem(t), testConfig()))
+	must.Succeed(t, err)
+	defer l.Abandon()
+	write := func(producerID int64, sequence int32) error {
+		return errOf(l.Append(batch(4, 1000, by(producerID, 0, sequence)), AppendOptions{LeaderEpoch: 1}))
+	}
+	must.Succeed(t, write(kept, 0), write(removed, 0), write(removed, 4), l.Truncate(8), l.Truncate(4))
+	must.Succeed(t, write(replacing, 0), write(replacing, 4), l.Truncate(8))
+	var known []int64
+	for _, p := range l.Producers().All() {
+		known = append(known, p.ProducerID)
+	}
+	if slices.Sort(known); !slices.Equal(known, []int64{kept, replacing}) {
+		t.Errorf("the log knows the producers %v", known)
 	}
 }
