@@ -33,8 +33,10 @@ var sections = []struct {
 			"permission on the topic or the group, it means the one in the request's parameter `topic` or `group`.\n" +
 			"The admin listener serves the same routes under [its own login](../how-to/security.md), without ACLs."},
 	{private.ConsoleKey, "Console routes",
-		"The row `*` applies to the node that relays a request, which must use the inter-broker listener.\n" +
-			"The others apply to the console's user. [The console's API](console-api.md) describes them."},
+		"If another broker has the data that a request asks for, " +
+			"the node that serves the console forwards the request to that broker's inter-broker listener.\n" +
+			"The row `*` says what the forwarding node's own principal needs. The console's user needs only what the other rows say.\n" +
+			"[The console's API](console-api.md) describes the routes."},
 	{private.BackupKey, "Backup routes", "One permission covers all operations. The commands [need more](../how-to/backup.md)."},
 	{private.EraseKey, "Erase routes", "One permission covers all operations. Lists leave out the topics without it."},
 	{private.SchemaLeaderKey, "Schema registry routes", "The node that asks must use the inter-broker listener."},
