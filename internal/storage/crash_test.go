@@ -171,7 +171,7 @@ func (w *workload) resync() {
 
 // Wherever a crash strikes, the log opens, what a flush covered is there, and everything that is derived fits the batches.
 func TestCrashAnywhere(t *testing.T) {
-	list := seeds.Plan{Default: 30, CI: 250, Long: 500}.List()
+	list := seeds.Plan{Default: 30, CI: 250, Long: 500, Failed: []uint64{27184}}.List()
 	const situation = "flushed records before the last crash"
 	tally := seeds.NewTally(t, seeds.Bounds{situation: seeds.AtLeast(0.5)})
 	for _, seed := range list {

@@ -163,7 +163,7 @@ func (t *shrinkingTopic) settled(id int32, end int64) bool {
 	if int64(p.HighWatermark()) != end {
 		return false
 	}
-	const surelyRolled = 30 // records, which take three times segment.ms
+	const surelyRolled = 30 // records, which take longer than segment.ms, also on slow links
 	return end < surelyRolled || !slices.ContainsFunc(t.logOf(id, t.name), func(r stored) bool { return r.offset == 0 })
 }
 

@@ -11,8 +11,8 @@ import (
 )
 
 // segmentRoundTrips is how long a tiered segment must last. A follower that starts at the leader's local log start offset
-// begins again if the leader deletes that segment before the first fetch, which comes up to seven round trips later.
-// As in Kafka, local retention does not wait for it.
+// begins again if the leader deletes that segment before the first fetch. That comes five to seven round trips later,
+// plus the reads of the store and a back-off. Kafka needs two or three round trips, and its local retention does not wait either.
 const segmentRoundTrips = 20
 
 // slowDownLinks sets the round trip between nodes. Tiered topics then roll no faster than a new follower can start.
