@@ -17,7 +17,7 @@ import (
 const versionAbout = `Prints the Quire version and the Kafka version it matches.`
 
 // Version is that of this source tree. make dist reads it from here, and the chart and the changelog repeat it.
-const Version = "0.8.0"
+const Version = "0.9.0"
 
 // releaseVersion replaces it if the linker sets it, as for a release candidate.
 var releaseVersion string

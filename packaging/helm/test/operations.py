@@ -7,7 +7,7 @@ from commands import Unsupported, eventually, fails, run, step
 from load import check_records, loaded
 from release import DATA, SMALL, Release, image_values
 
-PREVIOUS_VERSION, PREVIOUS_COMMIT = "0.7.0", "2c42e61d"
+PREVIOUS_VERSION, PREVIOUS_COMMIT = "0.8.0", "d1e0dae3"
 
 
 def upgrade(r: Release) -> None:

@@ -12,7 +12,7 @@
   <version>1</version>
   <properties>
     <java.version>25</java.version>
-    <quire.version>0.8.0</quire.version>
+    <quire.version>0.9.0</quire.version>
   </properties>
   <dependencies>
     <dependency>
