@@ -33,6 +33,7 @@ func isCopied(key string) bool {
 type configFit struct {
 	Selection
 	target   *site
+	intoHome bool
 	defaults map[string]string
 	replicas int                          // the default
 	trials   map[string]map[string]string // the results of accepted
@@ -45,7 +46,7 @@ func (l *link) newConfigFit(ctx context.Context) (*configFit, error) {
 		trial, err = s.sendCreations(ctx, true, transfer.NewTopic(trialName, 1, 1, nil))
 	}
 	f := &configFit{Selection: l.Selection, target: s, defaults: map[string]string{}, trials: map[string]map[string]string{}}
-	f.replicas = int(trial.ReplicationFactor)
+	f.replicas, f.intoHome = int(trial.ReplicationFactor), l.intoHome()
 	for _, c := range trial.Configs {
 		if c.Value != nil {
 			f.defaults[c.Name] = *c.Value
@@ -55,16 +56,30 @@ func (l *link) newConfigFit(ctx context.Context) (*configFit, error) {
 }
 
 // wanted returns the configs of a copy.
-func (f *configFit) wanted(topic string, source transfer.TopicConfigs, h home) map[string]string {
+func (f *configFit) wanted(topic string, source transfer.TopicConfigs) map[string]string {
 	configs := map[string]string{}
 	if !f.NoConfigs {
 		configs = f.translate(source)
-		h.keepUnchanged(configs, source)
 	} else if topic == metadata.SchemasTopic {
 		configs["cleanup.policy"] = "compact"
 	}
-	if f.RetentionMs != 0 && topic != metadata.SchemasTopic {
-		configs["retention.ms"], configs["retention.bytes"] = strconv.FormatInt(f.RetentionMs, 10), "-1"
+	if !f.intoHome {
+		maps.Copy(configs, f.retentionConfigs(topic))
+	}
+	return configs
+}
+
+// initial returns the configs of a new copy. One that replaces a topic gets that topic's configs: in the home cluster all of them,
+// and in a standby those that do not follow the source. keeps I16
+func (f *configFit) initial(topic string, source transfer.TopicConfigs, replaced original) map[string]string {
+	configs := f.wanted(topic, source)
+	if f.intoHome && replaced.Successor != "" {
+		clear(configs)
+	}
+	for key, value := range replaced.Configs {
+		if _, set := configs[key]; !set && (f.intoHome || f.NoConfigs || !isCopied(key)) {
+			configs[key] = value
+		}
 	}
 	return configs
 }
@@ -146,9 +161,12 @@ func configChanges(wanted map[string]string, source, copied transfer.TopicConfig
 	return changes
 }
 
-// copyConfigs gives the copies the present configs of their sources.
+// copyConfigs gives the copies the present configs of their sources, unless they are in the home cluster. keeps I16
 func (c *copier) copyConfigs(ctx context.Context) error {
 	const topicsAtOnce = 200
+	if c.intoHome() {
+		return nil
+	}
 	var names []string
 	c.locked(func() {
 		for name, t := range c.topics {
@@ -166,24 +184,18 @@ func (c *copier) copyConfigs(ctx context.Context) error {
 		sourceErr := c.source.readConfigs(ctx, names, func(name string, t transfer.TopicConfigs) { originals[name] = t })
 		targetErr := c.target.quick.ReadConfigs(ctx, names, func(name string, t transfer.TopicConfigs) { copies[name] = t })
 		err = transfer.Worse(err, transfer.Worse(c.source.blame(sourceErr), c.target.blame(targetErr)))
-		for name, original := range originals {
+		for name, source := range originals {
 			if copied, read := copies[name]; read {
-				err = transfer.Worse(err, c.copyTopicConfigs(ctx, fit, name, original, copied))
+				err = transfer.Worse(err, c.copyTopicConfigs(ctx, fit, name, source, copied))
 			}
 		}
 	}
 	return err
 }
 
-func (c *copier) copyTopicConfigs(ctx context.Context, fit *configFit, name string, original, copied transfer.TopicConfigs) (err error) {
-	var h home
-	c.locked(func() {
-		if t := c.topics[name]; t != nil {
-			h = t.home
-		}
-	})
-	wanted := fit.wanted(name, original, h)
-	changes, accepted := configChanges(wanted, original, copied), wanted
+func (c *copier) copyTopicConfigs(ctx context.Context, fit *configFit, name string, source, copied transfer.TopicConfigs) (err error) {
+	wanted := fit.wanted(name, source)
+	changes, accepted := configChanges(wanted, source, copied), wanted
 	if len(changes) > 0 {
 		if accepted, err = fit.accepted(ctx, wanted); err != nil {
 			return err

@@ -41,7 +41,6 @@ type topic struct {
 	private.BackupTopic
 	partitions   []*partition
 	stored       progress  // as an earlier process has left it, but for Transactions and Begun
-	home         home      // zero unless a reversal has made it a copy
 	recreated    bool      // at the source
 	missingSince time.Time // at the source
 	deleted      bool      // each refresh has missed it for deletedAfter

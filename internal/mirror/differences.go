@@ -207,3 +207,49 @@ func (l *link) compareRights(ctx context.Context) (rightsDifference, error) {
 	}
 	return d, nil
 }
+
+// removedInTarget returns the rights that only the source has, although the target had them when it was the main cluster.
+// former is the source's state.
+func (d rightsDifference) removedInTarget(former *table) map[string]string {
+	removed := maps.Clone(d.onlySource)
+	maps.DeleteFunc(removed, func(id, _ string) bool { return !get[bool](former, rightPrefix+id) })
+	return removed
+}
+
+// warnOfRights names each user and ACL in which the clusters differ.
+func (r *Reversal) warnOfRights(ctx context.Context) ([]string, error) {
+	d, err := r.compareRights(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var removed map[string]string
+	err = r.former.state.read(ctx, func(t *table) { removed = d.removedInTarget(t) })
+	maps.DeleteFunc(d.onlySource, func(id, _ string) bool { return removed[id] != "" })
+	return slices.Concat(
+		namingAll("The old main cluster has removed these, and does not get them back. Remove them in the new one too: %s.",
+			valuesOf(removed)),
+		namingAll("Only the new main cluster has these, and the mirror may add them to the old one: %s.", valuesOf(d.onlySource)),
+		namingAll("Only the old main cluster has these, and it keeps them: %s.", valuesOf(d.onlyTarget)),
+		namingAll("The passwords of these users were set separately, and each cluster keeps its own: %s.", d.otherPassword),
+	), err
+}
+
+// storeRights tells the new mirror which rights both clusters have had.
+func (r *Reversal) storeRights(ctx context.Context) error {
+	rights, err := r.compareRights(ctx)
+	if err != nil {
+		return err
+	}
+	var removed map[string]string
+	if err := r.former.state.read(ctx, func(t *table) { removed = rights.removedInTarget(t) }); err != nil {
+		return err
+	}
+	return r.state.update(ctx, func(t *table) {
+		for id := range removed {
+			t.set(withheldPrefix+id, true)
+		}
+		for _, id := range rights.common { // one may be removed before a mirror has seen it
+			t.set(rightPrefix+id, true)
+		}
+	})
+}

@@ -26,10 +26,12 @@
 //	I12 a reversal turns a topic into a copy only if its logs are prefixes of their successors. It deletes any other only after it has
 //	    exported or restored each committed record that the successor has never had, and exported those below the successor's start.
 //	    If the successor deletes records sooner, it exports them all
-//	I13 after a rehearsal, a switch or a failover and the way back, the main cluster has the records, topic configs, group offsets,
-//	    schemas, users and ACLs that it would have had without them, but for those that a command has named
+//	I13 after a rehearsal, a switch or a failover and the way back, the main cluster has the records, group offsets, schemas, users
+//	    and ACLs that it would have had without them, but for those that a command has named
 //	I14 a mirror copies nothing into its source's main cluster, nor into the former one before a reversal
 //	I15 the end of a rehearsal deletes only what was written since the topics were opened, and what a new copy gets again or would drop
+//	I16 one cluster of a pair is home, wherever the applications run. A mirror into it changes no config of a topic, and does not
+//	    raise the start of a log that has records
 //
 // A copier has goroutines that fetch from each source broker, one that writes to each target broker, and a few periodic ones.
 // All end with its context. Batches wait between them in memory, which queuedBytesMax, heldBytesMax and windowMax bound.

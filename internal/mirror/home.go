@@ -1,152 +1,247 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
 
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
-// This file keeps what the old main cluster had of its own, while it is the standby. keeps I13
+// This file stores which cluster of a pair is home. keeps I16
 
-// A home describes a topic before a reversal made it a copy. Its successor's configs can differ although nobody has changed them: by
-// the mirror's --retention or --no-configs, by the defaults of the brokers, or because a failover has missed a change.
-type home struct {
-	Successor string            `json:"successor"` // its topic id
-	Configs   map[string]string `json:"configs,omitempty"`
-	Replicas  int               `json:"replicas"`
-	// Opened has the Defining configs with which the successor was opened. Only changes to those are copied.
-	Opened map[string]string `json:"opened,omitempty"`
-	// Follows has the Configs that are not the topic's own: it got them as a standby, and the main cluster has declined them.
-	Follows []string `json:"follows,omitempty"`
-	// KeepsRecords means that the successor deletes records earlier, so that its log start offset is not copied.
-	KeepsRecords bool `json:"keeps_records,omitempty"`
+// A role is what a cluster stores about its pair. The other cluster stores the opposite one, once it is a target itself.
+type role struct {
+	Peer string `json:"peer"` // the id of the other cluster
+	Home bool   `json:"home,omitempty"`
+	// Undecided means that both clusters count as home, because they changed places several times before roles were stored.
+	Undecided bool  `json:"undecided,omitempty"`
+	Since     int64 `json:"since"` // the newer of two roles applies
 }
 
-// homeOf returns the zero value unless a topic was turned around to follow the one with that id.
-func homeOf(t *table, name, sourceID string) home {
-	if h := get[home](t, homePrefix+name); h.Successor == sourceID {
-		return h
-	}
-	return home{}
+const undecidedNotice = "It is not known which cluster is home, so no configs and no deletions of records are copied. " +
+	"While the applications use the home cluster, run quire mirror home --from HOME --bootstrap-server STANDBY."
+
+// opposite returns the role of the other cluster. id is that of the cluster which has r.
+func (r role) opposite(id string) role {
+	return role{Peer: id, Home: !r.Home || r.Undecided, Undecided: r.Undecided, Since: r.Since}
 }
 
-// keeps reports whether the topic keeps its own value of a config, or its lack of one.
-func (h home) keeps(key string, successor transfer.TopicConfigs) bool {
-	was, wasSet := h.Opened[key]
-	is, isSet := successor.Defining[key]
-	unchanged := is == was && isSet == wasSet
-	return h.Successor != "" && unchanged && isCopied(key) && !slices.Contains(h.Follows, key)
-}
-
-// keepUnchanged replaces those configs of a copy that the topic keeps.
-func (h home) keepUnchanged(configs map[string]string, successor transfer.TopicConfigs) {
-	for _, key := range keysOf(configs, h.Configs) {
-		if own, set := h.Configs[key]; set && h.keeps(key, successor) {
-			configs[key] = own
-		} else if h.keeps(key, successor) {
-			delete(configs, key)
+// hasCopied reports whether a cluster has, or has had, a copy from another.
+func (s survey) hasCopied(cluster string) bool {
+	return slices.ContainsFunc(s.allNames(), func(name string) bool {
+		m := s.mirrorOf(name)
+		if m.State == private.Moved {
+			return m.Created > 0 && m.FormerSource == cluster
 		}
-	}
+		return m.State != "" && m.Cluster == cluster
+	})
 }
 
-func keysOf(a, b map[string]string) []string {
-	return sorted(slices.Collect(maps.Keys(a)), slices.Collect(maps.Keys(b)))
-}
-
-// storeOwn precedes each step that lets a mirror change the target.
-func (r *Reversal) storeOwn(ctx context.Context, source, target survey, names []string) error {
-	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isSuccessor(source, target, name) })
-	own, successors := map[string]transfer.TopicConfigs{}, map[string]transfer.TopicConfigs{}
-	ownErr := r.target.ReadConfigs(ctx, names, func(name string, c transfer.TopicConfigs) { own[name] = c })
-	successorsErr := r.source.ReadConfigs(ctx, names, func(name string, c transfer.TopicConfigs) { successors[name] = c })
-	rights, rightsErr := r.compareRights(ctx)
-	if err := cmp.Or(r.target.blame(ownErr), r.source.blame(successorsErr), rightsErr); err != nil {
-		return err
-	}
-	homes := map[string]home{}
-	var removed map[string]string
-	err := r.former.state.read(ctx, func(t *table) {
-		removed = rights.removedInTarget(t)
-		for _, name := range names {
-			opened := openingOf(t, name, source.described[name].Mirror).Configs
-			if opened == nil {
-				opened = r.guessOpened(own[name], successors[name])
-			}
-			h := newHome(own[name], opened, homeOf(t, name, idText(target.described[name].ID)))
-			h.Successor, h.Replicas = idText(source.described[name].ID), replicationFactor(target.Topics[name])
-			homes[name] = h
+// storedRole returns the zero value unless the target has a role in this pair. reversed means that a reversal has run into it.
+func (l *link) storedRole(ctx context.Context) (r role, reversed bool, _ error) {
+	err := l.state.read(ctx, func(t *table) {
+		r = get[role](t, roleKey)
+		for key := range t.values {
+			reversed = reversed || strings.HasPrefix(key, originalPrefix)
 		}
 	})
+	if r.Peer != l.source.id {
+		r = role{}
+	}
+	return r, reversed, err
+}
+
+// findRole sets the role of the target, and changes nothing in the clusters. The first mirror of a pair makes its source home.
+func (l *link) findRole(ctx context.Context, source, target survey) error {
+	own, targetReversed, err := l.storedRole(ctx)
+	var other role
+	var sourceReversed bool
+	targetCopied, sourceCopied := target.hasCopied(l.source.id), source.hasCopied(l.target.id)
+	if err == nil && sourceCopied {
+		other, sourceReversed, err = l.turned().storedRole(ctx)
+	}
 	if err != nil {
-		return err
+		return fmt.Errorf("finding out which cluster is home: %w", err)
 	}
-	return r.state.update(ctx, func(t *table) {
-		for name, h := range homes {
-			t.set(homePrefix+name, h)
-		}
-		for id := range removed {
-			t.set(withheldPrefix+id, true)
-		}
-		for _, id := range rights.common { // one may be removed before a mirror has seen it
-			t.set(rightPrefix+id, true)
-		}
-	})
+	found := role{Peer: l.source.id, Since: max(time.Now().UnixMilli(), own.Since+1)}
+	switch {
+	case !targetCopied && !sourceCopied: // a role may be left from an earlier pair
+	case other.Since > own.Since:
+		found = other.opposite(l.source.id)
+	case own.Peer != "":
+		found = own
+	case targetCopied != sourceCopied: // this case and the next are for the pairs that 0.8.0 has begun
+		found.Home = sourceCopied
+	default:
+		found.Undecided = targetReversed == sourceReversed
+		found.Home = targetReversed || found.Undecided
+	}
+	l.role.Store(&found)
+	return nil
 }
 
-// newHome describes a topic whose successor was opened with some configs, and has a home of its own if it is the main cluster's again.
-func newHome(own transfer.TopicConfigs, opened map[string]string, ofSuccessor home) home {
-	h := home{Configs: own.Own, Opened: opened}
-	maps.DeleteFunc(h.Configs, func(key, _ string) bool { return strings.HasSuffix(key, ".throttled.replicas") }) // they name replicas
-	for _, key := range keysOf(ofSuccessor.Configs, ofSuccessor.Opened) {
-		if declined := ofSuccessor.keeps(key, own) && ofSuccessor.Configs[key] != ofSuccessor.Opened[key]; declined {
-			h.Follows = append(h.Follows, key)
-		}
-	}
-	h.KeepsRecords = slices.ContainsFunc([]string{"retention.ms", "retention.bytes", "cleanup.policy"}, func(key string) bool {
-		return transfer.Stricter(key, opened, own.Defining) && !slices.Contains(h.Follows, key)
-	})
-	return h
+// storeRole follows findRole, and precedes the first change of the target.
+func (l *link) storeRole(ctx context.Context) error {
+	return l.state.update(ctx, l.noteRole)
 }
 
-// guessOpened returns the configs that the former mirror would have given to a copy, for one that was opened without a record of them.
-func (r *Reversal) guessOpened(own, successor transfer.TopicConfigs) map[string]string {
-	if r.former.NoConfigs {
-		return successor.Defining
-	}
-	configs := maps.Clone(own.Defining)
-	if ms := r.former.RetentionMs; ms != 0 {
-		configs["retention.ms"], configs["retention.bytes"] = strconv.FormatInt(ms, 10), "-1"
-	}
-	return configs
+func (l *link) noteRole(t *table) {
+	l.followRole(t)
+	t.set(roleKey, l.role.Load())
 }
 
-// removedInTarget returns the rights that only the source has, although the target had them when it was the main cluster.
-// former is the source's state.
-func (d rightsDifference) removedInTarget(former *table) map[string]string {
-	removed := maps.Clone(d.onlySource)
-	maps.DeleteFunc(removed, func(id, _ string) bool { return !get[bool](former, rightPrefix+id) })
-	return removed
+// followRole takes over a role that another command has stored since findRole.
+func (l *link) followRole(t *table) {
+	if stored := get[role](t, roleKey); stored.Peer == l.source.id && stored.Since > l.role.Load().Since {
+		l.role.Store(&stored)
+	}
 }
 
-// warnOfRights names each user and ACL in which the clusters differ.
-func (r *Reversal) warnOfRights(ctx context.Context) ([]string, error) {
-	d, err := r.compareRights(ctx)
+// intoHome reports whether the target is the home cluster.
+func (l *link) intoHome() bool { return l.role.Load().Home }
+
+// roleWarnings names what the target's role keeps the mirror from doing.
+func (l *link) roleWarnings() (all []string) {
+	if l.role.Load().Undecided {
+		all = append(all, undecidedNotice)
+	}
+	if l.intoHome() && l.RetentionMs != 0 {
+		all = append(all, "--retention has no effect, because the target is the home cluster. See quire mirror home.")
+	}
+	return all
+}
+
+// A HomeChange makes the source of a pair its home cluster. It has changed nothing until Run.
+type HomeChange struct {
+	Needless bool // the source is home already
+
+	*link
+}
+
+// NewHomeChange fails unless the target is the source's standby at present.
+func NewHomeChange(ctx context.Context, source, target *transfer.Cluster) (*HomeChange, error) {
+	l, err := openLink(ctx, source, target)
 	if err != nil {
 		return nil, err
 	}
-	var removed map[string]string
-	err = r.former.state.read(ctx, func(t *table) { removed = d.removedInTarget(t) })
-	maps.DeleteFunc(d.onlySource, func(id, _ string) bool { return removed[id] != "" })
-	return slices.Concat(
-		namingAll("The old main cluster has removed these, and does not get them back. Remove them in the new one too: %s.",
-			valuesOf(removed)),
-		namingAll("Only the new main cluster has these, and the mirror may add them to the old one: %s.", valuesOf(d.onlySource)),
-		namingAll("Only the old main cluster has these, and it keeps them: %s.", valuesOf(d.onlyTarget)),
-		namingAll("The passwords of these users were set separately, and each cluster keeps its own: %s.", d.otherPassword),
-	), err
+	h := &HomeChange{link: l}
+	return h, target.Retry(ctx, nil, func() error { return h.plan(ctx) })
+}
+
+func (h *HomeChange) plan(ctx context.Context) error {
+	source, target, err := h.survey(ctx)
+	if err != nil {
+		return err
+	}
+	copies := target.names(private.MirrorState.IsCopy)
+	if err := h.checkSource(source, target, copies); err != nil {
+		return err
+	}
+	followsTarget := func(name string) bool { return h.followsTarget(source.mirrorOf(name)) }
+	if len(copies) == 0 || slices.ContainsFunc(source.allNames(), followsTarget) {
+		return errors.New("--from must be the cluster that the applications use, and --bootstrap-server its standby. " +
+			"After a promotion or failover, first run quire mirror reverse")
+	}
+	if err := h.findRole(ctx, source, target); err != nil {
+		return err
+	}
+	h.Needless = !h.intoHome()
+	return nil
+}
+
+// Run stores the new roles. The new home cluster comes first, so that one of the two is protected at all times.
+func (h *HomeChange) Run(ctx context.Context) error {
+	standby := role{Peer: h.source.id, Since: max(time.Now().UnixMilli(), h.role.Load().Since+1)}
+	back := h.turned()
+	back.role.Store(new(standby.opposite(h.target.id)))
+	h.role.Store(&standby)
+	return h.target.Retry(ctx, nil, func() error {
+		if h.source.brokers > 0 { // any other source cannot be a target
+			if err := back.storeRole(ctx); err != nil {
+				return err
+			}
+		}
+		return h.storeRole(ctx)
+	})
+}
+
+// An original describes a topic before a reversal closed it, for the case that it is deleted and copied anew.
+type original struct {
+	Successor string            `json:"successor"` // its topic id
+	Configs   map[string]string `json:"configs,omitempty"`
+	Replicas  int               `json:"replicas"`
+}
+
+// originalOf returns the zero value unless a topic was turned around to follow the one with that id.
+func originalOf(t *table, name, sourceID string) original {
+	if o := get[original](t, originalPrefix+name); o.Successor == sourceID {
+		return o
+	}
+	return original{}
+}
+
+// storeOriginals precedes the deletion of any of the topics.
+func (r *Reversal) storeOriginals(ctx context.Context, source, target survey, names []string) error {
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isSuccessor(source, target, name) })
+	originals := map[string]original{}
+	err := r.target.ReadConfigs(ctx, names, func(name string, c transfer.TopicConfigs) {
+		maps.DeleteFunc(c.Own, func(key, _ string) bool { return strings.HasSuffix(key, ".throttled.replicas") }) // they name replicas
+		originals[name] = original{idText(source.described[name].ID), c.Own, replicationFactor(target.Topics[name])}
+	})
+	if err != nil {
+		return r.target.blame(err)
+	}
+	return r.state.update(ctx, func(t *table) {
+		for name, o := range originals {
+			t.set(originalPrefix+name, o)
+		}
+	})
+}
+
+// checkWayHome names the configs that somebody has set in the standby, and that do not come home. It fails if one of them keeps records
+// that the home cluster would delete: after the reversal, the standby would delete them too.
+func (p *Promotion) checkWayHome(ctx context.Context, copies []string) error {
+	outward, err := p.turned().lastRun(ctx)
+	if err != nil || outward.Selection.NoConfigs {
+		return err
+	}
+	away, home := map[string]transfer.TopicConfigs{}, map[string]transfer.TopicConfigs{}
+	sourceErr := p.source.readConfigs(ctx, copies, func(name string, c transfer.TopicConfigs) { away[name] = c })
+	targetErr := p.target.ReadConfigs(ctx, copies, func(name string, c transfer.TopicConfigs) { home[name] = c })
+	if err := transfer.Worse(p.source.blame(sourceErr), p.target.blame(targetErr)); err != nil {
+		return err
+	}
+	var changed, keeping []string
+	for name, set := range away {
+		for key, value := range set.Own {
+			if !isCopied(key) || value == home[name].Effective[key] || value == outward.Selection.retentionConfigs(name)[key] {
+				continue
+			}
+			text := fmt.Sprintf("%s=%s of %s", key, value, name)
+			changed = append(changed, text)
+			if deletesSoonerBy(key, home[name].Effective, set.Effective) {
+				keeping = append(keeping, text)
+			}
+		}
+	}
+	if len(keeping) > 0 {
+		return fmt.Errorf("the home cluster would delete records that the source keeps by these configs: %s. "+
+			"Give each the same value in both clusters with quire topic config, and run the command again", units.Some(sorted(keeping)))
+	}
+	p.Warnings = append(p.Warnings, namingAll("The home cluster keeps its own configs. Set these there if you want them: %s.", changed)...)
+	return nil
+}
+
+// deletesSoonerBy reports whether one key makes a topic delete a record that one with the other configs would still keep.
+func deletesSoonerBy(key string, configs, than map[string]string) bool {
+	expires := strings.Contains(configs["cleanup.policy"], "delete")
+	deletes := key == "cleanup.policy" || (expires && (key == "retention.ms" || key == "retention.bytes"))
+	return deletes && transfer.Stricter(key, configs, than)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/transfer"
 )
@@ -13,6 +14,7 @@ import (
 type link struct {
 	source, target *site
 	state          *stateLog
+	role           atomic.Pointer[role] // of the target; nil until findRole
 	selector
 }
 

@@ -172,7 +172,7 @@ func TestTheStateLogIsRecreatedAndSwept(t *testing.T) {
 		p.to.deleteTopic("t")
 		settle()
 		s := &sweeper{link: p.mirror.c.link}
-		for _, want := range []int{3, 1} {
+		for _, want := range []int{4, 2} {
 			must.Succeed(t, s.sweep(t.Context()))
 			must.Succeed(t, s.state.read(t.Context(), func(stored *table) { same(t, "the records", len(stored.values), want) }))
 		}

@@ -3,12 +3,9 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
@@ -113,11 +110,6 @@ func (l *link) seal(ctx context.Context, names []string, aborted map[string]int6
 	if err != nil {
 		return err
 	}
-	configs := map[string]map[string]string{}
-	err = l.target.quick.ReadConfigs(ctx, names, func(name string, c transfer.TopicConfigs) { configs[name] = c.Defining })
-	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) { // a reversal can do without them
-		return l.target.blame(err)
-	}
 	endings := map[[16]byte]ending{}
 	for i, w := range writes {
 		endings[w.To.TopicID] = append(endings[w.To.TopicID], w.To.End)
@@ -134,7 +126,7 @@ func (l *link) seal(ctx context.Context, names []string, aborted map[string]int6
 		}
 		for _, name := range names {
 			d := target.described[name]
-			t.set(openingPrefix+name, opening{d.Mirror.Created, time.Now().UnixMilli(), endings[d.ID], configs[name]})
+			t.set(openingPrefix+name, opening{d.Mirror.Created, time.Now().UnixMilli(), endings[d.ID]})
 		}
 	})
 	if err == nil {

@@ -31,6 +31,9 @@ func (l *link) preflight(ctx context.Context, retentionMs *int64) (warnings []st
 	if err := l.checkSource(source, target, copies); err != nil {
 		return nil, err
 	}
+	if err := l.findRole(ctx, source, target); err != nil {
+		return nil, err
+	}
 	copies = slices.DeleteFunc(copies, l.leavesOut)
 	u := l.findUncopied(source, target, l.topic)
 	missing, obstacles := u.missing, u.obstacles()

@@ -116,6 +116,9 @@ func (p *Promotion) addNewTopics(ctx context.Context) error {
 
 // copyRest takes the topics over from the mirror, and makes them equal to their source.
 func (p *Promotion) copyRest(ctx context.Context, result *PromotionResult) error {
+	if err := p.storeRole(ctx); err != nil {
+		return err
+	}
 	if err := p.addNewTopics(ctx); err != nil {
 		return err
 	}

@@ -55,6 +55,9 @@ func (p *Promotion) plan(ctx context.Context, c Choice) error {
 	if err := cmp.Or(err, p.choose(last.Selection.without(c.ExcludedTopics))); err != nil {
 		return err
 	}
+	if err := p.findRole(ctx, source, target); err != nil {
+		return err
+	}
 	p.Topics, p.Warnings = status.Topics, target.warnIfOld()
 	p.unclosed = slices.DeleteFunc(sorted(p.Open), func(name string) bool {
 		return !isSourceOf(source.Topics[name], target.described[name].Mirror) || source.described[name].Mirror.State.ReadOnly()
@@ -91,7 +94,11 @@ func (p *Promotion) plan(ctx context.Context, c Choice) error {
 	if len(copies) == 0 {
 		return nil
 	}
-	if p.RetentionMs != 0 {
+	if p.intoHome() {
+		if err := p.checkWayHome(ctx, copies); err != nil {
+			return err
+		}
+	} else if p.RetentionMs != 0 {
 		p.Warnings = append(p.Warnings, "The topics keep the mirror's --retention here. quire topic config changes it once they are open.")
 	}
 	if err := p.source.blame(cmp.Or(p.source.checkTopics(ctx, copies, false), p.checkGroupsVisible(ctx))); err != nil {
@@ -158,7 +165,9 @@ func (p *Promotion) warnOfExpired(ctx context.Context, source, target survey, to
 		}
 	}
 	retention := "the source's retention"
-	if p.ownRetention() {
+	if p.intoHome() {
+		retention = "the retention in the target"
+	} else if p.ownRetention() {
 		retention = "the mirror's --retention"
 	}
 	if len(expired) > 0 {

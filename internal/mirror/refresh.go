@@ -116,12 +116,12 @@ func partitionCount(name string, source, target survey) (n int) {
 
 // addTopics adds the topics and partitions that are new, with their stored state. mu is held.
 func (c *copier) addTopics(names []string, source, target survey, stored *table) {
+	c.followRole(stored)
 	for _, name := range names {
 		t := c.topics[name]
 		if t == nil {
 			t = &topic{BackupTopic: target.described[name]}
 			t.stored = get[progress](stored, progressKey(t.ID))
-			t.home = homeOf(stored, name, t.Mirror.TopicID)
 			c.topics[name] = t
 		}
 		complete := t.complete()
@@ -171,7 +171,7 @@ func (c *copier) connect(ctx context.Context, p *partition, source, target *clie
 	to.TopicID = p.topic.ID
 	switch s := p.stream; {
 	case s == nil:
-	case s.to.Log != to || s.finished():
+	case s.to.Log != to || s.finished() || s.ownRetention != c.keepsDeleted():
 		c.discardStream(s, nil)
 	case s.from != from || s.closed:
 		c.closeStream(s, nil)
@@ -185,7 +185,7 @@ func (c *copier) connect(ctx context.Context, p *partition, source, target *clie
 	} else if !time.Now().Before(p.retryAt) {
 		p.stream = &stream{
 			p: p, from: from, to: transfer.Sink{Log: to, Origin: string(c.origin)},
-			ownRetention: c.RetentionMs != 0 || p.topic.home.KeepsRecords,
+			ownRetention: c.keepsDeleted(),
 			fetcher:      c.worker(ctx, c.fetchers, c.window.fetcherOf(from), c.runFetcher),
 			writer:       c.worker(ctx, c.writers, workerKey{address: to.Leader}, c.runWriter),
 		}
@@ -196,6 +196,9 @@ func (c *copier) connect(ctx context.Context, p *partition, source, target *clie
 		signal(c.refreshDue)
 	}
 }
+
+// keepsDeleted reports whether the copies keep the records that the source deletes. keeps I16
+func (l *link) keepsDeleted() bool { return l.RetentionMs != 0 || l.intoHome() }
 
 // worker returns the worker for a key, and starts it if there is none. mu is held.
 func (c *copier) worker(ctx context.Context, all map[workerKey]*worker, key workerKey, run func(context.Context, *worker)) *worker {

@@ -132,6 +132,9 @@ func (r *Rehearsal) plan(ctx context.Context, names []string) error {
 	if err := r.choose(r.last.Selection); err != nil {
 		return err
 	}
+	if err := r.findRole(ctx, source, target); err != nil {
+		return err
+	}
 	ofRights, err := r.warnOfRehearsedRights(ctx)
 	if err != nil {
 		return err
@@ -170,12 +173,11 @@ func errOnlyHere(verb string, topics ...string) error {
 // compareLogs counts what was written, and fails if the source lacks earlier records that a running mirror would have kept.
 func (r *Rehearsal) compareLogs(ctx context.Context, source, target survey) error {
 	existing := slices.DeleteFunc(slices.Clone(r.Topics), func(name string) bool { return !target.has(name) })
-	endings, keepsOlder := map[string]ending{}, map[string]bool{}
+	endings := map[string]ending{}
 	ends, endsErr := r.target.offsets(ctx, target.View, client.HighWatermark, existing...)
 	err := r.state.read(ctx, func(t *table) {
 		for _, name := range existing {
 			endings[name] = get[ending](t, endingKey(r.ids[name]))
-			keepsOlder[name] = r.last.Selection.RetentionMs != 0 || homeOf(t, name, target.described[name].Mirror.TopicID).KeepsRecords
 		}
 	})
 	if err := cmp.Or(endsErr, err); err != nil {
@@ -197,7 +199,7 @@ func (r *Rehearsal) compareLogs(ctx context.Context, source, target survey) erro
 		name := f.original.log.Topic
 		opened := min(endings[name].of(f.original.log.Partition), f.copied.end)
 		lost, expired := max(f.at, f.copied.start) < opened, f.copied.start < min(f.original.start, opened)
-		if lost || (expired && keepsOlder[name]) {
+		if lost || (expired && r.keepsDeleted()) {
 			lacking = append(lacking, name)
 		}
 	}

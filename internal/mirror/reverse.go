@@ -71,7 +71,13 @@ func (r *Reversal) turnOrReplace(ctx context.Context, names []string, export Exp
 		return err
 	}
 	equal := without(names, diverged)
-	if err := r.storeOwn(ctx, source, target, names); err != nil {
+	if err := r.storeRole(ctx); err != nil {
+		return err
+	}
+	if err := r.storeOriginals(ctx, source, target, names); err != nil {
+		return err
+	}
+	if err := r.storeRights(ctx); err != nil {
 		return err
 	}
 	if err := r.prepareState(ctx, source, target, equal); err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -70,6 +69,9 @@ func (r *Reversal) plan(ctx context.Context, c Choice) error {
 	}
 	names, err := r.chooseTopics(source, target, c)
 	if err != nil {
+		return err
+	}
+	if err := r.findRole(ctx, source, target); err != nil {
 		return err
 	}
 	var succeeded []string
@@ -165,6 +167,10 @@ func (r *Reversal) takeSelection(ctx context.Context) error {
 	if own.isRunning() && own.Source != r.source.id {
 		return fmt.Errorf("a target has one source at a time: stop the mirror from %s, which runs as %s", own.From, own.Process)
 	}
+	if own.isRunning() && !own.KnowsRoles {
+		return fmt.Errorf("the mirror from %s would copy the standby's retention: restart it with this release. It runs as %s",
+			own.From, own.Process)
+	}
 	r.Running = own.isRunning()
 	s := former.Selection
 	s.RetentionMs, s.NoConfigs, s.Replicas = 0, false, 0
@@ -217,9 +223,9 @@ func hasOlder(forks []*fork) bool {
 
 // deletesSooner reports whether a topic can delete a record that one with the other configs would still keep.
 func deletesSooner(configs, than transfer.TopicConfigs) bool {
-	stricter := func(key string) bool { return transfer.Stricter(key, configs.Effective, than.Effective) }
-	expires := strings.Contains(configs.Effective["cleanup.policy"], "delete")
-	return stricter("cleanup.policy") || (expires && (stricter("retention.ms") || stricter("retention.bytes")))
+	return slices.ContainsFunc([]string{"cleanup.policy", "retention.ms", "retention.bytes"}, func(key string) bool {
+		return deletesSoonerBy(key, configs.Effective, than.Effective)
+	})
 }
 
 // markExpiring sets expires in the forks of some topics. keeps I12

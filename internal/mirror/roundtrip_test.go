@@ -41,6 +41,7 @@ type roundTripHistory struct {
 	out, back     *pair
 	random        *rand.Rand
 	restarts      *rand.Rand // apart from random, so that restarts do not change which steps a seed takes
+	disk          *rand.Rand // likewise
 	want          model
 	count         int
 	named         string // the warnings of all commands
@@ -93,8 +94,11 @@ func (h *roundTripHistory) work(at *place, m *model, steps int) {
 		case roll < 70:
 			topic, key := trippedTopics[h.random.IntN(2)], []string{"retention.ms", "max.message.bytes", "segment.ms"}[h.random.IntN(3)]
 			h.count++
-			m.configs[topic][key] = fmt.Sprint(100_000_000 + h.count)
-			at.configureTopic(topic, key, new(m.configs[topic][key]))
+			value := fmt.Sprint(100_000_000 + h.count)
+			at.configureTopic(topic, key, &value)
+			if at == h.main { // what is set in the standby does not come home
+				m.configs[topic][key] = value
+			}
 		case roll < 82:
 			field := h.next("f")
 			m.schemas[at.registerField(field)] = field
@@ -196,6 +200,7 @@ func (h *roundTripHistory) travel() {
 		h.reached["a failover"] = true
 	}
 	h.work(h.standby, &h.want, 6)
+	h.loseOldRecords()
 	if h.random.IntN(2) == 0 {
 		h.back.kill()
 	}
@@ -203,8 +208,28 @@ func (h *roundTripHistory) travel() {
 	h.reached["a version is moved"] = h.reached["a version is moved"] || strings.Contains(h.named, "becomes version")
 	h.catchUp()
 	h.work(h.standby, &h.want, 4)
+	h.loseOldRecords()
+	h.alignRetention()
 	h.promote(h.back)
 	h.reverse(h.back)
+}
+
+// loseOldRecords does what a small disk does to a standby: it deletes records, although no topic config says so. It takes the topic
+// "archive", which never diverges.
+func (h *roundTripHistory) loseOldRecords() {
+	if end := h.standby.read("archive")[0].End; h.disk.IntN(2) == 0 {
+		must.Succeed(h.t, h.standby.trim("archive", 0, 1+h.disk.Int64N(end)))
+		h.reached["the standby lacks old records"] = true
+	}
+}
+
+// alignRetention does what a promotion into the home cluster demands.
+func (h *roundTripHistory) alignRetention() {
+	_, err := NewPromotion(h.t.Context(), h.standby.cluster(), h.main.cluster(), Choice{})
+	if err != nil {
+		contains(h.t, err, "would delete records that the source keeps by these configs: retention.ms=")
+		h.standby.configure("retention.ms", new(h.want.configs["t"]["retention.ms"]))
+	}
 }
 
 func newModel() model {
@@ -221,6 +246,7 @@ func newModel() model {
 func (h *roundTripHistory) check() {
 	t, at := h.t, h.main
 	same(t, "SAFETY: the records", slices.Sorted(slices.Values(valuesIn(at, "t"))), sorted(h.want.values))
+	same(t, "SAFETY: the old records", valuesIn(at, "archive"), []string{"1", "2", "3"})
 	newest := map[string]string{}
 	for _, r := range at.read("c")[0].Records {
 		newest[r.Key] = r.Value
@@ -261,7 +287,7 @@ func (h *roundTripHistory) check() {
 	}
 }
 
-// keeps I13, I14
+// keeps I13, I14, I16
 func TestRoundTripHistories(t *testing.T) {
 	golden.SkipIfShort(t)
 	tally := seeds.NewTally(t, seeds.Bounds{
@@ -269,13 +295,14 @@ func TestRoundTripHistories(t *testing.T) {
 		"records are restored": seeds.AtLeast(0.5), "a version is moved": seeds.AtLeast(0.1),
 		"a reversal dies": seeds.AtLeast(0.5), "a promotion dies": seeds.AtLeast(0.3), "a failover dies": seeds.AtLeast(0.1),
 		"the end of a rehearsal dies": seeds.AtLeast(0.1), "a leader changes during a reversal": seeds.AtLeast(0.3),
+		"the standby lacks old records": seeds.AtLeast(0.5),
 	})
 	for _, seed := range (seeds.Plan{Default: 1, CI: 12, Long: 200, Failed: []uint64{13}}).List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := &roundTripHistory{
 					t: t, want: newModel(), reached: map[string]bool{},
-					random: rand.New(rand.NewPCG(seed, 0)), restarts: rand.New(rand.NewPCG(seed, 1)),
+					random: rand.New(rand.NewPCG(seed, 0)), restarts: rand.New(rand.NewPCG(seed, 1)), disk: rand.New(rand.NewPCG(seed, 2)),
 					main:    newPlace(t, 1, asSuperUser...),
 					standby: newPlace(t, 1, append(slices.Clone(asSuperUser), quiretest.With("log.retention.hours", "100"))...),
 				}
@@ -288,6 +315,8 @@ func TestRoundTripHistories(t *testing.T) {
 					}
 					h.main.CreateTopic(topic, 1, pairs...)
 				}
+				h.main.CreateTopic("archive", 1, "retention.ms=-1")
+				produce(t, h.main.client, "archive", 0, "a=1", "a=2", "a=3")
 				h.want.schemas[h.main.registerField("first")] = "first"
 				h.out.start()
 				for range 3 {

@@ -65,7 +65,7 @@ func Start(ctx context.Context, source, target *transfer.Cluster, o Options) (*M
 	pauses := l.source.quire && !o.NoCommitPause
 	c.hold, l.source.watched = hold{possible: pauses, on: pauses}, true
 	m := &Mirror{c: c}
-	m.run = run{ID: rand.Text(), Process: o.Process, From: strings.Join(source.Seeds, ","), Source: l.source.id}
+	m.run = run{ID: rand.Text(), Process: o.Process, From: strings.Join(source.Seeds, ","), Source: l.source.id, KnowsRoles: true}
 	err = target.Retry(ctx, nil, func() error {
 		warnings, err := l.preflight(ctx, o.Retention)
 		c.warn("preflight", warnings...)
@@ -114,8 +114,13 @@ func (m *Mirror) startTasks(ctx context.Context) {
 // PausesCommits reports whether the mirror delays the source's commits while its topics have transactions.
 func (m *Mirror) PausesCommits() bool { return m.c.hold.possible }
 
-// RetentionMs is that of the Selection.
-func (m *Mirror) RetentionMs() int64 { return m.c.RetentionMs }
+// RetentionMs is that of the Selection, or 0 if it has no effect.
+func (m *Mirror) RetentionMs() int64 {
+	if m.c.intoHome() {
+		return 0
+	}
+	return m.c.RetentionMs
+}
 
 // Done is closed when the mirror has ended.
 func (m *Mirror) Done() <-chan struct{} { return m.done }
@@ -155,6 +160,7 @@ func (m *Mirror) takeLease(ctx context.Context) error {
 		if last = get[run](t, runKey); beats() && last.ID != m.run.ID {
 			t.err = &SecondError{last.Process}
 		}
+		m.c.noteRole(t)
 		freezeProgress(t, last, nil)
 		begun := m.run
 		begun.Time, begun.OffsetsAhead = time.Now().UnixMilli(), last.OffsetsAhead
@@ -172,6 +178,7 @@ func (m *Mirror) heartbeat(ctx context.Context, ended bool) error {
 		if last.ID != m.run.ID && last.ID != "" {
 			t.err = &SecondError{last.Process}
 		}
+		m.c.noteRole(t)
 		m.c.mu.Lock()
 		defer m.c.mu.Unlock()
 		now := m.currentRun()
@@ -205,7 +212,7 @@ func freezeProgress(t *table, last run, covered map[string]bool) {
 // currentRun is called with mu held.
 func (m *Mirror) currentRun() run {
 	now := m.run
-	now.Time, now.Whole, now.Warnings = time.Now().UnixMilli(), m.c.hold.whole, m.c.currentWarnings()
+	now.Time, now.Whole, now.Warnings = time.Now().UnixMilli(), m.c.hold.whole, append(m.c.currentWarnings(), m.c.roleWarnings()...)
 	now.OffsetsAhead, now.GroupsCopied = m.c.offsetsAhead, m.c.groupsAt.UnixMilli()
 	return now
 }

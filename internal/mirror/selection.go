@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
@@ -35,6 +37,14 @@ func (s Selection) Check() error {
 
 // ownRetention reports whether the copies can expire records that the source keeps.
 func (s Selection) ownRetention() bool { return s.RetentionMs != 0 || s.NoConfigs }
+
+// retentionConfigs returns the configs that RetentionMs gives to a copy.
+func (s Selection) retentionConfigs(topic string) map[string]string {
+	if s.RetentionMs == 0 || topic == metadata.SchemasTopic {
+		return nil
+	}
+	return map[string]string{"retention.ms": strconv.FormatInt(s.RetentionMs, 10), "retention.bytes": "-1"}
+}
 
 // without returns a selection that leaves out more topics.
 func (s Selection) without(patterns []string) Selection {

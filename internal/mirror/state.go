@@ -14,6 +14,7 @@ import (
 
 const (
 	runKey      = "run"
+	roleKey     = "role"
 	topicPrefix = "topic/" // the running mirror deletes these with their topic
 	groupPrefix = "group/" // and these with their group
 	// takenPrefix marks a group that reads a topic which was handed over. The mark and the group's record stay until a reservation
@@ -24,8 +25,8 @@ const (
 	// withheldPrefix marks one that this cluster had removed before a reversal. The mark stays while only the source has it. keeps I13
 	withheldPrefix = "withheld/"
 	// These are followed by the name of a topic, because they outlast its deletion. The running mirror deletes them with the name.
-	openingPrefix = "opening/"
-	homePrefix    = "home/"
+	openingPrefix  = "opening/"
+	originalPrefix = "home/"
 )
 
 func progressKey(id [16]byte) string { return topicPrefix + idText(id) + "/progress" }
@@ -44,6 +45,8 @@ type run struct {
 	Selection Selection `json:"selection"`
 	Time      int64     `json:"time"`
 	Ended     bool      `json:"ended,omitempty"`
+	// KnowsRoles is false for a mirror of 0.8.0 or older.
+	KnowsRoles bool `json:"knows_roles,omitempty"`
 	// Whole is I6. It holds while each topic has the Ends of its progress.
 	Whole bool `json:"whole,omitempty"`
 	// OffsetsAhead means that group offsets were set without waiting for all the records of their time.
@@ -107,10 +110,9 @@ type ending []int64
 
 // An opening describes a copy at the time of its promotion or failover.
 type opening struct {
-	Created int64             `json:"created"` // that of its private.Mirror, which tells it from other topics of that name
-	Time    int64             `json:"time"`
-	Ends    ending            `json:"ends"`
-	Configs map[string]string `json:"configs,omitzero"` // its Defining ones; nil if the client could not read them
+	Created int64  `json:"created"` // that of its private.Mirror, which tells it from other topics of that name
+	Time    int64  `json:"time"`
+	Ends    ending `json:"ends"`
 }
 
 // openingOf returns the zero value for a topic that 0.7.0 has opened, and for a name that was handed over without a copy.

@@ -17,10 +17,12 @@ const silentAfter = 5 * time.Second
 
 // A Status describes the mirror into a cluster.
 type Status struct {
-	Running  bool          `json:"running"`
-	Process  string        `json:"process,omitempty"`
-	From     string        `json:"from,omitempty"`
-	Source   string        `json:"source_cluster,omitempty"`
+	Running bool   `json:"running"`
+	Process string `json:"process,omitempty"`
+	From    string `json:"from,omitempty"`
+	Source  string `json:"source_cluster,omitempty"`
+	// Home is "source" or "target". It is empty if that is not stored or not decided.
+	Home     string        `json:"home,omitempty"`
 	LastSeen time.Time     `json:"last_seen,omitzero"`
 	Topics   []TopicStatus `json:"topics"`
 	Warnings []string      `json:"warnings,omitempty"`
@@ -142,6 +144,9 @@ func (l *link) status(ctx context.Context, source, target survey, names []string
 	err := l.state.read(ctx, func(t *table) {
 		last = get[run](t, runKey)
 		s = newStatus(last)
+		if r := get[role](t, roleKey); r.Peer != "" && r.Peer == last.Source && !r.Undecided {
+			s.Home = map[bool]string{true: "target", false: "source"}[r.Home]
+		}
 		for _, name := range names {
 			d := target.described[name]
 			if d.Mirror.State == "" {

@@ -29,7 +29,7 @@ func (s *sweeper) sweep(ctx context.Context) error {
 		used[topicPrefix+idText(t.ID)] = true
 	}
 	for _, name := range target.allNames() {
-		used[openingPrefix+name], used[homePrefix+name] = true, true
+		used[openingPrefix+name], used[originalPrefix+name] = true, true
 	}
 	for _, g := range groups {
 		for _, o := range g.Offsets {
@@ -50,7 +50,7 @@ func (s *sweeper) sweep(ctx context.Context) error {
 				t.set(key, own)
 			} else if strings.HasPrefix(key, topicPrefix) && isGone(path.Dir(key)) {
 				t.set(key, nil)
-			} else if byName := strings.HasPrefix(key, openingPrefix) || strings.HasPrefix(key, homePrefix); byName && isGone(key) {
+			} else if byName := strings.HasPrefix(key, openingPrefix) || strings.HasPrefix(key, originalPrefix); byName && isGone(key) {
 				t.set(key, nil)
 			}
 		}

@@ -37,10 +37,10 @@ func (l *link) planCopies(
 	if err != nil {
 		return nil, err
 	}
-	homes := map[string]home{}
+	replaced := map[string]original{}
 	err = l.state.read(ctx, func(t *table) {
 		for _, name := range names {
-			homes[name] = homeOf(t, name, idText(source.Topics[name].TopicID))
+			replaced[name] = originalOf(t, name, idText(source.Topics[name].TopicID))
 		}
 	})
 	if err != nil {
@@ -48,12 +48,7 @@ func (l *link) planCopies(
 	}
 	wanted := map[string]map[string]string{}
 	unread := l.source.readConfigs(ctx, names, func(name string, c transfer.TopicConfigs) {
-		wanted[name] = fit.wanted(name, c, homes[name])
-		for key, value := range homes[name].Configs {
-			if _, set := wanted[name][key]; !set && (l.NoConfigs || !isCopied(key)) {
-				wanted[name][key] = value
-			}
-		}
+		wanted[name] = fit.initial(name, c, replaced[name])
 	})
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		configs, err := fit.accepted(ctx, wanted[name])
@@ -66,7 +61,7 @@ func (l *link) planCopies(
 			return nil, err
 		}
 		replicas := max(min(replicationFactor(t), l.target.brokers), fit.replicas, 1)
-		replicas = cmp.Or(l.Replicas, min(homes[name].Replicas, l.target.brokers), replicas)
+		replicas = cmp.Or(l.Replicas, min(replaced[name].Replicas, l.target.brokers), replicas)
 		topics = append(topics, transfer.NewTopic(name, len(t.Partitions), replicas, configs))
 	}
 	return topics, l.source.blame(unread)

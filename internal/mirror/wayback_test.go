@@ -211,17 +211,6 @@ func TestATopicThatAnOlderReleaseHasOpened(t *testing.T) {
 		contains(t, p.shown, "deleted after their promotion: t.")
 		p.promote()
 	})
-	withPair(t, quire, func(t *testing.T, p *pair) {
-		p.from.configure("retention.ms", new("-1"))
-		p.options.Retention = new(int64(3600_000))
-		p.start()
-		p.promote()
-		p.forgetOpening()
-		p.to.configure("max.message.bytes", new("5000"))
-		back, _ := p.reverse()
-		back.start()
-		same(t, "the configs", p.from.configs(), map[string]string{"retention.ms": "-1", "max.message.bytes": "5000"})
-	})
 }
 
 func TestAGroupMayBeBehindLikeTheRecords(t *testing.T) {

@@ -20,7 +20,8 @@ import (
 // Command is `quire mirror`.
 func Command(env command.Env, marshal Marshal) *cobra.Command {
 	c := &cobra.Command{Use: "mirror", Short: "keep a live copy of another cluster, with the same offsets"}
-	return command.Group(c, nil, Run(env), Status(env), Verify(env), Promote(env), Failover(env), Reverse(env, marshal), Reserve(env))
+	return command.Group(c, nil,
+		Run(env), Status(env), Verify(env), Promote(env), Failover(env), Reverse(env, marshal), Reserve(env), Home(env))
 }
 
 // A mirrorCommand is what the commands share.

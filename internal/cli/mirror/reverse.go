@@ -25,7 +25,7 @@ once its late records are saved: those that are committed, and that only the old
 --restore adds their schemas to the new main cluster, and writes them to the end of their partitions, as quire cluster restore-loss does.
 It leaves out records that were erased or replaced, or that an idempotent producer has retried. One that an application has sent
 again is then there twice. --export writes the records that are not restored, or would expire sooner, to DIR/TOPIC.jsonl,
-which quire produce --json reads. The topics keep their own configs, except those that you change in the new main cluster.
+which quire produce --json reads. In the home cluster, the topics keep their own configs; see quire mirror home.
 A mirror with the same addresses then copies the topics. It may run already. After a crash, run the command again.`
 
 // Reverse is `quire mirror reverse`.

@@ -55,6 +55,9 @@ func (c *mirrorCommand) showStatus(s mirror.Status) {
 	case len(s.Topics) == 0:
 		c.say("This cluster has no mirrored topics. Start a mirror with quire mirror run --from HOST:PORT.")
 	}
+	if s.Home == "target" {
+		c.say("This is the home cluster: its topics keep their configs and records, whatever the source deletes.")
+	}
 	c.showTopics(s.Topics)
 	c.warn(s.Warnings)
 }

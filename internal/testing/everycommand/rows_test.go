@@ -89,6 +89,7 @@ var rows = []row{
 	{command: "mirror verify", args: "--from $SERVERS", bound: steps, answer: "no mirrored topics"},
 	{command: "mirror promote", args: "--from $SERVERS --all --yes", bound: waits, answer: "no mirrored topics"},
 	{command: "mirror reverse", args: "--from $SERVERS --all --yes", bound: waits, answer: "the same cluster"},
+	{command: "mirror home", args: "--from $SERVERS --yes", bound: steps, answer: "the same cluster"},
 	{command: "mirror reserve", args: "--all", bound: steps},
 	{command: "mirror failover", args: "--all --yes", bound: waits, answer: "no mirrored topics"},
 	{command: "backup create", args: "file://$DIR/new --topic orders", bound: steps},

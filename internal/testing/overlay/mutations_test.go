@@ -184,8 +184,8 @@ var mirrorMutations = []mutation{
 
 // roundTripMutations must be noticed by the histories of round trips.
 var roundTripMutations = []mutation{
-	{"a topic keeps its own configs", "mirror/home.go", "&& unchanged &&", "&& unchanged && false &&"},
-	{"a standby follows the main cluster again", "mirror/home.go", "; declined {", "; declined && false {"},
+	{"the home cluster keeps its configs", "mirror/configs.go", "if c.intoHome() {", "if false {"},
+	{"the home cluster keeps its records", "mirror/refresh.go", " || l.intoHome() }", " }"},
 	{"a reversal adds the groups that were never copied", "mirror/late.go", "return set || wasSet", "return set || wasSet || true"},
 	{"a late schema gets a free version", "schemaregistry/merge.go", "m.live.state.nextVersion(v.subject), ", ""},
 }
