@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/memory"
+	"github.com/quire-log/quire/internal/cluster/join"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/node/settings"
 	"github.com/quire-log/quire/internal/storage/cleaner"
@@ -34,6 +35,12 @@ func (d *dataDirs) open(ctx context.Context) (*store, error) {
 	}
 	if err := d.checkSpelling(all); err != nil {
 		return nil, err
+	}
+	if d.options.AskForClusterID {
+		d.options.Joining()
+		if d.options.ClusterID, err = join.ClusterID(ctx, d.joinOptions(all[0], nodeID)); err != nil {
+			return nil, err
+		}
 	}
 	joining, err := d.findCluster(ctx, all, nodeID)
 	if err == nil && joining == nil {

@@ -40,22 +40,26 @@ func (d *dataDirs) findCluster(ctx context.Context, dirs []string, nodeID int32)
 		return nil, nil
 	}
 	l := d.cfg.fileLayers()
-	addresses := d.cfg.forNode(nodeID).otherControllers(&metalog.Voters{})
 	switch {
 	case !l.Joins():
 		return nil, nil
 	case nodeID < 0 && !l.HasRole("broker"):
 		return nil, errors.New("a node that is only a controller cannot choose its id: set node.id to one that no other node has")
 	}
-	dialer := d.net.dialer(d.net.atControllers, identity{id: max(nodeID, 0)}, nil)
 	d.options.Joining()
-	return join.Find(ctx, join.Options{
-		NodeID: nodeID, Dir: unformatted[0], LostDirs: splitList(d.cfg.Logs.LostDirs),
-		Addresses: addresses, Dialer: dialer, ControllerListener: l.ControllerListener(),
-		IsController: d.cfg.isController(),
-		Endpoints:    d.net.endpoints(false), Registration: d.net.registration,
+	return join.Find(ctx, d.joinOptions(unformatted[0], nodeID))
+}
+
+func (d *dataDirs) joinOptions(emptyDir string, nodeID int32) join.Options {
+	return join.Options{
+		NodeID: nodeID, Dir: emptyDir, LostDirs: splitList(d.cfg.Logs.LostDirs),
+		Addresses:          d.cfg.forNode(nodeID).otherControllers(&metalog.Voters{}),
+		Dialer:             d.net.dialer(d.net.atControllers, identity{id: max(nodeID, 0)}, nil),
+		ControllerListener: d.cfg.fileLayers().ControllerListener(),
+		IsController:       d.cfg.isController(),
+		Endpoints:          d.net.endpoints(false), Registration: d.net.registration,
 		Timeout: d.cfg.Broker.RegistrationTimeout, RunningWithin: d.cfg.Quorum.RequestTimeout, Log: d.log,
-	})
+	}
 }
 
 // format gives the data directories a meta.properties when none has one: for the cluster that the node joins, or else for a new one.

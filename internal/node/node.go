@@ -25,6 +25,8 @@ type Options struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// ClusterID, if set, is the id to format empty log directories with. Directories of another cluster stop the start.
 	ClusterID string
+	// AskForClusterID takes ClusterID from the controllers. Unlike a node that joins, the node may then reuse the id of a former broker.
+	AskForClusterID bool
 	// Bootstrap and Voters are what a new cluster starts with, if this start formats the metadata directory: more metadata
 	// records, and the controllers of a dynamic quorum.
 	Bootstrap []kmeta.Record

@@ -171,9 +171,10 @@ def bad_input():
     address = client.await_log("advertises a loopback address", "KAFKA_ADVERTISED_LISTENERS").address()
     stop(node)
     contains(node.log(), "did you mean KAFKA_NUM_PARTITIONS?", "was given a loopback address", f"client={address}")
+    stored = (volume_path(volume[DATA]) / "meta.properties").read_text().split("cluster.id=")[1].split()[0]
     for flags, options, advice in [
-        ([], {"volumes": volume, "env": {"CLUSTER_ID": "4L6g3nShT-eMCtK--X86sw"}}, "Set CLUSTER_ID=5L6g3nShT-eMCtK--X86sw"),
-        ([], {"volumes": volume, "env": {"CLUSTER_ID": "4L6g3nShT-eMCtK--X86sw"}, "command": ["/etc/confluent/docker/run"]}, "Set CLUSTER_ID=5L6g"),
+        ([], {"volumes": volume, "env": {"CLUSTER_ID": "4L6g3nShT-eMCtK--X86sw"}}, f"Set CLUSTER_ID={stored}"),
+        ([], {"volumes": volume, "env": {"CLUSTER_ID": "4L6g3nShT-eMCtK--X86sw"}, "command": ["/etc/confluent/docker/run"]}, stored),
         (["--user=2000:2000"], {"volumes": volume}, "chown -R 2000"),
         ([], {"volumes": {DATA: directory()}}, "chown -R 1000"),
         ([], {"volumes": {DATA: directory(0o700)}}, "chown -R 1000"),

@@ -86,12 +86,19 @@ func runContainer(env command.Env, root string, environ []string, settings strin
 		slog.New(slog.NewTextHandler(env.Stderr, nil)).Warn(w) // at any log level: it often explains the error below
 	}
 	if len(report.Errors) == 0 {
-		isNew := serverconfig.IsNew(config.Layers{Static: config.Complete(report.Resolved)})
+		layers := config.Layers{Static: config.Complete(report.Resolved)}
+		isNew := serverconfig.IsNew(layers)
 		if err := checkNewNode(c, report.Resolved); err != nil && isNew {
 			report.Errors = append(report.Errors, err)
 		}
-		if !joinsAsController(c, report.Resolved) {
+		switch {
+		case c.GivenID != "":
 			options.ClusterID = c.ClusterID
+		case !isNew, !layers.Clustered(), joinsAsController(c, report.Resolved): // the node finds an id, as it does outside a container
+		case layers.HasRole("controller"):
+			options.ClusterID = c.ClusterID
+		default: // the broker's controller may have drawn its id
+			options.AskForClusterID = true
 		}
 	}
 	for _, err := range report.Errors {
@@ -171,7 +178,7 @@ func (l launch) warnOfOtherPasswords(n *node.Node) {
 	}
 }
 
-// joinsAsController reports whether a controller takes its cluster id from the others. A broker keeps the default id, as in apache/kafka.
+// joinsAsController reports whether a controller takes its cluster id from the others.
 func joinsAsController(c *container.Config, properties map[string]string) bool {
 	l := config.Layers{Static: config.Complete(properties)}
 	return l.HasRole("controller") && l.Joins() && c.GivenID == "" && len(c.Voters) == 0

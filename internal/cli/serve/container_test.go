@@ -12,8 +12,12 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/node"
+	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -59,6 +63,57 @@ func TestContainerRun(t *testing.T) {
 		code, log := runUntilReady(root, append(strings.Fields(step.variables), "KAFKA_LOG_DIRS="+root))
 		if code != step.code || !strings.Contains(log, step.want) || strings.Contains(step.variables, "LOGLEVEL") && strings.Contains(log, "level=INFO") {
 			t.Errorf("%s: exit code %d, want %d and %q in\n%s", step.variables, code, step.code, step.want, log)
+		}
+	}
+}
+
+func storedClusterID(t *testing.T, dir string) string {
+	t.Helper()
+	meta, formatted, err := logdir.Formatted(vfs.OS(), dir)
+	if err != nil || !formatted {
+		t.Fatalf("%s is not formatted: %v", dir, err)
+	}
+	return meta.ClusterID
+}
+
+func TestASingleContainerDrawsItsClusterIDOnce(t *testing.T) {
+	start := func(root string, variables ...string) string {
+		if code, log := runUntilReady(root, append(variables, "KAFKA_LOG_DIRS="+root)); code != 0 {
+			t.Fatalf("exit code %d\n%s", code, log)
+		}
+		return storedClusterID(t, root)
+	}
+	production, staging, old := t.TempDir(), t.TempDir(), t.TempDir()
+	id := start(production)
+	if other := start(staging); other == id {
+		t.Errorf("two containers have the id %s", id)
+	}
+	if again := start(production); again != id {
+		t.Errorf("a restart changed the id from %s to %s", id, again)
+	}
+	const ofApache = "5L6g3nShT-eMCtK--X86sw"
+	start(old, "CLUSTER_ID="+ofApache)
+	if kept := start(old); kept != ofApache {
+		t.Errorf("an existing volume got the id %s", kept)
+	}
+}
+
+func TestABrokerWithoutAClusterIDTakesThatOfItsController(t *testing.T) {
+	controller, first := must.ReservePort(t), t.TempDir()
+	n, err := node.Start(guardtest.Context(t), node.Options{Properties: map[string]string{
+		"node.id": "1", "log.dirs": first, "admin.listener": "", "controller.quorum.voters": "1@" + controller,
+		"listeners": "PLAINTEXT://127.0.0.1:0,CONTROLLER://" + controller,
+	}})
+	must.Succeed(t, err)
+	defer func() { must.Succeed(t, n.Close(t.Context())) }()
+	// The second container replaces the first, and has lost its files.
+	for range 2 {
+		root := t.TempDir()
+		code, log := runUntilReady(root, []string{
+			"KAFKA_PROCESS_ROLES=broker", "KAFKA_NODE_ID=2", "KAFKA_CONTROLLER_QUORUM_VOTERS=1@" + controller, "KAFKA_LOG_DIRS=" + root,
+		})
+		if code != 0 || storedClusterID(t, root) != storedClusterID(t, first) {
+			t.Fatalf("exit code %d\n%s", code, log)
 		}
 	}
 }

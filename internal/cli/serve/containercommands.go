@@ -62,6 +62,19 @@ func ContainerCommand(env command.Env) *cobra.Command {
 			return err
 		},
 	}
+	clusterID := &cobra.Command{
+		Use:   "cluster-id",
+		Short: "print the cluster id with which a start script formats the volume",
+		Args:  command.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			c, err := container.Load("/", os.Environ())
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprintln(env.Stdout, c.ClusterID)
+			return err
+		},
+	}
 	health := &cobra.Command{
 		Use:   "health",
 		Short: "exit with 0 if the node is ready, or runs in Docker Swarm",
@@ -89,5 +102,5 @@ func ContainerCommand(env command.Env) *cobra.Command {
 			return awaitBrokers(*servers, *file, int(brokers), timeout)
 		},
 	}
-	return command.Group(c, nil, convert, run, configure, health, ready)
+	return command.Group(c, nil, convert, run, configure, clusterID, health, ready)
 }

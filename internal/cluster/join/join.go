@@ -74,6 +74,15 @@ func Find(ctx context.Context, o Options) (*Newcomer, error) {
 	})
 }
 
+// ClusterID waits for the cluster, and returns its id.
+func ClusterID(ctx context.Context, o Options) (string, error) {
+	j := &Newcomer{o: o}
+	if err := j.retry(ctx, j.discover); err != nil {
+		return "", err
+	}
+	return j.cluster.ID, nil
+}
+
 func (j *Newcomer) choosesID() bool { return j.o.NodeID < 0 }
 
 // A retriableError is a failure that may end by itself, so retry repeats the step.

@@ -28,13 +28,10 @@ const (
 	kafkaLogs    = "/tmp/kafka-logs"
 )
 
-// defaultClusterID must equal that of apache/kafka, or its volumes would be refused.
-const defaultClusterID = "5L6g3nShT-eMCtK--X86sw"
-
 // A Config is what a container was given.
 type Config struct {
 	ClusterID  string
-	GivenID    string // "" if ClusterID is a default
+	GivenID    string // "" if ClusterID is that of the volume, or a default
 	LogLevel   string // a Log4j level, or ""
 	Properties map[string]string
 	Warnings   []string
@@ -127,30 +124,9 @@ func (c *Config) load(file, own string) (*Config, error) {
 	if err := errors.Join(c.checkGuards(own), c.checkZooKeeperData(), c.checkEarlierLogDir(), c.checkMistakes()); err != nil {
 		return nil, err
 	}
-	c.setClusterID(file != "")
+	c.setClusterID()
 	c.Warnings = append(c.Warnings, c.modernize(maps.Clone(c.Properties))...)
 	return c, nil
-}
-
-func (c *Config) setClusterID(scripted bool) {
-	c.GivenID = strings.TrimSpace(c.env["CLUSTER_ID"])
-	c.ClusterID = cmp.Or(c.GivenID, defaultClusterID)
-	if strings.ContainsAny(c.ClusterID, `"'`) {
-		c.Warnings = append(c.Warnings, c.spelling("CLUSTER_ID")+" contains quotes, which become part of the id; docker run --env-file does not remove them")
-	}
-	stored := c.storedID()
-	if c.idIsForNew || c.GivenID == "" && (scripted || slices.ContainsFunc(images, func(i *image) bool { return i.storedID == stored })) {
-		c.KeepStoredID()
-	}
-}
-
-// KeepStoredID makes the cluster id that of the log directories, if they have one.
-func (c *Config) KeepStoredID() {
-	stored := c.storedID()
-	if c.GivenID != "" && stored != "" && stored != c.GivenID {
-		c.Warnings = append(c.Warnings, c.spelling("CLUSTER_ID")+" is ignored: the volume has another cluster id")
-	}
-	c.ClusterID = cmp.Or(stored, c.ClusterID)
 }
 
 // readSettings fills Properties from the mounted files and the variables.

@@ -19,8 +19,6 @@ type image struct {
 	// ignored matches variables without effect here. They get one warning, which ends with whyIgnored, or none if that is "".
 	ignored    func(string) bool
 	whyIgnored string
-	// storedID is a cluster id that the image formats with, and that a volume may have without CLUSTER_ID.
-	storedID string
 
 	// marked reports whether a container was written for this image and no other. Only then do its defaults apply.
 	marked   func(env map[string]string) bool
@@ -46,7 +44,6 @@ var confluentLocal = &image{
 	dataDirs:   []string{combinedLogs},
 	ignored:    lazy.Matcher(`^KAFKA_REST_`),
 	whyIgnored: "the image has no REST proxy; run one in a container of its own",
-	storedID:   "4L6g3nShT-eMCtK--X86sw",
 	marked: func(env map[string]string) bool { // no other image knows this listener's protocol
 		return env["KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"] == "" && strings.Contains(env["KAFKA_LISTENERS"]+env["KAFKA_ADVERTISED_LISTENERS"], "PLAINTEXT_HOST://")
 	},

@@ -18,6 +18,9 @@ import (
 // debeziumDir is a default log directory, and perBrokerDirs are where Debezium's and wurstmeister's images keep a broker's data.
 const debeziumDir = "/kafka/data"
 
+// besideDataVolume is on a volume at /var/lib/kafka. DataVolume is not, because the image has a volume of its own there.
+const besideDataVolume = "/var/lib/kafka/kafka-logs"
+
 var perBrokerDirs = []string{debeziumDir + "/*", "/kafka/kafka-logs*"}
 
 // anonymousVolume matches the source of a volume that the container engine made for a VOLUME of the image.
@@ -98,7 +101,7 @@ func (c *Config) volumes() (used, empty []string) {
 	for _, i := range images {
 		dirs = append(dirs, i.dataDirs...)
 	}
-	dirs = append(dirs, debeziumDir)
+	dirs = append(dirs, debeziumDir, besideDataVolume)
 	defaults := len(dirs)
 	for _, pattern := range perBrokerDirs {
 		found, _ := fs.Glob(os.DirFS(c.root), pattern[1:]) // the patterns are valid
@@ -174,9 +177,6 @@ func (c *Config) UnusedVolumes(logDirs []string) (warnings []string) {
 	for _, dir := range slices.DeleteFunc(empty, isUsed) {
 		warnings = append(warnings, fmt.Sprintf("the data in %s is lost with this container, and the volume at %s is unused: "+
 			"stop the container, copy the data to the volume, and set KAFKA_LOG_DIRS=%[2]s", strings.Join(logDirs, ","), dir))
-	}
-	if parent := path.Dir(DataVolume); c.mounts[parent] {
-		warnings = append(warnings, fmt.Sprintf("the volume at %s gets no data, because the image has a volume of its own below it: mount it at %s", parent, DataVolume))
 	}
 	return warnings
 }

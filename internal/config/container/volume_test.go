@@ -19,7 +19,8 @@ func TestDefaultLogDir(t *testing.T) {
 		{"", "/bitnami", bitnami, ""},
 		{bitnami, "/bitnami/kafka", bitnami, ""},
 		{"/kafka/data/1", "/kafka/data", "/kafka/data/1", ""},
-		{"", "/var/lib/kafka", DataVolume, "mount it at " + DataVolume},
+		{"", "/var/lib/kafka", besideDataVolume, ""},
+		{DataVolume, "/var/lib/kafka", DataVolume, "is lost with this container"},
 		{bitnami + " " + DataVolume, "", "", ""},
 	} {
 		table := "1 0 8:1 /docker/volumes/" + strings.Repeat("a", 64) + "/_data " + DataVolume + " rw - ext4 /dev/sda1 rw\n"
