@@ -112,6 +112,8 @@ offsets.topic.replication.factor=%[6]d
 share.coordinator.state.topic.replication.factor=%[6]d
 transaction.state.log.replication.factor=%[6]d
 min.insync.replicas=2
+default.replication.factor=1
+log.flush.interval.messages=9223372036854775807
 log.segment.delete.delay.ms=100
 log.initial.task.delay.ms=500
 `, id, data, c.nodes[id].addr, c.port+id, strings.Join(voters, ","), len(voters)), 0o600))

@@ -1,4 +1,4 @@
-# Three nodes without TLS, logins or fsync, for Kubernetes 1.28 or later. Clients bootstrap from quire.NAMESPACE.svc:9092.
+# Three nodes without TLS or logins, for Kubernetes 1.28 or later. Clients bootstrap from quire.NAMESPACE.svc:9092.
 # Set the image and CLUSTER_ID first; see docs/how-to/kubernetes.md. The Helm chart also scales, and has TLS and logins.
 apiVersion: v1
 kind: Service

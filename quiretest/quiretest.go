@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/guard/testhook"
 	"github.com/quire-log/quire/internal/node/faults"
 	"github.com/quire-log/quire/internal/node/localcluster"
@@ -116,6 +117,7 @@ func Start(t testing.TB, opts ...Option) *quire.Node {
 		"log.dirs":       "data",
 
 		"schema.registry.listener": "127.0.0.1:0",
+		config.FlushMessagesKey:    config.FlushNever,
 	}, opts)
 	if !o.TestHooks.Access.IsZero() {
 		t.Fatal("users, TLS, ACLs and a container host need StartCluster(t, 1, ...), whose result has the client's options")

@@ -162,7 +162,13 @@ func powerCutReport(img *metadata.Image, reports map[int32]flushReport, mayRead 
 	report.Topics = topics[:min(len(topics), powerCutTopicsMax)]
 	report.TopicCount = len(topics)
 
-	switch silent := silentBrokers(img, reports); {
+	silent := silentBrokers(img, reports)
+	if kafkas := slices.DeleteFunc(slices.Clone(silent), func(id int32) bool { return !img.RunsKafka(id) }); len(kafkas) > 0 {
+		report.Unknown = append(report.Unknown,
+			"Kafka runs on "+units.Nodes("broker", kafkas)+", and by default acknowledges records without an fsync")
+	}
+	silent = slices.DeleteFunc(silent, img.RunsKafka)
+	switch {
 	case len(silent) == 1:
 		report.Unknown = append(report.Unknown, fmt.Sprintf("broker %d did not report its flush settings", silent[0]))
 	case len(silent) > 1:

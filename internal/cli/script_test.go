@@ -14,6 +14,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -53,13 +54,16 @@ var (
 	usageBefore = regexp.MustCompile(`(?m)^usage: .*\n(( .*)?\n)*([^ \n]+: +error:)`)
 )
 
+// withDefaultFsync leaves out the setting with which quiretest turns fsync off, and which the tools would list for each topic.
+func withDefaultFsync(o *quire.Options) { delete(o.Properties, "log.flush.interval.messages") }
+
 // TestScripts runs the tools as testdata/script has it, all against one node. The command `tool` runs one and leaves in the
 // file `out` its exit code after "= ", the lines of standard output after "> " and those of standard error after "! ". A last
 // argument `<./FILE` is its standard input. `start-node VAR` starts another node and puts its address in $VAR.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
-	node := quiretest.Start(t, quiretest.OnDisk(data), quiretest.With("group.initial.rebalance.delay.ms", "0"), quiretest.With("admin.listener", "127.0.0.1:0"))
+	node := quiretest.Start(t, quiretest.OnDisk(data), quiretest.With("admin.listener", "127.0.0.1:0"), withDefaultFsync)
 	address := node.Addr()
 	testdata, err := filepath.Abs("testdata")
 	if err != nil {

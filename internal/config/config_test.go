@@ -128,7 +128,7 @@ func TestTopicValuePrecedence(t *testing.T) {
 			wantedSynonyms: "DYNAMIC_DEFAULT_BROKER_CONFIG:log.segment.bytes=many, DEFAULT_CONFIG:log.segment.bytes=1073741824"},
 	} {
 		o, _ := Lookup(Topic(), c.key)
-		v := TopicValue(o, c.topic, Layers{c.own, c.cluster, c.static})
+		v := TopicValue(o, c.topic, Layers{DynamicBroker: c.own, DynamicDefault: c.cluster, Static: c.static})
 		if v.Text != c.value || v.Source.String() != c.source || synonyms(v.Synonyms) != c.wantedSynonyms {
 			t.Errorf("%s: %s from %s {%s},\n want %s from %s {%s}", c.name, v.Text, v.Source, synonyms(v.Synonyms), c.value, c.source, c.wantedSynonyms)
 		}

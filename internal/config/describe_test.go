@@ -91,6 +91,9 @@ func TestDescribeAsKafka(t *testing.T) {
 			continue
 		}
 		want := fmt.Sprintf("%s %s %s readOnly=%s sensitive=%s {%s}", f.value, f.typ, f.source, f.readOnly, f.sensitive, f.synonyms)
+		if f.name == FlushMessagesKey || f.name == "flush.messages" { // fsync is on
+			want = strings.ReplaceAll(want, FlushNever, "1")
+		}
 		got := fmt.Sprintf("%s %s %s readOnly=%v sensitive=%v {%s}", text(e.Text, e.Null), e.Type, e.Source, e.ReadOnly, e.Sensitive, synonyms(e.Synonyms))
 		if got != want {
 			t.Errorf("%s %s\n got %s\nwant %s", f.entity, f.name, got, want)

@@ -64,7 +64,7 @@ func Complete(static map[string]string) map[string]string {
 func InternalTopicDefaults(static map[string]string, brokers int) map[string]string {
 	full, defaults := Complete(static), map[string]string{}
 	implied := func(key string) bool { return static[key] == "" && full[key] != "" }
-	replicas := min(max(brokers, 1), InternalReplicas)
+	replicas := DefaultReplicas(brokers)
 	for key := range singleNode {
 		if topic, isFactor := strings.CutSuffix(key, "replication.factor"); isFactor && implied(key) {
 			if defaults[key] = strconv.Itoa(replicas); implied(topic + "min.isr") {
@@ -74,9 +74,6 @@ func InternalTopicDefaults(static map[string]string, brokers int) map[string]str
 	}
 	return defaults
 }
-
-// InternalReplicas is Kafka's default replication factor of internal topics.
-const InternalReplicas = 3
 
 // A ListenerAddress is one of listeners or advertised.listeners.
 type ListenerAddress struct {

@@ -28,7 +28,7 @@ var topicOptions = []Option{
 		Doc: "Whether share groups may use the topic for dead letters."},
 	{Key: "file.delete.delay.ms", Type: Long, Default: "60000", Check: atLeast(0), Broker: []string{"log.segment.delete.delay.ms"},
 		Doc: "How long files of a deleted segment stay on disk under their .deleted name."},
-	{Key: "flush.messages", Type: Long, Default: "9223372036854775807", Check: atLeast(1), Broker: []string{"log.flush.interval.messages"},
+	{Key: "flush.messages", Type: Long, Default: "1", Check: atLeast(1), Broker: []string{"log.flush.interval.messages"},
 		Doc: "Records after which the log is fsynced before the append is acknowledged."},
 	{Key: "flush.ms", Type: Long, Default: "9223372036854775807", Check: atLeast(0), Broker: []string{"log.flush.interval.ms", "log.flush.scheduler.interval.ms"},
 		Doc: "Age of an unsynced record at which the log is fsynced."},

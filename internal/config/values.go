@@ -37,6 +37,7 @@ type Layers struct {
 	DynamicBroker  map[string]string // BROKER <id>
 	DynamicDefault map[string]string // BROKER ""
 	Static         map[string]string // server.properties and --override
+	Brokers        int               // how many take new replicas, for the default of default.replication.factor; 0 if unknown
 }
 
 // A Value is a resolved option.
@@ -59,7 +60,7 @@ type Synonym struct {
 // BrokerValue and TopicValue resolve one option by precedence (per broker, cluster default, file, default). overrides are the topic's own.
 // A stored value that its row refuses, such as another version may have left, is passed over.
 func BrokerValue(o *Option, l Layers) Value {
-	v := Value{Option: o, Text: o.Default, Null: o.NoDefault, Source: Default, Synonyms: brokerSynonyms(o, l)}
+	v := Value{Option: o, Text: defaultOf(o, l), Null: o.NoDefault, Source: Default, Synonyms: brokerSynonyms(o, l)}
 	for _, layer := range l.each() {
 		raw, ok := layer.values[o.Key]
 		if !ok {
@@ -187,7 +188,7 @@ func brokerSynonyms(o *Option, l Layers) []Synonym {
 	}
 	for _, key := range keys {
 		if d, ok := Lookup(Broker(), key); ok && !d.NoDefault {
-			all = append(all, secretless(o, Synonym{Key: key, Text: d.Default, Source: Default}))
+			all = append(all, secretless(o, Synonym{Key: key, Text: defaultOf(d, l), Source: Default}))
 		}
 	}
 	for n, s := range all {

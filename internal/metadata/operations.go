@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 
@@ -40,6 +41,19 @@ func (i *Image) Operations() Operations {
 	o.Maintenance = slices.Clone(o.Maintenance)
 	o.Replication = maps.Clone(o.Replication)
 	return o
+}
+
+// BrokersForNewReplicas yields the brokers on which a new topic can be placed. Those include the fenced ones, such as a broker that
+// is restarting.
+func (i *Image) BrokersForNewReplicas() iter.Seq[*Broker] {
+	return func(yield func(*Broker) bool) {
+		for b := range i.Brokers() {
+			leaving := b.Cordoned() || slices.Contains(i.state.operations.Decommission, b.ID)
+			if !leaving && !yield(b) {
+				return
+			}
+		}
+	}
 }
 
 // Target returns the replicas that the partition has once its reassignment, if any, is complete. Do not change the result.

@@ -57,23 +57,23 @@ func (c *configuration) layers(img *metadata.Image) config.Layers {
 	}
 }
 
-// internalTopicLayers returns layers for those who create internal topics. A node that seems alone by its own settings can be
-// joined by brokers, and those topics then get replicas on them.
-func (c *configuration) internalTopicLayers() func(*metadata.Image) config.Layers {
-	var static [config.InternalReplicas + 1]map[string]string // by the number of brokers
+// newTopicLayers returns layers whose default replication factors follow the number of brokers. A node that seems alone by its own
+// settings can be joined by brokers, and internal topics then get replicas on them.
+func (c *configuration) newTopicLayers() func(*metadata.Image) config.Layers {
+	var static [config.ReplicasMax + 1]map[string]string // by the number of brokers
 	for brokers := range static {
 		static[brokers] = maps.Clone(c.static)
 		maps.Copy(static[brokers], config.InternalTopicDefaults(c.properties, brokers))
 	}
 	return func(img *metadata.Image) config.Layers {
-		l, brokers := c.layers(img), 0
-		for range img.Brokers() {
-			brokers++
-			if brokers == config.InternalReplicas {
+		l := c.layers(img)
+		for range img.BrokersForNewReplicas() {
+			l.Brokers++
+			if l.Brokers == config.ReplicasMax {
 				break
 			}
 		}
-		l.Static = static[brokers]
+		l.Static = static[l.Brokers]
 		return l
 	}
 }

@@ -8,15 +8,16 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/metalog"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
-// local returns the properties of a node on a free port without an admin listener, and then the given pairs.
+// local returns the properties of a node on a free port, without an admin listener or fsync, and then the given pairs.
 func local(pairs ...string) map[string]string {
-	properties := map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": ""}
+	properties := map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", config.FlushMessagesKey: config.FlushNever}
 	for i := 0; i < len(pairs); i += 2 {
 		properties[pairs[i]] = pairs[i+1]
 	}

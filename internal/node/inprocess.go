@@ -19,7 +19,7 @@ func (n *Node) LocalClient(s acl.Session) kmsg.Requestor {
 
 // EnsureInternalTopic creates a coordinator's topic as the first FindCoordinator would, unless it exists.
 func (n *Node) EnsureInternalTopic(ctx context.Context, name string) error {
-	spec := coordinator.TopicSpec(name, n.cfg.internalTopicLayers()(n.Image()))
+	spec := coordinator.TopicSpec(name, n.cfg.newTopicLayers()(n.Image()))
 	return n.CreateMissingTopics(ctx, []kmsg.CreateTopicsRequestTopic{spec})
 }
 

@@ -27,7 +27,7 @@ func (h *services) newRegistry() *schemaregistry.Registry {
 		NodeID: h.id, ClusterID: h.clusterID, Enabled: h.cfg.servesSchemas(), Image: b.published, Replica: b.replicas.PartitionByID,
 		Brokers: b.peers, Local: func() kmsg.Requestor { return wire.LocalClient{Server: h.server} }, CreateTopics: b.createTopics,
 		ReplicationFactor: func() int16 {
-			return coordinator.TopicSpec(coordinator.OffsetsTopic, h.cfg.internalTopicLayers()(b.image())).ReplicationFactor
+			return coordinator.TopicSpec(coordinator.OffsetsTopic, h.cfg.newTopicLayers()(b.image())).ReplicationFactor
 		},
 		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(), Authorizer: h.access.authorizer, Audit: h.access.audit, Log: h.log,
 		Memory:     h.memory,

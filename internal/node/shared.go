@@ -34,7 +34,7 @@ func openShared(ctx context.Context, reserved *ports, s *store, auditLog *audit.
 // apiNode describes this node to request handlers, which read the metadata from image.
 func (s *shared) apiNode(image func() *metadata.Image) *api.Node {
 	return &api.Node{
-		ID: s.id, ClusterID: s.clusterID, Image: image, Config: s.cfg.internalTopicLayers(), Advertised: s.net.advertised,
+		ID: s.id, ClusterID: s.clusterID, Image: image, Config: s.cfg.newTopicLayers(), Advertised: s.net.advertised,
 		Log: s.log, Authorizer: s.access.authorizer, Audit: s.access.audit, Quotas: s.access.quotas,
 		TLS:          api.TLS{Check: s.net.checkTLS, Reload: s.net.reloadTLS},
 		KRaftVersion: func() int16 { return s.quorum.Status().Load().Voters.KRaftVersion },

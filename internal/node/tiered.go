@@ -54,7 +54,7 @@ func OpenRemoteStore(l config.Layers) (objectstore.Store, error) {
 // newTiered needs the replica manager, and must precede its first fetch.
 func (b *replicaSet) newTiered(store objectstore.Store) *tiered.Manager {
 	return tiered.NewManager(b.running, tiered.Options{
-		NodeID: b.id, ClusterID: b.clusterID, Store: store, Image: b.published, Config: b.cfg.internalTopicLayers(),
+		NodeID: b.id, ClusterID: b.clusterID, Store: store, Image: b.published, Config: b.cfg.newTopicLayers(),
 		Replicas: b.replicas, Brokers: b.peers, CreateTopics: b.createTopics, Log: b.loggers.named(loggerStorage),
 		CatchUp: b.catchUp,
 	})

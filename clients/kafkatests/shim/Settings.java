@@ -26,6 +26,7 @@ final class Settings {
         });
         setAddresses(node, settings);
         setStorage(node, settings);
+        setKafkasDefaults(settings);
         for (String setting : System.getProperty("quire.settings", "").lines().toList()) {
             String[] keyAndValue = setting.split("=", 2);
             settings.putIfAbsent(keyAndValue[0], keyAndValue[1]);
@@ -39,6 +40,15 @@ final class Settings {
             .filter(key -> System.getProperty(key) != null)
             .map(key -> "-D" + key + "=" + System.getProperty(key))
             .collect(Collectors.joining(" "));
+    }
+
+    /** Sets the values on which Kafka's tests rely, and for which Quire has safer defaults. */
+    private static void setKafkasDefaults(Properties settings) {
+        settings.putIfAbsent("log.flush.interval.messages", Long.toString(Long.MAX_VALUE));
+        // On a broker, it would override the value that a test gives the controller.
+        if (settings.getProperty("process.roles", "").contains("controller")) {
+            settings.putIfAbsent("default.replication.factor", "1");
+        }
     }
 
     private static void setAddresses(Node node, Properties settings) throws Exception {

@@ -11,7 +11,7 @@ import (
 
 // InternalTopic reports an internal topic with fewer replicas than the cluster could give it. replicas is the minimum of its partitions.
 func InternalTopic(name string, replicas, brokers int) []Finding {
-	want := min(brokers, config.InternalReplicas)
+	want := min(brokers, config.ReplicasMax)
 	if replicas >= want {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 const losesNothing = "A power cut of all nodes loses nothing acknowledged.\n"
 
 func TestPowerCutFollowsEachBrokersSettings(t *testing.T) {
-	c := growFromOne(t, 2, map[string]string{"log.flush.interval.messages": "1"})
+	c := growFromOne(t, 2, nil)
 	c.expectOf(topics.Run, "--create --topic old --replica-assignment 1:2", 0, "Created")
 	c.expect(Status, "", 0, losesNothing)
 	c.expect(Status, "--json", 0, `"loses": "nothing"`, `"newTopicsAtRisk": false`)
@@ -36,7 +36,7 @@ func TestPowerCutFollowsEachBrokersSettings(t *testing.T) {
 }
 
 func TestPowerCutIsUnknownWithoutABroker(t *testing.T) {
-	c := growFromOne(t, 3, map[string]string{"log.flush.interval.messages": "1"})
+	c := growFromOne(t, 3, nil)
 	c.expectOf(topics.Run, "--create --topic orders --replica-assignment 1:2:3 --config flush.messages=1", 0, "Created")
 	c.expect(Status, "--wait --brokers 3", 0, losesNothing)
 	guardtest.Expect(c, guardtest.Kill...)

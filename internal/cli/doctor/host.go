@@ -184,7 +184,8 @@ func (d *doctor) judgeSyncs(dir string, took []time.Duration) {
 	slices.Sort(took)
 	usual, worst := took[len(took)/2], took[len(took)-1]
 	if usual > syncSlow {
-		d.warn("disk", "use a faster disk, or turn off the flush settings, such as log.flush.interval.messages=1, so that requests do not wait for fsync", "%s: a sync of 4 KiB takes %s, at worst %s", dir, roundTime(usual), roundTime(worst))
+		const advice = "use a faster disk, because each write waits for an fsync unless log.flush.interval.messages turns that off"
+		d.warn("disk", advice, "%s: a sync of 4 KiB takes %s, at worst %s", dir, roundTime(usual), roundTime(worst))
 		return
 	}
 	d.ok("disk", "%s: a sync of 4 KiB takes %s, at worst %s", dir, roundTime(usual), roundTime(worst))

@@ -131,6 +131,7 @@ func (r *report) check(ctx context.Context, file *serverconfig.File) {
 		r.node += ", metadata.version " + metadata.MetadataVersionName(level)
 	}
 	r.checkDefaults(valid.Resolved)
+	r.noteDurability(l)
 	r.checkDynamic(l)
 	r.checkTLS(l)
 	r.noteOAuth(l)
@@ -228,6 +229,17 @@ func refusal(o *config.Option, value string) string {
 func (r *report) checkDefaults(values map[string]string) {
 	if values["listeners"] == "" {
 		r.block("listeners is not set, so Quire would listen on 127.0.0.1 only: set listeners=PLAINTEXT://:9092, which is Kafka's default")
+	}
+}
+
+// noteDurability names the safer defaults that the node gets.
+func (r *report) noteDurability(l config.Layers) {
+	if note := config.FsyncNote(l); note != "" {
+		r.differ("%s", note)
+	}
+	if l.HasRole("controller") && l.Of(config.ReplicationFactorKey).Source == config.Default {
+		r.differ("A new topic without a replication factor gets as many replicas as the cluster has brokers, up to %d. "+
+			"To keep Kafka's single replica, set %s=1.", config.ReplicasMax, config.ReplicationFactorKey)
 	}
 }
 

@@ -117,6 +117,9 @@ func printCheck(env command.Env, p *serverconfig.File) bool {
 		fmt.Fprintf(env.Stdout, "%s: the configuration is invalid: %s\n", p.Name, command.Count(int64(count), "error"))
 		return false
 	}
+	if note := config.FsyncNote(config.Layers{Static: config.Complete(p.Values)}); note != "" {
+		fmt.Fprintf(env.Stdout, "%s: note: %s\n", p.Name, note)
+	}
 	verdict := "the configuration is valid"
 	if warnings > 0 {
 		verdict += ", with " + command.Count(int64(warnings), "warning")

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
@@ -37,7 +38,9 @@ FILE: the configuration is invalid: 2 errors
 		t.Errorf("code %d, printed\n%s", code, stdout)
 	}
 	name = clitest.File(t, "server.properties", "log.retention.hours=24\n")
-	if code, stdout, _ := clitest.Run(Config, "", "check", name); code != command.ExitOK || stdout != name+": 1 setting, the configuration is valid\n" {
+	want = name + ": note: " + config.FsyncNote(config.Layers{Static: config.Complete(nil)}) + "\n" +
+		name + ": 1 setting, the configuration is valid\n"
+	if code, stdout, _ := clitest.Run(Config, "", "check", name); code != command.ExitOK || stdout != want {
 		t.Errorf("code %d, printed\n%s", code, stdout)
 	}
 }

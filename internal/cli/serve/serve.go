@@ -29,8 +29,8 @@ import (
 )
 
 const serveAbout = `Runs a node. SIGTERM or Ctrl-C shuts it down cleanly; a second signal stops it immediately.
-The file is Kafka's server.properties. Without one, the node stores data in ./data, listens on 127.0.0.1:9092, and fsyncs each
-record before it acknowledges it. To turn that off, add --override log.flush.interval.messages=9223372036854775807.
+The file is Kafka's server.properties. Without one, the node stores data in ./data, and listens on 127.0.0.1:9092.
+A node fsyncs each record before it acknowledges it. To turn that off, set log.flush.interval.messages=9223372036854775807.
 With --join, a node with empty log directories becomes a part of the cluster of those controllers. Unless settings say otherwise,
 it takes a free node.id, and listens on ports 9092 and 9093 of every interface (of 127.0.0.1, if the controllers are there).
 As a systemd service of Type=notify, it reports its start, and exits with 78 if its flags or settings are invalid.`
@@ -301,9 +301,6 @@ func readProperties(env command.Env, path string, overrides []string, join *[]st
 	if err != nil {
 		fmt.Fprintf(env.Stderr, "quire serve: %v\n", err)
 		return nil, 1
-	}
-	if path == "" { // a file keeps Kafka's default
-		file.Values["log.flush.interval.messages"] = "1"
 	}
 	err = file.Override(overrides)
 	if err == nil && join != nil {

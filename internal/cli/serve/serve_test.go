@@ -82,26 +82,3 @@ func TestServeCommandLine(t *testing.T) {
 		}
 	}
 }
-
-func TestServeFsyncsUnlessAFileOrAnOverrideDecides(t *testing.T) {
-	const key, never = "log.flush.interval.messages", "9223372036854775807"
-	for _, c := range []struct {
-		path      string
-		overrides []string
-		want      string
-	}{
-		{"", nil, "1"},
-		{"", []string{"num.partitions=3"}, "1"},
-		{"", []string{key + "=" + never}, never},
-		{clitest.File(t, "server.properties", ""), nil, ""},
-	} {
-		var stderr strings.Builder
-		file, _ := readProperties(command.Env{Stderr: &stderr}, c.path, c.overrides, nil)
-		if file == nil {
-			t.Fatalf("serve %s %v: %s", c.path, c.overrides, &stderr)
-		}
-		if got := file.Values[key]; got != c.want {
-			t.Errorf("serve %s %v has %s=%s, want %q", c.path, c.overrides, key, got, c.want)
-		}
-	}
-}

@@ -241,7 +241,8 @@ func (c *Controller) assignReplicas(img *metadata.Image, t *kmsg.CreateTopicsReq
 		return nil, refuse(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
 	}
 	if factor == -1 {
-		factor = int(c.static("default.replication.factor").Int64())
+		settings := config.Layers{Static: c.options.Static, Brokers: len(slices.Collect(img.BrokersForNewReplicas()))}
+		factor = int(settings.Of(config.ReplicationFactorKey).Int64())
 	}
 	if partitions == -1 {
 		partitions = int32(c.static("num.partitions").Int64())

@@ -67,10 +67,7 @@ func newPlacer(img *metadata.Image) *placer {
 	p := &placer{successors: map[[2]int32]int{}}
 	racks, o := map[string]int{}, img.Operations()
 	var avoided []*candidate
-	for b := range img.Brokers() {
-		if b.Cordoned() || slices.Contains(o.Decommission, b.ID) {
-			continue
-		}
+	for b := range img.BrokersForNewReplicas() {
 		rack := *cmp.Or(b.Rack, new(string))
 		if _, ok := racks[rack]; !ok {
 			racks[rack] = len(racks)

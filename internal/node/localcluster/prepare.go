@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage/logdir"
@@ -63,6 +64,7 @@ func (c *Cluster) prepare(o Options) (err error) {
 		id := strconv.Itoa(i + 1)
 		dir, p := filepath.Join(o.Dir, id), replicationDefaults(o.Nodes)
 		p["admin.listener"] = ""
+		p[config.FlushMessagesKey] = config.FlushNever
 		maps.Copy(p, c.security.properties)
 		maps.Copy(p, given[i])
 		maps.Copy(p, c.security.listeners(m))

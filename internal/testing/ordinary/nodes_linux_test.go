@@ -118,9 +118,11 @@ func (r *run) propertiesOf(n *node, cluster []*node) string {
 		fmt.Sprint("min.insync.replicas=", inSync),
 		fmt.Sprint("transaction.state.log.min.isr=", inSync),
 	}
+	flushMessages := "9223372036854775807"
 	if r.fsync {
-		lines = append(lines, "log.flush.interval.messages=1")
+		flushMessages = "1"
 	}
+	lines = append(lines, "log.flush.interval.messages="+flushMessages) // an earlier release as the control has another default
 	if slices.Contains(r.cluster, n) {
 		lines = append(lines, r.settings...)
 	}

@@ -212,7 +212,7 @@ func (t releasedTest) checkClassic(dir string) {
 func (t releasedTest) writeArchive() {
 	root := t.TempDir()
 	t.writeNode(filepath.Join(root, "stopped"), syscall.SIGTERM)
-	t.writeNode(filepath.Join(root, "killed"), syscall.SIGKILL)
+	t.writeNode(filepath.Join(root, "killed"), syscall.SIGKILL, "log.flush.interval.messages=9223372036854775807")
 	t.writeNode(filepath.Join(root, "journal"), syscall.SIGKILL, "log.flush.interval.messages=1")
 	t.writeCluster(filepath.Join(root, "cluster"))
 	for _, codec := range []string{"none", "gzip", "snappy"} {

@@ -143,6 +143,7 @@ func (c *cluster) add(id int32, settings ...string) {
 		"node.id": fmt.Sprint(id), "log.dirs": "data", "admin.listener": "", "controller.quorum.voters": strings.Join(voters, ","),
 		"process.roles": "broker", "min.insync.replicas": "2", "replica.lag.time.max.ms": "3000", "disk.reserve.bytes": "0", "log.index.size.max.bytes": "4096",
 		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "log.cleaner.dedupe.buffer.size": "2097152",
+		"log.flush.interval.messages": "9223372036854775807", // a scenario that needs fsync turns it on
 	}
 	if id <= c.voters {
 		p["process.roles"] = "broker,controller"

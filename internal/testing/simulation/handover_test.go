@@ -104,7 +104,7 @@ func TestAPlannedChangeOfLeaderLosesNoAcknowledgedRecord(t *testing.T) {
 func TestAVerdictAndItsEndLoseNoAcknowledgedRecord(t *testing.T) {
 	guardtest.Require(t, guard.Unfit)
 	simulateSeeds(t, seeds.Plan{Default: 1, CI: 4, Long: 30}, nil, func(c *cluster) {
-		c.launchForStalls("log.flush.interval.messages")
+		c.launchForStalls(fsyncOff)
 		third := int32(c.net.seed%3) + 1
 		a, b := othersThan(third)
 		c.must(c.create("a", []int32{a, b, third}))

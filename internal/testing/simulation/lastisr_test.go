@@ -12,7 +12,10 @@ import (
 	"github.com/quire-log/quire/internal/metadata/logelection"
 )
 
-const fsyncOn = "log.flush.interval.messages=1"
+const (
+	fsyncOn  = "log.flush.interval.messages=1"
+	fsyncOff = "log.flush.interval.messages=9223372036854775807"
+)
 
 // leadsSoon waits until one of the brokers leads t.
 func (c *cluster) leadsSoon(ids ...int32) {
@@ -46,6 +49,28 @@ func TestAMajorityOfADurablePartitionServesAfterAPowerCut(t *testing.T) {
 					}, fsyncOn)
 				})
 			}
+		}
+	}
+}
+
+// In the middle of an upgrade or a migration, only some brokers fsync. They keep the records, whichever broker leads or returns first.
+func TestOneBrokerWithFsyncKeepsTheRecordsThroughAPowerCut(t *testing.T) {
+	for _, upgraded := range [][]int32{{A}, {B}, {C}, {A, B}, {B, C}} {
+		for _, last := range []int32{A, B, C} {
+			t.Run(fmt.Sprint(upgraded, " last=", last), func(t *testing.T) {
+				scenario(t, func(c *cluster) {
+					for _, id := range upgraded {
+						c.stop(id)
+						delete(c.hosts[id].properties, "log.flush.interval.messages")
+						c.heal()
+					}
+					c.put("x", "y")
+					c.loseUnflushed()
+					c.start(slices.DeleteFunc([]int32{A, B, C}, func(id int32) bool { return id == last })...)
+					time.Sleep(30 * time.Second)
+					c.expect("x", "y")
+				})
+			})
 		}
 	}
 }

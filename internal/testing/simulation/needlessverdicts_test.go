@@ -76,7 +76,7 @@ func TestNoVerdictOnAFollowerThatFsyncsManyLogs(t *testing.T) {
 func TestASlowFsyncThatNothingWaitsForChangesNothing(t *testing.T) {
 	for _, latency := range []time.Duration{750 * time.Millisecond, 3 * time.Second} {
 		simulate(t, 1, func(c *cluster) {
-			c.launchForStalls("log.flush.interval.messages")
+			c.launchForStalls(fsyncOff)
 			slow, _ := othersThan(c.controller())
 			write := func() {
 				for _, topic := range stallTopics {
@@ -100,7 +100,7 @@ func TestASlowFsyncThatNothingWaitsForChangesNothing(t *testing.T) {
 func TestAVerdictBeginsOnlyWhenRecordsWait(t *testing.T) {
 	for _, name := range []string{"its disk hangs", "no peer reaches its broker port"} {
 		simulate(t, 1, func(c *cluster) {
-			c.launchForStalls("log.flush.interval.messages")
+			c.launchForStalls(fsyncOff)
 			sick, _ := othersThan(c.controller())
 			time.Sleep(time.Second)
 			defer sicknesses[name](c, sick, 0)()

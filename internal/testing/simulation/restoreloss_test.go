@@ -305,7 +305,7 @@ func TestAWriteThatADiskForgetsCanBeRestored(t *testing.T) {
 func TestASingleNodeSurvivesAPowerCutAndNoticesNoSnapshot(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
 		c.voters = 1
-		c.add(1, withFsync)
+		c.add(1, "log.flush.interval.messages") // the default
 		c.heal()
 		c.must(c.create("t", []int32{1}))
 		c.put("x")

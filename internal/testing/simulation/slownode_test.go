@@ -228,7 +228,7 @@ func TestASlowDiskWithoutFsyncGetsAVerdictIfItLimitsAProducer(t *testing.T) {
 	for pause, want := range map[time.Duration]bool{time.Millisecond: true, 300 * time.Millisecond: false} {
 		for _, leads := range []bool{true, false} {
 			simulate(t, 1, func(c *cluster) {
-				c.launchForStalls("log.flush.interval.messages")
+				c.launchForStalls(fsyncOff)
 				slow, leader := othersThan(c.controller())
 				if leads {
 					leader = slow

@@ -1,0 +1,48 @@
+package config
+
+import "strconv"
+
+// The setting that turns fsync off, and its value for that, which is Kafka's default.
+const (
+	FlushMessagesKey = "log.flush.interval.messages"
+	FlushNever       = "9223372036854775807"
+)
+
+// ReplicationFactorKey is the setting for topics whose request gives no replication factor.
+const ReplicationFactorKey = "default.replication.factor"
+
+// ReplicasMax is the most replicas that a topic gets by default. It is also Kafka's default for internal topics.
+const ReplicasMax = 3
+
+// DefaultReplicas is the replication factor of a new topic on a number of brokers, if nobody has chosen one.
+func DefaultReplicas(brokers int) int { return min(max(brokers, 1), ReplicasMax) }
+
+// defaultOf returns the default of a broker's option. Two defaults depend on other settings or on the cluster.
+func defaultOf(o *Option, l Layers) string {
+	switch {
+	case o.Key == FlushMessagesKey && flushesByTime(l):
+		return FlushNever
+	case o.Key == ReplicationFactorKey:
+		return strconv.Itoa(DefaultReplicas(l.Brokers))
+	}
+	return o.Default
+}
+
+// flushesByTime reports whether somebody has chosen to fsync at intervals. That would have no effect if each append were fsynced.
+func flushesByTime(l Layers) bool {
+	interval := l.Of("log.flush.interval.ms")
+	if interval.Null {
+		interval = l.Of("log.flush.scheduler.interval.ms")
+	}
+	return interval.Text != FlushNever
+}
+
+// FsyncNote tells the owner of a broker that fsyncs only by default what that costs, and how to turn it off. It is "" for other nodes.
+func FsyncNote(l Layers) string {
+	if v := l.Of(FlushMessagesKey); !l.HasRole("broker") || v.Source != Default || v.Text == FlushNever {
+		return ""
+	}
+	return "Each record is fsynced before it is acknowledged, which Kafka does not do. A write then waits for the disk, " +
+		"and the highest produce rate can fall by half. To keep Kafka's behaviour, with which a power cut can lose " +
+		"acknowledged records, set " + FlushMessagesKey + "=" + FlushNever + "."
+}
