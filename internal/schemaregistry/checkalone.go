@@ -3,7 +3,6 @@ package schemaregistry
 import (
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -40,11 +39,11 @@ func (r *Registry) CheckKeys(ctx context.Context, topic string, rule record.Sche
 		if header != nil {
 			field.ID, field.InHeader = header, true
 		}
-		switch problem, _ := v.checkAlone(ctx, &v.key, field); {
-		case problem == "" && ctx.Err() == nil:
+		switch found, _ := v.checkAlone(ctx, &v.key, field); {
+		case !found.isRaised() && ctx.Err() == nil:
 		case v.err != nil:
 			return v.err
-		case problem == "":
+		case !found.isRaised():
 			return ctx.Err()
 		case !v.key.hasPassed(field.ID):
 			return refusedKey("a key names no schema of the topic's subject, and confluent.key.schema.validation is true")
@@ -56,22 +55,23 @@ func (r *Registry) CheckKeys(ctx context.Context, topic string, rule record.Sche
 }
 
 // checkAlone checks a field as if it were a batch.
-func (v *Validation) checkAlone(ctx context.Context, f *validatedField, field *record.SchemaField) (problem string, isVerdict bool) {
+func (v *Validation) checkAlone(ctx context.Context, f *validatedField, field *record.SchemaField) (found objection, isVerdict bool) {
 	for {
 		v.beginPass()
 		err := panics.Contain(func() error { // as the log does for a batch
-			problem = v.check(f, field)
+			found = v.check(f, field)
 			return nil
 		})
 		if bug, ok := errors.AsType[*panics.Error](err); ok {
-			v.unchecked = fmt.Sprintf("Reading the %s caused a panic: %.200v.", f.name, bug.Value)
-			return v.unchecked, false
+			found = panicObjection(f, bug.Value)
+			v.unchecked = found.toOperator
+			return found, false
 		}
 		if !v.NeedsLookup() {
-			return problem, v.unchecked == ""
+			return found, v.unchecked == ""
 		}
 		if !v.Learn(ctx) {
-			return problem, v.err == nil
+			return found, v.err == nil
 		}
 	}
 }

@@ -65,10 +65,10 @@ func (r *Registry) checkSample(ctx context.Context, s *sample) (found tally) {
 			f = &v.key
 		}
 		switch problem, isVerdict := v.checkAlone(ctx, f, field); {
-		case problem == "":
+		case !problem.isRaised():
 			found.valid++
 		case isVerdict:
-			found.invalid, found.invalidReason = found.invalid+1, problem
+			found.invalid, found.invalidReason = found.invalid+1, problem.toOperator
 		default:
 			found.unchecked, found.uncheckedReason = found.unchecked+1, cmp.Or(v.unchecked, found.uncheckedReason)
 		}

@@ -23,6 +23,7 @@
 //	I11 a topic runs few costly checks of data at a time, and its other batches wait without what other topics need
 //	I12 the mode count refuses no record and makes no producer wait: it checks copies after the append, and counts what it skips
 //	I13 a record that no attempt could check is refused for good, and a retriable error is only for a cause that can pass
+//	I14 only a record's producer is told any of its content. The log and the reasons in a Status have none
 //
 // A Registry holds no copy until it is used. docs/decisions/0073 gives the reasons for this design.
 package schemaregistry

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"sync/atomic"
 
 	"github.com/tidwall/gjson"
@@ -168,8 +167,8 @@ func decodeVersion(k key, text string) (*version, error) {
 	switch {
 	case !gjson.Valid(text):
 		return v, errors.New("its value is not JSON")
-	case err != nil:
-		return v, fmt.Errorf("its references or its metadata cannot be read: %w", err)
+	case err != nil: // which quotes the value; keeps I14
+		return v, errors.New("its references or its metadata cannot be read")
 	case v.id == 0 || v.text == "":
 		return v, errors.New("its value lacks an id or a schema")
 	}

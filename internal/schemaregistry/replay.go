@@ -3,7 +3,6 @@ package schemaregistry
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -177,8 +176,8 @@ func decodeValue[T any](r *entry, use func(T)) error {
 		return nil
 	}
 	var v T
-	if err := json.Unmarshal([]byte(r.value), &v); err != nil {
-		return fmt.Errorf("its value cannot be read: %w", err)
+	if json.Unmarshal([]byte(r.value), &v) != nil { // that error quotes the value; keeps I14
+		return errors.New("its value cannot be read")
 	}
 	use(v)
 	return nil

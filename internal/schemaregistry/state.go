@@ -27,7 +27,7 @@ type idInContext struct {
 // A Damage is a record that was skipped, or that contradicts another.
 type Damage struct {
 	Offset  int64  `json:"offset"`
-	Key     string `json:"key"`
+	Key     string `json:"key"` // only for callers that may read the topic
 	Problem string `json:"problem"`
 }
 

@@ -30,7 +30,7 @@ type Status struct {
 	Counts                          []Count
 }
 
-// A Refusal says why validation has refused a batch for good, or has counted a record.
+// A Refusal says why validation has refused a batch for good, or has counted a record. keeps I14
 type Refusal struct {
 	Topic, Reason string
 	Producer      acl.Session

@@ -63,10 +63,10 @@ func (r *checkRig) produce(t *testing.T, topic *checkedTopic, rule record.DataRu
 			v.Check(int32(i), &record.SchemaField{}, value)
 		}
 	}
-	if err := v.Finish(acl.Session{}, v.refusal == ""); err != nil || v.refusal == "" {
+	if err := v.Finish(acl.Session{}, !v.refusal.isRaised()); err != nil || !v.refusal.isRaised() {
 		return v, err
 	}
-	return v, errors.New(v.refusal)
+	return v, errors.New(v.refusal.toProducer)
 }
 
 type validatorFunc func([]byte) error
@@ -178,8 +178,9 @@ func TestAPanicInTheCheckOfASampleGivesNoVerdict(t *testing.T) {
 	v := newCheckRig().newValidation("t", newCheckedTopic(validatorFunc(func([]byte) error { panic("a bug") })), rule, rule)
 	defer v.Release()
 	v.value.passed, v.value.version = jsonValue.ID[:idBytes], anyJSON
-	if problem, isVerdict := v.checkAlone(t.Context(), &v.value, jsonValue); isVerdict || !strings.Contains(problem, "a bug") {
-		t.Errorf("got %q, %v", problem, isVerdict)
+	found, isVerdict := v.checkAlone(t.Context(), &v.value, jsonValue)
+	if isVerdict || !strings.Contains(found.toProducer, "a bug") || v.unchecked != "Reading the value caused a panic with a string." {
+		t.Errorf("got %q, %v, and %q for the operator", found, isVerdict, v.unchecked)
 	}
 }
 

@@ -47,9 +47,9 @@ type Validation struct {
 	data       *dataCheck        // nil if only ids are checked
 	sample     *sample           // nil without the mode count
 
-	refusal     string // the first reason of the last check
-	unchecked   string // why the last check has refused a record without a verdict on it
-	needsLookup bool   // Learn may admit a record that was refused
+	refusal     objection // the first of the last check
+	unchecked   string    // why the last check has refused a record without a verdict on it
+	needsLookup bool      // Learn may admit a record that was refused
 	caughtUp    bool
 	confirmed   bool              // the copy is known to be that of the topic's leader
 	err         *UnavailableError // why the refusal is not final. Nothing more is learned then
@@ -128,7 +128,7 @@ func (v *Validation) Learn(ctx context.Context) (again bool) {
 		return false
 	}
 	if v.err == nil {
-		v.refusal = ""
+		v.refusal = objection{}
 	}
 	return v.err == nil
 }
@@ -148,21 +148,21 @@ func (v *Validation) failData(cause error) {
 
 // Finish counts the outcome. It returns an *UnavailableError if a refusal is not final.
 func (v *Validation) Finish(producer acl.Session, appended bool) error {
-	if v.refusal == "" && v.sample == nil {
+	if !v.refusal.isRaised() && v.sample == nil {
 		return nil
 	}
 	producer.ClientID = strings.Clone(producer.ClientID) // it points into the request
 	switch {
-	case v.refusal != "" && v.err != nil:
+	case v.refusal.isRaised() && v.err != nil:
 		v.registry.counts.deferredBatches.Add(1)
 		v.noteDeferral(producer)
 		return v.err
-	case v.refusal != "":
+	case v.refusal.isRaised():
 		v.registry.counts.refusedBatches.Add(1)
 		if v.unchecked != "" {
 			v.data.topic.noteUnchecked(v.unchecked, producer)
 		} else {
-			v.registry.counts.lastRefusal.Store(&Refusal{Topic: v.topic, Reason: v.refusal, Producer: producer, At: time.Now()})
+			v.registry.counts.lastRefusal.Store(&Refusal{Topic: v.topic, Reason: v.refusal.toOperator, Producer: producer, At: time.Now()})
 		}
 	case appended:
 		v.submitSample(producer)
@@ -217,20 +217,21 @@ func (v *Validation) Check(index int32, key, value *record.SchemaField) (problem
 	if index == 0 {
 		v.beginPass()
 	}
+	var found objection
 	if !v.key.passesAgain(key) {
-		problem = v.check(&v.key, key)
+		found = v.check(&v.key, key)
 	}
-	if problem == "" && !v.value.passesAgain(value) {
-		problem = v.check(&v.value, value)
+	if !found.isRaised() && !v.value.passesAgain(value) {
+		found = v.check(&v.value, value)
 	}
-	if problem != "" && v.refusal == "" {
-		v.refusal = problem
+	if !v.refusal.isRaised() {
+		v.refusal = found
 	}
-	return problem
+	return found.toProducer
 }
 
 func (v *Validation) beginPass() {
-	v.refusal, v.unchecked, v.needsLookup = "", "", false
+	v.refusal, v.unchecked, v.needsLookup = objection{}, "", false
 	if v.data != nil {
 		v.data.beginPass()
 	}
@@ -247,11 +248,11 @@ func (f *validatedField) hasPassed(id []byte) bool {
 	return f.passed != nil && bytes.HasPrefix(id, f.passed)
 }
 
-func (v *Validation) check(f *validatedField, field *record.SchemaField) (problem string) {
+func (v *Validation) check(f *validatedField, field *record.SchemaField) objection {
 	if needsID := f.NeedsID || f.Data == record.RefuseData; needsID && !f.hasPassed(field.ID) {
-		if problem, isUnknown := v.checkID(f, field.ID); problem != "" {
+		if found, isUnknown := v.checkID(f, field.ID); found.isRaised() {
 			v.needsLookup = v.needsLookup || isUnknown
-			return problem
+			return found
 		}
 	}
 	switch f.Data {
@@ -260,54 +261,58 @@ func (v *Validation) check(f *validatedField, field *record.SchemaField) (proble
 	case record.RefuseData:
 		return v.checkData(f, field)
 	}
-	return ""
+	return objection{}
 }
 
 // checkData spends no more time on a batch that is refused because of its cost. keeps I13
-func (v *Validation) checkData(f *validatedField, field *record.SchemaField) (problem string) {
+func (v *Validation) checkData(f *validatedField, field *record.SchemaField) objection {
 	if v.unchecked != "" {
-		return ""
+		return objection{}
 	}
 	switch outcome, cause := v.data.check(f, field); outcome {
 	case misfits:
-		return fmt.Sprintf("The %s does not fit the schema with id %d: %.500v.", f.name, f.version.id, cause)
+		return misfitObjection(f, cause)
 	case uncheckable:
-		v.unchecked = fmt.Sprintf("The %s cannot be checked against the schema with id %d: %.500v.", f.name, f.version.id, cause)
-		return v.unchecked
+		found := plainObjection("The %s cannot be checked against the schema with id %d: %.500v.", f.name, f.version.id, cause)
+		v.unchecked = found.toOperator
+		return found
 	case postponed:
 		if !errors.Is(cause, errUnprepared) {
 			v.failData(cause)
 		}
 		v.needsLookup = true
-		return cause.Error()
+		return plainObjection("%v", cause)
 	}
-	return ""
+	return objection{}
 }
 
 // checkID reports as unknown an id that a newer copy of the topic may have.
-func (v *Validation) checkID(f *validatedField, data []byte) (problem string, isUnknown bool) {
+func (v *Validation) checkID(f *validatedField, data []byte) (_ objection, isUnknown bool) {
 	switch {
 	case len(data) >= idBytes && data[0] == 0:
 		data = data[:idBytes]
 	case len(data) >= record.SchemaIDBytesMax && data[0] == 1:
 		data = data[:record.SchemaIDBytesMax]
 	case !f.NeedsID:
-		return "The " + f.name + " has no schema id.", false
+		return plainObjection("The %s has no schema id.", f.name), false
 	default:
-		return fmt.Sprintf("The %s has no schema id, and topic %s has confluent.%[1]s.schema.validation=true. "+
+		return plainObjection("The %s has no schema id, and topic %s has confluent.%[1]s.schema.validation=true. "+
 			"Write it with a serializer that uses the schema registry.", f.name, v.topic), false
 	}
 	if found := v.versionOf(f, data); found != nil {
 		f.passed, f.version, f.validator = append(f.passed[:0], data...), found, nil
-		return "", false
+		return objection{}, false
 	}
 	name := fmt.Sprint("id ", int32(binary.BigEndian.Uint32(data[1:])))
 	if len(data) > idBytes {
 		name = guid(data[1:]).String()
 	}
-	return fmt.Sprintf("The %s names the schema %s, which is not registered under the subject %s, or was deleted there. "+
-		"Check the serializer's schema.registry.url, and that it uses %s.",
-		f.name, name, v.subject(f, "<its record name>"), f.Strategy), true
+	rest := fmt.Sprintf("is not registered under the subject %s, or was deleted there. "+
+		"Check the serializer's schema.registry.url, and that it uses %s.", v.subject(f, "<its record name>"), f.Strategy)
+	return objection{
+		toProducer: fmt.Sprintf("The %s names the schema %s, which %s", f.name, name, rest),
+		toOperator: fmt.Sprintf("The %s names a schema that %s", f.name, rest), // what looks like an id may be the first bytes of any data
+	}, true
 }
 
 func (v *Validation) subject(f *validatedField, recordName string) string {

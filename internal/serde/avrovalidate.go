@@ -23,7 +23,7 @@ func (v avroValidator) Validate(payload []byte) error {
 	}
 	w := avroWalk{data: payload, valuesLeft: avroValuesFree + avroValuesPerByte*len(payload)}
 	if err := w.value(v.root, 0); err != nil {
-		return err
+		return summarized(err)
 	}
 	if w.at < len(payload) {
 		return fmt.Errorf("%d bytes are left after the value", len(payload)-w.at)

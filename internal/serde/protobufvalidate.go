@@ -38,7 +38,10 @@ func (v protobufValidator) Validate(payload []byte) (mismatch error) {
 		}
 		mismatch = cmp.Or(mismatch, err)
 	}
-	return cmp.Or(mismatch, errIndexes)
+	if mismatch == nil {
+		return errIndexes
+	}
+	return summarized(mismatch)
 }
 
 // walk steps over a message, and returns its length. group is the number of the tag that ends it, or 0 if it ends with the data.

@@ -15,6 +15,7 @@ import (
 // A Validator checks payloads against a schema. Unlike decoding, it is strict. It is safe for concurrent use. keeps I2
 type Validator interface {
 	// Validate returns why the bytes after a schema id do not fit, or nil. After a *jsonschema.UncheckedError, that is unknown.
+	// Any other error may quote the payload, and schema.Summary returns the part that does not.
 	Validate(payload []byte) error
 }
 
@@ -43,7 +44,7 @@ type jsonValidator struct{ checker *jsonschema.Checker }
 
 func (v jsonValidator) Validate(payload []byte) error {
 	if !utf8.Valid(payload) {
-		return errNotUTF8
+		return &schema.Misfit{Cause: errNotUTF8, Summary: errNotUTF8.Error()}
 	}
 	return v.checker.Check(payload)
 }
@@ -65,6 +66,22 @@ func (e *fieldError) Error() string {
 	path := slices.Clone(e.path)
 	slices.Reverse(path)
 	return fmt.Sprintf("in the field %.200s, %v", strings.Join(path, "."), e.cause)
+}
+
+// summarized adds to the error of a binary format its place, without the numbers in it, which come from the payload.
+func summarized(err error) error {
+	placed, ok := errors.AsType[*fieldError](err)
+	if !ok {
+		return err
+	}
+	var path []string
+	for _, step := range slices.Backward(placed.path) {
+		if strings.Trim(step, "0123456789") == "" {
+			step = "*"
+		}
+		path = append(path, step)
+	}
+	return &schema.Misfit{Cause: err, Summary: fmt.Sprintf("the fault is in the field %.200s", strings.Join(path, "."))}
 }
 
 // inField puts a name before the place of an error.

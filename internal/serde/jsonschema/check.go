@@ -34,7 +34,7 @@ const (
 // ErrMismatch matches the error of a record that was checked, and does not fit.
 var ErrMismatch = errors.New("the record does not fit")
 
-// An UncheckedError says why there is no verdict on a record. Another attempt would end in the same way.
+// An UncheckedError says why there is no verdict on a record. Another attempt would end in the same way. It quotes nothing of the record.
 type UncheckedError struct{ Cause error }
 
 func (e *UncheckedError) Error() string { return e.Cause.Error() }
@@ -43,8 +43,9 @@ var errEndless = errors.New("checking it would not end, or take too long")
 
 // A Checker checks records against a schema. It is safe for concurrent use, and checks do not wait for each other.
 type Checker struct {
-	rule *rule
-	root location
+	rule     *rule
+	root     location
+	declared map[string]bool // the names of the schema's properties
 
 	mu       sync.Mutex // guards the resolver, which only Template uses
 	resolver *resolver
@@ -60,7 +61,8 @@ func NewChecker(text string, references []schema.Source) (*Checker, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Checker{rule: compile(r, root), root: root, resolver: r}, nil
+	compiled, declared := compile(r, root)
+	return &Checker{rule: compiled, declared: declared, root: root, resolver: r}, nil
 }
 
 // CheckBytes estimates the memory that Check takes for a record.
@@ -74,7 +76,7 @@ var checks = sync.Pool{New: func() any { return new(check) }}
 // Check returns why a JSON text does not fit the schema, or an *UncheckedError, or nil.
 func (c *Checker) Check(record []byte) error {
 	run := checks.Get().(*check)
-	*run = check{tape: run.tape, stepsLeft: int(min(checkSteps+checkStepsPerByte*int64(len(record)), checkStepsMax))}
+	*run = check{tape: run.tape, declared: c.declared, stepsLeft: int(min(checkSteps+checkStepsPerByte*int64(len(record)), checkStepsMax))}
 	err := run.record(c.rule, record)
 	if len(record) <= pooledRecordMax {
 		run.tape.Forget()
@@ -86,6 +88,7 @@ func (c *Checker) Check(record []byte) error {
 // A check is the check of one record. Its methods return a fault, which a keyword such as anyOf may forgive.
 type check struct {
 	tape      jsontape.Tape
+	declared  map[string]bool
 	stepsLeft int
 	clock     patterns.Clock
 	depth     int
@@ -112,13 +115,13 @@ func (c *check) record(r *rule, text []byte) error {
 	if err := c.tape.Parse(text); errors.Is(err, jsontape.ErrTooDeep) {
 		return &UncheckedError{err}
 	} else if err != nil {
-		return fmt.Errorf("it is not JSON: %w", err)
+		return &schema.Misfit{Cause: fmt.Errorf("it is not JSON: %w", err), Summary: "it is not JSON"}
 	}
 	switch f := c.apply(r, jsontape.Root, someDialect, nil); {
 	case c.err != nil:
 		return &UncheckedError{c.err}
 	case f.found():
-		return mismatchError(c.explain(f, 0))
+		return &schema.Misfit{Cause: mismatchError(c.explain(f, 0)), Summary: c.summarize(f)}
 	}
 	return nil
 }

@@ -157,7 +157,7 @@ func (c *check) matches(p *patterns.Pattern, v jsontape.Value, how reading) bool
 	}
 	found, err := search(text, &c.clock)
 	if err != nil {
-		c.fail(fmt.Errorf("%s: %w", c.placeOf(v), err))
+		c.fail(fmt.Errorf("%s: %w", c.placeOf(v, c.declaredName), err))
 	}
 	return found
 }

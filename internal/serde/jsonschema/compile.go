@@ -23,7 +23,8 @@ type compiler struct {
 	patterns  map[string]*patterns.Pattern
 }
 
-func compile(r *resolver, root location) *rule {
+// compile also returns the names of the properties that the schema declares anywhere.
+func compile(r *resolver, root location) (_ *rule, declared map[string]bool) {
 	c := &compiler{
 		resolver: r, edition: editionOf(root.json), set: new(patterns.Set),
 		rules: map[*orderedjson.Value]*rule{}, resources: map[string]*resource{}, patterns: map[string]*patterns.Pattern{},
@@ -37,7 +38,15 @@ func compile(r *resolver, root location) *rule {
 			c.addDynamicAnchors()
 		}
 	}
-	return compiled
+	declared = map[string]bool{}
+	for _, each := range c.rules {
+		if each.object != nil {
+			for name := range each.object.properties {
+				declared[name] = true
+			}
+		}
+	}
+	return compiled, declared
 }
 
 // rule returns one that is filled later, or nil if the subschema is absent.

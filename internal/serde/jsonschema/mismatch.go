@@ -34,11 +34,33 @@ func (mismatchError) Unwrap() error { return ErrMismatch }
 
 // explain names the place of a fault, and what is wrong there. nesting counts the combinations whose explanation this is a part of.
 func (c *check) explain(f fault, nesting int) string {
-	return c.placeOf(f.at).String() + ": " + c.describe(f, nesting)
+	asWritten := func(name []byte) string { return string(name) }
+	text := c.placeOf(f.at, asWritten).String() + ": " + c.describe(f, c.show(f.at))
+	switch {
+	case f.keyword == "anyOf":
+		return text + c.explainParts(f.rule.inPlace.anyOf, f.at, nesting)
+	case f.keyword == "oneOf" && f.count <= 1:
+		return text + c.explainParts(f.rule.inPlace.oneOf, f.at, nesting)
+	}
+	return text
 }
 
-func (c *check) describe(f fault, nesting int) string {
-	argument, shown := f.rule.json.Get(f.keyword), c.show(f.at)
+// summarize is explain in the words of the schema alone.
+func (c *check) summarize(f fault) string {
+	return c.placeOf(f.at, c.declaredName).String() + ": " + c.describe(f, "the value")
+}
+
+// declaredName hides a member's name that the schema does not have, because the keys of a map are data.
+func (c *check) declaredName(name []byte) string {
+	if c.declared[string(name)] {
+		return string(name)
+	}
+	return "*"
+}
+
+// describe says what is wrong with a value. Of the record's text, it has only shown.
+func (c *check) describe(f fault, shown string) string {
+	argument := f.rule.json.Get(f.keyword)
 	switch f.keyword {
 	case "type":
 		if argument == nil {
@@ -75,12 +97,12 @@ func (c *check) describe(f fault, nesting int) string {
 	case "not":
 		return "it fits what the keyword not forbids"
 	case "anyOf":
-		return "it fits no part of anyOf" + c.explainParts(f.rule.inPlace.anyOf, f.at, nesting)
+		return "it fits no part of anyOf"
 	case "oneOf":
 		if f.count > 1 {
 			return fmt.Sprintf("it fits %d parts of oneOf", f.count)
 		}
-		return "it fits no part of oneOf" + c.explainParts(f.rule.inPlace.oneOf, f.at, nesting)
+		return "it fits no part of oneOf"
 	}
 	return "it does not fit"
 }
@@ -146,13 +168,13 @@ func compareRelevance(a, b fault) int {
 }
 
 // placeOf returns the path of a value. That of a member's name is the member's.
-func (c *check) placeOf(v value) (at *place) {
+func (c *check) placeOf(v value, spell func(name []byte) string) (at *place) {
 	for outer := jsontape.Root; outer < v; {
 		isObject := c.tape.Kind(outer) == orderedjson.Object
 		inner := v
 		for i, part := range c.tape.Parts(outer) {
 			if isObject && (c.tape.Contains(part, v) || jsontape.NameOf(part) == v) {
-				at, inner = at.then("/"+string(c.tape.Text(jsontape.NameOf(part)))), part
+				at, inner = at.then("/"+spell(c.tape.Text(jsontape.NameOf(part)))), part
 				break
 			}
 			if c.tape.Contains(part, v) {

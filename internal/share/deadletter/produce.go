@@ -2,6 +2,7 @@ package deadletter
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -49,10 +50,18 @@ func (x *write) produce(ctx context.Context, batch record.Batch) error {
 	}
 	for _, t := range resp.(*kmsg.ProduceResponse).Topics {
 		for _, p := range t.Partitions {
-			return described(kerr.ErrorForCode(p.ErrorCode), p.ErrorMessage)
+			return produceError(kerr.ErrorForCode(p.ErrorCode), p.ErrorMessage)
 		}
 	}
 	return fmt.Errorf("broker %d answered for no partition", leader)
+}
+
+// produceError leaves out why a record is invalid. That reason may quote the record, and this error goes into findings and the log.
+func produceError(code error, message *string) error {
+	if errors.Is(code, kerr.InvalidRecord) {
+		return code
+	}
+	return described(code, message)
 }
 
 // needsPrincipal reports whether a write to this broker must be a request too, so that the ACLs decide the same for every leader.
@@ -75,7 +84,7 @@ func (x *write) append(ctx context.Context, partition int32, batch record.Batch)
 	_, epoch := p.Leader()
 	a, err := p.AppendInEpoch(epoch, batch, -1, storage.AppendOptions{Origin: storage.FromClient})
 	if err != nil {
-		return described(kerr.ErrorForCode(x.options.Code(err)), new(err.Error()))
+		return produceError(kerr.ErrorForCode(x.options.Code(err)), new(err.Error()))
 	}
 	return p.AwaitCommit(ctx, epoch, a.LastOffset+1)
 }

@@ -175,7 +175,8 @@ func (x *write) send(ctx context.Context, letters []letter) error {
 	case tooLarge:
 		x.dropped(int64(l.Offset), int64(l.Offset), &Refusal{err, "raise the topic's max.message.bytes"})
 	default:
-		x.dropped(int64(l.Offset), int64(l.Offset), &Refusal{err, "set the topic's cleanup.policy to delete, as a dead letter may have no key"})
+		const fix = "set the topic's cleanup.policy to delete, as a dead letter may have no key, and turn off its schema validation"
+		x.dropped(int64(l.Offset), int64(l.Offset), &Refusal{err, fix})
 	}
 	return nil
 }
