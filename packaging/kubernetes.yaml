@@ -1,5 +1,6 @@
 # Three nodes without TLS or logins, for Kubernetes 1.28 or later. Clients bootstrap from quire.NAMESPACE.svc:9092.
-# Set the image and CLUSTER_ID first; see docs/how-to/kubernetes.md. The Helm chart also scales, and has TLS and logins.
+# Set the image and create the ConfigMap quire-cluster first; see docs/how-to/kubernetes.md.
+# The Helm chart also scales, and has TLS and logins.
 apiVersion: v1
 kind: Service
 metadata:
@@ -63,9 +64,14 @@ spec:
             - name: KAFKA_NODE_ID
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
+            - name: KAFKA_NODE_MACHINE
+              valueFrom:
+                fieldRef: {fieldPath: spec.nodeName}
             - {name: DOMAIN, value: "quire.$(NAMESPACE).svc"}
             - {name: POD, value: "quire-$(KAFKA_NODE_ID).$(DOMAIN)"}
-            - {name: CLUSTER_ID, value: cXVpcmUtZXhhbXBsZS0wMQ} # from kafka-storage.sh random-uuid
+            - name: CLUSTER_ID # no default, because two clusters with one id take each other's backups for their own
+              valueFrom:
+                configMapKeyRef: {name: quire-cluster, key: id}
             - {name: KAFKA_PROCESS_ROLES, value: "broker,controller"}
             - {name: KAFKA_CONTROLLER_QUORUM_VOTERS, value: "0@quire-0.$(DOMAIN):9093,1@quire-1.$(DOMAIN):9093,2@quire-2.$(DOMAIN):9093"}
             - {name: KAFKA_CONTROLLER_LISTENER_NAMES, value: CONTROLLER}

@@ -198,7 +198,7 @@ func monitoringPage(t *testing.T) string {
 	}
 	page := "# Metrics and HTTP routes\n\n" + generated +
 		"A node serves these at `admin.listener`, by default `127.0.0.1:9644`. " +
-		"The routes are read-only, and can require [TLS and a login](../how-to/security.md#the-admin-listener). " +
+		"The routes are read-only. On a secured node, all but the probes need [a login](../how-to/security.md#the-admin-listener). " +
 		"The JSON routes cover the cluster; add local=true for one node.\n\n" +
 		"## Routes\n\n| Route | Query parameters | Response |\n|---|---|---|\n"
 	for _, route := range served {

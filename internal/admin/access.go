@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -12,25 +13,35 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/httpserver"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/audit"
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
-// Access says who may use the HTTP listener.
+// Access says who may use the HTTP listener. A caller is admitted by the first of these that the node has:
+//
+//	admin.users                             a user from that list may call every route
+//	the listener's own ssl.client.auth      so may the owner of a certificate that it has required
+//	the Kafka listeners                     the caller needs their login if any needs one, and the ACLs of package routeacl
 type Access struct {
-	// OnLogin, if not nil, is called for each failed login, and for the first successful login of a connection.
-	OnLogin func(client netip.Addr, user string, err error)
+	users       *auth.Plain // of admin.users, or nil
+	hosts       []string
+	metrics     config.Value // admin.metrics.public
+	lacksTLS    bool         // see config.Layers.AdminLacksTLS
+	failedDelay time.Duration
 
-	users         *auth.Plain // nil: no login
-	hosts         []string
-	metricsPublic bool
-	failedDelay   time.Duration
+	listeners  func() []httpserver.Listener
+	logins     *httpserver.Logins
+	authorizer *acl.Authorizer
+	audit      *audit.Log
 }
 
 // ParseAccess reads the admin.* settings. Its errors never contain a password.
 func ParseAccess(settings config.Layers) (Access, error) {
 	a := Access{
-		metricsPublic: settings.Of("admin.metrics.public").Bool(),
-		failedDelay:   settings.Of("connection.failed.authentication.delay.ms").Duration(time.Millisecond),
+		metrics: settings.Of("admin.metrics.public"), lacksTLS: settings.AdminLacksTLS(),
+		failedDelay: settings.Of("connection.failed.authentication.delay.ms").Duration(time.Millisecond),
 	}
 	bound, _, _ := net.SplitHostPort(settings.Of("admin.listener").Text) // empty without a listener
 	machine, _ := os.Hostname()                                          // without one, the other names remain
@@ -51,36 +62,113 @@ func ParseAccess(settings config.Layers) (Access, error) {
 	return a, nil
 }
 
-// guard wraps the HTTP listener's handler with the checks of the host name, TLS and the login.
-// Requests that arrive on Kafka listeners do not pass through it.
+// Matching completes the settings with what the running node's Kafka listeners demand.
+func (a Access) Matching(listeners func() []httpserver.Listener, authorizer *acl.Authorizer, log *audit.Log) Access {
+	a.listeners, a.authorizer, a.audit, a.logins = listeners, authorizer, log, httpserver.NewLogins(config.AdminListener, log)
+	return a
+}
+
+// kafkaLogins returns the listeners whose logins count. admin.users replaces them.
+func (a *Access) kafkaLogins() []httpserver.Listener {
+	if a.users != nil {
+		return nil
+	}
+	return a.listeners()
+}
+
+// A refusal is the response to a caller that is not admitted.
+type refusal struct {
+	status int
+	reason string
+}
+
+func unauthorized(reason string) *refusal { return &refusal{http.StatusUnauthorized, reason} }
+func forbidden(reason string) *refusal    { return &refusal{http.StatusForbidden, reason} }
+
+// guard wraps the HTTP listener's handler with the checks of the host name, TLS, the login and the ACLs.
+// Requests that arrive on Kafka listeners do not pass through it. keeps I7
 func (a *Access) guard(bound net.Addr, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := r.Context().Value(connKey{}).(*httpConn)
-		r.TLS = c.state
-		path := r.URL.EscapedPath()
-		isProbe := path == "/livez" || path == "/readyz"
-		publicScrape := path == "/metrics" && a.metricsPublic
-		plainOverLoopback := c.state == nil && isLoopback(c.LocalAddr())
-		switch {
-		case isProbe:
-		case publicScrape && !isLoopback(bound): // a sidecar proxy connects over loopback, with any host name
-		case plainOverLoopback && !a.knowsHost(r.Host):
-			http.Error(w, "this host name is refused to prevent DNS rebinding: add it to admin.allowed.hosts", http.StatusForbidden)
-			return
-		case publicScrape:
-		case c.config != nil && c.state == nil:
-			http.Error(w, "this listener uses TLS: use an https URL, or --bootstrap-server in Quire's commands", http.StatusBadRequest)
-			return
-		case a.users == nil && !isLoopback(bound) && strings.HasPrefix(r.URL.Path, debugPrefix):
-			http.Error(w, "this route is for administrators: set admin.users, or run quire doctor --bundle FILE", http.StatusForbidden)
-			return
-		case a.users != nil && !a.login(c, r):
-			w.Header().Set("WWW-Authenticate", `Basic realm="Quire", charset="UTF-8"`)
-			http.Error(w, "a user name and password from admin.users are required", http.StatusUnauthorized)
+		r = r.Clone(r.Context())
+		r.TLS, r.Body = c.state, http.NoBody // no route takes a body, and authorize would read it as a form
+		session, refused := a.admit(bound, c, r)
+		if refused == nil {
+			next.ServeHTTP(w, r.WithContext(acl.NewContext(r.Context(), session)))
 			return
 		}
-		next.ServeHTTP(w, r)
+		if refused.status == http.StatusUnauthorized {
+			w.Header().Set("WWW-Authenticate", `Basic realm="Quire", charset="UTF-8"`)
+		}
+		http.Error(w, refused.reason, refused.status)
 	})
+}
+
+// admit returns the session under whose ACLs a request is served. No ACLs apply to the zero session.
+func (a *Access) admit(bound net.Addr, c *httpConn, r *http.Request) (unlimited acl.Session, _ *refusal) {
+	path := r.URL.EscapedPath()
+	if path == "/livez" || path == "/readyz" {
+		return unlimited, nil
+	}
+	listeners := a.kafkaLogins()
+	needsCertificate := c.config != nil && c.config.Config().RequiresCertificate()
+	needsLogin := a.users != nil || needsCertificate || httpserver.NeedsLogin(listeners)
+	guardsNothing := !needsLogin && a.authorizer == nil
+	publicScrape := path == "/metrics" && (a.metrics.Bool() || (guardsNothing && a.metrics.Source == config.Default))
+	plainOverLoopback := c.state == nil && isLoopback(c.LocalAddr())
+	switch {
+	case publicScrape && !isLoopback(bound): // a sidecar proxy connects over loopback, with any host name
+		return unlimited, nil
+	case plainOverLoopback && !a.knowsHost(r.Host):
+		return unlimited, forbidden("this host name is refused to prevent DNS rebinding: add it to admin.allowed.hosts")
+	case publicScrape:
+		return unlimited, nil
+	case c.config != nil && c.state == nil:
+		const reason = "this listener uses TLS: use an https URL, or --bootstrap-server in Quire's commands"
+		return unlimited, &refusal{http.StatusBadRequest, reason}
+	case a.users != nil && !a.login(c, r):
+		return unlimited, unauthorized("a user name and password from admin.users are required")
+	case a.users != nil || needsCertificate:
+		return unlimited, nil
+	case !needsLogin && !isLoopback(bound) && strings.HasPrefix(r.URL.Path, debugPrefix):
+		return unlimited, forbidden("this route is for administrators: set admin.users, or run quire doctor --bundle FILE")
+	}
+	return a.admitAsKafkaClient(r, listeners)
+}
+
+// admitAsKafkaClient gives a caller what it would get from the same route on a Kafka listener.
+func (a *Access) admitAsKafkaClient(r *http.Request, listeners []httpserver.Listener) (acl.Session, *refusal) {
+	session := acl.Session{Authorizer: a.authorizer, Principal: auth.Anonymous, Host: httpserver.RemoteAddress(r)}
+	if httpserver.NeedsLogin(listeners) {
+		var refused *refusal
+		if session.Principal, refused = a.identify(r, listeners); refused != nil {
+			return session, refused
+		}
+	}
+	if denial := authorize(session, r); denial != nil {
+		return session, forbidden(denial.String())
+	}
+	return session, nil
+}
+
+func (a *Access) identify(r *http.Request, listeners []httpserver.Listener) (auth.Principal, *refusal) {
+	ways := httpserver.Ways(listeners)
+	switch {
+	case ways == "":
+		return auth.Principal{}, unauthorized("this node cannot check the logins of the Kafka listeners: set admin.users")
+	case a.lacksTLS:
+		return auth.Principal{}, forbidden("a login is required, and this listener lacks the TLS of the Kafka listeners: " +
+			"set admin.ssl.enable=true, or admin.ssl.enable=false behind a TLS proxy")
+	}
+	// A client that hangs up must not end the delay after a wrong password.
+	user, err := a.logins.Identify(r.WithContext(context.WithoutCancel(r.Context())), listeners)
+	switch {
+	case err != nil:
+		return user, unauthorized(err.Error())
+	case user.Name == "":
+		return user, unauthorized("a login is required: send " + ways + "; or set admin.users")
+	}
+	return user, nil
 }
 
 func isLoopback(a net.Addr) bool {
@@ -110,9 +198,8 @@ func (a *Access) login(c *httpConn, r *http.Request) bool {
 	if !a.users.Verify(user, password) {
 		err = errors.New("wrong user or password")
 	}
-	if a.OnLogin != nil && (err != nil || c.user != user) {
-		client, _ := netip.ParseAddrPort(r.RemoteAddr) // invalid if the connection is not TCP
-		a.OnLogin(client.Addr(), user, err)
+	if err != nil || c.user != user { // a connection's further successes are not audited
+		a.audit.Login(config.AdminListener, httpserver.RemoteAddress(r), "Basic", user, err)
 	}
 	if err != nil {
 		time.Sleep(min(a.failedDelay, time.Second)) // even if the client hangs up, so that guessing uses up its connection slots

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
@@ -30,7 +31,7 @@ func TestProfilesAreForAdministrators(t *testing.T) {
 		ctx := context.WithValue(t.Context(), connKey{}, &httpConn{Conn: loopbackConn{}})
 		r, w := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1/%64ebug/pprof/heap", nil), httptest.NewRecorder()
 		r.SetBasicAuth("admin", c.password)
-		access := Access{users: c.users, metricsPublic: true}
+		access := Access{users: c.users}.Matching(func() []httpserver.Listener { return nil }, nil, nil)
 		access.guard(&net.TCPAddr{IP: c.bound}, showProfile("heap")).ServeHTTP(w, r)
 		if w.Code != c.want {
 			t.Errorf("%+v: status %d", c, w.Code)

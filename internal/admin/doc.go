@@ -19,6 +19,7 @@
 //	I4  a JSON route covers the cluster by asking the other brokers with local=true. A broker never forwards such a request
 //	I5  a node that does not answer delays a route by about answerTimeout, and the response names that node
 //	I6  no route waits for a disk that hangs, or for a lock that is held across its I/O. The response says what is missing
+//	I7  apart from the probes and public metrics, HTTP gives nobody more than the Kafka listeners would, unless admin.* admits the caller
 //
 // The HTTP server runs until shutdown. Until a request ends, it runs one goroutine per node that it asks, and one more that pings
 // a slow broker. A DiskWait runs at most 16 goroutines, which end when the disk answers.

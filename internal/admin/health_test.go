@@ -36,10 +36,10 @@ func TestObserverWithTwoDisksIsNamedOnce(t *testing.T) {
 	img, _, err := metadata.NewReplayer(metadata.Empty()).Replay([]kmeta.Record{&kmeta.RegisterControllerRecord{ControllerID: 2}}, 1, 1)
 	must.Succeed(t, err)
 	type states = []kmsg.DescribeQuorumResponseTopicPartitionReplicaState
-	got := toleranceFindings(img, &kmsg.DescribeQuorumResponseTopicPartition{
+	got := toleranceFindings(&health.View{Image: img, Quorum: &kmsg.DescribeQuorumResponseTopicPartition{
 		CurrentVoters: states{{ReplicaID: 1}},
 		Observers:     states{{ReplicaID: 2, ReplicaDirectoryID: [16]byte{4}}, {ReplicaID: 2, ReplicaDirectoryID: [16]byte{8}}},
-	})
+	}})
 	if len(got) != 1 || !strings.HasPrefix(got[0].Text, "controller 2 is an observer") {
 		t.Errorf("%+v", got)
 	}

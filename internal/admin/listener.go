@@ -9,20 +9,22 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
 
-// An httpListener serves TLS and plain HTTP on one port, so that probes and scrapers keep working when TLS is turned on.
+// An httpListener serves TLS and plain HTTP on one port, so that probes and public metrics keep working when TLS is turned on.
 // Access.guard limits the routes that plain HTTP may use.
 type httpListener struct {
 	net.Listener
-	config   *tlsconfig.Reloader // nil: no TLS
+	config   *tlsconfig.Reloader          // nil: no TLS
+	kafka    func() []httpserver.Listener // whose client certificates are asked for
 	log      *slog.Logger
 	failures rate.Sometimes
 }
 
-func newHTTPListener(l net.Listener, config *tlsconfig.Reloader, log *slog.Logger) *httpListener {
-	return &httpListener{l, config, log, rate.Sometimes{Interval: time.Second}}
+func newHTTPListener(l net.Listener, config *tlsconfig.Reloader, kafka func() []httpserver.Listener, log *slog.Logger) *httpListener {
+	return &httpListener{l, config, kafka, log, rate.Sometimes{Interval: time.Second}}
 }
 
 func (l *httpListener) Accept() (net.Conn, error) {
@@ -66,7 +68,7 @@ func (c *httpConn) startTLS() error {
 	if first, err := peeked.reader.Peek(1); err != nil || first[0] != handshakeRecord {
 		return err
 	}
-	secure := tls.Server(peeked, c.config.Config().Server())
+	secure := tls.Server(peeked, httpserver.AskingForCertificates(c.config.Config().Server(), c.listener.kafka()))
 	c.stream = secure
 	if err := c.SetWriteDeadline(time.Now().Add(readTimeout)); err != nil {
 		return err

@@ -35,6 +35,7 @@ type nodeReport struct {
 	Findings   []Finding `json:"findings"`
 	CleanStart bool      `json:"cleanStart"`
 	Reached    []int32   `json:"reached,omitempty"`
+	Machine    string    `json:"machine,omitempty"`
 }
 
 func (a *Server) showNodeReport(w http.ResponseWriter) {
@@ -45,7 +46,10 @@ func (a *Server) showNodeReport(w http.ResponseWriter) {
 			reached = append(reached, b.ID)
 		}
 	}
-	writeJSON(w, nodeReport{a.node.ID, time.Now().UnixMilli(), a.checks.immediateFindings(), a.checks.cleanStart(), reached})
+	writeJSON(w, nodeReport{
+		Node: a.node.ID, ClockMs: time.Now().UnixMilli(), Findings: a.checks.immediateFindings(), CleanStart: a.checks.cleanStart(),
+		Reached: reached, Machine: a.node.Machine,
+	})
 }
 
 // cleanStart reports whether the node's previous run ended with a clean shutdown.
@@ -142,6 +146,7 @@ func askForReport(ctx context.Context, id int32, send sender) (*health.NodeRepor
 	}
 	return &health.NodeReport{
 		Findings: r.Findings, ClockAhead: time.UnixMilli(r.ClockMs).Sub(halfway), CleanStart: r.CleanStart, Reached: r.Reached,
+		Machine: r.Machine,
 	}, nil
 }
 

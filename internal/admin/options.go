@@ -75,6 +75,7 @@ type Options struct {
 	// Controllers sends a request to the controller with the given id, whether or not it is the active one.
 	Controllers func(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error)
 	IsBroker    bool
+	Machine     string // see node.machine
 	// Durable reports whether this node fsyncs a topic's records before it acknowledges them.
 	Durable func(img *metadata.Image, topic string) bool
 	// UnreportedLosses returns the losses of records that this node has found, and the controller does not have yet.

@@ -6,14 +6,11 @@ import (
 	"net"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/admin/health"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -66,7 +63,7 @@ func voterFindings(view *health.View, ofNodes []Finding) []Finding {
 	for _, v := range view.Quorum.CurrentVoters {
 		voters = append(voters, v.ReplicaID)
 	}
-	return slices.Concat(quorumFindings(view, ofNodes), toleranceFindings(view.Image, view.Quorum), findings.Limits(view.Image, voters))
+	return slices.Concat(quorumFindings(view, ofNodes), toleranceFindings(view), findings.Limits(view.Image, voters))
 }
 
 func describeOutdated(view *health.View) string {
@@ -77,14 +74,17 @@ func describeOutdated(view *health.View) string {
 }
 
 // toleranceFindings reports a quorum that survives no failure of a voter or of a host.
-func toleranceFindings(img *metadata.Image, q *kmsg.DescribeQuorumResponseTopicPartition) []Finding {
+func toleranceFindings(view *health.View) []Finding {
+	img, q := view.Image, view.Quorum
 	var now int64 // by the active controller's clock
 	hosts := map[string]int{}
 	votes := map[int32]bool{}
 	for _, v := range q.CurrentVoters {
 		now = max(now, v.LastFetchTimestamp)
 		votes[v.ReplicaID] = true
-		if c := img.Controller(v.ReplicaID); c != nil && len(c.Endpoints) > 0 {
+		if machine := view.Reports[v.ReplicaID].Machine; machine != "" {
+			hosts[machine]++
+		} else if c := img.Controller(v.ReplicaID); c != nil && len(c.Endpoints) > 0 {
 			if host := c.Endpoints[0].Host; host != "" && !config.IsLoopback(host) && !net.ParseIP(host).IsUnspecified() {
 				hosts[host]++
 			}

@@ -125,7 +125,7 @@ func (a *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.handler.S
 func (a *Server) Start(l net.Listener) {
 	a.http.Handler = a.node.Access.guard(l.Addr(), a.handler)
 	a.http.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
-	l = newHTTPListener(netutil.LimitListener(l, connectionsMax), a.node.TLS[config.AdminListener], a.node.Log)
+	l = newHTTPListener(netutil.LimitListener(l, connectionsMax), a.node.TLS[config.AdminListener], a.node.Access.kafkaLogins, a.node.Log)
 	a.serving.Go(func() {
 		if err := a.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			a.node.Log.Error("the admin listener failed", "error", err)

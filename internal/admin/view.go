@@ -31,6 +31,7 @@ type viewer struct {
 
 	// The fields below are copied from Options.
 	id          int32
+	machine     string
 	image       func() *metadata.Image
 	outdated    func() bool
 	hears       func(*metadata.Broker) bool
@@ -45,7 +46,7 @@ type viewer struct {
 func newViewer(o Options, peers *peerSet, checks *selfCheck) *viewer {
 	return &viewer{
 		peers: peers, checks: checks,
-		id: o.ID, image: o.Image, outdated: o.Outdated, hears: o.Hears, logs: o.Logs, brokers: o.Brokers,
+		id: o.ID, machine: o.Machine, image: o.Image, outdated: o.Outdated, hears: o.Hears, logs: o.Logs, brokers: o.Brokers,
 		quorum: o.Quorum, controller: o.Controller, minISR: o.MinISR, controllers: o.Controllers,
 	}
 }
@@ -166,8 +167,10 @@ func (vw *viewer) newView(answers nodeAnswers) *health.View {
 	voters := vw.quorum.Status().Load().Voters
 	v := &health.View{
 		Node: vw.id, Image: img, Answers: map[int32]error{}, Voters: voters.IDs(), DynamicQuorum: voters.KRaftVersion > 0,
-		Reports: map[int32]health.NodeReport{vw.id: {Findings: vw.checks.immediateFindings(), CleanStart: vw.checks.cleanStart()}},
-		MinISR:  func(topic string) int { return vw.minISR(img, topic) },
+		Reports: map[int32]health.NodeReport{
+			vw.id: {Findings: vw.checks.immediateFindings(), CleanStart: vw.checks.cleanStart(), Machine: vw.machine},
+		},
+		MinISR: func(topic string) int { return vw.minISR(img, topic) },
 	}
 	for _, got := range answers {
 		if !errors.Is(got.Err, errUndecided) {

@@ -121,8 +121,10 @@ func TestOnlyItsProducerIsToldTheContentOfARecord(t *testing.T) {
 		must.Eventually(t, "the record is counted", func() bool {
 			return strings.Contains(get("/metrics"), `quire_schema_validation_sampled_total{result="taken",topic="`+topic+`"} 1`)
 		})
+		if i == 1 { // the refusal for t0 no longer hides its count
+			awaitFinding("invalid data to t0 ", markedRecords()[0].toOperator)
+		}
 		check("/health", get("/health"))
-		u.run("topic config "+topic+" --reset schema.value.data.validation", 0, "")
 	}
 
 	u.pipe(mark, "produce _schemas --key "+mark, 0, "")

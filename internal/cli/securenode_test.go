@@ -234,10 +234,12 @@ func TestSecuredAdminListener(t *testing.T) {
 			"http://%s/health other.test": 403, "http://%s/metrics localhost.other.test": 403, "http://%s/readyz other.test": 200,
 		},
 		login: {
-			"http://%s/livez": 200, "http://%s/metrics": 200, "https://%s/metrics": 200, "http://ops:ops-secret@%s/health": 400,
-			"https://%s/health": 401, "https://%s/livez/../health": 401, "https://ops:bad-secret@%s/health": 401, "https://ops:ops-secret@%s/health": 200,
+			"http://%s/livez": 200, "http://%s/metrics": 400, "https://%s/metrics": 401, "https://ops:ops-secret@%s/metrics": 200,
+			"http://ops:ops-secret@%s/health": 400, "https://%s/health": 401, "https://%s/livez/../health": 401,
+			"https://ops:bad-secret@%s/health": 401, "https://ops:ops-secret@%s/health": 200,
 		},
-		login + "admin.metrics.public=false": {"http://%s/metrics": 400, "https://%s/metrics": 401, "https://ops:ops-secret@%s/metrics": 200},
+		login + "admin.metrics.public=true": {"http://%s/metrics": 200, "https://%s/metrics": 200, "https://%s/debug/metrics": 401},
+		"admin.ssl.enable=true":             {"http://%s/metrics": 200, "http://%s/health": 400, "https://%s/health": 200},
 	} {
 		n := s.start(properties + settings)
 		for request, want := range cases {

@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 
@@ -111,25 +110,6 @@ func checkIgnoredGuard(key string, l Layers) error {
 	case meant == "" || meant == key || l.Static[meant] != "":
 	case !known, prefixed && slices.Contains(openIfMisspelt, base) && value != "none":
 		return refuseIgnored(key, "write it as "+meant)
-	}
-	return nil
-}
-
-// exposedAdmin warns of an admin listener that gives other machines what the Kafka listeners would refuse them.
-func exposedAdmin(l Layers) []string {
-	host, _, err := net.SplitHostPort(l.Of("admin.listener").Text)
-	if err != nil || IsLoopback(host) {
-		return nil
-	}
-	listeners, _ := Listeners(l.Static, "listeners") // validated by checkListeners
-	secured := l.Of("authorizer.class.name").Text != "" || slices.ContainsFunc(listeners, func(a ListenerAddress) bool { return a.Protocol != "PLAINTEXT" })
-	encrypted := slices.ContainsFunc(listeners, func(a ListenerAddress) bool { return strings.HasSuffix(a.Protocol, "SSL") })
-	tls, login := l.Of("admin.ssl.enable").Bool(), l.Static["admin.users"] != ""
-	switch {
-	case secured && !login && !(tls && l.Static[ListenerPrefix(AdminListener)+"ssl.client.auth"] == "required"):
-		return []string{"admin.listener: anyone who reaches it reads group offsets, topic configs and ACL decisions without a login; set admin.users, which leaves probes and /metrics open"}
-	case encrypted && !tls:
-		return []string{"admin.listener: the passwords of admin.users cross the network unencrypted; set admin.ssl.enable=true"}
 	}
 	return nil
 }

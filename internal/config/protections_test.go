@@ -25,11 +25,17 @@ func TestIgnoredProtections(t *testing.T) {
 		"rsm.config.encryption.enabled=true remote.log.storage.system.enable=true": "error: have the store encrypt",
 		"ssl.trustmanager.algorithm=SunX509":                                       "without effect",
 		"security.protocol=SSL":                                                    "unknown",
-		secured + " admin.listener=:9644":                                          "set admin.users",
-		"listeners=SSL://:1 admin.listener=:2 admin.users=a:b":                     "set admin.ssl.enable",
-		secured + " admin.listener=:9644 admin.users=a:b":                          "[]",
-		secured:                "[]",
-		"admin.listener=:9644": "[]",
+
+		secured + " admin.listener=:9644":                                             "admin.metrics.public=true",
+		secured + " admin.listener=:9644 admin.metrics.public=false":                  "[]",
+		secured + " admin.listener=:9644 admin.metrics.public=true":                   "[]",
+		"listeners=SSL://:1 admin.listener=:2 ssl.client.auth=required":               "admin.metrics.public=true",
+		"listeners=SSL://:1 admin.listener=:2":                                        "[]",
+		"listeners=SSL://:1 admin.listener=:2 admin.users=a:b":                        "error: set admin.ssl.enable=true",
+		"listeners=SSL://:1 admin.listener=:2 admin.users=a:b admin.ssl.enable=false": "admin.metrics.public",
+		"listeners=SSL://:1 admin.users=a:b":                                          "[]",
+		secured:                                                                       "[]",
+		"admin.listener=:9644":                                                        "[]",
 	} {
 		warnings, err := CheckStatic(pairsOf(text))
 		want, refused := strings.CutPrefix(want, "error: ")

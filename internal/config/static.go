@@ -187,7 +187,8 @@ func CheckStatic(static map[string]string) (warnings []string, err error) {
 			return warnings, err
 		}
 	}
-	return slices.Concat(warnings, ignoredPlugins(static), ignoredPrefixes(l), exposedAdmin(l), beyondMemory(static, memory.Process())), nil
+	warnings = slices.Concat(warnings, ignoredPlugins(static), ignoredPrefixes(l), closedMetrics(l))
+	return append(warnings, beyondMemory(static, memory.Process())...), nil
 }
 
 // Recognized reports whether a key of server.properties is a setting, or belongs to a plug-in.
@@ -266,6 +267,7 @@ func distance(a, b string, limit int) int {
 // crossChecks are the rules over several keys. static is what the user wrote, l what it comes to.
 var crossChecks = []func(static map[string]string, l Layers) error{
 	checkIdentity, checkQuorum, checkListeners, checkPeerListeners, checkTimes, checkCleaner, checkReplication, checkGuards, checkLogDirs, checkRemoteURL, checkPorts, checkConnectionsPerIP,
+	checkAdminPasswords,
 }
 
 func refuse(v Value, rule string) error {

@@ -89,6 +89,8 @@ var brokerNode = []Option{
 		Doc: "Maximum number of partitions in one response to DescribeTopicPartitions."},
 	{Key: "node.id", Type: Int, NoDefault: true, Check: atLeast(0),
 		Doc: "Unique id of this node. If unset, Quire reads it from the log directory, or uses 1 for a new one."},
+	{Key: "node.machine", Type: String, Own: true,
+		Doc: "Name of the machine that runs this node, such as its Kubernetes node. Nodes with the same name count as failing together."},
 	{Key: "num.io.threads", Type: Int, Default: "8", Check: atLeast(1), Mode: ClusterWide, NoEffect: noThreadPools,
 		Doc: "Request handler threads."},
 	{Key: "num.network.threads", Type: Int, Default: "3", Check: atLeast(1), Mode: ClusterWide, NoEffect: noThreadPools,

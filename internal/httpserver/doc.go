@@ -1,4 +1,4 @@
-// Package httpserver has what the web console and the schema registry share: a bounded HTTP server, and logins by the users of the
+// Package httpserver has what a node's HTTP listeners share: a bounded HTTP server, and logins by the users of the
 // node's Kafka listeners or by single sign-on.
 //
 //	I1  a server needs a login if any Kafka listener does or it has single sign-on, and is closed if it can check no login

@@ -67,7 +67,7 @@ func (w *ports) ownLoginListeners() (all []httpserver.Listener) {
 	return all
 }
 
-// loginListeners lists the Kafka listeners whose demands the console and the schema registry must match.
+// loginListeners lists the Kafka listeners whose demands the HTTP listeners must match.
 func (h *services) loginListeners() []httpserver.Listener {
 	all := h.net.ownLoginListeners()
 	for b := range h.broker.image().Brokers() {

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"net/netip"
 	"slices"
 	"sync/atomic"
 
@@ -113,10 +112,7 @@ func asReport(row wire.API) wire.API {
 
 func (h *services) newAdmin() *admin.Server {
 	b, shares, toController := h.broker, h.broker.coordinators.shares, h.toController
-	login := h.net.adminAccess
-	login.OnLogin = func(client netip.Addr, user string, err error) {
-		h.access.audit.Login(config.AdminListener, client, "Basic", user, err)
-	}
+	login := h.net.adminAccess.Matching(h.loginListeners, h.access.authorizer, h.access.audit)
 	return admin.New(admin.Options{
 		ID: h.id, IsBroker: b.isBroker(), Image: b.image, Ready: h.readiness, Outdated: b.outdated, Log: h.log, Memory: h.memory,
 		Config: h.cfg.layers, MinISR: h.cfg.minISR, Balancer: h.cfg.balancerSettings, Durable: h.cfg.fsyncsBeforeAck,
@@ -130,6 +126,7 @@ func (h *services) newAdmin() *admin.Server {
 		Authorizer: h.access.authorizer, Quotas: h.access.quotas, TLS: h.net.tls, Access: login, Schemas: h.registry,
 		Connections: func() int { return h.server.Connections() }, Reaches: h.quorum.sensor.Reaches,
 		Hears: h.local.monitor.Hears, Delays: h.local.monitor.Delays, Overlaps: h.userOverlaps,
+		Machine:  h.cfg.fileLayers().Of("node.machine").Text,
 		Blocking: func() map[string]string { return h.server.BlockingLimits() },
 	})
 }

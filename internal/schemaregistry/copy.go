@@ -141,5 +141,6 @@ func (r *Registry) readOnce(ctx context.Context, l leader, s *state, gapsAllowed
 }
 
 func (r *Registry) reportDamage(d Damage) {
-	guard.SkipRecord.Warn(r.options.Log, "the schema registry skips a damaged record", "topic", Topic, "offset", d.Offset, "error", d.Problem)
+	guard.SkipRecord.Warn(r.options.Log, "the schema registry skips a damaged record",
+		"topic", Topic, "offset", d.Offset, "error", d.Problem)
 }

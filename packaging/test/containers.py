@@ -299,9 +299,13 @@ def kubernetes():
     names = [f"{stateful_set['metadata']['name']}-{i}.{spec['serviceName']}.shop.svc" for i in range(spec["replicas"])]
     nodes, net = [], network()
     for i, name in enumerate(names):
-        env, fields = {}, {"metadata.namespace": "shop", "metadata.labels['apps.kubernetes.io/pod-index']": str(i)}
+        env, fields = {}, {"metadata.namespace": "shop", "metadata.labels['apps.kubernetes.io/pod-index']": str(i),
+                           "spec.nodeName": f"worker-{i}"}
         for e in container["env"]:
-            value = e.get("value") or fields[e["valueFrom"]["fieldRef"]["fieldPath"]]
+            if "configMapKeyRef" in e.get("valueFrom", {}):
+                value = "cXVpcmUtZXhhbXBsZS0wMQ"  # the cluster's id
+            else:
+                value = e.get("value") or fields[e["valueFrom"]["fieldRef"]["fieldPath"]]
             env[e["name"]] = re.sub(r"\$\((\w+)\)", lambda m: env[m[1]], value)
         volumes = {mount["mountPath"]: directory(0o2775) for mount in container["volumeMounts"]}
         for volume in volumes.values():

@@ -160,3 +160,17 @@ func TestLevelAndHeadline(t *testing.T) {
 		})
 	}
 }
+
+func TestNodesOfOneMachineFailTogether(t *testing.T) {
+	for machines, want := range map[[3]string]string{
+		{"a", "a", "a"}: "a", {"a", "b", "b"}: "b", {"a", "b", "c"}: "", {"a", "", ""}: "",
+	} {
+		v := situation{}.view(t)
+		for i, machine := range machines {
+			v.Reports[all[i]] = NodeReport{Machine: machine}
+		}
+		if got := v.Tolerance(nil); got.Machine != want || got.Failures() != 1 {
+			t.Errorf("on %q: %d failures and the machine %q, want %q", machines, got.Failures(), got.Machine, want)
+		}
+	}
+}

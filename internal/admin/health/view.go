@@ -47,6 +47,8 @@ type NodeReport struct {
 	CleanStart bool
 	// Reached are the unfit brokers that answer the node.
 	Reached []int32
+	// Machine is the node's node.machine, or empty.
+	Machine string
 }
 
 // Silent reports whether a node was asked and did not answer, unless only the link to it is broken.
@@ -244,7 +246,12 @@ func (v *View) Cluster(settings balancer.Settings, loads map[int32]*balancer.Loa
 		b.Up = b.Up && !v.Silent(b.ID)
 		b.Unwritable = b.Unwritable || v.hasFinding(b.ID, func(f findings.Finding) bool { return f.StopsWrites })
 	}
-	c.Quorum = v.quorum()
+	c.Quorum, c.Machines = v.quorum(), map[string][]int32{}
+	for id, r := range v.Reports {
+		if r.Machine != "" {
+			c.Machines[r.Machine] = append(c.Machines[r.Machine], id)
+		}
+	}
 	return c
 }
 

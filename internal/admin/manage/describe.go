@@ -26,6 +26,8 @@ func DescribeTolerance(t balancer.Tolerance) string {
 		return "has partitions without a leader, such as " + t.Records.Partition
 	case n < 0:
 		return "refuses acks=all for some partitions, such as " + t.Writes.Partition
+	case n > 0 && t.Machine != "":
+		return "does not survive the loss of the machine " + t.Machine + ", which runs several of its nodes"
 	case n > 0:
 		return "survives " + Failures(n)
 	case t.Quorum == 0:

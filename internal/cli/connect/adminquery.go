@@ -66,7 +66,7 @@ func (t *AdminTarget) LikeTopic(ctx context.Context, name string) string {
 }
 
 // Get returns the body and the HTTP status of a route. If nothing names a cluster, it tries the default admin listener
-// before the default broker: that needs no login on a node whose brokers do.
+// before the default broker, because a node that is only a controller has no broker listener.
 func (t *AdminTarget) Get(ctx context.Context, path string, query url.Values) (body []byte, status int, err error) {
 	if t.conn.flags.Changed("admin-url") {
 		props, err := t.conn.fileProperties()
@@ -81,7 +81,8 @@ func (t *AdminTarget) Get(ctx context.Context, path string, query url.Values) (b
 	}
 	var httpErr error
 	localAdminLogin := to.origin == *t.conn.file && to.props.Has("admin.username") && client.IsLoopbackAddress(to.props[bootstrapKey])
-	if to.origin == "" || localAdminLogin {
+	hasOnlyKafkaLogin := to.props.IdentifiesClient() && !to.props.Has("admin.username") // which must not go to a guessed address
+	if (to.origin == "" && !hasOnlyKafkaLogin) || localAdminLogin {
 		if body, status, httpErr = to.props.GetAdminHTTP(ctx, t.conn.defaultAdmin, path, query); httpErr == nil {
 			return body, status, nil
 		}

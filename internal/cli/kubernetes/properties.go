@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -58,6 +59,7 @@ func (p *pod) properties(m member, principal, rack string) (map[string]string, e
 	}
 	v["node.id"], v["log.dirs"], v["admin.listener"] = m.String(), p.path(dataDir), ":"+adminPort
 	v["controller.quorum.bootstrap.servers"] = strings.Join(p.controllerAddresses(), ",")
+	v["node.machine"] = p.getenv("NODE_NAME")
 	if rack != "" {
 		v["broker.rack"] = rack
 	}
@@ -69,7 +71,7 @@ func (p *pod) properties(m member, principal, rack string) (map[string]string, e
 	if p.TLS {
 		maps.Copy(v, p.stores())
 		v["listener.name.controller.ssl.client.auth"], v["listener.name.internal.ssl.client.auth"] = "required", "required"
-		v["admin.ssl.enable"], v["admin.users"] = "true", "nobody:"+rand.Text() // leaves only the metrics and the probes open
+		v["admin.ssl.enable"], v["admin.users"] = "true", "metrics:"+cmp.Or(p.getenv("METRICS_PASSWORD"), rand.Text())
 		v["super.users"] = strings.Join(append([]string{principal}, p.SuperUsers...), ";User:")
 	}
 	if p.Users {

@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
@@ -65,7 +66,7 @@ func Run(env command.Env) *cobra.Command {
 		})
 	c.Flags().IntVar(&o.Replicas, "replication-factor", 0,
 		"replicas of new copies (default: the source's or the target's, if that is higher)")
-	metrics := c.Flags().String("metrics-listener", "", "serve /metrics for Prometheus on this `HOST:PORT`")
+	metrics := defineMetricsFlags(c.Flags())
 	throttle := c.throttleFlag()
 	c.RunE = func(*cobra.Command, []string) (err error) {
 		o.BytesPerSecond, err = throttle()
@@ -78,12 +79,16 @@ func Run(env command.Env) *cobra.Command {
 		if c.Flags().Changed("replication-factor") && (o.Replicas < 1 || o.Replicas > math.MaxInt16) {
 			return command.Usagef("--replication-factor must be from 1 to %d", math.MaxInt16)
 		}
+		scrapers, err := metrics.users(c.target)
+		if err != nil {
+			return err
+		}
 		o.Process = fmt.Sprint("process ", os.Getpid())
 		if host, err := os.Hostname(); err == nil {
 			o.Process += " on " + host
 		}
 		return c.connect(func(ctx context.Context, source, target *transfer.Cluster) error {
-			return c.run(ctx, source, target, o, *metrics)
+			return c.run(ctx, source, target, o, metrics.address, scrapers)
 		})
 	}
 	return c.Command
@@ -135,13 +140,15 @@ func splitPatterns(flags map[string]*[]string) error {
 	return nil
 }
 
-func (c *mirrorCommand) run(ctx context.Context, source, target *transfer.Cluster, o mirror.Options, metricsAddress string) error {
+func (c *mirrorCommand) run(
+	ctx context.Context, source, target *transfer.Cluster, o mirror.Options, metricsAddress string, scrapers *auth.Plain,
+) error {
 	deadline.Suspend(ctx)
 	ctx, end := command.UntilInterrupted(ctx, c.env)
 	defer end()
 	metrics := &collector{}
 	if metricsAddress != "" {
-		stop, err := c.serveMetrics(metricsAddress, metrics)
+		stop, err := c.serveMetrics(metricsAddress, scrapers, metrics)
 		if err != nil {
 			return fmt.Errorf("--metrics-listener: %w", err)
 		}

@@ -39,6 +39,7 @@ type Cluster struct {
 	Brokers    []*Broker // sorted by id
 	Partitions []Partition
 	Quorum     Quorum
+	Machines   map[string][]int32 // the nodes of each machine, as far as they are known
 }
 
 // A Broker is a broker that is registered, or that some partition lists as a replica.

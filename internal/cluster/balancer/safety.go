@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -14,6 +15,8 @@ type Tolerance struct {
 	// after which acks=all still works. Both are nil if there are no partitions.
 	Records *Limit `json:"records"`
 	Writes  *Limit `json:"writes"`
+	// Machine runs several nodes, without which the quorum or some writes stop. It is empty if no such machine is known.
+	Machine string `json:"machine,omitempty"`
 }
 
 // A Limit is a number of tolerated failures, and the first partition that tolerates only that many.
@@ -70,9 +73,32 @@ func (plan Plan) targets() func(*Partition) []int32 {
 	}
 }
 
+// A partitionState returns the ISR and the number of replicas that a partition has, or will have.
+type partitionState func(*Partition) (isr []int32, replicas int)
+
 // tolerance returns the failures that the cluster survives after the given voters are removed or stopped.
+func (c *Cluster) tolerance(removed, stopped []int32, state partitionState) Tolerance {
+	t := c.nodeTolerance(removed, stopped, state)
+	for _, machine := range slices.Sorted(maps.Keys(c.Machines)) {
+		nodes := c.Machines[machine]
+		if len(nodes) < 2 {
+			continue
+		}
+		withoutMachine := c.nodeTolerance(removed, slices.Concat(stopped, nodes), func(p *Partition) ([]int32, int) {
+			isr, replicas := state(p)
+			return without(isr, nodes), replicas
+		})
+		if withoutMachine.Failures() < 0 {
+			t.Machine = machine
+			break
+		}
+	}
+	return t
+}
+
+// nodeTolerance is tolerance for nodes that fail independently.
 // A broker that is not up stays in the ISR until a controller removes it, and counts as missing.
-func (c *Cluster) tolerance(removed, stopped []int32, state func(*Partition) (isr []int32, replicas int)) Tolerance {
+func (c *Cluster) nodeTolerance(removed, stopped []int32, state partitionState) Tolerance {
 	t := Tolerance{Quorum: c.Quorum.Spare(removed, stopped)}
 	up, writes, votes := map[int32]bool{}, map[int32]bool{}, map[int32]bool{}
 	for _, b := range c.Brokers {

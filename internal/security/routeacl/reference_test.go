@@ -31,7 +31,7 @@ var sections = []struct {
 	{private.AdminKey, "Admin routes",
 		"A user with Alter or ClusterAction on the cluster may call every route in this table. Where a row needs a\n" +
 			"permission on the topic or the group, it means the one in the request's parameter `topic` or `group`.\n" +
-			"The admin listener serves the same routes under [its own login](../how-to/security.md), without ACLs."},
+			"The [admin listener](../how-to/security.md#the-admin-listener) applies the same rules, unless it has a login of its own."},
 	{private.ConsoleKey, "Console routes",
 		"If another broker has the data that a request asks for, " +
 			"the node that serves the console forwards the request to that broker's inter-broker listener.\n" +

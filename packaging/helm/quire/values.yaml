@@ -100,7 +100,7 @@ schemaRegistry:
   enabled: false
 
 serviceMonitor:
-  enabled: false
+  enabled: false # with tls.secret, it logs in with the Secret NAME-metrics
   interval: 30s
   labels: {}
 

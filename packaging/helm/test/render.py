@@ -18,7 +18,7 @@ MIRROR = {"from": "kafka-0:9092,kafka-1:9092"}
 
 # Values, and some settings of some pods.
 GOOD = [
-    ({}, {"quire-2": ["process.roles=broker,controller", "min.insync.replicas=2", "log.flush.interval.messages=1"]}),
+    ({}, {"quire-2": ["process.roles=broker,controller", "min.insync.replicas=2", "log.flush.interval.messages=1", "node.machine=worker"]}),
     ({"config": {"log.flush.interval.messages": "9223372036854775807"}}, {"quire-0": ["log.flush.interval.messages=9223372036854775807"]}),
     ({"brokers": {"replicas": 1}}, {"quire-0": ["default.replication.factor=1", "min.insync.replicas=1"]}),
     ({"brokers": {"replicas": 5}, "config": {"log.retention.bytes": 2**40, "auto.create.topics.enable": False}},
@@ -29,6 +29,8 @@ GOOD = [
       "console": {"service": True}, "serviceMonitor": {"enabled": True}, "backup": {"url": "s3://bucket/backups"}, "objectStore": {"secret": "s3"},
       "tieredStorage": {"url": "s3://bucket/tier?region=test&endpoint=http://127.0.0.1:1"}},
      {"quire-0": ["process.roles=broker", "remote.log.storage.system.enable=true"], "quire-controller-4": ["node.id=1004", "process.roles=controller"]}),
+    (SECURE, {"quire-0": ["admin.metrics.public=false", "admin.users=metrics:drawn"]}),
+    ({**SECURE, "config": {"admin.metrics.public": True}}, {"quire-0": ["admin.metrics.public=true"]}),
     (REGISTRY, {"quire-0": ["schema.registry.listener=:8081", "schema.registry.ssl.enable=false"]}),
     ({**SECURE, **REGISTRY, "controllers": {"separate": True}},
      {"quire-0": ["schema.registry.listener=:8081", "schema.registry.ssl.enable=true"], "quire-controller-0": ["schema.registry.listener="]}),
@@ -83,7 +85,7 @@ def check_pods(quire, root, values, pods):
     text = run("helm", "template", "quire", CHART, "--values", "-", "--show-only", "templates/cluster.yaml", values=values)
     (root / "etc/quire/cluster/cluster.json").write_text(json.dumps(json.JSONDecoder().raw_decode(text.split("cluster.json: |")[1].lstrip())[0]))
     for name, expected in pods.items():
-        env = {**os.environ, "POD_NAME": name, "NODE_IP": "192.0.2.1",
+        env = {**os.environ, "POD_NAME": name, "NODE_IP": "192.0.2.1", "NODE_NAME": "worker", "METRICS_PASSWORD": "drawn",
                "AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test", "AWS_EC2_METADATA_DISABLED": "true"}
         run(quire, "kubernetes", "prepare", "--root", root, env=env)
         properties = root / "run/quire/node/server.properties"
@@ -184,6 +186,26 @@ def check_registry() -> None:
         assert not any(re.search("schema.registry", d) for d in documents(CHART, values).values())
 
 
+def check_scraping() -> None:
+    """With TLS, the ServiceMonitor logs in with the Secrets from which the pods take their passwords."""
+    values = {"serviceMonitor": {"enabled": True}, "mirror": MIRROR}
+    secured = documents(CHART, {**values, **SECURE})
+    assert secured == documents(CHART, {**values, **SECURE}), "the rendering is not repeatable"
+    monitor = secured["ServiceMonitor", "shop"]
+    assert "scheme: https" in monitor and 'serverName: "shop-0.shop.default.svc.cluster.local"' in monitor, monitor
+    assert [json.loads(text) for text in re.findall("basicAuth: (.*)", monitor)] == [
+        {"username": {"name": name, "key": "username"}, "password": {"name": name, "key": "token"}}
+        for name in ("shop-metrics", "shop-mirror-metrics")], monitor
+    assert '{"secretKeyRef":{"key":"token","name":"shop-metrics"}}' in secured["StatefulSet", "shop"]
+    assert 'secretName: "shop-mirror-metrics"' in secured["Deployment", "shop-mirror"]
+    for name in "shop-metrics", "shop-mirror-metrics":
+        assert 'service-account.name: "shop-metrics"' in secured["Secret", name]
+    order = list(secured)  # Kubernetes deletes a token whose account does not exist
+    assert order.index(("ServiceAccount", "shop-metrics")) < order.index(("Secret", "shop-metrics"))
+    plain = documents(CHART, values)
+    assert not any(kind == "Secret" for kind, _ in plain) and "basicAuth" not in plain["ServiceMonitor", "shop"]
+
+
 def check_mirror(quire: str, root: Path) -> None:
     def arguments(found: dict[tuple[str, str], str]) -> list[str]:
         """Returns them as Kubernetes passes them on."""
@@ -195,7 +217,8 @@ def check_mirror(quire: str, root: Path) -> None:
     on = documents(CHART, {**values, "mirror": {**MIRROR, "secret": "source", "topics": patterns, "excludeTopics": ["t"], "groups": ["g"],
                                                 "excludeGroups": ["h"], "throttle": "50MiB", "extraArgs": ["--no-security"]}})
     least = ["--from=" + MIRROR["from"], "--metrics-listener=:9645"]
-    assert arguments(on) == [*least, "--from-config=/etc/quire/source/client.properties", "--exclude-group=h", "--exclude-topic=t", "--group=g",
+    assert arguments(on) == [*least, "--from-config=/etc/quire/source/client.properties", "--metrics-password-file=/etc/quire/metrics/token",
+                             "--exclude-group=h", "--exclude-topic=t", "--group=g",
                              *("--topic=" + pattern for pattern in patterns), "--throttle=50MiB", "--no-security"], arguments(on)
     usage = run(quire, "mirror", "run", "--help").split()
     assert all(argument.split("=")[0] in usage for argument in arguments(on)), usage
@@ -267,6 +290,7 @@ def main():
         check_renewal(sys.argv[1], root)
     check_without_helm()
     check_registry()
+    check_scraping()
     for values, cause in BAD:
         assert cause in (refusal := run("helm", "template", "quire", CHART, "--values", "-", values=values, fails=True)), (values, refusal)
     print(f"The chart renders {len(GOOD)} sets of values, and refuses {len(BAD)}.")

@@ -267,8 +267,12 @@ def secure(r: Release) -> None:
     r.quire("acl", "add", "shop", "--producer", "--topic", "orders")
     eventually(lambda: "orders" in login("shop", "one", 9095, "topic", "list"), "the ACL applies")
     login("shop", "one", 9095, "produce", "orders", stdin="first\n")
-    assert "quire_" in r.pod(0).exec("wget", "-qO-", f"http://quire-1.quire.{r.domain}:9644/metrics")
-    fails(lambda: r.pod(0).exec("wget", "-qO-", f"http://quire-1.quire.{r.domain}:9644/cluster"), " 40")
+    for route in "metrics", "cluster":
+        fails(lambda: r.pod(0).exec("wget", "-qO-", f"http://quire-1.quire.{r.domain}:9644/{route}"), " 40")
+    token = r.kubectl("get", "secret", "quire-metrics", "--output", "go-template={{.data.token | base64decode}}")
+    with r.pod(1).forward(9644) as address:
+        assert "quire_" in run("curl", "--silent", "--fail", "--noproxy", "*", "--cacert", authority.file, "--connect-to", f"::{address}",
+                               "--user", f"metrics:{token}", f"https://quire-0.quire.{r.domain}:9644/metrics")
     with r.pod(1).forward(8085) as address:
         assert "<html" in run("curl", "--silent", "--fail", "--noproxy", "*", "--cacert", authority.file, "--connect-to", f"::{address}",
                               "--header", f"Host: quire-console.{r.domain}", f"https://quire.{r.domain}:8085/")

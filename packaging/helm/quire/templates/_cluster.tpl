@@ -54,6 +54,9 @@ quire/layout: {{ printf "separate=%t,tls=%t,domain=%s" .Values.controllers.separ
 {{- $_ := set $s (print . ".replication.factor") $factor }}
 {{- $_ := set $s (print . ".min.isr") $inSync }}
 {{- end }}
+{{- if .Values.tls.secret }}
+{{- $_ := set $s "admin.metrics.public" false }}
+{{- end }}
 {{- with .Values.tieredStorage.url }}
 {{- $_ := set $s "remote.log.storage.system.enable" true }}
 {{- $_ := set $s "remote.log.storage.url" . }}

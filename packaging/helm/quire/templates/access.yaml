@@ -49,26 +49,3 @@ spec:
   ports:
     - {name: schema-registry, port: 8081}
 {{- end }}
-{{- if .Values.serviceMonitor.enabled }}
----
-apiVersion: monitoring.coreos.com/v1
-kind: ServiceMonitor
-metadata:
-  name: {{ quote $name }}
-  namespace: {{ quote .Release.Namespace }}
-  labels: {{ merge (include "quire.labels" . | fromYaml) .Values.serviceMonitor.labels | toJson }}
-spec:
-  selector:
-    matchLabels:
-      {{- include "quire.selector" . | nindent 6 }}
-  endpoints:
-    - {port: metrics, path: /metrics, interval: {{ .Values.serviceMonitor.interval }}}
-    {{- if (.Values.mirror).from }}
-    - port: mirror-metrics
-      path: /metrics
-      interval: {{ .Values.serviceMonitor.interval }}
-      relabelings: # docs/alerts.yml looks for the mirror in the brokers' job, and tells it from a node by its component
-        - {action: replace, targetLabel: job, replacement: {{ quote $name }}}
-        - {action: replace, targetLabel: component, replacement: mirror}
-    {{- end }}
-{{- end }}

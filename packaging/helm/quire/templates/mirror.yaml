@@ -8,6 +8,10 @@
 {{- $args = append $args "--from-config=/etc/quire/source/client.properties" }}
 {{- $mounts = list (dict "name" "mirror-source" "mountPath" "/etc/quire/source" "readOnly" true) }}
 {{- end }}
+{{- if .Values.tls.secret }}
+{{- $args = append $args "--metrics-password-file=/etc/quire/metrics/token" }}
+{{- $mounts = append $mounts (dict "name" "mirror-metrics" "mountPath" "/etc/quire/metrics" "readOnly" true) }}
+{{- end }}
 {{- range $flag, $patterns := dict "topic" $m.topics "exclude-topic" $m.excludeTopics "group" $m.groups "exclude-group" $m.excludeGroups }}
 {{- range $patterns }}
 {{- $args = append $args (printf "--%s=%s" $flag .) }}
@@ -33,6 +37,10 @@ spec:
       {{- include "quire.clientPod" . | nindent 6 }}
         {{- with $m.secret }}
         - {name: mirror-source, secret: {secretName: {{ quote . }}}}
+        {{- end }}
+        {{- if .Values.tls.secret }}
+        - name: mirror-metrics # the pod waits until Kubernetes has written the key
+          secret: {secretName: {{ print (include "quire.name" .) "-mirror-metrics" | quote }}, items: [{key: token, path: token}]}
         {{- end }}
       initContainers:
         - name: prepare

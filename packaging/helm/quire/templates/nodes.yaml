@@ -31,6 +31,10 @@
 {{- $checksum := omit (include "quire.cluster" . | fromJson) "brokers" "rebalance" | toJson | sha256sum }}
 {{- $env := list (dict "name" "POD_NAME" "valueFrom" (dict "fieldRef" (dict "fieldPath" "metadata.name")))
                  (dict "name" "NODE_NAME" "valueFrom" (dict "fieldRef" (dict "fieldPath" "spec.nodeName"))) }}
+{{- if .Values.tls.secret }}
+{{- $token := dict "name" (print (include "quire.name" .) "-metrics") "key" "token" }}
+{{- $env = append $env (dict "name" "METRICS_PASSWORD" "valueFrom" (dict "secretKeyRef" $token)) }}
+{{- end }}
 {{- range $component, $set := include "quire.sets" . | fromJson }}
 {{- $selector := set (include "quire.selector" $ | fromYaml) "app.kubernetes.io/component" $component | toJson }}
 {{- $broker := eq $component "broker" }}
