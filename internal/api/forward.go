@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,6 +35,10 @@ func (h *Metadata) adminRow(a controller.API, forward Forwarder) wire.API {
 			}
 			return wire.Reply(h.alterIncrementally(req, alter, forwardRest))
 		}
-		return wire.Reply(h.forwardChecked(ctx, r, req.Session(), forward))
+		resp := h.forwardChecked(ctx, r, req.Session(), forward)
+		if req.Conn.LoginWithdrawn() { // the response may have a delegation token that was created after its owner's deletion
+			return wire.Close(errors.New("the user was deleted during its request"))
+		}
+		return wire.Reply(resp)
 	})
 }

@@ -37,6 +37,8 @@ type Image struct {
 	scram   tree[*ScramCredential] // by scramKey
 	tokens  tree[*DelegationToken] // by token id
 
+	scramOrigins tree[*ScramOrigin] // by scramKey
+
 	aclsByName tree[*ACL]   // by aclNameKey
 	aclChanges []*ACLChange // the last ones, oldest first
 
@@ -59,6 +61,7 @@ func Empty() *Image {
 		acls:         newTree[*ACL](),
 		aclsByName:   newTree[*ACL](),
 		scram:        newTree[*ScramCredential](),
+		scramOrigins: newTree[*ScramOrigin](),
 		tokens:       newTree[*DelegationToken](),
 		state:        &clusterState{},
 	}
@@ -284,6 +287,29 @@ func (i *Image) ScramCredential(user string, mechanism int8) *ScramCredential {
 }
 
 func (i *Image) ScramCredentials() iter.Seq[*ScramCredential] { return values(i.scram) }
+
+// A ScramOrigin stands for the creation of a credential, and is compared by its address. A new password keeps the origin, and a
+// credential that is deleted and created again gets another. So does every credential of an image that is read from a snapshot.
+type ScramOrigin struct{ _ byte }
+
+// ScramOrigin returns the origin of a user's credential for a mechanism, or nil.
+func (i *Image) ScramOrigin(user string, mechanism int8) *ScramOrigin {
+	o, _ := i.scramOrigins.Get(scramKey(user, mechanism))
+	return o
+}
+
+// ScramMechanismCount returns for how many of the two mechanisms a user has a credential.
+func (i *Image) ScramMechanismCount(user string) (count int) {
+	for _, mechanism := range []int8{1, 2} {
+		if i.ScramCredential(user, mechanism) != nil {
+			count++
+		}
+	}
+	return count
+}
+
+// CredentialsVersion returns a comparable value. Images with equal ones have the same SCRAM credentials and delegation tokens.
+func (i *Image) CredentialsVersion() any { return [2]any{i.scram, i.tokens} }
 
 // DelegationToken returns a token by its id or nil; DelegationTokens go by id.
 func (i *Image) DelegationToken(id string) *DelegationToken {

@@ -180,11 +180,14 @@ func (w *network) withStoredUsers(l listener) *listener {
 // scram logs in the users whose credentials the newest image has.
 func (w *ports) scram(h *auth.ScramHash, committed func() *metadata.Image) *auth.Scram {
 	s := auth.NewScram(h, func(user string) (auth.Credential, bool) {
-		c := committed().ScramCredential(user, h.Number)
+		img := committed()
+		c := img.ScramCredential(user, h.Number)
 		if c == nil {
 			return auth.Credential{}, false
 		}
-		return auth.Credential{Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations}, true
+		return auth.Credential{
+			Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations, Origin: img.ScramOrigin(user, h.Number),
+		}, true
 	})
 	if secret := w.cfg.Security.TokenSecret; secret != "" {
 		s.Tokens = func(id string) (auth.Token, bool) {

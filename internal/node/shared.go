@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 
 	"github.com/quire-log/quire/internal/api"
 	"github.com/quire-log/quire/internal/base/memory"
@@ -41,7 +42,7 @@ func (s *shared) apiNode(image func() *metadata.Image) *api.Node {
 	}
 }
 
-// newServer returns a server to which the node's connection limits apply.
+// newServer returns a server to which the node's connection limits apply, and whose connections end with their users.
 func (s *shared) newServer(apis []wire.API, requestBytesMax int32) *wire.Server {
 	server := wire.NewServer(apis, wire.Limits{
 		RequestBytesMax: requestBytesMax,
@@ -51,6 +52,9 @@ func (s *shared) newServer(apis []wire.API, requestBytesMax int32) *wire.Server 
 		IdleMax:         s.cfg.Network.IdleMax,
 	}, s.loggers.named(loggerWire))
 	s.net.servers = append(s.net.servers, server)
+	if slices.ContainsFunc(s.net.listeners, func(l *listener) bool { return l.login != nil }) {
+		s.run(func(ctx context.Context) { s.closeWithdrawn(ctx, server) })
+	}
 	return server
 }
 

@@ -8,12 +8,29 @@ import (
 	"time"
 )
 
+func (s *Server) openConns() []*Conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.conns))
+}
+
+// CloseWithdrawn ends the connections whose login was withdrawn, and returns their number. It waits for no handler. keeps I13
+func (s *Server) CloseWithdrawn() (count int) {
+	for _, c := range s.openConns() {
+		if !c.LoginWithdrawn() || c.session.withdrawn.Swap(true) {
+			continue
+		}
+		if c.hangUp() == nil { // first, because a handler that is cancelled responds
+			count++
+		}
+		c.cancel()
+	}
+	return count
+}
+
 // Disconnect ends the connections whose last request had none of the spared keys, and returns their number. It waits for no handler.
 func (s *Server) Disconnect(spared ...int16) (count int) {
-	s.mu.Lock()
-	all := slices.Collect(maps.Keys(s.conns))
-	s.mu.Unlock()
-	for _, c := range all {
+	for _, c := range s.openConns() {
 		key := int16(c.lastKey.Load())
 		if key == apiVersionsKey || slices.Contains(spared, key) { // the former has asked for nothing yet
 			continue
@@ -37,10 +54,7 @@ func (c *Conn) noteUpload(unfinished bool) {
 
 // EndSlowUploads ends the connections on which one produce request has been arriving for longer than limit, and returns their number.
 func (s *Server) EndSlowUploads(limit time.Duration) (count int) {
-	s.mu.Lock()
-	all := slices.Collect(maps.Keys(s.conns))
-	s.mu.Unlock()
-	for _, c := range all {
+	for _, c := range s.openConns() {
 		if began := c.uploadBegan.Load(); began != 0 && s.clock()-time.Duration(began) > limit {
 			c.cancel()
 			if c.hangUp() == nil {

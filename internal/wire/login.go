@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,7 +24,7 @@ type Login struct {
 	SessionMax map[string]time.Duration
 }
 
-// A session is the SASL state of a connection. Only the connection's goroutine uses it.
+// A session is the SASL state of a connection. Only the connection's goroutine uses it, apart from the atomic fields.
 //
 //	connected --SaslHandshake--> exchanging --last token--> authenticated --SaslHandshake (re-authentication)--> exchanging
 type session struct {
@@ -37,6 +38,9 @@ type session struct {
 	renewed   time.Time // when the last re-authentication began
 	refusal   error     // ends the exchange at the next token
 	ends      time.Time // when the session expires; zero if it never does
+
+	proof     atomic.Pointer[auth.Withdrawable] // the last exchange that succeeded; nil if its mechanism withdraws no login
+	withdrawn atomic.Bool                       // CloseWithdrawn has closed the connection
 }
 
 // reauthIntervalMin is the shortest time between two re-authentications, which are expensive. Kafka has the same limit.
@@ -48,6 +52,8 @@ const claimedMax = 256
 // ErrNoLogin is ILLEGAL_SASL_STATE: the listener does not use SASL, or the session cannot be renewed now.
 var ErrNoLogin = errors.New("no SASL authentication is expected on this connection")
 
+var errWithdrawn = errors.New("the user or the token of the login no longer exists")
+
 // An UnknownMechanismError means that the listener does not offer the requested SASL mechanism.
 type UnknownMechanismError struct{ Offered []string }
 
@@ -58,6 +64,8 @@ func (e *UnknownMechanismError) Error() string {
 // admit returns an error if the session's state does not allow a request. keeps I7
 func (s *session) admit(key int16, now time.Time) error {
 	switch handshake, token := key == kmsg.SASLHandshake.Int16(), key == kmsg.SASLAuthenticate.Int16(); {
+	case s.withdrawn.Load(): // the request was buffered. keeps I13
+		return errWithdrawn
 	case s.exchange != nil:
 		if !token && key != apiVersionsKey {
 			return fmt.Errorf("%s during SASL authentication", kmsg.NameForKey(key))
@@ -94,6 +102,15 @@ func (c *Conn) Identity() auth.Principal {
 		return auth.Anonymous
 	}
 	return c.principal
+}
+
+// LoginWithdrawn reports whether the user or the token with which the client has logged in no longer exists.
+func (c *Conn) LoginWithdrawn() bool {
+	if c == nil || c.session == nil {
+		return false
+	}
+	proof := c.session.proof.Load()
+	return proof != nil && (*proof).Withdrawn()
 }
 
 func (c *Conn) reportLogin(mechanism, user string, err error) {
@@ -150,6 +167,12 @@ func (c *Conn) Login(token []byte) (answer []byte, lifetime time.Duration, err e
 		answer, err = nil, &auth.Failure{
 			Message: "Cannot change principals during re-authentication from " + c.principal.String() + " to " + result.Principal.String(),
 			Reason:  "the principal changed during re-authentication",
+		}
+	}
+	if proof, ok := s.exchange.(auth.Withdrawable); ok && err == nil {
+		s.proof.Store(&proof) // before the check, so that either it or a concurrent CloseWithdrawn sees a deletion. keeps I13
+		if proof.Withdrawn() {
+			answer, err = nil, auth.Refuse(s.mechanism, errWithdrawn.Error())
 		}
 	}
 	if err != nil {

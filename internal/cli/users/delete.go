@@ -22,8 +22,8 @@ import (
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
-const userDeleteAbout = `Deletes a user's credentials, after asking. Open connections stay until they log in again.
-The user's ACLs and quotas stay too.
+const userDeleteAbout = `Deletes a user's credentials and delegation tokens, after asking. Every node closes the user's connections.
+The user's ACLs and quotas stay.
 It warns before it deletes the user that it logs in as, or the last one who may create users.`
 
 func userDelete(env command.Env) *cobra.Command {
@@ -46,7 +46,7 @@ func userDelete(env command.Env) *cobra.Command {
 			for _, warning := range deletionWarnings(name, scramLogin(a.Properties), slices.Sorted(maps.Keys(users)), adminCheck(ctx, a)) {
 				fmt.Fprintln(env.Stderr, "Warning:", command.Printable(warning))
 			}
-			effect := fmt.Sprintf("Clients and brokers will no longer log in as %s with %s.",
+			effect := fmt.Sprintf("Clients and brokers that log in as %s with %s will be disconnected, and cannot log in again.",
 				name, strings.Join(slices.Sorted(maps.Keys(users[name])), " or "))
 			if *dryRun {
 				fmt.Fprintf(env.Stdout, "%s\nNothing was changed.\n", command.Printable(effect))

@@ -60,7 +60,8 @@ func (c *Controller) AlterScramCredentials(
 				recs = append(recs, rec)
 			}
 		}
-		return recs, nil
+		// The tokens go first, in case a crash interrupts a change of several batches.
+		return append(tokensOfDeletedUsers(d.img, changes), recs...), nil
 	})
 	resp := r.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 	for _, ch := range changes {
@@ -71,6 +72,25 @@ func (c *Controller) AlterScramCredentials(
 		resp.Results = append(resp.Results, out)
 	}
 	return resp
+}
+
+// tokensOfDeletedUsers removes the delegation tokens of the users who lose their last credential, and could otherwise log in with those.
+func tokensOfDeletedUsers(img *metadata.Image, changes []*scramChange) (removals []kmeta.Record) {
+	deleted := map[string]bool{}
+	for _, ch := range changes {
+		if ch.remove && ch.err == nil && img.ScramMechanismCount(ch.user) == 1 {
+			deleted[auth.User(ch.user).String()] = true
+		}
+	}
+	if len(deleted) == 0 {
+		return nil
+	}
+	for t := range img.DelegationTokens() {
+		if deleted[t.Owner] {
+			removals = append(removals, &kmeta.RemoveDelegationTokenRecord{TokenID: t.TokenID})
+		}
+	}
+	return removals
 }
 
 // checkScram refuses a change that is invalid whatever the cluster's state is.

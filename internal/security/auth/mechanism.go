@@ -24,6 +24,13 @@ type Revocable interface {
 	Revoked() bool
 }
 
+// A Withdrawable is an Exchange whose success can be taken back, which closes its connection.
+type Withdrawable interface {
+	// Withdrawn reports whether the user or the token that has logged in no longer exists. A new password withdraws nothing.
+	// After the success, any goroutine may call it.
+	Withdrawn() bool
+}
+
 // A Result is what an Exchange has found so far.
 type Result struct {
 	Claimed   string    // the unproven name that the client gave, for the audit log

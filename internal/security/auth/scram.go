@@ -63,6 +63,8 @@ func (h *ScramHash) digest(b []byte) []byte {
 type Credential struct {
 	Salt, StoredKey, ServerKey []byte
 	Iterations                 int32
+	// Origin is comparable. It stays the same when the password changes, but not when the user is deleted and created again.
+	Origin any
 }
 
 // Scram is a SCRAM mechanism of RFC 5802 and RFC 7677, without channel binding: neither side sends the password, each
@@ -144,6 +146,16 @@ func (e *scramExchange) Result() (r Result) {
 func (e *scramExchange) Revoked() bool {
 	now, known := e.scram.credential(e.first)
 	return !known || !hmac.Equal(now.StoredKey, e.credential.StoredKey)
+}
+
+// Withdrawn spares a credential of another origin if it has the same keys, because an origin is lost with a snapshot of the metadata.
+func (e *scramExchange) Withdrawn() bool {
+	if e.first.tokenAuth {
+		_, valid := e.validToken()
+		return !valid
+	}
+	now, known := e.scram.lookup(e.first.user)
+	return !known || (now.Origin != e.credential.Origin && !hmac.Equal(now.StoredKey, e.credential.StoredKey))
 }
 
 func (e *scramExchange) Step(token []byte) (answer []byte, done bool, err error) {

@@ -36,9 +36,14 @@ func (e *scramExchange) checkToken(proven bool) (reason string) {
 	if !proven {
 		return "unknown delegation token or wrong HMAC"
 	}
-	var found bool
-	if e.token, found = e.scram.Tokens(e.first.user); !found || !time.Now().Before(e.token.Expires) {
+	var valid bool
+	if e.token, valid = e.validToken(); !valid {
 		return "the delegation token has expired"
 	}
 	return ""
+}
+
+func (e *scramExchange) validToken() (_ Token, valid bool) {
+	token, found := e.scram.Tokens(e.first.user)
+	return token, found && time.Now().Before(token.Expires)
 }

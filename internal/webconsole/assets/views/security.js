@@ -39,7 +39,7 @@ function userButtons({ name }) {
         if (own) checkTyped(values, name);
         await request('DELETE', withParams('/users', { name }));
       },
-      body: [html`<p>Clients and brokers can then no longer log in as ${name}. Open connections, and the user’s ACLs and quotas, stay.</p>`, own && lockOut()],
+      body: [html`<p>Clients and brokers are then disconnected, and can no longer log in as ${name}. The user’s ACLs and quotas stay.</p>`, own && lockOut()],
     }, 'quiet'),
   ];
 }
