@@ -54,6 +54,7 @@ def start_node(node_id, controller, provider):
         "sasl.kerberos.principal.to.local.rules": "RULE:[2:$1@$2](.*@client)s/@.*///L,DEFAULT",
         "sasl.oauthbearer.jwks.endpoint.url": provider, "sasl.oauthbearer.token.endpoint.url": provider,
         "sasl.oauthbearer.expected.issuer": "issuer", "sasl.oauthbearer.expected.audience": "kafka",
+        "sasl.oauthbearer.allowed.local.users": "User:kafka",
     }
     for listener in "sasl", "controller":
         prefix = f"listener.name.{listener}.oauthbearer.sasl."

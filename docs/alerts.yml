@@ -231,7 +231,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Accounts of the identity provider may get the wrong rights in {{ $labels.job }}
-          description: Run quire cluster status. It names the users or the ACLs, and the setting to add.
+          description: Run quire cluster status. It names the listener or the ACLs, and the setting to add.
           runbook_url: docs/how-to/console.md#single-sign-on
       - alert: QuireMisspeltSetting
         expr: max by (job, node) (quire_finding{kind="misspelt_setting"})

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/balancer"
@@ -88,8 +87,6 @@ type Options struct {
 	Hears func(*metadata.Broker) bool
 	// Delays returns the brokers that writes keep waiting for, if this node is a controller.
 	Delays func() []fitness.Delay
-	// Overlaps returns the local users that accounts of an identity provider can become. It may be nil.
-	Overlaps func(*metadata.Image) []findings.Overlap
 	// Ready returns why the node cannot serve clients, or nil.
 	Ready func() error
 	Log   *slog.Logger

@@ -54,7 +54,6 @@ type selfCheck struct {
 	blocking         func() map[string]string
 	outdated         func() bool
 	delays           func() []fitness.Delay
-	overlaps         func(*metadata.Image) []findings.Overlap
 	isBroker         bool
 	unreportedLosses func() []metadata.Loss
 	log              *slog.Logger
@@ -65,7 +64,7 @@ func newSelfCheck(o Options, lag *LagMeter) *selfCheck {
 		lag: lag,
 		id:  o.ID, image: o.Image, outdated: o.Outdated, config: o.Config, logs: o.Logs, delays: o.Delays,
 		replicas: o.Replicas, deadLetters: o.DeadLetters, givenUp: o.GivenUp, tiered: o.Tiered, quorum: o.Quorum,
-		history: o.History, scrub: o.Scrub, strays: o.Strays, tls: o.TLS, schemas: o.Schemas, overlaps: o.Overlaps,
+		history: o.History, scrub: o.Scrub, strays: o.Strays, tls: o.TLS, schemas: o.Schemas,
 		isBroker: o.IsBroker, unreportedLosses: o.UnreportedLosses, connections: o.Connections, blocking: o.Blocking, log: o.Log,
 	}
 }
@@ -130,20 +129,13 @@ func (sc *selfCheck) dataFindings() []Finding {
 		return findings.Merge(slices.Concat(sc.strayFindings(), sc.logFindings(img), sc.failedLogFindings(), sc.writeFindings(),
 			sc.holdFindings(), sc.groupFindings(img), findings.DeadLetterWrites(sc.deadLetters(), sc.id, time.Now()),
 			findings.GivenUp(img, sc.givenUp(), sc.id, time.Now()), findings.Misspellings(sc.id, sc.config(img).Static),
-			sc.overlapFindings(img)))
+			findings.UncheckedTokens(sc.id, sc.config(img).Static)))
 	})
 	if !ok {
 		text := fmt.Sprintf("broker %d is still checking its logs and groups", sc.id)
 		return []Finding{findings.New(false, findings.Pending, text, "retry shortly").OnNode(sc.id)}
 	}
 	return all
-}
-
-func (sc *selfCheck) overlapFindings(img *metadata.Image) []Finding {
-	if sc.overlaps == nil {
-		return nil
-	}
-	return findings.Overlaps(sc.id, sc.overlaps(img))
 }
 
 // diskFindings checks the log directories and the metadata directory. It never waits for a disk, and is not cached,

@@ -344,7 +344,8 @@ func TestSecuredByOAuthRefusals(t *testing.T) {
 	s := newSecured(t)
 	down := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
 	defer down.Close()
-	n := s.start(saslListener + "sasl.enabled.mechanisms=OAUTHBEARER\nlistener.name.sasl_plaintext.oauthbearer.sasl.oauthbearer.jwks.endpoint.url=" + down.URL)
+	n := s.start(saslListener + "sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.expected.issuer=i\n" +
+		"listener.name.sasl_plaintext.oauthbearer.sasl.oauthbearer.jwks.endpoint.url=" + down.URL)
 	list, from := "kafka-topics --list --bootstrap-server "+n.Addr(), saslLogin("OAUTHBEARER", "clientId=a clientSecret=a-secret")+"sasl.oauthbearer.token.endpoint.url="
 	s.expect(1, "the token is not signed", saslLogin("OAUTHBEARER", "unsecuredLoginStringClaim_sub=node"), list)
 	s.expect(1, "cannot fetch the JWKS", from+"file:"+s.file("token", "eyJhbGciOiJSUzI1NiJ9.e30.AAAA\r\n"), list)

@@ -48,7 +48,8 @@ func TestInertIsTrue(t *testing.T) {
 	}
 	// This package acts on these itself.
 	for _, key := range []string{"process.roles", "broker.id", "log.dir", "log.dirs", "listener.security.protocol.map", "config.providers",
-		"controller.quorum.bootstrap.servers", "inter.broker.listener.name", "security.inter.broker.protocol"} {
+		"controller.quorum.bootstrap.servers", "inter.broker.listener.name", "security.inter.broker.protocol",
+		"sasl.oauthbearer.allow.unsigned.tokens", "sasl.oauthbearer.allow.unverified.issuer", LocalUsersKey} {
 		named[key] = true
 	}
 	// What a topic's option inherits acts as the topic's option does.

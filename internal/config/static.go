@@ -187,7 +187,7 @@ func CheckStatic(static map[string]string) (warnings []string, err error) {
 			return warnings, err
 		}
 	}
-	warnings = slices.Concat(warnings, ignoredPlugins(static), ignoredPrefixes(l), closedMetrics(l))
+	warnings = slices.Concat(warnings, ignoredPlugins(static), ignoredPrefixes(l), closedMetrics(l), refusedAccounts(l))
 	return append(warnings, beyondMemory(static, memory.Process())...), nil
 }
 
@@ -267,7 +267,7 @@ func distance(a, b string, limit int) int {
 // crossChecks are the rules over several keys. static is what the user wrote, l what it comes to.
 var crossChecks = []func(static map[string]string, l Layers) error{
 	checkIdentity, checkQuorum, checkListeners, checkPeerListeners, checkTimes, checkCleaner, checkReplication, checkGuards, checkLogDirs, checkRemoteURL, checkPorts, checkConnectionsPerIP,
-	checkAdminPasswords,
+	checkAdminPasswords, checkSingleSignOn, checkAccountNames,
 }
 
 func refuse(v Value, rule string) error {

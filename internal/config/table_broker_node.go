@@ -25,7 +25,7 @@ var brokerNode = []Option{
 	{Key: "console.listener", Type: String, Default: "127.0.0.1:8085", Check: hostPortOrNothing, Own: true,
 		Doc: "HOST:PORT of the web console; empty disables it. An embedded node serves it only if asked to."},
 	{Key: "console.oidc.allowed.groups", Type: List, Own: true,
-		Doc: "If set, only members of these groups may use single sign-on. It needs sasl.oauthbearer.groups.claim.name."},
+		Doc: "The groups whose members may use single sign-on, or * for everybody. Without ACLs, single sign-on needs it."},
 	{Key: "console.oidc.client.id", Type: String, NoDefault: true, Own: true,
 		Doc: "The web console's client id at the identity provider."},
 	{Key: "console.oidc.client.secret", Type: Password, NoDefault: true, Own: true,

@@ -18,6 +18,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/auth/oauth"
 	"github.com/quire-log/quire/internal/testing/must"
 )
@@ -131,6 +132,9 @@ func (c *testConsole) signIn() (token string, _ error) {
 func (c *testConsole) who(token string) string {
 	c.provider.now.Store(time.Now().Unix())
 	p := c.Principal(c.t.Context(), token)
+	if p.Groups == auth.UnknownGroups {
+		return p.Name + "[?]"
+	}
 	return fmt.Sprint(p.Name, p.Groups.Names())
 }
 

@@ -80,12 +80,6 @@ func (s *sessions) user(token string, listeners []Listener) string {
 	return s.find(token, listeners).user
 }
 
-func (s *sessions) has(user string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.all, func(x session) bool { return x.user == user && time.Now().Before(x.expires) })
-}
-
 func (s *sessions) end(token string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -169,9 +169,6 @@ func (s *SingleSignOn) renew(token string, state *signOn, old oauth.Login) {
 // End ends a session, if there is one.
 func (s *SingleSignOn) End(token string) { s.sessions.end(token) }
 
-// HasSession reports whether a user has a session on this node.
-func (s *SingleSignOn) HasSession(user string) bool { return s.sessions.has(user) }
-
 // report logs the errors that only the operator can correct.
 func (s *SingleSignOn) report(ctx context.Context, err error) {
 	switch {

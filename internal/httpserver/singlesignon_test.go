@@ -69,6 +69,7 @@ func TestARenewalAppliesWhatTheProviderSays(t *testing.T) {
 		"another group":    {func(p *testProvider) { p.id["groups"] = "staff" }, "ann[staff]", "ann[staff]"},
 		"no allowed group": {func(p *testProvider) { p.id["groups"] = "other" }, nobody, nobody},
 		"a removed user":   {func(p *testProvider) { p.refusal = "invalid_grant" }, nobody, nobody},
+		"another refusal":  {func(p *testProvider) { p.refusal = "invalid_request" }, nobody, nobody},
 		"another subject":  {func(p *testProvider) { p.id["sub"] = "8" }, nobody, nobody},
 		"another name":     {func(p *testProvider) { p.id["email"] = "admin" }, nobody, nobody},
 		"another audience": {func(p *testProvider) { p.id["aud"] = "other" }, nobody, nobody},
@@ -84,6 +85,30 @@ func TestARenewalAppliesWhatTheProviderSays(t *testing.T) {
 				c.expect(renewAfterMax, token, row.soon)
 				c.expect(time.Hour, token, row.later)
 			})
+		})
+	}
+}
+
+// The login has the user's name, but only the claim sub must be repeated.
+func TestARenewalWithoutTheClaimLeavesGroupsEmptyOnlyIfTheyWere(t *testing.T) {
+	for _, row := range []struct {
+		first, renewed object
+		before, after  string
+	}{
+		{object{"name": "Ann", "groups": "interns"}, nil, "ann[interns]", "ann[?]"},
+		{object{"groups": "interns"}, nil, "ann[interns]", "ann[?]"},
+		{object{"groups": "interns"}, object{"groups": []string{}}, "ann[interns]", "ann[]"},
+		{object{"name": "Ann"}, object{"name": "Ann"}, "ann[]", "ann[]"},
+		{object{"name": "Ann"}, nil, "ann[]", "ann[?]"},
+	} {
+		p := startProvider(t)
+		p.change(func() { p.id, p.response = row.first, object{"scope": "openid"} })
+		synctest.Test(t, func(t *testing.T) {
+			c := p.console(t, oauth.OpenIDOptions{AllowedGroups: []string{"*"}}, "groups")
+			token := must.Get(c.signIn())
+			c.expect(0, token, row.before)
+			p.change(func() { p.id = row.renewed })
+			c.expect(renewAfterMax, token, row.after)
 		})
 	}
 }
@@ -132,7 +157,7 @@ func TestWhatALoginMakesOfClaims(t *testing.T) {
 		{id: object{"groups": "a"}, info: object{"groups": "b", "email": "bob"}, want: "sso/ann[a]"},
 		{id: noEmail, info: object{"groups": "b", "email": "bob"}, want: "sso/bob[b]"},
 		{access: object{"groups": "c"}, want: "sso/ann[c]"},
-		{access: object{"groups": "c", "sub": "8"}, want: "sso/ann[]"},
+		{access: object{"groups": "c", "sub": "8"}, want: "sso/ann[?]"},
 		{response: object{"scope": "openid profile"}, want: "sso/ann[]"},
 		{response: object{"scope": "openid"}, want: "has not granted the scope profile"},
 		{info: object{"sub": "8", "groups": "b"}, want: "not about the subject"},

@@ -36,6 +36,9 @@ func (d *dataDirs) open(ctx context.Context) (*store, error) {
 	if err := d.checkSpelling(all); err != nil {
 		return nil, err
 	}
+	if err := d.checkTokens(metadataDir); err != nil {
+		return nil, err
+	}
 	if d.options.AskForClusterID {
 		d.options.Joining()
 		if d.options.ClusterID, err = join.ClusterID(ctx, d.joinOptions(all[0], nodeID)); err != nil {

@@ -52,8 +52,7 @@ func usesSASL(protocol string) bool { return strings.HasPrefix(protocol, "SASL_"
 
 // saslSettings are the sasl.* values of a listener's mechanism.
 func (c *configuration) saslSettings(listener, mechanism string) map[string]string {
-	prefix := config.ListenerPrefix(listener)
-	return c.fileLayers().WithPrefix("sasl.", "", prefix, prefix+strings.ToLower(mechanism)+".")
+	return c.fileLayers().SASL(listener, mechanism)
 }
 
 func (w *ports) readLogins() (err error) {
@@ -159,14 +158,17 @@ func (w *ports) mechanism(l *listener, name string) (m auth.Mechanism, err error
 	return m, nil
 }
 
-// withStoredUsers returns a copy of a listener whose SCRAM mechanisms know the users in the metadata.
-func (w *network) withStoredUsers(l listener) *listener {
+// withStoredUsers returns a copy of a listener whose mechanisms know the users in the metadata.
+func (w *network) withStoredUsers(l listener, local *localUsers) *listener {
 	if l.login == nil {
 		return &l
 	}
 	login := *l.login
 	login.Mechanisms = slices.Clone(login.Mechanisms)
 	for i, m := range login.Mechanisms {
+		if server, ok := m.(*oauth.Server); ok {
+			login.Mechanisms[i] = server.In(local)
+		}
 		for _, hash := range []*auth.ScramHash{auth.ScramSHA256, auth.ScramSHA512} {
 			if m.Name() == hash.Name {
 				login.Mechanisms[i] = w.scram(hash, w.committed)

@@ -29,8 +29,12 @@ func newNetwork(reserved *ports, s *store) *network {
 		controllerDialer: reserved.dialer(reserved.atControllers, s.identity, nil),
 	}
 	w.cfg, w.listeners = s.cfg, nil
+	local := newLocalUsers(w.cfg, w.committed)
 	for _, l := range reserved.listeners {
-		w.listeners = append(w.listeners, w.withStoredUsers(*l))
+		w.listeners = append(w.listeners, w.withStoredUsers(*l, local))
+	}
+	if w.openID != nil {
+		w.openID = w.openID.In(local)
 	}
 	w.onClose(w.closeListeners)
 	w.onClose(w.serving.Wait)

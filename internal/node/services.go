@@ -125,7 +125,7 @@ func (h *services) newAdmin() *admin.Server {
 		Controller: toController, Controllers: toController.RequestNode, Elections: toController.Elections,
 		Authorizer: h.access.authorizer, Quotas: h.access.quotas, TLS: h.net.tls, Access: login, Schemas: h.registry,
 		Connections: func() int { return h.server.Connections() }, Reaches: h.quorum.sensor.Reaches,
-		Hears: h.local.monitor.Hears, Delays: h.local.monitor.Delays, Overlaps: h.userOverlaps,
+		Hears: h.local.monitor.Hears, Delays: h.local.monitor.Delays,
 		Machine:  h.cfg.fileLayers().Of("node.machine").Text,
 		Blocking: func() map[string]string { return h.server.BlockingLimits() },
 	})

@@ -1,15 +1,15 @@
 package node
 
 import (
-	"maps"
+	"errors"
+	"io/fs"
+	"path"
 	"slices"
 	"strings"
 
-	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/auth/oauth"
+	"github.com/quire-log/quire/internal/storage"
 )
 
 // OpenSingleSignOn checks a node's console.oidc.* settings without contacting the provider. It returns nil if they name none.
@@ -41,53 +41,18 @@ func (c *configuration) namesGroupsClaim() bool {
 	return false
 }
 
-// userOverlaps lists the logins of this node by which an account of an identity provider can become a local user.
-func (h *services) userOverlaps(img *metadata.Image) (all []findings.Overlap) {
-	check := func(login, prefixKey string, canBecome func(user string) bool) {
-		users := slices.DeleteFunc(h.localUsers(img), func(user string) bool { return !canBecome(user) })
-		if len(users) > 0 {
-			all = append(all, findings.Overlap{Login: login, PrefixKey: prefixKey, Users: users})
-		}
+// checkTokens refuses a listener that leaves out a check of OAuth tokens, unless the node has run before. That one has a finding instead.
+func (d *dataDirs) checkTokens(metadataDir string) error {
+	unchecked := config.FindUncheckedTokens(d.options.Properties)
+	if len(unchecked) == 0 {
+		return nil
 	}
-	if s := h.singleSignOn; s != nil {
-		check("single sign-on", "console.oidc.user.prefix", func(user string) bool {
-			return s.Provider.Naming().CanYield(user) || s.HasSession(user)
-		})
+	entries, err := d.fs.ReadDir(path.Join(metadataDir, storage.MetadataPartition.String()))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
-	for _, l := range h.net.listeners {
-		if l.login == nil {
-			continue
-		}
-		for _, m := range l.login.Mechanisms {
-			if server, ok := m.(*oauth.Server); ok && server.ChecksSignatures() {
-				// An operator who keeps the console's accounts apart has forgotten that they can also log in here.
-				forgotten := h.cfg.Console.UserPrefix != "" && server.Naming().UserPrefix == ""
-				check("OAuth at the listener "+l.name, oauth.UserPrefixKey, func(user string) bool {
-					return forgotten || server.Naming().CanYield(user)
-				})
-			}
-		}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return path.Ext(e.Name()) == ".log" }) { // formatting writes no segment
+		return nil
 	}
-	return all
-}
-
-// localUsers returns the users with a password, and the super users that are anonymous clients or certificates.
-// Any other super user may be meant as an account of the provider.
-func (h *services) localUsers(img *metadata.Image) (users []string) {
-	for credential := range img.ScramCredentials() {
-		users = append(users, credential.Name)
-	}
-	for _, l := range h.net.listeners {
-		if plain, err := auth.PlainUsers(h.cfg.static[jaasKey(l, "PLAIN")]); err == nil { // it fails for a listener without PLAIN
-			users = slices.AppendSeq(users, maps.Keys(plain))
-		}
-	}
-	for text := range strings.SplitSeq(h.cfg.Security.SuperUsers, ";") {
-		p, _ := auth.ParsePrincipal(strings.TrimSpace(text))
-		if p == auth.Anonymous || (p.Type == auth.UserType && strings.Contains(p.Name, "=")) {
-			users = append(users, p.Name)
-		}
-	}
-	slices.Sort(users)
-	return slices.Compact(users)
+	return unchecked[0].Refusal()
 }

@@ -60,6 +60,9 @@ func (s *handler) identify(r *http.Request, listeners []httpserver.Listener) (au
 	}
 	for _, kind := range s.sessionKinds(listeners) {
 		p, err := s.askForSession(r, http.MethodGet, kind)
+		if kind == rest.BySignOn && p.Name != "" { // a local user may have got the name since, or be unknown to the session's node
+			p, err = s.options.SingleSignOn.Provider.Naming().Admit(p)
+		}
 		if err != nil { // the user can sign in again at this node
 			s.options.Log.Debug("cannot check a session of the console", "error", err)
 		} else if p.Name != "" {
@@ -92,7 +95,7 @@ func (s *handler) serveSession(w http.ResponseWriter, r *http.Request, listeners
 		"node": s.options.NodeID, "login": httpserver.NeedsLogin(listeners), "user": user.Name,
 		"singleSignOn": s.options.SingleSignOn != nil, "passwords": httpserver.TakesPasswords(listeners),
 	}
-	if user.Groups != "" {
+	if user.Groups.Known() != "" {
 		session["groups"] = user.Groups.Names()
 	}
 	body, err := json.Marshal(session)

@@ -22,7 +22,7 @@ import (
 	"github.com/quire-log/quire/quiretest"
 )
 
-// startWithSignOn returns a console with a browser's cookies. Its provider takes the nonce as the code, and signs in the account root.
+// startWithSignOn returns a console with a browser's cookies. Its provider takes the nonce as the code, and signs in the account ann.
 func startWithSignOn(t *testing.T, options ...quiretest.Option) (*quire.Node, console) {
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		self := "http://" + r.Host
@@ -31,7 +31,7 @@ func startWithSignOn(t *testing.T, options ...quiretest.Option) (*quire.Node, co
 			"issuer": self, "authorization_endpoint": self, "token_endpoint": self, "jwks_uri": self,
 			"scopes_supported": []string{"offline_access"}, "keys": []jose.JSONWebKey{{Key: providerKey.Public()}}, "access_token": "a",
 			"id_token": sign(map[string]any{
-				"iss": self, "aud": "quire", "sub": "root", "nonce": r.FormValue("code"),
+				"iss": self, "aud": "quire", "sub": "ann", "nonce": r.FormValue("code"),
 				"iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix(),
 			}),
 		}))
@@ -69,7 +69,15 @@ func TestABrowserKeepsItsNewestLogins(t *testing.T) {
 	c.want(comeBack(logins[8], ""), 401, "did not begin this login")
 	c.want(comeBack(logins[1], ""), 200, "")
 	c.want(comeBack(logins[1], ""), 401, "did not begin this login")
-	c.await("GET /findings", 200, `local user of the same name: [\"root\"]`) // the claim sub was no opaque id
+}
+
+func TestSingleSignOnGivesNobodyTheNameOfALocalUser(t *testing.T) {
+	_, c := startWithSignOn(t)
+	c.want(comeBack(c.toProvider(beginSignOn), ""), 200, "")
+	c.want("GET /session", 200, `"user":"ann"`)
+	console{t: t, url: c.url}.as("root", "pw").want(createAnn, 200, "")
+	c.want("GET /topics", 401, "")
+	c.want(comeBack(c.toProvider(beginSignOn), ""), 401, "has the name of a local user")
 }
 
 // Behind a proxy, a login may begin at a node of one version and end at a node of another.
@@ -98,10 +106,10 @@ func TestALoginIsRepeatedOnceWithoutOfflineAccess(t *testing.T) {
 }
 
 func TestASessionIsSharedOnlyUnderTheSameRules(t *testing.T) {
-	for prefix, want := range map[string]string{"": `"root"`, "sso/": `""`} {
+	for prefix, want := range map[string]string{"": `"ann"`, "sso/": `""`} {
 		n, c := startWithSignOn(t, quiretest.With("console.oidc.user.prefix", prefix))
 		c.want(comeBack(c.toProvider(beginSignOn), ""), 200, "")
-		c.want("GET /session", 200, `"user":"`+prefix+`root"`)
+		c.want("GET /session", 200, `"user":"`+prefix+`ann"`)
 		_, token, _ := strings.Cut(c.client.Jar.Cookies(must.Get(url.Parse(c.url + rest.Prefix)))[0].Value, ".")
 		conn := must.Get((&peer.Dialer{SASL: loginOf("root")}).Connect(t.Context(), n.Addr()))
 		t.Cleanup(conn.Close)

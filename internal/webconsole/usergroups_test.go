@@ -24,6 +24,7 @@ import (
 
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -31,6 +32,9 @@ var providerKey = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 
 // memberOf begins the name of a test's user who logs in with a token. The rest of the name lists its groups, with commas.
 const memberOf = "member of "
+
+// unknownGroups stands for the groups of a token that lacks the claim.
+const unknownGroups = "?"
 
 // takingTokens adds OAuth with groups to the logins of a node.
 func takingTokens(t *testing.T) quiretest.Option {
@@ -40,6 +44,7 @@ func takingTokens(t *testing.T) quiretest.Option {
 	return func(o *quire.Options) {
 		o.Properties["sasl.enabled.mechanisms"] = "PLAIN,OAUTHBEARER"
 		o.Properties["sasl.oauthbearer.jwks.endpoint.url"] = "file:///" + strings.TrimPrefix(filepath.ToSlash(keys), "/")
+		o.Properties["sasl.oauthbearer.expected.issuer"] = "provider"
 		o.Properties["sasl.oauthbearer.groups.claim.name"] = "realm_access.roles"
 	}
 }
@@ -51,10 +56,15 @@ func sign(claims map[string]any) string {
 
 // tokenOf returns a token of the user ann.
 func tokenOf(groups string) string {
-	return sign(map[string]any{
-		"sub": "ann", "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix(),
-		"realm_access": map[string]any{"roles": append(strings.Split(groups, ","), "staff")},
-	})
+	claims := claimsOf("ann")
+	if groups != unknownGroups {
+		claims["realm_access"] = map[string]any{"roles": append(strings.Split(groups, ","), "staff")}
+	}
+	return sign(claims)
+}
+
+func claimsOf(account string) map[string]any {
+	return map[string]any{"iss": "provider", "sub": account, "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix()}
 }
 
 func loginOf(user string) sasl.Mechanism {
@@ -177,6 +187,31 @@ func TestATeamAtEveryNode(t *testing.T) {
 		}
 	})
 
+	t.Run("unknown groups escape no denial", func(t *testing.T) {
+		root := consoles[0].as("root", "pw")
+		root.t = t
+		cluster.CreateTopic("open", 1)
+		root.want(`POST /acls {"principal":"User:*","operations":["All"],"resources":[{"type":"topic","name":"open"}]}`, 200, "{}")
+		const produce = `POST /topics/open/partitions/0/records {"value":"dg=="}`
+		for _, c := range consoles {
+			c.t = t
+			c.as(stranger, "").await(produce, 200, "")
+			c.as(memberOf+unknownGroups, "").want("GET /topics/open", 200, "")
+			c.as(memberOf+unknownGroups, "").want(produce, 403, "")
+		}
+		creations := map[string]error{stranger: kerr.TopicAlreadyExists, memberOf + unknownGroups: kerr.TopicAuthorizationFailed}
+		for _, address := range cluster.Addrs() {
+			for user, want := range creations {
+				req := kmsg.NewPtrCreateTopicsRequest()
+				req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "open", NumPartitions: 1, ReplicationFactor: 1}}
+				resp := sendTo(t.Context(), t, address, user, req).(*kmsg.CreateTopicsResponse)
+				if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); !errors.Is(err, want) {
+					t.Errorf("%s at %s: got %v, want %v", user, address, err, want)
+				}
+			}
+		}
+	})
+
 	t.Run("a session by password", func(t *testing.T) {
 		resp, _ := consoles[0].send(`POST /session {"user":"root","password":"pw"}`)
 		cookie := resp.Cookies()[0].Name + "=" + resp.Cookies()[0].Value
@@ -193,25 +228,42 @@ func TestATeamAtEveryNode(t *testing.T) {
 	})
 }
 
-func TestWhatMatchesNobodyOrALocalUserIsReported(t *testing.T) {
-	for prefix, overlaps := range map[string]bool{"": true, "sso/": false} {
-		_, c := start(t, secured, quiretest.With("console.oidc.issuer.url", "http://127.0.0.1:0"), // nobody signs in
-			quiretest.With("console.oidc.client.id", "quire"), quiretest.With("console.oidc.user.claim", "preferred_username"),
-			quiretest.With("console.oidc.user.prefix", prefix))
-		root := c.as("root", "pw")
-		root.want(`POST /acls {"principal":"Group:ops","consumer":true,"resources":[{"type":"topic","name":"t"}]}`, 200, "match nobody")
-		root.want("GET /acls", 200, "match nobody")
-		root.await("GET /findings", 200, "no broker reads groups")
-		if overlaps {
-			root.await("GET /findings", 200, `local user of the same name: [\"bob\" \"mirror\" \"root\"]`)
-		} else if _, body := root.send("GET /findings"); strings.Contains(body, "local user") {
-			t.Errorf("with a prefix: %s", body)
-		}
-	}
+func TestWhatMatchesNobodyIsReported(t *testing.T) {
+	_, c := start(t, secured)
+	root := c.as("root", "pw")
+	root.want(`POST /acls {"principal":"Group:ops","consumer":true,"resources":[{"type":"topic","name":"t"}]}`, 200, "match nobody")
+	root.want("GET /acls", 200, "match nobody")
+	root.await("GET /findings", 200, "no broker reads groups")
 }
 
-func TestAPrefixForTheConsoleAloneIsReported(t *testing.T) {
-	_, c := start(t, secured, takingTokens(t), quiretest.With("console.oidc.issuer.url", "http://127.0.0.1:0"), // nobody signs in
-		quiretest.With("console.oidc.client.id", "quire"), quiretest.With("console.oidc.user.prefix", "sso/"))
-	c.as("root", "pw").await("GET /findings", 200, "set sasl.oauthbearer.user.prefix")
+const createAnn = `POST /users {"name":"ann","password":"a-long-password"}`
+
+func TestATokenGivesNobodyTheNameOfALocalUser(t *testing.T) {
+	n, c := start(t, secured, takingTokens(t), quiretest.With("super.users", "User:root;User:operator;User:chosen"),
+		quiretest.With("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,OAUTHBEARER"),
+		quiretest.With("sasl.oauthbearer.allowed.local.users", "User:chosen"))
+	logIn := func(account string) (*peer.Conn, error) {
+		return (&peer.Dialer{SASL: oauth.Auth{Token: sign(claimsOf(account))}.AsMechanism()}).Connect(t.Context(), n.Addr())
+	}
+	earlier := must.Get(logIn("ann"))
+	defer earlier.Close()
+	c.as("root", "pw").want(createAnn, 200, "")
+	for account, status := range map[string]int{"ann": 401, "bob": 401, "operator": 401, "ANONYMOUS": 401, "chosen": 200, "eve": 200} {
+		c.with("Authorization", "Bearer "+sign(claimsOf(account))).want("GET /topics", status, "")
+		conn, err := logIn(account)
+		if err == nil {
+			conn.Close()
+		}
+		if (err == nil) != (status == http.StatusOK) {
+			t.Errorf("%s at the Kafka listener: %v", account, err)
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for err := error(nil); err == nil; {
+		_, err = kmsg.NewPtrMetadataRequest().RequestWith(ctx, earlier)
+	}
+	if ctx.Err() != nil {
+		t.Error("the account's connection has stayed open with the name of the new user")
+	}
 }

@@ -26,6 +26,8 @@ final class Settings {
         });
         setAddresses(node, settings);
         setStorage(node, settings);
+        // The tests and LoginRelay log in with Kafka's unsigned tokens.
+        settings.put("sasl.oauthbearer.allow.unsigned.tokens", "true");
         setKafkasDefaults(settings);
         for (String setting : System.getProperty("quire.settings", "").lines().toList()) {
             String[] keyAndValue = setting.split("=", 2);

@@ -7,26 +7,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/auth/oauth"
 )
 
-// An Overlap lists the local users that an account of an identity provider can become by its name.
-type Overlap struct {
-	Login     string // such as "single sign-on"
-	PrefixKey string // the setting that keeps the two apart
-	Users     []string
-}
-
-// Overlaps reports a node's logins whose accounts can become local users.
-func Overlaps(node int32, overlaps []Overlap) (all []Finding) {
-	for _, o := range overlaps {
-		text := fmt.Sprintf("with %s on node %d, an account of the provider gets the rights of the local user of the same name: %s",
-			o.Login, node, someNames(o.Users))
-		fix := "set " + o.PrefixKey + " to a prefix that no local user has, such as sso/, and add it to the accounts' names in ACLs"
-		all = append(all, New(false, SignOn, text, fix).OnNode(node))
+// UncheckedTokens reports the listeners with which a new node would not start.
+func UncheckedTokens(node int32, static map[string]string) (all []Finding) {
+	for _, u := range config.FindUncheckedTokens(static) {
+		all = append(all, New(false, SignOn, fmt.Sprintf("on node %d, %s", node, u.Problem), u.Remedy).OnNode(node))
 	}
 	return all
 }
@@ -52,7 +43,7 @@ func brokersWithoutGroups(img *metadata.Image) (ids []int32, all bool) {
 	return ids, all
 }
 
-// GroupACLs reports the ACLs for groups if they match nobody, and the denials among them if some broker lets their members through.
+// GroupACLs reports the ACLs for groups if they match nobody, and the denials among them if some broker cannot tell who is a member.
 func GroupACLs(img *metadata.Image) []Finding {
 	without, all := brokersWithoutGroups(img)
 	if len(without) == 0 {
@@ -74,7 +65,7 @@ func GroupACLs(img *metadata.Image) []Finding {
 		text := "the ACLs for " + names + " match nobody, because no broker reads groups from tokens"
 		return []Finding{New(false, SignOn, text, "set "+oauth.GroupsClaimKey+" on every node, or remove those ACLs")}
 	}
-	text := fmt.Sprintf("the denials for %s do not stop users who log in at the brokers %v, which read no groups", names, without)
+	text := fmt.Sprintf("the denials for %s can stop the wrong users at the brokers %v, which read no groups", names, without)
 	return []Finding{New(false, SignOn, text, "upgrade those brokers, and set "+oauth.GroupsClaimKey+" on them")}
 }
 
@@ -92,7 +83,7 @@ func ACLWarning(img *metadata.Image, principal string) string {
 	case all:
 		return fmt.Sprintf("ACLs for %.200q match nobody until you set %s on every node", principal, oauth.GroupsClaimKey)
 	case len(without) > 0:
-		return fmt.Sprintf("ACLs for %.200q do not apply to users who log in at the brokers %v: upgrade those, and set %s on them",
+		return fmt.Sprintf("the members of %.200q are unknown at the brokers %v: upgrade those, and set %s on them",
 			principal, without, oauth.GroupsClaimKey)
 	}
 	return ""

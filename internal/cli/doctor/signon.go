@@ -24,8 +24,4 @@ func (d *doctor) singleSignOn(ctx context.Context, l config.Layers) {
 		return
 	}
 	d.ok("sign-on", "the identity provider %s answers, and has not refused the client", l.Of("console.oidc.issuer.url").Text)
-	if naming := provider.Naming(); naming.CanYield("admin") {
-		d.warn("sign-on", "set console.oidc.user.prefix to a prefix that no local user has, such as sso/",
-			"an account whose %s is admin, or the name of any other local user, gets that user's rights", naming.UserClaim)
-	}
 }

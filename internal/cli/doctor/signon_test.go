@@ -24,14 +24,13 @@ func TestDoctorAsksTheIdentityProvider(t *testing.T) {
 	}))
 	defer provider.Close()
 	for _, c := range []struct {
-		key, value         string
-		problems, warnings int64
-		says               string
+		key, value string
+		problems   int64
+		says       string
 	}{
-		{"user.claim", "email", 0, 0, "answers"},
-		{"issuer.url", provider.URL, 1, 0, "but console.oidc.issuer.url is"},
-		{"client.secret", "wrong", 1, 0, "console.oidc.client.secret"},
-		{"user.claim", "preferred_username", 0, 1, "console.oidc.user.prefix"},
+		{"user.claim", "email", 0, "answers"},
+		{"issuer.url", provider.URL, 1, "but console.oidc.issuer.url is"},
+		{"client.secret", "wrong", 1, "console.oidc.client.secret"},
 	} {
 		static := map[string]string{
 			"console.oidc.issuer.url": provider.URL + "/", "console.oidc.client.id": "quire", "console.oidc.client.secret": "right",
@@ -39,7 +38,7 @@ func TestDoctorAsksTheIdentityProvider(t *testing.T) {
 		static["console.oidc."+c.key] = c.value
 		d, out := newDoctor()
 		d.singleSignOn(t.Context(), config.Layers{Static: config.Complete(static)})
-		if d.problems != c.problems || d.warnings != c.warnings || !strings.Contains(out.String(), c.says) {
+		if d.problems != c.problems || d.warnings != 0 || !strings.Contains(out.String(), c.says) {
 			t.Errorf("%s=%s:\n%s", c.key, c.value, out)
 		}
 	}

@@ -267,6 +267,9 @@ func (r *report) checkTLS(l config.Layers) {
 }
 
 func (r *report) noteOAuth(l config.Layers) {
+	for _, u := range config.FindUncheckedTokens(l.Static) {
+		r.differ("A new node would not start with this file, because %s: %s.", u.Problem, u.Remedy)
+	}
 	for key, value := range l.Static {
 		if strings.HasSuffix(key, "sasl.oauthbearer.jwks.endpoint.url") && value != "" {
 			r.differ("OAuth tokens that are signed with Ed448, or whose header has a malformed x5c or jwk, are refused.")

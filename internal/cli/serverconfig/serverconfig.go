@@ -160,6 +160,13 @@ func (p *File) Validate() (r Report) {
 	r.Properties = maps.Clone(p.Values)
 	maps.Copy(r.Properties, logins)
 	maps.Copy(r.Resolved, logins)
+	for _, u := range config.FindUncheckedTokens(r.Resolved) {
+		if IsNew(layers) {
+			fails(u.Refusal())
+		} else {
+			r.Tolerated = append(r.Tolerated, u.Refusal())
+		}
+	}
 	if fails(node.CheckLogins(r.Resolved)) || fails(checkImpliedNodeID(r.Resolved, layers)) {
 		return r
 	}

@@ -73,6 +73,7 @@ func TestATokenIdentifiesItsUser(t *testing.T) {
 		"listeners": "A://127.0.0.1:0", "inter.broker.listener.name": "A",
 		"listener.security.protocol.map": "A:SASL_PLAINTEXT,B:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"sasl.enabled.mechanisms":        "OAUTHBEARER", "sasl.mechanism.inter.broker.protocol": "OAUTHBEARER",
+		"sasl.oauthbearer.allow.unsigned.tokens": "true",
 		"listener.name.a.oauthbearer.sasl.jaas.config": modules + `oauthbearer.OAuthBearerLoginModule required ` +
 			`unsecuredLoginStringClaim_sub="node";`,
 	}

@@ -57,7 +57,7 @@ func (a *Authorizer) isSuperUser(p auth.Principal) bool {
 	if a.superUsers[principal{p.Type, p.Name}] {
 		return true
 	}
-	for rest := p.Groups; rest != ""; {
+	for rest := p.Groups.Known(); rest != ""; {
 		var group string
 		group, rest = rest.Cut()
 		if a.superUsers[principal{auth.GroupType, group}] {

@@ -1,6 +1,7 @@
 // Package acl decides what a principal may do, as Kafka's StandardAuthorizer does, from the ACLs in the metadata image.
 //
-//	I1  a super user may do everything; otherwise a DENY for the user or for one of its groups wins over every ALLOW
+//	I1  a super user may do everything; otherwise a DENY for the user or for one of its groups wins over every ALLOW. If
+//	    the user's groups are unknown, so does the DENY of any group
 //	I2  until the node has caught up with the metadata log, only super users are allowed anything
 //	I3  a decision depends on the resource's name, never on whether the resource exists
 //	I4  the cost of a decision does not grow with the ACLs of other resources or principals

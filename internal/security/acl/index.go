@@ -30,6 +30,9 @@ type principal struct{ kind, name string }
 
 var anyUser = principal{"User", wildcard}
 
+// anyGroup has the denials of all groups. No ACL can name it, because a principal's type ends at the first colon.
+var anyGroup = principal{kind: ":"}
+
 func parsePrincipal(text string) principal {
 	kind, name, _ := strings.Cut(text, ":")
 	return principal{kind, name}
@@ -60,16 +63,31 @@ func (x *index) update(img *metadata.Image) {
 	}
 }
 
-func placeOf(a *metadata.ACL) (pattern, principal) {
-	return pattern{ResourceType(a.ResourceType), a.PatternType, a.ResourceName}, parsePrincipal(a.Principal)
+func patternOf(a *metadata.ACL) pattern {
+	return pattern{ResourceType(a.ResourceType), a.PatternType, a.ResourceName}
+}
+
+// holdersOf returns the principals among whose rules an ACL is.
+func holdersOf(a *metadata.ACL) []principal {
+	who := parsePrincipal(a.Principal)
+	if who.kind == auth.GroupType && a.PermissionType != allow {
+		return []principal{who, anyGroup}
+	}
+	return []principal{who}
 }
 
 func (x *index) add(a *metadata.ACL) {
-	p, who := placeOf(a)
+	p := patternOf(a)
 	x.patterns[p]++
 	if at, found := slices.BinarySearch(x.prefixLengths[p.resource], len(p.name)); p.kind == prefixed && !found {
 		x.prefixLengths[p.resource] = slices.Insert(x.prefixLengths[p.resource], at, len(p.name))
 	}
+	for _, who := range holdersOf(a) {
+		x.addRule(who, p, a)
+	}
+}
+
+func (x *index) addRule(who principal, p pattern, a *metadata.ACL) {
 	if x.rules[who] == nil {
 		x.rules[who] = map[pattern][]rule{}
 	}
@@ -80,11 +98,17 @@ func (x *index) add(a *metadata.ACL) {
 }
 
 func (x *index) remove(a *metadata.ACL) {
-	p, who := placeOf(a)
+	p := patternOf(a)
 	x.patterns[p]--
 	if x.patterns[p] == 0 {
 		delete(x.patterns, p)
 	}
+	for _, who := range holdersOf(a) {
+		x.removeRule(who, p, a)
+	}
+}
+
+func (x *index) removeRule(who principal, p pattern, a *metadata.ACL) {
 	rules := x.rules[who]
 	rules[p] = slices.DeleteFunc(rules[p], func(r rule) bool { return r.ID == a.ID })
 	if len(rules[p]) == 0 {
@@ -98,7 +122,10 @@ func (x *index) remove(a *metadata.ACL) {
 // appendRulesOf appends the rules of a user, of all users, and of each of the user's groups that has some.
 func (x *index) appendRulesOf(all []map[pattern][]rule, who auth.Principal) []map[pattern][]rule {
 	all = append(all, x.rules[principal{who.Type, who.Name}], x.rules[anyUser])
-	for rest := who.Groups; rest != ""; {
+	if who.Groups == auth.UnknownGroups {
+		all = append(all, x.rules[anyGroup])
+	}
+	for rest := who.Groups.Known(); rest != ""; {
 		var group string
 		group, rest = rest.Cut()
 		if rules := x.rules[principal{auth.GroupType, group}]; rules != nil {

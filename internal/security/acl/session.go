@@ -26,14 +26,14 @@ type Session struct {
 type Decision struct {
 	Allowed bool
 	Rule    *metadata.ACL // nil if no ACL decided
-	reason  string
+	reason  string        // with a Rule, what follows its description
 }
 
 // Reason names the deciding ACL or setting.
 func (d Decision) Reason() string {
 	if r := d.Rule; r != nil {
 		return fmt.Sprintf("ACL %v %q to %v from host %q on %v %v %q", kmsg.ACLPermissionType(r.PermissionType), r.Principal, Operation(r.Operation),
-			r.Host, kmsg.ACLResourcePatternType(r.PatternType), ResourceType(r.ResourceType), r.ResourceName)
+			r.Host, kmsg.ACLResourcePatternType(r.PatternType), ResourceType(r.ResourceType), r.ResourceName) + d.reason
 	}
 	return d.reason
 }
@@ -58,6 +58,8 @@ func (s Session) Decide(op Operation, resource ResourceType, name string) Decisi
 	var covered bool
 	a.withIndex(func(x *index) { rule, covered = x.find(s.Principal, s.Host, op, resource, name) })
 	switch {
+	case rule != nil && s.Principal.Groups == auth.UnknownGroups && parsePrincipal(rule.Principal).kind == auth.GroupType:
+		return Decision{Rule: rule, reason: ", which applies because the login does not say in which groups the user is"}
 	case rule != nil:
 		return Decision{Allowed: rule.PermissionType == allow, Rule: rule}
 	case covered:

@@ -140,3 +140,28 @@ func BenchmarkDecideAmong10000(b *testing.B) {
 		}
 	}
 }
+
+// keeps I1
+func TestUnknownGroupsGetEveryGroupsDenialsAndNoGroupsRights(t *testing.T) {
+	on := func(topic, who string, permission kmsg.ACLPermissionType) *metadata.ACL {
+		return &metadata.ACL{
+			ResourceName: topic, PatternType: literal, Principal: who, Host: "*", Operation: int8(Read), PermissionType: int8(permission),
+		}
+	}
+	const allowed, denied = kmsg.ACLPermissionTypeAllow, kmsg.ACLPermissionTypeDeny
+	s := sessionOver(t, Options{SuperUsers: "Group:"},
+		on("open", "User:*", allowed), on("open", "User:other", denied), on("team", "Group:ops", allowed),
+		on("guarded", "User:*", allowed), on("guarded", "Group:interns", denied))
+	for groups, want := range map[auth.Groups]string{"": "open guarded ", "ops": "open team guarded ", auth.UnknownGroups: "open "} {
+		s.Principal.Groups = groups
+		var got string
+		for _, topic := range []string{"open", "team", "guarded"} {
+			if s.Has(Read, Topic, topic) {
+				got += topic + " "
+			}
+		}
+		if got != want {
+			t.Errorf("the groups %q may read %q, want %q", groups, got, want)
+		}
+	}
+}

@@ -22,6 +22,18 @@ const groupSeparator = "\x00"
 // Groups is a set of group names. It is a string, so that principals and sessions can be compared. The zero value is the empty set.
 type Groups string
 
+// UnknownGroups are those of a login that does not say in which groups its user is. No ACL allows them anything, and the Deny of
+// every group applies to them. No set of names has this value.
+const UnknownGroups Groups = groupSeparator
+
+// Known returns the groups of which the user is known to be a member.
+func (g Groups) Known() Groups {
+	if g == UnknownGroups {
+		return ""
+	}
+	return g
+}
+
 // NewGroups returns the set of the names that are not empty. It fails rather than leave one out, because a Deny may name that group.
 func NewGroups(names ...string) (Groups, error) {
 	if slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, groupSeparator) }) {
@@ -43,10 +55,10 @@ func (g Groups) Cut() (first string, others Groups) {
 	return first, Groups(rest)
 }
 
-// All yields the names in ascending order.
+// All yields the known names in ascending order.
 func (g Groups) All() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for rest := g; rest != ""; {
+		for rest := g.Known(); rest != ""; {
 			var name string
 			name, rest = rest.Cut()
 			if !yield(name) {

@@ -90,9 +90,9 @@ console:
     clientId: ""
     secret: "" # an existing Secret with the key clientSecret; a public client needs none
     userClaim: "" # such as email; by default sub
-    userPrefix: "" # such as sso/, so that no account of the provider becomes a local user such as admin
+    userPrefix: "" # such as sso/; without it, an account that has the name of a local user cannot sign in
     groupsClaim: "" # such as groups, for ACLs of Group:NAME; it also applies to Kafka's OAuth logins
-    allowedGroups: [] # who may sign in; by default everybody whom the provider admits
+    allowedGroups: [] # who may sign in, or ["*"] for everybody; needed without users.secret
 
 schemaRegistry:
   # Serves Confluent's API at NAME-schema-registry:8081, with the TLS, logins and ACLs of the Kafka listeners.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
@@ -46,26 +47,45 @@ type Naming struct {
 	UserClaim   string
 	UserPrefix  string
 	GroupsClaim string // "": users have no groups
+
+	localUsers string  // config.LocalUsersKey
+	unsigned   bool    // anybody may take any name
+	cluster    Cluster // nil until the node has its metadata
 }
 
 func (s *settings) naming() Naming {
 	return Naming{
 		UserClaim:  cmp.Or(s.get("sasl.oauthbearer.sub.claim.name"), "sub"),
-		UserPrefix: s.get(UserPrefixKey), GroupsClaim: s.get(GroupsClaimKey),
+		UserPrefix: s.get(UserPrefixKey), GroupsClaim: s.get(GroupsClaimKey), localUsers: s.get(config.LocalUsersKey),
 	}
 }
 
-// CanYield reports whether somebody who chooses an account's name at the provider can get this user name.
-// The claims sub and oid are taken for ids that the provider chooses.
-func (n Naming) CanYield(user string) bool {
-	name, prefixed := strings.CutPrefix(user, n.UserPrefix)
-	switch n.UserClaim {
-	case "sub", "oid":
-		return false
-	case "email", "upn":
-		return prefixed && strings.Contains(name, "@")
+// A Cluster is what a node knows of the users beside the provider's accounts. Its answers can change at any time.
+type Cluster interface {
+	// IsLocalUser reports whether a name belongs to somebody else than an account whose login adds prefix.
+	IsLocalUser(name, prefix string) bool
+	// ReadsGroups reports whether any broker has a claim for groups.
+	ReadsGroups() bool
+}
+
+// Admit returns an account's principal as the cluster takes it now, or an error if the name is a local user's. keeps I5, I6
+func (n Naming) Admit(account auth.Principal) (auth.Principal, error) {
+	if n.cluster == nil {
+		return account, nil
 	}
-	return prefixed
+	if n.GroupsClaim == "" && n.cluster.ReadsGroups() {
+		account.Groups = auth.UnknownGroups
+	}
+	if n.unsigned || !n.cluster.IsLocalUser(account.Name, n.UserPrefix) {
+		return account, nil
+	}
+	for allowed := range strings.SplitSeq(n.localUsers, ";") {
+		if allowed = strings.TrimSpace(allowed); allowed == config.Everybody || allowed == account.String() {
+			return account, nil
+		}
+	}
+	return account, fmt.Errorf("the account %.200q has the name of a local user: an administrator can give accounts a prefix with %s, "+
+		"or list this user in %s", account.Name, UserPrefixKey, config.LocalUsersKey)
 }
 
 // user returns the principal without its groups.
@@ -79,7 +99,7 @@ func (n Naming) user(c claims) (auth.Principal, error) {
 
 func (n Naming) hasGroups(c claims) bool { return n.GroupsClaim != "" && c.find(n.GroupsClaim) != nil }
 
-// groups takes an absent claim for no groups, because most providers leave out an empty list. keeps I5
+// groups takes an absent claim for unknown groups, because a client can ask for a token without it. keeps I5
 func (n Naming) groups(c claims) (auth.Groups, error) {
 	if n.GroupsClaim == "" {
 		return "", nil
@@ -91,6 +111,7 @@ func (n Naming) groups(c claims) (auth.Groups, error) {
 			return "", fmt.Errorf("the user has more groups than the provider puts into the claim %s: "+
 				"make it send only the groups that are assigned to this application", n.GroupsClaim)
 		}
+		return auth.UnknownGroups, nil
 	case string:
 		names = []string{value}
 	case []any:

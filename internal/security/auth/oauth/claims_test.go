@@ -52,7 +52,10 @@ func TestOnlyASignedTokenGivesGroups(t *testing.T) {
 		server *Server
 		token  string
 		groups auth.Groups
-	}{{signed, sign(key, "groups", []string{"ops"}), "ops"}, {signed, sign(key, "", 0), ""}, {unsigned, forged, ""}} {
+	}{
+		{signed, sign(key, "groups", []string{"ops"}), "ops"}, {unsigned, forged, ""},
+		{signed, sign(key, "", 0), auth.UnknownGroups}, {signed, sign(key, "groups", []string{}), ""},
+	} {
 		e := c.server.Begin()
 		_, _, err := e.Step([]byte("n,a=ann,\x01auth=Bearer " + c.token + "\x01groups=admins\x01\x01"))
 		if p := e.Result().Principal; err != nil || p.String() != "User:sso/ann" || p.Groups != c.groups {
@@ -61,21 +64,30 @@ func TestOnlyASignedTokenGivesGroups(t *testing.T) {
 	}
 }
 
-func TestWhichLocalUsersAnAccountCanBecome(t *testing.T) {
-	for naming, want := range map[Naming]string{
-		{UserClaim: "preferred_username"}:                     "admin ann@example.com sso/bob ",
-		{UserClaim: "preferred_username", UserPrefix: "sso/"}: "sso/bob ",
-		{UserClaim: "email"}:                                  "ann@example.com ",
-		{UserClaim: "sub"}:                                    "",
-	} {
-		var got string
-		for _, user := range []string{"admin", "ann@example.com", "sso/bob"} {
-			if naming.CanYield(user) {
-				got += user + " "
-			}
+// A testCluster has the local user admin.
+type testCluster struct{ readsGroups bool }
+
+func (testCluster) IsLocalUser(name, _ string) bool { return name == "admin" }
+func (c testCluster) ReadsGroups() bool             { return c.readsGroups }
+
+// keeps I6
+func TestAnAccountIsALocalUserOnlyIfASettingNamesIt(t *testing.T) {
+	key := newKey("1")
+	for allowed, want := range map[string]bool{"": false, "User:ann;Group:admin": false, "User:ann; User:admin": true, "*": true} {
+		s := serverOf(key).In(testCluster{})
+		s.naming.localUsers = allowed
+		expect(t, s, sign(key, "", 0), "")
+		if _, admitted, err := s.Begin().Step(message(sign(key, "sub", "admin"))); admitted != want {
+			t.Errorf("with %q: %v", allowed, err)
 		}
-		if got != want {
-			t.Errorf("%+v: got %q, want %q", naming, got, want)
+	}
+}
+
+// keeps I5
+func TestALoginWithoutAGroupsClaimHasUnknownGroupsIfOthersHaveOne(t *testing.T) {
+	for othersHave, want := range map[bool]auth.Groups{false: "", true: auth.UnknownGroups} {
+		if p := must.Get(Naming{cluster: testCluster{othersHave}}.Admit(auth.User("ann"))); p.Groups != want {
+			t.Errorf("got the groups %q, want %q", p.Groups, want)
 		}
 	}
 }

@@ -26,9 +26,13 @@ type Login struct {
 	tokens   oauth2.Token // without the ID token
 	// fixed has the claims of the first ID token that a renewal may use again: the subject and the user's name.
 	fixed      claims
+	profile    []string // the profileClaims that the first ID token has
 	groupsFrom claimSource
 	askedInfo  bool // UserInfo has answered for this login
 }
+
+// profileClaims show whether the ID token of a refresh repeats what the provider knows of a user.
+var profileClaims = []string{"name", "email", "preferred_username"}
 
 // A claimSource is where a login has found its groups.
 type claimSource int
@@ -70,6 +74,7 @@ func (p *OpenID) newLogin(ctx context.Context, at *provider, tokens *oauth2.Toke
 	}
 	id, expires, err := p.readIDToken(keys, idToken)
 	l := Login{Expires: expires, provider: at, fixed: claims{"sub": id["sub"], p.naming.UserClaim: id[p.naming.UserClaim]}}
+	l.profile = slices.DeleteFunc(slices.Clone(profileClaims), func(name string) bool { return id[name] == nil })
 	l.keep(tokens)
 	if err == nil && id.text("nonce") != nonce {
 		err = errors.New("the token's nonce is not that of this login")
@@ -78,7 +83,7 @@ func (p *OpenID) newLogin(ctx context.Context, at *provider, tokens *oauth2.Toke
 		err = p.identify(ctx, &l, keys, id)
 	}
 	if err == nil && p.naming.GroupsClaim != "" && l.groupsFrom == nowhere {
-		err = p.checkScopes(at, extra(tokens, "scope"))
+		l.Principal.Groups, err = p.groupsWithoutClaim(at, extra(tokens, "scope"))
 	}
 	if err != nil {
 		return Login{Principal: auth.User(cmp.Or(l.Principal.Name, id.text(p.naming.UserClaim)))}, err
@@ -86,20 +91,20 @@ func (p *OpenID) newLogin(ctx context.Context, at *provider, tokens *oauth2.Toke
 	return l, nil
 }
 
-// checkScopes is for a login without groups. The browser carries the request for scopes, so a user could remove the scope that has
-// the groups, and escape their Deny ACLs. keeps I5
-func (p *OpenID) checkScopes(at *provider, granted string) error {
-	if granted == "" || at.isGoogle() { // the first has granted what was asked, and the second renames its scopes
-		return nil
+// groupsWithoutClaim returns no groups if the provider says that it has granted every scope, since most providers leave out an empty
+// list. The browser carries the request for scopes, so a user can remove the scope that has the groups. keeps I5
+func (p *OpenID) groupsWithoutClaim(at *provider, granted string) (auth.Groups, error) {
+	if granted == "" || at.isGoogle() { // the latter renames its scopes
+		return auth.UnknownGroups, nil
 	}
 	for _, scope := range p.scopes(at) {
 		mayHaveGroups := scope != "openid" && scope != offlineScope && (at.Scopes == nil || slices.Contains(at.Scopes, scope))
 		if mayHaveGroups && !slices.Contains(strings.Fields(granted), scope) {
-			return fmt.Errorf("the user's groups are unknown, because the identity provider has not granted the scope %s: "+
+			return "", fmt.Errorf("the user's groups are unknown, because the identity provider has not granted the scope %s: "+
 				"allow it there, or leave it out of console.oidc.scopes", scope)
 		}
 	}
-	return nil
+	return "", nil
 }
 
 // Renew asks the provider about a login again. After ErrRevoked the login has ended. After any other error, the result takes the
@@ -112,7 +117,7 @@ func (p *OpenID) Renew(ctx context.Context, old Login) (Login, error) {
 	var idToken string
 	expires := old.Expires
 	if old.HasRefreshToken() {
-		tokens, err := old.provider.tokens(ctx, p.flow(""), refresh(old.tokens.RefreshToken))
+		tokens, err := old.provider.refresh(ctx, p.flow(""), old.tokens.RefreshToken)
 		if err != nil {
 			return old, err
 		}
@@ -125,6 +130,7 @@ func (p *OpenID) Renew(ctx context.Context, old Login) (Login, error) {
 		id, next.Expires, err = p.readIDToken(keys, idToken)
 	}
 	// The ID token of a refresh need not repeat the user's claims. One that lacks the name says nothing about the groups either.
+	repeatsProfile := idToken != "" && !slices.ContainsFunc(old.profile, func(name string) bool { return id[name] == nil })
 	nameKey := p.naming.UserClaim
 	dropsName := err == nil && nameKey != "sub" && id.text(nameKey) == "" && old.fixed.text(nameKey) != ""
 	if dropsName {
@@ -144,13 +150,10 @@ func (p *OpenID) Renew(ctx context.Context, old Login) (Login, error) {
 	case id.text("sub") != old.fixed.text("sub") || next.Principal.Name != old.Principal.Name:
 		return old, fmt.Errorf("%w: it now names another user", ErrRevoked)
 	}
-	return next, nil
-}
-
-func refresh(refreshToken string) tokenRequest {
-	return func(ctx context.Context, flow *oauth2.Config) (*oauth2.Token, error) {
-		return flow.TokenSource(ctx, &oauth2.Token{RefreshToken: refreshToken}).Token()
+	if repeatsProfile && old.Principal.Groups == "" && next.groupsFrom == nowhere { // the user still has no groups
+		next.Principal.Groups = ""
 	}
+	return next, nil
 }
 
 // readIDToken validates a token. It returns the claims, as far as they are known, and the expiry.
@@ -200,13 +203,16 @@ func (p *OpenID) identify(ctx context.Context, l *Login, keys *keySet, id claims
 	if l.Principal.Groups, err = n.groups(withGroups); err != nil {
 		return err
 	}
-	return p.admit(l.Principal)
+	if l.Principal, err = n.Admit(l.Principal); err != nil {
+		return err
+	}
+	return p.checkAllowedGroups(l.Principal)
 }
 
 // isUnverified also takes a string, which some providers send.
 func isUnverified(c claims) bool { return fmt.Sprint(c["email_verified"]) == "false" }
 
-func (p *OpenID) admit(user auth.Principal) error {
+func (p *OpenID) checkAllowedGroups(user auth.Principal) error {
 	if len(p.options.AllowedGroups) == 0 {
 		return nil
 	}

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/oauth2"
+
+	"github.com/quire-log/quire/internal/config"
 )
 
 const (
@@ -56,6 +58,9 @@ func NewOpenID(o OpenIDOptions, properties map[string]string) (*OpenID, error) {
 	sasl := &settings{properties: properties}
 	naming := sasl.naming()
 	naming.UserClaim, naming.UserPrefix = cmp.Or(o.UserClaim, naming.UserClaim), cmp.Or(o.UserPrefix, naming.UserPrefix)
+	if slices.Contains(o.AllowedGroups, config.Everybody) {
+		o.AllowedGroups = nil
+	}
 	if len(o.AllowedGroups) > 0 && naming.GroupsClaim == "" {
 		return nil, errors.New(allowedGroupsKey + " needs " + GroupsClaimKey)
 	}
@@ -64,6 +69,13 @@ func NewOpenID(o OpenIDOptions, properties map[string]string) (*OpenID, error) {
 		issuer: o.Issuer, issuerKey: issuerKey, audiences: []string{o.ClientID}, audienceKey: "console.oidc.client.id",
 	}}
 	return p, cmp.Or(own.err, sasl.err)
+}
+
+// In returns a provider that knows the other users of a cluster.
+func (p *OpenID) In(c Cluster) *OpenID {
+	joined := *p
+	joined.naming.cluster = c
+	return &joined
 }
 
 // Naming says how the provider's accounts become principals.
@@ -143,17 +155,11 @@ func (p *OpenID) Finish(ctx context.Context, redirectURL string, a Attempt, quer
 	if err != nil {
 		return Login{}, err
 	}
-	tokens, err := at.tokens(ctx, p.flow(redirectURL), redeem(query.Get("code"), a.Verifier))
+	tokens, err := at.redeem(ctx, p.flow(redirectURL), query.Get("code"), a.Verifier)
 	if err != nil {
 		return Login{}, err
 	}
 	return p.newLogin(ctx, at, tokens, a.Nonce)
-}
-
-func redeem(code, verifier string) tokenRequest {
-	return func(ctx context.Context, flow *oauth2.Config) (*oauth2.Token, error) {
-		return flow.Exchange(ctx, code, oauth2.VerifierOption(verifier))
-	}
 }
 
 // Check tests what a login needs and no user takes part in: the issuer, its keys, and the client's secret.
@@ -167,7 +173,7 @@ func (p *OpenID) Check(ctx context.Context) error {
 	}
 	// The provider refuses this code in any case. The kind of its refusal shows whether it has accepted the client.
 	made := NewAttempt()
-	if _, err := at.tokens(ctx, p.flow("http://localhost/"), redeem(made.State, made.Verifier)); errors.Is(err, ErrClientRefused) {
+	if _, err := at.redeem(ctx, p.flow("http://localhost/"), made.State, made.Verifier); errors.Is(err, ErrClientRefused) {
 		return err
 	}
 	return nil

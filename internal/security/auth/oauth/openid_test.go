@@ -40,7 +40,7 @@ func TestOpenIDRedeemsACodeAtTheFirstTry(t *testing.T) {
 		t.Cleanup(server.Close)
 		p := must.Get(NewOpenID(OpenIDOptions{Issuer: server.URL, ClientID: "quire", ClientSecret: c.secret}, nil))
 		at := must.Get(discover(t.Context(), p.discovery, server.URL))
-		must.Get(at.tokens(t.Context(), p.flow(""), redeem("code", "verifier")))
+		must.Get(at.redeem(t.Context(), p.flow(""), "code", "verifier"))
 	}
 }
 
@@ -55,8 +55,39 @@ func TestABusyProviderHasNotRefusedTheSecret(t *testing.T) {
 	}))
 	t.Cleanup(server.Close)
 	at := &provider{Token: server.URL, client: server.Client()}
-	if _, err := at.tokens(t.Context(), oauth2.Config{ClientID: "quire", ClientSecret: "s"}, refresh("r")); !errors.Is(err, ErrProvider) {
+	if _, err := at.redeem(t.Context(), oauth2.Config{ClientID: "quire", ClientSecret: "s"}, "c", "v"); !errors.Is(err, ErrProvider) {
 		t.Errorf("got %v", err)
+	}
+}
+
+// The provider takes only HTTP Basic, so a second try with the secret in the form would hide the cause.
+func TestWhichAnswersToARefreshEndALogin(t *testing.T) {
+	for _, c := range []struct {
+		status int
+		code   string
+		want   error
+	}{
+		{400, "invalid_grant", ErrRevoked}, {400, "invalid_request", ErrRevoked}, {403, "", ErrRevoked}, {200, "bad_token", ErrRevoked},
+		{401, "", ErrClientRefused}, {400, "invalid_client", ErrClientRefused}, {400, "unauthorized_client", ErrProvider},
+		{429, "", ErrProvider}, {408, "", ErrProvider}, {503, "", ErrProvider}, {400, "temporarily_unavailable", ErrProvider},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			body := map[string]string{"access_token": "a"}
+			if _, _, isBasic := r.BasicAuth(); !isBasic {
+				w.WriteHeader(http.StatusUnauthorized)
+			} else if r.FormValue("refresh_token") != "" {
+				w.WriteHeader(c.status)
+				body = map[string]string{"error": c.code}
+			}
+			must.Succeed(t, json.NewEncoder(w).Encode(body))
+		}))
+		t.Cleanup(server.Close)
+		at, flow := &provider{Token: server.URL, client: server.Client()}, oauth2.Config{ClientID: "quire", ClientSecret: "s"}
+		must.Get(at.redeem(t.Context(), flow, "c", "v"))
+		if _, err := at.refresh(t.Context(), flow, "r"); !errors.Is(err, c.want) {
+			t.Errorf("%+v: got %v", c, err)
+		}
 	}
 }
 

@@ -29,7 +29,7 @@ var ErrRevoked = errors.New("the identity provider refuses the login")
 
 const offlineScope = "offline_access"
 
-// A provider is what an issuer's discovery document says.
+// A provider is what an issuer's discovery document says. Each login has its own.
 type provider struct {
 	Issuer        string   `json:"issuer"`
 	Authorization string   `json:"authorization_endpoint"`
@@ -39,7 +39,8 @@ type provider struct {
 	Scopes        []string `json:"scopes_supported"`
 	Methods       []string `json:"token_endpoint_auth_methods_supported"`
 
-	client *http.Client
+	client      *http.Client
+	secretStyle oauth2.AuthStyle // how the client's secret was last sent
 }
 
 func parseProviderURL(text string) (*url.URL, error) {
@@ -110,39 +111,54 @@ func (p *provider) loginPage(flow oauth2.Config, a Attempt) string {
 	return flow.AuthCodeURL(a.State, options...)
 }
 
-// A tokenRequest asks the token endpoint once.
-type tokenRequest func(context.Context, *oauth2.Config) (*oauth2.Token, error)
+// prepare returns what the library needs for one request to the token endpoint.
+func (p *provider) prepare(ctx context.Context, flow oauth2.Config) (context.Context, *oauth2.Config) {
+	flow.Endpoint = oauth2.Endpoint{TokenURL: p.Token, AuthStyle: p.secretStyle}
+	return context.WithValue(ctx, oauth2.HTTPClient, p.client), &flow
+}
 
-// tokens sends the client's secret by HTTP Basic, and in the form if that is refused. The library would try both after any error,
+// redeem sends the client's secret by HTTP Basic, and in the form if that is refused. The library would try both after any error,
 // and report only the second, which can hide that the user was removed.
-func (p *provider) tokens(ctx context.Context, flow oauth2.Config, ask tokenRequest) (*oauth2.Token, error) {
+func (p *provider) redeem(ctx context.Context, flow oauth2.Config, code, verifier string) (*oauth2.Token, error) {
 	try := func(style oauth2.AuthStyle) (*oauth2.Token, error) {
-		flow.Endpoint = oauth2.Endpoint{TokenURL: p.Token, AuthStyle: style}
-		return ask(context.WithValue(ctx, oauth2.HTTPClient, p.client), &flow)
+		p.secretStyle = style
+		ctx, flow := p.prepare(ctx, flow)
+		return flow.Exchange(ctx, code, oauth2.VerifierOption(verifier))
 	}
 	// A provider that refuses HTTP Basic may use up the code.
 	onlyPost := slices.Contains(p.Methods, "client_secret_post") && !slices.Contains(p.Methods, "client_secret_basic")
 	if flow.ClientSecret == "" || onlyPost {
 		tokens, err := try(oauth2.AuthStyleInParams)
-		return tokens, tokenError(err)
+		return tokens, tokenError(err, ErrProvider)
 	}
 	tokens, err := try(oauth2.AuthStyleInHeader)
 	if mayRefuseBasic(err) {
 		tokens, err = try(oauth2.AuthStyleInParams)
 	}
-	return tokens, tokenError(err)
+	return tokens, tokenError(err, ErrProvider)
+}
+
+// refresh asks in the way that has worked for the code. So any refusal that is neither temporary nor about the client is about the
+// user, whatever its error code.
+func (p *provider) refresh(ctx context.Context, flow oauth2.Config, refreshToken string) (*oauth2.Token, error) {
+	ctx, prepared := p.prepare(ctx, flow)
+	tokens, err := prepared.TokenSource(ctx, &oauth2.Token{RefreshToken: refreshToken}).Token()
+	return tokens, tokenError(err, ErrRevoked)
 }
 
 func mayRefuseBasic(err error) bool {
 	refusal, answered := errors.AsType[*oauth2.RetrieveError](err)
-	if !answered || errors.Is(tokenError(err), ErrRevoked) {
-		return false
-	}
-	return refusal.Response.StatusCode < http.StatusInternalServerError && refusal.Response.StatusCode != http.StatusTooManyRequests
+	return answered && !isTemporary(refusal) && !errors.Is(tokenError(err, ErrProvider), ErrRevoked)
 }
 
-// tokenError leaves out the text of a refusal, which may quote the request. keeps I4
-func tokenError(err error) error {
+func isTemporary(refusal *oauth2.RetrieveError) bool {
+	status := refusal.Response.StatusCode
+	return status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout ||
+		slices.Contains([]string{"temporarily_unavailable", "server_error", "slow_down"}, refusal.ErrorCode)
+}
+
+// tokenError leaves out the text of a refusal, which may quote the request. kind is for a refusal that names no known cause. keeps I4
+func tokenError(err, kind error) error {
 	if err == nil {
 		return nil
 	}
@@ -150,12 +166,14 @@ func tokenError(err error) error {
 	if !answered {
 		return fmt.Errorf("%w: it gave no token: %w", ErrProvider, err)
 	}
-	kind, status := ErrProvider, refusal.Response.StatusCode
+	status := refusal.Response.StatusCode
 	switch {
 	case slices.Contains([]string{"invalid_grant", "access_denied", "interaction_required"}, refusal.ErrorCode):
 		kind = ErrRevoked
 	case refusal.ErrorCode == "invalid_client" || status == http.StatusUnauthorized:
 		kind = ErrClientRefused
+	case refusal.ErrorCode == "unauthorized_client" || isTemporary(refusal):
+		kind = ErrProvider
 	}
 	return fmt.Errorf("%w: it answered %d %.64q to the request for a token", kind, status, refusal.ErrorCode)
 }
@@ -192,7 +210,8 @@ func (p *provider) keys(ctx context.Context) (*keySet, error) {
 // userInfo returns the claims of the UserInfo endpoint, if they are about the subject.
 func (p *provider) userInfo(ctx context.Context, keys *keySet, accessToken, subject string) (info claims, _ error) {
 	body, err := p.get(ctx, p.UserInfo, accessToken)
-	if refusal, ok := errors.AsType[*statusError](err); ok && refusal.status == http.StatusUnauthorized {
+	refusal, answered := errors.AsType[*statusError](err)
+	if answered && (refusal.status == http.StatusUnauthorized || refusal.status == http.StatusForbidden) {
 		return nil, fmt.Errorf("%w: %w", ErrRevoked, err)
 	}
 	if body = bytes.TrimSpace(body); err == nil && !bytes.HasPrefix(body, []byte("{")) { // the response may be signed

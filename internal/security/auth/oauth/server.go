@@ -25,10 +25,10 @@ type Server struct {
 	audiences []string
 	// issuerKey and audienceKey name the settings of these two, for errors.
 	issuerKey, audienceKey string
-	// anyIssuer and anyAudience mean that the expected value is left out on purpose.
-	anyIssuer, anyAudience bool
-	scopeClaim             string
-	scopes                 []string // required
+	// anyAudience means that the expected audience is left out on purpose.
+	anyAudience bool
+	scopeClaim  string
+	scopes      []string // required
 }
 
 // NewServer reads a listener's sasl.* properties and its JAAS options, which are nil if there is no JAAS configuration.
@@ -41,7 +41,9 @@ func NewServer(properties, jaas map[string]string) (*Server, error) {
 	if handler == unsecured || handler == "" && s.get("sasl.oauthbearer.jwks.endpoint.url") == "" && jaas != nil {
 		server = Server{
 			// Anybody can make an unsigned token, so it gives no groups. keeps I5
-			naming:     Naming{UserClaim: cmp.Or(jaas["unsecuredValidatorPrincipalClaimName"], "sub"), UserPrefix: s.get(UserPrefixKey)},
+			naming: Naming{
+				UserClaim: cmp.Or(jaas["unsecuredValidatorPrincipalClaimName"], "sub"), UserPrefix: s.get(UserPrefixKey), unsigned: true,
+			},
 			skew:       s.jaasDuration("unsecuredValidatorAllowableClockSkewMs", 0, time.Millisecond),
 			scopeClaim: cmp.Or(jaas["unsecuredValidatorScopeClaimName"], "scope"),
 			scopes:     strings.Fields(jaas["unsecuredValidatorRequiredScope"]),
@@ -57,7 +59,6 @@ func NewServer(properties, jaas map[string]string) (*Server, error) {
 			server.audiences = append(server.audiences, audience)
 		}
 	}
-	server.anyIssuer = strings.EqualFold(s.get("sasl.oauthbearer.allow.unverified.issuer"), "true")
 	server.anyAudience = strings.EqualFold(s.get("sasl.oauthbearer.allow.unverified.audience"), "true") && server.audiences == nil
 	return &server, s.err
 }
@@ -72,9 +73,8 @@ func (s *Server) Run(ctx context.Context, log *slog.Logger) {
 		log.Warn("OAUTHBEARER accepts unsigned tokens, so anybody can log in as any user: set sasl.oauthbearer.jwks.endpoint.url")
 		return
 	}
-	if s.issuer == "" && !s.anyIssuer || s.audiences == nil && !s.anyAudience {
-		log.Warn("OAUTHBEARER may accept tokens meant for other services: set sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience. " +
-			"Kafka 4.4 does not start without them, unless sasl.oauthbearer.allow.unverified.issuer and .audience are true")
+	if s.audiences == nil && !s.anyAudience {
+		log.Warn("OAUTHBEARER refuses every token that has an audience: set sasl.oauthbearer.expected.audience")
 	}
 	s.keys.run(ctx, log)
 }
@@ -85,8 +85,15 @@ func (s *Server) Begin() auth.Exchange { return &exchange{server: s} }
 // ChecksSignatures is false for Kafka's default validator, which takes unsigned tokens.
 func (s *Server) ChecksSignatures() bool { return s.keys != nil }
 
-// Naming says how tokens become principals.
-func (s *Server) Naming() Naming { return s.naming }
+// In returns a server with the same keys that knows the other users of a cluster.
+func (s *Server) In(c Cluster) *Server {
+	joined := *s
+	joined.naming.cluster = c
+	return &joined
+}
+
+// expiryYearMax tells a time in milliseconds, with which a token would never expire.
+const expiryYearMax = 9999
 
 // validate returns a token's claims, as far as they are known, and its expiry.
 func (s *Server) validate(token string) (all claims, expires time.Time, err error) {
@@ -106,6 +113,8 @@ func (s *Server) validate(token string) (all claims, expires time.Time, err erro
 	switch now := time.Now(); {
 	case standard.Expiry == nil:
 		err = errors.New("the token has no exp claim")
+	case standard.Expiry.Time().Year() > expiryYearMax:
+		err = errors.New("the token's exp claim is not a time in seconds")
 	case !now.Add(-s.skew).Before(standard.Expiry.Time()):
 		err = errors.New("the token has expired")
 	case now.Add(s.skew).Before(standard.NotBefore.Time()):
@@ -134,6 +143,12 @@ type exchange struct {
 
 func (e *exchange) Result() auth.Result { return e.result }
 
+// Withdrawn reports whether a local user has got the account's name since the login. keeps I6
+func (e *exchange) Withdrawn() bool {
+	_, err := e.server.naming.Admit(e.result.Principal)
+	return err != nil
+}
+
 func (e *exchange) Step(message []byte) (answer []byte, done bool, err error) {
 	authzid, token, ok := parseMessage(string(message))
 	ok, e.over = ok && !e.over, true
@@ -150,6 +165,9 @@ func (e *exchange) Step(message []byte) (answer []byte, done bool, err error) {
 	}
 	if err == nil {
 		user.Groups, err = naming.groups(all)
+	}
+	if err == nil {
+		user, err = naming.Admit(user)
 	}
 	if err == nil && authzid != "" && authzid != subject {
 		err = errors.New("the authorization id is not the token's subject")

@@ -144,6 +144,10 @@ quire/layout: {{ printf "separate=%t,tls=%t,domain=%s" .Values.controllers.separ
 {{- if and $v.console.service (not (or $v.users.secret ($v.console.oidc).issuerUrl $v.console.allowInsecure)) }}
 {{- fail "console.service would open the console without a login: set users.secret, or console.allowInsecure" }}
 {{- end }}
+{{- $chosen := or ($v.console.oidc).allowedGroups (get $v.config "console.oidc.allowed.groups") }}
+{{- if and ($v.console.oidc).issuerUrl (not (or $chosen $v.users.secret (get $v.config "authorizer.class.name"))) }}
+{{- fail "console.oidc would let every account do everything: set users.secret for ACLs, or console.oidc.allowedGroups, in which * is everybody" }}
+{{- end }}
 {{- if and ($v.schemaRegistry).enabled $v.tls.secret (not $v.users.secret) }}
 {{- fail "schemaRegistry.enabled with tls.secret needs users.secret: the registry asks for a login when a listener does, as that between the nodes then does" }}
 {{- end }}
