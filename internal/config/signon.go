@@ -54,6 +54,13 @@ func (l Layers) SignOnPrefix() string {
 	return cmp.Or(l.Of("console.oidc.user.prefix").Text, l.SASL(ConsoleListener, oauthMechanism)[tokenPrefixKey])
 }
 
+// NodesUseOAuthAt reports whether the nodes log in to each other by OAuth at a listener.
+func (l Layers) NodesUseOAuthAt(listener string) bool {
+	byBrokers := listener == l.InterBrokerListener() && l.Of("sasl.mechanism.inter.broker.protocol").Text == oauthMechanism
+	byAllNodes := listener == l.ControllerListener() && l.Of("sasl.mechanism.controller.protocol").Text == oauthMechanism
+	return byBrokers || byAllNodes
+}
+
 // LocalLogins says which ways to log in a node knows of, apart from those of an identity provider.
 type LocalLogins struct {
 	Any          bool
@@ -121,9 +128,7 @@ func (l Layers) bareLogins() (all []bareLogin) {
 		if !slices.Contains(l.mechanisms(a), oauthMechanism) || !checksSignatures(sasl) || chosen || sasl[tokenPrefixKey] != "" {
 			continue
 		}
-		byBrokers := a.Name == l.InterBrokerListener() && l.Of("sasl.mechanism.inter.broker.protocol").Text == oauthMechanism
-		byAllNodes := a.Name == l.ControllerListener() && l.Of("sasl.mechanism.controller.protocol").Text == oauthMechanism
-		all = append(all, bareLogin{l.Of("listeners"), tokenPrefixKey, byBrokers || byAllNodes})
+		all = append(all, bareLogin{l.Of("listeners"), tokenPrefixKey, l.NodesUseOAuthAt(a.Name)})
 	}
 	if _, chosen := l.SASL(ConsoleListener, oauthMechanism)[LocalUsersKey]; l.hasSingleSignOn() && !chosen && l.SignOnPrefix() == "" {
 		all = append(all, bareLogin{setting: l.Of(issuerURLKey), prefixKey: "console.oidc.user.prefix"})
@@ -146,7 +151,8 @@ func checkAccountNames(_ map[string]string, l Layers) error {
 			risk := "an account of the identity provider could get the rights of " + local.Unlisted + " by its name: "
 			return refuse(b.setting, risk+b.remedy())
 		case local.Any && b.byNodes:
-			return refuse(b.setting, "the nodes log in to each other by OAuth, and no token logs in as a local user: "+b.remedy())
+			const risk = "the nodes log in to each other by OAuth, which fails if their own names count as local users: "
+			return refuse(b.setting, risk+b.remedy())
 		}
 	}
 	return nil

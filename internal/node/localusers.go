@@ -17,12 +17,16 @@ type localUsers struct {
 	plain        map[string]bool
 	super        map[string]bool
 	signOnPrefix string
+	// nodesAreAccounts means that the nodes log in to each other by OAuth.
+	nodesAreAccounts bool
 }
 
 func newLocalUsers(cfg *configuration, committed func() *metadata.Image) *localUsers {
+	l := cfg.fileLayers()
 	u := &localUsers{
-		committed: committed, logins: cfg.fileLayers().LocalLogins(), signOnPrefix: cfg.fileLayers().SignOnPrefix(),
-		plain: map[string]bool{}, super: map[string]bool{},
+		committed: committed, logins: l.LocalLogins(), signOnPrefix: l.SignOnPrefix(),
+		nodesAreAccounts: l.NodesUseOAuthAt(l.InterBrokerListener()) || l.NodesUseOAuthAt(l.ControllerListener()),
+		plain:            map[string]bool{}, super: map[string]bool{},
 	}
 	for key, jaas := range cfg.static {
 		if !strings.HasSuffix(key, ".plain.sasl.jaas.config") {
@@ -47,8 +51,11 @@ var certificateSubject = lazy.Regexp(`^(CN|OU|O|L|ST|C|DC|UID|STREET|\d+(\.\d+)+
 
 // IsLocalUser takes a super user for an account only if it has the accounts' prefix, or if the node has no other kind of login.
 func (u *localUsers) IsLocalUser(name, prefix string) bool {
+	// A SCRAM credential under the nodes' own name must not lock them out, because nobody could then delete it.
+	mayBeNode := u.nodesAreAccounts && u.super[name] && (prefix != "" || !u.logins.Any)
+	hasCredential := !mayBeNode && u.committed().ScramMechanismCount(name) > 0
 	switch {
-	case name == auth.Anonymous.Name, u.plain[name], u.committed().ScramMechanismCount(name) > 0:
+	case name == auth.Anonymous.Name, u.plain[name], hasCredential:
 		return true
 	case prefix != "":
 		return false

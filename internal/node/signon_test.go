@@ -61,3 +61,15 @@ func TestWhichNamesAreLocalUsers(t *testing.T) {
 		}
 	}
 }
+
+func TestAScramCredentialDoesNotLockOutNodesThatUseOAuth(t *testing.T) {
+	n := startScramNode(t)
+	for mechanism, want := range map[string]bool{"OAUTHBEARER": false, "GSSAPI": true} {
+		properties := local("listeners", "SASL_SSL://:1", "inter.broker.listener.name", "SASL_SSL", "super.users", "User:ann",
+			"sasl.enabled.mechanisms", "OAUTHBEARER", "sasl.mechanism.inter.broker.protocol", mechanism)
+		users := newLocalUsers(newConfiguration(slog.New(slog.DiscardHandler), properties), n.net.committed)
+		if users.IsLocalUser("ann", "") != want || !users.IsLocalUser("bob", "") {
+			t.Errorf("with %s between the nodes: want ann to be local: %t, and bob in any case", mechanism, want)
+		}
+	}
+}
