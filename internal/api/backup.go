@@ -83,6 +83,12 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.Bac
 				User: c.Name, Mechanism: c.Mechanism, Iterations: c.Iterations, Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey,
 			})
 		}
+	case r.Op == private.BackupLogins:
+		resp.Principal = req.Session().Principal.String()
+		for c := range img.ScramCredentials() {
+			version := private.ScramCredential{StoredKey: c.StoredKey, ServerKey: c.ServerKey}.Version()
+			resp.Logins = append(resp.Logins, private.Login{User: c.Name, Mechanism: c.Mechanism, Version: version})
+		}
 	case r.Op == private.BackupPause && len(r.Pause) <= pauseNameMax:
 		h.Audit.Backup(req.Session(), "pause commits for "+r.Pause)
 		return h.Transactions.PauseCommits(ctx, r.Pause)

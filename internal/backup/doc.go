@@ -35,6 +35,7 @@
 //	I10 a restored batch has no delete horizon, so its tombstones stay for delete.retention.ms after the target's first cleaning
 //	I11 while the newest backup has MissingTopics compared with an earlier one, and nobody has accepted that, prune keeps the earlier one
 //	I12 no default of the target makes a restored topic delete or refuse more records than it did at the source
+//	I13 a topic is opened only after it has the Deny of its original, whatever its name
 //
 // Goroutines live only during a call: one per broker that is asked, and a bounded number that read, write or delete packs.
 //

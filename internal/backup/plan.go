@@ -295,9 +295,11 @@ func (p *Plan) inspect(ctx context.Context) error {
 	if err := p.planResources(ctx, v); err != nil {
 		return err
 	}
-	restoresSecurity := p.options.Topics == nil && !p.options.NoSecurity && !p.options.KeepClosed
-	if !restoresSecurity {
+	switch {
+	case p.options.NoSecurity || p.options.KeepClosed:
 		return nil
+	case p.options.Topics != nil:
+		return p.planTopicACLs(ctx, v.ClusterID == p.Backup.ClusterID)
 	}
 	return p.planSecurity(ctx)
 }

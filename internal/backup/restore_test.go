@@ -359,6 +359,53 @@ func TestNetworksInACLsAreRestored(t *testing.T) {
 	})
 }
 
+// keeps I13
+func TestAChosenTopicKeepsItsDeny(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		secured := []quiretest.Option{
+			quiretest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+			quiretest.With("super.users", "User:ANONYMOUS"),
+		}
+		s, other, open, store := newSite(t, 1, secured...), newSite(t, 1, secured...), newSite(t, 1), Store{newMemory()}
+		reading := func(pattern kadm.ACLPattern, name string) *kadm.ACLBuilder {
+			return kadm.NewACLs().Topics(name).ResourcePatternType(pattern).Operations(kadm.OpRead)
+		}
+		revoked := reading(kadm.ACLPatternLiteral, "payments").Allow("User:revoked").AllowHosts("*")
+		for _, b := range []*kadm.ACLBuilder{
+			revoked, reading(kadm.ACLPatternPrefixed, "pay").Deny("User:intern"),
+			reading(kadm.ACLPatternLiteral, "payments").Allow("User:ann"),
+		} {
+			_, err := s.admin.CreateACLs(t.Context(), b)
+			ok(t, err)
+		}
+		s.createTopic("payments", 1)
+		s.backUp(store)
+		_, err := s.admin.DeleteACLs(t.Context(), revoked)
+		ok(t, err)
+		time.Sleep(time.Second)
+		restoreAs := func(target *site, name string) (principals []string) {
+			target.restore(store, RestoreOptions{Topics: map[string]string{"payments": name}})
+			rules, err := target.cluster().AnyBroker().DescribeACLs(t.Context(), nil)
+			ok(t, err)
+			for _, rule := range rules {
+				if rule.CoversTopic(name) {
+					principals = append(principals, rule.Permission.String()+" "+rule.Principal)
+				}
+			}
+			return slices.Sorted(slices.Values(principals))
+		}
+		same(t, "the ACLs of a copy", restoreAs(s, "copy"), []string{"ALLOW User:ann", "DENY User:intern"})
+		same(t, "the ACLs of a copy that the prefix covers", restoreAs(s, "payments-2"), []string{"ALLOW User:ann", "DENY User:intern"})
+		same(t, "the ACLs in another cluster", restoreAs(other, "payments"), []string{"DENY User:intern"})
+
+		chosen := RestoreOptions{Topics: map[string]string{"payments": ""}}
+		_, err = NewPlan(t.Context(), open.cluster(), store, chosen)
+		fails(t, err, "add --no-security")
+		chosen.NoSecurity = true
+		open.restore(store, chosen)
+	})
+}
+
 func TestRightsAreNeeded(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSite(t, 1, quiretest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), quiretest.With("allow.everyone.if.no.acl.found", "true"))

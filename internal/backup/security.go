@@ -70,9 +70,20 @@ func readSecurity(ctx context.Context, c *Cluster, m *Manifest, v *client.View, 
 func listACLs(ctx context.Context, c *Cluster) (all []ACL, _ error) {
 	rules, err := c.AnyBroker().DescribeACLs(ctx, nil)
 	for _, r := range rules {
-		all = append(all, ACL{int8(r.Type), r.Name, int8(r.Pattern), r.Principal, r.Host, int8(r.Operation), int8(r.Permission)})
+		all = append(all, aclOf(r))
 	}
 	return all, transfer.RequestError(err, "reading the ACLs")
+}
+
+func aclOf(r client.ACL) ACL {
+	return ACL{int8(r.Type), r.Name, int8(r.Pattern), r.Principal, r.Host, int8(r.Operation), int8(r.Permission)}
+}
+
+func (a ACL) rule() (r client.ACL) {
+	r.Type, r.Name, r.Pattern = kmsg.ACLResourceType(a.ResourceType), a.Resource, kmsg.ACLResourcePatternType(a.PatternType)
+	r.Principal, r.Host = a.Principal, a.Host
+	r.Operation, r.Permission = kmsg.ACLOperation(a.Operation), kmsg.ACLPermissionType(a.Permission)
+	return r
 }
 
 func listQuotas(ctx context.Context, c *Cluster) (all []Quota, _ error) {
@@ -151,6 +162,37 @@ func (p *Plan) planACLs(ctx context.Context) error {
 	return p.checkHosts(ctx)
 }
 
+// planTopicACLs protects the topics of a restore that adds no other ACLs. A topic under a new name gets the ACLs that the old name has
+// now. Unless it is back in its old place, it also gets the backup's Deny. The backup's Allow may have been revoked since. keeps I13
+func (p *Plan) planTopicACLs(ctx context.Context, sameCluster bool) error {
+	p.ACLs = nil
+	moved := slices.DeleteFunc(slices.Clone(p.Topics), func(t *Target) bool { return sameCluster && t.Name == t.From.Name })
+	if len(moved) == 0 {
+		return nil
+	}
+	var denials []client.ACL
+	for _, a := range p.Backup.ACLs {
+		if rule := a.rule(); rule.Permission == kmsg.ACLPermissionTypeDeny {
+			denials = append(denials, rule)
+		}
+	}
+	present, err := p.cluster.AnyBroker().DescribeACLs(ctx, nil)
+	authorizes := !errors.Is(err, kerr.SecurityDisabled)
+	if err != nil && authorizes {
+		return transfer.RequestError(err, "reading the ACLs, to give them to the restored topics (--no-security leaves them out)")
+	}
+	for _, t := range moved {
+		for _, rule := range transfer.ACLsForCopy(slices.Concat(denials, present), present, t.From.Name, t.Name) {
+			p.ACLs = append(p.ACLs, aclOf(rule))
+		}
+	}
+	if !authorizes && len(p.ACLs) > 0 {
+		return fmt.Errorf("the backup denies %q access to a chosen topic, and the cluster has no authorizer, "+
+			"so every client could read it. If that is meant, add --no-security", p.ACLs[0].Principal)
+	}
+	return p.checkHosts(ctx)
+}
+
 // checkHosts finds the ACLs whose host the target would refuse, before any record is restored.
 // A backup can have such ACLs, because Kafka 4.3 and older releases accept any host.
 func (p *Plan) checkHosts(ctx context.Context) error {
@@ -214,12 +256,7 @@ func (p *Plan) restoreSecurity(ctx context.Context) error {
 	for acls := range slices.Chunk(p.ACLs, transfer.ItemsPerRequest) {
 		var rules []client.ACL
 		for _, a := range acls {
-			var r client.ACL
-			r.Type, r.Pattern = kmsg.ACLResourceType(a.ResourceType), kmsg.ACLResourcePatternType(a.PatternType)
-			r.Name = a.Resource
-			r.Principal, r.Host = a.Principal, a.Host
-			r.Operation, r.Permission = kmsg.ACLOperation(a.Operation), kmsg.ACLPermissionType(a.Permission)
-			rules = append(rules, r)
+			rules = append(rules, a.rule())
 		}
 		if err := p.cluster.AnyBroker().CreateACLs(ctx, rules); err != nil {
 			return transfer.RequestError(err, "restoring an ACL (--no-security leaves them out)")

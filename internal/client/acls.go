@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -11,6 +12,17 @@ type ACLPattern struct {
 	Type    kmsg.ACLResourceType
 	Name    string
 	Pattern kmsg.ACLResourcePatternType
+}
+
+// CoversTopic reports whether the rules of the pattern apply to a topic.
+func (p ACLPattern) CoversTopic(topic string) bool {
+	if p.Type != kmsg.ACLResourceTypeTopic {
+		return false
+	}
+	if p.Pattern == kmsg.ACLResourcePatternTypePrefixed {
+		return strings.HasPrefix(topic, p.Name)
+	}
+	return p.Name == topic || p.Name == "*"
 }
 
 // ClusterPattern is the cluster as a resource.
@@ -82,7 +94,7 @@ func (r Requests) DescribeACLs(ctx context.Context, patterns []ACLPattern) ([]AC
 }
 
 // DeleteACLs removes some rules of a resource, or all of them if entries is nil.
-func (a *Admin) DeleteACLs(ctx context.Context, p ACLPattern, entries []ACLEntry) error {
+func (r Requests) DeleteACLs(ctx context.Context, p ACLPattern, entries []ACLEntry) error {
 	all := kmsg.NewDeleteACLsRequestFilter()
 	all.ResourceType, all.ResourceName, all.ResourcePatternType = p.Type, &p.Name, p.Pattern
 	all.Operation, all.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
@@ -96,12 +108,12 @@ func (a *Admin) DeleteACLs(ctx context.Context, p ACLPattern, entries []ACLEntry
 	if entries == nil {
 		req.Filters = append(req.Filters, all)
 	}
-	resp, err := Call[*kmsg.DeleteACLsResponse](ctx, a, "deleteAcls", req)
+	resp, err := Call[*kmsg.DeleteACLsResponse](ctx, r, "deleteAcls", req)
 	if err != nil {
 		return err
 	}
-	for _, r := range resp.Results {
-		if err := BrokerError(r.ErrorCode, r.ErrorMessage); err != nil {
+	for _, one := range resp.Results {
+		if err := BrokerError(one.ErrorCode, one.ErrorMessage); err != nil {
 			return err
 		}
 	}

@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
-	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
@@ -132,25 +130,37 @@ func (l *link) compareConfigs(ctx context.Context, names []string) (sentences []
 // A rightsDifference describes the users and ACLs that one cluster has, by their ids. It is empty if the mirror copies none.
 type rightsDifference struct {
 	onlySource, onlyTarget map[string]string
-	otherPassword          []string // users
-	common                 []string // the ids of those that both have
+	versions               map[string]string // of onlyTarget
+	otherPassword          []string          // users
+	common                 []string          // the ids of those that both have
 }
 
 func valuesOf(m map[string]string) []string { return slices.Collect(maps.Values(m)) }
 
 func (r rights[T]) addTo(d *rightsDifference) {
 	for right := range r.source {
-		if !r.target[right] {
-			d.onlySource[r.id(right)] = r.describe(right)
-		} else {
+		if _, both := r.target[right]; both {
 			d.common = append(d.common, r.id(right))
+		} else {
+			d.onlySource[r.id(right)] = r.describe(right)
 		}
 	}
-	for right := range r.target {
-		if !r.source[right] {
-			d.onlyTarget[r.id(right)] = r.describe(right)
+	for right, version := range r.target {
+		if _, both := r.source[right]; !both {
+			d.onlyTarget[r.id(right)], d.versions[r.id(right)] = r.describe(right), version
 		}
 	}
+}
+
+// takeWithdrawn moves the rights out of onlyTarget that a mirror takes away, because one of the clusters has had them as copies.
+func (d rightsDifference) takeWithdrawn(t *table) (withdrawn []string) {
+	for id, text := range d.onlyTarget {
+		if g := get[grant](t, grantPrefix+id); !g.Pending && g.isCopy(d.versions[id]) {
+			withdrawn = append(withdrawn, text)
+			delete(d.onlyTarget, id)
+		}
+	}
+	return withdrawn
 }
 
 // namingAll is naming for a list that the operator must work through.
@@ -167,16 +177,19 @@ func (l *link) warnOfRehearsedRights(ctx context.Context) ([]string, error) {
 	if client.IsDenied(err) {
 		return []string{fmt.Sprintf("The users and ACLs are not compared: %v.", err)}, nil
 	}
+	if err == nil {
+		err = l.state.read(ctx, func(t *table) { d.takeWithdrawn(t) })
+	}
 	return slices.Concat(
 		namingAll("Only the standby has these, and it keeps them. Remove those of a rehearsal, "+
 			"or a later reversal copies them to the main cluster: %s.", valuesOf(d.onlyTarget)),
 		namingAll("Only the main cluster has these, and the mirror may add them once a rehearsal has ended: %s.", valuesOf(d.onlySource)),
-		namingAll("The passwords of these users were set separately, and each cluster keeps its own: %s.", d.otherPassword),
+		namingAll("These users have other passwords in the standby, which keeps those that were set there: %s.", d.otherPassword),
 	), err
 }
 
 func (l *link) compareRights(ctx context.Context) (rightsDifference, error) {
-	d := rightsDifference{onlySource: map[string]string{}, onlyTarget: map[string]string{}}
+	d := rightsDifference{onlySource: map[string]string{}, onlyTarget: map[string]string{}, versions: map[string]string{}}
 	if l.NoSecurity {
 		return d, nil
 	}
@@ -187,22 +200,9 @@ func (l *link) compareRights(ctx context.Context) (rightsDifference, error) {
 	}
 	acls.addTo(&d)
 	users.addTo(&d)
-	if !l.source.quire || len(users.source) == 0 {
-		return d, nil
-	}
-	list := private.BackupRequest{Op: private.BackupUsers}
-	originals, sourceErr := l.source.quick.AskPrivate(ctx, transfer.AnyAddress, list)
-	copies, targetErr := l.target.quick.AskPrivate(ctx, transfer.AnyAddress, list)
-	if err := cmp.Or(l.source.blame(sourceErr), l.target.blame(targetErr)); err != nil {
-		return d, err
-	}
-	keys := map[transfer.Credential][]byte{}
-	for _, u := range originals.Users {
-		keys[transfer.Credential{User: u.User, Mechanism: u.Mechanism}] = u.StoredKey
-	}
-	for _, u := range copies.Users {
-		if key, both := keys[transfer.Credential{User: u.User, Mechanism: u.Mechanism}]; both && !bytes.Equal(key, u.StoredKey) {
-			d.otherPassword = append(d.otherPassword, u.User)
+	for c, version := range users.source {
+		if other := users.target[c]; version != "" && other != "" && other != version {
+			d.otherPassword = append(d.otherPassword, c.User)
 		}
 	}
 	return d, nil
@@ -223,28 +223,54 @@ func (r *Reversal) warnOfRights(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	var removed map[string]string
-	err = r.former.state.read(ctx, func(t *table) { removed = d.removedInTarget(t) })
+	var withdrawn []string
+	err = r.former.state.read(ctx, func(t *table) { removed, withdrawn = d.removedInTarget(t), d.takeWithdrawn(t) })
 	maps.DeleteFunc(d.onlySource, func(id, _ string) bool { return removed[id] != "" })
 	return slices.Concat(
 		namingAll("The old main cluster has removed these, and does not get them back. Remove them in the new one too: %s.",
 			valuesOf(removed)),
 		namingAll("Only the new main cluster has these, and the mirror may add them to the old one: %s.", valuesOf(d.onlySource)),
+		namingAll("The new main cluster has removed these, and the mirror removes them from the old one: %s.", withdrawn),
 		namingAll("Only the old main cluster has these, and it keeps them: %s.", valuesOf(d.onlyTarget)),
-		namingAll("The passwords of these users were set separately, and each cluster keeps its own: %s.", d.otherPassword),
+		namingAll("These users have other passwords in the old main cluster, which keeps those that were never copied: %s.",
+			d.otherPassword),
 	), err
 }
 
-// storeRights tells the new mirror which rights both clusters have had.
+// storeRights tells the new mirror which rights both clusters have had, and which of them were copied. keeps I17
 func (r *Reversal) storeRights(ctx context.Context) error {
 	rights, err := r.compareRights(ctx)
 	if err != nil {
 		return err
 	}
 	var removed map[string]string
-	if err := r.former.state.read(ctx, func(t *table) { removed = rights.removedInTarget(t) }); err != nil {
+	grants := map[string]grant{} // by key
+	err = r.former.state.read(ctx, func(t *table) {
+		removed = rights.removedInTarget(t)
+		for _, id := range rights.common {
+			if !get[bool](t, rightPrefix+id) {
+				grants[grantPrefix+id] = grant{Own: true}
+			}
+		}
+		for key := range t.values {
+			id, isGrant := strings.CutPrefix(key, grantPrefix)
+			if !isGrant {
+				continue
+			}
+			if g := get[grant](t, key); !g.Pending || rights.onlyTarget[id] == "" {
+				grants[key] = grant{Versions: g.Versions, Own: g.Own}
+			}
+		}
+	})
+	if err != nil {
 		return err
 	}
 	return r.state.update(ctx, func(t *table) {
+		for key, g := range grants {
+			if !g.Own || len(get[grant](t, key).Versions) == 0 { // the new mirror may have copied it already
+				t.set(key, g)
+			}
+		}
 		for id := range removed {
 			t.set(withheldPrefix+id, true)
 		}

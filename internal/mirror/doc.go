@@ -32,6 +32,8 @@
 //	I15 the end of a rehearsal deletes only what was written since the topics were opened, and what a new copy gets again or would drop
 //	I16 one cluster of a pair is home, wherever the applications run. A mirror into it changes no config of a topic, and does not
 //	    raise the start of a log that has records
+//	I17 a copy gets the ACLs of its topic before it exists. A user or ACL that was copied, in either direction, follows the source
+//	    until a topic is opened. No other is changed or removed, nor is the mirror's own login
 //
 // A copier has goroutines that fetch from each source broker, one that writes to each target broker, and a few periodic ones.
 // All end with its context. Batches wait between them in memory, which queuedBytesMax, heldBytesMax and windowMax bound.

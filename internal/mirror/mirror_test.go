@@ -220,7 +220,7 @@ func (p *place) createACLs(b *kadm.ACLBuilder) {
 	time.Sleep(time.Second)
 }
 
-func TestACLsAndUsersAreOnlyAdded(t *testing.T) {
+func TestACLsAndUsersAreAdded(t *testing.T) {
 	for _, k := range []kind{quire, kafka} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPair(newPlace(t, 1, authorizer...), newPlace(t, 1, authorizer...))

@@ -68,7 +68,7 @@ func (l *link) preflight(ctx context.Context, retentionMs *int64) (warnings []st
 		return nil, err
 	}
 	if !l.NoSecurity {
-		if _, _, _, err := l.readACLs(ctx); err != nil {
+		if _, _, err := l.acls(ctx); err != nil {
 			return nil, err
 		}
 	}

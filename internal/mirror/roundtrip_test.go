@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -242,7 +241,7 @@ func newModel() model {
 	}
 }
 
-// check compares the main cluster with the model, and then makes up for what the commands have named. keeps I13
+// check compares the main cluster with the model. keeps I13
 func (h *roundTripHistory) check() {
 	t, at := h.t, h.main
 	same(t, "SAFETY: the records", slices.Sorted(slices.Values(valuesIn(at, "t"))), sorted(h.want.values))
@@ -273,21 +272,15 @@ func (h *roundTripHistory) check() {
 	for id, field := range h.want.schemas {
 		same(t, "SAFETY: whether schema "+id+" is "+field, strings.Contains(at.callRegistry("GET", "/schemas/ids/"+id, ""), field), true)
 	}
-	has := at.rights()
+	var rights []string
 	for _, user := range h.want.users {
-		same(t, "SAFETY: the missing rights", without([]string{user, "User:" + user}, has), []string{})
+		rights = append(rights, user, "User:"+user)
 	}
-	for _, user := range without(has, h.want.users) {
-		if !strings.HasPrefix(user, "User:") {
-			// The first warning is for a user who was removed before the first reversal, and the second for one who was removed after it.
-			warning := regexp.MustCompile(`(and it keeps them|Remove them in the new one too): [^.]*user ` + user)
-			same(t, "SAFETY: whether a command has named the removed "+user, warning.MatchString(h.named), true)
-			at.revoke(user, "*")
-		}
-	}
+	same(t, "SAFETY: the rights", at.rights(), sorted(rights))
+	same(t, "SAFETY: the standby's rights", h.standby.rights(), sorted(rights))
 }
 
-// keeps I13, I14, I16
+// keeps I13, I14, I16, I17
 func TestRoundTripHistories(t *testing.T) {
 	golden.SkipIfShort(t)
 	tally := seeds.NewTally(t, seeds.Bounds{

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,14 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
-	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
-// A securityPass adds the ACLs and SCRAM users that the target lacks. It changes and removes none.
+// A securityPass makes the target's ACLs and SCRAM users follow the source's. keeps I10, I17
 type securityPass struct {
 	*link
 	topics   []string
@@ -37,155 +34,200 @@ func (c *copier) copySecurity(ctx context.Context) error {
 	return err
 }
 
-// rights are the ACLs or the users of both clusters.
-type rights[T comparable] struct {
-	kind           string
-	describe       func(T) string
-	source, target map[T]bool
-}
-
-// id follows the prefix in the keys of a right's marks.
-func (r rights[T]) id(right T) string {
-	sum := sha256.Sum256(fmt.Append(nil, right))
-	return fmt.Sprintf("%s/%x", r.kind, sum[:16])
-}
-
-// note marks the rights that both clusters have. It returns those that only the source has and that are not withheld, and for each
-// whether the target once had it. The warnings name those that one cluster has removed.
-func (r rights[T]) note(ctx context.Context, l *link) (missing map[T]bool, warnings []string, _ error) {
-	err := l.state.update(ctx, func(t *table) {
-		current := map[string]bool{}
-		missing = map[T]bool{}
-		var outdated, declined []string
-		for right := range r.source {
-			key, withheld := rightPrefix+r.id(right), withheldPrefix+r.id(right)
-			current[key] = true
-			switch {
-			case r.target[right]:
-				t.set(key, true)
-			case get[bool](t, withheld):
-				current[withheld], declined = true, append(declined, r.describe(right))
-			default:
-				missing[right] = get[bool](t, key)
-			}
-		}
-		for right := range r.target {
-			if key := rightPrefix + r.id(right); !r.source[right] && get[bool](t, key) {
-				current[key], outdated = true, append(outdated, r.describe(right))
-			}
-		}
-		for key := range t.values {
-			isMark := strings.HasPrefix(key, rightPrefix+r.kind) || strings.HasPrefix(key, withheldPrefix+r.kind)
-			if isMark && !current[key] {
-				t.set(key, nil)
-			}
-		}
-		warnings = slices.Concat(naming("The source has removed these, so remove them in the target too: %s.", outdated),
-			naming("The target had removed these before the reversal. Remove them at the source, or add them to the target: %s.", declined))
-	})
-	return missing, warnings, err
-}
-
-// copy passes the missing rights to add, which returns those that the target then has. keeps I10
-func (r rights[T]) copy(ctx context.Context, p *securityPass, add func(missing []T, handedOver []string) ([]T, error)) error {
-	l := p.link
-	missing, warnings, err := r.note(ctx, l)
-	p.warnings = append(p.warnings, warnings...)
-	if err != nil || len(missing) == 0 {
+// protect gives the target the ACLs of some topics before it has their copies.
+func (l *link) protect(ctx context.Context, topics []string) error {
+	if l.NoSecurity || len(topics) == 0 {
+		return nil
+	}
+	p := &securityPass{link: l, topics: topics}
+	r, _, err := l.acls(ctx)
+	if err != nil || r.source == nil {
 		return err
 	}
-	target, err := l.target.survey(ctx) // after the rights, so it has each promotion that came before a removal
+	v, err := r.review(ctx, l)
 	if err != nil {
 		return err
 	}
-	handedOver := target.handedOver(l.source.id)
-	maps.DeleteFunc(missing, func(_ T, removed bool) bool { return removed && len(handedOver) > 0 })
-	if len(missing) == 0 {
-		return nil
+	rules, handedOver, err := v.toAdd(ctx, l)
+	if err != nil {
+		return err
 	}
-	added, addErr := add(slices.Collect(maps.Keys(missing)), handedOver)
-	for _, right := range added {
-		r.target[right] = true
+	return p.addACLs(ctx, r, slices.DeleteFunc(rules, func(rule client.ACL) bool { return !covers(rule.ACLPattern, topics) }), handedOver)
+}
+
+// toAdd returns the rights that the target should get, and the topics that it has taken over. keeps I10
+func (v review[T]) toAdd(ctx context.Context, l *link) (all []T, handedOver []string, _ error) {
+	if len(v.missing)+len(v.removed) == 0 {
+		return nil, nil, nil
 	}
-	_, _, err = r.note(ctx, l)
-	return transfer.Worse(addErr, err)
+	target, err := l.target.survey(ctx) // after the rights, so it has each promotion that came before a removal
+	if err != nil {
+		return nil, nil, err
+	}
+	if handedOver = target.handedOver(l.source.id); len(handedOver) > 0 {
+		return v.missing, handedOver, nil
+	}
+	return slices.Concat(v.missing, v.removed), nil, nil
+}
+
+// A mandate says which copied rights the mirror may change or take away.
+type mandate struct {
+	given bool
+	login string   // the mirror's principal in the target
+	open  []string // the topics that applications use in the target
+}
+
+// findMandate directs further requests to the source's newest broker. It gives no mandate if the source has none of the topics, as when
+// it was set up anew under its old id, nor if the target's release does not name the mirror's principal.
+func (p *securityPass) findMandate(ctx context.Context) (m mandate, err error) {
+	source, target, err := p.survey(ctx)
+	if err != nil {
+		return m, err
+	}
+	if _, m.login, err = p.target.credentials(ctx); err != nil {
+		return m, err
+	}
+	hasOriginal := func(name string) bool {
+		copied := target.described[name].Mirror
+		return copied.State.IsCopy() && isSourceOf(source.Topics[name], copied)
+	}
+	stayed := slices.DeleteFunc(source.allNames(), func(name string) bool { return !p.followsTarget(source.mirrorOf(name)) })
+	m.given, m.open = m.login != "" && slices.ContainsFunc(p.topics, hasOriginal), sorted(target.handedOver(p.source.id), stayed)
+	return m, nil
+}
+
+// hasACL is true only for the ACLs of topics while some are open, because the other ACLs may serve the applications that have moved.
+func (m mandate) hasACL(rule client.ACL) bool {
+	ofCopies := rule.Type == kmsg.ACLResourceTypeTopic && !covers(rule.ACLPattern, m.open)
+	return m.given && rule.Principal != m.login && (len(m.open) == 0 || ofCopies)
+}
+
+func (m mandate) hasUser(c transfer.Credential) bool {
+	return m.given && "User:"+c.User != m.login && len(m.open) == 0
 }
 
 func describeACL(rule client.ACL) string {
 	return fmt.Sprintf("the ACL of %s on %s %s", rule.Principal, strings.ToLower(rule.Type.String()), rule.Name)
 }
 
+// acls returns nil maps if either cluster has no authorizer.
 func (l *link) acls(ctx context.Context) (r rights[client.ACL], warnings []string, _ error) {
-	source, target, warnings, err := l.readACLs(ctx)
-	r = rights[client.ACL]{"acl", describeACL, map[client.ACL]bool{}, map[client.ACL]bool{}}
-	for _, rule := range target {
-		r.target[rule] = true
-	}
-	for _, rule := range source {
-		if matchesClients := acl.HostProblem(rule.Host) == ""; matchesClients {
-			r.source[rule] = true
-		}
-	}
-	return r, warnings, err
-}
-
-func (p *securityPass) copyACLs(ctx context.Context) error {
-	r, warnings, err := p.acls(ctx)
-	if err != nil {
-		return err
-	}
-	p.warnings = append(p.warnings, warnings...)
-	return r.copy(ctx, p, func(rules []client.ACL, handedOver []string) (added []client.ACL, failure error) {
-		copies := without(p.topics, handedOver)
-		var withheld []string
-		rules = slices.DeleteFunc(rules, func(rule client.ACL) bool {
-			touchesPromoted := covers(rule.ACLPattern, handedOver)
-			if touchesPromoted && covers(rule.ACLPattern, copies) {
-				withheld = append(withheld, rule.Principal+" on "+rule.Name)
-			}
-			return touchesPromoted || !p.concerns(rule.ACLPattern, copies)
-		})
-		if len(withheld) > 0 {
-			p.warnings = append(p.warnings, "These new ACLs also cover promoted topics, "+
-				"so add them to the target yourself if it needs them: "+units.Some(sorted(withheld))+".")
-		}
-		for rules := range slices.Chunk(rules, transfer.ItemsPerRequest) {
-			err := transfer.RequestError(p.target.AnyBroker().CreateACLs(ctx, rules), "adding an ACL")
-			if err == nil {
-				added = append(added, rules...)
-			}
-			failure = transfer.Worse(failure, p.target.blame(err))
-		}
-		return added, failure
-	})
-}
-
-// readACLs returns none if either cluster has no authorizer.
-func (l *link) readACLs(ctx context.Context) (source, target []client.ACL, warnings []string, _ error) {
+	r = rights[client.ACL]{kind: aclKind, describe: describeACL}
 	target, err := l.target.quick.AnyBroker().DescribeACLs(ctx, nil)
 	authorizes := !errors.Is(err, kerr.SecurityDisabled)
 	if err != nil && authorizes {
-		return nil, nil, nil, l.target.blame(transfer.RequestError(err, "reading the ACLs"))
+		return r, nil, l.target.blame(transfer.RequestError(err, "reading the ACLs"))
 	}
-	source, err = l.source.quick.AnyBroker().DescribeACLs(ctx, nil)
+	source, err := l.source.quick.AnyBroker().DescribeACLs(ctx, nil)
 	switch {
 	case errors.Is(err, kerr.SecurityDisabled):
-		return nil, nil, nil, nil
+		return r, nil, nil
 	case !authorizes && (len(source) > 0 || errors.Is(err, kerr.ClusterAuthorizationFailed)):
-		return nil, nil, []string{"The source's ACLs are not copied: the target has no authorizer, so it allows everything."}, nil
+		return r, []string{"The source's ACLs are not copied: the target has no authorizer, so it allows everything."}, nil
+	case !authorizes || err != nil:
+		const what = "reading the ACLs, which needs Describe on the cluster (--no-security leaves them out)"
+		return r, nil, l.source.blame(transfer.RequestError(err, what))
 	}
-	const what = "reading the ACLs, which needs Describe on the cluster (--no-security leaves them out)"
-	return source, target, nil, l.source.blame(transfer.RequestError(err, what))
+	r.source, r.target = map[client.ACL]string{}, map[client.ACL]string{}
+	for _, rule := range target {
+		r.target[rule] = aclVersion
+	}
+	for _, rule := range source {
+		if matchesClients := acl.HostProblem(rule.Host) == ""; matchesClients {
+			r.source[rule] = aclVersion
+		}
+	}
+	return r, nil, nil
+}
+
+// copyACLs removes an Allow first and a Deny last, so that a pass which fails halfway admits nobody whom both states refuse.
+func (p *securityPass) copyACLs(ctx context.Context) error {
+	r, v, m, err := reviewTwice(ctx, p, func() (rights[client.ACL], error) {
+		r, warnings, err := p.acls(ctx)
+		p.warnings = append(p.warnings, warnings...)
+		return r, err
+	})
+	if err != nil || r.source == nil {
+		return err
+	}
+	withdraw := func(permission kmsg.ACLPermissionType) error {
+		rules := slices.DeleteFunc(slices.Clone(v.withdrawn), func(rule client.ACL) bool {
+			return rule.Permission != permission || !m.hasACL(rule)
+		})
+		return r.take(ctx, p.link, rules, func(rule client.ACL) error {
+			err := p.target.AnyBroker().DeleteACLs(ctx, rule.ACLPattern, []client.ACLEntry{rule.ACLEntry})
+			return transfer.RequestError(err, "removing an ACL")
+		})
+	}
+	if err := withdraw(kmsg.ACLPermissionTypeAllow); err != nil {
+		return err
+	}
+	rules, handedOver, err := v.toAdd(ctx, p.link)
+	if err == nil {
+		err = p.addACLs(ctx, r, rules, handedOver)
+	}
+	if err == nil {
+		err = withdraw(kmsg.ACLPermissionTypeDeny)
+	}
+	return transfer.Worse(err, conclude(ctx, p, r))
+}
+
+// reviewTwice reviews the rights that read returns. If copies are to be changed or taken away, it finds the mandate, and reads them again
+// from the brokers with the newest metadata.
+func reviewTwice[T comparable](
+	ctx context.Context, p *securityPass, read func() (rights[T], error),
+) (r rights[T], v review[T], m mandate, err error) {
+	readAndReview := func() error {
+		if r, err = read(); err == nil && r.source != nil {
+			v, err = r.review(ctx, p.link)
+		}
+		return err
+	}
+	if err := readAndReview(); err != nil || len(v.outdated)+len(v.withdrawn) == 0 {
+		return r, v, m, err
+	}
+	if m, err = p.findMandate(ctx); err == nil {
+		err = readAndReview()
+	}
+	return r, v, m, err
+}
+
+// conclude marks the rights that the pass has added, and warns of the differences that are left.
+func conclude[T comparable](ctx context.Context, p *securityPass, r rights[T]) error {
+	v, err := r.review(ctx, p.link)
+	p.warnings = append(p.warnings, v.warnings...)
+	return err
+}
+
+// addACLs leaves out those that cover a topic which is handed over, or nothing that is copied.
+func (p *securityPass) addACLs(ctx context.Context, r rights[client.ACL], rules []client.ACL, handedOver []string) (failure error) {
+	copies := without(p.topics, handedOver)
+	var withheld []string
+	rules = slices.DeleteFunc(rules, func(rule client.ACL) bool {
+		touchesPromoted := covers(rule.ACLPattern, handedOver)
+		if touchesPromoted && covers(rule.ACLPattern, copies) {
+			withheld = append(withheld, rule.Principal+" on "+rule.Name)
+		}
+		return touchesPromoted || !p.concerns(rule.ACLPattern, copies)
+	})
+	p.warnings = append(p.warnings,
+		naming("These new ACLs also cover promoted topics, so add them to the target yourself if it needs them: %s.", withheld)...)
+	transfer.SortDenyFirst(rules)
+	for rules := range slices.Chunk(rules, transfer.ItemsPerRequest) {
+		versions := map[client.ACL]string{}
+		for _, rule := range rules {
+			versions[rule] = aclVersion
+		}
+		failure = transfer.Worse(failure, r.give(ctx, p.link, versions, func() error {
+			return transfer.RequestError(p.target.AnyBroker().CreateACLs(ctx, rules), "adding an ACL")
+		}))
+	}
+	return failure
 }
 
 // covers reports whether the ACLs of a resource apply to one of some topics.
 func covers(p client.ACLPattern, topics []string) bool {
-	return p.Type == kmsg.ACLResourceTypeTopic && slices.ContainsFunc(topics, func(topic string) bool {
-		if p.Pattern == kmsg.ACLResourcePatternTypePrefixed {
-			return strings.HasPrefix(topic, p.Name)
-		}
-		return p.Name == topic || p.Name == "*"
-	})
+	return slices.ContainsFunc(topics, p.CoversTopic)
 }
 
 // concerns reports whether the ACLs of a resource belong to what is copied.
@@ -204,61 +246,4 @@ func (s selector) concerns(p client.ACLPattern, topics []string) bool {
 		return true
 	}
 	return len(s.Topics) == 0
-}
-
-// users returns nil maps if the users are not copied, or the source does not list them.
-func (l *link) users(ctx context.Context) (r rights[transfer.Credential], _ error) {
-	r = rights[transfer.Credential]{kind: "user", describe: func(c transfer.Credential) string { return "user " + c.User }}
-	if len(l.Topics) > 0 {
-		return r, nil
-	}
-	apis, err := l.source.quick.AnyBroker().APIs(ctx, "apiVersions")
-	if _, served := apis[kmsg.DescribeUserSCRAMCredentials]; err != nil || !served {
-		return r, l.source.blame(err)
-	}
-	source, err := l.source.quick.Users(ctx)
-	if err != nil && !l.source.quire && !client.IsTransient(err) { // the list would only have served a warning
-		return r, nil
-	}
-	if err != nil {
-		return r, l.source.blame(err)
-	}
-	r.source = source
-	r.target, err = l.target.quick.Users(ctx)
-	return r, l.target.blame(err)
-}
-
-func (p *securityPass) copyUsers(ctx context.Context) error {
-	r, err := p.users(ctx)
-	if err != nil || r.source == nil {
-		return err
-	}
-	return r.copy(ctx, p, func(missing []transfer.Credential, _ []string) ([]transfer.Credential, error) {
-		return p.addUsers(ctx, missing)
-	})
-}
-
-func (p *securityPass) addUsers(ctx context.Context, missing []transfer.Credential) (added []transfer.Credential, _ error) {
-	if !p.source.quire {
-		var names []string
-		for _, c := range missing {
-			names = append(names, c.User)
-		}
-		p.warnings = append(p.warnings, "The source does not give out SCRAM credentials. "+
-			"Create these users in the target with quire user create: "+units.Some(sorted(names))+".")
-		return nil, nil
-	}
-	resp, err := p.source.quick.AskPrivate(ctx, transfer.AnyAddress, private.BackupRequest{Op: private.BackupUsers})
-	if err != nil {
-		return nil, p.source.blame(err)
-	}
-	for _, u := range resp.Users {
-		if c := (transfer.Credential{User: u.User, Mechanism: u.Mechanism}); slices.Contains(missing, c) {
-			if err := p.target.AddUsers(ctx, []private.ScramCredential{u}); err != nil {
-				return added, p.target.blame(err)
-			}
-			added = append(added, c)
-		}
-	}
-	return added, nil
 }

@@ -22,6 +22,8 @@ const (
 	takenPrefix = "taken/"
 	// rightPrefix marks an ACL or a user that both clusters have had. The mark stays while either has it. keeps I10
 	rightPrefix = "right/"
+	// grantPrefix has the grant of such a right, or of one that the mirror is about to add. keeps I17
+	grantPrefix = "grant/"
 	// withheldPrefix marks one that this cluster had removed before a reversal. The mark stays while only the source has it. keeps I13
 	withheldPrefix = "withheld/"
 	// These are followed by the name of a topic, because they outlast its deletion. The running mirror deletes them with the name.

@@ -22,6 +22,9 @@ func (l *link) createCopies(ctx context.Context, source survey, names []string, 
 	if err := l.state.update(ctx, func(t *table) { forgetOffsets(t, sorted(names)) }); err != nil {
 		return err
 	}
+	if err := l.protect(ctx, names); err != nil {
+		return err
+	}
 	topics, err := l.planCopies(ctx, source, names, state)
 	return transfer.Worse(err, l.target.createTopics(ctx, topics...))
 }

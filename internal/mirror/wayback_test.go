@@ -323,17 +323,19 @@ func TestARemovedUserDoesNotReturn(t *testing.T) {
 		p.from.grant("intern", "t")
 		p.from.grant("changed", "t")
 		p.start()
+		p.kill()
 		p.from.revoke("intern", "t")
 		p.from.grant("changed", "t")
-		settle()
+		changed := p.from.versionOf("changed")
 		same(t, "the differences", p.verify(), "")
 		contains(t, p.shown, "Only the target has: the ACL of User:intern on topic t, user intern.")
 		contains(t, p.shown, "may differ: changed.")
-		contains(t, p.promote().Warnings, "remove them in the target too: user intern.")
+		p.to.failOver()
 		p.to.grant("new", "t")
 		contains(t, p.restore(), "Remove them in the new one too: the ACL of User:intern on topic t, user intern.")
 		newPair(p.to, p.from).start()
 		same(t, "the rights", p.from.rights(), []string{"User:changed", "User:new", "changed", "new"})
+		same(t, "the password that the failover has missed", p.from.versionOf("changed"), changed)
 	})
 }
 
@@ -357,24 +359,6 @@ func TestTheEndOfARehearsalNamesTheRightsThatDiffer(t *testing.T) {
 			contains(t, warnings, "user tester5.")
 			contains(t, warnings, "has ended: the ACL of User:removed on topic t, user removed.")
 		}
-	})
-}
-
-// keeps I13
-func TestAUserThatThePromotedStandbyHasRemovedIsNamedOnTheWayBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newPair(newPlace(t, 1, asSuperUser...), newPlace(t, 1, asSuperUser...))
-		back := newPair(p.to, p.from)
-		p.from.CreateTopic("t", 1)
-		p.from.grant("intern", "t")
-		p.start()
-		p.promote()
-		p.restore()
-		p.to.revoke("intern", "t")
-		contains(t, back.promote().Warnings, "remove them in the target too: user intern.")
-		contains(t, back.restore(), "Remove them in the new one too: the ACL of User:intern on topic t, user intern.")
-		settle()
-		same(t, "the standby's rights", p.to.rights(), []string(nil))
 	})
 }
 

@@ -1,10 +1,13 @@
 package private
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // The operations of a BackupRequest.
@@ -12,6 +15,7 @@ const (
 	BackupDescribe  = "describe"  // lists the topics
 	BackupMetadata  = "metadata"  // says how new the broker's metadata is; releases without mirrors answer INVALID_REQUEST
 	BackupUsers     = "users"     // lists the SCRAM credentials
+	BackupLogins    = "logins"    // lists them without their keys, and names the client; 0.8.0 answers INVALID_REQUEST
 	BackupPause     = "pause"     // holds back commits of transactions, and waits for those that are decided
 	BackupResume    = "resume"    // ends a pause, and fails if it had expired
 	BackupRevisions = "revisions" // returns the revisions of logs that the broker leads; older releases answer INVALID_REQUEST
@@ -85,6 +89,9 @@ type BackupResponse struct {
 	Topics []BackupTopic     `json:"topics,omitempty"`
 	Users  []ScramCredential `json:"users,omitempty"`
 	Writes []BackupResult    `json:"writes,omitempty"`
+	// Logins and Principal answer BackupLogins.
+	Logins    []Login `json:"logins,omitempty"`
+	Principal string  `json:"principal,omitempty"`
 	// Revisions has one for each of the request's logs.
 	Revisions []LogRevision `json:"revisions,omitempty"`
 	// RequestBytesMax is the broker's largest request size, in the answer to BackupDescribe. Older releases leave it out.
@@ -142,6 +149,19 @@ type ScramCredential struct {
 	Salt       []byte `json:"salt"`
 	StoredKey  []byte `json:"stored_key"`
 	ServerKey  []byte `json:"server_key"`
+}
+
+// Version returns a text that differs between two passwords, and reveals neither.
+func (c ScramCredential) Version() string {
+	sum := sha256.Sum256(slices.Concat(c.StoredKey, c.ServerKey))
+	return hex.EncodeToString(sum[:16])
+}
+
+// A Login is a ScramCredential without its keys.
+type Login struct {
+	User      string `json:"user"`
+	Mechanism int8   `json:"mechanism"`
+	Version   string `json:"version"`
 }
 
 // Encode returns the request with the batches of its writes.

@@ -2,8 +2,10 @@ package transfer
 
 import (
 	"context"
+	"errors"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
@@ -44,4 +46,14 @@ func (c *Cluster) AddUsers(ctx context.Context, users []private.ScramCredential)
 		}
 	}
 	return nil
+}
+
+// DeleteUser removes a credential, which need not exist.
+func (c *Cluster) DeleteUser(ctx context.Context, user Credential) error {
+	deletions := []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: user.User, Mechanism: user.Mechanism}}
+	err := c.AnyBroker().AlterCredentials(ctx, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: deletions})
+	if errors.Is(err, kerr.ResourceNotFound) {
+		return nil
+	}
+	return RequestError(err, "removing user %q", user.User)
 }

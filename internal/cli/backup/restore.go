@@ -24,7 +24,7 @@ import (
 
 const restoreAbout = `Creates the topics of a backup with the same offsets, and sets the positions and configs of its groups.
 Without --topic it also adds the cluster-wide broker configs, ACLs, quotas and SCRAM users that the cluster lacks.
-It shows its plan, and asks.
+A topic under a new name gets the ACLs of the old one. It shows its plan, and asks.
 The topics are closed to clients until all is complete; after a failure, run the command again.`
 
 const restoreExample = `  quire backup restore s3://backups/production

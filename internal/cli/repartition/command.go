@@ -23,7 +23,7 @@ import (
 const about = `Creates TARGET with N partitions, and copies the committed records of SOURCE so that each key keeps its order. A later run
 continues, and stops an earlier one. When the producers and consumers of SOURCE have stopped, --finish copies the rest, sets
 the offsets of its groups in TARGET, and gives TARGET its configs. After that, a run exits with 1 if more records have
-arrived. SOURCE is never changed. The cluster may run Apache Kafka.`
+arrived. TARGET gets the ACLs of SOURCE before its first record. SOURCE is never changed. The cluster may run Apache Kafka.`
 
 const example = `  quire topic repartition orders orders-v2 --partitions 12 --follow
   quire topic repartition orders orders-v2 --finish`
@@ -48,6 +48,7 @@ func Command(env command.Env) *cobra.Command {
 	c.Flags().BoolVar(&o.Finish, "finish", false, "copy the rest, move the groups and set the configs, after asking")
 	c.Flags().BoolVar(&o.CopyLate, "copy-late", false, "append the records that arrived after --finish")
 	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "show the partitioner, the progress and the groups, and change nothing")
+	c.Flags().BoolVar(&o.NoACLs, "no-acls", false, "do not give the target the ACLs of the source")
 	c.Flags().StringArrayVar(&o.SkipGroups, "skip-group", nil, "with --finish, give this `GROUP` no offsets; may be repeated")
 	configs := c.Flags().StringArray("config", nil, "with --finish, replace a config of the source, as `KEY=VALUE`; may be repeated")
 	quiet := command.DurationFlag(c.Flags(), "quiet", 5*time.Second,

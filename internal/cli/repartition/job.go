@@ -33,6 +33,7 @@ type options struct {
 	Partitions     int    // 0: the number that the first run was given
 	Partitioner    string // "": the one that an earlier run chose; the first run detects it
 	MergeByTime    bool
+	NoACLs         bool
 
 	DryRun, Follow, Finish, CopyLate bool
 
@@ -125,6 +126,9 @@ func (j *job) do(ctx context.Context) error {
 	j.showPlan()
 	if j.DryRun {
 		return j.preview(ctx)
+	}
+	if err := j.copyACLs(ctx); err != nil {
+		return err
 	}
 	if err := j.begin(ctx, sample.codec()); err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/record/partitioner"
@@ -167,6 +168,37 @@ func TestDeniedAtOnce(t *testing.T) {
 	if out := w.run("-p 4", 1, "Write on the transactional id"); strings.Contains(out, "did not succeed within") {
 		t.Error(out)
 	}
+}
+
+func TestTheTargetGetsTheACLsOfTheSource(t *testing.T) {
+	t.Setenv("QUIRE_PROFILE_DIR", t.TempDir())
+	c := quiretest.StartCluster(t, 1, quiretest.With("allow.everyone.if.no.acl.found", "true"),
+		quiretest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"))
+	w := newWorld(t, c.Addrs(), 1, 3)
+	w.produce(w.random(10)...)
+	add := func(b *kadm.ACLBuilder) {
+		must.Get(w.admin.CreateACLs(t.Context(), b.ResourcePatternType(kadm.ACLPatternLiteral)))
+	}
+	ofTarget := func() (principals []string) {
+		for _, rule := range must.Get(client.Once(w.client).DescribeACLs(t.Context(), nil)) {
+			if rule.CoversTopic(w.target) {
+				principals = append(principals, rule.Permission.String()+" "+rule.Principal)
+			}
+		}
+		return slices.Sorted(slices.Values(principals))
+	}
+	add(kadm.NewACLs().Topics(w.source).Allow("User:ANONYMOUS").Operations(kadm.OpAll))
+	add(kadm.NewACLs().Topics(w.source).Deny("User:intern").Operations(kadm.OpRead))
+	add(kadm.NewACLs().Topics(w.source).Deny("User:*").Operations(kadm.OpWrite))
+	want := []string{"ALLOW User:ANONYMOUS", "DENY User:intern"}
+	w.run("-p 4", 0, "Gave "+w.target+" 2 ACLs")
+	if got := ofTarget(); !slices.Equal(got, want) {
+		t.Errorf("the target has %v, want %v", got, want)
+	}
+
+	add(kadm.NewACLs().Clusters().Allow("User:other").Operations(kadm.OpAll))
+	w.run("", 1, "add --no-acls")
+	w.run("--no-acls", 0, "")
 }
 
 func TestTimestampBeyondTheClient(t *testing.T) {

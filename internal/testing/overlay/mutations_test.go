@@ -186,6 +186,7 @@ var mirrorMutations = []mutation{
 var roundTripMutations = []mutation{
 	{"the home cluster keeps its configs", "mirror/configs.go", "if c.intoHome() {", "if false {"},
 	{"the home cluster keeps its records", "mirror/refresh.go", " || l.intoHome() }", " }"},
+	{"a mirror takes away what it has granted", "mirror/rights.go", "if isCopy {", "if false {"},
 	{"a reversal adds the groups that were never copied", "mirror/late.go", "return set || wasSet", "return set || wasSet || true"},
 	{"a late schema gets a free version", "schemaregistry/merge.go", "m.live.state.nextVersion(v.subject), ", ""},
 }
@@ -195,7 +196,7 @@ var takeoverMutations = []mutation{
 	{"a target has its own producer ids", "cluster/controller/producerids.go", "return ok && c.Value", "return false && ok && c.Value"},
 	{"a reserved name refuses clients", "cluster/controller/mirror.go", `case k.value == "":`, "case false:"},
 	{"a deleted topic stays handed over", "cluster/controller/mirror.go", "case taken:", "case taken && false:"},
-	{"a mirror leaves a right revoked", "mirror/security.go", "return removed &&", "return false &&"},
+	{"a mirror leaves a right revoked", "mirror/security.go", "; len(handedOver) > 0 {", "; false {"},
 	{"a reversal exports a whole transaction", "mirror/export.go", "len(commits) > 0 &&", "false &&"},
 	{"a reversal replaces a diverged topic", "mirror/reverseplan.go", "f.diverged() ||", "false ||"},
 }
