@@ -89,6 +89,8 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.Bac
 			version := private.ScramCredential{StoredKey: c.StoredKey, ServerKey: c.ServerKey}.Version()
 			resp.Logins = append(resp.Logins, private.Login{User: c.Name, Mechanism: c.Mechanism, Version: version})
 		}
+	case r.Op == private.BackupErasures:
+		return h.listErasures(img, r.Topic, resp)
 	case r.Op == private.BackupPause && len(r.Pause) <= pauseNameMax:
 		h.Audit.Backup(req.Session(), "pause commits for "+r.Pause)
 		return h.Transactions.PauseCommits(ctx, r.Pause)
@@ -117,8 +119,8 @@ func (h *Backup) describe(img *metadata.Image, resp *private.BackupResponse) {
 	resp.RequestBytesMax = h.RequestBytesMax
 	resp.Brokers = max(len(slices.Collect(img.Brokers())), 1)
 	resp.Names = img.MirrorNames()
-	erased := map[kmeta.UUID]int64{}
-	for _, r := range h.Erasures(img).Requests {
+	erased, erasures := map[kmeta.UUID]int64{}, h.Erasures(img)
+	for _, r := range erasures.Requests {
 		erased[r.TopicID] = max(erased[r.TopicID], r.Time)
 	}
 	losses := map[string]map[int32]string{}
@@ -130,11 +132,27 @@ func (h *Backup) describe(img *metadata.Image, resp *private.BackupResponse) {
 	}
 	for t := range img.Topics() {
 		topic := private.BackupTopic{Name: t.Name, ID: t.ID, Mirror: img.Mirror(t), Erased: erased[t.ID], Losses: losses[t.ID.String()]}
+		topic.Erasures = erasures.Of(t.ID).Fingerprint()
 		if origin, closed := img.Restoring(t); closed {
 			topic.Origin = &origin
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
+}
+
+func (h *Backup) listErasures(img *metadata.Image, topic string, resp *private.BackupResponse) error {
+	resp.Erasures = map[string]json.RawMessage{}
+	for _, r := range h.Erasures(img).Requests {
+		if r.Topic != topic {
+			continue
+		}
+		text, err := json.Marshal(r)
+		if err != nil {
+			return err
+		}
+		resp.Erasures[r.ID] = text
+	}
+	return nil
 }
 
 func brokersOutOfService(img *metadata.Image) (ids []int32) {

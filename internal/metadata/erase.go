@@ -5,4 +5,5 @@ package metadata
 const (
 	EraseConfigPrefix = "quire.erase."        // takes the place of ErasePrefix
 	ForgetErasePrefix = "quire.forget.erase." // and a request's id, with any value, removes the request
+	CopiedErasePrefix = "quire.copied.erase." // like EraseConfigPrefix, for the request of another cluster
 )

@@ -21,6 +21,7 @@ type copier struct {
 
 	work                           sync.WaitGroup
 	refreshDue, cutDue, examineDue chan struct{}
+	erasing                        chan struct{} // holds a token while erase requests are copied
 
 	// mu guards the fields below, and those of topics, partitions, streams and workers. It is never held during a request.
 	mu                sync.Mutex
@@ -44,8 +45,9 @@ type topic struct {
 	recreated    bool      // at the source
 	missingSince time.Time // at the source
 	deleted      bool      // each refresh has missed it for deletedAfter
-	sourceErased int64
-	refused      []string // the configs that the target does not accept
+	erasures     string    // erasuresOf its source, when all were copied
+	unerased     bool      // copying them has failed for a reason that lasts
+	refused      []string  // the configs that the target does not accept
 }
 
 // A partition outlives its streams.
@@ -107,6 +109,7 @@ func newCopier(l *link, origin private.MirrorState, chooses func(string) bool) *
 	return &copier{
 		link: l, origin: origin, chooses: chooses,
 		refreshDue: make(chan struct{}, 1), cutDue: make(chan struct{}, 1), examineDue: make(chan struct{}, 1),
+		erasing: make(chan struct{}, 1),
 		changed: make(chan struct{}), topics: map[string]*topic{}, warnings: map[string]warning{},
 		fetchers: map[workerKey]*worker{}, writers: map[workerKey]*worker{},
 	}

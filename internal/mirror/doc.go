@@ -34,6 +34,8 @@
 //	    raise the start of a log that has records
 //	I17 a copy gets the ACLs of its topic before it exists. A user or ACL that was copied, in either direction, follows the source
 //	    until a topic is opened. No other is changed or removed, nor is the mirror's own login
+//	I18 a key that is erased from a topic is erased from its copy, up to the same offsets, before a promotion opens that. A reversal
+//	    erases it from the successor too, and neither restores nor exports a record that either cluster has erased
 //
 // A copier has goroutines that fetch from each source broker, one that writes to each target broker, and a few periodic ones.
 // All end with its context. Batches wait between them in memory, which queuedBytesMax, heldBytesMax and windowMax bound.

@@ -25,6 +25,7 @@ func (c *copier) examine(ctx context.Context) error {
 	if len(diverged)+len(unchecked) == 0 {
 		return nil
 	}
+	c.noteOutcome(copyingErasures, c.copyErasures(ctx)) // or the erased records would be a difference
 	source, target, err := c.survey(ctx)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/record"
 )
 
@@ -28,6 +29,7 @@ func (l *link) ownRecords(ctx context.Context, forks []*fork, count *int64) iter
 				switch inCommit := len(pending) > 0 && c.offset() >= pending[0]; {
 				case c.Control && inCommit:
 					commits[c.Producer] = pending[1:]
+				case f.erased.Erases(c.log.Partition, erasedkeys.Position{Offset: c.record.Offset}, c.record.Key):
 				case inCommit || (c.Producer < 0 && c.offset() >= f.at):
 					*count++
 					if !yield(c.consumed(), nil) {
@@ -47,7 +49,7 @@ func (l *link) ownRecords(ctx context.Context, forks []*fork, count *int64) iter
 func (l *link) olderRecords(ctx context.Context, forks []*fork) iter.Seq2[*kgo.Record, error] {
 	return func(yield func(*kgo.Record, error) bool) {
 		for _, f := range forks {
-			for r, err := range l.ownRecords(ctx, []*fork{{original: f.original}}, new(int64)) {
+			for r, err := range l.ownRecords(ctx, []*fork{{original: f.original, erased: f.erased}}, new(int64)) {
 				if err == nil && r.Offset >= f.keptFrom() {
 					break
 				}

@@ -72,8 +72,8 @@ func (t *topic) withFinding() private.Mirror {
 		}
 		return ""
 	}), "keep the mirror's lag below the source's retention")
-	if t.sourceErased > max(t.Erased, t.Mirror.Created) && !t.recreated {
-		add("keys were erased at the source, and the copy may still have them", "run the same quire erase against this cluster")
+	if t.unerased {
+		add("keys were erased at the source, and the copy may still have them", "quire mirror status shows why they are not erased here")
 	}
 	if len(t.refused) > 0 {
 		add(fmt.Sprintf("this cluster does not accept the source's %.500s", units.Some(t.refused)), "change those configs at the source")

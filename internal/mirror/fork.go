@@ -7,13 +7,15 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 )
 
 // A fork is a partition of the source whose copy was opened.
 type fork struct {
-	original, copied span  // copied is zero if there is no such partition
-	at               int64 // the copy has had the source's records below it
-	expires          bool  // the copy deletes records sooner than the source; only a reversal sets it
+	original, copied span            // copied is zero if there is no such partition
+	at               int64           // the copy has had the source's records below it
+	expires          bool            // the copy deletes records sooner than the source; only a reversal sets it
+	erased           *erasedkeys.Set // what an export leaves out
 }
 
 // keptFrom returns the offset from which a new copy in the other direction would surely get the common records again.

@@ -26,6 +26,13 @@ type Restorer func(context.Context, transfer.Tail) (complete bool, _ error)
 // saveRecords restores or exports the records of one topic.
 func (r *Reversal) saveRecords(ctx context.Context, source, target survey, forks []*fork, export Exporter) (e Exported, err error) {
 	e.Topic = forks[0].original.log.Topic
+	erased, err := r.erasedSince(ctx, source.described[e.Topic], target.described[e.Topic])
+	if err != nil {
+		return e, err
+	}
+	for _, f := range forks {
+		f.erased = erased
+	}
 	switch {
 	case r.Restore == nil && e.Topic == metadata.SchemasTopic:
 		err = r.exportSchemas(ctx, source, target, export, &e)

@@ -120,7 +120,7 @@ func (l *link) checkSourceRights(ctx context.Context, source survey, topics []st
 	}
 	if l.source.denial != nil {
 		warnings = append(warnings, "Without Alter on the source cluster, a promotion cannot close its topics, "+
-			"and a failover can keep a part of a transaction.")
+			"erased keys stay in the copies, and a failover can keep a part of a transaction.")
 	}
 	if source.Topics[metadata.SchemasTopic] != nil && !l.topic(metadata.SchemasTopic) {
 		warnings = append(warnings, "The schemas are not copied, so records that name one cannot be decoded. Add --topic _schemas.")

@@ -173,6 +173,7 @@ func (p *Promotion) awaitEquality(ctx context.Context, c *copier) (*transfer.Cut
 	watch := &idleWatch{Promotion: p}
 	steps := []func() error{
 		func() error { return c.checkReached(ends) },
+		func() error { return c.copyErasures(ctx) },
 		func() error { return cmp.Or(c.copyConfigs(ctx), c.copySecurity(ctx)) },
 		func() error { // a group's members may take long to leave, and the source is still open
 			result, err := (&groupCopier{link: p.link, origin: private.Promoting}).copy(ctx, groups, ends)
@@ -184,6 +185,10 @@ func (p *Promotion) awaitEquality(ctx context.Context, c *copier) (*transfer.Cut
 				return err
 			}
 			return cmp.Or(c.checkReached(watch.cut.Ends), p.checkCommitted(ctx, watch.cut.Ends))
+		},
+		func() error {
+			p.source.findNewest(ctx)
+			return c.copyErasures(ctx)
 		},
 	}
 	for _, step := range steps {

@@ -148,7 +148,6 @@ func (t *topic) follow(source, target survey) {
 	}
 	original := source.Topics[t.Name]
 	t.recreated = original != nil && !isSourceOf(original, t.Mirror)
-	t.sourceErased = source.described[t.Name].Erased
 	if original != nil {
 		t.missingSince = time.Time{}
 	} else if t.missingSince.IsZero() {

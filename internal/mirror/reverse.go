@@ -80,6 +80,9 @@ func (r *Reversal) turnOrReplace(ctx context.Context, names []string, export Exp
 	if err := r.storeRights(ctx); err != nil {
 		return err
 	}
+	if err := r.handOverErasures(ctx, source, target, forks); err != nil {
+		return err
+	}
 	if err := r.prepareState(ctx, source, target, equal); err != nil {
 		return err
 	}

@@ -25,12 +25,13 @@ import (
 
 // A model is what the main cluster would have if all work had been done there.
 type model struct {
-	values  []string                     // of t, in any order
-	newest  map[string]string            // of the compacted topic c, by key
-	configs map[string]map[string]string // by topic
-	unread  map[string][]string          // by group, the values of t that it must still get
-	schemas map[string]string            // the name of a field, by id
-	users   []string
+	values   []string                     // of t, in any order
+	newest   map[string]string            // of the compacted topic c, by key
+	configs  map[string]map[string]string // by topic
+	unread   map[string][]string          // by group, the values of t that it must still get
+	schemas  map[string]string            // the name of a field, by id
+	users    []string
+	archived []string // the keys of the topic "archive", which equal their values
 }
 
 // A roundTripHistory rehearses, switches and fails over, while the mirrors of both directions run or are killed.
@@ -74,6 +75,16 @@ func (h *roundTripHistory) write(at *place, m *model) {
 	}
 }
 
+// eraseSometimes erases one of the first records of the topic "archive", which every copy has got.
+func (h *roundTripHistory) eraseSometimes(at *place, m *model) {
+	if len(m.archived) > 1 && h.disk.IntN(4) == 0 {
+		n := h.disk.IntN(len(m.archived))
+		at.requestErasure("archive", m.archived[n])
+		m.archived = slices.Delete(m.archived, n, n+1)
+		h.reached["a key is erased in the standby"] = h.reached["a key is erased in the standby"] || at == h.standby
+	}
+}
+
 func (p *place) configureTopic(topic, key string, value *string) {
 	var changes client.ConfigChanges
 	changes.Add(kmsg.ConfigResourceTypeTopic, topic, key, value)
@@ -86,6 +97,7 @@ func (h *roundTripHistory) work(at *place, m *model, steps int) {
 		switch roll := h.random.IntN(100); {
 		case roll < 40:
 			h.write(at, m)
+			h.eraseSometimes(at, m)
 		case roll < 55:
 			group := fmt.Sprint("g", h.random.IntN(6))
 			at.commit(group, at.read("t")[0].End)
@@ -245,7 +257,8 @@ func newModel() model {
 func (h *roundTripHistory) check() {
 	t, at := h.t, h.main
 	same(t, "SAFETY: the records", slices.Sorted(slices.Values(valuesIn(at, "t"))), sorted(h.want.values))
-	same(t, "SAFETY: the old records", valuesIn(at, "archive"), []string{"1", "2", "3"})
+	same(t, "SAFETY: the old records", valuesIn(at, "archive"), h.want.archived)
+	same(t, "SAFETY: the erased records in the standby", len(without(valuesIn(h.standby, "archive"), h.want.archived)), 0)
 	newest := map[string]string{}
 	for _, r := range at.read("c")[0].Records {
 		newest[r.Key] = r.Value
@@ -280,7 +293,7 @@ func (h *roundTripHistory) check() {
 	same(t, "SAFETY: the standby's rights", h.standby.rights(), sorted(rights))
 }
 
-// keeps I13, I14, I16, I17
+// keeps I13, I14, I16, I17, I18
 func TestRoundTripHistories(t *testing.T) {
 	golden.SkipIfShort(t)
 	tally := seeds.NewTally(t, seeds.Bounds{
@@ -288,7 +301,7 @@ func TestRoundTripHistories(t *testing.T) {
 		"records are restored": seeds.AtLeast(0.5), "a version is moved": seeds.AtLeast(0.1),
 		"a reversal dies": seeds.AtLeast(0.5), "a promotion dies": seeds.AtLeast(0.3), "a failover dies": seeds.AtLeast(0.1),
 		"the end of a rehearsal dies": seeds.AtLeast(0.1), "a leader changes during a reversal": seeds.AtLeast(0.3),
-		"the standby lacks old records": seeds.AtLeast(0.5),
+		"the standby lacks old records": seeds.AtLeast(0.5), "a key is erased in the standby": seeds.AtLeast(0.4),
 	})
 	for _, seed := range (seeds.Plan{Default: 1, CI: 12, Long: 200, Failed: []uint64{13}}).List() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -309,7 +322,10 @@ func TestRoundTripHistories(t *testing.T) {
 					h.main.CreateTopic(topic, 1, pairs...)
 				}
 				h.main.CreateTopic("archive", 1, "retention.ms=-1")
-				produce(t, h.main.client, "archive", 0, "a=1", "a=2", "a=3")
+				for _, key := range strings.Split("abcdefghijkl", "") {
+					produce(t, h.main.client, "archive", 0, key+"="+key)
+					h.want.archived = append(h.want.archived, key)
+				}
 				h.want.schemas[h.main.registerField("first")] = "first"
 				h.out.start()
 				for range 3 {

@@ -15,8 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/erase/erasedkeys"
-	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -335,40 +333,6 @@ func TestAMissedTombstoneOrMarkerStopsItsPartition(t *testing.T) {
 	}
 }
 
-func (p *place) erase(key string) {
-	v, err := p.cluster().View(p.t.Context())
-	must.Succeed(p.t, err)
-	digest, topic := erasedkeys.DigestOf(v.ClusterID, []byte(key)), v.Topics["t"]
-	end := erasedkeys.Position{Epoch: erasedkeys.Epoch(topic.Partitions[0].LeaderEpoch), Offset: erasedkeys.Offset(p.read("t")[0].End)}
-	r := erasedkeys.Request{
-		ID: key, Topic: "t", TopicID: topic.TopicID, Time: time.Now().UnixMilli(), Salt: v.ClusterID, Digests: digest[:],
-		Ends: []erasedkeys.Position{end},
-	}
-	configs, err := r.Configs(metadata.EraseConfigPrefix)
-	must.Succeed(p.t, err)
-	for key, value := range configs {
-		p.configure(key, &value)
-	}
-	settle()
-}
-
-func TestKeysErasedAtTheSourceAreReported(t *testing.T) {
-	withPair(t, quire, func(t *testing.T, p *pair) {
-		p.from.write("a=1", "b=2")
-		p.start()
-		p.from.erase("a")
-		p.wantState("mirroring", "keys were erased")
-		contains(t, p.verify(), "record at offset 0")
-		p.to.erase("a")
-		p.from.write("a=3")
-		settle()
-		p.wantState("mirroring", "")
-		p.wantEqual()
-		p.to.erase("b")
-		contains(t, p.verify(), "the copy lacks the record at offset 1")
-	})
-}
-
 // asOldMessage turns a batch of one record into a message of format 0 or 1, compressed or not, by its offset.
 func asOldMessage(t *testing.T, e record.Entry) []byte {
 	var r record.Reader
@@ -433,20 +397,6 @@ func TestAnAbortedTombstoneWhoseMarkerWasMissedStopsItsPartition(t *testing.T) {
 		p.to.configure("delete.retention.ms", new("3600000"))
 		p.start()
 		p.wantState(Stopped, "record at offset 1")
-	})
-}
-
-func TestAnErasureInTheTargetContinuesItsPartition(t *testing.T) {
-	withPair(t, quire, func(t *testing.T, p *pair) {
-		p.from.write("a=1")
-		p.start()
-		p.kill()
-		p.from.erase("a")
-		p.start()
-		p.wantState(Stopped, "keys were erased")
-		p.to.erase("a")
-		settle()
-		p.wantState("mirroring", "")
 	})
 }
 

@@ -16,6 +16,7 @@ const (
 	BackupMetadata  = "metadata"  // says how new the broker's metadata is; releases without mirrors answer INVALID_REQUEST
 	BackupUsers     = "users"     // lists the SCRAM credentials
 	BackupLogins    = "logins"    // lists them without their keys, and names the client; 0.8.0 answers INVALID_REQUEST
+	BackupErasures  = "erasures"  // returns the erase requests of a topic's name; 0.8.0 answers INVALID_REQUEST
 	BackupPause     = "pause"     // holds back commits of transactions, and waits for those that are decided
 	BackupResume    = "resume"    // ends a pause, and fails if it had expired
 	BackupRevisions = "revisions" // returns the revisions of logs that the broker leads; older releases answer INVALID_REQUEST
@@ -29,6 +30,7 @@ const (
 type BackupRequest struct {
 	Op     string         `json:"op"`
 	Pause  string         `json:"pause,omitempty"` // names the pause
+	Topic  string         `json:"topic,omitempty"`
 	Writes []RestoreWrite `json:"writes,omitempty"`
 	Logs   []BackupLog    `json:"logs,omitempty"`
 	Tail   TailPosition   `json:"tail,omitzero"`
@@ -89,6 +91,8 @@ type BackupResponse struct {
 	Topics []BackupTopic     `json:"topics,omitempty"`
 	Users  []ScramCredential `json:"users,omitempty"`
 	Writes []BackupResult    `json:"writes,omitempty"`
+	// Erasures answers BackupErasures. It has each request by its id.
+	Erasures map[string]json.RawMessage `json:"erasures,omitempty"`
 	// Logins and Principal answer BackupLogins.
 	Logins    []Login `json:"logins,omitempty"`
 	Principal string  `json:"principal,omitempty"`
@@ -140,6 +144,8 @@ type BackupTopic struct {
 	Mirror Mirror           `json:"mirror,omitzero"`
 	Erased int64            `json:"erased,omitempty"` // the time of its newest erase request, in ms
 	Losses map[int32]string `json:"losses,omitempty"` // by partition, the id of its newest loss
+	// Erasures is a hash of the ids of its erase requests. 0.8.0 leaves it out.
+	Erasures string `json:"erasures,omitempty"`
 }
 
 type ScramCredential struct {

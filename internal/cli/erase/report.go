@@ -14,7 +14,7 @@ const unreachable = `Not reached by an erasure:
   Backups. A restore into this cluster leaves the records out. To remove them, run quire backup create --full, then quire backup prune.
   Old versions in a versioned bucket, snapshots of disks, and blocks that the file system has freed.
   The disks of nodes that are no longer brokers. A decommissioned broker removes its replicas only if it runs.
-  What consumers, mirrors and other topics have copied.
+  What consumers and other topics have copied. A running quire mirror erases the keys in its target.
 `
 
 func printReport(out io.Writer, r *eraseclient.Report) {

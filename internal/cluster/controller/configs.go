@@ -106,7 +106,7 @@ func (c *Controller) alterConfigs(ctx context.Context, changes []configChange, v
 // authorize returns nil if the session may make the change.
 func (ch *configChange) authorize(session acl.Session) error {
 	if ch.changesErasure() {
-		return checkMayErase(session, ch.name)
+		return ch.checkMayErase(session)
 	}
 	if ch.reportsLosses() && session.Allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
 		return nil

@@ -32,15 +32,24 @@ func (ch *configChange) changesErasure() bool {
 	}
 	for _, op := range ch.ops {
 		isEraseKey := strings.HasPrefix(op.key, metadata.EraseConfigPrefix) || strings.HasPrefix(op.key, metadata.ForgetErasePrefix)
-		if op.value == nil || !isEraseKey {
+		if op.value == nil || (!isEraseKey && !strings.HasPrefix(op.key, metadata.CopiedErasePrefix)) {
 			return false
 		}
 	}
 	return true
 }
 
-func checkMayErase(session acl.Session, topic string) error {
-	if !session.Allowed(acl.Delete, acl.Topic, topic) {
+// copiesErasure reports whether a change of the erase requests adds one that a mirror has brought from another cluster.
+func (ch *configChange) copiesErasure() bool {
+	return strings.HasPrefix(ch.ops[0].key, metadata.CopiedErasePrefix)
+}
+
+// checkMayErase lets a mirror erase by the right with which it also deletes the records of its copies.
+func (ch *configChange) checkMayErase(session acl.Session) error {
+	switch topic := ch.name; {
+	case ch.copiesErasure() && !session.Allowed(acl.Alter, acl.Cluster, acl.ClusterName):
+		return refuse(kerr.ClusterAuthorizationFailed, fmt.Sprintf("%s needs Alter on the cluster to copy an erasure.", session.Principal))
+	case !ch.copiesErasure() && !session.Allowed(acl.Delete, acl.Topic, topic):
 		return refuse(kerr.TopicAuthorizationFailed, fmt.Sprintf("%s needs Delete on topic %s to erase from it.", session.Principal, topic))
 	}
 	return nil
@@ -56,8 +65,12 @@ func (c *Controller) decideErasure(img *metadata.Image, ch *configChange) ([]kme
 	for _, op := range ch.ops {
 		sent[op.key] = *op.value
 	}
-	requests, err := erasedkeys.Parse(metadata.EraseConfigPrefix, sent)
-	if err != nil || len(requests) != 1 || requests[0].Topic != ch.name || requests[0].Salt != c.options.ClusterID {
+	prefix, fits := metadata.EraseConfigPrefix, func(r *erasedkeys.Request) bool { return !r.Copied && r.Salt == c.options.ClusterID }
+	if ch.copiesErasure() {
+		prefix, fits = metadata.CopiedErasePrefix, func(r *erasedkeys.Request) bool { return r.Copied && isMirrored(img, ch.name) }
+	}
+	requests, err := erasedkeys.Parse(prefix, sent)
+	if err != nil || len(requests) != 1 || requests[0].Topic != ch.name || !fits(requests[0]) {
 		return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("Expected one erase request for topic %s of this cluster (%v).", ch.name, err))
 	}
 	r := requests[0]
@@ -79,6 +92,10 @@ func (c *Controller) decideErasure(img *metadata.Image, ch *configChange) ([]kme
 		return nil, err
 	}
 	return configRecords(&configChange{resource: metadata.BrokerResource}, nil, added), c.checkErasable(img, r)
+}
+
+func isMirrored(img *metadata.Image, topic string) bool {
+	return img.Mirror(img.Topic(topic)).State != ""
 }
 
 // forgetErasure returns the records that remove a topic's erase request from the cluster's configs.

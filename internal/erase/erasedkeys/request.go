@@ -56,6 +56,9 @@ type Request struct {
 	Salt    string     `json:"salt"`
 	Ends    []Position `json:"ends"`    // by partition; nil covers every batch
 	Digests []byte     `json:"digests"` // concatenated
+	// Copied means that it was made in another cluster, whose id is its Salt. It covers only batches below the offset of an end, because
+	// later ones may have an earlier leader epoch here.
+	Copied bool `json:"copied,omitempty"`
 }
 
 // Keys returns the number of keys in the request.
@@ -73,7 +76,11 @@ func (r *Request) covers(partition int32, at Position) bool {
 	if r.Ends == nil {
 		return true
 	}
-	return int(partition) < len(r.Ends) && at.before(r.Ends[partition])
+	if int(partition) >= len(r.Ends) {
+		return false
+	}
+	end := r.Ends[partition]
+	return at.before(end) && (!r.Copied || at.Offset < end.Offset)
 }
 
 // Configs encodes the request as configs named <prefix><ID>.0, <prefix><ID>.1 and so on. Their joined values are the request's JSON.

@@ -85,6 +85,17 @@ func (s *Set) Covers(partition int32, at Position) bool {
 	return false
 }
 
+// Erases reports whether a request erases a key from a batch that begins at a position.
+func (s *Set) Erases(partition int32, at Position, key []byte) bool {
+	if s == nil || key == nil {
+		return false
+	}
+	x := s.index()
+	return slices.ContainsFunc(x.salts, func(salt string) bool {
+		return slices.ContainsFunc(x.keys[DigestOf(salt, key)], func(r *Request) bool { return r.covers(partition, at) })
+	})
+}
+
 // MayCover reports whether a request may cover a batch of a segment. It is for a segment whose first leader epoch is not known
 // exactly: the first batch has first.Offset, and first.Epoch or an earlier epoch.
 func (s *Set) MayCover(partition int32, first Position) bool {

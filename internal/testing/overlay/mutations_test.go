@@ -187,6 +187,7 @@ var roundTripMutations = []mutation{
 	{"the home cluster keeps its configs", "mirror/configs.go", "if c.intoHome() {", "if false {"},
 	{"the home cluster keeps its records", "mirror/refresh.go", " || l.intoHome() }", " }"},
 	{"a mirror takes away what it has granted", "mirror/rights.go", "if isCopy {", "if false {"},
+	{"a mirror copies erase requests", "mirror/erasures.go", "if !c.source.quire {", "if true {"},
 	{"a reversal adds the groups that were never copied", "mirror/late.go", "return set || wasSet", "return set || wasSet || true"},
 	{"a late schema gets a free version", "schemaregistry/merge.go", "m.live.state.nextVersion(v.subject), ", ""},
 }
