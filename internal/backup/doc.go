@@ -36,6 +36,7 @@
 //	I11 while the newest backup has MissingTopics compared with an earlier one, and nobody has accepted that, prune keeps the earlier one
 //	I12 no default of the target makes a restored topic delete or refuse more records than it did at the source
 //	I13 a topic is opened only after it has the Deny of its original, whatever its name
+//	I14 a restore opens no topic whose retention would delete restored records at once, unless it was told to
 //
 // Goroutines live only during a call: one per broker that is asked, and a bounded number that read, write or delete packs.
 //

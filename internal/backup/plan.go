@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -35,6 +34,7 @@ type RestoreOptions struct {
 	NoGroups        bool
 	NoSecurity      bool
 	NoBrokerConfigs bool
+	Expired         ExpiredRecords
 	KeepClosed      bool // copy the records only, so that a newer backup can continue them
 }
 
@@ -407,7 +407,7 @@ func (p *Plan) forEachCreateRequest(targets []*Target, yield func(*kmsg.CreateTo
 }
 
 // checkConfigs has the controller validate the creation of the topics. With the configs that the controller returns, it overrides
-// the target's stricter defaults, and warns of records that retention will delete.
+// the target's stricter defaults, and looks for records that retention will delete.
 func (p *Plan) checkConfigs(ctx context.Context) error {
 	byName := map[string]*Target{}
 	var trials []*Target
@@ -419,7 +419,8 @@ func (p *Plan) checkConfigs(ctx context.Context) error {
 		byName[trial.Name] = t
 		trials = append(trials, trial)
 	}
-	return p.forEachCreateRequest(trials, func(req *kmsg.CreateTopicsRequest) error {
+	var expiring []string
+	err := p.forEachCreateRequest(trials, func(req *kmsg.CreateTopicsRequest) error {
 		req.ValidateOnly = true
 		resp, err := client.AskAny[*kmsg.CreateTopicsResponse](ctx, p.cluster.Direct, req)
 		if err != nil {
@@ -451,41 +452,22 @@ func (p *Plan) checkConfigs(ctx context.Context) error {
 			}
 			transfer.OverrideDefaults(t.configs, values) // keeps I12
 			maps.Copy(values, t.configs)
-			p.checkRetention(t, values)
+			if p.losesToRetention(t, values) {
+				expiring = append(expiring, t.Name)
+			}
 		}
 		return nil
 	})
+	if err != nil || len(expiring) == 0 {
+		return err
+	}
+	return fmt.Errorf("nothing was restored, because retention would at once delete records of: %s. "+
+		"Add --keep-expired to turn off the retention of these topics, or --drop-expired to let it delete those records",
+		units.Some(expiring))
 }
 
 // refusedByOlderController reports whether a controller does not know metadata.RestoreConfig. It has to read the error message:
 // Apache Kafka and the releases before 0.3.0 return INVALID_CONFIG as for any other config, and name the key only in the message.
 func refusedByOlderController(r kmsg.CreateTopicsResponseTopic) bool {
 	return r.ErrorCode != 0 && r.ErrorMessage != nil && strings.Contains(*r.ErrorMessage, metadata.RestoreConfig)
-}
-
-// checkRetention warns if retention will delete restored records as soon as the topic is open. values are its effective configs.
-func (p *Plan) checkRetention(t *Target, values map[string]string) {
-	retentionMs, msErr := strconv.ParseInt(values["retention.ms"], 10, 64)
-	retentionBytes, bytesErr := strconv.ParseInt(values["retention.bytes"], 10, 64)
-	if msErr != nil || bytesErr != nil {
-		p.warn("Retention may delete restored records of topic %s: without DescribeConfigs on it, its limits are not known.", t.Name)
-		return
-	}
-	if !strings.Contains(values["cleanup.policy"], "delete") {
-		return
-	}
-	const margin = time.Hour // the restore takes a while
-	expiresSoon := func(e Extent) bool {
-		return e.MinTime >= 0 && time.Now().Add(margin).UnixMilli()-e.MinTime > retentionMs
-	}
-	tooOld := func(part *Partition) bool { return slices.ContainsFunc(part.Extents, expiresSoon) }
-	tooLarge := func(part *Partition) bool { return part.bytes() > retentionBytes }
-	if retentionMs >= 0 && slices.ContainsFunc(t.From.Partitions, tooOld) {
-		p.warn("Topic %s has records that are older than its retention.ms=%d, or will be within an hour. "+
-			"Retention deletes them once the topic is open; --config retention.ms=-1 keeps them.", t.Name, retentionMs)
-	}
-	if retentionBytes >= 0 && slices.ContainsFunc(t.From.Partitions, tooLarge) {
-		p.warn("Topic %s is larger than its retention.bytes=%d. "+
-			"Retention deletes its oldest records once the topic is open; --config retention.bytes=-1 keeps them.", t.Name, retentionBytes)
-	}
 }

@@ -31,20 +31,21 @@ func start(t *testing.T) (dir string, run func(line string, wantCode int, want s
 func TestCommands(t *testing.T) {
 	dir, run := start(t)
 	for line, want := range map[string]string{
-		"create":                                  "expected the URL",
-		"create /tmp":                             "for this directory, write file:///tmp",
-		"create URL --topic=":                     "--topic is empty",
-		"create URL --throttle 0":                 "above 0",
-		"restore URL --topic=":                    "--topic is empty",
-		"restore URL --backup=":                   "--backup is empty",
-		"restore URL --topic t=":                  "OLD=NEW",
-		"restore URL --topic t=a,t=b":             "each topic once",
-		"restore URL --until yesterday":           "--until",
-		"restore URL --config retention.ms":       "KEY=VALUE",
-		"restore URL --replication-factor 0":      "from 1",
-		"prune URL":                               "expected --keep-last or --keep-within",
-		"prune URL --keep-last 0":                 "at least 1",
-		"prune URL --keep-last 1 --keep-within x": "--keep-within",
+		"create":                                    "expected the URL",
+		"create /tmp":                               "for this directory, write file:///tmp",
+		"create URL --topic=":                       "--topic is empty",
+		"create URL --throttle 0":                   "above 0",
+		"restore URL --topic=":                      "--topic is empty",
+		"restore URL --backup=":                     "--backup is empty",
+		"restore URL --topic t=":                    "OLD=NEW",
+		"restore URL --topic t=a,t=b":               "each topic once",
+		"restore URL --until yesterday":             "--until",
+		"restore URL --keep-expired --drop-expired": "only one of",
+		"restore URL --config retention.ms":         "KEY=VALUE",
+		"restore URL --replication-factor 0":        "from 1",
+		"prune URL":                                 "expected --keep-last or --keep-within",
+		"prune URL --keep-last 0":                   "at least 1",
+		"prune URL --keep-last 1 --keep-within x":   "--keep-within",
 	} {
 		run(line, command.ExitUsage, want)
 	}

@@ -25,6 +25,7 @@ import (
 const restoreAbout = `Creates the topics of a backup with the same offsets, and sets the positions and configs of its groups.
 Without --topic it also adds the cluster-wide broker configs, ACLs, quotas and SCRAM users that the cluster lacks.
 A topic under a new name gets the ACLs of the old one. It shows its plan, and asks.
+If retention would delete restored records at once, it fails until --keep-expired or --drop-expired says what to do.
 The topics are closed to clients until all is complete; after a failure, run the command again.`
 
 const restoreExample = `  quire backup restore s3://backups/production
@@ -50,6 +51,8 @@ func Restore(env command.Env) *cobra.Command {
 	c.Flags().BoolVar(&o.NoGroups, "no-groups", false, "leave the offsets and configs of groups as they are")
 	c.Flags().BoolVar(&o.NoBrokerConfigs, "no-broker-configs", false, "leave the configs of brokers and client metrics as they are")
 	c.Flags().BoolVar(&o.NoSecurity, "no-security", false, "leave the ACLs, quotas and SCRAM users as they are")
+	keepExpired := c.Flags().Bool("keep-expired", false, "turn off the retention of each topic that would lose restored records to it")
+	dropExpired := c.Flags().Bool("drop-expired", false, "let retention delete the restored records that are beyond it")
 	c.throttleFlag()
 	c.RunE = func(_ *cobra.Command, args []string) error {
 		if err := c.open(args[0]); err != nil {
@@ -59,6 +62,14 @@ func Restore(env command.Env) *cobra.Command {
 		o.Transfer, o.Backup, o.Configs = c.transfer, *id, map[string]string{}
 		if c.Flags().Changed("replication-factor") && (o.Replicas < 1 || o.Replicas > math.MaxInt16) {
 			return command.Usagef("--replication-factor must be from 1 to %d", math.MaxInt16)
+		}
+		switch {
+		case *keepExpired && *dropExpired:
+			return command.Usagef("give only one of --keep-expired and --drop-expired")
+		case *keepExpired:
+			o.Expired = backup.KeepExpired
+		case *dropExpired:
+			o.Expired = backup.DropExpired
 		}
 		if c.Flags().Changed("topic") {
 			if o.Topics = map[string]string{}; len(*topics) == 0 {

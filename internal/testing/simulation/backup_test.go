@@ -111,7 +111,7 @@ func (b backups) restore(ctx context.Context, m *backup.Manifest, keepClosed boo
 }
 
 func (b backups) restoreTopics(ctx context.Context, topics []*backup.Topic, o backup.RestoreOptions) error {
-	o.Topics, o.Replicas, o.Configs = map[string]string{}, 3, b.configs
+	o.Topics, o.Replicas, o.Configs, o.Expired = map[string]string{}, 3, b.configs, backup.DropExpired
 	for _, t := range topics {
 		o.Topics[t.Name] = t.Name + restoredSuffix
 	}
