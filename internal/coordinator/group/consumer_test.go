@@ -369,3 +369,24 @@ func TestAssignmentAfterTheClockWasSetBack(t *testing.T) {
 	w.now = w.now.Add(-time.Hour)
 	w.want("the epoch of the new member", w.heartbeat("g", "b", 0, subscribe("orders")).MemberEpoch, 3)
 }
+
+func TestAMemberKeepsItsInstanceID(t *testing.T) {
+	w := newWorld(t)
+	join := func(id string, change ...beat) int16 {
+		return w.heartbeat("g", id, 0, append(change, subscribe("orders"))...).ErrorCode
+	}
+	w.want("first joins", fmt.Sprint(join("dynamic"), join("static", instance("0")), join("away", instance("1"))), "0 0 0")
+	w.heartbeat("g", "away", -2, instance("1"))
+	w.want("a dynamic member takes one", join("dynamic", instance("2")), kerr.InvalidRequest.Code)
+	w.want("a static member takes another's", join("static", instance("1")), kerr.InvalidRequest.Code)
+	w.want("joins with the same ones", fmt.Sprint(join("static", instance("0")), join("away", instance("1"))), "0 0")
+}
+
+func TestVotesForAnAssignorThatWasRemovedDoNotCount(t *testing.T) {
+	w := newWorld(t)
+	w.heartbeat("g", "a", 0, subscribe("orders"), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.ServerAssignor = new("range") })
+	w.want("before", w.s.ConsumerGroupDescribe(w.now, "g").AssignorName, "range")
+	w.config.Consumer.Assignors = []string{"uniform"}
+	w.s.SetConfig(w.config)
+	w.want("after", w.s.ConsumerGroupDescribe(w.now, "g").AssignorName, "uniform")
+}

@@ -69,6 +69,9 @@ func (d directory) Find(name string) (core.Group, bool) {
 func (d directory) Set(name string, other core.Group) {
 	g := d.s.groupOf(name)
 	g.other = other
+	if other != nil && g.stored != nil { // compaction took the classic group's tombstone during this load
+		g.inLog, g.stored = false, nil
+	}
 	delete(d.s.shareGroups, name)
 	if shared, ok := other.(*share.Group); ok {
 		d.s.shareGroups[g.name()] = shared

@@ -53,14 +53,14 @@ func TestRevokingMemberLosesTopicsThatItUnsubscribesFrom(t *testing.T) {
 	}
 }
 
-func TestDescriptionHasAssignmentsDuringARebalance(t *testing.T) {
+func TestDescriptionHasNoAssignmentsDuringARebalance(t *testing.T) {
 	w := newWorld(t)
 	a := w.joiner("g").enter()
 	w.pass(3 * time.Second)
 	a.sendSync(map[string]string{a.id: "all"})
 	w.joiner("g").enter()
 	d := w.s.DescribeGroup(w.now, "g", 5)
-	w.want("described", []string{d.State, string(d.Members[0].MemberAssignment)}, []string{"PreparingRebalance", "all"})
+	w.want("described", []string{d.State, string(d.Members[0].MemberAssignment)}, []string{"PreparingRebalance", ""})
 }
 
 func TestNewGenerationRenewsTheSessionOfAnAbsentStaticMember(t *testing.T) {

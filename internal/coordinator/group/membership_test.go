@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/coordinator/group/assignment"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -94,13 +93,6 @@ func TestStaticLeaveResetsAssignmentEpochs(t *testing.T) {
 	w.heartbeat("g", "a", -2, instance("i"))
 	current := w.last(&kmeta.ConsumerGroupCurrentMemberAssignmentKey{GroupID: "g", MemberID: "a"})
 	w.want("epochs", current.(*kmeta.ConsumerGroupCurrentMemberAssignmentValue).AssignedPartitions[0].AssignmentEpochs, []int32{0, 0, 0, 0})
-}
-
-func TestMemberThatRejoinsWithAnInstanceIDIsNotNew(t *testing.T) {
-	w := newWorld(t)
-	w.s.config.Consumer.MaxSize = 1
-	w.heartbeat("g", "a", 0, subscribe("orders"))
-	w.want("code", w.heartbeat("g", "a", 0, subscribe("orders"), instance("i"), owning(assignment.Set{})).ErrorCode, 0)
 }
 
 // kafka-go marks its subscription as version 1, but leaves out the owned partitions.

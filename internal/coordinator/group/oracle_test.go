@@ -137,6 +137,7 @@ func (o *oracleRun) decode(line string) map[int]string {
 		resp := o.requests[n].ResponseKind()
 		raw, err := hex.DecodeString(body)
 		o.must(errors.Join(err, resp.ReadFrom(raw)))
+		o.hideStaleAssignments(resp)
 		responses[n] = o.text(resp)
 	}
 	return responses

@@ -185,7 +185,7 @@ func (c *oracleClient) sync() {
 
 func (c *oracleClient) heartbeat() {
 	o := c.o
-	if c.heartbeatWhileAssignmentIsDue() {
+	if c.heartbeatWhileAssignmentIsDue() || c.heartbeatAfterTopicsChanged() {
 		c.next = kmsg.JoinGroup // as Quire would tell it
 		return
 	}

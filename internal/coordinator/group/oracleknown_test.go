@@ -21,6 +21,14 @@ import (
 
 const metLongSequence = "30 equal steps"
 
+// Kafka 4.4.1 has these changes too.
+const (
+	metRebalanceDescribed = "KAFKA-21648: a rebalancing group is described without assignments"
+	metInterruptedUpgrade = "KAFKA-21645: an upgrade after a generation that got no assignment"
+	metUnsettledUpgrade   = "KAFKA-21647, KAFKA-21649: an upgrade with a partition that is being revoked or does not exist"
+	metTopicsChanged      = "KAFKA-21458: a classic member's heartbeat after a consumer group's topics changed"
+)
+
 var oracleBounds = seeds.Bounds{
 	metLongSequence: seeds.AtLeast(0.5),
 
@@ -43,6 +51,11 @@ var oracleBounds = seeds.Bounds{
 	"a load after a static member left while it was revoking":     seeds.AtMost(0.01),
 	"a SyncGroup to a stable group renews the session":            seeds.AtMost(0.25),
 	"an upgrade within the rebalance timeout of a downgrade":      seeds.AtMost(0.02),
+
+	metRebalanceDescribed: seeds.AtMost(0.3),
+	metInterruptedUpgrade: seeds.AtMost(0.03),
+	metUnsettledUpgrade:   seeds.AtMost(0.03),
+	metTopicsChanged:      seeds.AtMost(0.09),
 }
 
 // allow counts an exception if it applies, and returns whether it does.
@@ -55,7 +68,80 @@ func (o *oracleRun) allow(name string, applies bool) bool {
 
 func (c *oracleClient) consumerJoinDiffers() bool {
 	upgradeDiffers := c.o.upgradeInFirstRebalance() || c.o.upgradeSoonAfterDowngrade() || c.staticUpgradeWithoutFullAssignment()
-	return upgradeDiffers || c.staticRejoinWithOwnID()
+	return upgradeDiffers || c.o.upgradeAfterInterruptedRebalance() || c.o.upgradeWithUnsettledPartitions() || c.staticRejoinWithOwnID()
+}
+
+// hideStaleAssignments takes the assignments out of Kafka's description of a classic group that is rebalancing.
+func (o *oracleRun) hideStaleAssignments(resp kmsg.Response) {
+	r, describes := resp.(*kmsg.DescribeGroupsResponse)
+	if !describes || r.Groups[0].State == "Stable" {
+		return
+	}
+	for i, m := range r.Groups[0].Members {
+		if o.allow(metRebalanceDescribed, len(m.MemberAssignment) > 0) {
+			r.Groups[0].Members[i].MemberAssignment = nil
+		}
+	}
+}
+
+// upgradeAfterInterruptedRebalance reports whether members have assignments from before a generation that ended without its own.
+func (o *oracleRun) upgradeAfterInterruptedRebalance() bool {
+	v := o.classicGroup()
+	if !slices.ContainsFunc(v.Members, func(m kmeta.ClassicMember) bool { return len(o.classicAssignment(m.Assignment)) > 0 }) {
+		return false
+	}
+	ended := v.Generation
+	if o.s.DescribeGroup(o.now, oracleGroup, 6).State == "CompletingRebalance" {
+		ended--
+	}
+	assigned := o.last(&kmeta.GroupMetadataKey{Group: oracleGroup}).(*kmeta.GroupMetadataValue).Generation
+	return o.allow(metInterruptedUpgrade, ended > assigned)
+}
+
+// upgradeWithUnsettledPartitions reports whether a member of a classic group has reported a partition that is in no assignment,
+// or is assigned one that its topic no longer has.
+func (o *oracleRun) upgradeWithUnsettledPartitions() bool {
+	assigned, reported := partitions{}, partitions{}
+	for _, m := range o.classicGroup().Members {
+		for topic, numbers := range o.classicAssignment(m.Assignment) {
+			assigned.add(topic, numbers...)
+		}
+		s, _, err := kmeta.ReadSubscription(m.Subscription)
+		o.must(err)
+		for _, t := range s.OwnedPartitions {
+			reported.add(t.Topic, t.Partitions...)
+		}
+	}
+	unsettled := false
+	for t := range o.image.Topics() {
+		gone := func(p int32) bool { return int(p) >= len(t.Partitions) }
+		revoked := func(p int32) bool { return !gone(p) && !slices.Contains(assigned[t.Name], p) }
+		unsettled = unsettled || slices.ContainsFunc(assigned[t.Name], gone) || slices.ContainsFunc(reported[t.Name], revoked)
+	}
+	return o.allow(metUnsettledUpgrade, unsettled)
+}
+
+// heartbeatAfterTopicsChanged reports whether the client is in a consumer group whose epoch is older than one of its topics.
+func (c *oracleClient) heartbeatAfterTopicsChanged() bool {
+	o := c.o
+	if m := o.consumerMember(c.id); m == nil || m.MemberEpoch != c.epoch {
+		return false
+	}
+	topics := map[string]*metadata.Topic{}
+	for _, m := range o.consumerGroup().Members {
+		names := m.SubscribedTopics
+		if pattern := core.Text(m.SubscribedTopicRegex); pattern != "" {
+			key := &kmeta.ConsumerGroupRegularExpressionKey{GroupID: oracleGroup, RegularExpression: pattern}
+			names = o.last(key).(*kmeta.ConsumerGroupRegularExpressionValue).Topics
+		}
+		for _, name := range names {
+			if t := o.image.Topic(name); t != nil {
+				topics[name] = t
+			}
+		}
+	}
+	recorded := o.last(&kmeta.ConsumerGroupMetadataKey{GroupID: oracleGroup}).(*kmeta.ConsumerGroupMetadataValue)
+	return o.allow(metTopicsChanged, core.TopicsHash(topics) != recorded.MetadataHash)
 }
 
 // firstRebalanceMembers are the members of a classic group that has no protocol yet.

@@ -97,6 +97,9 @@ func (s *Shard) replayClassic(name string, v *kmeta.GroupMetadataValue) {
 	switch {
 	case !s.loaded:
 		g.stored = v
+		if g.other != nil { // compaction took its tombstones during this load
+			s.env.Set(name, nil)
+		}
 	case v == nil && g.classic != nil:
 		g.classic.Close()
 		g.classic = nil

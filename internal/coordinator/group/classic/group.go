@@ -426,7 +426,7 @@ func (c *Group) RestoreProtocols(id string, protocols []kmeta.ClassicProtocol) {
 // Dump does nothing: a classic group changes without replay.
 func (c *Group) Dump(io.Writer) {}
 
-// Describe fills in the group for DescribeGroups. Only a stable group shows its protocol and its members' subscriptions.
+// Describe fills in the group for DescribeGroups. Only a stable group shows its protocol, subscriptions and assignments.
 func (c *Group) Describe(d *kmsg.DescribeGroupsResponseGroup) {
 	d.State, d.ProtocolType = c.state.String(), c.protocolType
 	stable := c.state == stateStable
@@ -436,10 +436,11 @@ func (c *Group) Describe(d *kmsg.DescribeGroupsResponseGroup) {
 	for _, m := range c.members {
 		out := kmsg.DescribeGroupsResponseGroupMember{
 			MemberID: m.id, InstanceID: m.instancePtr(), ClientID: m.clientID, ClientHost: m.clientHost,
-			ProtocolMetadata: []byte{}, MemberAssignment: append([]byte{}, m.assignment...),
+			ProtocolMetadata: []byte{}, MemberAssignment: []byte{},
 		}
 		if stable {
 			out.ProtocolMetadata = append(out.ProtocolMetadata, m.metadata(c.protocol)...)
+			out.MemberAssignment = append(out.MemberAssignment, m.assignment...)
 		}
 		d.Members = append(d.Members, out)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/coordinator/group/core"
+	"github.com/quire-log/quire/internal/kmeta"
 )
 
 // rebalanceOrComplete begins a rebalance. If one is being prepared already, it completes it once all members have joined.
@@ -24,10 +25,10 @@ func (c *Group) rebalanceIfStable(now time.Time, cause string) {
 	}
 }
 
+// prepare begins a rebalance. Members keep their last assignments, because cooperative ones go on consuming those partitions.
 func (c *Group) prepare(now time.Time, cause string) core.Effect {
 	if c.state == stateCompleting {
 		for _, m := range c.members {
-			m.assignment = nil
 			if m.sync != nil {
 				c.heartbeat(now, m) // the member could not send heartbeats while its SyncGroup was held
 				c.answerSync(m, kerr.RebalanceInProgress.Code)
@@ -140,7 +141,13 @@ func (c *Group) Sync(now time.Time, req *kmsg.SyncGroupRequest, send func(*kmsg.
 		return refuse(code)
 	case req.Generation != c.generation:
 		return refuse(kerr.IllegalGeneration.Code)
-	case req.ProtocolType != nil && *req.ProtocolType != c.protocolType, req.Protocol != nil && *req.Protocol != c.protocol:
+	case req.ProtocolType != nil && *req.ProtocolType != c.protocolType:
+		return refuse(kerr.InconsistentGroupProtocol.Code)
+	case req.Protocol != nil && *req.Protocol != c.protocol:
+		// Just before a downgrade, the consumer group may have named another of the member's protocols.
+		if slices.ContainsFunc(m.protocols, func(p kmeta.ClassicProtocol) bool { return p.Name == *req.Protocol }) {
+			return refuse(kerr.RebalanceInProgress.Code)
+		}
 		return refuse(kerr.InconsistentGroupProtocol.Code)
 	}
 	switch c.state {
@@ -176,7 +183,6 @@ func (c *Group) Sync(now time.Time, req *kmsg.SyncGroupRequest, send func(*kmsg.
 		}
 		if err != nil {
 			for _, m := range c.members {
-				m.assignment = nil
 				c.answerSync(m, core.CodeOf(err))
 			}
 			c.prepare(now, "the assignment could not be written") // has no effect at once: nobody has joined

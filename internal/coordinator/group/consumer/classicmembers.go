@@ -45,9 +45,21 @@ func (c *Group) classicMember(id string, instance *string) (*member, int16) {
 // mustRejoin reports whether a classic member must rejoin for a new generation. Its JoinGroup also computes a target assignment
 // that is due, because the group may have no other member whose heartbeat would.
 func (c *Group) mustRejoin(now time.Time, m *member) bool {
-	targetDue := c.epoch > c.assignmentEpoch && c.mayAssign(now)
+	targetDue := (c.epoch > c.assignmentEpoch || c.topicsChanged(now)) && c.mayAssign(now)
 	released := m.state == memberUnreleased && !c.waits(m)
 	return m.epoch < c.assignmentEpoch || targetDue || m.state == memberUnrevoked || released
+}
+
+// topicsChanged reports whether a subscribed topic was created, deleted or given more partitions since the group epoch last rose.
+func (c *Group) topicsChanged(now time.Time) bool {
+	if c.hashedAt == c.s.TopicChanges {
+		return false
+	}
+	if d := c.newDraft(now); d.hashOf(d.members()) != c.metadataHash {
+		return true
+	}
+	c.hashedAt = c.s.TopicChanges
+	return false
 }
 
 // waits reports whether another member still owns a partition of m's target assignment.

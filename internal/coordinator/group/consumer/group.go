@@ -94,11 +94,10 @@ type member struct {
 	assignor             *string
 	classic              *kmeta.ClassicMemberMetadata
 
-	epoch, previous   int32
-	state             int8
-	assigned          assignment.Set
-	revoking          assignment.Set
-	described, placed bool // whether the log has its metadata record, and its current assignment record
+	epoch, previous int32
+	state           int8
+	assigned        assignment.Set
+	revoking        assignment.Set
 
 	timers // not durable
 }

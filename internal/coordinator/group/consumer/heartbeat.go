@@ -38,7 +38,7 @@ func (s *Groups) Heartbeat(
 		}
 		return c.leave(now, req, reply)
 	}
-	var before []core.Record // they convert a classic group
+	var converted conversion
 	switch {
 	case c != nil:
 	case g != nil && old == nil:
@@ -47,21 +47,22 @@ func (s *Groups) Heartbeat(
 		return refuse(kerr.GroupIDNotFound.Code, "Group %s not found.", req.Group)
 	case old != nil && old.Active():
 		var err error
-		before, c, err = s.upgrade(strings.Clone(req.Group), old)
+		converted, err = s.upgrade(strings.Clone(req.Group), old)
 		if err != nil {
 			return refuse(kerr.GroupIDNotFound.Code, "Cannot upgrade classic group %s to consumer group because %v.", req.Group, err)
 		}
+		c = converted.group
 	default:
 		c = s.newGroup(strings.Clone(req.Group))
 		if classicInLog {
-			before = []core.Record{classic.Tombstone(c.name)}
+			converted.recs = []core.Record{classic.Tombstone(c.name)}
 		}
 	}
 	d, code, message := c.admit(now, client, req)
 	if code != 0 {
 		return refuse(code, "%s", message)
 	}
-	d.recs = before
+	d.recs, d.bumped = converted.recs, converted.rebalance
 	d.subscribe()
 	d.bump()
 	d.assign()
@@ -87,7 +88,7 @@ func (s *Groups) Heartbeat(
 					g.resolutions()[m.regex] = now
 				}
 			}
-			if len(before) > 0 {
+			if len(converted.recs) > 0 {
 				s.Emit(core.Event{Group: g.name, Kind: core.EventMigrated, Cause: "to the consumer protocol"})
 				g.Loaded(now)
 			}
@@ -161,6 +162,9 @@ func (c *Group) admit(now time.Time, client core.Client, req *kmsg.ConsumerGroup
 		switch {
 		case holder == nil && !joins:
 			return nil, kerr.UnknownMemberID.Code, fmt.Sprintf("Instance id %s is unknown.", *req.InstanceID)
+		case joins && m != nil && m.instance != *req.InstanceID:
+			refused := core.OtherInstance(id, *req.InstanceID)
+			return nil, refused.Code, *refused.Message
 		case holder == nil, holder.id == id:
 		case !joins:
 			return nil, kerr.FencedInstanceID.Code, fmt.Sprintf("Static member %s with instance id %s was fenced.", id, *req.InstanceID)

@@ -31,57 +31,75 @@ var (
 	errCustomAssignor  = errors.New("an unsupported custom assignor is in use. First set a built-in partition.assignment.strategy")
 )
 
-// upgrade returns the records that convert a classic group, and the group that they make.
-func (s *Groups) upgrade(name string, old *classic.Group) ([]core.Record, *Group, error) {
+// A conversion turns a classic group into a consumer group.
+type conversion struct {
+	recs  []core.Record
+	group *Group // what recs make
+	// rebalance says why the classic assignment cannot stay the target. If it is empty, a static member upgrades without a rebalance.
+	rebalance string
+}
+
+// upgrade converts a classic group.
+func (s *Groups) upgrade(name string, old *classic.Group) (conversion, error) {
 	v, protocols := old.Snapshot()
 	switch {
 	case !s.policy("upgrade"):
-		return nil, nil, errUpgradeDisabled
+		return conversion{}, errUpgradeDisabled
 	case v.ProtocolType != kmeta.ConsumerProtocolType:
-		return nil, nil, errNotConsumers
+		return conversion{}, errNotConsumers
 	case len(v.Members) > s.config.MaxSize:
-		return nil, nil, errTooLarge
+		return conversion{}, errTooLarge
 	}
-	recs := []core.Record{classic.Tombstone(name)}
+	image := s.Image()
 	var members []*member
-	var targets, currents []core.Record
 	for i := range v.Members {
-		m, err := upgradeMember(s.Image(), &v.Members[i], protocols[i], v.Generation)
+		m, err := upgradeMember(image, &v.Members[i], selectedFirst(protocols[i], core.Text(v.Protocol)), v.Generation)
 		if err != nil {
-			return nil, nil, err
+			return conversion{}, err
 		}
 		members = append(members, m)
-		recs = append(recs, m.record(name))
+	}
+	contested := settleOwners(members)
+	topics := subscribedTopics(image, members)
+	to := conversion{recs: []core.Record{classic.Tombstone(name)}, group: s.newGroup(name)}
+	if !old.Stable() || contested || !fullyAssigned(topics, members) {
+		to.rebalance = "the classic group had no valid assignment"
+	}
+
+	var targets, currents []core.Record
+	for _, m := range members {
+		to.recs = append(to.recs, m.record(name))
 		targets = append(targets, targetRecord(name, m.id, m.assigned))
 		currents = append(currents, m.currentRecord(name))
 	}
-	// With the hash of its topics, the classic assignment stays the target, and a static member upgrades without a rebalance.
-	var hash int64
-	if topics := subscribedTopics(s.Image(), members); old.Stable() && fullyAssigned(topics, members) {
-		hash = core.TopicsHash(topics)
-	}
-	recs = append(recs, epochRecord(name, v.Generation, hash))
-	recs = append(append(recs, targets...), core.NewRecord(&kmeta.ConsumerGroupTargetAssignmentMetadataKey{GroupID: name},
+	to.recs = append(to.recs, epochRecord(name, v.Generation, core.TopicsHash(topics)))
+	to.recs = append(append(to.recs, targets...), core.NewRecord(&kmeta.ConsumerGroupTargetAssignmentMetadataKey{GroupID: name},
 		&kmeta.ConsumerGroupTargetAssignmentMetadataValue{AssignmentEpoch: v.Generation}, 0))
-	recs = append(recs, currents...)
-	c := s.newGroup(name)
-	for _, r := range recs {
+	to.recs = append(to.recs, currents...)
+	for _, r := range to.recs {
 		key, value, err := r.Decode()
 		if err != nil {
-			return nil, nil, err
+			return conversion{}, err
 		}
-		s.replay(key, value, func(string) *Group { return c })
+		s.replay(key, value, func(string) *Group { return to.group })
 	}
-	return recs, c, nil
+	return to, nil
+}
+
+// selectedFirst moves the group's protocol to the front. The member's next SyncGroup names that protocol, and a consumer group
+// expects the member's first one.
+func selectedFirst(protocols []kmeta.ClassicProtocol, selected string) []kmeta.ClassicProtocol {
+	i := slices.IndexFunc(protocols, func(p kmeta.ClassicProtocol) bool { return p.Name == selected })
+	if i < 0 {
+		return protocols
+	}
+	return slices.Concat(protocols[i:i+1], protocols[:i], protocols[i+1:])
 }
 
 // upgradeMember converts a member of a classic group. If its assignment cannot be read, others might be given its partitions.
+// All partitions that it reported in its last JoinGroup count as pending revocation, until settleOwners has seen the other members.
 func upgradeMember(image *metadata.Image, m *kmeta.ClassicMember, protocols []kmeta.ClassicProtocol, generation int32) (*member, error) {
-	subscription := m.Subscription
-	if subscription == nil {
-		subscription = protocols[0].Metadata // it joined before a protocol was chosen
-	}
-	sub, _, err := kmeta.ReadSubscription(subscription)
+	sub, _, err := kmeta.ReadSubscription(protocols[0].Metadata)
 	if err != nil {
 		return nil, errMalformed
 	}
@@ -99,8 +117,34 @@ func upgradeMember(image *metadata.Image, m *kmeta.ClassicMember, protocols []km
 		id: m.MemberID, instance: core.Text(m.GroupInstanceID), rack: sub.RackID, clientID: m.ClientID, clientHost: m.ClientHost,
 		topics: sortedTopics(sub.Topics), rebalanceTimeoutMs: m.RebalanceTimeout,
 		classic: &kmeta.ClassicMemberMetadata{SessionTimeoutMs: m.SessionTimeout, SupportedProtocols: protocols},
-		epoch:   generation, previous: generation, assigned: named(image, a.AssignedPartitions, generation), revoking: assignment.Set{},
+		epoch:   generation, previous: generation,
+		assigned: named(image, a.AssignedPartitions, generation), revoking: named(image, sub.OwnedPartitions, generation),
 	}, nil
+}
+
+// settleOwners leaves each partition with the first member that has it assigned, or else with the first that reported it.
+// The latter happens between two rounds of a cooperative rebalance: the partition is in no assignment, and is still consumed.
+// contested means that the classic leader had assigned a partition twice. keeps I3
+func settleOwners(members []*member) (contested bool) {
+	taken := map[kmeta.TopicIDPartition]bool{}
+	take := func(topic kmeta.UUID, partition int32) bool {
+		id := kmeta.TopicIDPartition{TopicID: topic, Partition: partition}
+		free := !taken[id]
+		taken[id] = true
+		return free
+	}
+	for _, m := range members {
+		kept := m.assigned.Where(take)
+		contested = contested || !kept.Same(m.assigned)
+		m.assigned = kept
+	}
+	for _, m := range members {
+		m.revoking = m.revoking.Where(take)
+		if len(m.revoking) > 0 {
+			m.state = memberUnrevoked
+		}
+	}
+	return contested
 }
 
 // subscribedTopics are the existing topics that members subscribe to by name.
@@ -131,13 +175,15 @@ func sortedTopics(topics []string) []string {
 	return slices.Compact(topics)
 }
 
-// named converts partitions that are given by topic name to a Set. It leaves out topics that do not exist.
+// named converts partitions that are given by topic name to a Set. It leaves out topics and partitions that do not exist.
 func named(image *metadata.Image, in []kmeta.ConsumerTopicPartitions, epoch int32) assignment.Set {
 	var g assignment.Builder
 	for _, tp := range in {
 		if t := image.Topic(tp.Topic); t != nil {
 			for _, partition := range tp.Partitions {
-				g.Add(t.ID, partition, epoch)
+				if partition >= 0 && int(partition) < len(t.Partitions) {
+					g.Add(t.ID, partition, epoch)
+				}
 			}
 		}
 	}

@@ -44,6 +44,8 @@ func (s *Groups) replay(key kmeta.Key, value kmeta.Value, group func(name string
 			c.assignmentEpoch, c.assignedMs = 0, 0
 			if v, ok := value.(*kmeta.ConsumerGroupTargetAssignmentMetadataValue); ok {
 				c.assignmentEpoch, c.assignedMs = v.AssignmentEpoch, v.AssignmentTimestamp
+			} else {
+				clear(c.target)
 			}
 		}
 	case *kmeta.ConsumerGroupTargetAssignmentMemberKey:
@@ -86,17 +88,13 @@ func (c *Group) memberOf(id string) *member {
 
 func (c *Group) replayMember(id string, v *kmeta.ConsumerGroupMemberMetadataValue) {
 	if v == nil {
-		if m := c.members[id]; m != nil {
-			m.described = false
-			c.dropIfUnrecorded(m)
-		}
+		c.drop(id)
 		return
 	}
 	m := c.memberOf(id)
 	if m.instance != "" && c.static[m.instance] == id {
 		delete(c.static, m.instance)
 	}
-	m.described = true
 	c.intern(v)
 	m.instance = core.Text(v.InstanceID)
 	m.rack = v.RackID
@@ -144,11 +142,8 @@ func (c *Group) replayCurrent(id string, v *kmeta.ConsumerGroupCurrentMemberAssi
 		m.state = memberStable
 		m.assigned = assignment.Set{}
 		m.revoking = assignment.Set{}
-		m.placed = false
-		c.dropIfUnrecorded(m)
-		return
+		return // the member's tombstone follows
 	}
-	m.placed = true
 	m.epoch = v.MemberEpoch
 	m.previous = v.PreviousMemberEpoch
 	m.state = v.State
@@ -180,11 +175,14 @@ func (c *Group) disown(m *member) {
 	}
 }
 
-// dropIfUnrecorded removes a member once both its metadata and its current assignment have been deleted from the log.
-func (c *Group) dropIfUnrecorded(m *member) {
-	if m.described || m.placed {
+// drop removes a member with its partitions and its target. Compaction may have taken their own tombstones during a load.
+func (c *Group) drop(id string) {
+	delete(c.target, id)
+	m := c.members[id]
+	if m == nil {
 		return
 	}
+	c.disown(m)
 	c.stopTimers(m)
 	if m.instance != "" && c.static[m.instance] == m.id {
 		delete(c.static, m.instance)

@@ -102,3 +102,8 @@ func CodeOf(err error) int16 {
 	}
 	return kerr.UnknownServerError.Code
 }
+
+// OtherInstance refuses a member that rejoins with an instance id that it did not have.
+func OtherInstance(member, instance string) Refusal {
+	return Refuse(kerr.InvalidRequest.Code, "Member %s is in the group without instance id %s, and cannot take it.", member, instance)
+}

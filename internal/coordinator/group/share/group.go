@@ -115,6 +115,7 @@ func (s *Groups) Replay(key kmeta.Key, value kmeta.Value) bool {
 		} else if m := g.members[k.MemberID]; m != nil {
 			s.Stop(m.session)
 			delete(g.members, k.MemberID)
+			delete(g.target, k.MemberID)
 		}
 	case *kmeta.ShareGroupCurrentMemberAssignmentKey:
 		// Its tombstone is followed by the member's.
@@ -129,6 +130,8 @@ func (s *Groups) Replay(key kmeta.Key, value kmeta.Value) bool {
 		g.assignmentEpoch, g.assignedMs = core.NewGroupEpoch, 0
 		if v, ok := value.(*kmeta.ShareGroupTargetAssignmentMetadataValue); ok {
 			g.assignmentEpoch, g.assignedMs = v.AssignmentEpoch, v.AssignmentTimestamp
+		} else {
+			clear(g.target)
 		}
 	case *kmeta.ShareGroupTargetAssignmentMemberKey:
 		g := group(k.GroupID)

@@ -37,11 +37,16 @@ func (d *draft) add(k kmeta.Key, v kmeta.Value) { d.recs = append(d.recs, core.N
 func (d *draft) checkTopology(req *kmsg.StreamsGroupHeartbeatRequest) core.Refusal {
 	if req.Topology != nil {
 		switch t := topology.TopologyOf(req.Topology); {
+		case t.Epoch < 0:
+			return core.Refuse(kerr.StreamsInvalidTopology.Code, "The topology epoch is %d, but must not be negative.", t.Epoch)
 		case d.topology == nil:
 			d.topology = t
 			d.add(&kmeta.StreamsGroupTopologyKey{GroupID: d.name}, t)
-		case t.Epoch >= d.topology.Epoch && !topology.Equal(t, d.topology):
+		case t.Epoch > d.topology.Epoch:
 			return core.Refuse(kerr.InvalidRequest.Code, "Topology updates are not supported yet.")
+		case t.Epoch == d.topology.Epoch && !topology.Equal(t, d.topology):
+			return core.Refuse(kerr.StreamsInvalidTopologyEpoch.Code,
+				"The group has another topology with epoch %d. All its members must run the same topology.", t.Epoch)
 		}
 	}
 	if d.topology == nil {
@@ -70,7 +75,9 @@ func (d *draft) update(now time.Time, client core.Client, req *kmsg.StreamsGroup
 	m.InstanceID = cmp.Or(req.InstanceID, m.InstanceID)
 	m.ClientID = client.ID
 	m.ClientHost = client.Host
-	m.RackID = cmp.Or(req.RackID, m.RackID)
+	if req.RackID != nil || req.MemberEpoch == 0 {
+		m.RackID = req.RackID
+	}
 	m.ProcessID = *cmp.Or(req.ProcessID, &m.ProcessID)
 	if req.RebalanceTimeoutMillis != -1 {
 		m.RebalanceTimeoutMs = req.RebalanceTimeoutMillis

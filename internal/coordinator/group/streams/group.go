@@ -127,6 +127,8 @@ func (s *Groups) Replay(key kmeta.Key, value kmeta.Value) bool {
 		g.assignmentEpoch, g.assignedMs = core.NewGroupEpoch, 0
 		if v, ok := value.(*kmeta.StreamsGroupTargetAssignmentMetadataValue); ok {
 			g.assignmentEpoch, g.assignedMs = v.AssignmentEpoch, v.AssignmentTimestamp
+		} else {
+			clear(g.target)
 		}
 	case *kmeta.StreamsGroupTargetAssignmentMemberKey:
 		g := group(k.GroupID)
@@ -147,6 +149,7 @@ func (g *Group) replayMember(id string, v *kmeta.StreamsGroupMemberMetadataValue
 	} else {
 		g.s.Stop(m.session, m.revocation)
 		delete(g.members, id)
+		delete(g.target, id)
 	}
 	g.changed(m)
 	if len(g.members) == 0 {
@@ -316,9 +319,12 @@ func (s *Groups) Describe(name string) kmsg.StreamsGroupDescribeResponseGroup {
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m := g.members[id]
+		held := topology.Tasks{} // it runs a task until it has revoked it
+		maps.Copy(held, m.assigned)
+		maps.Copy(held, m.revoking)
 		out := kmsg.StreamsGroupDescribeResponseGroupMember{
 			MemberID: id, MemberEpoch: m.epoch, InstanceID: m.InstanceID, RackID: m.RackID, ClientID: m.ClientID, ClientHost: m.ClientHost,
-			TopologyEpoch: m.TopologyEpoch, ProcessID: m.ProcessID, Assignment: m.assigned.Describe(),
+			TopologyEpoch: m.TopologyEpoch, ProcessID: m.ProcessID, Assignment: held.Describe(),
 			TargetAssignment: g.target[id].Describe(),
 			TaskOffsets:      m.offsets, TaskEndOffsets: m.endOffsets,
 		}

@@ -11,6 +11,9 @@ import (
 
 // claimInstance checks that the member may use an instance id. One that joins takes the place of the member that left with it.
 func (d *draft) claimInstance(instance string, joins bool) core.Refusal {
+	if m := d.members[d.id]; joins && m != nil && core.Text(m.InstanceID) != instance {
+		return core.OtherInstance(d.id, instance)
+	}
 	var owner string
 	for id, m := range d.members {
 		if m.InstanceID != nil && *m.InstanceID == instance {
@@ -24,7 +27,7 @@ func (d *draft) claimInstance(instance string, joins bool) core.Refusal {
 	case !joins:
 		return core.Refuse(kerr.FencedInstanceID.Code,
 			"Static member %s with instance id %s was fenced by member %s.", d.id, instance, owner)
-	case old.epoch != core.StaticLeaveEpoch || (owner != d.id && d.members[d.id] != nil):
+	case old.epoch != core.StaticLeaveEpoch:
 		return core.Refuse(kerr.UnreleasedInstanceID.Code,
 			"Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.",
 			d.id, instance, owner)

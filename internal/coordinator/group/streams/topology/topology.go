@@ -45,12 +45,29 @@ func sorted(t *Topology) []kmeta.Subtopology {
 	})
 }
 
-// Equal compares topologies, whatever the order of their subtopologies.
+// Equal compares topologies, whatever the order of their subtopologies, their copartition groups, and the topics of those groups.
 func Equal(a, b *Topology) bool {
 	encode := func(t *Topology) []byte {
-		return kmeta.AppendVersioned(nil, &Topology{Epoch: t.Epoch, Subtopologies: sorted(t)}, 0)
+		subtopologies := sorted(t)
+		for i, s := range subtopologies {
+			subtopologies[i].CopartitionGroups = sortedGroups(s.CopartitionGroups)
+		}
+		return kmeta.AppendVersioned(nil, &Topology{Epoch: t.Epoch, Subtopologies: subtopologies}, 0)
 	}
 	return bytes.Equal(encode(a), encode(b))
+}
+
+// sortedGroups returns a sorted copy.
+func sortedGroups(in []kmeta.CopartitionGroup) []kmeta.CopartitionGroup {
+	groups := convert(in, func(g kmeta.CopartitionGroup) kmeta.CopartitionGroup {
+		g.SourceTopics = slices.Sorted(slices.Values(g.SourceTopics))
+		g.RepartitionSourceTopics = slices.Sorted(slices.Values(g.RepartitionSourceTopics))
+		return g
+	})
+	slices.SortFunc(groups, func(a, b kmeta.CopartitionGroup) int {
+		return cmp.Or(slices.Compare(a.SourceTopics, b.SourceTopics), slices.Compare(a.RepartitionSourceTopics, b.RepartitionSourceTopics))
+	})
+	return groups
 }
 
 func names(topics []kmeta.StreamsTopic) []string {
