@@ -18,12 +18,7 @@ func (h *Groups) handleSyncGroup(_ context.Context, req *wire.Request) wire.Resp
 		return wire.Close(err)
 	}
 	answer := func(resp *kmsg.SyncGroupResponse, code *kerr.Error) wire.Response {
-		if code != nil {
-			resp = r.ResponseKind().(*kmsg.SyncGroupResponse)
-			resp.ErrorCode, resp.MemberAssignment = code.Code, []byte{}
-		}
-		resp.Version = r.Version
-		return wire.Reply(resp)
+		return wire.Reply(syncResponse(r.Version, resp, code))
 	}
 	if r.Version >= 5 && (r.ProtocolType == nil || r.Protocol == nil) { // both are required from v5 on
 		return answer(nil, kerr.InconsistentGroupProtocol)
@@ -32,4 +27,17 @@ func (h *Groups) handleSyncGroup(_ context.Context, req *wire.Request) wire.Resp
 		return answer(nil, kerr.GroupAuthorizationFailed)
 	}
 	return later(h.Coordinator.SyncGroup(&r), answer)
+}
+
+// syncResponse is the group's response, or else one with the coordinator's code. A member is told to rejoin while the coordinator
+// loads, because Java's consumer and Connect's worker take COORDINATOR_LOAD_IN_PROGRESS for fatal in this response.
+func syncResponse(version int16, resp *kmsg.SyncGroupResponse, code *kerr.Error) *kmsg.SyncGroupResponse {
+	if code != nil {
+		resp = &kmsg.SyncGroupResponse{ErrorCode: code.Code, MemberAssignment: []byte{}}
+	}
+	if resp.ErrorCode == kerr.CoordinatorLoadInProgress.Code {
+		resp.ErrorCode = kerr.RebalanceInProgress.Code
+	}
+	resp.Version = version
+	return resp
 }
