@@ -64,7 +64,13 @@ func (h *Shares) serveMember(
 	if err := h.admitMember(req, group, member); err != nil {
 		return sharefetch.Response{}, err
 	}
-	if f := r.Fetch; f != nil && r.Renew && (f.MaxWait != 0 || f.MinBytes != 0 || f.MaxBytes != 0 || f.MaxRecords != 0) {
+	switch f := r.Fetch; {
+	case f == nil:
+	case f.MaxRecords < 0:
+		return sharefetch.Response{}, invalidShareRequest("MaxRecords must not be negative.")
+	case f.AcquireMode != sharefetch.BatchOptimized && f.AcquireMode != sharefetch.RecordLimit:
+		return sharefetch.Response{}, invalidShareRequest("ShareAcquireMode must be 0 or 1.")
+	case r.Renew && (f.MaxWait != 0 || f.MinBytes != 0 || f.MaxBytes != 0 || f.MaxRecords != 0):
 		return sharefetch.Response{}, invalidShareRequest("With IsRenewAck, MaxWaitMs, MinBytes, MaxBytes and MaxRecords must be 0.")
 	}
 	r.Group = *group

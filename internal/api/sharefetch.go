@@ -14,9 +14,6 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// recordLimitMode is the ShareAcquireMode in which MaxRecords is a strict limit.
-const recordLimitMode = 1
-
 // ShareFetch, versions 1-2: v2 adds the acquire mode and renewals. Package sharefetch describes the behaviour.
 // As in Fetch, the response is encoded by hand around regions of segment files.
 func (h *Shares) handleFetch(ctx context.Context, req *wire.Request) wire.Response {
@@ -27,7 +24,7 @@ func (h *Shares) handleFetch(ctx context.Context, req *wire.Request) wire.Respon
 	in := sharefetch.Request{Epoch: r.ShareSessionEpoch, Renew: r.IsRenewAck, Fetch: &sharefetch.Fetch{
 		MaxWait: time.Duration(r.MaxWaitMillis) * time.Millisecond, MinBytes: int64(r.MinBytes),
 		MaxBytes:   int64(min(r.MaxBytes, h.fetchQuotaBytes(req))),
-		MaxRecords: int64(r.MaxRecords), BatchSize: int64(r.BatchSize), Strict: r.ShareAcquireMode == recordLimitMode,
+		MaxRecords: int64(r.MaxRecords), BatchSize: int64(r.BatchSize), AcquireMode: r.ShareAcquireMode,
 	}}
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {

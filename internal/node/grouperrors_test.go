@@ -46,3 +46,16 @@ func TestGroupErrorsSayWhyShareGroupsAreDisabled(t *testing.T) {
 		t.Errorf("ShareGroupDescribe: %+v", g)
 	}
 }
+
+func TestGroupErrorsOfAnInvalidShareFetch(t *testing.T) {
+	n, c := shareNode(t)
+	c.put("t", pack(t, nil, "a"))
+	m := joinShare(t, n, "m", fromEarliest)
+	negative, unknownMode := m.fetchRequest(), m.fetchRequest()
+	negative.MaxRecords = -1
+	unknownMode.ShareSessionEpoch, unknownMode.ShareAcquireMode = 0, 2
+	m.expects(negative, kerr.InvalidRequest)
+	m.expects(unknownMode, kerr.InvalidRequest)
+	m.epoch = 0
+	m.gets("0-0x1")
+}

@@ -89,7 +89,7 @@ func (c *call) pass(entries []*entry, last bool) (done, unfinished bool) {
 	if !last && !c.hasBytes(entries, min(f.MinBytes, bytesLeft)) {
 		return false, false
 	}
-	d := sharepartition.Demand{Member: c.s.member, MaxRecords: f.MaxRecords, BatchSize: f.BatchSize, Strict: f.Strict}
+	d := sharepartition.Demand{Member: c.s.member, MaxRecords: f.MaxRecords, BatchSize: f.BatchSize, Strict: f.AcquireMode == RecordLimit}
 	var v logView
 	remoteDeadline := time.Now().Add(remoteWaitPerPass)
 	for _, e := range entries {

@@ -39,12 +39,18 @@ type PartitionRequest struct {
 	Acks []sharepartition.Ack
 }
 
+// The acquire modes of a Fetch.
+const (
+	BatchOptimized int8 = iota
+	RecordLimit         // MaxRecords is a strict limit
+)
+
 // Fetch is the part of a request that only ShareFetch has.
 type Fetch struct {
 	MaxWait               time.Duration
 	MinBytes, MaxBytes    int64
 	MaxRecords, BatchSize int64
-	Strict                bool // the record_limit acquire mode
+	AcquireMode           int8
 	Forget                []kmeta.TopicIDPartition
 }
 
