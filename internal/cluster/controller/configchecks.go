@@ -160,7 +160,20 @@ func (c *Controller) checkValues(img *metadata.Image, ch *configChange, after ma
 		if ch.name == "" {
 			return refuse(kerr.InvalidRequest, "Default group resources are not allowed.")
 		}
-		return config.ValidateGroup(after, c.Layers(img, c.options.NodeID))
+		if err := config.ValidateGroup(after, c.Layers(img, c.options.NodeID)); err != nil {
+			return err
+		}
+		return checkDeadLetterTopic(after)
+	}
+	return nil
+}
+
+// checkDeadLetterTopic refuses a group's dead-letter topic if no topic can have its name.
+func checkDeadLetterTopic(overrides map[string]string) error {
+	const key = "errors.deadletterqueue.topic.name"
+	name := strings.TrimSpace(overrides[key])
+	if invalid, ok := errors.AsType[*refusal](CheckTopicName(name)); ok && name != "" {
+		return refuse(kerr.InvalidConfig, key+": "+invalid.message)
 	}
 	return nil
 }
