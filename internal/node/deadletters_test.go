@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -77,6 +79,33 @@ func TestDeadLetters(t *testing.T) {
 		"e topic=t partition=0 offset=4 group=q delivery.count=2 message=Offset delivery count exceeded the threshold.")
 	pageHas(t, n, "/metrics", `quire_share_dead_letters_total{group="q",outcome="written"} 3`, `quire_findings{kind="dead_letters"} 0`)
 	must.Eventually(t, "nothing is left in memory", func() bool { return n.broker.coordinators.shares.fetches.Stats().Partitions == 0 })
+}
+
+func TestDeadLettersHaveTheHeadersOfTheirRecords(t *testing.T) {
+	guardtest.Expect(t, guard.DeadLetterLoss)
+	n, c := deadLetterNode(t)
+	c.topic("dlq.t", 1, forLetters, "true", "max.message.bytes", "1000")
+	c.put("t", pack(t, func(b *record.Builder) {
+		now := time.Now().UnixMilli()
+		b.Add(record.Record{Timestamp: now, Value: []byte("a"), Headers: []record.Header{
+			{Key: "trace", Value: []byte("17")}, {Key: "__dlq.errors.offset", Value: []byte("99")}, {Key: "trace", Value: []byte("18")},
+		}})
+		b.Add(record.Record{Timestamp: now, Headers: []record.Header{{Key: "too large", Value: make([]byte, 900)}}})
+	}, "c"))
+	m := joinShare(t, n, "m", fromEarliest, toLetters, withCopies)
+	m.gets("0-2x1")
+	m.expects(m.ackRequest(0, sharepartition.Reject, sharepartition.Reject, sharepartition.Reject), nil)
+	m.lettersAre(t, n, rejectedLetter("a trace=17 trace=18", 0), rejectedLetter("", 1), rejectedLetter("c", 2))
+}
+
+func TestADeadLetterTopicNeedsAValidName(t *testing.T) {
+	n, _ := shareNode(t)
+	for name, want := range map[string]int16{"dlq.no good": kerr.InvalidConfig.Code, "..": kerr.InvalidConfig.Code, "dlq.t": 0, "": 0} {
+		code, message := alter(n, kmsg.ConfigResourceTypeGroupConfig, "q", false, "errors.deadletterqueue.topic.name="+name)
+		if code != want {
+			t.Errorf("%q: code %d (%s), want %d", name, code, message, want)
+		}
+	}
 }
 
 func TestNoDeadLettersBeforeTheFeature(t *testing.T) {

@@ -1,5 +1,5 @@
 // Package redrive sends the dead letters of a share group back to their topics, for quire group redrive and the console.
-// It is a client, and acts with its caller's permissions. A dead letter lacks its record's headers, so each original is read again.
+// It is a client, and acts with its caller's permissions. A dead letter need not have a copy, so each original is read again.
 //
 //	I1  the progress is the committed offsets of deadletter.ProgressGroup on the dead-letter topic. It passes a dead letter only
 //	    after all in-sync replicas have the record, or after the original was found to be gone. So an interrupted run loses none,

@@ -1,7 +1,6 @@
 package deadletter
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 
@@ -41,7 +40,7 @@ type copier struct {
 	broken error // why the current batch cannot be decoded, although its checksum is valid
 }
 
-// fill gives a letter its key and value, or its noCopy. Any failure to read is an error, and the caller tries again. That includes
+// fill gives a letter its copy, or its noCopy. Any failure to read is an error, and the caller tries again. That includes
 // damage, which the scrub either repairs from another replica, or cuts out and reports as a loss. keeps I4
 func (c *copier) fill(l *letter) error {
 	for l.Offset >= c.end {
@@ -60,7 +59,7 @@ func (c *copier) fill(l *letter) error {
 	}
 	switch r := c.reader.Record(); {
 	case c.ahead && r.Offset == l.Offset:
-		l.Key, l.Value = bytes.Clone(r.Key), bytes.Clone(r.Value)
+		l.copyFrom(r)
 	case c.broken != nil:
 		l.noCopy = &Refusal{c.broken, "read the record in the source topic"}
 	default:

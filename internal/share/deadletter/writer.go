@@ -169,8 +169,8 @@ func (x *write) send(ctx context.Context, letters []letter) error {
 			return err
 		}
 		return x.send(ctx, letters[half:])
-	case tooLarge && len(l.Key)+len(l.Value) > 0:
-		l.Key, l.Value, l.noCopy = nil, nil, &Refusal{err, "raise the topic's max.message.bytes"}
+	case tooLarge && l.hasCopy():
+		l.dropCopy(&Refusal{err, "raise the topic's max.message.bytes"})
 		return x.send(ctx, letters)
 	case tooLarge:
 		x.dropped(int64(l.Offset), int64(l.Offset), &Refusal{err, "raise the topic's max.message.bytes"})
