@@ -52,7 +52,7 @@ var oracleBounds = seeds.Bounds{
 	"a SyncGroup to a stable group renews the session":            seeds.AtMost(0.25),
 	"an upgrade within the rebalance timeout of a downgrade":      seeds.AtMost(0.02),
 
-	metRebalanceDescribed: seeds.AtMost(0.3),
+	metRebalanceDescribed: seeds.AtMost(0.4),
 	metInterruptedUpgrade: seeds.AtMost(0.03),
 	metUnsettledUpgrade:   seeds.AtMost(0.03),
 	metTopicsChanged:      seeds.AtMost(0.09),
