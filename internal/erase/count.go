@@ -11,6 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/batchfile"
 )
@@ -37,6 +38,10 @@ func countReadable(ctx context.Context, log *storage.Log, set *erasedkeys.Set, p
 	start := log.StartOffset()
 	f := set.Filter(c.Partition)
 	f.Pace = pace
+	c.TextKeys = true
+	f.Seen = func(key, keySchema []byte) {
+		c.TextKeys = c.TextKeys && !serde.Field{Data: key, Header: keySchema}.IsEncoded()
+	}
 	f.Found = func(d erasedkeys.Digest, at storage.Offset, keySchema []byte) {
 		if at < start {
 			return

@@ -43,6 +43,8 @@ type Answer struct {
 	Requests []Summary         `json:"requests,omitempty"`
 	Replicas []Replica         `json:"replicas,omitempty"`
 	Strays   []stray.Directory `json:"strays,omitempty"` // Message says what was not searched or not removed
+	// Unreached answers OpVerify. It has a sentence for each copy of the topic that is known to be outside the cluster.
+	Unreached []string `json:"unreached,omitempty"`
 	Progress
 }
 
@@ -92,6 +94,7 @@ func (e *Eraser) Answer(ctx context.Context, q Query, allowed func(topic string)
 		a.Progress, err = e.Count(ctx, q.Scan, request)
 	case q.Op == OpVerify && len(q.Scan) <= nameMax:
 		a.Progress, err = e.Verify(ctx, q.Scan, topic, q.TopicID)
+		a.Unreached = unreached(img, q.TopicID)
 	case q.Op == OpCheckTombstones:
 		err = check(ctx, topic, q.tombstoneKeys)
 	default:

@@ -28,6 +28,8 @@ type Copy struct {
 	Error     string `json:"error,omitempty"`  // why Records may be too low
 	// KeySchemas has Tombstone.KeySchema for each key that has one, by the position of its digest among Keys. Only Count sets it.
 	KeySchemas map[int][]byte `json:"key_schemas,omitempty"`
+	// TextKeys means that Count has met no key that is encoded; see serde.Field.IsEncoded. 0.8.0 never sets it.
+	TextKeys bool `json:"text_keys,omitempty"`
 	// Whole means that a directory was also searched beyond the end positions of the requests. Older releases stop at them.
 	Whole bool `json:"whole,omitempty"`
 }

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
 )
@@ -71,6 +73,17 @@ func (d Decoded) BySchema() bool {
 	return d.SchemaID != 0 || d.Message != "" || d.Format == Schema || d.Format == Avro || d.Format == JSONSchema
 }
 
+// Texts returns what a user can write to mean the decoded data: its JSON, and a string also without its quotes.
+func (d Decoded) Texts() [][]byte {
+	if d.JSON == nil {
+		return nil
+	}
+	if parsed := gjson.ParseBytes(d.JSON); parsed.Type == gjson.String {
+		return [][]byte{d.JSON, []byte(parsed.Str)}
+	}
+	return [][]byte{d.JSON}
+}
+
 // WhyNoJSON returns the reason why data, which d was decoded from, has no JSON for a Filter to test.
 // It returns nil if there is JSON, or data is null.
 func (d Decoded) WhyNoJSON(data []byte) error {
@@ -102,6 +115,11 @@ func (f Field) NeedsRegistry(format Format) bool {
 	}
 	_, internal := internalLog(f.Topic)
 	return format == Schema || !internal
+}
+
+// IsEncoded reports whether the Texts of the decoded field can differ from its bytes.
+func (f Field) IsEncoded() bool {
+	return len(f.Data) > 0 && (f.Header != nil || f.Data[0] == '"' || !IsText(f.Data))
 }
 
 // SchemaHeader names the header in which a serializer may put the schema's id.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -240,7 +241,8 @@ func (m *Manager) setEraseFailure(id namedPartition, err error) {
 }
 
 // CountErased reads every remote segment of a partition that set may cover, and returns how many records f erases from them.
-// tiered is false if the partition has no remote segment.
+// tiered is false if the partition has no remote segment. In a versioned bucket it also deletes the old versions of the partition's
+// objects, which no scan reaches.
 func (m *Manager) CountErased(
 	ctx context.Context, p *replica.Partition, set *erasedkeys.Set, f *erasedkeys.Filter,
 ) (total int64, tiered bool, failed error) {
@@ -248,7 +250,23 @@ func (m *Manager) CountErased(
 	if c == nil || err != nil {
 		return 0, err != nil, err
 	}
-	return m.countErasedSegments(ctx, c, id, set, f)
+	total, tiered, failed = m.countErasedSegments(ctx, c, id, set, f)
+	if log := p.Log(); failed == nil && (tiered || (log != nil && log.Config().Tiered)) {
+		failed = m.deleteOldVersions(ctx, c, id)
+	}
+	return total, tiered || failed != nil, failed
+}
+
+// deleteOldVersions spares the segments that the log has. If somebody has deleted one by mistake, its old version is the only copy.
+func (t *tier) deleteOldVersions(ctx context.Context, c *catalog, id namedPartition) error {
+	inUse := map[string]bool{}
+	for _, s := range c.segments(id, segment.isFinished) {
+		inUse[id.key(s.Segment, "")] = true
+	}
+	return objectstore.DeleteOldVersions(ctx, t.store, id.dir(), func(key string) bool {
+		name, _, _ := strings.Cut(path.Base(key), ".")
+		return inUse[id.dir()+"/"+name]
+	})
 }
 
 func (t *tier) countErasedSegments(

@@ -30,7 +30,12 @@ const smallObjectMax = 256 << 20
 
 // key returns the key of one of a segment's objects in the store.
 func (p namedPartition) key(s *remotelog.Segment, suffix string) string {
-	return fmt.Sprintf("%.200s-%d-%s/%020d-%s%s", p.Topic, p.Partition, p.topicID, s.Base, kmeta.UUID(s.ID), suffix)
+	return fmt.Sprintf("%s/%020d-%s%s", p.dir(), s.Base, kmeta.UUID(s.ID), suffix)
+}
+
+// dir returns the directory that has all objects of the partition.
+func (p namedPartition) dir() string {
+	return fmt.Sprintf("%.200s-%d-%s", p.Topic, p.Partition, p.topicID)
 }
 
 type digest struct {

@@ -19,8 +19,9 @@ import (
 // A cluster is the brokers of one command.
 type cluster struct {
 	*eraseclient.Cluster
-	admin *client.Admin
-	close func()
+	admin  *client.Admin
+	direct *client.Direct
+	close  func()
 }
 
 func openCluster(ctx context.Context, env command.Env, a *client.Admin) (*cluster, error) {
@@ -37,7 +38,7 @@ func openCluster(ctx context.Context, env command.Env, a *client.Admin) (*cluste
 		closePool()
 		return nil, err
 	}
-	return &cluster{c, a, closePool}, nil
+	return &cluster{c, a, direct, closePool}, nil
 }
 
 // brokers is the eraseclient.Client of a command.

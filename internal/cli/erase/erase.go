@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -23,7 +24,8 @@ import (
 
 const about = `Removes every record that has one of the keys, up to the present end of the topic, from all replicas and the remote store.
 All other records keep their offsets. It shows the count and asks. It then scans every copy again, and exits with 0 only if
-none has such a record. It needs Delete on the topic.`
+none has such a record. A key also matches by its decoded form, such as an Avro string or a number, as in quire consume.
+It needs Delete on the topic. If the topic has keys that are not text, it also needs Read, or --key-format hex or base64.`
 
 const example = `  quire erase --topic orders --key customer-17
   quire erase --topic orders --keys-file keys.txt --yes
@@ -65,6 +67,9 @@ type eraseCommand struct {
 	*cluster
 	keyList
 	topic                  string
+	registryURL            *string
+	forms                  []form // of the keys, in the order of the request's digests
+	undecoded              error  // see keySearch
 	tombstone, dryRun, yes bool
 	found                  int64     // records, by the leaders' count
 	countedAll             bool      // found lacks no partition
@@ -90,6 +95,7 @@ func Command(env command.Env) *cobra.Command {
 	command.Offer(e.Flags(), "key-format", "text", "hex", "base64")
 	e.Flags().BoolVar(&e.tombstone, "tombstone", false,
 		"on a compacted topic, then write a tombstone for each key that was found; it holds the key")
+	e.registryURL = connect.RegistryFlag(e.Flags())
 	e.Flags().BoolVar(&e.dryRun, "dry-run", false, "only count the records")
 	yes, asJSON := command.YesFlag(e.Command), command.JSONFlag(e.Command)
 	e.RunE = func(_ *cobra.Command, _ []string) error {
@@ -134,11 +140,10 @@ func Command(env command.Env) *cobra.Command {
 
 // erase returns a report if the request was made.
 func (e *eraseCommand) erase(ctx context.Context) (*eraseclient.Report, error) {
-	var keys [][]byte
-	for _, k := range e.keys {
-		keys = append(keys, k.bytes)
+	for i, k := range e.keys {
+		e.forms = append(e.forms, form{k.bytes, i})
 	}
-	r, err := e.NewRequest(ctx, e.topic, keys)
+	r, err := e.newRequest(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -190,6 +195,38 @@ func (e *eraseCommand) erase(ctx context.Context) (*eraseclient.Report, error) {
 	return report, errors.Join(unwritten, err)
 }
 
+func (e *eraseCommand) newRequest(ctx context.Context) (*erasedkeys.Request, error) {
+	var keys [][]byte
+	for _, f := range e.forms {
+		keys = append(keys, f.bytes)
+	}
+	return e.NewRequest(ctx, e.topic, keys)
+}
+
+// countAllForms is Count, after it has added the encoded forms of the keys to the request.
+func (e *eraseCommand) countAllForms(ctx context.Context, r *erasedkeys.Request) (map[int32]erase.Copy, int, error) {
+	counted, partitions, err := e.Count(ctx, r, e.connection.WaitEnd(ctx))
+	hasEncoded := slices.ContainsFunc(slices.Collect(maps.Values(counted)), func(c erase.Copy) bool { return !c.TextKeys })
+	if err != nil || !hasEncoded || e.format != "text" {
+		return counted, partitions, err
+	}
+	search, err := e.findEncoded(ctx)
+	if err != nil {
+		return nil, 0, err
+	}
+	e.undecoded = search.undecoded
+	if len(search.forms) == 0 {
+		return counted, partitions, nil
+	}
+	e.forms = append(e.forms, search.forms...)
+	extended, err := e.newRequest(ctx)
+	if err != nil {
+		return nil, 0, err
+	}
+	*r = *extended
+	return e.Count(ctx, r, e.connection.WaitEnd(ctx))
+}
+
 // compacted is false if the user may not read the topic's configs, unless --tombstone is given.
 func (e *eraseCommand) compacted(ctx context.Context) (bool, error) {
 	configs, err := e.admin.Configs(ctx, kmsg.ConfigResourceTypeTopic, e.topic)
@@ -207,13 +244,13 @@ func (e *eraseCommand) compacted(ctx context.Context) (bool, error) {
 
 // count prints how many records have the keys, and returns a tombstone for each partition and key among them.
 func (e *eraseCommand) count(ctx context.Context, r *erasedkeys.Request) (tombstones []tombstone, _ error) {
-	counted, partitions, err := e.Count(ctx, r, e.connection.WaitEnd(ctx))
+	counted, partitions, err := e.countAllForms(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	byDigest := map[erasedkeys.Digest]int{}
-	for i := range e.keys {
-		byDigest[erasedkeys.Digest(r.Digests[i*erasedkeys.DigestSize:])] = i
+	byDigest := map[erasedkeys.Digest]form{}
+	for i, f := range e.forms {
+		byDigest[erasedkeys.Digest(r.Digests[i*erasedkeys.DigestSize:])] = f
 	}
 	whole, found := len(counted) >= partitions, make([]bool, len(e.keys))
 	for _, c := range counted {
@@ -224,13 +261,17 @@ func (e *eraseCommand) count(ctx context.Context, r *erasedkeys.Request) (tombst
 				c.Partition, command.Printable(c.Error))
 		}
 		for digest, keySchema := range c.FoundKeys {
-			if i, known := byDigest[digest]; known {
-				t := tombstone{erase.Tombstone{Key: e.keys[i].bytes, KeySchema: keySchema}, c.Partition}
-				found[i], tombstones = true, append(tombstones, t)
+			if f, known := byDigest[digest]; known {
+				t := tombstone{erase.Tombstone{Key: f.bytes, KeySchema: keySchema}, c.Partition}
+				found[f.key], tombstones = true, append(tombstones, t)
 			}
 		}
 	}
 	e.countedAll = whole
+	if e.undecoded != nil && slices.Contains(found, false) {
+		return nil, fmt.Errorf("nothing was erased, because a key was not found, and some keys of the topic could not be decoded: %w. "+
+			"Name their registry with --schema-registry, "+byBytesAdvice, e.undecoded)
+	}
 	if err := e.checkShape(found); err != nil {
 		return nil, err
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 const unreachable = `Not reached by an erasure:
-  Backups. A restore into this cluster leaves the records out. To remove them, run quire backup create --full, then quire backup prune.
-  Old versions in a versioned bucket, snapshots of disks, and blocks that the file system has freed.
+  Backups. A restore into this cluster leaves the records out, and so does any restore after the next quire backup create.
+  Snapshots of disks, and blocks that the file system has freed.
   The disks of nodes that are no longer brokers. A decommissioned broker removes its replicas only if it runs.
   What consumers and other topics have copied. A running quire mirror erases the keys in its target.
 `
@@ -47,5 +47,11 @@ func printReport(out io.Writer, r *eraseclient.Report) {
 		fmt.Fprintf(out, "Topic %s was deleted, and no broker has a copy. Its requests still apply to restores.\n", topic)
 	default:
 		fmt.Fprintf(out, "No copy is left in topic %s.\n", topic)
+	}
+	if len(r.Unreached) > 0 {
+		fmt.Fprintf(out, "Copies of topic %s that are out of reach:\n", command.Printable(r.Topic))
+	}
+	for _, text := range r.Unreached {
+		fmt.Fprintln(out, "  "+command.Printable(text))
 	}
 }

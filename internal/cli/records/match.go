@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-	"github.com/tidwall/gjson"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/serde"
@@ -86,11 +85,7 @@ func (d *decoder) test(ctx context.Context, r *kgo.Record, f serde.Field, format
 	if decoded.Unavailable() {
 		return false, untestable("the filter", r, decoded.Err)
 	}
-	if decoded.JSON == nil {
-		return false, nil
-	}
-	parsed := gjson.ParseBytes(decoded.JSON) // a string is also tried without its quotes
-	return passes(decoded.JSON) || (parsed.Type == gjson.String && passes([]byte(parsed.Str))), nil
+	return slices.ContainsFunc(decoded.Texts(), passes), nil
 }
 
 func (d *decoder) equal(text []byte, wanted string) bool {

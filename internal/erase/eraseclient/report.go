@@ -25,6 +25,8 @@ type Report struct {
 	Requests []RequestInfo `json:"requests"`
 	Copies   []Copy        `json:"copies"`
 	Erased   bool          `json:"erased"`
+	// Unreached has a sentence for each copy that is known to be outside the cluster.
+	Unreached []string `json:"unreached,omitempty"`
 }
 
 // A RequestInfo is a request that a Report covers.
@@ -151,6 +153,9 @@ func (c *Cluster) reportOnce(ctx context.Context, requests []erase.Summary, dead
 			worthRetrying = false
 			r.Copies = append(r.Copies, Copy{Broker: b.id, Place: "broker", Problem: problem})
 			continue
+		}
+		if len(answers[b.id].Unreached) > len(r.Unreached) { // a broker may be behind, or run an older release
+			r.Unreached = answers[b.id].Unreached
 		}
 		for _, found := range answers[b.id].Copies {
 			id := replicaID{b.id, found.Partition}

@@ -20,6 +20,8 @@ const decompressMax = 256 << 20
 type Filter struct {
 	// Found, if not nil, is called by Count and CountFile for each erased record. keySchema is its record.KeySchemaHeader, or nil.
 	Found func(_ Digest, _ Offset, keySchema []byte)
+	// Seen, if not nil, is called by Count for each record in a covered batch. Of a long key it gets only the start.
+	Seen func(key, keySchema []byte)
 	// Pace, if not nil, is called with the size of each batch that is read from a file. If it returns an error, the reading ends.
 	Pace func(bytes int) error
 	// Fault is the error of the first batch whose records could not be decoded or rewritten. keeps I5
@@ -92,17 +94,16 @@ func (f *Filter) Count(e record.Entry) (n int) {
 	}
 	x, at := f.set.index(), positionOf(e)
 	countRecord := func(key []byte, offset Offset) {
+		if f.Seen != nil {
+			f.Seen(key, f.keySchema(e))
+		}
 		d, erased := f.erases(x, at, key)
 		if !erased {
 			return
 		}
 		n++
-		switch {
-		case f.Found == nil:
-		case e.Magic() < 2: // which has no headers
-			f.Found(d, offset, nil)
-		default:
-			f.Found(d, offset, f.scanner.Header(record.KeySchemaHeader))
+		if f.Found != nil {
+			f.Found(d, offset, f.keySchema(e))
 		}
 	}
 	if e.Magic() < 2 {
@@ -120,6 +121,14 @@ func (f *Filter) Count(e record.Entry) (n int) {
 	}
 	f.recordFault(e, f.scanner.Err())
 	return n
+}
+
+// keySchema returns the record.KeySchemaHeader of the current record of a batch, or nil.
+func (f *Filter) keySchema(e record.Entry) []byte {
+	if e.Magic() < 2 { // which has no headers
+		return nil
+	}
+	return f.scanner.Header(record.KeySchemaHeader)
 }
 
 // removeErased returns a copy of a batch without its erased records, or nil if the batch stays as it is. keeps I3, I4

@@ -29,6 +29,7 @@ const attempts = 3
 type bucket struct {
 	client       *minio.Core
 	transport    *http.Transport
+	versions     versionWatch
 	credentials  *credentialChain
 	encryption   encrypt.ServerSide // nil: the bucket's default
 	name, prefix string
@@ -65,8 +66,9 @@ func openBucket(u *url.URL) (Store, error) {
 		return nil, err
 	}
 	b.credentials = newCredentialChain(b.transport)
+	b.versions.RoundTripper = b.transport
 	b.client, err = minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: credentials.New(b.credentials), Secure: secure, Transport: b.transport, BucketLookup: lookup, MaxRetries: attempts,
+		Creds: credentials.New(b.credentials), Secure: secure, Transport: &b.versions, BucketLookup: lookup, MaxRetries: attempts,
 		Region: cmp.Or(query.Get("region"), s3utils.GetRegionFromURL(*endpoint), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
 	})
 	if err != nil {

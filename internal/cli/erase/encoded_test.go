@@ -1,0 +1,45 @@
+package erase
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/transfer"
+	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/quiretest"
+)
+
+func TestAKeyIsFoundByItsDecodedForm(t *testing.T) {
+	s := newSite(t, 1, quiretest.WithTopic("t", 1))
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"schema":"\"string\""}`)
+	}))
+	defer registry.Close()
+	const avro, long, quoted = "\x00\x00\x00\x00\x01\x0aalice", "\x00\x00\x00\x00\x00\x00\x00\x11", `"alice"`
+	cl := s.connect()
+	for key, value := range map[string]string{avro: "gone", long: "gone", quoted: "gone", "17": "gone", "170": "kept", "end": "kept"} {
+		must.Succeed(t, cl.ProduceSync(s.ctx, &kgo.Record{Topic: "t", Key: []byte(key), Value: []byte("value " + value)}).FirstErr())
+	}
+	s.run("--topic t --key nobody --yes", "", 1, "could not be decoded", "--schema-registry")
+	s.run("--topic t --key 3137 --key-format hex --dry-run", "", 0, "has 1 record with that key")
+	s.run("--topic t --key alice --key 17 --yes --schema-registry "+registry.URL, "", 0, "has 4 records with those keys", "No copy is left")
+	if gone, kept := s.filesWith("nodes", "value gone"), s.filesWith("nodes", "value kept"); len(gone) > 0 || len(kept) == 0 {
+		t.Errorf("the erased records are in %v, and the others in %v", gone, kept)
+	}
+}
+
+func TestTheBackupsOfTheClusterAreNamed(t *testing.T) {
+	s := newSite(t, 1, quiretest.WithTopic("t", 1))
+	pool := peer.NewPool(&peer.Dialer{ClientID: "backup", Dial: new(net.Dialer).DialContext})
+	defer pool.Close()
+	store := must.Get(backup.Open("file://" + t.TempDir()))
+	must.Get(backup.Create(s.ctx, transfer.NewCluster(pool, s.Addrs()), store, backup.CreateOptions{}))
+	s.run("--topic t --key alice --yes", "", 0, "Copies of topic t that are out of reach: The backups up to 20")
+}

@@ -1,0 +1,29 @@
+package erase
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
+)
+
+// unreached names the copies of a topic that the metadata knows of, and that no broker can erase from.
+func unreached(img *metadata.Image, topicID kmeta.UUID) (all []string) {
+	if last, exists := img.LastBackup(); exists {
+		const text = "The backups up to %s. The records leave their store when the backups from before the erasure are pruned."
+		all = append(all, fmt.Sprintf(text, last.UTC().Format(time.RFC3339)))
+	}
+	switch m := img.Mirror(img.TopicByID(topicID)); {
+	case m.State.IsCopy():
+		all = append(all, fmt.Sprintf("Its original in cluster %s. Erase the keys there, unless the request has come from there.",
+			m.Cluster))
+	case m.State == private.Moved:
+		all = append(all, fmt.Sprintf("Its successor in cluster %s. Erase the keys there too.", m.Cluster))
+	case m.State == private.Promoted:
+		const text = "The topic in cluster %s, from which it was copied. A mirror into that cluster erases the keys there."
+		all = append(all, fmt.Sprintf(text, m.Cluster))
+	}
+	return all
+}
