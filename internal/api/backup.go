@@ -143,7 +143,7 @@ func (h *Backup) describe(img *metadata.Image, resp *private.BackupResponse) {
 func (h *Backup) listErasures(img *metadata.Image, topic string, resp *private.BackupResponse) error {
 	resp.Erasures = map[string]json.RawMessage{}
 	for _, r := range h.Erasures(img).Requests {
-		if r.Topic != topic {
+		if topic != "" && r.Topic != topic {
 			continue
 		}
 		text, err := json.Marshal(r)

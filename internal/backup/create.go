@@ -317,6 +317,9 @@ func (c *creation) finish(ctx context.Context) error {
 		return err
 	}
 	c.dropUnusedPacks()
+	if err := c.repack(ctx); err != nil {
+		return err
+	}
 	content, err := c.encode()
 	if err != nil {
 		return err

@@ -37,6 +37,8 @@
 //	I12 no default of the target makes a restored topic delete or refuse more records than it did at the source
 //	I13 a topic is opened only after it has the Deny of its original, whatever its name
 //	I14 a restore opens no topic whose retention would delete restored records at once, unless it was told to
+//	I15 the packs of a backup hold no batch that the backup lacks, or that lies below its start offsets
+//	I16 a restore leaves out the records that the requests in the store's newest backup erase
 //
 // Goroutines live only during a call: one per broker that is asked, and a bounded number that read, write or delete packs.
 //

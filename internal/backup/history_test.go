@@ -3,6 +3,8 @@ package backup
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/seeds"
 	"github.com/quire-log/quire/quiretest"
@@ -27,11 +30,43 @@ type randomHistory struct {
 	rollBack   func()
 	backups    []backedUp
 	unchecked  int // backups
+	erased     []erasedKey
+	timeline   int // rises with each rollback
 }
 
 type backedUp struct {
-	id   string
-	want []contents
+	id                       string
+	want                     []contents
+	topicID                  string
+	timeline, erasuresBefore int
+}
+
+type erasedKey struct {
+	id, key  string
+	timeline int
+}
+
+// leaveOutErased changes what a backup should have by the requests that the cluster has stored since. keeps I16
+func (h *randomHistory) leaveOutErased(b backedUp, got []contents, stored []Erasure) (applied bool) {
+	for n, e := range h.erased {
+		at := slices.IndexFunc(stored, func(s Erasure) bool { return s.ID == e.id })
+		if n < b.erasuresBefore || at < 0 || kmeta.UUID(stored[at].Request.TopicID).String() != b.topicID {
+			continue
+		}
+		hasKey := func(r string) bool { return strings.Contains(r, " "+e.key+"=") }
+		for p := range b.want {
+			applied = applied || slices.ContainsFunc(b.want[p].Records, hasKey)
+			b.want[p].Records = withoutRecords(b.want[p].Records, hasKey)
+			if e.timeline != b.timeline { // after a rollback, the request may end before records of the backup
+				got[p].Records = withoutRecords(got[p].Records, hasKey)
+			}
+		}
+	}
+	return applied
+}
+
+func withoutRecords(records []string, drop func(string) bool) []string {
+	return slices.Collect(slices.Values(slices.DeleteFunc(records, drop))) // nil if none is left
 }
 
 func (h *randomHistory) choose(options ...string) string { return options[h.random.IntN(len(options))] }
@@ -103,7 +138,7 @@ func (h *randomHistory) backUp() {
 	b, err := Create(h.t.Context(), h.kind(h.cluster()), h.store, CreateOptions{packBytes: 500})
 	ok(h.t, err)
 	if fmt.Sprint(h.read("t")) == fmt.Sprint(want) {
-		h.backups = append(h.backups, backedUp{b.ID, want})
+		h.backups = append(h.backups, backedUp{b.ID, want, b.topic("t").ID, h.timeline, len(h.erased)})
 		for _, c := range h.compare(h.store, b.ID) {
 			same(h.t, "whether the comparison finds a fault: "+c.Detail, c.Outcome == Different || c.Outcome == Unknown, false)
 		}
@@ -131,7 +166,9 @@ func (h *randomHistory) step(n int) {
 		partition := h.random.Int32N(h.partitions)
 		h.trim("t", partition, h.random.Int64N(h.read("t")[partition].Stable+1))
 	case roll < 67:
-		h.eraseKey(fmt.Sprint(n), h.choose("a", "b", "c"))
+		e := erasedKey{fmt.Sprint(n), h.choose("a", "b", "c"), h.timeline}
+		h.eraseKey(e.id, e.key)
+		h.erased = append(h.erased, e)
 	case roll < 69:
 		h.endTransaction()
 		_, err := kadm.NewClient(h.newClient()).CreatePartitions(h.t.Context(), 1, "t")
@@ -148,6 +185,7 @@ func (h *randomHistory) step(n int) {
 			return
 		}
 		h.rollBack()
+		h.timeline++
 		h.rollBack, h.partitions = nil, int32(len(h.read("t")))
 		h.client = h.newClient() // the old one may know another topic id
 		h.admin = kadm.NewClient(h.client)
@@ -160,7 +198,8 @@ func (h *randomHistory) step(n int) {
 func TestRandomHistories(t *testing.T) {
 	plan := seeds.Plan{Default: 3, CI: 30, Long: 300}
 	tally := seeds.NewTally(t, seeds.Bounds{
-		"ten checked backups": seeds.AtLeast(0.5),
+		"ten checked backups":                                        seeds.AtLeast(0.5),
+		"an older backup has an erased key":                          seeds.AtLeast(0.3),
 		"exception: three backups beside a cleaning are not checked": seeds.AtMost(0.5),
 	})
 	for _, seed := range plan.List() {
@@ -177,10 +216,12 @@ func TestRandomHistories(t *testing.T) {
 				}
 				h.backUp()
 				same(t, "whether any backup is checked", len(h.backups) > 0, true)
-				tally.Add(map[string]bool{
+				reached := map[string]bool{
 					"ten checked backups": len(h.backups) >= 10,
 					"exception: three backups beside a cleaning are not checked": h.unchecked >= 3,
-				})
+				}
+				newest, err := h.store.Load(t.Context(), "")
+				ok(t, err)
 				target := newSite(t, 1)
 				for _, b := range h.backups {
 					target.restore(h.store, RestoreOptions{Backup: b.id, Configs: map[string]string{"cleanup.policy": "delete"}})
@@ -192,9 +233,13 @@ func TestRandomHistories(t *testing.T) {
 							got[n].End = want.End
 						}
 					}
+					if h.leaveOutErased(b, got, newest.Erasures) {
+						reached["an older backup has an erased key"] = true
+					}
 					same(t, "backup "+b.id, got, b.want)
 					target.deleteTopic("t")
 				}
+				tally.Add(reached)
 			})
 		})
 	}

@@ -47,6 +47,8 @@ type Manifest struct {
 	Quotas    []Quota                   `json:"quotas,omitempty"`
 	Users     []private.ScramCredential `json:"users,omitempty"`
 	Resources []Resource                `json:"resources,omitempty"`
+	// Erasures has all erase requests of the cluster. It is nil if the source does not give them out.
+	Erasures []Erasure `json:"erasures,omitzero"`
 	// LossAccepted means that the topics which this backup lacks were removed on purpose.
 	LossAccepted bool `json:"loss_accepted,omitempty"`
 }
@@ -83,6 +85,8 @@ type Partition struct {
 	LastCRC   uint32 `json:"last_crc"`
 	// Revision is the log's revision from before the extents were read or compared. It is empty if the broker returned none.
 	Revision string `json:"revision,omitempty"`
+	// Trimmed is an offset below which the first extent is known to have no whole batch.
+	Trimmed int64 `json:"trimmed,omitempty"`
 	// Confirmed becomes false when a gap in the offsets is copied, and true once the log is known to still have all the extents.
 	Confirmed bool     `json:"confirmed,omitempty"`
 	Extents   []Extent `json:"extents,omitempty"`
@@ -97,6 +101,8 @@ type Extent struct {
 	End     int64  `json:"end"`      // the offset after its last batch
 	MinTime int64  `json:"min_time"` // MinTime and MaxTime bound the batches' max timestamps, in ms; -1 if no batch has one
 	MaxTime int64  `json:"max_time"`
+	// WholeCRC is the CRC that it had before it lost its first batches, if it has.
+	WholeCRC *uint32 `json:"whole_crc,omitempty"`
 }
 
 // An ACL is an access control entry. Its types, operation and permission are the numbers of Kafka's protocol.
@@ -255,6 +261,11 @@ func parseLines(r io.Reader) (*Manifest, error) {
 
 // check validates the names, indexes and offsets in a manifest, so that other code can use them without further checks.
 func (m *Manifest) check() error {
+	for _, e := range m.Erasures {
+		if err := e.Request.CheckKeys(); err != nil {
+			return fmt.Errorf("erase request %.40q: %w", e.ID, err)
+		}
+	}
 	if m.Format != FormatVersion || !idPattern().MatchString(m.ID) {
 		return fmt.Errorf("format %d or id %q is invalid", m.Format, m.ID)
 	}

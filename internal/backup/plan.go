@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
@@ -61,6 +62,7 @@ type Plan struct {
 
 	options         RestoreOptions
 	store           Store
+	erasures        *erasedkeys.Registry
 	cluster         *Cluster
 	limit           transfer.RequestLimit
 	progress        int64 // grows with each topic, group and byte that is restored, so that retries can tell progress
@@ -115,6 +117,9 @@ func NewPlan(ctx context.Context, cluster *Cluster, store Store, o RestoreOption
 		return nil, err
 	}
 	if err := p.chooseTopics(ctx); err != nil {
+		return nil, err
+	}
+	if p.erasures, err = store.newestErasures(ctx, m); err != nil {
 		return nil, err
 	}
 	p.chooseGroups()
@@ -381,9 +386,7 @@ func (p *Plan) canContinue(ctx context.Context, t *Target, was origin, earlier m
 	if oldTopic == nil || len(oldTopic.Partitions) != len(t.From.Partitions) {
 		return false, nil
 	}
-	sameExtent := func(a, b Extent) bool {
-		return m.Packs[a.Pack] == p.Backup.Packs[b.Pack] && a.Pos == b.Pos && a.Size == b.Size
-	}
+	sameExtent := func(a, b Extent) bool { return a.End == b.End && a.identity() == b.identity() }
 	for n, old := range oldTopic.Partitions {
 		now := t.From.Partitions[n]
 		kept := slices.DeleteFunc(slices.Clone(old.Extents), func(e Extent) bool { return e.End <= now.Start })

@@ -17,7 +17,9 @@ import (
 // fail. Then another round follows, which keeps the copied extents if the log still has them.
 
 // reset drops all extents, so that the partition is copied again from start.
-func (p *Partition) reset(start int64) { *p = Partition{Start: start, End: start, LastEpoch: -1} }
+func (p *Partition) reset(start int64) {
+	*p = Partition{Start: start, End: start, Trimmed: start, LastEpoch: -1}
+}
 
 // chooseTopics returns the sorted names of the topics to copy. It asks the broker at address which topics are still being restored,
 // and which ones the ACLs hide from v.
@@ -150,6 +152,9 @@ func (c *creation) round(ctx context.Context) error {
 		if err := readSecurity(ctx, c.cluster, c.Manifest, v, c.allQuire, c.warn); err != nil {
 			return err
 		}
+	}
+	if err := c.readErasures(ctx); err != nil {
+		return err
 	}
 	if err := c.readResources(ctx, v); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
@@ -21,8 +22,9 @@ const writesAtOnce = 4
 // A sink is a partition that is being restored, as one attempt sees it.
 type sink struct {
 	*Partition
-	to    transfer.Sink
-	topic *Target
+	to     transfer.Sink
+	topic  *Target
+	erased *erasedkeys.Set
 }
 
 func (p *Plan) sinks(ctx context.Context) (sinks []*sink, _ error) {
@@ -33,13 +35,14 @@ func (p *Plan) sinks(ctx context.Context) (sinks []*sink, _ error) {
 	for _, t := range p.Topics {
 		id, _ := kmeta.ParseUUID(t.From.ID) //nolint:errcheck // zero, like that of a source without topic ids
 		source := private.RestoreSource{TopicID: id, Topic: t.From.Name, Time: p.Backup.Time.UnixMilli()}
+		erased := p.erasures.ForRestore(id, source.Time, source.Topic)
 		for n, from := range t.From.Partitions {
 			log, err := transfer.LogIn(v, client.TopicPartition{Topic: t.Name, Partition: int32(n)})
 			if err != nil {
 				return nil, err
 			}
 			log.TopicID = t.id
-			s := &sink{Partition: from, topic: t, to: transfer.Sink{Log: log, Origin: t.origin.String(), Source: source}}
+			s := &sink{Partition: from, topic: t, erased: erased, to: transfer.Sink{Log: log, Origin: t.origin.String(), Source: source}}
 			sinks = append(sinks, s)
 		}
 	}
@@ -129,7 +132,8 @@ func (p *Plan) writePacks(ctx context.Context, pieces [][]piece[*sink], done, to
 func (p *Plan) writePack(ctx context.Context, pieces []piece[*sink]) error {
 	var writes []transfer.Write
 	for _, c := range pieces {
-		batches, err := transfer.Prepare(c.batches, record.Offset(max(c.owner.to.End, c.owner.Start)))
+		batches, _ := c.owner.erased.Apply(c.owner.to.Partition, c.batches)
+		batches, err := transfer.Prepare(batches, record.Offset(max(c.owner.to.End, c.owner.Start)))
 		if err != nil {
 			return fmt.Errorf("%s: %w", packKey(p.Backup.Packs[c.Pack].Name), err)
 		}

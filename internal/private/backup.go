@@ -16,7 +16,7 @@ const (
 	BackupMetadata  = "metadata"  // says how new the broker's metadata is; releases without mirrors answer INVALID_REQUEST
 	BackupUsers     = "users"     // lists the SCRAM credentials
 	BackupLogins    = "logins"    // lists them without their keys, and names the client; 0.8.0 answers INVALID_REQUEST
-	BackupErasures  = "erasures"  // returns the erase requests of a topic's name; 0.8.0 answers INVALID_REQUEST
+	BackupErasures  = "erasures"  // returns the erase requests of a topic's name, or all; 0.8.0 answers INVALID_REQUEST
 	BackupPause     = "pause"     // holds back commits of transactions, and waits for those that are decided
 	BackupResume    = "resume"    // ends a pause, and fails if it had expired
 	BackupRevisions = "revisions" // returns the revisions of logs that the broker leads; older releases answer INVALID_REQUEST

@@ -20,7 +20,7 @@ import (
 // ErrErasuresStay means that a node neither gives out erase requests nor takes those of another cluster.
 var ErrErasuresStay = errors.New("erase requests are copied only if every node runs Quire 0.9.0")
 
-// Erasures returns the erase requests of all topics that have had a name, oldest first.
+// Erasures returns the erase requests of all topics that have had a name, oldest first. The empty name stands for all.
 func (c *Cluster) Erasures(ctx context.Context, address, topic string) (all []*erasedkeys.Request, _ error) {
 	resp, err := c.AskPrivate(ctx, address, private.BackupRequest{Op: private.BackupErasures, Topic: topic})
 	if errors.Is(err, kerr.InvalidRequest) {
