@@ -31,7 +31,7 @@ func (b *brokerRole) shutDown(ctx context.Context, server *wire.Server) error {
 		b.log.Warn("closed connections with requests in progress", "error", err)
 	}
 	if alone { // nobody takes over, so it leads until its last request has ended
-		return b.lifecycle.Shutdown(b.running)
+		return b.lifecycle.Shutdown(b.running, b.replicas.HasUncommittedAcks)
 	}
 	return nil
 }
@@ -48,7 +48,7 @@ func (b *brokerRole) handOver(ctx context.Context) error {
 			}
 		}
 	})
-	return b.lifecycle.Shutdown(ctx)
+	return b.lifecycle.Shutdown(ctx, b.replicas.HasUncommittedAcks)
 }
 
 // stopIfDecommissioned asks for a clean stop once the cluster has let the node go.

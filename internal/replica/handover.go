@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// handoverMax ends a handover that no new leader has followed. It is well above the controller's wait for a successor.
+// handoverMax ends a handover that no new leader has followed. A controller that waits longer for a successor renews it.
 const handoverMax = 3 * time.Second
 
 // BeginHandover prepares for another leader. It returns the offset that the successor must reach to have all acknowledged records,
@@ -30,6 +30,14 @@ func (p *Partition) acknowledgesAlone(s *state, end Offset) bool {
 	}
 	s.noteAcksOne(end)
 	return !p.HandingOver() // a handover that has begun meanwhile may have missed these records
+}
+
+// HasUncommittedAcks reports whether the broker has acknowledged records with acks=1 that an ISR has yet to commit.
+func (m *Manager) HasUncommittedAcks() bool {
+	return slices.ContainsFunc(m.known(), func(p *Partition) bool {
+		s := p.state.Load()
+		return s.commitsWithFollowers() && Offset(s.acksOneEnd.Load()) > p.HighWatermark()
+	})
 }
 
 // hasSoleRecords reports whether any follower that took over now would lack acknowledged records. A handover ends that, except in an ISR

@@ -109,6 +109,8 @@ type Replication struct {
 	Paces   []Pace  // the longest lag first
 	// SoleRecords means that it has acknowledged records which no in-sync follower has.
 	SoleRecords bool
+	// Settled means that a handover is announced, and that its ISRs have all records that it has acknowledged.
+	Settled bool
 	// SilentLeaders do not answer a fetch, and the responses of SlowLeaders are arriving slowly.
 	SilentLeaders, SlowLeaders []int32
 	// Storing are the leaders of whose long response this broker has just stored a part.
@@ -120,6 +122,7 @@ func (m *Manager) Replication() (r Replication) {
 	pr := m.progress.Load()
 	age := time.Since(pr.at)
 	r.SoleRecords = pr.soleRecords
+	r.Settled = m.o.HandingOver() && !m.HasUncommittedAcks()
 	if age < 2*isrCheckInterval {
 		r.Awaited, r.Overdue = pr.awaited, pr.overdue
 		r.Paces = pr.paces.current()

@@ -121,6 +121,7 @@ func (c *Controller) Balance(ctx context.Context) error {
 	}
 	s.abandoned = c.abandonedMoves(cluster)
 	trial := *s
+	trial.trial = true
 	if handovers := handoversIn(img, trial.records(c, img)); len(handovers) > 0 { // keeps I16
 		began := time.Now()
 		defer c.awaitSuccessors(ctx, handovers)()

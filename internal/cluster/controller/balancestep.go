@@ -23,6 +23,7 @@ type balanceStep struct {
 	batch                       []balancer.Move
 	abandoned                   []*balancer.Partition
 	startsRebalance, rebalanced bool
+	trial                       bool // its records only show which leaders must be told of a handover
 
 	e       *election
 	changed map[*metadata.Partition]bool
@@ -118,7 +119,7 @@ func (s *balanceStep) relieveMaintenance() {
 	s.recs = append(s.recs, s.e.changes(func(p *metadata.Partition) bool {
 		return !s.changed[p] && slices.Contains(maintenance, p.Leader) &&
 			slices.ContainsFunc(p.ISR, func(id int32) bool { return s.e.active[id] != nil && !slices.Contains(s.e.avoided, id) })
-	}, func(ch *partitionChange) { ch.handOver = true })...)
+	}, func(ch *partitionChange) { ch.handOver = s.trial || ch.successors.hasSuccessor(s.e.avoided) })...)
 }
 
 // finishOperations removes the operations that are done from the metadata.

@@ -22,5 +22,6 @@
 //	I14 a controller that most brokers do not reach hands over before it ends a session, if they ping a voter that has not just yielded
 //	I15 a verdict elects only from the ISR, leaves no partition without a leader, and shrinks no ISR below min.insync.replicas
 //	I16 a leader that still serves is told before it is replaced, and no follower succeeds it while another has shown
-//	    more of its acknowledged records, unless that one is unfit or in maintenance
+//	    more of its acknowledged records, unless that one is unfit or in maintenance. A leader that can stay, as for maintenance
+//	    or a preferred election, stays until its successor has shown all of them.
 package controller

@@ -161,7 +161,8 @@ func (e *election) electOnRequest(t *metadata.Topic, n int32, policy logelection
 	switch rec := ch.record(); {
 	case preferred && slices.Contains(ch.successors.behind, p.Replicas[0]):
 		return nil, refuse(kerr.PreferredLeaderNotAvailable,
-			"The preferred leader lacks records that were acknowledged with acks=1. Try again when it has caught up.")
+			"The preferred leader lacks records that were acknowledged with acks=1, or a broker did not say whether it does. "+
+				"Try again when it has caught up.")
 	case preferred && (rec == nil || rec.Leader != p.Replicas[0]):
 		return nil, refuse(kerr.PreferredLeaderNotAvailable, "The preferred leader was not available.")
 	case rec == nil || rec.Leader < 0:

@@ -3,13 +3,13 @@ package controller
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/quire-log/quire/internal/base/timing"
+	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -18,14 +18,17 @@ import (
 // A leader that still runs has acknowledged records with acks=1 that some followers lack. So the controller announces a handover, from
 // when on that leader acknowledges only committed records, and then asks the replicas where their logs end. keeps I16
 
-// logEndsWait bounds the wait for the replicas' answers. Any member of the ISR can lead without them.
-const logEndsWait = 400 * time.Millisecond
-
-// noticeMax keeps a long broker.ping.timeout.ms from holding up a handover. A leader that pings less often may miss the announcement.
-const noticeMax = time.Second
-
-// catchUpWait bounds the wait for a chosen successor to fetch the leader's records.
-const catchUpWait = 1500 * time.Millisecond
+const (
+	// handoverWaitMax bounds all waits of a planned handover. It is below the time for which a broker waits for the controller.
+	handoverWaitMax = 6 * time.Second
+	// answerWait bounds the wait for one answer. A replica that has not answered counts as behind.
+	answerWait = 3 * time.Second
+	// A chosen successor gets catchUpWait to fetch the leader's records, and catchUpAnswers times as long as the slowest answer took.
+	catchUpWait    = 1500 * time.Millisecond
+	catchUpAnswers = 8
+	// noticeMax keeps a long broker.ping.timeout.ms from holding up a handover. A leader that pings less often may miss the announcement.
+	noticeMax = time.Second
+)
 
 // A handover is a planned change of a partition's leader.
 type handover struct {
@@ -37,6 +40,8 @@ type handover struct {
 func (h handover) id() kmeta.TopicIDPartition {
 	return kmeta.TopicIDPartition{TopicID: h.topic.ID, Partition: h.number}
 }
+
+func (h handover) replica(broker int32) replicaID { return replicaID{h.topic.Name, h.number, broker} }
 
 // handoversIn returns the partitions whose leader recs would replace.
 func handoversIn(img *metadata.Image, recs []kmeta.Record) (all []handover) {
@@ -80,127 +85,111 @@ func (c *Controller) writeHandingOver(ctx context.Context, decide func(draft) ([
 		return err
 	}
 	defer c.awaitSuccessors(ctx, handovers)()
+	if err := ctx.Err(); err != nil { // the successors have not had their time
+		return err
+	}
 	return c.write(ctx, decide)
 }
 
 // awaitSuccessors tells the old leaders, and waits for the successors to have all acknowledged records. Where one does not,
-// elections choose a longer log until end is called.
+// elections choose a longer log or keep the leader, until end is called.
 func (c *Controller) awaitSuccessors(ctx context.Context, handovers []handover) (end func()) {
 	if c.options.Connect == nil {
-		return func() {}
+		return c.successions.begin(handovers, nil, nil)
 	}
-	needed := c.askLogEnds(handovers, func(h handover) []int32 { return []int32{h.Leader} }, private.HandoverTag)
-	var untold, atRisk []handover
+	ctx, cancel := context.WithTimeout(ctx, handoverWaitMax)
+	defer cancel()
+	w := &successorWait{c: c, asker: c.newAsker(answerWait), needed: logEnds{}, ends: logEnds{}}
+	defer w.asker.close()
+	// A leader holds its writes back only for a few seconds. The announcement keeps it from acknowledging any alone after that.
+	w.announce = sync.OnceValue(func() func() { return c.announce(handovers) })
+	w.asker.onLate = func() { w.announce() }
+
+	w.tellLeaders(ctx, handovers)
+	behind := w.awaitCatchUp(ctx, handovers)
+	others := func(h handover) []int32 { return excluding(h.ISR, []int32{h.Leader, h.successor}) }
+	maps.Copy(w.ends, w.asker.ask(context.WithoutCancel(ctx), logEndsQuery{handovers: behind, replicas: others}))
+	endSuccessions := c.successions.begin(handovers, w.ends, w.needed)
+	return func() {
+		endSuccessions()
+		w.announce()() // even if it begins only now, it lasts until the leaders have the new metadata
+	}
+}
+
+// A successorWait is what awaitSuccessors has learnt.
+type successorWait struct {
+	c        *Controller
+	asker    *asker
+	announce func() (end func())
+	needed   logEnds // of the leaders: the offset that a successor must reach, or unknownOffset
+	ends     logEnds // of the followers
+}
+
+// unknownOffset is needed by the successor of a leader that has not answered. No follower has reached it.
+const unknownOffset = math.MaxInt64
+
+// tellLeaders makes the leaders hold their writes with acks=1 back, and asks which records their successors need. A leader that cannot
+// be asked, as by a controller without credentials for the inter-broker listener, answers by its pings instead.
+func (w *successorWait) tellLeaders(ctx context.Context, handovers []handover) {
+	ctx, cancel := context.WithTimeout(ctx, answerWait)
+	defer cancel()
+	monitor := w.c.options.Liveness
+	answers := w.asker.ask(ctx, logEndsQuery{
+		handovers: handovers, replicas: func(h handover) []int32 { return []int32{h.Leader} },
+		tags: []uint32{private.HandoverTag}, needless: monitor.Settled,
+	})
+	var untold []handover
 	for _, h := range handovers {
-		if end := needed.of(h.topic, h.number, h.Leader); end < 0 {
+		if end, answered := answers[h.replica(h.Leader)]; answered {
+			w.needed[h.replica(h.Leader)] = end
+		} else {
 			untold = append(untold, h)
-		} else if end > 0 {
-			atRisk = append(atRisk, h)
 		}
 	}
-	if len(untold) > 0 { // a controller may have no credentials for the inter-broker listener
-		defer c.announce(untold)()
-		timing.Sleep(ctx, min(c.options.Liveness.Notice(), noticeMax))
+	if len(untold) == 0 {
+		return
 	}
-	ends := c.awaitCatchUp(ctx, slices.Clone(atRisk), needed)
-	atRisk = slices.DeleteFunc(atRisk, func(h handover) bool { return h.caughtUp(ends, needed) })
-	maps.Copy(ends, c.askLogEnds(atRisk, func(h handover) []int32 { return excluding(h.ISR, []int32{h.Leader, h.successor}) }))
-	return c.successions.begin(atRisk, ends, needed)
-}
-
-func (h handover) caughtUp(ends, needed logEnds) bool {
-	return ends.of(h.topic, h.number, h.successor) >= needed.of(h.topic, h.number, h.Leader)
-}
-
-// awaitCatchUp returns the last answers of the successors. It does not wait for one that does not answer.
-func (c *Controller) awaitCatchUp(ctx context.Context, behind []handover, needed logEnds) logEnds {
-	ctx, cancel := context.WithTimeout(ctx, catchUpWait)
-	defer cancel()
-	last := logEnds{}
-	for pause := 20 * time.Millisecond; ; pause *= 2 {
-		ends := c.askLogEnds(behind, func(h handover) []int32 { return []int32{h.successor} })
-		maps.Copy(last, ends)
-		behind = slices.DeleteFunc(behind, func(h handover) bool {
-			return ends.of(h.topic, h.number, h.successor) < 0 || h.caughtUp(ends, needed)
-		})
-		if len(behind) == 0 || !timing.Sleep(ctx, pause) {
-			return last
+	w.announce()
+	noticed := time.Now().Add(min(monitor.Notice(), noticeMax))
+	unsettled := func(h handover) bool {
+		switch {
+		case !w.c.runs(h.Leader), monitor.Settled(h.Leader):
+			return false
+		case monitor.CannotSettle(h.Leader):
+			return time.Now().Before(noticed)
+		}
+		return true
+	}
+	for slices.ContainsFunc(untold, unsettled) && timing.Sleep(ctx, liveness.Tick) {
+	}
+	for _, h := range untold {
+		w.needed[h.replica(h.Leader)] = 0
+		if unsettled(h) {
+			w.needed[h.replica(h.Leader)] = unknownOffset
 		}
 	}
 }
 
-type replicaID struct {
-	topic             string
-	partition, broker int32
+func (w *successorWait) caughtUp(h handover) bool {
+	needed := w.needed[h.replica(h.Leader)]
+	return needed == 0 || w.ends.of(h.topic, h.number, h.successor) >= needed
 }
 
-// logEnds has the log end offsets of the replicas that have answered.
-type logEnds map[replicaID]int64
-
-// of returns -1 for a replica that has not answered.
-func (ends logEnds) of(t *metadata.Topic, partition, broker int32) int64 {
-	if end, answered := ends[replicaID{t.Name, partition, broker}]; answered {
-		return end
-	}
-	return -1
-}
-
-// askLogEnds asks some replicas of each partition. The requests get the empty tags.
-func (c *Controller) askLogEnds(handovers []handover, replicas func(handover) []int32, tags ...uint32) logEnds {
-	const latest = -1
-	questions := map[int32][]kmsg.ListOffsetsRequestTopic{}
-	for _, h := range handovers {
-		partition := []kmsg.ListOffsetsRequestTopicPartition{{Partition: h.number, CurrentLeaderEpoch: -1, Timestamp: latest}}
-		for _, id := range replicas(h) {
-			questions[id] = append(questions[id], kmsg.ListOffsetsRequestTopic{Topic: h.topic.Name, Partitions: partition})
+// awaitCatchUp returns the handovers whose successor has not shown in time that it has all acknowledged records.
+func (w *successorWait) awaitCatchUp(ctx context.Context, handovers []handover) (behind []handover) {
+	successors := func(h handover) []int32 { return []int32{h.successor} }
+	behind = slices.DeleteFunc(slices.Clone(handovers), w.caughtUp)
+	backoff := timing.Backoff{Max: logEndsWait}
+	for began, told := time.Now(), time.Now(); len(behind) > 0 && ctx.Err() == nil; backoff.Wait(ctx, nil) {
+		maps.Copy(w.ends, w.asker.ask(ctx, logEndsQuery{handovers: behind, replicas: successors}))
+		behind = slices.DeleteFunc(behind, w.caughtUp)
+		if len(behind) == 0 || time.Since(began) >= catchUpWait+catchUpAnswers*w.asker.slowest {
+			break
+		}
+		if time.Since(told) >= catchUpWait { // the leaders of the successors that are ready must go on holding their writes too
+			w.tellLeaders(ctx, handovers)
+			behind, told = slices.DeleteFunc(slices.Clone(handovers), w.caughtUp), time.Now()
 		}
 	}
-	answers := make(chan logEnds, len(questions))
-	var asking sync.WaitGroup
-	for id, topics := range questions {
-		asking.Go(func() {
-			ends, err := c.logEndsOn(id, topics, tags)
-			if err != nil {
-				c.logger.Debug("cannot ask a broker where its logs end", "broker", id, "error", err)
-			}
-			answers <- ends
-		})
-	}
-	asking.Wait()
-	ends := logEnds{}
-	for range questions {
-		maps.Copy(ends, <-answers)
-	}
-	return ends
-}
-
-func (c *Controller) logEndsOn(broker int32, topics []kmsg.ListOffsetsRequestTopic, tags []uint32) (logEnds, error) {
-	const debuggingReplica = -2 // followers answer it too
-	ends := logEnds{}
-	if c.options.Connect == nil {
-		return ends, nil
-	}
-	ctx, cancel := context.WithTimeout(c.ctx, logEndsWait)
-	defer cancel()
-	conn, err := c.options.Connect(ctx, broker)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	req := kmsg.ListOffsetsRequest{ReplicaID: debuggingReplica, Topics: topics}
-	for _, tag := range tags {
-		req.UnknownTags.Set(tag, nil)
-	}
-	resp, err := req.RequestWith(ctx, conn)
-	if err != nil {
-		return nil, err
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if p.ErrorCode == 0 {
-				ends[replicaID{t.Topic, p.Partition, broker}] = p.Offset
-			}
-		}
-	}
-	return ends, nil
+	return behind
 }

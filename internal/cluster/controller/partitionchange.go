@@ -257,7 +257,7 @@ func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
 		candidates = slices.Insert(candidates, 0, ch.replicas[0])
 	}
 	if avoided := ch.e.avoided; len(avoided) > 0 {
-		if !ch.handOver || ch.successors.allBehind() {
+		if !ch.handOver {
 			avoided = excluding(avoided, []int32{ch.before.Leader})
 		}
 		candidates = append(excluding(candidates, avoided), including(candidates, avoided)...)

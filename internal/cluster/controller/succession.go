@@ -8,15 +8,15 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// A succession corrects a handover whose chosen successor has not shown that it has all records. keeps I16
+// A succession says which replicas can take over from a leader that has been told of a handover. keeps I16
 type succession struct {
 	order  []int32 // the replicas, by how many of those records they have shown
-	behind []int32 // those that are known to lack some
+	behind []int32 // those that have not shown all of them
 }
 
-// allBehind reports whether even the best successor is known to lack records.
-func (s succession) allBehind() bool {
-	return len(s.order) > 0 && slices.Contains(s.behind, s.order[0])
+// hasSuccessor reports whether a replica that is not avoided has shown all acknowledged records.
+func (s succession) hasSuccessor(avoided []int32) bool {
+	return len(excluding(s.order, slices.Concat(s.behind, avoided))) > 0
 }
 
 // successions has those of the handovers in progress.
@@ -27,11 +27,11 @@ type successions struct {
 
 // newSuccession ranks the replicas of a partition whose leader has acknowledged the offsets below needed.
 func newSuccession(h handover, ends logEnds, needed int64) succession {
-	reached := func(id int32) int64 { return min(ends.of(h.topic, h.number, id), needed) }
+	reached := func(id int32) int64 { return min(max(ends.of(h.topic, h.number, id), 0), needed) }
 	s := succession{order: append([]int32{h.successor}, h.Replicas...)}
 	slices.SortStableFunc(s.order, func(a, b int32) int { return cmp.Compare(reached(b), reached(a)) })
 	for _, id := range s.order {
-		if 0 <= reached(id) && reached(id) < needed {
+		if reached(id) < needed {
 			s.behind = append(s.behind, id)
 		}
 	}
@@ -42,7 +42,7 @@ func newSuccession(h handover, ends logEnds, needed int64) succession {
 func (ss *successions) begin(handovers []handover, ends, needed logEnds) (end func()) {
 	own := map[kmeta.TopicIDPartition]succession{}
 	for _, h := range handovers {
-		own[h.id()] = newSuccession(h, ends, needed.of(h.topic, h.number, h.Leader))
+		own[h.id()] = newSuccession(h, ends, needed[h.replica(h.Leader)])
 	}
 	ss.mu.Lock()
 	defer ss.mu.Unlock()

@@ -298,12 +298,17 @@ func (b *Broker) heartbeat(ctx context.Context, shutdown bool) (*kmsg.BrokerHear
 	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// Shutdown asks the controller to move the broker's leaderships away, and waits until that is published.
-func (b *Broker) Shutdown(ctx context.Context) error {
+// Shutdown asks the controller to move the broker's leaderships away, and waits until that is published. The controller does not answer
+// while successors fetch the acknowledged records, so a request that times out is repeated if followersLack reported such records.
+func (b *Broker) Shutdown(ctx context.Context, followersLack func() bool) error {
 	b.stopHeartbeats()
 	b.heartbeats.Wait()
 	for {
+		lacked := followersLack()
 		resp, err := b.heartbeat(ctx, true)
+		if lacked && errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+			continue
+		}
 		if err != nil {
 			return err
 		}

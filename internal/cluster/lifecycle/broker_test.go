@@ -71,7 +71,7 @@ func TestAShutdownThatCrossesTheUnfencingIsRepeated(t *testing.T) {
 		}}
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
-		if err := b.Shutdown(ctx); err != nil || c.heartbeats != 2 {
+		if err := b.Shutdown(ctx, func() bool { return false }); err != nil || c.heartbeats != 2 {
 			t.Errorf("after %d heartbeats: %v", c.heartbeats, err)
 		}
 	})

@@ -14,7 +14,7 @@ import (
 // suspectsMax bounds the brokers in one list of a ping or a pong.
 const suspectsMax = 32
 
-// A ping is the body of a private.PingKey request. 0.7.0 leaves out the last two lines, and 0.6.0 the last three:
+// A ping is the body of a private.PingKey request. 0.8.0 leaves out the last line, 0.7.0 the last three, and 0.6.0 the last four:
 //
 //	broker id int32 | incarnation id uuid |
 //	count int8 | count times: broker id int32, outcome int8 | disk state int8 |
@@ -22,7 +22,8 @@ const suspectsMax = 32
 //	wrong clock bool | keeps lag bool | unreached brokers | overdue brokers |
 //	awaited brokers | copying brokers | published offset int64 | disk hangs bool |
 //	count int8 | count times: follower id int32, and its lag, wait, fetch and round trip as int32 in milliseconds |
-//	uptime in nanoseconds int64 | six times: total work int64 | receiving brokers | silent leaders | sole records bool
+//	uptime in nanoseconds int64 | six times: total work int64 | receiving brokers | silent leaders | sole records bool |
+//	settled announcement int64
 //
 // A list of brokers is: count int8 | count times: broker id int32
 type ping struct {
@@ -34,9 +35,9 @@ type ping struct {
 	condition   condition
 }
 
-// A pong is the body of the response. 0.6.0 leaves out the last field:
+// A pong is the body of the response. 0.8.0 leaves out the last field, and 0.6.0 the last two:
 //
-//	fenced bool | suspected brokers | wall clock int64 | removed at int64 | handover bool
+//	fenced bool | suspected brokers | wall clock int64 | removed at int64 | handover bool | announcement int64
 type pong struct {
 	fenced   bool
 	suspects []int32 // the brokers that the receiver should probe
@@ -45,6 +46,8 @@ type pong struct {
 	// moved leaderships from the broker's stalled disk, or 0.
 	removedAt int64
 	handover  bool // other brokers are about to take over leaderships of the receiver
+	// announcement identifies the voter's latest announcement of a handover.
+	announcement int64
 }
 
 func (p ping) encode() []byte {
@@ -59,7 +62,7 @@ func (p ping) encode() []byte {
 	b = kbin.AppendBool(kbin.AppendInt64(b, p.condition.published), p.condition.DiskHangs)
 	b = appendWork(appendFollowers(b, p.condition.Followers), p.condition.Work)
 	b = appendBrokers(appendBrokers(b, p.condition.Receiving), p.condition.SilentLeaders)
-	return kbin.AppendBool(b, p.condition.SoleRecords)
+	return kbin.AppendInt64(kbin.AppendBool(b, p.condition.SoleRecords), p.condition.settled)
 }
 
 // appendFollowers leaves out all but the first suspectsMax.
@@ -138,6 +141,10 @@ func decodePing(body []byte) (ping, error) {
 		p.condition.Receiving, p.condition.SilentLeaders = readBrokers(&r), readBrokers(&r)
 		p.condition.SoleRecords = r.Bool()
 	}
+	p.condition.settled = cannotSettle
+	if len(r.Src) > 0 {
+		p.condition.settled = r.Int64()
+	}
 	if !r.Ok() {
 		return ping{}, errors.New("malformed ping")
 	}
@@ -146,7 +153,8 @@ func decodePing(body []byte) (ping, error) {
 
 func (p pong) encode() []byte {
 	b := appendBrokers(kbin.AppendBool(nil, p.fenced), p.suspects)
-	return kbin.AppendBool(kbin.AppendInt64(kbin.AppendInt64(b, p.clockMs), p.removedAt), p.handover)
+	b = kbin.AppendBool(kbin.AppendInt64(kbin.AppendInt64(b, p.clockMs), p.removedAt), p.handover)
+	return kbin.AppendInt64(b, p.announcement)
 }
 
 func decodePong(body []byte) (pong, error) {
@@ -159,6 +167,9 @@ func decodePong(body []byte) (pong, error) {
 	}
 	if len(r.Src) > 0 {
 		p.handover = r.Bool()
+	}
+	if len(r.Src) > 0 {
+		p.announcement = r.Int64()
 	}
 	if !r.Ok() {
 		return pong{}, errors.New("malformed answer to a ping")

@@ -75,9 +75,9 @@ type contact struct {
 	fenced      bool              // the broker was fenced on suspicion since it was last heard
 	ended       bool              // when it was fenced, a witness confirmed that its process is gone
 	falseAlarms int
-	trusted     time.Duration   // time since the last false alarm
-	unpublished time.Duration   // time for which it has lacked metadata, and has published none
-	handovers   int             // see AnnounceHandover
+	trusted     time.Duration // time since the last false alarm
+	unpublished time.Duration // time for which it has lacked metadata, and has published none
+	handovers   announcements
 	relievedAt  metadata.Offset // see Relieved
 }
 

@@ -29,6 +29,7 @@ type Sensor struct {
 	diskAtFault atomic.Bool
 	published   atomic.Int64 // the metadata offset that clients see
 	handoverAt  atomic.Pointer[time.Time]
+	announced   atomic.Int64 // see pong.announcement
 
 	mu          lock.Mutex
 	links       map[int32]*link
@@ -61,7 +62,12 @@ func (s *Sensor) NoteUnanswered(broker int32) {
 type condition struct {
 	fitness.Report       // without SlowDisk
 	published      int64 // 0 if it is not known
+	// settled is an announcement of a handover since which the ISRs have got all records that the broker has acknowledged, or else 0.
+	settled int64
 }
+
+// cannotSettle is condition.settled of a broker whose pings lack that field.
+const cannotSettle = -1
 
 func (s *Sensor) condition(disk DiskSpeed) (c condition) {
 	c.DiskHangs = disk != nil && disk() == vfs.Stalled
@@ -73,7 +79,11 @@ func (s *Sensor) condition(disk DiskSpeed) (c condition) {
 	defer s.mu.Unlock()
 	c.Work = s.work.read()
 	if s.replication != nil {
+		announcement, handingOver := s.announced.Load(), s.HandingOver() // before the records are looked at
 		r := s.replication()
+		if handingOver && r.Settled {
+			c.settled = announcement
+		}
 		c.SilentLeaders, c.Receiving, c.Awaited = r.SilentLeaders, r.SlowLeaders, r.Awaited
 		c.Overdue, c.SoleRecords = r.Overdue, r.SoleRecords
 		c.Copying = slices.Concat(r.SlowLeaders, r.Storing)
@@ -106,6 +116,9 @@ func (s *Sensor) hear(answer pong) {
 	s.NoteRemoved(metadata.Offset(answer.removedAt))
 	if s != nil && answer.handover {
 		s.handoverAt.Store(new(time.Now()))
+		if answer.announcement != 0 {
+			s.announced.Store(answer.announcement)
+		}
 	}
 }
 

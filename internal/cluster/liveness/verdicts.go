@@ -1,6 +1,8 @@
 package liveness
 
 import (
+	"math"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -61,10 +63,23 @@ func (c *contact) update(disk DiskState, now condition) {
 
 // handoverNews returns what a broker must know of its leaderships before its metadata says so. mu is held.
 func (m *Monitor) handoverNews(id int32, c *contact) pong {
-	return pong{removedAt: int64(c.relievedAt), handover: c.handovers > 0 || m.judge.Warned(id)}
+	news := pong{removedAt: int64(c.relievedAt), handover: m.judge.Warned(id)}
+	published := metadata.Offset(c.condition.published)
+	if c.handovers.open > 0 || (0 < published && published < c.handovers.endedAt) {
+		news.handover, news.announcement = true, c.handovers.latest
+	}
+	return news
 }
 
-// AnnounceHandover tells a broker that it is about to lose leaderships, until end is called. It has heard that after Notice.
+// announcements are those of handovers to one broker.
+type announcements struct {
+	open    int
+	latest  int64           // a random number that identifies the open ones
+	endedAt metadata.Offset // the metadata that has the result of the ended ones
+}
+
+// AnnounceHandover tells a broker that it is about to lose leaderships, until end is called and the broker has the metadata of that
+// moment. It has heard that after Notice.
 func (m *Monitor) AnnounceHandover(id int32) (end func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -72,12 +87,34 @@ func (m *Monitor) AnnounceHandover(id int32) (end func()) {
 	if c == nil {
 		return func() {}
 	}
-	c.handovers++
+	if c.handovers.open == 0 {
+		c.handovers.latest = 1 + rand.Int64N(math.MaxInt64)
+	}
+	c.handovers.open++
 	return func() {
+		now := m.o.Image().Offset()
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		c.handovers--
+		c.handovers.open--
+		c.handovers.endedAt = now
 	}
+}
+
+// Settled reports whether a broker has heard the open announcement of a handover, and its ISRs have all records that it has acknowledged.
+func (m *Monitor) Settled(id int32) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := m.brokers[id]
+	return c != nil && c.handovers.open > 0 && c.condition.settled == c.handovers.latest
+}
+
+// CannotSettle reports whether a broker runs Kafka or 0.8.0, and so never is Settled, and knows of no record that only it has.
+func (m *Monitor) CannotSettle(id int32) bool {
+	runsKafka := m.o.Image().RunsKafka(id)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := m.brokers[id]
+	return runsKafka || (c != nil && c.condition.settled == cannotSettle && !c.condition.SoleRecords)
 }
 
 // Notice is the time of three pings.

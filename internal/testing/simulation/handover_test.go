@@ -41,37 +41,59 @@ func (l *stallLoad) produceWithAcksOne(waitMax time.Duration) {
 	}
 }
 
-// The followers fetch only every 150 ms, so the leader always has records that they lack. keeps controller I16
+func (c *cluster) awaitLeader(id int32) {
+	c.await(fmt.Sprint(id, " leads"), func() bool { return c.leader("t") == id })
+}
+
+// plannedChanges take the leadership of t from broker 1, whose follower is broker 2.
+var plannedChanges = map[string]func(*cluster){
+	"controlled shutdown": func(c *cluster) {
+		c.stop(1)
+		c.start(1)
+	},
+	"requested election": func(c *cluster) {
+		c.must(c.reassign("t", 2, 1))
+		c.must(errorOf(kmsg.NewPtrElectLeadersRequest().RequestWith(c.t.Context(), c.anyBroker())))
+		c.awaitLeader(2)
+	},
+	"reassignment to a follower": func(c *cluster) {
+		c.must(c.reassign("t", 2))
+		c.awaitLeader(2)
+	},
+	"reassignment to a new replica": func(c *cluster) {
+		c.must(c.reassign("t", 3, 2))
+		c.awaitLeader(3)
+	},
+	"maintenance and its end": func(c *cluster) {
+		c.request(metadata.MaintenanceKey, 1)
+		c.awaitLeader(2)
+		time.Sleep(time.Second)
+		c.request(metadata.MaintenanceKey, "")
+		c.awaitLeader(1)
+	},
+}
+
+// changeLeaderUnderLoad lets the followers fetch only at an interval, so that the leader always has records that they lack.
+func (c *cluster) changeLeaderUnderLoad(change func(*cluster), interval, waitMax time.Duration) (failedButStored int) {
+	load := &stallLoad{cluster: c, acknowledged: map[string]map[int64]string{"t": {}}}
+	defer load.stop()
+	load.produceWithAcksOne(waitMax)
+	load.stops = append(load.stops, repeat(time.Millisecond, func() {
+		defer c.net.hold(func(p packet) bool { return p.port == brokerPort && p.key == kmsg.Fetch && p.response })()
+		time.Sleep(interval)
+	}))
+	time.Sleep(time.Second + upTo(c.random, interval))
+	change(c)
+	time.Sleep(time.Second)
+	load.stop()
+	failedButStored = len(c.converged("t")) - len(load.acknowledged["t"])
+	load.checkRecords()
+	return failedButStored
+}
+
+// keeps controller I16
 func TestAPlannedChangeOfLeaderLosesNoAcknowledgedRecord(t *testing.T) {
-	leads := func(c *cluster, id int32) {
-		c.await(fmt.Sprint(id, " leads"), func() bool { return c.leader("t") == id })
-	}
-	for name, change := range map[string]func(*cluster){
-		"controlled shutdown": func(c *cluster) {
-			c.stop(1)
-			c.start(1)
-		},
-		"requested election": func(c *cluster) {
-			c.must(c.reassign("t", 2, 1))
-			c.must(errorOf(kmsg.NewPtrElectLeadersRequest().RequestWith(c.t.Context(), c.anyBroker())))
-			leads(c, 2)
-		},
-		"reassignment to a follower": func(c *cluster) {
-			c.must(c.reassign("t", 2))
-			leads(c, 2)
-		},
-		"reassignment to a new replica": func(c *cluster) {
-			c.must(c.reassign("t", 3, 2))
-			leads(c, 3)
-		},
-		"maintenance and its end": func(c *cluster) {
-			c.request(metadata.MaintenanceKey, 1)
-			leads(c, 2)
-			time.Sleep(time.Second)
-			c.request(metadata.MaintenanceKey, "")
-			leads(c, 1)
-		},
-	} {
+	for name, change := range plannedChanges {
 		t.Run(name, func(t *testing.T) {
 			simulateSeeds(t, seeds.Plan{Default: 1, CI: 2, Long: 30}, nil, func(c *cluster) {
 				c.launch(3)
@@ -79,23 +101,46 @@ func TestAPlannedChangeOfLeaderLosesNoAcknowledgedRecord(t *testing.T) {
 				c.must(c.create("t", []int32{1, 2}, "min.insync.replicas=1"))
 				c.heal()
 				c.net.setRoundTrip(4 * time.Millisecond)
-				load := &stallLoad{cluster: c, acknowledged: map[string]map[int64]string{"t": {}}}
-				defer load.stop()
-				load.produceWithAcksOne(time.Second)
-				load.stops = append(load.stops, repeat(time.Millisecond, func() {
-					defer c.net.hold(func(p packet) bool { return p.key == kmsg.Fetch && p.response })()
-					time.Sleep(150 * time.Millisecond)
-				}))
-				time.Sleep(time.Second + time.Duration(c.random.IntN(150))*time.Millisecond)
-				change(c)
-				time.Sleep(time.Second)
-				load.stop()
-				if stored, acknowledged := len(c.converged("t")), len(load.acknowledged["t"]); stored > acknowledged {
-					c.t.Errorf("%d writes have failed and are stored, so that a retry would repeat them", stored-acknowledged)
+				if repeated := c.changeLeaderUnderLoad(change, 150*time.Millisecond, time.Second); repeated > 0 {
+					c.t.Errorf("%d writes have failed and are stored, so that a retry would repeat them", repeated)
 				}
-				load.checkRecords()
 			})
 		})
+	}
+}
+
+// The controller has a node of its own, and the answers to its questions come late or never. keeps controller I16
+func TestAPlannedChangeOfLeaderLosesNoRecordOnABadLink(t *testing.T) {
+	const controller = 4
+	answersController := func(p packet) bool { return p.to == controller && p.port == brokerPort }
+	for link, spoil := range map[string]func(*cluster) (repair func()){
+		"distant": func(c *cluster) func() {
+			c.net.setRoundTrip(250 * time.Millisecond)
+			return func() {}
+		},
+		"full": func(c *cluster) func() { // each packet waits in a queue
+			return repeat(time.Millisecond, func() {
+				defer c.net.hold(answersController)()
+				time.Sleep(450 * time.Millisecond)
+			})
+		},
+		"closed to the controller": func(c *cluster) func() { return c.net.hold(answersController) },
+	} {
+		for name, change := range plannedChanges {
+			t.Run(link+"/"+name, func(t *testing.T) {
+				simulateSeeds(t, seeds.Plan{Default: 1, CI: 1, Long: 10}, nil, func(c *cluster) {
+					c.patience, c.voters = 30*time.Second, 0
+					voters := fmt.Sprintf("controller.quorum.voters=%d@%s", controller, address(controller, controllerPort))
+					c.add(controller, voters, "process.roles=controller")
+					c.launch(3, voters, "replica.lag.time.max.ms=30000")
+					c.heal()
+					c.must(c.create("t", []int32{1, 2}, "min.insync.replicas=1"))
+					c.heal()
+					defer spoil(c)()
+					c.changeLeaderUnderLoad(change, 900*time.Millisecond, 10*time.Second)
+				})
+			})
+		}
 	}
 }
 
