@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config/container"
+	"github.com/quire-log/quire/internal/kmeta"
 )
 
 const containerAbout = `Runs a node in the container image, or converts a compose file. The image's scripts call all commands but convert.`
@@ -71,7 +73,7 @@ func ContainerCommand(env command.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintln(env.Stdout, c.ClusterID)
+			_, err = fmt.Fprintln(env.Stdout, cmp.Or(c.ClusterID, kmeta.RandomUUID().String()))
 			return err
 		},
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/kmeta"
 )
 
 // sharedClusterID is the default of apache/kafka. The first controllers of a cluster must have the same id before they can
@@ -25,12 +24,13 @@ func (c *Config) setClusterID() {
 	}
 }
 
-// defaultClusterID is random for a container that is a whole cluster, because backups and mirrors tell clusters apart by their ids.
+// defaultClusterID is "" for a container that is a whole cluster. It must draw an id, because backups and mirrors tell clusters
+// apart by their ids.
 func (c *Config) defaultClusterID() string {
 	if (config.Layers{Static: config.Complete(c.Effective())}).Clustered() || len(c.Voters) > 1 {
 		return sharedClusterID
 	}
-	return kmeta.RandomUUID().String()
+	return ""
 }
 
 // KeepStoredID makes the cluster id that of the log directories, if they have one.

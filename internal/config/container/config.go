@@ -30,7 +30,7 @@ const (
 
 // A Config is what a container was given.
 type Config struct {
-	ClusterID  string
+	ClusterID  string // "" if the container must draw one
 	GivenID    string // "" if ClusterID is that of the volume, or a default
 	LogLevel   string // a Log4j level, or ""
 	Properties map[string]string
