@@ -67,7 +67,7 @@ type oracleRun struct {
 	epoch     storage.Epoch // the highest so far
 	committed storage.Offset
 	ticks     int64
-	retriable []record.Batch
+	retriable []sentBatch
 	batches   string      // describes those of this step
 	appended  []batchSpan // those that the segments must still have
 	steps     []oracleStep
@@ -170,7 +170,11 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 		return o.append(o.marker(true))
 	case "retry":
 		if len(o.retriable) > 0 {
-			return o.append(o.retriable[max(len(o.retriable)-1-o.IntN(7), 0)])
+			// A documented difference: Quire also recognizes the last five batches of earlier leader epochs.
+			b := o.retriable[max(len(o.retriable)-1-o.IntN(7), 0)]
+			if b.epoch == o.epoch || len(o.appended)-b.appended < 5 {
+				return o.append(b.Batch)
+			}
 		}
 	case "replicate":
 		batches, spans := o.fetched()
@@ -217,10 +221,13 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 			break // a documented difference: Kafka forgets the producers and the epoch of a log whose records are all deleted
 		}
 		// A documented difference: after a restart, Kafka recognizes only the retry of a producer's last batch.
-		o.retriable = slices.DeleteFunc(o.retriable, func(b record.Batch) bool {
+		o.retriable = slices.DeleteFunc(o.retriable, func(b sentBatch) bool {
 			p, _ := o.log.Producers().Get(b.ProducerID())
 			return p.LastSequence != b.BaseSequence()+int32(b.Count())-1
 		})
+		for i := range o.retriable {
+			o.retriable[i].epoch = -1 // a snapshot does not say in which epoch its batch came
+		}
 		o.committed = end // and it forgets which markers are above the high watermark
 		drawn := []string{"clean", "killed", "rescan"}[o.IntN(3)]
 		how := drawn
@@ -248,6 +255,13 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 	return "commit", "", nil
 }
 
+// A sentBatch is a producer's batch, with the leader epoch and the number of batches in the log once it was appended.
+type sentBatch struct {
+	record.Batch
+	epoch    storage.Epoch
+	appended int
+}
+
 func (o *oracleRun) append(b record.Batch) (command, result string, err error) {
 	options, origin, version := storage.AppendOptions{LeaderEpoch: o.epoch}, "CLIENT", 0
 	if b.IsControl() {
@@ -263,7 +277,7 @@ func (o *oracleRun) append(b record.Batch) (command, result string, err error) {
 		o.appended = append(o.appended, batchSpan{first, first + storage.Offset(b.Count()) - 1})
 	}
 	if err == nil && !info.Duplicate && !b.IsControl() && b.ProducerID() >= 0 {
-		o.retriable = append(o.retriable, b)
+		o.retriable = append(o.retriable, sentBatch{b, o.epoch, len(o.appended)})
 	}
 	return fmt.Sprintf("append %d %s %d %x", o.epoch, origin, version, []byte(b)), fmt.Sprintf("%d-%d", info.BaseOffset, info.LastOffset), err
 }

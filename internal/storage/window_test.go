@@ -11,6 +11,32 @@ import (
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
+// Java's producer retries the batches that waited at earlier leaders after it has sent many to the current one.
+func TestTheWindowsOfEarlierLeadersSurviveARestart(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		o := testOptions(vfs.NewMem(), testConfig())
+		l := must.Get(OpenLog(o))
+		const perEpoch = 7
+		for sequence := range int32(3 * perEpoch) {
+			must.Get(l.Append(txnBatch(t, 7, 0, sequence), AppendOptions{LeaderEpoch: Epoch(sequence / perEpoch)}))
+		}
+		if o.Clean = clean; clean {
+			must.Succeed(t, l.Close())
+		} else {
+			l.Abandon()
+		}
+		l = must.Get(OpenLog(o))
+		for sequence := range int32(3 * perEpoch) {
+			a, err := l.Append(txnBatch(t, 7, 0, sequence), AppendOptions{LeaderEpoch: 3})
+			known := err == nil && a.Duplicate && a.BaseOffset == Offset(sequence)
+			if want := sequence%perEpoch >= perEpoch-5; known != want || (!known && err == nil) {
+				t.Errorf("clean=%v: the retry of sequence %d gives %+v, %v", clean, sequence, a, err)
+			}
+		}
+		must.Succeed(t, l.Close())
+	}
+}
+
 // A clean stop forgets no batch of a window; a file that does not fit the log is not believed, and goes.
 func TestWindowSurvivesCleanStop(t *testing.T) {
 	fsys := vfs.NewMem()

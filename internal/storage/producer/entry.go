@@ -1,18 +1,28 @@
 package producer
 
 import (
+	"slices"
+
 	"github.com/quire-log/quire/internal/record"
 )
 
-// duplicateWindow is how many of a producer's last batches are recognised as duplicates.
-const duplicateWindow = 5
+const (
+	// duplicateWindow is how many of a producer's last batches of one leader epoch are recognised as duplicates. Earlier epochs have
+	// windows of their own, because Java's producer sends new batches to a new leader while five still wait for the old one.
+	duplicateWindow = 5
+	// sentMax bounds the batches of all those windows.
+	sentMax = 4 * duplicateWindow
+	// sentSpanMax bounds their distance in offsets. Further apart, a new batch could have the sequences of an old one.
+	sentSpanMax = 1 << 30
+)
 
 // A sentBatch identifies one of a producer's latest batches.
 type sentBatch struct {
-	lastSequence int32
 	lastOffset   Offset
-	delta        int32 // last offset minus first offset; sequences span the same
 	timestamp    int64
+	lastSequence int32
+	delta        int32 // last offset minus first offset; sequences span the same
+	leaderEpoch  int32 // -1 if it is not known
 }
 
 func (b *sentBatch) firstSequence() int32 { return addSequence(b.lastSequence, -b.delta) }
@@ -28,7 +38,7 @@ type entry struct {
 	coordinatorEpoch int32
 	lastTimestamp    int64
 	txnStart         Offset      // -1: none is open
-	sent             []sentBatch // at most duplicateWindow, oldest first
+	sent             []sentBatch // at most sentMax, oldest first
 }
 
 func newEntry(id int64) *entry {
@@ -95,17 +105,32 @@ func (p *entry) adoptEpoch(epoch int16) {
 // addData records an appended data batch, and reports whether it opened a transaction.
 func (p *entry) addData(b record.Batch) (opened bool) {
 	p.adoptEpoch(b.ProducerEpoch())
-	if len(p.sent) == duplicateWindow {
-		copy(p.sent, p.sent[1:])
-		p.sent = p.sent[:duplicateWindow-1]
-	}
-	p.sent = append(p.sent, sentBatch{b.LastSequence(), b.LastOffset(), b.LastOffsetDelta(), b.MaxTimestamp()})
+	p.remember(sentBatch{
+		lastOffset: b.LastOffset(), timestamp: b.MaxTimestamp(), lastSequence: b.LastSequence(), delta: b.LastOffsetDelta(),
+		leaderEpoch: int32(b.LeaderEpoch()),
+	})
 	p.lastTimestamp = b.MaxTimestamp()
 	if b.IsTransactional() && p.txnStart < 0 {
 		p.txnStart = b.BaseOffset()
 		return true
 	}
 	return false
+}
+
+// remember adds a batch to the window of its leader epoch. keeps I3
+func (p *entry) remember(s sentBatch) {
+	if first := len(p.sent) - duplicateWindow; first >= 0 {
+		switch {
+		case p.sent[first].leaderEpoch == s.leaderEpoch:
+			p.sent = slices.Delete(p.sent, first, first+1)
+		case len(p.sent) == sentMax:
+			p.sent = slices.Delete(p.sent, 0, 1)
+		}
+	}
+	p.sent = append(p.sent, s)
+	for len(p.sent) > duplicateWindow && s.lastOffset-p.sent[0].firstOffset() > sentSpanMax {
+		p.sent = slices.Delete(p.sent, 0, 1)
+	}
 }
 
 // addMarker records an appended marker. It returns the transaction that the marker ended, if that had any data.

@@ -80,6 +80,7 @@ func parseSnapshot(b []byte) ([]*entry, error) {
 			lastOffset:   Offset(binary.BigEndian.Uint64(b[14:])),
 			delta:        int32(binary.BigEndian.Uint32(b[22:])),
 			timestamp:    int64(binary.BigEndian.Uint64(b[26:])),
+			leaderEpoch:  -1,
 		}
 		if last.lastOffset >= 0 {
 			p.sent = append(p.sent, last)

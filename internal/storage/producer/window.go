@@ -19,25 +19,29 @@ import (
 //
 //	0         2       6       10
 //	+---------+-------+-------+---------+-----
-//	| version |  crc  | count | entries |        version 1; crc is CRC-32C of everything after it
+//	| version |  crc  | count | entries |        version 2; crc is CRC-32C of everything after it
 //	+---------+-------+-------+---------+-----
 //
-//	entry, 11 bytes and 24 for each of 2 to 5 batches, which are in the order of their offsets; entries rise by producer id:
-//	0            8       10        11             +4           +12           +16         +24
-//	+------------+-------+---------+--------------+------------+-------------+-----------+-----
-//	| producerId | epoch | batches | lastSequence | lastOffset | offsetDelta | timestamp | ...
-//	+------------+-------+---------+--------------+------------+-------------+-----------+-----
+//	entry, 11 bytes and 28 for each of 2 to 20 batches, which are in the order of their offsets; entries rise by producer id:
+//	0            8       10        11             +4           +12           +16         +24           +28
+//	+------------+-------+---------+--------------+------------+-------------+-----------+-------------+-----
+//	| producerId | epoch | batches | lastSequence | lastOffset | offsetDelta | timestamp | leaderEpoch | ...
+//	+------------+-------+---------+--------------+------------+-------------+-----------+-------------+-----
+//
+// Version 1 has no leader epochs.
 //
 // The file is used only if each producer's last batch matches the snapshot, which Kafka may have replaced.
 const (
 	windowHeaderSize = 10
 	windowEntrySize  = 11
-	windowBatchSize  = 24
-	windowVersion    = 1
+	windowBatchSize  = 28
+	windowVersion    = 2
+
+	windowBatchSizeV1 = 24
 
 	// windowProducersMax bounds the entries. The latest writers are kept, because they are the most likely to retry.
 	windowProducersMax = 10_000
-	windowBytesMax     = windowHeaderSize + windowProducersMax*(windowEntrySize+duplicateWindow*windowBatchSize)
+	windowBytesMax     = windowHeaderSize + windowProducersMax*(windowEntrySize+sentMax*windowBatchSize)
 )
 
 // A producerWindow is an entry of a .window file.
@@ -61,6 +65,7 @@ func appendWindow(dst []byte, all []producerWindow) []byte {
 			dst = binary.BigEndian.AppendUint64(dst, uint64(s.lastOffset))
 			dst = binary.BigEndian.AppendUint32(dst, uint32(s.delta))
 			dst = binary.BigEndian.AppendUint64(dst, uint64(s.timestamp))
+			dst = binary.BigEndian.AppendUint32(dst, uint32(s.leaderEpoch))
 		}
 	}
 	binary.BigEndian.PutUint32(dst[start+2:], crc32.Checksum(dst[start+6:], castagnoli))
@@ -72,7 +77,10 @@ func parseWindow(b []byte) ([]producerWindow, error) {
 	if len(b) < windowHeaderSize {
 		return nil, logfile.Malformed("%d bytes are too few for a window file", len(b))
 	}
-	if v := int16(binary.BigEndian.Uint16(b)); v != windowVersion {
+	batchSize := windowBatchSize
+	if v := int16(binary.BigEndian.Uint16(b)); v == 1 {
+		batchSize = windowBatchSizeV1
+	} else if v != windowVersion {
 		return nil, logfile.Malformed("window of version %d", v)
 	}
 	if got, want := crc32.Checksum(b[6:], castagnoli), binary.BigEndian.Uint32(b[2:]); got != want {
@@ -80,7 +88,7 @@ func parseWindow(b []byte) ([]producerWindow, error) {
 	}
 	n := binary.BigEndian.Uint32(b[6:])
 	b = b[windowHeaderSize:]
-	if int64(n) > int64(len(b)/(windowEntrySize+2*windowBatchSize)) {
+	if int64(n) > int64(len(b)/(windowEntrySize+2*batchSize)) {
 		return nil, logfile.Malformed("%d producers in %d bytes", n, len(b))
 	}
 	all := make([]producerWindow, n)
@@ -91,19 +99,23 @@ func parseWindow(b []byte) ([]producerWindow, error) {
 		w := producerWindow{id: int64(binary.BigEndian.Uint64(b)), epoch: int16(binary.BigEndian.Uint16(b[8:]))}
 		batches := int(b[10])
 		b = b[windowEntrySize:]
-		if batches < 2 || batches > duplicateWindow || len(b) < batches*windowBatchSize {
+		if batches < 2 || batches > sentMax || len(b) < batches*batchSize {
 			return nil, logfile.Malformed("%d batches of producer %d in %d bytes", batches, w.id, len(b))
 		}
 		if i > 0 && w.id <= all[i-1].id {
 			return nil, logfile.Malformed("producer %d follows %d", w.id, all[i-1].id)
 		}
-		w.sent = make([]sentBatch, batches, duplicateWindow)
+		w.sent = make([]sentBatch, batches)
 		for j := range w.sent {
 			s := sentBatch{
 				lastSequence: int32(binary.BigEndian.Uint32(b)),
 				lastOffset:   Offset(binary.BigEndian.Uint64(b[4:])),
 				delta:        int32(binary.BigEndian.Uint32(b[12:])),
 				timestamp:    int64(binary.BigEndian.Uint64(b[16:])),
+				leaderEpoch:  -1,
+			}
+			if batchSize == windowBatchSize {
+				s.leaderEpoch = int32(binary.BigEndian.Uint32(b[24:]))
 			}
 			if s.lastSequence < 0 || s.delta < 0 || s.firstOffset() < 0 ||
 				j > 0 && s.firstOffset() <= w.sent[j-1].lastOffset {
@@ -111,7 +123,7 @@ func parseWindow(b []byte) ([]producerWindow, error) {
 					j, w.id, s.lastOffset, s.delta)
 			}
 			w.sent[j] = s
-			b = b[windowBatchSize:]
+			b = b[batchSize:]
 		}
 		all[i] = w
 	}
@@ -218,6 +230,7 @@ func (p *entry) sentLast(b sentBatch) bool {
 		return false
 	}
 	last := p.sent[len(p.sent)-1]
+	last.leaderEpoch = b.leaderEpoch // a snapshot has none
 	if hasMarker := p.coordinatorEpoch >= 0; hasMarker {
 		last.timestamp = b.timestamp
 	}

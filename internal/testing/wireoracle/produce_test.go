@@ -59,6 +59,7 @@ type write struct {
 	transactionalID *string
 	partition       *partition
 	batch           batch
+	leaderEpoch     int32 // of the partition when a producer with an id made the batch
 }
 
 func (w write) build(c *client) kmsg.Request {
@@ -112,7 +113,7 @@ func (h *history) nextWrite(pr *producer, p *partition, b batch) write {
 	if pr.transactionalID != nil {
 		b.Attributes |= transactionalBit
 	}
-	return write{h.version(kmsg.Produce, pr.protocol.produce[0], pr.protocol.produce[1]), pr.transactionalID, p, b}
+	return write{h.version(kmsg.Produce, pr.protocol.produce[0], pr.protocol.produce[1]), pr.transactionalID, p, b, p.epoch}
 }
 
 // produce mostly writes a producer's next batch. At times it repeats one, skips a sequence, or omits AddPartitionsToTxn.
@@ -123,6 +124,10 @@ func (h *history) produce(pr *producer) {
 	switch n := h.IntN(20); {
 	case n < 3 && len(pr.sent) > 0:
 		w = pick(h, pr.sent...)
+		// A documented difference: Quire also recognizes the last five batches of earlier leader epochs.
+		if w.leaderEpoch != w.partition.epoch {
+			w = pick(h, pr.sent[max(0, len(pr.sent)-5):]...)
+		}
 	case n == 3:
 		w.batch.FirstSequence += 3
 	case n > 4 && pr.protocol.addsPartitions && !slices.Contains(pr.added, p):
