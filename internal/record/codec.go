@@ -3,6 +3,7 @@ package record
 import (
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -37,10 +38,11 @@ func (c Codec) known() bool { return c >= None && c <= Zstd }
 const DefaultLevel = -1 << 31
 
 // A TooLargeError means that a payload decompresses to more than the limit.
-type TooLargeError struct{ Limit int }
-
-// errWindowTooLarge is the TooLargeError of a zstd payload whose window does not fit the memory limit.
-var errWindowTooLarge error = &TooLargeError{zstdWindow}
+type TooLargeError struct {
+	Limit int
+	// ForMemory means that the codec's block or window does not fit the memory limit.
+	ForMemory bool
+}
 
 func (e *TooLargeError) Error() string {
 	return fmt.Sprintf("records decompress to more than %d bytes", e.Limit)
@@ -50,7 +52,7 @@ func (e *TooLargeError) Error() string {
 // it, after which neither it nor the payload is referenced. It starts no goroutine.
 //
 // Its memory is bounded whatever the payload claims: by a 32 KiB window for gzip, a 4 MiB block for lz4, a block's real
-// size for snappy (at most 22 times the compressed size), and the windows in zstd.go.
+// size for snappy, and the windows in zstd.go. blocks.reserve refuses what the process cannot afford.
 type decompressor interface {
 	io.Reader
 	// reset starts reading src. Malformed input is a *FormatError, here or in Read.
@@ -158,7 +160,7 @@ func Compress(dst, src []byte, c Codec, level int) ([]byte, error) {
 func Decompress(dst, src []byte, c Codec, limit int) ([]byte, error) {
 	if c == None {
 		if len(src) > limit {
-			return dst, &TooLargeError{limit}
+			return dst, &TooLargeError{Limit: limit}
 		}
 		return append(dst, src...), nil
 	}
@@ -179,14 +181,14 @@ func decompressAll(dst []byte, limit int, open func() (decompressor, error)) ([]
 		}
 		direct := min(limit, max(hugeBufferBytes, cap(dst)-len(dst)-1))
 		out, err := readAll(dst, in, direct)
-		if large, ok := err.(*TooLargeError); !ok || large.Limit == limit {
+		if large, ok := err.(*TooLargeError); !ok || large.Limit == limit || large.ForMemory {
 			in.close()
 			return out, err
 		}
 		rest, err := io.CopyN(io.Discard, in, int64(limit-direct)) // readAll has consumed direct+1 bytes
 		in.close()
 		if err == nil {
-			err = &TooLargeError{limit}
+			err = &TooLargeError{Limit: limit}
 		}
 		if err != io.EOF {
 			return dst, err
@@ -208,7 +210,7 @@ func readAll(dst []byte, in io.Reader, limit int) ([]byte, error) {
 		dst = dst[:len(dst)+n]
 		switch {
 		case len(dst)-start > limit:
-			return dst[:start], &TooLargeError{limit}
+			return dst[:start], &TooLargeError{Limit: limit}
 		case err == io.EOF:
 			return dst, nil
 		case err != nil:
@@ -232,23 +234,33 @@ type blocks struct {
 }
 
 // reserve waits until the process has memory for a buffer of n bytes, however many clients send compression bombs.
-func (b *blocks) reserve(n int) {
+// It refuses a buffer above affordableBytes.
+func (b *blocks) reserve(n int) error {
 	if n <= pooledBufferMax {
-		return
+		return nil
+	}
+	if affordable := affordableBytes(); n > affordable {
+		return &TooLargeError{Limit: affordable, ForMemory: true}
 	}
 	if b.claim.Bytes() == 0 {
 		b.claim = memory.Process().Windows.Claim()
 	}
 	b.claim.Await(int64(n))
+	return nil
 }
 
+// affordableBytes is the most that one decompressor may hold.
+var affordableBytes = func() int { return int(min(memory.Limit()/2, math.MaxInt32)) }
+
 // buffer returns buf with a length of n.
-func (b *blocks) buffer(n int) []byte {
+func (b *blocks) buffer(n int) ([]byte, error) {
 	if cap(b.buf) < n {
-		b.reserve(n)
+		if err := b.reserve(n); err != nil {
+			return nil, err
+		}
 		b.buf = make([]byte, n)
 	}
-	return b.buf[:n]
+	return b.buf[:n], nil
 }
 
 // clear frees large buffers and releases their claim.

@@ -420,3 +420,41 @@ func TestLargePayloadIsMeasuredFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestGzipReadsEachMemberAndIgnoresPadding(t *testing.T) {
+	first, err := Compress(nil, []byte("red"), Gzip, DefaultLevel)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, padding := range []int{0, 1, 200} {
+		payload := append(bytes.Repeat(first, 2), make([]byte, padding)...)
+		if got, err := Decompress(nil, payload, Gzip, 100); err != nil || string(got) != "redred" {
+			t.Errorf("with %d bytes of padding: %q, %v", padding, got, err)
+		}
+	}
+	if _, err := Decompress(nil, first[:len(first)-1], Gzip, 100); err == nil {
+		t.Error("a member without its end is accepted")
+	}
+}
+
+func TestNoCodecTakesMoreMemoryThanTheProcessAffords(t *testing.T) {
+	const size = 20 << 20
+	wide, err := zstd.NewWriter(nil, zstd.WithSingleSegment(true))
+	if err != nil {
+		t.Fatal(err)
+	}
+	zeros := make([]byte, size)
+	payloads := map[Codec][]byte{Snappy: s2.EncodeSnappy(nil, zeros), Zstd: wide.EncodeAll(zeros, nil)}
+	defer func(before func() int) { affordableBytes = before }(affordableBytes)
+	for c, payload := range payloads {
+		affordableBytes = func() int { return size - 1 }
+		_, err := Decompress(nil, payload, c, 2*size)
+		if large, ok := errors.AsType[*TooLargeError](err); !ok || !large.ForMemory {
+			t.Errorf("%v above the bound: %v", c, err)
+		}
+		affordableBytes = func() int { return size }
+		if got, err := Decompress(nil, payload, c, 2*size); err != nil || len(got) != size {
+			t.Errorf("%v at the bound: %d bytes, %v", c, len(got), err)
+		}
+	}
+}

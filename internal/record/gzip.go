@@ -15,22 +15,40 @@ import (
 var gzipDecompressors = pool[*gzipDecompressor]{new: func() *gzipDecompressor { return &gzipDecompressor{} }}
 
 type gzipDecompressor struct {
-	src bytes.Reader
-	r   gzip.Reader
+	src   bytes.Reader
+	r     gzip.Reader
+	ended bool
 }
 
 func (g *gzipDecompressor) reset(src []byte) error {
 	g.src.Reset(src)
-	err := g.r.Reset(&g.src)
+	err := g.nextMember()
 	if err == io.EOF { // an empty payload is not a gzip stream
 		err = io.ErrUnexpectedEOF
 	}
 	return gzipError(err)
 }
 
+func (g *gzipDecompressor) nextMember() error {
+	err := g.r.Reset(&g.src)
+	g.r.Multistream(false)
+	g.ended = err != nil
+	return err
+}
+
+// Read goes on to a further member of the stream, as Java does. Like Java, it ignores anything else that follows, such as padding.
 func (g *gzipDecompressor) Read(p []byte) (int, error) {
-	n, err := g.r.Read(p)
-	return n, gzipError(err)
+	for !g.ended {
+		n, err := g.r.Read(p)
+		if err != io.EOF {
+			return n, gzipError(err)
+		}
+		g.ended = g.src.Len() == 0 || g.nextMember() != nil
+		if n > 0 {
+			return n, nil
+		}
+	}
+	return 0, io.EOF
 }
 
 func (g *gzipDecompressor) close() {

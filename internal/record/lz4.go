@@ -136,7 +136,10 @@ func (l *lz4Decompressor) next() error {
 	}
 	l.block = block
 	if word&lz4StoredBit == 0 {
-		buf := l.buffer(min(l.blockMax, lz4RatioMax*size))
+		buf, err := l.buffer(min(l.blockMax, lz4RatioMax*size))
+		if err != nil {
+			return err
+		}
 		n, err := lz4.UncompressBlock(block, buf)
 		if err != nil {
 			return &FormatError{fmt.Sprintf("lz4: %v", err)}

@@ -96,9 +96,13 @@ func (s *snappyDecompressor) next() error {
 		return &FormatError{"snappy: malformed block"}
 	}
 	if n > s.limit {
-		return &TooLargeError{s.limit}
+		return &TooLargeError{Limit: s.limit}
 	}
-	out, err := s2.Decode(s.buffer(n), block)
+	buf, err := s.buffer(n)
+	if err != nil {
+		return err
+	}
+	out, err := s2.Decode(buf, block)
 	if err != nil {
 		return &FormatError{fmt.Sprintf("snappy: %v", err)}
 	}

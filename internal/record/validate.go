@@ -369,7 +369,7 @@ func (v *validation) refuse(err error) error {
 		return &InvalidError{Fault: FaultInvalid, Message: string(structure)}
 	case errors.As(err, &large):
 		message := fmt.Sprintf("The records in topic partition %s decompress to more than %d bytes", v.rules.Partition, large.Limit)
-		return &InvalidError{Fault: FaultTooLarge, Message: message, ForMemory: errors.Is(err, errWindowTooLarge)}
+		return &InvalidError{Fault: FaultTooLarge, Message: message, ForMemory: large.ForMemory}
 	}
 	return invalid(FaultInvalid, "The records in topic partition %s cannot be inflated: %v", v.rules.Partition, err)
 }

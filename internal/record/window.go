@@ -66,7 +66,7 @@ func (w *window) ensure(n int) bool {
 		w.total += got
 		w.view = w.buf[:len(w.view)+got]
 		if w.total > w.limit {
-			w.err = &TooLargeError{w.limit}
+			w.err = &TooLargeError{Limit: w.limit}
 		}
 	}
 	return len(w.view) >= n

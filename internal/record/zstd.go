@@ -8,8 +8,6 @@ import (
 	"io"
 
 	"github.com/klauspost/compress/zstd"
-
-	"github.com/quire-log/quire/internal/base/memory"
 )
 
 // A zstd frame declares the window that its reader needs. Java accepts up to 128 MiB, and a hostile frame can declare
@@ -66,7 +64,11 @@ func (z *zstdDecompressor) reset(src []byte) error {
 		limitBytes = zstdWindow
 	}
 	for _, capacity := range [...]int{min(max(cap(z.buf), zstdFirstBufferBytes), limitBytes), limitBytes} {
-		out, err := z.oneStep.DecodeAll(src, z.buffer(capacity)[:0:capacity])
+		buf, err := z.buffer(capacity)
+		if err != nil {
+			return err
+		}
+		out, err := z.oneStep.DecodeAll(src, buf[:0:capacity])
 		if err == nil {
 			z.block = out
 			return nil
@@ -75,16 +77,20 @@ func (z *zstdDecompressor) reset(src []byte) error {
 			return zstdError(err)
 		}
 	}
-	affordable := uint64(min(zstdWideWindow, memory.Limit()/2))
-	if wide && head.WindowSize > affordable {
-		return errWindowTooLarge
+	if head.WindowSize > zstdWideWindow {
+		return &TooLargeError{Limit: zstdWindow, ForMemory: true}
+	}
+	window := zstdWindow
+	if wide { // a later frame may have a wider window than the first
+		window = max(int(head.WindowSize), min(zstdWideWindow, affordableBytes()))
+	}
+	if err := z.reserve(window); err != nil {
+		return err
 	}
 	z.wide = wide
 	if wide {
-		z.reserve(int(affordable))
-		z.stream = newZstdDecoder(affordable)
+		z.stream = newZstdDecoder(uint64(window))
 	} else {
-		z.reserve(zstdWindow)
 		z.stream = zstdStreams.get()
 	}
 	z.src.Reset(src)
@@ -131,6 +137,9 @@ func firstZstdHeader(src []byte) (zstd.Header, error) {
 		var h zstd.Header
 		if err := h.Decode(src); err != nil {
 			return h, zstdError(err)
+		}
+		if h.SingleSegment { // such a frame names no window, and needs one for all its content
+			h.WindowSize = h.FrameContentSize
 		}
 		if !h.Skippable {
 			return h, nil
