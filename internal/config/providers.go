@@ -6,11 +6,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/lazy"
+	"github.com/quire-log/quire/internal/base/patterns"
 	"github.com/quire-log/quire/internal/base/textfile"
 )
 
@@ -105,16 +105,19 @@ func envProvider(properties map[string]string, setting string) (provider, error)
 	if !ok {
 		pattern = ".*"
 	}
-	allowed, err := regexp.Compile("^(?:" + pattern + ")$")
+	allowed, err := patterns.CompileJava(pattern)
 	if err != nil {
 		return nil, invalid(setting, pattern, err.Error())
 	}
 	return func(path, key string) (string, error) {
 		value, ok := os.LookupEnv(key)
+		matches, err := allowed.Matches(key)
 		switch {
+		case err != nil:
+			return "", err
 		case path != "":
 			return "", errors.New("EnvVarConfigProvider takes no path")
-		case !allowed.MatchString(key):
+		case !matches:
 			return "", fmt.Errorf("%s does not match %s", key, setting)
 		case !ok:
 			return "", fmt.Errorf("the environment variable %s is not set", key)

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/lazy"
+	"github.com/quire-log/quire/internal/base/patterns"
 )
 
 // An InvalidError is a refusal in Kafka's words, such as
@@ -278,7 +278,7 @@ func ValidateClientMetrics(values map[string]string) error {
 				if !ok || !slices.Contains(matchKeys, name) {
 					return refuse("Illegal client matching pattern: " + item)
 				}
-				if _, err := regexp.Compile(pattern); err != nil {
+				if _, err := patterns.CompileJava(pattern); err != nil {
 					return refuse("Illegal client matching pattern: " + item)
 				}
 			}

@@ -261,8 +261,7 @@ func PlainUsers(text string) (map[string]string, error) {
 		case !ok:
 		case name == "":
 			return nil, fmt.Errorf("an option user_ names no user")
-		case value == "":
-			return nil, fmt.Errorf("user_%s has an empty password, which no client can send", name)
+		case value == "": // no client can send it, so that user cannot log in, as in Kafka
 		default:
 			users[name] = value
 		}

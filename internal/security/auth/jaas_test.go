@@ -64,13 +64,12 @@ func TestParseJAASErrors(t *testing.T) {
 
 func TestPlainUsers(t *testing.T) {
 	const head = "org.apache.kafka.common.security.plain.PlainLoginModule required "
-	users, err := PlainUsers(head + `username="admin" password="x" user_alice="alice-secret" user_bob="b";`)
+	users, err := PlainUsers(head + `username="admin" password="x" user_alice="alice-secret" user_bob="b" user_audit="";`)
 	if want := map[string]string{"alice": "alice-secret", "bob": "b"}; err != nil || !maps.Equal(users, want) {
 		t.Errorf("%v, %v", users, err)
 	}
 	for text, want := range map[string]string{
 		head + `user_="x";`:          "names no user",
-		head + `user_alice="";`:      "empty password",
 		`a.B required user_a="x";`:   "PlainLoginModule",
 		head + `user_alice="hunter2`: "column",
 	} {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	osuser "os/user"
 	"slices"
 	"strings"
 
@@ -20,7 +22,8 @@ var systemProperty = lazy.Regexp(`\$\{[^{}]+\}`)
 // LoadJAASFile reads the file that -Djava.security.auth.login.config names in jvmOptions, the value of KAFKA_OPTS.
 // It returns nil if none is named. As in Java, ${name} in an option's value is the system property -Dname.
 func LoadJAASFile(jvmOptions string) (JAASFile, error) {
-	system := SystemProperties(jvmOptions)
+	system := propertiesOfEveryJVM()
+	maps.Copy(system, SystemProperties(jvmOptions))
 	name, ok := system["java.security.auth.login.config"]
 	if !ok {
 		return nil, nil
@@ -35,6 +38,27 @@ func LoadJAASFile(jvmOptions string) (JAASFile, error) {
 		return nil, fmt.Errorf("JAAS file %s, line %d: %s", name, 1+strings.Count(string(text[:e.Column-1]), "\n"), e.Reason)
 	}
 	return file, err
+}
+
+// propertiesOfEveryJVM returns the system properties that Java sets by itself, as far as they have a value without Java.
+func propertiesOfEveryJVM() map[string]string {
+	separator := string(os.PathSeparator)
+	all := map[string]string{"/": separator, "file.separator": separator, "java.io.tmpdir": "/tmp"}
+	if account, err := osuser.Current(); err == nil {
+		all["user.name"], all["user.home"] = account.Username, account.HomeDir
+	}
+	if dir, err := os.Getwd(); err == nil {
+		all["user.dir"] = dir
+	}
+	if dir := os.Getenv("JAVA_HOME"); dir != "" {
+		all["java.home"] = dir
+	}
+	return all
+}
+
+// isKafkas reports whether a section is one that a node or a client reads, and not, for example, that for ZooKeeper.
+func isKafkas(section string) bool {
+	return section == "KafkaClient" || section == "KafkaServer" || strings.HasSuffix(section, ".KafkaServer")
 }
 
 // parseJAASFile reads sections of the form NAME { MODULE; ... };
@@ -68,7 +92,7 @@ func parseJAASFile(text string, system map[string]string) (JAASFile, error) {
 			if err != nil {
 				return nil, err
 			}
-			if !m.expand(system) {
+			if complete := m.expand(system); !complete && isKafkas(name.text) {
 				return nil, t.fault("an option uses a ${property} that KAFKA_OPTS does not set")
 			}
 			file[name.text] = append(file[name.text], m)

@@ -2,6 +2,8 @@ package auth
 
 import (
 	"maps"
+	"os"
+	"path/filepath"
 	"testing"
 )
 
@@ -24,6 +26,19 @@ func TestJAASFile(t *testing.T) {
 		if _, err := parseJAASFile(text, nil); err == nil {
 			t.Errorf("%q was accepted", text)
 		}
+	}
+}
+
+func TestAJAASFileMayUseThePropertiesOfEveryJVM(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	text := `KafkaServer { m required file="${user.dir}${/}a"; }; Client { m required file="${java.vendor}"; };`
+	if err := os.WriteFile("jaas.conf", []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	file, err := LoadJAASFile("-Djava.security.auth.login.config=jaas.conf")
+	if err != nil || file["KafkaServer"][0].Options["file"] != filepath.Join(dir, "a") {
+		t.Errorf("%v, %v", file, err)
 	}
 }
 

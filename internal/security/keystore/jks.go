@@ -69,7 +69,7 @@ func JKSCertificates(b []byte, password string) (certs []*x509.Certificate, err 
 	if err != nil {
 		return nil, err
 	}
-	unusable := errors.New("it holds no certificate")
+	unusable := ErrNoCertificate
 	for _, alias := range store.Aliases() {
 		var der []byte
 		if entry, err := store.GetTrustedCertificateEntry(alias); err == nil {

@@ -32,6 +32,9 @@ func hasMAC(b []byte) bool {
 	return err != nil || len(parts) != 2
 }
 
+// ErrNoCertificate is the error of a truststore that Java reads as empty.
+var ErrNoCertificate = errors.New("it holds no certificate")
+
 // PKCS12Certificates returns the certificates of a truststore in PKCS #12.
 func PKCS12Certificates(b []byte, path, password string) (certs []*x509.Certificate, err error) {
 	if err := checkPKCS12(b, path, "ssl.truststore.type"); err != nil {
@@ -48,10 +51,11 @@ func PKCS12Certificates(b []byte, path, password string) (certs []*x509.Certific
 			return trustedOf(first, others), nil
 		}
 		// A store with certificates that no tool of Java's marked as trusted, is none for the package.
-		err = fmt.Errorf("%w; a truststore holds certificates that are marked as trusted, and nothing else: keytool -importcert makes one of a certificate, or use its PEM with ssl.truststore.type=PEM", err)
+		err = fmt.Errorf("%w that is marked as trusted (%w): keytool -importcert makes a truststore of a certificate, "+
+			"or use its PEM with ssl.truststore.type=PEM", ErrNoCertificate, err)
 	}
 	if err == nil && len(certs) == 0 {
-		err = errors.New("it holds no certificate")
+		err = ErrNoCertificate
 	}
 	return certs, err
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/security/auth/namerules"
+	"github.com/quire-log/quire/internal/security/keystore"
 )
 
 // Settings are ssl.* properties without a listener's prefix. A missing key has Kafka's default.
@@ -24,6 +25,8 @@ type Config struct {
 	verifyHost bool
 	rules      namerules.SSL
 	revocation *revocation // nil: none is checked
+	// trustsNobody is the error of an empty truststore. It fails each verification, and not the start.
+	trustsNobody error
 }
 
 // A ValueError is an unusable value of one setting.
@@ -63,7 +66,11 @@ func Load(s Settings) (_ *Config, err error) {
 	case "requested":
 		base.ClientAuth, base.VerifyPeerCertificate = tls.RequestClientCert, c.verifyClient
 	}
-	if c.trusted, err = s.orJVMTruststore().truststore(); err != nil {
+	c.trusted, err = s.orJVMTruststore().truststore()
+	hasKey := s["ssl.keystore.location"] != "" || s["ssl.keystore.key"] != ""
+	if errors.Is(err, keystore.ErrNoCertificate) && hasKey && base.ClientAuth == tls.NoClientCert { // a listener may never need it
+		c.trusted, c.trustsNobody = []*x509.Certificate{}, err
+	} else if err != nil {
 		return nil, err
 	}
 	if c.trusted != nil {

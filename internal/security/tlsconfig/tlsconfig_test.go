@@ -146,3 +146,19 @@ func TestNegativeSerialNumber(t *testing.T) {
 	_, err := Load(Settings{"ssl.truststore.type": "PEM", "ssl.truststore.certificates": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))})
 	expect(t, err, "")
 }
+
+func TestAnEmptyTruststoreFailsOnlyWhereItIsNeeded(t *testing.T) {
+	ca, name := authority(), t.TempDir()+"/empty.p12"
+	own := must.Get(ca.Issue("node", time.Hour, "host"))
+	must.Succeed(t, os.WriteFile(name, must.Get(pkcs12.Modern.WithIterations(1).EncodeTrustStore(nil, "store-secret")), 0o600))
+	s := Settings{
+		"ssl.keystore.type": "PEM", "ssl.keystore.key": own.KeyPEM, "ssl.keystore.certificate.chain": own.CertPEM,
+		"ssl.truststore.location": name, "ssl.truststore.password": "store-secret",
+	}
+	loaded := must.Get(Load(s))
+	_, err := loaded.Authenticate([]*x509.Certificate{own.Cert})
+	expect(t, err, "holds no certificate")
+	s["ssl.client.auth"] = "requested"
+	_, err = Load(s)
+	expect(t, err, "holds no certificate")
+}

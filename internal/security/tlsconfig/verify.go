@@ -35,6 +35,9 @@ func (c *Config) verifyClient(encoded [][]byte, _ [][]*x509.Certificate) error {
 
 // verifyChain returns the valid paths from a peer's certificate to the truststore. The system's authorities get Go's rules.
 func (c *Config) verifyChain(chain []*x509.Certificate, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
+	if c.trustsNobody != nil {
+		return nil, c.trustsNobody
+	}
 	usages := []x509.ExtKeyUsage{usage}
 	if c.trusted == nil {
 		return chain[0].Verify(x509.VerifyOptions{Intermediates: pool(chain[1:]), KeyUsages: usages})

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/quire-log/quire/internal/base/patterns"
 	"github.com/quire-log/quire/internal/serde/jsontape"
 	"github.com/quire-log/quire/internal/serde/orderedjson"
-	"github.com/quire-log/quire/internal/serde/patterns"
 	"github.com/quire-log/quire/internal/serde/schema"
 )
 

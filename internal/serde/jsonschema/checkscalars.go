@@ -7,9 +7,9 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"github.com/quire-log/quire/internal/base/patterns"
 	"github.com/quire-log/quire/internal/serde/jsontape"
 	"github.com/quire-log/quire/internal/serde/orderedjson"
-	"github.com/quire-log/quire/internal/serde/patterns"
 )
 
 // The steps of reading a number as a float64 and as a decimal, and of a short match.

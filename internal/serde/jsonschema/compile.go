@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/patterns"
 	"github.com/quire-log/quire/internal/serde/jsontape"
 	"github.com/quire-log/quire/internal/serde/orderedjson"
-	"github.com/quire-log/quire/internal/serde/patterns"
 )
 
 // A compiler builds the rules of one schema. What is wrong with a subschema stays in its rule, and matters only if a record reaches it.

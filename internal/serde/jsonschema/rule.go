@@ -1,8 +1,8 @@
 package jsonschema
 
 import (
+	"github.com/quire-log/quire/internal/base/patterns"
 	"github.com/quire-log/quire/internal/serde/orderedjson"
-	"github.com/quire-log/quire/internal/serde/patterns"
 )
 
 // A rule is a subschema that is compiled for checking records. Rules are immutable once NewChecker has returned. A nil rule allows all.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/quire-log/quire/internal/base/patterns"
 	"github.com/quire-log/quire/internal/serde/orderedjson"
-	"github.com/quire-log/quire/internal/serde/patterns"
 	"github.com/quire-log/quire/internal/serde/schema"
 )
 

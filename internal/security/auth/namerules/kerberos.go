@@ -6,9 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dlclark/regexp2/v2"
-
 	"github.com/quire-log/quire/internal/base/lazy"
+	"github.com/quire-log/quire/internal/base/patterns"
 )
 
 // Kerberos is a value of sasl.kerberos.principal.to.local.rules.
@@ -20,8 +19,8 @@ type Kerberos struct {
 type kerberosRule struct {
 	components int
 	format     string
-	match      *regexp2.Regexp // may be nil
-	substitute *substitution   // may be nil
+	match      *patterns.Java // may be nil
+	substitute *substitution  // may be nil
 	count      int
 	suffix     string
 }
@@ -59,7 +58,7 @@ func parseKerberosRule(text string) (_ *kerberosRule, err error) {
 		r.count = -1
 	}
 	if m[3] != "" {
-		r.match, err = compileWhole(m[3])
+		r.match, err = patterns.CompileJava(m[3])
 	}
 	if err == nil && m[4] != "" {
 		r.substitute, err = newSubstitution(m[5], m[6])
@@ -101,7 +100,7 @@ func (r *kerberosRule) apply(parts []string) (user string, matches bool, err err
 		return parts[n]
 	})
 	if r.match != nil {
-		if matches, err := r.match.MatchString(user); !matches {
+		if matches, err := r.match.Matches(user); !matches {
 			return "", false, err
 		}
 	}

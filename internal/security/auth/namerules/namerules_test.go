@@ -16,6 +16,11 @@ func TestSSL(t *testing.T) {
 		`RULE:.*/x/`:      "xx", // Java also replaces the empty match at the end
 		`RULE:CN=Bob/b/,`: "",
 
+		`RULE:^CN=(\p{Alnum}+).*$/$1/`:   "Ann",
+		`RULE:^CN=([A-z&&[^n]]+).*/$1/`:  "A",
+		`RULE:^CN=\QAnn,\E(\w++).*/$1/`:  "OU",
+		`RULE:^CN=.+/maß/U`:              "MASS",
+		`RULE:^CN=.+/İ/L`:                "i\u0307",
 		`RULE:(?U)^CN=(\w+?).*$/$1/`:     "A",
 		`RULE:(?iU:cn=(\w+)).*$/$1/`:     "Ann",
 		`RULE:^CN=(\w+),O[(?U)]=.*$/$1/`: "Ann",
@@ -28,7 +33,7 @@ func TestSSL(t *testing.T) {
 			t.Errorf("%s: %q, %v; want %q", rules, got, err, want)
 		}
 	}
-	for _, rules := range []string{"default", "RULE:a/b", "RULE:(/b/", "RULE:a/b/X"} {
+	for _, rules := range []string{"default", "RULE:a/b", "RULE:(/b/", "RULE:a/b/X", `RULE:\p{InOgham}/b/`} {
 		if _, err := ParseSSL(rules); err == nil {
 			t.Errorf("%s was accepted", rules)
 		}

@@ -4,16 +4,13 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-
-	"github.com/dlclark/regexp2/v2"
 )
 
 // SSL is a value of ssl.principal.mapping.rules.
 type SSL []sslRule
 
 type sslRule struct {
-	match      *regexp2.Regexp // nil: DEFAULT
-	substitute *substitution
+	substitute *substitution // nil: DEFAULT
 	suffix     string
 }
 
@@ -34,9 +31,6 @@ func ParseSSL(text string) (rules SSL, err error) {
 			if rule.substitute, err = newSubstitution(m[1], m[2]); err != nil {
 				return nil, err
 			}
-			if rule.match, err = compileWhole(m[1]); err != nil {
-				return nil, err
-			}
 		}
 		rules, text = append(rules, rule), text[len(m[0]):]
 	}
@@ -45,10 +39,10 @@ func ParseSSL(text string) (rules SSL, err error) {
 // Apply maps a distinguished name by the first rule that matches it.
 func (rules SSL) Apply(name string) (string, error) {
 	for _, r := range rules {
-		if r.match == nil {
+		if r.substitute == nil {
 			return name, nil
 		}
-		if matches, err := r.match.MatchString(name); err != nil {
+		if matches, err := r.substitute.pattern.Matches(name); err != nil {
 			return "", err
 		} else if matches {
 			user, err := r.substitute.apply(name, -1)

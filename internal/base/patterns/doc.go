@@ -8,5 +8,7 @@
 //	I3  all matches of one Clock take bounded time and memory, and one stall of the process does not use that time up
 //	I4  a pattern that no dialect can read, or that names a class that this package lacks, is InSome and not InAll for every text
 //
+// Java reads the patterns of settings with the same translator, and refuses what I4 lets pass.
+//
 // The registry's comparison of schemas does not use this package, because its verdicts are those of Confluent's registry.
 package patterns

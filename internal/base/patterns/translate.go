@@ -67,8 +67,16 @@ type translator struct {
 }
 
 func translate(source string, d dialect, to target) (string, error) {
+	return newTranslator(source, d, to).run()
+}
+
+func newTranslator(source string, d dialect, to target) *translator {
 	t := &translator{dialect: d, target: to, rest: source}
 	t.flags.unicodeCase, t.flags.unicodeClasses, t.flags.unixLines = d.language != java, d.language == python, d.language == python
+	return t
+}
+
+func (t *translator) run() (string, error) {
 	if t.sequence(); t.rest != "" {
 		t.fail(errSyntax)
 	}

@@ -102,12 +102,16 @@ type backtracking struct{ compiled *regexp2.Regexp }
 
 func compileBacktracking(translation string) (_ matcher, bytes int, _ error) {
 	const bytesPerByte = 32
-	compiled, err := regexp2.Compile(translation, regexp2.OptionMaxBacktrackingStackSize(backtrackSlots))
+	compiled, err := compileBounded(translation)
 	if err != nil {
 		return nil, 0, errSyntax
 	}
 	compiled.MatchTimeout = backtrackTime
 	return backtracking{compiled}, bytesPerByte * len(translation), nil
+}
+
+func compileBounded(translation string) (*regexp2.Regexp, error) {
+	return regexp2.Compile(translation, regexp2.OptionMaxBacktrackingStackSize(backtrackSlots))
 }
 
 // match tries twice, because a stall of the process also ends an attempt. keeps I3
