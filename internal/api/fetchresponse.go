@@ -70,14 +70,21 @@ func (p *fetchPart) sameTopic(q *fetchPart) bool {
 	return p.key.topic == q.key.topic && p.key.id == q.key.id
 }
 
+// fetchStorageErrorMin is the first version of Fetch whose clients know KAFKA_STORAGE_ERROR. Older ones would stay with the broker.
+const fetchStorageErrorMin = 6
+
 // encodePartition writes one partition. Its records are never null, because several clients fail on that.
 func (s *fetchState) encodePartition(p *fetchPart, req *wire.Request, img *metadata.Image, leaders *leaderHints) {
 	r := &p.result
-	s.body.NoteError(r.code)
 	flexible, version := req.Flexible(), req.Version
+	code := r.code
+	if code == codeKafkaStorageError && version < fetchStorageErrorMin {
+		code = codeNotLeaderOrFollower
+	}
+	s.body.NoteError(code)
 	b := s.body.Buf
 	b = binary.BigEndian.AppendUint32(b, uint32(p.key.partition))
-	b = binary.BigEndian.AppendUint16(b, uint16(r.code))
+	b = binary.BigEndian.AppendUint16(b, uint16(code))
 	b = binary.BigEndian.AppendUint64(b, uint64(r.highWatermark))
 	b = binary.BigEndian.AppendUint64(b, uint64(r.lastStable))
 	if version >= 5 {

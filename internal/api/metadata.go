@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -33,15 +34,13 @@ func (h *Metadata) handleMetadata(ctx context.Context, req *wire.Request) wire.R
 	img := h.Image()
 	view := h.view(img, req.Conn)
 	h.borrowLeaders(ctx, req, &view, &r)
-	for b := range img.Brokers() {
-		if host, port, ok := view.address(b); ok && view.serves(b) {
-			rb := kmsg.NewMetadataResponseBroker()
-			rb.NodeID = b.ID
-			rb.Host = host
-			rb.Port = port
-			rb.Rack = b.Rack
-			resp.Brokers = append(resp.Brokers, rb)
-		}
+	// librdkafka forgets each broker that a response leaves out, and after an empty list it never connects again.
+	resp.Brokers = view.brokers(view.serves)
+	if len(resp.Brokers) == 0 {
+		resp.Brokers = view.brokers(func(*metadata.Broker) bool { return true })
+	}
+	if len(resp.Brokers) == 0 {
+		return wire.Close(errors.New("no broker is registered with the client's listener"))
 	}
 	resp.ClusterID, resp.ControllerID = &h.ClusterID, view.adminBroker()
 	if r.IncludeClusterAuthorizedOperations {
@@ -65,6 +64,16 @@ func (h *Metadata) handleMetadata(ctx context.Context, req *wire.Request) wire.R
 	}
 	h.lookUp(ctx, req, &view, &r, resp)
 	return view.reply(req.Conn, resp)
+}
+
+// brokers lists the selected brokers that have the view's listener.
+func (v *view) brokers(selected func(*metadata.Broker) bool) (all []kmsg.MetadataResponseBroker) {
+	for b := range v.img.Brokers() {
+		if host, port, ok := v.address(b); ok && selected(b) {
+			all = append(all, kmsg.MetadataResponseBroker{NodeID: b.ID, Host: host, Port: port, Rack: b.Rack})
+		}
+	}
+	return all
 }
 
 // lookUp describes each topic that a request names by name or id once, and creates the missing ones if that is allowed.

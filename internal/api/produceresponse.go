@@ -18,8 +18,15 @@ import (
 // blocks the connection, which bounds the pipeline's memory.
 const pipelinedEntriesMax = 4096
 
-// respondWhenCommitted responds to acks=all once the followers have the batches.
+// leaderWaitMin is the least time for which a write with acks=1 waits for its fsync. As in Kafka, the request's timeout is meant for
+// followers: the record is already in the log, and a retry would store it again. Clients have given up by this time.
+const leaderWaitMin = 5 * time.Minute
+
+// respondWhenCommitted responds to acks=all once the followers have the batches, and to acks=1 once the leader has fsynced them.
 func (s *produceState) respondWhenCommitted(ctx context.Context, n *Node, req *wire.Request, timeout time.Duration) wire.Response {
+	if s.leaderOnly {
+		timeout = max(timeout, leaderWaitMin)
+	}
 	conn, deadline := req.Conn, time.Now().Add(timeout)
 	wait := func(ctx context.Context) wire.Response {
 		if err := s.await(ctx, deadline); err != nil {

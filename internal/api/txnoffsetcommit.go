@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/security/acl"
@@ -31,13 +32,25 @@ func (h *Transactions) handleTxnOffsetCommit(ctx context.Context, req *wire.Requ
 	}
 	resp, code := h.Coordinator.TxnOffsetCommit(ctx, &m)
 	if code != codeNone {
-		resp = refuseTxnOffsets(&m, txnCode(code, false, m.Version >= 4))
+		resp = refuseTxnOffsets(&m, txnOffsetsCode(code, m.Version))
 	}
 	resp.Version, resp.Topics = m.Version, mergeTxnOffsets(denied.Topics, resp.Topics, m.Version >= txnOffsetsTopicIDsMin)
 	return wire.Reply(resp)
 }
 
-const txnOffsetsTopicIDsMin = 6
+const (
+	// txnOffsetsLoadingMin is the first version whose Java clients survive COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296).
+	txnOffsetsLoadingMin  = 2
+	txnOffsetsTopicIDsMin = 6
+)
+
+// txnOffsetsCode returns the error code that the clients of a version know.
+func txnOffsetsCode(code, version int16) int16 {
+	if code == kerr.CoordinatorLoadInProgress.Code && version < txnOffsetsLoadingMin {
+		return kerr.CoordinatorNotAvailable.Code
+	}
+	return txnCode(code, false, version >= 4)
+}
 
 // denyTxnOffsets removes the partitions that are unknown or not authorized from a request, so that they begin no transaction.
 // It returns the response for them.

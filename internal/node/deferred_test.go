@@ -270,11 +270,11 @@ func TestFetchThatCannotOpenAFileIsRetriable(t *testing.T) {
 		guardtest.Expect(t, guardtest.FailingDisk...)
 		fs.FailEvery(cause, func(_, name string) bool { return broken.Load() && strings.Contains(name, "t-0/") })
 		c := dialNode(t, n)
-		for _, want := range []int16{kerr.KafkaStorageError.Code, 0} {
-			broken.Store(want != 0)
-			p := c.ask(kafkatest.Fetch(12, kafkatest.FetchTopic("t", [16]byte{}, 0))).(*kmsg.FetchResponse).Topics[0].Partitions[0]
-			if p.ErrorCode != want {
-				t.Errorf("%v: error code %d, want %d", cause, p.ErrorCode, want)
+		for _, q := range []struct{ version, want int16 }{{5, kerr.NotLeaderForPartition.Code}, {6, kerr.KafkaStorageError.Code}, {12, 0}} {
+			broken.Store(q.want != 0)
+			p := c.ask(kafkatest.Fetch(q.version, kafkatest.FetchTopic("t", [16]byte{}, 0))).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+			if p.ErrorCode != q.want {
+				t.Errorf("%v, version %d: error code %d, want %d", cause, q.version, p.ErrorCode, q.want)
 			}
 		}
 	}

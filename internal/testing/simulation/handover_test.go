@@ -299,3 +299,26 @@ func TestLeadersAreSpreadSoonAfterARestartOfAll(t *testing.T) {
 		})
 	})
 }
+
+// librdkafka forgets the brokers that a response leaves out, and does not reconnect if none is left.
+func TestMetadataNamesABrokerWhileAllNodesStop(t *testing.T) {
+	simulateSeeds(t, seeds.Plan{Default: 4, CI: 4, Long: 30}, nil, func(c *cluster) {
+		c.launch(3)
+		c.heal()
+		for _, id := range c.ids() {
+			defer repeat(time.Millisecond, func() {
+				resp, err := kmsg.NewPtrMetadataRequest().RequestWith(c.t.Context(), route{c, id})
+				if err == nil && len(resp.Brokers) == 0 {
+					c.t.Errorf("broker %d names no broker", id)
+				}
+			})()
+		}
+		guardtest.Expect(c.t, guardtest.Unresponsive...)
+		var stopping sync.WaitGroup
+		for _, id := range c.ids() {
+			n := c.end(id, "stop")
+			stopping.Go(func() { c.must(n.Close(c.t.Context())) })
+		}
+		stopping.Wait()
+	})
+}

@@ -41,3 +41,17 @@ func TestASlowFsyncOfAFollowerDelaysOnlyDurableTopics(t *testing.T) {
 		}
 	})
 }
+
+// The record is in the log by then, so the retry after a timeout would store it twice.
+func TestAWriteWithAcksOneOutwaitsItsTimeoutForTheFsync(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.voters = 1
+		c.add(1, fsyncOn)
+		c.heal()
+		c.must(c.create("t", []int32{1}))
+		c.put("x")
+		defer c.slowDown(200*time.Millisecond, 1)()
+		c.patience = 550 * time.Millisecond // the request's timeout is 50 ms
+		c.must(errorOf(c.produce(1, "t", acksOne, "y")))
+	})
+}
