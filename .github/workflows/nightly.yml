@@ -58,8 +58,8 @@ jobs:
           export KUBECONFIG=$RUNNER_TEMP/kubeconfig
           kind create cluster
           docker build -t quire:local .
-          git archive 2c42e61d | docker build -t quire:0.7.0 -
-          kind load docker-image quire:local quire:0.7.0
+          git archive d1e0dae3 | docker build -t quire:0.8.0 -
+          kind load docker-image quire:local quire:0.8.0
           make test-chart
   dist:
     runs-on: ubuntu-24.04
