@@ -166,7 +166,7 @@ pictures: build ## take the manual's pictures of the web console again
 
 .PHONY: test-migration compare-kafka
 MODES ?= plain secure
-KAFKA_VERSIONS ?= $(or $(KAFKA_VERSION),4.4.0 4.3.1)
+KAFKA_VERSIONS ?= $(or $(KAFKA_VERSION),4.4.0 4.3.2 4.3.1)
 test-migration: build ## from Apache Kafka to Quire and back, under load; takes KAFKA_VERSION, and the MODES of clients/README.md
 	for v in $(KAFKA_VERSIONS); do export KAFKA_VERSION=$$v; clients/migration/install && python3 clients/migration/run.py $(MODES) || exit; done
 
