@@ -22,7 +22,8 @@ import (
 // trialName names a topic or a group in requests that only check something.
 const trialName = metadata.MirrorTopic + "_trial"
 
-// isCopied reports whether a topic config follows the source. Those of replication, fsync and remote storage belong to each cluster.
+// isCopied reports whether a topic config follows the source. Those of remote storage belong to each cluster, and those of
+// replication and fsync are only made stricter.
 func isCopied(key string) bool {
 	ownPrefixes := []string{"min.insync.", "unclean.", "leader.replication.", "follower.replication.", "flush.", "remote.", "local."}
 	_, known := config.Lookup(config.Topic(), key)
@@ -209,11 +210,15 @@ func (c *copier) copyTopicConfigs(ctx context.Context, fit *configFit, name stri
 		}
 	}
 	var m private.Mirror
+	var replicas int
 	c.locked(func() {
 		if t := c.topics[name]; t != nil {
-			t.refused, m = refused, t.Mirror
+			t.refused, m, replicas = refused, t.Mirror, t.replicas
 		}
 	})
+	for key, value := range durabilityConfigs(source.Effective, copied.Effective, replicas) {
+		changes[key] = &value
+	}
 	if len(changes) == 0 || m.State == "" {
 		return nil
 	}

@@ -40,6 +40,7 @@ type copier struct {
 // A topic is a copy.
 type topic struct {
 	private.BackupTopic
+	replicas     int
 	partitions   []*partition
 	stored       progress  // as an earlier process has left it, but for Transactions and Begun
 	recreated    bool      // at the source

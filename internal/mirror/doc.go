@@ -36,6 +36,7 @@
 //	    until a topic is opened. No other is changed or removed, nor is the mirror's own login
 //	I18 a key that is erased from a topic is erased from its copy, up to the same offsets, before a promotion opens that. A reversal
 //	    erases it from the successor too, and neither restores nor exports a record that either cluster has erased
+//	I19 outside the home cluster, a copy fsyncs as often as its source, and waits for as many replicas if it has them
 //
 // A copier has goroutines that fetch from each source broker, one that writes to each target broker, and a few periodic ones.
 // All end with its context. Batches wait between them in memory, which queuedBytesMax, heldBytesMax and windowMax bound.

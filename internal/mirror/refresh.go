@@ -146,6 +146,9 @@ func (t *topic) follow(source, target survey) {
 		}
 		t.Mirror, t.Erased = now.Mirror, now.Erased
 	}
+	if copied := target.Topics[t.Name]; copied != nil {
+		t.replicas = replicationFactor(copied)
+	}
 	original := source.Topics[t.Name]
 	t.recreated = original != nil && !isSourceOf(original, t.Mirror)
 	if original != nil {

@@ -49,9 +49,9 @@ func (l *link) planCopies(
 	if err != nil {
 		return nil, err
 	}
-	wanted := map[string]map[string]string{}
+	wanted, ofSource := map[string]map[string]string{}, map[string]map[string]string{}
 	unread := l.source.readConfigs(ctx, names, func(name string, c transfer.TopicConfigs) {
-		wanted[name] = fit.initial(name, c, replaced[name])
+		wanted[name], ofSource[name] = fit.initial(name, c, replaced[name]), c.Effective
 	})
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		configs, err := fit.accepted(ctx, wanted[name])
@@ -65,6 +65,9 @@ func (l *link) planCopies(
 		}
 		replicas := max(min(replicationFactor(t), l.target.brokers), fit.replicas, 1)
 		replicas = cmp.Or(l.Replicas, min(replaced[name].Replicas, l.target.brokers), replicas)
+		if replaced[name].Successor == "" { // a topic that is copied anew has its own
+			maps.Copy(configs, durabilityConfigs(ofSource[name], fit.defaults, replicas))
+		}
 		topics = append(topics, transfer.NewTopic(name, len(t.Partitions), replicas, configs))
 	}
 	return topics, l.source.blame(unread)
