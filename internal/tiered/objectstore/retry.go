@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -36,13 +37,18 @@ func classify(err error) (transient, answered bool) {
 	if refusal, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		status := refusal.StatusCode
 		busy := status == http.StatusTooManyRequests || status == http.StatusRequestTimeout || refusal.Code == "RequestTimeout"
-		return busy || (status >= http.StatusInternalServerError && status != http.StatusNotImplemented), true
+		return busy || isThrottled(refusal) || (status >= http.StatusInternalServerError && status != http.StatusNotImplemented), true
 	}
 	if Damaged(err) {
 		return false, true
 	}
 	_, network := errors.AsType[*net.OpError](err)
 	return network || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF), false
+}
+
+// isThrottled reports whether a server asks to try again later. KMS does so with the status 400.
+func isThrottled(refusal minio.ErrorResponse) bool {
+	return strings.Contains(refusal.Code, "Throttl") || refusal.Code == "SlowDown"
 }
 
 func (s *retrying) retry(ctx context.Context, call func() error) error {

@@ -63,7 +63,7 @@ func mayRefuseCRC(err error) bool {
 	refusal, _ := errors.AsType[minio.ErrorResponse](err)
 	hasOtherCause := slices.Contains([]string{
 		"BadDigest", "XAmzContentChecksumMismatch", "IncompleteBody", "RequestTimeout", "ExpiredToken", "InvalidToken",
-	}, refusal.Code)
+	}, refusal.Code) || strings.HasPrefix(refusal.Code, "KMS.") || isThrottled(refusal)
 	return refusal.StatusCode == http.StatusNotImplemented || (refusal.StatusCode == http.StatusBadRequest && !hasOtherCause)
 }
 

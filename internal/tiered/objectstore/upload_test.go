@@ -39,6 +39,7 @@ func TestPutFallsBackToContentMD5(t *testing.T) {
 		{&mockS3{}, http.StatusBadRequest, "InvalidArgument", true},
 		{&mockS3{etags: true, corrupts: true}, http.StatusBadRequest, "InvalidRequest", false},
 		{&mockS3{}, http.StatusBadRequest, "BadDigest", false},
+		{&mockS3{}, http.StatusBadRequest, "KMS.ThrottlingException", false},
 		{&mockS3{}, http.StatusForbidden, "AccessDenied", false},
 	} {
 		s, refused := refusingCRC(t, c.store, c.status, c.code, content)
