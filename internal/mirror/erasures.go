@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/private"
@@ -95,7 +97,11 @@ func (l *link) carryErasures(
 			}
 			ends[log.TopicPartition] = min(below, common[log.TopicPartition])
 		}
-		if err := l.target.AddErasure(ctx, *r, copies, ends); err != nil {
+		err := l.target.AddErasure(ctx, *r, copies, ends)
+		if errors.Is(err, kerr.InvalidRequest) { // another command may just have stored it, with other ends
+			err = client.Transient(err)
+		}
+		if err != nil {
 			return carried, l.target.blame(err)
 		}
 		carried = true
