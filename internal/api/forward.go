@@ -36,7 +36,7 @@ func (h *Metadata) adminRow(a controller.API, forward Forwarder) wire.API {
 			return wire.Reply(h.alterIncrementally(req, alter, forwardRest))
 		}
 		resp := h.forwardChecked(ctx, r, req.Session(), forward)
-		if req.Conn.LoginWithdrawn() { // the response may have a delegation token that was created after its owner's deletion
+		if a.Key == kmsg.CreateDelegationToken && req.Conn.LoginWithdrawn() { // the token may have been created after its owner's deletion
 			return wire.Close(errors.New("the user was deleted during its request"))
 		}
 		return wire.Reply(resp)

@@ -101,13 +101,15 @@ func (d *draft) apply(rec kmeta.Record) error {
 	case *kmeta.UserScramCredentialRecord:
 		d.changes.scram = true
 		own(d, scramTree, &d.img.scram).Set(scramKey(r.Name, r.Mechanism), r)
-		if d.img.ScramOrigin(r.Name, r.Mechanism) == nil {
-			own(d, scramOriginTree, &d.img.scramOrigins).Set(scramKey(r.Name, r.Mechanism), new(ScramOrigin))
+		if d.img.ScramOrigin(r.Name) == nil {
+			own(d, scramOriginTree, &d.img.scramOrigins).Set(r.Name, new(ScramOrigin))
 		}
 	case *kmeta.RemoveUserScramCredentialRecord:
 		d.changes.scram = true
 		own(d, scramTree, &d.img.scram).Delete(scramKey(r.Name, r.Mechanism))
-		own(d, scramOriginTree, &d.img.scramOrigins).Delete(scramKey(r.Name, r.Mechanism))
+		if d.img.ScramMechanismCount(r.Name) == 0 {
+			own(d, scramOriginTree, &d.img.scramOrigins).Delete(r.Name)
+		}
 	case *kmeta.DelegationTokenRecord:
 		d.changes.tokens = true
 		own(d, tokenTree, &d.img.tokens).Set(r.TokenID, r)

@@ -37,7 +37,7 @@ type Image struct {
 	scram   tree[*ScramCredential] // by scramKey
 	tokens  tree[*DelegationToken] // by token id
 
-	scramOrigins tree[*ScramOrigin] // by scramKey
+	scramOrigins tree[*ScramOrigin] // by user
 
 	aclsByName tree[*ACL]   // by aclNameKey
 	aclChanges []*ACLChange // the last ones, oldest first
@@ -288,14 +288,25 @@ func (i *Image) ScramCredential(user string, mechanism int8) *ScramCredential {
 
 func (i *Image) ScramCredentials() iter.Seq[*ScramCredential] { return values(i.scram) }
 
-// A ScramOrigin stands for the creation of a credential, and is compared by its address. A new password keeps the origin, and a
-// credential that is deleted and created again gets another. So does every credential of an image that is read from a snapshot.
+// A ScramOrigin stands for the creation of a user, and is compared by its address. It lasts until the user's last credential is deleted.
 type ScramOrigin struct{ _ byte }
 
-// ScramOrigin returns the origin of a user's credential for a mechanism, or nil.
-func (i *Image) ScramOrigin(user string, mechanism int8) *ScramOrigin {
-	o, _ := i.scramOrigins.Get(scramKey(user, mechanism))
+// ScramOrigin returns the origin of a user, or nil.
+func (i *Image) ScramOrigin(user string) *ScramOrigin {
+	o, _ := i.scramOrigins.Get(user)
 	return o
+}
+
+// Succeeding returns an image that was read from a snapshot, with the origins that its users have in an earlier image.
+func (i *Image) Succeeding(earlier *Image) *Image {
+	next := *i
+	next.scramOrigins = i.scramOrigins.Copy()
+	for c := range i.ScramCredentials() {
+		if origin := earlier.ScramOrigin(c.Name); origin != nil {
+			next.scramOrigins.Set(c.Name, origin)
+		}
+	}
+	return &next
 }
 
 // ScramMechanismCount returns for how many of the two mechanisms a user has a credential.

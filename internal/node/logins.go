@@ -188,9 +188,10 @@ func (w *ports) scram(h *auth.ScramHash, committed func() *metadata.Image) *auth
 			return auth.Credential{}, false
 		}
 		return auth.Credential{
-			Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations, Origin: img.ScramOrigin(user, h.Number),
+			Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations, Origin: img.ScramOrigin(user),
 		}, true
 	})
+	s.Origin = func(user string) any { return committed().ScramOrigin(user) }
 	if secret := w.cfg.Security.TokenSecret; secret != "" {
 		s.Tokens = func(id string) (auth.Token, bool) {
 			t := committed().DelegationToken(id)

@@ -105,6 +105,29 @@ func TestADeletionClosesTheUsersConnectionsAndANewPasswordNone(t *testing.T) {
 	n.expectOpen(bob, bobsToken)
 }
 
+func TestAUserCanDeleteItself(t *testing.T) {
+	n := startScramNode(t)
+	n.setPassword(auth.ScramSHA512, "ann", "pw")
+	ann := n.logIn(scram.Auth{User: "ann", Pass: "pw"})
+	for _, h := range []*auth.ScramHash{auth.ScramSHA256, auth.ScramSHA512} {
+		r := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
+		r.Deletions = append(r.Deletions, kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: "ann", Mechanism: h.Number})
+		must.Succeed(t, kerr.ErrorForCode(must.Get(r.RequestWith(t.Context(), ann)).Results[0].ErrorCode))
+	}
+	n.awaitClosed(ann, 0)
+}
+
+func TestADeletionEndsTheTokensThatTheUserRequestedForOthers(t *testing.T) {
+	n := startScramNode(t)
+	r := kmsg.NewPtrCreateDelegationTokenRequest()
+	r.OwnerPrincipalType, r.OwnerPrincipalName = new(auth.UserType), new("bob")
+	token := must.Get(r.RequestWith(t.Context(), n.logIn(scram.Auth{User: "ann", Pass: "pw"})))
+	must.Succeed(t, kerr.ErrorForCode(token.ErrorCode))
+	conn := n.logIn(scram.Auth{User: token.TokenID, Pass: base64.StdEncoding.EncodeToString(token.HMAC), IsToken: true})
+	n.deleteCredential(auth.ScramSHA256, "ann")
+	n.awaitClosed(conn, 0)
+}
+
 func TestAUserWhoIsCreatedAgainAtOnceLosesTheConnections(t *testing.T) {
 	n := startScramNode(t)
 	ann := n.logIn(scram.Auth{User: "ann", Pass: "pw"})

@@ -6,6 +6,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func (s *Server) openConns() []*Conn {
@@ -20,12 +22,24 @@ func (s *Server) CloseWithdrawn() (count int) {
 		if !c.LoginWithdrawn() || c.session.withdrawn.Swap(true) {
 			continue
 		}
-		if c.hangUp() == nil { // first, because a handler that is cancelled responds
-			count++
+		count++
+		if key := kmsg.Key(c.lastKey.Load()); key == kmsg.AlterUserSCRAMCredentials || key == kmsg.ExpireDelegationToken {
+			time.AfterFunc(ownWithdrawalWait, c.closeUnanswered)
+		} else {
+			c.closeUnanswered()
 		}
-		c.cancel()
 	}
 	return count
+}
+
+// ownWithdrawalWait is the time in which a client that has withdrawn its own login gets the response to that request.
+const ownWithdrawalWait = 2 * time.Second
+
+func (c *Conn) closeUnanswered() {
+	defer c.cancel() // afterwards, because a handler that is cancelled responds
+	if err := c.hangUp(); err != nil {
+		c.server.faults.log.Debug("cannot close a connection whose login was withdrawn", "error", err)
+	}
 }
 
 // Disconnect ends the connections whose last request had none of the spared keys, and returns their number. It waits for no handler.

@@ -17,7 +17,8 @@
 //	I10 a connection is closed if its client makes no progress while it holds memory that others lack
 //	I11 what a socket holds of a large response is counted, and is small once the pool for it is full
 //	I12 a request with a string of more than StringBytesMax bytes is refused, and no response has one
-//	I13 a connection whose login was withdrawn before a call of CloseWithdrawn starts no request and sends nothing after that call
+//	I13 a connection whose login was withdrawn before a call of CloseWithdrawn starts no request after that call, and sends nothing
+//	    but the response to a request that can have withdrawn it
 //
 // One goroutine serves a connection: it reads a frame, handles it and writes the response. A second one runs only while Deferred
 // responses are pending. The sweeper periodically closes idle and stalled connections, and cancels handlers whose client is gone.

@@ -74,7 +74,8 @@ func (c *Controller) AlterScramCredentials(
 	return resp
 }
 
-// tokensOfDeletedUsers removes the delegation tokens of the users who lose their last credential, and could otherwise log in with those.
+// tokensOfDeletedUsers removes the delegation tokens that the users who lose their last credential own or have requested for others.
+// They could otherwise log in with those.
 func tokensOfDeletedUsers(img *metadata.Image, changes []*scramChange) (removals []kmeta.Record) {
 	deleted := map[string]bool{}
 	for _, ch := range changes {
@@ -86,7 +87,7 @@ func tokensOfDeletedUsers(img *metadata.Image, changes []*scramChange) (removals
 		return nil
 	}
 	for t := range img.DelegationTokens() {
-		if deleted[t.Owner] {
+		if deleted[t.Owner] || deleted[t.Requester] {
 			removals = append(removals, &kmeta.RemoveDelegationTokenRecord{TokenID: t.TokenID})
 		}
 	}

@@ -91,6 +91,7 @@ func (l *Log) runReplay(ctx context.Context) {
 func (l *Log) replay(from, commit Offset) error {
 	if img := l.installed.Swap(nil); img != nil {
 		before := l.replayer.Image()
+		img = img.Succeeding(before)
 		l.replayer = metadata.NewReplayer(img)
 		l.publishState(img.Offset()+1, func(p *metadata.Pending) {
 			p.AddAll(before)

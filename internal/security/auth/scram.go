@@ -79,6 +79,8 @@ type Credential struct {
 type Scram struct {
 	// Tokens finds a delegation token by its id. It is nil if tokens are disabled.
 	Tokens func(id string) (Token, bool)
+	// Origin returns the current Credential.Origin of a user, of either mechanism. If it is nil, no user's login is withdrawn.
+	Origin func(user string) any
 
 	hash   *ScramHash
 	lookup func(user string) (Credential, bool)
@@ -148,14 +150,13 @@ func (e *scramExchange) Revoked() bool {
 	return !known || !hmac.Equal(now.StoredKey, e.credential.StoredKey)
 }
 
-// Withdrawn spares a credential of another origin if it has the same keys, because an origin is lost with a snapshot of the metadata.
+// Withdrawn reports whether the user or the token has been deleted since the login.
 func (e *scramExchange) Withdrawn() bool {
 	if e.first.tokenAuth {
 		_, valid := e.validToken()
 		return !valid
 	}
-	now, known := e.scram.lookup(e.first.user)
-	return !known || (now.Origin != e.credential.Origin && !hmac.Equal(now.StoredKey, e.credential.StoredKey))
+	return e.scram.Origin != nil && e.scram.Origin(e.first.user) != e.credential.Origin
 }
 
 func (e *scramExchange) Step(token []byte) (answer []byte, done bool, err error) {
