@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
@@ -121,5 +123,22 @@ func TestASessionFollowsTheIsolationLevel(t *testing.T) {
 	s.take(s.ask(s.request()))
 	if got, want := s.known[0], fmt.Sprint("code 0, offsets 0 0 1, bytes ", len(open)); got != want {
 		t.Errorf("read_uncommitted after read_committed: %s, want %s", got, want)
+	}
+}
+
+func TestAFetchWithoutTheRightToReadGetsNoSession(t *testing.T) {
+	n := dataNode(t, "", "authorizer.class.name", config.StandardAuthorizer, "allow.everyone.if.no.acl.found", "true")
+	s := &sessionClient{dataClient: dialNode(t, n), offsets: []int64{0}, known: map[int32]string{}}
+	s.topic("t", 1)
+	if id := s.ask(s.request(0)).(*kmsg.FetchResponse).SessionID; id == 0 {
+		t.Fatal("a client with the right has no session")
+	}
+	writeMetadata(t, n, &kmeta.AccessControlEntryRecord{
+		ID: kmeta.RandomUUID(), ResourceType: int8(kmsg.ACLResourceTypeTopic), ResourceName: "t",
+		PatternType: int8(kmsg.ACLResourcePatternTypeLiteral), Principal: "User:other", Host: "*",
+		Operation: int8(kmsg.ACLOperationRead), PermissionType: int8(kmsg.ACLPermissionTypeAllow),
+	})
+	if id := s.ask(s.request(0)).(*kmsg.FetchResponse).SessionID; id != 0 {
+		t.Errorf("a client without the right has the session %d", id)
 	}
 }

@@ -24,6 +24,9 @@ func addresses(host string) (_ netip.Prefix, problem string) {
 		return netip.Prefix{}, "Host pattern cannot be null or empty"
 	}
 	if !IsNetwork(host) {
+		if network, problem := parseNetwork4(host + "/32"); problem == "" { // it may have leading zeros
+			return network, ""
+		}
 		addr, _ := netip.ParseAddr(host)
 		return netip.PrefixFrom(addr.Unmap(), addr.Unmap().BitLen()), ""
 	}
