@@ -22,10 +22,13 @@ import (
 // Access says who may use the HTTP listener. A caller is admitted by the first of these that the node has:
 //
 //	admin.users                             a user from that list may call every route
-//	the listener's own ssl.client.auth      so may the owner of a certificate that it has required
+//	the listener's own ssl.client.auth      so may the owner of a certificate that it has required, but for /debug/ over the network
 //	the Kafka listeners                     the caller needs their login if any needs one, and the ACLs of package routeacl
+//
+// Beside those, a user of admin.metrics.users may call /metrics.
 type Access struct {
 	users       *auth.Plain // of admin.users, or nil
+	scrapers    *auth.Plain // of admin.metrics.users, or nil
 	hosts       []string
 	metrics     config.Value // admin.metrics.public
 	lacksTLS    bool         // see config.Layers.AdminLacksTLS
@@ -46,20 +49,27 @@ func ParseAccess(settings config.Layers) (Access, error) {
 	bound, _, _ := net.SplitHostPort(settings.Of("admin.listener").Text) // empty without a listener
 	machine, _ := os.Hostname()                                          // without one, the other names remain
 	a.hosts = append([]string{"localhost", "host.docker.internal", bound, machine}, settings.Of("admin.allowed.hosts").Items()...)
-	text, set := settings.Static["admin.users"]
+	var usersErr, scrapersErr error
+	a.users, usersErr = parseUsers(settings, "admin.users")
+	a.scrapers, scrapersErr = parseUsers(settings, "admin.metrics.users")
+	return a, errors.Join(usersErr, scrapersErr)
+}
+
+// parseUsers returns nil if the setting is not given.
+func parseUsers(settings config.Layers, key string) (*auth.Plain, error) {
+	text, set := settings.Static[key]
 	if !set {
-		return a, nil
+		return nil, nil
 	}
 	users := map[string]string{}
 	for i, pair := range strings.Split(text, ",") {
 		name, password, _ := strings.Cut(strings.TrimSpace(pair), ":")
 		if name == "" || password == "" {
-			return a, fmt.Errorf("admin.users: entry %d is not NAME:PASSWORD", i+1)
+			return nil, fmt.Errorf("%s: entry %d is not NAME:PASSWORD", key, i+1)
 		}
 		users[name] = password
 	}
-	a.users = auth.NewPlain(users)
-	return a, nil
+	return auth.NewPlain(users), nil
 }
 
 // Matching completes the settings with what the running node's Kafka listeners demand.
@@ -126,12 +136,16 @@ func (a *Access) admit(bound net.Addr, c *httpConn, r *http.Request) (unlimited 
 	case c.config != nil && c.state == nil:
 		const reason = "this listener uses TLS: use an https URL, or --bootstrap-server in Quire's commands"
 		return unlimited, &refusal{http.StatusBadRequest, reason}
+	case path == "/metrics" && a.isScraper(r):
+		return unlimited, nil
 	case a.users != nil && !a.login(c, r):
 		return unlimited, unauthorized("a user name and password from admin.users are required")
-	case a.users != nil || needsCertificate:
+	case a.users != nil:
 		return unlimited, nil
-	case !needsLogin && !isLoopback(bound) && strings.HasPrefix(r.URL.Path, debugPrefix):
+	case (needsCertificate || !needsLogin) && !isLoopback(bound) && strings.HasPrefix(r.URL.Path, debugPrefix):
 		return unlimited, forbidden("this route is for administrators: set admin.users, or run quire doctor --bundle FILE")
+	case needsCertificate:
+		return unlimited, nil
 	}
 	return a.admitAsKafkaClient(r, listeners)
 }
@@ -186,6 +200,12 @@ func (a *Access) knowsHost(host string) bool {
 		return true
 	}
 	return slices.ContainsFunc(a.hosts, func(known string) bool { return strings.EqualFold(known, host) })
+}
+
+// isScraper leaves a wrong password to the other logins, which audit and delay it.
+func (a *Access) isScraper(r *http.Request) bool {
+	user, password, given := r.BasicAuth()
+	return given && a.scrapers != nil && a.scrapers.Verify(user, password)
 }
 
 // login checks the Basic credentials of a request, and delays the response if they are wrong.

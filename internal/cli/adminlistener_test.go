@@ -83,6 +83,10 @@ func TestAdminListenerOfASecuredNode(t *testing.T) {
 			map[string]int{"http://%s/metrics": 200, "http://%s/debug/metrics": 401, "http://%s/health": 401}},
 		"its own users": {kafkaLogins("SASL_PLAINTEXT") + "admin.users=ops:ops-secret",
 			map[string]int{"http://%s/metrics": 401, "http://ops:ops-secret@%s/metrics": 200, "http://root:root-secret@%s/metrics": 401}},
+		"a scraper": {kafkaLogins("SASL_PLAINTEXT") + "admin.metrics.users=prometheus:own-secret", map[string]int{
+			"http://prometheus:own-secret@%s/metrics": 200, "http://prometheus:bad-secret@%s/metrics": 401,
+			"http://prometheus:own-secret@%s/health": 401, "http://root:root-secret@%s/health": 200,
+		}},
 		"less encryption than Kafka": {kafkaLogins("SASL_SSL") + everywhere,
 			map[string]int{"http://%s/readyz": 200, "http://%s/metrics": 403, "http://root:root-secret@%s/metrics": 403}},
 		"behind a TLS proxy": {kafkaLogins("SASL_SSL") + everywhere + "admin.ssl.enable=false",
@@ -135,6 +139,24 @@ func TestAdminListenerTakesTheCertificatesOfKafka(t *testing.T) {
 		must.Succeed(t, resp.Body.Close())
 		if resp.StatusCode != want {
 			t.Errorf("%s gets %d, want %d", user, resp.StatusCode, want)
+		}
+	}
+}
+
+func TestACertificateOfTheAdminListenerOpensNoDebugRoute(t *testing.T) {
+	s := newSecured(t)
+	n := s.start(s.as("node", time.Hour) + "listeners=SSL://127.0.0.1:0\nadmin.listener=:0\nadmin.ssl.enable=true\n" +
+		"listener.name.admin_http.ssl.client.auth=required")
+	roots, file := x509.NewCertPool(), s.keystore("bob.pem", "bob", time.Hour)
+	roots.AddCert(s.ca.Cert)
+	own := &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{must.Get(tls.LoadX509KeyPair(file, file))}}
+	web := http.Client{Transport: &http.Transport{TLSClientConfig: own, DisableKeepAlives: true}}
+	port := n.AdminAddr()[strings.LastIndex(n.AdminAddr(), ":"):]
+	for route, want := range map[string]int{"/health": 200, "/debug/node": 403} {
+		resp := must.Get(web.Get("https://127.0.0.1" + port + route))
+		must.Succeed(t, resp.Body.Close())
+		if resp.StatusCode != want {
+			t.Errorf("%s gives %d, want %d", route, resp.StatusCode, want)
 		}
 	}
 }

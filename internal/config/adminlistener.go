@@ -25,10 +25,10 @@ func (l Layers) AdminLacksTLS() bool {
 }
 
 func checkAdminPasswords(_ map[string]string, l Layers) error {
-	if l.Static["admin.users"] == "" || !l.AdminLacksTLS() {
+	if l.Static["admin.users"]+l.Static["admin.metrics.users"] == "" || !l.AdminLacksTLS() {
 		return nil
 	}
-	return refuse(l.Of("admin.listener"), "the passwords of admin.users would cross the network without the TLS of the Kafka listeners: "+
+	return refuse(l.Of("admin.listener"), "its passwords would cross the network without the TLS of the Kafka listeners: "+
 		"set admin.ssl.enable=true, or admin.ssl.enable=false behind a TLS proxy")
 }
 
@@ -39,9 +39,10 @@ func closedMetrics(l Layers) []string {
 		return strings.HasPrefix(a.Protocol, "SASL") || (a.Protocol == "SSL" && strings.EqualFold(clientAuth, "required"))
 	}
 	isSecured := l.Static["admin.users"] != "" || l.Of("authorizer.class.name").Text != "" || anyListener(l, asksForLogin)
-	if !isSecured || !adminFacesNetwork(l) || l.Of("admin.metrics.public").Source != Default {
+	isDecided := l.Of("admin.metrics.public").Source != Default || l.Static["admin.metrics.users"] != ""
+	if !isSecured || !adminFacesNetwork(l) || isDecided {
 		return nil
 	}
 	return []string{"admin.listener: /metrics names topics, groups and users, so it is closed to strangers; " +
-		"give Prometheus a login from admin.users and set admin.metrics.public=false, or open it with admin.metrics.public=true"}
+		"give Prometheus a login with admin.metrics.users=NAME:PASSWORD, or open it with admin.metrics.public=true"}
 }

@@ -37,10 +37,14 @@ func flushesByTime(l Layers) bool {
 	return interval.Text != FlushNever
 }
 
-// FsyncNote tells the owner of a broker that fsyncs only by default what that costs, and how to turn it off. It is "" for other nodes.
+// FsyncNote says what the default of FlushMessagesKey means for a broker, and how to change it. It is "" if that setting is given.
 func FsyncNote(l Layers) string {
-	if v := l.Of(FlushMessagesKey); !l.HasRole("broker") || v.Source != Default || v.Text == FlushNever {
+	switch v := l.Of(FlushMessagesKey); {
+	case !l.HasRole("broker") || v.Source != Default:
 		return ""
+	case v.Text == FlushNever:
+		return "Records are fsynced only at the interval of log.flush.interval.ms or log.flush.scheduler.interval.ms, so a power cut " +
+			"can lose acknowledged ones. To fsync each before it is acknowledged, set " + FlushMessagesKey + "=1."
 	}
 	return "Each record is fsynced before it is acknowledged, which Kafka does not do. A write then waits for the disk, " +
 		"and the highest produce rate can fall by half. To keep Kafka's behaviour, with which a power cut can lose " +

@@ -16,13 +16,13 @@ func TestFsyncIsOnUnlessASettingSaysOtherwise(t *testing.T) {
 		{file: "process.roles=controller", want: "1"},
 		{file: FlushMessagesKey + "=" + FlushNever, want: FlushNever},
 		{file: FlushMessagesKey + "=100", want: "100"},
-		{file: "log.flush.interval.ms=1000", want: FlushNever},
-		{file: "log.flush.scheduler.interval.ms=1000", want: FlushNever},
-		{cluster: "log.flush.interval.ms=1000", want: FlushNever},
+		{file: "log.flush.interval.ms=1000", want: FlushNever, noted: true},
+		{file: "log.flush.scheduler.interval.ms=1000", want: FlushNever, noted: true},
+		{cluster: "log.flush.interval.ms=1000", want: FlushNever, noted: true},
 		{file: FlushMessagesKey + "=1", cluster: "log.flush.interval.ms=1000", want: "1"},
 		{topic: "flush.messages=100", want: "100", noted: true},
 		{topic: "flush.ms=1000", want: "1", noted: true},
-		{file: "log.flush.interval.ms=1000", topic: "flush.messages=1", want: "1"},
+		{file: "log.flush.interval.ms=1000", topic: "flush.messages=1", want: "1", noted: true},
 	} {
 		l := Layers{Static: Complete(pairsOf(c.file)), DynamicDefault: pairsOf(c.cluster)}
 		v := TopicValue(flushMessages, pairsOf(c.topic), l)

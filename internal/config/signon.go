@@ -103,7 +103,8 @@ func checkSingleSignOn(_ map[string]string, l Layers) error {
 	if !l.hasSingleSignOn() || len(l.Of("console.oidc.allowed.groups").Items()) > 0 {
 		return nil
 	}
-	const remedy = "set console.oidc.allowed.groups to the groups that may sign in, or to * for everybody"
+	const remedy = "set console.oidc.allowed.groups to * for everybody, or to the groups that may sign in, " +
+		"and sasl.oauthbearer.groups.claim.name to the claim that lists them"
 	switch {
 	case l.Of("authorizer.class.name").Text == "":
 		return refuse(l.Of(issuerURLKey), "without ACLs, every account of the provider could do everything: "+remedy)
@@ -118,7 +119,6 @@ func checkSingleSignOn(_ map[string]string, l Layers) error {
 type bareLogin struct {
 	setting   Value // turns the login on
 	prefixKey string
-	byNodes   bool // the nodes use it among themselves
 }
 
 func (l Layers) bareLogins() (all []bareLogin) {
@@ -128,7 +128,7 @@ func (l Layers) bareLogins() (all []bareLogin) {
 		if !slices.Contains(l.mechanisms(a), oauthMechanism) || !checksSignatures(sasl) || chosen || sasl[tokenPrefixKey] != "" {
 			continue
 		}
-		all = append(all, bareLogin{l.Of("listeners"), tokenPrefixKey, l.NodesUseOAuthAt(a.Name)})
+		all = append(all, bareLogin{l.Of("listeners"), tokenPrefixKey})
 	}
 	if _, chosen := l.SASL(ConsoleListener, oauthMechanism)[LocalUsersKey]; l.hasSingleSignOn() && !chosen && l.SignOnPrefix() == "" {
 		all = append(all, bareLogin{setting: l.Of(issuerURLKey), prefixKey: "console.oidc.user.prefix"})
@@ -145,17 +145,33 @@ func (b bareLogin) remedy() string {
 // nodes out.
 func checkAccountNames(_ map[string]string, l Layers) error {
 	local := l.LocalLogins()
-	for _, b := range l.bareLogins() {
-		switch {
-		case local.Unlisted != "":
-			risk := "an account of the identity provider could get the rights of " + local.Unlisted + " by its name: "
-			return refuse(b.setting, risk+b.remedy())
-		case local.Any && b.byNodes:
-			const risk = "the nodes log in to each other by OAuth, which fails if their own names count as local users: "
-			return refuse(b.setting, risk+b.remedy())
+	for _, a := range l.ownListeners() {
+		if local.Any && l.NodesUseOAuthAt(a.Name) && l.refusesEverySuperUser(a.Name) {
+			return refuse(l.Of("listeners"), "the nodes log in to each other by OAuth, which fails if their own names count as local users: "+
+				"set "+LocalUsersKey+" to their names and the other super users that are meant as accounts, as in User:a;User:b")
 		}
 	}
+	if bare := l.bareLogins(); len(bare) > 0 && local.Unlisted != "" {
+		risk := "an account of the identity provider could get the rights of " + local.Unlisted + " by its name: "
+		return refuse(bare[0].setting, risk+bare[0].remedy())
+	}
 	return nil
+}
+
+// refusesEverySuperUser reports whether a listener lets no account log in under the name of a super user, although there is one.
+func (l Layers) refusesEverySuperUser(listener string) bool {
+	sasl := l.SASL(listener, oauthMechanism)
+	if !checksSignatures(sasl) || sasl[tokenPrefixKey] != "" || sasl[LocalUsersKey] == Everybody {
+		return false
+	}
+	names := func(list string) []string {
+		return slices.DeleteFunc(strings.Split(list, ";"), func(name string) bool { return trim(name) == "" })
+	}
+	isAllowed := func(super string) bool {
+		return slices.ContainsFunc(names(sasl[LocalUsersKey]), func(allowed string) bool { return trim(allowed) == trim(super) })
+	}
+	supers := names(l.Static["super.users"])
+	return len(supers) > 0 && !slices.ContainsFunc(supers, isAllowed)
 }
 
 // refusedAccounts warns that some accounts may be unable to log in, which they could with Kafka.

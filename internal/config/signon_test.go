@@ -18,7 +18,7 @@ func TestWhomAProvidersLoginsAdmitMustBeChosen(t *testing.T) {
 	const (
 		scram    = "sasl.enabled.mechanisms=OAUTHBEARER,SCRAM-SHA-256 "
 		kerberos = "sasl.enabled.mechanisms=OAUTHBEARER,GSSAPI "
-		byNodes  = "sasl.mechanism.inter.broker.protocol=OAUTHBEARER "
+		byNodes  = "sasl.mechanism.inter.broker.protocol=OAUTHBEARER super.users=User:kafka;User:admin "
 		mapped   = "listeners=SSL://:1 inter.broker.listener.name=SSL ssl.principal.mapping.rules=RULE:^(.*)$/$1/ "
 	)
 	for _, row := range []struct {
@@ -32,11 +32,14 @@ func TestWhomAProvidersLoginsAdmitMustBeChosen(t *testing.T) {
 		{settings: withSignOn + "console.listener="},
 		{settings: withSignOn + withACLs + mapped, refusal: "console.oidc.user.prefix"},
 		{settings: withSignOn + withACLs + mapped + "console.oidc.user.prefix=sso/"},
-		{settings: withKeys + withACLs + byNodes + "super.users=User:kafka"},
+		{settings: withKeys + withACLs + byNodes},
 		{settings: withKeys + scram, warns: true},
 		{settings: withKeys + scram + LocalUsersKey + "="},
 		{settings: withKeys + scram + byNodes, refusal: LocalUsersKey},
 		{settings: withKeys + scram + byNodes + LocalUsersKey + "=User:kafka"},
+		{settings: withKeys + scram + byNodes + LocalUsersKey + "=*"},
+		{settings: withKeys + scram + byNodes + LocalUsersKey + "=", refusal: "their own names"},
+		{settings: withKeys + scram + byNodes + LocalUsersKey + "=User:ann", refusal: "their own names"},
 		{settings: withKeys + kerberos, refusal: "Kerberos"},
 		{settings: withKeys + kerberos + "listener.name.sasl_ssl.oauthbearer.sasl.oauthbearer.user.prefix=sso/"},
 		{settings: withOAuth + kerberos + byNodes},

@@ -1,7 +1,6 @@
 package kubernetes
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -71,7 +70,10 @@ func (p *pod) properties(m member, principal, rack string) (map[string]string, e
 	if p.TLS {
 		maps.Copy(v, p.stores())
 		v["listener.name.controller.ssl.client.auth"], v["listener.name.internal.ssl.client.auth"] = "required", "required"
-		v["admin.ssl.enable"], v["admin.users"] = "true", "metrics:"+cmp.Or(p.getenv("METRICS_PASSWORD"), rand.Text())
+		v["admin.ssl.enable"], v["admin.users"] = "true", "nobody:"+rand.Text() // so that no other route opens
+		if password := p.getenv("METRICS_PASSWORD"); password != "" {
+			v["admin.metrics.users"] = "metrics:" + password
+		}
 		v["super.users"] = strings.Join(append([]string{principal}, p.SuperUsers...), ";User:")
 	}
 	if p.Users {

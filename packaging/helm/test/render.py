@@ -31,7 +31,7 @@ GOOD = [
       "console": {"service": True}, "serviceMonitor": {"enabled": True}, "backup": {"url": "s3://bucket/backups"}, "objectStore": {"secret": "s3"},
       "tieredStorage": {"url": "s3://bucket/tier?region=test&endpoint=http://127.0.0.1:1"}},
      {"quire-0": ["process.roles=broker", "remote.log.storage.system.enable=true"], "quire-controller-4": ["node.id=1004", "process.roles=controller"]}),
-    (SECURE, {"quire-0": ["admin.metrics.public=false", "admin.users=metrics:drawn"]}),
+    (SECURE, {"quire-0": ["admin.metrics.public=false", "admin.metrics.users=metrics:drawn"]}),
     ({**SECURE, "config": {"admin.metrics.public": True}}, {"quire-0": ["admin.metrics.public=true"]}),
     (REGISTRY, {"quire-0": ["schema.registry.listener=:8081", "schema.registry.ssl.enable=false"]}),
     ({**SECURE, **REGISTRY, "controllers": {"separate": True}},
