@@ -28,13 +28,11 @@ func defaultOf(o *Option, l Layers) string {
 	return o.Default
 }
 
-// flushesByTime reports whether somebody has chosen to fsync at intervals. That would have no effect if each append were fsynced.
+// flushesByTime reports whether the node's file chooses to fsync at intervals, which would have no effect if each append were fsynced.
+// An interval that is set while the cluster runs does not count: whoever adds one wants more fsyncs, and must not get fewer.
 func flushesByTime(l Layers) bool {
-	interval := l.Of("log.flush.interval.ms")
-	if interval.Null {
-		interval = l.Of("log.flush.scheduler.interval.ms")
-	}
-	return interval.Text != FlushNever
+	interval := Layers{Static: l.Static}.Of("log.flush.interval.ms")
+	return !interval.Null && interval.Text != FlushNever
 }
 
 // FsyncNote says what the default of FlushMessagesKey means for a broker, and how to change it. It is "" if that setting is given.
@@ -43,8 +41,8 @@ func FsyncNote(l Layers) string {
 	case !l.HasRole("broker") || v.Source != Default:
 		return ""
 	case v.Text == FlushNever:
-		return "Records are fsynced only at the interval of log.flush.interval.ms or log.flush.scheduler.interval.ms, so a power cut " +
-			"can lose acknowledged ones. To fsync each before it is acknowledged, set " + FlushMessagesKey + "=1."
+		return "Records are fsynced only at the interval of log.flush.interval.ms, so a power cut can lose acknowledged ones. " +
+			"To fsync each before it is acknowledged, set " + FlushMessagesKey + "=1."
 	}
 	return "Each record is fsynced before it is acknowledged, which Kafka does not do. A write then waits for the disk, " +
 		"and the highest produce rate can fall by half. To keep Kafka's behaviour, with which a power cut can lose " +

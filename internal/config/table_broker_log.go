@@ -64,7 +64,7 @@ var brokerLog = []Option{
 		Doc: "Ids of log directories that are permanently lost, separated by commas. Their partitions are recreated empty. Without this setting, a partition whose directory is missing from log.dirs stays offline, and the log names the id. A node whose directories are all empty takes over its former replicas and vote only if this names its former directories."},
 	{Key: "log.flush.interval.messages", Type: Long, Default: "1", Check: atLeast(1), Mode: ClusterWide,
 		Doc: "Records after which a log is fsynced before the append is acknowledged. Kafka's default, 9223372036854775807, " +
-			"turns fsync off. That is also Quire's default if log.flush.interval.ms gives an interval."},
+			"turns fsync off. That is also Quire's default if the node's file sets log.flush.interval.ms."},
 	{Key: "log.flush.interval.ms", Type: Long, NoDefault: true, Mode: ClusterWide,
 		Doc: "Age of an unsynced record at which its log is fsynced; not set: log.flush.scheduler.interval.ms."},
 	{Key: "log.flush.offset.checkpoint.interval.ms", Type: Int, Default: "60000", Check: atLeast(0),
