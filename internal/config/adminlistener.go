@@ -32,17 +32,32 @@ func checkAdminPasswords(_ map[string]string, l Layers) error {
 		"set admin.ssl.enable=true, or admin.ssl.enable=false behind a TLS proxy")
 }
 
-// closedMetrics warns that a scraper on another machine needs a login, until the operator has decided about that.
+// closedMetrics warns that a scraper on another machine needs a login.
 func closedMetrics(l Layers) []string {
+	if !adminFacesNetwork(l) || !closesMetricsByDefault(l) {
+		return nil
+	}
+	return []string{"admin.listener: " + metricsAreClosed}
+}
+
+// MetricsNote says that a scraper on the node's own machine needs a login. It is "" if none does, or if CheckStatic warns of it.
+func MetricsNote(l Layers) string {
+	if adminFacesNetwork(l) || l.Of("admin.listener").Text == "" || !closesMetricsByDefault(l) {
+		return ""
+	}
+	return metricsAreClosed + "."
+}
+
+const metricsAreClosed = "/metrics names topics, groups and users, so it is closed to strangers; " +
+	"give Prometheus a login with admin.metrics.users=NAME:PASSWORD, or open it with admin.metrics.public=true"
+
+// closesMetricsByDefault reports whether /metrics needs a login, and the operator has not decided about that.
+func closesMetricsByDefault(l Layers) bool {
 	asksForLogin := func(a ListenerAddress) bool {
 		clientAuth := l.WithPrefix("ssl.", "", ListenerPrefix(a.Name))["ssl.client.auth"]
 		return strings.HasPrefix(a.Protocol, "SASL") || (a.Protocol == "SSL" && strings.EqualFold(clientAuth, "required"))
 	}
 	isSecured := l.Static["admin.users"] != "" || l.Of("authorizer.class.name").Text != "" || anyListener(l, asksForLogin)
 	isDecided := l.Of("admin.metrics.public").Source != Default || l.Static["admin.metrics.users"] != ""
-	if !isSecured || !adminFacesNetwork(l) || isDecided {
-		return nil
-	}
-	return []string{"admin.listener: /metrics names topics, groups and users, so it is closed to strangers; " +
-		"give Prometheus a login with admin.metrics.users=NAME:PASSWORD, or open it with admin.metrics.public=true"}
+	return isSecured && !isDecided
 }

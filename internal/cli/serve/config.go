@@ -117,8 +117,11 @@ func printCheck(env command.Env, p *serverconfig.File) bool {
 		fmt.Fprintf(env.Stdout, "%s: the configuration is invalid: %s\n", p.Name, command.Count(int64(count), "error"))
 		return false
 	}
-	if note := config.FsyncNote(config.Layers{Static: config.Complete(p.Values)}); note != "" {
-		fmt.Fprintf(env.Stdout, "%s: note: %s\n", p.Name, note)
+	layers := config.Layers{Static: config.Complete(p.Values)}
+	for _, note := range []string{config.FsyncNote(layers), config.MetricsNote(layers)} {
+		if note != "" {
+			fmt.Fprintf(env.Stdout, "%s: note: %s\n", p.Name, note)
+		}
 	}
 	verdict := "the configuration is valid"
 	if warnings > 0 {
@@ -184,6 +187,9 @@ func settingSource(p *serverconfig.File, e config.Entry) string {
 			}
 		}
 		return "Quire's single-node default" // config.Complete
+	}
+	if e.Key == config.ReplicationFactorKey {
+		return fmt.Sprintf("default with one broker; it grows with the brokers, up to %d", config.ReplicasMax)
 	}
 	return "default"
 }

@@ -34,7 +34,7 @@ FILE: the configuration is invalid: 2 errors
 		t.Errorf("code %d, printed\n%s", code, stdout)
 	}
 	name = clitest.File(t, "server.properties", sasl+`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";`+"\n")
-	if code, stdout, _ := clitest.Run(Config, "", "check", name); code != command.ExitOK {
+	if code, stdout, _ := clitest.Run(Config, "", "check", name); code != command.ExitOK || !strings.Contains(stdout, "note: /metrics") {
 		t.Errorf("code %d, printed\n%s", code, stdout)
 	}
 	name = clitest.File(t, "server.properties", "log.retention.hours=24\n")
