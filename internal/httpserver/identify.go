@@ -46,7 +46,7 @@ func Ways(listeners []Listener) string {
 		ways = append(ways, "an OAuth token in the header Authorization: Bearer")
 	}
 	if len(certificateListeners(listeners)) > 0 {
-		ways = append(ways, "a client certificate that the Kafka listeners trust")
+		ways = append(ways, "over HTTPS a client certificate that the Kafka listeners trust")
 	}
 	if hasSingleSignOn(listeners) {
 		ways = append(ways, "the session cookie of single sign-on")
