@@ -56,7 +56,7 @@ func TestGroupConfigWarnsOfADeadLetterTopicThatCannotWork(t *testing.T) {
 func TestRedrive(t *testing.T) {
 	u, _ := newUser(t, quiretest.WithTopic("jobs", 1), quiretest.WithTopic("dlq.jobs", 1))
 	const job = `{"key":"k%d","value":"v%[1]d","headers":[{"key":"trace","value":"t%[1]d"}]}`
-	const letter = `{"key":"k%d","value":"v%[1]d","headers":[{"key":"__dlq.errors.offset","value":"%[1]d"}]}`
+	const letter = `{"key":"k%d","value":"v%[1]d","headers":[{"key":"trace","value":"t%[1]d"},{"key":"__dlq.errors.offset","value":"%[1]d"}]}`
 	const origin = " -H __dlq.errors.topic=jobs -H __dlq.errors.partition=0 -H __dlq.errors.group=w"
 	for n := range 2 {
 		u.pipe(fmt.Sprintf(job, n), "produce jobs --json", 0, "")
@@ -73,7 +73,7 @@ func TestRedrive(t *testing.T) {
 	u.run("group redrive w --copies --yes", 1, "Sent 0 records back before that. No dead letter is lost")
 	u.run("topic config jobs --reset max.message.bytes", 0, "")
 	u.run("group redrive w --copies --yes", 0, "Sent 2 records back.")
-	u.prints("consume jobs --from 2 --show key,value,headers", "k0\tv0\t\nk1\tv1\ttrace=t1\n")
+	u.prints("consume jobs --from 2 --show key,value,headers", "k0\tv0\ttrace=t0\nk1\tv1\ttrace=t1\n")
 	u.run("group redrive w --yes", 0, "no dead letters in dlq.jobs that have not been sent back")
 
 	u.pipe(fmt.Sprintf(letter, 0), "produce dlq.jobs --json"+origin, 0, "")

@@ -7,7 +7,7 @@
 //	I2  a run ends where its plan ended, so a record that is given up again meanwhile waits for the next
 //	I3  a record goes to the partition of its original, with that key, value and headers, and with the present time
 //	I4  an original counts as gone only if its leader says so. Any other failure ends the run
-//	I5  a dead letter's own key and value are sent only on request, because the original may have been erased
+//	I5  a dead letter's own copy is sent only on request, and never for a gap in the log, which an erasure may have left
 //
 // Dead letters are never deleted here, and those of other groups in the same topic are passed over.
 package redrive

@@ -23,20 +23,22 @@ const futureMax = time.Hour
 // A letter is a dead letter of the group.
 type letter struct {
 	deadletter.Origin
-	key, value []byte
-	timestamp  int64
+	copied    record.Record
+	timestamp int64
 }
 
 func (l letter) source() client.TopicPartition {
 	return client.TopicPartition{Topic: l.Topic, Partition: l.Partition}
 }
 
-func (l letter) hasCopy() bool { return l.key != nil || l.value != nil }
+func (l letter) hasCopy() bool {
+	return l.copied.Key != nil || l.copied.Value != nil || len(l.copied.Headers) > 0
+}
 
 // standsFor reports whether the record at the letter's offset is its original. It is another if the topic was created again.
 func (l letter) standsFor(r *record.Record) bool {
 	if l.hasCopy() {
-		return bytes.Equal(l.key, r.Key) && bytes.Equal(l.value, r.Value)
+		return bytes.Equal(l.copied.Key, r.Key) && bytes.Equal(l.copied.Value, r.Value)
 	}
 	return r.Timestamp <= l.timestamp+futureMax.Milliseconds()
 }
@@ -50,7 +52,7 @@ type match struct {
 	letter
 	original *record.Record
 	codec    record.Codec
-	orphaned bool // the partition is gone too
+	withheld bool // its copy is not to be sent: the partition is gone too, or the original was erased or compacted away
 }
 
 // findOriginals visits each letter, in the order of the originals.
@@ -87,6 +89,8 @@ func (s *search) step(ctx context.Context, l *logs) error {
 		return s.goneBefore(math.MaxInt64, true)
 	case client.Is(err, kerr.OffsetOutOfRange):
 		next, err = l.bound(ctx, first.source(), client.LogStart)
+	case err == nil && next > first.Offset:
+		return s.goneBefore(next, true)
 	}
 	if err != nil {
 		return err
@@ -96,7 +100,7 @@ func (s *search) step(ctx context.Context, l *logs) error {
 
 // offer takes the records of the partition in ascending order.
 func (s *search) offer(r *record.Record, codec record.Codec) error {
-	if err := s.goneBefore(int64(r.Offset), false); err != nil {
+	if err := s.goneBefore(int64(r.Offset), true); err != nil {
 		return err
 	}
 	for len(s.letters) > 0 && s.letters[0].Offset == int64(r.Offset) {
@@ -112,9 +116,9 @@ func (s *search) offer(r *record.Record, codec record.Codec) error {
 	return nil
 }
 
-func (s *search) goneBefore(offset int64, orphaned bool) error {
+func (s *search) goneBefore(offset int64, withheld bool) error {
 	for ; len(s.letters) > 0 && s.letters[0].Offset < offset; s.letters = s.letters[1:] {
-		if err := s.visit(match{letter: s.letters[0], orphaned: orphaned}); err != nil {
+		if err := s.visit(match{letter: s.letters[0], withheld: withheld}); err != nil {
 			return err
 		}
 	}

@@ -1,7 +1,6 @@
 package redrive
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -30,7 +29,7 @@ type Redrive struct {
 	Admin *client.Admin
 	Group string
 	Topic string // the dead-letter topic
-	// Copies sends the key and value of a dead letter whose original is gone.
+	// Copies sends the copy in a dead letter whose original is gone.
 	Copies bool
 	// Until, unless it is zero, is when no further dead letters are read.
 	Until time.Time
@@ -40,7 +39,7 @@ type Redrive struct {
 type Report struct {
 	// Records counts by topic those whose original is there.
 	Records map[string]int64 `json:"records"`
-	// Gone counts the others. Copies counts by topic those of them that have a key or a value, and a partition to go to.
+	// Gone counts the others. Copies counts by topic those of them whose copy can be sent.
 	Gone      int64            `json:"gone"`
 	Copies    map[string]int64 `json:"copies"`
 	FirstGone []string         `json:"firstGone"` // such as "jobs-0 at offset 7"
@@ -150,7 +149,7 @@ func (w *walk) step(ctx context.Context, p client.TopicPartition, from, end int6
 	var letters []letter
 	next, err := w.logs.read(ctx, p, from, end, func(r *record.Record, _ record.Codec) error {
 		if origin, ok := deadletter.OriginOf(r); ok && origin.Group == w.Group && !w.repeats(origin) {
-			letters = append(letters, letter{origin, bytes.Clone(r.Key), bytes.Clone(r.Value), r.Timestamp})
+			letters = append(letters, letter{origin, deadletter.CopyIn(r), r.Timestamp})
 		}
 		return nil
 	})
@@ -188,10 +187,10 @@ func (w *walk) take(ctx context.Context, m match) error {
 	} else if w.report.Gone++; w.report.Gone <= namedMax {
 		w.report.FirstGone = append(w.report.FirstGone, fmt.Sprintf("%s at offset %d", m.source(), m.Offset))
 	}
-	if r == nil && m.hasCopy() && !m.orphaned {
+	if r == nil && m.hasCopy() && !m.withheld {
 		w.report.Copies[m.Topic]++
 		if w.Copies {
-			r = &record.Record{Key: m.key, Value: m.value}
+			r = &m.copied
 		}
 	}
 	if r == nil || !w.sends {

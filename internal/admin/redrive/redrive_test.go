@@ -131,6 +131,7 @@ func newFakeCluster(random *rand.Rand) (_ *fakeCluster, there map[int64]bool) {
 	for range 30 {
 		n, group := random.Int64N(jobCount), []string{"g", "g", "other"}[random.IntN(3)]
 		dlq.append(record.Record{Key: job(n).Key, Value: job(n).Value, Headers: []record.Header{
+			job(n).Headers[0],
 			{Key: "__dlq.errors.topic", Value: []byte("jobs")}, {Key: "__dlq.errors.partition", Value: []byte("0")},
 			{Key: "__dlq.errors.offset", Value: job(n).Key}, {Key: "__dlq.errors.group", Value: []byte(group)},
 		}})
@@ -180,16 +181,13 @@ func checkSent(t *testing.T, jobs *fakeLog, there map[int64]bool, copies, interr
 		}
 		n := must.Get(strconv.ParseInt(string(r.Value), 10, 64))
 		want := job(n)
-		hasOriginal, hasLetter := there[n]
-		if !hasOriginal {
-			want.Headers = nil
-		}
+		_, hasLetter := there[n]
 		if sent[n]++; !hasLetter || string(r.Key) != string(want.Key) || fmt.Sprint(r.Headers) != fmt.Sprint(want.Headers) {
 			t.Errorf("job %d was sent as %+v", n, r)
 		}
 	}
 	for n, hasOriginal := range there {
-		if wanted := hasOriginal || copies; wanted != (sent[n] > 0) || (sent[n] > 1 && !interrupted) {
+		if wanted := hasOriginal || (copies && n < jobs.start); wanted != (sent[n] > 0) || (sent[n] > 1 && !interrupted) {
 			t.Errorf("job %d was sent %d times; that its original is there is %v", n, sent[n], hasOriginal)
 		}
 	}

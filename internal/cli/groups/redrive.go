@@ -48,7 +48,7 @@ func groupRedrive(env command.Env) *cobra.Command {
 		ValidArgsFunction: command.ByPosition(Complete),
 	}
 	conn, yes, dryRun, asJSON := connect.FlagsWithStepTimeout(c), command.YesFlag(c), command.DryRunFlag(c), command.JSONFlag(c)
-	copies := c.Flags().Bool("copies", false, "if an original is gone, send the key and value of its dead letter, without headers")
+	copies := c.Flags().Bool("copies", false, "if an original has expired, send the copy in its dead letter")
 	topic := c.Flags().String("dead-letter-topic", "", "read this `TOPIC` instead of the one in the group's configs")
 	c.RunE = func(_ *cobra.Command, words []string) error {
 		out := env.Stdout
@@ -125,9 +125,9 @@ func goneLines(plan redrive.Report, sendsCopies bool) (lines []string) {
 	}
 	lines = append(lines, fmt.Sprintf("The original is gone for %s: %s.", command.Count(plan.Gone, "dead letter"), named))
 	for _, topic := range slices.Sorted(maps.Keys(plan.Copies)) {
-		format := "With --copies, it would send the key and value of %d of them to %s, without headers."
+		format := "With --copies, it would send the copies in %d of them to %s."
 		if sendsCopies {
-			format = "This sends the key and value of %d of them to %s, without headers."
+			format = "This sends the copies in %d of them to %s."
 		}
 		lines = append(lines, fmt.Sprintf(format, plan.Copies[topic], topic))
 	}

@@ -1,7 +1,9 @@
 package deadletter
 
 import (
+	"bytes"
 	"strconv"
+	"strings"
 
 	"github.com/quire-log/quire/internal/record"
 )
@@ -30,4 +32,15 @@ func OriginOf(r *record.Record) (Origin, bool) {
 	offset, badOffset := strconv.ParseUint(values[offsetHeader], 10, 62)
 	o := Origin{values[groupHeader], values[topicHeader], int32(partition), int64(offset)}
 	return o, badPartition == nil && badOffset == nil && o.Topic != ""
+}
+
+// CopyIn returns the key, the value and the headers that a dead letter has of its record. They share no memory with r.
+func CopyIn(r *record.Record) record.Record {
+	own := record.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
+	for _, h := range r.Headers {
+		if !strings.HasPrefix(h.Key, "__dlq.") {
+			own.Headers = append(own.Headers, record.Header{Key: strings.Clone(h.Key), Value: bytes.Clone(h.Value)})
+		}
+	}
+	return own
 }

@@ -58,7 +58,7 @@ function Redrive({ id, close }) {
       html`<p>This sends <b>${plural(n, 'record')}</b> back to <b>${topic}</b>, with the original key, value and headers.</p>`),
     goneNotice(p),
     Object.keys(p.copies).length > 0 &&
-      checkbox(`Send the key and value of ${count(sum(Object.values(p.copies), (n) => n))} of them, without headers`, copies, setCopies),
+      checkbox(`Send the copies in ${count(sum(Object.values(p.copies), (n) => n))} of them`, copies, setCopies),
     othersNotice(p.otherGroups), p.unfinished && notice('There are more dead letters. Send them in another run.'),
   ];
   return h(DialogForm, { close, stays: true, confirm: 'Send back', submit,
