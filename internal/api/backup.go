@@ -133,6 +133,9 @@ func (h *Backup) describe(img *metadata.Image, resp *private.BackupResponse) {
 	for t := range img.Topics() {
 		topic := private.BackupTopic{Name: t.Name, ID: t.ID, Mirror: img.Mirror(t), Erased: erased[t.ID], Losses: losses[t.ID.String()]}
 		topic.Erasures = erasures.Of(t.ID).Fingerprint()
+		for _, o := range img.Originals(t.Name) {
+			topic.Originals = append(topic.Originals, private.Original{Name: o.Name, ID: o.ID, DeadLetters: o.DeadLetters})
+		}
 		if origin, closed := img.Restoring(t); closed {
 			topic.Origin = &origin
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
@@ -80,9 +81,21 @@ func (h *Metadata) describeConfigs(
 			}
 			out.Configs = append(out.Configs, wireEntry(e, r))
 		}
+		if in.ResourceType == resourceTopic && slices.Contains(in.ConfigNames, erasedkeys.StampConfig) {
+			out.Configs = append(out.Configs, erasureStamp(img, in.ResourceName)...)
+		}
 		resp.Resources = append(resp.Resources, out)
 	}
 	return resp
+}
+
+// erasureStamp returns the erasedkeys.StampConfig of a topic, if it has one.
+func erasureStamp(img *metadata.Image, topic string) []kmsg.DescribeConfigsResponseResourceConfig {
+	_, size := erasedkeys.StoredBytes(metadata.ErasePrefix, img.Configs(metadata.BrokerResource, ""), topic)
+	if size == 0 {
+		return nil
+	}
+	return []kmsg.DescribeConfigsResponseResourceConfig{{Name: erasedkeys.StampConfig, Value: new(strconv.Itoa(size)), ReadOnly: true}}
 }
 
 // A badRequest is an error with Kafka's code and message.

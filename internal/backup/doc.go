@@ -39,6 +39,7 @@
 //	I14 a restore opens no topic whose retention would delete restored records at once, unless it was told to
 //	I15 the packs of a backup hold no batch that the backup lacks, or that lies below its start offsets
 //	I16 a restore leaves out the records that the requests in the store's newest backup erase
+//	I17 before its first record, a restored topic has the originals that it had in the backup, and the topic of which it is a renamed copy
 //
 // Goroutines live only during a call: one per broker that is asked, and a bounded number that read, write or delete packs.
 //

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lazy"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 )
 
@@ -69,12 +70,13 @@ type Pack struct {
 
 // A Topic is a topic in a backup.
 type Topic struct {
-	Name           string            `json:"name"`
-	ID             string            `json:"id"` // in base 64; all zeros for a source without topic ids
-	PartitionCount int               `json:"partitions"`
-	Replicas       int               `json:"replicas"`
-	Configs        map[string]string `json:"configs,omitempty"`
-	Partitions     []*Partition      `json:"-"` // each partition is a separate line of the stored manifest
+	Name           string              `json:"name"`
+	ID             string              `json:"id"` // in base 64; all zeros for a source without topic ids
+	PartitionCount int                 `json:"partitions"`
+	Replicas       int                 `json:"replicas"`
+	Configs        map[string]string   `json:"configs,omitempty"`
+	Originals      []metadata.Original `json:"originals,omitempty"`
+	Partitions     []*Partition        `json:"-"` // each partition is a separate line of the stored manifest
 }
 
 // A Partition lists the extents that hold a partition's offsets from Start up to, but not including, End.

@@ -19,7 +19,7 @@ import (
 
 // Run carries out the plan. Each step can be repeated, so after a failure a new plan continues where this one stopped.
 func (p *Plan) Run(ctx context.Context) error {
-	steps := []func(context.Context) error{p.deleteStale, p.createTopics, p.claim, p.updateConfigs, p.copyRecords}
+	steps := []func(context.Context) error{p.deleteStale, p.createTopics, p.claim, p.storeOriginals, p.updateConfigs, p.copyRecords}
 	if !p.options.KeepClosed {
 		// Group offsets come before seal. If a group has members and the step fails, a newer backup can still continue the topics.
 		steps = append(steps, p.commitOffsets, p.seal, p.restoreResources, p.restoreSecurity, p.open)

@@ -87,6 +87,10 @@ func (c *creation) refreshSources(ctx context.Context, v *client.View) ([]leader
 	var chosen []*Topic
 	topics := map[string]*sourceTopic{}
 	byLeader := map[string][]*source{}
+	originals, err := c.readOriginals(ctx, v)
+	if err != nil {
+		return nil, err
+	}
 	for _, name := range names {
 		live := v.Topics[name]
 		if live.ErrorCode != 0 || len(live.Partitions) == 0 {
@@ -99,7 +103,7 @@ func (c *creation) refreshSources(ctx context.Context, v *client.View) ([]leader
 		if !sameTopic { // keeps I5
 			t = &Topic{Name: name, ID: id}
 		}
-		t.Replicas = len(live.Partitions[0].Replicas)
+		t.Replicas, t.Originals = len(live.Partitions[0].Replicas), originals[name]
 		topics[name] = &sourceTopic{Topic: t, id: live.TopicID}
 		chosen = append(chosen, t)
 		for n, p := range live.Partitions {

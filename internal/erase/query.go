@@ -45,6 +45,8 @@ type Answer struct {
 	Strays   []stray.Directory `json:"strays,omitempty"` // Message says what was not searched or not removed
 	// Unreached answers OpVerify. It has a sentence for each copy of the topic that is known to be outside the cluster.
 	Unreached []string `json:"unreached,omitempty"`
+	// TopicCopies answers OpState.
+	TopicCopies []TopicCopy `json:"topic_copies,omitempty"`
 	Progress
 }
 
@@ -89,12 +91,15 @@ func (e *Eraser) Answer(ctx context.Context, q Query, allowed func(topic string)
 	case !allowed(topic):
 		return Answer{}, fmt.Errorf("erasing needs Delete on the topic: %w", kerr.TopicAuthorizationFailed)
 	case q.Op == OpState:
-		a.Replicas = e.State(ctx, q.TopicID)
+		a.Replicas, a.TopicCopies = e.State(ctx, q.TopicID), topicCopies(img, topic, q.TopicID)
 	case q.Op == OpCount && len(q.Scan)+len(q.Salt) <= nameMax && request.CheckKeys() == nil:
 		a.Progress, err = e.Count(ctx, q.Scan, request)
 	case q.Op == OpVerify && len(q.Scan) <= nameMax:
 		a.Progress, err = e.Verify(ctx, q.Scan, topic, q.TopicID)
 		a.Unreached = unreached(img, q.TopicID)
+		if a.Done {
+			a.Copies = slices.Concat(a.Copies, unerasedCopies(img, e.o.Requests(img), q.TopicID))
+		}
 	case q.Op == OpCheckTombstones:
 		err = check(ctx, topic, q.tombstoneKeys)
 	default:

@@ -33,6 +33,8 @@ const (
 	MirrorPrefix = "backup.state.mirror."
 	// NamePrefix and a topic name make the key of the name's private.Mirror.
 	NamePrefix = "backup.state.name."
+	// OriginalPrefix, the id of a topic, a dot and the name of another topic make the key of an Original.
+	OriginalPrefix = "backup.state.original."
 	// ErasePrefix begins the configs that hold the erase requests. They are opaque here: the package of erase requests has their format.
 	ErasePrefix = "erase.state."
 	// LossPrefix and the id of a Loss make the key that holds it, as JSON.
@@ -59,6 +61,7 @@ type clusterState struct {
 	former       []FormerBroker
 	recovery     Recovery
 	losses       []StoredLoss
+	originals    map[kmeta.UUID][]Original // by the id of their copy
 	lastBackupMs int64
 	hasBackup    bool
 	hasMirrors   bool
@@ -79,6 +82,7 @@ func parseState(configs map[string]string) *clusterState {
 		moves:      parseMoves(configs[MovesKey]),
 		former:     parseFormerBrokers(configs[DecommissionedKey]),
 		losses:     parseLosses(configs),
+		originals:  parseOriginals(configs),
 	}
 	_, s.hasMoves = configs[MovesKey]
 	if text, ok := configs[RecoveryKey]; ok && json.Unmarshal([]byte(text), &s.recovery) != nil {

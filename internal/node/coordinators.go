@@ -62,7 +62,8 @@ func (b *replicaSet) startShares(o coordinator.Options, groups *coordinator.Grou
 	s := &shares{states: coordinator.StartShareStates(o, b.createTopics)}
 	s.letters = deadletter.NewWriter(deadletter.Options{
 		NodeID: b.id, Image: b.image, Config: b.cfg.layers, Replica: b.replicas.PartitionByID, Brokers: b.peers,
-		CreateTopics: b.createTopics, Authorizes: b.access.authorizer != nil, Code: api.ErrorCode, Log: o.Log,
+		CreateTopics: b.createTopics, AlterConfigs: b.alterConfigs,
+		Authorizes: b.access.authorizer != nil, Code: api.ErrorCode, Log: o.Log,
 	})
 	s.groups = coordinator.NewShareGroups(groups, s.states)
 	s.fetches = sharefetch.NewManager(sharefetch.Options{

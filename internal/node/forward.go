@@ -51,6 +51,11 @@ func (b *session) createTopics(ctx context.Context, req *kmsg.CreateTopicsReques
 	return resp.(*kmsg.CreateTopicsResponse)
 }
 
+// alterConfigs makes a change as the node itself.
+func (b *session) alterConfigs(ctx context.Context, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
+	return b.forward(ctx, req, acl.Session{}).(*kmsg.IncrementalAlterConfigsResponse)
+}
+
 func (b *session) allocateProducerIDs(ctx context.Context) (first int64, count int32, err error) {
 	req := &kmsg.AllocateProducerIDsRequest{BrokerID: b.id, BrokerEpoch: b.lifecycle.Epoch()}
 	resp, err := req.RequestWith(b.forClient(ctx), b.toController)

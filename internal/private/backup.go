@@ -146,6 +146,15 @@ type BackupTopic struct {
 	Losses map[int32]string `json:"losses,omitempty"` // by partition, the id of its newest loss
 	// Erasures is a hash of the ids of its erase requests. 0.8.0 leaves it out.
 	Erasures string `json:"erasures,omitempty"`
+	// Originals are the topics whose records it has. 0.8.0 leaves them out.
+	Originals []Original `json:"originals,omitempty"`
+}
+
+// An Original is a metadata.Original.
+type Original struct {
+	Name        string   `json:"name"`
+	ID          [16]byte `json:"id"`
+	DeadLetters bool     `json:"dead_letters,omitempty"`
 }
 
 type ScramCredential struct {

@@ -43,6 +43,9 @@ func (e *eraseCommand) findEncoded(ctx context.Context) (*keySearch, error) {
 	for i, k := range e.keys {
 		s.wanted[string(k.bytes)], s.seen[string(k.bytes)] = i, true
 	}
+	for _, f := range e.forms {
+		s.seen[string(f.bytes)] = true
+	}
 	var err error
 	if s.registry, err = connect.OpenRegistry(e.admin.Properties, *e.registryURL); err != nil {
 		return nil, err

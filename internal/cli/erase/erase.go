@@ -25,7 +25,8 @@ import (
 const about = `Removes every record that has one of the keys, up to the present end of the topic, from all replicas and the remote store.
 All other records keep their offsets. It shows the count and asks. It then scans every copy again, and exits with 0 only if
 none has such a record. A key also matches by its decoded form, such as an Avro string or a number, as in quire consume.
-It needs Delete on the topic. If the topic has keys that are not text, it also needs Read, or --key-format hex or base64.`
+It also erases from the topics that have copies: repartitioned and renamed ones, and dead letters.
+It needs Delete on these topics. If the topic has keys that are not text, it also needs Read, or --key-format hex or base64.`
 
 const example = `  quire erase --topic orders --key customer-17
   quire erase --topic orders --keys-file keys.txt --yes
@@ -71,6 +72,7 @@ type eraseCommand struct {
 	forms                  []form // of the keys, in the order of the request's digests
 	undecoded              error  // see keySearch
 	tombstone, dryRun, yes bool
+	isCopy                 bool      // see topicCopy
 	found                  int64     // records, by the leaders' count
 	countedAll             bool      // found lacks no partition
 	out                    io.Writer // for all but the report
@@ -128,18 +130,18 @@ func Command(env command.Env) *cobra.Command {
 		}
 		return e.run(func(ctx context.Context, c *cluster) error {
 			e.cluster = c
-			r, err := e.erase(ctx)
-			if r == nil {
+			reports, err := e.erase(ctx)
+			if len(reports) == 0 {
 				return err
 			}
-			return cmp.Or(printReports(env, []*eraseclient.Report{r}, *asJSON), err, finished(r))
+			return cmp.Or(printReports(env, reports, *asJSON), err, finished(reports...))
 		})
 	}
 	return e.Command
 }
 
-// erase returns a report if the request was made.
-func (e *eraseCommand) erase(ctx context.Context) (*eraseclient.Report, error) {
+// erase returns the reports of the topic and of its copies, if the request was made.
+func (e *eraseCommand) erase(ctx context.Context) ([]*eraseclient.Report, error) {
 	for i, k := range e.keys {
 		e.forms = append(e.forms, form{k.bytes, i})
 	}
@@ -156,10 +158,15 @@ func (e *eraseCommand) erase(ctx context.Context) (*eraseclient.Report, error) {
 	if err == nil && e.dryRun && !e.countedAll {
 		err = errors.New("the count is incomplete, so the topic may have more such records")
 	}
-	if err != nil || e.dryRun {
+	if err != nil {
 		return nil, err
 	}
-	question := fmt.Sprintf("Erase %s from topic %s on %s? This cannot be undone.", command.Count(int64(len(e.keys)), "key"), e.topic, e.admin.Address())
+	copies, leftOut := e.planCopies(ctx, r.TopicID)
+	if e.dryRun {
+		return nil, leftOut
+	}
+	question := fmt.Sprintf("Erase %s from topic %s%s on %s? This cannot be undone.",
+		command.Count(int64(len(e.keys)), "key"), e.topic, andCopies(copies), e.admin.Address())
 	if err := command.Confirm(ctx, e.env, question, e.yes); err != nil {
 		return nil, err
 	}
@@ -184,15 +191,18 @@ func (e *eraseCommand) erase(ctx context.Context) (*eraseclient.Report, error) {
 	if e.tombstone {
 		unwritten = e.writeTombstones(ctx, tombstones)
 	}
-	stored := []erase.Summary{{ID: r.ID, Topic: r.Topic, TopicID: r.TopicID, Time: r.Time, Keys: r.Keys()}}
-	report, err := e.Report(ctx, stored, e.connection.WaitEnd(ctx))
+	reports, unerased := e.eraseCopies(ctx, r, copies)
+	report, err := e.Report(ctx, summaryOf(r), e.connection.WaitEnd(ctx))
 	if err != nil {
 		err = fmt.Errorf("%w; the brokers go on: check with quire erase status --topic %s", err, e.topic)
+	}
+	if report != nil {
+		reports = slices.Insert(reports, 0, report)
 	}
 	if report != nil && e.countedAll {
 		report.Found = &e.found
 	}
-	return report, errors.Join(unwritten, err)
+	return reports, errors.Join(unwritten, leftOut, unerased, err)
 }
 
 func (e *eraseCommand) newRequest(ctx context.Context) (*erasedkeys.Request, error) {
@@ -268,11 +278,11 @@ func (e *eraseCommand) count(ctx context.Context, r *erasedkeys.Request) (tombst
 		}
 	}
 	e.countedAll = whole
-	if e.undecoded != nil && slices.Contains(found, false) {
+	if e.undecoded != nil && !e.isCopy && slices.Contains(found, false) {
 		return nil, fmt.Errorf("nothing was erased, because a key was not found, and some keys of the topic could not be decoded: %w. "+
 			"Name their registry with --schema-registry, "+byBytesAdvice, e.undecoded)
 	}
-	if err := e.checkShape(found); err != nil {
+	if err := e.checkShape(found); err != nil && !e.isCopy { // a copy need not have any of the keys
 		return nil, err
 	}
 	fmt.Fprintf(e.out, "Topic %s has %s with %s.\n", e.topic, command.Count(e.found, "record"), map[bool]string{true: "that key", false: "those keys"}[len(e.keys) == 1])

@@ -14,7 +14,7 @@ const unreachable = `Not reached by an erasure:
   Backups. A restore into this cluster leaves the records out, and so does any restore after the next quire backup create.
   Snapshots of disks, and blocks that the file system has freed.
   The disks of nodes that are no longer brokers. A decommissioned broker removes its replicas only if it runs.
-  What consumers and other topics have copied. A running quire mirror erases the keys in its target.
+  What consumers have copied, also into other topics. A running quire mirror erases the keys in its target.
 `
 
 func printReport(out io.Writer, r *eraseclient.Report) {

@@ -49,6 +49,8 @@ func Command(env command.Env) *cobra.Command {
 	c.Flags().BoolVar(&o.CopyLate, "copy-late", false, "append the records that arrived after --finish")
 	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "show the partitioner, the progress and the groups, and change nothing")
 	c.Flags().BoolVar(&o.NoACLs, "no-acls", false, "do not give the target the ACLs of the source")
+	c.Flags().BoolVar(&o.KeepExpired, "keep-expired", false, "with --finish, turn off a retention limit that would delete copied records")
+	c.Flags().BoolVar(&o.DropExpired, "drop-expired", false, "with --finish, let retention delete the copied records that are beyond it")
 	c.Flags().StringArrayVar(&o.SkipGroups, "skip-group", nil, "with --finish, give this `GROUP` no offsets; may be repeated")
 	configs := c.Flags().StringArray("config", nil, "with --finish, replace a config of the source, as `KEY=VALUE`; may be repeated")
 	quiet := command.DurationFlag(c.Flags(), "quiet", 5*time.Second,
@@ -114,8 +116,10 @@ func (o *options) check(given func(flag string) bool) error {
 		return errors.New("--partitioner must be one of " + partitionerNames())
 	case o.Follow && (o.Finish || o.CopyLate), o.Finish && o.CopyLate:
 		return errors.New("give only one of --follow, --finish and --copy-late")
-	case !o.Finish && (given("config") || given("skip-group") || given("quiet")):
-		return errors.New("--config, --skip-group and --quiet need --finish")
+	case o.KeepExpired && o.DropExpired:
+		return errors.New("give only one of --keep-expired and --drop-expired")
+	case !o.Finish && (given("config") || given("skip-group") || given("quiet") || o.KeepExpired || o.DropExpired):
+		return errors.New("--config, --skip-group, --quiet, --keep-expired and --drop-expired need --finish")
 	}
 	return nil
 }

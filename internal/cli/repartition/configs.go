@@ -145,27 +145,6 @@ func (j *job) release(ctx context.Context, configs map[string]string, onlyCheck 
 	})
 }
 
-// retentionWarnings say what the target's retention will delete once it has its final configs.
-func (j *job) retentionWarnings() (warnings []string) {
-	value := j.finalValue
-	if !strings.Contains(value("cleanup.policy"), "delete") {
-		return nil
-	}
-	if ms, err := strconv.ParseInt(value("retention.ms"), 10, 64); err == nil && ms >= 0 && j.state.OldestMs > 0 && j.now().UnixMilli()-j.state.OldestMs > ms {
-		warnings = append(warnings, fmt.Sprintf("Some records are older than retention.ms=%d. After the finish, retention deletes them, read or not; --config retention.ms=-1 keeps them.", ms))
-	}
-	if spanMs := j.exactSpanMs(); spanMs > 0 && parseLimit(j.targetConfigs["segment.ms"]) > spanMs {
-		warnings = append(warnings, "The copy was not written for this retention.exact. Expired records cannot be read, but their bytes can stay on disk "+
-			"until retention.ms has passed once more. To keep the bound, start over, and give the first run the same --config.")
-	}
-	largest := slices.Max(append(slices.Collect(maps.Values(j.state.Bytes)), 0))
-	if bytes, err := strconv.ParseInt(value("retention.bytes"), 10, 64); err == nil && bytes >= 0 && largest > bytes {
-		warnings = append(warnings, fmt.Sprintf("A partition has up to %d bytes, more than retention.bytes=%d. After the finish, retention may delete its oldest records, read or not; "+
-			"--config retention.bytes=%[1]d keeps them.", largest, bytes))
-	}
-	return warnings
-}
-
 // validationWarnings say which subjects the target needs once it has its final configs.
 func (j *job) validationWarnings() (warnings []string) {
 	for _, key := range config.ValidationKeys {

@@ -20,9 +20,15 @@ import (
 const removedPerCheck = 1 << 20
 
 // checkDeletedKeys fails if the target has a value for a key that was deleted in the source. It reads nothing unless the copy
-// has passed offsets without a record since the last check. keeps I6
-func (j *job) checkDeletedKeys(ctx context.Context) error {
-	if j.state.Gaps == j.state.GapsChecked {
+// has passed offsets without a record since the last check, or keys were erased, whose records it may have read ahead. keeps I6
+func (j *job) checkDeletedKeys(ctx context.Context) (err error) {
+	stamp := ""
+	if !j.Follow { // which would see each erasure before that has reached the target
+		if stamp, err = j.erasureStamp(ctx); err != nil {
+			return err
+		}
+	}
+	if j.state.Gaps == j.state.GapsChecked && (stamp == "" || stamp == j.state.ErasuresChecked) {
 		return nil
 	}
 	// The markers of a transaction are written before the next one begins, so after this one all that was copied can be read.
@@ -63,7 +69,7 @@ func (j *job) checkDeletedKeys(ctx context.Context) error {
 	if err := j.checkReplaced(ctx, removed); err != nil {
 		return err
 	}
-	return j.commit(&state{GapsChecked: j.state.Gaps}, nil)
+	return j.commit(&state{GapsChecked: j.state.Gaps, ErasuresChecked: stamp}, nil)
 }
 
 // A keyHash stands for a key. With 128 bits, two keys of a topic do not share one.
@@ -92,7 +98,9 @@ func (j *job) checkReplaced(ctx context.Context, removed []origin) error {
 	}
 	for _, o := range unreplaced {
 		return j.hopeless("a key was deleted from %s, and its tombstone was compacted away or the key was erased before the copy got there, so %s-%d "+
-			"still has its value at offset %d. Before a new copy, raise the delete.retention.ms of %[1]s above the time that the copy takes",
+			"still has its value at offset %d. If the key was erased, run quire erase for %[1]s again, and then this command. "+
+			"Otherwise the copy cannot go on. "+
+			"Before a new copy, raise the delete.retention.ms of %[1]s above the time that the copy takes",
 			j.Source, j.Target, o.target, o.targetOffset)
 	}
 	return nil

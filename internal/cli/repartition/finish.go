@@ -31,7 +31,10 @@ func (j *job) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	configs := j.finalConfigs()
+	configs, err := j.chooseRetention()
+	if err != nil {
+		return err
+	}
 	if err := j.release(ctx, configs, true); err != nil {
 		return err
 	} else if err := j.translate(ctx, groups, ends); err != nil {
@@ -47,6 +50,9 @@ func (j *job) finish(ctx context.Context) error {
 	} else if err := j.checkStill(ctx, groups); err != nil {
 		return err
 	} else if _, _, err := j.checkTarget(ctx); err != nil {
+		return err
+	}
+	if configs, err = j.chooseRetention(); err != nil {
 		return err
 	}
 	for _, g := range groups {

@@ -36,6 +36,7 @@ type options struct {
 	NoACLs         bool
 
 	DryRun, Follow, Finish, CopyLate bool
+	KeepExpired, DropExpired         bool
 
 	Quiet      time.Duration
 	Configs    map[string]string
@@ -131,6 +132,9 @@ func (j *job) do(ctx context.Context) error {
 		return err
 	}
 	if err := j.begin(ctx, sample.codec()); err != nil {
+		return err
+	}
+	if err := j.storeOriginal(ctx); err != nil {
 		return err
 	}
 	if !j.state.Finished {

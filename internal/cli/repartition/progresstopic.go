@@ -50,6 +50,8 @@ type state struct {
 	counts
 	// GapsChecked is what Gaps was when the target was last found to have no deleted key.
 	GapsChecked int64 `json:"gaps_checked,omitempty"`
+	// ErasuresChecked is what the source's erasedkeys.StampConfig was then.
+	ErasuresChecked string `json:"erasures_checked,omitempty"`
 
 	Finished bool              `json:"finished,omitempty"` // the groups have their offsets
 	Configs  map[string]string `json:"configs,omitempty"`  // that the target gets then

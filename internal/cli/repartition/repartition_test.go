@@ -24,18 +24,20 @@ import (
 
 func TestUsage(t *testing.T) {
 	for line, want := range map[string]string{
-		"a":                               "a source and a target",
-		"a a -p 2":                        "in place",
-		"__consumer_offsets b -p 2":       "internal topic",
-		"a __transaction_state -p 2":      "internal topic",
-		"quire-repartition-b c -p 2":      "internal topic",
-		"a b/c -p 2":                      "b/c",
-		"a " + strings.Repeat("b", 240):   "too long",
-		"a b -p 0":                        "at least 1",
-		"a b --partitioner md5":           "murmur2, crc32",
-		"a b --follow --finish":           "only one",
-		"a b --config retention.ms=1":     "need --finish",
-		"a b --finish --config retention": "KEY=VALUE",
+		"a":                             "a source and a target",
+		"a a -p 2":                      "in place",
+		"__consumer_offsets b -p 2":     "internal topic",
+		"a __transaction_state -p 2":    "internal topic",
+		"quire-repartition-b c -p 2":    "internal topic",
+		"a b/c -p 2":                    "b/c",
+		"a " + strings.Repeat("b", 240): "too long",
+		"a b -p 0":                      "at least 1",
+		"a b --partitioner md5":         "murmur2, crc32",
+		"a b --follow --finish":         "only one",
+		"a b --config retention.ms=1":   "need --finish",
+		"a b --keep-expired":            "need --finish",
+		"a b --finish --keep-expired --drop-expired": "only one of",
+		"a b --finish --config retention":            "KEY=VALUE",
 	} {
 		var out strings.Builder
 		if code := Run(command.Env{Stdout: &out, Stderr: &out}, strings.Fields(line)); code != command.ExitUsage || !strings.Contains(strings.SplitN(out.String(), "\n", 2)[0], want) {
@@ -267,10 +269,10 @@ func TestFinish(t *testing.T) {
 			}
 			w.run("-p 4", 0, "")
 			w.check(4, "")
-			out := w.run("--finish --config cleanup.policy=delete --config retention.ms=1000 --config retention.bytes=1000", 1, "older than retention.ms=1000")
-			if !strings.Contains(out, "more than retention.bytes=1000") {
-				t.Error(out)
-			}
+			const finish = "--finish --config cleanup.policy=delete --config retention.ms=1000 --config retention.bytes=1000"
+			w.run(finish+" --yes", 1, "because retention.ms=1000 and retention.bytes=1000 would at once delete records")
+			w.run(finish+" --drop-expired", 1, "retention deletes them, read or not")
+			w.run(finish+" --keep-expired", 1, "gets -1 in place of retention.ms=1000 and retention.bytes=1000")
 			w.run("--finish --yes --config max.message.bytes=600", 0, "")
 			j := w.newJob(options{}, io.Discard)
 			defer j.close()

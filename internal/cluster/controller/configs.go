@@ -108,6 +108,9 @@ func (ch *configChange) authorize(session acl.Session) error {
 	if ch.changesErasure() {
 		return ch.checkMayErase(session)
 	}
+	if ch.addsOriginal() {
+		return ch.checkMayAddOriginal(session)
+	}
 	if ch.reportsLosses() && session.Allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
 		return nil
 	}
@@ -140,6 +143,9 @@ func (c *Controller) decideChanges(img *metadata.Image, changes []configChange) 
 func (c *Controller) decideChange(img *metadata.Image, ch *configChange) ([]kmeta.Record, error) {
 	if ch.changesErasure() {
 		return c.decideErasure(img, ch)
+	}
+	if ch.addsOriginal() {
+		return ch.decideOriginal(img)
 	}
 	table, err := c.checkResource(img, ch)
 	if err != nil {

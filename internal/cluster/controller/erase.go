@@ -107,6 +107,12 @@ func forgetErasure(configs map[string]string, topic, id string) ([]kmeta.Record,
 	if len(ofRequest) > 0 && !belongsToTopic {
 		return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("%.40q is not an erase request of topic %s.", id, topic))
 	}
+	if all, err := erasedkeys.LoadRegistry(configs, nil); err == nil && belongsToTopic {
+		if first := all.NeededBy(stored[0]); first != nil {
+			return nil, refuse(kerr.PolicyViolation,
+				fmt.Sprintf("Request %s repeats request %s of topic %s for a copy. Remove that one too.", id, first.ID, first.Topic))
+		}
+	}
 	return configRecords(&configChange{resource: metadata.BrokerResource}, ofRequest, nil), nil
 }
 

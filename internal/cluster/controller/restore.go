@@ -71,7 +71,7 @@ func removeTopic(img *metadata.Image, t *metadata.Topic) []kmeta.Record {
 			recs = append(recs, metadata.StateConfig{Key: k.key(t.ID)}.Record())
 		}
 	}
-	return recs
+	return append(recs, removeOriginals(img, t)...)
 }
 
 // restoredKeys returns a copy of the SCRAM stored key and server key that a restore sends in place of a salted password. It returns nil

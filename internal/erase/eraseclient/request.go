@@ -64,7 +64,7 @@ func (c *Cluster) findEnds(ctx context.Context, r *erasedkeys.Request, epochsOnl
 	if err != nil {
 		return err
 	}
-	r.Ends = nil
+	r.Ends, r.Copies = nil, nil
 	for _, p := range t.Partitions {
 		r.Ends = append(r.Ends, erasedkeys.Position{Epoch: erasedkeys.Epoch(p.LeaderEpoch)})
 	}
@@ -74,6 +74,11 @@ func (c *Cluster) findEnds(ctx context.Context, r *erasedkeys.Request, epochsOnl
 	answers, err := c.askAll(ctx, erase.Query{Op: erase.OpState, TopicID: r.TopicID}, nil)
 	if err != nil {
 		return err
+	}
+	if !r.Repeats {
+		for _, found := range topicCopiesIn(answers) {
+			r.Copies = append(r.Copies, found.ID)
+		}
 	}
 	known := map[int32]bool{}
 	for _, a := range answers {

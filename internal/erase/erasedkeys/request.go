@@ -59,6 +59,10 @@ type Request struct {
 	// Copied means that it was made in another cluster, whose id is its Salt. It covers only batches below the offset of an end, because
 	// later ones may have an earlier leader epoch here.
 	Copied bool `json:"copied,omitempty"`
+	// Copies are the ids of the topics that had records of this topic when the request was made. Each needs a request for the same keys.
+	Copies [][16]byte `json:"copies,omitempty"`
+	// Repeats means that this is such a request, and so lists no Copies itself.
+	Repeats bool `json:"-"`
 }
 
 // Keys returns the number of keys in the request.

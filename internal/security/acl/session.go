@@ -43,8 +43,25 @@ func (s Session) Ready() bool {
 	return s.Authorizer == nil || s.Authorizer.isLoaded() || s.Authorizer.isSuperUser(s.Principal)
 }
 
-// Decide decides one operation. keeps I1, I2
+// Decide decides one operation. keeps I5
 func (s Session) Decide(op Operation, resource ResourceType, name string) Decision {
+	d := s.decideByName(op, resource, name)
+	if !d.Allowed || op != Read || resource != Topic || s.Authorizer == nil {
+		return d
+	}
+	for _, o := range s.Authorizer.options.Image().Originals(name) {
+		if !o.DeadLetters {
+			continue
+		}
+		if original := s.decideByName(Read, Topic, o.Name); !original.Allowed {
+			return Decision{reason: fmt.Sprintf("it has dead letters of topic %q, on which Read is denied: %s", o.Name, original.Reason())}
+		}
+	}
+	return d
+}
+
+// decideByName decides by the ACLs of one resource. keeps I1, I2
+func (s Session) decideByName(op Operation, resource ResourceType, name string) Decision {
 	a := s.Authorizer
 	switch {
 	case a == nil:

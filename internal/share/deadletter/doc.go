@@ -7,4 +7,6 @@
 //	I3  nothing is written to a topic that lacks errors.deadletterqueue.group.enable or the cluster's prefix
 //	I4  a dead letter lacks its copy only if the leader's log has no such record, if an intact batch cannot be decoded, or if the
 //	    topic refuses its size. It waits while the record is damaged or cannot be read
+//	I5  a copy is written only after the metadata names its topic as an original of the dead-letter topic, if the controller can
+//	    store that
 package deadletter

@@ -42,6 +42,8 @@ type Options struct {
 	Authorizes bool
 	// CreateTopics returns when this broker's metadata has the result.
 	CreateTopics func(context.Context, *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse
+	// AlterConfigs is like CreateTopics.
+	AlterConfigs func(context.Context, *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse
 	// Code returns Kafka's error code for a failed append.
 	Code func(error) int16
 	Log  *slog.Logger
@@ -108,7 +110,13 @@ func (x *write) run(ctx context.Context, due []sharepartition.Letters) error {
 	}
 	option, _ := config.Lookup(config.Topic(), "max.message.bytes")
 	limit := int(config.TopicValue(option, img.Configs(metadata.TopicResource, name), settings).Int64())
-	letters, err := x.compose(due, isTrue(img, metadata.GroupResource, x.group, copyKey), limit)
+	copies := isTrue(img, metadata.GroupResource, x.group, copyKey)
+	if copies {
+		if err := x.storeOriginal(ctx); err != nil {
+			return err
+		}
+	}
+	letters, err := x.compose(due, copies, limit)
 	if len(letters) == 0 {
 		return err
 	}

@@ -1,0 +1,113 @@
+package erase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/quire-log/quire/internal/erase"
+	"github.com/quire-log/quire/internal/erase/eraseclient"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
+)
+
+// A topicCopy is the erasure of the same keys from a topic that has records of the command's topic.
+// If it is left out or fails, the brokers name the topic in the report of the original.
+type topicCopy struct {
+	eraseCommand
+	request     *erasedkeys.Request
+	isCompacted bool
+	tombstones  []tombstone
+}
+
+func summaryOf(r *erasedkeys.Request) []erase.Summary {
+	return []erase.Summary{{ID: r.ID, Topic: r.Topic, TopicID: r.TopicID, Time: r.Time, Keys: r.Keys()}}
+}
+
+// planCopies counts the records in each copy of the topic. It returns the copies that can be erased from, also with an error.
+func (e *eraseCommand) planCopies(ctx context.Context, topicID [16]byte) (planned []*topicCopy, _ error) {
+	all, err := e.TopicCopies(ctx, topicID)
+	errs := []error{err}
+	for _, found := range all {
+		fmt.Fprintf(e.out, "Topic %s has copies of the records of %s.\n", found.Topic, e.topic)
+		c := &topicCopy{eraseCommand: *e}
+		c.topic, c.isCopy, c.tombstone, c.found, c.forms = found.Topic, true, false, 0, slices.Clone(e.forms)
+		if err := c.plan(ctx, found.Shared); err != nil {
+			errs = append(errs, fmt.Errorf("the keys are not erased from topic %s: %w", c.topic, err))
+		} else {
+			planned = append(planned, c)
+		}
+	}
+	return planned, errors.Join(errs...)
+}
+
+func (c *topicCopy) plan(ctx context.Context, isShared bool) (err error) {
+	if c.request, err = c.newRequest(ctx); err != nil {
+		return err
+	}
+	if c.isCompacted, err = c.compacted(ctx); err != nil {
+		return err
+	}
+	if c.tombstones, err = c.count(ctx, c.request); err != nil {
+		return err
+	}
+	if isShared && (c.found > 0 || !c.countedAll) {
+		return fmt.Errorf("it also has dead letters of other topics, and would lose those with the same keys. "+
+			"If that is meant, run quire erase --topic %s", c.topic)
+	}
+	c.request.Repeats = true
+	return nil
+}
+
+// eraseCopies returns a report for each request that it has stored. It first waits until the brokers no longer serve the records of
+// the original, so that they are not copied again.
+func (e *eraseCommand) eraseCopies(ctx context.Context, original *erasedkeys.Request, copies []*topicCopy) ([]*eraseclient.Report, error) {
+	if len(copies) == 0 {
+		return nil, nil
+	}
+	if err := e.Await(ctx, summaryOf(original), e.connection.WaitEnd(ctx)); err != nil {
+		return nil, err
+	}
+	var reports []*eraseclient.Report
+	var errs []error
+	for _, c := range copies {
+		c.tombstone = e.tombstone && c.isCompacted
+		report, err := c.carryOut(ctx)
+		if report != nil {
+			reports = append(reports, report)
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("topic %s: %w", c.topic, err))
+		}
+	}
+	return reports, errors.Join(errs...)
+}
+
+func (c *topicCopy) carryOut(ctx context.Context) (*eraseclient.Report, error) {
+	if c.tombstone {
+		if !c.countedAll {
+			return nil, errors.New("tombstones would be missing for what was not counted, so nothing was erased from it")
+		}
+		if err := c.checkTombstones(ctx, c.request, c.tombstones); err != nil {
+			return nil, err
+		}
+	}
+	if err := c.Submit(ctx, c.request, false); err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(c.out, "Request %s for topic %s is stored.\n", c.request.ID, c.topic)
+	var unwritten error
+	if c.tombstone {
+		unwritten = c.writeTombstones(ctx, c.tombstones)
+	}
+	report, err := c.Report(ctx, summaryOf(c.request), c.connection.WaitEnd(ctx))
+	return report, errors.Join(unwritten, err)
+}
+
+// andCopies continues the name of a topic in a question.
+func andCopies(copies []*topicCopy) (text string) {
+	for _, c := range copies {
+		text += " and from its copy " + c.topic
+	}
+	return text
+}

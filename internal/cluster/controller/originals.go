@@ -1,0 +1,67 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/acl"
+)
+
+// originalsMax bounds the originals of a topic, which are removed in one batch with it.
+const originalsMax = 2000
+
+// addsOriginal reports whether a change stores a metadata.Original instead of changing a topic's configs.
+func (ch *configChange) addsOriginal() bool {
+	if ch.resource != metadata.TopicResource || ch.whole || len(ch.ops) != 1 || ch.ops[0].value == nil {
+		return false
+	}
+	return ch.ops[0].key == metadata.CopyOfConfig || ch.ops[0].key == metadata.DeadLettersOfConfig
+}
+
+// checkMayAddOriginal leaves dead letters to the brokers.
+func (ch *configChange) checkMayAddOriginal(session acl.Session) error {
+	switch op := ch.ops[0]; {
+	case op.key == metadata.DeadLettersOfConfig:
+		if !session.Allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+			return kerr.ClusterAuthorizationFailed
+		}
+	case !session.Allowed(acl.AlterConfigs, acl.Topic, ch.name) || !session.Allowed(acl.Read, acl.Topic, *op.value):
+		return kerr.TopicAuthorizationFailed
+	}
+	return nil
+}
+
+// decideOriginal returns the records that give a topic an original, and the originals of that one. Repeating the change does nothing.
+func (ch *configChange) decideOriginal(img *metadata.Image) (recs []kmeta.Record, _ error) {
+	to, from := img.Topic(ch.name), img.Topic(*ch.ops[0].value)
+	if to == nil || from == nil {
+		return nil, refuse(kerr.UnknownTopicOrPartition, "The copy or its original does not exist.")
+	}
+	direct := metadata.Original{Name: strings.Clone(from.Name), ID: from.ID, DeadLetters: ch.ops[0].key == metadata.DeadLettersOfConfig}
+	added := append(slices.Clone(img.Originals(from.Name)), direct)
+	added = slices.DeleteFunc(added, func(o metadata.Original) bool { return o.ID == to.ID })
+	have := img.Originals(to.Name)
+	all := metadata.WithOriginals(have, added...)
+	if len(all) > originalsMax {
+		return nil, refuse(kerr.PolicyViolation, fmt.Sprintf("Topic %s has records of %d other topics. Use a new topic.", to.Name, len(have)))
+	}
+	for _, o := range all {
+		if !slices.Contains(have, o) {
+			recs = append(recs, o.Config(to.ID).Record())
+		}
+	}
+	return recs, nil
+}
+
+// removeOriginals returns the records that remove the originals of a topic that is deleted.
+func removeOriginals(img *metadata.Image, t *metadata.Topic) (recs []kmeta.Record) {
+	for _, o := range img.Originals(t.Name) {
+		recs = append(recs, metadata.StateConfig{Key: o.Config(t.ID).Key}.Record())
+	}
+	return recs
+}
