@@ -26,6 +26,7 @@ func TestStateFormats(t *testing.T) {
 	recovered, err := RecoveryConfig(recovery)
 	must.Succeed(t, err)
 	former := []FormerBroker{{ID: 4, Directories: []kmeta.UUID{id}}, {ID: 5}}
+	original := Original{Name: "a.b", ID: id, DeadLetters: true} // since 0.9.0
 	img := Empty()
 	for c, want := range map[StateConfig]string{
 		RebalanceConfig(true):                             "true",
@@ -37,6 +38,7 @@ func TestStateFormats(t *testing.T) {
 		DecommissionedConfig(former...):                                 "4:AAAAAAAAAAAAAAAAAAAABw,5",
 		recovered:                                                       `{"start":9,"from_epoch":2,"from_end":5,"voters":{"1":"a:1"}}`,
 		LastBackupConfig(time.UnixMilli(8)):                             "8",
+		original.Config(id):                                             "AAAAAAAAAAAAAAAAAAAABw dead-letters",
 	} {
 		if c.Value != want {
 			t.Errorf("%s=%s, want %s", c.Key, c.Value, want)
@@ -49,6 +51,7 @@ func TestStateFormats(t *testing.T) {
 			Replication: map[string]int{"t": 2, "*": 3},
 		},
 		moves: []storedMove{{id, 6, []int32{2, 1}}}, hasMoves: true, former: former, recovery: recovery, lastBackupMs: 8, hasBackup: true,
+		originals: map[kmeta.UUID][]Original{id: {original}},
 	}
 	img.Operations().Maintenance[0] = 0 // the results are copies
 	clear(img.Operations().Replication)
@@ -64,7 +67,9 @@ func TestMalformedStateIsLeftOut(t *testing.T) {
 		img = withState(t, img, StateConfig{key, "hello"})
 	}
 	img = withState(t, img, StateConfig{MaintenanceKey, " 2, x,,-1"})
-	if want := (&clusterState{operations: Operations{Maintenance: []int32{2}}, hasMoves: true}); !reflect.DeepEqual(img.state, want) {
+	img = withState(t, img, StateConfig{OriginalPrefix + "no id.t", "hello"})
+	want := &clusterState{operations: Operations{Maintenance: []int32{2}}, hasMoves: true, originals: map[kmeta.UUID][]Original{}}
+	if !reflect.DeepEqual(img.state, want) {
 		t.Errorf("parsed %+v, want %+v", img.state, want)
 	}
 }
