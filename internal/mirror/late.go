@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
-	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/schemaregistry"
 	"github.com/quire-log/quire/internal/transfer"
 )
@@ -131,7 +132,7 @@ func (r *Reversal) warnOfSchemas(ctx context.Context, source, target survey) ([]
 	), nil
 }
 
-// restoreSchemas appends one batch, so that the registry shows all late versions of a subject together with its latest one.
+// restoreSchemas has the registry's leader add the late schemas. It returns a transient error if one was registered meanwhile.
 func (r *Reversal) restoreSchemas(ctx context.Context, source, target survey) error {
 	m, err := r.mergeSchemas(ctx, source, target)
 	if err == nil && len(m.Clashes) > 0 {
@@ -141,26 +142,24 @@ func (r *Reversal) restoreSchemas(ctx context.Context, source, target survey) er
 	if err != nil || len(m.Records) == 0 {
 		return err
 	}
-	b := record.NewBuilder()
-	b.Codec = record.Snappy
-	for _, late := range m.Records {
-		late.Timestamp = time.Now().UnixMilli()
-		b.Add(late)
+	err = m.Store(ctx, schemaregistry.OverKafka(brokerAt{r.source, m.live.log.Leader}), m.live.log.TopicID, m.live.end)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, schemaregistry.ErrPlanAgain):
+		return r.source.blame(client.Transient(err))
 	}
-	batch, err := b.Batch(nil)
-	if err != nil {
-		return err
-	}
-	answer, err := r.source.Produce(ctx, m.live.log, batch)
-	if err == nil {
-		const what = "adding the late schemas, which needs Write on " + metadata.SchemasTopic
-		err = transfer.ResponseError(answer.ErrorCode, answer.ErrorMessage, what)
-	}
-	if err == nil && answer.BaseOffset != m.live.end {
-		err = errors.New("its schemas were changed at the same moment as the late ones were added. " +
-			"A late schema may have replaced the version that was registered then: register that again")
-	}
-	return r.source.blame(err)
+	return r.source.blame(fmt.Errorf("adding the late schemas, which can be exported instead if you leave out --restore: %w", err))
+}
+
+// A brokerAt sends each request to one broker.
+type brokerAt struct {
+	site    *site
+	address string
+}
+
+func (b brokerAt) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return client.Ask[kmsg.Response](ctx, b.site.Direct, b.address, req)
 }
 
 // exportSchemas writes records that replace no schema of the new main cluster. If they differ, it also writes the original ones.

@@ -15,10 +15,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/backup/lostrecords"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/transfer"
 )
@@ -518,4 +520,28 @@ func TestLateSchemasReplaceNone(t *testing.T) {
 			}
 		})
 	}
+}
+
+// keeps I13
+func TestLateSchemasReplaceNoneThatIsRegisteredAtTheSameTime(t *testing.T) {
+	withPair(t, quire, func(t *testing.T, p *pair) {
+		p.from.registerField("first")
+		p.start()
+		p.kill()
+		late := p.from.registerField("late")
+		p.to.failOver()
+		var live string
+		p.to.setHook(func(req kmsg.Request, send func() (kmsg.Response, error)) (kmsg.Response, error) {
+			writes := req.Key() == private.SchemaRegistryKey || req.Key() == kmsg.Produce.Int16()
+			if writes && live == "" {
+				live = p.to.registerField("live")
+			}
+			return send()
+		})
+		p.restore()
+		for path, want := range map[string]string{"2": live, "3": late, "latest": live} {
+			contains(t, p.to.callRegistry("GET", "/subjects/s/versions/"+path, ""), `"id":`+want+",")
+		}
+		contains(t, p.to.callRegistry("POST", "/quire/late-records", `{"end":1,"records":[]}`), "changed meanwhile")
+	})
 }

@@ -52,12 +52,12 @@ func (r *Registry) APIs() []wire.API {
 
 // serveClient serves a command, as the principal of its Kafka connection.
 func (r *Registry) serveClient(ctx context.Context, req *wire.Request) Response {
-	if !r.options.Enabled {
-		return failure(errorf(StatusOff, "The schema registry is off on broker %d: set schema.registry.listener", r.options.NodeID))
-	}
 	var request Request
 	if err := json.Unmarshal(req.Body, &request); err != nil {
 		return failure(errorf(http.StatusBadRequest, "The request cannot be read: %v", err))
+	}
+	if !r.options.Enabled && request.URL != lateURL {
+		return failure(errorf(StatusOff, "The schema registry is off on broker %d: set schema.registry.listener", r.options.NodeID))
 	}
 	response := r.Serve(ctx, req.Session(), request)
 	r.counts.request(response)

@@ -70,6 +70,7 @@ var routes = sync.OnceValue(func() (all []route) {
 	add("GET /v1/metadata/version", nothing, fixed(map[string]string{"version": apiVersion, "commitId": "unknown"}))
 	add("GET /v1/metadata/deployment", nothing, fixed(map[string][]string{"attributes": {}}))
 	add("GET /quire/damaged-records", currentCopy, listDamage)
+	add("POST "+lateURL, currentCopy, addLateRecords)
 
 	// A serializer that finds no association names the subject after the topic.
 	add("GET /associations/...", nothing, fixed([]string{}))
