@@ -33,7 +33,7 @@
 //	I16 one cluster of a pair is home, wherever the applications run. A mirror into it changes no config of a topic, and does not
 //	    raise the start of a log that has records
 //	I17 a copy gets the ACLs of its topic before it exists. A user or ACL that was copied, in either direction, follows the source
-//	    until a topic is opened. No other is changed or removed, nor is the mirror's own login
+//	    while it gives access to a copy, or no topic is open. No other is changed or removed, nor is the mirror's own login
 //	I18 a key that is erased from a topic is erased from its copy, up to the same offsets, before a promotion opens that. A reversal
 //	    erases it from the successor too, and neither restores nor exports a record that either cluster has erased
 //	I19 outside the home cluster, a copy fsyncs as often as its source, and waits for as many replicas if it has them

@@ -97,7 +97,28 @@ func TestTheRightsOfApplicationsThatHaveMovedStay(t *testing.T) {
 		p.from.revoke("moved", "t")
 		p.from.revoke("stayed", "u")
 		settle()
-		same(t, "the rights", p.to.rights(), []string{"User:moved", "moved", "stayed"})
+		same(t, "the rights", p.to.rights(), []string{"User:moved", "moved"})
+	})
+}
+
+// keeps I17
+func TestAccessToACopyIsWithdrawnWhileAnotherTopicIsOpen(t *testing.T) {
+	withSecurePair(t, func(t *testing.T, p *pair) {
+		p.from.CreateTopic("u", 1)
+		for _, user := range []string{"deleted", "rotated", "revoked"} {
+			p.from.grant(user, "*")
+		}
+		p.from.grant("moved", "t")
+		p.start()
+		p.promoteOnly("t")
+		moved := p.to.versionOf("moved")
+		must.Get(p.from.admin.AlterUserSCRAMs(t.Context(), []kadm.DeleteSCRAM{{User: "deleted", Mechanism: kadm.ScramSha256}}, nil))
+		p.from.grant("rotated", "*")
+		p.from.grant("moved", "t")
+		p.from.revoke("revoked", "*")
+		settle()
+		same(t, "the rights", p.to.rights(), []string{"User:deleted", "User:moved", "User:rotated", "moved", "rotated"})
+		same(t, "the passwords", []string{p.to.versionOf("rotated"), p.to.versionOf("moved")}, []string{p.from.versionOf("rotated"), moved})
 	})
 }
 

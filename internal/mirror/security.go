@@ -72,9 +72,11 @@ func (v review[T]) toAdd(ctx context.Context, l *link) (all []T, handedOver []st
 
 // A mandate says which copied rights the mirror may change or take away.
 type mandate struct {
-	given bool
-	login string   // the mirror's principal in the target
-	open  []string // the topics that applications use in the target
+	given  bool
+	login  string       // the mirror's principal in the target
+	open   []string     // the topics that applications use in the target
+	copies []string     // the topics that are still copied
+	acls   []client.ACL // of the target; only read while a topic is open
 }
 
 // findMandate directs further requests to the source's newest broker. It gives no mandate if the source has none of the topics, as when
@@ -93,17 +95,40 @@ func (p *securityPass) findMandate(ctx context.Context) (m mandate, err error) {
 	}
 	stayed := slices.DeleteFunc(source.allNames(), func(name string) bool { return !p.followsTarget(source.mirrorOf(name)) })
 	m.given, m.open = m.login != "" && slices.ContainsFunc(p.topics, hasOriginal), sorted(target.handedOver(p.source.id), stayed)
-	return m, nil
+	m.copies = without(p.topics, m.open)
+	if len(m.open) == 0 {
+		return m, nil
+	}
+	m.acls, err = p.target.quick.AnyBroker().DescribeACLs(ctx, nil)
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return m, nil
+	}
+	return m, p.target.blame(transfer.RequestError(err, "reading the ACLs"))
 }
 
-// hasACL is true only for the ACLs of topics while some are open, because the other ACLs may serve the applications that have moved.
+// hasACL spares the ACLs that may serve the applications which have moved, unless they let somebody read a copy.
 func (m mandate) hasACL(rule client.ACL) bool {
 	ofCopies := rule.Type == kmsg.ACLResourceTypeTopic && !covers(rule.ACLPattern, m.open)
-	return m.given && rule.Principal != m.login && (len(m.open) == 0 || ofCopies)
+	return m.given && rule.Principal != m.login && (len(m.open) == 0 || ofCopies || m.opensCopy(rule))
 }
 
+// hasUser spares a user whom the ACLs admit to an open topic, and do not let read a copy.
 func (m mandate) hasUser(c transfer.Credential) bool {
-	return m.given && "User:"+c.User != m.login && len(m.open) == 0
+	principal := "User:" + c.User
+	var hasMoved, readsCopy bool
+	for _, rule := range m.acls {
+		if rule.Permission == kmsg.ACLPermissionTypeAllow && (rule.Principal == principal || rule.Principal == "User:*") {
+			hasMoved = hasMoved || covers(rule.ACLPattern, m.open)
+			readsCopy = readsCopy || m.opensCopy(rule)
+		}
+	}
+	return m.given && principal != m.login && (readsCopy || !hasMoved)
+}
+
+// opensCopy reports whether an ACL allows reading a topic that is still copied.
+func (m mandate) opensCopy(rule client.ACL) bool {
+	reads := rule.Operation == kmsg.ACLOperationRead || rule.Operation == kmsg.ACLOperationAll
+	return reads && rule.Permission == kmsg.ACLPermissionTypeAllow && covers(rule.ACLPattern, m.copies)
 }
 
 func describeACL(rule client.ACL) string {
