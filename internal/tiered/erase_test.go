@@ -2,9 +2,11 @@ package tiered
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"sync"
 	"testing"
 
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
@@ -146,5 +148,35 @@ func TestAWaitingUploadBringsNoErasedRecordBack(t *testing.T) {
 				t.Error("the store has erased keys")
 			}
 		})
+	}
+}
+
+// An upload that has begun before the request still has the records. So the erasure is pending, and no scan succeeds, until it is replaced.
+func TestAnErasureWaitsForAnUploadInFlight(t *testing.T) {
+	w := newWorld()
+	b := w.newBroker(t)
+	b.fill(1, 20, 400)
+	set := erasedkeys.NewSet(storagetest.EraseRequest(b.log, "key-0"))
+	check := func(when string, wantDone bool) {
+		pending, _ := b.catalog.unerased(b.namedPartition, set)
+		found, _, err := b.countErasedSegments(b.ctx, b.catalog, b.namedPartition, set, set.Filter(b.Partition))
+		if clean := found == 0 && err == nil; clean != wantDone || (len(pending) == 0) != wantDone {
+			t.Errorf("%s, %d segments are pending, and a scan finds %d records: %v", when, len(pending), found, err)
+		}
+	}
+	request := sync.OnceFunc(func() {
+		b.setErasure(set)
+		check("during the upload", false)
+	})
+	b.store = delayingStore{w, func(context.Context) error {
+		request()
+		return nil
+	}}
+	must(t, storagetest.ErrOf(b.deleteAndUpload(b.catalog, b.leadership)))
+	check("after the upload", false)
+	must(t, cleaner.ApplyFilter(b.ctx, b.log, nil), b.eraseAll(), b.catalog.refresh(b.ctx))
+	check("after the erasure", true)
+	if w.holds("key-0") {
+		t.Error("the store has the erased key")
 	}
 }
