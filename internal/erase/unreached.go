@@ -2,6 +2,8 @@ package erase
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/kmeta"
@@ -15,7 +17,8 @@ func unreached(img *metadata.Image, topicID kmeta.UUID) (all []string) {
 		const text = "The backups up to %s. The records leave their store when the backups from before the erasure are pruned."
 		all = append(all, fmt.Sprintf(text, last.UTC().Format(time.RFC3339)))
 	}
-	switch m := img.Mirror(img.TopicByID(topicID)); {
+	m := img.Mirror(img.TopicByID(topicID))
+	switch {
 	case m.State.IsCopy():
 		all = append(all, fmt.Sprintf("Its original in cluster %s. Erase the keys there, unless the request has come from there.",
 			m.Cluster))
@@ -25,5 +28,18 @@ func unreached(img *metadata.Image, topicID kmeta.UUID) (all []string) {
 		const text = "The topic in cluster %s, from which it was copied. A mirror into that cluster erases the keys there."
 		all = append(all, fmt.Sprintf(text, m.Cluster))
 	}
+	return append(all, standbys(img, m.Cluster)...)
+}
+
+// standbys names the clusters into which a mirror has run from this one, but for one that is named already.
+func standbys(img *metadata.Image, named string) (all []string) {
+	const text = "Any copy in the standby at %[1]s (cluster %[2]s). It has the keys until its mirror has passed the request on, " +
+		"and a failover does not wait for that. Check that quire erase status --bootstrap-server %[1]s lists the request, and succeeds."
+	for key, address := range img.Configs(metadata.BrokerResource, "") {
+		if cluster, found := strings.CutPrefix(key, metadata.StandbyPrefix); found && cluster != named {
+			all = append(all, fmt.Sprintf(text, address, cluster))
+		}
+	}
+	slices.Sort(all)
 	return all
 }

@@ -35,6 +35,8 @@ const (
 	NamePrefix = "backup.state.name."
 	// OriginalPrefix, the id of a topic, a dot and the name of another topic make the key of an Original.
 	OriginalPrefix = "backup.state.original."
+	// StandbyPrefix and the id of a cluster make the key of its address, once a mirror has run from this cluster into it.
+	StandbyPrefix = "backup.state.standby."
 	// ErasePrefix begins the configs that hold the erase requests. They are opaque here: the package of erase requests has their format.
 	ErasePrefix = "erase.state."
 	// LossPrefix and the id of a Loss make the key that holds it, as JSON.

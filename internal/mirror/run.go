@@ -96,6 +96,7 @@ func (m *Mirror) startTasks(ctx context.Context) {
 	c.repeat(ctx, task{"Copying topic configs", 3 * time.Second, nil, c.copyConfigs})
 	c.repeat(ctx, task{"Copying ACLs and users", 3 * time.Second, nil, c.copySecurity})
 	c.repeat(ctx, task{copyingErasures, 2 * time.Second, nil, c.copyErasures})
+	c.repeat(ctx, task{"Telling the source of its copy", 5 * time.Second, nil, c.announceTarget()})
 	c.repeat(ctx, task{"Reporting findings", time.Second / 2, nil, c.publishFindings})
 	c.repeat(ctx, task{"Checking the copies' ends", time.Minute, c.state.failed, c.checkEnds})
 	c.repeat(ctx, task{"Checking the promoted topics", 30 * time.Second, nil, c.checkHandedOver})

@@ -5,11 +5,16 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/mirror"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/transfer"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -42,4 +47,23 @@ func TestTheBackupsOfTheClusterAreNamed(t *testing.T) {
 	store := must.Get(backup.Open("file://" + t.TempDir()))
 	must.Get(backup.Create(s.ctx, transfer.NewCluster(pool, s.Addrs()), store, backup.CreateOptions{}))
 	s.run("--topic t --key alice --yes", "", 0, "Copies of topic t that are out of reach: The backups up to 20")
+}
+
+func TestTheStandbyOfTheClusterIsNamed(t *testing.T) {
+	s, standby := newSite(t, 1, quiretest.WithTopic("t", 1)), quiretest.StartCluster(t, 1)
+	must.Succeed(t, s.connect().ProduceSync(s.ctx, &kgo.Record{Topic: "t", Key: []byte("alice")}).FirstErr())
+	pool := peer.NewPool(&peer.Dialer{ClientID: "mirror", Dial: new(net.Dialer).DialContext})
+	defer pool.Close()
+	source := transfer.NewCluster(pool, s.Addrs())
+	m := must.Get(mirror.Start(s.ctx, source, transfer.NewCluster(pool, standby.Addrs()), mirror.Options{}))
+	describe := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}}}
+	must.Succeed(t, client.Retry{}.Do(s.ctx, func() error {
+		resp, err := client.AskAny[*kmsg.DescribeConfigsResponse](s.ctx, source.Direct, describe)
+		if err == nil && !strings.Contains(fmt.Sprint(resp), metadata.StandbyPrefix) {
+			return client.Transientf("the mirror has not announced its target")
+		}
+		return err
+	}))
+	must.Succeed(t, m.Close())
+	s.run("--topic t --key alice --yes", "", 0, "That covers only this cluster", "Any copy in the standby at "+standby.Addr(1))
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +23,8 @@ import (
 
 const about = `Removes every record that has one of the keys, up to the present end of the topic, from all replicas and the remote store.
 All other records keep their offsets. It shows the count and asks. It then scans every copy again, and exits with 0 only if
-none has such a record. A key also matches by its decoded form, such as an Avro string or a number, as in quire consume.
+none in this cluster has such a record. It names the standbys and backups that it knows of, and does not wait for them.
+A key also matches by its decoded form, such as an Avro string or a number, as in quire consume.
 It also erases from the topics that have copies: repartitioned and renamed ones, and dead letters.
 It needs Delete on these topics. If the topic has keys that are not text, it also needs Read, or --key-format hex or base64.`
 
@@ -69,8 +69,8 @@ type eraseCommand struct {
 	keyList
 	topic                  string
 	registryURL            *string
-	forms                  []form // of the keys, in the order of the request's digests
-	undecoded              error  // see keySearch
+	forms                  []eraseclient.Form // of the keys, in the order of the request's digests
+	undecoded              error              // see eraseclient.KeySearch
 	tombstone, dryRun, yes bool
 	isCopy                 bool      // see topicCopy
 	found                  int64     // records, by the leaders' count
@@ -143,7 +143,7 @@ func Command(env command.Env) *cobra.Command {
 // erase returns the reports of the topic and of its copies, if the request was made.
 func (e *eraseCommand) erase(ctx context.Context) ([]*eraseclient.Report, error) {
 	for i, k := range e.keys {
-		e.forms = append(e.forms, form{k.bytes, i})
+		e.forms = append(e.forms, eraseclient.Form{Bytes: k.bytes, Key: i})
 	}
 	r, err := e.newRequest(ctx)
 	if err != nil {
@@ -208,7 +208,7 @@ func (e *eraseCommand) erase(ctx context.Context) ([]*eraseclient.Report, error)
 func (e *eraseCommand) newRequest(ctx context.Context) (*erasedkeys.Request, error) {
 	var keys [][]byte
 	for _, f := range e.forms {
-		keys = append(keys, f.bytes)
+		keys = append(keys, f.Bytes)
 	}
 	return e.NewRequest(ctx, e.topic, keys)
 }
@@ -216,19 +216,18 @@ func (e *eraseCommand) newRequest(ctx context.Context) (*erasedkeys.Request, err
 // countAllForms is Count, after it has added the encoded forms of the keys to the request.
 func (e *eraseCommand) countAllForms(ctx context.Context, r *erasedkeys.Request) (map[int32]erase.Copy, int, error) {
 	counted, partitions, err := e.Count(ctx, r, e.connection.WaitEnd(ctx))
-	hasEncoded := slices.ContainsFunc(slices.Collect(maps.Values(counted)), func(c erase.Copy) bool { return !c.TextKeys })
-	if err != nil || !hasEncoded || e.format != "text" {
+	if err != nil || !eraseclient.HasEncodedKeys(counted) || e.format != "text" {
 		return counted, partitions, err
 	}
 	search, err := e.findEncoded(ctx)
 	if err != nil {
 		return nil, 0, err
 	}
-	e.undecoded = search.undecoded
-	if len(search.forms) == 0 {
+	e.undecoded = search.Undecoded
+	if len(search.Forms) == 0 {
 		return counted, partitions, nil
 	}
-	e.forms = append(e.forms, search.forms...)
+	e.forms = append(e.forms, search.Forms...)
 	extended, err := e.newRequest(ctx)
 	if err != nil {
 		return nil, 0, err
@@ -258,7 +257,7 @@ func (e *eraseCommand) count(ctx context.Context, r *erasedkeys.Request) (tombst
 	if err != nil {
 		return nil, err
 	}
-	byDigest := map[erasedkeys.Digest]form{}
+	byDigest := map[erasedkeys.Digest]eraseclient.Form{}
 	for i, f := range e.forms {
 		byDigest[erasedkeys.Digest(r.Digests[i*erasedkeys.DigestSize:])] = f
 	}
@@ -272,8 +271,8 @@ func (e *eraseCommand) count(ctx context.Context, r *erasedkeys.Request) (tombst
 		}
 		for digest, keySchema := range c.FoundKeys {
 			if f, known := byDigest[digest]; known {
-				t := tombstone{erase.Tombstone{Key: f.bytes, KeySchema: keySchema}, c.Partition}
-				found[f.key], tombstones = true, append(tombstones, t)
+				t := tombstone{erase.Tombstone{Key: f.Bytes, KeySchema: keySchema}, c.Partition}
+				found[f.Key], tombstones = true, append(tombstones, t)
 			}
 		}
 	}

@@ -45,6 +45,8 @@ func printReport(out io.Writer, r *eraseclient.Report) {
 		fmt.Fprintf(out, "No copy is left in topic %s, but none was found before either. If you expected records, check the keys and --key-format.\n", topic)
 	case r.Deleted:
 		fmt.Fprintf(out, "Topic %s was deleted, and no broker has a copy. Its requests still apply to restores.\n", topic)
+	case len(r.Unreached) > 0:
+		fmt.Fprintf(out, "No copy is left in topic %s. That covers only this cluster.\n", topic)
 	default:
 		fmt.Fprintf(out, "No copy is left in topic %s.\n", topic)
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 const statusAbout = `Lists the erase requests, waits for those that are under way, and scans every copy of their topics again.
-It exits with 0 only if no copy has an erased record.`
+It exits with 0 only if no copy in this cluster has an erased record.`
 
 const statusExample = `  quire erase status
   quire erase status --topic orders --json`
