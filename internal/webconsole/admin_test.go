@@ -105,6 +105,13 @@ func TestDeleteRecordsAndEraseOnEveryBroker(t *testing.T) {
 	c.await(`POST /topics/t/erasures/count {"key":"aw=="}`, 200, `{"records":2,"partitions":[0,2]}`)
 	c.want("GET /topics/t/partitions/2/records/4", 200, `"key":"aw==","value":null`)
 	c.want(`POST /topics/t/erasures/count {"key":"b3RoZXI="}`, 200, `"records":3`)
+
+	for p := range int32(3) {
+		fill(t, client, "t", p, 0, "\x00\x00\x00\x00\x00\x00\x00\x11")
+	}
+	if got := c.countText("MTc="); !strings.Contains(got, `"forms":[{"key":"AAAAAAAAABE=","partitions":[0,1,2]}]`) {
+		t.Errorf("the count of a number is %s", got)
+	}
 }
 
 func TestOperationsAreTheSameInEveryConsole(t *testing.T) {

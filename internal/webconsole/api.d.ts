@@ -75,8 +75,9 @@ declare namespace Api {
   interface ConfigPreview extends Gaps { configs: Config[]; canDelete: boolean; warnings?: string[]; partitions: number; segments: number; offsets: number; bytes: number }
   interface Offsets extends Gaps { partitions: { partition: number; earliest: number; latest: number; atTime: number }[] }
   interface Erasure { id: string; time: number; keys: number }
-  interface KeyCount extends Gaps { records: number; partitions: number[]; keySchema?: string }
-  interface EraseReport { erased: boolean; copies: { partition: number | null; broker: number; place: string; records: number | null; problem?: string }[] }
+  interface KeyForm { key: string; partitions: number[]; keySchema?: string }
+  interface KeyCount extends Gaps { records: number; partitions: number[]; keySchema?: string; forms?: KeyForm[] }
+  interface EraseReport { erased: boolean; unreached?: string[]; copies: { partition: number | null; broker: number; place: string; records: number | null; problem?: string }[] }
   interface Commits extends Gaps { groups: { group: string; partition: number; offset: number }[] }
 
   interface Search extends Gaps { records: LogRecord[]; cursor: string; scanned: number; remaining: number; undecoded?: string; hint?: string; survey?: string }

@@ -137,6 +137,7 @@ func TestPermissionsOfConsoleRoutes(t *testing.T) {
 		{"GET /topics/t/erasures", "topic.delete topic.describe"},
 		{"POST /topics/t/erasures", "topic.delete topic.describe"},
 		{"POST /topics/t/erasures/count", "topic.delete topic.describe"},
+		{"POST /topics/t/erasures/forms", readLog},
 		{"POST /topics/t/erasures/report", "topic.delete topic.describe"},
 		{"GET /topics/t/elections", "topic.describe topic.describe_configs"},
 		{`POST /topics/t/partitions {"count":1}`, "topic.alter"},

@@ -1,6 +1,7 @@
 package webconsole_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -139,4 +140,39 @@ func TestAnErasureChecksItsTombstoneFirst(t *testing.T) {
 	c.want("GET /topics/t/erasures", 200, `"erasures":[]`)
 	c.want(`POST /topics/t/erasures {"key":"aw==","tombstones":[0],"keySchema":"AAAAAAE="}`, 200, `"id"`)
 	c.await("GET /topics/t/partitions/0/records/1", 200, "AAAAAAE=")
+}
+
+// countText follows the count of a key to its end.
+func (c console) countText(key string) string {
+	for resume := json.RawMessage("null"); ; {
+		_, body := c.send(fmt.Sprintf(`POST /topics/t/erasures/count {"key":%q,"text":true,"resume":%s}`, key, resume))
+		var answer struct{ Resume json.RawMessage }
+		must.Succeed(c.t, json.Unmarshal([]byte(body), &answer))
+		if resume = answer.Resume; resume == nil {
+			return body
+		}
+	}
+}
+
+func TestAnErasureFindsAKeyByItsDecodedForm(t *testing.T) {
+	n, c := start(t, withRegistry, quiretest.WithTopic("t", 2, "cleanup.policy=compact"))
+	const avro, long = "\x00\x00\x00\x00\x01\x0417", "\x00\x00\x00\x00\x00\x00\x00\x11"
+	client := kafka(t, n.Addr())
+	fill(t, client, "t", 0, 0, "17", avro, "170")
+	fill(t, client, "t", 1, 0, long)
+	registerSchema(t, n, "t-key", `"string"`, "")
+	const want = `"records":3,"partitions":[0],"forms":[{"key":"AAAAAAAAABE=","partitions":[1]},{"key":"AAAAAAEEMTc=","partitions":[0]}]`
+	if got := c.countText("MTc="); !strings.Contains(got, want) {
+		t.Fatalf("the count is %s", got)
+	}
+	c.want(`POST /topics/t/erasures {"key":"MTc=","forms":[{"key":"AAAAAAAAABE=","tombstones":[1]},{"key":"AAAAAAEEMTc="}]}`, 200, `"id"`)
+	c.await("POST /topics/t/erasures/report {}", 200, `"erased":true`)
+	c.want("GET /topics/t/partitions/0/records/1", 404, "no record")
+	c.want("GET /topics/t/partitions/0/records/2", 200, `"key":"MTcw"`)
+	c.want("GET /topics/t/partitions/1/records/1", 200, `"key":"AAAAAAAAABE=","value":null`)
+
+	fill(t, client, "t", 0, 0, "\x00\x00\x00\x00\x02\x06188")
+	if got := c.countText("MTg4"); !strings.Contains(got, "could not be decoded") {
+		t.Errorf("without its schema, the count of a key is %s", got)
+	}
 }

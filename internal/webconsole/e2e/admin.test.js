@@ -69,7 +69,7 @@ test('a config shows what it would delete, and records are deleted and erased', 
 
   await fill('Key', 'nobody');
   await press('Count its records');
-  await see('has other bytes than that text');
+  await see('check the key and its format');
   await open('/topics/people?record=0:1');
   await follow('Erase this key');
   await page.waitForFunction(() => document.querySelector('input[name=key]')?.value === '61 6e 6e');

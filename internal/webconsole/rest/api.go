@@ -154,6 +154,7 @@ func endpoints() []endpoint {
 		{"GET", topic + "/erasures", anyBroker, erasureRoute(listErasures)},
 		{"POST", topic + "/erasures", anyBroker, erasureRoute(storeErasure)},
 		{"POST", topic + "/erasures/count", anyBroker, erasureRoute(countKey)},
+		{"POST", topic + "/erasures/forms", anyBroker, findKeyForms},
 		{"POST", topic + "/erasures/report", anyBroker, erasureRoute(reportErasures)},
 		{"GET", topic + "/elections", anyBroker, listElections},
 		{"POST", topic + "/partitions", anyBroker, addPartitions},

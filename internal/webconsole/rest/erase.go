@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -36,12 +37,26 @@ type eraseCall struct {
 	cluster *eraseclient.Cluster
 	subject *metadata.Topic
 	gaps    Gaps
+	search  *formSearch // nil unless the count has begun one
 	body    struct {
-		Key        []byte
-		KeySchema  []byte
-		Tombstones []int32
-		Resume     *eraseclient.Unfinished
+		keyForm
+		Text   bool      // the key also matches by its decoded form
+		Forms  []keyForm // of the key, besides its own bytes
+		Resume *eraseResume
 	}
+}
+
+// A keyForm is the bytes of a key, and the tombstones that follow their erasure.
+type keyForm struct {
+	Key        []byte
+	KeySchema  []byte
+	Tombstones []int32
+}
+
+// An eraseResume is the state of a count or a report that has paused.
+type eraseResume struct {
+	eraseclient.Unfinished
+	Search *formSearch `json:"search,omitempty"`
 }
 
 // erasureRoute makes a route of handle. With Local set, the request is a question of another broker's eraseclient.Cluster instead.
@@ -59,8 +74,12 @@ func erasureRoute(handle func(*eraseCall) (any, error)) func(*call) (any, error)
 				return nil, err
 			}
 		}
+		var resume *eraseclient.Unfinished
+		if r := e.body.Resume; r != nil {
+			resume, e.search = &r.Unfinished, r.Search
+		}
 		e.cluster, err = eraseclient.Connect(c.ctx, eraseclient.Options{
-			Client: eraseClient{c}, Patience: submitPatience, Pause: time.Now().Add(scanSlice), Resume: e.body.Resume,
+			Client: eraseClient{c}, Patience: submitPatience, Pause: time.Now().Add(scanSlice), Resume: resume,
 			Progress: func(string) {}, Lost: func(text string) { e.gaps.Missing = append(e.gaps.Missing, strings.TrimSuffix(text, ".")) },
 		})
 		if err != nil {
@@ -68,7 +87,7 @@ func erasureRoute(handle func(*eraseCall) (any, error)) func(*call) (any, error)
 		}
 		result, err := handle(e)
 		if paused, ok := errors.AsType[*eraseclient.Unfinished](err); ok {
-			return map[string]any{"resume": paused}, nil
+			return map[string]any{"resume": eraseResume{*paused, e.search}}, nil
 		} else if k, ok := errors.AsType[*kerr.Error](err); ok {
 			return nil, kafkaError(k.Code, new(err.Error()))
 		}
@@ -76,84 +95,171 @@ func erasureRoute(handle func(*eraseCall) (any, error)) func(*call) (any, error)
 	}
 }
 
-func (e *eraseCall) newRequest() (*erasedkeys.Request, error) {
-	if len(e.body.Key) == 0 {
+func (e *eraseCall) newRequest(forms [][]byte) (*erasedkeys.Request, error) {
+	keys := append([][]byte{e.body.Key}, forms...)
+	if slices.ContainsFunc(keys, func(key []byte) bool { return len(key) == 0 }) {
 		return nil, badRequest("give a key; an empty one cannot be erased")
 	}
-	return e.cluster.NewRequest(e.ctx, e.subject.Name, [][]byte{e.body.Key})
+	return e.cluster.NewRequest(e.ctx, e.subject.Name, keys)
 }
 
 func (e *eraseCall) deadline() time.Time { return time.Now().Add(requestTimeout) }
 
 type keyCount struct {
 	Gaps
-	Records    int64   `json:"records"`
-	Partitions []int32 `json:"partitions"` // that have the key
-	// KeySchema is for the header of the key's tombstones.
+	Records int64 `json:"records"` // of all forms
+	foundForm
+	Forms []foundForm `json:"forms,omitempty"` // the encoded ones
+}
+
+type foundForm struct {
+	Key        []byte  `json:"key,omitempty"`
+	Partitions []int32 `json:"partitions"` // that have these bytes
+	// KeySchema is for the header of the tombstones.
 	KeySchema []byte `json:"keySchema,omitempty"`
 }
 
+const byBytesAdvice = "or give the key's bytes in the format Hex"
+
+// countKey counts the key's own bytes. If a text can have other forms in the topic, it then searches for those, and counts again.
 func countKey(e *eraseCall) (any, error) {
-	r, err := e.newRequest()
+	if e.search != nil && !e.search.Done {
+		return nil, e.searchForms()
+	}
+	search := cmp.Or(e.search, &formSearch{})
+	r, err := e.newRequest(search.Forms)
 	if err != nil {
 		return nil, err
 	}
 	counted, partitions, err := e.cluster.Count(e.ctx, r, e.deadline())
-	v := keyCount{Gaps: e.gaps, Partitions: []int32{}}
+	if err != nil {
+		return nil, err
+	}
+	if e.body.Text && e.search == nil && eraseclient.HasEncodedKeys(counted) {
+		e.search = &formSearch{Key: e.body.Key}
+		return nil, &eraseclient.Unfinished{Progress: decodingKeys}
+	}
+	v := keyCount{Gaps: e.gaps, foundForm: findForm(counted, r, e.body.Key)}
+	v.Key = nil
+	for _, key := range search.Forms {
+		v.Forms = append(v.Forms, findForm(counted, r, key))
+	}
 	for n := range int32(partitions) {
 		c, ok := counted[n]
-		if v.Records += c.Records; c.Records > 0 {
-			v.Partitions = append(v.Partitions, n)
-		}
-		if keySchema := c.KeySchemas[0]; keySchema != nil {
-			v.KeySchema = keySchema
-		}
+		v.Records += c.Records
 		if !ok || c.Error != "" {
 			v.Missing = append(v.Missing, fmt.Sprintf("partition %d was not counted: %s", n, cmp.Or(c.Error, "no leader answers")))
 		}
 	}
-	return v, err
+	if v.Records == 0 && search.Undecoded != "" {
+		return nil, badRequest("the key was not found, and some keys of the topic could not be decoded: %s. "+
+			"Make their schemas available, "+byBytesAdvice, search.Undecoded)
+	}
+	return v, nil
+}
+
+const decodingKeys = "Decoding the topic's keys"
+
+// searchForms takes one step, and then pauses the count.
+func (e *eraseCall) searchForms() error {
+	body, err := json.Marshal(e.search)
+	if err != nil {
+		return err
+	}
+	path := fmt.Sprintf("%s/topics/%s/erasures/forms", Prefix, e.subject.Name)
+	result, err := e.runPart(e.ctx, Request{Caller: e.request.Caller, Method: http.MethodPost, URL: path, Body: body})
+	if refusal, ok := errors.AsType[*statusError](err); ok && refusal.status == http.StatusForbidden {
+		return Errorf(refusal.status, "the topic has keys that are not text, and their search needs Read on it: get that, "+byBytesAdvice)
+	}
+	if err != nil {
+		return err
+	}
+	e.search = new(result.(formSearch))
+	return &eraseclient.Unfinished{Progress: decodingKeys}
+}
+
+func findForm(counted map[int32]erase.Copy, r *erasedkeys.Request, key []byte) foundForm {
+	form, wanted := foundForm{Key: key, Partitions: []int32{}}, erasedkeys.DigestOf(r.Salt, key)
+	for _, n := range slices.Sorted(maps.Keys(counted)) {
+		for digest, keySchema := range counted[n].FoundKeys {
+			if digest != wanted {
+				continue
+			}
+			form.Partitions = append(form.Partitions, n)
+			if keySchema != nil {
+				form.KeySchema = keySchema
+			}
+		}
+	}
+	return form
 }
 
 // storeErasure only records the request, and the brokers do the work. keeps I5
 func storeErasure(e *eraseCall) (any, error) {
-	t := e.subject
-	r, err := e.newRequest()
+	var encoded [][]byte
+	for _, f := range e.body.Forms {
+		encoded = append(encoded, f.Key)
+	}
+	r, err := e.newRequest(encoded)
 	if err != nil {
 		return nil, err
 	}
-	if len(e.body.Tombstones) > 0 { // checked first, because afterwards nothing tells where the key was
-		if err := e.require(acl.Write, acl.Topic, t.Name); err != nil {
+	forms := append([]keyForm{e.body.keyForm}, e.body.Forms...)
+	for _, f := range forms {
+		if err := e.checkTombstones(f); err != nil { // first, because afterwards nothing tells where the key was
 			return nil, err
-		} else if !e.node.LogConfig(e.img, t.Name, e.img.Configs(metadata.TopicResource, t.Name)).Compact {
-			return nil, badRequest("topic %s is not compacted, so a tombstone would only write the key again: leave it out", t.Name)
-		} else if slices.Min(e.body.Tombstones) < 0 || int(slices.Max(e.body.Tombstones)) >= len(t.Partitions) {
-			return nil, badRequest("expected tombstones for partitions from 0 to %d", len(t.Partitions)-1)
-		}
-		if err := e.cluster.CheckTombstones(e.ctx, t.ID, []erase.Tombstone{{Key: e.body.Key, KeySchema: e.body.KeySchema}}); err != nil {
-			return nil, fmt.Errorf("topic %s would not take the tombstone, so nothing was erased: %w", t.Name, err)
 		}
 	}
 	defer e.detach()()
 	if err := e.cluster.Submit(e.ctx, r, false); err != nil {
 		return nil, err
 	}
-	var headers []header
-	if e.body.KeySchema != nil {
-		headers = []header{{Key: record.KeySchemaHeader, Value: e.body.KeySchema}}
-	}
-	tombstone, err := json.Marshal(map[string]any{"key": e.body.Key, "headers": headers})
-	if err != nil {
-		return nil, err
-	}
-	slices.Sort(e.body.Tombstones)
-	for _, n := range slices.Compact(e.body.Tombstones) {
-		path := fmt.Sprintf("%s/topics/%s/partitions/%d/records", Prefix, t.Name, n)
-		if _, err := e.runPart(e.ctx, Request{Caller: e.request.Caller, Method: http.MethodPost, URL: path, Body: tombstone}); err != nil {
-			return nil, fmt.Errorf("the key is being erased, but its tombstones from partition %d on are missing, so produce them yourself: %w", n, err)
+	for _, f := range forms {
+		if err := e.writeTombstones(f); err != nil {
+			return nil, err
 		}
 	}
 	return map[string]string{"id": r.ID}, nil
+}
+
+func (e *eraseCall) checkTombstones(f keyForm) error {
+	t := e.subject
+	if len(f.Tombstones) == 0 {
+		return nil
+	}
+	if err := e.require(acl.Write, acl.Topic, t.Name); err != nil {
+		return err
+	}
+	if !e.node.LogConfig(e.img, t.Name, e.img.Configs(metadata.TopicResource, t.Name)).Compact {
+		return badRequest("topic %s is not compacted, so a tombstone would only write the key again: leave it out", t.Name)
+	}
+	if slices.Min(f.Tombstones) < 0 || int(slices.Max(f.Tombstones)) >= len(t.Partitions) {
+		return badRequest("expected tombstones for partitions from 0 to %d", len(t.Partitions)-1)
+	}
+	if err := e.cluster.CheckTombstones(e.ctx, t.ID, []erase.Tombstone{{Key: f.Key, KeySchema: f.KeySchema}}); err != nil {
+		return fmt.Errorf("topic %s would not take the tombstone, so nothing was erased: %w", t.Name, err)
+	}
+	return nil
+}
+
+func (e *eraseCall) writeTombstones(f keyForm) error {
+	var headers []header
+	if f.KeySchema != nil {
+		headers = []header{{Key: record.KeySchemaHeader, Value: f.KeySchema}}
+	}
+	tombstone, err := json.Marshal(map[string]any{"key": f.Key, "headers": headers})
+	if err != nil {
+		return err
+	}
+	slices.Sort(f.Tombstones)
+	for _, n := range slices.Compact(f.Tombstones) {
+		path := fmt.Sprintf("%s/topics/%s/partitions/%d/records", Prefix, e.subject.Name, n)
+		if _, err := e.runPart(e.ctx, Request{Caller: e.request.Caller, Method: http.MethodPost, URL: path, Body: tombstone}); err != nil {
+			return fmt.Errorf("the key is being erased, but its tombstones from partition %d on are missing, so produce them yourself: %w",
+				n, err)
+		}
+	}
+	return nil
 }
 
 func (e *eraseCall) requests() ([]erase.Summary, error) {

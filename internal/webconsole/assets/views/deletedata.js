@@ -93,17 +93,18 @@ function useScan() {
 }
 
 /** @param {Api.EraseReport} report */
-const reportView = ({ erased, copies }) => [
-  erased ? notice(`No copy is left. ${plural(copies.length, 'place')} ${copies.length === 1 ? 'was' : 'were'} scanned.`, 'ok') : [
+const reportView = ({ erased, copies, unreached = [] }) => [
+  erased ? notice(`No copy is left in this cluster. ${plural(copies.length, 'place')} ${copies.length === 1 ? 'was' : 'were'} scanned.`, 'ok') : [
     notice('Not finished: these places may still have records. The brokers go on by themselves, so scan again later.', 'warn'),
     table('Places that are not clean', copies.filter((c) => c.records !== 0 || c.problem), [
       ['Partition', (c) => c.partition ?? unknown], ['Broker', (c) => count(c.broker)], ['Place', (c) => c.place, 'name'],
       ['Records left', (c) => count(c.records ?? -1), 'num'], ['Problem', (c) => c.problem ?? 'records are left', 'text'],
     ]),
   ],
+  unreached.map((text) => notice(`Out of reach: ${text}`, 'warn')),
 ];
 
-const noRecordHasIt = 'A key that Records shows as a number or as JSON has other bytes than that text. To erase one, open its record and choose Erase this key.';
+const noRecordHasIt = 'If you expected records, check the key and its format, or open a record and choose Erase this key.';
 
 /** @param {Api.Topic} topic */
 function Erase({ name, cleanupPolicy, mirror, allowed }) {
@@ -122,14 +123,14 @@ function Erase({ name, cleanupPolicy, mirror, allowed }) {
     try {
       const bytes = encode(values.key, values.format.toLowerCase());
       setKey({ key: bytes, invalid: '' });
-      counting.setJob({ path: `${path}/count`, body: { key: bytes } });
+      counting.setJob({ path: `${path}/count`, body: { key: bytes, text: values.format === 'Text' } });
     } catch (thrown) {
       setKey({ key: '', invalid: asApiError(thrown).message });
       counting.setJob(null);
     }
   });
   /** @param {Api.KeyCount} found */
-  const eraseButton = ({ records, partitions, keySchema, missing }) => ask('Erase', {
+  const eraseButton = ({ records, partitions, keySchema, forms = [], missing }) => ask('Erase', {
     title: `Erase this key from ${name}?`, confirm: 'Erase', danger: true,
     body: html`<p>This removes ${missing && 'at least '}${plural(records, 'record')}, and any that get this key until you confirm, from all replicas and the remote store. It cannot be undone or cancelled. The brokers finish it even if you close this page.</p>
       ${records === 0 && notice(noRecordHasIt, 'warn')}
@@ -138,7 +139,8 @@ function Erase({ name, cleanupPolicy, mirror, allowed }) {
       ${typedField('topic’s name')}`,
     async submit(values) {
       checkTyped(values, name);
-      await request('POST', path, { key, keySchema, tombstones: values.tombstone ? partitions : [] });
+      const encoded = forms.map((f) => ({ key: f.key, keySchema: f.keySchema, tombstones: values.tombstone ? f.partitions : [] }));
+      await request('POST', path, { key, keySchema, tombstones: values.tombstone ? partitions : [], forms: encoded });
       counting.setJob(null);
       scan();
     },
