@@ -1,9 +1,8 @@
-package mirror
+package mirror_test
 
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"math"
 	"sync/atomic"
@@ -14,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/must"
 )
@@ -24,11 +25,13 @@ func TestAPromotionCanLeaveACanaryOut(t *testing.T) {
 		produce(t, p.from.begin("x"), "canary", 0, "a=1")
 		p.start()
 		contains(t, p.tryPromote(), "canary-0 has an open transaction")
-		promotion, err := NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), Choice{ExcludedTopics: []string{"can.*"}})
+		promotion, err := switching.NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), mirror.Choice{
+			ExcludedTopics: []string{"can.*"},
+		})
 		must.Succeed(t, err)
 		result, err := promotion.Run(t.Context())
 		must.Succeed(t, errors.Join(err, p.to.tryWrite()))
-		same(t, "the result", result, PromotionResult{Topics: 1})
+		same(t, "the result", result, switching.PromotionResult{Topics: 1})
 	})
 }
 
@@ -123,20 +126,6 @@ func TestTheAgeOfTheGroupOffsets(t *testing.T) {
 	})
 }
 
-func TestFetchesGrowOnlyOnALongAndWideLink(t *testing.T) {
-	distant := window{roundTrip: 100 * time.Millisecond, bytes: 4 * fetchBytes, extra: 1}
-	for _, c := range []struct {
-		window
-		took time.Duration
-		want int32
-	}{
-		{window{}, time.Millisecond, fetchBytes}, {window{}, time.Minute, fetchBytes}, {distant, time.Minute, fetchBytes / 2},
-		{distant, 600 * time.Millisecond, 2 * fetchBytes}, {distant, 100 * time.Millisecond, 3 * fetchBytes},
-	} {
-		same(t, fmt.Sprint(c), c.nextSize(2, fetchBytes, c.took), c.want)
-	}
-}
-
 func TestADistantSourceIsReadBySeveralFetchers(t *testing.T) {
 	withEachKind(t, func(t *testing.T, p *pair) {
 		p.from.grow("t")
@@ -151,6 +140,6 @@ func TestADistantSourceIsReadBySeveralFetchers(t *testing.T) {
 		p.from.end(writer, kgo.TryCommit)
 		settle()
 		p.wantEqual()
-		p.mirror.c.locked(func() { same(t, "the fetchers", len(p.mirror.c.fetchers), 2) })
+		same(t, "the fetchers", p.mirror.Counts().Fetchers, 2)
 	})
 }

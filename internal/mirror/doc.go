@@ -3,6 +3,15 @@
 // It is a client of both clusters, and runs in the command's process. All its state is in the target: the state of each topic in the
 // metadata (private.Mirror), the end of each log, and the records of metadata.MirrorTopic. docs/decisions/0087 has the reasons.
 //
+// This package has what all parts share: a Link between two Sites, the Survey of a site's topics, the state log with its records, and
+// the roles. Each of these packages builds on it, and on those before:
+//
+//	comparing  finds out where two logs, and the clusters' other contents, differ
+//	copying    runs the mirror
+//	switching  promotes, fails over, reverses, and ends a rehearsal
+//
+// The invariants span these packages, so they are numbered here, and the tests that run two clusters are here too.
+//
 //	I1  a copy gets the batches below the source's high watermark, at their offsets and in their order. Nothing truncates it.
 //	    It also gets abort markers and empty batches, at offsets that the source has deleted and when it is opened.
 //	    The copy of _schemas then gets a record that skips ids
@@ -12,7 +21,7 @@
 //	I4  a stopped partition gets no batches, log start offsets or group offsets
 //	I5  a group's offset is never set beyond the copy's end, nor while the group has members. One that others have committed in
 //	    the target is replaced only by a higher one that is new at the source, or if it is from before a reversal
-//	I6  run.Whole means that every transaction has all its markers in the copy or none, and that the group offsets match
+//	I6  Run.Whole means that every transaction has all its markers in the copy or none, and that the group offsets match
 //	I7  a promotion opens a topic only after it has reached the source's end of one idle moment, and each group has the source's
 //	    offset or one of its own. It reports the records that the source got later, and warns of those that have expired only in
 //	    the copy. For topics that were open before, it also reports the groups that have since moved at a source that is not closed
@@ -37,7 +46,4 @@
 //	I18 a key that is erased from a topic is erased from its copy, up to the same offsets, before a promotion opens that. A reversal
 //	    erases it from the successor too, and neither restores nor exports a record that either cluster has erased
 //	I19 outside the home cluster, a copy fsyncs as often as its source, and waits for as many replicas if it has them
-//
-// A copier has goroutines that fetch from each source broker, one that writes to each target broker, and a few periodic ones.
-// All end with its context. Batches wait between them in memory, which queuedBytesMax, heldBytesMax and windowMax bound.
 package mirror

@@ -1,4 +1,4 @@
-package mirror
+package mirror_test
 
 import (
 	"crypto/rand"
@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/mirror"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/transfer"
@@ -118,7 +119,7 @@ func TestAnErasureOfAnOlderReleaseWaitsForTheUpgrade(t *testing.T) {
 		p.kill()
 		p.from.erase("a")
 		p.start()
-		p.wantState(Stopped, "keys were erased")
+		p.wantState(mirror.Stopped, "keys were erased")
 		p.to.erase("a")
 		settle()
 		p.wantState("mirroring", "")
@@ -208,7 +209,7 @@ func TestOnlyAMirrorCopiesAnErasure(t *testing.T) {
 		c := p.from.cluster()
 		v, err := c.View(t.Context())
 		must.Succeed(t, err)
-		logs, err := logsOf(v, "t")
+		logs, err := mirror.LogsOf(v, "t")
 		must.Succeed(t, err)
 		r := erasedkeys.Request{ID: "x", Salt: "other", Digests: make([]byte, erasedkeys.DigestSize)}
 		contains(t, c.AddErasure(t.Context(), r, logs, nil), "Expected one erase request")

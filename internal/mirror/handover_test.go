@@ -1,4 +1,4 @@
-package mirror
+package mirror_test
 
 import (
 	"errors"
@@ -16,6 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/copying"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -58,7 +61,7 @@ func TestTheNameOfADeletedCopyIsReserved(t *testing.T) {
 			contains(t, p.to.autoCreate(name), "UNKNOWN_TOPIC")
 			contains(t, p.to.tryCreate(name), "POLICY_VIOLATION")
 		}
-		p.wantState(Reserved, "no copy yet")
+		p.wantState(mirror.Reserved, "no copy yet")
 		contains(t, p.verify(), "has no copy")
 		for range 2 {
 			p.to.failOver("wanted")
@@ -84,7 +87,7 @@ func TestNoCheckPassesWhileATopicIsInTheWay(t *testing.T) {
 		p.kill()
 		p.to.deleteTopic("u")
 		contains(t, p.to.autoCreate("u"), "UNKNOWN_TOPIC")
-		same(t, "the result", p.promote(), PromotionResult{Topics: 1})
+		same(t, "the result", p.promote(), switching.PromotionResult{Topics: 1})
 		same(t, "the copy", p.to.read("u"), p.from.read("u"))
 	})
 }
@@ -95,14 +98,14 @@ func TestAPromotedTopicIsCopiedAgainOnlyOnRequest(t *testing.T) {
 		p.from.CreateTopic("u", 1)
 		p.from.write("a=old")
 		p.start()
-		suspended := p.mirror.c.link
-		before, _, err := suspended.survey(t.Context())
+		suspended := p.link()
+		before, _, err := suspended.Survey(t.Context())
 		must.Succeed(t, err)
 		p.promoteOnly("t")
-		_, _, err = Reserve(t.Context(), p.to.cluster(), []string{"t"})
+		_, _, err = switching.Reserve(t.Context(), p.to.cluster(), []string{"t"})
 		contains(t, err, "delete it first")
 		p.to.deleteTopic("t")
-		contains(t, suspended.createCopies(t.Context(), before, []string{"t"}, private.Mirroring), "was promoted")
+		contains(t, copying.CreateCopies(t.Context(), suspended, before, []string{"t"}, private.Mirroring), "was promoted")
 		p.kill()
 		p.start()
 		p.to.CreateTopic("t", 1)
@@ -111,7 +114,7 @@ func TestAPromotedTopicIsCopiedAgainOnlyOnRequest(t *testing.T) {
 		same(t, "the records", p.to.values(), "new")
 
 		p.to.deleteTopic("t")
-		names, left, err := Reserve(t.Context(), p.to.cluster(), nil)
+		names, left, err := switching.Reserve(t.Context(), p.to.cluster(), nil)
 		must.Succeed(t, err)
 		settle()
 		same(t, "the names and the records", []any{names, left, p.to.values()}, []any{[]string{"t"}, []string{"u"}, "old"})
@@ -144,7 +147,7 @@ func (p *place) rights() (names []string) {
 	for _, rule := range rules {
 		names = append(names, rule.Principal)
 	}
-	return sorted(names, slices.Collect(maps.Keys(users)))
+	return mirror.Sorted(names, slices.Collect(maps.Keys(users)))
 }
 
 var asSuperUser = []quiretest.Option{authorizer[0], quiretest.With("super.users", "User:ANONYMOUS")}
@@ -195,8 +198,8 @@ func TestAGroupOfAPromotedTopicKeepsItsChanges(t *testing.T) {
 		must.Succeed(t, err)
 		p.from.commit("reset", 3)
 		p.from.commit("untouched", 3)
-		s := &sweeper{link: p.mirror.c.link}
-		must.Succeed(t, errors.Join(s.sweep(t.Context()), s.sweep(t.Context())))
+		s := &mirror.Sweeper{Link: p.link()}
+		must.Succeed(t, errors.Join(s.Sweep(t.Context()), s.Sweep(t.Context())))
 		settle()
 		status, _ := p.mirror.Status()
 		contains(t, status.Warnings, "deleted in the target: deleted, reset")
@@ -219,10 +222,10 @@ func TestAGroupThatMovesInStagesLosesNoOffset(t *testing.T) {
 		p.from.commit("g", 2)
 		settle()
 		member.Close()
-		time.Sleep(2 * groupReviewInterval)
+		time.Sleep(2 * mirror.GroupReviewInterval)
 		same(t, "the offset after the members have left", p.to.committed("g").At, int64(2))
 		p.to.deleteTopic("t")
-		time.Sleep(2 * groupReviewInterval)
+		time.Sleep(2 * mirror.GroupReviewInterval)
 		same(t, "the offset in a new copy", p.to.committed("g").At, int64(2))
 		_, err := p.to.admin.DeleteGroup(t.Context(), "g") // as if it had expired
 		must.Succeed(t, err)
@@ -240,7 +243,7 @@ func TestANewTopicUnderAPromotedNamePassesNoCheck(t *testing.T) {
 		p.from.deleteTopic("t")
 		p.from.CreateTopic("t", 1)
 		p.from.write("a=new")
-		same(t, "the late offsets", p.promote().Late, []Late{{client.TopicPartition{Topic: "t"}, 0, 1}})
+		same(t, "the late offsets", p.promote().Late, []switching.Late{{TopicPartition: client.TopicPartition{Topic: "t"}, From: 0, To: 1}})
 		p.to.deleteTopic("t")
 		contains(t, p.verify(), "has no copy")
 		contains(t, p.tryPromote(), "under the names of promoted ones: t")

@@ -1,4 +1,4 @@
-package mirror
+package mirror_test
 
 import (
 	"context"
@@ -23,6 +23,10 @@ import (
 
 	"github.com/quire-log/quire/internal/backup/lostrecords"
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/comparing"
+	"github.com/quire-log/quire/internal/mirror/copying"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/must"
 	_ "github.com/quire-log/quire/internal/testing/onethread"
@@ -302,7 +306,7 @@ func (p *place) read(topic string) (all []contents) {
 		if err != nil {
 			return err
 		}
-		logs, err := logsOf(v, topic)
+		logs, err := mirror.LogsOf(v, topic)
 		all = make([]contents, len(logs))
 		for i := 0; i < len(logs) && err == nil; i++ {
 			all[i], err = readLog(ctx, c, logs[i])
@@ -356,8 +360,8 @@ func (p *place) values() string {
 type pair struct {
 	t        *testing.T
 	from, to *place
-	options  Options
-	mirror   *Mirror
+	options  copying.Options
+	mirror   *copying.Mirror
 	process  *process
 	shown    []string                      // the warnings of verify
 	restored map[string]lostrecords.Counts // by partition, of the last reversal
@@ -391,7 +395,7 @@ func settle() { time.Sleep(10 * time.Second) }
 
 func (p *pair) tryStart() (err error) {
 	p.process = newProcess(math.MaxInt64)
-	p.mirror, err = Start(p.t.Context(), p.process.to(p.from), p.process.to(p.to), p.options)
+	p.mirror, err = copying.Start(p.t.Context(), p.process.to(p.from), p.process.to(p.to), p.options)
 	return err
 }
 
@@ -404,10 +408,20 @@ func (p *pair) start() {
 func (p *pair) kill() {
 	if p.mirror != nil {
 		p.process.requestsLeft.Store(-1)
-		p.mirror.stop(nil)
-		p.mirror.c.work.Wait()
+		p.mirror.Stop()
 		p.mirror = nil
 	}
+}
+
+// link returns what a mirror of the pair would have now.
+func (p *pair) link() *mirror.Link {
+	l, err := mirror.OpenLink(p.t.Context(), p.from.cluster(), p.to.cluster())
+	must.Succeed(p.t, err)
+	source, target, err := l.Survey(p.t.Context())
+	must.Succeed(p.t, err)
+	must.Succeed(p.t, l.Choose(p.options.Selection))
+	must.Succeed(p.t, l.FindRole(p.t.Context(), source, target))
+	return l
 }
 
 func (p *pair) wantEqual() {
@@ -416,10 +430,10 @@ func (p *pair) wantEqual() {
 	same(p.t, "the differences", p.verify(), "")
 }
 
-func (p *pair) status() TopicStatus {
-	s, err := ReadStatus(p.t.Context(), nil, p.to.cluster())
+func (p *pair) status() mirror.TopicStatus {
+	s, err := mirror.ReadStatus(p.t.Context(), nil, p.to.cluster())
 	must.Succeed(p.t, err)
-	return s.Topics[slices.IndexFunc(s.Topics, func(t TopicStatus) bool { return t.Topic == "t" })]
+	return s.Topics[slices.IndexFunc(s.Topics, func(t mirror.TopicStatus) bool { return t.Topic == "t" })]
 }
 
 func (p *pair) wantState(state, reason string) {
@@ -432,17 +446,20 @@ func (p *pair) wantState(state, reason string) {
 func (p *pair) verify() (differences string) {
 	p.t.Helper()
 	p.shown = nil
-	o := VerifyOptions{Each: func(c Comparison) { differences += c.Difference }, Warn: func(w []string) { p.shown = append(p.shown, w...) }}
-	must.Succeed(p.t, Verify(p.t.Context(), p.from.cluster(), p.to.cluster(), o))
+	o := comparing.VerifyOptions{
+		Each: func(c comparing.Comparison) { differences += c.Difference },
+		Warn: func(w []string) { p.shown = append(p.shown, w...) },
+	}
+	must.Succeed(p.t, comparing.Verify(p.t.Context(), p.from.cluster(), p.to.cluster(), o))
 	return differences
 }
 
-func (p *pair) promoteAs(pr *process, topics ...string) (PromotionResult, error) {
+func (p *pair) promoteAs(pr *process, topics ...string) (switching.PromotionResult, error) {
 	ctx, cancel := context.WithTimeout(p.t.Context(), 15*time.Second)
 	defer cancel()
-	promotion, err := NewPromotion(ctx, pr.to(p.from), pr.to(p.to), Choice{Topics: topics})
+	promotion, err := switching.NewPromotion(ctx, pr.to(p.from), pr.to(p.to), mirror.Choice{Topics: topics})
 	if err != nil {
-		return PromotionResult{}, err
+		return switching.PromotionResult{}, err
 	}
 	return promotion.Run(ctx)
 }
@@ -452,24 +469,24 @@ func (p *pair) tryPromote() error {
 	return err
 }
 
-func (p *pair) promote() PromotionResult {
+func (p *pair) promote() switching.PromotionResult {
 	p.t.Helper()
 	result, err := p.promoteAs(newProcess(math.MaxInt64))
 	must.Succeed(p.t, err)
 	return result
 }
 
-func (p *place) failOverAs(pr *process, topics ...string) (FailoverResult, error) {
+func (p *place) failOverAs(pr *process, topics ...string) (switching.FailoverResult, error) {
 	ctx, cancel := context.WithTimeout(p.t.Context(), 15*time.Second)
 	defer cancel()
-	f, err := NewFailover(ctx, pr.to(p), topics)
+	f, err := switching.NewFailover(ctx, pr.to(p), topics)
 	if err != nil {
-		return FailoverResult{}, err
+		return switching.FailoverResult{}, err
 	}
 	return f.Run(ctx)
 }
 
-func (p *place) failOver(topics ...string) FailoverResult {
+func (p *place) failOver(topics ...string) switching.FailoverResult {
 	p.t.Helper()
 	result, err := p.failOverAs(newProcess(math.MaxInt64), topics...)
 	must.Succeed(p.t, err)

@@ -1,4 +1,4 @@
-package mirror
+package mirror_test
 
 import (
 	"context"
@@ -19,6 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/mirror/copying"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/seeds"
@@ -140,7 +142,7 @@ func (h *history) recreate() {
 	} else {
 		before := h.faults.throttled.Load()
 		h.faults.throttle(time.Hour)
-		time.Sleep(2 * unwatchedMax)
+		time.Sleep(2 * copying.UnwatchedMax)
 		h.reached["a topic is recreated behind throttled fetches"] = h.faults.throttled.Load() > before
 	}
 	h.from.deleteTopic("r")
@@ -197,12 +199,9 @@ func (h *history) step() {
 }
 
 func (h *history) noteGaps() {
-	h.mirror.c.locked(func() {
-		for p := range h.mirror.c.partitions {
-			h.reached["compaction passes the mirror"] = h.reached["compaction passes the mirror"] || p.gaps > 0
-			h.reached["retention passes the mirror"] = h.reached["retention passes the mirror"] || p.marks.Missed.To > 0
-		}
-	})
+	counts := h.mirror.Counts()
+	h.reached["compaction passes the mirror"] = h.reached["compaction passes the mirror"] || counts.Gaps > 0
+	h.reached["retention passes the mirror"] = h.reached["retention passes the mirror"] || counts.Missed > 0
 }
 
 // latest leaves out the records that compaction may remove.
@@ -283,7 +282,7 @@ func TestHistories(t *testing.T) {
 					h.noteGaps()
 					h.wantEqualReads(retention)
 				}
-				same(t, "the late records", h.promote().Late, []Late(nil))
+				same(t, "the late records", h.promote().Late, []switching.Late(nil))
 				h.wantEqualReads(retention)
 				h.reached["a first fetch fails"] = h.faults.failed.Load() > 0
 				h.reached["a fetch is throttled"] = h.faults.throttled.Load() > 0
@@ -336,7 +335,7 @@ func TestFailoverHistories(t *testing.T) {
 				p.from.setHook(func(kmsg.Request, func() (kmsg.Response, error)) (kmsg.Response, error) { return nil, net.ErrClosed })
 				stop()
 				application.Wait()
-				time.Sleep(2 * holdMax)
+				time.Sleep(2 * copying.HoldMax)
 
 				result, consumed := p.to.failOver(), int(p.to.committed("g").At)
 				for _, partition := range p.to.read("out") {

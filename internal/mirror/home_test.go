@@ -1,30 +1,32 @@
-package mirror
+package mirror_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // changeState changes the state log of the target.
-func (p *pair) changeState(change func(*table)) {
-	l, err := openLink(p.t.Context(), nil, p.to.cluster())
+func (p *pair) changeState(change func(*mirror.Table)) {
+	l, err := mirror.OpenLink(p.t.Context(), nil, p.to.cluster())
 	must.Succeed(p.t, err)
-	must.Succeed(p.t, l.target.Retry(p.t.Context(), nil, func() error { return l.state.update(p.t.Context(), change) }))
+	must.Succeed(p.t, l.Target.Retry(p.t.Context(), nil, func() error { return l.State.Update(p.t.Context(), change) }))
 }
 
 func (p *pair) tryChangeHome() error {
-	change, err := NewHomeChange(p.t.Context(), p.from.cluster(), p.to.cluster())
+	change, err := switching.NewHomeChange(p.t.Context(), p.from.cluster(), p.to.cluster())
 	if err != nil {
 		return err
 	}
 	return change.Run(p.t.Context())
 }
 
-func (p *pair) targetStatus() Status {
-	s, err := ReadStatus(p.t.Context(), nil, p.to.cluster())
+func (p *pair) targetStatus() mirror.Status {
+	s, err := mirror.ReadStatus(p.t.Context(), nil, p.to.cluster())
 	must.Succeed(p.t, err)
 	return s
 }
@@ -55,7 +57,8 @@ func TestTheHomeClusterKeepsItsRecordsAndConfigs(t *testing.T) {
 			must.Succeed(t, back.tryChangeHome())
 			settle()
 			same(t, "the former home cluster", []any{p.from.values(), p.from.configs()}, []any{"3 4", p.to.configs()})
-			same(t, "the home cluster, as each sees it", []string{back.targetStatus().Home, p.targetStatus().Home}, []string{"source", "target"})
+			same(t, "the home cluster, as each sees it", []string{back.targetStatus().Home, p.targetStatus().Home},
+				[]string{"source", "target"})
 		})
 	}
 }
@@ -72,7 +75,7 @@ func TestTheWayHomeDeletesNothingThatTheStandbyWasToldToKeep(t *testing.T) {
 			p.to.configure("max.message.bytes", new("5000"))
 			contains(t, back.tryPromote(), fmt.Sprintf("the source keeps by these configs: %s=%s of t.", key, value))
 			p.from.configure(key, &value)
-			promotion, err := NewPromotion(t.Context(), p.to.cluster(), p.from.cluster(), Choice{})
+			promotion, err := switching.NewPromotion(t.Context(), p.to.cluster(), p.from.cluster(), mirror.Choice{})
 			must.Succeed(t, err)
 			contains(t, promotion.Warnings, "if you want them: max.message.bytes=5000 of t.")
 		})
@@ -91,7 +94,7 @@ func TestAPairWithoutRolesGetsThem(t *testing.T) {
 			p.kill()
 			back := newPair(p.to, p.from)
 			for _, each := range []*pair{p, back} {
-				each.changeState(func(t *table) { t.set(roleKey, nil) })
+				each.changeState(func(t *mirror.Table) { t.Set(mirror.RoleKey, nil) })
 			}
 			p.start()
 			back.start()
@@ -119,12 +122,12 @@ func TestAReversalRefusesAMirrorThatKnowsNoRoles(t *testing.T) {
 		back.start()
 		p.promote()
 		back.kill()
-		back.changeState(func(t *table) {
-			last := get[run](t, runKey)
+		back.changeState(func(t *mirror.Table) {
+			last := mirror.Get[mirror.Run](t, mirror.RunKey)
 			last.KnowsRoles = false
-			t.set(runKey, last)
+			t.Set(mirror.RunKey, last)
 		})
-		_, err := NewReversal(t.Context(), p.to.cluster(), p.from.cluster(), Choice{})
+		_, err := switching.NewReversal(t.Context(), p.to.cluster(), p.from.cluster(), mirror.Choice{})
 		contains(t, err, "restart it with this release")
 	})
 }

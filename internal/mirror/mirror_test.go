@@ -1,4 +1,4 @@
-package mirror
+package mirror_test
 
 import (
 	"cmp"
@@ -19,9 +19,9 @@ import (
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/mirror"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/testing/must"
-	"github.com/quire-log/quire/internal/transfer"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -87,14 +87,14 @@ func TestTheLagGrowsWhileNothingIsCopied(t *testing.T) {
 		p.start()
 		p.from.Kill(1)
 		settle()
-		p.wantState(Waiting, "the source")
+		p.wantState(mirror.Waiting, "the source")
 		same(t, "the lag in records", p.status().LagRecords, (*int64)(nil))
 		p.kill()
 		settle()
 		same(t, "the lag in tens of seconds", math.Round(*p.status().LagSeconds/10), 2.0)
 		p.from.Restart(1)
 		p.from.write("a=1", "a=2")
-		s, err := ReadStatus(t.Context(), p.from.cluster(), p.to.cluster())
+		s, err := mirror.ReadStatus(t.Context(), p.from.cluster(), p.to.cluster())
 		must.Succeed(t, err)
 		same(t, "whether it runs, and its lag", []any{s.Running, *s.Topics[0].LagRecords}, []any{false, int64(2)})
 	})
@@ -156,7 +156,7 @@ func TestTheLastHeartbeatOfAKilledMirrorRefusesNoSuccessor(t *testing.T) {
 		p.kill()
 		connections.requestsLeft.Store(math.MaxInt64)
 		arrived := make(chan error, 1)
-		time.AfterFunc(time.Second, func() { arrived <- killed.heartbeat(t.Context(), false) })
+		time.AfterFunc(time.Second, func() { arrived <- killed.Heartbeat(t.Context(), false) })
 		must.Succeed(t, errors.Join(p.tryStart(), <-arrived))
 	})
 }
@@ -171,10 +171,10 @@ func TestTheStateLogIsRecreatedAndSwept(t *testing.T) {
 		p.from.deleteTopic("t")
 		p.to.deleteTopic("t")
 		settle()
-		s := &sweeper{link: p.mirror.c.link}
+		s := &mirror.Sweeper{Link: p.link()}
 		for _, want := range []int{4, 2} {
-			must.Succeed(t, s.sweep(t.Context()))
-			must.Succeed(t, s.state.read(t.Context(), func(stored *table) { same(t, "the records", len(stored.values), want) }))
+			must.Succeed(t, s.Sweep(t.Context()))
+			must.Succeed(t, s.State.Read(t.Context(), func(stored *mirror.Table) { same(t, "the records", len(stored.Values), want) }))
 		}
 	})
 }
@@ -297,7 +297,7 @@ func TestWrongClustersAndNamesAreRefused(t *testing.T) {
 		p.start()
 		back := newPair(p.to, p.from)
 		p.kill()
-		time.Sleep(2 * abandonedAfter)
+		time.Sleep(2 * mirror.AbandonedAfter)
 		contains(t, back.tryStart(), "exchange the two addresses")
 		same(t, "the source's topics", p.from.topics(), []string{"_schemas", "t"})
 		p.start()
@@ -346,14 +346,5 @@ func TestTheTargetsRegistryServesTheCopiedSchemas(t *testing.T) {
 		contains(t, p.to.register("", "string"), "quire mirror promote")
 		p.promote()
 		contains(t, p.to.register("", "string"), `"id":3`)
-	})
-}
-
-func TestConfigsOfAnOldKafkaAreTranslated(t *testing.T) {
-	own := map[string]string{"segment.bytes": "2000", "message.timestamp.difference.max.ms": "5", "message.format.version": "0.10.2"}
-	fit := &configFit{defaults: map[string]string{"retention.ms": "1000"}}
-	same(t, "the configs", fit.translate(transfer.TopicConfigs{Defining: own, Effective: own}), map[string]string{
-		"segment.bytes": "1048576", "message.timestamp.before.max.ms": "5", "message.timestamp.after.max.ms": "5",
-		"retention.ms": "604800000",
 	})
 }

@@ -19,17 +19,17 @@ import (
 // viewsAtOnce bounds the copies of all metadata that are in memory.
 const viewsAtOnce = 8
 
-// findNewest directs further requests to the broker with the newest metadata, and returns the newest and the oldest offset.
+// FindNewest directs further requests to the broker with the newest metadata, and returns the newest and the oldest offset.
 // A broker that does not answer in time is passed over.
-func (s *site) findNewest(ctx context.Context) (newest, oldest int64) {
-	if s.brokers == 0 {
+func (s *Site) FindNewest(ctx context.Context) (newest, oldest int64) {
+	if s.Brokers == 0 {
 		return 0, 0
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	addresses := *s.addresses.Load()
+	addresses := *s.Addresses.Load()
 	answers := scatter.Ask(addresses, len(addresses), func(address string) (*private.BackupResponse, error) {
-		return s.quick.AskPrivate(ctx, address, private.BackupRequest{Op: private.BackupMetadata})
+		return s.Quick.AskPrivate(ctx, address, private.BackupRequest{Op: private.BackupMetadata})
 	}).Gather()
 	best, oldest := -1, math.MaxInt64
 	for i, a := range answers {
@@ -41,36 +41,36 @@ func (s *site) findNewest(ctx context.Context) (newest, oldest int64) {
 		}
 	}
 	if best >= 0 {
-		s.prefer(answers[best].From)
+		s.Favor(answers[best].From)
 		s.outOfService.Store(&answers[best].Value.OutOfService)
 	}
 	return newest, oldest
 }
 
-func (s *site) prefer(address string) {
-	s.quick.Prefer(address)
+func (s *Site) Favor(address string) {
+	s.Quick.Prefer(address)
 	s.Prefer(address)
 }
 
 // askAllBrokers returns the newest view that any broker has, and directs further requests there. Each of its brokers has answered.
-func (s *site) askAllBrokers(ctx context.Context, v *client.View) (*client.View, error) {
+func (s *Site) askAllBrokers(ctx context.Context, v *client.View) (*client.View, error) {
 	var mu sync.Mutex
 	newest := v
-	answers := scatter.Ask(sorted(v.Addresses(), s.Seeds), viewsAtOnce, func(address string) (struct{}, error) {
-		limit := quickTimeout
+	answers := scatter.Ask(Sorted(v.Addresses(), s.Seeds), viewsAtOnce, func(address string) (struct{}, error) {
+		limit := QuickTimeout
 		if !slices.Contains(v.Addresses(), address) { // a seed may be gone for good
 			limit = time.Second
 		}
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		other, err := s.quick.At(address).View(ctx)
+		other, err := s.Quick.At(address).View(ctx)
 		mu.Lock()
 		defer mu.Unlock()
 		switch {
 		case err != nil:
-		case isNewer(other, address, newest):
+		case IsNewer(other, address, newest):
 			newest = other
-			s.prefer(address)
+			s.Favor(address)
 		case hasHigherEpoch(other, newest):
 			err = errors.New("it names other leaders")
 		}
@@ -79,44 +79,18 @@ func (s *site) askAllBrokers(ctx context.Context, v *client.View) (*client.View,
 	unasked := newest.Addresses()
 	for _, a := range answers {
 		if a.Err != nil && slices.Contains(unasked, a.From) {
-			return nil, client.Transientf("the %s: broker %s has not confirmed the leaders: %v", s.role, a.From, a.Err)
+			return nil, client.Transientf("the %s: broker %s has not confirmed the leaders: %v", s.Side, a.From, a.Err)
 		}
 		unasked = slices.DeleteFunc(unasked, func(address string) bool { return address == a.From })
 	}
 	if len(unasked) > 0 {
-		return nil, client.Transientf("the %s has the new broker %s", s.role, unasked[0])
+		return nil, client.Transientf("the %s has the new broker %s", s.Side, unasked[0])
 	}
 	return newest, nil
 }
 
-// A brokerWatch asks one broker of the source after another, so that a large cluster does not send all its metadata many times.
-type brokerWatch struct {
-	*copier
-	turn int
-}
-
-func (w *brokerWatch) askNext(ctx context.Context) error {
-	var used *client.View
-	w.locked(func() { used = w.view })
-	if used == nil || w.source.brokers > 0 {
-		return nil
-	}
-	addresses := sorted(used.Addresses(), w.source.Seeds)
-	w.turn++
-	address := addresses[w.turn%len(addresses)]
-	other, err := w.source.quick.At(address).View(ctx)
-	if err == nil && isNewer(other, address, used) {
-		w.source.prefer(address)
-		signal(w.refreshDue)
-	}
-	if !slices.Contains(used.Addresses(), address) {
-		return nil
-	}
-	return w.source.blame(err)
-}
-
-// isNewer reports whether the view of the broker at an address is newer than another.
-func isNewer(v *client.View, address string, than *client.View) bool {
+// IsNewer reports whether the view of the broker at an address is newer than another.
+func IsNewer(v *client.View, address string, than *client.View) bool {
 	switch {
 	case v.ClusterID != than.ClusterID || len(v.Brokers) == 0 || hasHigherEpoch(than, v):
 		return false

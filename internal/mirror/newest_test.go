@@ -1,4 +1,4 @@
-package mirror
+package mirror_test
 
 import (
 	"context"
@@ -12,6 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/comparing"
+	"github.com/quire-log/quire/internal/mirror/copying"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/transfer"
 )
@@ -60,7 +64,7 @@ func TestADeposedBrokerIsNotBelieved(t *testing.T) {
 			}
 			s.brokers[1].Restart(1) // raises its leader epoch
 			s.brokers[1].write("a=2")
-			m, err := Start(ctx, s.cluster(), target.cluster(), Options{})
+			m, err := copying.Start(ctx, s.cluster(), target.cluster(), copying.Options{})
 			must.Succeed(t, err)
 			settle()
 			same(t, "the records", target.values(), "1")
@@ -70,13 +74,13 @@ func TestADeposedBrokerIsNotBelieved(t *testing.T) {
 			if !running {
 				s.deposed.Store(true)
 				var behind int64
-				o := VerifyOptions{Each: func(c Comparison) { behind += c.Behind }}
+				o := comparing.VerifyOptions{Each: func(c comparing.Comparison) { behind += c.Behind }}
 				s.brokers[1].setHook(func(kmsg.Request, func() (kmsg.Response, error)) (kmsg.Response, error) { return nil, io.EOF })
-				contains(t, Verify(ctx, s.cluster(), target.cluster(), o), "b:1 has not confirmed the leaders")
+				contains(t, comparing.Verify(ctx, s.cluster(), target.cluster(), o), "b:1 has not confirmed the leaders")
 				s.brokers[1].setHook(nil)
-				must.Succeed(t, Verify(ctx, s.cluster(), target.cluster(), o))
+				must.Succeed(t, comparing.Verify(ctx, s.cluster(), target.cluster(), o))
 				same(t, "the offsets that are not copied", behind, int64(1))
-				promotion, err := NewPromotion(ctx, s.cluster(), target.cluster(), Choice{})
+				promotion, err := switching.NewPromotion(ctx, s.cluster(), target.cluster(), mirror.Choice{})
 				must.Succeed(t, err)
 				_, err = promotion.Run(ctx)
 				must.Succeed(t, err)

@@ -1,4 +1,4 @@
-package mirror
+package mirror_test
 
 import (
 	"errors"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/mirror"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/seeds"
@@ -154,7 +155,7 @@ func (h *operatorHistory) deleteInTarget(topic string) {
 }
 
 func (h *operatorHistory) changeRights() {
-	if len(h.moved) > 0 && len(h.granted) > 0 && len(without([]string{h.granted[0], "User:" + h.granted[0]}, h.to.rights())) == 0 {
+	if len(h.moved) > 0 && len(h.granted) > 0 && len(mirror.Without([]string{h.granted[0], "User:" + h.granted[0]}, h.to.rights())) == 0 {
 		time.Sleep(time.Millisecond) // a pass that has just added them ends
 		h.to.revoke(h.granted[0], "*")
 		h.revoked, h.granted = append(h.revoked, h.granted[0]), h.granted[1:]
@@ -196,14 +197,15 @@ func (h *operatorHistory) step() {
 func (h *operatorHistory) uncopiedOffsets() map[string]int64 {
 	ctx, offsets := h.t.Context(), map[string]int64{}
 	present, presentErr := h.to.admin.FetchOffsets(ctx, "g")
-	l, linkErr := openLink(ctx, nil, h.to.cluster())
+	l, linkErr := mirror.OpenLink(ctx, nil, h.to.cluster())
 	must.Succeed(h.t, errors.Join(presentErr, linkErr))
-	target, err := l.target.survey(ctx)
+	target, err := l.Target.Survey(ctx)
 	must.Succeed(h.t, err)
-	must.Succeed(h.t, l.state.read(ctx, func(t *table) {
+	must.Succeed(h.t, l.State.Read(ctx, func(t *mirror.Table) {
 		for _, topic := range operatedTopics {
 			if _, set := present.Lookup(topic, 0); !set {
-				offsets[topic] = min(h.offsetIn(h.from, topic), get[ending](t, endingKey(target.described[topic].ID)).of(0))
+				offsets[topic] = min(h.offsetIn(h.from, topic),
+					mirror.Get[mirror.Ending](t, mirror.EndingKey(target.Described[topic].ID)).Of(0))
 			}
 		}
 	}))
@@ -219,7 +221,7 @@ func (h *operatorHistory) turnAround() {
 		h.changeRights()
 	}
 	for _, user := range h.revoked {
-		same(h.t, "SAFETY: the revoked rights", len(without([]string{user, "User:" + user}, h.to.rights())), 2)
+		same(h.t, "SAFETY: the revoked rights", len(mirror.Without([]string{user, "User:" + user}, h.to.rights())), 2)
 		h.from.revoke(user, "*")
 	}
 	h.kill()
@@ -228,7 +230,8 @@ func (h *operatorHistory) turnAround() {
 	for _, topic := range operatedTopics {
 		kept := valuesIn(h.to, topic)
 		late, replaced := exported[topic]
-		same(h.t, "SAFETY: the acknowledged records that were not exported", sorted(kept), sorted(without(h.acknowledged[topic], late)))
+		same(h.t, "SAFETY: the acknowledged records that were not exported", mirror.Sorted(kept),
+			mirror.Sorted(mirror.Without(h.acknowledged[topic], late)))
 		if offset, uncopied := rescued[topic]; uncopied && replaced {
 			h.offsets[topic] = offset
 		}

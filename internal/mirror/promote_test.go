@@ -1,4 +1,4 @@
-package mirror
+package mirror_test
 
 import (
 	"bytes"
@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/guardtest"
@@ -54,7 +56,7 @@ func TestAPromotionCopiesTheRestItself(t *testing.T) {
 		p.from.grow("t")
 		p.from.CreateTopic("new", 1)
 		p.from.commit("g", 1)
-		same(t, "the result", p.promote(), PromotionResult{Topics: 2, Groups: 1})
+		same(t, "the result", p.promote(), switching.PromotionResult{Topics: 2, Groups: 1})
 		p.wantEqual()
 		same(t, "the group's offset", p.to.committed("g").At, int64(1))
 		must.Succeed(t, p.to.tryWrite())
@@ -64,10 +66,11 @@ func TestAPromotionCopiesTheRestItself(t *testing.T) {
 		}
 		p.from.CreateTopic("late", 1)
 		produce(t, p.from.client, "late", 0, "a=1")
-		same(t, "the late offsets", p.promote().Late, []Late{{client.TopicPartition{Topic: "late"}, 0, 1}})
+		same(t, "the late offsets", p.promote().Late, []switching.Late{{TopicPartition: client.TopicPartition{Topic: "late"}, From: 0,
+			To: 1}})
 		p.from.write("a=late")
 		p.start()
-		same(t, "the late offsets", p.promote().Late, []Late{{client.TopicPartition{Topic: "t"}, 2, 3}})
+		same(t, "the late offsets", p.promote().Late, []switching.Late{{TopicPartition: client.TopicPartition{Topic: "t"}, From: 2, To: 3}})
 		contains(t, p.verify(), "opened at offset 2")
 		same(t, "the records", p.to.values(), "1 2 try")
 	})
@@ -137,18 +140,18 @@ func TestASuspendedMirrorCannotChangeAPromotedTopic(t *testing.T) {
 		p.from.write("a=1", "a=2")
 		p.from.commit("g", 2)
 		p.start()
-		target, ctx := p.mirror.c.target, t.Context()
-		before, err := target.survey(ctx)
+		target, ctx := p.link().Target, t.Context()
+		before, err := target.Survey(ctx)
 		must.Succeed(t, err)
-		writes, err := target.logEnds(ctx, before.View, private.Mirroring, []string{"t"})
+		writes, err := target.LogEnds(ctx, before.View, private.Mirroring, []string{"t"})
 		must.Succeed(t, err)
 		p.promote()
 
-		contains(t, target.storeMirrors(ctx, []private.BackupTopic{before.described["t"]}), "Another command")
+		contains(t, target.StoreMirrors(ctx, []private.BackupTopic{before.Described["t"]}), "Another command")
 		old := transfer.Group{Name: "g", Offsets: []transfer.GroupOffset{{Topic: "t", Offset: 1}}}
 		contains(t, target.SetOffsets(ctx, old, private.Mirroring), "FENCED")
 		writes[0].Start = 1
-		contains(t, target.Send(ctx, target.limit, writes), "FENCED")
+		contains(t, target.Send(ctx, target.Limit, writes), "FENCED")
 		same(t, "the records and the group's offset", []any{p.to.values(), p.to.committed("g").At}, []any{"1 2", int64(2)})
 	})
 }
@@ -194,7 +197,8 @@ func TestAPromotionEndsWhenAnotherCommandOpensItsTopics(t *testing.T) {
 		produce(t, p.from.begin("x"), "t", 0, "a=1")
 		p.start()
 		time.AfterFunc(3*time.Second, func() { p.to.failOver() })
-		same(t, "the offsets that the source can still commit", p.promote().Late, []Late{{client.TopicPartition{Topic: "t"}, 0, 1}})
+		same(t, "the offsets that the source can still commit", p.promote().Late,
+			[]switching.Late{{TopicPartition: client.TopicPartition{Topic: "t"}, From: 0, To: 1}})
 	})
 }
 
@@ -206,7 +210,7 @@ func TestAPromotionNamesWhatHasExpiredInTheCopy(t *testing.T) {
 		p.kill()
 		p.from.configure("retention.ms", new("-1"))
 		time.Sleep(time.Minute)
-		plan, err := NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), Choice{})
+		plan, err := switching.NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), mirror.Choice{})
 		must.Succeed(t, err)
 		contains(t, plan.Warnings, "t-0 (offsets 0 to 1)")
 	})
@@ -228,7 +232,7 @@ func TestABrokerWithOldMetadataHoldsUpNoFailover(t *testing.T) {
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		f, err := NewFailover(ctx, transfer.NewCluster(stale, p.to.Addrs()), nil)
+		f, err := switching.NewFailover(ctx, transfer.NewCluster(stale, p.to.Addrs()), nil)
 		must.Succeed(t, err)
 		_, err = f.Run(ctx)
 		must.Succeed(t, errors.Join(err, p.to.tryWrite()))
@@ -238,7 +242,7 @@ func TestABrokerWithOldMetadataHoldsUpNoFailover(t *testing.T) {
 func TestTheLagGrowsDuringAnAbandonedPromotion(t *testing.T) {
 	withPair(t, quire, func(t *testing.T, p *pair) {
 		p.start()
-		_, err := p.mirror.c.target.setStates(t.Context(), []string{"t"}, private.Promoting, private.Mirroring)
+		_, err := p.link().Target.SetStates(t.Context(), []string{"t"}, private.Promoting, private.Mirroring)
 		must.Succeed(t, err)
 		time.Sleep(time.Minute)
 		same(t, "the lag in minutes", math.Round(*p.status().LagSeconds/60), 1.0)
@@ -275,7 +279,7 @@ func TestAPromotionAfterAFailoverNamesWhatItDoesNotMove(t *testing.T) {
 		p.to.commit("reset", 0)
 		p.from.commit("overtaken", 2)
 		p.to.commit("overtaken", 4)
-		same(t, "the result while nothing is missing", p.promote(), PromotionResult{})
+		same(t, "the result while nothing is missing", p.promote(), switching.PromotionResult{})
 		p.from.commit("advanced", 3)
 		p.from.commit("rewound", 0)
 		p.from.commit("new", 2)
@@ -283,15 +287,15 @@ func TestAPromotionAfterAFailoverNamesWhatItDoesNotMove(t *testing.T) {
 		if p.from.kind != quire {
 			return
 		}
-		plan, err := NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), Choice{})
+		plan, err := switching.NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), mirror.Choice{})
 		must.Succeed(t, err)
 		contains(t, plan.Warnings, "still accepts writes to them: t. If that was a rehearsal")
 		contains(t, plan.CanReverse(), "quire mirror reserve --delete")
 
 		must.Succeed(t, p.endRehearsal())
 		settle()
-		same(t, "the result after the rehearsal's end", p.promote(), PromotionResult{Topics: 1, Groups: 6})
-		plan, err = NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), Choice{})
+		same(t, "the result after the rehearsal's end", p.promote(), switching.PromotionResult{Topics: 1, Groups: 6})
+		plan, err = switching.NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), mirror.Choice{})
 		must.Succeed(t, err)
 		must.Succeed(t, plan.CanReverse())
 		same(t, "the warnings of a repeated promotion", plan.Warnings, []string(nil))

@@ -1,4 +1,4 @@
-package mirror
+package mirror_test
 
 import (
 	"context"
@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -32,10 +34,10 @@ func (e exports) store(topic string, records iter.Seq2[*kgo.Record, error]) (str
 	return topic, nil
 }
 
-func (p *pair) reverseAs(pr *process, export Exporter) error {
+func (p *pair) reverseAs(pr *process, export switching.Exporter) error {
 	ctx, cancel := context.WithTimeout(p.t.Context(), 15*time.Second)
 	defer cancel()
-	r, err := NewReversal(ctx, pr.to(p.to), pr.to(p.from), Choice{})
+	r, err := switching.NewReversal(ctx, pr.to(p.to), pr.to(p.from), mirror.Choice{})
 	if err == nil {
 		_, err = r.Run(ctx, export)
 	}
@@ -60,7 +62,7 @@ func TestARoundTripCopiesNoRecordAgain(t *testing.T) {
 			produce(t, writer, "t", 0, fmt.Sprint("a=", trip))
 			p.from.end(writer, kgo.TryCommit)
 			p.from.commit("g", 2*trip+2)
-			same(t, "the late records", p.promote().Late, []Late(nil))
+			same(t, "the late records", p.promote().Late, []switching.Late(nil))
 			p.to.commit("g", 1)
 			contains(t, newPair(p.to, p.from).reverseAs(newProcess(math.MaxInt64), nil), "--from is the new main cluster")
 			p, _ = p.reverse()
@@ -132,7 +134,7 @@ func TestRecordsThatReplacedCopiedOnesAreLate(t *testing.T) {
 		p.from.reconnect()
 		p.from.write("a=other")
 		p.to.failOver()
-		same(t, "the late offsets", p.promote().Late, []Late{{client.TopicPartition{Topic: "t"}, 1, 2}})
+		same(t, "the late offsets", p.promote().Late, []switching.Late{{TopicPartition: client.TopicPartition{Topic: "t"}, From: 1, To: 2}})
 		_, exported := p.reverse()
 		same(t, "the export", exported, exports{"t": {"other"}})
 	})
@@ -195,9 +197,9 @@ func TestRecordsThatTheSuccessorDeletesSoonerAreExported(t *testing.T) {
 
 func TestAReversalNamesATopicThatItLeavesOpen(t *testing.T) {
 	withPair(t, quire, func(t *testing.T, p *pair) {
-		plan := func() *Reversal {
+		plan := func() *switching.Reversal {
 			pr := newProcess(math.MaxInt64)
-			r, err := NewReversal(t.Context(), pr.to(p.to), pr.to(p.from), Choice{})
+			r, err := switching.NewReversal(t.Context(), pr.to(p.to), pr.to(p.from), mirror.Choice{})
 			must.Succeed(t, err)
 			return r
 		}

@@ -1,4 +1,4 @@
-package mirror
+package mirror_test
 
 import (
 	"strings"
@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/mirror"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/transfer"
 )
@@ -24,9 +25,9 @@ func withSecurePair(t *testing.T, test func(*testing.T, *pair)) {
 
 // versionOf returns a text that changes with a user's password.
 func (p *place) versionOf(user string) string {
-	s, err := openTarget(p.t.Context(), p.cluster())
+	s, err := mirror.OpenTarget(p.t.Context(), p.cluster())
 	must.Succeed(p.t, err)
-	versions, _, err := s.credentials(p.t.Context())
+	versions, _, err := s.Credentials(p.t.Context())
 	must.Succeed(p.t, err)
 	return versions[transfer.Credential{User: user, Mechanism: int8(kadm.ScramSha256)}]
 }
@@ -72,7 +73,7 @@ func TestNoRightIsRemovedWithoutACompleteAnswer(t *testing.T) {
 				}
 				return send()
 			})
-			time.Sleep(2 * grantKeptFor)
+			time.Sleep(2 * mirror.GrantKeptFor)
 			same(t, "the rights after "+code.Message, p.to.rights(), []string{"User:ann", "ann"})
 		}
 		p.from.setHook(nil)
@@ -147,10 +148,10 @@ func TestRightsThatAnOlderReleaseHasCopiedAreRemoved(t *testing.T) {
 		p.from.grant("ann", "t")
 		p.start()
 		p.kill()
-		p.changeState(func(t *table) {
-			for key := range t.values {
-				if strings.HasPrefix(key, grantPrefix) {
-					t.set(key, nil)
+		p.changeState(func(t *mirror.Table) {
+			for key := range t.Values {
+				if strings.HasPrefix(key, mirror.GrantPrefix) {
+					t.Set(key, nil)
 				}
 			}
 		})

@@ -1,4 +1,4 @@
-package mirror
+package mirror_test
 
 import (
 	"context"
@@ -16,6 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/copying"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/testing/seeds"
@@ -154,7 +157,7 @@ func (h *roundTripHistory) catchUp() {
 func (h *roundTripHistory) promote(p *pair) {
 	h.command("a promotion", 150, func(_ context.Context, pr *process) error {
 		result, err := p.promoteAs(pr)
-		same(h.t, "the late records", result.Late, []Late(nil))
+		same(h.t, "the late records", result.Late, []switching.Late(nil))
 		return err
 	})
 }
@@ -194,9 +197,9 @@ func (h *roundTripHistory) rehearse() {
 	h.work(h.main, &h.want, 4)
 	h.command("the end of a rehearsal", 60, func(ctx context.Context, pr *process) error { return h.out.endRehearsalAs(ctx, pr) })
 	h.reached["a rehearsal"] = true
-	status, err := ReadStatus(h.t.Context(), nil, h.main.cluster())
+	status, err := mirror.ReadStatus(h.t.Context(), nil, h.main.cluster())
 	must.Succeed(h.t, err)
-	reserved := slices.ContainsFunc(status.Topics, func(t TopicStatus) bool { return t.State == Reserved })
+	reserved := slices.ContainsFunc(status.Topics, func(t mirror.TopicStatus) bool { return t.State == mirror.Reserved })
 	same(h.t, "SAFETY: whether the other mirror has reserved a name in the main cluster", reserved, false)
 }
 
@@ -236,7 +239,7 @@ func (h *roundTripHistory) loseOldRecords() {
 
 // alignRetention does what a promotion into the home cluster demands.
 func (h *roundTripHistory) alignRetention() {
-	_, err := NewPromotion(h.t.Context(), h.standby.cluster(), h.main.cluster(), Choice{})
+	_, err := switching.NewPromotion(h.t.Context(), h.standby.cluster(), h.main.cluster(), mirror.Choice{})
 	if err != nil {
 		contains(h.t, err, "would delete records that the source keeps by these configs: retention.ms=")
 		h.standby.configure("retention.ms", new(h.want.configs["t"]["retention.ms"]))
@@ -256,9 +259,9 @@ func newModel() model {
 // check compares the main cluster with the model. keeps I13
 func (h *roundTripHistory) check() {
 	t, at := h.t, h.main
-	same(t, "SAFETY: the records", slices.Sorted(slices.Values(valuesIn(at, "t"))), sorted(h.want.values))
+	same(t, "SAFETY: the records", slices.Sorted(slices.Values(valuesIn(at, "t"))), mirror.Sorted(h.want.values))
 	same(t, "SAFETY: the old records", valuesIn(at, "archive"), h.want.archived)
-	same(t, "SAFETY: the erased records in the standby", len(without(valuesIn(h.standby, "archive"), h.want.archived)), 0)
+	same(t, "SAFETY: the erased records in the standby", len(mirror.Without(valuesIn(h.standby, "archive"), h.want.archived)), 0)
 	newest := map[string]string{}
 	for _, r := range at.read("c")[0].Records {
 		newest[r.Key] = r.Value
@@ -269,7 +272,7 @@ func (h *roundTripHistory) check() {
 	}))
 	must.Succeed(t, h.standby.cluster().ReadConfigs(t.Context(), trippedTopics, func(name string, c transfer.TopicConfigs) {
 		for key, value := range h.want.configs[name] {
-			if overridden := h.out.options.Retention != nil && strings.HasPrefix(key, "retention."); isCopied(key) && !overridden {
+			if overridden := h.out.options.Retention != nil && strings.HasPrefix(key, "retention."); copying.IsCopied(key) && !overridden {
 				same(t, "SAFETY: the standby's "+key+" of "+name, c.Own[key], value)
 			}
 		}
@@ -289,8 +292,8 @@ func (h *roundTripHistory) check() {
 	for _, user := range h.want.users {
 		rights = append(rights, user, "User:"+user)
 	}
-	same(t, "SAFETY: the rights", at.rights(), sorted(rights))
-	same(t, "SAFETY: the standby's rights", h.standby.rights(), sorted(rights))
+	same(t, "SAFETY: the rights", at.rights(), mirror.Sorted(rights))
+	same(t, "SAFETY: the standby's rights", h.standby.rights(), mirror.Sorted(rights))
 }
 
 // keeps I13, I14, I16, I17, I18

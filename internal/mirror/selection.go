@@ -31,23 +31,23 @@ type Selection struct {
 
 // Check fails if a pattern is invalid.
 func (s Selection) Check() error {
-	_, err := s.compile()
+	_, err := s.Compile()
 	return err
 }
 
-// ownRetention reports whether the copies can expire records that the source keeps.
-func (s Selection) ownRetention() bool { return s.RetentionMs != 0 || s.NoConfigs }
+// OwnRetention reports whether the copies can expire records that the source keeps.
+func (s Selection) OwnRetention() bool { return s.RetentionMs != 0 || s.NoConfigs }
 
-// retentionConfigs returns the configs that RetentionMs gives to a copy.
-func (s Selection) retentionConfigs(topic string) map[string]string {
+// RetentionConfigs returns the configs that RetentionMs gives to a copy.
+func (s Selection) RetentionConfigs(topic string) map[string]string {
 	if s.RetentionMs == 0 || topic == metadata.SchemasTopic {
 		return nil
 	}
 	return map[string]string{"retention.ms": strconv.FormatInt(s.RetentionMs, 10), "retention.bytes": "-1"}
 }
 
-// without returns a selection that leaves out more topics.
-func (s Selection) without(patterns []string) Selection {
+// Without returns a selection that leaves out more topics.
+func (s Selection) Without(patterns []string) Selection {
 	s.ExcludedTopics = slices.Concat(s.ExcludedTopics, patterns)
 	return s
 }
@@ -55,36 +55,36 @@ func (s Selection) without(patterns []string) Selection {
 // A Choice is the topics of one command: the named ones, or else all but those that match a pattern.
 type Choice struct{ Topics, ExcludedTopics []string }
 
-func (c Choice) all() bool { return len(c.Topics) == 0 }
+func (c Choice) All() bool { return len(c.Topics) == 0 }
 
-// A selector is a Selection whose patterns are compiled.
-type selector struct {
+// A Selector is a Selection whose patterns are compiled.
+type Selector struct {
 	Selection
-	topic, group func(name string) bool
+	Topic, Group func(name string) bool
 }
 
-func (s selector) leavesOut(topic string) bool { return !s.topic(topic) }
+func (s Selector) LeavesOut(topic string) bool { return !s.Topic(topic) }
 
-func (s Selection) compile() (selector, error) {
-	topic, topicErr := matcher(s.Topics, s.ExcludedTopics)
-	group, groupErr := matcher(s.Groups, s.ExcludedGroups)
-	return selector{
+func (s Selection) Compile() (Selector, error) {
+	topic, topicErr := Matcher(s.Topics, s.ExcludedTopics)
+	group, groupErr := Matcher(s.Groups, s.ExcludedGroups)
+	return Selector{
 		Selection: s,
-		topic:     func(name string) bool { return topic(name) && !transfer.IsInternal(name) },
-		group:     func(name string) bool { return group(name) && !s.NoGroups },
+		Topic:     func(name string) bool { return topic(name) && !transfer.IsInternal(name) },
+		Group:     func(name string) bool { return group(name) && !s.NoGroups },
 	}, errors.Join(topicErr, groupErr)
 }
 
-func matcher(included, excluded []string) (func(string) bool, error) {
-	in, inErr := compilePatterns(included)
-	out, outErr := compilePatterns(excluded)
+func Matcher(included, excluded []string) (func(string) bool, error) {
+	in, inErr := CompilePatterns(included)
+	out, outErr := CompilePatterns(excluded)
 	return func(name string) bool {
 		matches := func(r *regexp.Regexp) bool { return r.MatchString(name) }
 		return (len(in) == 0 || slices.ContainsFunc(in, matches)) && !slices.ContainsFunc(out, matches)
 	}, errors.Join(inErr, outErr)
 }
 
-func compilePatterns(patterns []string) (all []*regexp.Regexp, _ error) {
+func CompilePatterns(patterns []string) (all []*regexp.Regexp, _ error) {
 	for _, pattern := range patterns {
 		_, err := regexp.Compile(pattern)
 		whole, wholeErr := regexp.Compile(`^(?s:` + pattern + `)$`)
@@ -96,7 +96,7 @@ func compilePatterns(patterns []string) (all []*regexp.Regexp, _ error) {
 	return all, nil
 }
 
-// plainNames returns the patterns that look like the name of one topic or group.
-func plainNames(patterns []string) []string {
+// PlainNames returns the patterns that look like the name of one topic or group.
+func PlainNames(patterns []string) []string {
 	return slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool { return strings.ContainsAny(pattern, `\+*?()|[]{}^$`) })
 }

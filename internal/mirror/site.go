@@ -21,134 +21,137 @@ import (
 	"github.com/quire-log/quire/internal/transfer"
 )
 
-// quickTimeout bounds a small request, so that a broker that hangs is soon passed over.
-const quickTimeout = 5 * time.Second
+// QuickTimeout bounds a small request, so that a broker that hangs is soon passed over.
+const QuickTimeout = 5 * time.Second
 
-// A site is the source or the target.
-type site struct {
+// FetchBytes is the size of a fetch from a local cluster.
+const FetchBytes = 2 << 20
+
+// A Site is the source or the target.
+type Site struct {
 	*transfer.Cluster                   // for requests that may take long
-	quick             *transfer.Cluster // for the others
-	role              string
-	id                string
+	Quick             *transfer.Cluster // for the others
+	Side              string
+	ID                string
 
-	quire   bool  // its brokers answer Quire's own requests
-	denial  error // why they do not, although they run Quire
-	brokers int   // the registered ones; 0 unless all live ones know read-only topics
-	limit   transfer.RequestLimit
+	Quire   bool  // its brokers answer Quire's own requests
+	Denial  error // why they do not, although they run Quire
+	Brokers int   // the registered ones; 0 unless all live ones know read-only topics
+	Limit   transfer.RequestLimit
 
 	// These are set before any goroutine starts.
-	watched   bool // a task asks its other brokers in turn, so a survey need not wait for all
+	Watched   bool // a task asks its other brokers in turn, so a survey need not wait for all
 	noConfigs bool // see Selection
 
-	addresses    atomic.Pointer[[]string] // of the brokers in the last view
-	outOfService atomic.Pointer[[]int32]  // see findNewest
+	Addresses    atomic.Pointer[[]string] // of the brokers in the last view
+	outOfService atomic.Pointer[[]int32]  // see FindNewest
 }
 
 // openSite finds out what a cluster can do.
-func openSite(ctx context.Context, c *transfer.Cluster, role string) (*site, error) {
-	s := &site{Cluster: c, quick: transfer.NewCluster(c.Pool, c.Seeds), role: role}
-	s.quick.Timeout = quickTimeout
-	return s, s.blame(c.Retry(ctx, nil, func() error { return s.inspect(ctx) }))
+func openSite(ctx context.Context, c *transfer.Cluster, role string) (*Site, error) {
+	s := &Site{Cluster: c, Quick: transfer.NewCluster(c.Pool, c.Seeds), Side: role}
+	s.Quick.Timeout = QuickTimeout
+	return s, s.Blame(c.Retry(ctx, nil, func() error { return s.inspect(ctx) }))
 }
 
-func openTarget(ctx context.Context, c *transfer.Cluster) (*site, error) {
+func OpenTarget(ctx context.Context, c *transfer.Cluster) (*Site, error) {
 	s, err := openSite(ctx, c, "target")
 	switch {
-	case err != nil || s.denial != nil:
-		return nil, cmp.Or(err, s.blame(s.denial))
-	case s.brokers == 0:
+	case err != nil || s.Denial != nil:
+		return nil, cmp.Or(err, s.Blame(s.Denial))
+	case s.Brokers == 0:
 		return nil, errors.New("the cluster of --bootstrap-server runs Apache Kafka or an older Quire: " +
 			"the target of a mirror needs this release on every node")
 	}
 	return s, nil
 }
 
-func (s *site) inspect(ctx context.Context) error {
-	v, err := s.quick.View(ctx)
+func (s *Site) inspect(ctx context.Context) error {
+	v, err := s.Quick.View(ctx)
 	if err != nil {
 		return err
 	}
-	s.id = v.ClusterID
-	s.addresses.Store(new(v.Addresses()))
+	s.ID = v.ClusterID
+	s.Addresses.Store(new(v.Addresses()))
 	s.outOfService.Store(new([]int32))
-	unsupported, err := s.quick.FindUnsupportedBroker(ctx, v)
+	unsupported, err := s.Quick.FindUnsupportedBroker(ctx, v)
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		s.denial = err
+		s.Denial = err
 		return nil
 	}
 	if err != nil || unsupported != "" {
 		return err
 	}
-	s.quire, s.brokers = true, math.MaxInt
+	s.Quire, s.Brokers = true, math.MaxInt
 	for _, address := range v.Addresses() {
-		resp, err := s.quick.AskPrivate(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
+		resp, err := s.Quick.AskPrivate(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
 		if err != nil {
 			return err
 		}
-		s.brokers = min(s.brokers, resp.Brokers)
+		s.Brokers = min(s.Brokers, resp.Brokers)
 	}
-	s.limit, err = s.quick.RequestLimit(ctx, v)
+	s.Limit, err = s.Quick.RequestLimit(ctx, v)
 	return err
 }
 
-// blame says in which cluster an error has occurred.
-func (s *site) blame(err error) error {
+// Blame says in which cluster an error has occurred.
+func (s *Site) Blame(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("the %s: %w", s.role, err)
+	return fmt.Errorf("the %s: %w", s.Side, err)
 }
 
-// A survey is the topics of a site at one time.
-type survey struct {
+// A Survey is the topics of a site at one time.
+type Survey struct {
 	*client.View
-	described map[string]private.BackupTopic // empty unless the site runs Quire
-	kept      map[string]private.Mirror      // the names that are reserved or handed over; nil unless the site stores them
+	Described map[string]private.BackupTopic // empty unless the site runs Quire
+	Kept      map[string]private.Mirror      // the names that are reserved or handed over; nil unless the site stores them
 }
 
-// view returns the metadata of some topics, or of all. It leaves out the brokers that are out of service.
-func (s *site) view(ctx context.Context, topics ...string) (*client.View, error) {
-	v, err := s.quick.AnyBroker().View(ctx, topics...)
+// LiveView returns the metadata of some topics, or of all. It leaves out the brokers that are out of service.
+func (s *Site) LiveView(ctx context.Context, topics ...string) (*client.View, error) {
+	v, err := s.Quick.AnyBroker().View(ctx, topics...)
 	if err == nil {
 		maps.DeleteFunc(v.Brokers, func(id int32, _ string) bool { return slices.Contains(*s.outOfService.Load(), id) })
 	}
 	switch {
 	case err != nil:
-		return nil, s.blame(transfer.RequestError(err, "reading the metadata"))
+		return nil, s.Blame(transfer.RequestError(err, "reading the metadata"))
 	case len(v.Brokers) == 0:
-		return nil, client.Transientf("the %s has no live broker", s.role)
-	case v.ClusterID != s.id:
-		return nil, fmt.Errorf("the %s was cluster %s, and its address now leads to cluster %s", s.role, s.id, v.ClusterID)
+		return nil, client.Transientf("the %s has no live broker", s.Side)
+	case v.ClusterID != s.ID:
+		return nil, fmt.Errorf("the %s was cluster %s, and its address now leads to cluster %s", s.Side, s.ID, v.ClusterID)
 	}
-	s.quick.Remember(v)
+	s.Quick.Remember(v)
 	s.Remember(v)
-	s.addresses.Store(new(v.Addresses()))
+	s.Addresses.Store(new(v.Addresses()))
 	return v, nil
 }
 
-func (s *site) survey(ctx context.Context) (survey, error) {
-	s.findNewest(ctx)
-	v, err := s.view(ctx)
-	if err == nil && s.brokers == 0 && !s.watched {
+func (s *Site) Survey(ctx context.Context) (Survey, error) {
+	s.FindNewest(ctx)
+	v, err := s.LiveView(ctx)
+	if err == nil && s.Brokers == 0 && !s.Watched {
 		v, err = s.askAllBrokers(ctx, v)
 	}
-	if err != nil || !s.quire {
-		return survey{View: v}, err
+	if err != nil || !s.Quire {
+		return Survey{View: v}, err
 	}
-	resp, err := s.quick.AskPrivate(ctx, transfer.AnyAddress, private.BackupRequest{Op: private.BackupDescribe})
+	resp, err := s.Quick.AskPrivate(ctx, transfer.AnyAddress, private.BackupRequest{Op: private.BackupDescribe})
 	if err != nil {
-		return survey{View: v}, s.blame(err)
+		return Survey{View: v}, s.Blame(err)
 	}
 	described := map[string]private.BackupTopic{}
 	for _, t := range resp.Topics {
 		described[t.Name] = t
 	}
-	return survey{v, described, resp.Names}, nil
+	return Survey{v, described, resp.Names}, nil
 }
 
-// names returns the sorted names of the topics whose state is wanted.
-func (s survey) names(wanted func(private.MirrorState) bool) (names []string) {
-	for name, t := range s.described {
+// Names returns the sorted names of the topics whose state is wanted.
+func (s Survey) Names(wanted func(private.MirrorState) bool) (names []string) {
+	for name, t := range s.Described {
 		if name != metadata.MirrorTopic && wanted(t.Mirror.State) {
 			names = append(names, name)
 		}
@@ -157,8 +160,8 @@ func (s survey) names(wanted func(private.MirrorState) bool) (names []string) {
 	return names
 }
 
-// partitionsOf returns the partitions of a topic, which need not exist.
-func partitionsOf(v *client.View, topic string) (all []client.TopicPartition) {
+// PartitionsOf returns the partitions of a topic, which need not exist.
+func PartitionsOf(v *client.View, topic string) (all []client.TopicPartition) {
 	if t := v.Topics[topic]; t != nil {
 		for n := range t.Partitions {
 			all = append(all, client.TopicPartition{Topic: topic, Partition: int32(n)})
@@ -167,10 +170,10 @@ func partitionsOf(v *client.View, topic string) (all []client.TopicPartition) {
 	return all
 }
 
-// logsOf returns all partitions of some topics, or a transient error.
-func logsOf(v *client.View, topics ...string) (logs []transfer.Log, _ error) {
+// LogsOf returns all partitions of some topics, or a transient error.
+func LogsOf(v *client.View, topics ...string) (logs []transfer.Log, _ error) {
 	for _, topic := range topics {
-		partitions := partitionsOf(v, topic)
+		partitions := PartitionsOf(v, topic)
 		if len(partitions) == 0 {
 			return nil, client.Transientf("topic %s does not exist, or the client lacks Describe on it", topic)
 		}
@@ -185,18 +188,18 @@ func logsOf(v *client.View, topics ...string) (logs []transfer.Log, _ error) {
 	return logs, nil
 }
 
-// offsets returns an offset for each partition of some topics.
-func (s *site) offsets(ctx context.Context, v *client.View, b client.Bound, topics ...string) (transfer.Offsets, error) {
-	logs, err := logsOf(v, topics...)
+// Offsets returns an offset for each partition of some topics.
+func (s *Site) Offsets(ctx context.Context, v *client.View, b client.Bound, topics ...string) (transfer.Offsets, error) {
+	logs, err := LogsOf(v, topics...)
 	if err != nil {
-		return nil, s.blame(err)
+		return nil, s.Blame(err)
 	}
-	offsets, err := s.quick.ListOffsets(ctx, logs, b)
-	return offsets, s.blame(err)
+	offsets, err := s.Quick.ListOffsets(ctx, logs, b)
+	return offsets, s.Blame(err)
 }
 
-// readConfigs gives each topic no configs if the site is not asked for them.
-func (s *site) readConfigs(ctx context.Context, names []string, each func(string, transfer.TopicConfigs)) error {
+// ReadChosenConfigs gives each topic no configs if the site is not asked for them.
+func (s *Site) ReadChosenConfigs(ctx context.Context, names []string, each func(string, transfer.TopicConfigs)) error {
 	if !s.noConfigs {
 		return s.ReadConfigs(ctx, names, each)
 	}
@@ -206,15 +209,35 @@ func (s *site) readConfigs(ctx context.Context, names []string, each func(string
 	return nil
 }
 
-// idText returns a topic id as private.Mirror has it.
-func idText(id [16]byte) string {
+// IDText returns a topic id as private.Mirror has it.
+func IDText(id [16]byte) string {
 	if id == [16]byte{} {
 		return ""
 	}
 	return kmeta.UUID(id).String()
 }
 
-// isSourceOf reports whether a topic, which may be nil, is the one that a copy was made from, as far as ids can tell.
-func isSourceOf(t *kmsg.MetadataResponseTopic, m private.Mirror) bool {
-	return t != nil && (m.TopicID == "" || idText(t.TopicID) == "" || idText(t.TopicID) == m.TopicID)
+// IsSourceOf reports whether a topic, which may be nil, is the one that a copy was made from, as far as ids can tell.
+func IsSourceOf(t *kmsg.MetadataResponseTopic, m private.Mirror) bool {
+	return t != nil && (m.TopicID == "" || IDText(t.TopicID) == "" || IDText(t.TopicID) == m.TopicID)
+}
+
+func Signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// LogEnds asks the leaders for the ends of their logs, committed or not. Each answer proves that the leader has the given state.
+func (s *Site) LogEnds(ctx context.Context, v *client.View, state private.MirrorState, topics []string) ([]transfer.Write, error) {
+	logs, err := LogsOf(v, topics...)
+	if err != nil {
+		return nil, s.Blame(err)
+	}
+	writes := make([]transfer.Write, len(logs))
+	for i, log := range logs {
+		writes[i].To = &transfer.Sink{Log: log, Origin: string(state)}
+	}
+	return writes, s.Blame(s.Quick.Send(ctx, s.Limit, writes))
 }

@@ -1,4 +1,4 @@
-package mirror
+package mirror_test
 
 import (
 	"encoding/binary"
@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/copying"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/testing/guardtest"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -74,7 +76,7 @@ func TestASourceThatWasTruncatedStopsItsPartition(t *testing.T) {
 			contains(t, p.tryPromote(), "truncated")
 			contains(t, p.verify(), "another record at offset 1")
 			settle()
-			p.wantState(Stopped, "partition 0: the source")
+			p.wantState(mirror.Stopped, "partition 0: the source")
 
 			p.kill()
 			p.from.write("a=more", "a=more", "a=more")
@@ -125,7 +127,7 @@ func TestTheLastBatchIsComparedAfterAFailedFetch(t *testing.T) {
 			p.from.failFetch(n)
 			p.start()
 			same(t, "the copy", p.to.values(), "1 2")
-			p.wantState(Stopped, "recreated")
+			p.wantState(mirror.Stopped, "recreated")
 		})
 	}
 }
@@ -141,14 +143,14 @@ func TestTheLastBatchIsComparedAfterThrottledFetches(t *testing.T) {
 			}
 			return send()
 		})
-		time.Sleep(2 * unwatchedMax)
+		time.Sleep(2 * copying.UnwatchedMax)
 		p.from.deleteTopic("t")
 		p.from.CreateTopic("t", 1)
 		p.from.write("a=x", "a=y", "a=z")
 		p.from.setHook(nil)
 		settle()
 		same(t, "the copy", p.to.values(), "1 2")
-		p.wantState(Stopped, "recreated")
+		p.wantState(mirror.Stopped, "recreated")
 	})
 }
 
@@ -158,7 +160,7 @@ func TestAnIdleSourceGetsFewFetchesAfterAFailedOne(t *testing.T) {
 			p.from.write("a=1")
 			fetches, began := p.from.failFetch(n), time.Now()
 			p.start()
-			if got, most := fetches.Load(), 2*int64(time.Since(began)/fetchWait); got <= n || got > most {
+			if got, most := fetches.Load(), 2*int64(time.Since(began)/copying.FetchWait); got <= n || got > most {
 				t.Fatalf("the source got %d fetches, want %d to %d", got, n+1, most)
 			}
 			p.wantEqual()
@@ -194,13 +196,13 @@ func TestADeletedOrRecreatedSourceLeavesTheCopy(t *testing.T) {
 			p.from.deleteTopic("t")
 			if !unseen {
 				settle()
-				p.wantState(Stopped, "was deleted")
+				p.wantState(mirror.Stopped, "was deleted")
 			}
 			p.from.CreateTopic("t", 1, "retention.ms=100000")
 			p.from.write("a=x", "a=y", "a=z")
 			resume()
 			settle()
-			p.wantState(Stopped, "recreated")
+			p.wantState(mirror.Stopped, "recreated")
 			same(t, "the copy", p.to.values(), "1 2")
 			same(t, "its configs", p.to.configs(), map[string]string{})
 
@@ -326,7 +328,7 @@ func TestAMissedTombstoneOrMarkerStopsItsPartition(t *testing.T) {
 				same(t, "the differences", p.verify(), "")
 				return
 			}
-			p.wantState(Stopped, "record at offset 0 that the source has deleted")
+			p.wantState(mirror.Stopped, "record at offset 0 that the source has deleted")
 			contains(t, p.verify(), "record at offset 0 that the source has deleted")
 			contains(t, p.tryPromote(), "has stopped")
 		})
@@ -396,7 +398,7 @@ func TestAnAbortedTombstoneWhoseMarkerWasMissedStopsItsPartition(t *testing.T) {
 		p.from.configure("delete.retention.ms", new("3600000"))
 		p.to.configure("delete.retention.ms", new("3600000"))
 		p.start()
-		p.wantState(Stopped, "record at offset 1")
+		p.wantState(mirror.Stopped, "record at offset 1")
 	})
 }
 

@@ -13,33 +13,33 @@ import (
 // These are the records of metadata.MirrorTopic. Their values are JSON, and their times are in ms.
 
 const (
-	runKey      = "run"
-	roleKey     = "role"
-	topicPrefix = "topic/" // the running mirror deletes these with their topic
-	groupPrefix = "group/" // and these with their group
-	// takenPrefix marks a group that reads a topic which was handed over. The mark and the group's record stay until a reservation
+	RunKey      = "run"
+	RoleKey     = "role"
+	TopicPrefix = "topic/" // the running mirror deletes these with their topic
+	GroupPrefix = "group/" // and these with their group
+	// TakenPrefix marks a group that reads a topic which was handed over. The mark and the group's record stay until a reservation
 	// or a reversal gives that topic back to the mirror. keeps I10
-	takenPrefix = "taken/"
-	// rightPrefix marks an ACL or a user that both clusters have had. The mark stays while either has it. keeps I10
-	rightPrefix = "right/"
-	// grantPrefix has the grant of such a right, or of one that the mirror is about to add. keeps I17
-	grantPrefix = "grant/"
-	// withheldPrefix marks one that this cluster had removed before a reversal. The mark stays while only the source has it. keeps I13
-	withheldPrefix = "withheld/"
+	TakenPrefix = "taken/"
+	// RightPrefix marks an ACL or a user that both clusters have had. The mark stays while either has it. keeps I10
+	RightPrefix = "right/"
+	// GrantPrefix has the grant of such a right, or of one that the mirror is about to add. keeps I17
+	GrantPrefix = "grant/"
+	// WithheldPrefix marks one that this cluster had removed before a reversal. The mark stays while only the source has it. keeps I13
+	WithheldPrefix = "withheld/"
 	// These are followed by the name of a topic, because they outlast its deletion. The running mirror deletes them with the name.
-	openingPrefix  = "opening/"
-	originalPrefix = "home/"
+	OpeningPrefix  = "opening/"
+	OriginalPrefix = "home/"
 )
 
-func progressKey(id [16]byte) string { return topicPrefix + idText(id) + "/progress" }
-func endingKey(id [16]byte) string   { return topicPrefix + idText(id) + "/ending" }
+func ProgressKey(id [16]byte) string { return TopicPrefix + IDText(id) + "/progress" }
+func EndingKey(id [16]byte) string   { return TopicPrefix + IDText(id) + "/ending" }
 
-func marksKey(id [16]byte, partition int32) string {
-	return fmt.Sprintf("%s%s/%d", topicPrefix, idText(id), partition)
+func MarksKey(id [16]byte, partition int32) string {
+	return fmt.Sprintf("%s%s/%d", TopicPrefix, IDText(id), partition)
 }
 
-// A run is the heartbeat of the process that mirrors, or did so last.
-type run struct {
+// A Run is the heartbeat of the process that mirrors, or did so last.
+type Run struct {
 	ID        string    `json:"id"`
 	Process   string    `json:"process"`
 	From      string    `json:"from"`
@@ -53,12 +53,12 @@ type run struct {
 	Whole bool `json:"whole,omitempty"`
 	// OffsetsAhead means that group offsets were set without waiting for all the records of their time.
 	OffsetsAhead bool     `json:"offsets_ahead,omitempty"`
-	GroupsCopied int64    `json:"groups_copied,omitempty"` // see copier.groupsAt
+	GroupsCopied int64    `json:"groups_copied,omitempty"` // the target has the group offsets that the source had then
 	Warnings     []string `json:"warnings,omitempty"`
 }
 
-// A progress describes a topic at the time of the run's heartbeat. That of an idle topic does not change.
-type progress struct {
+// A Progress describes a topic at the time of the run's heartbeat. That of an idle topic does not change.
+type Progress struct {
 	Run  string `json:"run"`           // the id of the run that wrote it
 	Lag  *int64 `json:"lag,omitempty"` // in offsets; nil while some partition is not known
 	Ends int64  `json:"ends"`          // the sum of the end offsets
@@ -69,8 +69,8 @@ type progress struct {
 	Begun        int    `json:"begun,omitempty"` // the number of partitions that have reached the source's log start offset
 }
 
-// marks are what must be remembered about a partition. Most have none, and so no record.
-type marks struct {
+// Marks are what must be remembered about a partition. Most have none, and so no record.
+type Marks struct {
 	// Diverged says why the source's log does not continue the copy. It ends if the source has the copy's last batch again.
 	Diverged  string `json:"diverged,omitempty"`
 	Unchecked bool   `json:"unchecked,omitempty"` // see I3
@@ -81,7 +81,7 @@ type marks struct {
 	Missed missed `json:"missed,omitzero"`
 }
 
-func (m marks) stopped() string { return cmp.Or(m.Diverged, m.Differs) }
+func (m Marks) Stopped() string { return cmp.Or(m.Diverged, m.Differs) }
 
 // missed is the last range of offsets that the source deleted before they were copied.
 type missed struct {
@@ -91,8 +91,8 @@ type missed struct {
 	Earlier int64 `json:"earlier,omitempty"` // the number of offsets in earlier ranges
 }
 
-// add returns m with a new last range, or a longer one.
-func (m missed) add(from, to int64) missed {
+// Add returns m with a new last range, or a longer one.
+func (m missed) Add(from, to int64) missed {
 	if from != m.From {
 		m.Earlier += m.To - m.From
 	}
@@ -107,41 +107,59 @@ func (m missed) String() string {
 	return text
 }
 
-// An ending has the offsets at which the copied part of each partition of a topic ends, once the topic is being opened.
-type ending []int64
+// An Ending has the offsets at which the copied part of each partition of a topic ends, once the topic is being opened.
+type Ending []int64
 
-// An opening describes a copy at the time of its promotion or failover.
-type opening struct {
+// An Opening describes a copy at the time of its promotion or failover.
+type Opening struct {
 	Created int64  `json:"created"` // that of its private.Mirror, which tells it from other topics of that name
 	Time    int64  `json:"time"`
-	Ends    ending `json:"ends"`
+	Ends    Ending `json:"ends"`
 }
 
-// openingOf returns the zero value for a topic that 0.7.0 has opened, and for a name that was handed over without a copy.
-func openingOf(t *table, name string, m private.Mirror) opening {
-	if o := get[opening](t, openingPrefix+name); o.Created == m.Created {
+// OpeningOf returns the zero value for a topic that 0.7.0 has opened, and for a name that was handed over without a copy.
+func OpeningOf(t *Table, name string, m private.Mirror) Opening {
+	if o := Get[Opening](t, OpeningPrefix+name); o.Created == m.Created {
 		return o
 	}
-	return opening{}
+	return Opening{}
 }
 
-// ownOffsets has, by partition, the source's offset that a mirror has committed last, or has left out because the group was ahead. keeps I5
-// There are two while a commit is under way: the new one, and the one before or noOffset.
-type ownOffsets map[string][]int64
+// OwnOffsets has, by partition, the source's offset that a mirror has committed last, or has left out because the group was ahead. keeps I5
+// There are two while a commit is under way: the new one, and the one before or NoOffset.
+type OwnOffsets map[string][]int64
 
-const noOffset = -1
+const NoOffset = -1
 
-// reads reports whether the group has an offset in one of some sorted topics.
-func (o ownOffsets) reads(topics []string) bool {
+// Reads reports whether the group has an offset in one of some sorted topics.
+func (o OwnOffsets) Reads(topics []string) bool {
 	for partition := range o {
-		if isPartitionOf(partition, topics) {
+		if IsPartitionOf(partition, topics) {
 			return true
 		}
 	}
 	return false
 }
 
-func isPartitionOf(partition string, sortedTopics []string) bool {
+func IsPartitionOf(partition string, sortedTopics []string) bool {
 	_, found := slices.BinarySearch(sortedTopics, partition[:max(strings.LastIndex(partition, "-"), 0)])
 	return found
 }
+
+func IsTaken(t *Table, group string) bool { return Get[bool](t, TakenPrefix+group) }
+
+// Of returns 0 for a partition that was never copied.
+func (e Ending) Of(partition int32) int64 {
+	if int(partition) < len(e) {
+		return e[partition]
+	}
+	return 0
+}
+
+const (
+	HeartbeatInterval = time.Second
+	// LeaseTime is how long a heartbeat must stand still before another process takes over.
+	LeaseTime = 3 * HeartbeatInterval
+	// AbandonedAfter is the age of a heartbeat from which on that is not waited for. It allows for clocks that differ.
+	AbandonedAfter = time.Minute
+)

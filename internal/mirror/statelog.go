@@ -26,8 +26,8 @@ var errNoStateLog = errors.New("the target has no topic " + metadata.MirrorTopic
 
 // A stateLog is a table in metadata.MirrorTopic. An append names the end that it expects, so each update has seen all earlier ones.
 type stateLog struct {
-	target *site
-	failed chan struct{} // gets a token when an append fails, as it does after the target has restarted
+	target *Site
+	Failed chan struct{} // gets a token when an append fails, as it does after the target has restarted
 	turn   chan struct{} // holds a token while the fields below are in use
 
 	sink    transfer.Sink // its End is the offset up to which values is read
@@ -35,56 +35,56 @@ type stateLog struct {
 	current bool // nothing has failed since it was read
 }
 
-func newStateLog(target *site) *stateLog {
-	return &stateLog{target: target, failed: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+func newStateLog(target *Site) *stateLog {
+	return &stateLog{target: target, Failed: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 }
 
-// A table is the content of the state log during one read or update.
-type table struct {
-	values  map[string]string
+// A Table is the content of the state log during one read or update.
+type Table struct {
+	Values  map[string]string
 	changes map[string]string // an empty value deletes
-	err     error
+	Err     error
 }
 
-// get returns the zero value for a key that is not set.
-func get[T any](t *table, key string) (value T) {
-	if text, set := t.values[key]; set {
+// Get returns the zero value for a key that is not set.
+func Get[T any](t *Table, key string) (value T) {
+	if text, set := t.Values[key]; set {
 		if err := json.Unmarshal([]byte(text), &value); err != nil {
-			t.err = fmt.Errorf("the record %q of topic %s: %w", key, metadata.MirrorTopic, err)
+			t.Err = fmt.Errorf("the record %q of topic %s: %w", key, metadata.MirrorTopic, err)
 		}
 	}
 	return value
 }
 
-// set deletes the key if the value is nil or has no fields.
-func (t *table) set(key string, value any) {
+// Set deletes the key if the value is nil or has no fields.
+func (t *Table) Set(key string, value any) {
 	encoded, err := json.Marshal(value)
-	t.err = cmp.Or(t.err, err)
+	t.Err = cmp.Or(t.Err, err)
 	text := string(encoded)
 	if text == "null" || text == "{}" {
 		text = ""
 	}
-	if text != t.values[key] {
+	if text != t.Values[key] {
 		t.changes[key] = text
 	}
 }
 
-// read calls see with the newest content, which is empty if there is no state log.
-func (l *stateLog) read(ctx context.Context, see func(*table)) error {
+// Read calls see with the newest content, which is empty if there is no state log.
+func (l *stateLog) Read(ctx context.Context, see func(*Table)) error {
 	return l.inTurn(ctx, func() error {
-		t := &table{}
+		t := &Table{}
 		if err := l.catchUp(ctx); err == nil {
-			t.values = l.values
+			t.Values = l.values
 		} else if !errors.Is(err, errNoStateLog) {
 			return err
 		}
 		see(t)
-		return t.err
+		return t.Err
 	})
 }
 
-// update stores what change sets. It calls change again if another process has written meanwhile.
-func (l *stateLog) update(ctx context.Context, change func(*table)) error {
+// Update stores what change sets. It calls change again if another process has written meanwhile.
+func (l *stateLog) Update(ctx context.Context, change func(*Table)) error {
 	const attempts = 3
 	return l.inTurn(ctx, func() (err error) {
 		for range attempts {
@@ -109,26 +109,26 @@ func (l *stateLog) inTurn(ctx context.Context, work func() error) error {
 	}
 }
 
-func (l *stateLog) updateOnce(ctx context.Context, change func(*table)) error {
+func (l *stateLog) updateOnce(ctx context.Context, change func(*Table)) error {
 	if !l.current {
 		if err := l.catchUp(ctx); err != nil {
 			return err
 		}
 	}
-	t := &table{values: l.values, changes: map[string]string{}}
+	t := &Table{Values: l.values, changes: map[string]string{}}
 	change(t)
-	if t.err != nil || len(t.changes) == 0 {
-		return t.err
+	if t.Err != nil || len(t.changes) == 0 {
+		return t.Err
 	}
 	batches, err := encodeChanges(t.changes, l.sink.End)
 	if err != nil {
 		return err
 	}
 	sink := l.sink
-	if err := l.target.quick.Send(ctx, l.target.limit, []transfer.Write{{To: &sink, Batches: batches}}); err != nil {
+	if err := l.target.Quick.Send(ctx, l.target.Limit, []transfer.Write{{To: &sink, Batches: batches}}); err != nil {
 		l.current = false
-		signal(l.failed)
-		return l.target.blame(err)
+		Signal(l.Failed)
+		return l.target.Blame(err)
 	}
 	l.sink = sink
 	for key, value := range t.changes {
@@ -166,7 +166,7 @@ func encodeChanges(changes map[string]string, offset int64) (batches []byte, err
 // catchUp reads what others have appended.
 func (l *stateLog) catchUp(ctx context.Context) error {
 	l.current = false
-	c := l.target.quick
+	c := l.target.Quick
 	log, err := l.locate(ctx)
 	if err != nil {
 		return err
@@ -174,7 +174,7 @@ func (l *stateLog) catchUp(ctx context.Context) error {
 	start, startErr := c.ListOffset(ctx, log, client.LogStart)
 	end, endErr := c.ListOffset(ctx, log, client.HighWatermark)
 	if err := cmp.Or(startErr, endErr); err != nil {
-		return l.target.blame(err)
+		return l.target.Blame(err)
 	}
 	if log != l.sink.Log || end < l.sink.End || start > l.sink.End {
 		l.sink = transfer.Sink{Log: log, Origin: string(private.Mirroring), End: start}
@@ -185,7 +185,7 @@ func (l *stateLog) catchUp(ctx context.Context) error {
 	for {
 		r, err := records.Next(ctx)
 		if err != nil {
-			return l.target.blame(err)
+			return l.target.Blame(err)
 		}
 		if r == nil {
 			l.sink.End, l.current = batches.Offset, true
@@ -196,8 +196,8 @@ func (l *stateLog) catchUp(ctx context.Context) error {
 }
 
 func (l *stateLog) locate(ctx context.Context) (transfer.Log, error) {
-	v, err := l.target.quick.AnyBroker().View(ctx, metadata.MirrorTopic)
-	if err == nil && v.ClusterID != l.target.id {
+	v, err := l.target.Quick.AnyBroker().View(ctx, metadata.MirrorTopic)
+	if err == nil && v.ClusterID != l.target.ID {
 		return transfer.Log{}, fmt.Errorf("the target's address now leads to cluster %s", v.ClusterID)
 	}
 	if err == nil && v.Topics[metadata.MirrorTopic] != nil {
@@ -207,7 +207,7 @@ func (l *stateLog) locate(ctx context.Context) (transfer.Log, error) {
 		return transfer.Log{}, errNoStateLog
 	}
 	if err != nil {
-		return transfer.Log{}, l.target.blame(transfer.RequestError(err, "reading topic %s, which needs Read on it", metadata.MirrorTopic))
+		return transfer.Log{}, l.target.Blame(transfer.RequestError(err, "reading topic %s, which needs Read on it", metadata.MirrorTopic))
 	}
 	return transfer.LogIn(v, client.TopicPartition{Topic: metadata.MirrorTopic})
 }
@@ -222,5 +222,5 @@ func (l *stateLog) create(ctx context.Context) error {
 		metadata.MirrorConfig: readOnly, "cleanup.policy": "compact", "segment.bytes": "4194304", "min.compaction.lag.ms": "0",
 		"flush.messages": "1",
 	}
-	return l.target.createTopics(ctx, transfer.NewTopic(metadata.MirrorTopic, 1, min(l.target.brokers, replicasMax), configs))
+	return l.target.CreateTopics(ctx, transfer.NewTopic(metadata.MirrorTopic, 1, min(l.target.Brokers, replicasMax), configs))
 }

@@ -55,15 +55,15 @@ type TopicStatus struct {
 	Reason        string    `json:"reason,omitempty"`
 	Fix           string    `json:"fix,omitempty"`
 
-	transactions bool
+	Transactions bool `json:"-"`
 }
 
-func (r run) isRunning() bool {
+func (r Run) IsRunning() bool {
 	return r.ID != "" && !r.Ended && time.Since(time.UnixMilli(r.Time)) < silentAfter
 }
 
-func newStatus(r run) Status {
-	s := Status{Running: r.isRunning(), Process: r.Process, From: r.From, Source: r.Source, Topics: []TopicStatus{}}
+func NewStatus(r Run) Status {
+	s := Status{Running: r.IsRunning(), Process: r.Process, From: r.From, Source: r.Source, Topics: []TopicStatus{}}
 	if r.ID != "" {
 		s.LastSeen = time.UnixMilli(r.Time).UTC()
 	}
@@ -73,8 +73,8 @@ func newStatus(r run) Status {
 	return s
 }
 
-func topicStatus(name string, partitions int, m private.Mirror, p progress, r run) TopicStatus {
-	s := TopicStatus{Topic: name, Partitions: partitions, State: string(m.State), Cluster: m.Cluster, transactions: p.Transactions}
+func NewTopicStatus(name string, partitions int, m private.Mirror, p Progress, r Run) TopicStatus {
+	s := TopicStatus{Topic: name, Partitions: partitions, State: string(m.State), Cluster: m.Cluster, Transactions: p.Transactions}
 	if m.State == private.Moved {
 		s.Reason = "read-only since the switch to cluster " + m.Cluster
 	}
@@ -82,13 +82,13 @@ func topicStatus(name string, partitions int, m private.Mirror, p progress, r ru
 		return s
 	}
 	complete, now := cmp.Or(p.Complete, r.Time), time.Now().UnixMilli()
-	if p == (progress{}) {
+	if p == (Progress{}) {
 		complete = m.Created
 	}
 	if complete != m.Created {
 		s.CompleteUntil = time.UnixMilli(complete).UTC()
 	}
-	if fresh := now-r.Time < 2*heartbeatInterval.Milliseconds(); fresh && r.isRunning() && m.State == private.Mirroring {
+	if fresh := now-r.Time < 2*HeartbeatInterval.Milliseconds(); fresh && r.IsRunning() && m.State == private.Mirroring {
 		s.LagRecords, now = p.Lag, r.Time
 	}
 	s.LagSeconds = new(float64(max(now-complete, 0)) / 1000)
@@ -98,7 +98,7 @@ func topicStatus(name string, partitions int, m private.Mirror, p progress, r ru
 		s.Reason, s.Fix = "the topic is being opened", "if quire mirror promote or failover is not running, run it again"
 	case m.Stopped:
 		s.State = Stopped
-	case !r.isRunning():
+	case !r.IsRunning():
 		s.State = Waiting
 	case p.Waiting != "":
 		s.State, s.Reason, s.Fix = Waiting, p.Waiting, ""
@@ -109,13 +109,13 @@ func topicStatus(name string, partitions int, m private.Mirror, p progress, r ru
 }
 
 // nameStatus describes a name that has no copy.
-func nameStatus(name string, target survey) TopicStatus {
-	m := target.kept[name]
-	s := TopicStatus{Topic: name, Partitions: len(partitionsOf(target.View, name)), State: Reserved, Cluster: m.Cluster}
+func nameStatus(name string, target Survey) TopicStatus {
+	m := target.Kept[name]
+	s := TopicStatus{Topic: name, Partitions: len(PartitionsOf(target.View, name)), State: Reserved, Cluster: m.Cluster}
 	switch {
 	case m.State == private.Promoted:
 		s.State, s.Reason = string(m.State), "handed over and without its copy; only quire mirror reserve has it copied again"
-	case target.has(name):
+	case target.Has(name):
 		s.Reason, s.Fix = "another topic is in the way of the copy", "delete that topic, or keep it with quire mirror failover TOPIC"
 	default:
 		s.Reason, s.Fix = "there is no copy yet", "run the mirror, or give the name to clients with quire mirror failover TOPIC"
@@ -125,68 +125,68 @@ func nameStatus(name string, target survey) TopicStatus {
 
 // ReadStatus describes the mirror into target. If source is not nil, the lag in records is read from both clusters.
 func ReadStatus(ctx context.Context, source, target *transfer.Cluster) (s Status, _ error) {
-	l, err := openLink(ctx, source, target)
+	l, err := OpenLink(ctx, source, target)
 	if err != nil {
 		return s, err
 	}
 	err = target.Retry(ctx, nil, func() error {
-		from, to, err := l.survey(ctx)
+		from, to, err := l.Survey(ctx)
 		if err == nil {
-			names := to.names(func(s private.MirrorState) bool { return s != "" })
-			s, _, err = l.status(ctx, from, to, sorted(names, slices.Collect(maps.Keys(to.kept))))
+			names := to.Names(func(s private.MirrorState) bool { return s != "" })
+			s, _, err = l.Status(ctx, from, to, Sorted(names, slices.Collect(maps.Keys(to.Kept))))
 		}
 		return err
 	})
 	return s, err
 }
 
-func (l *link) status(ctx context.Context, source, target survey, names []string) (s Status, last run, _ error) {
-	err := l.state.read(ctx, func(t *table) {
-		last = get[run](t, runKey)
-		s = newStatus(last)
-		if r := get[role](t, roleKey); r.Peer != "" && r.Peer == last.Source && !r.Undecided {
+func (l *Link) Status(ctx context.Context, source, target Survey, names []string) (s Status, last Run, _ error) {
+	err := l.State.Read(ctx, func(t *Table) {
+		last = Get[Run](t, RunKey)
+		s = NewStatus(last)
+		if r := Get[Role](t, RoleKey); r.Peer != "" && r.Peer == last.Source && !r.Undecided {
 			s.Home = map[bool]string{true: "target", false: "source"}[r.Home]
 		}
 		for _, name := range names {
-			d := target.described[name]
+			d := target.Described[name]
 			if d.Mirror.State == "" {
 				s.Topics = append(s.Topics, nameStatus(name, target))
 				continue
 			}
-			stored := get[progress](t, progressKey(d.ID))
-			s.Topics = append(s.Topics, topicStatus(name, len(partitionsOf(target.View, name)), d.Mirror, stored, last))
+			stored := Get[Progress](t, ProgressKey(d.ID))
+			s.Topics = append(s.Topics, NewTopicStatus(name, len(PartitionsOf(target.View, name)), d.Mirror, stored, last))
 		}
 	})
-	chosen, patternErr := last.Selection.compile()
+	chosen, patternErr := last.Selection.Compile()
 	if err := cmp.Or(err, patternErr); err != nil {
 		return s, last, err
 	}
 	for i := range s.Topics {
-		if t := &s.Topics[i]; t.State == Waiting && s.Running && !chosen.topic(t.Topic) {
+		if t := &s.Topics[i]; t.State == Waiting && s.Running && !chosen.Topic(t.Topic) {
 			t.State, t.Reason, t.Fix = Waiting, "the running mirror's patterns leave it out", "add it with --topic, or promote or delete it"
 		}
 	}
-	if l.source != nil {
+	if l.Source != nil {
 		err = l.measureLag(ctx, source, target, s.Topics)
 	}
 	return s, last, err
 }
 
-func (l *link) measureLag(ctx context.Context, source, target survey, topics []TopicStatus) error {
-	if err := l.checkSource(source, target, target.names(private.MirrorState.IsCopy)); err != nil {
+func (l *Link) measureLag(ctx context.Context, source, target Survey, topics []TopicStatus) error {
+	if err := l.CheckSource(source, target, target.Names(private.MirrorState.IsCopy)); err != nil {
 		return err
 	}
 	lags := map[string]*int64{}
 	for i, t := range topics {
-		if m := target.described[t.Topic].Mirror; m.State.IsCopy() && !m.Stopped && isSourceOf(source.Topics[t.Topic], m) {
+		if m := target.Described[t.Topic].Mirror; m.State.IsCopy() && !m.Stopped && IsSourceOf(source.Topics[t.Topic], m) {
 			lags[t.Topic] = new(int64)
 			topics[i].LagRecords = lags[t.Topic]
 		}
 	}
 	names := slices.Collect(maps.Keys(lags))
-	copied, copiedErr := l.target.offsets(ctx, target.View, client.HighWatermark, names...)
-	starts, startsErr := l.source.offsets(ctx, source.View, client.LogStart, names...)
-	ends, endsErr := l.source.offsets(ctx, source.View, client.HighWatermark, names...)
+	copied, copiedErr := l.Target.Offsets(ctx, target.View, client.HighWatermark, names...)
+	starts, startsErr := l.Source.Offsets(ctx, source.View, client.LogStart, names...)
+	ends, endsErr := l.Source.Offsets(ctx, source.View, client.HighWatermark, names...)
 	for p, end := range ends {
 		*lags[p.Topic] += max(end-max(copied[p], starts[p]), 0)
 	}

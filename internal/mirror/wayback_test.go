@@ -1,4 +1,4 @@
-package mirror
+package mirror_test
 
 import (
 	"context"
@@ -20,16 +20,21 @@ import (
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/backup/lostrecords"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/copying"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
 // restoreAs reverses a pair, and restores the late records.
-func (p *pair) restoreAs(ctx context.Context, pr *process, export Exporter) (*Reversal, ReversalResult, error) {
-	r, err := NewReversal(ctx, pr.to(p.to), pr.to(p.from), Choice{})
+func (p *pair) restoreAs(
+	ctx context.Context, pr *process, export switching.Exporter,
+) (*switching.Reversal, switching.ReversalResult, error) {
+	r, err := switching.NewReversal(ctx, pr.to(p.to), pr.to(p.from), mirror.Choice{})
 	if err != nil {
-		return nil, ReversalResult{}, err
+		return nil, switching.ReversalResult{}, err
 	}
 	tails := backup.NewTailRestorer(pr.to(p.to))
 	p.restored = map[string]lostrecords.Counts{}
@@ -58,7 +63,7 @@ func (p *pair) restore() (warnings []string) {
 }
 
 func (p *pair) endRehearsalAs(ctx context.Context, pr *process) error {
-	r, err := NewRehearsal(ctx, pr.to(p.from), pr.to(p.to), nil)
+	r, err := switching.NewRehearsal(ctx, pr.to(p.from), pr.to(p.to), nil)
 	if err != nil {
 		return err
 	}
@@ -89,7 +94,7 @@ func TestATopicThatARehearsalLeftWithoutACopyPassesNoCheck(t *testing.T) {
 		p.to.failOver()
 		p.to.deleteTopic("t")
 		p.to.CreateTopic("t", 1)
-		_, _, err := Reserve(t.Context(), p.to.cluster(), nil)
+		_, _, err := switching.Reserve(t.Context(), p.to.cluster(), nil)
 		contains(t, err, "created again after their deletion, so they are not copied: t")
 		same(t, "whether the check passes before the source grows", p.verify() == "", p.from.kind != quire)
 		p.from.write("a=2")
@@ -110,7 +115,7 @@ func TestATopicThatARehearsalLeftWithoutACopyPassesNoCheck(t *testing.T) {
 func TestTheEndOfARehearsalCountsItsSchemas(t *testing.T) {
 	withPair(t, quire, func(t *testing.T, p *pair) {
 		written := func() int64 {
-			r, err := NewRehearsal(t.Context(), p.from.cluster(), p.to.cluster(), nil)
+			r, err := switching.NewRehearsal(t.Context(), p.from.cluster(), p.to.cluster(), nil)
 			must.Succeed(t, err)
 			return r.Written
 		}
@@ -197,8 +202,7 @@ func TestTheEndOfARehearsalLeavesATopicThatWasNeverCopied(t *testing.T) {
 
 // forgetOpening leaves the target as 0.7.0 does after it has opened t.
 func (p *pair) forgetOpening() {
-	must.Succeed(p.t, p.mirror.c.state.read(p.t.Context(), func(*table) {}))
-	must.Succeed(p.t, p.mirror.c.state.update(p.t.Context(), func(t *table) { t.set(openingPrefix+"t", nil) }))
+	must.Succeed(p.t, p.link().State.Update(p.t.Context(), func(t *mirror.Table) { t.Set(mirror.OpeningPrefix+"t", nil) }))
 }
 
 func TestATopicThatAnOlderReleaseHasOpened(t *testing.T) {
@@ -239,7 +243,7 @@ func TestAMirrorInTheOtherDirectionWaits(t *testing.T) {
 		same(t, "the main cluster's topics", p.from.topics(), []string{metadata.MirrorTopic, "t"})
 		p.kill()
 		back.kill()
-		time.Sleep(2 * abandonedAfter)
+		time.Sleep(2 * mirror.AbandonedAfter)
 		back.start()
 		time.Sleep(time.Minute)
 		alone, _ := back.mirror.Status()
@@ -249,7 +253,7 @@ func TestAMirrorInTheOtherDirectionWaits(t *testing.T) {
 		p.restore()
 		settle()
 		same(t, "the new standby's topics", p.from.topics(), []string{metadata.MirrorTopic, "own", "t"})
-		for _, m := range []*Mirror{p.mirror, back.mirror} {
+		for _, m := range []*copying.Mirror{p.mirror, back.mirror} {
 			status, _ := m.Status()
 			same(t, "the failures", status.Failures, 0)
 		}
@@ -288,13 +292,13 @@ func TestAPromotionWaitsForAGroupWithoutOffsets(t *testing.T) {
 		p.to.WaitForGroup("g", 1)
 		p.from.commit("g", 1)
 		contains(t, p.verify(), "no offset in the copy")
-		failover, err := NewFailover(t.Context(), p.to.cluster(), nil)
+		failover, err := switching.NewFailover(t.Context(), p.to.cluster(), nil)
 		must.Succeed(t, err)
 		contains(t, failover.TargetWarnings, "members here: g.")
 		time.AfterFunc(5*time.Second, func() { p.from.write("a=while it waits") })
 		contains(t, p.tryPromote(), "nothing was promoted: the offsets of these groups cannot be set")
 		time.AfterFunc(5*time.Second, member.Close)
-		same(t, "the result", p.promote(), PromotionResult{Topics: 1, Groups: 1})
+		same(t, "the result", p.promote(), switching.PromotionResult{Topics: 1, Groups: 1})
 		same(t, "the offset", p.to.committed("g").At, int64(1))
 	})
 }
@@ -309,7 +313,7 @@ func TestAGroupThatIsResetInTheTargetStaysThere(t *testing.T) {
 		p.from.commit("g", 3)
 		settle()
 		p.to.commit("g", 1)
-		time.Sleep(2 * groupReviewInterval)
+		time.Sleep(2 * mirror.GroupReviewInterval)
 		p.to.newClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 		p.to.WaitForGroup("g", 1)
 		contains(t, p.promote().Warnings, "keep those offsets: g")
@@ -353,8 +357,8 @@ func TestTheEndOfARehearsalNamesTheRightsThatDiffer(t *testing.T) {
 		for i := range 6 {
 			p.to.grant(fmt.Sprint("tester", i), "t")
 		}
-		r, rehearsalErr := NewRehearsal(t.Context(), p.from.cluster(), p.to.cluster(), nil)
-		promotion, promotionErr := NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), Choice{})
+		r, rehearsalErr := switching.NewRehearsal(t.Context(), p.from.cluster(), p.to.cluster(), nil)
+		promotion, promotionErr := switching.NewPromotion(t.Context(), p.from.cluster(), p.to.cluster(), mirror.Choice{})
 		must.Succeed(t, errors.Join(rehearsalErr, promotionErr))
 		for _, warnings := range [][]string{r.Warnings, promotion.Warnings} {
 			contains(t, warnings, "to the main cluster: the ACL of User:tester0 on topic t,")

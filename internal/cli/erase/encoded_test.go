@@ -14,7 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/copying"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/transfer"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -55,8 +55,10 @@ func TestTheStandbyOfTheClusterIsNamed(t *testing.T) {
 	pool := peer.NewPool(&peer.Dialer{ClientID: "mirror", Dial: new(net.Dialer).DialContext})
 	defer pool.Close()
 	source := transfer.NewCluster(pool, s.Addrs())
-	m := must.Get(mirror.Start(s.ctx, source, transfer.NewCluster(pool, standby.Addrs()), mirror.Options{}))
-	describe := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}}}
+	m := must.Get(copying.Start(s.ctx, source, transfer.NewCluster(pool, standby.Addrs()), copying.Options{}))
+	describe := &kmsg.DescribeConfigsRequest{
+		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}},
+	}
 	must.Succeed(t, client.Retry{}.Do(s.ctx, func() error {
 		resp, err := client.AskAny[*kmsg.DescribeConfigsResponse](s.ctx, source.Direct, describe)
 		if err == nil && !strings.Contains(fmt.Sprint(resp), metadata.StandbyPrefix) {

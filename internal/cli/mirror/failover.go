@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/transfer"
 )
@@ -35,7 +36,7 @@ func Failover(env command.Env) *cobra.Command {
 			return err
 		}
 		return c.connect(func(ctx context.Context, _, target *transfer.Cluster) error {
-			f, err := mirror.NewFailover(ctx, target, topics)
+			f, err := switching.NewFailover(ctx, target, topics)
 			if err != nil {
 				return err
 			}
@@ -61,7 +62,7 @@ func Failover(env command.Env) *cobra.Command {
 	return c.Command
 }
 
-func (c *openCommand) showFailover(f *mirror.Failover) {
+func (c *openCommand) showFailover(f *switching.Failover) {
 	c.showTopics(f.Topics)
 	if len(f.Open) > 0 {
 		c.say("Already open: %s. Nothing was copied into them since.", units.Some(f.Open))
@@ -96,7 +97,7 @@ func (c *openCommand) showFailover(f *mirror.Failover) {
 	}
 }
 
-func (c *openCommand) showMissing(result mirror.FailoverResult) {
+func (c *openCommand) showMissing(result switching.FailoverResult) {
 	if len(result.Topics) == 0 {
 		return
 	}
@@ -115,7 +116,7 @@ func (c *openCommand) showMissing(result mirror.FailoverResult) {
 		"To end a rehearsal instead, run quire mirror reserve --delete.")
 }
 
-func (c *openCommand) showConsistency(result mirror.FailoverResult) {
+func (c *openCommand) showConsistency(result switching.FailoverResult) {
 	switch {
 	case !result.Transactions:
 	case result.Whole:

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
-	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
@@ -34,7 +34,7 @@ func Home(env command.Env) *cobra.Command {
 			return err
 		}
 		return c.connect(func(ctx context.Context, source, target *transfer.Cluster) error {
-			change, err := mirror.NewHomeChange(ctx, source, target)
+			change, err := switching.NewHomeChange(ctx, source, target)
 			if err != nil {
 				return err
 			}

@@ -19,6 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/httpserver"
 	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/copying"
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
@@ -100,7 +101,9 @@ func (c *mirrorCommand) serveMetrics(address string, users *auth.Plain, metrics 
 }
 
 // A collector has the metrics of a mirror, once that has started.
-type collector struct{ mirror atomic.Pointer[mirror.Mirror] }
+type collector struct {
+	mirror atomic.Pointer[copying.Mirror]
+}
 
 func (*collector) Describe(chan<- *prometheus.Desc) {}
 

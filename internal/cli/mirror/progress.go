@@ -8,6 +8,7 @@ import (
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/copying"
 )
 
 const (
@@ -18,7 +19,7 @@ const (
 )
 
 // showProgress prints the progress, and each new warning, until the mirror ends.
-func (c *mirrorCommand) showProgress(m *mirror.Mirror) {
+func (c *mirrorCommand) showProgress(m *copying.Mirror) {
 	var printed time.Time
 	var last summary
 	var shown []string

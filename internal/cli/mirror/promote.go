@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/command/builtin"
 	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
@@ -83,7 +84,7 @@ func (c *openCommand) carryOut(ctx context.Context, run func(context.Context) er
 	if limited.Err() != nil {
 		err = fmt.Errorf("timed out after %s: %w", units.FormatDuration(*c.timeout), err)
 	}
-	if !errors.Is(err, mirror.ErrNotPromoted) {
+	if !errors.Is(err, switching.ErrNotPromoted) {
 		err = fmt.Errorf("%w\nRun the command again to complete it", err)
 	}
 	if sig != nil {
@@ -110,7 +111,7 @@ func Promote(env command.Env) *cobra.Command {
 			return err
 		}
 		return c.connect(func(ctx context.Context, source, target *transfer.Cluster) error {
-			p, err := mirror.NewPromotion(ctx, source, target, choice)
+			p, err := switching.NewPromotion(ctx, source, target, choice)
 			if *reverses && errors.Is(err, mirror.ErrTurned) { // an earlier run may have turned only some of the topics
 				return c.reverseAfterPromotion(ctx, source, target, choice)
 			}
@@ -143,7 +144,7 @@ func Promote(env command.Env) *cobra.Command {
 	return c.Command
 }
 
-func (c *openCommand) showPromotion(p *mirror.Promotion) {
+func (c *openCommand) showPromotion(p *switching.Promotion) {
 	c.showTopics(p.Topics)
 	if len(p.New) > 0 {
 		c.say("New at the source, and copied first: %s.", units.Some(p.New))
@@ -173,7 +174,7 @@ func (c *openCommand) showWaiting() func(reason string) {
 }
 
 // promote runs a promotion, and then the step that follows one without late records.
-func (c *openCommand) promote(ctx context.Context, p *mirror.Promotion, then func(context.Context) error) error {
+func (c *openCommand) promote(ctx context.Context, p *switching.Promotion, then func(context.Context) error) error {
 	p.Waiting = c.showWaiting()
 	var late error
 	err := c.carryOut(ctx, func(ctx context.Context) error {
@@ -190,7 +191,7 @@ func (c *openCommand) promote(ctx context.Context, p *mirror.Promotion, then fun
 }
 
 // showPromoted fails if the source has late records or group offsets.
-func (c *openCommand) showPromoted(result mirror.PromotionResult) error {
+func (c *openCommand) showPromoted(result switching.PromotionResult) error {
 	c.warn(result.Warnings)
 	if result.Topics > 0 {
 		c.say("Promoted %s, with the offsets of %s.", count(result.Topics, "topic"), count(result.Groups, "group"))

@@ -11,7 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
-	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
@@ -48,7 +48,7 @@ func Reserve(env command.Env) *cobra.Command {
 			if *deletes {
 				return c.endRehearsal(ctx, source, target, topics)
 			}
-			names, left, err := mirror.Reserve(ctx, target, topics)
+			names, left, err := switching.Reserve(ctx, target, topics)
 			if err == nil || len(names) > 0 {
 				c.say("Reserved for the mirror: %s.", cmp.Or(units.Some(names), "nothing, since no promoted topic is deleted"))
 			}
@@ -62,7 +62,7 @@ func Reserve(env command.Env) *cobra.Command {
 }
 
 func (c *openCommand) endRehearsal(ctx context.Context, source, target *transfer.Cluster, topics []string) error {
-	r, err := mirror.NewRehearsal(ctx, source, target, topics)
+	r, err := switching.NewRehearsal(ctx, source, target, topics)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/switching"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
@@ -46,7 +47,7 @@ func Reverse(env command.Env, marshal Marshal) *cobra.Command {
 			return err
 		}
 		return c.connect(func(ctx context.Context, source, target *transfer.Cluster) error {
-			r, err := mirror.NewReversal(ctx, source, target, choice)
+			r, err := switching.NewReversal(ctx, source, target, choice)
 			if err != nil {
 				return err
 			}
@@ -75,7 +76,7 @@ func Reverse(env command.Env, marshal Marshal) *cobra.Command {
 	return c.Command
 }
 
-func (c *openCommand) reverse(ctx context.Context, r *mirror.Reversal, source, target *transfer.Cluster, files *exportDir) error {
+func (c *openCommand) reverse(ctx context.Context, r *switching.Reversal, source, target *transfer.Cluster, files *exportDir) error {
 	r.Waiting = c.showWaiting()
 	result, err := r.Run(ctx, files.export)
 	c.showReversed(result)
@@ -87,7 +88,7 @@ func (c *openCommand) reverse(ctx context.Context, r *mirror.Reversal, source, t
 
 // reverseAfterPromotion makes the source of a promotion the standby.
 func (c *openCommand) reverseAfterPromotion(ctx context.Context, source, target *transfer.Cluster, choice mirror.Choice) error {
-	r, err := mirror.NewReversal(ctx, target, source, choice)
+	r, err := switching.NewReversal(ctx, target, source, choice)
 	switch {
 	case err != nil:
 		return err
@@ -106,7 +107,7 @@ func (c *openCommand) reverseAfterPromotion(ctx context.Context, source, target 
 
 // restorer writes late records to the new main cluster. After a transient error, a reversal restores all partitions of the topic again,
 // so a partition is reported a second time only if its counts have changed.
-func (c *openCommand) restorer(successor *transfer.Cluster) mirror.Restorer {
+func (c *openCommand) restorer(successor *transfer.Cluster) switching.Restorer {
 	tails, shown := backup.NewTailRestorer(successor), map[client.TopicPartition]lostrecords.Counts{}
 	return func(ctx context.Context, t transfer.Tail) (complete bool, _ error) {
 		result, err := tails.Restore(ctx, t)
@@ -130,7 +131,7 @@ func (c *openCommand) showRestored(log transfer.Log, counts lostrecords.Counts) 
 	}
 }
 
-func (c *openCommand) showReversal(r *mirror.Reversal, restores bool) {
+func (c *openCommand) showReversal(r *switching.Reversal, restores bool) {
 	list := func(title string, names []string) {
 		if len(names) > 0 {
 			c.say("%s: %s.", title, units.Some(names))
@@ -149,7 +150,7 @@ func (c *openCommand) showReversal(r *mirror.Reversal, restores bool) {
 	c.warn(r.Warnings)
 }
 
-func (c *openCommand) showReversed(result mirror.ReversalResult) {
+func (c *openCommand) showReversed(result switching.ReversalResult) {
 	if result.Closed {
 		c.say("The topics are read-only. Turned into copies: %s.", count(len(result.Turned), "topic"))
 	}

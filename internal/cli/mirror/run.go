@@ -17,7 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
-	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/copying"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/transfer"
 )
@@ -46,7 +46,7 @@ func Run(env command.Env) *cobra.Command {
 		Args:    command.Args(0, 0, ""),
 	}}
 	c.target, c.source = connect.FlagsWithStepTimeout(c.Command), connect.SourceFlags(c.Flags())
-	var o mirror.Options
+	var o copying.Options
 	patterns := map[string]*[]string{
 		"topic": &o.Topics, "exclude-topic": &o.ExcludedTopics, "group": &o.Groups, "exclude-group": &o.ExcludedGroups,
 	}
@@ -109,7 +109,7 @@ func parseRetention(text string) (ms *int64, _ error) {
 }
 
 // showChoices names the choices that affect the source, or the records that are kept.
-func (c *mirrorCommand) showChoices(m *mirror.Mirror) {
+func (c *mirrorCommand) showChoices(m *copying.Mirror) {
 	if ms := m.RetentionMs(); ms < 0 {
 		c.say("The copies keep their records forever, whatever the source deletes.")
 	} else if ms > 0 {
@@ -141,7 +141,7 @@ func splitPatterns(flags map[string]*[]string) error {
 }
 
 func (c *mirrorCommand) run(
-	ctx context.Context, source, target *transfer.Cluster, o mirror.Options, metricsAddress string, scrapers *auth.Plain,
+	ctx context.Context, source, target *transfer.Cluster, o copying.Options, metricsAddress string, scrapers *auth.Plain,
 ) error {
 	deadline.Suspend(ctx)
 	ctx, end := command.UntilInterrupted(ctx, c.env)
@@ -154,7 +154,7 @@ func (c *mirrorCommand) run(
 		}
 		defer stop()
 	}
-	m, err := mirror.Start(ctx, source, target, o)
+	m, err := copying.Start(ctx, source, target, o)
 	if err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (c *mirrorCommand) run(
 	c.say("Mirroring from %s into %s.", source.Seeds[0], target.Seeds[0])
 	c.showChoices(m)
 	c.showProgress(m)
-	if err := m.Close(); errors.As(err, new(*mirror.SecondError)) {
+	if err := m.Close(); errors.As(err, new(*copying.SecondError)) {
 		return err
 	} else if err != nil {
 		c.warn([]string{fmt.Sprint("The last progress was not stored: ", err)})

@@ -10,7 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/command"
-	"github.com/quire-log/quire/internal/mirror"
+	"github.com/quire-log/quire/internal/mirror/comparing"
 	"github.com/quire-log/quire/internal/transfer"
 )
 
@@ -41,21 +41,21 @@ func Verify(env command.Env) *cobra.Command {
 		}
 		return c.connect(func(ctx context.Context, source, target *transfer.Cluster) error {
 			deadline.Suspend(ctx) // the clusters bound each step
-			var results []mirror.Comparison
+			var results []comparing.Comparison
 			progress := command.NewProgress(env.Stderr)
-			collect := func(r mirror.Comparison) {
+			collect := func(r comparing.Comparison) {
 				results = append(results, r)
 				progress.Add(0, "compared "+count(len(results), "partition"))
 			}
-			o := mirror.VerifyOptions{Choice: choice, BytesPerSecond: rate, Each: collect, Warn: c.warn}
-			err := mirror.Verify(ctx, source, target, o)
+			o := comparing.VerifyOptions{Choice: choice, BytesPerSecond: rate, Each: collect, Warn: c.warn}
+			err := comparing.Verify(ctx, source, target, o)
 			progress.Clear()
 			if !*asJSON {
 				c.showComparisons(results, err == nil)
 			} else if err == nil {
 				err = command.WriteJSON(env.Stdout, results)
 			}
-			if err == nil && slices.ContainsFunc(results, func(r mirror.Comparison) bool { return r.Difference != "" }) {
+			if err == nil && slices.ContainsFunc(results, func(r comparing.Comparison) bool { return r.Difference != "" }) {
 				return command.Exit(1)
 			}
 			return err
@@ -64,8 +64,8 @@ func Verify(env command.Env) *cobra.Command {
 	return c.Command
 }
 
-func (c *mirrorCommand) showComparisons(results []mirror.Comparison, complete bool) {
-	var equal mirror.Comparison
+func (c *mirrorCommand) showComparisons(results []comparing.Comparison, complete bool) {
+	var equal comparing.Comparison
 	differences := 0
 	for _, r := range results {
 		switch {

@@ -172,23 +172,24 @@ var registryMutations = []mutation{
 
 // mirrorMutations must be noticed by the histories of mirrors.
 var mirrorMutations = []mutation{
-	{"a mirror holds markers until a cut", "mirror/hold.go", "isMarker && c.hold.on &&", "isMarker && false &&"},
-	{"a mirror follows the log start offset", "mirror/writer.go", "start := min(s.p.sourceStart, end)", "start := min(0, end)"},
-	{"a mirror follows the reset of a group", "mirror/groups.go", "case isOwn:", "case isOwn && false:"},
-	{"a failed first fetch confirms no stream", "mirror/fetcher.go", "return nil, f.source.blame(err)",
-		"if seenBefore.IsZero() { f.locked(func() { f.generation, f.w.seen = 0, f.asked }) }\nreturn nil, f.source.blame(err)"},
-	{"a throttled fetch does not show that the log is unchanged", "mirror/fetcher.go",
+	{"a mirror holds markers until a cut", "mirror/copying/hold.go", "isMarker && c.hold.on &&", "isMarker && false &&"},
+	{"a mirror follows the log start offset", "mirror/copying/writer.go", "start := min(s.p.sourceStart, end)", "start := min(0, end)"},
+	{"a mirror follows the reset of a group", "mirror/copying/groups.go", "case isOwn:", "case isOwn && false:"},
+	{"a failed first fetch confirms no stream", "mirror/copying/fetcher.go", "return nil, f.Source.Blame(err)",
+		"if seenBefore.IsZero() { f.locked(func() { f.generation, f.w.seen = 0, f.asked }) }\nreturn nil, f.Source.Blame(err)"},
+	{"a throttled fetch does not show that the log is unchanged", "mirror/copying/fetcher.go",
 		"var seenBefore time.Time\n\tf.asked = time.Now()\n\tf.locked(func() { seenBefore,",
 		"seenBefore := f.asked\nf.asked = time.Now()\nf.locked(func() { _,"},
 }
 
 // roundTripMutations must be noticed by the histories of round trips.
 var roundTripMutations = []mutation{
-	{"the home cluster keeps its configs", "mirror/configs.go", "if c.intoHome() {", "if false {"},
-	{"the home cluster keeps its records", "mirror/refresh.go", " || l.intoHome() }", " }"},
+	{"the home cluster keeps its configs", "mirror/copying/configs.go", "if c.IntoHome() {", "if false {"},
+	{"the home cluster keeps its records", "mirror/copying/refresh.go", " || l.IntoHome() }", " }"},
 	{"a mirror takes away what it has granted", "mirror/rights.go", "if isCopy {", "if false {"},
-	{"a mirror copies erase requests", "mirror/erasures.go", "if !c.source.quire {", "if true {"},
-	{"a reversal adds the groups that were never copied", "mirror/late.go", "return set || wasSet", "return set || wasSet || true"},
+	{"a mirror copies erase requests", "mirror/copying/erasures.go", "if !c.Source.Quire {", "if true {"},
+	{"a reversal adds the groups that were never copied", "mirror/switching/late.go",
+		"return set || wasSet", "return set || wasSet || true"},
 	{"a late schema gets a free version", "schemaregistry/merge.go", "m.live.state.nextVersion(v.subject), ", ""},
 }
 
@@ -197,9 +198,9 @@ var takeoverMutations = []mutation{
 	{"a target has its own producer ids", "cluster/controller/producerids.go", "return ok && c.Value", "return false && ok && c.Value"},
 	{"a reserved name refuses clients", "cluster/controller/mirror.go", `case k.value == "":`, "case false:"},
 	{"a deleted topic stays handed over", "cluster/controller/mirror.go", "case taken:", "case taken && false:"},
-	{"a mirror leaves a right revoked", "mirror/security.go", "; len(handedOver) > 0 {", "; false {"},
-	{"a reversal exports a whole transaction", "mirror/export.go", "len(commits) > 0 &&", "false &&"},
-	{"a reversal replaces a diverged topic", "mirror/reverseplan.go", "f.diverged() ||", "false ||"},
+	{"a mirror leaves a right revoked", "mirror/copying/security.go", "; len(handedOver) > 0 {", "; false {"},
+	{"a reversal exports a whole transaction", "mirror/switching/export.go", "len(commits) > 0 &&", "false &&"},
+	{"a reversal replaces a diverged topic", "mirror/switching/reverseplan.go", "f.Diverged() ||", "false ||"},
 }
 
 // clockMutations must be noticed by the cluster simulation when it steps wall clocks.
