@@ -26,6 +26,7 @@ import (
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/transfer"
+	"github.com/quire-log/quire/quiretest"
 )
 
 // restoreAs reverses a pair, and restores the late records.
@@ -547,5 +548,19 @@ func TestLateSchemasReplaceNoneThatIsRegisteredAtTheSameTime(t *testing.T) {
 			contains(t, p.to.callRegistry("GET", "/subjects/s/versions/"+path, ""), `"id":`+want+",")
 		}
 		contains(t, p.to.callRegistry("POST", "/quire/late-records", `{"end":1,"records":[]}`), "changed meanwhile")
+	})
+}
+
+func TestLateSchemasReachAClusterWhoseRegistryIsOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(newPlace(t, 1), newPlace(t, 1, quiretest.With("schema.registry.listener", "")))
+		p.from.registerField("first")
+		p.start()
+		p.kill()
+		p.from.registerField("belated")
+		p.to.failOver()
+		p.restore()
+		same(t, "the registries", len(p.to.SchemaRegistryURLs()), 0)
+		contains(t, p.to.read(metadata.SchemasTopic), "belated")
 	})
 }

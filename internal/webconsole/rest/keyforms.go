@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"time"
 
@@ -16,7 +15,7 @@ import (
 )
 
 // searchedToEnd is the position of a partition that a formSearch has finished.
-const searchedToEnd = record.Offset(math.MaxInt64)
+const searchedToEnd = record.Offset(-1)
 
 // A formSearch is the state of an eraseclient.KeySearch between two steps. Each leader searches its own partitions.
 type formSearch struct {
@@ -55,6 +54,10 @@ func (s formSearch) step(c *call, t *metadata.Topic) ([]formStep, error) {
 	search := eraseclient.NewKeySearch(t.Name, c.node.Schemas(), [][]byte{s.Key})
 	step := formStep{Cursor: cursor{}}
 	for n, l := range c.led(t) {
+		if s.Cursor[n] == searchedToEnd {
+			step.Cursor[n] = searchedToEnd
+			continue
+		}
 		next, end := max(s.Cursor[n], l.bounds.Start), l.bounds.HighWatermark
 		for next < end && time.Now().Before(deadline) {
 			var unseen error
