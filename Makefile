@@ -99,9 +99,10 @@ test-clients: build ## clients of other languages, and Apache Kafka's own tools,
 	PATH="$(CURDIR)/clients/.cache/venv/bin:$$PATH" $(go_test) -count=1 ./cmd/quire -run TestManual/first-steps.md -whole-pages
 
 .PHONY: test-uneven
-test-uneven: build ## all clients, replicas, a mirror and a backup on uneven data, with more seeds than test-clients; takes FIRST and SEEDS
+test-uneven: build ## all clients, also old ones, replicas, a mirror and a backup on uneven data, with more seeds than test-clients; takes FIRST and SEEDS
 	clients/install
-	FIRST=$(FIRST) SEEDS=$(or $(filter-out 0,$(SEEDS)),30) clients/.cache/venv/bin/python clients/uneven.py
+	clients/install-old
+	OLD_CLIENTS=1 FIRST=$(FIRST) SEEDS=$(or $(filter-out 0,$(SEEDS)),30) clients/.cache/venv/bin/python clients/uneven.py
 
 .PHONY: test-mutations
 test-mutations: ## check that the random tests notice the removal of each listed rule

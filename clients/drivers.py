@@ -152,6 +152,15 @@ CONSUMERS: dict[str, Client] = {
     "quire consume": QuireConsume(),
     "kafka-console-consumer": ConsoleConsumer(),
 }
+# Versions that many users still have. install-old fetches them.
+OLD_PYTHON = f"{cache}/old/bin/python"
+OLD_CONSUMERS: dict[str, Client] = {
+    "old python": Driver([OLD_PYTHON, f"{here}/python/client.py"]),
+    "old aiokafka": Driver([OLD_PYTHON, f"{here}/python/aioclient.py"]),
+    "old kafka-python": Driver([OLD_PYTHON, f"{here}/python/kafkapython.py"], hides_aborted=False),
+}
+if "OLD_CLIENTS" in os.environ:
+    CONSUMERS |= OLD_CONSUMERS
 
 
 def expect(name: str, bootstrap: str, topic: str, records: list[Record], settings: Settings, write: Callable[[], None] | None = None) -> None:
