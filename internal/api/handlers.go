@@ -90,7 +90,9 @@ type Metadata struct {
 	*Node
 	// CreateTopics asks the controller to create topics automatically, for the session in the context.
 	CreateTopics func(context.Context, *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse
-	Loggers      Loggers
+	// CatchUp waits until Image has all metadata that was committed before the call. It may be nil.
+	CatchUp func(context.Context) error
+	Loggers Loggers
 
 	autoCreate  bool                   // auto.create.topics.enable
 	describeMax int                    // max.request.partition.size.limit

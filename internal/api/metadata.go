@@ -31,6 +31,7 @@ func (h *Metadata) handleMetadata(ctx context.Context, req *wire.Request) wire.R
 		return wire.Close(err)
 	}
 	resp := r.ResponseKind().(*kmsg.MetadataResponse)
+	absent := h.confirmAbsence(ctx, req, &r)
 	img := h.Image()
 	view := h.view(img, req.Conn)
 	h.borrowLeaders(ctx, req, &view, &r)
@@ -62,7 +63,7 @@ func (h *Metadata) handleMetadata(ctx context.Context, req *wire.Request) wire.R
 	if err := req.ReserveAbout(metadataBytes(img, r.Topics)); err != nil {
 		return wire.Close(err)
 	}
-	h.lookUp(ctx, req, &view, &r, resp)
+	h.lookUp(ctx, req, &view, &r, resp, absent)
 	return view.reply(req.Conn, resp)
 }
 
@@ -77,7 +78,10 @@ func (v *view) brokers(selected func(*metadata.Broker) bool) (all []kmsg.Metadat
 }
 
 // lookUp describes each topic that a request names by name or id once, and creates the missing ones if that is allowed.
-func (h *Metadata) lookUp(ctx context.Context, req *wire.Request, view *view, r *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
+// absent is the error code for a name that the view lacks.
+func (h *Metadata) lookUp(
+	ctx context.Context, req *wire.Request, view *view, r *kmsg.MetadataRequest, resp *kmsg.MetadataResponse, absent int16,
+) {
 	byID := false
 	for _, t := range r.Topics {
 		if r.Version < 12 && (t.Topic == nil || t.TopicID != [16]byte{}) {
@@ -126,7 +130,7 @@ func (h *Metadata) lookUp(ctx context.Context, req *wire.Request, view *view, r 
 		case controller.CheckTopicName(name) != nil:
 			rt.ErrorCode = kerr.InvalidTopicException.Code
 		default:
-			rt.ErrorCode = kerr.UnknownTopicOrPartition.Code
+			rt.ErrorCode = absent
 			if r.IncludeTopicAuthorizedOperations {
 				rt.AuthorizedOperations = req.Session().Operations(acl.Topic, name)
 			}

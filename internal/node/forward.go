@@ -2,10 +2,12 @@ package node
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/api"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/cluster/quorum"
@@ -25,13 +27,23 @@ func (b *session) forward(ctx context.Context, req kmsg.Request, from acl.Sessio
 }
 
 // catchUp waits until this broker has published all metadata that the active controller had committed before the call.
+// It returns api.ErrBehind if the active controller has answered, and the time ends before that.
 func (b *session) catchUp(ctx context.Context) error {
-	q, _, err := quorum.Ask(ctx, b.toController)
-	if err != nil {
+	err := b.quorumQueries.Run(ctx, func(ctx context.Context) error {
+		q, _, err := quorum.Ask(ctx, b.toController)
+		if err == nil {
+			b.committedEnd.Store(q.HighWatermark)
+		}
 		return err
+	})
+	if err != nil {
+		return fmt.Errorf("the state of the active controller: %w", err)
 	}
-	_, err = b.published.Await(ctx, func(img *metadata.Image) bool { return img.Offset()+1 >= metadata.Offset(q.HighWatermark) })
-	return err
+	end := metadata.Offset(b.committedEnd.Load())
+	if _, err := b.published.Await(ctx, func(img *metadata.Image) bool { return img.Offset()+1 >= end }); err != nil {
+		return fmt.Errorf("%w: %w", api.ErrBehind, err)
+	}
+	return nil
 }
 
 // forClient returns the context of a request to the active controller for which a client waits.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/cluster/lifecycle"
 	"github.com/quire-log/quire/internal/cluster/liveness"
@@ -23,10 +24,14 @@ type session struct {
 	newest        atomic.Pointer[metadata.Image]
 	published     *watch.Value[*metadata.Image]
 	outdatedUntil atomic.Int64 // see outdated
+
+	// quorumQueries store the active controller's high watermark in committedEnd.
+	quorumQueries *lock.Rounds
+	committedEnd  atomic.Int64
 }
 
 func register(ctx context.Context, m *member) (*session, error) {
-	b := &session{member: m, published: watch.New(metadata.Empty())}
+	b := &session{member: m, published: watch.New(metadata.Empty()), quorumQueries: lock.NewRounds()}
 	if m.cfg.isBroker() {
 		err := m.quorum.await(ctx, func(ctx context.Context) (err error) {
 			b.lifecycle, err = m.registerBroker(ctx, b.published)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/guard"
 )
@@ -19,13 +20,10 @@ const refreshInterval = 5 * time.Second
 type topicCopy struct {
 	// current is nil until the topic has been read to its end once.
 	current atomic.Pointer[state]
-	// begun counts the reads to the end, so that the requests that wait together can share one.
-	begun atomic.Int64
 
-	// reading guards the fields below.
-	reading  semaphore
-	finished int64  // the last of begun that succeeded
-	loading  *state // replaces current when it reaches the end; nil unless the topic is being read from its start
+	// reads are those to the end of the topic. They guard loading.
+	reads   *lock.Rounds
+	loading *state // replaces current when it reaches the end; nil unless the topic is being read from its start
 }
 
 // Refresh keeps the copy recent until ctx ends, so that it has the schemas if the topic becomes unavailable.
@@ -55,21 +53,17 @@ func (r *Registry) Refresh(ctx context.Context) {
 
 // catchUp returns a state with every record that was committed before the call. keeps I3
 func (r *Registry) catchUp(ctx context.Context) (*state, error) {
-	c := &r.copy
-	tooEarly := c.begun.Load()
-	if err := c.reading.acquire(ctx); err != nil {
-		return nil, errors.New("it is still being read")
-	}
-	defer c.reading.release()
-	if c.finished <= tooEarly {
-		read := c.begun.Add(1)
+	err := r.copy.reads.Run(ctx, func(ctx context.Context) error {
 		if err := r.readToEnd(ctx); err != nil {
-			return nil, err
+			return err
 		}
-		c.finished = read
 		r.failure.Store(nil)
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
-	return c.current.Load(), nil
+	return r.copy.current.Load(), nil
 }
 
 // readToEnd continues the copy. It reads from the start for each new leader, whose log may differ after an unclean election,

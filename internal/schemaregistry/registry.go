@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/watch"
@@ -91,7 +92,7 @@ func New(o Options) *Registry {
 	needed := make(chan struct{})
 	return &Registry{
 		needed: needed, startRefreshing: sync.OnceFunc(func() { close(needed) }), samples: newSampleQueue(),
-		options: o, copy: topicCopy{reading: make(semaphore, 1)}, checked: checkedTopics{byName: map[string]*checkedTopic{}},
+		options: o, copy: topicCopy{reads: lock.NewRounds()}, checked: checkedTopics{byName: map[string]*checkedTopic{}},
 		cheap: make(semaphore, computingMax), costly: make(semaphore, computingMax), writing: make(semaphore, 1),
 	}
 }
