@@ -32,13 +32,30 @@ func TestAnErasureLeavesOtherTopicsAlone(t *testing.T) {
 	s := newScene(t)
 	s.fill(time.Now())
 	successor := s.repartitioned()
-	s.root.run("erase --topic t2 --key bob --yes", 0, "")
+	s.root.run("erase --topic t2 --key bob --yes", 0, "Topic t2 is a copy of t, which keeps its records")
 	s.at("t").has("ann", "bob")
 
 	s.root.run("topic delete t --yes", 0, "")
 	s.fill(time.Now())
 	s.root.run("erase --topic t --key ann --yes", 0, "")
 	successor.has("ann")
+}
+
+func TestAnErasureAppliesToTheBackupsOfTheTopicThatWasReplaced(t *testing.T) {
+	s := newScene(t)
+	s.fill(time.Now())
+	store := "file://" + t.TempDir()
+	old := backupID.FindString(s.root.run("backup create "+store, 0, "is good"))
+	s.repartitioned()
+	s.root.run("erase --topic t2 --key bob --yes", 0, "") // while t has the key too
+	s.root.run("topic delete t --yes", 0, "")
+	s.root.run("erase --topic t2 --key ann --yes", 0, "")
+	s.root.run("backup create "+store, 0, "is good")
+
+	for _, target := range []*site{s.site, newSite(t)} {
+		target.root.run("backup restore --yes --no-groups --topic t --backup "+old+" "+store, 0, "")
+		target.at("t").has("bob")
+	}
 }
 
 func TestDeadLettersOfTwoTopics(t *testing.T) {

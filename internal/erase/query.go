@@ -45,8 +45,9 @@ type Answer struct {
 	Strays   []stray.Directory `json:"strays,omitempty"` // Message says what was not searched or not removed
 	// Unreached answers OpVerify. It has a sentence for each copy of the topic that is known to be outside the cluster.
 	Unreached []string `json:"unreached,omitempty"`
-	// TopicCopies answers OpState.
+	// TopicCopies and Origins answer OpState.
 	TopicCopies []TopicCopy `json:"topic_copies,omitempty"`
+	Origins     []Origin    `json:"origins,omitempty"`
 	Progress
 }
 
@@ -92,6 +93,7 @@ func (e *Eraser) Answer(ctx context.Context, q Query, allowed func(topic string)
 		return Answer{}, fmt.Errorf("erasing needs Delete on the topic: %w", kerr.TopicAuthorizationFailed)
 	case q.Op == OpState:
 		a.Replicas, a.TopicCopies = e.State(ctx, q.TopicID), topicCopies(img, topic, q.TopicID)
+		a.Origins = origins(img, topic)
 	case q.Op == OpCount && len(q.Scan)+len(q.Salt) <= nameMax && request.CheckKeys() == nil:
 		a.Progress, err = e.Count(ctx, q.Scan, request)
 	case q.Op == OpVerify && len(q.Scan) <= nameMax:

@@ -16,6 +16,23 @@ type TopicCopy struct {
 	Shared bool `json:"shared,omitempty"`
 }
 
+// An Origin is a topic from which a topic was repartitioned or restored. An erasure from the copy deletes none of its records.
+// Once it is deleted, the copy has replaced it, and the erasure also applies to its backups.
+type Origin struct {
+	Topic   string   `json:"topic"`
+	ID      [16]byte `json:"id"`
+	Deleted bool     `json:"deleted,omitempty"`
+}
+
+func origins(img *metadata.Image, topic string) (all []Origin) {
+	for _, o := range img.Originals(topic) {
+		if !o.DeadLetters {
+			all = append(all, Origin{o.Name, o.ID, img.TopicByID(o.ID) == nil})
+		}
+	}
+	return all
+}
+
 func topicCopies(img *metadata.Image, topic string, topicID kmeta.UUID) (all []TopicCopy) {
 	copies := img.CopiesOf(topicID)
 	related := map[string]bool{topic: true}

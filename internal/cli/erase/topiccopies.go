@@ -26,7 +26,12 @@ func summaryOf(r *erasedkeys.Request) []erase.Summary {
 
 // planCopies counts the records in each copy of the topic. It returns the copies that can be erased from, also with an error.
 func (e *eraseCommand) planCopies(ctx context.Context, topicID [16]byte) (planned []*topicCopy, _ error) {
-	all, err := e.TopicCopies(ctx, topicID)
+	all, origins, err := e.Relatives(ctx, topicID)
+	for _, o := range origins {
+		if !o.Deleted {
+			fmt.Fprintf(e.out, "Topic %s is a copy of %s, which keeps its records. To erase from both, give --topic %[2]s.\n", e.topic, o.Topic)
+		}
+	}
 	errs := []error{err}
 	for _, found := range all {
 		fmt.Fprintf(e.out, "Topic %s has copies of the records of %s.\n", found.Topic, e.topic)

@@ -64,7 +64,7 @@ func (c *Cluster) findEnds(ctx context.Context, r *erasedkeys.Request, epochsOnl
 	if err != nil {
 		return err
 	}
-	r.Ends, r.Copies = nil, nil
+	r.Ends, r.Copies, r.Replaces = nil, nil, nil
 	for _, p := range t.Partitions {
 		r.Ends = append(r.Ends, erasedkeys.Position{Epoch: erasedkeys.Epoch(p.LeaderEpoch)})
 	}
@@ -78,6 +78,11 @@ func (c *Cluster) findEnds(ctx context.Context, r *erasedkeys.Request, epochsOnl
 	if !r.Repeats {
 		for _, found := range topicCopiesIn(answers) {
 			r.Copies = append(r.Copies, found.ID)
+		}
+	}
+	for _, o := range originsIn(answers) {
+		if o.Deleted {
+			r.Replaces = append(r.Replaces, o.ID)
 		}
 	}
 	known := map[int32]bool{}

@@ -3,16 +3,30 @@ package eraseclient
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/erase"
 )
 
-// TopicCopies returns the topics that have records of a topic, in the order of their names.
-func (c *Cluster) TopicCopies(ctx context.Context, topicID [16]byte) ([]erase.TopicCopy, error) {
+// Relatives returns the topics that have records of a topic, and those whose records it has, in the order of their names.
+func (c *Cluster) Relatives(ctx context.Context, topicID [16]byte) ([]erase.TopicCopy, []erase.Origin, error) {
 	answers, err := c.askAll(ctx, erase.Query{Op: erase.OpState, TopicID: topicID}, nil)
-	return topicCopiesIn(answers), err
+	return topicCopiesIn(answers), originsIn(answers), err
+}
+
+// originsIn returns those that any broker knows. One is deleted if any broker says so.
+func originsIn(answers map[int32]erase.Answer) []erase.Origin {
+	byID := map[[16]byte]erase.Origin{}
+	for _, a := range answers {
+		for _, o := range a.Origins {
+			if !byID[o.ID].Deleted {
+				byID[o.ID] = o
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Values(byID), func(a, b erase.Origin) int { return cmp.Compare(a.Topic, b.Topic) })
 }
 
 // topicCopiesIn returns those that any broker knows.

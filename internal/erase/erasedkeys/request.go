@@ -61,6 +61,8 @@ type Request struct {
 	Copied bool `json:"copied,omitempty"`
 	// Copies are the ids of the topics that had records of this topic when the request was made. Each needs a request for the same keys.
 	Copies [][16]byte `json:"copies,omitempty"`
+	// Replaces are the ids of the deleted topics whose records this topic had when the request was made. See Registry.ForRestore.
+	Replaces [][16]byte `json:"replaces,omitempty"`
 	// Repeats means that this is such a request, and so lists no Copies itself.
 	Repeats bool `json:"-"`
 }

@@ -146,13 +146,14 @@ func (g *Registry) Of(topicID [16]byte) *Set { return g.sets[topicID] }
 
 // ForRestore returns the requests to apply to the batches of a backup, with the offsets and leader epochs that they have in the backup.
 // Requests for the source topic apply up to their end positions. A request for another topic with one of the names applies to all
-// batches if the backup is older than the request, because that topic may have been restored from the same backup.
+// batches if the backup is older than the request, because that topic may have been restored from the same backup. So does a request
+// for a topic that has replaced the source.
 func (g *Registry) ForRestore(source [16]byte, backupTime int64, names ...string) *Set {
 	var apply []*Request
 	for _, r := range g.Requests {
 		if r.TopicID == source {
 			apply = append(apply, r)
-		} else if backupTime <= r.Time && slices.Contains(names, r.Topic) {
+		} else if backupTime <= r.Time && (slices.Contains(names, r.Topic) || slices.Contains(r.Replaces, source)) {
 			apply = append(apply, r.Unbounded())
 		}
 	}
