@@ -62,6 +62,21 @@ func TestAMirrorChangesAndRemovesOnlyWhatItHasGranted(t *testing.T) {
 }
 
 // keeps I17
+func TestAUserThatWasMadeSeparatelyIsCopiedOnceItIsDeletedInTheTarget(t *testing.T) {
+	withSecurePair(t, func(t *testing.T, p *pair) {
+		p.from.grant("ann", "t")
+		p.to.grant("ann", "t")
+		p.start()
+		p.to.revoke("ann", "t")
+		settle()
+		same(t, "the password", p.to.versionOf("ann"), p.from.versionOf("ann"))
+		p.from.revoke("ann", "t")
+		settle()
+		same(t, "the rights", p.to.rights(), []string(nil))
+	})
+}
+
+// keeps I17
 func TestNoRightIsRemovedWithoutACompleteAnswer(t *testing.T) {
 	withSecurePair(t, func(t *testing.T, p *pair) {
 		p.from.grant("ann", "t")

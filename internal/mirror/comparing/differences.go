@@ -103,7 +103,8 @@ func (v *verification) showDifferences(ctx context.Context, names []string, o Ve
 			o.Warn(slices.Concat(found,
 				mirror.Naming("Only the source has: %s.", mirror.ValuesOf(d.OnlySource)),
 				mirror.Naming("Only the target has: %s.", mirror.ValuesOf(d.OnlyTarget)),
-				mirror.Naming("The passwords of these users were set separately, and may differ: %s.", d.OtherPassword)))
+				mirror.Naming("The passwords of these users were set separately, so the mirror neither changes nor removes them: %s. "+
+					"Delete such a user in the target, and the mirror copies it again.", d.OtherPassword)))
 		}
 		return err
 	})
