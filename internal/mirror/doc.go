@@ -46,4 +46,5 @@
 //	I18 a key that is erased from a topic is erased from its copy, up to the same offsets, before a promotion opens that. A reversal
 //	    erases it from the successor too, and neither restores nor exports a record that either cluster has erased
 //	I19 outside the home cluster, a copy fsyncs as often as its source, and waits for as many replicas if it has them
+//	I20 a copy gets the metadata.Originals of its source before its first record, and later ones before a promotion opens it
 package mirror

@@ -36,6 +36,7 @@ type Copier struct {
 	groupsAt          time.Time // the target has the group offsets that the source had then
 	copiedBytes       int64
 	hold              hold
+	originals         map[string]string // the state configs that copyOriginals has stored. A target of 0.8.0 does not list them
 }
 
 // A topic is a copy.
@@ -106,7 +107,7 @@ func NewCopier(l *mirror.Link, origin private.MirrorState, chooses func(string) 
 		refreshDue: make(chan struct{}, 1), cutDue: make(chan struct{}, 1), examineDue: make(chan struct{}, 1),
 		erasing: make(chan struct{}, 1),
 		changed: make(chan struct{}), topics: map[string]*topic{}, warnings: map[string]warning{},
-		fetchers: map[workerKey]*worker{}, writers: map[workerKey]*worker{},
+		fetchers: map[workerKey]*worker{}, writers: map[workerKey]*worker{}, originals: map[string]string{},
 	}
 }
 

@@ -32,8 +32,11 @@ func (c *Copier) refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	lacking, unstored := c.copyOriginals(ctx, source, target)
+	c.noteOutcome("Storing which topics have records of others", unstored)
 	var hasNew bool
 	c.locked(func() {
+		names = slices.DeleteFunc(names, func(name string) bool { return c.topics[name] == nil && slices.Contains(lacking, name) })
 		hasNew = slices.ContainsFunc(names, func(name string) bool {
 			return c.topics[name] == nil || len(c.topics[name].partitions) < partitionCount(name, source, target)
 		})

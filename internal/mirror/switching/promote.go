@@ -187,6 +187,7 @@ func (p *Promotion) awaitEquality(ctx context.Context, c *copying.Copier) (*tran
 			p.Source.FindNewest(ctx)
 			return c.CopyErasures(ctx)
 		},
+		func() error { return c.CopyOriginals(ctx) },
 	}
 	for _, step := range steps {
 		err := p.until(ctx, func() error {
