@@ -26,6 +26,8 @@ type Rights[T comparable] struct {
 	kind           string
 	Describe       func(T) string
 	Source, Target map[T]string
+	// Implied has those of Source that only follow from others there. A reversal must not take them for removed.
+	Implied map[T]bool
 }
 
 const (
@@ -123,7 +125,9 @@ func (r Rights[T]) noteCommon(t *Table, right T) Grant {
 	case len(g.Versions) == 0:
 		g.Own = true
 	}
-	t.Set(RightPrefix+id, true)
+	if !r.Implied[right] {
+		t.Set(RightPrefix+id, true)
+	}
 	t.Set(GrantPrefix+id, g)
 	return g
 }

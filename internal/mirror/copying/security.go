@@ -38,7 +38,7 @@ func protect(ctx context.Context, l *mirror.Link, topics []string) error {
 		return nil
 	}
 	p := &securityPass{Link: l, topics: topics}
-	r, _, err := l.ACLs(ctx)
+	r, _, err := readACLs(ctx, l)
 	if err != nil || r.Source == nil {
 		return err
 	}
@@ -125,14 +125,13 @@ func (m mandate) hasUser(c transfer.Credential) bool {
 
 // opensCopy reports whether an ACL allows reading a topic that is still copied.
 func (m mandate) opensCopy(rule client.ACL) bool {
-	reads := rule.Operation == kmsg.ACLOperationRead || rule.Operation == kmsg.ACLOperationAll
-	return reads && rule.Permission == kmsg.ACLPermissionTypeAllow && covers(rule.ACLPattern, m.copies)
+	return isOfReading(rule) && rule.Permission == kmsg.ACLPermissionTypeAllow && covers(rule.ACLPattern, m.copies)
 }
 
 // copyACLs removes an Allow first and a Deny last, so that a pass which fails halfway admits nobody whom both states refuse.
 func (p *securityPass) copyACLs(ctx context.Context) error {
 	r, v, m, err := reviewTwice(ctx, p, func() (mirror.Rights[client.ACL], error) {
-		r, warnings, err := p.ACLs(ctx)
+		r, warnings, err := readACLs(ctx, p.Link)
 		p.warnings = append(p.warnings, warnings...)
 		return r, err
 	})
