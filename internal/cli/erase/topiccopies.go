@@ -5,7 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/erase"
 	"github.com/quire-log/quire/internal/erase/eraseclient"
 	"github.com/quire-log/quire/internal/erase/erasedkeys"
@@ -97,6 +101,7 @@ func (c *topicCopy) carryOut(ctx context.Context) (*eraseclient.Report, error) {
 			return nil, err
 		}
 	}
+	stillWritten := c.awaitRepartitioning(ctx)
 	if err := c.Submit(ctx, c.request, false); err != nil {
 		return nil, err
 	}
@@ -106,7 +111,40 @@ func (c *topicCopy) carryOut(ctx context.Context) (*eraseclient.Report, error) {
 		unwritten = c.writeTombstones(ctx, c.tombstones)
 	}
 	report, err := c.Report(ctx, summaryOf(c.request), c.connection.WaitEnd(ctx))
-	return report, errors.Join(unwritten, err)
+	return report, errors.Join(stillWritten, unwritten, err)
+}
+
+// awaitRepartitioning waits for the open transaction of a run that writes the copy; see eraseclient.ProgressPrefix.
+func (c *topicCopy) awaitRepartitioning(ctx context.Context) error {
+	name, written := eraseclient.ProgressPrefix+c.topic, int64(-1)
+	progress, requests := []client.TopicPartition{{Topic: name}}, client.Once(c.admin.Client)
+	limit := min(2*client.TransactionTimeout, time.Until(c.connection.WaitEnd(ctx)))
+	err := client.Step(ctx, limit, "waiting for its repartitioning", func(ctx context.Context) error {
+		if written < 0 {
+			v, err := c.admin.View(ctx, name)
+			if err != nil {
+				return err
+			}
+			unseen := []int16{kerr.UnknownTopicOrPartition.Code, kerr.InvalidTopicException.Code, kerr.TopicAuthorizationFailed.Code}
+			if t := v.Topics[name]; t == nil || slices.Contains(unseen, t.ErrorCode) {
+				return nil
+			}
+			ends, err := requests.Bounds(ctx, progress, client.HighWatermark, nil)
+			if err != nil {
+				return err
+			}
+			written = ends[0]
+		}
+		stable, err := requests.Bounds(ctx, progress, client.LastStable, nil)
+		if err == nil && stable[0] < written {
+			return client.Transientf("topic %s has an open transaction", name)
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%w. It may write the keys again, so repeat the erasure", err)
+	}
+	return nil
 }
 
 // andCopies continues the name of a topic in a question.

@@ -24,6 +24,10 @@ func (j *job) copyRound(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	stamp, err := j.erasureStamp(ctx)
+	if err != nil {
+		return err
+	}
 	m, err := j.newMerge(ctx, ends)
 	if err != nil {
 		return err
@@ -46,11 +50,21 @@ func (j *job) copyRound(ctx context.Context) error {
 			m.passedGap = false
 		}
 		var write func(context.Context) error
+		var erased bool
 		if len(records) > 0 {
-			write = func(ctx context.Context) error { return j.write(ctx, records, origins, entry) }
+			write = func(ctx context.Context) (err error) {
+				if erased, err = j.erasedSince(ctx, stamp); err != nil || erased {
+					*entry = state{Format: entry.Format, Run: entry.Run}
+					return err
+				}
+				return j.write(ctx, records, origins, entry)
+			}
 		}
 		if err := cmp.Or(j.commit(entry, write), ctx.Err()); err != nil {
 			return err
+		}
+		if erased { // what was read ahead is read again
+			return j.copyRound(ctx)
 		}
 		j.progress(j.state.Copied, left)
 	}

@@ -13,6 +13,7 @@
 //	I9  a source that was truncated below a position ends the copy, even if it has grown beyond that position again
 //	I10 before the first record, a Quire cluster knows that the target is a copy of the source
 //	I11 the finish moves no group and sets no config if retention would then delete copied records, unless it was told to
+//	I12 a record that was read before an erasure is dropped, or written in a transaction that the erasure waits for
 //
 // Partition 0 of the progress topic has JSON objects with "format":1, whose fields and map keys replace those of earlier ones: the topics'
 // ids, the positions in the source, and counts. Partition 1 has one record for each transaction, with four unsigned varints for each

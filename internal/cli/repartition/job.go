@@ -65,6 +65,7 @@ type job struct {
 	targetConfigs                 map[string]string
 	state                         state
 	progressRead                  int64 // the next offset of statePartition
+	isKnownCopy                   bool  // the cluster erases from the target too
 
 	run      string      // tells this run's entries from others
 	producer *kgo.Client // nil until takeOver

@@ -14,11 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/erase/eraseclient"
 )
 
 const (
 	// progressPrefix followed by the target's name is both the name of the progress topic and the transactional id.
-	progressPrefix = "quire-repartition-"
+	progressPrefix = eraseclient.ProgressPrefix
 	progressFormat = 1
 
 	statePartition, originPartition, progressPartitions = 0, 1, 2

@@ -10,6 +10,10 @@ import (
 	"github.com/quire-log/quire/internal/erase"
 )
 
+// ProgressPrefix and the name of a repartitioned topic make the name of its progress topic. A run opens each transaction in partition 0
+// there, and then looks for erasures from its source. So either it sees an erasure, or that sees its transaction, and waits for the end.
+const ProgressPrefix = "quire-repartition-"
+
 // Relatives returns the topics that have records of a topic, and those whose records it has, in the order of their names.
 func (c *Cluster) Relatives(ctx context.Context, topicID [16]byte) ([]erase.TopicCopy, []erase.Origin, error) {
 	answers, err := c.askAll(ctx, erase.Query{Op: erase.OpState, TopicID: topicID}, nil)
