@@ -40,6 +40,18 @@ func TestAKeyIsFoundByItsDecodedForm(t *testing.T) {
 	}
 }
 
+func TestUndecodedKeysInACopyFailTheErasure(t *testing.T) {
+	s := newSite(t, 1, quiretest.WithTopic("t", 1), quiretest.WithTopic("older", 1))
+	cl := s.connect()
+	var changes client.ConfigChanges
+	changes.Add(kmsg.ConfigResourceTypeTopic, "older", metadata.CopyOfConfig, new("t"))
+	must.Succeed(t, client.Once(cl).AlterConfigs(s.ctx, changes))
+	avro, text := &kgo.Record{Topic: "older", Key: []byte("\x00\x00\x00\x00\x01\x0aalice")}, &kgo.Record{Topic: "t", Key: []byte("bob")}
+	must.Succeed(t, cl.ProduceSync(s.ctx, avro, text).FirstErr())
+	s.run("--topic t --key bob --yes", "", 0, "No copy is left in topic older")
+	s.run("--topic t --key alice --yes", "", 1, "not erased from topic older", "could not be decoded")
+}
+
 func TestTheBackupsOfTheClusterAreNamed(t *testing.T) {
 	s := newSite(t, 1, quiretest.WithTopic("t", 1))
 	pool := peer.NewPool(&peer.Dialer{ClientID: "backup", Dial: new(net.Dialer).DialContext})

@@ -73,6 +73,7 @@ type eraseCommand struct {
 	undecoded              error              // see eraseclient.KeySearch
 	tombstone, dryRun, yes bool
 	isCopy                 bool      // see topicCopy
+	inOriginal             []bool    // by key: the command's own topic has it
 	found                  int64     // records, by the leaders' count
 	countedAll             bool      // found lacks no partition
 	out                    io.Writer // for all but the report
@@ -277,7 +278,11 @@ func (e *eraseCommand) count(ctx context.Context, r *erasedkeys.Request) (tombst
 		}
 	}
 	e.countedAll = whole
-	if e.undecoded != nil && !e.isCopy && slices.Contains(found, false) {
+	if !e.isCopy {
+		e.inOriginal = found
+	}
+	foundNowhere := func(f eraseclient.Form) bool { return !found[f.Key] && !e.inOriginal[f.Key] }
+	if e.undecoded != nil && slices.ContainsFunc(e.forms, foundNowhere) {
 		return nil, fmt.Errorf("nothing was erased, because a key was not found, and some keys of the topic could not be decoded: %w. "+
 			"Name their registry with --schema-registry, "+byBytesAdvice, e.undecoded)
 	}
