@@ -336,7 +336,7 @@ func TestARemovedUserDoesNotReturn(t *testing.T) {
 		changed := p.from.versionOf("changed")
 		same(t, "the differences", p.verify(), "")
 		contains(t, p.shown, "Only the target has: the ACL of User:intern on topic t, user intern.")
-		contains(t, p.shown, "may differ: changed.")
+		contains(t, p.shown, "neither changes nor removes them: changed.")
 		p.to.failOver()
 		p.to.grant("new", "t")
 		contains(t, p.restore(), "Remove them in the new one too: the ACL of User:intern on topic t, user intern.")
