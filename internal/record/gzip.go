@@ -18,10 +18,13 @@ type gzipDecompressor struct {
 	src   bytes.Reader
 	r     gzip.Reader
 	ended bool
+	// padded means that bytes follow the last member.
+	padded bool
 }
 
 func (g *gzipDecompressor) reset(src []byte) error {
 	g.src.Reset(src)
+	g.padded = false
 	err := g.nextMember()
 	if err == io.EOF { // an empty payload is not a gzip stream
 		err = io.ErrUnexpectedEOF
@@ -43,7 +46,8 @@ func (g *gzipDecompressor) Read(p []byte) (int, error) {
 		if err != io.EOF {
 			return n, gzipError(err)
 		}
-		g.ended = g.src.Len() == 0 || g.nextMember() != nil
+		g.ended = g.src.Len() == 0
+		g.padded = !g.ended && g.nextMember() != nil
 		if n > 0 {
 			return n, nil
 		}

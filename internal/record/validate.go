@@ -42,8 +42,8 @@ type Validated struct {
 }
 
 // Validate checks a batch from a producer and sets its timestamps. It re-encodes the batch into buf only if the topic
-// demands another codec, or if the offset deltas are not 0, 1, 2 and so on. The result may alias b or buf. An error is
-// an *InvalidError, and leaves b unchanged.
+// demands another codec, if the offset deltas are not 0, 1, 2 and so on, or if padding follows a gzip stream. The result
+// may alias b or buf. An error is an *InvalidError, and leaves b unchanged.
 //
 // Compressed records are streamed, so they are never all in memory.
 func Validate(b Batch, rules Rules, buf []byte) (Validated, error) {
@@ -62,7 +62,7 @@ func Validate(b Batch, rules Rules, buf []byte) (Validated, error) {
 	v.batch, v.rules, v.target, v.buf = b, rules, target, buf
 	v.rewrite = target != b.Codec()
 	err := v.run()
-	if err == errRenumber { // earlier records were not copied, so start again
+	if err == errRewrite { // earlier records were not copied, so start again
 		v.rewrite = true
 		v.window.close() // a window may not be held during the wait for a codec
 		v.claim.Await(codecBytes[b.Codec()].read + compressorBytes(target, rules.Level))
@@ -183,15 +183,15 @@ type validation struct {
 // maxRecordErrors bounds the invalid records that a response lists. A hostile batch could have millions.
 const maxRecordErrors = 1000
 
-// errRenumber means that the deltas of the records' offsets are not 0, 1, 2 and so on.
-var errRenumber = errors.New("record: offsets must be reassigned")
+// errRewrite means that the deltas of the records' offsets are not 0, 1, 2 and so on, or that the payload ends in padding.
+var errRewrite = errors.New("record: the batch must be encoded again")
 
 // A structureError means that the batch cannot be split into records.
 type structureError string
 
 func (e structureError) Error() string { return string(e) }
 
-// run reads the records once. The error is errRenumber, errRecords, a structureError, a *FormatError or a
+// run reads the records once. The error is errRewrite, errRecords, a structureError, a *FormatError or a
 // *TooLargeError.
 func (v *validation) run() error {
 	b := v.batch
@@ -237,6 +237,9 @@ func (v *validation) run() error {
 	if v.refused > 0 {
 		return errRecords
 	}
+	if g, isGzip := v.window.in.(*gzipDecompressor); isGzip && g.padded && !v.rewrite {
+		return errRewrite // consumers in Go cannot read past padding
+	}
 	return nil
 }
 
@@ -260,7 +263,7 @@ func (v *validation) consumeWhole(s *recordSummary, i int32) error {
 	}
 	if !v.rewrite {
 		if s.offsetDelta != i {
-			return errRenumber
+			return errRewrite
 		}
 		return nil
 	}
@@ -296,7 +299,7 @@ func (v *validation) consumeLong(s *recordSummary, i int32) (fault string, err e
 			return "", err
 		}
 	} else if s.offsetDelta != i {
-		return "", errRenumber
+		return "", errRewrite
 	}
 	v.window.view = v.window.view[s.head:]
 	if v.rules.Schemas != nil {

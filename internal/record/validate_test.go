@@ -251,6 +251,17 @@ func batchOf(t testing.TB, c Codec, records ...Record) Batch {
 
 func at(ms int64) Record { return Record{Timestamp: ms, Key: []byte("k"), Value: []byte("v")} }
 
+func TestPaddingAfterGzipIsNotStored(t *testing.T) {
+	b := batchOf(t, Gzip, at(10), at(20))
+	if v := wantFault(t, "no padding", b, lenient(), 0, ""); v.Rewritten {
+		t.Error("a batch without padding is encoded again")
+	}
+	padded := carrying(b, Gzip, append(bytes.Clone(b.Payload()), make([]byte, 200)...))
+	if v := wantFault(t, "padding", padded, lenient(), 0, ""); !bytes.Equal(v.Batch.Payload(), b.Payload()) {
+		t.Errorf("stored as\n%x, want\n%x", v.Batch.Payload(), b.Payload())
+	}
+}
+
 func TestLyingMaxTimestamp(t *testing.T) {
 	for _, name := range []string{"F12", "F18"} {
 		v := wantFault(t, name, fixture(t, name), lenient(), 0, "")
