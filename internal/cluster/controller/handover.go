@@ -134,10 +134,8 @@ func (w *successorWait) tellLeaders(ctx context.Context, handovers []handover) {
 	ctx, cancel := context.WithTimeout(ctx, answerWait)
 	defer cancel()
 	monitor := w.c.options.Liveness
-	answers := w.asker.ask(ctx, logEndsQuery{
-		handovers: handovers, replicas: func(h handover) []int32 { return []int32{h.Leader} },
-		tags: []uint32{private.HandoverTag}, needless: monitor.Settled,
-	})
+	leaders := func(h handover) []int32 { return []int32{h.Leader} }
+	answers := w.asker.ask(ctx, logEndsQuery{handovers: handovers, replicas: leaders, tags: []uint32{private.HandoverTag}})
 	var untold []handover
 	for _, h := range handovers {
 		if end, answered := answers[h.replica(h.Leader)]; answered {

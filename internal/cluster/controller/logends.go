@@ -38,8 +38,7 @@ func (ends logEnds) of(t *metadata.Topic, partition, broker int32) int64 {
 type logEndsQuery struct {
 	handovers []handover
 	replicas  func(handover) []int32
-	tags      []uint32                // the requests get these, empty
-	needless  func(broker int32) bool // if not nil, it ends the wait for a broker
+	tags      []uint32 // the requests get these, empty
 }
 
 // An asker asks brokers where their logs end. It keeps a connection to each, so that a further question takes one round trip.
@@ -100,7 +99,7 @@ func (a *asker) ask(ctx context.Context, q logEndsQuery) logEnds {
 		ctx, cancel := context.WithTimeout(ctx, a.wait)
 		asking.Go(func() {
 			defer cancel()
-			a.watch(ctx, id, q.needless)
+			a.watch(ctx, id)
 		})
 		asking.Go(func() {
 			defer cancel()
@@ -118,10 +117,10 @@ func (a *asker) ask(ctx context.Context, q logEndsQuery) logEnds {
 }
 
 // watch returns when ctx ends, or when a late answer is no longer worth waiting for.
-func (a *asker) watch(ctx context.Context, broker int32, needless func(int32) bool) {
+func (a *asker) watch(ctx context.Context, broker int32) {
 	for pause := logEndsWait; timing.Sleep(ctx, pause); pause = liveness.Tick {
 		a.onLate()
-		if a.c.ctx.Err() != nil || !a.c.runs(broker) || (needless != nil && needless(broker)) {
+		if a.c.ctx.Err() != nil || !a.c.runs(broker) {
 			return
 		}
 	}
