@@ -46,6 +46,14 @@ func (b *session) catchUp(ctx context.Context) error {
 	return nil
 }
 
+// catchUpForClient does not wait for controllers that are known to be away, since the client's further requests would wait too.
+func (b *session) catchUpForClient(ctx context.Context) error {
+	if b.lifecycle.Isolated() || b.quorum.Status().Load().Leader < 0 {
+		return quorum.ErrNotLeader
+	}
+	return b.catchUp(ctx)
+}
+
 // forClient returns the context of a request to the active controller for which a client waits.
 func (b *session) forClient(ctx context.Context) context.Context {
 	if b.outdated() && b.logs.MetadataSpeed() >= vfs.Delayed {

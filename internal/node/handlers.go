@@ -19,7 +19,7 @@ func (b *brokerRole) kafkaAPIs(observer api.Observer, schemas *schemaregistry.Re
 			Node: self, Replicas: b.replicas, LogDirs: b.logs.Dirs, Mover: b.mover, Transactions: c.transactions, Observer: observer,
 			Schemas: schemas, NewestImage: b.newest.Load, RemoteLookups: b.runRemoteLookups,
 		},
-		Metadata: &api.Metadata{Node: self, CreateTopics: b.createTopics, CatchUp: b.catchUp, Loggers: b.loggers},
+		Metadata: &api.Metadata{Node: self, CreateTopics: b.createTopics, CatchUp: b.catchUpForClient, Loggers: b.loggers},
 		Groups:   &api.Groups{Image: b.image, Coordinator: c.groups, Shares: c.shares.groups},
 		Shares: &api.Shares{
 			Node: self, Groups: c.shares.groups, States: c.shares.states, Fetches: c.shares.fetches, Observer: observer,

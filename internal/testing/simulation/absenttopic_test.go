@@ -34,3 +34,23 @@ func TestABrokerThatIsBehindCallsNoTopicUnknown(t *testing.T) {
 		expect("absent", kerr.UnknownTopicOrPartition)
 	})
 }
+
+// A client's writes wait behind its Metadata request.
+func TestWithoutAQuorumAnAbsentTopicIsUnknownAtOnce(t *testing.T) {
+	simulateSeeds(t, seeds.Plan{Default: 1, CI: 2, Long: 10}, nil, func(c *cluster) {
+		c.launch(3)
+		c.heal()
+		left := int32(c.net.seed%3) + 1
+		a, b := othersThan(left)
+		c.kill(a)
+		c.kill(b)
+		time.Sleep(3 * time.Second)
+		began := time.Now()
+		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("absent")}}}
+		resp, err := req.RequestWith(c.t.Context(), route{c, left})
+		c.must(err)
+		if took, code := time.Since(began), resp.Topics[0].ErrorCode; took > 100*time.Millisecond || code != kerr.UnknownTopicOrPartition.Code {
+			c.t.Errorf("the answer took %v, and has the error %d", took, code)
+		}
+	})
+}
