@@ -25,7 +25,7 @@ func operations() []part {
 		{name: "kill-one", act: (*run).killOne},
 		{name: "tiering", configure: (*run).addRemoteStore, act: (*run).toggleTiering},
 		{name: "catch-up", fits: isReplicated, act: (*run).catchUp},
-		{name: "kill-all", act: (*run).killAll},
+		{name: "kill-all", needs: []feature{librdkafka}, prepare: (*run).addLibrdkafka, act: (*run).killAll},
 		{name: "rolling-restart", act: (*run).restartEach},
 		{name: "throttled-reassignment", fits: isCluster, prepare: (*run).prepareBacklog, act: (*run).reassignWithThrottle},
 		{name: "mirror", act: (*run).mirror},

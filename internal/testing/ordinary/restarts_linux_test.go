@@ -61,14 +61,25 @@ func (r *run) killOne() {
 	r.restart(n, syscall.SIGKILL, func() { r.hold(pick(r.random, 0, 4*time.Second)) })
 }
 
+// addLibrdkafka starts the client that is the hardest to bring back after all nodes have stopped, unless the situation has it.
+func (r *run) addLibrdkafka() {
+	if !r.has("librdkafka") {
+		r.startLibrdkafka()
+	}
+}
+
+// killAll also stops all nodes cleanly, because only such nodes still answer while the others are gone.
 func (r *run) killAll() {
-	r.explain(excuse{guards: ofMissingQuorum, stops: true}, func() {
-		r.outage(func() {
-			r.stop(syscall.SIGKILL, r.cluster...)
-			r.start(r.cluster...)
+	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
+		r.explain(excuse{guards: ofMissingQuorum, stops: true}, func() {
+			r.outage(func() {
+				r.stop(signal, r.cluster...)
+				r.start(r.cluster...)
+			})
+			r.awaitInSync()
 		})
-		r.awaitInSync()
-	})
+		r.awaitService()
+	}
 }
 
 // catchUp lets a node miss records of many partitions, which it then fetches from all their leaders at once.
