@@ -75,7 +75,7 @@ var promisesOfCopies = map[string]map[string]cell{
 	staysClosed: {
 		"standby":                  runs("TestAMirrorChangesAndRemovesOnlyWhatItHasGranted", "TestACopyDoesNotExistWithoutItsDeny"),
 		"way back":                 shownBy("TestWithdrawnAccessReachesTheHomeCluster", "TestRoundTripHistories"),
-		"late records":             {cannotApply: "they return to a topic of the same name, or go to files that only the operator can read"},
+		"late records":             {cannotApply: "they return to a topic of the same name, or go to files that only the operator reads"},
 		"backup":                   runs("TestDirectoryIsPrivateAndListed", "TestRightsAreNeeded"),
 		"restore":                  runs("TestAChosenTopicKeepsItsDeny", "TestSecurityIsRestored"),
 		"repartitioning":           runs("TestTheTargetGetsTheACLsOfTheSource"),

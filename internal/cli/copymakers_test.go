@@ -29,7 +29,9 @@ type site struct {
 func newSite(t *testing.T) *site {
 	options := []quiretest.Option{
 		quiretest.WithUser("root", "secret"), quiretest.WithUser("eve", "secret"),
-		quiretest.WithACLs(quiretest.ACL{User: "*", Operations: []string{"all"}, Topic: "*", Group: "*", TransactionalID: "*", Cluster: true}),
+		quiretest.WithACLs(quiretest.ACL{
+			User: "*", Operations: []string{"all"}, Topic: "*", Group: "*", TransactionalID: "*", Cluster: true,
+		}),
 		quiretest.With("log.initial.task.delay.ms", "3600000"), // so that an original keeps its expired records
 		quiretest.With("group.share.min.heartbeat.interval.ms", "100"), quiretest.With("group.share.heartbeat.interval.ms", "100"),
 	}

@@ -56,7 +56,8 @@ func TestGroupConfigWarnsOfADeadLetterTopicThatCannotWork(t *testing.T) {
 func TestRedrive(t *testing.T) {
 	u, _ := newUser(t, quiretest.WithTopic("jobs", 1), quiretest.WithTopic("dlq.jobs", 1))
 	const job = `{"key":"k%d","value":"v%[1]d","headers":[{"key":"trace","value":"t%[1]d"}]}`
-	const letter = `{"key":"k%d","value":"v%[1]d","headers":[{"key":"trace","value":"t%[1]d"},{"key":"__dlq.errors.offset","value":"%[1]d"}]}`
+	const letter = `{"key":"k%d","value":"v%[1]d",` +
+		`"headers":[{"key":"trace","value":"t%[1]d"},{"key":"__dlq.errors.offset","value":"%[1]d"}]}`
 	const origin = " -H __dlq.errors.topic=jobs -H __dlq.errors.partition=0 -H __dlq.errors.group=w"
 	for n := range 2 {
 		u.pipe(fmt.Sprintf(job, n), "produce jobs --json", 0, "")

@@ -147,7 +147,8 @@ func checkAccountNames(_ map[string]string, l Layers) error {
 	local := l.LocalLogins()
 	for _, a := range l.ownListeners() {
 		if local.Any && l.NodesUseOAuthAt(a.Name) && l.refusesEverySuperUser(a.Name) {
-			return refuse(l.Of("listeners"), "the nodes log in to each other by OAuth, which fails if their own names count as local users: "+
+			return refuse(l.Of("listeners"), "the nodes log in to each other by OAuth, "+
+				"which fails if their own names count as local users: "+
 				"set "+LocalUsersKey+" to their names and the other super users that are meant as accounts, as in User:a;User:b")
 		}
 	}

@@ -7,7 +7,8 @@ var brokerSecurity = []Option{
 	{Key: "admin.metrics.public", Type: Boolean, Default: "false", Own: true,
 		Doc: "Whether anybody may read /metrics, which names topics, groups and users, although admin.listener needs a login."},
 	{Key: "admin.metrics.users", Type: Password, NoDefault: true, Own: true,
-		Doc: "Comma-separated NAME:PASSWORD pairs of scrapers. Where admin.listener needs a login, they may read /metrics and nothing else."},
+		Doc: "Comma-separated NAME:PASSWORD pairs of scrapers. " +
+			"Where admin.listener needs a login, they may read /metrics and nothing else."},
 	{Key: "admin.ssl.enable", Type: Boolean, Default: "false", Own: true,
 		Doc: "Whether admin.listener uses TLS, by the ssl.* settings and their overrides under listener.name.admin_http."},
 	{Key: "admin.users", Type: Password, NoDefault: true, Own: true,

@@ -129,7 +129,8 @@ func TestFreshNodeDescribesItselfAsKafka(t *testing.T) {
 		rows++
 		want := fmt.Sprintf("%s %s %s readOnly=%s sensitive=%s {%s}", c[2], c[3], c[4], c[5], c[6], c[7])
 		if c[1] == config.FlushMessagesKey || c[1] == "flush.messages" { // the test's node turns off the fsync that Quire has by default
-			want = fmt.Sprintf("%s LONG STATIC_BROKER_CONFIG readOnly=false sensitive=false {STATIC_BROKER_CONFIG:%s=%[1]s, DEFAULT_CONFIG:%[2]s=1}",
+			want = fmt.Sprintf("%s LONG STATIC_BROKER_CONFIG readOnly=false sensitive=false "+
+				"{STATIC_BROKER_CONFIG:%s=%[1]s, DEFAULT_CONFIG:%[2]s=1}",
 				config.FlushNever, config.FlushMessagesKey)
 		}
 		is := strings.ReplaceAll(got[c[0]][c[1]], "127.0.0.1:0", "127.0.0.1:9092")

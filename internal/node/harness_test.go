@@ -17,7 +17,9 @@ import (
 
 // local returns the properties of a node on a free port, without an admin listener or fsync, and then the given pairs.
 func local(pairs ...string) map[string]string {
-	properties := map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", config.FlushMessagesKey: config.FlushNever}
+	properties := map[string]string{
+		"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", config.FlushMessagesKey: config.FlushNever,
+	}
 	for i := 0; i < len(pairs); i += 2 {
 		properties[pairs[i]] = pairs[i+1]
 	}

@@ -28,7 +28,8 @@ func (d *doctor) replication(meta *kmsg.MetadataResponse, registered int, broker
 		case len(few) > 0 && !d.replicasReported:
 			d.warn(few[0].Subject, few[0].Fix, "%s", few[0].Text)
 		case fewest >= config.ReplicasMax && topicConfigs[name]["min.insync.replicas"] == "1":
-			d.warn("config", "with three replicas, run quire topic config "+name+" min.insync.replicas=2", "%s has min.insync.replicas=1: while its followers are down, one lost disk can lose acknowledged commits", name)
+			d.warn("config", "with three replicas, run quire topic config "+name+" min.insync.replicas=2",
+				"%s has min.insync.replicas=1: while its followers are down, one lost disk can lose acknowledged commits", name)
 		}
 	}
 	for _, settings := range brokerConfigs {

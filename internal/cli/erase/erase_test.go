@@ -132,7 +132,8 @@ func TestEraseWithANodeStopped(t *testing.T) {
 
 	s.Stop(3)
 	s.run("--topic t --key alice", "", 1, "has 17 records", "--yes")
-	s.run("--topic t --key alice --yes", "", 1, "Broker 3 cannot be checked: it is down", "0 1 replica 0 erased", "remote store 0 erased", "Not finished", "Snapshots of disks")
+	s.run("--topic t --key alice --yes", "", 1,
+		"Broker 3 cannot be checked: it is down", "0 1 replica 0 erased", "remote store 0 erased", "Not finished", "Snapshots of disks")
 	s.run("status", "", 1, "it is down")
 	if len(s.filesWith("nodes", "value of alice")) == 0 {
 		t.Fatal("the stopped node has nothing to erase")

@@ -33,7 +33,8 @@ func (e *eraseCommand) planCopies(ctx context.Context, topicID [16]byte) (planne
 	all, origins, err := e.Relatives(ctx, topicID)
 	for _, o := range origins {
 		if !o.Deleted {
-			fmt.Fprintf(e.out, "Topic %s is a copy of %s, which keeps its records. To erase from both, give --topic %[2]s.\n", e.topic, o.Topic)
+			const text = "Topic %s is a copy of %s, which keeps its records. To erase from both, give --topic %[2]s.\n"
+			fmt.Fprintf(e.out, text, e.topic, o.Topic)
 		}
 	}
 	errs := []error{err}

@@ -25,7 +25,7 @@ const (
 	serverDays    = 820 // Apple's systems refuse more than 825
 )
 
-const flushProperty = `# Fsync each record before it is acknowledged. 9223372036854775807 turns that off, and a power cut can then lose records.
+const flushProperty = `# Fsync each record before it is acknowledged. With 9223372036854775807, a power cut can lose records.
 log.flush.interval.messages=1
 `
 

@@ -22,8 +22,8 @@ import (
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
-const userDeleteAbout = `Deletes a user's credentials and delegation tokens, after asking. Every node from 0.9.0 on closes the user's connections.
-The user's ACLs and quotas stay.
+const userDeleteAbout = `Deletes a user's credentials and delegation tokens, after asking.
+Every node from 0.9.0 on closes the user's connections. The user's ACLs and quotas stay.
 It warns before it deletes the user that it logs in as, or the last one who may create users.`
 
 func userDelete(env command.Env) *cobra.Command {

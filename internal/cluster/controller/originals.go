@@ -48,7 +48,8 @@ func (ch *configChange) decideOriginal(img *metadata.Image) (recs []kmeta.Record
 	have := img.Originals(to.Name)
 	all := metadata.WithOriginals(have, added...)
 	if len(all) > originalsMax {
-		return nil, refuse(kerr.PolicyViolation, fmt.Sprintf("Topic %s has records of %d other topics. Use a new topic.", to.Name, len(have)))
+		const text = "Topic %s has records of %d other topics. Use a new topic."
+		return nil, refuse(kerr.PolicyViolation, fmt.Sprintf(text, to.Name, len(have)))
 	}
 	for _, o := range all {
 		if !slices.Contains(have, o) {

@@ -34,7 +34,8 @@ func TestOtherImages(t *testing.T) {
 		{"KAFKA_CFG_PROCESS_ROLES=broker KAFKA_KRAFT_CLUSTER_ID=a CLUSTER_ID=b", nil, []string{"error CLUSTER_ID and KAFKA_KRAFT_CLUSTER_ID contradict"}},
 		{"KAFKA_PROCESS_ROLES=broker KAFKA_CLUSTER_ID=new", nil, []string{"id=" + sharedClusterID}},
 		{"KAFKA_PROCESS_ROLES=broker", used, []string{"id=stored"}},
-		{"KAFKA_PROCESS_ROLES=broker", map[string]string{combinedLogs + "/meta.properties": "version=1\ncluster.id=4L6g3nShT-eMCtK--X86sw"}, []string{"id=4L6g", "log.dirs:" + combinedLogs}},
+		{"KAFKA_PROCESS_ROLES=broker", map[string]string{combinedLogs + "/meta.properties": "version=1\ncluster.id=4L6g3nShT-eMCtK--X86sw"},
+			[]string{"id=4L6g", "log.dirs:" + combinedLogs}},
 
 		{"KAFKA_NUM_PARTITIONS=1 KAFKA_CFG_NUM_PARTITIONS=2", nil, []string{"error KAFKA_NUM_PARTITIONS and KAFKA_CFG_NUM_PARTITIONS contradict"}},
 		{"KAFKA_NUM_PARTITIONS=1 KAFKA_CFG_NUM_PARTITIONS=2 KAFKA_CREATE_TOPICS=a:x", used, []string{"num.partitions:1", "contradict", "not a positive number"}},
