@@ -28,7 +28,8 @@ func (h *Metadata) confirmAbsence(ctx context.Context, req *wire.Request, r *kms
 		return t.Topic != nil && img.Topic(*t.Topic) == nil && req.Has(acl.Describe, acl.Topic, *t.Topic)
 	}
 	creates := r.AllowAutoTopicCreation && h.autoCreate // which asks the active controller anyway
-	if h.CatchUp == nil || creates || !slices.ContainsFunc(r.Topics, isMissing) {
+	borrows := h.Outdated != nil && h.Outdated()        // so it asks another broker, and cannot catch up soon
+	if h.CatchUp == nil || creates || borrows || !slices.ContainsFunc(r.Topics, isMissing) {
 		return kerr.UnknownTopicOrPartition.Code
 	}
 	req.Waits()

@@ -27,8 +27,11 @@ func (h *Metadata) borrowLeaders(ctx context.Context, req *wire.Request, v *view
 		h.Log.Debug("no other broker has answered for this one's outdated metadata", "error", err)
 		return
 	}
-	v.borrowed = map[kmeta.TopicIDPartition]*kmsg.MetadataResponseTopicPartition{}
+	v.borrowed, v.existing = map[kmeta.TopicIDPartition]*kmsg.MetadataResponseTopicPartition{}, map[string]bool{}
 	for _, t := range resp.Topics {
+		if t.Topic != nil && len(t.Partitions) > 0 {
+			v.existing[*t.Topic] = true
+		}
 		for i, p := range t.Partitions {
 			v.borrowed[kmeta.TopicIDPartition{TopicID: t.TopicID, Partition: p.Partition}] = &t.Partitions[i]
 		}

@@ -129,6 +129,8 @@ func (h *Metadata) lookUp(
 			rt.ErrorCode = codeTopicAuthorization
 		case controller.CheckTopicName(name) != nil:
 			rt.ErrorCode = kerr.InvalidTopicException.Code
+		case view.existing[name]:
+			rt.ErrorCode = kerr.LeaderNotAvailable.Code
 		default:
 			rt.ErrorCode = absent
 			if r.IncludeTopicAuthorizedOperations {

@@ -23,6 +23,8 @@ type view struct {
 	// outdated makes the view show this broker as fenced, so that the client asks another one.
 	outdated bool
 	borrowed map[kmeta.TopicIDPartition]*kmsg.MetadataResponseTopicPartition // see borrowLeaders
+	// existing are the topics that the lending broker has, also those that the image lacks.
+	existing map[string]bool
 }
 
 // view returns the image as the client of a connection sees it. If this node advertises no address, the client is given the one
