@@ -27,7 +27,8 @@ func TestANewDenyReachesTheCopiesWhileATopicIsOpen(t *testing.T) {
 		p.start()
 		p.promoteOnly("t")
 		deny := func(topic string, op kadm.ACLOperation) *kadm.ACLBuilder {
-			return kadm.NewACLs().Deny("User:intern").DenyHosts("*").Topics(topic).Operations(op).ResourcePatternType(kadm.ACLPatternLiteral)
+			return kadm.NewACLs().Deny("User:intern").DenyHosts("*").Topics(topic).Operations(op).
+				ResourcePatternType(kadm.ACLPatternLiteral)
 		}
 		p.from.createACLs(deny("*", kadm.OpWrite))
 		p.from.createACLs(deny("t", kadm.OpRead))
