@@ -6,4 +6,6 @@
 // a read lock. With QUIRE_INVARIANTS=off, such a build uses the mutexes of package sync again.
 //
 // A mutex in a package-level variable must be a sync.Mutex, because simulations that run in parallel share it.
+//
+// Rounds lets callers share a refresh. None of them is served by one that began before its call.
 package lock
