@@ -7,5 +7,7 @@
 //
 // A mutex in a package-level variable must be a sync.Mutex, because simulations that run in parallel share it.
 //
+// A Brief is a mutex that must not be held during an fsync. Package vfs calls CheckFsync, which fails a test that does so.
+//
 // Rounds lets callers share a refresh. None of them is served by one that began before its call.
 package lock
