@@ -229,6 +229,9 @@ func (c *Cache) evictForOpen() {
 	}
 }
 
+// forEviction is the excuse of whoever opens a file while the cache is full, whatever locks it holds.
+const forEviction lock.Excuse = "a written file loses its descriptor"
+
 // evict closes one descriptor if more than keep are open, and reports whether it did.
 func (c *Cache) evict(keep int) bool {
 	f := c.nextToEvict(keep)
@@ -237,6 +240,8 @@ func (c *Cache) evict(keep int) bool {
 	}
 	defer f.mu.Unlock()
 	if f.dirty {
+		forEviction.Begin()
+		defer forEviction.End()
 		f.evictErr, f.dirty = cmp.Or(f.evictErr, c.syncFile(f.Name(), f.file)), false
 	}
 	f.evictErr, f.file = cmp.Or(f.evictErr, f.file.Close()), nil

@@ -3,6 +3,8 @@ package vfs
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 // callsMax bounds the writes that wait in the kernel for one disk, and separately its fsyncs and queued reads. Each holds a thread.
@@ -113,6 +115,7 @@ func (d *Disk) hint(call func()) {
 
 // sync is write for an fsync.
 func (d *Disk) sync(call func() error) error {
+	lock.CheckFsync()
 	if d == nil || d.sharesSyncs.Load() {
 		return call()
 	}

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/memory"
 )
 
@@ -484,6 +485,7 @@ func (m *Mem) Chtimes(name string, mtime time.Time) error {
 }
 
 func (m *Mem) SyncDir(name string) error {
+	lock.CheckFsync()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	crashes, err := m.begin("syncdir", name, true)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 // A memFile is an open file of a Mem. Its node is guarded by the Mem's mu.
@@ -123,6 +125,7 @@ func (m *Mem) truncate(n *node, name string, size int64) error {
 }
 
 func (f *memFile) Sync() error {
+	lock.CheckFsync()
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 	if f.closed {
