@@ -73,6 +73,7 @@ type indexFile struct {
 	file      vfs.File // open while the segment is active and entries were written
 	dirty     bool     // the file on disk may be longer than its entries, or not synced
 	active    bool     // entries may have been added or cut since the last finish
+	finishes  int      // how often finish has changed the file
 	pageHeads []byte
 	paged     int
 	tail      []byte
@@ -174,6 +175,7 @@ func (x *indexFile) finish(sync bool) error {
 	if !x.dirty {
 		return nil
 	}
+	x.finishes++
 	if err := x.write(); err != nil {
 		return err
 	}
@@ -193,21 +195,23 @@ func (x *indexFile) finish(sync bool) error {
 }
 
 // sync makes the finished file durable. If a truncation has made its segment active again, the next finish is still due.
+// Lookups go on meanwhile.
 func (x *indexFile) sync() error {
 	x.mu.Lock()
-	defer x.mu.Unlock()
-	if !x.dirty || x.count() == 0 {
+	due, finishes := x.dirty && x.count() > 0, x.finishes
+	x.mu.Unlock()
+	if !due {
 		return nil
 	}
-	f, err := x.dir.FS.OpenFile(x.dir.Path(x.name), os.O_RDWR, 0)
-	if err != nil {
+	if err := logfile.Sync(x.dir.FS, x.dir.Path(x.name)); err != nil {
 		return err
 	}
-	err = errors.Join(f.Sync(), f.Close())
-	if err == nil {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.finishes == finishes {
 		x.dirty = x.active
 	}
-	return err
+	return nil
 }
 
 // reset forgets every entry and gives the file its full length.
