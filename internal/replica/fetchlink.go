@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
@@ -11,6 +10,16 @@ const (
 	// responseDueAfter is how long after a fetch's own wait its response must have begun, and responseGapMax how long it may then pause.
 	responseDueAfter = 100 * time.Millisecond
 	responseGapMax   = 600 * time.Millisecond
+)
+
+// A FetchState says why the fetches from a leader are late. If several states apply, the highest one counts.
+type FetchState int8
+
+const (
+	FetchPrompt    FetchState = iota
+	FetchSilent               // the leader does not answer
+	FetchStoring              // this broker has just stored a part of a long response
+	FetchReceiving            // a response is arriving slowly
 )
 
 // A fetchLink is what a fetcher knows of the link to its leader. The link checks alone do not tell a dead link from a full one: they pass
@@ -59,11 +68,18 @@ func (l *fetchLink) rest() {
 	l.dueAt = time.Time{}
 }
 
-func (l *fetchLink) state() (silent, slow, storing bool) {
+func (l *fetchLink) state() FetchState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now, waits := time.Now(), !l.dueAt.IsZero()
-	return waits && now.After(l.dueAt), now.Sub(l.lateBytesAt) < responseGapMax, now.Sub(l.lateStoredAt) < responseGapMax
+	switch now := time.Now(); {
+	case now.Sub(l.lateBytesAt) < responseGapMax:
+		return FetchReceiving
+	case now.Sub(l.lateStoredAt) < responseGapMax:
+		return FetchStoring
+	case !l.dueAt.IsZero() && now.After(l.dueAt):
+		return FetchSilent
+	}
+	return FetchPrompt
 }
 
 func (f *fetcher) noteBytes(count int) {
@@ -77,24 +93,21 @@ func (m *Manager) FetchedBytes() int64 { return m.fetchedBytes.Load() }
 // ReplicatedBytes returns how many bytes of records this broker has sent to its followers.
 func (m *Manager) ReplicatedBytes() int64 { return m.replicatedBytes.Load() }
 
-// addLinks adds what the fetchers know of their leaders.
-func (m *Manager) addLinks(r *Replication) {
+// fetchStates returns the leaders from which fetches are not prompt.
+func (m *Manager) fetchStates() map[int32]FetchState {
 	m.fetchersMu.Lock()
 	defer m.fetchersMu.Unlock()
-	var queued []int32
+	states, copying := map[int32]FetchState{}, false
 	for key, f := range m.fetchers {
-		addIf := func(applies bool, leaders *[]int32) {
-			if applies && !slices.Contains(*leaders, key.leader) {
-				*leaders = append(*leaders, key.leader)
-			}
+		if state := f.link.state(); state > states[key.leader] {
+			states[key.leader] = state
+			copying = copying || state >= FetchStoring
 		}
-		silent, slow, storing := f.link.state()
-		addIf(silent, &r.SilentLeaders)
-		addIf(slow, &r.SlowLeaders)
-		addIf(storing, &r.Storing)
-		addIf(f.awaitsMemory.Load(), &queued)
 	}
-	if len(r.SlowLeaders)+len(r.Storing) > 0 { // a fetcher that waits its turn moves while those before it do
-		r.Storing = append(r.Storing, queued...)
+	for key, f := range m.fetchers {
+		if copying && f.awaitsMemory.Load() { // a fetcher that waits its turn moves while those before it do
+			states[key.leader] = max(states[key.leader], FetchStoring)
+		}
 	}
+	return states
 }

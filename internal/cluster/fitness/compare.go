@@ -50,26 +50,40 @@ type peer struct {
 // lateAfter is the lag from which on a follower is late. A write can wait for twice as long.
 func (j *Judge) lateAfter() time.Duration { return j.patience / 3 }
 
+// compareAll finds the peers of each broker once, and then compares each late follower.
 func (j *Judge) compareAll() (all []suspicion) {
+	var late []pair
+	longest := map[int32]time.Duration{} // of the late fetches to and from each broker
 	for _, leader := range j.brokers {
-		for _, f := range leader.currentFollowers() {
-			if f.Lag >= j.lateAfter() && j.runs(f.ID) {
-				all = append(all, j.compare(leader, f))
+		for _, l := range leader.current().Links {
+			if l.Lag >= j.lateAfter() && j.runs(l.Peer) {
+				late = append(late, pair{leader.ID, l.Peer})
+				longest[leader.ID], longest[l.Peer] = max(longest[leader.ID], l.Fetch), max(longest[l.Peer], l.Fetch)
 			}
 		}
+	}
+	peers := map[int32][]peer{}
+	for id, fetch := range longest {
+		peers[id] = j.peersOf(id, j.now-fetch-j.patience) // they had the same records to fetch when that fetch began
+	}
+	var ofLeader, ofFollower []peer
+	for _, p := range late {
+		ofLeader = without(append(ofLeader[:0], peers[p.leader]...), p.follower)
+		ofFollower = without(append(ofFollower[:0], peers[p.follower]...), p.leader)
+		all = append(all, j.compare(p, ofLeader, ofFollower))
 	}
 	return all
 }
 
-func (j *Judge) compare(leader Broker, f Follower) suspicion {
-	since := j.now - f.Fetch - j.patience // the peers had the same records to fetch when this fetch began
-	s := suspicion{suspect: f.ID, witness: leader.ID, wait: f.Wait, keepsLag: leader.KeepsLag}
-	peers, ofFollower := j.peersOf(leader.ID, f.ID, since), j.peersOf(f.ID, leader.ID, since)
+func (j *Judge) compare(p pair, peers, ofFollower []peer) suspicion {
+	leader := j.byID[p.leader]
+	f := leader.Links.to(p.follower)
+	s := suspicion{suspect: f.Peer, witness: leader.ID, wait: f.Wait, keepsLag: leader.KeepsLag}
 	leaderIsSlower := slowest(peers) > max(slowest(ofFollower), promptBeside(f.Fetch))
-	if !j.unfit(f.ID) && (leaderIsSlower || j.unfit(leader.ID)) {
-		s.suspect, s.witness, peers = leader.ID, f.ID, ofFollower
+	if !j.unfit(f.Peer) && (leaderIsSlower || j.unfit(leader.ID)) {
+		s.suspect, s.witness, peers = leader.ID, f.Peer, ofFollower
 	}
-	s.follows = s.suspect == f.ID
+	s.follows = s.suspect == f.Peer
 	if len(peers) == 0 {
 		return s
 	}
@@ -83,7 +97,7 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 		s.outcome = Busy
 	case j.distanceExplains(s, f):
 		s.outcome = NoSlower
-	case s.follows || slices.Contains(j.report(f.ID).Receiving, leader.ID): // or else the leader's records may only be costly to store
+	case s.follows || j.link(f.Peer, leader.ID).State == Receiving: // or else the leader's records may only be costly to store
 		s.outcome = Slow
 	}
 	return s
@@ -91,9 +105,9 @@ func (j *Judge) compare(leader Broker, f Follower) suspicion {
 
 // clientsMayFillLink reports whether a leader sends more than a follower does, and most of that to clients. Its other followers then
 // show nothing by being prompt: small responses pass a full link quickly, while a large one gets only its share.
-func (j *Judge) clientsMayFillLink(leader int32, f Follower) bool {
+func (j *Judge) clientsMayFillLink(leader int32, f Link) bool {
 	own, span := j.measured.meanWork(leader, f.Fetch+j.patience)
-	follower, _ := j.measured.meanWork(f.ID, span)
+	follower, _ := j.measured.meanWork(f.Peer, span)
 	toClients := own[SentBytes] - own[ReplicatedBytes]
 	mostlyToClients := toClients > own[ReplicatedBytes]+negligibleWork[SentBytes]
 	return mostlyToClients && own.exceeds(follower, SentBytes)
@@ -101,14 +115,14 @@ func (j *Judge) clientsMayFillLink(leader int32, f Follower) bool {
 
 // showsOwnFault reports whether a late follower is slow in a way that its leader's link cannot explain.
 func (j *Judge) showsOwnFault(s suspicion, ofLeader, ofFollower []peer) bool {
-	report := j.lastReport(s.suspect)
-	waitsForBytes := slices.Contains(report.Receiving, s.witness) || slices.Contains(report.SilentLeaders, s.witness)
+	state := j.byID[s.suspect].Links.to(s.witness).State
+	waitsForBytes := state != Prompt && state != Storing
 	slowWithOthers := slowest(ofFollower) >= muchSlower*max(slowest(ofLeader), quickFetch)
 	return !waitsForBytes || slowWithOthers || j.unfit(s.suspect)
 }
 
 // distanceExplains reports whether a fetch takes no more round trips than its size needs.
-func (j *Judge) distanceExplains(s suspicion, f Follower) bool {
+func (j *Judge) distanceExplains(s suspicion, f Link) bool {
 	rates, _ := j.measured.meanWork(s.suspect, f.Fetch+j.patience)
 	rate := rates[SentBytes]
 	if s.follows {
@@ -118,17 +132,20 @@ func (j *Judge) distanceExplains(s suspicion, f Follower) bool {
 	return f.Fetch.Seconds() < trips*f.RoundTrip.Seconds()
 }
 
-// peersOf returns the brokers that have exchanged records with one end of a pair, the quickest first. It leaves out the other end, and
-// unfit brokers that are still slow.
-func (j *Judge) peersOf(id, otherEnd int32, since time.Duration) (peers []peer) {
+// peersOf returns the brokers that have exchanged records with one, the quickest first. It leaves out unfit brokers that are still slow.
+func (j *Judge) peersOf(id int32, since time.Duration) (peers []peer) {
 	for _, b := range j.brokers {
-		fetch, found := j.measured.slowestFetch(since, pair{id, b.ID}, pair{b.ID, id})
-		if found && b.ID != otherEnd && (!b.unfit() || fetch <= 2*quickFetch) {
+		fetch := max(j.measured.slowestFetch(id, b.ID, since), j.measured.slowestFetch(b.ID, id, since))
+		if fetch > 0 && (!b.unfit() || fetch <= 2*quickFetch) {
 			peers = append(peers, peer{b.ID, fetch})
 		}
 	}
 	slices.SortStableFunc(peers, func(a, b peer) int { return cmp.Compare(a.fetch, b.fetch) })
 	return peers
+}
+
+func without(peers []peer, id int32) []peer {
+	return slices.DeleteFunc(peers, func(p peer) bool { return p.id == id })
 }
 
 func median(peers []peer) time.Duration { return peers[(len(peers)-1)/2].fetch }
@@ -165,14 +182,13 @@ func promptBeside(fetch time.Duration) time.Duration { return max(2*quickFetch, 
 
 // sendsPromptly reports whether a broker has had followers during a slow fetch, apart from the ignored ones, and all were prompt.
 func (j *Judge) sendsPromptly(leader int32, fetch time.Duration, ignored ...int32) bool {
-	var pairs []pair
+	var slowest time.Duration
 	for _, b := range j.brokers {
 		if !slices.Contains(ignored, b.ID) {
-			pairs = append(pairs, pair{leader, b.ID})
+			slowest = max(slowest, j.measured.slowestFetch(leader, b.ID, j.now-fetch-j.patience))
 		}
 	}
-	slowest, found := j.measured.slowestFetch(j.now-fetch-j.patience, pairs...)
-	return found && slowest <= promptBeside(fetch)
+	return slowest > 0 && slowest <= promptBeside(fetch)
 }
 
 // loadSlowsDisk reports whether a broker's slow disk is no fault of its own: its peers are as late, or it serves more old records than any

@@ -34,10 +34,10 @@ func replication(size int32, times fetchTimes) map[int32]Broker {
 		r := Report{Work: Reading{Total: Work{SentBytes: 1e6, ReceivedBytes: 1e6, CPUMicros: 200_000, ReplicatedBytes: 1e6}}}
 		for other := int32(1); other <= size; other++ {
 			if fetch := times(id, other); other != id && fetch > 0 {
-				r.Followers = append(r.Followers, Follower{ID: other, Lag: fetch, Wait: fetch, Fetch: fetch})
+				r.Links = append(r.Links, Link{Peer: other, Lag: fetch, Wait: fetch, Fetch: fetch})
 			}
 			if other != id && times(other, id) >= time.Second {
-				r.Receiving = append(r.Receiving, other)
+				r.Links.Edit(other).Note(Receiving)
 			}
 		}
 		reports[id] = Broker{Report: r}
@@ -59,31 +59,33 @@ func TestComparisons(t *testing.T) {
 	}
 	busySlowDisk := func(b *Broker) {
 		more(SentBytes)(b)
-		b.SlowDisk = b.ID == 1
+		b.SlowDisk, b.AwaitsDisk = b.ID == 1, b.ID == 1
 	}
-	eachFollower := func(change func(*Follower)) func(*Broker) {
+	eachLink := func(change func(*Link)) func(*Broker) {
 		return func(b *Broker) {
-			for i := range b.Followers {
-				change(&b.Followers[i])
+			for i := range b.Links {
+				change(&b.Links[i])
 			}
 		}
 	}
+	receivesPromptly := eachLink(func(l *Link) { l.State = Prompt })
 	thirdOnlyFollows := func(b *Broker) {
-		if b.Receiving = nil; b.ID == 3 {
-			b.Followers, b.Work.Total[SentBytes] = nil, 0
+		receivesPromptly(b)
+		if b.ID == 3 {
+			b.Links, b.Work.Total[SentBytes] = nil, 0
 		}
 	}
 	idleSlowDisk := func(b *Broker) {
 		busySlowDisk(b)
-		b.Awaited = []int32{}
+		b.AwaitsDisk = false
 	}
-	distant := eachFollower(func(f *Follower) { f.RoundTrip = f.Fetch / 40 })
+	distant := eachLink(func(f *Link) { f.RoundTrip = f.Fetch / 40 })
 	distantAndSlow := func(b *Broker) {
 		distant(b)
 		b.Work.Total[SentBytes], b.Work.Total[ReceivedBytes] = 50_000, 50_000
 	}
 	nearAndFast := func(b *Broker) {
-		eachFollower(func(f *Follower) { f.RoundTrip = 2 * time.Millisecond })(b)
+		eachLink(func(f *Link) { f.RoundTrip = 2 * time.Millisecond })(b)
 		b.Work.Total[SentBytes], b.Work.Total[ReceivedBytes] = 100e6, 100e6
 	}
 	onlyTwoLeads := func(leader, follower int32) time.Duration {
@@ -111,11 +113,11 @@ func TestComparisons(t *testing.T) {
 	}
 	storesSlowly := func(b *Broker) {
 		servesConsumers(2)(b)
-		b.Receiving = nil
+		receivesPromptly(b)
 	}
 	getsNoBytes := func(b *Broker) {
 		servesConsumers(2)(b)
-		b.Receiving, b.SilentLeaders = nil, b.Receiving
+		eachLink(func(l *Link) { l.State = min(l.State, Silent) })(b)
 	}
 	allServeConsumers := func(b *Broker) { servesConsumers(b.ID)(b) }
 	replicatesMuch := func(b *Broker) {
@@ -154,10 +156,10 @@ func TestComparisons(t *testing.T) {
 		"the others are slow too":         {3, slowPairs(long, long/3, toOne), nil, "[]", NoSlower},
 		"the same with a slow disk":       {3, slowPairs(long, long/3, toOne), busySlowDisk, "[]", NoSlower},
 		"it is far away":                  {3, slowNode(1, long), distant, "[]", NoSlower},
-		"it fetches quickly":              {3, slowNode(1, long), eachFollower(func(f *Follower) { f.Fetch /= 20 }), "[]", NoSlower},
+		"it fetches quickly":              {3, slowNode(1, long), eachLink(func(f *Link) { f.Fetch /= 20 }), "[]", NoSlower},
 		"two brokers":                     {2, slowNode(1, long), nil, "[]", NoPeer},
 		"the only leader":                 {3, slowPairs(long, 0, fromOne), nil, "[]", NoPeer},
-		"its records are costly to store": {3, slowPairs(long, prompt, fromOne), func(b *Broker) { b.Receiving = nil }, "[]", NoPeer},
+		"its records are costly to store": {3, slowPairs(long, prompt, fromOne), receivesPromptly, "[]", NoPeer},
 		"its leader's card is full":       {3, fullCard, servesConsumers(2), "[]", NoPeer},
 		"the same while no bytes arrive":  {3, fullCard, getsNoBytes, "[]", NoPeer},
 		"the same with six brokers":       {6, fullCard, servesConsumers(2), "[]", NoPeer},
@@ -202,7 +204,7 @@ func TestComparisons(t *testing.T) {
 
 func TestABrokerReturnsWhenItFetchesQuicklyHoweverFarBehind(t *testing.T) {
 	c, repaired := newCourt(3), replication(3, slowNode(1, prompt))
-	repaired[2].Followers[0].Lag = time.Minute
+	repaired[2].Links[0].Lag = time.Minute
 	before := c.run(2*patience, replication(3, slowNode(1, time.Second)))
 	if after := c.run(probation+step, repaired); len(before) != 1 || len(after) != 0 {
 		t.Errorf("%v were unfit, and %v still are", before, after)
@@ -229,7 +231,7 @@ func TestReadsThatFollowTheLeaderMoveItOnce(t *testing.T) {
 		reports := replication(3, slowNode(0, prompt))
 		b := reports[leader]
 		b.Work.Total[DiskReadBytes], b.Work.Total[SentBytes] = 50e6, 50e6
-		b.SlowDisk, b.DiskHangs = slowDisk, hangs
+		b.SlowDisk, b.AwaitsDisk, b.DiskHangs = slowDisk, slowDisk, hangs
 		reports[leader] = b
 		if slices.Contains(c.run(d, reports), leader) {
 			leader, moves = leader%3+1, moves+1
@@ -268,7 +270,7 @@ func TestAVerdictForSlownessWaitsForSoleRecords(t *testing.T) {
 	}
 
 	c = newCourt(3)
-	if unfit := c.run(2*patience, map[int32]Broker{1: {Report: Report{SlowDisk: true, SoleRecords: true}}}); len(unfit) != 1 {
+	if unfit := c.run(2*patience, map[int32]Broker{1: {Report: Report{SlowDisk: true, AwaitsDisk: true, SoleRecords: true}}}); len(unfit) != 1 {
 		t.Error("a verdict for a disk has waited, although the followers may never get the records")
 	}
 }

@@ -1,7 +1,6 @@
 package fitness
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -35,11 +34,12 @@ type Broker struct {
 
 func (b Broker) unfit() bool { return b.Verdict.Cause != metadata.Fit }
 
-func (b Broker) currentFollowers() []Follower {
+// current returns the broker's report, unless that is outdated.
+func (b Broker) current() Report {
 	if b.Silent {
-		return nil
+		return Report{}
 	}
-	return b.Followers
+	return b.Report
 }
 
 // A Verdict changes a broker from fit to unfit, or back, or changes the scope of its unfitness.
@@ -71,6 +71,7 @@ type Judge struct {
 	patience  time.Duration
 	now       time.Duration
 	brokers   []Broker
+	byID      map[int32]Broker
 	symptoms  map[symptom]*span // those reported within the patience, or within comparedFor
 	histories map[int32]*history
 	measured  measurements
@@ -78,7 +79,9 @@ type Judge struct {
 
 	// Observe derives these.
 	suspicions []suspicion
-	accused    []Verdict // the verdicts that can begin
+	recent     []symptom // those reported within the patience, in the order of their causes
+	lasting    []symptom // those of them that are current, and have lasted for the patience
+	accused    []int32   // the brokers whose verdict can begin
 	blocked    bool      // there is harm, but I2 forbids a verdict
 }
 
@@ -86,7 +89,7 @@ type Judge struct {
 func NewJudge(patience time.Duration) *Judge {
 	return &Judge{
 		patience: patience, symptoms: map[symptom]*span{}, histories: map[int32]*history{}, delays: map[int32]*delay{},
-		measured: measurements{fetches: map[pair]series[time.Duration]{}, work: map[int32]series[Reading]{}},
+		measured: measurements{fetches: map[pair]peaks{}},
 	}
 }
 
@@ -95,12 +98,16 @@ func (j *Judge) Notice() time.Duration { return j.patience / 5 }
 
 // Observe advances the judge's clock, and takes the current reports.
 func (j *Judge) Observe(step time.Duration, brokers []Broker) {
-	j.now, j.brokers = j.now+step, brokers
+	j.now, j.brokers, j.byID = j.now+step, brokers, map[int32]Broker{}
+	for _, b := range brokers {
+		j.byID[b.ID] = b
+	}
 	j.measured.add(brokers, j.now)
 	j.suspicions = j.compareAll()
 	for _, s := range j.currentSymptoms() {
 		j.note(s, step)
 	}
+	j.recent = nil
 	for s, seen := range j.symptoms {
 		if seen.last < j.now {
 			seen.lasted = max(seen.lasted-step/fading, 0)
@@ -108,8 +115,12 @@ func (j *Judge) Observe(step time.Duration, brokers []Broker) {
 		forgotten := j.now-seen.last > j.patience && (!s.compared() || j.now-seen.last > comparedFor)
 		if forgotten || !j.runs(s.reporter) || !j.runs(s.subject) {
 			delete(j.symptoms, s)
+		} else if j.now-seen.last <= j.patience {
+			j.recent = append(j.recent, s)
 		}
 	}
+	slices.SortFunc(j.recent, compareSymptoms)
+	j.lasting = j.reportedFor(j.patience)
 	j.noteDelays(step)
 	j.updateHistories()
 	j.accuse()
@@ -118,16 +129,10 @@ func (j *Judge) Observe(step time.Duration, brokers []Broker) {
 func (j *Judge) currentSymptoms() (all []symptom) {
 	for _, b := range j.brokers {
 		all = append(all, b.symptoms()...)
-		for _, leader := range j.report(b.ID).SilentLeaders {
-			if !j.report(leader).KeepsLag { // the follower is the subject, because the leader may serve others
-				all = append(all, symptom{metadata.UnfitLink, leader, b.ID})
-			}
-		}
-		for _, follower := range j.stoppedFollowers(b.ID) {
-			all = append(all, symptom{metadata.UnfitLink, b.ID, follower})
+		for _, l := range b.current().Links {
+			all = append(all, j.linkSymptoms(b, l)...)
 		}
 	}
-	all = slices.DeleteFunc(all, func(s symptom) bool { return j.slowLink(s.reporter, s.subject) })
 	for _, s := range j.suspicions {
 		if s.outcome == Slow && !s.keepsLag {
 			all = append(all, symptom{metadata.UnfitFetches, s.witness, s.suspect})
@@ -141,19 +146,21 @@ func (j *Judge) currentSymptoms() (all []symptom) {
 	return all
 }
 
-// stoppedFollowers returns the followers that hold a leader up, and cannot report its silence: their pings are missing, or they run 0.7.0.
-func (j *Judge) stoppedFollowers(leader int32) (ids []int32) {
-	report := j.report(leader)
-	for _, b := range j.brokers {
-		overdue := slices.Contains(report.Overdue, b.ID)
-		awaited := slices.Contains(report.Awaited, b.ID) && !report.KeepsLag // one that has never fetched from it is not overdue
-		// A long response can keep pings from arriving. If the broker has failed instead, its session expires.
-		cutOff := b.Silent && !slices.Contains(b.Copying, leader)
-		if (cutOff && (overdue || awaited)) || (b.Work.At == 0 && overdue) {
-			ids = append(ids, b.ID)
-		}
+// linkSymptoms returns the signs that a link is dead.
+func (j *Judge) linkSymptoms(b Broker, l Link) (all []symptom) {
+	peer := j.byID[l.Peer]
+	// A follower without pings cannot report its unanswered fetches. But a long response can keep pings from arriving.
+	stopped := peer.Silent && (l.Awaited || l.Wait >= j.lateAfter()) && peer.Links.to(b.ID).State < Storing
+	if l.State == Unreached || (stopped && !b.KeepsLag) {
+		all = append(all, symptom{metadata.UnfitLink, b.ID, l.Peer})
 	}
-	return ids
+	if l.State == Silent && !peer.KeepsLag { // the follower is the subject, because the leader may serve others
+		all = append(all, symptom{metadata.UnfitLink, l.Peer, b.ID})
+	}
+	if len(all) > 0 && j.slowLink(b.ID, l.Peer) {
+		return nil
+	}
+	return all
 }
 
 func (j *Judge) note(s symptom, step time.Duration) {
@@ -177,51 +184,35 @@ func (j *Judge) addsUp(s symptom) bool {
 	if !s.compared() {
 		return false
 	}
-	peers := slices.DeleteFunc(j.peersOf(s.reporter, s.subject, j.now-comparedFor), func(p peer) bool {
-		return j.histories[p.id] != nil || j.histories[s.reporter] != nil
+	peers := slices.DeleteFunc(j.peersOf(s.reporter, j.now-comparedFor), func(p peer) bool {
+		return p.id == s.subject || j.histories[p.id] != nil || j.histories[s.reporter] != nil
 	})
 	return len(peers) == 0 || median(peers) < j.lateAfter()
 }
 
-// recent returns the symptoms that were reported within the patience.
-func (j *Judge) recent() []symptom {
-	return slices.DeleteFunc(slices.Collect(maps.Keys(j.symptoms)), func(s symptom) bool { return j.now-j.symptoms[s].last > j.patience })
-}
-
 func (j *Judge) runs(id int32) bool {
-	return slices.ContainsFunc(j.brokers, func(b Broker) bool { return b.ID == id })
+	_, runs := j.byID[id]
+	return runs
 }
 
-func (j *Judge) report(id int32) Report {
-	if i := slices.IndexFunc(j.brokers, func(b Broker) bool { return b.ID == id && !b.Silent }); i >= 0 {
-		return j.brokers[i].Report
-	}
-	return Report{}
-}
+func (j *Judge) report(id int32) Report { return j.byID[id].current() }
 
-// lastReport may be outdated.
-func (j *Judge) lastReport(id int32) Report {
-	if i := slices.IndexFunc(j.brokers, func(b Broker) bool { return b.ID == id }); i >= 0 {
-		return j.brokers[i].Report
-	}
-	return Report{}
-}
+func (j *Judge) link(from, to int32) Link { return j.report(from).Links.to(to) }
 
 // slowLink reports whether the link between two brokers is slow, and so not dead. Only a comparison can blame one of them for that.
 func (j *Judge) slowLink(a, b int32) bool {
-	return slices.Contains(j.report(a).Receiving, b) || slices.Contains(j.report(b).Receiving, a)
+	return j.link(a, b).State == Receiving || j.link(b, a).State == Receiving
 }
 
 func (j *Judge) awaits(waiter, id int32) bool {
-	onlySlow := j.slowLink(waiter, id) || slices.Contains(j.report(id).Copying, waiter)
-	return slices.Contains(j.report(waiter).Awaited, id) && !onlySlow
+	return j.link(waiter, id).Awaited && !j.slowLink(waiter, id) && j.link(id, waiter).State != Storing
 }
 
 // harms reports whether something waits because of a symptom. Refused writes, late followers and a fencing are harm in themselves.
 func (j *Judge) harms(s symptom) bool {
 	switch s.cause {
 	case metadata.UnfitDisk:
-		awaited := slices.ContainsFunc(j.brokers, func(b Broker) bool { return j.awaits(b.ID, s.subject) })
+		awaited := j.report(s.subject).AwaitsDisk || slices.ContainsFunc(j.brokers, func(b Broker) bool { return j.awaits(b.ID, s.subject) })
 		return awaited && (j.report(s.subject).DiskHangs || !j.loadSlowsDisk(s.subject))
 	case metadata.UnfitLink: // a silent broker cannot say what it waits for
 		cutOff := j.symptoms[symptom{silence, s.subject, s.subject}] != nil
@@ -246,7 +237,7 @@ func (j *Judge) updateHistories() {
 		}
 	}
 	for id, h := range j.histories {
-		if h.unfit && (j.hasSymptom(id, j.patience) || j.outcomeOf(id) == Slow) {
+		if h.unfit && (j.hasSymptom(id, j.lasting) || j.outcomeOf(id) == Slow) {
 			h.lastSymptom = j.now
 		}
 		slowFollower := func(s suspicion) bool { return s.suspect == id && s.follows && s.outcome == Slow }
@@ -259,19 +250,18 @@ func (j *Judge) updateHistories() {
 	}
 }
 
-// reportedFor returns the current symptoms that are at least that old, apart from silence. They are in the order of their causes.
+// reportedFor returns the current symptoms that are at least that old, apart from silence.
 func (j *Judge) reportedFor(age time.Duration) (all []symptom) {
-	for s, seen := range j.symptoms {
-		if s.cause != silence && seen.last == j.now && (seen.lasted >= age || s.cause == metadata.UnfitPause) {
+	for _, s := range j.recent {
+		if seen := j.symptoms[s]; s.cause != silence && seen.last == j.now && (seen.lasted >= age || s.cause == metadata.UnfitPause) {
 			all = append(all, s)
 		}
 	}
-	slices.SortFunc(all, compareSymptoms)
 	return all
 }
 
-func (j *Judge) hasSymptom(id int32, age time.Duration) bool {
-	return slices.ContainsFunc(j.reportedFor(age), func(s symptom) bool { return s.involves(id) && !j.betweenUnfit(s) })
+func (j *Judge) hasSymptom(id int32, among []symptom) bool {
+	return slices.ContainsFunc(among, func(s symptom) bool { return s.involves(id) && !j.betweenUnfit(s) })
 }
 
 // betweenUnfit reports whether a symptom is a broken link between two unfit brokers. It does not show that either of them would hold up
@@ -291,7 +281,7 @@ func (j *Judge) accuse() {
 	var blamed []int32
 	j.accused, j.blocked = nil, false
 	if len(harmful) > 0 {
-		blamed = culprits(slices.DeleteFunc(j.recent(), j.explained), j.slowFor())
+		blamed = culprits(slices.DeleteFunc(slices.Clone(j.recent), j.explained), j.slowFor())
 		harmful = slices.DeleteFunc(harmful, func(s symptom) bool { return !slices.ContainsFunc(blamed, s.mayBlame) })
 		fit := len(slices.DeleteFunc(slices.Clone(j.brokers), Broker.unfit))
 		j.blocked = 2*(fit-len(blamed)) < len(j.brokers)
@@ -307,10 +297,10 @@ func (j *Judge) accuse() {
 		leadsNothing := s.cause == metadata.UnfitPause
 		switch id := blamed[slices.IndexFunc(blamed, s.mayBlame)]; {
 		case j.blocked, !leadsNothing && j.now-j.symptoms[s].warnedAt < j.Notice():
-		case s.compared() && j.lastReport(id).SoleRecords: // it is slow, but its followers will get them
+		case s.compared() && j.byID[id].SoleRecords: // it is slow, but its followers will get them
 			j.symptoms[s].deferredAt = j.now
 		default:
-			j.accused = append(j.accused, Verdict{id, j.diagnosis(id)})
+			j.accused = append(j.accused, id)
 		}
 	}
 }
@@ -339,7 +329,7 @@ func (j *Judge) Warned(id int32) bool {
 
 // Severed reports whether each of two brokers says that it does not reach the other.
 func (j *Judge) Severed(a, b int32) bool {
-	return slices.Contains(j.report(a).Unreached, b) && slices.Contains(j.report(b).Unreached, a)
+	return j.link(a, b).State == Unreached && j.link(b, a).State == Unreached
 }
 
 // DiskHarms reports whether a broker's disk is slow, and something waits for it.
@@ -355,7 +345,7 @@ func (j *Judge) Recovered() (ids []int32) {
 		if h.slowLeader {
 			wait = slowLeaderWait
 		}
-		if !h.unfit && j.now-h.ended >= wait && !j.hasSymptom(id, 0) {
+		if !h.unfit && j.now-h.ended >= wait && !j.hasSymptom(id, j.reportedFor(0)) {
 			ids = append(ids, id)
 		}
 	}
@@ -366,9 +356,9 @@ func (j *Judge) Recovered() (ids []int32) {
 // verdict comes first, because storing another one would wait for it.
 func (j *Judge) Next(local int32) (_ Verdict, due bool) {
 	localFirst := j.report(local).SlowDisk && j.DiskHarms(local) && !j.unfit(local)
-	for _, v := range j.accused {
-		if v.Broker == local || !localFirst {
-			return v, true
+	for _, id := range j.accused {
+		if id == local || !localFirst {
+			return Verdict{id, j.diagnosis(id)}, true
 		}
 	}
 	for _, b := range j.brokers {
@@ -386,7 +376,7 @@ func (j *Judge) nextScope() (_ Verdict, due bool) {
 			continue
 		}
 		v := j.withFitPeer(Verdict{b.ID, b.Verdict})
-		widest, narrowest := j.scopeOf(v, j.recent()), j.scopeOf(v, j.reportedFor(j.patience))
+		widest, narrowest := j.scopeOf(v, j.recent), j.scopeOf(v, j.lasting)
 		v.Scope = min(max(v.Scope, widest), narrowest)
 		if v.Peer != b.Verdict.Peer && b.Verdict.Scope != metadata.HoldsUpAll { // like a new verdict, so that its leaderships move
 			v.Scope = metadata.HoldsUpAll
@@ -403,7 +393,7 @@ func (j *Judge) withFitPeer(v Verdict) Verdict {
 	if v.Peer == v.Broker || !j.unfit(v.Peer) {
 		return v
 	}
-	for _, s := range j.reportedFor(j.patience) {
+	for _, s := range j.lasting {
 		if peer := s.unfitness(v.Broker).Peer; s.involves(v.Broker) && !j.unfit(peer) {
 			v.Peer = peer
 			break
@@ -436,7 +426,7 @@ func (j *Judge) mayReturn(b Broker) bool {
 	}
 	h := j.histories[b.ID]
 	served := h == nil || j.now-h.lastSymptom >= probation<<h.relapses
-	return j.blocked || (served && !j.hasSymptom(b.ID, 0))
+	return j.blocked || (served && !j.hasSymptom(b.ID, j.reportedFor(0)))
 }
 
 // diagnosis describes the first current symptom that involves a broker, and no unfit one. A slow link also fails a check now and then,

@@ -49,9 +49,6 @@ func (c *court) run(d time.Duration, reports map[int32]Broker) (unfit []int32) {
 		for id := int32(1); id <= c.size; id++ {
 			b := reports[id]
 			b.ID, b.Verdict = id, c.unfit[id]
-			if b.SlowDisk && b.Awaited == nil {
-				b.Awaited = []int32{id}
-			}
 			b.Work = c.addWork(id, b.Work.Total)
 			brokers = append(brokers, b)
 		}
@@ -69,23 +66,30 @@ func (c *court) run(d time.Duration, reports map[int32]Broker) (unfit []int32) {
 }
 
 var (
-	slow           = Broker{Report: Report{SlowDisk: true}} // the court lets its own records wait
-	unanswered     = Broker{Report: Report{SilentLeaders: []int32{2}}}
-	misses070      = Broker{Report: Report{Awaited: []int32{1}, Overdue: []int32{1}}}
-	current        = Broker{Report: Report{Work: Reading{Total: Work{1e6}}}}
-	silent         = Broker{Silent: true, Report: current.Report}
-	patient        = Broker{Report: Report{Awaited: []int32{1}, KeepsLag: true}}
-	slowButCopying = Broker{Report: Report{SlowDisk: true, Awaited: []int32{}, Copying: []int32{1}}}
-	slowButIdle    = Broker{Report: Report{SlowDisk: true, Awaited: []int32{}}}
-
-	silentWhileCopying = Broker{Silent: true, Report: Report{Work: current.Work, Copying: []int32{2}}}
+	slow           = Broker{Report: Report{SlowDisk: true, AwaitsDisk: true}}
+	slowButIdle    = Broker{Report: Report{SlowDisk: true}}
+	slowButCopying = slowButIdle.sees(Storing, 1)
+	unanswered     = Broker{}.sees(Silent, 2)
+	silent         = Broker{Silent: true}
+	patient        = Broker{Report: Report{Links: awaits(1).Links, KeepsLag: true}}
+	firstIsLate    = Broker{Report: Report{Links: Links{{Peer: 1, Wait: time.Second}}}}
 )
 
-func misses(ids ...int32) Broker { return Broker{Report: Report{Unreached: ids, Awaited: ids}} }
+func awaits(ids ...int32) (b Broker) {
+	for _, id := range ids {
+		b.Links.Edit(id).Awaited = true
+	}
+	return b
+}
 
-// withSlowResponses adds the leaders from which a broker receives slowly.
-func (b Broker) withSlowResponses(ids ...int32) Broker {
-	b.Receiving = ids
+func misses(ids ...int32) Broker { return awaits(ids...).sees(Unreached, ids...) }
+
+// sees adds a state to some of a broker's links.
+func (b Broker) sees(state State, ids ...int32) Broker {
+	b.Links = slices.Clone(b.Links)
+	for _, id := range ids {
+		b.Links.Edit(id).Note(state)
+	}
 	return b
 }
 
@@ -100,20 +104,18 @@ func TestVerdicts(t *testing.T) {
 		"two slow disks of five":          {5, map[int32]Broker{1: slow, 2: slow}, "[1 2]"},
 		"three slow disks of five":        {5, map[int32]Broker{1: slow, 2: slow, 3: slow}, "[]"},
 		"a slow disk that nobody needs":   {3, map[int32]Broker{2: slowButIdle}, "[]"},
-		"a slow disk that a leader needs": {3, map[int32]Broker{1: {Report: Report{Awaited: []int32{2}}}, 2: slowButIdle}, "[2]"},
-		"a broken link that nobody needs": {3, map[int32]Broker{1: {Report: Report{Unreached: []int32{2}}}}, "[]"},
-		"a link that is only full":        {3, map[int32]Broker{1: misses(2), 2: misses(1).withSlowResponses(1)}, "[]"},
-		"a full link and a dead one":      {3, map[int32]Broker{1: misses(2, 3), 2: misses(1).withSlowResponses(1)}, "[3]"},
-		"a slow disk that still copies":   {3, map[int32]Broker{1: {Report: Report{Awaited: []int32{2}}}, 2: slowButCopying}, "[]"},
-		"a fetch without an answer":       {3, map[int32]Broker{1: unanswered, 2: {Report: Report{Awaited: []int32{1}}}}, "[1]"},
+		"a slow disk that a leader needs": {3, map[int32]Broker{1: awaits(2), 2: slowButIdle}, "[2]"},
+		"a broken link that nobody needs": {3, map[int32]Broker{1: Broker{}.sees(Unreached, 2)}, "[]"},
+		"a link that is only full":        {3, map[int32]Broker{1: misses(2), 2: misses(1).sees(Receiving, 1)}, "[]"},
+		"a full link and a dead one":      {3, map[int32]Broker{1: misses(2, 3), 2: misses(1).sees(Receiving, 1)}, "[3]"},
+		"a slow disk that still copies":   {3, map[int32]Broker{1: awaits(2), 2: slowButCopying}, "[]"},
+		"a fetch without an answer":       {3, map[int32]Broker{1: unanswered, 2: awaits(1)}, "[1]"},
 		"the same with a set lag":         {3, map[int32]Broker{1: unanswered, 2: patient}, "[]"},
-		"a follower of 0.7.0 stops":       {3, map[int32]Broker{2: misses070}, "[1]"},
-		"it is still copying":             {3, map[int32]Broker{1: {Report: Report{Copying: []int32{2}}}, 2: misses070}, "[]"},
-		"a newer one speaks for itself":   {3, map[int32]Broker{1: current, 2: misses070}, "[]"},
-		"a silent one cannot":             {3, map[int32]Broker{1: silent, 2: misses070}, "[1]"},
-		"it has never fetched":            {3, map[int32]Broker{1: silent, 2: {Report: Report{Awaited: []int32{1}}}}, "[1]"},
+		"a late follower that pings":      {3, map[int32]Broker{2: firstIsLate}, "[]"},
+		"a late one that is silent":       {3, map[int32]Broker{1: silent, 2: firstIsLate}, "[1]"},
+		"it has never fetched":            {3, map[int32]Broker{1: silent, 2: awaits(1)}, "[1]"},
 		"a silent one with a set lag":     {3, map[int32]Broker{1: silent, 2: patient}, "[]"},
-		"a silent one that was copying":   {3, map[int32]Broker{1: silentWhileCopying, 2: misses070}, "[]"},
+		"a silent one that was copying":   {3, map[int32]Broker{1: silent.sees(Receiving, 2), 2: firstIsLate}, "[]"},
 		"a silent one that still fetches": {3, map[int32]Broker{1: silent}, "[]"},
 		"two awaited disks of five":       {5, map[int32]Broker{1: slow, 2: slow, 3: misses(1, 2), 4: misses(1, 2)}, "[1 2]"},
 		"two unreached brokers of five":   {5, map[int32]Broker{3: misses(1, 2), 4: misses(1, 2), 5: misses(1, 2)}, "[1 2]"},

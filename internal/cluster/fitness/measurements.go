@@ -3,35 +3,31 @@ package fitness
 import (
 	"maps"
 	"slices"
+	"sort"
 	"time"
 )
 
 // measuredFor is how long measurements are kept. By then, a follower that does not catch up has left the ISR by default.
 const measuredFor = 30 * time.Second
 
-// A series has the values that a broker has reported, the oldest first.
-type series[T comparable] []sample[T]
+// A sample is a fetch time, and when it was last reported.
+type sample struct{ fetch, at time.Duration }
 
-type sample[T comparable] struct {
-	value T
-	until time.Duration // when it was last reported
+// peaks are the samples of a link that no later one has reached, the oldest and so the slowest first.
+type peaks []sample
+
+func (p peaks) with(s sample) peaks {
+	for len(p) > 0 && p[len(p)-1].fetch <= s.fetch {
+		p = p[:len(p)-1]
+	}
+	return append(p.since(s.at-measuredFor), s)
 }
 
-// with adds the value of one step, and drops the expired ones.
-func (s series[T]) with(value T, until time.Duration) series[T] {
-	if last := len(s) - 1; last >= 0 && s[last].value == value {
-		s[last].until = until
-		return s
+func (p peaks) since(at time.Duration) peaks {
+	for len(p) > 0 && p[0].at <= at {
+		p = p[1:]
 	}
-	return append(s.since(until-measuredFor), sample[T]{value, until})
-}
-
-func (s series[T]) since(at time.Duration) series[T] {
-	first := len(s)
-	for first > 0 && s[first-1].until > at {
-		first--
-	}
-	return s[first:]
+	return p
 }
 
 // A pair is a leader and one of its followers.
@@ -39,39 +35,39 @@ type pair struct{ leader, follower int32 }
 
 // measurements are the fetch times and the work of the last measuredFor.
 type measurements struct {
-	fetches map[pair]series[time.Duration]
-	work    map[int32]series[Reading]
+	fetches map[pair]peaks
+	work    map[int32][]Reading // the oldest first
 }
 
 // add takes the reports of one step.
 func (m *measurements) add(brokers []Broker, now time.Duration) {
+	work := map[int32][]Reading{}
 	for _, b := range brokers {
-		if readings := m.work[b.ID]; len(readings) > 0 && b.Work.At < readings[len(readings)-1].value.At { // it has restarted
-			delete(m.work, b.ID)
-		}
-		if b.Work.At > 0 {
-			m.work[b.ID] = m.work[b.ID].with(b.Work, now)
-		}
-		for _, f := range b.currentFollowers() {
-			p := pair{b.ID, f.ID}
-			m.fetches[p] = m.fetches[p].with(f.Fetch, now)
+		work[b.ID] = withReading(m.work[b.ID], b.Work)
+		for _, l := range b.current().Links {
+			if p := (pair{b.ID, l.Peer}); l.Fetch > 0 {
+				m.fetches[p] = m.fetches[p].with(sample{l.Fetch, now})
+			}
 		}
 	}
-	expire(m.fetches, now)
-	expire(m.work, now)
+	m.work = work
+	maps.DeleteFunc(m.fetches, func(_ pair, p peaks) bool { return len(p.since(now-measuredFor)) == 0 })
 }
 
-func expire[K, T comparable](all map[K]series[T], now time.Duration) {
-	maps.DeleteFunc(all, func(_ K, s series[T]) bool { return now-s[len(s)-1].until > measuredFor })
-}
-
-func (m *measurements) slowestFetch(since time.Duration, pairs ...pair) (slowest time.Duration, found bool) {
-	for _, p := range pairs {
-		for _, s := range m.fetches[p].since(since) {
-			slowest, found = max(slowest, s.value), true
-		}
+// withReading adds a reading, and drops those that are too old, or from before a restart.
+func withReading(readings []Reading, r Reading) []Reading {
+	if r.At == 0 {
+		return readings
 	}
-	return slowest, found
+	return append(slices.DeleteFunc(readings, func(old Reading) bool { return old.At >= r.At || r.At-old.At > measuredFor }), r)
+}
+
+// slowestFetch returns 0 if the follower has fetched nothing since then.
+func (m *measurements) slowestFetch(leader, follower int32, since time.Duration) time.Duration {
+	if p := m.fetches[pair{leader, follower}].since(since); len(p) > 0 {
+		return p[0].fetch
+	}
+	return 0
 }
 
 // meanWork returns what a broker has done in a second, up to its last reading. That may be old, because a full link also delays pings.
@@ -81,13 +77,9 @@ func (m *measurements) meanWork(id int32, during time.Duration) (mean Work, span
 	if len(readings) < 2 {
 		return mean, 0
 	}
-	var first Reading
-	last := readings[len(readings)-1].value
-	for _, s := range slices.Backward(readings) {
-		if first = s.value; last.At-first.At >= during {
-			break
-		}
-	}
+	last := readings[len(readings)-1]
+	after := sort.Search(len(readings)-1, func(i int) bool { return last.At-readings[i].At < during })
+	first := readings[max(after-1, 0)]
 	for resource := range mean {
 		mean[resource] = int64(float64(last.Total[resource]-first.Total[resource]) / (last.At - first.At).Seconds())
 	}

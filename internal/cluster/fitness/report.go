@@ -7,23 +7,12 @@ type Report struct {
 	SlowDisk, DiskHangs, WrongClock bool
 	// KeepsLag means that an operator has set replica.lag.time.max.ms, which then alone decides when a follower leaves its ISRs.
 	KeepsLag bool
-	// Unreached are the brokers whose inter-broker listener leaves a link check unanswered.
-	Unreached []int32
-	// SilentLeaders leave a fetch unanswered.
-	SilentLeaders []int32
-	// Overdue followers hold its records up, and have stopped fetching. That stands in for the SilentLeaders of a follower
-	// whose pings are missing, or that runs 0.7.0.
-	Overdue []int32
-	// Receiving are the leaders from which a response is arriving slowly. Copying also has those whose response it is storing slowly.
-	// Both only tell a slow link or disk from a dead one.
-	Receiving, Copying []int32
-	// Awaited are the brokers for which its records or requests stand still. It names itself if they wait for its own disk.
-	Awaited []int32
-	// Followers are those that have lately had records to fetch from it.
-	Followers []Follower
+	// AwaitsDisk means that records or requests stand still for its own disk.
+	AwaitsDisk bool
 	// SoleRecords means that it has acknowledged records which no in-sync follower has. A verdict on it would lose them.
 	SoleRecords bool
-	// Work is zero if the broker does not measure it, as in 0.7.0.
+	Links       Links
+	// Work is zero until the broker serves.
 	Work Reading
 }
 
@@ -31,17 +20,6 @@ type Report struct {
 type Reading struct {
 	At    time.Duration
 	Total Work
-}
-
-// A Follower is how quickly another broker copies a leader's records. Each time is the longest of all their partitions.
-type Follower struct {
-	ID int32
-	// Lag is the age of the oldest record that it lacks. Wait counts only the partitions that have it in their ISR.
-	Lag, Wait time.Duration
-	// Fetch is the time from a record's append, or from its last fetch, to its next fetch.
-	Fetch time.Duration
-	// RoundTrip is what an empty request to it takes, without the time in queues.
-	RoundTrip time.Duration
 }
 
 // Work is what a broker does for clients and other brokers, by resource.

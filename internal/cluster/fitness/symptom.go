@@ -40,6 +40,7 @@ func compareSymptoms(a, b symptom) int {
 	return cmp.Or(cmp.Compare(a.cause, b.cause), cmp.Compare(b.subject, a.subject), cmp.Compare(b.reporter, a.reporter))
 }
 
+// symptoms returns those of the broker's own.
 func (b Broker) symptoms() (all []symptom) {
 	if b.Paused {
 		all = append(all, symptom{metadata.UnfitPause, b.ID, b.ID})
@@ -53,16 +54,12 @@ func (b Broker) symptoms() (all []symptom) {
 	if b.WrongClock {
 		all = append(all, symptom{metadata.UnfitClock, b.ID, b.ID})
 	}
-	for _, id := range b.Unreached {
-		all = append(all, symptom{metadata.UnfitLink, b.ID, id})
-	}
 	return all
 }
 
 // culprits returns a small set of brokers that explains all symptoms: those with one of their own, and then the ones with the most
 // broken links. Among equals, it prefers the one that has been slow for longer, and then the subject of a symptom to its reporter.
 func culprits(symptoms []symptom, slowFor map[int32]time.Duration) (ids []int32) {
-	symptoms = slices.SortedFunc(slices.Values(symptoms), compareSymptoms)
 	for len(symptoms) > 0 {
 		peers := map[int32][]int32{}
 		var subjects, reporters, sick []int32

@@ -1,8 +1,10 @@
 package liveness
 
 import (
+	"cmp"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -14,7 +16,10 @@ import (
 // suspectsMax bounds the brokers in one list of a ping or a pong.
 const suspectsMax = 32
 
-// A ping is the body of a private.PingKey request. 0.8.0 leaves out the last line, 0.7.0 the last three, and 0.6.0 the last four:
+// overdueAfter is how long an in-sync follower must have lacked records, and not have fetched, to be listed as overdue.
+const overdueAfter = 600 * time.Millisecond
+
+// A ping is the body of a private.PingKey request. 0.8.0 leaves out the last line:
 //
 //	broker id int32 | incarnation id uuid |
 //	count int8 | count times: broker id int32, outcome int8 | disk state int8 |
@@ -26,6 +31,9 @@ const suspectsMax = 32
 //	settled announcement int64
 //
 // A list of brokers is: count int8 | count times: broker id int32
+//
+// The lists and the followers are the columns of fitness.Links. The awaited brokers include the sender if it awaits its own disk.
+// Only 0.8.0 reads the overdue brokers.
 type ping struct {
 	broker      int32
 	incarnation kmeta.UUID
@@ -35,7 +43,7 @@ type ping struct {
 	condition   condition
 }
 
-// A pong is the body of the response. 0.8.0 leaves out the last field, and 0.6.0 the last two:
+// A pong is the body of the response. 0.8.0 leaves out the last field:
 //
 //	fenced bool | suspected brokers | wall clock int64 | removed at int64 | handover bool | announcement int64
 type pong struct {
@@ -56,21 +64,49 @@ func (p ping) encode() []byte {
 		b = kbin.AppendInt8(kbin.AppendInt32(b, r.broker), int8(r.outcome))
 	}
 	b = kbin.AppendInt64(kbin.AppendInt8(b, int8(p.disk)), p.clockMs)
-	b = kbin.AppendBool(kbin.AppendBool(b, p.condition.WrongClock), p.condition.KeepsLag)
-	b = appendBrokers(appendBrokers(b, p.condition.Unreached), p.condition.Overdue)
-	b = appendBrokers(appendBrokers(b, p.condition.Awaited), p.condition.Copying)
-	b = kbin.AppendBool(kbin.AppendInt64(b, p.condition.published), p.condition.DiskHangs)
-	b = appendWork(appendFollowers(b, p.condition.Followers), p.condition.Work)
-	b = appendBrokers(appendBrokers(b, p.condition.Receiving), p.condition.SilentLeaders)
-	return kbin.AppendInt64(kbin.AppendBool(b, p.condition.SoleRecords), p.condition.settled)
+	c := p.condition
+	var awaited []int32
+	if c.AwaitsDisk {
+		awaited = []int32{p.broker}
+	}
+	awaited = append(awaited, peers(c.Links, func(l fitness.Link) bool { return l.Awaited })...)
+	overdue := peers(c.Links, func(l fitness.Link) bool { return !c.KeepsLag && min(l.Wait, l.Fetch) >= overdueAfter })
+	b = kbin.AppendBool(kbin.AppendBool(b, c.WrongClock), c.KeepsLag)
+	b = appendBrokers(appendBrokers(b, peersIn(c.Links, fitness.Unreached)), overdue)
+	b = appendBrokers(appendBrokers(b, awaited), peersIn(c.Links, fitness.Storing, fitness.Receiving))
+	b = kbin.AppendBool(kbin.AppendInt64(b, c.published), c.DiskHangs)
+	b = appendWork(appendFollowers(b, c.Links), c.Work)
+	b = appendBrokers(appendBrokers(b, peersIn(c.Links, fitness.Receiving)), peersIn(c.Links, fitness.Silent))
+	return kbin.AppendInt64(kbin.AppendBool(b, c.SoleRecords), c.settled)
 }
 
-// appendFollowers leaves out all but the first suspectsMax.
-func appendFollowers(b []byte, followers []fitness.Follower) []byte {
+func peers(links fitness.Links, match func(fitness.Link) bool) (ids []int32) {
+	for _, l := range links {
+		if match(l) {
+			ids = append(ids, l.Peer)
+		}
+	}
+	return ids
+}
+
+func peersIn(links fitness.Links, states ...fitness.State) []int32 {
+	return peers(links, func(l fitness.Link) bool { return slices.Contains(states, l.State) })
+}
+
+func readState(r *kbin.Reader, links *fitness.Links, state fitness.State) {
+	for _, id := range readBrokers(r) {
+		links.Edit(id).Note(state)
+	}
+}
+
+// appendFollowers leaves out all but the suspectsMax with the longest lag.
+func appendFollowers(b []byte, links fitness.Links) []byte {
+	followers := slices.DeleteFunc(slices.Clone(links), func(l fitness.Link) bool { return l.Fetch <= 0 })
+	slices.SortStableFunc(followers, func(a, b fitness.Link) int { return cmp.Compare(b.Lag, a.Lag) })
 	followers = followers[:min(len(followers), suspectsMax)]
 	b = kbin.AppendInt8(b, int8(len(followers)))
 	for _, f := range followers {
-		b = kbin.AppendInt32(b, f.ID)
+		b = kbin.AppendInt32(b, f.Peer)
 		for _, d := range []time.Duration{f.Lag, f.Wait, f.Fetch, f.RoundTrip} {
 			b = kbin.AppendInt32(b, int32(min(d.Milliseconds(), math.MaxInt32)))
 		}
@@ -78,12 +114,13 @@ func appendFollowers(b []byte, followers []fitness.Follower) []byte {
 	return b
 }
 
-func readFollowers(r *kbin.Reader) (all []fitness.Follower) {
+func readFollowers(r *kbin.Reader, links *fitness.Links) {
 	millis := func() time.Duration { return time.Duration(r.Int32()) * time.Millisecond }
 	for range min(r.Int8(), suspectsMax) {
-		all = append(all, fitness.Follower{ID: r.Int32(), Lag: millis(), Wait: millis(), Fetch: millis(), RoundTrip: millis()})
+		l := links.Edit(r.Int32())
+		l.Lag, l.Wait = millis(), millis()
+		l.Fetch, l.RoundTrip = max(millis(), time.Millisecond), millis() // 0 would mean that it has had nothing to fetch
 	}
-	return all
 }
 
 func appendWork(b []byte, work fitness.Reading) []byte {
@@ -126,24 +163,22 @@ func decodePing(body []byte) (ping, error) {
 		p.reports = append(p.reports, report{r.Int32(), outcome(r.Int8())})
 	}
 	p.disk, p.clockMs = DiskState(r.Int8()), r.Int64()
-	p.condition.WrongClock, p.condition.KeepsLag = r.Bool(), r.Bool()
-	p.condition.Unreached, p.condition.Overdue = readBrokers(&r), readBrokers(&r)
-	if len(r.Src) > 0 {
-		p.condition.Awaited, p.condition.Copying = readBrokers(&r), readBrokers(&r)
-		p.condition.Receiving = p.condition.Copying // 0.7.0 does not tell them apart
-		p.condition.published, p.condition.DiskHangs = r.Int64(), r.Bool()
-	} else { // 0.6.0 does not say what waits, so each of its symptoms counts
-		p.condition.Awaited = append([]int32{p.broker}, p.condition.Unreached[:min(len(p.condition.Unreached), suspectsMax-1)]...)
-		p.condition.DiskHangs = p.disk == DiskStalled
+	c := &p.condition
+	c.WrongClock, c.KeepsLag = r.Bool(), r.Bool()
+	readState(&r, &c.Links, fitness.Unreached)
+	readBrokers(&r) // overdue
+	for _, id := range readBrokers(&r) {
+		c.await(p.broker, id)
 	}
+	readState(&r, &c.Links, fitness.Storing)
+	c.published, c.DiskHangs = r.Int64(), r.Bool()
+	readFollowers(&r, &c.Links)
+	c.Work = readWork(&r)
+	readState(&r, &c.Links, fitness.Receiving)
+	readState(&r, &c.Links, fitness.Silent)
+	c.SoleRecords, c.settled = r.Bool(), cannotSettle
 	if len(r.Src) > 0 {
-		p.condition.Followers, p.condition.Work = readFollowers(&r), readWork(&r)
-		p.condition.Receiving, p.condition.SilentLeaders = readBrokers(&r), readBrokers(&r)
-		p.condition.SoleRecords = r.Bool()
-	}
-	p.condition.settled = cannotSettle
-	if len(r.Src) > 0 {
-		p.condition.settled = r.Int64()
+		c.settled = r.Int64()
 	}
 	if !r.Ok() {
 		return ping{}, errors.New("malformed ping")
@@ -159,15 +194,7 @@ func (p pong) encode() []byte {
 
 func decodePong(body []byte) (pong, error) {
 	r := kbin.Reader{Src: body}
-	p := pong{fenced: r.Bool(), suspects: readBrokers(&r)}
-	if len(r.Src) >= 16 { // an older voter cannot be kept from leading
-		p.clockMs, p.removedAt = r.Int64(), r.Int64()
-	} else {
-		r.Src = nil
-	}
-	if len(r.Src) > 0 {
-		p.handover = r.Bool()
-	}
+	p := pong{fenced: r.Bool(), suspects: readBrokers(&r), clockMs: r.Int64(), removedAt: r.Int64(), handover: r.Bool()}
 	if len(r.Src) > 0 {
 		p.announcement = r.Int64()
 	}

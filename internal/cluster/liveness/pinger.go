@@ -148,7 +148,7 @@ func (p *Pinger) ping(ctx context.Context, target peer.Target, conn *peer.Conn, 
 	}
 	body := ping{
 		broker: p.o.BrokerID, incarnation: p.o.Incarnation, reports: reports, disk: p.o.Disk.State(), clockMs: time.Now().UnixMilli(),
-		condition: p.o.Sensor.condition(p.o.Disk),
+		condition: p.o.Sensor.condition(p.o.BrokerID, p.o.Disk),
 	}.encode()
 	var req kmsg.Request = &private.Message{APIKey: private.PingKey, Body: body}
 	if conn.Serves(kmsg.Vote) { // a Java controller does not know pings

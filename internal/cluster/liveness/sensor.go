@@ -1,7 +1,6 @@
 package liveness
 
 import (
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -69,7 +68,20 @@ type condition struct {
 // cannotSettle is condition.settled of a broker whose pings lack that field.
 const cannotSettle = -1
 
-func (s *Sensor) condition(disk DiskSpeed) (c condition) {
+var linkStates = map[replica.FetchState]fitness.State{
+	replica.FetchSilent: fitness.Silent, replica.FetchStoring: fitness.Storing, replica.FetchReceiving: fitness.Receiving,
+}
+
+// await notes that records or requests of the broker self stand still for a broker, which can be itself.
+func (c *condition) await(self, id int32) {
+	if id == self {
+		c.AwaitsDisk = true
+	} else {
+		c.Links.Edit(id).Awaited = true
+	}
+}
+
+func (s *Sensor) condition(self int32, disk DiskSpeed) (c condition) {
 	c.DiskHangs = disk != nil && disk() == vfs.Stalled
 	if s == nil {
 		return c
@@ -84,31 +96,33 @@ func (s *Sensor) condition(disk DiskSpeed) (c condition) {
 		if handingOver && r.Settled {
 			c.settled = announcement
 		}
-		c.SilentLeaders, c.Receiving, c.Awaited = r.SilentLeaders, r.SlowLeaders, r.Awaited
-		c.Overdue, c.SoleRecords = r.Overdue, r.SoleRecords
-		c.Copying = slices.Concat(r.SlowLeaders, r.Storing)
-		for _, p := range r.Paces {
-			f := fitness.Follower{ID: p.Follower, Lag: p.Lag, Wait: p.Wait, Fetch: p.Fetch}
-			if l := s.links[f.ID]; l != nil {
-				f.RoundTrip = time.Duration(l.roundTrip.Load())
-			}
-			c.Followers = append(c.Followers, f)
-		}
-	}
-	if s.keepsLag {
-		c.Overdue = nil
+		c.addReplication(self, r)
 	}
 	for id, l := range s.links {
-		if !l.broken() {
-			continue
+		row := c.Links.Edit(id)
+		if row.Fetch > 0 {
+			row.RoundTrip = time.Duration(l.roundTrip.Load())
 		}
-		c.Unreached = append(c.Unreached, id)
-		if time.Since(l.neededAt) < waitAgeMax {
-			c.Awaited = append(slices.Clip(c.Awaited), id)
+		if l.broken() {
+			row.Note(fitness.Unreached)
+			row.Awaited = row.Awaited || time.Since(l.neededAt) < waitAgeMax
 		}
 	}
-	slices.Sort(c.Unreached) // so that a ping always has the same ones, if it cannot have all
 	return c
+}
+
+func (c *condition) addReplication(self int32, r replica.Replication) {
+	c.SoleRecords = r.SoleRecords
+	for _, id := range r.Awaited {
+		c.await(self, id)
+	}
+	for leader, state := range r.Leaders {
+		c.Links.Edit(leader).Note(linkStates[state])
+	}
+	for _, p := range r.Paces {
+		row := c.Links.Edit(p.Follower)
+		row.Lag, row.Wait, row.Fetch = p.Lag, p.Wait, p.Fetch
+	}
 }
 
 // hear takes a voter's answer.

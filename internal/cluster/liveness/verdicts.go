@@ -3,7 +3,6 @@ package liveness
 import (
 	"math"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/cluster/fitness"
@@ -23,7 +22,7 @@ func (m *Monitor) judgeFitness(img *metadata.Image) {
 		}
 		if m.Local(b) {
 			local = b.ID
-			c.update(m.o.Disk.State(), m.o.Sensor.condition(m.o.Disk))
+			c.update(m.o.Disk.State(), m.o.Sensor.condition(b.ID, m.o.Disk))
 			m.o.Sensor.hear(m.handoverNews(b.ID, c))
 		}
 		if !judged {
@@ -35,7 +34,7 @@ func (m *Monitor) judgeFitness(img *metadata.Image) {
 		report := c.condition.Report
 		report.SlowDisk = c.disk != DiskHealthy
 		if c.unpublished >= 2*m.o.Timeout.silence() { // one change can take several fsyncs in a row
-			report.Awaited = append(slices.Clip(report.Awaited), b.ID)
+			report.AwaitsDisk = true
 		}
 		verdict, _ := img.Unfit(b.ID)
 		brokers = append(brokers, fitness.Broker{
@@ -43,6 +42,7 @@ func (m *Monitor) judgeFitness(img *metadata.Image) {
 			Silent: !m.Local(b) && m.missing(c), Paused: c.falseAlarms > 0 && c.trusted < m.o.Timeout.silence(),
 		})
 	}
+	record(local, brokers)
 	m.judge.Observe(Tick, brokers)
 	m.due, m.anyDue = m.judge.Next(local)
 	if m.o.Sensor != nil {
