@@ -22,10 +22,11 @@ var (
 	wanted   = flag.String("cells", "", "a regular expression for the names of the cells to run")
 	parallel = flag.Int("clusters", 6, "the number of clusters that run side by side")
 	logs     = flag.String("logs", "", "a directory in which to keep the logs of nodes and clients")
+	pings    = flag.String("pings", "", "the absolute path of a directory in which to save the pings that the active controller has judged")
 )
 
 // An order tells a sandbox what to measure.
-type order struct{ Cell, Binary string }
+type order struct{ Cell, Binary, Pings string }
 
 // A score is the result of a cell.
 type score struct {
@@ -43,7 +44,12 @@ func BenchmarkScoreboard(b *testing.B) {
 		var o order
 		r.Receive(&o)
 		chosen := all[slices.IndexFunc(all, func(c cell) bool { return c.name() == o.Cell })]
-		r.Send(chosen.measure(startCluster(b, r, o.Binary, chosen.fsync)))
+		c := startCluster(b, r, o.Binary, chosen.fsync)
+		s := chosen.measure(c)
+		if o.Pings != "" {
+			savePings(b, c.ReadFile(c.nodes[2].log.Name()), o.Pings, o.Cell)
+		}
+		r.Send(s)
 		return
 	}
 	if *binaries == "" || os.Geteuid() != 0 {
@@ -60,7 +66,7 @@ func BenchmarkScoreboard(b *testing.B) {
 			dir := filepath.Join(cmp.Or(*logs, b.TempDir()), filepath.Base(binary), c.name())
 			sandbox := rig.StartSandbox(b, dir, nil, "-test.run=^$", "-test.bench=Scoreboard", "-test.benchtime=1x")
 			running.Go(func() {
-				printScore(b, sandbox, order{c.name(), binary})
+				printScore(b, sandbox, order{c.name(), binary, *pings})
 				<-slots
 			})
 			time.Sleep(time.Second) // starts that coincide would take CPU time from the running cells
