@@ -86,7 +86,7 @@ func (l *Log) abortedOrRebuilt(s *Segment) ([]index.AbortedTxn, error) {
 	return txns, err
 }
 
-// saveTxnIndex makes the active segment's .txnindex complete and durable (I11). The log's mu is held.
+// saveTxnIndex makes the active segment's .txnindex complete and durable (I11). The log's appendMu is held.
 func (s *Segment) saveTxnIndex() error {
 	if !s.txnsUnsaved {
 		return nil

@@ -122,6 +122,8 @@ func (w *activeWriter) write(b []byte, pos int64) (intact bool, _ error) {
 	cut := vfs.File.Truncate
 	if first, err := record.EntrySize(b); err == nil && int64(n) >= first { // a follower wrote whole batches
 		cut = cutDurably
+		forAppend.Begin()
+		defer forAppend.End()
 	}
 	if undo := cut(w.file, pos); undo != nil {
 		return false, errors.Join(err, undo)

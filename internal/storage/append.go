@@ -101,7 +101,7 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 		return AppendInfo{}, &record.InvalidError{Fault: record.FaultInvalid, Message: "not exactly one complete batch"}
 	}
 
-	l.mu.Lock()
+	l.lock()
 	a, err := l.append(batch, o, cfg)
 	l.unlock()
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // A catalog maintains the logfile.SegmentList of a log, by which a start knows that the segments are those that the log had. A segment
 // is listed some time after its fsync, and unlisted before it is deleted, replaced or truncated (I31).
 type catalog struct {
-	// mu guards the fields below, and is held while the file is written. It may be taken under the log's mu.
+	// mu guards the fields below, and is held while the file is written. It is taken after the log's locks.
 	mu        lock.Mutex
 	topic     logfile.TopicHash
 	partition int32
@@ -72,6 +72,7 @@ func (c *catalog) savePlan(dir *logfile.Dir, plan []logfile.SegmentPlan) error {
 
 // save writes the file if the listed segments or their health have changed.
 func (c *catalog) save(l *Log) error {
+	lock.CheckFsync()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	segs := l.list()
@@ -177,47 +178,78 @@ func (c *Compaction) SetCleanedTo(offset Offset) {
 	c.log.catalog.cleanedTo = offset
 }
 
-// unlist must succeed before segments are deleted or truncated. mu is held. keeps I31
+// unlist must succeed before segments are deleted or truncated. The files are locked. keeps I31
 func (l *Log) unlist(segs []*Segment) error {
 	for _, s := range segs {
 		s.listed.Store(false)
 		s.replacing.Store(false)
 		s.firstCRC.Store(0)
 	}
-	return l.diskError(l.catalog.saveOrRemove(l))
+	return l.saveOrRemoveCatalog()
 }
 
-// listAsReplacing must succeed before segments are replaced. A start then accepts the old files and the new ones. mu is held. keeps I31
+// listAsReplacing must succeed before segments are replaced. A start then accepts the old files and the new ones.
+// The files are locked. keeps I31
 func (l *Log) listAsReplacing(segs []*Segment) error {
 	for _, s := range segs {
 		s.replacing.Store(true)
 	}
-	return l.diskError(l.catalog.saveOrRemove(l))
+	return l.saveOrRemoveCatalog()
+}
+
+func (l *Log) saveOrRemoveCatalog() error {
+	return l.diskError(l.unlocked(func() error { return l.catalog.saveOrRemove(l) }))
 }
 
 // ListSegments lists the closed segments that are fsynced. The caller holds no lock.
 func (l *Log) ListSegments() error {
-	l.syncMu.Lock()
-	defer l.syncMu.Unlock()
-	err := l.WithLock(func(h Locked) error {
-		segs, synced := h.Segments, l.StoredRecoveryPoint()
-		for i := 0; i+1 < len(segs) && segs[i+1].base <= synced && !l.metadata && l.active.nameSynced; i++ {
-			if s := segs[i]; !s.needsSync.Load() {
-				s.listed.Store(true)
-				s.replacing.Store(false)
-			}
+	synced, truncations := l.syncedSegments()
+	return l.WithLock(func(h Locked) error {
+		if h.truncations != truncations {
+			synced = nil // the next roll lists them
 		}
-		return l.diskError(l.catalog.checkFile(l.dir))
+		for _, s := range synced {
+			s.listed.Store(true)
+			s.replacing.Store(false)
+		}
+		if err := l.unlocked(l.inspectListed); err != nil {
+			return l.diskError(err)
+		}
+		return l.saveCatalog()
 	})
-	if err != nil {
+}
+
+// syncedSegments returns the segments that may be listed. That stays so until the log's count of truncations changes.
+func (l *Log) syncedSegments() (synced []*Segment, truncations uint64) {
+	l.syncMu.Lock() // a running flush clears needsSync before its fsync
+	defer l.syncMu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	segs, end := l.list(), l.StoredRecoveryPoint()
+	for i := 0; i+1 < len(segs) && segs[i+1].base <= end && !l.metadata && l.active.nameSynced; i++ {
+		if !segs[i].needsSync.Load() {
+			synced = append(synced, segs[i])
+		}
+	}
+	return synced, l.truncations.Load()
+}
+
+// inspectListed reads what the next save of the list needs from the disk. filesMu is held.
+func (l *Log) inspectListed() error {
+	if err := l.catalog.checkFile(l.dir); err != nil {
 		return err
 	}
 	for _, s := range l.list() {
-		if s.listed.Load() && s.firstCRC.Load() == 0 && s.Size() > 0 && !s.Damaged() && l.noteFirstCRC(s) != nil {
+		if !s.listed.Load() || s.firstCRC.Load() != 0 || s.Size() == 0 || s.Damaged() {
+			continue
+		}
+		crc, err := s.readFirstCRC()
+		s.firstCRC.Store(crc)
+		if err != nil {
 			l.RequestScrub() // it reports the error; the segment is listed without a CRC meanwhile
 		}
 	}
-	return l.saveCatalog()
+	return nil
 }
 
 func (s *Segment) readFirstCRC() (uint32, error) {
@@ -232,19 +264,9 @@ func (s *Segment) readFirstCRC() (uint32, error) {
 	return firstCRC(f, s.Size(), 0)
 }
 
-func (l *Log) noteFirstCRC(s *Segment) error {
-	crc, err := s.readFirstCRC()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if s.listed.Load() { // otherwise it was truncated meanwhile
-		s.firstCRC.Store(crc)
-	}
-	return err
-}
-
-// saveCatalog stores additions and findings, which can wait until the disk has room.
+// saveCatalog stores additions and findings, which can wait until the disk has room. The files are locked.
 func (l *Log) saveCatalog() error {
-	if err := l.catalog.save(l); !vfs.Exhausted(err) {
+	if err := l.unlocked(func() error { return l.catalog.save(l) }); !vfs.Exhausted(err) {
 		return l.diskError(err)
 	}
 	return nil

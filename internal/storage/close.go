@@ -4,18 +4,18 @@ package storage
 // returns after the log's goroutines have ended.
 func (l *Log) Close() error {
 	l.background.Stop()
-	l.mu.Lock()
+	unlock := l.lockAndStop(forClosing)
 	if l.closed {
-		l.mu.Unlock()
+		unlock()
 		return l.Err()
 	}
 	if err := l.Err(); err != nil {
 		l.closeFiles()
-		l.mu.Unlock()
+		unlock()
 		return err
 	}
 	err := l.extendEpochs(l.EndOffset())
-	l.mu.Unlock()
+	unlock()
 	if err == nil {
 		err = l.Flush()
 	}
@@ -25,8 +25,7 @@ func (l *Log) Close() error {
 	if err == nil {
 		err = l.ListSegments()
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	defer l.lockAndStop(forClosing)()
 	if l.closed {
 		return err
 	}
@@ -38,7 +37,7 @@ func (l *Log) Close() error {
 }
 
 // extendEpochs saves new leader epochs the cheap way, if the batches could give them all again. Those of compacted or remote segments
-// cannot. It is for a start, a stop and the checkpoint, where thousands of logs do so at once. mu is held.
+// cannot. It is for a start, a stop and the checkpoint, where thousands of logs do so at once.
 func (l *Log) extendEpochs(end Offset) error {
 	if len(l.list()) > 1 || l.Tiered() {
 		return nil
@@ -84,8 +83,7 @@ func (l *Log) finishClose() error {
 // Abandon closes without writing anything, as after a failure.
 func (l *Log) Abandon() {
 	l.background.Stop()
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	defer l.lockAndStop(forClosing)()
 	l.closeFiles()
 }
 
@@ -95,6 +93,7 @@ func (l *Log) closeFiles() {
 		return
 	}
 	l.closed = true
+	l.epochs.close()
 	if l.failureUnmarked.Load() {
 		l.markFailure()
 	}

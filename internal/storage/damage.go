@@ -47,7 +47,7 @@ func (l *Log) noteDamage(s *Segment, health logfile.Health, cause error) {
 	s.damage.Store(int32(max(s.health(), health)))
 }
 
-// markDamaged is noteDamage for a log that is in use. mu is held.
+// markDamaged is noteDamage for a log that is in use. The files are locked.
 func (l *Log) markDamaged(s *Segment, cause error) error {
 	if s.Damaged() || s.Gone() {
 		return nil
@@ -106,15 +106,16 @@ func (l *Log) predatesRewrite(s *Segment, size int64) bool {
 func (h Locked) CheckIdentity(s *Segment) error { return h.log.identify(s) }
 
 // expiryAwaitsRepair reports whether a segment stays because its timestamps may be those of other records. It does not once the
-// partition's writes need its space, which a repair would need too. mu is held. keeps I37
+// partition's writes need its space, which a repair would need too. The files are locked. keeps I37
 func (l *Log) expiryAwaitsRepair(s *Segment) bool {
+	defer l.stopFor(forRepair)() // no append may come between the caller's choice and its deletion
 	if l.identify(s) != nil && !s.Unproven() {
 		l.RequestScrub() // it reports the error; a file that cannot be read must still expire
 	}
 	return s.Unproven() && !l.DiskFilling()
 }
 
-// identify is Locked.CheckIdentity. mu is held.
+// identify is Locked.CheckIdentity. The files are locked.
 func (l *Log) identify(s *Segment) error {
 	if s.Unproven() {
 		return &CorruptError{l.partition, s.FileName(), 0, s.base - 1, errAwaitsRepair}
@@ -168,7 +169,7 @@ func (l *Log) checkFile(s *Segment) (fault, err error) {
 }
 
 // restoreSize fills the file of s with zeros if it is missing or too short. A descriptor of a removed file still reads its
-// bytes, and a repair copies them from there. mu is held.
+// bytes, and a repair copies them from there. The files are locked.
 func (l *Log) restoreSize(s *Segment) error {
 	if s.Gone() {
 		return nil

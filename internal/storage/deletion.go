@@ -212,7 +212,7 @@ func (l *Log) deleteLater(names []string) {
 }
 
 // deleteOldest deletes one of the oldest segments for each cause. onlyCopies means that their records stay in remote storage. Otherwise
-// they lie below the log start offset. mu is held.
+// they lie below the log start offset. The files are locked.
 func (l *Log) deleteOldest(causes []string, onlyCopies bool) (int, error) {
 	segs, n := l.list(), len(causes)
 	if err := l.unlist(segs[:n]); err != nil {
@@ -221,14 +221,17 @@ func (l *Log) deleteOldest(causes []string, onlyCopies bool) (int, error) {
 	for i, cause := range causes {
 		l.event(EventDeleteSegment, segs[i].base, "%s, %s: %s", segs[i].FileName(), units.FormatSize(segs[i].size.Load()), cause)
 	}
-	if !l.active.nameSynced {
+	if active := l.active.seg; !l.active.nameSynced {
 		// The active segment's name must be durable before older ones are removed. Otherwise a crash could lose the end
 		// offset.
-		if err := l.dir.Sync(); err != nil {
+		if err := l.unlocked(l.dir.Sync); err != nil {
 			return 0, l.dirSyncError(err)
 		}
-		l.active.nameSynced = true
+		if l.active.seg == active {
+			l.active.nameSynced = true
+		}
 	}
+	segs = l.list() // with those that rolls have added
 	deleted := 0
 	err := l.replaceSegments(segs[:n], func() (err error) {
 		deleted = n
@@ -248,7 +251,7 @@ func (l *Log) deleteOldest(causes []string, onlyCopies bool) (int, error) {
 // discardInOrder keeps a power loss from bringing back a segment without its successor: readers would skip the hole. keeps I41
 func (l *Log) discardInOrder(n int) (int, error) {
 	for i := range n {
-		if err := l.dir.Sync(); err != nil {
+		if err := l.unlocked(l.dir.Sync); err != nil {
 			return i, l.dirSyncError(err)
 		}
 		segs := l.list()

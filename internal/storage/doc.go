@@ -29,7 +29,8 @@
 //
 //	I15 a View's segments, sizes and end offset are of one moment; its bytes stay as they are unless View.Truncated is true
 //	I16 a SegmentReader reads its segment until Close, even after a deletion or a swap, but never bytes that were truncated
-//	I17 during WithLock nothing is appended, rolled, truncated, swapped or deleted
+//	I17 during WithLock nothing is truncated, swapped or deleted; nothing is appended or rolled either, except while a method of
+//	    Locked waits for an fsync
 //	I18 at most one Rewrite runs; its Replace changes nothing if an input was deleted or the log truncated since it began
 //	I19 Relocate switches directories with appends blocked, and only after the copy is complete and durable
 //	I38 a Backfill adds whole segments before the first one, last one first, so that no crash leaves a gap between segments
@@ -78,6 +79,20 @@
 // # A full disk
 //
 //	I39 appends that fit a log's Headroom need no free block; nor does retention, which may cut the Regions of the active segment for that
+//
+// # Locks
+//
+//	I42 no goroutine waits for an fsync while it holds a lock that appends or reads need, except:
+//	    forAppend      the next append needs that fsync: of a roll, the first batch after a cut, the first empty batch, an undone write
+//	    forOpening     while the log opens
+//	    forClosing     while it closes, or its directory is renamed for deletion
+//	    forTruncation  while it is truncated or emptied
+//	    forMove        in Relocate (I19)
+//	    forRepair      while an index is rebuilt, the state that damage hid is derived again, or retention finds an overwritten file
+//	    forFullDisk    while retention reuses the active segment (I39)
+//	    and when vfs.Cache takes the descriptor of a written file. A roll holds up only appends, and no reads or flushes.
+//
+// locks.go has the locks. In builds with invariants, an fsync that breaks I42 panics.
 //
 // A log that was closed cleanly keeps no file open: whatever changes its active segment calls openActive first.
 //

@@ -120,11 +120,13 @@ func wasFiltered(l *Log) bool { return l.config.Load().Filter != nil || l.filter
 
 // markEmptyBatches makes wasFiltered true for good, before a follower or a restore writes an empty batch. The filter may have
 // been forgotten, or be of another cluster. mu is held.
-func markEmptyBatches(l *Log) error {
-	if l.filter.marked() {
+func (f *filterState) markEmptyBatches() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.marked() {
 		return nil
 	}
-	return l.filter.store(filterMark{})
+	return f.write(filterMark{})
 }
 
 // mayHaveEmptyBatches is false for what this process has written after a segment's last empty batch.

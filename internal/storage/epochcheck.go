@@ -24,11 +24,11 @@ func (l *Log) CheckEpochs() error {
 	}
 	agree, err := l.epochsAgree(l.list())
 	if err == nil && !agree {
-		l.mu.Lock()
+		l.lockFiles()
 		if err = l.usable(); err == nil {
 			err = l.correctEpochs(0)
 		}
-		l.mu.Unlock()
+		l.unlockFiles()
 	}
 	if err == nil {
 		l.epochsUncheckedTo.Store(-1)
@@ -125,7 +125,8 @@ func (l *Log) epochsAgreeAt(s *Segment, stops []Offset) (bool, error) {
 }
 
 // correctEpochs replaces the cache by what the batches say, unless their headers are unsound. Then a batch is more likely
-// corrupt than the cache. A scrub will find it, and needs the cache to repair it. It reports a difference from an offset on. mu is held.
+// corrupt than the cache. A scrub will find it, and needs the cache to repair it. It reports a difference from an offset on.
+// The files are locked.
 func (l *Log) correctEpochs(reportFrom Offset) error {
 	was := l.epochs.list()
 	sound, err := l.rebuildEpochs()
@@ -138,7 +139,7 @@ func (l *Log) correctEpochs(reportFrom Offset) error {
 			"%s disagreed with the batches and was rebuilt from them: it had %v, and has %v (epoch, start offset)",
 			logfile.LeaderEpochs, was, now)
 	}
-	return l.diskError(l.epochs.saveUnlessFull(math.MaxInt64))
+	return l.storeEpochs(math.MaxInt64)
 }
 
 // rebuildEpochs reads the epochs from the batches. It keeps the entries that no batch contradicts: those of remote

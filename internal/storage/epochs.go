@@ -6,6 +6,7 @@ import (
 	"sort"
 	"sync/atomic"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -17,17 +18,21 @@ type EpochEntry = checkpoint.EpochEntry
 // An EpochHistory lists leader epochs in ascending order. It is immutable.
 type EpochHistory []EpochEntry
 
-// An epochCache holds the leader epochs of a log. It changes under the log's mu, and is read without a lock.
+// An epochCache holds the leader epochs of a log. It changes under the log's mu, and is read and saved without it.
 //
 // The checkpoint is written lazily: an entry need not be durable before the recovery point passes its offset (I8).
 // Until then recovery reads the epoch from the batches. An epoch without batches holds nothing that a follower could
 // ask for, and OpenLog drops its entry anyway. So a new leader epoch costs no fsync, and an idle log needs none however
 // often its leader changes. See docs/decisions/0002.
 type epochCache struct {
-	dir          *logfile.Dir
-	entries      atomic.Pointer[EpochHistory] // immutable
-	saved        EpochHistory                 // the durable content of the checkpoint
-	savedUnknown bool                         // the checkpoint is unreadable or malformed, or a write of it failed
+	dir     *logfile.Dir
+	entries atomic.Pointer[EpochHistory] // immutable
+
+	// mu guards the fields below, and is held while the checkpoint is written. Each write takes the entries of its own time.
+	mu           lock.Mutex
+	saved        EpochHistory // the durable content of the checkpoint
+	savedUnknown bool         // the checkpoint is unreadable or malformed, or a write of it failed
+	closed       bool         // the directory may belong to another Log
 }
 
 func newEpochCache(dir *logfile.Dir) *epochCache {
@@ -123,9 +128,15 @@ func startingAt(l EpochHistory, start Offset) EpochHistory {
 // save durably writes the checkpoint, unless it already has the entries that begin below offset. After an error, such
 // as a full disk, the next save tries again.
 func (c *epochCache) save(offset Offset) error {
+	lock.CheckFsync()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	l := c.list()
 	if !c.savedUnknown && slices.Equal(l.Below(offset), c.saved.Below(offset)) {
 		return nil
+	}
+	if c.closed {
+		return errClosed
 	}
 	if err := checkpoint.WriteEpochs(c.dir.FS, c.dir.Path(logfile.LeaderEpochs), l); err != nil {
 		c.savedUnknown = true
@@ -138,8 +149,10 @@ func (c *epochCache) save(offset Offset) error {
 // extendInPlace spares save its work if the checkpoint only lacks new entries. After a crash in between, OpenLog may have to read all
 // epochs from the batches.
 func (c *epochCache) extendInPlace(offset Offset) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	l := c.list()
-	if c.savedUnknown || len(l.Below(offset)) <= len(c.saved) || !slices.Equal(l[:len(c.saved)], c.saved) {
+	if c.closed || c.savedUnknown || len(l.Below(offset)) <= len(c.saved) || !slices.Equal(l[:len(c.saved)], c.saved) {
 		return nil
 	}
 	written, err := checkpoint.ExtendEpochs(c.dir.FS, c.dir.Path(logfile.LeaderEpochs), l)
@@ -163,8 +176,22 @@ func (c *epochCache) saveUnlessFull(offset Offset) error {
 	return nil
 }
 
+// close waits for a running write of the checkpoint, and refuses later ones.
+func (c *epochCache) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+}
+
+// storeEpochs is saveUnlessFull for a log whose files are locked. Appends go on meanwhile.
+func (l *Log) storeEpochs(offset Offset) error {
+	return l.diskError(l.unlocked(func() error { return l.epochs.saveUnlessFull(offset) }))
+}
+
 // unsavedFrom returns the start of the first entry that the checkpoint may lack, at most offset.
 func (c *epochCache) unsavedFrom(offset Offset) Offset {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for i, e := range c.list() {
 		if c.savedUnknown || i >= len(c.saved) || c.saved[i] != e {
 			return min(e.StartOffset, offset)

@@ -141,8 +141,8 @@ func (l *Log) ExpireRecords(hw Offset) error {
 		hw = min(hw, l.StartOffset())
 	}
 	first, searchErr := l.FirstUnexpired(cfg, hw, now) // reads the disk, so appends do not wait for it
-	l.mu.Lock()
-	defer l.unlock()
+	l.lockFiles()
+	defer l.unlockFiles()
 	if err := l.usable(); err != nil || l.truncations.Load() != truncations {
 		return err
 	}

@@ -98,7 +98,10 @@ func (r Rewrite) FinishFilter(filter BatchFilter) error {
 	if err != nil {
 		return err
 	}
-	return l.WithLock(func(h Locked) error { return l.filter.store(markFor(h.View, filter)) })
+	return l.WithLock(func(h Locked) error {
+		mark := markFor(h.View, filter)
+		return l.unlocked(func() error { return l.filter.store(mark) })
+	})
 }
 
 // CheckRoom returns a *DiskFullError unless a temporary copy of size bytes leaves as much again for appends.

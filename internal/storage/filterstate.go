@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -15,9 +16,10 @@ import (
 // It is empty if the log has only copied empty batches from another; see markEmptyBatches.
 const filterMarkName = ".quire-erased"
 
-// A filterState knows which BatchFilter has been applied to the files of a log. Its caller serializes load, store and distrust.
+// A filterState knows which BatchFilter has been applied to the files of a log.
 type filterState struct {
 	dir      *logfile.Dir
+	mu       lock.Mutex                  // held while the mark changes
 	mark     atomic.Pointer[filterMark]  // nil without the file filterMarkName
 	begun    atomic.Pointer[filterStart] // of the latest filter; nil if it is not known
 	emptyRun atomic.Pointer[emptyRun]    // the last one that ReadRecords found
@@ -145,6 +147,13 @@ func (m *filterMark) isOf(filter BatchFilter) bool {
 
 // store durably writes the mark. ReadRecords needs it once the filter is gone.
 func (f *filterState) store(mark filterMark) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.write(mark)
+}
+
+// write is store with f.mu held.
+func (f *filterState) write(mark filterMark) error {
 	var text []byte
 	if mark.fingerprint != "" {
 		text = []byte(mark.fingerprint + "\n" + mark.lines)
@@ -161,6 +170,8 @@ func (f *filterState) store(mark filterMark) error {
 
 // distrust makes every filter pending again.
 func (f *filterState) distrust() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	f.mark.Store(nil)
 	f.begun.Store(nil)
 	return f.dir.Remove(filterMarkName)

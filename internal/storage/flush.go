@@ -49,20 +49,12 @@ func (l *Log) sync(all bool) error {
 		return err
 	}
 	segs, end, cuts := l.list(), l.EndOffset(), l.truncations.Load()
-	renamed, marks := l.renamesUnsynced, l.rollMarks
+	renamed, marks := l.renamesUnsynced, l.finishedRollMarks()
 	newFiles, snapshots := !l.active.nameSynced || renamed, l.producers.Snapshots()
 	zeroWrites := l.zeros.count()
 	l.renamesUnsynced = false
 	if all {
 		l.durable.beginFlush()
-	}
-	// The recovery point must not pass a leader epoch that a full disk keeps out of the checkpoint (I8).
-	proven := end
-	if err := l.saveEpochs(end); vfs.Exhausted(err) {
-		proven = l.epochs.unsavedFrom(end)
-	} else if err != nil {
-		l.mu.Unlock()
-		return l.diskError(err)
 	}
 	// The producer snapshots of the newly synced segments are fsynced too.
 	synced := l.durable.syncedEnd()
@@ -75,6 +67,15 @@ func (l *Log) sync(all bool) error {
 	}
 	l.mu.Unlock()
 
+	// The recovery point must not pass a leader epoch that a full disk keeps out of the checkpoint (I8).
+	proven := end
+	if err := l.saveEpochs(end); vfs.Exhausted(err) {
+		proven = l.epochs.unsavedFrom(end)
+	} else if errors.Is(err, errClosed) {
+		return &FailedError{l.partition, err}
+	} else if err != nil {
+		return l.diskError(err)
+	}
 	last := len(segs) - 1
 	for i, s := range segs {
 		if i == last && !all {
@@ -131,7 +132,7 @@ func (l *Log) sync(all bool) error {
 }
 
 // saveEpochs is the part of a flush that saves the leader epochs. A power cut during extendEpochs can leave a file that Kafka refuses,
-// but a log with journal entries needs a start of Quire after a power cut in any case. mu is held.
+// but a log with journal entries needs a start of Quire after a power cut in any case.
 func (l *Log) saveEpochs(end Offset) error {
 	if l.durable.journaled() {
 		if err := l.extendEpochs(end); err != nil {

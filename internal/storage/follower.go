@@ -34,7 +34,10 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 	if l.DiskFull() && !l.mayPassWatermark(len(batches)) {
 		return AppendInfo{}, &DiskFullError{l.partition, ErrDiskWatermark}
 	}
-	l.mu.Lock()
+	if err := l.dropDiverged(sets[0]); err != nil {
+		return AppendInfo{}, err
+	}
+	l.lock()
 	if l.config.Load().FilterFingerprint() != cfg.FilterFingerprint() { // its scan of the log may be over already; keeps I24
 		l.unlock()
 		return l.AppendAsFollower(batches)
@@ -111,11 +114,7 @@ func (l *Log) appendSet(set batchSet, cfg *Config) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	if end := l.EndOffset(); end == l.StartOffset() && set.firstLast >= end {
-		if err := l.dropDiverged(set); err != nil {
-			return err
-		}
-	} else if set.first < end {
+	if end := l.EndOffset(); set.first < end {
 		return &UnexpectedOffsetError{l.partition, set.first, end}
 	}
 	rollAt := set.first
@@ -125,8 +124,8 @@ func (l *Log) appendSet(set batchSet, cfg *Config) error {
 	if err := l.rollIfDue(rollAt, int64(len(batches)), set.maxTime, set.last, cfg); err != nil {
 		return err
 	}
-	if set.hasEmpty {
-		if err := markEmptyBatches(l); err != nil {
+	if set.hasEmpty && !l.filter.marked() {
+		if err := l.holdingAppends(l.filter.markEmptyBatches); err != nil {
 			return l.diskError(err)
 		}
 	}
@@ -171,18 +170,38 @@ func eachEntry(batches []byte, each func(pos int64, e record.Entry) error) error
 }
 
 // dropDiverged empties the files of a log without records, unless the set continues their deleted batches. No leader has compared those,
-// and a recovery would read them again. mu is held.
+// and a recovery would read them again. No lock is held.
 func (l *Log) dropDiverged(set batchSet) error {
+	if l.StartOffset() < l.EndOffset() {
+		return nil
+	}
+	l.lock() // an append that continues the log must not wait for filesMu
+	cause, err := l.divergence(set)
+	l.unlock()
+	if cause == "" {
+		return err
+	}
+	defer l.lockAndStop(forTruncation)()
+	if cause, err = l.divergence(set); cause == "" {
+		return err
+	}
+	return l.restartAt(min(set.first, l.EndOffset()), cause)
+}
+
+// divergence returns why dropDiverged must empty the files, or "". mu is held.
+func (l *Log) divergence(set batchSet) (cause string, _ error) {
 	end := l.EndOffset()
+	if err := l.usable(); err != nil || l.StartOffset() < end || set.firstLast < end {
+		return "", err
+	}
 	if set.first < end {
-		return l.restartAt(set.first,
-			fmt.Sprintf("the leader's first batch, %d to %d, spans the start of a log without records", set.first, set.firstLast))
+		return fmt.Sprintf("the leader's first batch, %d to %d, spans the start of a log without records", set.first, set.firstLast), nil
 	}
 	last, err := l.lastBatchEpoch()
 	if next := record.Entry(set.bytes).LeaderEpoch(); err == nil && 0 <= next && next < last {
-		return l.restartAt(end, fmt.Sprintf("its deleted records have leader epoch %d, and the leader's first batch has %d", last, next))
+		return fmt.Sprintf("its deleted records have leader epoch %d, and the leader's first batch has %d", last, next), nil
 	}
-	return l.diskError(err)
+	return "", l.diskError(err)
 }
 
 // lastBatchEpoch reads the leader epoch of the last batch in the files, even a deleted one. It is -1 if there is none. mu is held.

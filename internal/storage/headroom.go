@@ -30,10 +30,11 @@ func (l *Log) HeadroomExhausted() bool { return l.active.headroom.exhausted.Load
 
 // RenewHeadroom allocates what a full disk has refused earlier. It leaves a busy log alone, whose append does the same.
 func (l *Log) RenewHeadroom() {
-	if !l.mu.TryLock() {
+	if !l.appendMu.TryLock() {
 		return
 	}
-	defer l.mu.Unlock()
+	l.mu.Lock()
+	defer l.unlock()
 	l.allocateHeadroom()
 }
 

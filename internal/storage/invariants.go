@@ -2,14 +2,6 @@ package storage
 
 import "github.com/quire-log/quire/internal/base/invariants"
 
-// unlock releases mu after a change of the log. Builds with invariants first check those that need no I/O.
-func (l *Log) unlock() {
-	defer l.mu.Unlock()
-	if invariants.Enabled && l.usable() == nil {
-		l.checkInvariants()
-	}
-}
-
 // checkInvariants allocates nothing while they hold, so that tests can still count an append's allocations.
 func (l *Log) checkInvariants() {
 	segs, start, flushed, end := l.list(), l.StartOffset(), l.RecoveryPoint(), l.EndOffset()

@@ -21,8 +21,7 @@ func (l *Log) StoredRecoveryPoint() Offset { return min(l.RecoveryPoint(), l.dur
 
 // MarkDeleted renames the log's directory to its -delete form (durably); the caller removes it later.
 func (l *Log) MarkDeleted(newDir string) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	defer l.lockAndStop(forClosing)()
 	if err := l.dir.MoveTo(newDir); err != nil {
 		return l.diskError(err)
 	}

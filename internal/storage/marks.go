@@ -73,7 +73,7 @@ func markOfFile(name string) (_ mark, isMark bool) {
 	return 0, false
 }
 
-// marks are those that one log has. Changes need the log's lock, except for adding the failureMark.
+// marks are those that one log has. Changes need the log's filesMu, except for adding the failureMark.
 type marks struct {
 	dir *logfile.Dir
 	// files is nil for a mark that the log lacks. The name is empty for one that exists only in memory.

@@ -57,7 +57,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	if replay {
 		op.logStart = 0
 	}
-	l.mu.Lock()
+	unlock := l.lockAndStop(forOpening)
 	err := op.run()
 	if err == nil && (op.afterFailure || (!o.Clean && !o.Metadata && o.Config.flushes())) {
 		err = op.rewriteUnflushed()
@@ -68,7 +68,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		l.closeFiles()
 	}
 	l.hasMarkers.Store(err == nil && l.hasTransactions())
-	l.unlock()
+	unlock()
 	if err == nil && replay {
 		err = l.replayJournal(o)
 	}

@@ -135,6 +135,8 @@ func (w *activeWriter) markAs(crc uint32) error {
 	if was == 0 || was == crc {
 		return nil
 	}
+	forAppend.Begin()
+	defer forAppend.End()
 	return w.dir.Sync() // after a crash, the old mark would take the segment for a foreign one
 }
 

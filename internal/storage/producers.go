@@ -17,7 +17,7 @@ type (
 
 // Producers gives other packages a log's producer state, under the lock that appends hold.
 type Producers struct {
-	mu    *lock.Mutex
+	mu    *lock.Brief
 	state *producer.State
 }
 

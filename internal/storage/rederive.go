@@ -21,7 +21,7 @@ func (l *Log) damageHidesFirstEpoch() bool {
 	return !l.Whole() && l.Epochs().At(l.LocalStartOffset()) < 0
 }
 
-// replaceSegments runs a change that takes segments out of the log, to repair or to delete them. mu is held. keeps I36
+// replaceSegments runs a change that takes segments out of the log, to repair or to delete them. The files are locked. keeps I36
 func (l *Log) replaceSegments(old []*Segment, change func() error) error {
 	if !slices.ContainsFunc(old, (*Segment).Damaged) {
 		return change()
@@ -30,6 +30,7 @@ func (l *Log) replaceSegments(old []*Segment, change func() error) error {
 	if !slices.ContainsFunc(old, l.derivedWithout) && !l.damageHidesFirstEpoch() {
 		return change()
 	}
+	defer l.stopFor(forRepair)()
 	l.shared.rederiving.Store(true)
 	defer l.shared.rederiving.Store(false)
 	if err := l.discardDerived(old[0].base); err != nil {

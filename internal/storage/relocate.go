@@ -79,6 +79,7 @@ func (r Rewrite) Relocate(to Relocation) error {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	return l.WithLock(func(h Locked) error {
+		defer l.stopFor(forMove)()
 		if err := l.openActive(); err != nil {
 			return err
 		}

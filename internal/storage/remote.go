@@ -134,8 +134,8 @@ func (l *Log) LeftRemote() bool {
 
 // leaveRemote makes the log start at its local segments.
 func (l *Log) leaveRemote() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockFiles()
+	defer l.unlockFiles()
 	l.remote.forget()
 	l.remote.left.Store(true)
 	if l.usable() != nil || l.permitted().Start < l.FirstBaseOffset() { // only the leader proposes that
@@ -166,7 +166,7 @@ func (h Locked) RestoreRemoteEpochs(remote EpochHistory) error {
 	l.epochs.entries.Store(&now)
 	l.event(EventEpochsRebuilt, -1, "%s disagreed with the remote segments and was rebuilt from them: it had %v, and has %v "+
 		"(epoch, start offset)", logfile.LeaderEpochs, was, now)
-	return l.diskError(l.epochs.saveUnlessFull(math.MaxInt64))
+	return l.storeEpochs(math.MaxInt64)
 }
 
 // A RemoteStart is the state with which a follower continues after the remote segments.
@@ -178,8 +178,7 @@ type RemoteStart struct {
 
 // StartAfterRemote discards the local segments. The log then ends at s.LocalStart.
 func (l *Log) StartAfterRemote(s RemoteStart) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	defer l.lockAndStop(forTruncation)()
 	if err := l.usable(); err != nil {
 		return err
 	}

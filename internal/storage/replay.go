@@ -31,22 +31,27 @@ func (l *Log) replayJournal(o LogOptions) error {
 			return err
 		}
 	}
-	l.mu.Lock()
-	defer l.unlock()
+	defer l.lockAndStop(forOpening)()
 	if err := l.durable.withdraw(o.Journal); err != nil {
 		return err
 	}
 	if o.LogStart > l.EndOffset() {
 		return l.restartAt(o.LogStart, "the log ended below its stored start offset")
 	}
-	return l.raiseStart(o.LogStart, MovedByRetention, "stored before the restart")
+	if l.raiseStart(o.LogStart, MovedByRetention, "stored before the restart") {
+		return l.storeTieredStart()
+	}
+	return nil
 }
 
 // appendReplayed appends the batches that lie beyond the log's end.
 func (l *Log) appendReplayed(batches []byte) error {
 	cfg := l.config.Load()
 	sets, err := l.splitSets(cfg.Filtered(l.partition.Partition, batchesFrom(batches, l.EndOffset())), cfg)
-	l.mu.Lock()
+	if len(sets) > 0 {
+		err = l.dropDiverged(sets[0])
+	}
+	l.lock()
 	defer l.unlock()
 	for i := 0; i < len(sets) && err == nil; i++ {
 		err = l.appendSet(sets[i], cfg)

@@ -50,8 +50,8 @@ func (l *Log) DeleteOldSegments(hw Offset) (int, error) { return l.DeleteOldestS
 // DeleteOldestSegments is DeleteOldSegments, but deletes at least the oldest count segments if cleanup.policy includes
 // delete.
 func (l *Log) DeleteOldestSegments(hw Offset, count int) (int, error) {
-	l.mu.Lock()
-	defer l.unlock()
+	l.lockFiles()
+	defer l.unlockFiles()
 	total := 0
 	now, decides := l.RetentionTime()
 	for _, p := range retentionPolicies {
@@ -137,7 +137,9 @@ func (r *retention) apply(p retentionPolicy, v *retentionView, hw Offset) (int, 
 	start := v.endOf(n - 1)
 	if n == len(v.Segments) {
 		err := l.roll(start, "every segment is to be deleted, and one must remain")
-		if err != nil && !lacksSpace(err) { // without space, the active segment is reused below
+		if lacksSpace(err) { // the active segment is reused below, so it must get no append
+			defer l.stopFor(forFullDisk)()
+		} else if err != nil {
 			if n == 1 || l.Err() != nil {
 				return 0, err
 			}
@@ -146,7 +148,7 @@ func (r *retention) apply(p retentionPolicy, v *retentionView, hw Offset) (int, 
 	}
 	if onlyCopies {
 		// Recovery cannot read the epochs from batches that are gone.
-		if err := l.epochs.save(start); err != nil {
+		if err := l.unlocked(func() error { return l.epochs.save(start) }); err != nil {
 			return 0, l.diskError(err)
 		}
 	} else {
@@ -157,8 +159,8 @@ func (r *retention) apply(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		if err := l.requestStart(start, p.name); err != nil || l.StartOffset() < start {
 			return 0, err
 		}
-		if err := l.epochs.saveUnlessFull(start + 1); err != nil { // see FoundStart
-			return 0, l.diskError(err)
+		if err := l.storeEpochs(start + 1); err != nil { // see FoundStart
+			return 0, err
 		}
 	}
 	return l.deleteOldest(causes, onlyCopies)

@@ -49,7 +49,8 @@ func (l *Log) undoCreate(s *Segment, cause error) error {
 	return cause
 }
 
-// roll begins a new segment at base, which is not below the log's end. On an error nothing has changed. mu is held.
+// roll begins a new segment at base, which is not below the log's end. On an error nothing has changed. The log is locked.
+// Appends wait for its fsyncs, because they belong in the new segment. Reads and flushes do not.
 func (l *Log) roll(base Offset, cause string) error {
 	if err := l.openActive(); err != nil {
 		return err
@@ -68,7 +69,7 @@ func (l *Log) roll(base Offset, cause string) error {
 		l.event(EventRoll, base, "%s is reused because it is empty: %s", old.FileName(), cause)
 		return nil
 	}
-	if err := old.saveTxnIndex(); err != nil {
+	if err := l.holdingAppends(old.saveTxnIndex); err != nil {
 		return l.diskError(err)
 	}
 	if err := l.saveTxnChecksums(); err != nil {
@@ -102,8 +103,8 @@ func (l *Log) roll(base Offset, cause string) error {
 
 // Roll closes the active segment, if it holds anything, and begins the next.
 func (l *Log) Roll() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lock()
+	defer l.unlock()
 	if err := l.usable(); err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func isRollMarkOf(name string, base Offset) bool {
 	return strings.HasPrefix(name, logfile.Name(base, rollMarkInfix))
 }
 
-// markRoll marks the active segment for a roll at next. mu is held.
+// markRoll marks the active segment for a roll at next. The log is locked.
 func (l *Log) markRoll(next Offset) error {
 	s, end := l.active.seg, next
 	_, reachesNext, err := s.locate(l.active.file, next-1, s.size.Load())
@@ -38,7 +38,7 @@ func (l *Log) markRoll(next Offset) error {
 	}
 	if !reachesNext {
 		end = s.base // it may end anywhere
-		if err := l.syncBeforeGap(); err != nil {
+		if err := l.holdingAppends(l.syncBeforeGap); err != nil {
 			return err
 		}
 	}
@@ -57,14 +57,25 @@ func (l *Log) markRoll(next Offset) error {
 	if err != nil {
 		return l.diskError(err)
 	}
-	if err := l.dir.Sync(); err != nil {
+	l.rollingMark = name
+	err = l.holdingAppends(l.dir.Sync)
+	l.rollingMark = ""
+	if err != nil {
 		return l.dirSyncError(err)
 	}
 	return nil
 }
 
+// finishedRollMarks returns the marks that a flush may remove if it begins now. mu is held.
+func (l *Log) finishedRollMarks() []string {
+	if i := slices.Index(l.rollMarks, l.rollingMark); i >= 0 {
+		return l.rollMarks[:i]
+	}
+	return l.rollMarks
+}
+
 // syncBeforeGap fsyncs the active segment before a roll whose mark gives no end, if the log relies on the journal. A replay could not
-// fill a gap before the next segment. mu is held.
+// fill a gap before the next segment. appendMu is held.
 func (l *Log) syncBeforeGap() error {
 	if !l.durable.journaled() {
 		return nil

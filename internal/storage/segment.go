@@ -55,7 +55,7 @@ type Segment struct {
 
 	// view is the .log file as regions read it, so that a truncation can abort them.
 	view atomic.Pointer[vfs.View]
-	// txnsUnsaved means that the .txnindex on disk may differ from txns. The log's mu guards it.
+	// txnsUnsaved means that the .txnindex on disk may differ from txns. The log's appendMu guards it.
 	txnsUnsaved bool
 	// expiry is why retention has asked to delete the segment, or nil. The log's mu guards it.
 	expiry *string

@@ -159,6 +159,8 @@ func (s *Segment) rebuildIndexes(f vfs.File, end Offset, cause error) (*index.Se
 	if !x.ConfirmEmpty(cause) {
 		s.event(EventRebuildIndex, s.base, "%v: rebuilt from %s", cause, s.FileName())
 	}
+	forRepair.Begin()
+	defer forRepair.End()
 	if err := x.Finish(true); err != nil && !vfs.Exhausted(err) {
 		return nil, scan, err
 	}
@@ -297,7 +299,8 @@ func (s *Segment) replaceIndexes(x *index.Set, f vfs.File, cause error) error {
 	if s.Gone() { // its file names may belong to a compacted segment by now
 		return ErrSegmentGone
 	}
-	if s.ring.Load() != nil || s.Damaged() { // appends extend the active segment's indexes
+	// Appends extend the active segment's indexes, and a swap renames those of its segments.
+	if s.ring.Load() != nil || s.replacing.Load() || s.Damaged() {
 		return nil
 	}
 	ordered, next := true, s.base

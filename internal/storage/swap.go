@@ -32,8 +32,8 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 	if err := l.dir.Sync(); err != nil {
 		return err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockFiles()
+	defer l.unlockFiles()
 	if err := l.usable(); err != nil {
 		return errors.Join(ErrCleaningAborted, err)
 	}
@@ -54,12 +54,26 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 	return l.diskError(l.saveTxnChecksums())
 }
 
-// swapFiles does the steps of swap. at is the position of the first input. mu is held.
+// swapFiles does the steps of swap. at is the position of the first input. The files are locked, and appends go on during each step.
 func (l *Log) swapFiles(at int, inputs []*Segment, outputs []*CleanedSegment) error {
 	if err := l.listAsReplacing(inputs); err != nil {
 		return err
 	}
-	dir := l.Dir()
+	if err := l.unlocked(func() error { return l.commitSwap(outputs) }); err != nil {
+		return err
+	}
+	snapshots := l.publishSwap(at, inputs, outputs)
+	if err := l.unlocked(func() error { return l.finishSwap(inputs, outputs, snapshots) }); err != nil {
+		return l.fail(err)
+	}
+	for _, o := range outputs {
+		o.s.unloadAborted()
+	}
+	return nil
+}
+
+// commitSwap does step 1 of swap. filesMu is held.
+func (l *Log) commitSwap(outputs []*CleanedSegment) error {
 	for _, o := range slices.Backward(outputs) {
 		if err := o.rename(logfile.CleanedSuffix, logfile.SwapSuffix); err != nil {
 			if failed := removeSwapFiles(l.dir, outputs); failed != nil {
@@ -68,11 +82,16 @@ func (l *Log) swapFiles(at int, inputs []*Segment, outputs []*CleanedSegment) er
 			return err
 		}
 		// From here on a restart may complete the swap, so an error leaves the directory in an unknown state.
-		if err := l.dir.FS.SyncDir(dir); err != nil {
+		if err := l.dir.Sync(); err != nil {
 			return l.fail(err)
 		}
 	}
+	return nil
+}
 
+// publishSwap puts the outputs in the log's list. They are read through their open files until they have their final names.
+// It returns the offsets of the inputs' producer snapshots that no output needs. mu is held.
+func (l *Log) publishSwap(at int, inputs []*Segment, outputs []*CleanedSegment) (snapshots []Offset) {
 	segs := l.list()
 	list := slices.Concat(segs[:at], make([]*Segment, len(outputs)), segs[at+len(inputs):])
 	for i, o := range outputs {
@@ -82,33 +101,34 @@ func (l *Log) swapFiles(at int, inputs []*Segment, outputs []*CleanedSegment) er
 			l.anyAborted.Store(true)
 		}
 	}
-	if err := l.publishSwap(list, inputs, outputs); err != nil {
-		return l.fail(err)
-	}
-	for _, o := range outputs {
-		o.s.unloadAborted()
-	}
-	return nil
-}
-
-// publishSwap makes list the log's segments, and does steps 2 to 4 of swap. mu is held.
-func (l *Log) publishSwap(list, inputs []*Segment, outputs []*CleanedSegment) error {
-	dir := l.Dir()
-	// No index may be loaded or rebuilt by name during the renames.
-	l.shared.indexMu.Lock()
-	defer l.shared.indexMu.Unlock()
 	l.segments.Store(list)
 	l.rewrites.Add(1) // keeps I27
-	names, err := l.renameReplaced(inputs, outputs)
+	for _, s := range inputs {
+		stays := slices.ContainsFunc(outputs, func(o *CleanedSegment) bool { return o.s.base == s.base })
+		if !stays && l.producers.ForgetSnapshot(s.base) {
+			snapshots = append(snapshots, s.base)
+		}
+	}
+	return snapshots
+}
+
+// finishSwap does steps 2 to 4 of swap. filesMu is held.
+func (l *Log) finishSwap(inputs []*Segment, outputs []*CleanedSegment, snapshots []Offset) error {
+	l.shared.indexMu.Lock() // no index of an input may be loaded or rebuilt by name during the renames
+	for _, s := range inputs {
+		s.retire()
+	}
+	l.shared.indexMu.Unlock()
+	names, err := l.renameReplaced(inputs, outputs[len(outputs)-1].next, snapshots)
 	if err == nil {
-		err = l.dir.FS.SyncDir(dir)
+		err = l.dir.Sync()
 	}
 	for _, o := range outputs {
 		if err == nil {
 			err = o.rename(logfile.SwapSuffix, "")
 		}
 		if err == nil {
-			err = l.dir.FS.SyncDir(dir)
+			err = l.dir.Sync()
 		}
 	}
 	for _, o := range outputs {
@@ -121,12 +141,11 @@ func (l *Log) publishSwap(list, inputs []*Segment, outputs []*CleanedSegment) er
 	return err
 }
 
-// renameReplaced renames the inputs' files to .deleted, with the producer snapshots whose base offset no output has. mu
-// is held.
-func (l *Log) renameReplaced(inputs []*Segment, outputs []*CleanedSegment) ([]string, error) {
+// renameReplaced renames the inputs' files and the producer snapshots to .deleted. After a crash, OpenLog removes the inputs below the
+// offset covered. filesMu is held.
+func (l *Log) renameReplaced(inputs []*Segment, covered Offset, snapshots []Offset) ([]string, error) {
 	files := deletedFiles{dir: l.dir}
 	for _, s := range inputs {
-		s.retire()
 		files.rename(s.name(logfile.TxnIndexSuffix))
 	}
 	if len(files.names) > 0 && files.err == nil {
@@ -135,13 +154,11 @@ func (l *Log) renameReplaced(inputs []*Segment, outputs []*CleanedSegment) ([]st
 	if files.err != nil {
 		return files.names, files.err
 	}
-	covered := outputs[len(outputs)-1].next // after a crash, OpenLog removes the inputs below this offset
 	for _, s := range inputs {
 		for _, suffix := range logfile.SegmentSuffixes[:3] {
 			files.rename(s.name(suffix))
 		}
-		stays := slices.ContainsFunc(outputs, func(o *CleanedSegment) bool { return o.s.base == s.base })
-		if !stays && l.producers.ForgetSnapshot(s.base) {
+		if slices.Contains(snapshots, s.base) {
 			files.rename(logfile.Name(s.base, logfile.SnapshotSuffix))
 		}
 		if s.base >= covered && files.err == nil {

@@ -115,6 +115,7 @@ func (op *loader) checkTxnIndexes() error {
 
 // rebuildTxnIndexes replaces the transaction indexes that disagree with the batches, up to the first damage. mu is held.
 func (l *Log) rebuildTxnIndexes() error {
+	defer l.stopFor(forRepair)()
 	l.txnsUnchecked = true
 	checker := producer.TxnIndexChecker{LogStart: l.LocalStartOffset()}
 	for _, s := range l.list() {

@@ -180,8 +180,8 @@ func (l *Log) readFailed(s *Segment, err error, read func(next Offset) error) er
 	if l.CheckEpochs() != nil { // the cache may be wrong, rather than the batch
 		l.RequestScrub()
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockFiles()
+	defer l.unlockFiles()
 	segs := l.list()
 	i := SegmentAt(segs, s.base)
 	if segs[i] != s || s.Gone() {

@@ -68,11 +68,11 @@ func (v View) Truncated() bool { return v.log.truncations.Load() != v.truncation
 type Locked struct{ View }
 
 // WithLock calls do while the log cannot change (I17). It fails without calling do if the log has failed or is closed.
-// Appends wait meanwhile, so do must be brief. Of the Log, it may call only methods that read offsets, epochs, the
-// config or segments.
+// Appends wait meanwhile, so do must be brief, and must not fsync. Of the Log, it may call only methods that read offsets, epochs, the
+// config or segments. While a method of Locked waits for an fsync, the log may get appends, rolls and a higher start offset.
 func (l *Log) WithLock(do func(Locked) error) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockFiles()
+	defer l.unlockFiles()
 	v, err := l.view()
 	if err != nil {
 		return err

@@ -55,15 +55,15 @@ func (l *Log) setMark(m mark, marked bool) error {
 	if l.marks.has(m) == marked {
 		return nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockFiles()
+	defer l.unlockFiles()
 	if err := l.usable(); err != nil {
 		return err
 	}
 	if marked {
-		return l.diskError(l.marks.add(m))
+		return l.diskError(l.unlocked(func() error { return l.marks.add(m) }))
 	}
-	return l.diskError(l.marks.remove(m))
+	return l.diskError(l.unlocked(func() error { return l.marks.remove(m) }))
 }
 
 // loadMarks precedes the recovery of any segment.
