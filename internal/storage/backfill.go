@@ -133,7 +133,7 @@ func (b *backfill) publish(h Locked) error {
 	for _, out := range slices.Backward(b.outputs) {
 		for _, suffix := range slices.Backward(out.suffixes()) {
 			if suffix == logfile.LogSuffix { // the later segments and its own indexes must be durable first
-				if err := l.dir.Sync(); err != nil {
+				if err := l.unlocked(l.dir.Sync); err != nil {
 					return l.fail(err)
 				}
 			}
@@ -149,9 +149,9 @@ func (b *backfill) publish(h Locked) error {
 		out.builder.Close()
 		out.s.Release()
 		l.segments.Store(append([]*Segment{out.s}, l.list()...))
+		l.rewrites.Add(1) // keeps I27
 	}
-	l.rewrites.Add(1) // keeps I27
-	if err := l.dir.Sync(); err != nil {
+	if err := l.unlocked(l.dir.Sync); err != nil {
 		return l.fail(err)
 	}
 	l.syncedFirstBase.Store(int64(l.FirstBaseOffset()))
