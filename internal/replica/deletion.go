@@ -38,7 +38,7 @@ func (p *Partition) RaiseLogStart(offset Offset) (lowWatermark Offset, err error
 		return -1, &storage.OutOfRangeError{Partition: p.tp, Offset: offset, Start: s.log.StartOffset(), End: hw}
 	}
 	offset = max(offset, s.log.StartOffset())
-	return offset, s.log.WithLock(func(locked storage.Locked) error { return locked.RaiseStart(offset, private.CauseRequest) })
+	return offset, s.log.RequestStart(offset, private.CauseRequest)
 }
 
 // commitLogStart deletes the records below offset, and returns once the leader's log starts there or later.
