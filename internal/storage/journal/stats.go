@@ -17,6 +17,9 @@ type Stats struct {
 	// ParkedLogs is the number of logs that are not open, and whose entries wait for them in parked files.
 	ParkedLogs int
 	Syncs      SyncStats
+	// InPlace means that the logs fsync their segments in rounds now. Trials counts how often the journal has begun to try that.
+	InPlace bool
+	Trials  uint64
 }
 
 // SyncStats are a histogram of the time that it took to write and fsync a group or a round.
@@ -36,6 +39,8 @@ func (j *Journal) Stats() Stats {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	stats, files := Stats{Syncs: j.syncs}, float64(len(j.sealed))
+	stats.Trials = j.chooser.trials
+	stats.InPlace = j.chooser.way.hasRounds() && time.Since(j.chooser.lastCommit) <= sampleTimeMax // see chooser.observe
 	if j.current != nil {
 		files += float64(j.current.used) / float64(j.o.FileBytes)
 	}

@@ -17,6 +17,8 @@ const (
 	sampleCommits             = 4
 	// Writes queue if groups are written for busyShare of a sample, and on average take queuedFactor times as long as the quickest.
 	busyShare, queuedFactor = 0.8, 3
+	// A group counts as the quickest for up to twice quickestTime. That outlasts three verdicts, so one lost trial is not the last.
+	quickestTime = 3 * time.Minute
 	// Writing in place beats the journal if it has gainMin times its rate. But a replica's rate is that of its slowest peer, which may
 	// still use its journal. So it also wins with levelMin times the rate, if its commits take at most waitMax times as long.
 	gainMin, levelMin, waitMax = 1.1, 0.85, 2.0 / 3
@@ -83,12 +85,32 @@ func (r result) timeFor(bytes int) time.Duration {
 	return time.Duration(seconds * float64(time.Second))
 }
 
+// A recentMin is the shortest duration of the current period of quickestTime, and of the last period that had any.
+type recentMin struct {
+	periodEnds       time.Time
+	current, earlier time.Duration
+}
+
+func (m *recentMin) add(now time.Time, d time.Duration) {
+	switch {
+	case m.periodEnds.IsZero():
+		*m = recentMin{now.Add(quickestTime), d, d}
+	case now.After(m.periodEnds):
+		*m = recentMin{now.Add(quickestTime), d, m.current}
+	default:
+		m.current = min(m.current, d)
+	}
+}
+
+func (m *recentMin) value() time.Duration { return min(m.current, m.earlier) }
+
 // A chooser picks the way. It does no I/O, and is guarded by Journal.mu. keeps J11
 type chooser struct {
 	way        way
 	sample     sample
-	quickest   time.Duration // of all groups
-	lastCommit time.Time     // its end
+	quickest   recentMin // of the groups
+	lastCommit time.Time // its end
+	trials     uint64    // that have begun
 
 	journal, inPlace result // of the last sample that judged each
 	misses           int    // consecutive probes that were slow, or samples in which the way has not kept its lead over the other
@@ -129,8 +151,8 @@ func (c *chooser) observe(now time.Time, done commit) {
 	if s.began.IsZero() {
 		s.began = now.Add(-done.took)
 	}
-	if !done.isRound && (c.quickest == 0 || done.took < c.quickest) {
-		c.quickest = max(done.took, time.Nanosecond) // a coarse clock can give 0
+	if !done.isRound {
+		c.quickest.add(now, done.took)
 	}
 	s.bytes += done.bytes
 	s.movable += done.movable
@@ -170,6 +192,7 @@ func (c *chooser) next(now time.Time, length time.Duration) way {
 		}
 		if c.worthTrying(length) && (c.inPlaceWon || !verdictStands || c.misses >= missesMax) {
 			c.trialBegan, c.misses = now, 0
+			c.trials++
 			return probing
 		}
 		return journaling
@@ -203,7 +226,7 @@ func (c *chooser) next(now time.Time, length time.Duration) way {
 func (c *chooser) worthTrying(length time.Duration) bool {
 	s := c.sample
 	busy := s.busy.Seconds() >= busyShare*length.Seconds()
-	slow := s.busy > queuedFactor*c.quickest*time.Duration(s.commits)
+	slow := c.inPlaceWon || s.busy > queuedFactor*c.quickest.value()*time.Duration(s.commits) // a lasting load leaves no quick group
 	return busy && slow && s.movable > s.bytes/4
 }
 

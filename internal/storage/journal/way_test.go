@@ -61,6 +61,15 @@ func TestTheFasterWayIsKept(t *testing.T) {
 	}
 }
 
+func TestOneQuickGroupStartsTrialsOnlyForAWhile(t *testing.T) {
+	began := time.Unix(1e9, 0)
+	load := steadyLoad{group: 20 * time.Millisecond, round: 20 * time.Millisecond, groupBytes: 100_000, roundBytes: 100_000}
+	_, trials := load.run(began, time.Hour)
+	if last := trials[len(trials)-1].Sub(began); len(trials) < 3 || last > 2*quickestTime {
+		t.Errorf("%d trials, the last after %v", len(trials), last)
+	}
+}
+
 func TestNodesThatBeganApartTryTogether(t *testing.T) {
 	load := steadyLoad{group: 20 * time.Millisecond, round: 20 * time.Millisecond, groupBytes: 100_000, roundBytes: 100_000}
 	_, first := load.run(time.Unix(1e9+1, 0), time.Minute)
