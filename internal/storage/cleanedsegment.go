@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -18,18 +17,15 @@ import (
 //	.swap     complete and durable; OpenLog puts it in the place of its inputs
 //	none      one of the log's segments
 type CleanedSegment struct {
-	l                *Log
-	s                *Segment
-	f                vfs.File
-	builder          *index.Builder
-	txns             []index.AbortedTxn
-	size             int64 // bytes appended
-	flushed          int64 // bytes written to the file
-	writebackPos     int64 // bytes whose writeback has been started
-	writeback        sync.WaitGroup
-	writebackRunning atomic.Bool
-	buf              []byte
-	next             Offset // after the last batch; the base while there is none
+	l       *Log
+	s       *Segment
+	f       *vfs.BackgroundFile
+	builder *index.Builder
+	txns    []index.AbortedTxn
+	size    int64 // bytes appended
+	flushed int64 // bytes written to the file
+	buf     []byte
+	next    Offset // after the last batch; the base while there is none
 	// published means that the segment is in the log, so Discard does nothing.
 	published bool
 }
@@ -46,9 +42,11 @@ func newCleanedSegment(l *Log, base Offset, cfg *Config, buf []byte) (_ *Cleaned
 	if err := l.dir.Remove(s.name(logfile.TxnIndexSuffix) + logfile.CleanedSuffix); err != nil {
 		return nil, err
 	}
-	if o.f, err = l.dir.Create(s.FileName() + logfile.CleanedSuffix); err != nil {
+	f, err := l.dir.Create(s.FileName() + logfile.CleanedSuffix)
+	if err != nil {
 		return nil, err
 	}
+	o.f = vfs.InBackground(f)
 	if err := o.builder.Stage(logfile.CleanedSuffix); err != nil {
 		return nil, err
 	}
@@ -95,20 +93,8 @@ func (o *CleanedSegment) Flush() error {
 func (o *CleanedSegment) write(b []byte) error {
 	wrote, err := o.f.WriteAt(b, o.flushed)
 	o.flushed += int64(wrote)
-	if o.flushed-o.writebackPos >= writebackBytes && o.writebackRunning.CompareAndSwap(false, true) {
-		pos, n := o.writebackPos, o.flushed-o.writebackPos
-		o.writebackPos = o.flushed
-		o.writeback.Go(func() {
-			vfs.StartWriteback(o.f, pos, n)
-			o.writebackRunning.Store(false)
-		})
-	}
 	return err
 }
-
-// writebackBytes is how much is written before its writeback is started. That shortens the final fsync of a large
-// segment.
-const writebackBytes = 2 << 20
 
 // Seal completes and fsyncs the files, but not their directory. If concurrent is set, the fsyncs run at the same time.
 // modified becomes the .log file's modification time, and should be that of the last input segment.
@@ -116,7 +102,6 @@ func (o *CleanedSegment) Seal(modified int64, concurrent bool) error {
 	if err := o.Flush(); err != nil {
 		return err
 	}
-	o.writeback.Wait()
 	x, largest := o.builder.Finish()
 	o.s.setLargest(largest)
 	steps := append(o.builder.SyncSteps(), o.f.Sync)
@@ -133,7 +118,7 @@ func (o *CleanedSegment) Seal(modified int64, concurrent bool) error {
 	s.mu.Lock()
 	s.modified = modified
 	s.mu.Unlock()
-	s.file.Adopt(o.f)
+	s.file.Adopt(o.f.File)
 	return o.l.dir.FS.Chtimes(o.l.dir.Path(s.FileName()+logfile.CleanedSuffix), time.UnixMilli(modified))
 }
 
@@ -186,7 +171,6 @@ func (o *CleanedSegment) Discard() {
 	if o.published {
 		return
 	}
-	o.writeback.Wait()
 	if o.f != nil {
 		_ = o.f.Close()
 	}

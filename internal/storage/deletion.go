@@ -192,7 +192,10 @@ func (l *Log) removeUnused(name string) error {
 			return err
 		}
 	}
-	return l.dir.Remove(name)
+	if err := vfs.RemoveInSteps(l.dir.FS, l.dir.Path(name)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // deleteDelayMsMax caps file.delete.delay.ms at a year, so that it fits a time.Duration.

@@ -30,6 +30,16 @@ func (l *Log) writeBackActive() {
 	vfs.StartWriteback(f, 0, active.Size())
 }
 
+// writeBackInSteps has the disk write what the active segment has got since the last flush, as background work.
+func (l *Log) writeBackInSteps(hurry func() bool) error {
+	l.mu.Lock()
+	segs, unflushed := l.list(), int64(l.durable.roundBytes)
+	l.mu.Unlock()
+	active := segs[len(segs)-1]
+	size := active.Size()
+	return vfs.WriteBack(l.dir.FS, l.dir.Path(active.FileName()), max(0, size-unflushed), size, hurry)
+}
+
 // stepStart returns where the step that contains pos begins. The steps of each partition are shifted by some pages, so that
 // partitions that grow at the same rate do not complete theirs together.
 func stepStart(partition int32, pos int64) int64 {

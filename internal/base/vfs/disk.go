@@ -20,6 +20,7 @@ type Disk struct {
 	probe                  atomic.Pointer[probeState] // nil after a quick probe
 	probeLagged            atomic.Bool
 	usage                  usageQuery
+	pacer                  Pacer
 }
 
 // A Refusal is a write that failed for lack of space, inodes or quota.

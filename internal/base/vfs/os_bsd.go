@@ -67,10 +67,14 @@ func (osFS) Usage(name string) (Usage, error) {
 	return Usage{Total: int64(st.Blocks) * unit, Usable: int64(st.Bavail) * unit, Volume: uint64(uint32(st.Fsid.Val[0]))}, nil
 }
 
-// keepAccessTime, startWriteback, dropCache, fallocate and sendfile are implemented only on Linux. Here, regions are copied.
+// The functions below are implemented only on Linux. Here, regions are copied.
 func keepAccessTime(int, int) {}
 
 func startWriteback(*osFile, int64, int64) {}
+
+func writeRange(*osFile, int64, int64) (int64, error) { return 0, nil }
+
+func cutInSteps(*osFile) error { return nil }
 
 func dropCache(*osFile, int64) error { return nil }
 

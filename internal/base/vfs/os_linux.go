@@ -73,6 +73,39 @@ func startWriteback(f *osFile, pos, n int64) {
 	_ = c.Control(func(fd uintptr) { _ = unix.SyncFileRange(int(fd), pos, n, unix.SYNC_FILE_RANGE_WRITE) })
 }
 
+func writeRange(f *osFile, pos, n int64) (written int64, _ error) {
+	return n, f.call("sync_file_range", func(fd int) error { return unix.SyncFileRange(fd, pos, n, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT) })
+}
+
+func cutInSteps(f *osFile) error {
+	var st unix.Stat_t
+	if err := f.call("fstat", func(fd int) error { return unix.Fstat(fd, &st) }); err != nil {
+		return err
+	}
+	// That is the size of a huge page. A cut inside one would put zeros into bytes that sendfile has left in a socket.
+	step := int64(os.Getpagesize()) * int64(os.Getpagesize()) / 8
+	if st.Nlink > 0 || st.Size <= step || !isSoleDescriptor(f) {
+		return nil
+	}
+	for size := (st.Size - 1) / step * step; size > 0; size -= step {
+		if err := f.Truncate(size); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isSoleDescriptor asks for a write lease, which the kernel grants only if nobody else has the file open.
+func isSoleDescriptor(f *osFile) bool {
+	setLease := func(kind int) error {
+		return f.call("fcntl", func(fd int) error {
+			_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, kind)
+			return err
+		})
+	}
+	return setLease(unix.F_WRLCK) == nil && setLease(unix.F_UNLCK) == nil
+}
+
 func dropCache(f *osFile, end int64) error {
 	return f.call("fadvise", func(fd int) error { return unix.Fadvise(fd, 0, end, unix.FADV_DONTNEED) })
 }

@@ -226,3 +226,25 @@ func TestReadingAWritableFileKeepsItsAccessTime(t *testing.T) {
 		t.Errorf("the read set the access time to %v", accessed)
 	}
 }
+
+func TestOnlyAFileThatNobodyCanReadIsCutInSteps(t *testing.T) {
+	size := int64(3 * os.Getpagesize() * os.Getpagesize() / 8)
+	for name, test := range map[string]struct {
+		keep func(name string) io.Closer
+		want int64
+	}{
+		"nobody":     {func(string) io.Closer { return io.NopCloser(nil) }, size / 3},
+		"a reader":   {func(name string) io.Closer { return must.Get(os.Open(name)) }, size},
+		"a new name": {func(name string) io.Closer { must.Succeed(t, os.Link(name, name+".kept")); return io.NopCloser(nil) }, size},
+	} {
+		f := must.Get(OS().OpenFile(t.TempDir()+"/file", os.O_RDWR|os.O_CREATE, 0o644))
+		must.Succeed(t, f.Truncate(size))
+		keeper := test.keep(f.Name())
+		must.Succeed(t, os.Remove(f.Name()))
+		must.Succeed(t, cutInSteps(f.(*osFile)))
+		if got := must.Get(f.Size()); got != test.want {
+			t.Errorf("with %s, %d bytes are left, want %d", name, got, test.want)
+		}
+		must.Succeed(t, errors.Join(keeper.Close(), f.Close()))
+	}
+}

@@ -58,6 +58,10 @@ func OpenFilesLimit() (int, error) { return 1 << 24, nil }
 
 func startWriteback(*osFile, int64, int64) {}
 
+func writeRange(*osFile, int64, int64) (int64, error) { return 0, nil }
+
+func cutInSteps(*osFile) error { return nil }
+
 func dropCache(*osFile, int64) error { return nil }
 
 func fallocate(*osFile, int64) (bool, error) { return false, nil }

@@ -23,6 +23,7 @@ func Watch(fsys FS, dirs ...string) *Watched {
 		d.syncs.init()
 		d.queries.init()
 		d.usage.lastErr = errNoUsageYet
+		d.pacer.turn = make(chan struct{}, 1)
 		w.disks = append(w.disks, d)
 	}
 	return w

@@ -156,6 +156,7 @@ func (j *Journal) setTimer() {
 }
 
 func (j *Journal) flushOnSchedule(s *Stream) {
+	j.writeBack(s)
 	err := s.flush()
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -164,6 +165,22 @@ func (j *Journal) flushOnSchedule(s *Stream) {
 	}
 	j.flushes--
 	j.checkpoint()
+}
+
+// writeBack keeps a log's flush from filling the disk's queue. While the journal is not busy, the logs have written their segments
+// already. A checkpoint that is late must hurry, or all logs would soon have to fsync their segments.
+func (j *Journal) writeBack(s *Stream) {
+	hurry := func() bool {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		return j.closed || j.flushes > 1 || s.state != streamOpen || j.schedule.now >= s.due+lateMin
+	}
+	if s.owner.WriteBack == nil || !s.Busy() || hurry() {
+		return
+	}
+	if err := s.owner.WriteBack(hurry); err != nil {
+		j.o.Log.Debug("cannot write a segment ahead of its fsync", "partition", s.partition.String(), "error", err)
+	}
 }
 
 // flush returns nil once no file waits for the entries that the stream has now, or they are left to park. keeps J3

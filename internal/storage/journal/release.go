@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/vfs"
 )
 
 // releaseDue reports whether release has work. mu is held.
@@ -93,7 +95,7 @@ func (j *Journal) releaseOldest(f *file) error {
 	j.sealed = j.sealed[1:]
 	j.pausedUntil = time.Time{}
 	j.mu.Unlock()
-	return f.Close()
+	return vfs.Free(f.File)
 }
 
 // removeUnused durably removes the obsolete files, and forgets the former logs that no file has. releasing is held.

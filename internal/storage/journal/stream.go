@@ -15,6 +15,8 @@ type Owner struct {
 	Changed func()
 	// StartWriteback has the kernel begin to write what Flush is going to fsync. Only a round calls it.
 	StartWriteback func()
+	// WriteBack has the disk write that in steps, until hurry returns true. Only the checkpoint calls it. May be nil.
+	WriteBack func(hurry func() bool) error
 }
 
 // ErrLogFailed says that a log cannot be flushed until it is opened again.

@@ -21,6 +21,8 @@ type Copy struct {
 	copied  map[*storage.Segment]int64 // bytes of each .log file
 	whole   map[string]bool            // other files that are copied and no longer change
 
+	blocksAppends bool // Finish runs, so clients wait for the copy
+
 	size, end atomic.Int64
 }
 
@@ -76,6 +78,7 @@ func (c *Copy) CatchUp(ctx context.Context, throttle func(bytes int) error) erro
 func (c *Copy) Finish(to storage.Relocation) error {
 	prepare := to.Prepare
 	to.Prepare = func(view storage.View) error {
+		c.blocksAppends = true
 		c.follow(view)
 		if err := c.complete(); err != nil {
 			return err
@@ -198,6 +201,9 @@ func (c *Copy) write(name string, src io.ReaderAt, pos, size int64, pace func(in
 	f, err := c.future.FS.OpenFile(c.future.Path(name), logfile.CreateFlags, 0o644)
 	if err != nil {
 		return err
+	}
+	if !c.blocksAppends {
+		f = vfs.InBackground(f)
 	}
 	err = f.Truncate(pos)
 	for err == nil && pos < size {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/storage"
 )
 
 // A DiskState says whether a data directory takes writes, and when it will be full.
@@ -55,6 +56,9 @@ func (ds *dirSet) DataSpeed() (slowest vfs.Speed) {
 	}
 	return slowest
 }
+
+// Pacer is that of a log's directory.
+func (ds *dirSet) Pacer(l *storage.Log) *vfs.Pacer { return ds.watched.Disk(l.Dir()).Pacer() }
 
 // ProbeDisks runs vfs.Disk.Probe for each directory, until ctx ends. fsys is ManagerOptions.FS as the caller gave it.
 func (ds *dirSet) ProbeDisks(ctx context.Context, fsys vfs.FS, always func() bool) {
