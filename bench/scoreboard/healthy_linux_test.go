@@ -23,6 +23,7 @@ var healthySituations = []struct {
 	{"slow-writes", func(c *cluster) { c.onAll(delayWrites, 50) }},
 	{"distant-zone", func(c *cluster) { c.nodes[0].host.Delay(80 * time.Millisecond) }},
 	{"catch-up", (*cluster).catchUp},
+	{"throttled-reassignment", (*cluster).reassignThrottled},
 }
 
 const cardMegabits = 40

@@ -1,0 +1,138 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+)
+
+// No client waits for a replica that is outside the ISR and behind its leader. So a fetcher of its own copies that backlog, and writes
+// it in the steps of the disk's vfs.Pacer. The replica returns to its usual fetcher when it has reached the high watermark, which is
+// before the fetch that lets it join the ISR.
+
+// A lane is a kind of fetcher. The partitions of one fetcher wait for each other in each round.
+type lane uint8
+
+const (
+	plainLane   lane = iota
+	durableLane      // waits for an fsync in each round
+	backlogLane
+)
+
+const (
+	// peekBytes is what a replica asks for until it knows whether it has a backlog.
+	peekBytes = 4 << 10
+	// A throttled response has the bytes of throttledResponseTime, so that it fills no link for long, but at least throttledResponseMin.
+	throttledResponseTime = 250 * time.Millisecond
+	throttledResponseMin  = 512 << 10
+)
+
+// A catchUp is how a replica outside the ISR stands to its leader's high watermark.
+type catchUp struct {
+	behind    atomic.Bool
+	reachedAt atomic.Pointer[time.Time]
+}
+
+func (p *Partition) inISR() bool { return slices.Contains(p.Metadata().ISR, p.nodeID) }
+
+// mayBeAwaited reports whether the leader's high watermark may wait for this follower.
+func (p *Partition) mayBeAwaited() bool {
+	if p.inISR() {
+		return true
+	}
+	at := p.catchUp.reachedAt.Load()
+	return at != nil && time.Since(*at) < joinWindow+p.m.o.Fetch.MaxWait
+}
+
+// lane keeps I26
+func (p *Partition) lane() lane {
+	if p.catchUp.behind.Load() && !p.mayBeAwaited() {
+		return backlogLane
+	}
+	if log := p.Log(); log != nil && log.Durable() {
+		return durableLane
+	}
+	return plainLane
+}
+
+// noteCatchUp follows a round.
+func (item *fetchItem) noteCatchUp() {
+	p, log := item.p, item.p.Log()
+	switch {
+	case p.inISR():
+		p.catchUp.behind.Store(false)
+	case log == nil || !item.inSession || !item.copy.answered:
+	case log.EndOffset() < item.copy.highWatermark:
+		p.catchUp.behind.Store(true)
+	default:
+		p.catchUp.behind.Store(false)
+		p.catchUp.reachedAt.Store(new(time.Now()))
+	}
+}
+
+// partitionMaxBytes keeps a backlog out of the rounds for which clients wait. keeps I26
+func (f *fetcher) partitionMaxBytes(p *Partition) int32 {
+	if f.key.lane != backlogLane && !p.mayBeAwaited() {
+		return min(peekBytes, f.m.o.Fetch.PartitionMaxBytes)
+	}
+	return f.m.o.Fetch.PartitionMaxBytes
+}
+
+// limitResponse lowers the size of a response that may have the backlog of a throttled replica.
+func (f *fetcher) limitResponse(req *kmsg.FetchRequest, p *Partition) {
+	if f.key.lane != backlogLane {
+		return
+	}
+	for _, rule := range []*throttleRule{f.m.followerThrottle.rule.Load(), f.m.movesIn.limit.rule.Load()} {
+		if rule.covers(p.tp) {
+			bytes := max(rule.bytesPerSecond*throttledResponseTime.Seconds(), throttledResponseMin)
+			req.MaxBytes = int32(min(float64(req.MaxBytes), bytes))
+		}
+	}
+}
+
+// A fetchedPart is one partition of a response.
+type fetchedPart struct {
+	item     *fetchItem
+	response *kmsg.FetchResponseTopicPartition
+}
+
+// pacerFor returns nil unless a part must be written in steps. The kernel decides when to write a log that is not durable.
+func (f *fetcher) pacerFor(part fetchedPart) *vfs.Pacer {
+	log := part.item.p.Log()
+	if f.key.lane != backlogLane || log == nil || !log.Durable() || len(part.response.RecordBatches) == 0 {
+		return nil
+	}
+	return f.m.o.Logs.Pacer(log)
+}
+
+// applyInSteps applies the parts of one log directory, and waits for their fsyncs.
+func (f *fetcher) applyInSteps(ctx context.Context, pacer *vfs.Pacer, parts []fetchedPart) {
+	for len(parts) > 0 {
+		step := pacer.Next()
+		count, bytes := firstParts(parts, step.Bytes)
+		step.Begin()
+		for _, part := range parts[:count] {
+			f.store(ctx, part)
+		}
+		for _, part := range parts[:count] {
+			f.sync(part.item)
+		}
+		step.End(bytes)
+		parts = parts[count:]
+	}
+}
+
+// firstParts returns the fewest parts that have the wanted bytes, or all.
+func firstParts(parts []fetchedPart, wanted int64) (count int, bytes int64) {
+	for count < len(parts) && bytes < wanted {
+		bytes += int64(len(parts[count].response.RecordBatches))
+		count++
+	}
+	return count, bytes
+}
