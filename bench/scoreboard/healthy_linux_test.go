@@ -20,6 +20,7 @@ var healthySituations = []struct {
 	{"large-records", func(c *cluster) { c.onAll(limitLink, cardMegabits).flood(3, 10<<20, kgo.AllISRAcks()) }},
 	{"cpu-limits", func(c *cluster) { c.onAll(starve, 30).flood(12, 100<<10, kgo.AllISRAcks()) }},
 	{"slow-fsyncs", func(c *cluster) { c.onAll(delayFsync, 400) }},
+	{"uneven-fsyncs", (*cluster).delayFsyncsUnevenly},
 	{"slow-writes", func(c *cluster) { c.onAll(delayWrites, 50) }},
 	{"distant-zone", func(c *cluster) { c.nodes[0].host.Delay(80 * time.Millisecond) }},
 	{"catch-up", (*cluster).catchUp},
@@ -34,6 +35,13 @@ func (c *cluster) onAll(limit func(*cluster, *node, int) func(), step int) *clus
 		c.tb.Cleanup(limit(c, n, step))
 	}
 	return c
+}
+
+// delayFsyncsUnevenly makes all disks slow, but only one so slow that its node reports it.
+func (c *cluster) delayFsyncsUnevenly() {
+	for i, ms := range []int{600, 400, 400} {
+		c.tb.Cleanup(delayFsync(c, c.nodes[i], ms))
+	}
 }
 
 // flood keeps 20 MiB in flight.

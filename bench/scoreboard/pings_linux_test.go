@@ -47,12 +47,12 @@ func round(r *fitness.Report) {
 	for resource, total := range r.Work.Total {
 		r.Work.Total[resource] = total / 1000 * 1000
 	}
-	for i := range r.Links {
-		l := &r.Links[i]
+	for peer, l := range r.Links {
 		l.Lag, l.Wait = l.Lag.Truncate(time.Millisecond), l.Wait.Truncate(time.Millisecond)
 		l.RoundTrip = l.RoundTrip.Truncate(time.Millisecond)
 		if l.Fetch > 0 {
 			l.Fetch = max(l.Fetch.Truncate(time.Millisecond), time.Millisecond)
 		}
+		r.Links[peer] = l
 	}
 }

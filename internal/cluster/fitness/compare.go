@@ -17,8 +17,8 @@ const (
 	// On a healthy link, a fetch takes up to tripsMin round trips, and one more for each windowBytes. TCP needs that many to open
 	// its window after a quiet time. tripsMax keeps a high rate from excusing a broker that is near.
 	tripsMin, tripsMax, windowBytes = 16, 128, 32 << 10
-	// sharedSlowness is the factor within which a leader's other fetches count as slow too.
-	sharedSlowness = 10
+	// promptFetch is the time up to which a fetch has no part in the slowness of another.
+	promptFetch = 2 * quickFetch
 )
 
 // An Outcome is the result of comparing a late broker with its peers. A higher one says more about that broker.
@@ -33,12 +33,10 @@ const (
 
 // A suspicion is about one follower that is late.
 type suspicion struct {
+	pair
 	suspect, witness int32
-	follows          bool // the suspect is the follower
 	outcome          Outcome
-	peersLate        bool          // they are not much faster, and late themselves
-	wait             time.Duration // of writes
-	keepsLag         bool          // the leader's
+	peersLate        bool // they are not much faster, and late themselves
 }
 
 // A peer is another broker, and the slowest fetch to or from it.
@@ -55,10 +53,10 @@ func (j *Judge) compareAll() (all []suspicion) {
 	var late []pair
 	longest := map[int32]time.Duration{} // of the late fetches to and from each broker
 	for _, leader := range j.brokers {
-		for _, l := range leader.current().Links {
-			if l.Lag >= j.lateAfter() && j.runs(l.Peer) {
-				late = append(late, pair{leader.ID, l.Peer})
-				longest[leader.ID], longest[l.Peer] = max(longest[leader.ID], l.Fetch), max(longest[l.Peer], l.Fetch)
+		for _, follower := range j.brokers {
+			if l := leader.current().Links[follower.ID]; l.Lag >= j.lateAfter() {
+				late = append(late, pair{leader.ID, follower.ID})
+				longest[leader.ID], longest[follower.ID] = max(longest[leader.ID], l.Fetch), max(longest[follower.ID], l.Fetch)
 			}
 		}
 	}
@@ -76,14 +74,11 @@ func (j *Judge) compareAll() (all []suspicion) {
 }
 
 func (j *Judge) compare(p pair, peers, ofFollower []peer) suspicion {
-	leader := j.byID[p.leader]
-	f := leader.Links.to(p.follower)
-	s := suspicion{suspect: f.Peer, witness: leader.ID, wait: f.Wait, keepsLag: leader.KeepsLag}
-	leaderIsSlower := slowest(peers) > max(slowest(ofFollower), promptBeside(f.Fetch))
-	if !j.unfit(f.Peer) && (leaderIsSlower || j.unfit(leader.ID)) {
-		s.suspect, s.witness, peers = leader.ID, f.Peer, ofFollower
+	f := j.link(p.leader, p.follower)
+	s := suspicion{pair: p, suspect: p.follower, witness: p.leader}
+	if !j.unfit(p.follower) && slowest(peers) > max(slowest(ofFollower), promptFetch) {
+		s.suspect, s.witness, peers = p.leader, p.follower, ofFollower
 	}
-	s.follows = s.suspect == f.Peer
 	if len(peers) == 0 {
 		return s
 	}
@@ -91,31 +86,29 @@ func (j *Judge) compare(p pair, peers, ofFollower []peer) suspicion {
 	case f.Fetch < muchSlower*max(median(peers), quickFetch):
 		s.outcome = NoSlower
 		s.peersLate = median(peers) >= j.lateAfter()
-	case s.follows && j.clientsMayFillLink(leader.ID, f) && !j.showsOwnFault(s, peers, ofFollower):
+	case s.suspect == p.follower && j.clientsMayFillLink(p.leader, f) && !j.showsOwnFault(s, peers, ofFollower):
 		s.outcome = NoPeer
 	case !j.unfit(s.suspect) && j.worksMore(s, peers, f.Fetch): // an unfit one must not return because catching up is more work
 		s.outcome = Busy
 	case j.distanceExplains(s, f):
 		s.outcome = NoSlower
-	case s.follows || j.link(f.Peer, leader.ID).State == Receiving: // or else the leader's records may only be costly to store
+	case s.suspect == p.follower || j.link(p.follower, p.leader).State == Receiving: // else the records may be costly to store
 		s.outcome = Slow
 	}
 	return s
 }
 
-// clientsMayFillLink reports whether a leader sends more than a follower does, and most of that to clients. Its other followers then
-// show nothing by being prompt: small responses pass a full link quickly, while a large one gets only its share.
+// clientsMayFillLink reports whether a leader sends more to clients than to followers. Its other followers then show nothing
+// by being prompt: small responses pass a full link quickly, while a large one gets only its share.
 func (j *Judge) clientsMayFillLink(leader int32, f Link) bool {
-	own, span := j.measured.meanWork(leader, f.Fetch+j.patience)
-	follower, _ := j.measured.meanWork(f.Peer, span)
-	toClients := own[SentBytes] - own[ReplicatedBytes]
-	mostlyToClients := toClients > own[ReplicatedBytes]+negligibleWork[SentBytes]
-	return mostlyToClients && own.exceeds(follower, SentBytes)
+	rates, _ := j.measured.meanWork(leader, f.Fetch+j.patience)
+	toClients := rates[SentBytes] - rates[ReplicatedBytes]
+	return toClients > rates[ReplicatedBytes]+negligibleWork[SentBytes]
 }
 
 // showsOwnFault reports whether a late follower is slow in a way that its leader's link cannot explain.
 func (j *Judge) showsOwnFault(s suspicion, ofLeader, ofFollower []peer) bool {
-	state := j.byID[s.suspect].Links.to(s.witness).State
+	state := j.byID[s.suspect].Links[s.witness].State
 	waitsForBytes := state != Prompt && state != Storing
 	slowWithOthers := slowest(ofFollower) >= muchSlower*max(slowest(ofLeader), quickFetch)
 	return !waitsForBytes || slowWithOthers || j.unfit(s.suspect)
@@ -124,19 +117,15 @@ func (j *Judge) showsOwnFault(s suspicion, ofLeader, ofFollower []peer) bool {
 // distanceExplains reports whether a fetch takes no more round trips than its size needs.
 func (j *Judge) distanceExplains(s suspicion, f Link) bool {
 	rates, _ := j.measured.meanWork(s.suspect, f.Fetch+j.patience)
-	rate := rates[SentBytes]
-	if s.follows {
-		rate = rates[ReceivedBytes]
-	}
-	trips := min(tripsMin+float64(rate)*f.Fetch.Seconds()/windowBytes, tripsMax)
-	return f.Fetch.Seconds() < trips*f.RoundTrip.Seconds()
+	size := float64(max(rates[SentBytes], rates[ReceivedBytes])) * f.Fetch.Seconds()
+	return f.Fetch.Seconds() < min(tripsMin+size/windowBytes, tripsMax)*f.RoundTrip.Seconds()
 }
 
 // peersOf returns the brokers that have exchanged records with one, the quickest first. It leaves out unfit brokers that are still slow.
 func (j *Judge) peersOf(id int32, since time.Duration) (peers []peer) {
 	for _, b := range j.brokers {
 		fetch := max(j.measured.slowestFetch(id, b.ID, since), j.measured.slowestFetch(b.ID, id, since))
-		if fetch > 0 && (!b.unfit() || fetch <= 2*quickFetch) {
+		if fetch > 0 && (!b.unfit() || fetch <= promptFetch) {
 			peers = append(peers, peer{b.ID, fetch})
 		}
 	}
@@ -177,9 +166,6 @@ func (j *Judge) worksMore(s suspicion, peers []peer, fetch time.Duration) bool {
 	return span == 0
 }
 
-// promptBeside returns the time up to which other fetches have no part in the slowness of one.
-func promptBeside(fetch time.Duration) time.Duration { return max(2*quickFetch, fetch/sharedSlowness) }
-
 // sendsPromptly reports whether a broker has had followers during a slow fetch, apart from the ignored ones, and all were prompt.
 func (j *Judge) sendsPromptly(leader int32, fetch time.Duration, ignored ...int32) bool {
 	var slowest time.Duration
@@ -188,7 +174,7 @@ func (j *Judge) sendsPromptly(leader int32, fetch time.Duration, ignored ...int3
 			slowest = max(slowest, j.measured.slowestFetch(leader, b.ID, j.now-fetch-j.patience))
 		}
 	}
-	return slowest > 0 && slowest <= promptBeside(fetch)
+	return slowest > 0 && slowest <= promptFetch
 }
 
 // loadSlowsDisk reports whether a broker's slow disk is no fault of its own: its peers are as late, or it serves more old records than any

@@ -2,6 +2,7 @@ package fitness
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -32,13 +33,17 @@ func replication(size int32, times fetchTimes) map[int32]Broker {
 	reports := map[int32]Broker{}
 	for id := int32(1); id <= size; id++ {
 		r := Report{Work: Reading{Total: Work{SentBytes: 1e6, ReceivedBytes: 1e6, CPUMicros: 200_000, ReplicatedBytes: 1e6}}}
+		r.Links = map[int32]Link{}
 		for other := int32(1); other <= size; other++ {
-			if fetch := times(id, other); other != id && fetch > 0 {
-				r.Links = append(r.Links, Link{Peer: other, Lag: fetch, Wait: fetch, Fetch: fetch})
+			if other == id {
+				continue
 			}
-			if other != id && times(other, id) >= time.Second {
-				r.Links.Edit(other).Note(Receiving)
+			fetch := times(id, other)
+			l := Link{Lag: fetch, Wait: fetch, Fetch: fetch}
+			if times(other, id) >= time.Second {
+				l.State = Receiving
 			}
+			r.Links[other] = l
 		}
 		reports[id] = Broker{Report: r}
 	}
@@ -62,11 +67,7 @@ func TestComparisons(t *testing.T) {
 		b.SlowDisk, b.AwaitsDisk = b.ID == 1, b.ID == 1
 	}
 	eachLink := func(change func(*Link)) func(*Broker) {
-		return func(b *Broker) {
-			for i := range b.Links {
-				change(&b.Links[i])
-			}
-		}
+		return func(b *Broker) { *b = b.withLinks(slices.Collect(maps.Keys(b.Links)), change) }
 	}
 	receivesPromptly := eachLink(func(l *Link) { l.State = Prompt })
 	thirdOnlyFollows := func(b *Broker) {
@@ -145,7 +146,7 @@ func TestComparisons(t *testing.T) {
 		"near, and moving much":          {3, slowNode(1, long), nearAndFast, "[1]", Slow},
 		"its leader serves consumers":    {3, lessSlowWithOthers, servesConsumers(2), "[1]", Slow},
 		"the same with slow writes":      {3, onlyTwoLeads, storesSlowly, "[1]", Slow},
-		"all serve as many consumers":    {3, onlyTwoLeads, allServeConsumers, "[1]", Slow},
+		"all serve as many consumers":    {3, slowNode(1, long), allServeConsumers, "[1]", Slow},
 		"its leader mostly replicates":   {3, onlyTwoLeads, replicatesMuch, "[1]", Slow},
 
 		"it sends more":                   {3, slowNode(1, long), more(SentBytes), "[]", Busy},
@@ -204,23 +205,20 @@ func TestComparisons(t *testing.T) {
 
 func TestABrokerReturnsWhenItFetchesQuicklyHoweverFarBehind(t *testing.T) {
 	c, repaired := newCourt(3), replication(3, slowNode(1, prompt))
-	repaired[2].Links[0].Lag = time.Minute
+	repaired[2] = repaired[2].withLinks([]int32{1}, func(l *Link) { l.Lag = time.Minute })
 	before := c.run(2*patience, replication(3, slowNode(1, time.Second)))
 	if after := c.run(probation+step, repaired); len(before) != 1 || len(after) != 0 {
 		t.Errorf("%v were unfit, and %v still are", before, after)
 	}
 }
 
-func TestLeadershipsReturnLaterToABrokerThatWasSlowOnlyAsALeader(t *testing.T) {
-	asLeader := slowPairs(time.Second, prompt, func(leader, _ int32) bool { return leader == 1 })
-	for wait, times := range map[time.Duration]fetchTimes{2 * patience: slowNode(1, time.Second), slowLeaderWait: asLeader} {
-		c := newCourt(3)
-		c.run(2*patience, replication(3, times))
-		c.run(probation+wait-time.Second, nil)
-		early := c.judge.Recovered()
-		if c.run(2*time.Second, nil); len(early) != 0 || len(c.judge.Recovered()) != 1 {
-			t.Errorf("%v have recovered before %v, and %v after", early, wait, c.judge.Recovered())
-		}
+func TestLeadershipsReturnAfterTheTimeToShowARelapse(t *testing.T) {
+	c := newCourt(3)
+	c.run(2*patience, replication(3, slowNode(1, time.Second)))
+	c.run(probation+2*patience-time.Second, nil)
+	early := c.judge.Recovered()
+	if c.run(2*time.Second, nil); len(early) != 0 || len(c.judge.Recovered()) != 1 {
+		t.Errorf("%v have recovered early, and %v in time", early, c.judge.Recovered())
 	}
 }
 
@@ -270,7 +268,8 @@ func TestAVerdictForSlownessWaitsForSoleRecords(t *testing.T) {
 	}
 
 	c = newCourt(3)
-	if unfit := c.run(2*patience, map[int32]Broker{1: {Report: Report{SlowDisk: true, AwaitsDisk: true, SoleRecords: true}}}); len(unfit) != 1 {
+	slowDisk := Broker{Report: Report{SlowDisk: true, AwaitsDisk: true, SoleRecords: true}}
+	if unfit := c.run(2*patience, map[int32]Broker{1: slowDisk}); len(unfit) != 1 {
 		t.Error("a verdict for a disk has waited, although the followers may never get the records")
 	}
 }

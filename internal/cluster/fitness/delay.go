@@ -23,7 +23,8 @@ type delay struct {
 // noteDelays forgets a delay once no write has waited for twice the patience.
 func (j *Judge) noteDelays(step time.Duration) {
 	for _, s := range j.suspicions {
-		if s.wait < j.lateAfter() {
+		wait := j.link(s.leader, s.follower).Wait
+		if wait < j.lateAfter() {
 			continue
 		}
 		d := j.delays[s.suspect]
@@ -35,7 +36,7 @@ func (j *Judge) noteDelays(step time.Duration) {
 			d.last, d.lasted = j.now, d.lasted+step
 			d.Delay = Delay{Broker: s.suspect, Witness: s.witness, For: j.now - d.first, Outcome: j.outcomeOf(s.suspect)}
 		}
-		d.Wait = max(d.Wait, s.wait)
+		d.Wait = max(d.Wait, wait)
 	}
 	maps.DeleteFunc(j.delays, func(_ int32, d *delay) bool { return j.now-d.last > 2*j.patience })
 }

@@ -15,5 +15,7 @@
 //
 // No record with acks=all depends on a verdict: it causes only clean elections, and ISR changes that a leader could also have proposed.
 //
+// A new input or exception needs a recorded run in testdata, or a simulation, that fails without it.
+//
 // The package has no goroutine, no clock and no I/O.
 package fitness

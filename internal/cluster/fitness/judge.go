@@ -8,17 +8,10 @@ import (
 )
 
 const (
-	// probation is how long a broker stays unfit after its last lasting symptom. Each relapse doubles it, up to relapsesMax times.
-	probation   = 10 * time.Second
-	relapsesMax = 5
-	// forgetAfter is how long a broker must be fit for its next verdict to count as its first.
-	forgetAfter = 10 * time.Minute
 	// fading is how many times more slowly a comparison's symptom is forgotten than it was gathered. Packet loss and freezes come and go.
 	fading = 4
 	// comparedFor is how long such a symptom is kept, and how long the hiccups of others count.
 	comparedFor = 20 * time.Second
-	// slowLeaderWait is how long a broker only follows after its verdict, if it may keep up only because it leads nothing.
-	slowLeaderWait = time.Minute
 )
 
 // A Broker is one that is neither fenced nor shutting down.
@@ -52,18 +45,8 @@ type Verdict struct {
 type span struct {
 	last       time.Duration
 	lasted     time.Duration // at most the patience; a gap resets it, or lets it fade
-	harmsUntil time.Duration // a wait is remembered for the patience, because brokers only sample them
 	warnedAt   time.Duration // since when it has justified a verdict, or 0
 	deferredAt time.Duration // when that verdict has last waited for the broker's sole records, or 0
-}
-
-// A history belongs to a broker that was unfit within forgetAfter.
-type history struct {
-	unfit       bool
-	relapses    int
-	slowLeader  bool          // it may have been slow only because it led
-	ended       time.Duration // that verdict
-	lastSymptom time.Duration // the last lasting one during that verdict
 }
 
 // A Judge is not safe for concurrent use.
@@ -113,7 +96,9 @@ func (j *Judge) Observe(step time.Duration, brokers []Broker) {
 			seen.lasted = max(seen.lasted-step/fading, 0)
 		}
 		forgotten := j.now-seen.last > j.patience && (!s.compared() || j.now-seen.last > comparedFor)
-		if forgotten || !j.runs(s.reporter) || !j.runs(s.subject) {
+		_, reporterRuns := j.byID[s.reporter]
+		_, subjectRuns := j.byID[s.subject]
+		if forgotten || !reporterRuns || !subjectRuns {
 			delete(j.symptoms, s)
 		} else if j.now-seen.last <= j.patience {
 			j.recent = append(j.recent, s)
@@ -129,12 +114,12 @@ func (j *Judge) Observe(step time.Duration, brokers []Broker) {
 func (j *Judge) currentSymptoms() (all []symptom) {
 	for _, b := range j.brokers {
 		all = append(all, b.symptoms()...)
-		for _, l := range b.current().Links {
-			all = append(all, j.linkSymptoms(b, l)...)
+		for _, peer := range j.brokers {
+			all = append(all, j.linkSymptoms(b, peer)...)
 		}
 	}
 	for _, s := range j.suspicions {
-		if s.outcome == Slow && !s.keepsLag {
+		if s.outcome == Slow && !j.byID[s.leader].KeepsLag {
 			all = append(all, symptom{metadata.UnfitFetches, s.witness, s.suspect})
 		}
 	}
@@ -147,17 +132,17 @@ func (j *Judge) currentSymptoms() (all []symptom) {
 }
 
 // linkSymptoms returns the signs that a link is dead.
-func (j *Judge) linkSymptoms(b Broker, l Link) (all []symptom) {
-	peer := j.byID[l.Peer]
+func (j *Judge) linkSymptoms(b, peer Broker) (all []symptom) {
+	l := b.current().Links[peer.ID]
 	// A follower without pings cannot report its unanswered fetches. But a long response can keep pings from arriving.
-	stopped := peer.Silent && (l.Awaited || l.Wait >= j.lateAfter()) && peer.Links.to(b.ID).State < Storing
+	stopped := peer.Silent && (l.Awaited || l.Wait >= j.lateAfter()) && peer.Links[b.ID].State < Storing
 	if l.State == Unreached || (stopped && !b.KeepsLag) {
-		all = append(all, symptom{metadata.UnfitLink, b.ID, l.Peer})
+		all = append(all, symptom{metadata.UnfitLink, b.ID, peer.ID})
 	}
 	if l.State == Silent && !peer.KeepsLag { // the follower is the subject, because the leader may serve others
-		all = append(all, symptom{metadata.UnfitLink, l.Peer, b.ID})
+		all = append(all, symptom{metadata.UnfitLink, peer.ID, b.ID})
 	}
-	if len(all) > 0 && j.slowLink(b.ID, l.Peer) {
+	if len(all) > 0 && j.slowLink(b.ID, peer.ID) {
 		return nil
 	}
 	return all
@@ -173,9 +158,6 @@ func (j *Judge) note(s symptom, step time.Duration) {
 		seen.lasted = min(seen.lasted+step, j.patience)
 	}
 	seen.last = j.now
-	if j.harms(s) {
-		seen.harmsUntil = j.now + j.patience
-	}
 }
 
 // addsUp reports whether a symptom continues after a gap. Hiccups that other brokers have too single nobody out, unless a verdict
@@ -190,14 +172,9 @@ func (j *Judge) addsUp(s symptom) bool {
 	return len(peers) == 0 || median(peers) < j.lateAfter()
 }
 
-func (j *Judge) runs(id int32) bool {
-	_, runs := j.byID[id]
-	return runs
-}
-
 func (j *Judge) report(id int32) Report { return j.byID[id].current() }
 
-func (j *Judge) link(from, to int32) Link { return j.report(from).Links.to(to) }
+func (j *Judge) link(from, to int32) Link { return j.report(from).Links[to] }
 
 // slowLink reports whether the link between two brokers is slow, and so not dead. Only a comparison can blame one of them for that.
 func (j *Judge) slowLink(a, b int32) bool {
@@ -212,8 +189,9 @@ func (j *Judge) awaits(waiter, id int32) bool {
 func (j *Judge) harms(s symptom) bool {
 	switch s.cause {
 	case metadata.UnfitDisk:
-		awaited := j.report(s.subject).AwaitsDisk || slices.ContainsFunc(j.brokers, func(b Broker) bool { return j.awaits(b.ID, s.subject) })
-		return awaited && (j.report(s.subject).DiskHangs || !j.loadSlowsDisk(s.subject))
+		own := j.report(s.subject)
+		awaited := own.AwaitsDisk || slices.ContainsFunc(j.brokers, func(b Broker) bool { return j.awaits(b.ID, s.subject) })
+		return awaited && (own.DiskHangs || !j.loadSlowsDisk(s.subject))
 	case metadata.UnfitLink: // a silent broker cannot say what it waits for
 		cutOff := j.symptoms[symptom{silence, s.subject, s.subject}] != nil
 		return cutOff || j.awaits(s.reporter, s.subject) || j.awaits(s.subject, s.reporter)
@@ -221,34 +199,7 @@ func (j *Judge) harms(s symptom) bool {
 	return true
 }
 
-func (j *Judge) unfit(id int32) bool { return j.histories[id] != nil && j.histories[id].unfit }
-
-func (j *Judge) updateHistories() {
-	for _, b := range j.brokers {
-		slow := b.Verdict.Cause == metadata.UnfitFetches
-		switch h := j.histories[b.ID]; {
-		case b.unfit() == j.unfit(b.ID):
-		case h == nil:
-			j.histories[b.ID] = &history{unfit: true, slowLeader: slow, lastSymptom: j.now}
-		case b.unfit():
-			*h = history{unfit: true, relapses: min(h.relapses+1, relapsesMax), slowLeader: slow, lastSymptom: j.now}
-		default:
-			h.unfit, h.ended = false, j.now
-		}
-	}
-	for id, h := range j.histories {
-		if h.unfit && (j.hasSymptom(id, j.lasting) || j.outcomeOf(id) == Slow) {
-			h.lastSymptom = j.now
-		}
-		slowFollower := func(s suspicion) bool { return s.suspect == id && s.follows && s.outcome == Slow }
-		if h.relapses == 0 && slices.ContainsFunc(j.suspicions, slowFollower) { // so its probation shows whether it is repaired
-			h.slowLeader = false
-		}
-		if j.now-max(h.lastSymptom, h.ended) > forgetAfter {
-			delete(j.histories, id)
-		}
-	}
-}
+func (j *Judge) unfit(id int32) bool { return j.byID[id].unfit() }
 
 // reportedFor returns the current symptoms that are at least that old, apart from silence.
 func (j *Judge) reportedFor(age time.Duration) (all []symptom) {
@@ -260,28 +211,18 @@ func (j *Judge) reportedFor(age time.Duration) (all []symptom) {
 	return all
 }
 
-func (j *Judge) hasSymptom(id int32, among []symptom) bool {
-	return slices.ContainsFunc(among, func(s symptom) bool { return s.involves(id) && !j.betweenUnfit(s) })
-}
-
-// betweenUnfit reports whether a symptom is a broken link between two unfit brokers. It does not show that either of them would hold up
-// the fit ones. keeps I8
-func (j *Judge) betweenUnfit(s symptom) bool {
-	return s.reporter != s.subject && !s.compared() && j.unfit(s.reporter) && j.unfit(s.subject)
-}
-
 // explained reports whether a symptom involves a broker that is unfit already.
 func (j *Judge) explained(s symptom) bool { return j.unfit(s.reporter) || j.unfit(s.subject) }
 
 // accuse finds the verdicts that can begin. keeps I1, I2, I5, I6, I7
 func (j *Judge) accuse() {
 	harmful := slices.DeleteFunc(j.reportedFor(j.patience-j.Notice()), func(s symptom) bool {
-		return j.explained(s) || j.symptoms[s].harmsUntil < j.now
+		return j.explained(s) || !j.harms(s)
 	})
 	var blamed []int32
 	j.accused, j.blocked = nil, false
 	if len(harmful) > 0 {
-		blamed = culprits(slices.DeleteFunc(slices.Clone(j.recent), j.explained), j.slowFor())
+		blamed = culprits(slices.DeleteFunc(slices.Clone(j.recent), j.explained))
 		harmful = slices.DeleteFunc(harmful, func(s symptom) bool { return !slices.ContainsFunc(blamed, s.mayBlame) })
 		fit := len(slices.DeleteFunc(slices.Clone(j.brokers), Broker.unfit))
 		j.blocked = 2*(fit-len(blamed)) < len(j.brokers)
@@ -305,17 +246,6 @@ func (j *Judge) accuse() {
 	}
 }
 
-// slowFor sums up for how long the comparisons have found each broker slow.
-func (j *Judge) slowFor() map[int32]time.Duration {
-	sums := map[int32]time.Duration{}
-	for s, seen := range j.symptoms {
-		if s.compared() {
-			sums[s.subject] += seen.lasted
-		}
-	}
-	return sums
-}
-
 // Warned reports whether a verdict is about to begin on a broker, or on the other end of one of its links. A warning expires, because
 // the active controller may see things differently.
 func (j *Judge) Warned(id int32) bool {
@@ -334,108 +264,25 @@ func (j *Judge) Severed(a, b int32) bool {
 
 // DiskHarms reports whether a broker's disk is slow, and something waits for it.
 func (j *Judge) DiskHarms(id int32) bool {
-	seen := j.symptoms[symptom{metadata.UnfitDisk, id, id}]
-	return seen != nil && seen.harmsUntil >= j.now
+	return j.report(id).SlowDisk && j.harms(symptom{metadata.UnfitDisk, id, id})
 }
 
-// Recovered returns the brokers whose verdict has ended lately, and that have had time to show a relapse as followers.
-func (j *Judge) Recovered() (ids []int32) {
-	for id, h := range j.histories {
-		wait := 2 * j.patience
-		if h.slowLeader {
-			wait = slowLeaderWait
-		}
-		if !h.unfit && j.now-h.ended >= wait && !j.hasSymptom(id, j.reportedFor(0)) {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
-// Next returns the verdict that is due, if any. local is the broker that shares the voter's disk, or -1. If that disk is slow too, its
-// verdict comes first, because storing another one would wait for it.
-func (j *Judge) Next(local int32) (_ Verdict, due bool) {
-	localFirst := j.report(local).SlowDisk && j.DiskHarms(local) && !j.unfit(local)
-	for _, id := range j.accused {
-		if id == local || !localFirst {
-			return Verdict{id, j.diagnosis(id)}, true
-		}
+// Next returns the verdict that is due, if any.
+func (j *Judge) Next() (_ Verdict, due bool) {
+	if len(j.accused) > 0 {
+		return j.diagnosis(j.accused[0]), true
 	}
 	for _, b := range j.brokers {
-		if b.unfit() && j.mayReturn(b) {
-			return Verdict{Broker: b.ID}, true
-		}
-	}
-	return j.nextScope()
-}
-
-// nextScope widens the scope of a verdict for a lasting symptom, and narrows it once a symptom is forgotten.
-func (j *Judge) nextScope() (_ Verdict, due bool) {
-	for _, b := range j.brokers {
-		if !b.unfit() {
-			continue
-		}
-		v := j.withFitPeer(Verdict{b.ID, b.Verdict})
-		widest, narrowest := j.scopeOf(v, j.recent), j.scopeOf(v, j.lasting)
-		v.Scope = min(max(v.Scope, widest), narrowest)
-		if v.Peer != b.Verdict.Peer && b.Verdict.Scope != metadata.HoldsUpAll { // like a new verdict, so that its leaderships move
-			v.Scope = metadata.HoldsUpAll
-		}
-		if v.Scope != b.Verdict.Scope {
-			return v, true
+		if next := j.review(b); next != b.Verdict {
+			return Verdict{b.ID, next}, true
 		}
 	}
 	return Verdict{}, false
 }
 
-// withFitPeer replaces a peer that is unfit itself by a fit one with which the broker has a lasting symptom, if there is one. keeps I8
-func (j *Judge) withFitPeer(v Verdict) Verdict {
-	if v.Peer == v.Broker || !j.unfit(v.Peer) {
-		return v
-	}
-	for _, s := range j.lasting {
-		if peer := s.unfitness(v.Broker).Peer; s.involves(v.Broker) && !j.unfit(peer) {
-			v.Peer = peer
-			break
-		}
-	}
-	return v
-}
-
-// scopeOf returns the scope that the symptoms justify.
-func (j *Judge) scopeOf(v Verdict, symptoms []symptom) metadata.UnfitScope {
-	scope := metadata.HoldsUpNone
-	for _, s := range symptoms {
-		switch {
-		case !s.involves(v.Broker):
-		case v.Peer != v.Broker && s.involves(v.Peer):
-			scope = metadata.HoldsUpPeer
-		case j.betweenUnfit(s):
-		default:
-			return metadata.HoldsUpAll
-		}
-	}
-	return scope
-}
-
-// mayReturn reports whether the verdict on a broker ends. If others do harm and can get no verdict, they may be the cause of its broken
-// links, and the cluster may need it in their place. keeps I3
-func (j *Judge) mayReturn(b Broker) bool {
-	if b.Silent || b.Paused || b.SlowDisk || b.WrongClock {
-		return false
-	}
-	h := j.histories[b.ID]
-	served := h == nil || j.now-h.lastSymptom >= probation<<h.relapses
-	return j.blocked || (served && !j.hasSymptom(b.ID, j.reportedFor(0)))
-}
-
-// diagnosis describes the first current symptom that involves a broker, and no unfit one. A slow link also fails a check now and then,
-// so the symptoms that have lasted come first.
-func (j *Judge) diagnosis(id int32) metadata.Unfitness {
-	for _, s := range slices.Concat(j.reportedFor(j.patience/2), j.reportedFor(0)) {
-		if s.involves(id) && !j.explained(s) {
-			return s.unfitness(id)
-		}
-	}
-	return metadata.Unfitness{}
+// diagnosis names the first cause that has lasted for a while. A slow disk also makes fetches slow, and is the better explanation.
+func (j *Judge) diagnosis(id int32) Verdict {
+	symptoms := j.reportedFor(j.patience / 2)
+	first := slices.IndexFunc(symptoms, func(s symptom) bool { return s.involves(id) && !j.explained(s) })
+	return Verdict{id, symptoms[first].unfitness(id)}
 }

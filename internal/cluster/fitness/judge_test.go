@@ -2,7 +2,7 @@ package fitness
 
 import (
 	"fmt"
-	"slices"
+	"maps"
 	"testing"
 	"time"
 
@@ -53,7 +53,7 @@ func (c *court) run(d time.Duration, reports map[int32]Broker) (unfit []int32) {
 			brokers = append(brokers, b)
 		}
 		c.judge.Observe(step, brokers)
-		if v, due := c.judge.Next(-1); due {
+		if v, due := c.judge.Next(); due {
 			c.unfit[v.Broker] = v.Unfitness
 		}
 	}
@@ -72,24 +72,27 @@ var (
 	unanswered     = Broker{}.sees(Silent, 2)
 	silent         = Broker{Silent: true}
 	patient        = Broker{Report: Report{Links: awaits(1).Links, KeepsLag: true}}
-	firstIsLate    = Broker{Report: Report{Links: Links{{Peer: 1, Wait: time.Second}}}}
+	firstIsLate    = Broker{Report: Report{Links: map[int32]Link{1: {Wait: time.Second}}}}
 )
 
-func awaits(ids ...int32) (b Broker) {
-	for _, id := range ids {
-		b.Links.Edit(id).Awaited = true
-	}
-	return b
-}
+func awaits(ids ...int32) Broker { return Broker{}.withLinks(ids, func(l *Link) { l.Awaited = true }) }
 
 func misses(ids ...int32) Broker { return awaits(ids...).sees(Unreached, ids...) }
 
-// sees adds a state to some of a broker's links.
 func (b Broker) sees(state State, ids ...int32) Broker {
-	b.Links = slices.Clone(b.Links)
-	for _, id := range ids {
-		b.Links.Edit(id).Note(state)
+	return b.withLinks(ids, func(l *Link) { l.State = state })
+}
+
+// withLinks returns a copy in which the links to some peers are changed.
+func (b Broker) withLinks(peers []int32, change func(*Link)) Broker {
+	links := map[int32]Link{}
+	maps.Copy(links, b.Links)
+	for _, id := range peers {
+		l := links[id]
+		change(&l)
+		links[id] = l
 	}
+	b.Links = links
 	return b
 }
 
@@ -157,7 +160,7 @@ func TestALinkToAnotherUnfitBrokerDoesNotCount(t *testing.T) {
 		},
 		"its verdict names broker 1, and another link is broken": {
 			map[int32]Broker{1: misses(3)}, map[int32]Broker{2: misses(3)},
-			metadata.Unfitness{Cause: metadata.UnfitLink, Peer: 2, Scope: metadata.HoldsUpPeer},
+			metadata.Unfitness{Cause: metadata.UnfitLink, Scope: metadata.HoldsUpAll},
 		},
 		"two more links are broken": {
 			map[int32]Broker{1: misses(3)}, map[int32]Broker{2: misses(3), 4: misses(3)},
@@ -178,26 +181,6 @@ func TestALinkToAnotherUnfitBrokerDoesNotCount(t *testing.T) {
 		if fmt.Sprint(unfit) != "[1 3]" || got != c.want || court.unfit[1].Scope != metadata.HoldsUpAll {
 			t.Errorf("%s: the verdicts are %#v", name, court.unfit)
 		}
-	}
-}
-
-// The controller moves leaderships away only for the widest scope. keeps I8
-func TestANewLinkOfAnUnfitBrokerGetsTheWidestScopeFirst(t *testing.T) {
-	c := newCourt(5)
-	c.run(2*patience, map[int32]Broker{1: misses(3)})
-	c.run(4*patience, map[int32]Broker{1: misses(2, 3, 4, 5)})
-	want := []metadata.Unfitness{
-		{Cause: metadata.UnfitLink, Peer: 1, Scope: metadata.HoldsUpPeer},
-		{Cause: metadata.UnfitLink, Peer: 2, Scope: metadata.HoldsUpAll},
-		{Cause: metadata.UnfitLink, Peer: 2, Scope: metadata.HoldsUpPeer},
-	}
-	var got []metadata.Unfitness
-	for range 4 * patience / step {
-		got = append(got, c.unfit[3])
-		c.run(step, map[int32]Broker{1: misses(2, 3, 4, 5), 2: misses(3)})
-	}
-	if got = slices.Compact(got); !slices.Equal(got, want) {
-		t.Errorf("the verdicts on broker 3 were %#v", got)
 	}
 }
 

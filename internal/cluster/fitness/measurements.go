@@ -44,8 +44,8 @@ func (m *measurements) add(brokers []Broker, now time.Duration) {
 	work := map[int32][]Reading{}
 	for _, b := range brokers {
 		work[b.ID] = withReading(m.work[b.ID], b.Work)
-		for _, l := range b.current().Links {
-			if p := (pair{b.ID, l.Peer}); l.Fetch > 0 {
+		for follower, l := range b.current().Links {
+			if p := (pair{b.ID, follower}); l.Fetch > 0 {
 				m.fetches[p] = m.fetches[p].with(sample{l.Fetch, now})
 			}
 		}

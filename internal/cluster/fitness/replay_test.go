@@ -101,7 +101,7 @@ func replay(ticks []tick) (recorded, replayed timeline) {
 			replayed.note(*b, tick.Local, judge.now)
 		}
 		judge.Observe(step, tick.Brokers)
-		if v, due := judge.Next(tick.Local); due {
+		if v, due := judge.Next(); due {
 			verdicts[v.Broker] = v.Unfitness
 		}
 	}

@@ -3,7 +3,6 @@ package fitness
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -58,8 +57,8 @@ func (b Broker) symptoms() (all []symptom) {
 }
 
 // culprits returns a small set of brokers that explains all symptoms: those with one of their own, and then the ones with the most
-// broken links. Among equals, it prefers the one that has been slow for longer, and then the subject of a symptom to its reporter.
-func culprits(symptoms []symptom, slowFor map[int32]time.Duration) (ids []int32) {
+// broken links. Among equals, it prefers the subject of a symptom to its reporter.
+func culprits(symptoms []symptom) (ids []int32) {
 	for len(symptoms) > 0 {
 		peers := map[int32][]int32{}
 		var subjects, reporters, sick []int32
@@ -75,9 +74,7 @@ func culprits(symptoms []symptom, slowFor map[int32]time.Duration) (ids []int32)
 		if len(sick) == 0 {
 			sick = slices.Concat(subjects, reporters)
 		}
-		worst := slices.MaxFunc(sick, func(a, b int32) int {
-			return cmp.Or(len(peers[a])-len(peers[b]), cmp.Compare(slowFor[a], slowFor[b]))
-		})
+		worst := slices.MaxFunc(sick, func(a, b int32) int { return len(peers[a]) - len(peers[b]) })
 		ids = append(ids, worst)
 		symptoms = slices.DeleteFunc(symptoms, func(s symptom) bool { return s.involves(worst) })
 	}

@@ -32,7 +32,7 @@ const overdueAfter = 600 * time.Millisecond
 //
 // A list of brokers is: count int8 | count times: broker id int32
 //
-// The lists and the followers are the columns of fitness.Links. The awaited brokers include the sender if it awaits its own disk.
+// The lists and the followers are the columns of a report's links. The awaited brokers include the sender if it awaits its own disk.
 // Only 0.8.0 reads the overdue brokers.
 type ping struct {
 	broker      int32
@@ -80,33 +80,35 @@ func (p ping) encode() []byte {
 	return kbin.AppendInt64(kbin.AppendBool(b, c.SoleRecords), c.settled)
 }
 
-func peers(links fitness.Links, match func(fitness.Link) bool) (ids []int32) {
-	for _, l := range links {
+func peers(links map[int32]fitness.Link, match func(fitness.Link) bool) (ids []int32) {
+	for id, l := range links {
 		if match(l) {
-			ids = append(ids, l.Peer)
+			ids = append(ids, id)
 		}
 	}
+	slices.Sort(ids) // so that a ping always has the same ones, if it cannot have all
 	return ids
 }
 
-func peersIn(links fitness.Links, states ...fitness.State) []int32 {
+func peersIn(links map[int32]fitness.Link, states ...fitness.State) []int32 {
 	return peers(links, func(l fitness.Link) bool { return slices.Contains(states, l.State) })
 }
 
-func readState(r *kbin.Reader, links *fitness.Links, state fitness.State) {
+func readState(r *kbin.Reader, c *condition, state fitness.State) {
 	for _, id := range readBrokers(r) {
-		links.Edit(id).Note(state)
+		c.note(id, state)
 	}
 }
 
 // appendFollowers leaves out all but the suspectsMax with the longest lag.
-func appendFollowers(b []byte, links fitness.Links) []byte {
-	followers := slices.DeleteFunc(slices.Clone(links), func(l fitness.Link) bool { return l.Fetch <= 0 })
-	slices.SortStableFunc(followers, func(a, b fitness.Link) int { return cmp.Compare(b.Lag, a.Lag) })
+func appendFollowers(b []byte, links map[int32]fitness.Link) []byte {
+	followers := peers(links, func(l fitness.Link) bool { return l.Fetch > 0 })
+	slices.SortStableFunc(followers, func(a, b int32) int { return cmp.Compare(links[b].Lag, links[a].Lag) })
 	followers = followers[:min(len(followers), suspectsMax)]
 	b = kbin.AppendInt8(b, int8(len(followers)))
-	for _, f := range followers {
-		b = kbin.AppendInt32(b, f.Peer)
+	for _, id := range followers {
+		f := links[id]
+		b = kbin.AppendInt32(b, id)
 		for _, d := range []time.Duration{f.Lag, f.Wait, f.Fetch, f.RoundTrip} {
 			b = kbin.AppendInt32(b, int32(min(d.Milliseconds(), math.MaxInt32)))
 		}
@@ -114,12 +116,13 @@ func appendFollowers(b []byte, links fitness.Links) []byte {
 	return b
 }
 
-func readFollowers(r *kbin.Reader, links *fitness.Links) {
+func readFollowers(r *kbin.Reader, c *condition) {
 	millis := func() time.Duration { return time.Duration(r.Int32()) * time.Millisecond }
 	for range min(r.Int8(), suspectsMax) {
-		l := links.Edit(r.Int32())
-		l.Lag, l.Wait = millis(), millis()
-		l.Fetch, l.RoundTrip = max(millis(), time.Millisecond), millis() // 0 would mean that it has had nothing to fetch
+		c.edit(r.Int32(), func(l *fitness.Link) {
+			l.Lag, l.Wait = millis(), millis()
+			l.Fetch, l.RoundTrip = max(millis(), time.Millisecond), millis() // 0 would mean that it has had nothing to fetch
+		})
 	}
 }
 
@@ -165,17 +168,17 @@ func decodePing(body []byte) (ping, error) {
 	p.disk, p.clockMs = DiskState(r.Int8()), r.Int64()
 	c := &p.condition
 	c.WrongClock, c.KeepsLag = r.Bool(), r.Bool()
-	readState(&r, &c.Links, fitness.Unreached)
+	readState(&r, c, fitness.Unreached)
 	readBrokers(&r) // overdue
 	for _, id := range readBrokers(&r) {
 		c.await(p.broker, id)
 	}
-	readState(&r, &c.Links, fitness.Storing)
+	readState(&r, c, fitness.Storing)
 	c.published, c.DiskHangs = r.Int64(), r.Bool()
-	readFollowers(&r, &c.Links)
+	readFollowers(&r, c)
 	c.Work = readWork(&r)
-	readState(&r, &c.Links, fitness.Receiving)
-	readState(&r, &c.Links, fitness.Silent)
+	readState(&r, c, fitness.Receiving)
+	readState(&r, c, fitness.Silent)
 	c.SoleRecords, c.settled = r.Bool(), cannotSettle
 	if len(r.Src) > 0 {
 		c.settled = r.Int64()

@@ -13,12 +13,12 @@ import (
 
 var fullPing = ping{broker: 1, disk: DiskSlow, clockMs: 9, condition: condition{published: 8, settled: 7, Report: fitness.Report{
 	DiskHangs: true, AwaitsDisk: true, SoleRecords: true, Work: fitness.Reading{At: 1, Total: fitness.Work{1, 2, 3, 4, 5, 6}},
-	Links: fitness.Links{
-		{Peer: 2, State: fitness.Silent},
-		{Peer: 3, State: fitness.Unreached, Awaited: true},
-		{Peer: 4, State: fitness.Storing},
-		{Peer: 5, State: fitness.Receiving},
-		{Peer: 6, Lag: 4 * time.Second, Wait: 3 * time.Second, Fetch: 2 * time.Second, RoundTrip: time.Second},
+	Links: map[int32]fitness.Link{
+		2: {State: fitness.Silent},
+		3: {State: fitness.Unreached, Awaited: true},
+		4: {State: fitness.Storing},
+		5: {State: fitness.Receiving},
+		6: {Lag: 4 * time.Second, Wait: 3 * time.Second, Fetch: 2 * time.Second, RoundTrip: time.Second},
 	},
 }}}
 

@@ -77,8 +77,22 @@ func (c *condition) await(self, id int32) {
 	if id == self {
 		c.AwaitsDisk = true
 	} else {
-		c.Links.Edit(id).Awaited = true
+		c.edit(id, func(l *fitness.Link) { l.Awaited = true })
 	}
+}
+
+// note adds a state that applies to the link to a peer.
+func (c *condition) note(peer int32, state fitness.State) {
+	c.edit(peer, func(l *fitness.Link) { l.State = max(l.State, state) })
+}
+
+func (c *condition) edit(peer int32, change func(*fitness.Link)) {
+	if c.Links == nil {
+		c.Links = map[int32]fitness.Link{}
+	}
+	l := c.Links[peer]
+	change(&l)
+	c.Links[peer] = l
 }
 
 func (s *Sensor) condition(self int32, disk DiskSpeed) (c condition) {
@@ -99,13 +113,15 @@ func (s *Sensor) condition(self int32, disk DiskSpeed) (c condition) {
 		c.addReplication(self, r)
 	}
 	for id, l := range s.links {
-		row := c.Links.Edit(id)
-		if row.Fetch > 0 {
-			row.RoundTrip = time.Duration(l.roundTrip.Load())
+		if c.Links[id].Fetch > 0 {
+			c.edit(id, func(row *fitness.Link) { row.RoundTrip = time.Duration(l.roundTrip.Load()) })
 		}
-		if l.broken() {
-			row.Note(fitness.Unreached)
-			row.Awaited = row.Awaited || time.Since(l.neededAt) < waitAgeMax
+		if !l.broken() {
+			continue
+		}
+		c.note(id, fitness.Unreached)
+		if time.Since(l.neededAt) < waitAgeMax {
+			c.await(self, id)
 		}
 	}
 	return c
@@ -117,11 +133,10 @@ func (c *condition) addReplication(self int32, r replica.Replication) {
 		c.await(self, id)
 	}
 	for leader, state := range r.Leaders {
-		c.Links.Edit(leader).Note(linkStates[state])
+		c.note(leader, linkStates[state])
 	}
 	for _, p := range r.Paces {
-		row := c.Links.Edit(p.Follower)
-		row.Lag, row.Wait, row.Fetch = p.Lag, p.Wait, p.Fetch
+		c.edit(p.Follower, func(l *fitness.Link) { l.Lag, l.Wait, l.Fetch = p.Lag, p.Wait, p.Fetch })
 	}
 }
 

@@ -44,7 +44,7 @@ func (m *Monitor) judgeFitness(img *metadata.Image) {
 	}
 	record(local, brokers)
 	m.judge.Observe(Tick, brokers)
-	m.due, m.anyDue = m.judge.Next(local)
+	m.due, m.anyDue = m.judge.Next()
 	if m.o.Sensor != nil {
 		own, _ := img.Unfit(local)
 		if m.anyDue && m.due.Broker == local {
