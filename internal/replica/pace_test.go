@@ -37,26 +37,26 @@ func TestThePaceTellsALongFetchFromALongQueue(t *testing.T) {
 func TestOnlyAWaitForTheLeaderMakesALinkSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var link fetchLink
-		check := func(after time.Duration, wantSilent, wantSlow bool) {
+		check := func(after time.Duration, want FetchState) {
 			t.Helper()
 			time.Sleep(after)
-			if silent, slow, _ := link.state(); silent != wantSilent || slow != wantSlow {
-				t.Errorf("silent: %v, slow: %v", silent, slow)
+			if got := link.state(); got != want {
+				t.Errorf("the state is %d, want %d", got, want)
 			}
 		}
 		link.expect(3 * time.Second)
-		check(3*time.Second, false, false)
-		check(time.Second, true, false)
+		check(3*time.Second, FetchPrompt)
+		check(time.Second, FetchSilent)
 		link.expect(0) // after a failed request
-		check(0, true, false)
-		check(time.Second, true, false)
+		check(0, FetchSilent)
+		check(time.Second, FetchSilent)
 		link.noteBytes()
-		check(0, false, true)
-		check(time.Second, true, false)
+		check(0, FetchReceiving)
+		check(time.Second, FetchSilent)
 		link.rest() // it waits for memory or for its disk
-		check(time.Minute, false, false)
+		check(time.Minute, FetchPrompt)
 		link.noteStored()
-		if _, _, storing := link.state(); !storing {
+		if link.state() != FetchStoring {
 			t.Error("a fetcher that stores a long response stands still")
 		}
 	})
