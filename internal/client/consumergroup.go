@@ -13,7 +13,6 @@ import (
 // A ConsumerGroup is what a coordinator says of a group, of either protocol. Epochs are nil in a classic one.
 type ConsumerGroup struct {
 	ID, State, Assignor    string
-	Coordinator            Coordinator
 	Epoch, AssignmentEpoch *int32
 	Members                []GroupMember
 }
@@ -46,58 +45,57 @@ func (g *ConsumerGroup) Rebalancing() bool {
 	return g.State == "PreparingRebalance" || g.State == "CompletingRebalance" || betweenSteps
 }
 
-// DescribeConsumerGroup asks for one group: as a consumer group, then as a classic one.
+// DescribeConsumerGroup is DescribeConsumerGroups for one group.
 func (a *Admin) DescribeConsumerGroup(ctx context.Context, id string) (*ConsumerGroup, error) {
-	g, err := a.DescribeMembers(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	g.Coordinator, err = a.FindCoordinator(ctx, "findCoordinator", id)
-	return g, err
+	return a.DescribeConsumerGroups(ctx, []string{id}).Of(id)
 }
 
-// DescribeMembers is DescribeConsumerGroup without the coordinator's address.
-func (a *Admin) DescribeMembers(ctx context.Context, id string) (*ConsumerGroup, error) {
-	g, err := a.describeConsumerProtocolGroup(ctx, id)
-	if g == nil && err == nil {
-		return a.describeClassicGroup(ctx, id)
-	}
-	return g, err
+// DescribeConsumerGroups asks for groups: as consumer groups, and then for the rest as classic ones.
+func (a *Admin) DescribeConsumerGroups(ctx context.Context, ids []string) Answers[*ConsumerGroup] {
+	return askInBatches(ids, func(ids []string, answers Answers[*ConsumerGroup]) error {
+		classic, err := a.describeConsumerProtocolGroups(ctx, ids, answers)
+		if err != nil || len(classic) == 0 {
+			return err
+		}
+		return a.describeClassicGroups(ctx, classic, answers)
+	})
 }
 
 // CoordinatorAdmin returns an Admin for a group coordinator in this process. It has no connections, so it serves only
-// DescribeMembers, CommittedOffsets, CommitGroupOffsets and the methods of Requests.
+// DescribeConsumerGroup, CommittedOffsets, CommitGroupOffsets and the methods of Requests.
 func CoordinatorAdmin(r Requests) *Admin {
 	return &Admin{Requests: r, apis: map[kmsg.Key]int16{kmsg.ConsumerGroupDescribe: 0}}
 }
 
-// describeConsumerProtocolGroup returns nil if there is no such group.
-func (a *Admin) describeConsumerProtocolGroup(ctx context.Context, id string) (*ConsumerGroup, error) {
+// describeConsumerProtocolGroups returns the groups that do not exist with that protocol.
+func (a *Admin) describeConsumerProtocolGroups(ctx context.Context, ids []string, answers Answers[*ConsumerGroup]) ([]string, error) {
 	known, err := a.Supports(ctx, "describeConsumerGroups", int16(kmsg.ConsumerGroupDescribe))
 	if err != nil || !known {
-		return nil, err
+		return ids, err
 	}
 	req := kmsg.NewPtrConsumerGroupDescribeRequest()
-	req.Groups = []string{id}
+	req.Groups = ids
 	resp, err := Call[*kmsg.ConsumerGroupDescribeResponse](ctx, a, "describeConsumerGroups", req)
 	if err != nil {
 		return nil, err
 	}
-	if len(resp.Groups) == 0 {
-		return nil, nil
-	}
-	r := resp.Groups[0] // the one that was asked for
-	switch r.ErrorCode {
-	case 0:
-	case kerr.GroupIDNotFound.Code, kerr.UnsupportedVersion.Code:
-		return nil, nil
-	default:
-		if r.ErrorCode != kerr.GroupAuthorizationFailed.Code && a.dial != nil {
-			a.dial.observer.DescribeFailed(kmsg.ConsumerGroupDescribe, id, r.ErrorCode)
+	for _, r := range resp.Groups {
+		switch r.ErrorCode {
+		case 0:
+			answers.set(r.Group, consumerProtocolGroup(r), nil)
+		case kerr.GroupIDNotFound.Code, kerr.UnsupportedVersion.Code:
+		default:
+			if r.ErrorCode != kerr.GroupAuthorizationFailed.Code && a.dial != nil {
+				a.dial.observer.DescribeFailed(kmsg.ConsumerGroupDescribe, r.Group, r.ErrorCode)
+			}
+			answers.fail(r.Group, BrokerError(r.ErrorCode, r.ErrorMessage))
 		}
-		return nil, BrokerError(r.ErrorCode, r.ErrorMessage)
 	}
-	g := &ConsumerGroup{ID: id, State: r.State, Assignor: r.AssignorName, Epoch: &r.Epoch, AssignmentEpoch: &r.AssignmentEpoch}
+	return answers.lacking(ids), nil
+}
+
+func consumerProtocolGroup(r kmsg.ConsumerGroupDescribeResponseGroup) *ConsumerGroup {
+	g := &ConsumerGroup{ID: r.Group, State: r.State, Assignor: r.AssignorName, Epoch: &r.Epoch, AssignmentEpoch: &r.AssignmentEpoch}
 	for _, m := range r.Members {
 		one := GroupMember{ID: m.MemberID, Host: m.ClientHost, ClientID: m.ClientID, Instance: m.InstanceID, Epoch: &m.MemberEpoch,
 			HasTarget: true, Assigned: partitionsOf(m.Assignment), Target: partitionsOf(m.TargetAssignment)}
@@ -107,7 +105,7 @@ func (a *Admin) describeConsumerProtocolGroup(ctx context.Context, id string) (*
 		}
 		g.Members = append(g.Members, one)
 	}
-	return g, nil
+	return g
 }
 
 func partitionsOf(assignment kmsg.Assignment) []TopicPartition {
@@ -121,24 +119,28 @@ func partitionsOf(assignment kmsg.Assignment) []TopicPartition {
 	return all
 }
 
-func (a *Admin) describeClassicGroup(ctx context.Context, id string) (*ConsumerGroup, error) {
+func (a *Admin) describeClassicGroups(ctx context.Context, ids []string, answers Answers[*ConsumerGroup]) error {
 	req := kmsg.NewPtrDescribeGroupsRequest()
-	req.Groups = []string{id}
+	req.Groups = ids
 	resp, err := Call[*kmsg.DescribeGroupsResponse](ctx, a, "describeConsumerGroups", req)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if len(resp.Groups) == 0 {
-		return nil, BrokerError(kerr.GroupIDNotFound.Code, nil)
+	for _, r := range resp.Groups {
+		g, err := classicGroup(r)
+		answers.set(r.Group, g, err)
 	}
-	r := resp.Groups[0] // the one that was asked for
+	return nil
+}
+
+func classicGroup(r kmsg.DescribeGroupsResponseGroup) (*ConsumerGroup, error) {
 	if err := BrokerError(r.ErrorCode, r.ErrorMessage); err != nil {
 		return nil, err
 	}
 	if r.ProtocolType != "" && r.ProtocolType != "consumer" {
-		return nil, NewError(ErrArgument, "GroupId %s is not a consumer group (%s).", id, r.ProtocolType)
+		return nil, NewError(ErrArgument, "GroupId %s is not a consumer group (%s).", r.Group, r.ProtocolType)
 	}
-	g := &ConsumerGroup{ID: id, State: r.State, Assignor: r.Protocol}
+	g := &ConsumerGroup{ID: r.Group, State: r.State, Assignor: r.Protocol}
 	for _, m := range r.Members {
 		one := GroupMember{ID: m.MemberID, Host: m.ClientHost, ClientID: m.ClientID, Instance: m.InstanceID}
 		if s, _, err := kmeta.ReadSubscription(m.ProtocolMetadata); err == nil {
@@ -169,29 +171,43 @@ type CommittedOffset struct {
 	Epoch  int32 // -1: not known
 }
 
-// CommittedOffsets lists what a group has committed, sorted.
+// CommittedOffsets is CommittedOffsetsOfGroups for one group.
 func (a *Admin) CommittedOffsets(ctx context.Context, group string) ([]CommittedOffset, error) {
-	g := kmsg.NewOffsetFetchRequestGroup()
-	g.Group = group
-	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Groups = append(req.Groups, g)
-	resp, err := Call[*kmsg.OffsetFetchResponse](ctx, a, "listConsumerGroupOffsets", req)
-	if err != nil {
+	return a.CommittedOffsetsOfGroups(ctx, []string{group}).Of(group)
+}
+
+// CommittedOffsetsOfGroups lists what each group has committed, sorted.
+func (a *Admin) CommittedOffsetsOfGroups(ctx context.Context, ids []string) Answers[[]CommittedOffset] {
+	return askInBatches(ids, func(ids []string, answers Answers[[]CommittedOffset]) error {
+		req := kmsg.NewPtrOffsetFetchRequest()
+		for _, id := range ids {
+			g := kmsg.NewOffsetFetchRequestGroup()
+			g.Group = id
+			req.Groups = append(req.Groups, g)
+		}
+		resp, err := Call[*kmsg.OffsetFetchResponse](ctx, a, "listConsumerGroupOffsets", req)
+		if err != nil {
+			return err
+		}
+		for _, g := range resp.Groups {
+			offsets, err := committedOffsets(g)
+			answers.set(g.Group, offsets, err)
+		}
+		return nil
+	})
+}
+
+func committedOffsets(g kmsg.OffsetFetchResponseGroup) (all []CommittedOffset, _ error) {
+	if err := BrokerError(g.ErrorCode, nil); err != nil {
 		return nil, err
 	}
-	var all []CommittedOffset
-	for _, g := range resp.Groups {
-		if err := BrokerError(g.ErrorCode, nil); err != nil {
-			return nil, err
-		}
-		for _, t := range g.Topics {
-			for _, p := range t.Partitions {
-				if err := BrokerError(p.ErrorCode, nil); err != nil {
-					return nil, err
-				}
-				if p.Offset >= 0 {
-					all = append(all, CommittedOffset{TopicPartition{Topic: t.Topic, Partition: p.Partition}, p.Offset, p.LeaderEpoch})
-				}
+	for _, t := range g.Topics {
+		for _, p := range t.Partitions {
+			if err := BrokerError(p.ErrorCode, nil); err != nil {
+				return nil, err
+			}
+			if p.Offset >= 0 {
+				all = append(all, CommittedOffset{TopicPartition{Topic: t.Topic, Partition: p.Partition}, p.Offset, p.LeaderEpoch})
 			}
 		}
 	}
@@ -219,10 +235,12 @@ func (a *Admin) CommitGroupOffsets(ctx context.Context, id string, rows []Partit
 	}
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.Generation = id, -1
+	places := make(map[string]int, len(topics))
 	for _, r := range rows {
-		i := slices.IndexFunc(req.Topics, func(t kmsg.OffsetCommitRequestTopic) bool { return t.Topic == r.Topic })
-		if i < 0 {
+		i, ok := places[r.Topic]
+		if !ok {
 			i = len(req.Topics)
+			places[r.Topic] = i
 			t := kmsg.NewOffsetCommitRequestTopic()
 			t.Topic, t.TopicID = r.Topic, ids[r.Topic]
 			req.Topics = append(req.Topics, t)

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -47,7 +48,8 @@ func coordinatorPending(resp kmsg.Response) bool {
 	}
 	switch r := resp.(type) {
 	case *kmsg.FindCoordinatorResponse:
-		return r.ErrorCode == unavailable || len(r.Coordinators) == 1 && r.Coordinators[0].ErrorCode == unavailable
+		lacks := func(c kmsg.FindCoordinatorResponseCoordinator) bool { return c.ErrorCode == unavailable }
+		return r.ErrorCode == unavailable || slices.ContainsFunc(r.Coordinators, lacks)
 	case *kmsg.OffsetDeleteResponse:
 		return elsewhere(r.ErrorCode)
 	case *kmsg.AlterShareGroupOffsetsResponse:
@@ -59,7 +61,7 @@ func coordinatorPending(resp kmsg.Response) bool {
 	case *kmsg.DescribeTransactionsResponse:
 		return len(r.TransactionStates) == 1 && r.TransactionStates[0].ErrorCode == loading
 	case *kmsg.StreamsGroupDescribeResponse:
-		return len(r.Groups) == 1 && r.Groups[0].ErrorCode == loading
+		return slices.ContainsFunc(r.Groups, func(g kmsg.StreamsGroupDescribeResponseGroup) bool { return g.ErrorCode == loading })
 	}
 	return false
 }
@@ -73,16 +75,30 @@ type Coordinator struct {
 // Address is HOST:PORT.
 func (c Coordinator) Address() string { return joinHostPort(c.Host, c.Port) }
 
-// FindCoordinator finds the coordinator of a group; name identifies the call in a timeout.
+// FindCoordinator is FindCoordinators for one group.
 func (r Requests) FindCoordinator(ctx context.Context, name, group string) (Coordinator, error) {
+	return r.FindCoordinators(ctx, name, []string{group}).Of(group)
+}
+
+// FindCoordinators finds the coordinators of groups; name identifies the call in a timeout.
+func (r Requests) FindCoordinators(ctx context.Context, name string, ids []string) Answers[Coordinator] {
+	return askInBatches(ids, func(ids []string, answers Answers[Coordinator]) error {
+		return r.findCoordinators(ctx, name, ids, answers)
+	})
+}
+
+func (r Requests) findCoordinators(ctx context.Context, name string, ids []string, answers Answers[Coordinator]) error {
 	req := kmsg.NewPtrFindCoordinatorRequest()
-	req.CoordinatorKeys = []string{group}
+	req.CoordinatorKeys = ids
 	resp, err := Call[*kmsg.FindCoordinatorResponse](ctx, r, name, req)
 	if err != nil {
-		return Coordinator{}, err
+		return err
+	}
+	if len(resp.Coordinators) == 0 { // a version before 4, which has one key
+		answers.set(ids[0], Coordinator{resp.Host, resp.Port, resp.NodeID}, BrokerError(resp.ErrorCode, resp.ErrorMessage))
 	}
 	for _, c := range resp.Coordinators {
-		return Coordinator{c.Host, c.Port, c.NodeID}, BrokerError(c.ErrorCode, c.ErrorMessage)
+		answers.set(c.Key, Coordinator{c.Host, c.Port, c.NodeID}, BrokerError(c.ErrorCode, c.ErrorMessage))
 	}
-	return Coordinator{resp.Host, resp.Port, resp.NodeID}, BrokerError(resp.ErrorCode, resp.ErrorMessage)
+	return nil
 }

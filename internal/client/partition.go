@@ -50,10 +50,8 @@ func ComparePartitionOffsets(a, b PartitionOffset) int {
 // TopicsOf are the topics of partitions, each once.
 func TopicsOf(partitions []TopicPartition) []string {
 	var topics []string
-	for _, p := range partitions {
-		if !slices.Contains(topics, p.Topic) {
-			topics = append(topics, p.Topic)
-		}
+	for topic := range ByTopic(partitions) {
+		topics = append(topics, topic)
 	}
 	return topics
 }

@@ -15,45 +15,78 @@ type StreamsGroup struct {
 	Coordinator Coordinator
 }
 
-// DescribeStreamsGroup asks for one group, and with topology also for the description of its topology.
-// It follows the coordinator itself, because franz-go does that only for the requests that it knows.
-func (a *Admin) DescribeStreamsGroup(ctx context.Context, id string, topology bool) (g *StreamsGroup, _ error) {
-	err := Retry{Until: time.Now().Add(a.APITimeout)}.Do(ctx, func() (err error) {
-		g, err = a.describeStreamsOnce(ctx, id, topology)
-		if Is(err, kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator) {
-			return Transient(err)
-		}
-		return err
+// DescribeStreamsGroups asks for streams groups, and with topology also for the descriptions of their topologies.
+// It follows the coordinators itself, because franz-go does that only for the requests that it knows.
+func (a *Admin) DescribeStreamsGroups(ctx context.Context, ids []string, topology bool) Answers[*StreamsGroup] {
+	return askInBatches(ids, func(ids []string, answers Answers[*StreamsGroup]) error {
+		return Retry{Until: time.Now().Add(a.APITimeout)}.Do(ctx, func() error {
+			err := a.describeStreamsOnce(ctx, answers.lacking(ids), topology, answers)
+			if coordinatorMoves(err) {
+				return Transient(err)
+			}
+			return err
+		})
 	})
-	return g, err
 }
 
-func (a *Admin) describeStreamsOnce(ctx context.Context, id string, topology bool) (*StreamsGroup, error) {
-	coordinator, err := a.FindCoordinator(ctx, "describeStreamsGroups(api=FIND_COORDINATOR)", id)
-	if err == nil {
-		err = a.RequireAPI(ctx, "describeStreamsGroups", kmsg.StreamsGroupDescribe, "STREAMS_GROUP_DESCRIBE")
+func coordinatorMoves(err error) bool {
+	return Is(err, kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator)
+}
+
+// describeStreamsOnce gives no answer for a group whose coordinator moves, and returns that error.
+func (a *Admin) describeStreamsOnce(ctx context.Context, ids []string, topology bool, answers Answers[*StreamsGroup]) (moves error) {
+	refused := func(id string, err error) {
+		if coordinatorMoves(err) {
+			moves = err
+		} else {
+			answers.fail(id, err)
+		}
 	}
-	if err != nil {
+	coordinators := Answers[Coordinator]{}
+	if err := a.findCoordinators(ctx, "describeStreamsGroups(api=FIND_COORDINATOR)", ids, coordinators); err != nil {
+		return err
+	}
+	byCoordinator := map[Coordinator][]string{}
+	for _, id := range ids {
+		if c, err := coordinators.Of(id); err != nil {
+			refused(id, err)
+		} else {
+			byCoordinator[c] = append(byCoordinator[c], id)
+		}
+	}
+	for coordinator, own := range byCoordinator {
+		groups, err := a.describeStreamsAt(ctx, coordinator.ID, own, topology)
+		if err != nil {
+			return err
+		}
+		for _, g := range groups {
+			err := BrokerError(g.ErrorCode, g.ErrorMessage)
+			if err == nil {
+				answers.set(g.Group, &StreamsGroup{g, coordinator}, nil)
+				continue
+			}
+			if !coordinatorMoves(err) && !Is(err, kerr.GroupIDNotFound, kerr.UnsupportedVersion, kerr.GroupAuthorizationFailed) {
+				a.dial.observer.DescribeFailed(kmsg.StreamsGroupDescribe, g.Group, g.ErrorCode)
+			}
+			refused(g.Group, err)
+		}
+	}
+	return moves
+}
+
+func (a *Admin) describeStreamsAt(
+	ctx context.Context, broker int32, ids []string, topology bool,
+) ([]kmsg.StreamsGroupDescribeResponseGroup, error) {
+	if err := a.RequireAPI(ctx, "describeStreamsGroups", kmsg.StreamsGroupDescribe, "STREAMS_GROUP_DESCRIBE"); err != nil {
 		return nil, err
 	}
 	req := kmsg.NewPtrStreamsGroupDescribeRequest()
-	req.Groups, req.IncludeTopologyDescription = []string{id}, topology
-	resp, err := CallBroker[*kmsg.StreamsGroupDescribeResponse](ctx, a, "describeStreamsGroups", coordinator.ID, req)
+	req.Groups, req.IncludeTopologyDescription = ids, topology
+	resp, err := CallBroker[*kmsg.StreamsGroupDescribeResponse](ctx, a, "describeStreamsGroups", broker, req)
 	if err != nil {
 		return nil, err
 	}
-	if len(resp.Groups) == 0 {
-		return nil, BrokerError(kerr.GroupIDNotFound.Code, nil)
-	}
-	switch code := resp.Groups[0].ErrorCode; code {
-	case 0:
-		return &StreamsGroup{resp.Groups[0], coordinator}, nil
-	case kerr.GroupIDNotFound.Code, kerr.UnsupportedVersion.Code, kerr.GroupAuthorizationFailed.Code,
-		kerr.CoordinatorLoadInProgress.Code, kerr.CoordinatorNotAvailable.Code, kerr.NotCoordinator.Code:
-	default:
-		a.dial.observer.DescribeFailed(kmsg.StreamsGroupDescribe, id, code)
-	}
-	return nil, BrokerError(resp.Groups[0].ErrorCode, resp.Groups[0].ErrorMessage)
+	return resp.Groups, nil
 }
 
 // Subtopologies are the parts of the application that can be assigned; there are none until its topics are there.
@@ -99,4 +132,17 @@ func (g *StreamsGroup) Assigned() ([]TopicPartition, error) {
 		}
 	}
 	return all, nil
+}
+
+// AssignedInStreams is Assigned for all groups that have a valid description.
+func AssignedInStreams(groups Answers[*StreamsGroup]) (all []TopicPartition) {
+	for _, g := range groups {
+		if g.err != nil {
+			continue
+		}
+		if assigned, err := g.value.Assigned(); err == nil {
+			all = append(all, assigned...)
+		}
+	}
+	return all
 }

@@ -133,14 +133,14 @@ func (a *Admin) CreatePartitions(ctx context.Context, topics []kmsg.CreatePartit
 	return nil
 }
 
-// ExistingPartitions drops the partitions that the cluster does not have. A task of a streams group names such partitions if
-// the topics of its subtopology differ in size.
-func (a *Admin) ExistingPartitions(ctx context.Context, all []TopicPartition) ([]TopicPartition, error) {
-	if len(all) == 0 {
-		return nil, nil
-	}
+// ExistingPartitions returns the partitions that the topics of streams groups have. A task names others too if the topics of its
+// subtopology differ in size.
+func (a *Admin) ExistingPartitions(ctx context.Context, assigned []TopicPartition) (map[TopicPartition]bool, error) {
 	there := map[TopicPartition]bool{}
-	meta, err := a.Metadata(ctx, "describeTopics", TopicsOf(all))
+	if len(assigned) == 0 {
+		return there, nil
+	}
+	meta, err := a.Metadata(ctx, "describeTopics", TopicsOf(assigned))
 	if err != nil {
 		return nil, err
 	}
@@ -149,5 +149,5 @@ func (a *Admin) ExistingPartitions(ctx context.Context, all []TopicPartition) ([
 			there[TopicPartition{Topic: *t.Topic, Partition: p.Partition}] = true
 		}
 	}
-	return slices.DeleteFunc(all, func(p TopicPartition) bool { return !there[p] }), nil
+	return there, nil
 }

@@ -70,7 +70,8 @@ func (c *fakeCluster) answer(req kmsg.Request) kmsg.Response {
 	case *kmsg.OffsetFetchRequest:
 		offsets := []kmsg.OffsetFetchResponseGroupTopicPartition{{Offset: c.progress}}
 		t := kmsg.OffsetFetchResponseGroupTopic{Topic: "dlq", Partitions: offsets}
-		return &kmsg.OffsetFetchResponse{Groups: []kmsg.OffsetFetchResponseGroup{{Topics: []kmsg.OffsetFetchResponseGroupTopic{t}}}}
+		g := kmsg.OffsetFetchResponseGroup{Group: r.Groups[0].Group, Topics: []kmsg.OffsetFetchResponseGroupTopic{t}}
+		return &kmsg.OffsetFetchResponse{Groups: []kmsg.OffsetFetchResponseGroup{g}}
 	case *kmsg.OffsetCommitRequest:
 		c.progress = r.Topics[0].Partitions[0].Offset
 		return &kmsg.OffsetCommitResponse{}

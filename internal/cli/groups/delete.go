@@ -32,8 +32,12 @@ func groupDelete(env command.Env) *cobra.Command {
 	c.RunE = func(_ *cobra.Command, ids []string) error {
 		ids = slices.Compact(slices.Sorted(slices.Values(ids)))
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
+			all, err := listedGroups(ctx, a)
+			if err != nil {
+				return client.Needs(err, "Delete on group "+ids[0])
+			}
 			for _, id := range ids {
-				if _, err := findGroup(ctx, a, id); err != nil {
+				if _, err := pickGroup(ctx, a, all, id); err != nil {
 					return client.Needs(err, "Delete on group "+id)
 				}
 			}

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/deadline"
@@ -74,34 +73,35 @@ func groupList(env command.Env) *cobra.Command {
 
 // groupRows returns a row for every group. skipped is about the first group that is gone, is denied or has no consumers' protocol.
 func groupRows(ctx context.Context, a *client.Admin, groups []listedGroup) (rows []groupRow, skipped, failure error) {
-	summaries := make([]*groupSummary, len(groups)) // nil: not described
-	for i, g := range groups {
+	summaries := make([]*groupSummary, 0, len(groups)) // nil: not described
+	for some := range slices.Chunk(groups, groupsPerLoad) {
 		if deadline.Left(ctx) < a.APITimeout/4 { // the rest is for the lag
 			failure = cmp.Or(failure, errors.New("the time was over before all groups were described; --timeout allows more"))
 			break
 		}
-		var err error
-		summaries[i], err = loadGroup(ctx, a, g)
-		if cannotBeDescribed(err) {
-			skipped = cmp.Or(skipped, fmt.Errorf("group %s: %w", g.Name, err))
-		} else if err != nil {
-			failure = cmp.Or(failure, fmt.Errorf("group %s: %w", g.Name, err))
+		loaded := loadGroups(ctx, a, some)
+		for _, g := range some {
+			s, err := loaded.summary(g)
+			if cannotBeDescribed(err) {
+				skipped = cmp.Or(skipped, fmt.Errorf("group %s: %w", g.Name, err))
+			} else if err != nil {
+				failure = cmp.Or(failure, fmt.Errorf("group %s: %w", g.Name, err))
+			}
+			summaries = append(summaries, s)
 		}
 	}
 	described := slices.DeleteFunc(slices.Clone(summaries), func(s *groupSummary) bool { return s == nil })
 	failure = errors.Join(failure, measureLag(ctx, a, described...))
 	rows = make([]groupRow, len(groups))
+	for i, g := range groups {
+		rows[i].listedGroup = g
+	}
 	for i, s := range summaries {
-		if rows[i].listedGroup = groups[i]; s != nil {
+		if s != nil {
 			rows[i].MemberCount, rows[i].totalLag = new(int64(len(s.Members))), s.totalLag
 		}
 	}
 	return rows, skipped, failure
-}
-
-// cannotBeDescribed reports whether loadGroup has failed for a group that is gone, is denied or has no consumers' protocol.
-func cannotBeDescribed(err error) bool {
-	return client.IsDenied(err) || errors.Is(err, client.ErrArgument) || client.Is(err, kerr.GroupIDNotFound)
 }
 
 func listedGroups(ctx context.Context, a *client.Admin) ([]listedGroup, error) {

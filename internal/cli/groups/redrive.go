@@ -157,20 +157,21 @@ func (r *redriveReport) findOtherGroups(ctx context.Context, a *client.Admin) er
 		return err
 	}
 	topics := r.Topics()
-	for _, g := range all {
-		if g.Name == r.Group {
-			continue
-		}
-		s, err := loadGroup(ctx, a, g)
-		if cannotBeDescribed(err) {
-			continue
-		} else if err != nil {
-			return fmt.Errorf("group %s: %w", g.Name, err)
+	others := slices.DeleteFunc(all, func(g listedGroup) bool { return g.Name == r.Group })
+	for some := range slices.Chunk(others, groupsPerLoad) {
+		loaded := loadGroups(ctx, a, some)
+		for _, g := range some {
+			s, err := loaded.summary(g)
+			if cannotBeDescribed(err) {
+				continue
+			} else if err != nil {
+				return fmt.Errorf("group %s: %w", g.Name, err)
+			}
+			if slices.ContainsFunc(s.Partitions, func(p partitionSummary) bool { return slices.Contains(topics, p.Topic) }) {
+				r.OtherGroups = append(r.OtherGroups, g.Name)
+			}
 		}
 		deadline.Renew(ctx)
-		if slices.ContainsFunc(s.Partitions, func(p partitionSummary) bool { return slices.Contains(topics, p.Topic) }) {
-			r.OtherGroups = append(r.OtherGroups, g.Name)
-		}
 	}
 	return nil
 }

@@ -106,8 +106,9 @@ func findGroup(ctx context.Context, a *client.Admin, id string) (listedGroup, er
 	return pickGroup(ctx, a, all, id)
 }
 
+// pickGroup is findGroup in a list that is sorted by name.
 func pickGroup(ctx context.Context, a *client.Admin, all []listedGroup, id string) (listedGroup, error) {
-	if i := slices.IndexFunc(all, func(g listedGroup) bool { return g.Name == id }); i >= 0 {
+	if i, ok := slices.BinarySearchFunc(all, id, func(g listedGroup, id string) int { return cmp.Compare(g.Name, id) }); ok {
 		return all[i], nil
 	}
 	// The list leaves out what the user may not see.
@@ -121,7 +122,7 @@ func pickGroup(ctx context.Context, a *client.Admin, all []listedGroup, id strin
 	return listedGroup{}, noSuchGroup(names, id)
 }
 
-// loadNamedGroup is loadGroup for a name. It does not need the coordinators of other groups.
+// loadNamedGroup returns a group's members and committed offsets. It does not need the coordinators of other groups.
 func loadNamedGroup(ctx context.Context, a *client.Admin, id string) (*groupSummary, error) {
 	groups, missing, err := a.ReachableGroups(ctx)
 	if missing != nil {
@@ -134,106 +135,7 @@ func loadNamedGroup(ctx context.Context, a *client.Admin, id string) (*groupSumm
 	if err != nil {
 		return nil, err
 	}
-	return loadGroup(ctx, a, listed)
-}
-
-// loadGroup returns a group's members and committed offsets, without the lag.
-func loadGroup(ctx context.Context, a *client.Admin, listed listedGroup) (*groupSummary, error) {
-	s := &groupSummary{listedGroup: listed, Partitions: []partitionSummary{}, Members: []memberSummary{}}
-	members, err := membersOf(ctx, a, s.listedGroup)
-	if err != nil {
-		return nil, err
-	}
-	offsets, err := offsetsOf(ctx, a, s.listedGroup)
-	if err != nil {
-		return nil, err
-	}
-	for _, m := range members {
-		slices.SortFunc(m.Assigned, client.ComparePartitions)
-		one := memberSummary{m.ID, m.Instance, m.ClientID, m.Host, map[string][]int32{}, client.AssignmentText(m.Assigned)}
-		for _, p := range m.Assigned {
-			one.Assigned[p.Topic] = append(one.Assigned[p.Topic], p.Partition)
-			if _, committed := offsets[p]; !committed {
-				offsets[p] = partitionSummary{}
-			}
-		}
-		s.Members = append(s.Members, one)
-	}
-	slices.SortFunc(s.Members, func(a, b memberSummary) int { return cmp.Compare(a.ID, b.ID) })
-	for _, p := range client.SortedPartitions(offsets) {
-		row := offsets[p]
-		row.Topic, row.Partition = p.Topic, p.Partition
-		s.Partitions = append(s.Partitions, row)
-	}
-	return s, nil
-}
-
-func membersOf(ctx context.Context, a *client.Admin, listed listedGroup) (members []client.GroupMember, err error) {
-	switch listed.Type {
-	case "share":
-		g, err := a.DescribeShareGroup(ctx, listed.Name)
-		if err != nil {
-			return nil, err
-		}
-		for _, m := range g.Members {
-			one := client.GroupMember{ID: m.MemberID, Host: m.ClientHost, ClientID: m.ClientID}
-			for _, t := range m.Assignment.TopicPartitions {
-				for _, p := range t.Partitions {
-					one.Assigned = append(one.Assigned, client.TopicPartition{Topic: t.Topic, Partition: p})
-				}
-			}
-			members = append(members, one)
-		}
-	case "streams":
-		g, err := a.DescribeStreamsGroup(ctx, listed.Name, false)
-		if err != nil {
-			return nil, err
-		}
-		for i, m := range g.Members {
-			alone := *g
-			alone.Members = g.Members[i : i+1]
-			assigned, err := alone.Assigned()
-			if err == nil {
-				assigned, err = a.ExistingPartitions(ctx, assigned)
-			}
-			if err != nil {
-				return nil, err
-			}
-			members = append(members, client.GroupMember{
-				ID: m.MemberID, Instance: m.InstanceID, Host: m.ClientHost, ClientID: m.ClientID, Assigned: assigned,
-			})
-		}
-	default:
-		g, err := a.DescribeConsumerGroup(ctx, listed.Name)
-		if err != nil {
-			return nil, err
-		}
-		members = g.Members
-	}
-	return members, nil
-}
-
-// offsetsOf returns a group's committed offsets. For a share group it also returns the lag, which only the coordinator knows.
-func offsetsOf(ctx context.Context, a *client.Admin, g listedGroup) (map[client.TopicPartition]partitionSummary, error) {
-	offsets := map[client.TopicPartition]partitionSummary{}
-	known := func(n int64) *int64 {
-		if n < 0 {
-			return nil
-		}
-		return &n
-	}
-	if g.Type == "share" {
-		shares, err := a.ShareOffsets(ctx, g.Name)
-		for _, o := range shares {
-			offsets[o.TopicPartition] = partitionSummary{Committed: known(o.Start), Lag: known(o.Lag)}
-		}
-		return offsets, err
-	}
-	commits, err := a.CommittedOffsets(ctx, g.Name)
-	for _, o := range commits {
-		offsets[o.TopicPartition] = partitionSummary{Committed: known(o.Offset)}
-	}
-	return offsets, err
+	return loadGroups(ctx, a, []listedGroup{listed}).summary(listed)
 }
 
 func (s *groupSummary) write(w io.Writer) {

@@ -100,6 +100,10 @@ type groupsCommand struct {
 	*client.Admin
 	env command.Env
 	set *jopt.OptionSet
+
+	started time.Time // --by-duration counts back from it
+	read    *readings
+	plan    *planFile // nil until --from-file is read
 }
 
 // ConsumerGroups is kafka-consumer-groups. Once its command line is accepted, it always exits with 0.
@@ -269,7 +273,11 @@ func newGroupsCommand(env command.Env, set *jopt.OptionSet) (*groupsCommand, err
 		return nil, err
 	}
 	admin.APITimeout = time.Duration(int32(timeout)) * time.Millisecond
-	return &groupsCommand{Admin: admin, env: env, set: set}, nil
+	return commandWith(admin, env, set), nil
+}
+
+func commandWith(admin *client.Admin, env command.Env, set *jopt.OptionSet) *groupsCommand {
+	return &groupsCommand{Admin: admin, env: env, set: set, started: time.Now(), read: newReadings()}
 }
 
 // validateRegex checks a pattern as the broker's RE2 does. Its messages are the same as Go's.

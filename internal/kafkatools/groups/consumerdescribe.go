@@ -24,9 +24,11 @@ func (c *groupsCommand) describe(ctx context.Context) error {
 		return err
 	}
 	javacompat.HashMapOrder(ids, javacompat.HashCode, javacompat.HashMapCapacity) // the order decides which group's failure is reported
+	c.read.chosen = ids
+	described := c.DescribeConsumerGroups(ctx, ids)
 	var groups []*client.ConsumerGroup
 	for _, id := range ids {
-		g, err := c.DescribeConsumerGroup(ctx, id)
+		g, err := described.Of(id)
 		if err != nil {
 			return javacompat.ExecutionException(err)
 		}
@@ -42,18 +44,18 @@ func (c *groupsCommand) describe(ctx context.Context) error {
 		}
 	case c.set.Has("state"):
 		for _, g := range groups {
+			coordinator, err := c.coordinatorOf(ctx, g.ID)
+			if err != nil {
+				return javacompat.ExecutionException(err)
+			}
 			if c.shows(g, true) {
-				printState(c.env.Stdout, g, verbose)
+				printState(c.env.Stdout, g, coordinator, verbose)
 			}
 		}
 	default:
-		var tables [][]offsetRow
-		for _, g := range groups {
-			rows, err := c.offsetRows(ctx, g)
-			if err != nil {
-				return err
-			}
-			tables = append(tables, rows)
+		tables, err := c.offsetTables(ctx, groups)
+		if err != nil {
+			return javacompat.ExecutionException(err)
 		}
 		for i, g := range groups {
 			if c.shows(g, len(tables[i]) > 0) {
@@ -86,29 +88,51 @@ type offsetRow struct {
 
 var noMember = client.GroupMember{ID: missingColumn, Host: missingColumn, ClientID: missingColumn}
 
-// offsetRows lists a group's partitions: first the assigned ones, from the member with the most, and then the unassigned ones.
-func (c *groupsCommand) offsetRows(ctx context.Context, g *client.ConsumerGroup) ([]offsetRow, error) {
-	commits, err := c.CommittedOffsets(ctx, g.ID)
-	if err != nil {
-		return nil, javacompat.ExecutionException(err)
+// offsetTables returns the table of each group.
+func (c *groupsCommand) offsetTables(ctx context.Context, groups []*client.ConsumerGroup) ([][]offsetRow, error) {
+	commits, all := make([][]client.CommittedOffset, len(groups)), map[client.TopicPartition]bool{}
+	for i, g := range groups {
+		var err error
+		if commits[i], err = c.committedBy(ctx, g.ID); err != nil {
+			return nil, err
+		}
+		for _, commit := range commits[i] {
+			all[commit.TopicPartition] = true
+		}
+		for _, m := range g.Members {
+			for _, p := range m.Assigned {
+				all[p] = true
+			}
+		}
 	}
-	place := make(map[client.TopicPartition]client.CommittedOffset)
-	free := make([]client.TopicPartition, 0, len(commits))
+	ends, err := c.ListOffsets(ctx, client.SortedPartitions(all), client.OffsetSpecs["latest"])
+	if err != nil && !client.IsPartial(err) { // a partition without an end offset is shown as such
+		return nil, err
+	}
+	tables := make([][]offsetRow, len(groups))
+	for i, g := range groups {
+		tables[i] = offsetRows(g, commits[i], ends)
+	}
+	return tables, nil
+}
+
+func byPartition(commits []client.CommittedOffset) map[client.TopicPartition]client.CommittedOffset {
+	place := make(map[client.TopicPartition]client.CommittedOffset, len(commits))
 	for _, commit := range commits {
 		place[commit.TopicPartition] = commit
-		free = append(free, commit.TopicPartition)
 	}
+	return place
+}
+
+// offsetRows lists a group's partitions: first the assigned ones, from the member with the most, and then the unassigned ones.
+func offsetRows(g *client.ConsumerGroup, commits []client.CommittedOffset, ends map[client.TopicPartition]int64) []offsetRow {
+	place, free := byPartition(commits), byPartition(commits)
 	members := slices.Clone(g.Members)
 	slices.SortStableFunc(members, func(a, b client.GroupMember) int { return len(b.Assigned) - len(a.Assigned) })
-	all := slices.Clone(free)
 	for _, m := range members {
-		all = append(all, m.Assigned...)
-		free = slices.DeleteFunc(free, func(p client.TopicPartition) bool { return slices.Contains(m.Assigned, p) })
-	}
-	slices.SortFunc(all, client.ComparePartitions)
-	ends, err := c.ListOffsets(ctx, slices.Compact(all), client.OffsetSpecs["latest"])
-	if err != nil && !client.IsPartial(err) { // a partition without an end offset is shown as such
-		return nil, javacompat.ExecutionException(err)
+		for _, p := range m.Assigned {
+			delete(free, p)
+		}
 	}
 	var rows []offsetRow
 	add := func(m client.GroupMember, partitions []client.TopicPartition) {
@@ -134,8 +158,8 @@ func (c *groupsCommand) offsetRows(ctx context.Context, g *client.ConsumerGroup)
 	for _, m := range members {
 		add(m, m.Assigned)
 	}
-	add(noMember, free)
-	return rows, nil
+	add(noMember, client.SortedPartitions(free))
+	return rows
 }
 
 func printOffsetRows(w io.Writer, group string, rows []offsetRow, verbose bool) {
@@ -191,11 +215,11 @@ func printMembers(w io.Writer, g *client.ConsumerGroup, verbose bool) {
 	}, rows)
 }
 
-func printState(w io.Writer, g *client.ConsumerGroup, verbose bool) {
+func printState(w io.Writer, g *client.ConsumerGroup, coordinator client.Coordinator, verbose bool) {
 	printGroupTable(w, []groupColumn{
 		{title: "GROUP", width: minColumn}, {title: "COORDINATOR (ID)", width: 25}, {title: "ASSIGNMENT-STRATEGY", width: 20, fixed: true},
 		{title: "STATE", width: 20, fixed: true}, {title: "GROUP-EPOCH", width: 15, fixed: true, hidden: !verbose},
 		{title: "TARGET-ASSIGNMENT-EPOCH", width: 25, fixed: true, hidden: !verbose}, {title: "#MEMBERS"},
-	}, [][]string{{g.ID, coordinatorText(g.Coordinator), cmp.Or(g.Assignor, missingColumn), g.State,
+	}, [][]string{{g.ID, coordinatorText(coordinator), cmp.Or(g.Assignor, missingColumn), g.State,
 		orMissing(g.Epoch), orMissing(g.AssignmentEpoch), strconv.Itoa(len(g.Members))}})
 }

@@ -26,8 +26,10 @@ func (c *groupsCommand) reset(ctx context.Context) error {
 	}
 	javacompat.HashMapOrder(ids, javacompat.HashCode, javacompat.HashMapCapacity)
 	moved := make(map[string][]client.PartitionOffset, len(ids))
+	c.read.chosen = ids
+	described := c.DescribeConsumerGroups(ctx, ids)
 	for _, id := range ids {
-		g, err := c.DescribeConsumerGroup(ctx, id)
+		g, err := described.Of(id)
 		switch {
 		case err != nil && !errors.Is(err, kerr.GroupIDNotFound):
 			return javacompat.RuntimeException(javacompat.ExecutionException(err))
@@ -88,7 +90,7 @@ func resetCells(ids []string, moved map[string][]client.PartitionOffset) [][]str
 
 // resetGroup plans a group's new offsets, and commits them with --execute.
 func (c *groupsCommand) resetGroup(ctx context.Context, id string) ([]client.PartitionOffset, error) {
-	commits, err := c.CommittedOffsets(ctx, id)
+	commits, err := c.committedBy(ctx, id)
 	if err != nil {
 		return nil, javacompat.ExecutionException(err)
 	}
@@ -139,7 +141,7 @@ func (c *groupsCommand) partitionsToReset(ctx context.Context, option string) ([
 		}
 		return err
 	}
-	resp, err := c.Metadata(ctx, "describeTopics", scope.Topics())
+	resp, err := c.describeTopics(ctx, scope.Topics())
 	if err != nil {
 		return nil, wrapped(err)
 	}
@@ -190,7 +192,7 @@ func (c *groupsCommand) wantedReset() (reset manage.Reset, ok bool, err error) {
 	case c.set.Has("to-current"):
 		return manage.Reset{Kind: manage.ResetToCurrent}, true, nil
 	}
-	reset, ok, err = resetByTime(c.set)
+	reset, ok, err = resetByTime(c.set, c.started)
 	if err != nil && javacompat.AsException(err).Class == javacompat.ParseException {
 		err = javacompat.RuntimeException(err) // Kafka's tools parse the date in a lambda, which must wrap a checked exception
 	}
@@ -201,7 +203,7 @@ func (c *groupsCommand) wantedReset() (reset manage.Reset, ok bool, err error) {
 func (c *groupsCommand) planner(ctx context.Context) manage.ResetPlanner {
 	return manage.ResetPlanner{
 		ListOffsets: func(partitions []client.TopicPartition, timestamp int64) (map[client.TopicPartition]int64, error) {
-			offsets, err := c.ListOffsets(ctx, partitions, timestamp)
+			offsets, err := c.offsetsAt(ctx, partitions, timestamp)
 			if err != nil {
 				return nil, javacompat.RuntimeException(javacompat.ExecutionException(err))
 			}
@@ -219,11 +221,16 @@ func (c *groupsCommand) planner(ctx context.Context) manage.ResetPlanner {
 	}
 }
 
-// resetFromFile reads a plan: TOPIC,PARTITION,OFFSET for one group, GROUP,TOPIC,PARTITION,OFFSET for several.
-func (c *groupsCommand) resetFromFile(ctx context.Context, id string) ([]client.PartitionOffset, error) {
-	path, err := resetValue(c.set, "from-file")
-	if err != nil {
-		return nil, err
+// A planFile has the lines of a plan for several groups.
+type planFile struct {
+	first   []manage.CSVRow // the first line, from which the form of the plan is told
+	byGroup map[string][]manage.CSVRow
+}
+
+// planLines returns all lines of a plan for the first group, so that all are checked. A later group gets the first line and its own.
+func (c *groupsCommand) planLines(path, id string) ([]manage.CSVRow, error) {
+	if c.plan != nil {
+		return slices.Concat(c.plan.first, c.plan.byGroup[id]), nil
 	}
 	text, err := javacompat.ReadFileAsString(path)
 	if err != nil {
@@ -233,7 +240,25 @@ func (c *groupsCommand) resetFromFile(ctx context.Context, id string) ([]client.
 	if err != nil {
 		return nil, javacompat.Throw("java.lang.RuntimeException", err.Error())
 	}
+	c.plan = &planFile{first: lines[:min(1, len(lines))], byGroup: map[string][]manage.CSVRow{}}
+	for _, l := range lines[len(c.plan.first):] {
+		c.plan.byGroup[l.Cells[0]] = append(c.plan.byGroup[l.Cells[0]], l)
+	}
+	return lines, nil
+}
+
+// resetFromFile reads a plan: TOPIC,PARTITION,OFFSET for one group, GROUP,TOPIC,PARTITION,OFFSET for several.
+func (c *groupsCommand) resetFromFile(ctx context.Context, id string) ([]client.PartitionOffset, error) {
+	path, err := resetValue(c.set, "from-file")
+	if err != nil {
+		return nil, err
+	}
+	lines, err := c.planLines(path, id)
+	if err != nil {
+		return nil, err
+	}
 	var rows []manage.ResetRow
+	places := map[client.TopicPartition]int{}
 	grouped, found := len(c.set.All("group")) != 1, false
 	var complaint *javacompat.Exception // set if the plan does not have the three-column form
 	for i, l := range lines {
@@ -273,11 +298,12 @@ func (c *groupsCommand) resetFromFile(ctx context.Context, id string) ([]client.
 		offset, _ := strconv.ParseInt(fields[2], 10, 64)
 		row := manage.ResetRow{Line: line}
 		row.Topic, row.Partition, row.Offset = fields[0], int32(partition), offset
-		if i := slices.IndexFunc(rows, func(r manage.ResetRow) bool { return r.TopicPartition == row.TopicPartition }); i >= 0 {
+		if i, ok := places[row.TopicPartition]; ok {
 			fmt.Fprintf(c.env.Stderr, "Warning: %s, lines %d and %d both set %s; the last is used.\n",
 				path, rows[i].Line, line, row.TopicPartition)
 			rows[i] = row
 		} else {
+			places[row.TopicPartition] = len(rows)
 			rows = append(rows, row)
 		}
 	}

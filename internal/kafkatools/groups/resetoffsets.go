@@ -18,7 +18,7 @@ func sideOfLog(wanted, nearest int64) string {
 }
 
 // resetByTime reads the options that name a time, or an end of the log. ok is false if none of them is given.
-func resetByTime(set *jopt.OptionSet) (reset manage.Reset, ok bool, err error) {
+func resetByTime(set *jopt.OptionSet, now time.Time) (reset manage.Reset, ok bool, err error) {
 	switch {
 	case set.Has("to-earliest"):
 		return manage.Reset{Kind: manage.ResetToEarliest}, true, nil
@@ -37,7 +37,7 @@ func resetByTime(set *jopt.OptionSet) (reset manage.Reset, ok bool, err error) {
 			return reset, false, err
 		}
 		d, err := javacompat.ParseDuration(text)
-		return manage.Reset{Kind: manage.ResetToTime, Value: time.Now().Add(-d).UnixMilli()}, true, err
+		return manage.Reset{Kind: manage.ResetToTime, Value: now.Add(-d).UnixMilli()}, true, err
 	}
 	return reset, false, nil
 }

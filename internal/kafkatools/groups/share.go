@@ -159,6 +159,16 @@ func groupsOfType(ctx context.Context, a *client.Admin, typ string, states []str
 	return slices.DeleteFunc(groups, func(g kmsg.ListGroupsResponseGroup) bool { return g.GroupType != typ }), nil
 }
 
+// statesOfType returns the state of each group of a type.
+func statesOfType(ctx context.Context, a *client.Admin, typ string) (map[string]string, error) {
+	groups, err := groupsOfType(ctx, a, typ, nil)
+	states := make(map[string]string, len(groups))
+	for _, g := range groups {
+		states[g.Group] = g.GroupState
+	}
+	return states, err
+}
+
 // listType prints the groups of a type. Only that type's states are valid in --state.
 func (c *groupsCommand) listType(ctx context.Context, typ string, valid []string) error {
 	states, err := c.words("state", "state", valid)
@@ -207,10 +217,15 @@ func (c *shareGroupsCommand) describe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return describeEach(ctx, &c.groupsCommand, ids, c.DescribeShareGroup, c.printState, c.printMembers, c.printOffsets)
+	c.read.chosen = ids
+	described := c.DescribeShareGroups(ctx, ids)
+	ask := func(_ context.Context, id string) (*kmsg.ShareGroupDescribeResponseGroup, error) {
+		return described.Of(id)
+	}
+	return describeEach(ctx, &c.groupsCommand, ids, ask, c.printState, c.printMembers, c.printOffsets)
 }
 
-// describeEach fetches and prints one group at a time, so the output of earlier groups stays if a later one fails.
+// describeEach prints one group at a time, so the output of earlier groups stays if a later one fails.
 func describeEach[G any](
 	ctx context.Context, c *groupsCommand, ids []string,
 	ask func(context.Context, string) (G, error), state, members, offsets func(context.Context, G) error,
@@ -247,7 +262,7 @@ func (c *shareGroupsCommand) noMembers(g *kmsg.ShareGroupDescribeResponseGroup) 
 }
 
 func (c *shareGroupsCommand) printState(ctx context.Context, g *kmsg.ShareGroupDescribeResponseGroup) error {
-	coordinator, err := c.FindCoordinator(ctx, "findCoordinator", g.GroupID)
+	coordinator, err := c.coordinatorOf(ctx, g.GroupID)
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}
@@ -287,7 +302,7 @@ func (c *shareGroupsCommand) printMembers(_ context.Context, g *kmsg.ShareGroupD
 }
 
 func (c *shareGroupsCommand) printOffsets(ctx context.Context, g *kmsg.ShareGroupDescribeResponseGroup) error {
-	offsets, err := c.ShareOffsets(ctx, g.GroupID)
+	offsets, err := c.shareOffsetsOf(ctx, g.GroupID)
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}

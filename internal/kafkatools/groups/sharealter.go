@@ -18,17 +18,16 @@ func (c *shareGroupsCommand) delete(ctx context.Context) error {
 		return err
 	}
 	javacompat.HashMapOrder(ids, javacompat.HashCode, javacompat.HashMapCapacity)
-	there, err := groupsOfType(ctx, c.Admin, "Share", nil)
+	states, err := statesOfType(ctx, c.Admin, "Share")
 	if err != nil {
 		return err
 	}
 	failed := map[string]*javacompat.Exception{}
 	for _, id := range ids {
-		i := slices.IndexFunc(there, func(g kmsg.ListGroupsResponseGroup) bool { return g.Group == id })
-		switch {
-		case i < 0:
+		switch state, exists := states[id]; {
+		case !exists:
 			failed[id] = javacompat.Throw(javacompat.KafkaErrors+"GroupIdNotFoundException", "Group '"+id+"' is not a share group.")
-		case there[i].GroupState != "Empty":
+		case state != "Empty":
 			failed[id] = javacompat.Throw(javacompat.KafkaErrors+"GroupNotEmptyException", "Share group '"+id+"' is not EMPTY.")
 		}
 	}
@@ -57,7 +56,7 @@ func (c *shareGroupsCommand) reset(ctx context.Context) error {
 	}
 	var starts []client.CommittedOffset
 	if c.set.Has("all-topics") || c.set.Has("to-current") {
-		offsets, err := c.ShareOffsets(ctx, id)
+		offsets, err := c.ShareOffsets(ctx, []string{id}).Of(id)
 		if err != nil {
 			return javacompat.ExecutionException(err)
 		}

@@ -166,6 +166,7 @@ func runStreamsGroups(ctx context.Context, env command.Env, set *jopt.OptionSet)
 		}
 	}
 	c := &streamsGroupsCommand{*common}
+	c.read.chosen = set.All("group")
 	switch {
 	case set.Has("list"):
 		return c.listType(ctx, "Streams", streamsStates)
@@ -192,6 +193,7 @@ func (c *streamsGroupsCommand) ids(ctx context.Context) ([]string, error) {
 	for _, g := range groups {
 		ids = append(ids, g.Group)
 	}
+	c.read.chosen = slices.Clone(ids)
 	return ids, nil
 }
 
@@ -286,9 +288,9 @@ func (c *streamsGroupsCommand) printOffsets(ctx context.Context, g *client.Strea
 		return err
 	}
 	var starts, ends map[client.TopicPartition]int64
-	if partitions, err = c.ExistingPartitions(ctx, partitions); err == nil {
-		if starts, err = c.ListOffsets(ctx, partitions, client.OffsetSpecs["earliest"]); err == nil {
-			ends, err = c.ListOffsets(ctx, partitions, client.OffsetSpecs["latest"])
+	if partitions, err = c.existing(ctx, partitions); err == nil {
+		if starts, err = c.offsetsAt(ctx, partitions, client.OffsetSpecs["earliest"]); err == nil {
+			ends, err = c.offsetsAt(ctx, partitions, client.OffsetSpecs["latest"])
 		}
 	}
 	if err != nil {
@@ -299,14 +301,15 @@ func (c *streamsGroupsCommand) printOffsets(ctx context.Context, g *client.Strea
 		return err
 	}
 	javacompat.HashMapOrder(partitions, javacompat.PartitionHash, javacompat.HashMapCapacity)
+	committed := byPartition(commits)
 	var rows [][]string
 	for _, p := range partitions {
 		current, epoch, from := missingColumn, missingColumn, starts[p]
-		if i := slices.IndexFunc(commits, func(at client.CommittedOffset) bool { return at.TopicPartition == p }); i >= 0 {
-			from = commits[i].Offset
+		if commit, ok := committed[p]; ok {
+			from = commit.Offset
 			current = strconv.FormatInt(from, 10)
-			if commits[i].Epoch >= 0 {
-				epoch = strconv.Itoa(int(commits[i].Epoch))
+			if commit.Epoch >= 0 {
+				epoch = strconv.Itoa(int(commit.Epoch))
 			}
 		}
 		rows = append(rows, []string{g.Group, p.Topic, strconv.Itoa(int(p.Partition)), current, epoch, strconv.FormatInt(ends[p], 10), strconv.FormatInt(ends[p]-from, 10)})
@@ -326,13 +329,9 @@ func (c *streamsGroupsCommand) printOffsets(ctx context.Context, g *client.Strea
 
 // committedTo lists a group's committed offsets in the topics that its application reads. inner includes its repartition topics.
 func (c *streamsGroupsCommand) committedTo(ctx context.Context, g *client.StreamsGroup, inner bool) ([]client.CommittedOffset, error) {
-	commits, err := c.CommittedOffsets(ctx, g.Group)
+	commits, err := c.committedBy(ctx, g.Group)
 	if err != nil {
 		return nil, javacompat.RuntimeException(javacompat.ExecutionException(err))
 	}
 	return slices.DeleteFunc(commits, func(at client.CommittedOffset) bool { return !g.Reads(at.Topic, inner) }), nil
-}
-
-func (c *streamsGroupsCommand) describeStreams(ctx context.Context, id string) (*client.StreamsGroup, error) {
-	return c.DescribeStreamsGroup(ctx, id, c.set.Has("topology"))
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/client"
@@ -20,19 +19,18 @@ func (c *streamsGroupsCommand) delete(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	there, err := groupsOfType(ctx, c.Admin, "Streams", nil)
+	states, err := statesOfType(ctx, c.Admin, "Streams")
 	if err != nil {
 		return javacompat.RuntimeException(err)
 	}
 	failed := map[string]*javacompat.Exception{}
 	for _, id := range ids {
-		i := slices.IndexFunc(there, func(g kmsg.ListGroupsResponseGroup) bool { return g.Group == id })
-		switch {
-		case i < 0:
+		switch state, exists := states[id]; {
+		case !exists:
 			failed[id] = javacompat.Throw(javacompat.IllegalArgument, "Group '"+id+"' does not exist or is not a streams group.")
-		case there[i].GroupState == "Dead":
+		case state == "Dead":
 			failed[id] = javacompat.Throw("java.lang.IllegalStateException", "Streams group '"+id+"' group state is DEAD.")
-		case there[i].GroupState != "Empty":
+		case state != "Empty":
 			failed[id] = javacompat.Throw(javacompat.KafkaErrors+"GroupNotEmptyException", "Streams group '"+id+"' is not EMPTY.")
 		}
 	}
@@ -197,12 +195,13 @@ func (c *streamsGroupsCommand) inputPartitions(ctx context.Context, id string) (
 		if err != nil {
 			return nil, err
 		}
-		commits, err := c.CommittedOffsets(ctx, id)
+		commits, err := c.committedBy(ctx, id)
 		if err != nil {
 			return nil, javacompat.RuntimeException(javacompat.ExecutionException(err))
 		}
+		committed := byPartition(commits)
 		for _, p := range partitions {
-			if !slices.ContainsFunc(commits, func(at client.CommittedOffset) bool { return at.TopicPartition == p }) {
+			if _, ok := committed[p]; !ok {
 				printGroupError(c.env, "One or more topics are not part of the group '"+id+"'.")
 				return nil, nil
 			}

@@ -121,7 +121,7 @@ func streamsReset(ctx context.Context, env command.Env, set *jopt.OptionSet) (in
 		return 1, err
 	}
 	defer admin.Close()
-	c := &streamsResetCommand{groupsCommand{Admin: admin, env: env, set: set}, id, nil, set.Has("dry-run")}
+	c := &streamsResetCommand{*commandWith(admin, env, set), id, nil, set.Has("dry-run")}
 	if err := c.refuseMembers(ctx); err != nil {
 		return 1, err
 	}
@@ -352,7 +352,7 @@ func (c *streamsResetCommand) inputRows(ctx context.Context, partitions []client
 		}
 		return c.planner(ctx).Clamp(rows)
 	}
-	reset, ok, err := resetByTime(c.set)
+	reset, ok, err := resetByTime(c.set, c.started)
 	if err != nil {
 		return nil, err
 	}

@@ -194,7 +194,7 @@ func (c *call) resetRunning(plan []manage.OffsetChange) (any, error) {
 	reset := manage.LiveReset{
 		Admin: local, Group: c.group(),
 		Describe: func(ctx context.Context) (*client.ConsumerGroup, error) {
-			return local.DescribeMembers(ctx, c.group())
+			return local.DescribeConsumerGroup(ctx, c.group())
 		},
 		Warn: func(text string) { warnings = append(warnings, text) },
 	}
