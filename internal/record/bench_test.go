@@ -155,11 +155,11 @@ func events(t testing.TB, c Codec, size int) Batch {
 
 // BenchmarkValidateEvents counts the bytes that were sent, as GOALS of brokers do: MB/s of compressed bytes.
 func BenchmarkValidateEvents(b *testing.B) {
-	for _, size := range []int{16 << 10, 1 << 20} {
+	for _, size := range []int{16 << 10, 1 << 20, 4 << 20} {
 		for _, c := range []Codec{None, LZ4, Zstd, Snappy, Gzip} {
 			b.Run(fmt.Sprintf("%v/%dKiB", c, size>>10), func(b *testing.B) {
 				batch, rules := events(b, c, size), lenient()
-				rules.MaxBytes = 2 << 20
+				rules.MaxBytes = 8 << 20
 				b.SetBytes(int64(len(batch)))
 				b.ReportAllocs()
 				for b.Loop() {
@@ -170,5 +170,22 @@ func BenchmarkValidateEvents(b *testing.B) {
 				b.ReportMetric(float64(size)/float64(len(batch)), "inflation")
 			})
 		}
+	}
+}
+
+func BenchmarkRecompressEvents(b *testing.B) {
+	for _, pair := range [][2]Codec{{None, Zstd}, {LZ4, Zstd}, {Zstd, LZ4}} {
+		b.Run(fmt.Sprintf("%v to %v", pair[0], pair[1]), func(b *testing.B) {
+			batch, rules := events(b, pair[0], 1<<20), lenient()
+			rules.MaxBytes, rules.Recompress, rules.Codec, rules.Level = 2<<20, true, pair[1], DefaultLevel
+			buf := make([]byte, 0, 2<<20)
+			b.SetBytes(1 << 20)
+			b.ReportAllocs()
+			for b.Loop() {
+				if _, err := Validate(batch, rules, buf); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }

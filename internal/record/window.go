@@ -15,7 +15,7 @@ type window struct {
 	in    decompressor // nil for an uncompressed batch
 	all   bool         // view reaches the end of the records
 	view  []byte       // the bytes not yet consumed
-	buf   []byte       // backs view, unless all is set
+	buf   []byte       // backs view, unless all records are in memory
 	total int          // bytes decompressed so far
 	limit int          // of total
 	err   error        // what ended the input: io.EOF, a *FormatError or a *TooLargeError
@@ -30,6 +30,9 @@ func (w *window) open(b Batch, limit int) error {
 	w.all, w.view, w.err = false, nil, nil
 	if w.in, w.err = openDecompressor(b.Codec(), b.Payload()); w.err != nil {
 		return w.err
+	}
+	if z, ok := w.in.(*zstdDecompressor); ok && z.stream == nil && len(z.block) <= limit { // it is all in memory already
+		w.view, w.total, w.err = z.block, len(z.block), io.EOF
 	}
 	if w.buf == nil {
 		w.buf = make([]byte, windowBytes)

@@ -13,7 +13,8 @@ import (
 // A zstd frame declares the window that its reader needs. Java accepts up to 128 MiB, and a hostile frame can declare
 // that without using it. So a payload is decompressed in the first of these ways that works:
 //
-//  1. in one step, into at most zstdOneStepBytes; this needs no window and suits nearly every batch
+//  1. in one step, into at most zstdOneStepBytes; this needs no window and suits nearly every batch, and is
+//     not tried if the blocks of the frame suggest that it is larger
 //  2. as a stream with a window of at most zstdWindow, once the memory budget has room
 //  3. if it declares a larger window: in one step up to zstdWindow, and beyond that as a stream with
 //     the large window, one payload at a time
@@ -63,18 +64,9 @@ func (z *zstdDecompressor) reset(src []byte) error {
 	if wide {
 		limitBytes = zstdWindow
 	}
-	for _, capacity := range [...]int{min(max(cap(z.buf), zstdFirstBufferBytes), limitBytes), limitBytes} {
-		buf, err := z.buffer(capacity)
-		if err != nil {
+	if wide || !looksLarge(src) {
+		if fits, err := z.decodeAll(src, limitBytes); fits || err != nil {
 			return err
-		}
-		out, err := z.oneStep.DecodeAll(src, buf[:0:capacity])
-		if err == nil {
-			z.block = out
-			return nil
-		}
-		if !bufferTooSmall(err, capacity-len(out)) {
-			return zstdError(err)
 		}
 	}
 	if head.WindowSize > zstdWideWindow {
@@ -95,6 +87,54 @@ func (z *zstdDecompressor) reset(src []byte) error {
 	}
 	z.src.Reset(src)
 	return zstdError(z.stream.Reset(&z.src))
+}
+
+// decodeAll decompresses src into block, and reports whether it fits into limitBytes.
+func (z *zstdDecompressor) decodeAll(src []byte, limitBytes int) (fits bool, _ error) {
+	for _, capacity := range [...]int{min(max(cap(z.buf), zstdFirstBufferBytes), limitBytes), limitBytes} {
+		buf, err := z.buffer(capacity)
+		if err != nil {
+			return false, err
+		}
+		out, err := z.oneStep.DecodeAll(src, buf[:0:capacity])
+		if err == nil {
+			z.block = out
+			return true, nil
+		}
+		if !bufferTooSmall(err, capacity-len(out)) {
+			return false, zstdError(err)
+		}
+		if capacity == limitBytes {
+			break
+		}
+	}
+	return false, nil
+}
+
+// looksLarge reports whether src is one frame that probably exceeds zstdOneStepBytes, so that an attempt in one step would be
+// wasted. Producers stream, so their frames do not state a size, but they fill each block. A wrong guess costs only time.
+func looksLarge(src []byte) bool {
+	const blockHeaderBytes, checksumBytes, runLength = 3, 4, 1
+	var head zstd.Header
+	if len(src) <= zstdBlock || head.Decode(src) != nil || head.Skippable || head.HasFCS {
+		return false
+	}
+	at, count := head.HeaderSize, 0
+	for last := false; !last; count++ {
+		if at+blockHeaderBytes > len(src) {
+			return false
+		}
+		header := int(src[at]) | int(src[at+1])<<8 | int(src[at+2])<<16 // from the lowest bit: last, 2 of the type, 21 of the size
+		size := header >> 3
+		if header>>1&3 == runLength {
+			size = 1
+		}
+		at, last = at+blockHeaderBytes+size, header&1 == 1
+	}
+	if head.HasCheckSum {
+		at += checksumBytes
+	}
+	return at == len(src) && count > zstdOneStepBytes/zstdBlock+1 // the last block may be empty
 }
 
 // bufferTooSmall reports whether decoding failed because the buffer, with left bytes free, was too small. The library
