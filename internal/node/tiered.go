@@ -72,7 +72,8 @@ func (b *replicaSet) startTiered() error {
 }
 
 func (b *replicaSet) remoteStart(
-	ctx context.Context, p *replica.Partition, localStart storage.Offset, leaderHas func(storage.Epoch, storage.Offset) (bool, error),
+	ctx context.Context, p *replica.Partition, localStart func() (storage.Offset, error),
+	leaderHas func(storage.Epoch, storage.Offset) (bool, error),
 ) (storage.RemoteStart, error) {
 	if b.tiered == nil {
 		return storage.RemoteStart{}, errors.New("the leader has moved records to remote storage, " +

@@ -10,17 +10,29 @@ import (
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
-// FollowerStart returns the state with which a follower can fetch from a leader whose local log starts at localStart.
-// leaderHas reports whether the leader's log has the given epoch up to an end offset.
+// FollowerStart returns the state with which a follower can fetch from a leader. askLocalStart asks where the leader's local
+// log starts, and leaderHas whether its log has the given epoch up to an end offset.
 func (m *Manager) FollowerStart(
-	ctx context.Context, p *replica.Partition, localStart storage.Offset, leaderHas func(storage.Epoch, storage.Offset) (bool, error),
+	ctx context.Context, p *replica.Partition,
+	askLocalStart func() (storage.Offset, error), leaderHas func(storage.Epoch, storage.Offset) (bool, error),
 ) (storage.RemoteStart, error) {
 	id := namedPartition{p.TopicPartition(), p.TopicID()}
 	c, err := m.refreshedCatalog(ctx, id)
 	if err != nil {
 		return storage.RemoteStart{}, err
 	}
-	candidates := c.segments(id, func(s segment) bool { return s.isFinished() && s.Base < localStart && localStart <= s.End })
+	localStart, err := askLocalStart()
+	if err != nil {
+		return storage.RemoteStart{}, err
+	}
+	precedes := func(s segment) bool { return s.isFinished() && s.Base < localStart && localStart <= s.End }
+	candidates := c.segments(id, precedes)
+	if len(candidates) == 0 { // the leader has uploaded and deleted it since the refresh
+		if err := c.refresh(ctx); err != nil {
+			return storage.RemoteStart{}, err
+		}
+		candidates = c.segments(id, precedes)
+	}
 	// The end of a segment is preferred, because only that has a producer snapshot. After an unclean election, the leader may
 	// have only the first part of the segment.
 	for _, limit := range []storage.Offset{math.MaxInt64, localStart} {
