@@ -116,6 +116,7 @@ func slowChanges() map[string]slowChange {
 		_, err := l.Append(batch(1, 1000, by(7, 0, 0), transactional), AppendOptions{})
 		return errors.Join(err, errOf(l.Append(marker, AppendOptions{Origin: FromCoordinator})))
 	}
+	fillIndex := func(l *Log) error { return errors.Join(appendInEpoch(l), appendInEpoch(l)) }
 	deleteCopies := func(l *Log) error {
 		l.AttachRemote(func(*Log) RemoteTier { return confirmingAll{} })
 		cfg := l.Config()
@@ -125,7 +126,7 @@ func slowChanges() map[string]slowChange {
 	}
 	return map[string]slowChange{
 		"a flush in a new epoch": {prepare: appendInEpoch, change: (*Log).Flush, flushes: true},
-		"a roll":                 {change: (*Log).Roll, heldAppends: 1, flushes: true},
+		"a roll":                 {prepare: fillIndex, change: (*Log).Roll, heldAppends: 1, flushes: true},
 		"a roll after an abort":  {prepare: abort, change: (*Log).Roll, heldAppends: 3, flushes: true},
 		"retention":              {change: deleteBelow13, flushes: true},
 		"metadata retention":     {options: func(o *LogOptions) { o.Metadata = true }, change: deleteBelow13, flushes: true},
@@ -181,6 +182,7 @@ func (c slowChange) stall(t *testing.T, n int, cutPower bool) bool {
 		c.options(&o)
 	}
 	l := fourSegments(t, o)
+	synctest.Wait() // the flush of the last roll must not do the work of the change
 	if c.prepare != nil {
 		must.Succeed(t, c.prepare(l))
 	}
