@@ -50,13 +50,13 @@ func BenchmarkVolumeRate(b *testing.B) {
 	})
 }
 
-// BenchmarkVolumeLatency writes and reads at a third of the volume's rate.
+// BenchmarkVolumeLatency writes and reads at -latency-rate, or at a third of the volume's rate if that is less.
 func BenchmarkVolumeLatency(b *testing.B) {
 	java := newJavaClients(b)
 	eachVolumeCase(b, func(b *testing.B, vc volumeCase) {
 		java.skipWithoutJars(b)
 		vc.compare(b, func(c *cluster, _ []*rig.Volume) []figure {
-			perSecond := int(vc.limits.BytesPerSecond / 3 / valueBytes)
+			perSecond := min(*latencyRate, int(vc.limits.BytesPerSecond/3/valueBytes))
 			java.do(c, "open", c.nodes[0].addr, "t")
 			defer java.do(c, "close")
 			java.pace(c, perSecond, 3*time.Second)
