@@ -15,15 +15,6 @@ import (
 // it in the steps of the disk's vfs.Pacer. The replica returns to its usual fetcher when it has reached the high watermark, which is
 // before the fetch that lets it join the ISR.
 
-// A lane is a kind of fetcher. The partitions of one fetcher wait for each other in each round.
-type lane uint8
-
-const (
-	plainLane   lane = iota
-	durableLane      // waits for an fsync in each round
-	backlogLane
-)
-
 const (
 	// peekBytes is what a replica asks for until it knows whether it has a backlog.
 	peekBytes = 4 << 10
@@ -47,17 +38,6 @@ func (p *Partition) mayBeAwaited() bool {
 	}
 	at := p.catchUp.reachedAt.Load()
 	return at != nil && time.Since(*at) < joinWindow+p.m.o.Fetch.MaxWait
-}
-
-// lane keeps I26
-func (p *Partition) lane() lane {
-	if p.catchUp.behind.Load() && !p.mayBeAwaited() {
-		return backlogLane
-	}
-	if log := p.Log(); log != nil && log.Durable() {
-		return durableLane
-	}
-	return plainLane
 }
 
 // noteCatchUp follows a round.

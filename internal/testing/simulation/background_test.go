@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -76,6 +77,25 @@ func TestACatchUpGivesWayToWrites(t *testing.T) {
 		c.limitVolumes(bulkRate)
 		c.start(C)
 		c.writeBeside("the catch-up", 3*time.Second*bulkBytes/bulkRate/2, c.allInSync("bulk", 3))
+	}, "log.flush.interval.messages=1", "replica.lag.time.max.ms")
+}
+
+// The link carries the large batches and the small records side by side, unless one response has both.
+func TestLargeBatchesDelayNoOtherTopicsFetch(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.create("bulk", []int32{A, B, C}))
+		large := strings.Repeat("x", 900_000)
+		c.must(errorOf(c.produce(A, "bulk", plain, large)))
+		c.put("first")
+		c.net.limitBandwidth(2*len(large), A)
+		var written atomic.Int32
+		defer repeat(time.Millisecond, func() {
+			if _, err := c.produce(A, "bulk", plain, large); err != nil {
+				c.t.Error("a large write:", err)
+			}
+			written.Add(1)
+		})()
+		c.writeBeside("five large writes", 10*time.Second, func() bool { return written.Load() >= 5 })
 	}, "log.flush.interval.messages=1", "replica.lag.time.max.ms")
 }
 
