@@ -33,7 +33,7 @@ func (c *cluster) writeBulk(topic string, partitions int32) {
 }
 
 func (c *cluster) limitVolumes(bytesPerSecond int64) {
-	c.slowDown(0)
+	c.delayWrites(time.Microsecond, A, B, C) // so that an fsync which has begun covers no later write
 	for _, id := range []int32{A, B, C} {
 		c.hosts[id].volume.bytesPerSecond.Store(bytesPerSecond)
 	}
