@@ -184,7 +184,11 @@ func (g *Groups) ListGroups(r *kmsg.ListGroupsRequest) ([]kmsg.ListGroupsRespons
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), PauseMax) // a backup has no use for a later answer
 	defer cancel()
+	protocolType := tagValue(&r.UnknownTags, private.ProtocolTypeTag)
 	return queryComplete(ctx, g.shards, func(m *groupMachine, now time.Time) []kmsg.ListGroupsResponseGroup {
+		if protocolType != nil {
+			return m.ListProtocolType(string(protocolType))
+		}
 		return m.ListGroups(now, &kmsg.ListGroupsRequest{})
 	})
 }

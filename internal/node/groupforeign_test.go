@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 )
 
@@ -99,5 +100,21 @@ func TestJoinsOfDeadConnections(t *testing.T) {
 	}
 	if members, err := n.broker.coordinators.groups.Members(); members != 0 || err != nil {
 		t.Errorf("%d members and ids are left: %v", members, err)
+	}
+}
+
+// The schema registry asks this before each write, so the response must not grow with the other groups.
+func TestListGroupsOfOneProtocolType(t *testing.T) {
+	_, c := groupsNode(t, "", "group.initial.rebalance.delay.ms", "0")
+	for _, kind := range []string{"connect", "sr", "consumer"} {
+		if code := c.ask(joinAs(kind+"-group", kind, "v0", nil, 3)).(*kmsg.JoinGroupResponse).ErrorCode; code != 0 {
+			t.Fatalf("%s: %v", kind, kerr.ErrorForCode(code))
+		}
+	}
+	req := kafkatest.Version(kmsg.NewPtrListGroupsRequest(), 5)
+	req.UnknownTags.Set(private.AllGroupsTag, []byte{1})
+	req.UnknownTags.Set(private.ProtocolTypeTag, []byte("sr"))
+	if resp := c.ask(req).(*kmsg.ListGroupsResponse); len(resp.Groups) != 1 || resp.Groups[0].Group != "sr-group" {
+		t.Errorf("listed %+v", resp)
 	}
 }

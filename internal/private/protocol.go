@@ -65,6 +65,8 @@ const (
 	// AllGroupsTag is on ListGroups, with one byte. The broker then ignores the filters, and fails unless each of its coordinators
 	// answers and every other one has a broker. Without it, as in Kafka, it leaves out those that cannot.
 	AllGroupsTag = 30120
+	// ProtocolTypeTag is on ListGroups, beside AllGroupsTag: the only protocol type to list. A node that does not know it lists all.
+	ProtocolTypeTag = 30121
 	// MirrorStateTag is on OffsetCommit, and on a topic of CreatePartitions: the MirrorState that the topics must be in.
 	// On a Metadata request it asks for the states, which the response then has on its topics.
 	MirrorStateTag = 30120

@@ -50,6 +50,7 @@ func (r *Registry) checkOtherRegistries(ctx context.Context) error {
 func (r *Registry) registryGroupOn(ctx context.Context, broker int32) (string, error) {
 	req := kmsg.NewPtrListGroupsRequest()
 	req.UnknownTags.Set(private.AllGroupsTag, []byte{1})
+	req.UnknownTags.Set(private.ProtocolTypeTag, []byte(registryProtocol))
 	var resp kmsg.Response
 	var err error
 	if broker == r.options.NodeID {

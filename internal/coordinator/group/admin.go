@@ -2,7 +2,6 @@ package group
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -45,16 +44,27 @@ func (s *Shard) ListGroups(now time.Time, req *kmsg.ListGroupsRequest) []kmsg.Li
 			return strings.EqualFold(strings.ReplaceAll(f, "_", ""), is)
 		})
 	}
-	var list []kmsg.ListGroupsResponseGroup
-	for _, name := range slices.Sorted(maps.Keys(s.groups)) {
+	return s.list(func(l kmsg.ListGroupsResponseGroup) bool {
+		return passes(req.StatesFilter, l.GroupState) && passes(req.TypesFilter, l.GroupType)
+	})
+}
+
+// ListProtocolType lists the groups of one protocol type.
+func (s *Shard) ListProtocolType(protocolType string) []kmsg.ListGroupsResponseGroup {
+	return s.list(func(l kmsg.ListGroupsResponseGroup) bool { return l.ProtocolType == protocolType })
+}
+
+func (s *Shard) list(wanted func(kmsg.ListGroupsResponseGroup) bool) (list []kmsg.ListGroupsResponseGroup) {
+	for name, g := range s.groups {
 		l := kmsg.ListGroupsResponseGroup{Group: name, GroupType: "classic", GroupState: "Empty"}
-		if m := s.groups[name].members(); m != nil {
+		if m := g.members(); m != nil {
 			l.GroupType, l.ProtocolType, l.GroupState = m.Listing()
 		}
-		if passes(req.StatesFilter, l.GroupState) && passes(req.TypesFilter, l.GroupType) {
+		if wanted(l) {
 			list = append(list, l)
 		}
 	}
+	slices.SortFunc(list, func(a, b kmsg.ListGroupsResponseGroup) int { return strings.Compare(a.Group, b.Group) })
 	return list
 }
 
