@@ -82,7 +82,7 @@ func TestCommandsAskAboutManyGroupsAtOnce(t *testing.T) {
 	const reset = "kafka-consumer-groups --reset-offsets --all-groups --dry-run "
 	requests := countRequests(&faults,
 		kmsg.Metadata, kmsg.FindCoordinator, kmsg.ListGroups, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe,
-		kmsg.StreamsGroupDescribe, kmsg.OffsetFetch, kmsg.DescribeShareGroupOffsets, kmsg.ListOffsets,
+		kmsg.StreamsGroupDescribe, kmsg.OffsetFetch, kmsg.DescribeShareGroupOffsets, kmsg.ListOffsets, kmsg.DescribeConfigs,
 	)
 	for line, want := range map[string]string{
 		"group list": "classic-258 classic Empty 0 2\nclassic-259 classic Empty 0 1\nshare-000 share Stable 1 ...streams-259 streams",
@@ -92,6 +92,7 @@ func TestCommandsAskAboutManyGroupsAtOnce(t *testing.T) {
 		"kafka-consumer-groups --describe --all-groups --state":  "classic-259 127.0.0.1:... Empty 0",
 		reset + "--all-topics --shift-by 0":                      "classic-259 t 0 1\n",
 		reset + "--topic t --by-duration PT1H":                   "classic-259 t 0 0\n",
+		"kafka-configs --describe --entity-type groups":          "Dynamic configs for group streams-259 are:",
 		"kafka-share-groups --describe --all-groups":             "share-259",
 		"kafka-share-groups --describe --all-groups --state":     "share-259 127.0.0.1:... Stable 1",
 		"kafka-streams-groups --describe --all-groups":           "streams-259 t 0 2\n",

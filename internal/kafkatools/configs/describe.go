@@ -79,17 +79,38 @@ func (c *configsCommand) describeResources(ctx context.Context, typ string) erro
 			names = append(names, "")
 		}
 	}
-	for _, name := range names {
-		kind := "Dynamic"
-		if all {
-			kind = "All"
+	batch := resourcesPerRequest
+	if typ == brokerEntity || typ == loggerEntity { // each has its own broker, which may be down
+		batch = 1
+	}
+	for some := range slices.Chunk(names, batch) {
+		if err := c.printResources(ctx, typ, some, all); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// resourcesPerRequest bounds the size of a response to DescribeConfigs.
+const resourcesPerRequest = 250
+
+// printResources prints the configs of some entities, up to the first that fails.
+func (c *configsCommand) printResources(ctx context.Context, typ string, names []string, all bool) error {
+	kind := "Dynamic"
+	if all {
+		kind = "All"
+	}
+	described, failure := c.describeConfigs(ctx, typ, names)
+	for _, name := range names {
 		if name == "" {
 			fmt.Fprintf(c.env.Stdout, "Default configs for %s in the cluster are:\n", typ)
 		} else {
 			fmt.Fprintf(c.env.Stdout, "%s configs for %s %s are:\n", kind, singular(typ), name)
 		}
-		entries, err := c.resourceConfigs(ctx, typ, name, all)
+		if failure != nil {
+			return failure
+		}
+		entries, err := shownConfigs(typ, described[name], all)
 		if err != nil {
 			return err
 		}
@@ -177,8 +198,9 @@ func (c *configsCommand) entities(ctx context.Context, typ string) ([]string, er
 	if err != nil {
 		return nil, executionError(err)
 	}
+	configured := slices.Sorted(slices.Values(names))
 	for _, g := range resp.Groups {
-		if !slices.Contains(names, g.Group) {
+		if _, found := slices.BinarySearch(configured, g.Group); !found {
 			names = append(names, g.Group)
 		}
 	}
@@ -246,29 +268,49 @@ func listConfigResources(ctx context.Context, a *client.Admin, typ kmsg.ConfigRe
 func (c *configsCommand) resourceConfigs(
 	ctx context.Context, typ, name string, all bool,
 ) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
-	if typ == topicEntity && name != "" {
-		if err := checkTopicName(name); err != nil {
-			return nil, err
-		}
+	described, err := c.describeConfigs(ctx, typ, []string{name})
+	if err != nil {
+		return nil, err
 	}
-	resource, own := entityResource(typ, name)
-	r := kmsg.NewDescribeConfigsRequestResource()
-	r.ResourceType, r.ResourceName = resource, name
+	return shownConfigs(typ, described[name], all)
+}
+
+// describeConfigs asks for the configs of entities in one request, and returns them by name.
+func (c *configsCommand) describeConfigs(
+	ctx context.Context, typ string, names []string,
+) (map[string]kmsg.DescribeConfigsResponseResource, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources, req.IncludeSynonyms = append(req.Resources, r), true
+	req.IncludeSynonyms = true
+	for _, name := range names {
+		if typ == topicEntity && name != "" {
+			if err := checkTopicName(name); err != nil {
+				return nil, err
+			}
+		}
+		resource, _ := entityResource(typ, name)
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: resource, ResourceName: name})
+	}
 	resp, err := client.Call[*kmsg.DescribeConfigsResponse](ctx, c.Admin, "describeConfigs", req)
 	if err != nil {
 		return nil, executionError(err)
 	}
-	var entries []kmsg.DescribeConfigsResponseResourceConfig
+	described := make(map[string]kmsg.DescribeConfigsResponseResource, len(names))
 	for _, r := range resp.Resources {
-		if e := javacompat.BrokerError(r.ErrorCode, r.ErrorMessage); e != nil {
-			return nil, executionError(e)
-		}
-		for _, e := range r.Configs {
-			if all || own < 0 || e.Source == own {
-				entries = append(entries, e)
-			}
+		described[r.ResourceName] = r
+	}
+	return described, nil
+}
+
+// shownConfigs returns all configs of an entity, or only its own, sorted.
+func shownConfigs(typ string, r kmsg.DescribeConfigsResponseResource, all bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	if e := javacompat.BrokerError(r.ErrorCode, r.ErrorMessage); e != nil {
+		return nil, executionError(e)
+	}
+	_, own := entityResource(typ, r.ResourceName)
+	var entries []kmsg.DescribeConfigsResponseResourceConfig
+	for _, e := range r.Configs {
+		if all || own < 0 || e.Source == own {
+			entries = append(entries, e)
 		}
 	}
 	slices.SortFunc(entries, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
