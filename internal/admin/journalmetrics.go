@@ -16,7 +16,7 @@ func newJournalDescs() journalDescs {
 		parked:  desc("quire_journal_parked_partitions", "Partitions that are offline, and whose last records the journal keeps for them."),
 		fsyncs:  desc("quire_journal_fsync_seconds", "Histogram of the time to write and fsync one group or round of durable writes."),
 		inPlace: desc("quire_journal_in_place", "1 while a saturated log directory fsyncs segments instead of its journal, otherwise 0."),
-		trials:  desc("quire_journal_trials_total", "Times that writes have queued for the disk, and the journal has tried to write in place."),
+		trials:  desc("quire_journal_trials_total", "Times that a saturated log directory has tried to fsync segments instead."),
 	}
 }
 

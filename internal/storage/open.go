@@ -35,7 +35,9 @@ func OpenLog(o LogOptions) (*Log, error) {
 	}
 	l.shared = segmentContext{dir: dir, config: &l.config, event: l.event}
 	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull, o.DiskFilling, o.Journal})
-	owner := journal.Owner{Flush: l.flushForJournal, Changed: l.journalChanged, StartWriteback: l.writeBackActive, WriteBack: l.writeBackInSteps}
+	owner := journal.Owner{
+		Flush: l.flushForJournal, Changed: l.journalChanged, StartWriteback: l.writeBackActive, WriteBack: l.writeBackInSteps,
+	}
 	l.durable = durability{partition: o.Partition, dir: dir, owner: owner}
 	l.flushTimer = newFlushTimer(&l.config, &l.background, o.FlushSlots, l.flushOnTime)
 	l.marks.dir, l.filter.dir, l.remote.partition = dir, dir, o.Partition
