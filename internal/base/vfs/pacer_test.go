@@ -67,7 +67,7 @@ func TestStepsFollowTheDisk(t *testing.T) {
 			own := test.disk.work(p, time.Minute)
 			beside.Wait()
 			if min(own, other) < test.minShare/3 || own+other < test.minShare || test.disk.longestQueue > 2*stepTime {
-				t.Errorf("%s: two writers got %.2f and %.2f of the rate, with a queue of up to %v", name, own, other, test.disk.longestQueue)
+				t.Errorf("%s: shares of %.2f and %.2f, and a queue of up to %v", name, own, other, test.disk.longestQueue)
 			}
 		})
 	}
