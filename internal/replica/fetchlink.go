@@ -84,6 +84,7 @@ func (l *fetchLink) state() FetchState {
 
 func (f *fetcher) noteBytes(count int) {
 	f.m.fetchedBytes.Add(int64(count))
+	f.polls.Store(false)
 	f.link.noteBytes()
 }
 

@@ -37,6 +37,37 @@ func (f *fetcher) noteBulk(part fetchedPart) {
 	}
 }
 
+// A laneChange goes with a partition from one fetcher to the next of the same leader.
+type laneChange struct {
+	leaderEpoch Epoch
+	copy        copyProgress
+}
+
+// pendingLaneChange returns nil unless the partition's next fetcher continues the work of its last one.
+func (p *Partition) pendingLaneChange() *laneChange {
+	_, epoch := p.Leader()
+	if c := p.laneChange.Load(); c != nil && c.leaderEpoch == epoch {
+		return c
+	}
+	return nil
+}
+
+// newFetchItem ends a change of lane.
+func newFetchItem(p *Partition) *fetchItem {
+	item := &fetchItem{p: p}
+	if c := p.pendingLaneChange(); c != nil {
+		item.copy = c.copy
+	}
+	p.laneChange.Store(nil)
+	return item
+}
+
+// isUrgent reports whether a new partition is worth the loss of the current request and its connection. Partitions can change their
+// lanes in every round of another fetcher, and this one must complete a round in between.
+func (f *fetcher) isUrgent(p *Partition) bool {
+	return p.pendingLaneChange() == nil || (p.inISR() && f.polls.Load())
+}
+
 // handOver gives the partitions whose lane has changed to another fetcher. It runs between two requests, so no two fetchers
 // serve a partition at once.
 func (f *fetcher) handOver() {
@@ -44,6 +75,7 @@ func (f *fetcher) handOver() {
 	for _, item := range f.due {
 		item.noteCatchUp()
 		if item.p.Log() != nil && item.p.lane() != f.key.lane && f.release(item.p) {
+			item.p.laneChange.Store(&laneChange{item.sent.leaderEpoch, item.copy})
 			moved = append(moved, item.p)
 		}
 	}

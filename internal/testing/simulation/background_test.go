@@ -80,6 +80,36 @@ func TestACatchUpGivesWayToWrites(t *testing.T) {
 	}, "log.flush.interval.messages=1", "replica.lag.time.max.ms")
 }
 
+// Each round of the backlog returns a few partitions to the usual fetcher, and is shorter than a new connection would take.
+func TestPartitionsThatCatchUpOneByOneDelayNoWrite(t *testing.T) {
+	const partitions = 150
+	scenario(t, func(c *cluster) {
+		c.must(c.createPartitions("bulk", slices.Repeat([][]int32{{A, B, C}}, partitions)))
+		c.put("first")
+		c.stop(C)
+		c.writeBulk("bulk", partitions)
+		c.net.setRoundTrip(40 * time.Millisecond)
+		c.start(C)
+		c.writeBeside("the catch-up", 8*time.Second, c.allInSync("bulk", 3))
+	}, "log.flush.interval.messages=1", "replica.lag.time.max.ms", "replica.fetch.response.max.bytes=500000")
+}
+
+// Each flush of the copy takes so long that the new replica has a backlog again. keeps replica I11
+func TestASlowFlushOfACopyLetsItsReassignmentEnd(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.create("moved", []int32{A, B}))
+		defer repeat(20*time.Millisecond, func() {
+			if _, err := c.produce(A, "moved", plain, strings.Repeat("x", 1000)); err != nil {
+				c.t.Error("a write:", err)
+			}
+		})()
+		time.Sleep(time.Second)
+		defer c.slowDown(2*time.Second, C)()
+		c.must(c.reassign("moved", A, B, C))
+		c.await("the new replica is in the ISR", c.allInSync("moved", 3))
+	}, fsyncOff)
+}
+
 // The link carries the large batches and the small records side by side, unless one response has both.
 func TestLargeBatchesDelayNoOtherTopicsFetch(t *testing.T) {
 	scenario(t, func(c *cluster) {
