@@ -1,6 +1,8 @@
 package client
 
 import (
+	"context"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -38,6 +40,41 @@ func (a Answers[T]) lacking(ids []string) (rest []string) {
 		}
 	}
 	return rest
+}
+
+// askCoordinators is askInBatches for requests that franz-go routes by group. It fails a whole request if it finds no coordinator for
+// one group, so such groups get that error, and the others are asked again.
+func askCoordinators[T any](ctx context.Context, a *Admin, ids []string, ask func(ids []string, answers Answers[T]) error) Answers[T] {
+	return askInBatches(ids, func(batch []string, answers Answers[T]) error {
+		batch = answers.lacking(batch)
+		if len(batch) == 0 {
+			return nil
+		}
+		err := ask(batch, answers)
+		_, timedOut := errors.AsType[*TimeoutError](err)
+		if len(ids) == 1 || (!timedOut && !IsDenied(err)) {
+			return err
+		}
+		lookup, cancel := context.WithTimeout(ctx, a.RequestTimeout())
+		defer cancel()
+		rest := answers.lacking(ids)
+		coordinators := Once(a.Client).FindCoordinators(lookup, "findCoordinator", rest)
+		for _, id := range rest {
+			if _, cause := coordinators.Of(id); IsDenied(cause) {
+				answers.fail(id, cause)
+			} else if timedOut && cause != nil {
+				answers.fail(id, err)
+			}
+		}
+		others := answers.lacking(batch)
+		if len(others) == 0 {
+			return nil
+		}
+		if len(answers.lacking(ids)) == len(rest) {
+			return err
+		}
+		return ask(others, answers)
+	})
 }
 
 // askInBatches calls ask for some groups at a time. Each group without an answer gets the error of ask, and after

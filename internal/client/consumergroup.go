@@ -52,7 +52,7 @@ func (a *Admin) DescribeConsumerGroup(ctx context.Context, id string) (*Consumer
 
 // DescribeConsumerGroups asks for groups: as consumer groups, and then for the rest as classic ones.
 func (a *Admin) DescribeConsumerGroups(ctx context.Context, ids []string) Answers[*ConsumerGroup] {
-	return askInBatches(ids, func(ids []string, answers Answers[*ConsumerGroup]) error {
+	return askCoordinators(ctx, a, ids, func(ids []string, answers Answers[*ConsumerGroup]) error {
 		classic, err := a.describeConsumerProtocolGroups(ctx, ids, answers)
 		if err != nil || len(classic) == 0 {
 			return err
@@ -178,7 +178,7 @@ func (a *Admin) CommittedOffsets(ctx context.Context, group string) ([]Committed
 
 // CommittedOffsetsOfGroups lists what each group has committed, sorted.
 func (a *Admin) CommittedOffsetsOfGroups(ctx context.Context, ids []string) Answers[[]CommittedOffset] {
-	return askInBatches(ids, func(ids []string, answers Answers[[]CommittedOffset]) error {
+	return askCoordinators(ctx, a, ids, func(ids []string, answers Answers[[]CommittedOffset]) error {
 		req := kmsg.NewPtrOffsetFetchRequest()
 		for _, id := range ids {
 			g := kmsg.NewOffsetFetchRequestGroup()

@@ -9,7 +9,7 @@ import (
 
 // DescribeShareGroups asks for share groups.
 func (a *Admin) DescribeShareGroups(ctx context.Context, ids []string) Answers[*kmsg.ShareGroupDescribeResponseGroup] {
-	return askInBatches(ids, func(ids []string, answers Answers[*kmsg.ShareGroupDescribeResponseGroup]) error {
+	return askCoordinators(ctx, a, ids, func(ids []string, answers Answers[*kmsg.ShareGroupDescribeResponseGroup]) error {
 		if err := a.RequireAPI(ctx, "describeShareGroups", kmsg.ShareGroupDescribe, "SHARE_GROUP_DESCRIBE"); err != nil {
 			return err
 		}
@@ -28,7 +28,7 @@ func (a *Admin) DescribeShareGroups(ctx context.Context, ids []string) Answers[*
 
 // ShareOffsets asks where each group begins in each partition that it has read.
 func (a *Admin) ShareOffsets(ctx context.Context, ids []string) Answers[[]ShareOffset] {
-	return askInBatches(ids, func(ids []string, answers Answers[[]ShareOffset]) error {
+	return askCoordinators(ctx, a, ids, func(ids []string, answers Answers[[]ShareOffset]) error {
 		if err := a.RequireAPI(ctx, "listShareGroupOffsets", kmsg.DescribeShareGroupOffsets, "DESCRIBE_SHARE_GROUP_OFFSETS"); err != nil {
 			return err
 		}
