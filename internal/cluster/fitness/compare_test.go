@@ -214,11 +214,13 @@ func TestABrokerReturnsWhenItFetchesQuicklyHoweverFarBehind(t *testing.T) {
 
 func TestLeadershipsReturnAfterTheTimeToShowARelapse(t *testing.T) {
 	c := newCourt(3)
-	c.run(2*patience, replication(3, slowNode(1, time.Second)))
-	c.run(probation+2*patience-time.Second, nil)
-	early := c.judge.Recovered()
-	if c.run(2*time.Second, nil); len(early) != 0 || len(c.judge.Recovered()) != 1 {
-		t.Errorf("%v have recovered early, and %v in time", early, c.judge.Recovered())
+	for relapses, wait := range []time.Duration{2 * patience, slowLeaderWait} {
+		c.run(2*patience, replication(3, slowNode(1, time.Second)))
+		c.run(probation<<relapses+wait-time.Second, nil)
+		early := c.judge.Recovered()
+		if c.run(2*time.Second, nil); len(early) != 0 || len(c.judge.Recovered()) != 1 {
+			t.Errorf("%v have recovered before %v, and %v after", early, wait, c.judge.Recovered())
+		}
 	}
 }
 

@@ -15,12 +15,15 @@ const (
 	relapsesMax = 5
 	// forgetAfter is how long a broker must be fit for its next verdict to count as its first.
 	forgetAfter = 10 * time.Minute
+	// slowLeaderWait is how long a broker only follows if it was slow again, because it may keep up only while it leads nothing.
+	slowLeaderWait = time.Minute
 )
 
 // A history belongs to a broker that was unfit within forgetAfter.
 type history struct {
 	unfit       bool
 	relapses    int
+	slowAgain   bool          // the last relapse was one of slowness
 	ended       time.Duration // that verdict
 	lastSymptom time.Duration // the last lasting one during that verdict
 }
@@ -33,6 +36,7 @@ func (j *Judge) updateHistories() {
 		case h == nil || h.unfit == b.unfit():
 		case b.unfit():
 			*h = history{unfit: true, relapses: min(h.relapses+1, relapsesMax), lastSymptom: j.now}
+			h.slowAgain = b.Verdict.Cause == metadata.UnfitFetches
 		default:
 			h.unfit, h.ended = false, j.now
 		}
@@ -96,7 +100,11 @@ func (j *Judge) mayReturn(b Broker) bool {
 // Recovered returns the brokers whose verdict has ended lately, and that have had time to show a relapse as followers.
 func (j *Judge) Recovered() (ids []int32) {
 	for id, h := range j.histories {
-		if !h.unfit && j.now-h.ended >= 2*j.patience && !j.hasSymptom(id, j.reportedFor(0)) {
+		wait := 2 * j.patience
+		if h.slowAgain {
+			wait = slowLeaderWait
+		}
+		if !h.unfit && j.now-h.ended >= wait && !j.hasSymptom(id, j.reportedFor(0)) {
 			ids = append(ids, id)
 		}
 	}
