@@ -173,7 +173,7 @@ func (s *Segment) sync(closed bool) (err error) {
 		return err
 	}
 	defer s.Release()
-	cut := s.needsSync.Swap(false)
+	cut := closed && s.needsSync.Swap(false) // a roll may have closed it since the caller looked
 	defer func() {
 		if cut && err != nil {
 			s.needsSync.Store(true) // its indexes may not have been synced

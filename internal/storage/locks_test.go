@@ -296,3 +296,16 @@ func TestAnFsyncUnderTheLockFailsTheTest(t *testing.T) {
 		}()
 	}
 }
+
+// A flush that takes a segment for the active one can reach it after a roll. keeps I30
+func TestALateFlushLeavesTheIndexesOfARolledSegmentToTheNext(t *testing.T) {
+	l := fourSegments(t, testOptions(newMem(t), testConfig()))
+	must.Succeed(t, l.Flush())
+	l.syncMu.Lock()
+	defer l.syncMu.Unlock()
+	rolled := l.active.seg
+	must.Succeed(t, l.Roll(), rolled.sync(false))
+	if !rolled.needsSync.Load() {
+		t.Error("no flush is going to fsync the indexes")
+	}
+}
