@@ -1,6 +1,11 @@
 package storage
 
-import "github.com/quire-log/quire/internal/base/vfs"
+import (
+	"errors"
+	"os"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+)
 
 // A log that uses the journal has the kernel write its active segment in small steps, long before the checkpoint fsyncs it. Otherwise
 // a node under load has some 60 MB of dirty pages. Whatever writes those at once, such as another program's sync(2), stalls the journal.
@@ -37,7 +42,17 @@ func (l *Log) writeBackInSteps(hurry func() bool) error {
 	l.mu.Unlock()
 	active := segs[len(segs)-1]
 	size := active.Size()
-	return vfs.WriteBack(l.dir.FS, l.dir.Path(active.FileName()), max(0, size-unflushed), size, hurry)
+	if unflushed <= vfs.StepMin {
+		return nil
+	}
+	f, err := l.dir.FS.OpenFile(l.dir.Path(active.FileName()), os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	if err := vfs.WriteBack(f, max(0, size-unflushed), size, hurry); err != nil {
+		return errors.Join(l.fail(err), f.Close())
+	}
+	return f.Close()
 }
 
 // stepStart returns where the step that contains pos begins. The steps of each partition are shifted by some pages, so that

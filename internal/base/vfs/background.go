@@ -70,16 +70,9 @@ func (f *BackgroundFile) awaitStep() error {
 }
 
 // WriteBack has the disk write the bytes of a file from pos to end in steps, so that the fsync that follows has at most one step left.
-// It stops early when hurry returns true. Like StartWriteback, it is only a hint, and that fsync reports a disk error.
-func WriteBack(fsys FS, name string, pos, end int64, hurry func() bool) error {
-	if end-pos <= stepMin {
-		return nil
-	}
-	// The kernel reports a write error once for each descriptor, so this one must not be that of the fsync.
-	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
-	if err != nil {
-		return err
-	}
+// It stops early when hurry returns true. It makes nothing durable, and some systems ignore it.
+// An error is as final as that of Sync. The kernel reports it once for each descriptor, so nobody else may fsync through f.
+func WriteBack(f File, pos, end int64, hurry func() bool) (err error) {
 	_, disk := unwatch(f)
 	for step := disk.Pacer().Next(); end-pos > step.Bytes && !hurry() && err == nil; step = disk.Pacer().Next() {
 		var written int64
@@ -88,7 +81,7 @@ func WriteBack(fsys FS, name string, pos, end int64, hurry func() bool) error {
 		step.End(written)
 		pos += step.Bytes
 	}
-	return errors.Join(err, f.Close())
+	return err
 }
 
 // Free closes a file that was removed. Some file systems keep their disk busy while they free a file, so it is first cut in steps,

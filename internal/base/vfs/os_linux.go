@@ -74,7 +74,11 @@ func startWriteback(f *osFile, pos, n int64) {
 }
 
 func writeRange(f *osFile, pos, n int64) (written int64, _ error) {
-	return n, f.call("sync_file_range", func(fd int) error { return unix.SyncFileRange(fd, pos, n, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT) })
+	err := f.call("sync_file_range", func(fd int) error { return unix.SyncFileRange(fd, pos, n, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT) })
+	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPERM) { // as in some sandboxes
+		return 0, nil
+	}
+	return n, err
 }
 
 func cutInSteps(f *osFile) error {

@@ -10,8 +10,9 @@ import (
 // waits for each to end. A step is as large as the disk writes in stepTime, beyond the time that the smallest step takes. That time is
 // the disk's latency and the queue of the clients' writes, which smaller steps would not shorten.
 const (
-	stepTime         = 50 * time.Millisecond
-	stepMin, stepMax = 256 << 10, 16 << 20
+	stepTime = 50 * time.Millisecond
+	// StepMin is the size of the smallest step.
+	StepMin, stepMax = 256 << 10, 16 << 20
 	// After stepsPerProbe steps, the smallest one is timed again.
 	stepsPerProbe = 16
 	// pacerRest is the pause after which the steps begin small again, because the disk may have become slower.
@@ -58,10 +59,10 @@ func (p *Pacer) Next() Step {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.size == 0 || (len(p.turn) == 0 && time.Since(p.lastEnd) > pacerRest) {
-		p.size, p.sinceLast, p.probes = stepMin, stepsPerProbe, [2]time.Duration{}
+		p.size, p.sinceLast, p.probes = StepMin, stepsPerProbe, [2]time.Duration{}
 	}
 	if p.sinceLast >= stepsPerProbe {
-		return Step{Bytes: stepMin, pacer: p, probe: true}
+		return Step{Bytes: StepMin, pacer: p, probe: true}
 	}
 	return Step{Bytes: p.size, pacer: p}
 }
@@ -107,7 +108,7 @@ func (p *Pacer) observe(probe bool, bytes int64, took time.Duration) {
 	extra := max(took-min(p.probes[0], p.probes[1]), time.Microsecond)
 	fitting := func(bytes int64) int64 { return int64(float64(bytes) * stepTime.Seconds() / extra.Seconds()) }
 	if extra > stepTime {
-		p.size = max(fitting(p.size), stepMin)
+		p.size = max(fitting(p.size), StepMin)
 	} else {
 		p.size = max(p.size, min(fitting(bytes), 2*bytes, stepMax))
 	}

@@ -102,7 +102,7 @@ func TestAFailedStepFailsTheFile(t *testing.T) {
 	m := NewMem()
 	f := InBackground(must.Get(Watch(m, "/").OpenFile("/file", os.O_RDWR|os.O_CREATE, 0o644)))
 	m.FailNth(1, syscall.EIO, func(op, _ string) bool { return op == "sync" })
-	must.Get(f.WriteAt(make([]byte, stepMin), 0))
+	must.Get(f.WriteAt(make([]byte, StepMin), 0))
 	for _, err := range []error{f.Sync(), f.Sync(), f.Close()} {
 		if !errors.Is(err, syscall.EIO) {
 			t.Errorf("got %v after the fsync of a step has failed", err)
@@ -113,10 +113,11 @@ func TestAFailedStepFailsTheFile(t *testing.T) {
 func TestWriteBackEndsWhenItMustHurry(t *testing.T) {
 	dir := filepath.ToSlash(t.TempDir())
 	fsys, name := Watch(OS(), dir), dir+"/file"
-	const size = 64 * stepMin
+	const size = 64 * StepMin
 	must.Succeed(t, os.WriteFile(name, make([]byte, size), 0o644))
 	asked := 0
-	must.Succeed(t, WriteBack(fsys, name, 0, size, func() bool { asked++; return asked == 3 }))
+	f := must.Get(fsys.OpenFile(name, os.O_RDONLY, 0))
+	must.Succeed(t, WriteBack(f, 0, size, func() bool { asked++; return asked == 3 }), f.Close())
 	if asked != 3 || len(fsys.Disk(dir).pacer.turn) != 0 {
 		t.Errorf("it asked %d times, and left %d turns taken", asked, len(fsys.Disk(dir).pacer.turn))
 	}
