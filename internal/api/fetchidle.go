@@ -74,11 +74,16 @@ func (s *fetchSession) listActive(state *fetchState) {
 	}
 	state.parts = state.parts[:0]
 	for _, p := range s.active {
-		state.parts = append(state.parts, fetchPart{key: p.key, ask: p.ask, cached: p, turn: p.turn})
+		state.addCached(p, false)
 	}
 	if len(s.active) < len(s.partitions) {
 		state.idlers = s
 	}
+}
+
+// addCached adds a partition of the session to the request.
+func (s *fetchState) addCached(p *sessionPartition, recorded bool) {
+	s.parts = append(s.parts, fetchPart{key: p.key, ask: p.ask, cached: p, turn: p.turn, recorded: recorded})
 }
 
 // takeChanged adds to a waiting request the idle partitions that have changed. It returns false if the session has ended.
@@ -87,7 +92,7 @@ func (h *Data) takeChanged(s *fetchState, img *metadata.Image, waiter *replica.W
 	session.mu.Lock()
 	for _, p := range session.activateChanged() {
 		// The request counted as a fetch when it arrived, and must not count again: the follower may have left the ISR or lost records.
-		s.parts = append(s.parts, fetchPart{key: p.key, ask: p.ask, cached: p, turn: p.turn, recorded: true})
+		s.addCached(p, true)
 	}
 	dropped := session.dropped
 	session.mu.Unlock()
