@@ -7,7 +7,6 @@ import (
 	"math"
 	"sync"
 
-	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/memory"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -73,10 +72,10 @@ func (c *cleanRound) run(ctx context.Context, l Log, first, limit Offset, now in
 	c.ctx, c.l, c.cfg, c.now, c.stats = ctx, l, new(l.Config()), now, Stats{From: first}
 	// Only an earlier cleaning gives tombstones their delete horizon, so those that are due lie below first.
 	permit := sync.OnceValue(func() Offset { return compaction.RequestPurge(ctx, first) })
-	var asking lock.Mutex // a worker that waits inside sync.Once would stop a simulated clock
+	asking := make(chan struct{}, 1) // a worker that waits for a mutex or inside sync.Once would stop a simulated clock
 	c.purgeLimit = func() Offset {
-		asking.Lock()
-		defer asking.Unlock()
+		asking <- struct{}{}
+		defer func() { <-asking }()
 		return permit()
 	}
 	if c.out == nil {
