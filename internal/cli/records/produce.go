@@ -1,8 +1,6 @@
 package records
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -21,8 +19,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/units"
@@ -50,25 +46,19 @@ const recordBytesMax = 256 << 20
 // codecs are the values of --compression.
 var codecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
-// A feed turns standard input into records.
+// A feed writes the records of an input to a topic.
 type feed struct {
-	plain                    plainWarning
-	compacted                bool // the topic is known to be compacted
-	refusals                 client.Refusals
-	refused                  *refusedBatch // the first; only the records' callbacks use it, which run one at a time
-	topic, separator         string
-	key                      []byte
-	headers                  []kgo.RecordHeader
-	partition                int32 // -1: by key
-	asJSON, whole, tombstone bool
-	keepPartitions           bool
-	encoder                  encoder
-	asCSV                    bool
-	csvSeparator             rune // 0: that of the header
-	fields                   fieldMapper
-
-	stderr                      io.Writer
-	warnedOfCR, warnedOfSeconds bool
+	plain          plainWarning
+	compacted      bool // the topic is known to be compacted
+	refusals       client.Refusals
+	refused        *refusedBatch // the first; only the records' callbacks use it, which run one at a time
+	topic          string
+	input          input
+	producer       *client.Producer
+	headers        []kgo.RecordHeader
+	partition      int32 // -1: by key
+	keepPartitions bool
+	stderr         io.Writer
 
 	partitions int          // of the topic
 	moved      atomic.Int64 // copies that their key has sent to another partition than the original's
@@ -90,59 +80,29 @@ func Produce(env command.Env) *cobra.Command {
 		Args:              command.Args(1, 1, "a topic"),
 		ValidArgsFunction: command.ByPosition(connect.CompleteTopics),
 	}
-	conn, f := connect.FlagsWithStepTimeout(c), &feed{stderr: env.Stderr}
-	key := c.Flags().StringP("key", "k", "", "give every record this `KEY`")
-	c.Flags().StringVarP(&f.separator, "key-separator", "K", "", "the key is what precedes `TEXT` in each line; \\t is a tab")
-	c.Flags().StringVar(&f.fields.keyField, "key-field", "", "the key is the field `NAME` of each CSV row or JSON line; a.b is nested")
-	c.Flags().BoolVar(&f.asCSV, "csv", false, "read CSV with a header, and write each row as a JSON object")
-	csvSeparator := c.Flags().String("csv-separator", "", "the `CHARACTER` between cells, if the header does not show it; \\t is a tab")
+	conn, f := connect.FlagsWithStepTimeout(c), &feed{stderr: env.Stderr, input: input{stdout: env.Stdout, stderr: env.Stderr}}
 	headers := c.Flags().StringArrayP("header", "H", nil, "add the header `KEY=VALUE`; may be repeated")
 	c.Flags().Int32VarP(&f.partition, "partition", "p", 0, "write to partition `N`")
-	c.Flags().BoolVar(&f.asJSON, "json", false, "read the lines of quire consume --json: keys, values, headers and timestamps")
 	c.Flags().BoolVar(&f.keepPartitions, "keep-partitions", false, "with --json, write each record to the partition that its line names")
-	c.Flags().BoolVar(&f.whole, "whole", false, "write all input as one record, byte for byte")
-	c.Flags().BoolVar(&f.tombstone, "tombstone", false, "write a null value for --key, or else for the key in each line")
 	codec := c.Flags().StringP("compression", "z", "", "compress with `CODEC`: gzip, snappy, lz4 or zstd")
 	command.Offer(c.Flags(), "compression", codecs...)
-	f.encoder.define(c.Flags())
+	f.input.define(c.Flags())
 	c.RunE = func(_ *cobra.Command, words []string) error {
-		f.topic, f.separator = words[0], strings.ReplaceAll(f.separator, `\t`, "\t")
-		for _, exclusive := range [][]string{
-			{"key", "key-separator", "json"}, {"key-separator", "json", "whole", "tombstone"}, {"json", "subject"}, {"json", "key-subject"},
-			{"partition", "keep-partitions"}, {"key-field", "key", "key-separator", "json"}, {"key-field", "whole", "tombstone"},
-			{"csv", "key-separator", "json", "whole", "tombstone"},
-		} {
-			if given := slices.DeleteFunc(exclusive, func(name string) bool { return !c.Flags().Changed(name) }); len(given) > 1 {
-				return command.Usagef("give either --%s or --%s", given[0], given[1])
-			}
+		f.topic = words[0]
+		if err := f.input.check(c.Flags()); err != nil {
+			return err
 		}
 		switch {
+		case c.Flags().Changed("partition") && f.keepPartitions:
+			return command.Usagef("give either --partition or --keep-partitions")
 		case f.partition < 0:
 			return command.Usagef("--partition is negative")
-		case c.Flags().Changed("key-separator") && f.separator == "":
-			return command.Usagef("--key-separator is empty")
 		case *codec != "" && !slices.Contains(codecs, *codec):
 			return command.Usagef("no compression %q", *codec)
-		case c.Flags().Changed("subject") && f.encoder.valueSubject == "", c.Flags().Changed("key-subject") && f.encoder.keySubject == "":
-			return command.Usagef("the subject is empty")
-		case f.encoder.message != "" && f.encoder.valueSubject == "":
-			return command.Usagef("--message needs --subject")
-		case c.Flags().Changed("key-field") && f.fields.keyField == "":
-			return command.Usagef("--key-field is empty")
-		case f.keepPartitions && !f.asJSON:
+		case f.keepPartitions && !f.input.asJSON:
 			return command.Usagef("--keep-partitions needs --json")
 		case !c.Flags().Changed("partition"):
 			f.partition = -1
-		}
-		if c.Flags().Changed("csv-separator") {
-			letters := []rune(strings.ReplaceAll(*csvSeparator, `\t`, "\t"))
-			if !f.asCSV || len(letters) != 1 || strings.ContainsRune("\"\r\n\uFFFD", letters[0]) {
-				return command.Usagef("--csv-separator needs --csv, and one character")
-			}
-			f.csvSeparator = letters[0]
-		}
-		if c.Flags().Changed("key") {
-			f.key = []byte(*key)
 		}
 		for _, header := range *headers {
 			name, value, ok := strings.Cut(header, "=")
@@ -152,10 +112,7 @@ func Produce(env command.Env) *cobra.Command {
 			f.headers = append(f.headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 		}
 		return conn.Run(func(ctx context.Context, a *client.Admin) error {
-			if err := f.encoder.open(ctx, a); err != nil {
-				return err
-			}
-			if err := f.fields.open(&f.encoder, f.asCSV); err != nil {
+			if err := f.input.open(ctx, a); err != nil {
 				return err
 			}
 			p, err := f.open(ctx, a, *codec)
@@ -163,7 +120,8 @@ func Produce(env command.Env) *cobra.Command {
 				return err
 			}
 			defer p.Client.Close()
-			f.plain = findSubjects(ctx, a, *f.encoder.url, f.topic)
+			f.producer = p
+			f.plain = findSubjects(ctx, a, *f.input.encoder.url, f.topic)
 			if timeout, given := conn.Timeout(); given {
 				p.Config.DeliveryTimeout, p.Config.MaxBlock = timeout, min(timeout, p.Config.MaxBlock)
 			}
@@ -230,11 +188,10 @@ func checkPartition(t *kmsg.MetadataResponseTopic, partition int32) error {
 func (f *feed) run(ctx context.Context, env command.Env, p *client.Producer) error {
 	signals := env.Signals()
 	f.ctx, f.stop = context.WithCancel(ctx)
-	readsInput := !f.tombstone || f.key == nil
-	if readsInput && command.IsTerminal(env.Stdin) {
+	if f.input.readsStdin() && command.IsTerminal(env.Stdin) {
 		fmt.Fprintln(env.Stderr, "Type the records, and end with Ctrl-D.")
 	}
-	go func() { f.fail(f.read(env.Stdin, p)) }()
+	go func() { f.fail(f.input.read(env.Stdin, f.limit(), f)) }()
 	stopped := f.await(f.ctx.Done(), signals, p)
 	f.fail(stopped)
 	if !errors.Is(stopped, errStalled) { // what was read before a failure or a signal is still sent
@@ -248,7 +205,11 @@ func (f *feed) run(ctx context.Context, env command.Env, p *client.Producer) err
 		}()
 		stopped = cmp.Or(f.await(flushing.Done(), signals, p), stopped)
 	}
-	fmt.Fprintf(env.Stderr, "Wrote %s to %s.\n", command.Count(f.written.Load(), "record"), f.topic)
+	verb := "Wrote"
+	if f.input.dryRun {
+		verb = "Would write"
+	}
+	fmt.Fprintf(env.Stderr, "%s %s to %s.\n", verb, command.Count(f.written.Load(), "record"), f.topic)
 	if moved := f.moved.Load(); moved > 0 && f.partitions > 1 {
 		fmt.Fprintf(env.Stderr, "Warning: %s with a key changed partition, so other records of those keys may be elsewhere. "+
 			"--keep-partitions avoids that.\n", command.Count(moved, "record"))
@@ -288,154 +249,19 @@ func (f *feed) fail(err error) {
 	f.stop()
 }
 
-func (f *feed) read(in io.Reader, p *client.Producer) error {
-	limit := int(min(p.Config.MaxRequest, recordBytesMax))
-	if f.tombstone && f.key != nil {
-		return f.send(p, &kgo.Record{Key: f.key}, 1)
-	}
-	if f.whole {
-		value, err := io.ReadAll(io.LimitReader(in, int64(limit)+1))
-		if err != nil {
-			return fmt.Errorf("cannot read the input: %w", err)
-		}
-		return f.send(p, &kgo.Record{Key: f.key, Value: value}, 1)
-	}
-	text := bufio.NewReader(in)
-	first, err := text.Peek(1)
-	if errors.Is(err, io.EOF) {
-		return nil
-	} else if err != nil {
-		return fmt.Errorf("cannot read the input: %w", err)
-	}
-	if in = text; first[0] >= 0xef { // a byte order mark may follow; other input is not kept waiting for more bytes
-		in = transform.NewReader(text, unicode.BOMOverride(transform.Nop))
-	}
-	if f.asCSV {
-		return f.readCSV(in, p, limit)
-	}
-	longest := limit
-	if f.asJSON {
-		longest = min(limit, recordBytesMax/6) * 6 // an escaped byte takes up to six
-	}
-	lines := bufio.NewScanner(in)
-	lines.Buffer(nil, longest+bufio.MaxScanTokenSize)
-	line := 1
-	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
-		if line == 1 {
-			f.warnOfCR(data)
-		}
-		return bufio.ScanLines(data, atEOF)
-	})
-	for ; lines.Scan(); line++ {
-		if f.skips(lines.Bytes()) {
-			continue
-		}
-		r, err := f.record(bytes.Clone(lines.Bytes()))
-		if err != nil {
-			return fmt.Errorf("line %d: %w", line, err)
-		}
-		f.warnOfSeconds(r, line)
-		if err := f.send(p, r, line); err != nil {
-			return err
-		}
-	}
-	if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
-		return tooLarge(p, line)
-	} else if err != nil {
-		return fmt.Errorf("cannot read the input: %w", err)
-	}
-	return nil
+func (f *feed) refuse(_ *kgo.Record, line int, cause error) error {
+	return fmt.Errorf("line %d: %s", line, command.Printable(cause.Error()))
 }
 
-func (f *feed) readCSV(in io.Reader, p *client.Producer, limit int) error {
-	table, err := openCSV(in, f.csvSeparator, limit+bufio.MaxScanTokenSize, func(line int) {
-		fmt.Fprintf(f.stderr, "Warning: line %d is not UTF-8, so the input is read as Windows-1252. "+
-			"Convert any other encoding first, for example with iconv.\n", line)
-	})
-	if err == nil {
-		err = f.fields.checkHeader(table)
-	}
-	for err == nil {
-		err = f.sendRow(table, p)
-	}
-	if errors.Is(err, io.EOF) {
-		return nil
-	}
-	return err
-}
-
-func (f *feed) sendRow(table *csvTable, p *client.Producer) error {
-	cells, line, err := table.next()
-	if err != nil {
-		return err
-	}
-	r, err := f.fields.fromRow(table, cells)
-	if err != nil {
-		return fmt.Errorf("line %d: %w", line, err)
-	}
-	if f.key != nil {
-		r.Key = f.key
-	}
-	return f.send(p, r, line)
-}
-
-// skips reports whether a line is empty, or is blank where that cannot be a record.
-func (f *feed) skips(line []byte) bool {
-	if len(bytes.TrimSpace(line)) > 0 {
-		return false
-	}
-	lacksSeparator := !bytes.Contains(line, []byte(f.separator))
-	return len(line) == 0 || f.asJSON || f.encoder.valueSubject != "" || f.fields.keyField != "" || lacksSeparator
-}
-
-// warnOfCR warns once if the first line of the input has a carriage return inside it, as a file with CR line endings does.
-func (f *feed) warnOfCR(input []byte) {
-	first, _, _ := bytes.Cut(input, []byte("\n"))
-	if !f.warnedOfCR && bytes.ContainsRune(bytes.TrimRight(first, "\r"), '\r') {
-		f.warnedOfCR = true
-		fmt.Fprintln(f.stderr, `Warning: line 1 contains a carriage return (CR), which does not end a record. `+
-			`If the lines end in CR only, convert them with tr '\r' '\n'.`)
-	}
-}
-
-// warnOfSeconds warns once about a timestamp that is in 1970 as milliseconds, and from 2001 to 2286 as seconds.
-func (f *feed) warnOfSeconds(r *kgo.Record, line int) {
-	if ms := r.Timestamp.UnixMilli(); !f.warnedOfSeconds && ms >= 1e9 && ms < 1e10 {
-		f.warnedOfSeconds = true
-		fmt.Fprintf(f.stderr, "Warning: line %d: timestamps are in milliseconds, so %d is %s, and retention may delete the record soon.\n",
-			line, ms, r.Timestamp.UTC().Format(time.DateOnly))
-	}
-}
-
-func (f *feed) record(line []byte) (*kgo.Record, error) {
-	switch {
-	case f.asJSON:
-		return fromJSON(line)
-	case f.tombstone:
-		return &kgo.Record{Key: line}, nil
-	case f.fields.keyField != "":
-		return f.fields.fromLine(line)
-	case f.separator == "":
-		return &kgo.Record{Key: f.key, Value: line}, nil
-	}
-	key, value, ok := bytes.Cut(line, []byte(f.separator))
-	if !ok {
-		return nil, fmt.Errorf("the key separator %q is missing", f.separator)
-	}
-	return &kgo.Record{Key: key, Value: value}, nil
-}
-
-func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
-	if err := f.encoder.encode(r); err != nil {
-		return fmt.Errorf("line %d: %s", line, command.Printable(err.Error()))
-	}
+func (f *feed) write(r *kgo.Record, line int) error {
+	p := f.producer
 	origin, partition := r.Partition, f.partition
 	if f.keepPartitions {
 		if partition = origin; origin < 0 || int(origin) >= f.partitions {
 			return fmt.Errorf(`line %d: --keep-partitions needs a "partition" from 0 to %d`, line, f.partitions-1)
 		}
 	}
-	copiedByKey := f.asJSON && origin >= 0 && r.Key != nil && f.partition < 0
+	copiedByKey := f.input.asJSON && origin >= 0 && r.Key != nil && f.partition < 0
 	f.sending.Lock()
 	defer f.sending.Unlock()
 	if f.ctx.Err() != nil {
@@ -443,6 +269,10 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 	}
 	r.Topic, r.Partition, r.Headers = f.topic, partition, append(r.Headers, f.headers...)
 	f.plain.check(f.stderr, r, line)
+	if f.input.dryRun {
+		f.written.Add(1)
+		return nil
+	}
 	p.Send(p.Client.Context(), r, func(_ *kgo.Record, err error) {
 		switch {
 		case err == nil:
@@ -451,14 +281,14 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 				f.moved.Add(1)
 			}
 		case client.Is(err, kerr.MessageTooLarge):
-			f.fail(tooLarge(p, line))
+			f.fail(tooLarge(f.limit(), line))
 		case client.Is(err, kerr.PolicyViolation): // franz-go drops the broker's message
 			f.fail(fmt.Errorf("topic %s is read-only (POLICY_VIOLATION). Write to the other cluster that quire mirror status names, "+
 				"or open a copy with quire mirror promote", f.topic))
 		case client.IsDenied(err):
 			f.fail(client.Needs(err, "Write on topic "+f.topic))
 		case client.Is(err, kerr.InvalidRecord), client.Is(err, kerr.InvalidTimestamp):
-			f.refuse(r, line, err)
+			f.refuseBatch(r, line, err)
 		default:
 			f.fail(fmt.Errorf("line %d: %w", line, err))
 		}
@@ -466,7 +296,9 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 	return nil
 }
 
-func tooLarge(p *client.Producer, line int) error {
+func (f *feed) limit() int { return int(min(f.producer.Config.MaxRequest, recordBytesMax)) }
+
+func tooLarge(limit, line int) error {
 	return fmt.Errorf("line %d is too large: a record must fit the topic's max.message.bytes, a third of the broker's memory limit, "+
-		"and max.request.size of --command-config, now %s", line, units.FormatSize(p.Config.MaxRequest))
+		"and max.request.size of --command-config, now %s", line, units.FormatSize(int64(limit)))
 }

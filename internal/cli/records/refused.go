@@ -19,8 +19,8 @@ type refusedBatch struct {
 	failure   *error // of the feed, until the record that the broker has named replaces it
 }
 
-// refuse takes a record whose batch is invalid. The first one ends the reading.
-func (f *feed) refuse(r *kgo.Record, line int, err error) {
+// refuseBatch takes a record whose batch is invalid. The first one ends the reading.
+func (f *feed) refuseBatch(r *kgo.Record, line int, err error) {
 	if f.refused == nil {
 		failure := f.invalid(r, fmt.Sprintf("line %d, or one that was sent with it,", line), err)
 		f.refused = &refusedBatch{partition: r.Partition, failure: &failure}
@@ -45,7 +45,7 @@ func (f *feed) invalid(r *kgo.Record, where string, err error) error {
 		advice = "; see the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms"
 	case f.compacted && r.Key == nil:
 		advice = "; a compacted topic needs --key, --key-separator or --key-field"
-	case strings.Contains(reason, "has no schema id") && !f.asJSON:
+	case strings.Contains(reason, "has no schema id") && !f.input.asJSON:
 		advice = "; name the topic's subjects with --subject and --key-subject"
 	}
 	return fmt.Errorf("%s was refused: %s%s", where, command.Printable(reason), advice)
