@@ -43,6 +43,8 @@ const (
 	// franz-go's default and largest read timeout.
 	readTimeoutMin = 10 * time.Second
 	readTimeoutMax = 15 * time.Minute
+	// requestBytesMax has room for the largest record that a command writes.
+	requestBytesMax = 512 << 20
 )
 
 // NewAdmin makes a client of the properties.
@@ -65,7 +67,8 @@ func NewAdmin(observer Observer, c Properties, clientID string) (*Admin, error) 
 		a.Dial = a.silence.watch(dial.open)
 		// A broker that waits for a controller names the cause only after franz-go's default read timeout.
 		overhead := kgo.RequestTimeoutOverhead(min(max(request, readTimeoutMin), readTimeoutMax))
-		a.Client, err = kgo.NewClient(append(opts, overhead, kgo.RetryTimeout(api), kgo.Dialer(a.Dial))...)
+		opts = append(opts, overhead, kgo.RetryTimeout(api), kgo.Dialer(a.Dial), kgo.BrokerMaxWriteBytes(requestBytesMax))
+		a.Client, err = kgo.NewClient(opts...)
 	}
 	if err != nil {
 		return nil, &Error{Kind: ErrSetup, Message: "Failed to create new KafkaAdminClient", Cause: err}
@@ -276,6 +279,16 @@ func (a *Admin) UsesControllers() bool { return a.controllers != nil }
 // CallBroker is call for a request that one broker must answer.
 func CallBroker[R kmsg.Response](ctx context.Context, a *Admin, name string, broker int32, req kmsg.Request) (R, error) {
 	return Call[R](ctx, a, name, &BrokerRequest{req, broker})
+}
+
+// OnceAt sends each request to a broker once, for a caller that turns to another broker or must know of a lost answer.
+func (a *Admin) OnceAt(broker int32) Requests {
+	if a.Client != nil {
+		return Once(a.Client.Broker(int(broker)))
+	}
+	return func(ctx context.Context, name string, req kmsg.Request) (kmsg.Response, error) {
+		return a.Requests(ctx, name, &BrokerRequest{req, broker})
+	}
 }
 
 // A BrokerRequest goes to a broker of the caller's choice.

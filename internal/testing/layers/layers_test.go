@@ -20,7 +20,7 @@ var subsystems = [][]string{
 	{"webconsole"},
 	{"api", "admin", "backup"},
 	{"erase", "mirror"},
-	{"transfer"},
+	{"transfer", "writer"},
 	{"client", "schemaregistry"},
 	{"share", "serde", "hold"},
 	{"coordinator", "tiered"},
